@@ -114,12 +114,9 @@ func (b *batchLoad) client(ctx context.Context, client int, operation, more stri
 		}
 		body = append(body, "]}"...)
 		begin := time.Now()
-		status, answer, err := c.do("POST", "/v1/sys/leases/batch", body)
-		if err := want(status, answer, err, 200); err != nil {
+		answer, err := sendBatch(c, body)
+		if err != nil {
 			return err
-		}
-		if bad := bytes.Count(answer, []byte(`"errors":`)); bad > 0 {
-			return fmt.Errorf("%d of %d items were refused: %.300s", bad, b.size, answer)
 		}
 		b.mu.Lock()
 		b.each, b.done = append(b.each, time.Since(begin)), b.done+b.size
@@ -129,6 +126,18 @@ func (b *batchLoad) client(ctx context.Context, client int, operation, more stri
 		}
 	}
 	return nil
+}
+
+// sendBatch returns the answer to a batch, or an error if an item was refused.
+func sendBatch(c *conn, body []byte) ([]byte, error) {
+	status, answer, err := c.do("POST", "/v1/sys/leases/batch", body)
+	if err := want(status, answer, err, 200); err != nil {
+		return nil, err
+	}
+	if at := bytes.Index(answer, []byte(`"errors":`)); at >= 0 {
+		return nil, fmt.Errorf("an item was refused: %.300s", answer[at:])
+	}
+	return answer, nil
 }
 
 // leaseIDs extracts the lease IDs from the results of a batch.

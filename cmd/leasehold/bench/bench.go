@@ -57,7 +57,7 @@ and disables.`,
 		return nil
 	}
 	cmd.AddCommand(opsCommand(&t), prefixCommand(&t), massCommand(&t), expiryCommand(&t), fillCommand(&t), failoverCommand(&t),
-		auditCommand(&t), hangingCommand(&t), loginsCommand(&t), stormCommand(), watchersCommand(&t), batchCommand(&t))
+		auditCommand(&t), hangingCommand(&t), loginsCommand(&t), stormCommand(), watchersCommand(&t), batchCommand(&t), scaleCommand(&t))
 	return cmd
 }
 
@@ -131,6 +131,14 @@ func (t *target) leaderFirst(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// localNodes returns the addresses of the cluster that scripts/cluster.sh runs, unless three or more were given.
+func (t *target) localNodes() []string {
+	if len(t.addresses) < 3 {
+		return []string{"http://127.0.0.1:8210", "http://127.0.0.1:8220", "http://127.0.0.1:8230"}
+	}
+	return t.addresses
 }
 
 // first returns a copy of t with only its first address, the node that receives the load.

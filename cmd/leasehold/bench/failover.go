@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -46,10 +44,7 @@ func failover(cmd *cobra.Command, t *target, runs int, script, how string) error
 	if err := t.enable(); err != nil {
 		return err
 	}
-	nodes := t.addresses
-	if len(nodes) < 3 {
-		nodes = []string{"http://127.0.0.1:8210", "http://127.0.0.1:8220", "http://127.0.0.1:8230"}
-	}
+	nodes := t.localNodes()
 	var gaps []time.Duration
 	var acked []string
 	for run := range runs {
@@ -91,11 +86,10 @@ func failoverOnce(ctx context.Context, t *target, nodes []string, script, how st
 	defer stopWriters()
 	time.Sleep(300 * time.Millisecond)
 	ended := time.Now()
-	signal := exec.CommandContext(ctx, script, how, strconv.Itoa(leader+1))
 	var failed error
 	signalled := make(chan struct{})
 	go func() {
-		failed = signal.Run()
+		failed = runScript(ctx, script, how, leader)
 		close(signalled)
 	}()
 	gap, ids, err := longestGap(acks, ended, signalled)
@@ -107,12 +101,9 @@ func failoverOnce(ctx context.Context, t *target, nodes []string, script, how st
 		ids = append(ids, (<-acks).id)
 	}
 	if failed != nil { // longestGap has waited for it
-		return 0, nil, fmt.Errorf("%s %s %d: %w", script, how, leader+1, failed)
+		return 0, nil, failed
 	}
-	if err := exec.CommandContext(ctx, script, "start", strconv.Itoa(leader+1)).Run(); err != nil {
-		return 0, nil, fmt.Errorf("%s start %d: %w", script, leader+1, err)
-	}
-	return gap, ids, nil
+	return gap, ids, runScript(ctx, script, "start", leader)
 }
 
 // writeAll issues leases through each of nodes continuously, and sends the acknowledged ones to acks. The returned

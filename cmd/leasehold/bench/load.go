@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -15,6 +16,13 @@ type sample struct {
 	failed int
 	cpu    time.Duration // processor time of the nodes, if it is measured
 	first  string        // the message of the first failure
+}
+
+// add includes the results of another load.
+func (s *sample) add(more *sample) {
+	s.took, s.failed, s.cpu, s.first = s.took+more.took, s.failed+more.failed, s.cpu+more.cpu, cmp.Or(s.first, more.first)
+	s.each = append(s.each, more.each...)
+	slices.Sort(s.each)
 }
 
 func (s *sample) rate() float64 { return float64(len(s.each)) / s.took.Seconds() }

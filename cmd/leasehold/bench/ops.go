@@ -42,7 +42,9 @@ func ops(cmd *cobra.Command, t *target, clients int, duration time.Duration, spr
 	ids := make([][]string, clients)
 	of := func(path, more string, code int) work {
 		return work{
-			next:     func(w, n int) (request, bool) { return byID(path, ids[w][n%len(ids[w])], more), true },
+			next: func(w, n int) (request, bool) { // revoking a lease that is gone would cost less
+				return byID(path, ids[w][n%len(ids[w])], more), path != "revoke" || n < len(ids[w])
+			},
 			answered: func(_, status int, body []byte) error { return want(status, body, nil, code) },
 		}
 	}

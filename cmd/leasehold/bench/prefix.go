@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,19 +42,27 @@ func revokePrefix(cmd *cobra.Command, t *target, leases, clients int) error {
 		return err
 	}
 	stop := renewInBackground(ctx, at, others, clients)
-	time.Sleep(200 * time.Millisecond) // renewals are in progress
-	ack, gone, err := revokeTree(t, t.mount+"/tree", made)
-	if err != nil {
+	if err := revokeBeside(out, t, t.mount+"/tree", made[len(made)-1], len(made), stop); err != nil {
 		return err
 	}
-	s := stop()
-	fmt.Fprintf(out, "revoke-prefix over %d leases: acknowledged after %s, all gone after %s\n", len(made), round(ack), round(gone))
-	s.print(out, "renew beside")
 	return t.disable()
 }
 
-// revokeTree revokes prefix and waits until no node lists a lease below it.
-func revokeTree(t *target, prefix string, ids []string) (ack, gone time.Duration, err error) {
+// revokeBeside revokes a prefix with so many leases, stops the renewals that run meanwhile, and prints the results of both.
+func revokeBeside(out io.Writer, t *target, prefix, member string, leases int, stop func() *sample) error {
+	time.Sleep(200 * time.Millisecond) // renewals are in progress
+	ack, gone, err := revokeTree(t, prefix, member)
+	s := stop()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "revoke-prefix over %d leases: acknowledged after %s, all gone after %s\n", leases, round(ack), round(gone))
+	s.print(out, "renew beside")
+	return nil
+}
+
+// revokeTree revokes prefix and waits until no node lists a lease below it. member is the ID of one of them.
+func revokeTree(t *target, prefix, member string) (ack, gone time.Duration, err error) {
 	c, err := t.control()
 	if err != nil {
 		return 0, 0, err
@@ -66,7 +75,7 @@ func revokeTree(t *target, prefix string, ids []string) (ack, gone time.Duration
 	}
 	ack = time.Since(begin)
 	// From now on a renewal of any of the leases must fail, even if the sweep has not marked it yet.
-	status, body, err = c.do("PUT", "/v1/sys/leases/renew", fmt.Appendf(nil, `{"lease_id":%q}`, ids[len(ids)-1]))
+	status, body, err = c.do("PUT", "/v1/sys/leases/renew", fmt.Appendf(nil, `{"lease_id":%q}`, member))
 	if err := want(status, body, err, 400); err != nil {
 		return 0, 0, fmt.Errorf("a lease of the revoked tree could be renewed: %w", err)
 	}

@@ -30,6 +30,20 @@ func (t *target) processorTime() (sum time.Duration) {
 	return sum
 }
 
+// memory returns a figure of each node's status in /proc, such as VmRSS, in MiB; 0 for a process that does not exist.
+func (t *target) memory(figure string) []int {
+	sizes := make([]int, len(t.pids))
+	for i, pid := range t.pids {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		_, after, _ := bytes.Cut(text, []byte(figure+":"))
+		if fields := bytes.Fields(after); len(fields) > 0 {
+			kib, _ := strconv.Atoi(string(fields[0]))
+			sizes[i] = kib >> 10
+		}
+	}
+	return sizes
+}
+
 // perOperation describes processor time for one operation.
 func perOperation(cpu time.Duration, operations int) string {
 	if cpu == 0 || operations == 0 {
