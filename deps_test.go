@@ -47,6 +47,7 @@ var allowedImports = map[string][]string{
 	"lease": {}, "client": {}, "seal": {}, "cert": {}, "audit": {}, "charset": {}, "spelling": {},
 	"fsm/command":       {},
 	"fsm/expiry":        {},
+	"fsm/hashindex":     {},
 	"fsm/dueindex":      {"lease"},
 	"fsm/prefixtree":    {"lease", "fsm/expiry"},
 	"fsm":               {"lease", "seal", "fsm"},

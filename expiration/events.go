@@ -13,7 +13,7 @@ type Recorder interface {
 
 // eventOf returns an event about a lease, with the fields that all kinds have in common.
 func eventOf(kind string, l *lease.Lease, mount *lease.Mount) audit.Event {
-	e := audit.Event{Kind: kind, LeaseID: l.ID, Namespace: l.Namespace, Role: l.Role, ExternalName: l.ExternalName}
+	e := audit.Event{Kind: kind, LeaseID: l.ID, Namespace: l.Namespace, Role: l.Role, ExternalName: l.ExternalName()}
 	if mount != nil {
 		e.Mount = audit.Mount{Path: mount.Path, Type: mount.Type, Accessor: mount.Accessor}
 	}

@@ -79,7 +79,7 @@ func (r *run) destroy(ctx context.Context, l *lease.Lease, mount *lease.Mount) (
 	ctx, span := telemetry.Begin(ctx, "backend destroy")
 	defer func() { span.End(err != nil) }()
 	err = target.Destroy(ctx, &backend.Destruction{
-		LeaseID: l.ID, ExternalName: l.ExternalName, Role: l.Role, Mount: mount,
+		LeaseID: l.ID, ExternalName: l.ExternalName(), Role: l.Role, Mount: mount,
 		Generation: uint64(l.Generation), Fence: l.Ending.Claim, Attempt: l.Ending.Attempts + 1, ExpireTime: l.ExpireTime.Std(),
 		Internal: internal, Store: r.Secrets.Store(mount.ID),
 	})
@@ -152,7 +152,7 @@ func (a *attempt) fail(ctx context.Context, cause error) {
 	switch now := res.Lease; {
 	case res.Count > 0:
 		a.recordAttempt(audit.Forgotten, nil, lease.CauseText(cause))
-		a.Log.Warn("lease abandoned by force: its target may live on", append(facts, "external_name", a.lease.ExternalName)...)
+		a.Log.Warn("lease abandoned by force: its target may live on", append(facts, "external_name", a.lease.ExternalName())...)
 	case now.Status == lease.Irrevocable && a.lease.Status != lease.Irrevocable:
 		a.recordAttempt(audit.Irrevocable, now, lease.CauseText(cause))
 		a.Log.Error("lease is irrevocable", append(facts, "next_attempt", now.Ending.NextAttempt.Std())...)

@@ -140,7 +140,7 @@ func (n node) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) 
 type secrets struct{}
 
 func (secrets) OpenInternal(l *lease.Lease) ([]byte, error) {
-	text, ok := strings.CutPrefix(string(l.Internal), "sealed:")
+	text, ok := strings.CutPrefix(string(l.Internal()), "sealed:")
 	if !ok {
 		return nil, errors.New("the key version 7 is not known")
 	}

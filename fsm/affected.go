@@ -67,7 +67,7 @@ func (v *View) DependsOnMatch(l *lease.Lease, k *lease.Criteria) bool {
 		return true // a token's lease and its secrets have the same requester, so that lease matches too
 	}
 	for ; t != nil; t = v.Parent(t) {
-		if r := c.leases[t.LeaseID]; r != nil && r.Lease.Namespace == l.Namespace && c.recordMatches(r, k) {
+		if r := c.leases.Get(t.LeaseID); r != nil && r.Lease.Namespace == l.Namespace && c.recordMatches(r, k) {
 			return true
 		}
 	}

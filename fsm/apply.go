@@ -93,7 +93,7 @@ func (c *core) applyEpoch(r *Result, m *command.Epoch) {
 	}
 	c.epoch, c.staged = m.Term, staged{}
 	for _, id := range sortedKeys(c.claimed) {
-		rec := c.leases[id]
+		rec := c.leases.Get(id)
 		l, e := *rec.Lease, *rec.Lease.Ending
 		e.Claim, e.NextAttempt = 0, c.now
 		l.Ending = &e

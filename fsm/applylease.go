@@ -31,22 +31,19 @@ func (c *core) newLease(r *Result, g *command.Grant, kind lease.Kind) (*lease.Le
 	if !strings.HasPrefix(g.Id, m.Path) { // otherwise no sweep of the mount would find it
 		return nil, lease.Errorf(lease.Invalid, "lease ID %q does not begin with the mount's path %q", g.Id, m.Path)
 	}
-	if _, taken := c.leases[g.Id]; taken {
+	if c.leases.Get(g.Id) != nil {
 		return nil, lease.Errorf(lease.Conflict, "lease ID %q is in use", g.Id)
 	}
 	wanted := g.Ttl
 	if wanted <= 0 {
 		wanted = g.DefaultTtl
 	}
-	path := g.Path
-	if strings.HasPrefix(g.Id, path) {
-		path = g.Id[:len(path)] // so that it shares the ID's memory
-	}
 	l := &lease.Lease{
-		ID: g.Id, Path: path, Owner: owner.Hash, Renewable: g.Renewable, Data: g.Data, Labels: g.Labels, TTL: time.Duration(wanted),
+		ID: g.Id, Owner: owner.Hash, Renewable: g.Renewable, Data: g.Data, TTL: time.Duration(wanted),
 		Source: c.sources.of(lease.Source{Namespace: m.Namespace, MountID: m.ID, Role: g.Role, Kind: kind, MaxTTL: time.Duration(g.MaxTtl)}),
 		Seq:    c.seq, Fence: c.seq, Address: c.addressOf(g.Address, owner),
 	}
+	l.With(lease.Details{Path: g.Path, Labels: g.Labels})
 	if err := c.admit(r, l, owner, g.QuotaExempt); err != nil {
 		return nil, err
 	}
@@ -103,7 +100,7 @@ func (c *core) applyReserve(r *Result, m *command.Reserve) {
 		return
 	}
 	l.Status = lease.Pending
-	l.ExternalName, l.Internal = m.ExternalName, m.Internal
+	l.SetCredential(m.ExternalName, m.Internal)
 	l.IssueTime, l.ExpireTime = c.now, c.now.Add(time.Duration(max(m.Deadline, 1)))
 	c.insert(l)
 	c.notePressures(r)
@@ -113,7 +110,7 @@ func (c *core) applyReserve(r *Result, m *command.Reserve) {
 }
 
 func (c *core) applyActivate(r *Result, m *command.Activate) {
-	rec := c.leases[m.Id]
+	rec := c.leases.Get(m.Id)
 	if rec == nil {
 		r.Err = lease.ErrLeaseNotFound
 		return
@@ -141,7 +138,7 @@ func (c *core) activate(r *Result, rec *record, internal []byte, limit time.Dura
 		return err
 	}
 	if len(internal) > 0 {
-		l.Internal = internal
+		l.SetCredential(l.ExternalName(), internal)
 	}
 	l.Fence = c.seq
 	c.replace(rec, &l)
@@ -154,7 +151,7 @@ func (c *core) activate(r *Result, rec *record, internal []byte, limit time.Dura
 
 // applyRenew decides a renewal at the log time of the entry. The order in the log decides, not what its proposer saw (S3, S7).
 func (c *core) applyRenew(r *Result, m *command.Renew) {
-	rec := c.leases[m.Id]
+	rec := c.leases.Get(m.Id)
 	if rec == nil || rec.Lease.Namespace != m.Namespace || rec.Lease.Status == lease.Pending {
 		r.Err = lease.ErrLeaseNotFound
 		return

@@ -13,14 +13,14 @@ import (
 // idempotent.
 func (c *core) applyRevoke(r *Result, m *command.Revoke) {
 	for _, id := range m.Ids {
-		rec := c.leases[id]
+		rec := c.leases.Get(id)
 		if rec == nil || rec.Lease.Namespace != m.Namespace {
 			continue
 		}
 		if job := c.end(rec, lease.Cause(m.Cause), 0, m.Force); job != nil {
 			r.Job = job
 		}
-		if c.leases[id] == rec {
+		if c.leases.Get(id) == rec {
 			c.requestRetry(rec.Lease, maxRequestedRetriesOfMount)
 		}
 		r.Count++
@@ -42,7 +42,7 @@ func (c *core) applyRetryRevocations(r *Result, m *command.RetryRevocations) {
 		limit = maxRequestedRetriesOfMount
 	}
 	for _, id := range m.Ids {
-		rec := c.leases[id]
+		rec := c.leases.Get(id)
 		if rec == nil || rec.Lease.Namespace != m.Namespace || rec.Lease.Kind != lease.Target || rec.Lease.Ending == nil ||
 			rec.Lease.Ending.Claim != 0 || c.awaitsCreator(rec.Lease) || isSuspended(rec.Lease) {
 			continue
@@ -65,7 +65,7 @@ func (c *core) applyExpire(r *Result, m *command.Expire) {
 		return
 	}
 	for _, ref := range m.Leases {
-		rec := c.leases[ref.Id]
+		rec := c.leases.Get(ref.Id)
 		if rec == nil || rec.Lease.Ending != nil || uint64(rec.Lease.Generation) != ref.Generation || !rec.Lease.Expired(c.now) {
 			continue
 		}
@@ -156,7 +156,7 @@ func (c *core) applyClaim(r *Result, m *command.Claim) {
 		return
 	}
 	for _, id := range m.Ids {
-		rec := c.leases[id]
+		rec := c.leases.Get(id)
 		if rec == nil || rec.Lease.Kind != lease.Target || rec.Lease.Ending == nil ||
 			rec.Lease.Ending.NextAttempt > c.now || c.frozen(rec.Lease.MountID, c.now) || isSuspended(rec.Lease) || c.suspend(rec) {
 			continue
@@ -172,7 +172,7 @@ func (c *core) applyClaim(r *Result, m *command.Claim) {
 
 // claimedBy returns the lease whose running attempt is claim, or nil. So the outcomes of older attempts change nothing.
 func (c *core) claimedBy(id string, claim uint64) *record {
-	rec := c.leases[id]
+	rec := c.leases.Get(id)
 	if rec == nil || rec.Lease.Ending == nil || claim == 0 || rec.Lease.Ending.Claim != claim {
 		return nil
 	}

@@ -22,7 +22,7 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 		r.Err = err
 	case !nameable(t) || t.NumUses < 0:
 		r.Err = lease.Errorf(lease.Invalid, "a token needs a hash, an accessor, a lease ID and no negative number of uses")
-	case c.tokenByHash[t.Hash] != nil || c.accessors[t.Accessor] != "" || c.leases[t.LeaseID] != nil:
+	case c.tokenByHash[t.Hash] != nil || c.accessors[t.Accessor] != "" || c.leases.Get(t.LeaseID) != nil:
 		r.Err = lease.Errorf(lease.Invalid, "cannot create a token with a duplicate ID")
 	case t.Parent != "" && (c.tokenByHash[t.Parent] == nil || !c.tokenAlive(c.tokenByHash[t.Parent], c.now)):
 		r.Err = lease.Errorf(lease.Invalid, "parent token lookup failed: no parent found")
@@ -37,10 +37,11 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 		limit = lease.MinLimit(limit, time.Duration(m.MaxTtl))
 	}
 	l := &lease.Lease{
-		ID: t.LeaseID, Path: t.Path, Owner: t.Hash, Status: lease.Active, Renewable: t.Renewable, Data: m.Data, TTL: time.Duration(m.Ttl),
+		ID: t.LeaseID, Owner: t.Hash, Status: lease.Active, Renewable: t.Renewable, Data: m.Data, TTL: time.Duration(m.Ttl),
 		Source:    c.sources.of(lease.Source{Namespace: t.Namespace, MountID: mount.ID, Role: t.Role, Kind: lease.OfToken, MaxTTL: limit, Period: t.Period}),
 		IssueTime: c.now, Seq: c.seq, Fence: c.seq, Address: c.addressOf(m.Address, c.tokenByHash[t.Parent]),
 	}
+	l.With(lease.Details{Path: t.Path})
 	if r.Err = c.admit(r, l, t, m.QuotaExempt || t.Root()); r.Err != nil {
 		return
 	}
@@ -99,7 +100,7 @@ func (c *core) applyRenewToken(r *Result, m *command.RenewToken) {
 		r.Err = lease.ErrTokenNotFound
 		return
 	}
-	rec := c.leases[t.LeaseID]
+	rec := c.leases.Get(t.LeaseID)
 	if r.Err = c.renewable(rec.Lease); r.Err != nil {
 		return
 	}
@@ -115,7 +116,7 @@ func (c *core) applyUseToken(r *Result, m *command.UseToken) {
 		r.Err = lease.ErrDenied
 		return
 	}
-	rec := c.leases[t.LeaseID]
+	rec := c.leases.Get(t.LeaseID)
 	if t.NumUses == 0 {
 		r.Token, r.Lease = t, rec.Lease
 		return
@@ -152,7 +153,7 @@ func (c *core) endToken(t *lease.Token, cause lease.Cause, force, spareChildren 
 		return nil
 	}
 	if c.owners[t.Hash] == nil && c.firstChild(t.Hash) == "" {
-		c.countEnd(c.leases[t.LeaseID].Lease, cause)
+		c.countEnd(c.leases.Get(t.LeaseID).Lease, cause)
 		c.dropToken(t, cause)
 		return nil
 	}
@@ -170,7 +171,7 @@ func (c *core) markRevoked(t *lease.Token, j *lease.Job, spareChildren bool) {
 	next := *t
 	next.RevokedBy, next.OrphansChildren = j.ID, spareChildren
 	c.putToken(&next)
-	rec := c.leases[t.LeaseID]
+	rec := c.leases.Get(t.LeaseID)
 	l := *rec.Lease
 	c.countEnd(rec.Lease, j.Cause)
 	l.Status, l.Fence = lease.Revoking, c.seq
@@ -181,11 +182,11 @@ func (c *core) markRevoked(t *lease.Token, j *lease.Job, spareChildren bool) {
 
 // dropToken removes a token without dependants, and its lease. cause is why it ends, unless it has ended before.
 func (c *core) dropToken(t *lease.Token, cause lease.Cause) {
-	if rec := c.leases[t.LeaseID]; rec != nil {
+	if rec := c.leases.Get(t.LeaseID); rec != nil {
 		c.noteGone(rec.Lease, cause, journal.Revoked)
 	}
 	c.removeToken(t)
-	if rec := c.leases[t.LeaseID]; rec != nil {
+	if rec := c.leases.Get(t.LeaseID); rec != nil {
 		c.remove(rec)
 	}
 }

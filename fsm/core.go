@@ -4,6 +4,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/leasehold/leasehold/fsm/dueindex"
+	"github.com/leasehold/leasehold/fsm/hashindex"
 	"github.com/leasehold/leasehold/fsm/prefixtree"
 	"github.com/leasehold/leasehold/lease"
 )
@@ -44,6 +45,9 @@ type record struct {
 
 	node *prefixtree.Node // the node that counts the lease
 }
+
+// Key implements hashindex.Keyed.
+func (r *record) Key() string { return r.Lease.ID }
 
 // owned is the list of an owner's secrets that have not ended, oldest first. Sweeps follow this order, so it must be the same on
 // every node.
@@ -94,7 +98,7 @@ type core struct {
 	quotas            quotas
 
 	// Derived state.
-	leases         map[string]*record
+	leases         *hashindex.Index[*record] // by ID
 	tokenByHash    map[string]*lease.Token
 	accessors      map[string]string // token hash by accessor
 	accOrder       *accTree          // by (namespace, accessor)
@@ -151,7 +155,7 @@ func newCore(host *State) *core {
 			}
 			return a.ID < b.ID
 		}, opts),
-		leases:      make(map[string]*record),
+		leases:      hashindex.New[*record](),
 		tokenByHash: make(map[string]*lease.Token),
 		accessors:   make(map[string]string),
 		policySets:  make(map[string]*policySet),
@@ -182,7 +186,7 @@ func nsKey(namespace, name string) string { return namespace + "\x00" + name }
 // insert stores a lease whose ID is new.
 func (c *core) insert(l *lease.Lease) {
 	r := &record{Entry: dueindex.Entry{Lease: l}}
-	c.leases[l.ID] = r
+	c.leases.Set(r)
 	c.tree.records.Set(r)
 	c.counts.add(l, 1)
 	c.sealed.lease(l, 1)
@@ -234,7 +238,7 @@ func (c *core) remove(r *record) {
 	c.sealed.lease(l, -1)
 	c.prefixes.Remove(r.node, l)
 	c.tree.records.Delete(r)
-	delete(c.leases, l.ID)
+	c.leases.Delete(l.ID)
 	c.host.watch.leaseChanged(l.ID)
 	if m, ok := c.mounts.Get(l.MountID); ok && m.Tainted != 0 {
 		c.dropEmptyMount(m)

@@ -69,8 +69,8 @@ func (c *core) notePath(l *lease.Lease) {
 	key := roleKey{l.MountID, l.Role}
 	switch path, known := c.rolePaths[key]; {
 	case !known:
-		c.rolePaths[key] = l.Path
-	case path != l.Path && path != "":
+		c.rolePaths[key] = l.Path()
+	case path != l.Path() && path != "":
 		c.rolePaths[key] = ""
 	}
 }

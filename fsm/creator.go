@@ -49,7 +49,7 @@ func (c *core) whyEnded(id string) *lease.Error {
 // applyResume makes the caller of this command the creator. It uses two sequence numbers: the creator's calls carry the first
 // one, and the lease gets the second, so that all later calls to the target, renewals too, have a higher fencing index.
 func (c *core) applyResume(r *Result, cmd *command.Resume) {
-	rec := c.leases[cmd.Id]
+	rec := c.leases.Get(cmd.Id)
 	switch {
 	case rec == nil:
 		r.Err = lease.ErrRollingBack
@@ -76,7 +76,7 @@ func (c *core) applyResume(r *Result, cmd *command.Resume) {
 
 // leaseOfCreator returns the lease, provided that fence belongs to its latest creator.
 func (c *core) leaseOfCreator(id string, fence uint64) (*record, *lease.Error) {
-	rec := c.leases[id]
+	rec := c.leases.Get(id)
 	if rec == nil {
 		return nil, lease.ErrLeaseNotFound
 	}
@@ -121,7 +121,8 @@ func (c *core) applyComplete(r *Result, m *command.Complete) {
 	case lease.Active:
 		if len(m.Internal) > 0 {
 			l := *rec.Lease
-			l.Internal, l.Fence = m.Internal, c.seq
+			l.SetCredential(l.ExternalName(), m.Internal)
+			l.Fence = c.seq
 			c.replace(rec, &l)
 		}
 	default:

@@ -82,7 +82,7 @@ func (c *core) selfAlive(t *lease.Token, now lease.Time) bool {
 	if t.RevokedBy != 0 {
 		return false
 	}
-	r := c.leases[t.LeaseID]
+	r := c.leases.Get(t.LeaseID)
 	if r == nil || r.Lease.Status != lease.Active {
 		return false
 	}

@@ -27,12 +27,12 @@ func (c *core) checkLeases() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	want, claimed, irrevocable := newCounters(), map[string]struct{}{}, 0
-	if c.tree.records.Len() != len(c.leases) {
-		fail("%d leases in the tree, %d in the map", c.tree.records.Len(), len(c.leases))
+	if c.tree.records.Len() != c.leases.Len() {
+		fail("%d leases in the tree, %d in the map", c.tree.records.Len(), c.leases.Len())
 	}
 	c.tree.records.Scan(func(r *record) bool {
 		l := r.Lease
-		if c.leases[l.ID] != r {
+		if c.leases.Get(l.ID) != r {
 			fail("%s: tree and map hold different records", l.ID)
 			return true
 		}
@@ -84,8 +84,8 @@ func compareCounts(got, want *counters) error {
 
 // checkDue checks that every lease with a due time is found in time.
 func (c *core) checkDue() error {
-	entries := make(map[string]*dueindex.Entry, len(c.leases))
-	for id, r := range c.leases {
+	entries := make(map[string]*dueindex.Entry, c.leases.Len())
+	for id, r := range c.leases.All() {
 		entries[id] = &r.Entry
 	}
 	return c.due.Check(entries, c.thawed)
@@ -94,7 +94,7 @@ func (c *core) checkDue() error {
 func (c *core) checkOwners() error {
 	var errs []error
 	want := map[string][]*record{}
-	for _, r := range c.leases {
+	for _, r := range c.leases.All() {
 		if r.Lease.Owner != "" && r.Lease.Kind != lease.OfToken && r.Lease.Ending == nil {
 			want[r.Lease.Owner] = append(want[r.Lease.Owner], r)
 			if c.tokenByHash[r.Lease.Owner] == nil {
@@ -133,7 +133,7 @@ func (c *core) checkJobs() error {
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	left, failed := map[uint64]int{}, map[uint64]int{}
 	elsewhere := 0
-	for _, r := range c.leases {
+	for _, r := range c.leases.All() {
 		e := r.Lease.Ending
 		if e == nil || e.Job == 0 {
 			continue

@@ -21,7 +21,7 @@ func (c *core) checkTokens() error {
 		if t.Hash != hash || c.tokenByHash[hash] != t || c.accessors[t.Accessor] != hash {
 			fail("token %s: indexes differ", hash)
 		}
-		r := c.leases[t.LeaseID]
+		r := c.leases.Get(t.LeaseID)
 		if r == nil || r.Lease.Kind != lease.OfToken || r.Lease.Owner != hash {
 			fail("token %s has no lease", hash)
 			return true
@@ -70,7 +70,7 @@ func (c *core) checkTokens() error {
 	if c.children.Len() != children {
 		fail("%d children, want %d", c.children.Len(), children)
 	}
-	for id, r := range c.leases {
+	for id, r := range c.leases.All() {
 		if t := c.tokenByHash[r.Lease.Owner]; r.Lease.Kind == lease.OfToken && (t == nil || t.LeaseID != id) {
 			fail("%s is the lease of no token", id)
 		}
@@ -100,7 +100,7 @@ func (c *core) checkMounts() error {
 	if len(c.mountPaths) != c.mounts.Len() {
 		fail("%d mount paths, %d mounts", len(c.mountPaths), c.mounts.Len())
 	}
-	for id, r := range c.leases {
+	for id, r := range c.leases.All() {
 		m, ok := c.mounts.Get(r.Lease.MountID)
 		if !ok {
 			fail("%s has lost its mount", id)
@@ -216,7 +216,7 @@ func (c *core) checkIdempotency() error {
 	}
 	var err error
 	c.creators.Scan(func(id string, m creator) bool {
-		if r := c.leases[id]; r == nil || m.done() || m.key != "" && r.Lease.Status == lease.Active {
+		if r := c.leases.Get(id); r == nil || m.done() || m.key != "" && r.Lease.Status == lease.Active {
 			err = fmt.Errorf("a creator of %s is remembered: %+v", id, m)
 		}
 		return err == nil

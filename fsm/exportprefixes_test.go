@@ -191,7 +191,7 @@ func (c *core) checkPrefixes() error {
 	v := &View{c}
 	errs := []error{v.CheckStats()}
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	for id, r := range c.leases {
+	for id, r := range c.leases.All() {
 		effective, counted := c.effectiveStatus(r.Lease, c.now), c.naiveStatus(r.Lease, c.now)
 		if t := c.tokenByHash[r.Lease.Owner]; effective != counted && !c.coveredBySearch(r.Lease) &&
 			(effective != lease.Revoking || t == nil || c.tokenAlive(t, c.now)) {

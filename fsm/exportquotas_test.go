@@ -43,13 +43,13 @@ func (c *core) checkQuotas() error {
 
 // naiveUse counts the leases of a quota by looking at all of them.
 func (c *core) naiveUse(q *Quota, now lease.Time) (n int) {
-	for _, r := range c.leases {
+	for _, r := range c.leases.All() {
 		l := r.Lease
 		byStatus := l.Ending == nil
 		byTime := c.naiveStatus(l, now-now%lease.Time(time.Second)) <= lease.Active
 		m, _ := c.mounts.Get(l.MountID)
 		switch {
-		case l.Path == lease.WrappingPath, !c.naivelyIn(q, l.Namespace):
+		case l.Path() == lease.WrappingPath, !c.naivelyIn(q, l.Namespace):
 		case q.IncludeSecrets:
 			of, _ := c.mounts.Get(q.MountID)
 			if byStatus && c.requester(l).Login == (lease.Login{Auth: of.Path, Role: q.Role}) {
@@ -80,7 +80,7 @@ func (v *View) NaiveQuotaFull(cmd Command, now lease.Time) bool {
 	grant := func(g *command.Grant) {
 		l.ID, l.Namespace, l.MountID = g.Id, g.Namespace, g.MountId
 		if t := c.tokenByHash[g.Owner]; t != nil {
-			login = c.requester(c.leases[t.LeaseID].Lease).Login
+			login = c.requester(c.leases.Get(t.LeaseID).Lease).Login
 		}
 	}
 	switch m := cmd.(type) {

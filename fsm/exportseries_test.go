@@ -10,9 +10,9 @@ import (
 // checkSeries compares the series of all leases and those of the principals with the leases.
 func (c *core) checkSeries() error {
 	var errs []error
-	all := make([]*record, 0, len(c.leases))
+	all := make([]*record, 0, c.leases.Len())
 	by := make(map[principalKey][]*record)
-	for _, r := range c.leases {
+	for _, r := range c.leases.All() {
 		all = append(all, r)
 		who := c.requester(r.Lease)
 		key := principalKey{r.Lease.Namespace, who.DisplayName, who.Login}
@@ -38,7 +38,7 @@ func (c *core) checkSeries() error {
 		errs = append(errs, fmt.Errorf("%d logins, want %d", len(c.principals.logins), len(logins)))
 	}
 	for ns, of := range c.principals.names {
-		for _, n := range of.largest(len(c.leases)) {
+		for _, n := range of.largest(c.leases.Len()) {
 			if want := named[[2]string{ns, n.displayName}]; n.leases != want {
 				errs = append(errs, fmt.Errorf("%q has %d leases, want %d", n.displayName, n.leases, want))
 			}

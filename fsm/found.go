@@ -93,7 +93,7 @@ func (s *sweep) found() bool {
 		if l.Kind == lease.OfToken {
 			s.enterToken(s.c.tokenByHash[l.Owner])
 		} else {
-			s.end(s.c.leases[l.ID])
+			s.end(s.c.leases.Get(l.ID))
 		}
 	}
 	return looked > 0

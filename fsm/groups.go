@@ -29,7 +29,7 @@ func (s *State) CountByLabel(namespace, key string) map[string]*Tally {
 		if l.Namespace != namespace {
 			return false
 		}
-		if value, there := l.Labels[key]; there {
+		if value, there := l.Labels()[key]; there {
 			bump(counts, value, l.Status, 1)
 		}
 		return true

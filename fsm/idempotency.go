@@ -41,7 +41,7 @@ func (c *core) leaseOfKey(k *command.Idempotency) (*lease.Lease, *lease.Error) {
 	if err := c.checkAttempt(first, k); err != nil {
 		return nil, err
 	}
-	r := c.leases[first.leaseID]
+	r := c.leases.Get(first.leaseID)
 	if r == nil || c.effectiveStatus(r.Lease, c.now) > lease.Active {
 		return nil, c.whyEnded(first.leaseID)
 	}

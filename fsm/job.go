@@ -232,7 +232,7 @@ func (c *core) dropIfEmpty(sel lease.Selector) {
 // countPrefix returns how many leases prefix covers, computed from their ranks in the tree.
 func (c *core) countPrefix(namespace, prefix string) int {
 	n := 0
-	if r := c.leases[prefix]; r != nil && r.Lease.Namespace == namespace {
+	if r := c.leases.Get(prefix); r != nil && r.Lease.Namespace == namespace {
 		n = 1
 	}
 	from := c.rank(namespace, prefix+"/")

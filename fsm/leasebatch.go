@@ -71,7 +71,7 @@ func (b *leaseBatch) decode() {
 }
 
 // settle stores the leases of all batches but the last ones, whose number is left. If that is 0, it stores those that are being
-// collected, too, and makes all accessible.
+// collected, too.
 func (l *loader) settle(left int) error {
 	if left == 0 {
 		l.decode()
@@ -86,9 +86,6 @@ func (l *loader) settle(left int) error {
 		for i, v := range b.leases {
 			l.lease(v, b.addresses[i])
 		}
-	}
-	if left == 0 {
-		l.index()
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ func (c *core) matches(l *lease.Lease, k *lease.Criteria) bool {
 	if k.DisplayName == "" && k.Login == (lease.Login{}) {
 		return true
 	}
-	r := c.leases[l.ID] // nil: it is gone, and a reader still has it
+	r := c.leases.Get(l.ID) // nil: it is gone, and a reader still has it
 	return r != nil && requesterMatches(r, k)
 }
 
@@ -27,7 +27,7 @@ func selfMatches(l *lease.Lease, k *lease.Criteria) bool {
 	case k.Address.IsValid() && (l.Address == nil || !k.Address.Contains(*l.Address)):
 		return false
 	case k.Label != "":
-		value, there := l.Labels[k.Label]
+		value, there := l.Labels()[k.Label]
 		return there && value == k.Value
 	}
 	return true

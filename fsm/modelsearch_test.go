@@ -54,7 +54,7 @@ func finds(v *fsm.View, l *lease.Lease, k *lease.Criteria) bool {
 	return below(k.Prefix, l.ID) && either(k.MountID, l.MountID) && either(k.Role, l.Role) && either(k.Owner, l.Owner) &&
 		either(k.DisplayName, who.DisplayName) && either(k.Login.Auth, who.Auth) && either(k.Login.Role, who.Login.Role) &&
 		(!k.Address.IsValid() || who.Address.IsValid() && k.Address.Contains(who.Address)) &&
-		(k.Label == "" || l.Labels[k.Label] == k.Value)
+		(k.Label == "" || l.Labels()[k.Label] == k.Value)
 }
 
 // compareSearch makes a random search page by page, with few leases looked at by each call, and compares the results with a scan

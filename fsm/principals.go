@@ -103,7 +103,7 @@ func (ps *principals) remove(r *record) {
 func (p *principal) add(l *lease.Lease, delta int) {
 	p.tally[l.Status] += delta
 	p.login.tally[l.Status] += delta
-	if (l.Status == lease.Pending || l.Status == lease.Active) && l.Path != lease.WrappingPath {
+	if (l.Status == lease.Pending || l.Status == lease.Active) && l.Path() != lease.WrappingPath {
 		p.login.living += delta
 	}
 }

@@ -24,7 +24,7 @@ type QuotaUse struct {
 // admit returns why no quota allows a new lease, nil if all do. Holders of wrapping tokens are never refused, since what is wrapped
 // exists already. owner is the token that leases, or the new token itself. The quotas are left in r for notePressures.
 func (c *core) admit(r *Result, l *lease.Lease, owner *lease.Token, exempt bool) *lease.Error {
-	if c.quotas.ofLeases == 0 || l.Path == lease.WrappingPath {
+	if c.quotas.ofLeases == 0 || l.Path() == lease.WrappingPath {
 		return nil
 	}
 	r.governing = c.governing(l, owner)
@@ -52,7 +52,7 @@ func (c *core) marks(q *Quota) (warnAt, calm int) {
 
 // quotaFull returns the error for a lease that a quota refuses. Vault's text comes first.
 func (c *core) quotaFull(q *Quota, l *lease.Lease) *lease.Error {
-	err := lease.Errorf(lease.Limited, "request path %q: lease count quota exceeded", l.Path)
+	err := lease.Errorf(lease.Limited, "request path %q: lease count quota exceeded", l.Path())
 	err.Details = []string{fmt.Sprintf("the quota %q allows %d leases %s, and they are all in use: revoke some or wait until they end. "+
 		"Whoever may update sys/quotas/lease-count/%s can raise the limit", q.Name, q.MaxLeases, c.describePlace(q), q.Name)}
 	return err
@@ -129,7 +129,7 @@ func (c *core) quotaOfHolder(l *lease.Lease, owner *lease.Token) *Quota {
 	var login lease.Login
 	if l.Kind == lease.OfToken {
 		login = c.loginOf(owner, l)
-	} else if r := c.leases[owner.LeaseID]; r != nil {
+	} else if r := c.leases.Get(owner.LeaseID); r != nil {
 		login = r.runs[ofPrincipal].series.by.Login
 	}
 	if login.Role == "" {
@@ -257,7 +257,7 @@ func (v *View) QuotaPlace(q *Quota) string { return v.c.describePlace(q) }
 // Path, MountID, Role and Kind are used.
 func (v *View) QuotaRefuses(l *lease.Lease, token *lease.Token, now lease.Time) (*Quota, *lease.Error) {
 	c := v.c
-	if c.quotas.ofLeases == 0 || l.Path == lease.WrappingPath {
+	if c.quotas.ofLeases == 0 || l.Path() == lease.WrappingPath {
 		return nil, nil
 	}
 	if l.Kind == lease.OfToken {

@@ -60,7 +60,7 @@ func (v *View) QuotaUsers(q *Quota, now lease.Time, limit int) (users []QuotaUse
 		at := s.from + skip
 		for ; at < s.to; at += step {
 			l := c.tree.nth(at)
-			if l.Status > lease.Active || l.Expired(now) || l.Path == lease.WrappingPath {
+			if l.Status > lease.Active || l.Expired(now) || l.Path() == lease.WrappingPath {
 				continue
 			}
 			who := c.requester(l)

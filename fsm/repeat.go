@@ -31,7 +31,7 @@ func (s *sweep) unmatched() bool {
 	s.budget -= len(found)
 	for _, id := range found {
 		s.j.Cursor = id
-		s.end(s.c.leases[id])
+		s.end(s.c.leases.Get(id))
 	}
 	return true
 }

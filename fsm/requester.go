@@ -52,7 +52,7 @@ func (c *core) inheritedLogin(parentHash string) *lease.Login {
 	if parent.Login != nil {
 		return parent.Login
 	}
-	r := c.leases[parent.LeaseID]
+	r := c.leases.Get(parent.LeaseID)
 	if r == nil {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (c *core) requester(l *lease.Lease) lease.Requester {
 	own := l
 	if l.Kind != lease.OfToken {
 		own = nil
-		if r := c.leases[t.LeaseID]; r != nil {
+		if r := c.leases.Get(t.LeaseID); r != nil {
 			own = r.Lease
 		}
 	}
@@ -109,7 +109,7 @@ func (c *core) addressOf(raw []byte, owner *lease.Token) *netip.Addr {
 	}
 	address = address.Unmap()
 	if owner != nil {
-		if r := c.leases[owner.LeaseID]; r != nil && r.Lease.Address != nil && *r.Lease.Address == address {
+		if r := c.leases.Get(owner.LeaseID); r != nil && r.Lease.Address != nil && *r.Lease.Address == address {
 			return r.Lease.Address
 		}
 		if o := c.owners[owner.Hash]; o != nil && o.last.Lease.Address != nil && *o.last.Lease.Address == address {
@@ -145,7 +145,7 @@ func (c *core) removeFromSeries(r *record) {
 func (c *core) principalOf(l *lease.Lease) *principal {
 	if l.Kind != lease.OfToken && l.Ending == nil { // nearly always that of its token
 		if t := c.tokenByHash[l.Owner]; t != nil && t.Namespace == l.Namespace {
-			if r := c.leases[t.LeaseID]; r != nil && r.runs[ofPrincipal] != nil {
+			if r := c.leases.Get(t.LeaseID); r != nil && r.runs[ofPrincipal] != nil {
 				return r.runs[ofPrincipal].series.by
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"io"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -53,7 +52,6 @@ type loader struct {
 	collecting *leaseBatch   // gets the next leases; may be nil
 	batches    []*leaseBatch // not yet stored, in the order of the snapshot
 	leases     []numbered
-	indexed    int                        // number of leases when index ran last
 	seen       map[netip.Addr]*netip.Addr // the addresses of leases, so that equal ones are stored once
 }
 
@@ -232,14 +230,12 @@ func (l *loader) lease(v *lease.Lease, address netip.Addr) {
 	if t := c.tokenByHash[v.Owner]; t != nil {
 		v.Owner, v.ID = t.Hash, shared(t.LeaseID, v.ID)
 	}
-	if strings.HasPrefix(v.ID, v.Path) {
-		v.Path = v.ID[:len(v.Path)]
-	}
 	v.Source = c.sources.of(*v.Source)
 	if address.IsValid() {
 		v.Address = l.address(address)
 	}
 	r := &record{Entry: dueindex.Entry{Lease: v}}
+	c.leases.Set(r)
 	c.tree.records.Load(r)
 	c.counts.add(v, 1)
 	c.notePath(v)
@@ -247,19 +243,6 @@ func (l *loader) lease(v *lease.Lease, address netip.Addr) {
 	c.indexStatus(v, 1)
 	c.due.Update(&r.Entry)
 	l.leases = append(l.leases, numbered{v.Seq, r})
-}
-
-// index makes the leases that were read so far accessible by ID. A map that gets them one after another would be copied each time it
-// is full, which takes longer than anything else here.
-func (l *loader) index() {
-	if l.indexed == len(l.leases) {
-		return
-	}
-	l.indexed = len(l.leases)
-	l.c.leases = make(map[string]*record, len(l.leases))
-	for _, a := range l.leases {
-		l.c.leases[a.rec.Lease.ID] = a.rec
-	}
 }
 
 func shared(have, want string) string {

@@ -79,13 +79,13 @@ func (s *sealedCounts) count(blob []byte, delta int) {
 }
 
 func (s *sealedCounts) lease(l *lease.Lease, delta int) {
-	s.count(l.Internal, delta)
+	s.count(l.Internal(), delta)
 	s.count(l.Data, delta)
 }
 
 // move replaces old by l in the counts. Most changes of a lease do not affect its secrets.
 func (s *sealedCounts) move(old, l *lease.Lease) {
-	if !bytes.Equal(old.Internal, l.Internal) || !bytes.Equal(old.Data, l.Data) {
+	if !bytes.Equal(old.Internal(), l.Internal()) || !bytes.Equal(old.Data, l.Data) {
 		s.lease(old, -1)
 		s.lease(l, 1)
 	}
@@ -174,19 +174,19 @@ func (c *core) reseal(v *command.Resealed) bool {
 		c.putAudit(&next)
 		return true
 	case SealedInternal, SealedData:
-		rec := c.leases[v.Id]
+		rec := c.leases.Get(v.Id)
 		if rec == nil {
 			return false
 		}
 		next := *rec.Lease
-		field := &next.Internal
-		if SealedKind(v.Kind) == SealedData {
-			field = &next.Data
-		}
-		if !fits(*field) {
+		switch kind := SealedKind(v.Kind); {
+		case kind == SealedData && fits(next.Data):
+			next.Data = v.Value
+		case kind == SealedInternal && fits(next.Internal()):
+			next.SetCredential(next.ExternalName(), v.Value)
+		default:
 			return false
 		}
-		*field = v.Value
 		c.replace(rec, &next)
 		return true
 	}
@@ -252,7 +252,7 @@ func (v *View) EachOutdated(from SealedCursor, limit int, fn func(SealedValue) b
 			from.ns, from.key, end = l.Namespace, l.ID, false
 			return false
 		}
-		more = outdated(SealedValue{Kind: SealedInternal, ID: l.ID, Value: l.Internal})
+		more = outdated(SealedValue{Kind: SealedInternal, ID: l.ID, Value: l.Internal()})
 		more = outdated(SealedValue{Kind: SealedData, ID: l.ID, Value: l.Data}) && more
 		return true
 	})

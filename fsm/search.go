@@ -126,7 +126,7 @@ func (q *searching) wanted(r *record) bool {
 // sorted returns the page of results that few leases contain.
 func (q *searching) sorted(few []*lease.Lease) Found {
 	few = slices.DeleteFunc(few, func(l *lease.Lease) bool {
-		return q.After != (Position{}) && q.compare(q.position(l), q.After) <= 0 || !q.wanted(q.c.leases[l.ID])
+		return q.After != (Position{}) && q.compare(q.position(l), q.After) <= 0 || !q.wanted(q.c.leases.Get(l.ID))
 	})
 	slices.SortFunc(few, func(a, b *lease.Lease) int { return q.compare(q.position(a), q.position(b)) })
 	few = slices.Compact(few) // some sources return a lease twice
@@ -221,7 +221,7 @@ func (q *searching) byEnd() {
 			step = q.c.due.EndsAfter(lease.Time(from.Key), from.ID, size)
 		}
 		for _, l := range step {
-			if !q.Descending && l.ExpireTime >= until || q.Descending && l.ExpireTime <= q.ExpiresAfter || !q.visit(q.c.leases[l.ID]) {
+			if !q.Descending && l.ExpireTime >= until || q.Descending && l.ExpireTime <= q.ExpiresAfter || !q.visit(q.c.leases.Get(l.ID)) {
 				return
 			}
 		}

@@ -48,7 +48,7 @@ func (q *searching) fromOwner() source {
 		s.count += o.count
 	}
 	s.each = func(fn func(*lease.Lease) bool) {
-		if r := q.c.leases[t.LeaseID]; r != nil {
+		if r := q.c.leases.Get(t.LeaseID); r != nil {
 			fn(r.Lease)
 		}
 		if o != nil {
@@ -95,7 +95,7 @@ func (q *searching) fromPath() source {
 
 func (q *searching) below(prefix string) func(fn func(*lease.Lease) bool) {
 	return func(fn func(*lease.Lease) bool) {
-		if r := q.c.leases[prefix]; r != nil && prefix != "" {
+		if r := q.c.leases.Get(prefix); r != nil && prefix != "" {
 			fn(r.Lease)
 		}
 		below := prefix + "/"
@@ -195,7 +195,7 @@ func (c *core) eachDependent(hash string, fn func(*lease.Lease) bool) bool {
 	}
 	more := true
 	(&View{c}).Children(hash, func(child string) bool {
-		more = fn(c.leases[c.tokenByHash[child].LeaseID].Lease) && c.eachDependent(child, fn)
+		more = fn(c.leases.Get(c.tokenByHash[child].LeaseID).Lease) && c.eachDependent(child, fn)
 		return more
 	})
 	return more

@@ -29,7 +29,7 @@ func TestLoginsShareNames(t *testing.T) {
 			for what, pair := range map[string][2]string{
 				"the display name": {one.DisplayName, two.DisplayName}, "the role": {one.Role, two.Role},
 				"the lease's role": {one.Role, second.Role}, "the ID": {one.LeaseID, first.ID},
-				"the token's path": {one.LeaseID, one.Path}, "the lease's path": {first.ID, first.Path},
+				"the token's path": {one.LeaseID, one.Path}, "the lease's path": {first.ID, first.Path()},
 			} {
 				if unsafe.StringData(pair[0]) != unsafe.StringData(pair[1]) {
 					t.Errorf("%s: %s is in memory twice", name, what)

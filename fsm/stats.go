@@ -27,7 +27,7 @@ var ExpirySpans = prefixtree.ExpirySpans
 // of a search were revoked keep their earlier status in the counts until a sweep has reached them. SweepingTokenJobs reports such sweeps.
 func (v *View) Stats(namespace, prefix string, now lease.Time, after string, limit int) Stats {
 	q := prefixtree.Query{Namespace: namespace, Path: strings.TrimSuffix(prefix, "/"), Second: now.Second(), After: after, Limit: limit}
-	if r := v.c.leases[q.Path]; r != nil && r.Lease.Namespace == namespace {
+	if r := v.c.leases.Get(q.Path); r != nil && r.Lease.Namespace == namespace {
 		q.Lease, q.Node = r.Lease, r.node
 	}
 	return v.c.prefixes.Stats(q)
@@ -90,7 +90,7 @@ func (c *core) detachCovered(sel lease.Selector) {
 func (c *core) detachPath(namespace, path string) {
 	c.prefixes.Detach(namespace, prefixtree.InMount, path)
 	c.prefixes.Detach(namespace, prefixtree.OutsideMount, path)
-	if r := c.leases[path]; path != "" && r != nil && r.Lease.Namespace == namespace && r.node != nil {
+	if r := c.leases.Get(path); path != "" && r != nil && r.Lease.Namespace == namespace && r.node != nil {
 		r.node = c.prefixes.DetachLease(r.node, r.Lease)
 	}
 }

@@ -75,7 +75,7 @@ func (s *sweep) batch() bool {
 	}
 	more := true
 	if s.j.Cursor == "" { // the prefix may be exactly the ID of one lease
-		if rec := s.c.leases[prefix]; rec != nil && rec.Lease.Namespace == namespace {
+		if rec := s.c.leases.Get(prefix); rec != nil && rec.Lease.Namespace == namespace {
 			more = take(rec.Lease)
 		}
 		s.j.Cursor = max(s.j.Cursor, below)
@@ -95,7 +95,7 @@ func (s *sweep) batch() bool {
 		case l.Kind == lease.OfToken:
 			s.enterToken(s.c.tokenByHash[l.Owner])
 		default:
-			s.end(s.c.leases[l.ID])
+			s.end(s.c.leases.Get(l.ID))
 		}
 	}
 	return len(found) > 0
@@ -140,7 +140,7 @@ func (s *sweep) end(rec *record) {
 		s.endedLeases = append(s.endedLeases, rec.Lease)
 	}
 	switch {
-	case s.c.leases[l.ID] == nil:
+	case s.c.leases.Get(l.ID) == nil:
 		s.j.Done++
 	case s.j.Paused || s.j.Rate > 0:
 		s.c.pace(rec, s.j)
@@ -159,7 +159,7 @@ func (s *sweep) enterToken(t *lease.Token) {
 // name may have been used again.
 func (s *sweep) token(hash string) *lease.Token {
 	t := s.c.tokenByHash[hash]
-	if t == nil || s.c.leases[t.LeaseID].Lease.Seq > s.j.Covers() {
+	if t == nil || s.c.leases.Get(t.LeaseID).Lease.Seq > s.j.Covers() {
 		return nil
 	}
 	return t
@@ -208,6 +208,6 @@ func (s *sweep) tree() {
 	if t.Hash == j.TokenRoot {
 		j.TokenRoot, j.TokenCursor = "", ""
 	}
-	s.endedLeases = append(s.endedLeases, c.leases[t.LeaseID].Lease)
+	s.endedLeases = append(s.endedLeases, c.leases.Get(t.LeaseID).Lease)
 	c.dropToken(t, j.Cause)
 }

@@ -49,7 +49,7 @@ func (s *sweep) tidy() bool {
 	})
 	s.budget -= looked
 	for _, l := range found {
-		s.end(s.c.leases[l.ID])
+		s.end(s.c.leases.Get(l.ID))
 	}
 	return looked > 0
 }

@@ -40,7 +40,7 @@ func (v *View) Cluster() Cluster { return v.c.cluster }
 
 // Lease returns a lease by ID, from any namespace, or nil.
 func (v *View) Lease(id string) *lease.Lease {
-	if r := v.c.leases[id]; r != nil {
+	if r := v.c.leases.Get(id); r != nil {
 		return r.Lease
 	}
 	return nil

@@ -137,7 +137,7 @@ func describeFound(f *lessor.FoundLease, now lease.Time) *client.FoundLease {
 	l := f.Lease
 	d := &client.FoundLease{ID: l.ID, Mount: f.Mount, Role: l.Role, Status: f.EffectiveStatus.String(), IssueTime: timeOrNil(l.IssueTime),
 		ExpireTime: timeOrNil(l.ExpireTime), TTL: int64(l.Remaining(now).Seconds()), Renewals: int(l.Generation), LastRenewal: timeOrNil(l.LastRenewal),
-		Renewable: f.EffectiveStatus == lease.Active && l.Renewable && l.ExpireTime != 0, Labels: l.Labels, Requester: describeRequester(f.From)}
+		Renewable: f.EffectiveStatus == lease.Active && l.Renewable && l.ExpireTime != 0, Labels: l.Labels(), Requester: describeRequester(f.From)}
 	if f.EffectiveStatus != lease.Active {
 		d.TTL = min(d.TTL, 0)
 	}

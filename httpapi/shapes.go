@@ -30,8 +30,8 @@ func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 	l := f.Lease
 	look := &client.LeaseLookup{
 		ID: l.ID, IssueTime: l.IssueTime.Std(), ExpireTime: timeOrNil(l.ExpireTime), LastRenewal: timeOrNil(l.LastRenewal),
-		TTL: int64(f.TTL / time.Second), Renewable: f.Renewable, Path: l.Path, Status: f.EffectiveStatus.String(),
-		NamespacePath: f.NamespacePath, Role: l.Role, Labels: l.Labels, Requester: describeRequester(f.From),
+		TTL: int64(f.TTL / time.Second), Renewable: f.Renewable, Path: l.Path(), Status: f.EffectiveStatus.String(),
+		NamespacePath: f.NamespacePath, Role: l.Role, Labels: l.Labels(), Requester: describeRequester(f.From),
 	}
 	look.LastRenewalTime = look.LastRenewal
 	if e := l.Ending; e != nil {

@@ -68,12 +68,12 @@ const (
 // Lease is the right to use something until a certain time. Stored values are immutable.
 type Lease struct {
 	ID      string // "<mount><path>/<random>"; in a child namespace it ends in ".<namespace id>"
-	Path    string // path that the secret was requested from, mount included
 	*Source        // never nil
 	// Owner is the hash of the token that requested the lease. For Kind OfToken it is the token's own hash.
 	Owner     string
 	Status    Status // as stored; a job that covers the lease may already have ended it (fsm.View.EffectiveStatus)
 	Renewable bool
+	pathLen   uint16 // of the path, if the ID begins with it
 	// Generation grows by one with every renewal, so it is also their number. Conditional commands compare it.
 	Generation uint32
 
@@ -88,10 +88,8 @@ type Lease struct {
 
 	Address *netip.Addr // of the client that requested it; nil: unknown. Leases of one token share the value
 
-	ExternalName string            // name of the credential at its target; Kind Target only
-	Internal     []byte            // sealed: what is needed to destroy the credential
-	Data         []byte            // sealed: the data that it was issued with, if that is kept for its owner
-	Labels       map[string]string // not sealed, shown by lookup
+	Data    []byte   // sealed: the data that it was issued with, if that is kept for its owner
+	details *Details // nil: there are none to store
 
 	Ending *Ending // nil until something ends the lease
 }

@@ -21,7 +21,7 @@ func checkNoOrphans(t *testing.T, w *lessortest.World) {
 	w.State.Read(func(v *fsm.View) {
 		v.Ascend("", "", func(le *lease.Lease) bool {
 			if le.Kind == lease.Target && v.EffectiveStatus(le, w.Clock.Now()) == lease.Active {
-				owned = append(owned, le.ExternalName)
+				owned = append(owned, le.ExternalName())
 			}
 			return true
 		})
@@ -113,7 +113,7 @@ func TestRenewCrashAtEachStep(t *testing.T) {
 func checkLimit(t *testing.T, w *lessortest.World, id string) {
 	t.Helper()
 	le := w.Lease(id)
-	if until := w.Fake.Until(le.ExternalName); until.Before(le.ExpireTime.Std()) {
+	if until := w.Fake.Until(le.ExternalName()); until.Before(le.ExpireTime.Std()) {
 		t.Errorf("the target's limit %s is before the lease's end %s", until, le.ExpireTime)
 	}
 }

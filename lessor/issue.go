@@ -119,7 +119,7 @@ func (l *Lessor) grant(r engines.Request, plan *backend.Plan, random string) (*c
 // leaseRequest describes a lease for the quotas.
 func leaseRequest(r engines.Request, g *command.Grant) quotas.LeaseRequest {
 	source := &lease.Source{Namespace: g.Namespace, MountID: g.MountId, Role: g.Role}
-	return quotas.LeaseRequest{Lease: &lease.Lease{ID: g.Id, Path: g.Path, Source: source},
+	return quotas.LeaseRequest{Lease: (&lease.Lease{ID: g.Id, Source: source}).With(lease.Details{Path: g.Path}),
 		Owner: r.Token, Caller: r.Token, Exempt: &g.QuotaExempt, Keyed: g.Idempotency != nil}
 }
 
@@ -228,7 +228,7 @@ func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Durati
 	defer cancel()
 	ctx, span := telemetry.BeginBackend(ctx, "create", i.r.Mount.Type)
 	made, err := i.target.Create(ctx, &backend.Intent{
-		LeaseID: le.ID, ExternalName: le.ExternalName, Role: le.Role, Generation: uint64(le.Generation), Fence: le.Fence,
+		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Generation: uint64(le.Generation), Fence: le.Fence,
 		TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: i.plan.Internal, Request: i.req,
 		Living: le.Status == lease.Active,
 	})

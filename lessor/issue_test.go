@@ -26,7 +26,7 @@ func TestIssuePlain(t *testing.T) {
 	if !regexp.MustCompile(`^locks/build/42/[0-9A-Za-z]{24}$`).MatchString(got.Lease.ID) {
 		t.Errorf("got lease ID %q, want the path and 24 base62 characters", got.Lease.ID)
 	}
-	if got.Duration != 10*time.Minute || !got.Lease.Renewable || got.Data["host"] != "ci-7" || got.Lease.Labels["team"] != "core" {
+	if got.Duration != 10*time.Minute || !got.Lease.Renewable || got.Data["host"] != "ci-7" || got.Lease.Labels()["team"] != "core" {
 		t.Errorf("got %+v (lease %+v)", got, got.Lease)
 	}
 	if strings.Contains(string(got.Lease.Data), "ci-7") {
@@ -66,19 +66,19 @@ func TestIssueTarget(t *testing.T) {
 		t.Errorf("got %+v", le)
 	}
 	random := got.Lease.ID[strings.LastIndexByte(got.Lease.ID, '/')+1:]
-	if !regexp.MustCompile(`^lh-[0-9a-f]{8}-` + random + `$`).MatchString(le.ExternalName) {
-		t.Errorf("got external name %q for random part %q", le.ExternalName, random)
+	if !regexp.MustCompile(`^lh-[0-9a-f]{8}-` + random + `$`).MatchString(le.ExternalName()) {
+		t.Errorf("got external name %q for random part %q", le.ExternalName(), random)
 	}
-	if living := w.Fake.Living(); len(living) != 1 || living[0] != le.ExternalName || got.Data["username"] != le.ExternalName {
-		t.Errorf("got %v living and data %v, want %s", living, got.Data, le.ExternalName)
+	if living := w.Fake.Living(); len(living) != 1 || living[0] != le.ExternalName() || got.Data["username"] != le.ExternalName() {
+		t.Errorf("got %v living and data %v, want %s", living, got.Data, le.ExternalName())
 	}
-	if until, want := w.Fake.Until(le.ExternalName), w.Clock.Wall().Add(time.Minute+5*time.Second); !until.Equal(want) {
+	if until, want := w.Fake.Until(le.ExternalName()), w.Clock.Wall().Add(time.Minute+5*time.Second); !until.Equal(want) {
 		t.Errorf("the target's limit: got %s, want the wall's now + 1m5s = %s", until, want)
 	}
-	if strings.Contains(string(le.Internal), "fake:") {
+	if strings.Contains(string(le.Internal()), "fake:") {
 		t.Error("what the backend keeps is in the state in plain text")
 	}
-	if internal, err := w.Barrier.OpenInternal(le); err != nil || string(internal) != "fake:created:"+le.ExternalName {
+	if internal, err := w.Barrier.OpenInternal(le); err != nil || string(internal) != "fake:created:"+le.ExternalName() {
 		t.Errorf("internal: got %q, %v", internal, err)
 	}
 }
@@ -88,7 +88,7 @@ func TestIssueIntentComesBeforeCreate(t *testing.T) {
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	w.Fake.Observe(func(c fake.Call) {
 		le := w.Lease(c.LeaseID)
-		if le == nil || le.Status != lease.Pending || le.ExternalName != c.ExternalName || le.Fence != c.Fence {
+		if le == nil || le.Status != lease.Pending || le.ExternalName() != c.ExternalName || le.Fence != c.Fence {
 			t.Errorf("at the call to create %s the state holds %+v", c.ExternalName, le)
 		}
 		if end := w.Clock.Now().Add(lessor.DefaultIntentDeadline); le != nil && le.ExpireTime != end {

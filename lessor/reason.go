@@ -20,8 +20,8 @@ func reason(l *lease.Lease) string {
 	}
 	random := l.ID[strings.LastIndexByte(l.ID, '/')+1:]
 	names := []string{l.ID, ownName, random, ownName}
-	if l.ExternalName != "" { // an empty text would be found everywhere
-		names = append(names, l.ExternalName, ownName)
+	if l.ExternalName() != "" { // an empty text would be found everywhere
+		names = append(names, l.ExternalName(), ownName)
 	}
 	return strings.NewReplacer(names...).Replace(strings.TrimPrefix(l.Ending.Error, outOfRetries))
 }

@@ -13,7 +13,8 @@ func TestReason(t *testing.T) {
 		{"v-root-app-lh-7f3a-AbCdEfGhIjKlMnOp", "connection refused", "connection refused"},
 		{"", "no lease db/creds/app/AbCdEfGhIjKlMnOpQrStUvWx, nor AbCdEfGhIjKlMnOpQrStUvWx", "no lease …, nor …"},
 	} {
-		l := &lease.Lease{ID: "db/creds/app/AbCdEfGhIjKlMnOpQrStUvWx", ExternalName: c.name, Ending: &lease.Ending{Error: c.said}}
+		l := &lease.Lease{ID: "db/creds/app/AbCdEfGhIjKlMnOpQrStUvWx", Ending: &lease.Ending{Error: c.said}}
+		l.SetCredential(c.name, nil)
 		if got := reason(l); got != c.want {
 			t.Errorf("reason of %q: %q, want %q", c.said, got, c.want)
 		}

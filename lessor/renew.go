@@ -159,7 +159,7 @@ func (l *Lessor) callRenew(ctx context.Context, t backend.Target, le *lease.Leas
 	defer cancel()
 	ctx, span := telemetry.BeginBackend(ctx, "renew", mount.Type)
 	granted, err := t.Renew(ctx, &backend.Renewal{
-		LeaseID: le.ID, ExternalName: le.ExternalName, Role: le.Role, Mount: mount,
+		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: mount,
 		Generation: uint64(le.Generation) + 1, Fence: le.Fence, TTL: ttl, ExpireTime: l.targetExpiry(ttl),
 		Internal: internal, Store: l.barrier.Store(le.MountID),
 	})

@@ -170,7 +170,7 @@ func TestTargetsEndWhatTheyMadeAfterTheLease(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	le := w.Issue(m, "creds/a", w.Root(), nil).Lease
-	if got, want := w.Fake.Until(le.ExternalName), le.ExpireTime.Std().Add(slack); !got.Equal(want) {
+	if got, want := w.Fake.Until(le.ExternalName()), le.ExpireTime.Std().Add(slack); !got.Equal(want) {
 		t.Errorf("after the issue the target's limit is %s, want %s", got, want)
 	}
 	w.Clock.Advance(time.Minute)
@@ -178,7 +178,7 @@ func TestTargetsEndWhatTheyMadeAfterTheLease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := w.Fake.Until(le.ExternalName), le.ExpireTime.Std().Add(slack); !got.Equal(want) {
+	if got, want := w.Fake.Until(le.ExternalName()), le.ExpireTime.Std().Add(slack); !got.Equal(want) {
 		t.Errorf("after the renewal the target's limit is %s, want %s", got, want)
 	}
 }
@@ -317,7 +317,7 @@ func TestRenewOneAtATime(t *testing.T) {
 		t.Errorf("got %d calls to the target at once, want 1", peak)
 	}
 	le := w.Lease(id)
-	if until, want := w.Fake.Until(le.ExternalName), le.ExpireTime.Std().Add(5*time.Second); !until.Equal(want) {
+	if until, want := w.Fake.Until(le.ExternalName()), le.ExpireTime.Std().Add(5*time.Second); !until.Equal(want) {
 		t.Errorf("the target's limit is %s, want the lease's end + 5s = %s", until, want)
 	}
 }

@@ -147,13 +147,13 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	internal, err := i.l.barrier.OpenInternal(le)
 	if err == nil {
 		err = i.target.Destroy(ctx, &backend.Destruction{
-			LeaseID: le.ID, ExternalName: le.ExternalName, Role: le.Role, Mount: i.r.Mount, Generation: uint64(le.Generation),
+			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: i.r.Mount, Generation: uint64(le.Generation),
 			Fence: res.Seq, Attempt: 1, ExpireTime: i.l.wall(), Internal: internal, Store: i.req.Store,
 		})
 	}
 	if err != nil {
 		i.l.log.Warn("a credential made anew for an ended lease could not be destroyed at once",
-			"external_name", le.ExternalName, "mount", i.r.Mount.Path, "err", lease.CauseText(err))
+			"external_name", le.ExternalName(), "mount", i.r.Mount.Path, "err", lease.CauseText(err))
 	}
 	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key made has ended", le.ID)
 }

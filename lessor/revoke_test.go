@@ -238,7 +238,7 @@ func TestS15_ARepeatedPrefixIsTriedAtOnce(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	stubborn := w.Issue(m, "creds/ci", w.Root(), nil).Lease
-	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: stubborn.ExternalName, Times: 2})
+	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: stubborn.ExternalName(), Times: 2})
 	w.Lead()
 	sync := lessor.PrefixOptions{Sync: true}
 	first, err := w.Lessor.RevokePrefix(lessortest.Patient(t), "", "db", sync)

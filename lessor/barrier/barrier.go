@@ -122,10 +122,10 @@ func (b *Barrier) Open(path string, blob []byte) ([]byte, error) {
 
 // OpenInternal returns the data that le's backend needs later, for example to destroy the credential; nil if there is none.
 func (b *Barrier) OpenInternal(le *lease.Lease) ([]byte, error) {
-	if len(le.Internal) == 0 {
+	if len(le.Internal()) == 0 {
 		return nil, nil
 	}
-	return b.Open(seal.LeasePath(le.ID, seal.LeaseInternal), le.Internal)
+	return b.Open(seal.LeasePath(le.ID, seal.LeaseInternal), le.Internal())
 }
 
 // OpenData returns the data that le was issued with, nil if it was not stored. Only the lease's owner may see it.

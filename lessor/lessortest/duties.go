@@ -134,7 +134,7 @@ func (w *World) destroy(ctx context.Context, le *lease.Lease) error {
 		return err
 	}
 	return target.Destroy(ctx, &backend.Destruction{
-		LeaseID: le.ID, ExternalName: le.ExternalName, Role: le.Role, Mount: m, Generation: uint64(le.Generation),
+		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: m, Generation: uint64(le.Generation),
 		Fence: le.Ending.Claim, Attempt: le.Ending.Attempts + 1, ExpireTime: le.ExpireTime.Std(),
 		Internal: internal, Store: w.Barrier.Store(m.ID),
 	})

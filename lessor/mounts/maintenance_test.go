@@ -28,7 +28,7 @@ func TestFreezeKeepsTheTargetAndThawEndsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Settle()
-	if !w.Lives(l.ExternalName) {
+	if !w.Lives(l.ExternalName()) {
 		t.Error("something was destroyed while the mount was frozen")
 	}
 	if f, err := w.Lessor.Lookup("", l.ID, w.Clock.Now()); err != nil || f.EffectiveStatus != lease.Revoking || f.Renewable {
@@ -38,7 +38,7 @@ func TestFreezeKeepsTheTargetAndThawEndsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Settle()
-	if w.Lives(l.ExternalName) || w.Lease(l.ID) != nil {
+	if w.Lives(l.ExternalName()) || w.Lease(l.ID) != nil {
 		t.Error("after the thaw it is still there")
 	}
 }
@@ -55,7 +55,7 @@ func TestFreezeEndsByItself(t *testing.T) {
 	w.Settle()
 	w.Clock.Advance(time.Hour + time.Second)
 	w.Settle()
-	if w.Lives(l.ExternalName) {
+	if w.Lives(l.ExternalName()) {
 		t.Error("the freeze outlives its duration")
 	}
 }
@@ -138,7 +138,7 @@ func TestMoveMount(t *testing.T) {
 			t.Errorf("got %+v, want the mount at its new path", moved)
 		}
 	})
-	if w.Lease(l.ID) != nil || w.Lives(l.ExternalName) {
+	if w.Lease(l.ID) != nil || w.Lives(l.ExternalName()) {
 		t.Error("what the mount had leased was not revoked")
 	}
 }
@@ -191,13 +191,13 @@ func TestS15_WaitingCallsDoNotWaitForAThaw(t *testing.T) {
 				if until := w.Clock.Now().Std().Year(); err != nil && !strings.Contains(err.Error(), fmt.Sprint("until ", until)) {
 					t.Errorf("got %v; want the end of the freeze in it", err)
 				}
-				if !w.Lives(l.ExternalName) {
+				if !w.Lives(l.ExternalName()) {
 					t.Error("it was destroyed all the same")
 				}
 				if err := w.Mounts.Thaw(t.Context(), "", "db"); err != nil {
 					t.Fatal(err)
 				}
-				for end := time.Now().Add(lessortest.Patience); w.Lease(l.ID) != nil || w.Lives(l.ExternalName); time.Sleep(time.Millisecond) {
+				for end := time.Now().Add(lessortest.Patience); w.Lease(l.ID) != nil || w.Lives(l.ExternalName()); time.Sleep(time.Millisecond) {
 					if time.Now().After(end) {
 						t.Fatal("after the thaw it is still there")
 					}

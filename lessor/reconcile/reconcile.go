@@ -160,8 +160,8 @@ func (r *Reconciler) matchLeases(ctx context.Context, report *Report, items map[
 		r.replica.Read(func(v *fsm.View) { page, from, more = nextLeases(v, report.Mount, from) })
 		for _, le := range page {
 			report.Leases++
-			if _, there := items[le.ExternalName]; there {
-				delete(items, le.ExternalName)
+			if _, there := items[le.ExternalName()]; there {
+				delete(items, le.ExternalName())
 				continue
 			}
 			if le.Status != lease.Active || le.IssueTime.Add(settleTime) > begun || !r.barrier.HasItem(itemized, le) {
@@ -189,7 +189,7 @@ func (r *Reconciler) excludeOtherMounts(ctx context.Context, m *lease.Mount, ite
 			var page []*lease.Lease
 			r.replica.Read(func(v *fsm.View) { page, from, more = nextLeases(v, other, from) })
 			for _, le := range page {
-				delete(items, le.ExternalName)
+				delete(items, le.ExternalName())
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func TestReconcile(t *testing.T) {
 	gone := w.Issue(m, "creds/a", w.Root(), nil).Lease
 	lost := w.Issue(m, "creds/a", w.Root(), nil).Lease
 	// One lease is revoked by force although its target failed; the credential of another is deleted at the target.
-	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: lost.ExternalName, Times: 1})
+	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: lost.ExternalName(), Times: 1})
 	stop := w.Lead()
 	if _, err := w.Lessor.RevokePrefix(t.Context(), "", lost.ID, lessor.PrefixOptions{Force: true}); err != nil {
 		t.Fatal(err)
@@ -30,10 +30,10 @@ func TestReconcile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Fake.Destroy(t.Context(), &backend.Destruction{ExternalName: gone.ExternalName, Mount: m, Fence: 1 << 40, Internal: internal}); err != nil {
+	if err := w.Fake.Destroy(t.Context(), &backend.Destruction{ExternalName: gone.ExternalName(), Mount: m, Fence: 1 << 40, Internal: internal}); err != nil {
 		t.Fatal(err)
 	}
-	if w.Lease(lost.ID) != nil || !w.Lives(lost.ExternalName) {
+	if w.Lease(lost.ID) != nil || !w.Lives(lost.ExternalName()) {
 		t.Fatal("there is no orphan to be found")
 	}
 	r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true)
@@ -49,7 +49,7 @@ func TestReconcile(t *testing.T) {
 		t.Errorf("later: got %+v, %v; want an orphan and a missing one", r, err)
 	}
 	r, err = w.Reconciler.Reconcile(t.Context(), "", "db", true)
-	if err != nil || r.Destroyed != 1 || w.Lives(lost.ExternalName) || !w.Lives(kept.ExternalName) {
+	if err != nil || r.Destroyed != 1 || w.Lives(lost.ExternalName()) || !w.Lives(kept.ExternalName()) {
 		t.Errorf("with fix: got %+v, %v; want the orphan destroyed and nothing else", r, err)
 	}
 	if r, err = w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || r.Orphaned != 0 {

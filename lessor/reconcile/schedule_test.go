@@ -21,13 +21,13 @@ import (
 func orphanAt(t *testing.T, w *lessortest.World, m *lease.Mount) string {
 	t.Helper()
 	l := w.Issue(m, "creds/a", w.Root(), nil).Lease
-	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: l.ExternalName, Times: 1})
+	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: l.ExternalName(), Times: 1})
 	stop := w.Lead()
 	defer stop()
 	if _, err := w.Lessor.RevokePrefix(t.Context(), "", l.ID, lessor.PrefixOptions{Force: true}); err != nil {
 		t.Fatal(err)
 	}
-	return l.ExternalName
+	return l.ExternalName()
 }
 
 // lead runs the Reconciler's duty as in a leadership, in a synctest bubble whose time moves with log time.
@@ -71,7 +71,7 @@ func TestMountsAreComparedAtTheirInterval(t *testing.T) {
 		if w.Lives(orphan) {
 			t.Error("the orphan is still there after two intervals")
 		}
-		if !w.Lives(beside.ExternalName) {
+		if !w.Lives(beside.ExternalName()) {
 			t.Error("what another mount leased at the same target was destroyed")
 		}
 	})

@@ -90,9 +90,9 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 		return nil, lease.Invalidf("no lease ID can be made of this path: %v", err)
 	}
 	cmd.Token = fsm.TokenRecord(t)
+	source := &lease.Source{Namespace: t.Namespace, MountID: cmd.MountId, Role: t.Role, Kind: lease.OfToken}
 	res, warnings, err := s.quotas.Propose(ctx, cmd, quotas.LeaseRequest{
-		Lease: &lease.Lease{ID: t.LeaseID, Path: t.Path,
-			Source: &lease.Source{Namespace: t.Namespace, MountID: cmd.MountId, Role: t.Role, Kind: lease.OfToken}},
+		Lease: (&lease.Lease{ID: t.LeaseID, Source: source}).With(lease.Details{Path: t.Path}),
 		Owner: t, Caller: caller, Exempt: &cmd.QuotaExempt,
 	})
 	if err != nil {

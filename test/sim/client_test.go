@@ -173,7 +173,7 @@ func (c *client) issue(ctx context.Context, l *life, plain, keyed bool) {
 			return err
 		})
 		if out == ok {
-			o.ID, o.Gen, o.Exp, o.Name = made.Lease.ID, uint64(made.Lease.Generation), c.s.logTime(made.Lease.ExpireTime), made.Lease.ExternalName
+			o.ID, o.Gen, o.Exp, o.Name = made.Lease.ID, uint64(made.Lease.Generation), c.s.logTime(made.Lease.ExpireTime), made.Lease.ExternalName()
 		}
 		if e, refused := errors.AsType[*lease.Error](err); refused && e.Code == lease.Conflict && strings.HasSuffix(e.Message, "has ended") {
 			o.Spent = strings.Split(e.Message, `"`)[1]
@@ -235,7 +235,7 @@ func (c *client) lookup(ctx context.Context, l *life, id string, stale bool) {
 		if err != nil {
 			return err
 		}
-		o.Gen, o.Exp, o.Name = uint64(f.Lease.Generation), c.s.logTime(f.Lease.ExpireTime), f.Lease.ExternalName
+		o.Gen, o.Exp, o.Name = uint64(f.Lease.Generation), c.s.logTime(f.Lease.ExpireTime), f.Lease.ExternalName()
 		switch {
 		case f.EffectiveStatus == lease.Active:
 			o.Stands = active

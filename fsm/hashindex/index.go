@@ -1,0 +1,150 @@
+// Package hashindex finds values by a key that they contain. Unlike a map it does not store the keys, so it needs about 18 bytes for
+// a pointer where a map needs up to 55, and it shrinks when values are removed.
+//
+// As in a map, the hash function has a random seed, so that nobody can choose keys that collide. Only the order of All depends on it.
+package hashindex
+
+import (
+	"hash/maphash"
+	"iter"
+)
+
+// Keyed is a value with a key, which must not change while the value is in an Index.
+type Keyed interface{ Key() string }
+
+const (
+	// tables is the number of tables, of which each is resized by itself: with ten million values that takes less than a millisecond.
+	tables   = 256
+	minSlots = 4
+)
+
+// Index is a set of values with different keys. It may be read by several goroutines while none changes it.
+type Index[V Keyed] struct {
+	seed   maphash.Seed
+	count  int
+	tables [tables]table[V]
+}
+
+// table is a hash table with linear probing. At least one of its slots is free, if it has any.
+type table[V Keyed] struct {
+	hashes []uint32 // by slot; 0: the slot is free
+	values []V
+	count  int
+}
+
+// New returns an empty index.
+func New[V Keyed]() *Index[V] { return &Index[V]{seed: maphash.MakeSeed()} }
+
+// Len returns the number of values.
+func (x *Index[V]) Len() int { return x.count }
+
+// Get returns the value with a key, or the zero value.
+func (x *Index[V]) Get(key string) (v V) {
+	t, hash := x.tableOf(key)
+	if i, found := t.find(hash, key); found {
+		return t.values[i]
+	}
+	return v
+}
+
+// Set adds v, in place of a value with the same key.
+func (x *Index[V]) Set(v V) {
+	key := v.Key()
+	t, hash := x.tableOf(key)
+	if (t.count+1)*5 > len(t.hashes)*4 {
+		t.resize()
+	}
+	i, found := t.find(hash, key)
+	t.hashes[i], t.values[i] = hash, v
+	if !found {
+		t.count++
+		x.count++
+	}
+}
+
+// Delete removes the value with a key, if there is one.
+func (x *Index[V]) Delete(key string) {
+	t, hash := x.tableOf(key)
+	i, found := t.find(hash, key)
+	if !found {
+		return
+	}
+	t.free(i)
+	t.count--
+	x.count--
+	if (t.count+minSlots)*4 < len(t.hashes) {
+		t.resize()
+	}
+}
+
+// All returns the keys and values in no particular order. The index must not be changed meanwhile.
+func (x *Index[V]) All() iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		for n := range x.tables {
+			t := &x.tables[n]
+			for i, v := range t.values {
+				if t.hashes[i] != 0 && !yield(v.Key(), v) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (x *Index[V]) tableOf(key string) (*table[V], uint32) {
+	hash := maphash.String(x.seed, key)
+	return &x.tables[hash%tables], uint32(hash>>32) | 1
+}
+
+// home returns the slot at which the search for a hash begins.
+func (t *table[V]) home(hash uint32) int { return int(uint64(hash) * uint64(len(t.hashes)) >> 32) }
+
+func (t *table[V]) next(i int) int {
+	if i++; i == len(t.hashes) {
+		return 0
+	}
+	return i
+}
+
+// find returns the slot of a key, or the free slot in which it belongs.
+func (t *table[V]) find(hash uint32, key string) (i int, found bool) {
+	if len(t.hashes) == 0 {
+		return 0, false
+	}
+	for i = t.home(hash); t.hashes[i] != 0; i = t.next(i) {
+		if t.hashes[i] == hash && t.values[i].Key() == key {
+			return i, true
+		}
+	}
+	return i, false
+}
+
+// free empties a slot. Later values whose search passes it move up, because a search ends at a free slot.
+func (t *table[V]) free(hole int) {
+	for i := t.next(hole); t.hashes[i] != 0; i = t.next(i) {
+		// Unsigned differences order the slots by their distance before i, also across the end of the table.
+		if uint(i-t.home(t.hashes[i])) >= uint(i-hole) {
+			t.hashes[hole], t.values[hole] = t.hashes[i], t.values[i]
+			hole = i
+		}
+	}
+	var none V
+	t.hashes[hole], t.values[hole] = 0, none
+}
+
+// resize makes the table a little more than half full.
+func (t *table[V]) resize() {
+	hashes, values := t.hashes, t.values
+	slots := t.count*7/4 + minSlots
+	t.hashes, t.values = make([]uint32, slots), make([]V, slots)
+	for from, hash := range hashes {
+		if hash == 0 {
+			continue
+		}
+		i := t.home(hash)
+		for t.hashes[i] != 0 {
+			i = t.next(i)
+		}
+		t.hashes[i], t.values[i] = hash, values[from]
+	}
+}

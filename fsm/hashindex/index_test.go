@@ -1,0 +1,56 @@
+package hashindex
+
+import (
+	"maps"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+)
+
+type item struct{ key string }
+
+func (it *item) Key() string { return it.key }
+
+func TestAnIndexIsLikeAMap(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	x, want := New[*item](), make(map[string]*item)
+	for _, percentSet := range []int{90, 50, 5, 70, 0} {
+		for range 60_000 {
+			key := strconv.Itoa(random.IntN(12_000))
+			if got := x.Get(key); got != want[key] {
+				t.Fatalf("%s: got %p, want %p", key, got, want[key])
+			}
+			if random.IntN(100) < percentSet {
+				want[key] = &item{key}
+				x.Set(want[key])
+			} else {
+				delete(want, key)
+				x.Delete(key)
+			}
+		}
+		if got := maps.Collect(x.All()); !maps.Equal(got, want) || x.Len() != len(want) {
+			t.Fatalf("the index lists %d values and counts %d, want the map's %d", len(got), x.Len(), len(want))
+		}
+		for _, table := range x.tables {
+			if len(table.hashes) > (table.count+minSlots)*4 {
+				t.Fatalf("a table keeps %d slots for %d values", len(table.hashes), table.count)
+			}
+		}
+	}
+}
+
+func TestKeysWithOneHashAtTheEndOfATable(t *testing.T) {
+	const last = ^uint32(0)
+	var one table[*item]
+	one.resize()
+	for _, key := range []string{"a", "b", "c"} {
+		i, _ := one.find(last, key)
+		one.hashes[i], one.values[i] = last, &item{key}
+	}
+	one.free(minSlots - 1)
+	for key, want := range map[string]bool{"a": false, "b": true, "c": true} {
+		if i, found := one.find(last, key); found != want || found && one.values[i].key != key {
+			t.Errorf("%s: found is %t in slot %d, want %t", key, found, i, want)
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package lease
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"unsafe"
+)
+
+func TestDetailsAreReadAsTheyWereSet(t *testing.T) {
+	long := strings.Repeat("a", 1<<16)
+	for id, want := range map[string]Details{
+		"none/1":         {},
+		"db/creds/app/1": {Path: "db/creds/app"},
+		"other/1":        {Path: "db/creds/app"},
+		long + "/1":      {Path: long},
+		"db/all/1":       {Path: "db/all", ExternalName: "lh-1", Internal: []byte{1}, Labels: map[string]string{"team": "core"}},
+	} {
+		l := (&Lease{ID: id}).With(want)
+		changed := *l
+		changed.SetCredential("lh-2", []byte{2})
+		if got := (Details{l.Path(), l.ExternalName(), l.Internal(), l.Labels()}); !reflect.DeepEqual(got, want) {
+			t.Errorf("%.20s: got %.20v, want %.20v", id, got, want)
+		}
+		want.ExternalName, want.Internal = "lh-2", []byte{2}
+		if got := (Details{changed.Path(), changed.ExternalName(), changed.Internal(), changed.Labels()}); !reflect.DeepEqual(got, want) {
+			t.Errorf("%.20s, the copy: got %.20v, want %.20v", id, got, want)
+		}
+	}
+}
+
+// TestALeaseIsSmall: a node holds millions, and each renewal copies one.
+func TestALeaseIsSmall(t *testing.T) {
+	l := (&Lease{ID: "locks/a/1"}).With(Details{Path: "locks/a"})
+	if size := unsafe.Sizeof(*l); size > 144 || l.details != nil {
+		t.Errorf("a lease takes %d bytes and has the details %v, want at most 144 and none", size, l.details)
+	}
+}
