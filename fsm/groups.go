@@ -24,6 +24,7 @@ func (s *State) CountByLabel(namespace, key string) map[string]*Tally {
 	s.mu.Lock()
 	leases := s.core.tree.freeze(&s.mu)
 	s.mu.Unlock()
+	defer leases.release()
 	counts := make(map[string]*Tally)
 	leases.scan(namespace, "", func(l *lease.Lease) bool {
 		if l.Namespace != namespace {

@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"runtime"
+	"slices"
 	"sync"
-	"weak"
+	"sync/atomic"
 
 	"github.com/tidwall/btree"
 
@@ -14,7 +16,7 @@ import (
 // and changes neither, need not touch it.
 type leaseTree struct {
 	records *btree.BTreeG[*record]
-	frozen  []weak.Pointer[frozenLeases] // in use; the last reference to one ends it
+	frozen  []*oldValues // one for each frozenLeases that may be in use
 }
 
 func newLeaseTree() *leaseTree {
@@ -46,32 +48,47 @@ func (t *leaseTree) nth(n int) *lease.Lease {
 type frozenLeases struct {
 	mu      *sync.RWMutex // the state's; guards the fields below and the records
 	records *btree.BTreeG[*record]
-	before  map[*record]*lease.Lease // the values of leases that have changed since
+	old     *oldValues
 }
 
-// freeze returns the current leases. The caller holds mu for writing.
+// oldValues are the values of the leases that have changed since they were frozen.
+type oldValues struct {
+	leases   map[*record]*lease.Lease
+	released atomic.Bool
+}
+
+func (o *oldValues) release() { o.released.Store(true) }
+
+// freeze returns the current leases. The caller holds mu for writing. Changes cost memory until the result is released or collected.
+// A weak pointer could not tell the latter: each use of it during a collection keeps its target alive.
 func (t *leaseTree) freeze(mu *sync.RWMutex) *frozenLeases {
-	f := &frozenLeases{mu: mu, records: t.records.Copy(), before: make(map[*record]*lease.Lease)}
-	t.frozen = append(t.frozen, weak.Make(f))
+	f := &frozenLeases{mu: mu, records: t.records.Copy(), old: &oldValues{leases: make(map[*record]*lease.Lease)}}
+	runtime.AddCleanup(f, (*oldValues).release, f.old)
+	t.dropReleased()
+	t.frozen = append(t.frozen, f.old)
 	return f
+}
+
+func (t *leaseTree) dropReleased() {
+	t.frozen = slices.DeleteFunc(t.frozen, func(o *oldValues) bool { return o.released.Load() })
 }
 
 // changing must be called before a record gets a new value.
 func (t *leaseTree) changing(r *record) {
-	if len(t.frozen) == 0 {
-		return
-	}
-	used := t.frozen[:0]
-	for _, p := range t.frozen {
-		if f := p.Value(); f != nil {
-			used = append(used, p)
-			if _, known := f.before[r]; !known {
-				f.before[r] = r.Lease
-			}
+	t.dropReleased()
+	for _, old := range t.frozen {
+		if _, known := old.leases[r]; !known {
+			old.leases[r] = r.Lease
 		}
 	}
-	clear(t.frozen[len(used):])
-	t.frozen = used
+}
+
+// release frees the old values. The leases cannot be scanned afterwards.
+func (f *frozenLeases) release() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.old.release()
+	f.records, f.old.leases = nil, nil
 }
 
 // frozenStep is the number of leases that are read while the state is locked.
@@ -83,6 +100,7 @@ func (f *frozenLeases) scan(namespace, id string, fn func(*lease.Lease) bool) {
 	next := f.records.Iter() // its steps compare no records
 	more := next.Seek(recordAt(namespace, id))
 	f.mu.RUnlock()
+	defer runtime.KeepAlive(f)
 	defer next.Release()
 	step := make([]*record, 0, frozenStep)
 	leases := make([]*lease.Lease, frozenStep)
@@ -92,7 +110,7 @@ func (f *frozenLeases) scan(namespace, id string, fn func(*lease.Lease) bool) {
 		}
 		f.mu.RLock()
 		for i, r := range step {
-			l, changed := f.before[r]
+			l, changed := f.old.leases[r]
 			if !changed {
 				l = r.Lease
 			}

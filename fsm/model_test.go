@@ -297,12 +297,14 @@ func describeLeases(b *strings.Builder, v *fsm.View) {
 		v.Ascend(ns, "", func(l *lease.Lease) bool {
 			shown := *l
 			shown.Source, shown.Ending, shown.Address = nil, nil, nil
+			shown.With(lease.Details{})
+			fmt.Fprintf(b, "details %q %q %q %q\n", l.Path(), l.ExternalName(), l.Internal(), l.Labels())
 			var ending lease.Ending
 			if l.Ending != nil {
 				ending = *l.Ending
 				ending.Requester = nil
 			}
-			fmt.Fprintf(b, "lease %+v from %+v ending %+v stands %s of %+v\n", shown, *l.Source, ending, v.EffectiveStatus(l, v.Now()), v.Requester(l))
+			fmt.Fprintf(b, "lease %+v from %+v ending %+v effectively %s of %+v\n", shown, *l.Source, ending, v.EffectiveStatus(l, v.Now()), v.Requester(l))
 			return true
 		})
 		for _, m := range v.Mounts(ns) {

@@ -17,6 +17,9 @@ import (
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 func toPairs(m map[string]string) []*command.Pair {
+	if len(m) == 0 {
+		return nil
+	}
 	var pairs []*command.Pair
 	for _, k := range sortedKeys(m) {
 		pairs = append(pairs, &command.Pair{Key: k, Value: m[k]})
@@ -35,8 +38,10 @@ func fromPairs(pairs []*command.Pair) map[string]string {
 	return m
 }
 
-func leaseRecord(l *lease.Lease) *command.Lease {
-	rec := &command.Lease{
+// leaseRecord overwrites rec with l, and returns it.
+func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
+	address := rec.Address[:0]
+	*rec = command.Lease{
 		Id: l.ID, Namespace: l.Namespace, Path: l.Path(), MountId: l.MountID, Role: l.Role, Owner: l.Owner,
 		Kind: uint32(l.Kind), Status: uint32(l.Status), Renewable: l.Renewable,
 		IssueTime: int64(l.IssueTime), ExpireTime: int64(l.ExpireTime), LastRenewal: int64(l.LastRenewal),
@@ -45,7 +50,7 @@ func leaseRecord(l *lease.Lease) *command.Lease {
 		ExternalName: l.ExternalName(), Internal: l.Internal(), Data: l.Data, Labels: toPairs(l.Labels()),
 	}
 	if l.Address != nil {
-		rec.Address = l.Address.AsSlice()
+		rec.Address, _ = l.Address.AppendBinary(address) // never fails
 	}
 	if e := l.Ending; e != nil {
 		rec.Ending = &command.Ending{Cause: string(e.Cause), Since: int64(e.Since), Force: e.Force, Job: e.Job,

@@ -98,6 +98,9 @@ func (c *core) freeze() *Snapshot {
 	return sn
 }
 
+// Release ends the use of the snapshot. Until then, or until it is collected, the state keeps the old value of each lease that changes.
+func (sn *Snapshot) Release() { sn.leases.release() }
+
 // Index returns the raft index of the snapshot.
 func (sn *Snapshot) Index() uint64 { return sn.header.Index }
 
@@ -125,12 +128,13 @@ func (s *State) Hash() (index uint64, hash string) {
 	return sn.Index(), sn.Hash(nil)
 }
 
-// restEvery is the number of records that are hashed between two pauses.
-const restEvery = 4096
+// restEvery is the number of records that are hashed between two calls of rest.
+const restEvery = 256
 
-// Hash is State.Hash of the frozen state, which cannot be written afterwards. rest is called regularly, so that the work can be
+// Hash is State.Hash of the frozen state, and releases it. rest is called regularly, so that the work can be
 // spread over some time; nil: no pauses. When rest returns false, Hash stops and returns "".
 func (sn *Snapshot) Hash(rest func() (proceed bool)) string {
+	defer sn.Release()
 	sum := sha256.New()
 	rw := &recordWriter{w: sum, rest: rest}
 	sn.header.Index = 0
@@ -170,7 +174,8 @@ func (sn *Snapshot) writeBody(rw *recordWriter) {
 		return rw.write(recEntry, &command.Entry{Key: key, Value: e.value, Expires: int64(e.expires), Mark: []byte(e.mark)})
 	})
 	sn.tokens.Scan(func(_ string, t *lease.Token) bool { return rw.write(recToken, TokenRecord(t)) })
-	sn.leases.scan("", "", func(l *lease.Lease) bool { return rw.write(recLease, leaseRecord(l)) })
+	var rec command.Lease // reused, since there may be millions
+	sn.leases.scan("", "", func(l *lease.Lease) bool { return rw.write(recLease, leaseRecord(&rec, l)) })
 	sn.jobs.Scan(func(_ uint64, j *lease.Job) bool { return rw.write(recJob, jobRecord(j)) })
 	sn.idem.Scan(func(_ string, i *idempotent) bool {
 		return rw.write(recIdempotent, &command.IdempotencyRecord{Key: []byte(i.key), Body: []byte(i.body), Attempt: i.attempt, ShortLived: i.shortLived,
@@ -196,7 +201,7 @@ type recordWriter struct {
 	err   error
 }
 
-var deterministic = proto.MarshalOptions{Deterministic: true}
+var deterministic = proto.MarshalOptions{Deterministic: true, UseCachedSize: true}
 
 // write appends one record and reports whether there was no error so far.
 func (rw *recordWriter) write(kind byte, m proto.Message) bool {
