@@ -16,9 +16,10 @@ import (
 
 // adapter connects the state to raft, which calls it from a single goroutine.
 type adapter struct {
-	state *fsm.State
-	clock *logClock
-	fatal func(error)
+	state   *fsm.State
+	clock   *logClock
+	fatal   func(error)
+	closing <-chan struct{} // closed when the node stops
 	// understood is the highest feature level that this build supports.
 	understood uint32
 	membership membershipIndex
@@ -113,7 +114,7 @@ func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 	if err := a.stopped(); err != nil {
 		return nil, fmt.Errorf("%w: %w", errStopped, err)
 	}
-	return stateSnapshot{a.state.Snapshot()}, nil
+	return stateSnapshot{a.state.Snapshot(), newPacer(a.clock.mono), a.closing}, nil
 }
 
 // Restore implements raft.FSM. Raft calls it at the start, and whenever a leader sends a snapshot.
@@ -146,15 +147,19 @@ func (a *adapter) stopped() error {
 }
 
 // stateSnapshot is a frozen state that raft writes while further entries are applied.
-type stateSnapshot struct{ state *fsm.Snapshot }
+type stateSnapshot struct {
+	state   *fsm.Snapshot
+	pacer   *pacer
+	closing <-chan struct{}
+}
 
 // Persist implements raft.FSMSnapshot.
 func (s stateSnapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.state.Write(sink); err != nil {
+	if err := s.state.Write(pacedWriter{sink, s.pacer, s.closing}); err != nil {
 		return errors.Join(fmt.Errorf("write snapshot: %w", err), sink.Cancel())
 	}
 	return sink.Close()
 }
 
 // Release implements raft.FSMSnapshot.
-func (s stateSnapshot) Release() {}
+func (s stateSnapshot) Release() { s.state.Release() }

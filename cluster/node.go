@@ -127,7 +127,7 @@ func (n *Node) openStores() error {
 	if n.stores, err = disk.Prepare(disk.Config{Dir: n.cfg.DataDir, Stores: n.cfg.Stores, WrapLog: n.cfg.WrapLogStore, Now: n.cfg.Now, Log: n.cfg.Log}); err != nil {
 		return err
 	}
-	n.adapter = &adapter{state: n.cfg.State, clock: n.clock, fatal: n.fatal, understood: n.cfg.FeatureLevel}
+	n.adapter = &adapter{state: n.cfg.State, clock: n.clock, fatal: n.fatal, closing: n.ctx.Done(), understood: n.cfg.FeatureLevel}
 	n.peers.index = &n.adapter.membership
 	return nil
 }

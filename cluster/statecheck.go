@@ -91,8 +91,7 @@ var buildID = sync.OnceValue(func() string {
 	return hex.EncodeToString(sum.Sum(nil))
 })
 
-// hash computes the hash of each state that is to be compared. It pauses half of the time, so that it uses at most half a
-// processor.
+// hash computes the hash of each state that is to be compared.
 func (c *stateCheck) hash(ctx context.Context) {
 	for {
 		select {
@@ -100,15 +99,10 @@ func (c *stateCheck) hash(ctx context.Context) {
 			return
 		case frozen := <-c.state.ToCompare():
 			report := stateReport{Index: frozen.Index(), Build: buildID()}
-			since := c.now()
+			pace := newPacer(c.now)
 			report.Hash = frozen.Hash(func() (proceed bool) {
-				select {
-				case <-ctx.Done():
-					return false
-				case <-time.After(min(c.now().Sub(since), time.Second)):
-				}
-				since = c.now()
-				return true
+				pace.rest()
+				return ctx.Err() == nil
 			})
 			if report.Hash != "" {
 				c.own.Store(&report)

@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"io"
+	"time"
+)
+
+const (
+	paceWork  = 300 * time.Microsecond
+	pacePause = time.Millisecond
+	paceShare = 3 // a pause is at most so many times as long as the work after it
+)
+
+// pacer interrupts a long calculation, such as a snapshot, so that requests do not wait for it. Go lets a goroutine keep its
+// processor for 10 ms, and a write needs one several times. Yielding is not enough, since the network is only polled when no goroutine
+// can run.
+type pacer struct {
+	now   func() time.Time
+	sleep func(time.Duration)
+	until time.Time // when the next pause is due; zero before the first call
+}
+
+func newPacer(now func() time.Time) *pacer { return &pacer{now: now, sleep: time.Sleep} }
+
+// rest pauses if that is due. On a busy node a pause lasts longer than it should, and then so does the work, or it would never end.
+func (p *pacer) rest() {
+	begin := p.now()
+	if begin.Before(p.until) {
+		return
+	}
+	if !p.until.IsZero() {
+		p.sleep(pacePause)
+	}
+	end := p.now()
+	p.until = end.Add(max(paceWork, end.Sub(begin)/paceShare))
+}
+
+// pacedWriter paces whatever writes to it, until hurry is closed.
+type pacedWriter struct {
+	io.Writer
+	pacer *pacer
+	hurry <-chan struct{}
+}
+
+// Write implements io.Writer.
+func (w pacedWriter) Write(b []byte) (int, error) {
+	select {
+	case <-w.hurry:
+	default:
+		w.pacer.rest()
+	}
+	return w.Writer.Write(b)
+}
