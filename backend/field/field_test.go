@@ -143,12 +143,10 @@ func TestReaderKeepsTheFirstFaultAndNamesTheField(t *testing.T) {
 }
 
 func TestReaderWarnsOfWhatNobodyAskedFor(t *testing.T) {
-	in := field.Read(map[string]any{"b": 1, "a\n": 2, "ttl": "1h", "name": "x"})
-	in.FromPath("name")
+	in := field.Read(map[string]any{"b": 1, "a\n": 2, "ttl": "1h"})
 	in.Duration("ttl")
 	want := []string{
 		"Endpoint ignored these unrecognized parameters: [a  b]",
-		"Endpoint replaced the value of these parameters with the values captured from the endpoint's path: [name]",
 	}
 	if got := in.Warnings(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)

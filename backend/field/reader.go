@@ -22,7 +22,6 @@ type Reader struct {
 	table  *Table
 	params map[string]any
 	asked  map[string]bool // known parameters without a table, or in addition to it
-	hidden []string
 	err    *lease.Error
 }
 
@@ -177,9 +176,6 @@ func (r *Reader) Err() error {
 	return r.err
 }
 
-// FromPath marks fields whose value is taken from the path, whatever the body contains. A table has InPath for this.
-func (r *Reader) FromPath(names ...string) { r.hidden = append(r.hidden, names...) }
-
 // Warnings returns Vault's texts about unknown parameters and about those that the path overrides; nil if there are none. Call it
 // after all fields have been read.
 func (r *Reader) Warnings() []string {
@@ -223,7 +219,7 @@ func (r *Reader) suggestions(unknown []string) (warnings []string) {
 // known reports whether a parameter is a field, and whether its value is taken from the path.
 func (r *Reader) known(name string) (known, inPath bool) {
 	if r.table == nil {
-		return r.asked[name], slices.Contains(r.hidden, name)
+		return r.asked[name], false
 	}
 	f := r.table.Find(name)
 	return f != nil || r.table.open || r.asked[name], f != nil && f.InPath
