@@ -143,7 +143,7 @@ func (d *device) run() {
 				d.saveHead()
 			}
 			if err := d.sink.close(); err != nil {
-				d.log.Warn("an audit device was not closed well", "err", err)
+				d.log.Warn("an audit device could not be closed", "err", err)
 			}
 			return
 		}

@@ -91,7 +91,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} leases could not be destroyed"
-          description: They are tried each hour. GET sys/leases?type=irrevocable lists them with their errors; mend the cause, retry, or force them.
+          description: They are tried each hour. GET sys/leases?type=irrevocable lists them with their errors; fix the cause, retry, or force them.
       - alert: LeaseholdServerErrors
         expr: sum by (job) (rate(leasehold_http_request_duration_seconds_count{code=~"5..", route!="sys/health"}[5m])) > 0.05 * sum by (job) (rate(leasehold_http_request_duration_seconds_count[5m]))
         for: 5m

@@ -152,7 +152,7 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 		})
 	}
 	if err != nil {
-		i.l.log.Warn("a credential made anew for an ended lease could not be destroyed at once",
+		i.l.log.Warn("a credential that was created again for an ended lease could not be destroyed at once",
 			"external_name", le.ExternalName(), "mount", i.r.Mount.Path, "err", lease.CauseText(err))
 	}
 	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key made has ended", le.ID)

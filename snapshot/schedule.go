@@ -99,7 +99,7 @@ func (s *Schedule) Run(ctx context.Context) error {
 	select {
 	case <-done:
 	case <-time.After(abandonAfter):
-		s.cfg.Log.Error("the writing of a scheduled snapshot hangs and is left behind", "dir", s.cfg.Dir)
+		s.cfg.Log.Error("writing a scheduled snapshot hangs and is abandoned", "dir", s.cfg.Dir)
 	}
 	return ctx.Err()
 }

@@ -100,7 +100,7 @@ var (
 		"raft.boltdb.logBatchSize Bytes of entries written at once.",
 		"raft.boltdb.logSize Bytes of an entry.",
 		"raft.boltdb.logsPerBatch Entries written at once.",
-		"raft.boltdb.storeLogs Milliseconds of writing entries to the log's database, with the sync. New entries are in a journal before.",
+		"raft.boltdb.storeLogs Milliseconds of writing entries to the log's database, with the sync. New entries go to a journal first.",
 		"raft.boltdb.writeCapacity Entries a second that the disk would take at the last write's speed.",
 		"raft.boltdb.txstats.writeTime Milliseconds spent on writing since the last look.",
 		"memberlist.gossip Milliseconds of a round of gossip.",

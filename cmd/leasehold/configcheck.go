@@ -193,10 +193,10 @@ func (c *checker) sealKey() {
 	switch {
 	case c.Seal.KeyFile != "":
 		if c.Storage.Path != "" && inside(c.Storage.Path, c.Seal.KeyFile) {
-			c.fault("seal.key_file", "%q lies in storage.path, where whoever takes the data takes the key along: keep it elsewhere", c.Seal.KeyFile)
+			c.fault("seal.key_file", "%q lies in storage.path, so a copy of the data would include the key: keep it elsewhere", c.Seal.KeyFile)
 		}
 		if c.Storage.SnapshotDir != "" && inside(c.Storage.SnapshotDir, c.Seal.KeyFile) {
-			c.fault("seal.key_file", "%q lies in storage.snapshot_dir, where whoever takes a snapshot takes the key along: keep it elsewhere", c.Seal.KeyFile)
+			c.fault("seal.key_file", "%q lies in storage.snapshot_dir, so a copy of the snapshots would include the key: keep it elsewhere", c.Seal.KeyFile)
 		}
 	case !c.Dev:
 		c.fault("seal.key_file", "is missing: secrets at rest are sealed with a key of 32 bytes; make one with "+

@@ -35,7 +35,7 @@ func (m *manager) send(lines string) {
 	defer m.mu.Unlock()
 	if err != nil && !m.failed {
 		m.failed = true
-		m.log.Warn("the service manager cannot be told how this node is", "err", err)
+		m.log.Warn("the service manager cannot be notified of this node's status", "err", err)
 	}
 }
 

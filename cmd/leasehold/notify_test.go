@@ -122,7 +122,7 @@ func TestServiceManagerIsGone(t *testing.T) {
 	t.Parallel()
 	gone := filepath.Join(t.TempDir(), "gone")
 	s := startTool(t, []string{"NOTIFY_SOCKET=" + gone, "WATCHDOG_USEC=30000"}, singleNodeArgs(t, "-bootstrap-expect=1")...)
-	s.awaitMatch(`cannot be told how this node is.*` + regexp.QuoteMeta(gone))
+	s.awaitMatch(`cannot be notified of this node's status.*` + regexp.QuoteMeta(gone))
 	time.Sleep(100 * time.Millisecond) // ten keep-alives
 	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func TestServiceManagerIsGone(t *testing.T) {
 	if code := s.awaitEnd(); code != 0 {
 		t.Errorf("exit code: got %d, want 0", code)
 	}
-	if n := strings.Count(s.output(), "cannot be told"); n != 1 {
+	if n := strings.Count(s.output(), "cannot be notified"); n != 1 {
 		t.Errorf("told of %d times, want once:\n%s", n, s.output())
 	}
 }

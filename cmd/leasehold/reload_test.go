@@ -82,7 +82,7 @@ func TestSIGHUPTellsOfAnAuditFileThatCannotBeOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.hangUp()
-	s.awaitMatch(`level=ERROR msg="an audit device was not opened anew".*` + "not a directory")
+	s.awaitMatch(`level=ERROR msg="an audit device could not be reopened".*` + "not a directory")
 	if got := call("GET", "sys/health", ""); got != 200 {
 		t.Errorf("health: got %d, want 200", got)
 	}

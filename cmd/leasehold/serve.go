@@ -75,7 +75,7 @@ func (r reloader) reload(ctx context.Context, n *node, asked chan<- chan<- struc
 	}
 	n.rereadKeys()
 	if err := n.audit.Reopen(); err != nil {
-		n.log.Error("an audit device was not opened anew", "err", err)
+		n.log.Error("an audit device could not be reopened", "err", err)
 	} else if n.audit.Enabled() {
 		n.log.Info("audit files were opened anew")
 	}

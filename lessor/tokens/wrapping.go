@@ -186,7 +186,7 @@ func (w *Wrapping) revokeUndelivered(ctx context.Context, t *lease.Token) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if _, err := w.tokens.revoke(ctx, t.Hash, lease.CauseAbandoned, false); err != nil {
-		w.log.Warn("a token that nobody knows was left to its end", "accessor", t.Accessor, "err", err)
+		w.log.Warn("an undelivered token was not revoked and is left to expire", "accessor", t.Accessor, "err", err)
 	}
 }
 
@@ -207,6 +207,6 @@ func (w *Wrapping) RevokeUndelivered(ctx context.Context, ns, accessor, leaseID 
 	defer cancel()
 	_, err := w.replica.Propose(ctx, &command.Revoke{Ids: []string{leaseID}, Namespace: ns, Cause: string(lease.CauseAbandoned)})
 	if err != nil {
-		w.log.Warn("a lease whose answer was lost was left to its end", "lease_id", leaseID, "err", err)
+		w.log.Warn("a lease whose answer was lost is left to expire", "lease_id", leaseID, "err", err)
 	}
 }

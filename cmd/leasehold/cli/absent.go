@@ -6,8 +6,8 @@ import "strings"
 // covers all commands below it. They are listed so that nobody takes them for typing errors.
 var absentCommands = map[string]string{
 	"agent":                 "Programs get their credentials with \"leasehold run\"; Vault's own agent works against Leasehold, too.",
-	"debug":                 "\"leasehold operator members\", sys/metrics and, with enable_pprof, sys/pprof tell how a node is.",
-	"events":                "\"leasehold lease list\" and the audit log tell what happens to leases.",
+	"debug":                 "\"leasehold operator members\", sys/metrics and, with enable_pprof, sys/pprof show the state of a node.",
+	"events":                "\"leasehold lease watch\" and \"leasehold lease history\" show what happens to leases.",
 	"monitor":               "A node writes its log to the standard error output; log_level and SIGHUP set how much.",
 	"patch":                 "Only values in kv are changed in part: \"leasehold kv patch\" and \"leasehold kv metadata patch\".",
 	"pki":                   "There is no engine of that type; \"leasehold tls\" makes the certificates of the nodes.",

@@ -156,7 +156,7 @@ func (auth *authenticator) directToBrowser(ctx context.Context, l *browserLogin,
 	if !skip && openBrowser(ctx, l.URL) == nil || ctx.Err() != nil || !auth.in.canAsk() {
 		return
 	}
-	fmt.Fprintf(auth.out.stderr, "If that browser is on another machine, it will say in the end that it cannot reach\n%s. That is as it should be: copy the whole address from it.\n\n", l.redirect)
+	fmt.Fprintf(auth.out.stderr, "If that browser is on another machine, it will finally say that it cannot reach\n%s. That is expected: copy the whole address from it.\n\n", l.redirect)
 	for ctx.Err() == nil {
 		visible := func(*os.File) (func(), error) { return func() {}, nil }
 		line, err := askTerminal(ctx, "Address that the browser came to: ", visible)

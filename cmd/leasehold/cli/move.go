@@ -81,7 +81,7 @@ func moveMount(cmd *cobra.Command, c *client.Client, out *output, kind mountKind
 	}
 	if ended.Data.Info.Status == client.MigrationFailed {
 		fmt.Fprintf(out.stderr, "Failure! Error encountered moving %s\n", move)
-		fmt.Fprintf(out.stderr, "\nTry: \"leasehold read sys/leases type=irrevocable\" for what cannot be destroyed. Mend its target, then move again.\n")
+		fmt.Fprintf(out.stderr, "\nTry: \"leasehold read sys/leases type=irrevocable\" for what cannot be destroyed. Fix its target, then move again.\n")
 		printJobHint(out, started.Job())
 		return exitCode(exitServer)
 	}

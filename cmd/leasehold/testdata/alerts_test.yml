@@ -304,7 +304,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "3 leases could not be destroyed"
-              description: "They are tried each hour. GET sys/leases?type=irrevocable lists them with their errors; mend the cause, retry, or force them."
+              description: "They are tried each hour. GET sys/leases?type=irrevocable lists them with their errors; fix the cause, retry, or force them."
   - name: "Irrevocable: no lease is irrevocable"
     interval: 1m
     input_series:

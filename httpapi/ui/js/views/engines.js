@@ -81,7 +81,7 @@ const waitingAt = (m) => (m.irrevocable ? href("irrevocable") : href("leases", m
 
 function down(m) {
   if (!m.target_down) return null;
-  return h("p", { class: "said" }, "No answer since ", when(parseTime(m.target_down.since), { alone: true }), ": ", h("span", { class: "mono breaks" }, m.target_down.error || "no error was told"));
+  return h("p", { class: "said" }, "No answer since ", when(parseTime(m.target_down.since), { alone: true }), ": ", h("span", { class: "mono breaks" }, m.target_down.error || "no error was reported"));
 }
 
 function frozen(m) {

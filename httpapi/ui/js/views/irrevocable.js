@@ -83,7 +83,7 @@ function content({ list, groups, force, may }) {
   if (!list.leases.length) return empty("Nothing is irrevocable", "Every lease that ended was destroyed at its target, or is being destroyed.");
   const missing = may(retryPath, "update", "sudo") ? "" : lacks(retryPath, "update", "sudo");
   return h("div", { class: "stack", key: "content" },
-    h("p", { class: "hint" }, "They are dead to their holders. What they stand for may be alive at its target, and is tried again each hour. Mend the target, then try again here."),
+    h("p", { class: "hint" }, "These leases are invalid, but their credentials may still work. Revocation is retried every hour. Fix the target, then try again here."),
     why(missing),
     groups.slice(0, most).map((g) => group(g, list.mounts?.[g.mount], may, force)),
     groups.length > most ? h("p", { class: "hint" }, `and ${plural(groups.length - most, "more kind")} of errors`) : null);
@@ -97,7 +97,7 @@ function group(g, health, may, force) {
   return h("section", { class: "panel group", key: g.key, "data-group": g.error },
     h("header", { class: "group-head" },
       h("div", null, h("h2", null, h("span", { class: "num" }, plural(g.leases.length, "lease")), " at ", h("span", { class: "mono" }, path)),
-        h("p", { class: "said breaks mono" }, g.error || "no error was told"), standing(health)),
+        h("p", { class: "said breaks mono" }, g.error || "no error was reported"), standing(health)),
       h("div", { class: "actions" }, retryButton("Try again", g.key, [narrowed(g)], may),
         button("Give up …", { kind: "danger", key: "force", reason: denied, click: () => revoke.force(g.leases) }))),
     why(denied),

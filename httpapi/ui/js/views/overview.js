@@ -121,7 +121,7 @@ function member(n) {
 
 function children(stats) {
   if (!stats.total) {
-    return empty("No leases yet", "Whoever logs in or asks a mount for a credential gets one, and it appears here.",
+    return empty("No leases yet", "Each login and each request for a credential creates one, and it appears here.",
       h("pre", null, h("code", null, "leasehold write lease/first ttl=10m")));
   }
   const found = stats.children ?? [];
