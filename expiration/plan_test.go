@@ -136,8 +136,8 @@ func TestPlanClaims(t *testing.T) {
 	}
 }
 
-// TestPlanClaimsLapseAfterTheSlowestCall: the claims of one entry share a time-out, which must be longer than the slowest call.
-func TestPlanClaimsLapseAfterTheSlowestCall(t *testing.T) {
+// TestPlanClaimsTimeOutAfterTheSlowestCall: the claims of one entry share a time-out, which must be longer than the slowest call.
+func TestPlanClaimsTimeOutAfterTheSlowestCall(t *testing.T) {
 	p := newPlanner(t, fakeMount("a", lease.MountConfig{RevokeTimeout: time.Second}),
 		fakeMount("b", lease.MountConfig{RevokeTimeout: 5 * time.Minute}))
 	p.revoking("a/creds", 1)

@@ -153,8 +153,8 @@ func TestRevokeOfATokensLease(t *testing.T) {
 	}
 }
 
-// TestRevokeOfADoomedTokensLease checks that a second call for a token that is being revoked waits for the existing job.
-func TestRevokeOfADoomedTokensLease(t *testing.T) {
+// TestRevokeOfARevokedTokensLease checks that a second call for a token that is being revoked waits for the existing job.
+func TestRevokeOfARevokedTokensLease(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("locks", "lease", lease.MountConfig{})
 	token := w.NewToken(w.Root(), tokens.Request{})

@@ -72,7 +72,7 @@ func TestDeletingANamespace(t *testing.T) {
 		}
 		return healthy(c)
 	})
-	name := unique("doomed")
+	name := unique("retired")
 	call(t, "POST", "sys/namespaces/"+name, nil).want(200)
 	hooksIn(t, s, name, nil)
 	call(t, "POST", name+"/sys/mounts/locks", map[string]any{"type": "lease"}).want(204)

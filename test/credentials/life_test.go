@@ -25,15 +25,15 @@ func TestCredentialsLogInWhileLeased(t *testing.T) {
 	for _, role := range []string{"renewed", "revoked", "expired", "tree"} {
 		e.role(role, time.Hour)
 	}
-	doomed := c.engine("doomed", srv, nil)
-	doomed.role("app", time.Hour)
+	retired := c.engine("retired", srv, nil)
+	retired.role("app", time.Hour)
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *engine)
 		of   *engine
 	}{
 		{"renewed beyond its first end", renewed, e}, {"revoked", revoked, e}, {"expired", expired, e},
-		{"revoke-prefix of 200", tree, e}, {"mount disabled", disabled, doomed},
+		{"revoke-prefix of 200", tree, e}, {"mount disabled", disabled, retired},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, test.of) })
 	}

@@ -162,7 +162,7 @@ func (l *load) lookUpAll(ctx context.Context, all []*entry) error {
 }
 
 func (l *load) lookUp(ctx context.Context, e *entry, first int) error {
-	seen := history.Standing("")
+	seen := history.Status("")
 	for n := range l.c.Size() {
 		node := (first+n)%l.c.Size() + 1
 		for try := 0; ; try++ {

@@ -157,8 +157,8 @@ func keysOf(a answer) ([]string, bool) {
 	return got.Data.Keys, err == nil && a.status == http.StatusOK && len(got.Data.Keys) > 0
 }
 
-// lookup looks up a lease and returns its standing, or "" if the answer does not show it.
-func (l *load) lookup(ctx context.Context, me, node int, lease *entry) history.Standing {
+// lookup looks up a lease and returns its status, or "" if the answer does not show it.
+func (l *load) lookup(ctx context.Context, me, node int, lease *entry) history.Status {
 	a := l.send(ctx, node, http.MethodPut, "sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, lease.id))
 	if me > 0 {
 		l.rec.countAttempt(a)

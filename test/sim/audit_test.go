@@ -71,7 +71,7 @@ func (h indexedHistory) auditLists() (wrong []violation) {
 			key := strings.TrimPrefix(id, list.ID+"/")
 			alive := book[0].Ret <= list.Call && !revoked(book, list.Ret) && earliestEnd(book, list.Ret) > list.Ret+epsilon
 			gone := slices.ContainsFunc(book, func(o op) bool {
-				return o.Out == ok && o.Ret < list.Call && (o.Kind == kLookup && o.Stands == absent || o.Kind == kRevoke && o.Sync && o.Err == "")
+				return o.Out == ok && o.Ret < list.Call && (o.Kind == kLookup && o.Status == absent || o.Kind == kRevoke && o.Sync && o.Err == "")
 			})
 			if alive && !shown[key] || gone && shown[key] {
 				wrong = append(wrong, violation{"S1 S5", fmt.Sprintf("at %v a list shows %s: %v; it is gone: %v", list.Call, id, shown[key], gone)})
@@ -86,7 +86,7 @@ func (h indexedHistory) auditLists() (wrong []violation) {
 func (h indexedHistory) auditStale() (wrong []violation) {
 	for id, book := range h.books {
 		for _, o := range book {
-			if o.Kind != kStale || o.Stands == absent {
+			if o.Kind != kStale || o.Status == absent {
 				continue
 			}
 			most := book[0].Gen

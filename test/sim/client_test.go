@@ -229,7 +229,7 @@ func (c *client) lookup(ctx context.Context, l *life, id string, stale bool) {
 	look := func(_ context.Context, on *life, now lease.Time) error {
 		f, err := on.core.Lessor.Lookup("", id, now)
 		if errors.Is(err, lease.ErrInvalidLease) {
-			o.Stands, err = absent, nil
+			o.Status, err = absent, nil
 			return err
 		}
 		if err != nil {
@@ -238,11 +238,11 @@ func (c *client) lookup(ctx context.Context, l *life, id string, stale bool) {
 		o.Gen, o.Exp, o.Name = uint64(f.Lease.Generation), c.s.logTime(f.Lease.ExpireTime), f.Lease.ExternalName()
 		switch {
 		case f.EffectiveStatus == lease.Active:
-			o.Stands = active
+			o.Status = active
 		case f.Lease.Ending != nil:
-			o.Stands = ending
+			o.Status = ending
 		default:
-			o.Stands = lapsed
+			o.Status = overdue
 		}
 		return nil
 	}
@@ -252,7 +252,7 @@ func (c *client) lookup(ctx context.Context, l *life, id string, stale bool) {
 		return
 	}
 	out, err := c.serve(ctx, l, false, look)
-	if out == ok && o.Stands == absent {
+	if out == ok && o.Status == absent {
 		o.Left = c.s.hasCredential(id)
 	}
 	c.end(o, out, err)

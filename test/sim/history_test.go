@@ -30,10 +30,10 @@ const (
 
 // States of a lease as a lookup shows them.
 const (
-	active = "active"
-	ending = "ending" // its end is in the log
-	lapsed = "lapsed" // its time is over, but its end is not in the log yet
-	absent = "absent"
+	active  = "active"
+	ending  = "ending"  // its end is in the log
+	overdue = "overdue" // its time is over, but its end is not in the log yet
+	absent  = "absent"
 )
 
 // op is one call of a client. All times, also log times, are counted from the start of the run.
@@ -49,7 +49,7 @@ type op struct {
 	Out    string        `json:"out"`
 	Gen    uint64        `json:"gen,omitempty"`
 	Exp    time.Duration `json:"exp,omitempty"`
-	Stands string        `json:"stands,omitempty"`
+	Status string        `json:"status,omitempty"`
 	Name   string        `json:"name,omitempty"` // at the target
 	Left   bool          `json:"left,omitempty"` // the lease was reported as gone, but its credential still existed
 	Sync   bool          `json:"sync,omitempty"`

@@ -68,12 +68,12 @@ func (m modelLease) renew(o op) (bool, modelLease) {
 func (m modelLease) mayHaveEnded(o op) bool { return m.phase == over || o.Ret >= m.low-epsilon }
 
 func (m modelLease) look(o op) (bool, modelLease) {
-	switch o.Stands {
+	switch o.Status {
 	case active:
 		fits := m.phase == living && o.Gen == m.gen && m.low <= o.Exp && o.Exp <= m.high && o.Call <= o.Exp+epsilon
 		m.low, m.high = o.Exp, o.Exp
 		return fits, m
-	case lapsed: // its end is not in the log yet
+	case overdue: // its end is not in the log yet
 		return m.mayHaveEnded(o), m
 	}
 	fits := m.phase != notIssued && m.mayHaveEnded(o)
@@ -94,7 +94,7 @@ func step(m modelLease, o op) (bool, any) {
 
 func describe(o op) string {
 	return fmt.Sprintf("%8.3f-%8.3f %s on %s: %s %s gen %d end %.3f inc %v %s", o.Call.Seconds(), o.Ret.Seconds(), o.Kind, o.Node,
-		o.Out, o.Stands, o.Gen, o.Exp.Seconds(), o.Inc, o.Err)
+		o.Out, o.Status, o.Gen, o.Exp.Seconds(), o.Inc, o.Err)
 }
 
 // below reports whether a lease is below a prefix. A prefix matches whole path segments.

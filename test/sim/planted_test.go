@@ -59,7 +59,7 @@ var plantedBugs = []struct {
 }{
 	{"a lost renewal", "S5", func(h *history) bool {
 		o := h.find(func(o *op, book []op) bool {
-			return o.Kind == kLookup && o.Stands == active && o.Gen > 1 && plain(book) && before(o, book).Kind == kRenew && before(o, book).Gen == o.Gen
+			return o.Kind == kLookup && o.Status == active && o.Gen > 1 && plain(book) && before(o, book).Kind == kRenew && before(o, book).Gen == o.Gen
 		})
 		if o == nil {
 			return false
@@ -73,7 +73,7 @@ var plantedBugs = []struct {
 	}},
 	{"a renewal that moved nothing", "S5", func(h *history) bool {
 		o := h.find(func(o *op, book []op) bool {
-			return o.Kind == kLookup && o.Stands == active && plain(book) && before(o, book).Kind == kRenew && before(o, book).Gen == o.Gen
+			return o.Kind == kLookup && o.Status == active && plain(book) && before(o, book).Kind == kRenew && before(o, book).Gen == o.Gen
 		})
 		if o == nil {
 			return false
@@ -83,14 +83,14 @@ var plantedBugs = []struct {
 	}},
 	{"a stale read", "S6", func(h *history) bool {
 		o := h.find(func(o *op, book []op) bool {
-			return o.Kind == kLookup && o.Out == ok && o.Stands != active &&
+			return o.Kind == kLookup && o.Out == ok && o.Status != active &&
 				slices.ContainsFunc(book, func(r op) bool { return r.Kind == kRevoke && r.Out == ok && r.Ret < o.Call })
 		})
 		if o == nil {
 			return false
 		}
 		issue := before(o, h.books()[o.ID])
-		o.Stands, o.Gen, o.Exp = active, issue.Gen, max(issue.Exp, o.Ret+time.Second)
+		o.Status, o.Gen, o.Exp = active, issue.Gen, max(issue.Exp, o.Ret+time.Second)
 		return true
 	}},
 	{"a late renewal", "S3", func(h *history) bool {
@@ -106,12 +106,12 @@ var plantedBugs = []struct {
 	}},
 	{"an early loss", "S1", func(h *history) bool {
 		o := h.find(func(o *op, book []op) bool {
-			return o.Kind == kLookup && o.Stands == active && plain(book) && o.Exp > o.Ret+2*epsilon
+			return o.Kind == kLookup && o.Status == active && plain(book) && o.Exp > o.Ret+2*epsilon
 		})
 		if o == nil {
 			return false
 		}
-		o.Stands = absent
+		o.Status = absent
 		return true
 	}},
 	{"a lost revoke", "S7", func(h *history) bool {
@@ -135,8 +135,8 @@ var plantedBugs = []struct {
 			for id, book := range h.books() {
 				last := before(&p, book)
 				if below(id, p.ID) && book[0].Ret < p.Call && last.Exp > p.Ret+time.Second &&
-					!slices.ContainsFunc(book, func(o op) bool { return o.Kind == kLookup && o.Stands != active && o.Call < p.Ret }) {
-					h.Ops = append(h.Ops, op{Client: 99, Kind: kLookup, ID: id, Out: ok, Stands: active, Gen: last.Gen, Exp: last.Exp, Call: p.Ret + 1, Ret: p.Ret + 2})
+					!slices.ContainsFunc(book, func(o op) bool { return o.Kind == kLookup && o.Status != active && o.Call < p.Ret }) {
+					h.Ops = append(h.Ops, op{Client: 99, Kind: kLookup, ID: id, Out: ok, Status: active, Gen: last.Gen, Exp: last.Exp, Call: p.Ret + 1, Ret: p.Ret + 2})
 					return true
 				}
 			}
@@ -159,7 +159,7 @@ var plantedBugs = []struct {
 		return false
 	}},
 	{"a read from the future", "S6", func(h *history) bool {
-		o := h.find(func(o *op, _ []op) bool { return o.Kind == kStale && o.Stands == active })
+		o := h.find(func(o *op, _ []op) bool { return o.Kind == kStale && o.Status == active })
 		if o == nil {
 			return false
 		}
@@ -204,7 +204,7 @@ var plantedBugs = []struct {
 		return h.destroy(func(e *event) { e.Leading = false })
 	}},
 	{"a credential that outlives its lease", "S15", func(h *history) bool {
-		o := h.find(func(o *op, _ []op) bool { return o.Kind == kLookup && o.Stands == absent })
+		o := h.find(func(o *op, _ []op) bool { return o.Kind == kLookup && o.Status == absent })
 		if o == nil {
 			return false
 		}

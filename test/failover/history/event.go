@@ -37,14 +37,14 @@ const (
 	Unknown Outcome = "unknown" // a time-out, a broken connection, or a 5xx that leaves the outcome open
 )
 
-// Standing is the state of a lease as a lookup shows it.
-type Standing string
+// Status is the state of a lease as a lookup shows it.
+type Status string
 
-// Standings.
+// Statuses.
 const (
-	Active   Standing = "active"
-	Revoking Standing = "revoking" // also irrevocable leases
-	Gone     Standing = "gone"
+	Active   Status = "active"
+	Revoking Status = "revoking" // also irrevocable leases
+	Gone     Status = "gone"
 )
 
 // Event is a call or another thing that happened. Times are counted from the start of the run.
@@ -60,7 +60,7 @@ type Event struct {
 
 	Span    time.Duration `json:"span,omitempty"`    // TTL of an issue, increment of a renewal
 	Sync    bool          `json:"sync,omitempty"`    // a revocation that is answered after the target destroyed the credential
-	Seen    Standing      `json:"seen,omitempty"`    // result of a lookup
+	Seen    Status        `json:"seen,omitempty"`    // result of a lookup
 	End     time.Duration `json:"end,omitempty"`     // expire_time in a lookup
 	Renewed time.Duration `json:"renewed,omitempty"` // last_renewal in a lookup
 	Key     string        `json:"key,omitempty"`     // Idempotency-Key of an issue; the target gets it too

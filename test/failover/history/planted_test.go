@@ -336,7 +336,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 // TestAPartialPrefixOfUnknownOutcome: a revoke-prefix of unknown outcome may have ended all leases or none, but not half of them.
 func TestAPartialPrefixOfUnknownOutcome(t *testing.T) {
 	at := func(s int) time.Duration { return time.Duration(s) * time.Second }
-	play := func(second history.Standing) []history.Violation {
+	play := func(second history.Status) []history.Violation {
 		events := []history.Event{
 			{Verb: history.Issue, Outcome: history.OK, Lease: "a/1", Call: at(1), Back: at(2), Span: time.Hour, Client: 1},
 			{Verb: history.Issue, Outcome: history.OK, Lease: "a/2", Call: at(1), Back: at(2), Span: time.Hour, Client: 2},

@@ -51,15 +51,15 @@ function content({ mounts, more, may, changes }) {
 
 const plain = new Set(["lease", "kv"]); // types whose leases stand for nothing outside
 
-// standing returns a word, a tone and a picture for the state of an engine.
-function standing(m) {
+// engineStatus returns a word, a tone and a picture for the state of an engine.
+function engineStatus(m) {
   if (m.target_down) return ["target does not answer", "bad", "irrevocable"];
   if (m.frozen) return ["frozen", "warn", "pending"];
   return plain.has(m.type) ? ["has no target", "quiet", "active"] : ["target answers", "good", "active"];
 }
 
 function engine(m, may, changes) {
-  const [word, tone, picture] = standing(m);
+  const [word, tone, picture] = engineStatus(m);
   const waits = waiting(m);
   const figure = (name, value, kind = "") => h("div", { key: name }, h("dt", null, name), h("dd", { class: `num ${kind}`, "data-figure": name }, value));
   const rate = (name) => perSecond(rates.of(name, m.path).rate);

@@ -97,7 +97,7 @@ function group(g, health, may, force) {
   return h("section", { class: "panel group", key: g.key, "data-group": g.error },
     h("header", { class: "group-head" },
       h("div", null, h("h2", null, h("span", { class: "num" }, plural(g.leases.length, "lease")), " at ", h("span", { class: "mono" }, path)),
-        h("p", { class: "said breaks mono" }, g.error || "no error was reported"), standing(health)),
+        h("p", { class: "said breaks mono" }, g.error || "no error was reported"), healthNotice(health)),
       h("div", { class: "actions" }, retryButton("Try again", g.key, [narrowed(g)], may),
         button("Give up …", { kind: "danger", key: "force", reason: denied, click: () => revoke.force(g.leases) }))),
     why(denied),
@@ -111,8 +111,8 @@ function group(g, health, may, force) {
     } }) : null);
 }
 
-// standing describes a mount that is frozen or whose target is known to be down. A retry would not help yet.
-function standing(health) {
+// healthNotice describes a mount that is frozen or whose target is known to be down. A retry would not help yet.
+function healthNotice(health) {
   if (!health) return null;
   return h("p", { class: "hint" }, health.frozen ? "The mount is frozen: thaw it first. " : "",
     health.target_down ? ["Its target stopped answering ", when(parseTime(health.target_down.since), { alone: true }), "."] : null);
