@@ -41,7 +41,8 @@ func (h *namespaceHandlers) routes() []route {
 			help: "Creates a namespace, or replaces its custom_metadata."},
 		{path: "sys/namespaces/{path}", operation: patch, where: onLeader, input: namespacePatchFields, body: namespaceInput{}, output: client.Namespace{}, serve: h.patchNamespace,
 			help: "Changes entries of a namespace's custom_metadata; null removes one."},
-		{path: "sys/namespaces/{path}", operation: remove, where: onLeader, input: field.NewTable(namespacePath), output: deletion{}, statuses: "200w 202b", serve: h.deleteNamespace,
+		{path: "sys/namespaces/{path}", operation: remove, where: onLeader, input: field.NewTable(namespacePath, previewField), output: deletion{}, statuses: "200w 202b",
+			serve: h.deleteNamespace, preview: noPreview("the deletion of a namespace"), bodyOnRead: true,
 			help: "Revokes all leases of a namespace and deletes it. A header contains the ID of the job."},
 	}
 }

@@ -24,6 +24,9 @@ func (p *pipeline) perform(c *call) (response, error) {
 	if c.route.preview == nil {
 		return c.route.serve(c)
 	}
+	if err := c.refuseIdleSafeguards(); err != nil {
+		return response{}, err
+	}
 	wanted, err := c.flag("preview")
 	if _, sent := c.params["preview"]; sent && err == nil { // reading other parameters here would add warnings about them
 		in := c.reader()
@@ -44,6 +47,17 @@ func (p *pipeline) perform(c *call) (response, error) {
 	return p.preview(c, of)
 }
 
+// refuseIdleSafeguards refuses a revocation with a parameter that is meant to hold it back and would have no effect.
+func (c *call) refuseIdleSafeguards() error {
+	if _, sent := c.params["at_most"]; sent || c.query.Has("at_most") {
+		return lease.Invalidf("nothing was revoked: only sys/leases/revoke-search takes at_most, with a prefix, a mount or an accessor")
+	}
+	if c.params["preview"] == "" || c.query.Has("preview") && c.query.Get("preview") == "" {
+		return lease.Invalidf("nothing was revoked: preview has no value: use preview=true")
+	}
+	return nil
+}
+
 // These functions return what a request would revoke.
 
 func capturedPrefix(c *call) (lessor.Criteria, error) {
@@ -58,8 +72,10 @@ func givenAccessor(c *call) (lessor.Criteria, error) {
 	return lessor.Criteria{Accessor: c.reader().String("accessor")}, nil
 }
 
-func noPreview(*call) (lessor.Criteria, error) {
-	return lessor.Criteria{}, lease.Errorf(lease.Invalid, "preview: there is none for a token that is revoked without its children")
+func noPreview(of string) func(*call) (lessor.Criteria, error) {
+	return func(*call) (lessor.Criteria, error) {
+		return lessor.Criteria{}, lease.Errorf(lease.Invalid, "preview: there is none for %s", of)
+	}
 }
 
 func (h *tokenHandlers) ownAccessor(c *call) (lessor.Criteria, error) {

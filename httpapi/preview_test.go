@@ -21,6 +21,8 @@ func TestPreview(t *testing.T) {
 		{"PUT", "sys/revoke-prefix/locks", `{"preview":true}`},
 		{"PUT", "sys/leases/revoke?preview=1", `{"lease_id":"` + ids["bot"] + `"}`},
 		{"DELETE", "sys/mounts/locks?preview=true", ""},
+		{"DELETE", "sys/mounts/locks", `{"preview":true}`},
+		{"DELETE", "sys/auth/approle", `{"preview":true}`},
 		{"POST", "auth/token/revoke-accessor", `{"preview":true,"accessor":"` + accessorOf(t, r, ids["ci"]) + `"}`},
 	} {
 		got := r.root(c.method, c.path, c.body)
@@ -55,5 +57,30 @@ func TestRevokeAtMost(t *testing.T) {
 	want(t, "enough", r.root("POST", "sys/leases/revoke-search", `{"prefix":"locks","at_most":3}`), 202)
 	if left := names(t, r.root("GET", "sys/leases/search?status=active&mount=locks", ""), ids); left != "" {
 		t.Errorf("%q are left, want none", left)
+	}
+}
+
+// TestSafeguardsAreNeverIgnored: a preview or a limit that a path cannot honor stops the request.
+func TestSafeguardsAreNeverIgnored(t *testing.T) {
+	r, ids := newSearchRig(t)
+	want(t, "a namespace", r.root("POST", "sys/namespaces/team", ""), 200)
+	for _, c := range []struct{ method, path, body string }{
+		{"PUT", "sys/leases/revoke-prefix/locks", `{"at_most":1}`},
+		{"PUT", "sys/leases/revoke-force/locks?at_most=1", ""},
+		{"PUT", "sys/leases/revoke-prefix/locks?preview", ""},
+		{"PUT", "sys/leases/revoke-prefix/locks", `{"preview":""}`},
+		{"PUT", "sys/leases/revoke-search?preview=true", `{"prefix":"locks"}`},
+		{"DELETE", "sys/mounts/locks?at_most=1", ""},
+		{"DELETE", "sys/namespaces/team?preview=true", ""},
+		{"DELETE", "sys/namespaces/team", `{"preview":true}`},
+	} {
+		want(t, c.path+" "+c.body, r.root(c.method, c.path, c.body), 400)
+	}
+	if left := names(t, r.root("GET", "sys/leases/search?status=active&mount=locks", ""), ids); left != "bot ci ci2" {
+		t.Errorf("%q are left, want all", left)
+	}
+	says(t, "the namespace", r.root("GET", "sys/namespaces/team", ""), 200, `"tainted":false`)
+	for _, body := range []string{"{}", "null"} { // what some clients send with every DELETE
+		want(t, body, r.root("DELETE", "sys/mounts/absent", body), 204)
 	}
 }

@@ -59,7 +59,7 @@ type route struct {
 	stream     bool                                 // its handler reads the body, which may be large
 	slow       bool                                 // may take longer than ordinary requests, usually because it waits for targets
 	slowIfSync bool                                 // waits for targets only if the parameter sync requests it
-	bodyOnRead bool                                 // takes parameters from a body even if the method is GET
+	bodyOnRead bool                                 // takes parameters from a body even if the method is GET or DELETE
 	// queryOnWrite means that parameters in the query count even if the method is POST.
 	queryOnWrite bool
 	rootOnly     bool          // about the whole cluster: it does not exist in a child namespace

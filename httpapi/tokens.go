@@ -69,7 +69,7 @@ func (h *tokenHandlers) routes() []route {
 			help: "Revokes the token with an accessor, its children and all their leases: accessor."},
 		{path: "auth/token/tidy", operation: write, where: onLeader, statuses: "202w", serve: h.tidyTokens, help: "Revokes leases whose token no longer exists, like sys/leases/tidy."},
 		{path: "auth/token/revoke-orphan", operation: write, where: onLeader, access: sudo,
-			input: field.NewTable(tokenField, previewField), body: client.TokenRequest{}, serve: h.revokeOrphan, preview: noPreview,
+			input: field.NewTable(tokenField, previewField), body: client.TokenRequest{}, serve: h.revokeOrphan, preview: noPreview("a token that is revoked without its children"),
 			help: "Revokes a token and its leases, but not its children: token."},
 	})
 }
