@@ -172,6 +172,9 @@ func revokeRunE(conn *connection, out *output, confirm confirmFunc, flags *revok
 		if flags.force && !flags.prefix {
 			return usagef("Specifying -force requires also specifying -prefix.")
 		}
+		if cmd.Flags().Changed("at-most") && flags.atMost < 1 {
+			return usagef("-at-most needs a number from 1 on. Leave it out to revoke without a limit.")
+		}
 		if flags.search {
 			var err error
 			if flags.criteria.Prefix, err = onePrefix(args); err != nil {
