@@ -118,6 +118,11 @@ func (c *Client) Revoke(ctx context.Context, target string, o RevokeOptions) (Re
 	case o.Prefix:
 		r.path = "sys/leases/revoke-prefix/" + target
 	}
+	return c.revoke(ctx, r)
+}
+
+// revoke sends a revocation and returns what the headers of its answer say.
+func (c *Client) revoke(ctx context.Context, r request) (Revoked, error) {
 	answer, err := c.do(ctx, r)
 	if err != nil {
 		return Revoked{}, err

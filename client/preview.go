@@ -29,5 +29,6 @@ func (c *Client) PreviewRevocation(ctx context.Context, which Search) (*Envelope
 // RevokeAtMost is RevokeSearch on the condition that it ends at most limit leases, those that depend on tokens included. Otherwise
 // it ends none and returns an error.
 func (c *Client) RevokeAtMost(ctx context.Context, which Search, limit int, how Revocation) (job string, err error) {
-	return c.revokeSearch(ctx, which, limit, how)
+	done, err := c.RevokeFound(ctx, which, limit, how)
+	return done.Job, err
 }

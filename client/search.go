@@ -40,22 +40,19 @@ func (c *Client) AllLeases(ctx context.Context, which Search, how SearchOptions)
 // RevokeSearch revokes every lease that matches, and what tokens among them have leased. All are invalid when it returns,
 // unless it returns an error. It returns the ID of the revocation job. At least one criterion is needed.
 func (c *Client) RevokeSearch(ctx context.Context, which Search, how Revocation) (job string, err error) {
-	return c.revokeSearch(ctx, which, 0, how)
+	return c.RevokeAtMost(ctx, which, 0, how)
 }
 
-func (c *Client) revokeSearch(ctx context.Context, which Search, atMost int, how Revocation) (job string, err error) {
+// RevokeFound is RevokeAtMost, and also tells if no lease matched: then Revoked.Leases is 0. An atMost of 0 is no limit.
+func (c *Client) RevokeFound(ctx context.Context, which Search, atMost int, how Revocation) (Revoked, error) {
 	if which == (Search{}) {
-		return "", fmt.Errorf("a search without criteria finds every lease: say which to revoke")
+		return Revoked{}, fmt.Errorf("a search without criteria finds every lease: say which to revoke")
 	}
-	answer, err := c.do(ctx, request{method: http.MethodPost, path: "sys/leases/revoke-search", body: struct {
+	return c.revoke(ctx, request{method: http.MethodPost, path: "sys/leases/revoke-search", body: struct {
 		Search
 		Sync   bool `json:"sync,omitempty"`
 		AtMost int  `json:"at_most,omitempty"`
 	}{which, bool(how), atMost}})
-	if err != nil {
-		return "", err
-	}
-	return answer.header.Get(JobHeader), nil
 }
 
 // CountLeasesBy counts the leases of a namespace by what they have in common: "display_name", "auth" (the requester's login),

@@ -75,33 +75,58 @@ func (c *Client) RenewAccessor(ctx context.Context, accessor string, increment t
 
 // RevokeSelf revokes the calling token, its children, and all leases of any of them.
 func (c *Client) RevokeSelf(ctx context.Context) error {
-	return c.revokeToken(ctx, http.MethodPut, "revoke-self", nil)
+	_, err := c.do(ctx, request{method: http.MethodPut, path: "auth/token/revoke-self"})
+	return err
 }
 
 // RevokeToken revokes a token, its children, and all leases of any of them. It returns no error if the token does not
 // exist.
 func (c *Client) RevokeToken(ctx context.Context, token string) error {
-	return c.revokeToken(ctx, http.MethodPut, "revoke", TokenRequest{Token: token})
+	return c.revokeToken(ctx, TokenWithChildren, token)
 }
 
 // RevokeOrphan revokes a token and its leases; its children stay valid without a parent.
 func (c *Client) RevokeOrphan(ctx context.Context, token string) error {
-	return c.revokeToken(ctx, http.MethodPut, "revoke-orphan", TokenRequest{Token: token})
+	return c.revokeToken(ctx, TokenAlone, token)
 }
 
 // RevokeAccessor is RevokeToken by accessor.
 func (c *Client) RevokeAccessor(ctx context.Context, accessor string) error {
-	return c.revokeToken(ctx, http.MethodPost, "revoke-accessor", TokenRequest{Accessor: accessor})
+	return c.revokeToken(ctx, TokenOfAccessor, accessor)
 }
 
 // RevokeTokenPath revokes all tokens that were created at a path, such as "auth/token/create". Whether it waits for
 // the leases is up to the server.
 func (c *Client) RevokeTokenPath(ctx context.Context, path string) error {
-	_, err := c.do(ctx, request{method: http.MethodPut, path: "sys/leases/revoke-prefix/" + path})
-	return err
+	return c.revokeToken(ctx, TokensOfPath, path)
 }
 
-func (c *Client) revokeToken(ctx context.Context, method, verb string, body any) error {
-	_, err := c.do(ctx, request{method: method, path: "auth/token/" + verb, body: body})
+// TokenTarget says what the target of RevokeTokens is.
+type TokenTarget int
+
+// These are the targets of RevokeToken, RevokeOrphan, RevokeAccessor and RevokeTokenPath.
+const (
+	TokenWithChildren TokenTarget = iota
+	TokenAlone
+	TokenOfAccessor
+	TokensOfPath
+)
+
+// RevokeTokens revokes a token or those of a path, and tells if there was none: then Revoked.Leases is 0.
+func (c *Client) RevokeTokens(ctx context.Context, kind TokenTarget, target string) (Revoked, error) {
+	r := request{method: http.MethodPut, path: "auth/token/revoke", body: TokenRequest{Token: target}}
+	switch kind {
+	case TokenAlone:
+		r.path = "auth/token/revoke-orphan"
+	case TokenOfAccessor:
+		r = request{method: http.MethodPost, path: "auth/token/revoke-accessor", body: TokenRequest{Accessor: target}}
+	case TokensOfPath:
+		r = request{method: http.MethodPut, path: "sys/leases/revoke-prefix/" + target}
+	}
+	return c.revoke(ctx, r)
+}
+
+func (c *Client) revokeToken(ctx context.Context, kind TokenTarget, target string) error {
+	_, err := c.RevokeTokens(ctx, kind, target)
 	return err
 }

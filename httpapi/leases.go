@@ -222,6 +222,9 @@ func (c *call) tellRevoked(r lessor.Revoked, err error) {
 	}
 }
 
+// tellNoneRevoked is tellRevoked for revocations that know their number of leases only if it is 0.
+func (c *call) tellNoneRevoked() { c.tellRevoked(lessor.Revoked{}, nil) }
+
 // revoked returns a response with the job. After a failed wait it also contains the job, since that continues.
 func (c *call) revoked(job uint64, waited bool, err error) (response, error) {
 	if err != nil {

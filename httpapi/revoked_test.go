@@ -30,3 +30,20 @@ func TestRevocationsTellHowMany(t *testing.T) {
 		}
 	}
 }
+
+// TestSearchesAndTokensTellOfNone: these revocations count their leases later, but say at once if there are none.
+func TestSearchesAndTokensTellOfNone(t *testing.T) {
+	r, _ := newSearchRig(t)
+	for _, q := range []struct{ path, body, count string }{
+		{"sys/leases/revoke-search", `{"prefix":"lock","at_most":5}`, "0"},
+		{"sys/leases/revoke-search", `{"label":"team:coer"}`, "0"},
+		{"sys/leases/revoke-search", `{"label":"team:core"}`, ""},
+		{"sys/leases/revoke-search", `{"prefix":"locks"}`, ""},
+		{"auth/token/revoke", `{"token":"hvs.unknown"}`, "0"},
+		{"auth/token/revoke-accessor", `{"accessor":"unknown"}`, "0"},
+	} {
+		if got := r.root("PUT", q.path, q.body); got.status >= 300 || got.header.Get("X-Leasehold-Revoked") != q.count {
+			t.Errorf("%s %s: got %d with %v, want the count %q", q.path, q.body, got.status, got.header, q.count)
+		}
+	}
+}

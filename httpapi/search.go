@@ -166,6 +166,9 @@ func (h *leaseHandlers) revokeFound(c *call) (response, error) {
 		return response{}, lease.Errorf(lease.Invalid, "nothing was revoked: %s", strings.Join(unknown, ". "))
 	}
 	job, err := h.lessor.RevokeFound(c.ctx, c.ns.id, k, displayOf(k), how)
+	if err == nil && h.lessor.FoundNothing(c.ctx, c.ns.id, k, job) {
+		c.tellNoneRevoked()
+	}
 	return c.revoked(job, how.Sync, err)
 }
 

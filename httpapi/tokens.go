@@ -310,6 +310,7 @@ func (h *tokenHandlers) revokeByBearer(c *call, spareChildren bool) (response, e
 	}
 	if !ok {
 		c.nothingProposed = true
+		c.tellNoneRevoked()
 		return noContent, nil
 	}
 	return h.revoke(c, d.token.Hash, spareChildren)
@@ -323,6 +324,7 @@ func (h *tokenHandlers) revokeAccessor(c *call) (response, error) {
 	}
 	if !ok {
 		c.nothingProposed = true
+		c.tellNoneRevoked()
 		return response{enveloped: true, warnings: []string{"No token found with this accessor"}, mountType: tokenType}, nil
 	}
 	return h.revoke(c, d.token.Hash, false)

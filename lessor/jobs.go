@@ -2,6 +2,7 @@ package lessor
 
 import (
 	"context"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
@@ -60,4 +61,30 @@ func (l *Lessor) PaceJob(ctx context.Context, ns string, id uint64, pace Pace) (
 		return nil, err
 	}
 	return res.Job, nil
+}
+
+// maxLookForAny limits how long FoundNothing holds up the answer to a revocation.
+const maxLookForAny = 2 * time.Second
+
+// FoundNothing reports whether the job that RevokeFound has opened for these criteria is known to cover no issued lease. A lease
+// that it covers is either still there or counted by the job, so the job is read last.
+func (l *Lessor) FoundNothing(ctx context.Context, ns string, k Criteria, jobID uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, maxLookForAny)
+	defer cancel()
+	countsNone := func() bool {
+		j, err := l.Job(ns, jobID)
+		return err == nil && j.Total == 0
+	}
+	s := fsm.Search{Namespace: ns, Now: l.replica.Now(), Limit: 1}
+	var err error
+	l.replica.Read(func(v *fsm.View) { s.Criteria, s.Accessor, err = k.Resolve(v, ns) })
+	if err != nil {
+		return false
+	}
+	for leases := range find(ctx, s, l.replica.Read) {
+		if len(leases) > 0 || !countsNone() {
+			return false
+		}
+	}
+	return ctx.Err() == nil && countsNone()
 }

@@ -171,13 +171,17 @@ func revokeSearch(cmd *cobra.Command, c *client.Client, out *output, confirm con
 	if err := confirm(cmd.Context(), flags.yes, about, "Revoke all of them, and what tokens among them have leased?", "Nothing was revoked."); err != nil {
 		return err
 	}
-	job, err := c.RevokeAtMost(cmd.Context(), which, flags.atMost, how)
+	done, err := c.RevokeFound(cmd.Context(), which, flags.atMost, how)
 	if err != nil {
 		return failed(err, "revoking what the search finds")
 	}
+	if done.Leases == 0 {
+		fmt.Fprintf(out.stderr, "Nothing was revoked: there are no leases with %s.\n", describeSearch(which))
+		return nil
+	}
 	printRevoked(out, how, "Success! Revoked what the search found.")
 	if how == client.Queued {
-		printJobHint(out, job)
+		printJobHint(out, done.Job)
 	}
 	return nil
 }

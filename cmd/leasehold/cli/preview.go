@@ -97,3 +97,15 @@ func aboutSearch(ctx context.Context, c *client.Client, which client.Search) str
 	}
 	return describePreview(&found.Data)
 }
+
+// describeSearch lists the criteria of a search as the selector of its job does.
+func describeSearch(s client.Search) string {
+	var given []string
+	for _, k := range [][2]string{{"prefix", s.Prefix}, {"mount", s.Mount}, {"role", s.Role}, {"accessor", s.Accessor},
+		{"display_name", s.DisplayName}, {"auth", s.Auth}, {"address", s.Address}, {"label", s.Label}} {
+		if k[1] != "" {
+			given = append(given, k[0]+"="+k[1])
+		}
+	}
+	return strings.Join(given, " ")
+}

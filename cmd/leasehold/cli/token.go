@@ -188,20 +188,24 @@ through it are revoked. -preview shows what would end.`,
 			return previewToken(cmd.Context(), c, out, args, self, accessor, mode)
 		}
 		var err error
+		var done client.Revoked
 		switch ctx := cmd.Context(); {
 		case self:
 			err = c.RevokeSelf(ctx)
 		case accessor:
-			err = c.RevokeAccessor(ctx, args[0])
+			done, err = c.RevokeTokens(ctx, client.TokenOfAccessor, args[0])
 		case mode == "orphan":
-			err = c.RevokeOrphan(ctx, args[0])
+			done, err = c.RevokeTokens(ctx, client.TokenAlone, args[0])
 		case mode == "path":
-			err = c.RevokeTokenPath(ctx, cleanPath(args[0]))
+			done, err = c.RevokeTokens(ctx, client.TokensOfPath, cleanPath(args[0]))
 		default:
-			err = c.RevokeToken(ctx, args[0])
+			done, err = c.RevokeTokens(ctx, client.TokenWithChildren, args[0])
 		}
 		if err != nil {
 			return failed(err, "revoking token")
+		}
+		if !self && done.Leases == 0 {
+			fmt.Fprintln(out.stderr, "Nothing was revoked: there is no such token.")
 		}
 		out.success("Success! Revoked token (if it existed)")
 		return nil

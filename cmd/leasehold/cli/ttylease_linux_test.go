@@ -140,3 +140,18 @@ func TestDressIsForTerminals(t *testing.T) {
 		})
 	}
 }
+
+// Every kind of revocation says so if it hit nothing.
+func TestRevokingNothingSaysSo(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Leasehold-Revoked", "0")
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	defer server.Close()
+	for _, command := range []string{"lease revoke abc", "lease revoke -yes -prefix db", "lease revoke -yes -prefix -at-most=5 db",
+		"lease revoke -yes -search -label=a:b", "token revoke hvs.other", "token revoke -accessor abc", "token revoke -mode=path auth/jwt"} {
+		if shown, code := openTerminal(t).run(t, server.URL, "", strings.Fields(command)...); code != 0 || !strings.Contains(shown, "Nothing was revoked") {
+			t.Errorf("%s: got exit code %d and %q", command, code, shown)
+		}
+	}
+}
