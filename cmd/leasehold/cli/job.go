@@ -56,14 +56,19 @@ func printJobHint(out *output, id string) {
 	}
 }
 
+// printJobControls prints the commands for a job that is no longer waited for.
+func printJobControls(out *output, id string) {
+	printJobHint(out, id)
+	fmt.Fprintf(out.stderr, "To pause it: leasehold lease jobs -pause %s\n", id)
+}
+
 // followJob waits for a job, and shows its progress at a terminal.
 func followJob(ctx context.Context, c *client.Client, out *output, id string) (*client.Job, error) {
 	p := out.progress()
 	job, err := c.WithWrapTTL(0).WaitJob(ctx, id, p.job)
 	p.end()
 	if err != nil {
-		printJobHint(out, id)
-		fmt.Fprintf(out.stderr, "To pause it: leasehold lease jobs -pause %s\n", id)
+		printJobControls(out, id)
 	}
 	return job, failed(err, "waiting for job %s (it goes on)", id)
 }

@@ -171,7 +171,15 @@ func revokeSearch(cmd *cobra.Command, c *client.Client, out *output, confirm con
 	if err := confirm(cmd.Context(), flags.yes, about, "Revoke all of them, and what tokens among them have leased?", "Nothing was revoked."); err != nil {
 		return err
 	}
-	done, err := c.RevokeFound(cmd.Context(), which, flags.atMost, how)
+	selector := "search:" + describeSearch(which)
+	if which == (client.Search{Prefix: which.Prefix}) {
+		selector = "prefix:" + cleanPath(which.Prefix)
+	}
+	var done client.Revoked
+	err := following(cmd.Context(), c, out, selector, func() (err error) {
+		done, err = c.RevokeFound(cmd.Context(), which, flags.atMost, how)
+		return err
+	})
 	if err != nil {
 		return failed(err, "revoking what the search finds")
 	}

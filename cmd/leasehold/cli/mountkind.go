@@ -61,7 +61,8 @@ func disableCommand(conn *connection, out *output, confirm confirmFunc, kind mou
 		if err := confirm(cmd.Context(), yes, about, question, "Nothing was disabled."); err != nil {
 			return err
 		}
-		if err := kind.disable(c, cmd.Context(), path); err != nil {
+		disable := func() error { return kind.disable(c, cmd.Context(), path) }
+		if err := following(cmd.Context(), c, out, "mount:"+at+"/", disable); err != nil {
 			return failed(err, "disabling %s at %s/", kind.what, path)
 		}
 		out.success("Success! Disabled the %s (if it existed) at: %s/", kind.what, path)

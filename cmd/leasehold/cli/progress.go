@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -17,6 +18,8 @@ const (
 	drawInterval = 100 * time.Millisecond
 	// jobInterval is how often a waiting command polls its job.
 	jobInterval = 500 * time.Millisecond
+	// lastLook is how long an interrupted command looks for its job.
+	lastLook = 2 * time.Second
 )
 
 // progress is a line on the terminal that shows the progress of long work. If standard error is not a terminal,
@@ -94,8 +97,39 @@ func describePace(j *client.Job, done int, in time.Duration) string {
 }
 
 // following calls do, which waits for a revocation, and meanwhile shows the progress of the newest job with this
-// selector. There may be no such job, because a small revocation is finished at once.
+// selector. There may be no such job, because a small revocation is finished at once. After an interrupt it says that the job goes on.
 func following(ctx context.Context, c *client.Client, out *output, selector string, do func() error) error {
+	err := showingJob(ctx, c, out, selector, do)
+	if !errors.Is(err, context.Canceled) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
+	defer cancel()
+	if j, _ := openJob(ctx, c, selector); j != nil {
+		fmt.Fprintf(out.stderr, "The revocation goes on as job %s.\n", j.ID)
+		printJobControls(out, j.ID)
+	} else {
+		fmt.Fprintln(out.stderr, `If the revocation has begun, it goes on: "leasehold lease jobs" lists it, and with -pause ID pauses it.`)
+	}
+	return err
+}
+
+// openJob returns the newest job with this selector that has not finished, or nil.
+func openJob(ctx context.Context, c *client.Client, selector string) (*client.Job, error) {
+	jobs, err := c.WithWrapTTL(0).Jobs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, j := range jobs.Data.Jobs {
+		if j.Selector == selector && j.State != client.JobFinished {
+			return &j, nil
+		}
+	}
+	return nil, nil
+}
+
+// showingJob calls do, and meanwhile shows the progress of a job at a terminal.
+func showingJob(ctx context.Context, c *client.Client, out *output, selector string, do func() error) error {
 	p := out.progress()
 	if !p.shown {
 		return do()
@@ -110,15 +144,12 @@ func following(ctx context.Context, c *client.Client, out *output, selector stri
 				return
 			case <-time.After(jobInterval):
 			}
-			jobs, err := c.WithWrapTTL(0).Jobs(ctx)
+			j, err := openJob(ctx, c, selector)
 			if err != nil {
 				return
 			}
-			for i := range jobs.Data.Jobs {
-				if j := &jobs.Data.Jobs[i]; j.Selector == selector && j.State != client.JobFinished {
-					p.job(j)
-					break
-				}
+			if j != nil {
+				p.job(j)
 			}
 		}
 	}()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -153,5 +154,40 @@ func TestRevokingNothingSaysSo(t *testing.T) {
 		if shown, code := openTerminal(t).run(t, server.URL, "", strings.Fields(command)...); code != 0 || !strings.Contains(shown, "Nothing was revoked") {
 			t.Errorf("%s: got exit code %d and %q", command, code, shown)
 		}
+	}
+}
+
+// Every command that waits for a revocation shows its progress, and says after Ctrl-C that it goes on and how to pause it.
+func TestAnInterruptedRevocationGoesOn(t *testing.T) {
+	for command, selector := range map[string]string{
+		"lease revoke -yes -sync -prefix db":               "prefix:db",
+		"lease revoke -yes -sync -prefix -at-most=200 db/": "prefix:db",
+		"lease revoke -yes -sync -search -label=a:b db":    "search:prefix=db label=a:b",
+		"secrets disable -yes db":                          "mount:db/",
+	} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			term := openTerminal(t)
+			var polls atomic.Int32
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if !strings.HasSuffix(r.URL.Path, "/jobs") {
+					io.Copy(io.Discard, r.Body)
+					<-r.Context().Done()
+					return
+				}
+				n := polls.Add(1)
+				if n == 4 { // the rate is known after a second
+					io.WriteString(term.keyboard, "\x03")
+				}
+				fmt.Fprintf(w, `{"data":{"jobs":[{"id":"8","selector":%q,"state":"revoking","total":200,"done":%d,"left":%d}]}}`, selector, n, 200-n)
+			}))
+			defer server.Close()
+			shown, code := term.run(t, server.URL, "", strings.Fields(command)...)
+			for _, want := range []string{"200 found", "/s, about ", "goes on as job 8", "lease jobs -pause 8"} {
+				if code != 1 || !strings.Contains(shown, want) {
+					t.Errorf("got exit code %d and %q, want 1 and %q", code, shown, want)
+				}
+			}
+		})
 	}
 }
