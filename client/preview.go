@@ -10,6 +10,9 @@ import (
 type RevocationPreview struct {
 	Leases   int `json:"leases"`    // with those that depend on tokens among them
 	LookedAt int `json:"looked_at"` // if it is less than Leases, the groups are estimated from so many leases
+	// Undestroyed counts other leases of a prefix or mount, which have ended and whose credentials are still to be destroyed.
+	// A revocation by force forgets them too.
+	Undestroyed int `json:"undestroyed,omitempty"`
 
 	Mounts   []GroupStats  `json:"mounts"` // the largest first
 	Roles    []GroupStats  `json:"roles"`

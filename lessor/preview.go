@@ -25,8 +25,9 @@ const (
 
 // Preview describes the leases that a revocation would end.
 type Preview struct {
-	Leases   int // with those that depend on tokens
-	LookedAt int // the groups are estimated from so many leases; they are exact if it is not less than Leases
+	Leases      int // with those that depend on tokens
+	LookedAt    int // the groups are estimated from so many leases; they are exact if it is not less than Leases
+	Undestroyed int // other leases of a prefix or mount, which have ended and whose credentials are still to be destroyed
 
 	Mounts, Roles, Owners []Group // the largest first; Owners by display name
 	Oldest, Newest        lease.Time
@@ -43,7 +44,7 @@ func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.
 	l.replica.Read(func(v *fsm.View) {
 		p.search.Criteria, p.search.Accessor, err = of.Resolve(v, ns)
 		p.search.Namespace, p.search.Now, p.search.Limit = ns, now, previewStep
-		p.known = p.total(v)
+		p.known, p.out.Undestroyed = p.total(v), p.undestroyed(v)
 	})
 	if err != nil {
 		return nil, err
@@ -105,6 +106,20 @@ func (p *previewing) total(v *fsm.View) int {
 		n = v.RoleCounts(k.MountID, k.Role)
 	}
 	return n[lease.Pending] + n[lease.Active]
+}
+
+// undestroyed returns the number of leases that have ended and are still there, if a prefix or a mount is the only criterion. Such a
+// revocation tries them again, and with force forgets them.
+func (p *previewing) undestroyed(v *fsm.View) int {
+	k := p.search.Criteria
+	if m := v.Mount(k.MountID); m != nil && k.Prefix == "" {
+		k.Prefix, k.MountID = m.Path, ""
+	}
+	if p.search.Accessor != "" || k.Prefix == "" || k != (lease.Criteria{Prefix: k.Prefix}) {
+		return 0
+	}
+	n := v.Stats(p.search.Namespace, k.Prefix, p.now, "", 0).Tally
+	return n[lease.Revoking] + n[lease.Irrevocable]
 }
 
 // spread adds some of the leases of a mount or a path. There are no others to add.

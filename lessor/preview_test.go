@@ -65,3 +65,23 @@ func TestPreviewByLogin(t *testing.T) {
 		}
 	}
 }
+
+// TestPreviewCountsWhatForceForgets: leases that have ended are counted apart until their credentials are destroyed.
+func TestPreviewCountsWhatForceForgets(t *testing.T) {
+	w := lessortest.New(t)
+	db := w.Enable("db", "fake", lease.MountConfig{})
+	w.Issue(db, "creds/ci", w.Root(), nil)
+	w.Issue(db, "creds/ci", w.Root(), nil)
+	if _, err := w.Lessor.RevokeBelow(t.Context(), "", "db", lessor.PrefixOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	w.Issue(db, "creds/ci", w.Root(), nil)
+	for _, want := range []int{2, 0} {
+		for _, of := range []lessor.Criteria{{Prefix: "db/creds"}, {Mount: "db"}} {
+			if p, err := w.Lessor.Preview(t.Context(), "", of, w.Clock.Now()); err != nil || p.Undestroyed != want {
+				t.Errorf("%+v: got %+v %v, want %d undestroyed", of, p, err, want)
+			}
+		}
+		w.Settle()
+	}
+}

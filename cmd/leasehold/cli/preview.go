@@ -22,6 +22,9 @@ func previewRevocation(ctx context.Context, c *client.Client, out *output, which
 	}
 	p := &found.Data
 	fmt.Fprintln(out.stdout, describePreview(p)+". Nothing was revoked.")
+	if p.Undestroyed > 0 {
+		fmt.Fprintf(out.stdout, "Ended already, with credentials still to be destroyed: %s. Revoking by force forgets those that fail.\n", thousands(p.Undestroyed))
+	}
 	if p.Leases == 0 {
 		return nil
 	}
@@ -37,7 +40,7 @@ func previewRevocation(ctx context.Context, c *client.Client, out *output, which
 	out.table(rows)
 	fmt.Fprintf(out.stdout, "\nFor example:\n  %s\n", strings.Join(p.Examples, "\n  "))
 	if p.LookedAt < p.Leases {
-		fmt.Fprintf(out.stderr, "The groups are estimated from %s of these leases.\n", thousands(p.LookedAt))
+		fmt.Fprintf(out.stderr, "The groups and times are estimated from %s of these leases.\n", thousands(p.LookedAt))
 	}
 	return nil
 }
