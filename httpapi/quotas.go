@@ -170,7 +170,7 @@ func (h *quotaHandlers) writeConfig(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	return noContent, h.rules.Configure(c.ctx, change)
+	return noContentOrWarnings(in.Warnings()), h.rules.Configure(c.ctx, change)
 }
 
 // changedFlag returns nil if the parameter is absent.

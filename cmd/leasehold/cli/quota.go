@@ -224,9 +224,11 @@ rate_limit_exempt_paths             paths without a rate limit, separated by com
 			if err != nil {
 				return err
 			}
-			if _, err := c.Write(cmd.Context(), "sys/quotas/config", data); err != nil {
+			answer, err := c.Write(cmd.Context(), "sys/quotas/config", data)
+			if err != nil {
 				return failed(err, "changing the settings of quotas")
 			}
+			out.warn(answer.Warnings)
 			out.success("Success! Changed the settings of quotas")
 			return nil
 		}),
