@@ -44,15 +44,15 @@ func packages(t *testing.T) []listed {
 // have no entry of their own. A package without an entry may import nothing of the module. The package comment draws the same
 // rules.
 var allowedImports = map[string][]string{
-	"lease": {}, "client": {}, "seal": {}, "cert": {}, "audit": {}, "charset": {}, "spelling": {},
+	"lease": {}, "client": {}, "seal": {}, "cert": {}, "audit": {}, "lease/charset": {}, "lease/spelling": {},
 	"fsm/command":       {},
 	"fsm/expiry":        {},
 	"fsm/hashindex":     {},
 	"fsm/dueindex":      {"lease"},
 	"fsm/prefixtree":    {"lease", "fsm/expiry"},
 	"fsm":               {"lease", "seal", "fsm"},
-	"policy":            {"lease", "spelling"},
-	"backend":           {"lease", "backend", "seal", "charset", "spelling"},
+	"policy":            {"lease", "lease/spelling"},
+	"backend":           {"lease", "backend", "seal", "lease/charset", "lease/spelling"},
 	"telemetry":         {},
 	"lessor/keylock":    {"lease", "backend"},
 	"lessor/replica":    {"lease", "fsm", "telemetry"},
@@ -79,12 +79,12 @@ var allowedImports = map[string][]string{
 	"cluster/gossip":    {"lease", "cluster/peer", "cluster/hclogger"},
 	"cluster/hclogger":  {},
 	"snapshot":          {"lease", "seal", "fsm"},
-	"httpapi": {"lease", "charset", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "snapshot", "telemetry",
+	"httpapi": {"lease", "lease/charset", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "snapshot", "telemetry",
 		"cluster/members", "httpapi"},
 	"httpapi/apidoc":    {"lease", "client", "backend"},
 	"httpapi/multiplex": {},
-	"cmd/leasehold/cli": {"client", "charset"},
-	"cmd/leasehold": {"lease", "charset", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "expiration", "cluster", "cert",
+	"cmd/leasehold/cli": {"client", "lease/charset"},
+	"cmd/leasehold": {"lease", "lease/charset", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "expiration", "cluster", "cert",
 		"httpapi", "snapshot", "telemetry", "cmd/leasehold"},
 	"scripts":  {},
 	"examples": {},
@@ -170,7 +170,7 @@ func TestLibrariesStayWhereTheyBelong(t *testing.T) {
 }
 
 // standardOnly are the packages that may import nothing but the standard library.
-var standardOnly = []string{"lease", "client", "seal", "audit", "charset", "spelling"}
+var standardOnly = []string{"lease", "client", "seal", "audit", "lease/charset", "lease/spelling"}
 
 // pure packages, and those below them, may not use a clock, random numbers, the network, the disk or a logger.
 var pure = map[string][]string{

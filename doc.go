@@ -1,7 +1,7 @@
 // Package leasehold is the root of the module. It holds no code. Its tests check which package may import which, which libraries
 // each may use, and which versions of libraries go together.
 //
-//	level 4   cmd/leasehold --> everything below      cmd/leasehold/cli --> client, charset
+//	level 4   cmd/leasehold --> everything below      cmd/leasehold/cli --> client, lease/charset
 //	level 3   httpapi --> lessor/..., httpapi/..., cluster/members, snapshot, policy, client
 //	level 2   lessor --> fsm, backend    expiration --> fsm, backend    cluster --> fsm, cert, snapshot
 //	          (siblings: none of the three imports another)
@@ -11,7 +11,7 @@
 //	          cluster --> cluster/{disk,members}, cluster/{transport,gossip} --> cluster/peer
 //	level 1   fsm --> lease, seal     backend --> lease     backend/<name> --> backend     policy --> lease
 //	          snapshot --> fsm
-//	level 0   lease      client      seal      cert      audit      charset      spelling      (standard library only)      telemetry
+//	level 0   lease      client      seal      cert      audit      lease/{charset,spelling}      (standard library only)      telemetry
 //
 // A request passes through httpapi (authentication, authorization, forwarding to the leader), lessor/... (the operation), cluster
 // (one log entry) and fsm (the decision). Work that is due at a certain time starts in fsm (what is due), passes through

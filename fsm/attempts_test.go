@@ -109,9 +109,9 @@ func TestWhatIsAskedForIsBounded(t *testing.T) {
 	}
 }
 
-// TestAFrozenMountCallsForNoAttention: the leader is woken for attempts that are due at once, but not for those of a frozen
+// TestAFrozenMountCausesNoWakeUp: the leader is woken for attempts that are due at once, but not for those of a frozen
 // mount. The thaw wakes it.
-func TestAFrozenMountCallsForNoAttention(t *testing.T) {
+func TestAFrozenMountCausesNoWakeUp(t *testing.T) {
 	w := newWorld(t)
 	roused := func() bool {
 		select {

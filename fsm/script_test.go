@@ -196,7 +196,7 @@ func (s *script) describeLease(v *fsm.View, l *lease.Lease) string {
 	}
 	// The job, mount or token that covers a lease does not change the stored lease, but its effective status.
 	if status := v.EffectiveStatus(l, s.now); status != l.Status {
-		out += " stands=" + status.String()
+		out += " effective=" + status.String()
 	}
 	return out
 }
@@ -207,10 +207,10 @@ func describeToken(t *lease.Token) string {
 		out += fmt.Sprintf(" uses=%d", t.NumUses)
 	}
 	if t.RevokedBy != 0 {
-		out += fmt.Sprintf(" doomed=%d", t.RevokedBy)
+		out += fmt.Sprintf(" revoked-by=%d", t.RevokedBy)
 	}
 	if t.OrphansChildren {
-		out += " spares-children"
+		out += " orphans-children"
 	}
 	return out
 }

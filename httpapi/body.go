@@ -10,9 +10,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 // maxBody is the maximum size of a body, in bytes (T21).

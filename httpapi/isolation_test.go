@@ -101,8 +101,8 @@ func (r *rig) tenant(path string) *tenant {
 	n.target = must("GET", "db/creds/ci", "").str("lease_id")
 	n.wrapping = r.wrapped("GET", "sys/mounts", "root", "", in)
 	// This job does not end, because its target is unreachable.
-	must("GET", "db/creds/doomed", "")
-	n.job = must("PUT", "sys/leases/revoke-prefix/db/creds/doomed", "").header.Get("X-Leasehold-Job")
+	must("GET", "db/creds/revoked", "")
+	n.job = must("PUT", "sys/leases/revoke-prefix/db/creds/revoked", "").header.Get("X-Leasehold-Job")
 	return n
 }
 

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lease/charset"
 	"github.com/leasehold/leasehold/lessor/mounts"
 	"github.com/leasehold/leasehold/policy"
 )

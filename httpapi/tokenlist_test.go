@@ -50,9 +50,9 @@ func TestAccessorsAreThoseOfLivingTokensPageByPage(t *testing.T) {
 	for i := range 20 {
 		put("abc12", i, "")
 	}
-	doomed := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour})
-	r.NewToken(doomed.Token, tokens.Request{TTL: time.Hour}) // so that it remains until its job has processed it
-	want(t, "revoke", r.root("POST", "auth/token/revoke", `{"token":"`+doomed.Bearer+`"}`), 204)
+	revoked := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour})
+	r.NewToken(revoked.Token, tokens.Request{TTL: time.Hour}) // so that it remains until its job has processed it
+	want(t, "revoke", r.root("POST", "auth/token/revoke", `{"token":"`+revoked.Bearer+`"}`), 204)
 	r.Clock.Advance(2 * time.Minute)
 	for ns, path := range map[string]string{"": "", "abc12": "team"} {
 		want := living[ns]

@@ -3,7 +3,7 @@ package policy
 import (
 	"fmt"
 
-	"github.com/leasehold/leasehold/spelling"
+	"github.com/leasehold/leasehold/lease/spelling"
 )
 
 // didYouMean returns ` (did you mean "x"?)` for the known word nearest to got, "" if none is close.

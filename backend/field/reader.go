@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/spelling"
+	"github.com/leasehold/leasehold/lease/spelling"
 )
 
 // MaxPage is the maximum number of keys in one answer to a LIST.

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lease/charset"
 	"github.com/leasehold/leasehold/lessor/barrier"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/convert"
 
-	"github.com/leasehold/leasehold/charset"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 // maxConfigFile limits a configuration file, in bytes.

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 // newLogger makes the logger of the settings. Its level can be changed.

@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 // maxInput limits, in bytes, what is read from standard input or a file. The server accepts no larger body.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 func kvCommand(conn *connection, out *output, in *input) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 func leaseBatchCommand(conn *connection, out *output, in *input) *cobra.Command {

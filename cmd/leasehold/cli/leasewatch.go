@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 func leaseWatchCommand(conn *connection, out *output) *cobra.Command {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/charset"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 // The formats of -format.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/leasehold/leasehold/charset"
+	"github.com/leasehold/leasehold/lease/charset"
 )
 
 func utf16As(order binary.AppendByteOrder, text string) string {

@@ -3,7 +3,7 @@ package spelling_test
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/spelling"
+	"github.com/leasehold/leasehold/lease/spelling"
 )
 
 func TestField(t *testing.T) {
