@@ -143,7 +143,7 @@ func (c *core) checkJobs() error {
 			if e.Attempts > 0 {
 				failed[job]++
 			}
-			if j, ok := c.jobs.Get(job); ok && (selectorMisses(j.Selector, r.Lease) || isSuspended(r.Lease)) {
+			if j, ok := c.jobs.Get(job); ok && (!findsAgain(j.Selector, r.Lease) || isSuspended(r.Lease)) {
 				elsewhere++
 				if ids := c.unmatched[job]; ids == nil || !ids.Contains(r.Lease.ID) {
 					fail("job %d counts %s elsewhere and does not know", job, r.Lease.ID)

@@ -36,6 +36,10 @@ const levelOfVersions = 4
 // would not look for it after a crash.
 const LevelOfJournals = 6
 
+// levelOfEvenPace is the first level at which a job whose pace changes schedules each of its leases once. Before, it scheduled
+// suspended leases twice, and jobs of tokens and searches no others.
+const levelOfEvenPace = 6
+
 // LevelOf returns the feature level that a cluster must have before cmd may be proposed.
 func LevelOf(cmd Command) uint32 {
 	if versioned(cmd) {

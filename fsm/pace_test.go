@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
 )
@@ -87,6 +88,52 @@ func TestAJobsRate(t *testing.T) {
 	}
 	if r := w.one(&command.PaceJob{Job: job.ID + 1000}); r.Err == nil {
 		t.Error("an unknown job was paced")
+	}
+}
+
+// TestEveryKindOfJobFollowsItsRate: a new rate holds at once, however far the job has come, and whether it was paused or not.
+func TestEveryKindOfJobFollowsItsRate(t *testing.T) {
+	for kind, open := range map[string]fsm.Command{
+		"prefix": openPrefix("db"),
+		"tokens": openPrefix("auth/token/create"),
+		"mount":  &command.DisableMount{Id: targetMnt},
+		"token":  &command.RevokeToken{Hash: "login", Cause: "token-revoked"},
+		"search": &command.RevokeFound{Criteria: &command.Criteria{MountId: targetMnt, Owner: "login"}, Cause: "revoked"},
+	} {
+		for _, before := range []string{"begun", "swept", "paused"} {
+			t.Run(kind+", "+before, func(t *testing.T) {
+				w := newWorld(t)
+				w.must(&command.SetFeatureLevel{Level: 6})
+				w.token("login", "", time.Hour)
+				for i := range 10 {
+					w.target(fmt.Sprintf("db/creds/app/%d", i), "login", time.Hour)
+				}
+				job := w.must(open)[0].Job.ID
+				pace := func(paused bool, rate uint32) {
+					w.must(&command.PaceJob{Job: job, Paused: paused, Rate: rate})
+					w.sweep(job, 3)
+				}
+				switch before {
+				case "begun":
+					w.must(&command.Sweep{Epoch: w.epoch(), Job: job, Limit: 4})
+				case "swept":
+					w.sweep(job, 3)
+				case "paused":
+					pace(true, 0)
+				}
+				pace(false, 2)
+				for second, want := range []int{1, 2, 2} {
+					if got := w.due(10); got != want {
+						t.Errorf("after %d s %d leases were claimed, want %d", second, got, want)
+					}
+					w.advance(time.Second)
+				}
+				pace(false, 0)
+				if got := w.due(10); got != 5 {
+					t.Errorf("without a rate %d leases were claimed, want the other 5", got)
+				}
+			})
+		}
 	}
 }
 

@@ -13,12 +13,13 @@ import (
 // does not match them, then those that match.
 func nextRound(j *lease.Job) { j.Round, j.Unmatched, j.Cursor = j.RepeatedBy, true, "" }
 
-// unmatched retries the next leases, in order of IDs, that the job counts although its selector does not match them.
+// unmatched retries the next leases, in order of IDs, that the job counts and that the rest of the round will not find.
 func (s *sweep) unmatched() bool {
+	sel, once := s.j.Selector, s.c.level >= levelOfEvenPace
 	var found []string
 	if ids := s.c.unmatched[s.j.ID]; ids != nil {
 		ids.Ascend(s.j.Cursor, func(id string) bool {
-			if id != s.j.Cursor {
+			if l := s.c.leases.Get(id).Lease; id != s.j.Cursor && (once || selectorMisses(sel, l) || isSuspended(l)) {
 				found = append(found, id)
 			}
 			return len(found) < s.budget
@@ -31,13 +32,15 @@ func (s *sweep) unmatched() bool {
 	s.budget -= len(found)
 	for _, id := range found {
 		s.j.Cursor = id
-		s.end(s.c.leases.Get(id))
+		if rec := s.c.leases.Get(id); !once || !findsAgain(sel, rec.Lease) {
+			s.end(rec)
+		}
 	}
 	return true
 }
 
-// indexUnmatched adds or removes a lease in the indexes of the jobs that count it although their selector does not match it, or
-// that suspend it. The former are leases of tokens that a job has ended. Only this index leads from the job to them.
+// indexUnmatched adds or removes a lease in the indexes of the jobs that count it although their selector will not find it again,
+// or that suspend it. Only this index leads from the job to the former, such as the leases of tokens that it has ended.
 func (c *core) indexUnmatched(l *lease.Lease, present bool) {
 	if l.Ending == nil || l.Ending.Job == 0 {
 		return
@@ -58,7 +61,7 @@ func (c *core) indexUnmatchedFor(l *lease.Lease, job uint64, present bool) {
 		}
 		return
 	}
-	if j, ok := c.jobs.Get(job); !ok || !selectorMisses(j.Selector, l) && !isSuspended(l) {
+	if j, ok := c.jobs.Get(job); !ok || findsAgain(j.Selector, l) && !isSuspended(l) {
 		return
 	}
 	if ids == nil {
@@ -66,6 +69,12 @@ func (c *core) indexUnmatchedFor(l *lease.Lease, job uint64, present bool) {
 		c.unmatched[job] = ids
 	}
 	ids.Insert(l.ID)
+}
+
+// findsAgain reports whether another round of a job finds a lease that has ended. Jobs of tokens, searches and tidying only find
+// leases that have not.
+func findsAgain(sel lease.Selector, l *lease.Lease) bool {
+	return (sel.Kind == lease.SelectPrefix || sel.Kind == lease.SelectMount || sel.Kind == lease.SelectNamespace) && !selectorMisses(sel, l)
 }
 
 // selectorMisses reports whether a selector does not match a lease. It is false for selectors whose jobs are never repeated.

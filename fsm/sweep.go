@@ -19,7 +19,8 @@ type sweep struct {
 
 func (s *sweep) run() {
 	for s.budget > 0 {
-		if s.j.TokenRoot != "" {
+		// A new round begins with what has ended before. It would otherwise get the rest of the tree a second time.
+		if s.j.TokenRoot != "" && !(s.j.Unmatched && s.c.level >= levelOfEvenPace) {
 			s.tree()
 			continue
 		}
