@@ -43,11 +43,11 @@ func (c *compaction) clearDisk() {
 		err = c.stores.SetCleared(clear)
 	}
 	if err != nil {
-		c.log.Warn("what a replaced seal key opens is still on the disk", "err", err)
+		c.log.Warn("data that the replaced seal key can decrypt is still on the disk", "err", err)
 		return
 	}
 	c.cleared.Store(clear)
-	c.log.Info("what a replaced seal key opens was removed from the disk", "index", c.clearing.index)
+	c.log.Info("data that the replaced seal key can decrypt was removed from the disk", "index", c.clearing.index)
 }
 
 // clearOf returns the command after which nothing in the state needs a replaced seal key, 0 if something still does or no key was

@@ -79,7 +79,7 @@ func TestS2_AColdStartGoesOnByTheTimeThatPassed(t *testing.T) {
 		want                 time.Duration
 	}{
 		{
-			name:    "the machines booted with slow clocks, which NTP mended",
+			name:    "the machines booted with slow clocks, which NTP repaired",
 			first:   func(w *wallClocks) { w.set(-72*time.Hour, three...) },
 			running: func(w *wallClocks) { w.set(0, three...) },
 		},

@@ -61,9 +61,9 @@ func TestS22_ADamagedSnapshot(t *testing.T) {
 	mustGet(t, c.WaitLeader(), "p19", "2")
 }
 
-// TestS22_DamageThatIsNotMendedHere: if a node cannot start with the data that is left, its error names the file, and explains
+// TestS22_DamageThatIsNotRepairedHere: if a node cannot start with the data that is left, its error names the file, and explains
 // how to recover the node without deleting anything.
-func TestS22_DamageThatIsNotMendedHere(t *testing.T) {
+func TestS22_DamageThatIsNotRepairedHere(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, file string

@@ -205,7 +205,7 @@ func (n *Node) openHistory(recovered bool) error {
 // stopForGood stops this node for good: it does not start again with this data.
 func (n *Node) stopForGood(why error) {
 	if err := n.admission.stop(why.Error()); err != nil {
-		n.log.Error("that this node stops for good cannot be written down", "err", err)
+		n.log.Error("the permanent stop of this node cannot be recorded", "err", err)
 	}
 	n.adapter.stop(why)
 }
@@ -354,7 +354,7 @@ func (s *historySink) Close() error {
 	if s.at.index >= s.store.snap.index {
 		s.store.snap = s.at
 	}
-	s.store.last = entryID{} // the log may have been mended
+	s.store.last = entryID{} // the log may have been repaired
 	s.store.mu.Unlock()
 	s.store.membership(s.membership)
 	return nil

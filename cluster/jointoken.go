@@ -112,6 +112,6 @@ func (j *joinTokens) void(ctx context.Context, id string) {
 		return
 	}
 	if _, err := j.proposer.propose(ctx, &command.PutJoinToken{NodeId: id}); err != nil {
-		j.log.Warn("a join token was not voided", "id", id, "err", err)
+		j.log.Warn("a join token could not be invalidated", "id", id, "err", err)
 	}
 }

@@ -118,9 +118,9 @@ func appendUncommitted(t *testing.T, dir string, term uint64, count int) {
 	}
 }
 
-// TestL9_StartMendsTheLog: if a node crashes after storing a snapshot and before repairing the log, the next start completes the
+// TestL9_StartRepairsTheLog: if a node crashes after storing a snapshot and before repairing the log, the next start completes the
 // repair.
-func TestL9_StartMendsTheLog(t *testing.T) {
+func TestL9_StartRepairsTheLog(t *testing.T) {
 	t.Parallel()
 	dirs := t.TempDir()
 	c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) {

@@ -89,10 +89,6 @@ func (v *View) dependents(hash string, limit int) int {
 	return n
 }
 
-// Dependents returns how many leases end with a token: its own, its secrets, and those of all its descendants. It stops counting
-// at about limit.
-func (v *View) Dependents(t *lease.Token, limit int) int { return v.dependents(t.Hash, limit) }
-
 // EachSecret calls fn with a token's secrets that have not ended, at most limit of them, and returns how many there are.
 func (v *View) EachSecret(hash string, limit int, fn func(*lease.Lease)) int {
 	o := v.c.owners[hash]

@@ -148,7 +148,7 @@ func (c *core) applyRevokeToken(r *Result, m *command.RevokeToken) {
 
 // endToken revokes a token and everything that depends on it. A token without dependants is removed at once; otherwise a job is
 // opened and returned.
-func (c *core) endToken(t *lease.Token, cause lease.Cause, force, spareChildren bool) *lease.Job {
+func (c *core) endToken(t *lease.Token, cause lease.Cause, force, orphanChildren bool) *lease.Job {
 	if t == nil || t.RevokedBy != 0 {
 		return nil
 	}
@@ -159,17 +159,17 @@ func (c *core) endToken(t *lease.Token, cause lease.Cause, force, spareChildren 
 	}
 	sel := lease.Selector{Kind: lease.SelectToken, Namespace: t.Namespace, Value: t.Hash, Display: t.Accessor}
 	j := c.openJob(sel, cause, force)
-	c.markRevoked(t, j, spareChildren)
+	c.markRevoked(t, j, orphanChildren)
 	return j
 }
 
 // markRevoked marks a token as revoked. Its lease is never due any more, since the job removes both.
-func (c *core) markRevoked(t *lease.Token, j *lease.Job, spareChildren bool) {
+func (c *core) markRevoked(t *lease.Token, j *lease.Job, orphanChildren bool) {
 	if t.RevokedBy != 0 {
 		return
 	}
 	next := *t
-	next.RevokedBy, next.OrphansChildren = j.ID, spareChildren
+	next.RevokedBy, next.OrphansChildren = j.ID, orphanChildren
 	c.putToken(&next)
 	rec := c.leases.Get(t.LeaseID)
 	l := *rec.Lease

@@ -286,3 +286,22 @@ func CommandNumbers() (numbers []byte) {
 
 // NewCommand returns an empty command with a type number.
 func NewCommand(number byte) Command { return byNumber[number].new() }
+
+// OwnedBy calls fn with a token's secrets that have not ended, oldest first.
+func (v *View) OwnedBy(hash string, fn func(*lease.Lease) bool) {
+	if o := v.c.owners[hash]; o != nil {
+		for r := o.first; r != nil && fn(r.Lease); r = r.ownNext {
+		}
+	}
+}
+
+// OwnerCounts returns the number of a token's secrets by stored status.
+func (v *View) OwnerCounts(hash string) Tally {
+	if t := v.c.counts.ownedBy[hash]; t != nil {
+		return *t
+	}
+	return Tally{}
+}
+
+// CountPrefix returns how many leases prefix covers. It does not scan them.
+func (v *View) CountPrefix(namespace, prefix string) int { return v.c.countPrefix(namespace, prefix) }

@@ -250,9 +250,6 @@ func (c *core) noteQuota(q *Quota, used int) {
 // QuotaUse returns how many living leases a quota counts at now, open intents included. Its cost does not depend on their number.
 func (v *View) QuotaUse(q *Quota, now lease.Time) int { return v.c.used(q, now, 0) }
 
-// QuotaPlace says in words what a quota is for.
-func (v *View) QuotaPlace(q *Quota) string { return v.c.describePlace(q) }
-
 // QuotaRefuses returns the quota that would refuse a lease of token at now, with the error, or nil. Of the lease only the ID, Namespace,
 // Path, MountID, Role and Kind are used.
 func (v *View) QuotaRefuses(l *lease.Lease, token *lease.Token, now lease.Time) (*Quota, *lease.Error) {

@@ -47,14 +47,6 @@ func (v *View) Ascend(namespace, from string, fn func(*lease.Lease) bool) {
 	})
 }
 
-// OwnedBy calls fn with a token's secrets that have not ended, oldest first.
-func (v *View) OwnedBy(hash string, fn func(*lease.Lease) bool) {
-	if o := v.c.owners[hash]; o != nil {
-		for r := o.first; r != nil && fn(r.Lease); r = r.ownNext {
-		}
-	}
-}
-
 // Irrevocable calls fn with the irrevocable leases of all namespaces, by (ExpireTime, ID).
 func (v *View) Irrevocable(fn func(*lease.Lease) bool) { v.c.irrevocable.Scan(fn) }
 
@@ -71,17 +63,6 @@ func (v *View) RoleCounts(mountID, role string) Tally {
 	}
 	return Tally{}
 }
-
-// OwnerCounts returns the number of a token's secrets by stored status.
-func (v *View) OwnerCounts(hash string) Tally {
-	if t := v.c.counts.ownedBy[hash]; t != nil {
-		return *t
-	}
-	return Tally{}
-}
-
-// CountPrefix returns how many leases prefix covers. It does not scan them.
-func (v *View) CountPrefix(namespace, prefix string) int { return v.c.countPrefix(namespace, prefix) }
 
 // EndedMounts returns the UUIDs of mounts with leases that are past their end at now and have not been
 // ended yet, sorted.

@@ -87,7 +87,7 @@ func (h *clockHandlers) confirmClock(c *call) (response, error) {
 		return response{}, err
 	}
 	by := time.Duration(r.By) * time.Millisecond
-	h.log.Warn("an operator with the seal key has log time go on", "by", by, "request_id", c.id, "from", c.addr)
+	h.log.Warn("an operator with the seal key advances log time", "by", by, "request_id", c.id, "from", c.addr)
 	if err := h.node.ConfirmClock(c.ctx, lease.Time(r.LogTime*int64(time.Millisecond)), by); err != nil {
 		return response{}, err
 	}

@@ -303,7 +303,7 @@ func (f *forwarder) relay(c *call, resp *http.Response) {
 		buf = make([]byte, size)
 	}
 	if _, err := io.CopyBuffer(c.w, resp.Body, buf); err != nil {
-		f.log.Debug("forwarded answer not taken", "request_id", c.id, "err", err)
+		f.log.Debug("the forwarded response could not be written", "request_id", c.id, "err", err)
 		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 	}
 }

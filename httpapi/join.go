@@ -94,7 +94,7 @@ func (h *joinHandlers) joinCluster(c *call) (response, error) {
 		err = h.node.AskToJoin(peer)
 	}
 	if cause := errors.Unwrap(err); cause != nil {
-		h.log.Warn("this node was told of a cluster that it cannot ask", "err", cause, "client", c.addr)
+		h.log.Warn("the cluster to join cannot be reached", "err", cause, "client", c.addr)
 	}
 	if err != nil {
 		return response{}, err

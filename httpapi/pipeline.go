@@ -300,7 +300,7 @@ func (p *pipeline) fail(c *call, err error) {
 		return
 	}
 	if _, err := c.w.Write(jsoncodec.AppendErrors(nil, f.texts)); err != nil {
-		p.log.Debug("answer not taken", "request_id", c.id, "err", err)
+		p.log.Debug("the response could not be written", "request_id", c.id, "err", err)
 	}
 }
 

@@ -77,7 +77,7 @@ func (h *snapshotHandlers) snapshot(*call) (response, error) {
 		err := snapshot.Write(w, meta, body,
 			snapshot.Cluster{ID: cluster.ID, Name: cluster.Name}, ring, h.now())
 		if err != nil {
-			h.log.Error("snapshot was not sent whole", "err", err)
+			h.log.Error("the snapshot was not sent completely", "err", err)
 			panic(http.ErrAbortHandler) // the client must notice that the snapshot is incomplete
 		}
 		return nil

@@ -281,8 +281,8 @@ func (h *tokenHandlers) renewAccessor(c *call) (response, error) {
 }
 
 // revoke revokes a token. Everything that depends on it is unusable at once, and the response names its job.
-func (h *tokenHandlers) revoke(c *call, hash string, spareChildren bool) (response, error) {
-	job, err := h.tokens.Revoke(c.ctx, hash, spareChildren)
+func (h *tokenHandlers) revoke(c *call, hash string, orphanChildren bool) (response, error) {
+	job, err := h.tokens.Revoke(c.ctx, hash, orphanChildren)
 	a := noContent
 	a.job = job
 	return a, err
@@ -299,7 +299,7 @@ func (h *tokenHandlers) revokeToken(c *call) (response, error) { return h.revoke
 // revokeOrphan serves auth/token/revoke-orphan.
 func (h *tokenHandlers) revokeOrphan(c *call) (response, error) { return h.revokeByBearer(c, true) }
 
-func (h *tokenHandlers) revokeByBearer(c *call, spareChildren bool) (response, error) {
+func (h *tokenHandlers) revokeByBearer(c *call, orphanChildren bool) (response, error) {
 	bearer := c.reader().String("token")
 	if bearer == "" {
 		return response{}, errNoToken
@@ -313,7 +313,7 @@ func (h *tokenHandlers) revokeByBearer(c *call, spareChildren bool) (response, e
 		c.tellNoneRevoked()
 		return noContent, nil
 	}
-	return h.revoke(c, d.token.Hash, spareChildren)
+	return h.revoke(c, d.token.Hash, orphanChildren)
 }
 
 // revokeAccessor serves auth/token/revoke-accessor.

@@ -114,11 +114,11 @@ func (s *Stores) LoadClock(log *slog.Logger) (*ClockReading, error) {
 	}
 	text, err := s.Clock.Load()
 	if err != nil {
-		return nil, fmt.Errorf("read what the clock showed: %w", err)
+		return nil, fmt.Errorf("read the stored clock reading: %w", err)
 	}
 	before := decodeReading(text)
 	if before == nil && len(text) > 0 {
-		log.Warn("what the clock showed before this start cannot be read: it does not count")
+		log.Warn("the stored clock reading is unreadable and is ignored")
 	}
 	return before, nil
 }
@@ -164,7 +164,7 @@ func (s *Stores) KeepClock(ctx context.Context, log *slog.Logger, read func() (n
 		}
 		err := notes.save(now)
 		if err != nil && !failing {
-			log.Warn("what the clock shows cannot be written down", "err", err)
+			log.Warn("the clock reading cannot be stored", "err", err)
 		}
 		failing = err != nil
 	}

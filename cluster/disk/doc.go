@@ -4,5 +4,5 @@
 //
 // It also handles faults of the disk. If the disk is full, deleting a reserved file makes room for the entries that a node needs
 // in order to lead or follow (ballast.go). Appends that hang are detected (stall.go). Damage is repaired where that is safe, and
-// reported where it is not; nothing is deleted (mend.go, damage.go).
+// reported where it is not; nothing is deleted (repair.go, damage.go).
 package disk

@@ -72,7 +72,7 @@ func (s *Stores) KeepProgress(ctx context.Context, log *slog.Logger, current fun
 		}
 		err := write.do(func() error { return s.SaveProgress(now, !running) })
 		if err != nil && !failing {
-			log.Warn("what this node knows of the others cannot be written down", "err", err)
+			log.Warn("the members' progress cannot be stored", "err", err)
 		}
 		if failing = err != nil; !failing {
 			last = now

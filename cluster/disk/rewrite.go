@@ -27,9 +27,9 @@ func rewriteLog(path string, log *slog.Logger) {
 	done, err := tryRewriteLog(path)
 	switch {
 	case err != nil:
-		log.Warn("the file of the log was not written anew: its free room may hold what a replaced seal key opens", "path", path, "err", err)
+		log.Warn("the log file was not rewritten: its free pages may hold data that the replaced seal key can decrypt", "path", path, "err", err)
 	case done:
-		log.Info("the file of the log was written anew, without what a replaced seal key opens", "path", path)
+		log.Info("the log file was rewritten without data that the replaced seal key can decrypt", "path", path)
 	}
 }
 

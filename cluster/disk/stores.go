@@ -144,8 +144,8 @@ func Prepare(cfg Config) (*Stores, error) {
 		return nil, fmt.Errorf("open log cache: %w", err)
 	}
 	s.Log = cache
-	s.Snapshots = &mendingSnapshots{SnapshotStore: s.Snapshots, logs: cache, log: cfg.Log}
-	if err := mendNewest(s.Snapshots, cache, cfg.Log); err != nil {
+	s.Snapshots = &repairingSnapshots{SnapshotStore: s.Snapshots, logs: cache, log: cfg.Log}
+	if err := repairNewest(s.Snapshots, cache, cfg.Log); err != nil {
 		s.Close()
 		return nil, err
 	}

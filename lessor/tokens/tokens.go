@@ -171,11 +171,11 @@ func (s *Store) Renew(ctx context.Context, t *lease.Token, increment time.Durati
 	return res.Token, res.Lease, res.Cap.Warnings(), nil
 }
 
-// Revoke revokes a token with all its descendants and their leases. With spareChildren it revokes only the token, and its
+// Revoke revokes a token with all its descendants and their leases. With orphanChildren it revokes only the token, and its
 // children become orphans. When it returns, all of them are unusable, and the job removes them; its ID is zero if nothing
 // depended on the token. An unknown token is not an error.
-func (s *Store) Revoke(ctx context.Context, hash string, spareChildren bool) (jobID uint64, err error) {
-	return s.revoke(ctx, hash, lease.CauseTokenRevoked, spareChildren)
+func (s *Store) Revoke(ctx context.Context, hash string, orphanChildren bool) (jobID uint64, err error) {
+	return s.revoke(ctx, hash, lease.CauseTokenRevoked, orphanChildren)
 }
 
 // RevokeSpent revokes a limited-use token after the request that used it for the last time, even if the caller has
@@ -187,8 +187,8 @@ func (s *Store) RevokeSpent(ctx context.Context, hash string) error {
 	return err
 }
 
-func (s *Store) revoke(ctx context.Context, hash string, cause lease.Cause, spareChildren bool) (uint64, error) {
-	res, err := s.replica.Propose(ctx, &command.RevokeToken{Hash: hash, Cause: string(cause), OrphanChildren: spareChildren})
+func (s *Store) revoke(ctx context.Context, hash string, cause lease.Cause, orphanChildren bool) (uint64, error) {
+	res, err := s.replica.Propose(ctx, &command.RevokeToken{Hash: hash, Cause: string(cause), OrphanChildren: orphanChildren})
 	if err != nil || res.Job == nil {
 		return 0, err
 	}

@@ -60,7 +60,7 @@ func clockConfirmCommand(conn *connection, out *output, confirm confirmFunc, clo
 	cmd := &cobra.Command{
 		Use:   "confirm",
 		Short: "Confirm with the seal key that the time of a long outage has passed",
-		Long: `Has log time go on to where a majority of the voters' clocks is, or by -by. All leases and tokens
+		Long: `Advances log time to where a majority of the voters' clocks is, or by -by. All leases and tokens
 whose end has come by then end at once, for good: set the clocks right first. Run it on a node, as a
 user who can read the seal key, which is never sent. The token is only used to look at the clocks.
 The audit log records the call.`,
