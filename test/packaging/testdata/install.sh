@@ -31,7 +31,8 @@ owned() { # file, owner:group mode
 export DEBIAN_FRONTEND=noninteractive DEB_BUILD_OPTIONS=
 
 # What bears the name, whoever put it there.
-named() { find /etc /lib /usr /var/backups /var/lib /run -xdev -iname '*leasehold*' 2>/dev/null | sort; }
+# Other tests create containers meanwhile, and the copy of the file system shows their files.
+named() { find /etc /lib /usr /var/backups /var/lib /run -xdev -path /var/lib/docker -prune -o -iname '*leasehold*' -print 2>/dev/null | sort; }
 before=$(named)
 
 # An earlier release had the configuration among the files that dpkg replaces. What it runs with stays through the upgrade.
