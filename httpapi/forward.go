@@ -256,7 +256,8 @@ func (f *forwarder) sendAlone(out *http.Request, waitsForTarget bool) (*http.Res
 
 // isSmall reports whether the request and its response are small enough for a connection that all such requests share.
 func (c *call) isSmall() bool {
-	return c.streamed == nil && len(c.body) <= maxSmall && !c.waitsForTarget && c.route != nil && !c.route.slow && c.op == opWrite
+	return c.streamed == nil && len(c.body) <= maxSmall && !c.waitsForTarget && c.op == opWrite &&
+		c.route != nil && (!c.route.slow || c.route.oneLease != "")
 }
 
 // outgoing returns the request in the form for another node.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"sync"
 )
 
@@ -70,6 +71,7 @@ func (w *frameWriter) add(call uint32, kind byte, encode func([]byte) []byte) (p
 // run writes until the connection or the writer ends.
 func (w *frameWriter) run() error {
 	for range w.wake {
+		runtime.Gosched() // this goroutine would run next, before others that are about to add frames
 		w.mu.Lock()
 		frames := w.next
 		w.next, w.spare, w.given = w.spare[:0], nil, w.given+uint64(len(frames))
