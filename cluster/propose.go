@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -274,9 +275,14 @@ func (p *proposer) proposeNext(ctx context.Context) bool {
 // up are dropped only here: everything in the returned batch will be proposed.
 func (p *proposer) gather(ctx context.Context) []*proposal {
 	var batch []*proposal
-	size, count := 0, 0
+	size, count, yielded := 0, 0, false
 	for count < maxBatchCommands {
 		prop := p.next(ctx, len(batch) == 0)
+		if prop == nil && len(batch) > 0 && !yielded {
+			yielded = true
+			runtime.Gosched() // requests that have arrived already get the chance to join
+			continue
+		}
 		if prop == nil {
 			break
 		}

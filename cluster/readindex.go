@@ -118,6 +118,11 @@ func (r *readIndex) confirmRound(ctx context.Context) (readPoint, error) {
 	if err := r.confirm(ctx, lead.term); err != nil {
 		return readPoint{}, err
 	}
+	return r.confirmedPoint(lead)
+}
+
+// confirmedPoint returns the read point of a leadership that a majority has just confirmed.
+func (r *readIndex) confirmedPoint(lead *leadership) (readPoint, error) {
 	point := readPoint{index: r.raft.CommitIndex(), now: r.clock.Now()}
 	// The index is only valid if this node has led without interruption since the confirmation.
 	if r.term.Load() != lead || r.raft.State() != raft.Leader || r.raft.CurrentTerm() != lead.term {
@@ -173,13 +178,18 @@ func (r *readIndex) serveTerm(context.Context, []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, r.raft.CurrentTerm()), nil
 }
 
-// askLeaderRound is a follower's round: one request to the leader.
+// askLeaderRound is a follower's round: one request to the leader. It contains this node's answer to VerbTerm, if it has one, and its
+// address. Leaders of earlier releases ignore that.
 func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 	leader := r.leaderAddr()
 	if leader.Addr == "" || leader.Addr == r.peerAddr {
 		return readPoint{}, errNoLeader
 	}
-	body, err := r.calls.Call(ctx, leader, peer.VerbReadIndex, nil)
+	var request []byte
+	if term, err := r.serveTerm(ctx, nil); err == nil {
+		request = append(term, r.peerAddr...)
+	}
+	body, err := r.calls.Call(ctx, leader, peer.VerbReadIndex, request)
 	if err != nil {
 		return readPoint{}, err
 	}
@@ -195,16 +205,44 @@ func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 }
 
 // serveReadIndex answers VerbReadIndex on the leader. Other nodes do not forward the request.
-func (r *readIndex) serveReadIndex(ctx context.Context, _ []byte) ([]byte, error) {
+func (r *readIndex) serveReadIndex(ctx context.Context, request []byte) ([]byte, error) {
 	if !r.IsLeader() {
 		return nil, errNotLeader
 	}
-	ctx, cancel := context.WithTimeout(ctx, handlerHold)
-	defer cancel()
-	point, err := r.leaderReads.join(ctx)
+	point, err := r.pointFor(ctx, request)
 	if err != nil {
 		return nil, err
 	}
 	body := binary.BigEndian.AppendUint64(nil, point.index)
 	return binary.BigEndian.AppendUint64(body, uint64(point.now)), nil
+}
+
+// pointFor returns a read point for the node that has sent a request.
+func (r *readIndex) pointFor(ctx context.Context, request []byte) (readPoint, error) {
+	caller, _ := peer.Caller(ctx)
+	if lead := r.term.Load(); lead != nil && confirmedByCaller(r.servers(), r.self, lead.term, caller, request) {
+		return r.confirmedPoint(lead)
+	}
+	ctx, cancel := context.WithTimeout(ctx, handlerHold)
+	defer cancel()
+	return r.leaderReads.join(ctx)
+}
+
+// confirmedByCaller reports whether the leader and the caller are a majority of the voters, and the caller is in no later term. The
+// caller has read its term after its reads began, so for these reads a round of requests would prove nothing more.
+func confirmedByCaller(servers []raft.Server, leader string, term uint64, caller string, request []byte) bool {
+	if len(request) < 8 || binary.BigEndian.Uint64(request) > term {
+		return false
+	}
+	voters, agreed := 0, 0
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if string(s.ID) == leader || string(s.ID) == caller && string(s.Address) == string(request[8:]) {
+			agreed++
+		}
+	}
+	return agreed > voters/2
 }
