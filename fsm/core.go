@@ -187,7 +187,7 @@ func nsKey(namespace, name string) string { return namespace + "\x00" + name }
 func (c *core) insert(l *lease.Lease) {
 	r := &record{Entry: dueindex.Entry{Lease: l}}
 	c.leases.Set(r)
-	c.tree.records.Set(r)
+	c.tree.insert(r)
 	c.counts.add(l, 1)
 	c.sealed.lease(l, 1)
 	r.node = c.prefixes.Add(l, c.groupOf(l))
@@ -237,7 +237,7 @@ func (c *core) remove(r *record) {
 	c.forgetPath(l)
 	c.sealed.lease(l, -1)
 	c.prefixes.Remove(r.node, l)
-	c.tree.records.Delete(r)
+	c.tree.remove(r)
 	c.leases.Delete(l.ID)
 	c.host.watch.leaseChanged(l.ID)
 	if m, ok := c.mounts.Get(l.MountID); ok && m.Tainted != 0 {

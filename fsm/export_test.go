@@ -30,7 +30,8 @@ func (c *core) checkLeases() error {
 	if c.tree.records.Len() != c.leases.Len() {
 		fail("%d leases in the tree, %d in the map", c.tree.records.Len(), c.leases.Len())
 	}
-	c.tree.records.Scan(func(r *record) bool {
+	c.tree.records.Scan(func(sorted sortedRecord) bool {
+		r := sorted.record
 		l := r.Lease
 		if c.leases.Get(l.ID) != r {
 			fail("%s: tree and map hold different records", l.ID)

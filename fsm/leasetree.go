@@ -15,27 +15,29 @@ import (
 // leaseTree has the leases in order of (namespace, ID). It contains their records, so a renewal, which is the most frequent change
 // and changes neither, need not touch it.
 type leaseTree struct {
-	records *btree.BTreeG[*record]
-	frozen  []*oldValues // one for each frozenLeases that may be in use
+	records     *btree.BTreeG[sortedRecord]
+	directories directories
+	frozen      []*oldValues // one for each frozenLeases that may be in use
 }
 
 func newLeaseTree() *leaseTree {
-	return &leaseTree{records: btree.NewBTreeGOptions(func(a, b *record) bool {
-		if a.Lease.Namespace != b.Lease.Namespace {
-			return a.Lease.Namespace < b.Lease.Namespace
-		}
-		return a.Lease.ID < b.Lease.ID
-	}, btree.Options{NoLocks: true})}
+	return &leaseTree{records: btree.NewBTreeGOptions(lessRecord, btree.Options{NoLocks: true})}
 }
 
+func (t *leaseTree) insert(r *record) { t.records.Set(t.directories.abbreviate(r)) }
+func (t *leaseTree) remove(r *record) { t.records.Delete(t.directories.abbreviate(r)) }
+
+// load is insert for records that come in order.
+func (t *leaseTree) load(r *record) { t.records.Load(t.directories.abbreviate(r)) }
+
 // recordAt returns a record for comparisons.
-func recordAt(namespace, id string) *record {
-	return &record{Entry: dueindex.Entry{Lease: &lease.Lease{Source: &lease.Source{Namespace: namespace}, ID: id}}}
+func recordAt(namespace, id string) sortedRecord {
+	return sortedRecord{record: &record{Entry: dueindex.Entry{Lease: &lease.Lease{Source: &lease.Source{Namespace: namespace}, ID: id}}}}
 }
 
 // ascend calls fn with the leases from (namespace, id) on, while it returns true.
 func (t *leaseTree) ascend(namespace, id string, fn func(*lease.Lease) bool) {
-	t.records.Ascend(recordAt(namespace, id), func(r *record) bool { return fn(r.Lease) })
+	t.records.Ascend(recordAt(namespace, id), func(r sortedRecord) bool { return fn(r.Lease) })
 }
 
 // nth returns the lease with n leases before it.
@@ -47,7 +49,7 @@ func (t *leaseTree) nth(n int) *lease.Lease {
 // frozenLeases are all leases at one point in time.
 type frozenLeases struct {
 	mu      *sync.RWMutex // the state's; guards the fields below and the records
-	records *btree.BTreeG[*record]
+	records *btree.BTreeG[sortedRecord]
 	old     *oldValues
 }
 
@@ -106,7 +108,7 @@ func (f *frozenLeases) scan(namespace, id string, fn func(*lease.Lease) bool) {
 	leases := make([]*lease.Lease, frozenStep)
 	for more {
 		for step = step[:0]; more && len(step) < frozenStep; more = next.Next() {
-			step = append(step, next.Item())
+			step = append(step, next.Item().record)
 		}
 		f.mu.RLock()
 		for i, r := range step {

@@ -8,7 +8,7 @@ import (
 
 // TestFrozenLeasesEnd: while leases are frozen, each change keeps the old value. That must end, also under constant renewals.
 func TestFrozenLeasesEnd(t *testing.T) {
-	s, r := New(), recordAt("", "a/1")
+	s, r := New(), recordAt("", "a/1").record
 	kept := func() int {
 		s.core.tree.changing(r)
 		return len(s.core.tree.frozen)

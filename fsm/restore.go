@@ -236,7 +236,7 @@ func (l *loader) lease(v *lease.Lease, address netip.Addr) {
 	}
 	r := &record{Entry: dueindex.Entry{Lease: v}}
 	c.leases.Set(r)
-	c.tree.records.Load(r)
+	c.tree.load(r)
 	c.counts.add(v, 1)
 	c.notePath(v)
 	c.sealed.lease(v, 1)

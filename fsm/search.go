@@ -238,11 +238,11 @@ const searchStep = 1024
 // byID goes through the leases below the narrowest path that contains all results.
 func (q *searching) byID() {
 	prefix, _ := q.path()
-	inside := func(r *record) bool { // a lease beside the path may lie between two leases below it: "a/b-c" and "a/b/c"
+	inside := func(r sortedRecord) bool { // a lease beside the path may lie between two leases below it: "a/b-c" and "a/b/c"
 		if r.Lease.Namespace != q.Namespace || !strings.HasPrefix(r.Lease.ID, prefix) {
 			return false
 		}
-		return r.Lease.ID == q.After.ID || q.visit(r)
+		return r.Lease.ID == q.After.ID || q.visit(r.record)
 	}
 	if q.Descending {
 		from := prefix + "\xff"

@@ -1,0 +1,31 @@
+package fsm
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestAbbreviatedKeysKeepTheOrder(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	ds := directories{last: math.MaxUint32 - 100} // the numbers run out on the way
+	var all []sortedRecord
+	for i := range 600 {
+		id := make([]byte, random.IntN(8))
+		for k := range id {
+			id[k] = "\x00./aa\xff"[random.IntN(6)]
+		}
+		if i == 150 {
+			clear(ds.numbers)
+		}
+		all = append(all, ds.abbreviate(recordAt("n"[:random.IntN(2)], string(id)).record))
+	}
+	for _, a := range all {
+		for _, b := range all {
+			x, y := nsKey(a.Lease.Namespace, a.Lease.ID), nsKey(b.Lease.Namespace, b.Lease.ID)
+			if got := lessRecord(a, b); got != (x < y) {
+				t.Fatalf("%q before %q: got %t", x, y, got)
+			}
+		}
+	}
+}
