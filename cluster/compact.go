@@ -21,6 +21,10 @@ const (
 	compactShare    = 4      // or a quarter of the leases, if that is more
 	compactMargin   = 50     // maximum difference between nodes in percent, so that not all take snapshots at once
 	compactInterval = time.Second
+	// During a burst, one snapshot would follow the other and take a fifth of the processor time. So they wait for its end, or until
+	// burstFactor times the limit is reached.
+	burstCommands = 20_000 // in one interval
+	burstFactor   = 4
 )
 
 // compaction limits the length of this node's log.
@@ -73,6 +77,7 @@ func (c *compaction) run(ctx context.Context) {
 // sinceSnapshot counts commands since the last snapshot.
 type sinceSnapshot struct {
 	from    uint64
+	seen    uint64 // commands at the last check
 	lineage string
 	sealed  uint64 // the change of the seal key that the snapshot contains
 	margin  uint64 // percent added to the limit
@@ -86,6 +91,7 @@ func marginOf(nodeID string) uint64 {
 }
 
 func (c *sinceSnapshot) begin(s *fsm.State) {
+	c.seen = 0
 	s.Read(func(v *fsm.View) { c.from, c.lineage, c.sealed = v.Seq(), v.Lineage(), sealChangeOf(v) })
 }
 
@@ -97,7 +103,12 @@ func (c *sinceSnapshot) due(s *fsm.State) bool {
 		commands, leases = v.Seq()-c.from, uint64(v.Counts().Total())
 		other = v.Lineage() != c.lineage || sealChangeOf(v) != c.sealed
 	})
-	return other || commands >= max(compactAfter, leases/compactShare)*(100+c.margin)/100
+	limit := max(compactAfter, leases/compactShare) * (100 + c.margin) / 100
+	if commands-c.seen > burstCommands {
+		limit *= burstFactor
+	}
+	c.seen = commands
+	return other || commands >= limit
 }
 
 // sealChangeOf returns the number of the last change of the seal key, 0 if there was none.

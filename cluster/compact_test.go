@@ -45,6 +45,16 @@ func TestSnapshotIsDueByCommands(t *testing.T) {
 	if c.due(state) {
 		t.Fatal("a snapshot is due right after one was taken")
 	}
+	index += 2
+	for commands = 0; !c.due(state) && commands < 2*burstFactor*compactAfter; commands += 8 * 4096 {
+		for range 8 {
+			index++
+			apply(index, 4096)
+		}
+	}
+	if commands != burstFactor*compactAfter {
+		t.Errorf("during a burst a snapshot is due after %d commands, want %d", commands, burstFactor*compactAfter)
+	}
 }
 
 // TestASnapshotIsDueAfterARestore: the parts of a restored snapshot are in the log, so a new snapshot is due at once, but only

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	logCacheEntries = 512 // replication and apply read what was just written
-	SnapshotsKept   = 2   // the older one is used if the newer one is damaged
+	logCacheEntries = 64 // replication and apply read what was just written; an entry may have 256 KiB
+	SnapshotsKept   = 2  // the older one is used if the newer one is damaged
 	boltLockWait    = 3 * time.Second
 	dirMode         = 0o700
 )
