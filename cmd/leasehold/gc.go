@@ -18,6 +18,9 @@ const (
 	headroomShare = 50
 	busyHeadroom  = 96 << 20
 	tuneInterval  = 500 * time.Millisecond
+	// A node that has allocated less than restRate bytes a second for restAfter returns the headroom of its last burst to the system.
+	restRate  = 4 << 20
+	restAfter = 30 * time.Second
 	// openingShare applies while a node opens: a restore allocates only live memory, and each collection during it
 	// would scan all of that again.
 	openingShare = 400
@@ -37,7 +40,7 @@ func tuneCollector(ctx context.Context, opened <-chan struct{}) {
 	}
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(sample)
-	allocated, rate, last := sample[1].Value.Uint64(), float64(busyHeadroom), 0
+	allocated, load, last := sample[1].Value.Uint64(), allocation{rate: busyHeadroom}, 0
 	ticker := time.NewTicker(tuneInterval)
 	defer ticker.Stop()
 	for {
@@ -48,13 +51,33 @@ func tuneCollector(ctx context.Context, opened <-chan struct{}) {
 		}
 		metrics.Read(sample)
 		now := sample[1].Value.Uint64()
-		rate = max(float64(now-allocated)/tuneInterval.Seconds(), rate*0.98) // for half a minute after a burst, the next one is expected
+		if load.observe(float64(now-allocated) / tuneInterval.Seconds()) {
+			debug.FreeOSMemory()
+		}
 		allocated = now
-		if percent := gcPercent(sample[0].Value.Uint64(), rate); percent > last || percent < last*9/10 {
+		if percent := gcPercent(sample[0].Value.Uint64(), load.rate); percent > last || percent < last*9/10 {
 			debug.SetGCPercent(percent) // stops the process for a moment, so small changes wait
 			last = percent
 		}
 	}
+}
+
+// allocation estimates how fast a node will allocate memory.
+type allocation struct {
+	rate float64       // bytes a second
+	calm time.Duration // since it was last above restRate
+}
+
+// observe takes the rate of the last tuneInterval, and reports whether the node has just come to rest after a burst.
+func (a *allocation) observe(rate float64) (rests bool) {
+	a.rate = max(rate, a.rate*0.98) // soon after a burst, the next one is expected
+	if a.calm += tuneInterval; rate > restRate {
+		a.calm = 0
+	}
+	if rests = a.calm >= restAfter && a.rate > restRate; rests {
+		a.rate = rate
+	}
+	return rests
 }
 
 // gcPercent returns the GC percentage that gives live bytes their headroom while rate bytes a second are allocated.

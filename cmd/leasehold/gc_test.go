@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestCollectorHeadroom(t *testing.T) {
 	const mib = 1 << 20
@@ -20,6 +23,31 @@ func TestCollectorHeadroom(t *testing.T) {
 	for _, tt := range tests {
 		if got := gcPercent(tt.live, tt.rate); got != tt.want {
 			t.Errorf("gcPercent(%d MiB, %.0f MiB a second): got %d, want %d", tt.live/mib, tt.rate/mib, got, tt.want)
+		}
+	}
+}
+
+func TestMemoryIsReturnedOnceAfterABurst(t *testing.T) {
+	var load allocation
+	for _, tt := range []struct {
+		rate  float64
+		lasts time.Duration
+		want  int
+	}{
+		{restRate / 4, time.Hour, 0},
+		{50 * restRate, time.Minute, 0},
+		{restRate / 4, restAfter - tuneInterval, 0},
+		{restRate / 4, tuneInterval, 1},
+		{restRate / 4, time.Hour, 0},
+	} {
+		got := 0
+		for range tt.lasts / tuneInterval {
+			if load.observe(tt.rate) {
+				got++
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%.0f bytes a second for %v: memory was returned %d times, want %d", tt.rate, tt.lasts, got, tt.want)
 		}
 	}
 }
