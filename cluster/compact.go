@@ -60,6 +60,7 @@ func (c *compaction) run(ctx context.Context) {
 		if !since.due(c.state) {
 			continue
 		}
+		since.begin(c.state) // what is applied while the snapshot is written is not in it
 		begin := c.now()
 		err := c.raft.Snapshot().Error()
 		switch {
@@ -70,7 +71,6 @@ func (c *compaction) run(ctx context.Context) {
 		case !errors.Is(err, raft.ErrNothingNewToSnapshot):
 			c.log.Warn("snapshot not taken", "err", err)
 		}
-		since.begin(c.state)
 	}
 }
 
