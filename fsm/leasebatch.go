@@ -3,7 +3,9 @@ package fsm
 import (
 	"fmt"
 	"net/netip"
+	"unicode/utf8"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/fsm/command"
@@ -30,7 +32,10 @@ type leaseBatch struct {
 // encodedLease adds the record of a lease to the last batch.
 func (l *loader) encodedLease(record []byte) error {
 	if l.collecting == nil {
-		l.collecting = &leaseBatch{text: make([]byte, 0, l.batchSize), ends: make([]int, 0, batchLeases), decoded: make(chan struct{})}
+		old := l.stored
+		l.stored = leaseBatch{}
+		l.collecting = &leaseBatch{text: old.text[:0], ends: old.ends[:0], leases: old.leases[:0], addresses: old.addresses[:0],
+			decoded: make(chan struct{})}
 	}
 	b := l.collecting
 	b.text = append(b.text, record...)
@@ -45,19 +50,18 @@ func (l *loader) encodedLease(record []byte) error {
 // decode begins to decode the batch that was collected.
 func (l *loader) decode() {
 	if b := l.collecting; b != nil {
-		l.collecting, l.batches, l.batchSize = nil, append(l.batches, b), len(b.text)+len(b.text)/8
+		l.collecting, l.batches = nil, append(l.batches, b)
 		go b.decode()
 	}
 }
 
 func (b *leaseBatch) decode() {
 	defer close(b.decoded)
-	b.leases, b.addresses = make([]*lease.Lease, 0, len(b.ends)), make([]netip.Addr, 0, len(b.ends))
 	var rec command.Lease // reused, since a snapshot may hold millions
 	from := make(sources)
 	start := 0
 	for _, end := range b.ends {
-		if b.err = proto.Unmarshal(b.text[start:end], &rec); b.err != nil {
+		if b.err = unmarshalLease(b.text[start:end], &rec); b.err != nil {
 			return
 		}
 		start = end
@@ -68,6 +72,30 @@ func (b *leaseBatch) decode() {
 		address, _ := netip.AddrFromSlice(rec.Address)
 		b.leases, b.addresses = append(b.leases, leaseFromRecord(&rec, from)), append(b.addresses, address)
 	}
+}
+
+// unmarshalLease is proto.Unmarshal for a rec that holds the previous lease. A record begins with texts of which most are the same as
+// there, and these are not allocated again.
+func unmarshalLease(text []byte, rec *command.Lease) error {
+	fields := [...]*string{&rec.Id, &rec.Namespace, &rec.Path, &rec.MountId, &rec.Role, &rec.Owner} // by number, from 1
+	var values [len(fields)]string
+	for i, previous := range fields {
+		if len(text) == 0 || uint64(text[0]) != protowire.EncodeTag(protowire.Number(i+1), protowire.BytesType) {
+			continue
+		}
+		value, size := protowire.ConsumeBytes(text[1:])
+		if size < 0 || !utf8.Valid(value) {
+			break // the library reports it
+		}
+		if values[i], text = *previous, text[1+size:]; values[i] != string(value) {
+			values[i] = string(value)
+		}
+	}
+	rec.Reset()
+	for i, field := range fields {
+		*field = values[i]
+	}
+	return proto.UnmarshalOptions{Merge: true}.Unmarshal(text, rec)
 }
 
 // settle stores the leases of all batches but the last ones, whose number is left. If that is 0, it stores those that are being
@@ -86,6 +114,7 @@ func (l *loader) settle(left int) error {
 		for i, v := range b.leases {
 			l.lease(v, b.addresses[i])
 		}
+		l.stored = *b
 	}
 	return nil
 }

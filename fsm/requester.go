@@ -116,7 +116,7 @@ func (c *core) addressOf(raw []byte, owner *lease.Token) *netip.Addr {
 			return o.last.Lease.Address
 		}
 	}
-	return &address
+	return new(address)
 }
 
 // addToSeries appends a new lease to the series of all leases and to that of its principal.

@@ -48,7 +48,7 @@ type numbered struct {
 type loader struct {
 	c          *core
 	onHeader   func() error
-	batchSize  int           // expected, in bytes
+	stored     leaseBatch    // the last one that was stored; the next one gets its memory
 	collecting *leaseBatch   // gets the next leases; may be nil
 	batches    []*leaseBatch // not yet stored, in the order of the snapshot
 	leases     []numbered
@@ -62,8 +62,8 @@ func (l *loader) address(address netip.Addr) *netip.Addr {
 	if l.seen == nil {
 		l.seen = make(map[netip.Addr]*netip.Addr)
 	}
-	l.seen[address] = &address
-	return &address
+	l.seen[address] = new(address)
+	return l.seen[address]
 }
 
 // load reads a snapshot. If headed is not nil, it is called after the header, which it may change before the derived indexes are
@@ -242,6 +242,9 @@ func (l *loader) lease(v *lease.Lease, address netip.Addr) {
 	c.sealed.lease(v, 1)
 	c.indexStatus(v, 1)
 	c.due.Update(&r.Entry)
+	if len(l.leases) == cap(l.leases) {
+		l.leases = slices.Grow(l.leases, len(l.leases)) // append would grow it in many small steps
+	}
 	l.leases = append(l.leases, numbered{v.Seq, r})
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // runLength is the maximum number of records in a run.
-const runLength = 256
+const runLength = 127 // with the header that Go adds, they take 1 KiB
 
 // series keeps records in the order in which their leases were created. Appending and removing a record costs the same however
 // long the series is, and finding a position costs little.
@@ -43,7 +43,7 @@ func (s *series) append(r *record) {
 		if s.last == nil {
 			s.first = last
 		} else {
-			s.last.next = last
+			s.last.next, last.records = last, make([]*record, 0, runLength)
 		}
 		s.last = last
 	}

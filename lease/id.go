@@ -29,7 +29,7 @@ func CheckPath(p string) error {
 	if len(p) > MaxIDLen {
 		return fmt.Errorf("path is %d bytes long, at most %d are allowed", len(p), MaxIDLen)
 	}
-	for _, seg := range strings.Split(p, "/") {
+	for seg := range strings.SplitSeq(p, "/") {
 		switch seg {
 		case "":
 			return fmt.Errorf("path %q has an empty segment", p)
