@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"go.etcd.io/bbolt"
 )
@@ -24,9 +25,10 @@ const (
 // pageCheck reads the pages of a bbolt file. The library also checks them when it opens the file for writing, but in a goroutine of
 // its own, where a damaged page ends the process.
 type pageCheck struct {
-	file io.ReaderAt
-	size uint64 // of a page
-	used []bool // by page ID: whether an earlier page refers to it
+	file  io.ReaderAt
+	size  uint64 // of a page
+	used  []bool // by page ID: whether an earlier page refers to it
+	spare []byte // the memory of the last page that is done
 }
 
 // checkPages returns an error that names the first damaged page of a file, as seen by tx.
@@ -56,7 +58,10 @@ func (c *pageCheck) tree(id uint64, from, to []byte) error {
 		}
 		c.used[i] = true
 	}
-	page := make([]byte, (1+more)*c.size)
+	size := int((1 + more) * c.size)
+	page := slices.Grow(c.spare[:0], size)[:size]
+	c.spare = nil
+	defer func() { c.spare = page }()
 	if _, err := c.file.ReadAt(page, int64(id*c.size)); err != nil {
 		return fmt.Errorf("read page %d: %w", id, err)
 	}
