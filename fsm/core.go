@@ -1,10 +1,9 @@
 package fsm
 
 import (
-	"github.com/tidwall/btree"
-
 	"github.com/leasehold/leasehold/fsm/dueindex"
 	"github.com/leasehold/leasehold/fsm/hashindex"
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/fsm/prefixtree"
 	"github.com/leasehold/leasehold/lease"
 )
@@ -58,11 +57,11 @@ type owned struct {
 }
 
 type (
-	childTree = btree.BTreeG[child]
-	accTree   = btree.BTreeG[accessor]
-	idemTree  = btree.BTreeG[*idempotent]
-	endTree   = btree.BTreeG[entryEnd]
-	jobTree   = btree.BTreeG[*lease.Job]
+	childTree = ordered.Tree[child]
+	accTree   = ordered.Tree[accessor]
+	idemTree  = ordered.Tree[*idempotent]
+	endTree   = ordered.Tree[entryEnd]
+	jobTree   = ordered.Tree[*lease.Job]
 )
 
 // core holds everything that Restore replaces in one step.
@@ -81,19 +80,19 @@ type core struct {
 	leap              fenceLeap
 	staged            staged // parts of a snapshot that is being restored
 	cluster           Cluster
-	tree              *leaseTree                      // by (namespace, ID)
-	tokens            btree.Map[string, *lease.Token] // by hash
-	mounts            btree.Map[string, *lease.Mount] // by UUID
-	policies          btree.Map[string, *Policy]      // by nsKey(namespace, name)
-	entries           btree.Map[string, entry]        // by entryKey(mount UUID, key)
-	namespaces        btree.Map[string, *Namespace]   // by ID
-	nodes             btree.Map[string, Node]         // by ID
-	joinTokens        btree.Map[string, JoinToken]    // by node ID
-	audits            btree.Map[string, *AuditDevice] // by path
+	tree              *leaseTree                        // by (namespace, ID)
+	tokens            ordered.Map[string, *lease.Token] // by hash
+	mounts            ordered.Map[string, *lease.Mount] // by UUID
+	policies          ordered.Map[string, *Policy]      // by nsKey(namespace, name)
+	entries           ordered.Map[string, entry]        // by entryKey(mount UUID, key)
+	namespaces        ordered.Map[string, *Namespace]   // by ID
+	nodes             ordered.Map[string, Node]         // by ID
+	joinTokens        ordered.Map[string, JoinToken]    // by node ID
+	audits            ordered.Map[string, *AuditDevice] // by path
 	autopilot         Autopilot
-	jobs              btree.Map[uint64, *lease.Job]  // by ID
-	idem              btree.Map[string, *idempotent] // by key
-	creators          btree.Map[string, creator]     // by lease ID
+	jobs              ordered.Map[uint64, *lease.Job]  // by ID
+	idem              ordered.Map[string, *idempotent] // by key
+	creators          ordered.Map[string, creator]     // by lease ID
 	journals          journals
 	quotas            quotas
 
@@ -101,32 +100,32 @@ type core struct {
 	leases         *hashindex.Index[*record] // by ID
 	tokenByHash    map[string]*lease.Token
 	accessors      map[string]string // token hash by accessor
-	accOrder       *accTree          // by (namespace, accessor)
+	accOrder       accTree           // by (namespace, accessor)
 	policySets     map[string]*policySet
 	issued         series // all leases
 	sources        sources
 	principals     principals
 	rolePaths      map[roleKey]string // the path that all leases of a role were requested from, "" if there are several
 	owners         map[string]*owned
-	children       *childTree
-	irrevocable    *btree.BTreeG[*lease.Lease]   // by (ExpireTime, ID)
-	mountPaths     map[string]string             // UUID by nsKey(namespace, path)
-	nsPaths        btree.Map[string, *Namespace] // by path
+	children       childTree
+	irrevocable    ordered.Tree[*lease.Lease]      // by (ExpireTime, ID)
+	mountPaths     map[string]string               // UUID by nsKey(namespace, path)
+	nsPaths        ordered.Map[string, *Namespace] // by path
 	policyAge      policyAges
 	prefixJobs     map[string]uint64 // by nsKey(namespace, prefix): older leases have ended, since a job sweeps the prefix
 	byPrefix       map[string]jobsOfPrefix
 	searching      map[uint64]lease.Selector // jobs that revoke the results of a search and are still marking leases
 	tidying        uint64                    // the open tidy job, 0: none
-	idemByAge      *idemTree                 // by (expires, key), without the short-lived ones
-	idemShortLived *idemTree                 // the short-lived ones, in the same order
-	entryEnds      *endTree                  // by (at, key)
-	leftBehind     btree.Set[string]         // UUIDs of removed mounts of which entries may be left
+	idemByAge      idemTree                  // by (expires, key), without the short-lived ones
+	idemShortLived idemTree                  // the short-lived ones, in the same order
+	entryEnds      endTree                   // by (at, key)
+	leftBehind     ordered.Set[string]       // UUIDs of removed mounts of which entries may be left
 	claimed        map[string]struct{}
-	openJobs       btree.Set[uint64]             // jobs that still count leases
-	sweeping       btree.Set[uint64]             // jobs that are still marking leases
-	waiting        map[uint64][]uint64           // the jobs that wait for a job, by its ID
-	unmatched      map[uint64]*btree.Set[string] // IDs of leases that a job counts although its selector does not match them, or suspends
-	finished       *jobTree                      // finished jobs that are kept, by (Finished, ID)
+	openJobs       ordered.Set[uint64]            // jobs that still count leases
+	sweeping       ordered.Set[uint64]            // jobs that are still marking leases
+	waiting        map[uint64][]uint64            // the jobs that wait for a job, by its ID
+	unmatched      map[uint64]ordered.Set[string] // IDs of leases that a job counts although its selector does not match them, or suspends
+	finished       jobTree                        // finished jobs that are kept, by (Finished, ID)
 	due            dueindex.Index
 	counts         counters
 	prefixes       *prefixtree.Tree // counts leases by the paths of their IDs
@@ -134,27 +133,41 @@ type core struct {
 }
 
 func newCore(host *State) *core {
-	opts := btree.Options{NoLocks: true}
 	return &core{
 		host: host,
 		tree: newLeaseTree(),
-		irrevocable: btree.NewBTreeGOptions(func(a, b *lease.Lease) bool {
+		irrevocable: ordered.NewTree(func(a, b *lease.Lease) bool {
 			if a.ExpireTime != b.ExpireTime {
 				return a.ExpireTime < b.ExpireTime
 			}
 			return a.ID < b.ID
-		}, opts),
-		children:       btree.NewBTreeGOptions(lessChild, opts),
-		accOrder:       btree.NewBTreeGOptions(lessAccessor, opts),
-		entryEnds:      btree.NewBTreeGOptions(lessEnd, opts),
-		idemByAge:      btree.NewBTreeGOptions(lessIdempotent, opts),
-		idemShortLived: btree.NewBTreeGOptions(lessIdempotent, opts),
-		finished: btree.NewBTreeGOptions(func(a, b *lease.Job) bool {
+		}),
+		children:       ordered.NewTree(lessChild),
+		accOrder:       ordered.NewTree(lessAccessor),
+		entryEnds:      ordered.NewTree(lessEnd),
+		idemByAge:      ordered.NewTree(lessIdempotent),
+		idemShortLived: ordered.NewTree(lessIdempotent),
+		finished: ordered.NewTree(func(a, b *lease.Job) bool {
 			if a.Finished != b.Finished {
 				return a.Finished < b.Finished
 			}
 			return a.ID < b.ID
-		}, opts),
+		}),
+		tokens:      ordered.NewMap[string, *lease.Token](),
+		mounts:      ordered.NewMap[string, *lease.Mount](),
+		policies:    ordered.NewMap[string, *Policy](),
+		entries:     ordered.NewMap[string, entry](),
+		namespaces:  ordered.NewMap[string, *Namespace](),
+		nodes:       ordered.NewMap[string, Node](),
+		joinTokens:  ordered.NewMap[string, JoinToken](),
+		audits:      ordered.NewMap[string, *AuditDevice](),
+		jobs:        ordered.NewMap[uint64, *lease.Job](),
+		idem:        ordered.NewMap[string, *idempotent](),
+		creators:    ordered.NewMap[string, creator](),
+		nsPaths:     ordered.NewMap[string, *Namespace](),
+		leftBehind:  ordered.NewSet[string](),
+		openJobs:    ordered.NewSet[uint64](),
+		sweeping:    ordered.NewSet[uint64](),
 		leases:      hashindex.New[*record](),
 		tokenByHash: make(map[string]*lease.Token),
 		accessors:   make(map[string]string),
@@ -171,7 +184,7 @@ func newCore(host *State) *core {
 		prefixJobs:  make(map[string]uint64),
 		byPrefix:    make(map[string]jobsOfPrefix),
 		waiting:     make(map[uint64][]uint64),
-		unmatched:   make(map[uint64]*btree.Set[string]),
+		unmatched:   make(map[uint64]ordered.Set[string]),
 		claimed:     make(map[string]struct{}),
 		due:         dueindex.New(),
 		counts:      newCounters(),

@@ -7,9 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/leasehold/leasehold/fsm/dueindex"
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -74,7 +73,7 @@ func compareCounts(got, want *counters) error {
 		!maps.EqualFunc(got.roles, want.roles, equal) || !maps.EqualFunc(got.ownedBy, want.ownedBy, equal) {
 		return fmt.Errorf("counters: got %v, want %v", got.all, want.all)
 	}
-	steps := func(a, b *btree.Map[lease.Time, int]) bool {
+	steps := func(a, b ordered.Map[lease.Time, int]) bool {
 		return slices.Equal(a.Keys(), b.Keys()) && slices.Equal(a.Values(), b.Values())
 	}
 	if !maps.EqualFunc(got.byTime.issued, want.byTime.issued, steps) || !maps.Equal(got.byTime.expiries, want.byTime.expiries) {

@@ -3,8 +3,7 @@ package fsm
 import (
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -17,12 +16,12 @@ const (
 // timeHistograms count leases by the time of their issue and of their end, in steps, so that both can be read without a scan.
 // They need one entry for each step that has leases.
 type timeHistograms struct {
-	issued   map[string]*btree.Map[lease.Time, int] // by mount UUID and start of the minute of issue
-	expiries map[lease.Time]int                     // active leases that end, by the nearest full hour
+	issued   map[string]ordered.Map[lease.Time, int] // by mount UUID and start of the minute of issue
+	expiries map[lease.Time]int                      // active leases that end, by the nearest full hour
 }
 
 func newTimeHistograms() timeHistograms {
-	return timeHistograms{issued: make(map[string]*btree.Map[lease.Time, int]), expiries: make(map[lease.Time]int)}
+	return timeHistograms{issued: make(map[string]ordered.Map[lease.Time, int]), expiries: make(map[lease.Time]int)}
 }
 
 // issueStepOf returns the step in which a lease was issued.
@@ -56,7 +55,7 @@ func (s *timeHistograms) move(old, l *lease.Lease) {
 func (s *timeHistograms) addIssued(mountID string, step lease.Time, delta int) {
 	steps := s.issued[mountID]
 	if steps == nil {
-		steps = new(btree.Map[lease.Time, int])
+		steps = ordered.NewMap[lease.Time, int]()
 		s.issued[mountID] = steps
 	}
 	n, _ := steps.Get(step)

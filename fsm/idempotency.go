@@ -89,7 +89,7 @@ func (c *core) rememberKey(k *command.Idempotency, leaseID string) {
 }
 
 // byAge returns the index that contains i.
-func (c *core) byAge(i *idempotent) *idemTree {
+func (c *core) byAge(i *idempotent) idemTree {
 	if i.shortLived {
 		return c.idemShortLived
 	}
@@ -103,7 +103,7 @@ func (c *core) putIdempotent(i *idempotent) {
 
 // forgetIdempotent removes up to limit expired keys from each table.
 func (c *core) forgetIdempotent(limit int) {
-	for _, table := range [...]*idemTree{c.idemByAge, c.idemShortLived} {
+	for _, table := range [...]idemTree{c.idemByAge, c.idemShortLived} {
 		for range limit {
 			oldest, ok := table.Min()
 			if !ok || oldest.expires > c.now {

@@ -6,22 +6,21 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/tidwall/btree"
-
 	"github.com/leasehold/leasehold/fsm/dueindex"
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
 // leaseTree has the leases in order of (namespace, ID). It contains their records, so a renewal, which is the most frequent change
 // and changes neither, need not touch it.
 type leaseTree struct {
-	records     *btree.BTreeG[sortedRecord]
+	records     ordered.Tree[sortedRecord]
 	directories directories
 	frozen      []*oldValues // one for each frozenLeases that may be in use
 }
 
 func newLeaseTree() *leaseTree {
-	return &leaseTree{records: btree.NewBTreeGOptions(lessRecord, btree.Options{NoLocks: true})}
+	return &leaseTree{records: ordered.NewTree(lessRecord)}
 }
 
 func (t *leaseTree) insert(r *record) { t.records.Set(t.directories.abbreviate(r)) }
@@ -49,7 +48,7 @@ func (t *leaseTree) nth(n int) *lease.Lease {
 // frozenLeases are all leases at one point in time.
 type frozenLeases struct {
 	mu      *sync.RWMutex // the state's; guards the fields below and the records
-	records *btree.BTreeG[sortedRecord]
+	records ordered.Tree[sortedRecord]
 	old     *oldValues
 }
 
@@ -64,7 +63,7 @@ func (o *oldValues) release() { o.released.Store(true) }
 // freeze returns the current leases. The caller holds mu for writing. Changes cost memory until the result is released or collected.
 // A weak pointer could not tell the latter: each use of it during a collection keeps its target alive.
 func (t *leaseTree) freeze(mu *sync.RWMutex) *frozenLeases {
-	f := &frozenLeases{mu: mu, records: t.records.Copy(), old: &oldValues{leases: make(map[*record]*lease.Lease)}}
+	f := &frozenLeases{mu: mu, records: ordered.CopyTree(t.records), old: &oldValues{leases: make(map[*record]*lease.Lease)}}
 	runtime.AddCleanup(f, (*oldValues).release, f.old)
 	t.dropReleased()
 	t.frozen = append(t.frozen, f.old)
@@ -99,7 +98,7 @@ const frozenStep = 512
 // scan calls fn with the leases from (namespace, id) on, while it returns true. The state is not locked during the calls.
 func (f *frozenLeases) scan(namespace, id string, fn func(*lease.Lease) bool) {
 	f.mu.RLock()
-	next := f.records.Iter() // its steps compare no records
+	next := ordered.Iter(f.records) // its steps compare no records
 	more := next.Seek(recordAt(namespace, id))
 	f.mu.RUnlock()
 	defer runtime.KeepAlive(f)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/leasehold/leasehold/fsm/ordered"
 )
 
 // manyLeases is the number of leases from which on display names are not ordered by it, so that their leases cost nothing more. They
@@ -14,7 +14,7 @@ const manyLeases = 128
 
 // names orders the display names of a namespace by their number of leases.
 type names struct {
-	bySize [manyLeases + 1]*btree.BTreeG[*name] // the names with so many leases, and those with manyLeases or more; nil: none
+	bySize [manyLeases + 1]ordered.Tree[*name] // the names with so many leases, and those with manyLeases or more; nil: none
 	count  int
 }
 
@@ -46,7 +46,7 @@ func (n *name) add(delta int) {
 		return
 	}
 	if ns.bySize[to] == nil {
-		ns.bySize[to] = btree.NewBTreeGOptions(func(a, b *name) bool { return a.displayName < b.displayName }, btree.Options{NoLocks: true})
+		ns.bySize[to] = ordered.NewTree(func(a, b *name) bool { return a.displayName < b.displayName })
 	}
 	ns.bySize[to].Set(n)
 }

@@ -3,14 +3,13 @@ package fsm
 import (
 	"cmp"
 
-	"github.com/tidwall/btree"
-
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
 // principals holds the principals that have leases, ordered by display name and by login within each namespace.
 type principals struct {
-	byName, byLogin *btree.BTreeG[*principal]
+	byName, byLogin ordered.Tree[*principal]
 	logins          map[loginKey]*loginCount
 	names           map[string]*names // by namespace
 }
@@ -29,18 +28,17 @@ type loginCount struct {
 }
 
 func newPrincipals() principals {
-	opts := btree.Options{NoLocks: true}
 	return principals{
 		logins: make(map[loginKey]*loginCount),
 		names:  make(map[string]*names),
-		byName: btree.NewBTreeGOptions(func(a, b *principal) bool {
+		byName: ordered.NewTree(func(a, b *principal) bool {
 			return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.displayName, b.displayName),
 				cmp.Compare(a.Auth, b.Auth), cmp.Compare(a.Role, b.Role)) < 0
-		}, opts),
-		byLogin: btree.NewBTreeGOptions(func(a, b *principal) bool {
+		}),
+		byLogin: ordered.NewTree(func(a, b *principal) bool {
 			return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.Auth, b.Auth), cmp.Compare(a.Role, b.Role),
 				cmp.Compare(a.displayName, b.displayName)) < 0
-		}, opts),
+		}),
 	}
 }
 

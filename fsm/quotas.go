@@ -6,9 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -103,7 +102,7 @@ type quotaID struct {
 // quotas holds the rules, and finds those for a lease without looking at others.
 type quotas struct {
 	config     *QuotaConfig // nil: the defaults. Immutable
-	byName     *btree.BTreeG[*Quota]
+	byName     ordered.Tree[*Quota]
 	byPlace    map[place]*Quota
 	ofLeases   int    // number of rules of the kind LeaseCount
 	forSecrets int    // number of rules with IncludeSecrets
@@ -111,9 +110,9 @@ type quotas struct {
 }
 
 func newQuotas() quotas {
-	return quotas{byPlace: make(map[place]*Quota), byName: btree.NewBTreeGOptions(func(a, b *Quota) bool {
+	return quotas{byPlace: make(map[place]*Quota), byName: ordered.NewTree(func(a, b *Quota) bool {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) < 0
-	}, btree.Options{NoLocks: true})}
+	})}
 }
 
 func (qs *quotas) settings() QuotaConfig {

@@ -4,8 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -65,7 +64,7 @@ func (c *core) indexUnmatchedFor(l *lease.Lease, job uint64, present bool) {
 		return
 	}
 	if ids == nil {
-		ids = new(btree.Set[string])
+		ids = ordered.NewSet[string]()
 		c.unmatched[job] = ids
 	}
 	ids.Insert(l.ID)

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -100,7 +101,7 @@ func (c *core) rebase(g baseline, m *command.CommitRestore) *lease.Error {
 
 // adopt takes over the members and the identity of the data from the present state, which is more up to date than any snapshot.
 func (c *core) adopt(old *core) {
-	c.nodes, c.joinTokens, c.autopilot = *old.nodes.Copy(), *old.joinTokens.Copy(), old.autopilot
+	c.nodes, c.joinTokens, c.autopilot = ordered.CopyMap(old.nodes), ordered.CopyMap(old.joinTokens), old.autopilot
 	c.identity = old.identity
 	if c.restoreHold.Cluster == "" { // the cluster's own history goes on, and tells what the restore took back
 		c.journals = old.journals

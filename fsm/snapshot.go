@@ -10,10 +10,10 @@ import (
 	"hash"
 	"io"
 
-	"github.com/tidwall/btree"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -53,21 +53,21 @@ const (
 type Snapshot struct {
 	header     *command.Header
 	leases     *frozenLeases
-	tokens     *btree.Map[string, *lease.Token]
-	mounts     *btree.Map[string, *lease.Mount]
-	policies   *btree.Map[string, *Policy]
-	entries    *btree.Map[string, entry]
-	namespaces *btree.Map[string, *Namespace]
-	nodes      *btree.Map[string, Node]
-	joinTokens *btree.Map[string, JoinToken]
-	audits     *btree.Map[string, *AuditDevice]
+	tokens     ordered.Map[string, *lease.Token]
+	mounts     ordered.Map[string, *lease.Mount]
+	policies   ordered.Map[string, *Policy]
+	entries    ordered.Map[string, entry]
+	namespaces ordered.Map[string, *Namespace]
+	nodes      ordered.Map[string, Node]
+	joinTokens ordered.Map[string, JoinToken]
+	audits     ordered.Map[string, *AuditDevice]
 	autopilot  Autopilot
 	staged     staged
-	jobs       *btree.Map[uint64, *lease.Job]
-	idem       *btree.Map[string, *idempotent]
-	creators   *btree.Map[string, creator]
+	jobs       ordered.Map[uint64, *lease.Job]
+	idem       ordered.Map[string, *idempotent]
+	creators   ordered.Map[string, creator]
 	journals   []*command.Journal
-	quotas     *btree.BTreeG[*Quota]
+	quotas     ordered.Tree[*Quota]
 	quotaConf  *QuotaConfig
 }
 
@@ -87,10 +87,10 @@ func (c *core) freeze() *Snapshot {
 			RestoreHold: c.restoreHold.record(), Lineage: c.lineage, SealChange: c.cluster.SealChange.record(),
 			Identity: c.identity.record(), Leaderships: leadershipRecords(c.leaderships),
 			FenceLeap: c.leap.seq, FenceLeapt: int64(c.leap.at)},
-		leases: c.tree.freeze(&c.host.mu), tokens: c.tokens.Copy(), mounts: c.mounts.Copy(), policies: c.policies.Copy(),
-		entries: c.entries.Copy(), namespaces: c.namespaces.Copy(), nodes: c.nodes.Copy(), jobs: c.jobs.Copy(),
-		idem: c.idem.Copy(), creators: c.creators.Copy(), joinTokens: c.joinTokens.Copy(), audits: c.audits.Copy(), autopilot: c.autopilot, staged: c.staged,
-		journals: c.journals.records(), quotas: c.quotas.byName.Copy(), quotaConf: c.quotas.config,
+		leases: c.tree.freeze(&c.host.mu), tokens: ordered.CopyMap(c.tokens), mounts: ordered.CopyMap(c.mounts), policies: ordered.CopyMap(c.policies),
+		entries: ordered.CopyMap(c.entries), namespaces: ordered.CopyMap(c.namespaces), nodes: ordered.CopyMap(c.nodes), jobs: ordered.CopyMap(c.jobs),
+		idem: ordered.CopyMap(c.idem), creators: ordered.CopyMap(c.creators), joinTokens: ordered.CopyMap(c.joinTokens), audits: ordered.CopyMap(c.audits), autopilot: c.autopilot, staged: c.staged,
+		journals: c.journals.records(), quotas: ordered.CopyTree(c.quotas.byName), quotaConf: c.quotas.config,
 	}
 	if c.journals.configured {
 		sn.header.HistoryDuration, sn.header.HistoryBytes = int64(c.journals.keep), uint64(c.journals.limit)

@@ -3,20 +3,19 @@ package dueindex
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/lease"
 )
 
 // Index is the ordered set of leases. New returns an empty one.
 type Index struct {
-	buckets map[int64]*Entry            // heads of intrusive lists, by second
-	seconds btree.Set[int64]            // the keys of buckets, in order
-	sets    [Forced + 1]map[string]*set // by Place and mount UUID
-	horizon int64                       // leases that end up to this second are put directly into the sets of ends
+	buckets map[int64]*Entry           // heads of intrusive lists, by second
+	seconds ordered.Set[int64]         // the keys of buckets, in order
+	sets    [Forced + 1]map[string]set // by Place and mount UUID
+	horizon int64                      // leases that end up to this second are put directly into the sets of ends
 }
 
-type set = btree.BTreeG[*Entry]
+type set = ordered.Tree[*Entry]
 
 // Entry is a lease with its position in the index. Update must be called after every change of Lease.
 type Entry struct {
@@ -44,9 +43,9 @@ const drainAhead = 1
 
 // New returns the empty index.
 func New() Index {
-	x := Index{buckets: make(map[int64]*Entry)}
+	x := Index{buckets: make(map[int64]*Entry), seconds: ordered.NewSet[int64]()}
 	for place := Ends; place <= Forced; place++ {
-		x.sets[place] = make(map[string]*set)
+		x.sets[place] = make(map[string]set)
 	}
 	return x
 }
@@ -91,7 +90,7 @@ func (x *Index) put(e *Entry, due lease.Time, place Place) {
 		e.place, e.key = place, due
 		s := x.sets[place][e.Lease.MountID]
 		if s == nil {
-			s = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: 16})
+			s = ordered.NewTree(less)
 			x.sets[place][e.Lease.MountID] = s
 		}
 		s.Set(e)
