@@ -82,7 +82,7 @@ many='^(TestT5_EveryPath(ByEveryTokenInEverySpelling|InANamespace)|TestT4_Nothin
 # order. What only calculates runs beside them with a lower priority, because a node that gets no processor time loses its
 # leadership. There Go keeps the results of packages that have not changed, which it does not with -shuffle or -count.
 waiting=(./cluster ./cmd/leasehold ./backend/database ./client ./examples) # the longest first
-races() { race -shuffle=on -p 2 -parallel 6 "${waiting[@]}"; }
+races() { race -shuffle=on -p 2 -parallel 3 "${waiting[@]}"; }
 
 # These tests run programs that read files of the repository, and Go does not know of which files they depend.
 readers=(. ./cmd/leasehold ./backend/database ./examples)
