@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -153,9 +154,16 @@ type stateSnapshot struct {
 	closing <-chan struct{}
 }
 
+// fewProcessors is the number of processors up to which a snapshot is paced. With more, it can have one for itself.
+const fewProcessors = 2
+
 // Persist implements raft.FSMSnapshot.
 func (s stateSnapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.state.Write(pacedWriter{sink, s.pacer, s.closing}); err != nil {
+	var to io.Writer = sink
+	if runtime.GOMAXPROCS(0) <= fewProcessors {
+		to = pacedWriter{sink, s.pacer, s.closing}
+	}
+	if err := s.state.Write(to); err != nil {
 		return errors.Join(fmt.Errorf("write snapshot: %w", err), sink.Cancel())
 	}
 	return sink.Close()

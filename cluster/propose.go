@@ -71,7 +71,7 @@ type entryLog interface {
 //
 // Each entry costs a commit and a sync on three nodes, whatever it contains. So a second entry is proposed while the first is
 // unanswered only if enough commands are waiting. With fewer, it is better to wait and pack more commands into fewer entries.
-// With more, the processors can work on one batch while the other waits for the disks (docs/benchmarks.md has the figures).
+// With more, the processors can work on one batch while the other waits for the disks.
 type proposer struct {
 	log   entryLog
 	clock *logClock
