@@ -1,10 +1,14 @@
 #!/usr/bin/env bash
 # Measures a new cluster on this machine and prints the figures for docs/benchmarks.md. The client and the three
-# nodes share the machine. It takes about twelve minutes on an idle machine; "bench.sh quick" omits the million
-# leases.
+# nodes share the machine.
+#
+#   scripts/bench.sh                      everything, in about twelve minutes
+#   scripts/bench.sh quick                without the million leases
+#   scripts/bench.sh scale LEASES BYTES   only what grows with the number of leases, each with so many bytes of data
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export LEASEHOLD_CLUSTER_DIR=${LEASEHOLD_CLUSTER_DIR:-.cluster/bench} LEASEHOLD_CLUSTER_PORTS=${LEASEHOLD_CLUSTER_PORTS:-84}
+[[ -n "${LEASEHOLD_BIN:-}" ]] || make -s build >&2
 export LEASEHOLD_BIN=${LEASEHOLD_BIN:-bin/leasehold}
 p=$LEASEHOLD_CLUSTER_PORTS
 nodes=(-node="http://127.0.0.1:${p}10" -node="http://127.0.0.1:${p}20" -node="http://127.0.0.1:${p}30")
@@ -15,15 +19,19 @@ fresh() {
   eval "$(scripts/cluster.sh up 3)"
   export VAULT_ADDR VAULT_TOKEN
 }
-rss() { # memory of each node, in MiB
-  for i in 1 2 3; do
-    awk -v n="n$i" '/^VmRSS/ {printf "%s %d MiB  ", n, $2 / 1024}' "/proc/$(cat "$LEASEHOLD_CLUSTER_DIR/n$i/pid")/status"
-  done
-  echo
-}
 head() { printf '\n== %s\n' "$*"; }
+scale() {
+  export LEASEHOLD_CLUSTER_WAIT=300 # for a node with ten million leases to start
+  fresh
+  head "leasehold bench scale -leases=$1 -data=$2"
+  "$LEASEHOLD_BIN" bench scale -leases="$1" -data="$2" -pid="$(cat "$LEASEHOLD_CLUSTER_DIR"/n?/pid | paste -sd,)" "${nodes[@]}"
+}
 
 head "machine: $(nproc) cores, $(uname -sr), $(go version | cut -d' ' -f3), load $(cut -d' ' -f1 /proc/loadavg)"
+if [[ "${1:-}" == scale ]]; then
+  scale "${2:-1000000}" "${3:-100}"
+  exit
+fi
 head "authorization, and a whole lookup request without the network: 1,000 policies of 100 rules each"
 go test -run=NONE -bench='Authorize|LookupOfAThousandPolicies' -benchtime=1s ./httpapi | grep Benchmark
 
@@ -58,17 +66,4 @@ for what in PostgresLogins:2000x ExpiryToRefused:800x; do
   sed -n 's/^ *bench_test\.go:[0-9]*: //p' <<<"$out"
 done
 
-[[ "${1:-}" == quick ]] && exit 0
-fresh
-head "leasehold bench fill -leases=1000000"
-"$LEASEHOLD_BIN" bench fill -leases=1000000 "${nodes[@]}"
-echo "resident after the fill: $(rss)"
-sleep 20
-echo "resident 20 s later:     $(rss)"
-head "restart of all nodes with 1,000,000 leases"
-scripts/cluster.sh down
-begin=$(date +%s%N)
-eval "$(scripts/cluster.sh up)"
-echo "serving after $((($(date +%s%N) - begin) / 1000000)) ms; resident: $(rss)"
-head "failover with 1,000,000 leases"
-"$LEASEHOLD_BIN" bench failover -runs=5 -how=kill -mount=after "${nodes[@]}" | tail -n 1
+[[ "${1:-}" == quick ]] || scale 1000000 100

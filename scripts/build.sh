@@ -9,7 +9,7 @@ export CGO_ENABLED=0
 flags=(-trimpath -ldflags "${1:--s -w}")
 
 # Processor time for one package on average, in milliseconds.
-each=450
+each=330
 
 if [[ -x bin/leasehold ]]; then
   exec go build "${flags[@]}" -o bin/leasehold ./cmd/leasehold
