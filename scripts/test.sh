@@ -113,14 +113,14 @@ calculatingRaces() {
 # This test needs a build without the race detector: see cluster/moved_test.go.
 unraced() { go test -count=1 -v -run '^TestNewAddressesForAllAtOnce$' ./cluster | grep -E '^(--- |ok|FAIL|panic)|_test\.go:[0-9]+:'; }
 
-# These tests measure how long writes take, so nothing else may run at the same time.
-timed='^(TestGracefulStop|TestFailoverUnderLoad)$'
+# These tests measure how long writes and expiries take, so nothing else may run at the same time.
+timed='^(TestGracefulStop|TestFailoverUnderLoad|TestTheDemosLeaseEndsInTime)$'
 
 # Several packages run at a time, the longest first, but one at a time for those that use the ports of the containers.
 nodes() {
   local status=0
   beside addresses unraced
-  beside documents go test -count=1 -p 1 -timeout=15m ./test/compose ./test/docs
+  beside documents go test -count=1 -p 1 -timeout=15m -skip "$timed" ./test/compose ./test/docs
   go test -count=1 -p 3 -parallel 4 -timeout=25m -skip "$timed" ./test/process ./test/conformance $(go list ./test/... |
     grep -vE '/test/(process|conformance|compose|docs|failover|sim)') || status=1
   finish documents || status=1
@@ -167,6 +167,6 @@ step "race tests with nodes" races
 step "three real nodes: conformance, containers, documents, the page, packages" nodes
 step "faults of three real nodes" faults
 step "the rest of what calculates" finish calculating
-step "a graceful stop, which nobody may notice, and a leader killed under load, with nothing beside them" \
-  go test -count=1 -p 1 -run "$timed" ./test/process ./test/conformance
+step "a graceful stop, a leader killed under load and the demo's expiry, with nothing beside them" \
+  go test -count=1 -p 1 -run "$timed" ./test/process ./test/conformance ./test/docs
 end

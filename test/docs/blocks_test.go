@@ -59,6 +59,11 @@ func TestDemo(t *testing.T) {
 			t.Errorf("the demo does not print %s:\n%s", figure, out)
 		}
 	}
+}
+
+// TestTheDemosLeaseEndsInTime measures with commands that a busy machine starts late, so scripts/test.sh runs nothing beside it.
+func TestTheDemosLeaseEndsInTime(t *testing.T) {
+	out := run(t, cluster.Root, "make demo")
 	if ms := regexp.MustCompile(`issued for 3 s, gone (\d+) ms`).FindStringSubmatch(out); ms == nil || len(ms[1]) != 4 || ms[1] < "2900" || ms[1] > "4500" {
 		t.Errorf("the lease of 3 s was gone after %v ms", ms)
 	}
