@@ -157,6 +157,9 @@ func (k *Keeper) attempt(ctx context.Context) error {
 	if k.credential.token == k.token && (!k.credential.ended() || k.credential.renewer.revive(ctx)) {
 		return nil
 	}
+	if r := k.credential.renewer; k.credential.token == k.token && r.unreached != nil && r.left() > 0 {
+		return r.unreached // if the outage ended during a fetch, that would replace a credential that can be renewed
+	}
 	err := k.fetch(ctx)
 	if CodeOf(err) != Denied || !k.token.refused(ctx) {
 		return err

@@ -49,6 +49,7 @@ type Renewer struct {
 	asked      time.Time // when the latest renewal was sent
 	doubted    bool      // the next renewal is to show whether the lease is gone
 	unanswered bool      // it was given up because no renewal got a response; a later one may succeed
+	unreached  error     // why the last call of revive did not reach the server; nil if it did, or made no attempt
 
 	taken  func()     // called when the expiry has changed; may be nil
 	doubts chan error // reasons to assume that the lease is gone
@@ -267,6 +268,7 @@ func (r *Renewer) grace() time.Duration {
 // revive makes one more attempt after renewals were given up because none got a response. It reports whether the
 // lease is extended, so that the Renewer can be started again.
 func (r *Renewer) revive(ctx context.Context) bool {
+	r.unreached = nil
 	if !r.unanswered || r.left() <= 0 {
 		return false
 	}
@@ -275,6 +277,9 @@ func (r *Renewer) revive(ctx context.Context) bool {
 	_, err := r.once(call)
 	if err != nil {
 		r.unanswered = !atLimit(err) && !finalRefusal(err)
+		if refused, ok := errors.AsType[*Error](err); r.unanswered && (!ok || refused.Errors == nil) {
+			r.unreached = err
+		}
 		return false
 	}
 	if r.left() <= r.grace() {
