@@ -96,17 +96,25 @@ func TestSimulation(t *testing.T) {
 	fmt.Printf("seeds %d to %d\n", first, first+runs-1)
 	defer debug.SetGCPercent(debug.SetGCPercent(300)) // much is created and dropped
 	seen := newTally()
-	t.Run("runs", func(t *testing.T) {
-		for seed := first; seed < first+runs; seed++ {
-			t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-				t.Parallel()
-				h := simulate(t, seed, optionsOf(seed))
-				wrong := h.check()
-				seen.add(h, len(wrong))
-				report(t, h, wrong)
-			})
-		}
-	})
+	batch := func(from, count uint64) {
+		t.Run("runs", func(t *testing.T) {
+			for seed := from; seed < from+count; seed++ {
+				t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+					t.Parallel()
+					h := simulate(t, seed, optionsOf(seed))
+					wrong := h.check()
+					seen.add(h, len(wrong))
+					report(t, h, wrong)
+				})
+			}
+		})
+	}
+	batch(first, runs)
+	// Chance decides how often each fault strikes, so up to as many runs again may follow.
+	const more = 25
+	for ; runs >= 50 && seen.void() != "" && uint64(seen.extra) < runs; seen.extra += more {
+		batch(first+runs+uint64(seen.extra), more)
+	}
 	fmt.Print(seen)
 	if why := seen.void(); why != "" && runs >= 50 {
 		t.Errorf("the runs prove nothing:\n%s", why)

@@ -12,6 +12,8 @@ import (
 
 // tally counts what a batch of runs saw.
 type tally struct {
+	extra int // runs that were added because a rare fault had not struck often enough; set between batches
+
 	mu           sync.Mutex // guards the fields below
 	runs         int
 	virtual      time.Duration
@@ -110,7 +112,7 @@ func (c *tally) void() string {
 		need("acknowledged calls of kind "+kind, c.acked[kind], 10*c.runs)
 	}
 	for _, f := range faults {
-		need("faults of kind "+f.name, c.faults[f.name], max(1, c.runs/15))
+		need("faults of kind "+f.name, c.faults[f.name], max(1, (c.runs-c.extra)/15))
 	}
 	need("calls of unknown outcome", c.unknown, max(10, c.runs))
 	need("leases that ended by themselves", c.expired, 10*c.runs)
