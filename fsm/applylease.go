@@ -39,10 +39,11 @@ func (c *core) newLease(r *Result, g *command.Grant, kind lease.Kind) (*lease.Le
 		wanted = g.DefaultTtl
 	}
 	l := &lease.Lease{
-		ID: g.Id, Owner: owner.Hash, Renewable: g.Renewable, Data: g.Data, TTL: time.Duration(wanted),
-		Source: c.sources.of(lease.Source{Namespace: m.Namespace, MountID: m.ID, Role: g.Role, Kind: kind, MaxTTL: time.Duration(g.MaxTtl)}),
-		Seq:    c.seq, Fence: c.seq, Address: c.addressOf(g.Address, owner),
+		ID: g.Id, Renewable: g.Renewable, Seq: c.seq, Fence: c.seq,
+		Source:  c.shared.sources.of(lease.Source{Namespace: m.Namespace, MountID: m.ID, Role: g.Role, Kind: kind, MaxTTL: time.Duration(g.MaxTtl)}),
+		Request: c.shared.requests.of(lease.Request{Owner: owner.Hash, Address: c.addressOf(g.Address, owner), TTL: time.Duration(wanted)}),
 	}
+	l.SetData(g.Data)
 	l.With(lease.Details{Path: g.Path, Labels: g.Labels})
 	if err := c.admit(r, l, owner, g.QuotaExempt); err != nil {
 		return nil, err

@@ -37,9 +37,9 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 		limit = lease.MinLimit(limit, time.Duration(m.MaxTtl))
 	}
 	l := &lease.Lease{
-		ID: t.LeaseID, Owner: t.Hash, Status: lease.Active, Renewable: t.Renewable, Data: m.Data, TTL: time.Duration(m.Ttl),
-		Source:    c.sources.of(lease.Source{Namespace: t.Namespace, MountID: mount.ID, Role: t.Role, Kind: lease.OfToken, MaxTTL: limit, Period: t.Period}),
-		IssueTime: c.now, Seq: c.seq, Fence: c.seq, Address: c.addressOf(m.Address, c.tokenByHash[t.Parent]),
+		ID: t.LeaseID, Status: lease.Active, Renewable: t.Renewable, Data: string(m.Data), IssueTime: c.now, Seq: c.seq, Fence: c.seq,
+		Source:  c.shared.sources.of(lease.Source{Namespace: t.Namespace, MountID: mount.ID, Role: t.Role, Kind: lease.OfToken, MaxTTL: limit, Period: t.Period}),
+		Request: &lease.Request{Owner: t.Hash, Address: c.addressOf(m.Address, c.tokenByHash[t.Parent]), TTL: time.Duration(m.Ttl)},
 	}
 	l.With(lease.Details{Path: t.Path})
 	if r.Err = c.admit(r, l, t, m.QuotaExempt || t.Root()); r.Err != nil {

@@ -103,7 +103,7 @@ type core struct {
 	accOrder       accTree           // by (namespace, accessor)
 	policySets     map[string]*policySet
 	issued         series // all leases
-	sources        sources
+	shared         leaseParts
 	principals     principals
 	rolePaths      map[roleKey]string // the path that all leases of a role were requested from, "" if there are several
 	owners         map[string]*owned
@@ -173,7 +173,6 @@ func newCore(host *State) *core {
 		accessors:   make(map[string]string),
 		policySets:  make(map[string]*policySet),
 		owners:      make(map[string]*owned),
-		sources:     make(sources),
 		journals:    newJournals(),
 		quotas:      newQuotas(),
 		principals:  newPrincipals(),
@@ -208,7 +207,7 @@ func (c *core) insert(l *lease.Lease) {
 	c.addToSeries(r)
 	c.addToOwner(r)
 	c.indexStatus(l, 1)
-	c.due.Update(&r.Entry)
+	c.due.Add(&r.Entry)
 	c.wakeUpIfDue(l)
 }
 
@@ -223,7 +222,7 @@ func (c *core) replace(r *record, l *lease.Lease) {
 		by.add(l, 1)
 	}
 	c.tree.changing(r)
-	r.Lease = l
+	c.due.Replace(&r.Entry, l)
 	r.node = c.prefixes.Replace(r.node, old, l, c.groupOf(l))
 	c.indexStatus(l, 1)
 	if old.Ending == nil && l.Ending != nil {
@@ -233,7 +232,6 @@ func (c *core) replace(r *record, l *lease.Lease) {
 		c.indexUnmatched(old, false)
 		c.indexUnmatched(l, true)
 	}
-	c.due.Update(&r.Entry)
 	c.wakeUpIfDue(l)
 	c.host.watch.leaseChanged(l.ID)
 }

@@ -76,7 +76,7 @@ func (c *core) naivelyIn(q *Quota, namespace string) bool {
 // NaiveQuotaFull reports whether a quota refuses what a command would lease at now. It looks at all quotas and all leases.
 func (v *View) NaiveQuotaFull(cmd Command, now lease.Time) bool {
 	c := v.c
-	l, login := &lease.Lease{Source: new(lease.Source)}, lease.Login{}
+	l, login := &lease.Lease{Source: new(lease.Source), Request: new(lease.Request)}, lease.Login{}
 	grant := func(g *command.Grant) {
 		l.ID, l.Namespace, l.MountID = g.Id, g.Namespace, g.MountId
 		if t := c.tokenByHash[g.Owner]; t != nil {

@@ -58,7 +58,7 @@ func (l *loader) decode() {
 func (b *leaseBatch) decode() {
 	defer close(b.decoded)
 	var rec command.Lease // reused, since a snapshot may hold millions
-	from := make(sources)
+	var shared leaseParts
 	start := 0
 	for _, end := range b.ends {
 		if b.err = unmarshalLease(b.text[start:end], &rec); b.err != nil {
@@ -70,7 +70,7 @@ func (b *leaseBatch) decode() {
 			return
 		}
 		address, _ := netip.AddrFromSlice(rec.Address)
-		b.leases, b.addresses = append(b.leases, leaseFromRecord(&rec, from)), append(b.addresses, address)
+		b.leases, b.addresses = append(b.leases, leaseFromRecord(&rec, &shared)), append(b.addresses, address)
 	}
 }
 

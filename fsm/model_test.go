@@ -296,9 +296,9 @@ func describeLeases(b *strings.Builder, v *fsm.View) {
 		fmt.Fprintf(b, "accessors %q\n", accessors)
 		v.Ascend(ns, "", func(l *lease.Lease) bool {
 			shown := *l
-			shown.Source, shown.Ending, shown.Address = nil, nil, nil
+			shown.Source, shown.Ending, shown.Request = nil, nil, nil
 			shown.With(lease.Details{})
-			fmt.Fprintf(b, "details %q %q %q %q\n", l.Path(), l.ExternalName(), l.Internal(), l.Labels())
+			fmt.Fprintf(b, "details %q %v %q %q %q %q\n", l.Owner, l.TTL, l.Path(), l.ExternalName(), l.Internal(), l.Labels())
 			var ending lease.Ending
 			if l.Ending != nil {
 				ending = *l.Ending

@@ -36,7 +36,7 @@ func (m *model) apply(now lease.Time, cmd fsm.Command, r fsm.Result) error {
 	case *command.RenewToken:
 		want = m.renewToken(c)
 	case *command.UseToken:
-		if want = m.useToken(c); want == "" && r.Lease != nil && string(r.Lease.Data) != m.tokenLease(c.Hash).data {
+		if want = m.useToken(c); want == "" && r.Lease != nil && r.Lease.Data != m.tokenLease(c.Hash).data {
 			return fmt.Errorf("the use gives %q, want %q", r.Lease.Data, m.tokenLease(c.Hash).data)
 		}
 	case *command.CreateToken:

@@ -40,14 +40,14 @@ func fromPairs(pairs []*command.Pair) map[string]string {
 
 // leaseRecord overwrites rec with l, and returns it.
 func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
-	address := rec.Address[:0]
+	address, data := rec.Address[:0], append(rec.Data[:0], l.Data...)
 	*rec = command.Lease{
 		Id: l.ID, Namespace: l.Namespace, Path: l.Path(), MountId: l.MountID, Role: l.Role, Owner: l.Owner,
 		Kind: uint32(l.Kind), Status: uint32(l.Status), Renewable: l.Renewable,
 		IssueTime: int64(l.IssueTime), ExpireTime: int64(l.ExpireTime), LastRenewal: int64(l.LastRenewal),
 		Ttl: int64(l.TTL), MaxTtl: int64(l.MaxTTL), Period: int64(l.Period),
 		Generation: uint64(l.Generation), Seq: l.Seq, Fence: l.Fence,
-		ExternalName: l.ExternalName(), Internal: l.Internal(), Data: l.Data, Labels: toPairs(l.Labels()),
+		ExternalName: l.ExternalName(), Internal: l.Internal(), Data: data, Labels: toPairs(l.Labels()),
 	}
 	if l.Address != nil {
 		rec.Address, _ = l.Address.AppendBinary(address) // never fails
@@ -63,14 +63,16 @@ func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
 	return rec
 }
 
-func leaseFromRecord(rec *command.Lease, from sources) *lease.Lease {
+func leaseFromRecord(rec *command.Lease, shared *leaseParts) *lease.Lease {
 	l := &lease.Lease{
-		ID: rec.Id, Owner: rec.Owner, Status: lease.Status(rec.Status), Renewable: rec.Renewable,
-		Source: from.of(lease.Source{Namespace: rec.Namespace, MountID: rec.MountId, Role: rec.Role, Kind: lease.Kind(rec.Kind),
+		ID: rec.Id, Status: lease.Status(rec.Status), Renewable: rec.Renewable,
+		Request: shared.requests.of(lease.Request{Owner: rec.Owner, TTL: time.Duration(rec.Ttl)}),
+		Source: shared.sources.of(lease.Source{Namespace: rec.Namespace, MountID: rec.MountId, Role: rec.Role, Kind: lease.Kind(rec.Kind),
 			MaxTTL: time.Duration(rec.MaxTtl), Period: time.Duration(rec.Period)}),
-		IssueTime: lease.Time(rec.IssueTime), ExpireTime: lease.Time(rec.ExpireTime), LastRenewal: lease.Time(rec.LastRenewal), TTL: time.Duration(rec.Ttl),
-		Generation: uint32(rec.Generation), Seq: rec.Seq, Fence: rec.Fence, Data: rec.Data,
+		IssueTime: lease.Time(rec.IssueTime), ExpireTime: lease.Time(rec.ExpireTime), LastRenewal: lease.Time(rec.LastRenewal),
+		Generation: uint32(rec.Generation), Seq: rec.Seq, Fence: rec.Fence,
 	}
+	l.SetData(rec.Data)
 	l.With(lease.Details{Path: rec.Path, ExternalName: rec.ExternalName, Internal: rec.Internal, Labels: fromPairs(rec.Labels)})
 	if e := rec.Ending; e != nil {
 		l.Ending = &lease.Ending{Cause: lease.Cause(e.Cause), Since: lease.Time(e.Since), Force: e.Force, Job: e.Job,

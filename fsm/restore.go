@@ -227,13 +227,14 @@ func (l *loader) head(body []byte) error {
 // lease stores a lease. Its strings share memory with equal ones that are already stored, which saves most of a lease's size.
 func (l *loader) lease(v *lease.Lease, address netip.Addr) {
 	c := l.c
+	request := *v.Request
 	if t := c.tokenByHash[v.Owner]; t != nil {
-		v.Owner, v.ID = t.Hash, shared(t.LeaseID, v.ID)
+		request.Owner, v.ID = t.Hash, shared(t.LeaseID, v.ID)
 	}
-	v.Source = c.sources.of(*v.Source)
 	if address.IsValid() {
-		v.Address = l.address(address)
+		request.Address = l.address(address)
 	}
+	v.Source, v.Request = c.shared.sources.of(*v.Source), c.shared.requests.of(request)
 	r := &record{Entry: dueindex.Entry{Lease: v}}
 	c.leases.Set(r)
 	c.tree.load(r)
@@ -241,7 +242,7 @@ func (l *loader) lease(v *lease.Lease, address netip.Addr) {
 	c.notePath(v)
 	c.sealed.lease(v, 1)
 	c.indexStatus(v, 1)
-	c.due.Update(&r.Entry)
+	c.due.Add(&r.Entry)
 	if len(l.leases) == cap(l.leases) {
 		l.leases = slices.Grow(l.leases, len(l.leases)) // append would grow it in many small steps
 	}

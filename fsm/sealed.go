@@ -80,12 +80,12 @@ func (s *sealedCounts) count(blob []byte, delta int) {
 
 func (s *sealedCounts) lease(l *lease.Lease, delta int) {
 	s.count(l.Internal(), delta)
-	s.count(l.Data, delta)
+	s.count([]byte(l.Data), delta)
 }
 
 // move replaces old by l in the counts. Most changes of a lease do not affect its secrets.
 func (s *sealedCounts) move(old, l *lease.Lease) {
-	if !bytes.Equal(old.Internal(), l.Internal()) || !bytes.Equal(old.Data, l.Data) {
+	if !bytes.Equal(old.Internal(), l.Internal()) || old.Data != l.Data {
 		s.lease(old, -1)
 		s.lease(l, 1)
 	}
@@ -180,8 +180,8 @@ func (c *core) reseal(v *command.Resealed) bool {
 		}
 		next := *rec.Lease
 		switch kind := SealedKind(v.Kind); {
-		case kind == SealedData && fits(next.Data):
-			next.Data = v.Value
+		case kind == SealedData && fits([]byte(next.Data)):
+			next.SetData(v.Value)
 		case kind == SealedInternal && fits(next.Internal()):
 			next.SetCredential(next.ExternalName(), v.Value)
 		default:
@@ -253,7 +253,7 @@ func (v *View) EachOutdated(from SealedCursor, limit int, fn func(SealedValue) b
 			return false
 		}
 		more = outdated(SealedValue{Kind: SealedInternal, ID: l.ID, Value: l.Internal()})
-		more = outdated(SealedValue{Kind: SealedData, ID: l.ID, Value: l.Data}) && more
+		more = outdated(SealedValue{Kind: SealedData, ID: l.ID, Value: []byte(l.Data)}) && more
 		return true
 	})
 	return from, end

@@ -102,7 +102,7 @@ func TestSealKeyChange(t *testing.T) {
 	w.s.Read(func(v *fsm.View) {
 		l := v.Lease("db/creds/x/1")
 		entry, _ := v.Entry(targetMnt, "config")
-		got := []string{plainOf(l.Internal()), plainOf(l.Data), plainOf(v.Lease("locks/a/1").Data), plainOf(entry), plainOf(v.AuditDevices()[0].Key)}
+		got := []string{plainOf(l.Internal()), plainOf([]byte(l.Data)), plainOf([]byte(v.Lease("locks/a/1").Data)), plainOf(entry), plainOf(v.AuditDevices()[0].Key)}
 		if want := "[internal data lock config audit]"; fmt.Sprint(got) != want {
 			t.Errorf("got %v, want %s", got, want)
 		}

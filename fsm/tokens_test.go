@@ -103,7 +103,7 @@ func TestT20_AUseGivesTheLease(t *testing.T) {
 	w.must(wrapToken("w", "", time.Hour, "secret"), createToken("t", "", time.Hour))
 	results := w.do(&command.UseToken{Hash: "w"}, &command.UseToken{Hash: "w"}, &command.UseToken{Hash: "t"})
 	first := results[0]
-	if first.Err != nil || first.Lease == nil || string(first.Lease.Data) != "secret" || first.Token.NumUses != lease.SpentUses {
+	if first.Err != nil || first.Lease == nil || first.Lease.Data != "secret" || first.Token.NumUses != lease.SpentUses {
 		t.Errorf("the first use: %+v", first)
 	}
 	if want := w.now.Add(time.Minute); first.Lease != nil && first.Lease.ExpireTime != want {
@@ -132,7 +132,7 @@ func TestALoginsTokenSurvivesARestart(t *testing.T) {
 			t.Errorf("bound to %q, want %q", tok.BoundCIDRs, cmd.Token.BoundCidrs)
 		}
 		l := v.Lease(tok.LeaseID)
-		if l.MountID != "m-up" || l.MaxTTL != 2*time.Hour || string(l.Data) != "data" {
+		if l.MountID != "m-up" || l.MaxTTL != 2*time.Hour || l.Data != "data" {
 			t.Errorf("its lease is %+v", l)
 		}
 	})

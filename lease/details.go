@@ -31,6 +31,20 @@ func (l *Lease) SetCredential(externalName string, internal []byte) {
 	l.With(Details{Path: l.Path(), ExternalName: externalName, Internal: internal, Labels: l.Labels()})
 }
 
+// maxJoined is the size up to which data shares one block of memory with the ID, in bytes. An index that keeps a part of the ID keeps
+// the whole block.
+const maxJoined = 256
+
+// SetData sets Data of a lease that has its ID and is not stored yet to a copy of sealed.
+func (l *Lease) SetData(sealed []byte) {
+	if len(sealed) == 0 || len(sealed) > maxJoined {
+		l.Data = string(sealed)
+		return
+	}
+	both := l.ID + string(sealed)
+	l.ID, l.Data = both[:len(l.ID)], both[len(l.ID):]
+}
+
 var noDetails Details
 
 func (l *Lease) stored() *Details {

@@ -32,7 +32,7 @@ func TestDetailsAreReadAsTheyWereSet(t *testing.T) {
 // TestALeaseIsSmall: a node holds millions, and each renewal copies one.
 func TestALeaseIsSmall(t *testing.T) {
 	l := (&Lease{ID: "locks/a/1"}).With(Details{Path: "locks/a"})
-	if size := unsafe.Sizeof(*l); size > 144 || l.details != nil {
-		t.Errorf("a lease takes %d bytes and has the details %v, want at most 144 and none", size, l.details)
+	if size := unsafe.Sizeof(*l); size > 112 || l.details != nil {
+		t.Errorf("a lease takes %d bytes and has the details %v, want at most 112 and none", size, l.details)
 	}
 }

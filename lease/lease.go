@@ -67,10 +67,9 @@ const (
 
 // Lease is the right to use something until a certain time. Stored values are immutable.
 type Lease struct {
-	ID      string // "<mount><path>/<random>"; in a child namespace it ends in ".<namespace id>"
-	*Source        // never nil
-	// Owner is the hash of the token that requested the lease. For Kind OfToken it is the token's own hash.
-	Owner     string
+	ID        string // "<mount><path>/<random>"; in a child namespace it ends in ".<namespace id>"
+	*Source          // never nil
+	*Request         // never nil
 	Status    Status // as stored; a job that covers the lease may already have ended it (fsm.View.EffectiveStatus)
 	Renewable bool
 	pathLen   uint16 // of the path, if the ID begins with it
@@ -81,14 +80,10 @@ type Lease struct {
 	ExpireTime  Time // zero: never. For a Pending lease, the deadline of the intent.
 	LastRenewal Time // zero: never renewed
 
-	TTL time.Duration // granted by a renewal without an increment; 0: the mount's default
-
 	Seq   uint64 // sequence number of the command that created it; jobs cover older leases
 	Fence uint64 // sequence number of the last command about it; never decreases
 
-	Address *netip.Addr // of the client that requested it; nil: unknown. Leases of one token share the value
-
-	Data    []byte   // sealed: the data that it was issued with, if that is kept for its owner
+	Data    string   // sealed: the data that it was issued with, if that is kept for its owner
 	details *Details // nil: there are none to store
 
 	Ending *Ending // nil until something ends the lease
@@ -102,6 +97,14 @@ type Source struct {
 	Kind      Kind
 	MaxTTL    time.Duration // limit of the role or token, counted from IssueTime; 0: only the mount's
 	Period    time.Duration // periodic tokens: each renewal grants this, without a limit counted from the issue
+}
+
+// Request says who asked for a lease, from where and for how long. Most leases of one token have that in common. It never changes.
+type Request struct {
+	// Owner is the hash of the token that requested the lease. For Kind OfToken it is the token's own hash.
+	Owner   string
+	Address *netip.Addr   // of the client; nil: unknown. Leases of one token share the value
+	TTL     time.Duration // granted by a renewal without an increment; 0: the mount's default
 }
 
 // Ending is the part of a lease that exists only while it is being revoked.

@@ -29,7 +29,7 @@ func TestIssuePlain(t *testing.T) {
 	if got.Duration != 10*time.Minute || !got.Lease.Renewable || got.Data["host"] != "ci-7" || got.Lease.Labels()["team"] != "core" {
 		t.Errorf("got %+v (lease %+v)", got, got.Lease)
 	}
-	if strings.Contains(string(got.Lease.Data), "ci-7") {
+	if strings.Contains(got.Lease.Data, "ci-7") {
 		t.Error("the kept data is in the state in plain text")
 	}
 	data, err := w.Barrier.OpenData(w.Lease(got.Lease.ID))

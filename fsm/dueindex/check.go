@@ -19,10 +19,10 @@ func (x *Index) Check(entries map[string]*Entry, thawed func(mountID string, due
 		}
 		for e := head; e != nil; e = e.next {
 			held++
-			if e.place != inBucket || int64(e.key) != second || entries[e.Lease.ID] != e {
+			if !x.inBucket(e) || entries[e.Lease.ID] != e {
 				fail("%s: a stranger in bucket %d", e.Lease.ID, second)
 			}
-			if due := e.Lease.Due(); due != 0 && due.Second() < second {
+			if due := e.Lease.Due(); due == 0 || due.Second() != second {
 				fail("%s: due at second %d, stands in bucket %d", e.Lease.ID, due.Second(), second)
 			}
 			if e.Lease.Ending != nil {
@@ -35,10 +35,10 @@ func (x *Index) Check(entries map[string]*Entry, thawed func(mountID string, due
 	}
 	for place, sets := range x.sets {
 		for mount, s := range sets {
-			s.Scan(func(e *Entry) bool {
+			s.Scan(func(e item) bool {
 				held++
-				if e.place != Place(place) || e.place != placeOf(e.Lease) || e.key != e.Lease.Due() || e.Lease.MountID != mount ||
-					entries[e.Lease.ID] != e {
+				if x.inBucket(e.Entry) || Place(place) != placeOf(e.Lease) || e.key != e.Lease.Due() || e.Lease.MountID != mount ||
+					entries[e.Lease.ID] != e.Entry {
 					fail("%s: a stranger in set %d of %s", e.Lease.ID, place, mount)
 				}
 				return true
@@ -57,16 +57,12 @@ func (x *Index) Check(entries map[string]*Entry, thawed func(mountID string, due
 		if due != 0 && (next == 0 || next > due) {
 			fail("%s is due at %s, before the next due time %s", id, due, next)
 		}
-		if e.place == nowhere {
-			if e.Lease.Due() != 0 {
-				fail("%s: due at %s and nowhere in the index", id, e.Lease.Due())
-			}
-			continue
+		if e.Lease.Due() != 0 {
+			held--
 		}
-		held--
 	}
 	if held != 0 {
-		fail("the due index holds %d entries too many", held)
+		fail("the due index differs by %+d entries from the leases that are ever due", held)
 	}
 	return errors.Join(errs...)
 }

@@ -72,10 +72,10 @@ func (x *Index) ends(at lease.Time, id string, until lease.Time, limit int, desc
 // endsInSets returns the first leases of each mount's set of ends.
 func (x *Index) endsInSets(from *lease.Lease, limit int, descending bool, order func(a, b *lease.Lease) int) []*lease.Lease {
 	var found []*lease.Lease
-	pivot := &Entry{key: from.ExpireTime, Lease: from}
+	pivot := position(from.ExpireTime, from.ID)
 	for _, s := range x.sets[Ends] {
 		taken := 0
-		take := func(e *Entry) bool {
+		take := func(e item) bool {
 			if order(e.Lease, from) > 0 {
 				found = append(found, e.Lease)
 				taken++
@@ -97,7 +97,7 @@ func (x *Index) EachAttempt(fn func(*lease.Lease) bool) {
 	more := true
 	for _, place := range [...]Place{Attempts, Forced} {
 		for _, s := range x.sets[place] {
-			s.Scan(func(e *Entry) bool {
+			s.Scan(func(e item) bool {
 				more = more && fn(e.Lease)
 				return more
 			})
@@ -110,7 +110,7 @@ func (x *Index) EachAttempt(fn func(*lease.Lease) bool) {
 func (x *Index) EachEnded(now lease.Time, fn func(*lease.Lease) bool) {
 	more := true
 	for _, s := range x.sets[Ends] {
-		s.Scan(func(e *Entry) bool {
+		s.Scan(func(e item) bool {
 			if e.key > now {
 				return false
 			}

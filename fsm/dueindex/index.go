@@ -15,26 +15,27 @@ type Index struct {
 	horizon int64                      // leases that end up to this second are put directly into the sets of ends
 }
 
-type set = ordered.Tree[*Entry]
+type set = ordered.Tree[item]
 
-// Entry is a lease with its position in the index. Update must be called after every change of Lease.
+// item is an entry in a set, with its lease's due time.
+type item struct {
+	key lease.Time
+	*Entry
+}
+
+// Entry is a lease with its position in the index. While it is in the index, only Replace may change Lease.
 type Entry struct {
-	Lease *lease.Lease
-
-	place      Place
-	key        lease.Time
+	Lease      *lease.Lease
 	prev, next *Entry // in a bucket
 }
 
-// Place is the part of the index that contains an entry.
+// Place is a kind of sorted set.
 type Place uint8
 
 const (
-	nowhere  Place = iota
-	inBucket       // key is the second
-	Ends           // past their end, but not ended yet; from here on key is the exact time
-	Attempts       // being revoked, and not by force
-	Forced         // being revoked by force
+	Ends     Place = iota // near or past their end, but not ended yet
+	Attempts              // being revoked, and not by force
+	Forced                // being revoked by force
 )
 
 // drainAhead is how many seconds before its time a bucket is moved to the sets of ends, so that a second in which very many
@@ -50,7 +51,7 @@ func New() Index {
 	return x
 }
 
-func less(a, b *Entry) bool {
+func less(a, b item) bool {
 	if a.key != b.key {
 		return a.key < b.key
 	}
@@ -68,35 +69,22 @@ func placeOf(l *lease.Lease) Place {
 	return Attempts
 }
 
-// Update puts e where its lease's due time requires it.
-func (x *Index) Update(e *Entry) {
+// Add puts e where its lease's due time requires it. A lease that is never due is in no place.
+func (x *Index) Add(e *Entry) {
 	due, place := e.Lease.Due(), placeOf(e.Lease)
-	switch {
-	case e.place == place && e.key == due:
-		return
-	case e.place == inBucket && place == Ends && due != 0 && due.Second() == int64(e.key):
-		return
-	}
-	x.Remove(e)
-	x.put(e, due, place)
-}
-
-func (x *Index) put(e *Entry, due lease.Time, place Place) {
 	second := due.Second()
 	switch {
 	case due == 0:
 		return
 	case place != Ends || second <= x.horizon:
-		e.place, e.key = place, due
 		s := x.sets[place][e.Lease.MountID]
 		if s == nil {
 			s = ordered.NewTree(less)
 			x.sets[place][e.Lease.MountID] = s
 		}
-		s.Set(e)
+		s.Set(item{due, e})
 		return
 	}
-	e.place, e.key = inBucket, lease.Time(second)
 	head := x.buckets[second]
 	if head == nil {
 		x.seconds.Insert(second)
@@ -107,24 +95,43 @@ func (x *Index) put(e *Entry, due lease.Time, place Place) {
 	x.buckets[second] = e
 }
 
-// Remove takes e out of the index.
-func (x *Index) Remove(e *Entry) {
-	switch e.place {
-	case nowhere:
-	case inBucket:
-		x.unlink(e)
-	default:
-		s := x.sets[e.place][e.Lease.MountID]
-		s.Delete(e)
-		if s.Len() == 0 {
-			delete(x.sets[e.place], e.Lease.MountID)
-		}
+// Replace gives e a new value of its lease, and moves it if necessary.
+func (x *Index) Replace(e *Entry, l *lease.Lease) {
+	was, due := e.Lease.Due(), l.Due()
+	if placeOf(e.Lease) == placeOf(l) && (was == due || due != 0 && was.Second() == due.Second() && x.inBucket(e)) {
+		e.Lease = l
+		return
 	}
-	e.place, e.key = nowhere, 0
+	x.Remove(e)
+	e.Lease = l
+	x.Add(e)
 }
 
+// Remove takes an entry that was added out of the index.
+func (x *Index) Remove(e *Entry) {
+	switch due := e.Lease.Due(); {
+	case due == 0:
+	case x.inBucket(e):
+		x.unlink(e)
+	default:
+		sets := x.sets[placeOf(e.Lease)]
+		s := sets[e.Lease.MountID]
+		s.Delete(item{due, e})
+		if s.Len() == 0 {
+			delete(sets, e.Lease.MountID)
+		}
+	}
+}
+
+func (x *Index) inBucket(e *Entry) bool {
+	return e.prev != nil || x.buckets[e.Lease.Due().Second()] == e
+}
+
+// position returns the item of a lease that is due at key and has an ID, for comparisons.
+func position(key lease.Time, id string) item { return item{key, &Entry{Lease: &lease.Lease{ID: id}}} }
+
 func (x *Index) unlink(e *Entry) {
-	second := int64(e.key)
+	second := e.Lease.Due().Second()
 	if e.prev != nil {
 		e.prev.next = e.next
 	} else if e.next != nil {
@@ -154,8 +161,7 @@ func (x *Index) Drain(now lease.Time, limit int) {
 		x.horizon = max(x.horizon, second)
 		for e := x.buckets[second]; e != nil && limit > 0; e = x.buckets[second] {
 			x.unlink(e)
-			e.place, e.key = nowhere, 0
-			x.put(e, e.Lease.Due(), placeOf(e.Lease))
+			x.Add(e)
 			limit--
 		}
 	}
@@ -211,7 +217,7 @@ func (x *Index) Mounts(now lease.Time, places ...Place) []string {
 func (x *Index) Scan(place Place, mountID string, now lease.Time, fn func(*lease.Lease) bool) bool {
 	more := true
 	if s := x.sets[place][mountID]; s != nil {
-		s.Scan(func(e *Entry) bool {
+		s.Scan(func(e item) bool {
 			if e.key > now {
 				return false
 			}
@@ -226,7 +232,7 @@ func (x *Index) Scan(place Place, mountID string, now lease.Time, fn func(*lease
 // due at from and has the ID after; that lease need not exist.
 func (x *Index) Ascend(place Place, mountID string, from lease.Time, after string, fn func(*lease.Lease) bool) {
 	if s := x.sets[place][mountID]; s != nil {
-		s.Ascend(&Entry{key: from, Lease: &lease.Lease{ID: after}}, func(e *Entry) bool {
+		s.Ascend(position(from, after), func(e item) bool {
 			return e.key == from && e.Lease.ID == after || fn(e.Lease)
 		})
 	}
@@ -235,6 +241,6 @@ func (x *Index) Ascend(place Place, mountID string, from lease.Time, after strin
 // Descend calls fn with the leases of one place of a mount that are due at now, in reverse order.
 func (x *Index) Descend(place Place, mountID string, now lease.Time, fn func(*lease.Lease) bool) {
 	if s := x.sets[place][mountID]; s != nil {
-		s.Descend(&Entry{key: now + 1, Lease: &lease.Lease{}}, func(e *Entry) bool { return e.key > now || fn(e.Lease) })
+		s.Descend(position(now+1, ""), func(e item) bool { return e.key > now || fn(e.Lease) })
 	}
 }

@@ -27,20 +27,20 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 			case e == nil:
 				e = &dueindex.Entry{Lease: &lease.Lease{ID: id, Source: &lease.Source{MountID: fmt.Sprint(len(id))}, ExpireTime: soon()}}
 				entries[id] = e
-				x.Update(e)
+				x.Add(e)
 			case what == 0:
 				x.Remove(e)
 				delete(entries, id)
 			case what < 4:
 				next := *e.Lease
-				next.ExpireTime = soon()
-				e.Lease = &next
-				x.Update(e)
+				if next.ExpireTime = soon(); chance.IntN(10) == 0 {
+					next.ExpireTime = 0
+				}
+				x.Replace(e, &next)
 			case what < 6:
 				next := *e.Lease
 				next.Ending = &lease.Ending{NextAttempt: soon(), Force: chance.IntN(2) == 0}
-				e.Lease = &next
-				x.Update(e)
+				x.Replace(e, &next)
 			default:
 				now = now.Add(time.Duration(chance.Int64N(int64(time.Second))))
 				x.Drain(now, 1+chance.IntN(100))
@@ -54,7 +54,7 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 		}
 		due, found := 0, 0
 		for _, e := range entries {
-			if e.Lease.Due() <= now {
+			if at := e.Lease.Due(); at != 0 && at <= now {
 				due++
 			}
 		}

@@ -133,7 +133,7 @@ func (b *Barrier) OpenData(le *lease.Lease) (map[string]any, error) {
 	if len(le.Data) == 0 {
 		return nil, nil
 	}
-	text, err := b.Open(seal.LeasePath(le.ID, seal.LeaseData), le.Data)
+	text, err := b.Open(seal.LeasePath(le.ID, seal.LeaseData), []byte(le.Data))
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func stored(w *lessortest.World, mountID string) map[string][]byte {
 	all := make(map[string][]byte)
 	w.State.Read(func(v *fsm.View) {
 		v.Ascend("", "", func(l *lease.Lease) bool {
-			all[seal.LeasePath(l.ID, "internal")], all[seal.LeasePath(l.ID, "data")] = l.Internal(), l.Data
+			all[seal.LeasePath(l.ID, "internal")], all[seal.LeasePath(l.ID, "data")] = l.Internal(), []byte(l.Data)
 			return true
 		})
 		all[seal.MountPath(mountID, "config")], _ = v.Entry(mountID, "config")

@@ -92,7 +92,7 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 	cmd.Token = fsm.TokenRecord(t)
 	source := &lease.Source{Namespace: t.Namespace, MountID: cmd.MountId, Role: t.Role, Kind: lease.OfToken}
 	res, warnings, err := s.quotas.Propose(ctx, cmd, quotas.LeaseRequest{
-		Lease: (&lease.Lease{ID: t.LeaseID, Source: source}).With(lease.Details{Path: t.Path}),
+		Lease: (&lease.Lease{ID: t.LeaseID, Source: source, Request: new(lease.Request)}).With(lease.Details{Path: t.Path}),
 		Owner: t, Caller: caller, Exempt: &cmd.QuotaExempt,
 	})
 	if err != nil {

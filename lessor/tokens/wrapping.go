@@ -142,7 +142,7 @@ func (w *Wrapping) openOnce(ctx context.Context, t *lease.Token) ([]byte, error)
 		}
 		return nil, err
 	}
-	payload, err := w.barrier.Open(seal.LeasePath(t.LeaseID, seal.LeaseData), res.Lease.Data)
+	payload, err := w.barrier.Open(seal.LeasePath(t.LeaseID, seal.LeaseData), []byte(res.Lease.Data))
 	if _, end := w.tokens.revoke(ctx, t.Hash, lease.CauseUnwrapped, false); end != nil {
 		// The token can no longer unwrap anything, and it is removed when its lease expires.
 		w.log.Warn("a used wrapping token was not revoked", "accessor", t.Accessor, "err", end)
@@ -163,7 +163,7 @@ func (w *Wrapping) Rewrap(ctx context.Context, ns, bearer string, from netip.Add
 	if le == nil {
 		return nil, nil, ErrBadWrapping
 	}
-	payload, err := w.barrier.Open(seal.LeasePath(le.ID, seal.LeaseData), le.Data)
+	payload, err := w.barrier.Open(seal.LeasePath(le.ID, seal.LeaseData), []byte(le.Data))
 	if err != nil {
 		return nil, nil, err
 	}
