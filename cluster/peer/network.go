@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/leasehold/leasehold/cluster/socket"
 )
 
 // Network is the network below the peer port. All TCP traffic between nodes goes through it, so that mutual TLS, or a test's
@@ -19,11 +21,15 @@ type Network interface {
 type TCP struct{}
 
 // Listen implements Network.
-func (TCP) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+func (TCP) Listen(addr string) (net.Listener, error) { return socket.Listen(addr) }
 
 // Dial implements Network. The keep-alive interval is short, because a machine that vanished sends no FIN, and a call to it would
 // otherwise hang until its own time-out.
 func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAlive: 5 * time.Second}
-	return d.DialContext(ctx, "tcp", addr)
+	conn, err := d.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	return socket.Direct(conn), nil
 }

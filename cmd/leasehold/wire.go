@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/cluster/socket"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
@@ -85,7 +86,7 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 		return nil, err
 	}
 	// The API's address is taken first, so that a second server on this machine fails before it changes any data.
-	if n.listener, err = net.Listen("tcp", c.Listener.Address); err != nil {
+	if n.listener, err = socket.Listen(c.Listener.Address); err != nil {
 		return nil, fmt.Errorf("listener.address: %w", inUse(err))
 	}
 	if c.APIAddr == "" { // the system has chosen the port
