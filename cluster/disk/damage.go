@@ -97,7 +97,7 @@ func NewRaft(dir string, rc *raft.Config, state raft.FSM, logs raft.LogStore, st
 	snapshots raft.SnapshotStore, transport raft.Transport) (r *raft.Raft, err error) {
 	defer func() {
 		if missing, ok := recover().(error); ok {
-			r, err = nil, damaged(filepath.Join(dir, "snapshots"),
+			r, err = nil, damaged(filepath.Join(dir, snapshotsName),
 				fmt.Sprintf("the log does not reach back to a snapshot that can be read: %v", missing))
 		}
 	}()

@@ -13,8 +13,6 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
-
-	"github.com/leasehold/leasehold/cluster/hclogger"
 )
 
 const (
@@ -92,7 +90,7 @@ func Open(dir string, log *slog.Logger) (*Stores, error) {
 		bolt.Close()
 		return nil, err
 	}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, SnapshotsKept, hclogger.New(log, "snapshot"))
+	snapshots, err := openSnapshots(dir, log)
 	if err != nil {
 		bolt.Close()
 		return nil, fmt.Errorf("open snapshots in %s: %w", dir, err)
