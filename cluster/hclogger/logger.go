@@ -31,16 +31,16 @@ func (l *Logger) Log(level hclog.Level, msg string, args ...any) {
 	msg = strings.TrimSpace(msg)
 	begins := func(start string) bool { return strings.HasPrefix(msg, start) }
 	switch {
-	case level == hclog.Info && !slices.ContainsFunc(worthLogging, begins),
-		level > hclog.Info && slices.ContainsFunc(harmless, begins):
+	case slices.ContainsFunc(worthLogging, begins):
+	case level == hclog.Info, level > hclog.Info && slices.ContainsFunc(harmless, begins):
 		level = hclog.Debug
 	}
 	l.out.Log(context.Background(), slogLevel(level), msg, clean(args)...)
 }
 
-// worthLogging are the beginnings of info messages from the libraries that operators should see.
+// worthLogging are the beginnings of messages from the libraries that operators should see.
 var worthLogging = []string{
-	"snapshot complete up to", "installing snapshot on", "Installed remote snapshot", // raft
+	"snapshot complete up to", "installing snapshot on", "Installed remote snapshot", "failed to contact quorum", // raft
 	"Promoting server", "Demoting server", "removed server", // autopilot
 	"Marking ", // gossip: a node has disappeared
 }
