@@ -36,10 +36,11 @@ need_node() {
 
 # alive I: succeeds if the process in the pid file is this node.
 alive() {
-  local pid="" state words=()
+  local pid="" stat=() words=()
   { read -r pid <"$dir/n$1/pid" && mapfile -d '' -t words <"/proc/$pid/cmdline"; } 2>/dev/null || return 1
   if ((${#words[@]} == 0)); then # it has ended, or is just being replaced by the next program
-    { read -r _ _ state _ <"/proc/$pid/stat"; } 2>/dev/null && [[ "$state" != [ZX] ]]
+    # Its ports stay open until its last thread has freed the memory. Field 3 is the first thread's state, 20 the number of threads.
+    { read -ra stat <"/proc/$pid/stat"; } 2>/dev/null && [[ "${stat[2]}" != [ZX] || "${stat[19]}" -gt 1 ]]
     return
   fi
   [[ "${words[*]}" == *"$dir/n$1/config.hcl"* ]]
