@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -55,6 +56,18 @@ func (b oldBinary) build(t *testing.T, dir string) string {
 	return binary
 }
 
+// featureLevel returns the highest feature level that the release supports. build must have been called.
+func (b oldBinary) featureLevel(t *testing.T) int {
+	t.Helper()
+	line, failed := b.git("grep", "-h", "^const [Ff]eatureLevel = ", b.commit, "--", "fsm", "cmd")
+	_, number, _ := strings.Cut(string(line), "=")
+	level, err := strconv.Atoi(strings.TrimSpace(number))
+	if err != nil {
+		t.Fatalf("the feature level of %s: %v, %v", b.commit, failed, err)
+	}
+	return level
+}
+
 // roll restarts nodes one after the other with another binary, and waits for further writes after each.
 func (c *cluster) roll(l *load, binary string, nodes ...int) {
 	c.t.Helper()
@@ -83,7 +96,7 @@ func (c *cluster) moveLeadership(node int) {
 
 // TestT30_RollingUpgrade: nodes of an earlier release and of this build work in one cluster while clients write, whichever of
 // them leads. Until the last node is upgraded, the upgrade can be rolled back, and commands that old nodes do not know are
-// refused. Afterwards, an old node stops before it does any damage. (T30)
+// refused. Afterwards, a node of a lower feature level stops before it does any damage. (T30)
 func TestT30_RollingUpgrade(t *testing.T) {
 	text, err := os.ReadFile("../../scripts/upgrade-from")
 	if err != nil {
@@ -100,7 +113,8 @@ func TestT30_RollingUpgrade(t *testing.T) {
 
 func upgradeFrom(t *testing.T, commit string) {
 	current := os.Getenv("LEASEHOLD_BIN")
-	old := oldBinary{root: "../..", commit: commit}.build(t, t.TempDir())
+	release := oldBinary{root: "../..", commit: commit}
+	old := release.build(t, t.TempDir())
 	c := started(t)(harness.StartBinary(old, 3, takePorts(t)))
 	if current == "" {
 		current = filepath.Join(c.Root, "bin/leasehold")
@@ -131,6 +145,13 @@ func upgradeFrom(t *testing.T, commit string) {
 	eventually(t, "the data of all nodes says to which cluster it belongs", c.identified)
 
 	t.Log("node 3 is started with the old binary")
+	if release.featureLevel(t) == fsm.FeatureLevel {
+		c.roll(l, old, 3)
+		c.moveLeadership(3)
+		l.awaitMore(t)
+		l.end(t)
+		return
+	}
 	c.script("stop", "3")
 	c.Bin = old
 	_, _ = c.Script("start", "3") // it may exit before it answers
