@@ -20,7 +20,7 @@ const (
 	maxBatchCommands = 256
 	maxBatchBytes    = 256 << 10 // for the commands of an entry, and for a single command
 	maxOutstanding   = 2         // entries that raft has not answered
-	secondEntryAt    = 32        // number of commands that must wait before a second entry is proposed
+	secondEntryAt    = 128       // number of commands that must wait before a second entry is proposed
 	maxQueued        = 8192      // maximum number of waiting commands
 	handoverLimit    = 2 * time.Second
 )
@@ -81,6 +81,7 @@ type proposer struct {
 	slots     chan struct{}
 	freed     chan struct{} // receives a token when a slot becomes free
 	crowd     chan struct{} // receives a token when the queue reaches secondEntryAt
+	delay     *commitDelay
 	queue     chan *proposal
 	commands  atomic.Int64 // in queue
 	held      *proposal    // taken from the queue, but too large for the last entry; used by run only
@@ -99,6 +100,7 @@ func newProposer(log entryLog, clock *logClock, level func() uint32) *proposer {
 		slots: make(chan struct{}, maxOutstanding),
 		freed: make(chan struct{}, 1),
 		crowd: make(chan struct{}, 1),
+		delay: newCommitDelay(),
 		queue: make(chan *proposal, maxQueued),
 		gone:  make(chan struct{}),
 	}
@@ -150,7 +152,8 @@ func (p *proposer) enqueue(prop *proposal) error {
 	}
 	select {
 	case p.queue <- prop:
-		if p.commands.Add(int64(len(prop.framed))) >= secondEntryAt {
+		commands := p.commands.Add(int64(len(prop.framed)))
+		if p.delay.queued(commands); commands >= secondEntryAt {
 			signal(p.crowd)
 		}
 		return nil
@@ -186,7 +189,7 @@ func (p *proposer) run(ctx context.Context) {
 // outstanding returns the number of entries that raft has not answered.
 func (p *proposer) outstanding() int { return len(p.slots) }
 
-// takeSlot waits for a free slot. For the second slot, it also waits until enough commands are queued.
+// takeSlot waits for a free slot. It also waits until enough commands are queued: for the second slot always, for the first under load.
 func (p *proposer) takeSlot(ctx context.Context) bool {
 	for len(p.slots) > 0 && p.commands.Load() < secondEntryAt {
 		select {
@@ -195,6 +198,9 @@ func (p *proposer) takeSlot(ctx context.Context) bool {
 		case <-ctx.Done():
 			return false
 		}
+	}
+	if len(p.slots) == 0 && p.held == nil {
+		p.delay.wait(ctx, &p.commands)
 	}
 	select {
 	case p.slots <- struct{}{}:
@@ -351,6 +357,7 @@ func (p *proposer) deliver(batch []*proposal, future raft.ApplyFuture, handed ti
 		fail(batch, proposalError(err))
 		return
 	}
+	p.delay.answering(len(batch) + len(p.queue))
 	for _, prop := range batch {
 		o := outcome{results: results[:len(prop.framed)]}
 		results = results[len(prop.framed):]

@@ -87,7 +87,7 @@ func TestProposerPacksInOrder(t *testing.T) {
 		log := newStillLog()
 		p := runProposer(t, log)
 		var wg sync.WaitGroup
-		seqs := make([]uint64, 600)
+		seqs := make([]uint64, 696)
 		for i := range seqs {
 			wg.Go(func() {
 				res, err := p.propose(t.Context(), policy(i, 10))
@@ -109,7 +109,7 @@ func TestProposerPacksInOrder(t *testing.T) {
 			synctest.Wait()
 		}
 		wg.Wait()
-		if got, want := fmt.Sprint(sizes), "[1 32 256 256 55]"; got != want {
+		if got, want := fmt.Sprint(sizes), "[1 128 256 256 55]"; got != want {
 			t.Errorf("commands per entry: got %s, want %s", got, want)
 		}
 		for i := 1; i < len(seqs); i++ {

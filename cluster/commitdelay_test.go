@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestCommitDelay(t *testing.T) {
+	for name, c := range map[string]struct {
+		answered  int           // callers in the last entry
+		pause     time.Duration // until the next ones come
+		returning int
+		delay     time.Duration // of the next entry
+	}{
+		"a lone client":            {answered: 1, returning: 1},
+		"a few clients":            {answered: commitSiblings - 1, returning: 1},
+		"many, which return":       {answered: 50, returning: 45},
+		"many, which do not":       {answered: 50, returning: 44, delay: maxCommitDelay},
+		"a lone client after many": {answered: 50, pause: maxCommitDelay, returning: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := newStillLog()
+			p := runProposer(t, log)
+			arrive := func(callers int) {
+				for i := range callers {
+					go p.propose(t.Context(), policy(i, 1))
+					synctest.Wait()
+				}
+			}
+			arrive(1 + c.answered)
+			log.commit(t)
+			if got := len(log.commit(t)); got != c.answered {
+				t.Fatalf("%s: the last entry has %d commands, want %d", name, got, c.answered)
+			}
+			synctest.Wait()
+			time.Sleep(c.pause)
+			begin := time.Now()
+			arrive(c.returning)
+			if got := len(log.commit(t)); got != c.returning || time.Since(begin) != c.delay {
+				t.Errorf("%s: got %d commands after %s, want %d after %s", name, got, time.Since(begin), c.returning, c.delay)
+			}
+		})
+	}
+}
