@@ -74,28 +74,68 @@ func (b *leaseBatch) decode() {
 	}
 }
 
-// unmarshalLease is proto.Unmarshal for a rec that holds the previous lease. A record begins with texts of which most are the same as
-// there, and these are not allocated again.
+// unmarshalLease is proto.Unmarshal for a rec that holds the previous lease, with fewer allocations. Most texts are the same as there
+// and are kept, and Data and Address are parts of text.
 func unmarshalLease(text []byte, rec *command.Lease) error {
-	fields := [...]*string{&rec.Id, &rec.Namespace, &rec.Path, &rec.MountId, &rec.Role, &rec.Owner} // by number, from 1
-	var values [len(fields)]string
-	for i, previous := range fields {
-		if len(text) == 0 || uint64(text[0]) != protowire.EncodeTag(protowire.Number(i+1), protowire.BytesType) {
-			continue
-		}
-		value, size := protowire.ConsumeBytes(text[1:])
-		if size < 0 || !utf8.Valid(value) {
-			break // the library reports it
-		}
-		if values[i], text = *previous, text[1+size:]; values[i] != string(value) {
-			values[i] = string(value)
-		}
-	}
+	texts := [...]*string{1: &rec.Id, &rec.Namespace, &rec.Path, &rec.MountId, &rec.Role, &rec.Owner} // by the field's number
+	previous := [len(texts)]string{1: rec.Id, rec.Namespace, rec.Path, rec.MountId, rec.Role, rec.Owner}
 	rec.Reset()
-	for i, field := range fields {
-		*field = values[i]
+	for len(text) > 0 {
+		number, kind, tag := protowire.ConsumeTag(text)
+		if tag < 0 {
+			return protowire.ParseError(tag)
+		}
+		size, taken := 0, false
+		switch kind {
+		case protowire.VarintType:
+			var value uint64
+			value, size = protowire.ConsumeVarint(text[tag:])
+			taken = setNumber(rec, number, value)
+		case protowire.BytesType:
+			var value []byte
+			switch value, size = protowire.ConsumeBytes(text[tag:]); {
+			case int(number) < len(texts) && previous[number] == string(value):
+				*texts[number], taken = previous[number], true
+			case int(number) < len(texts) && utf8.Valid(value):
+				*texts[number], taken = string(value), true
+			case number == 21:
+				rec.Data, taken = value, true
+			case number == 24:
+				rec.Address, taken = value, true
+			}
+		default:
+			size = protowire.ConsumeFieldValue(number, kind, text[tag:])
+		}
+		if size < 0 {
+			return protowire.ParseError(size)
+		}
+		if !taken {
+			if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(text[:tag+size], rec); err != nil {
+				return err
+			}
+		}
+		text = text[tag+size:]
 	}
-	return proto.UnmarshalOptions{Merge: true}.Unmarshal(text, rec)
+	return nil
+}
+
+// setNumber sets a numeric field of rec, and reports whether it knows the field.
+func setNumber(rec *command.Lease, field protowire.Number, value uint64) bool {
+	switch field {
+	case 7:
+		rec.Kind = uint32(value)
+	case 8:
+		rec.Status = uint32(value)
+	case 9:
+		rec.Renewable = value != 0
+	case 10, 11, 12, 13, 14, 15:
+		*[...]*int64{&rec.IssueTime, &rec.ExpireTime, &rec.LastRenewal, &rec.Ttl, &rec.MaxTtl, &rec.Period}[field-10] = int64(value)
+	case 16, 17, 18:
+		*[...]*uint64{&rec.Generation, &rec.Seq, &rec.Fence}[field-16] = value
+	default:
+		return false
+	}
+	return true
 }
 
 // settle stores the leases of all batches but the last ones, whose number is left. If that is 0, it stores those that are being

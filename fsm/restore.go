@@ -284,12 +284,7 @@ func (l *loader) finish() error {
 		return errors.New("the header does not fit the leases")
 	}
 	slices.SortFunc(l.leases, func(a, b numbered) int { return cmp.Compare(a.seq, b.seq) })
-	for _, a := range l.leases {
-		l.c.addToOwner(a.rec)
-		l.c.addToSeries(a.rec)
-		l.c.indexUnmatched(a.rec.Lease, true)
-	}
-	l.countPrefixes()
+	l.link()
 	l.c.quotas.changed = l.c.seq
 	l.c.findLeftBehind()
 	return nil
@@ -301,9 +296,8 @@ type cover struct {
 	sel lease.Selector
 }
 
-// countPrefixes adds all leases and covers to the counts in their original order, because a lease that is newer than a job for
-// its path has not ended.
-func (l *loader) countPrefixes() {
+// covers returns the covers that are in effect, oldest first.
+func (l *loader) covers() []cover {
 	c := l.c
 	var covers []cover
 	c.sweeping.Scan(func(id uint64) bool {
@@ -325,14 +319,40 @@ func (l *loader) countPrefixes() {
 		return true
 	})
 	slices.SortFunc(covers, func(a, b cover) int { return cmp.Compare(a.seq, b.seq) })
-	for _, a := range l.leases {
-		for len(covers) > 0 && covers[0].seq <= a.seq {
-			c.detachCovered(covers[0].sel)
-			covers = covers[1:]
+	return covers
+}
+
+// link adds all leases to the lists and counts. Covers take effect between them in their original order, because a lease that is
+// newer than a job for its path has not ended.
+func (l *loader) link() {
+	c, covers := l.c, l.covers()
+	for some := range slices.Chunk(l.leases, 64) {
+		prefetch(some)
+		for _, a := range some {
+			for len(covers) > 0 && covers[0].seq <= a.seq {
+				c.detachCovered(covers[0].sel)
+				covers = covers[1:]
+			}
+			a.rec.node = c.prefixes.Add(a.rec.Lease, c.groupOf(a.rec.Lease))
+			c.addToOwner(a.rec)
+			c.addToSeries(a.rec)
+			c.indexUnmatched(a.rec.Lease, true)
 		}
-		a.rec.node = c.prefixes.Add(a.rec.Lease, c.groupOf(a.rec.Lease))
 	}
 	for _, left := range covers {
 		c.detachCovered(left.sel)
 	}
+}
+
+// prefetch reads leases that are scattered over the memory. In so short a loop, the processor waits for many of them at once.
+// The result only keeps the compiler from removing the loop.
+//
+//go:noinline
+func prefetch(leases []numbered) (sum byte) {
+	for _, a := range leases {
+		if l := a.rec.Lease; l.Ending == nil && l.ID != "" {
+			sum += l.ID[0]
+		}
+	}
+	return sum
 }

@@ -41,8 +41,11 @@ func (l *Lease) SetData(sealed []byte) {
 		l.Data = string(sealed)
 		return
 	}
-	both := l.ID + string(sealed)
-	l.ID, l.Data = both[:len(l.ID)], both[len(l.ID):]
+	var both strings.Builder
+	both.Grow(len(l.ID) + len(sealed))
+	both.WriteString(l.ID)
+	both.Write(sealed)
+	l.ID, l.Data = both.String()[:len(l.ID)], both.String()[len(l.ID):]
 }
 
 var noDetails Details

@@ -36,3 +36,14 @@ func TestALeaseIsSmall(t *testing.T) {
 		t.Errorf("a lease takes %d bytes and has the details %v, want at most 112 and none", size, l.details)
 	}
 }
+
+func TestSetDataCopiesOnce(t *testing.T) {
+	for _, size := range []int{0, 1, maxJoined, maxJoined + 1} {
+		want := strings.Repeat("x", size)
+		l, sealed := &Lease{ID: "locks/a/1", Data: "old"}, []byte(want)
+		allocations := testing.AllocsPerRun(10, func() { l.SetData(sealed) })
+		if clear(sealed); l.ID != "locks/a/1" || l.Data != want || allocations > 1 {
+			t.Errorf("%d bytes: got %q and %q with %v allocations", size, l.ID, l.Data, allocations)
+		}
+	}
+}
