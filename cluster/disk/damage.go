@@ -66,8 +66,9 @@ func checkEntries(path string, logs raft.LogStore) error {
 	if err != nil {
 		return damaged(path, err)
 	}
+	var entry raft.Log
 	intact := func(index uint64) (found bool, err error) {
-		var entry raft.Log
+		entry = raft.Log{Data: entry.Data[:0]}
 		switch err := logs.GetLog(index, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound):
 			return false, nil

@@ -70,24 +70,15 @@ func Open(dir string, log *slog.Logger) (*Stores, error) {
 		return nil, err
 	}
 	rewriteLog(path, log)
-	bolt, err := raftboltdb.New(raftboltdb.Options{
-		Path: path,
-		BoltOptions: &bbolt.Options{
-			Timeout: boltLockWait,
-			// The free list is rebuilt by a scan at open. Writing it with every commit would cost more with each burst of
-			// entries.
-			NoFreelistSync: true,
-			FreelistType:   bbolt.FreelistMapType,
-		},
-	})
-	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("open %s: %w", path, ErrInUse)
-	}
+	bolt, err := openDatabase(path)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", path, err)
+		return nil, err
 	}
-	if err := checkEntries(path, bolt); err != nil {
-		bolt.Close()
+	// What the check reads stays resident until the database is closed.
+	if err := errors.Join(checkEntries(path, bolt), bolt.Close()); err != nil {
+		return nil, err
+	}
+	if bolt, err = openDatabase(path); err != nil {
 		return nil, err
 	}
 	snapshots, err := openSnapshots(dir, log)
@@ -112,6 +103,26 @@ func Open(dir string, log *slog.Logger) (*Stores, error) {
 	return &Stores{Log: journaled, Stable: store, Snapshots: snapshots, Clock: newClockFile(dir), Progress: newNotesFile(dir),
 		Identity: fullDiskIdentity{identityFileStore{dir}, store.ballast}, close: closeAll, ballast: store.ballast, journaled: journaled,
 		metrics: bolt.RunMetrics}, nil
+}
+
+func openDatabase(path string) (*raftboltdb.BoltStore, error) {
+	bolt, err := raftboltdb.New(raftboltdb.Options{
+		Path: path,
+		BoltOptions: &bbolt.Options{
+			Timeout: boltLockWait,
+			// The free list is rebuilt by a scan at open. Writing it with every commit would cost more with each burst of
+			// entries.
+			NoFreelistSync: true,
+			FreelistType:   bbolt.FreelistMapType,
+		},
+	})
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		return nil, fmt.Errorf("open %s: %w", path, ErrInUse)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", path, err)
+	}
+	return bolt, nil
 }
 
 // Prepare opens the configured stores, and adds the detection of stalls, the cache and the repair of the log after snapshots.
