@@ -35,7 +35,7 @@ type autopilotDuty struct {
 	remove        func(ctx context.Context, id string, check func() error) error
 	stats         func(context.Context, []byte) ([]byte, error) // of this node
 	log           *slog.Logger
-	libraryLog    hclog.Logger
+	autopilotLog  hclog.Logger
 
 	view atomic.Pointer[autopilotView] // nil while this node does not lead
 }
@@ -49,7 +49,7 @@ func (a *autopilotDuty) run(ctx context.Context) error {
 	defer view.removals.Wait()
 	defer cancel()
 	pilot := autopilot.New(autopilotRaft{a.raft, a}, view,
-		autopilot.WithLogger(a.libraryLog),
+		autopilot.WithLogger(a.autopilotLog),
 		autopilot.WithPromoter(stablePromoter{StablePromoter: new(autopilot.StablePromoter), now: a.now}),
 		autopilot.WithUpdateInterval(pace),
 		autopilot.WithReconcileInterval(pace))

@@ -22,7 +22,7 @@ func refusedConfirm(t *testing.T, n *cluster.Node, from lease.Time, by time.Dura
 		t.Errorf("by %v from %s: got %v, want %q", by, from, err, want)
 	}
 	if went := n.Now().Sub(before); went > 30*time.Second {
-		t.Errorf("by %v from %s: refused, and log time went on by %v", by, from, went)
+		t.Errorf("by %v from %s: refused, and log time advanced by %v", by, from, went)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestS2_AnOperatorConfirmsALongOutage(t *testing.T) {
 	c.Restart("n2")
 	leader := c.WaitLeader()
 	if went := logTime(leader).Sub(before); went > time.Minute {
-		t.Fatalf("log time went on by %v, and a voter was away", went)
+		t.Fatalf("log time advanced by %v, and a voter was away", went)
 	}
 	mustStepDown(t, leader) // the doubt does not depend on one leader
 	c.Wait("another leader", func() bool { l := c.Leader(); return l != nil && l != leader })
@@ -83,7 +83,7 @@ func TestS2_AnOperatorConfirmsALongOutage(t *testing.T) {
 		t.Errorf("the same again: %v", err)
 	}
 	if went := logTime(leader).Sub(before); (went - 24*time.Hour).Abs() > time.Minute {
-		t.Fatalf("log time went on by %v, want the 24h that were confirmed twice", went)
+		t.Fatalf("log time advanced by %v, want the 24h that were confirmed twice", went)
 	}
 	c.Wait("log time to follow the clocks again", func() bool { return mustClock(t, leader).Unconfirmed > 0 })
 	state = mustClock(t, leader)

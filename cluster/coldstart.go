@@ -140,13 +140,13 @@ func (s *clockSync) mayLearn(round clockRound, logged lease.Time) bool {
 // logDowntime logs the result of a cold start.
 func (s *clockSync) logDowntime(down downtime, voters int) {
 	if down.doubt > s.skew {
-		s.log.Warn("cold start: more time may have passed than log time went on by, and leases live on by that",
+		s.log.Warn("cold start: more time may have passed than was added to log time, so leases may end late",
 			"passed", down.passed, "in_doubt", down.doubt, "reason", down.reason, "if_the_clocks_are_right", confirmCommand)
 		return
 	}
 	if voters == 1 && down.passed > longDowntime {
-		s.log.Warn("cold start: log time went on by more than a day, by the clock of the only voter", "passed", down.passed)
+		s.log.Warn("cold start: log time advanced by more than a day, according to the clock of the only voter", "passed", down.passed)
 		return
 	}
-	s.log.Info("cold start: log time went on by the time that passed", "passed", down.passed)
+	s.log.Info("cold start: log time advanced by the time that has passed", "passed", down.passed)
 }

@@ -144,7 +144,7 @@ func TestS2_AColdStartGoesOnByTheTimeThatPassed(t *testing.T) {
 			})
 			mustPut(t, c.WaitLeader(), "p", "kept too")
 			if went := logTime(c.WaitLeader()).Sub(before); (went - tt.want).Abs() > time.Minute {
-				t.Errorf("log time went on by %v over the restart, want %v", went, tt.want)
+				t.Errorf("log time advanced by %v over the restart, want %v", went, tt.want)
 			}
 		})
 	}
@@ -170,7 +170,7 @@ func TestS2_AColdStartWaitsForTheLastVoter(t *testing.T) {
 	c.Restart("n3")
 	mustPut(t, c.WaitLeader(), "p", "kept too")
 	if went := logTime(c.WaitLeader()).Sub(before); went > time.Minute {
-		t.Errorf("log time went on by %v", went)
+		t.Errorf("log time advanced by %v", went)
 	}
 }
 

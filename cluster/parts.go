@@ -49,7 +49,7 @@ func (n *Node) makeParts() error {
 	n.keyrings = &gossip.Rotation{Self: cfg.NodeID, Keyring: func() *gossip.Keyring { return n.gossip.Keyring() }, Members: n.addrs, Calls: n.calls,
 		Leader: n.LeaderID, Leads: n.Ready, Change: &n.change, Log: n.log}
 	n.autopilot = &autopilotDuty{peers: n.peers, state: cfg.State, stabilization: cfg.Stabilization, now: cfg.Now, ready: n.Ready,
-		change: &n.change, remove: n.membership.remove, stats: n.status.serveStats, log: n.log, libraryLog: hclogger.New(cfg.Log, "autopilot")}
+		change: &n.change, remove: n.membership.remove, stats: n.status.serveStats, log: n.log, autopilotLog: hclogger.New(cfg.Log, "autopilot")}
 	n.levels = &featureLevels{peers: n.peers, state: cfg.State, understood: cfg.FeatureLevel, proposer: n.proposer, origin: n.origin,
 		interval: cfg.ReconcileInterval, raised: n.leading.recordLeadership, log: n.log}
 	n.restore = &restore{peers: n.peers, state: cfg.State, understood: cfg.FeatureLevel, clock: n.clock, level: level, term: &n.leading.term,

@@ -48,15 +48,15 @@ func newMetrics(reg *telemetry.Registry) *metrics {
 		registry: reg,
 		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "leasehold_http_request_duration_seconds",
-			Help: "Requests of clients to this node, by route, method and status, those that the leader answered too.", Buckets: requestBuckets,
+			Help: "Requests of clients to this node, by route, method and status, including forwarded ones.", Buckets: requestBuckets,
 		}, []string{"route", "method", "code"}),
 		forwarded: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "leasehold_forwarded_total", Help: "Requests of clients to this node that it had the leader answer.",
+			Name: "leasehold_forwarded_total", Help: "Requests that this node forwarded to the leader.",
 		}),
-		handled: reg.NewSample("Requests that this node answered itself, those that others forwarded too.", "core", "handle_request"),
+		handled: reg.NewSample("Requests that this node answered itself, including those that others forwarded.", "core", "handle_request"),
 	}
 	m.requestsUnrecorded = reg.NewCounter("Requests that no audit device recorded, and that were not carried out.", "audit", "log_request_failure")
-	m.answersUnrecorded = reg.NewCounter("Answers that no audit device recorded, and that did not leave.", "audit", "log_response_failure")
+	m.answersUnrecorded = reg.NewCounter("Answers that no audit device recorded, and that were not sent.", "audit", "log_response_failure")
 	m.durations.WithLabelValues(metricsPath, http.MethodGet, "200")
 	reg.MustRegister(m.durations, m.forwarded)
 	return m
@@ -66,9 +66,9 @@ func newMetrics(reg *telemetry.Registry) *metrics {
 func registerAuditMetrics(reg *telemetry.Registry, log *audit.Log) {
 	reg.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "leasehold_audit_events_pending",
-			Help: "What this node did by the clock and has not recorded yet."}, func() float64 { return float64(log.Stats().EventsPending) }),
+			Help: "Audit events of expiries and revocations that this node has not recorded yet."}, func() float64 { return float64(log.Stats().EventsPending) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "leasehold_audit_events_lost_total",
-			Help: "What this node did by the clock and never recorded, for want of an audit device and of room."},
+			Help: "Audit events that this node dropped because no device accepted them and the queue was full."},
 			func() float64 { return float64(log.Stats().EventsLost) }))
 }
 

@@ -21,7 +21,7 @@ func newMetrics(reg *telemetry.Registry, r *replica.Replica) *metrics {
 	reg.Vault().MustRegister(vaultGauges{s})
 	reg.MustRegister(ownGauges{s})
 	return &metrics{
-		register:     reg.NewSample("Issues of leases on this node, what the target takes included.", "expire", "register"),
+		register:     reg.NewSample("Issues of leases on this node, including the time that the target takes.", "expire", "register"),
 		renew:        reg.NewSample("Renewals of leases on this node.", "expire", "renew"),
 		revoke:       reg.NewSample("Revocations of single leases on this node; the wait for the end only with sync.", "expire", "revoke"),
 		revokePrefix: reg.NewSample("Revocations of prefixes on this node; the wait for the end only with sync.", "expire", "revoke-prefix"),

@@ -88,7 +88,7 @@ func (l *login) dropError(err, rest error) error {
 	case l.faulty == nil && !slices.ContainsFunc(l.statements, func(t *statement.Template) bool { return !t.Ends() }):
 		return nil
 	}
-	return &operatorError{fmt.Errorf("the login is gone, but revocation_statements failed: mend them: %w", err)}
+	return &operatorError{fmt.Errorf("the login is gone, but revocation_statements failed: fix them: %w", err)}
 }
 
 // needsOperator reports whether the role's statements failed with an error that only an operator can fix.
