@@ -54,7 +54,6 @@ func (n lead) LeaderAPIAddr() string                             { return "http:
 func (n lead) LastContact() (time.Duration, bool)                { return 0, true }
 func (n lead) CommitIndex() uint64                               { return n.c.State.Applied() }
 func (n lead) AppliedIndex() uint64                              { return n.c.State.Applied() }
-func (n lead) HasState() bool                                    { return true }
 
 // newCluster must be called inside a bubble. Leases of db/ have ttl, and can be renewed up to limit.
 func newCluster(t *testing.T, ttl, limit time.Duration) *cluster {

@@ -73,7 +73,7 @@ func TestCertificatesOfProxies(t *testing.T) {
 	b64 := base64.StdEncoding.EncodeToString(der)
 	values := map[string]string{"URL": strings.ReplaceAll(url.PathEscape(inPEM(der)), "+", "%2B"), "BASE64": b64 + "," + b64, "RFC9440": ":" + b64 + ":"}
 	for _, encoding := range httpapi.CertificateEncodings() {
-		server := httpapi.New(httpapi.Config{Node: r.node, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
+		server := httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
 			ProxyCertificate: httpapi.ProxyCertificate{Header: "client-cert", Encoding: encoding, Proxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}})
 		t.Cleanup(func() { server.Close(context.Background()) })
 		login := func(from string, values ...string) reply {

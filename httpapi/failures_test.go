@@ -21,7 +21,7 @@ func guarded(t *testing.T) *rig {
 	t.Helper()
 	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New()}})
 	r.server = httpapi.New(httpapi.Config{
-		Node: r.node, State: r.State, Core: r.Core, Now: r.Clock.Wall, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
+		Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: r.Clock.Wall, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
 	})
 	return r
 }

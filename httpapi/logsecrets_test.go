@@ -18,7 +18,7 @@ import (
 func (r *rig) logEverything() *bytes.Buffer {
 	log := new(bytes.Buffer)
 	r.server = httpapi.New(httpapi.Config{
-		Audit: r.audits["n1"], Node: r.node, State: r.State, Core: r.Core, Now: time.Now, Version: "1.2.3", ForwardHold: 300 * time.Millisecond,
+		Audit: r.audits["n1"], Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Version: "1.2.3", ForwardHold: 300 * time.Millisecond,
 		Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
 	return log

@@ -26,7 +26,7 @@ func BenchmarkMetricsMillion(b *testing.B) {
 	reg.AddLibraries()
 	counted := core.New(core.Config{State: r.State, Proposer: r.Proposer, Now: r.Clock.Now, Wall: r.Clock.Wall,
 		Backends: r.Backends, SealKey: r.SealKey, Metrics: reg})
-	r.server = httpapi.New(httpapi.Config{Node: r.node, State: r.State, Core: counted, Now: time.Now,
+	r.server = httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: counted, Now: time.Now,
 		Log: slog.New(slog.DiscardHandler), Version: "1.2.3", Metrics: reg, OpenMetrics: true})
 	owner := r.Root().Hash
 	ids := make([]string, mounts)

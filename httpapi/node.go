@@ -4,19 +4,24 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-// Node is this node of the cluster. Each group of handlers declares the part that it needs in its own file.
+// Node is what serving a request needs from this node: its role, the way to the leader, and the age of its state. Each part is
+// declared beside the code that calls it.
 type Node interface {
 	forwardingNode
 	consistentNode
 	statusNode
+	// Waiting returns why this node does not belong to a cluster yet, "" if it does or the reason is unknown.
+	Waiting() string
+}
+
+// Operator carries out what "leasehold operator" asks of the cluster. Only the handlers of those routes call it, each its own part.
+type Operator interface {
 	memberNode
 	gossipNode
 	joiningNode
 	snapshotNode
 	sealKeyNode
 	clockNode
-	// Waiting returns why this node does not belong to a cluster yet, "" if it does or the reason is unknown.
-	Waiting() string
 }
 
 // GossipKeyring contains the members' keys, and problems that an operator must fix.

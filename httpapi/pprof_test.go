@@ -14,7 +14,7 @@ import (
 // profiled returns a rig whose server has profiles enabled.
 func profiled(t *testing.T) *rig {
 	r := newRig(t)
-	r.server = httpapi.New(httpapi.Config{Node: r.node, State: r.State, Core: r.Core, Now: time.Now,
+	r.server = httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now,
 		Log: slog.New(slog.DiscardHandler), Version: "1.2.3", Pprof: true})
 	return r
 }

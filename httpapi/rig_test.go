@@ -261,7 +261,7 @@ func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
 	r.audits[n.id] = log
 	r.t.Cleanup(func() { log.Close() })
 	return httpapi.New(httpapi.Config{
-		Audit: log, Node: n, State: n.state, Core: l, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
+		Audit: log, Node: n, Operator: n, State: n.state, Core: l, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
 		ForwardHold: 300 * time.Millisecond,
 	})
 }

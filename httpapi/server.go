@@ -45,12 +45,13 @@ const DefaultForwardHold = 1500 * time.Millisecond
 
 // Config configures a Server. All fields except TLS and ForwardHold must be set.
 type Config struct {
-	Node    Node
-	State   *fsm.State
-	Core    *core.Core
-	Now     func() time.Time // wall time, for deadlines and for times in responses
-	Log     *slog.Logger
-	Version string
+	Node     Node
+	Operator Operator
+	State    *fsm.State
+	Core     *core.Core
+	Now      func() time.Time // wall time, for deadlines and for times in responses
+	Log      *slog.Logger
+	Version  string
 	// TLS is for connections of clients; nil means plain text. Connections of peers are already protected.
 	TLS *tls.Config
 	// ProxyCertificate configures how a proxy passes on clients' certificates.

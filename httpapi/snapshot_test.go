@@ -122,7 +122,7 @@ func TestT21_RestoreIsBounded(t *testing.T) {
 	r := newRig(t)
 	good := r.saved()
 	limited := func(limit int64) *httpapi.Server {
-		return httpapi.New(httpapi.Config{Node: r.node, State: r.node.state, Core: r.World.Core, Now: time.Now,
+		return httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.node.state, Core: r.World.Core, Now: time.Now,
 			Log: slog.New(slog.DiscardHandler), Version: "1.2.3", ForwardHold: time.Second, MaxSnapshot: limit})
 	}
 	for _, limit := range []int64{100, int64(len(good)) - 1, int64(len(good))} { // the uncompressed snapshot is larger

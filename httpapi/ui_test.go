@@ -17,7 +17,7 @@ func uiServer(t *testing.T, on bool) http.Handler {
 	w := lessortest.New(t)
 	n := &node{id: "n1", world: w, state: w.State, leader: "n1", ready: true, term: 1}
 	return httpapi.New(httpapi.Config{
-		Node: n, State: w.State, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3", UI: on,
+		Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3", UI: on,
 	}).Handler()
 }
 

@@ -122,7 +122,7 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 	go n.watchKey(ctx, fail)
 	n.registerDuties(fail)
 	n.api = httpapi.New(httpapi.Config{
-		Node: apiNode{n.cluster}, State: n.state, Core: n.core, Now: time.Now,
+		Node: n.cluster, Operator: operator{n.cluster}, State: n.state, Core: n.core, Now: time.Now,
 		Log: log.With("component", "http"), Version: version, Audit: n.audit, ForwardHold: c.ForwardHold, TLS: n.certs.apiConfig(requestsClientCerts(n.state)),
 		MaxSnapshot: int64(c.Storage.SnapshotMaxSize) << 20, Metrics: n.metrics,
 		ProxyCertificate: c.proxyCertificate(),

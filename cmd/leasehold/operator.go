@@ -17,14 +17,14 @@ import (
 	"github.com/leasehold/leasehold/lessor/barrier"
 )
 
-// apiNode adapts the cluster's node to the interfaces of httpapi.
-type apiNode struct{ *cluster.Node }
+// operator adapts the cluster's node to httpapi.Operator.
+type operator struct{ *cluster.Node }
 
 // never is the last contact of a member that has not had any.
 const never = "never"
 
-// HAStatus implements httpapi.Membership.
-func (n apiNode) HAStatus(ctx context.Context) ([]client.HANode, error) {
+// HAStatus implements httpapi.Operator.
+func (n operator) HAStatus(ctx context.Context) ([]client.HANode, error) {
 	ask := n.AskMembers
 	if n.LeaderID() == "" {
 		ask = n.AskMembersWithoutLeader
@@ -57,8 +57,8 @@ func (n apiNode) HAStatus(ctx context.Context) ([]client.HANode, error) {
 	return nodes, nil
 }
 
-// ClockStatus implements httpapi.Clocks.
-func (n apiNode) ClockStatus(ctx context.Context) (client.ClockStatus, error) {
+// ClockStatus implements httpapi.Operator.
+func (n operator) ClockStatus(ctx context.Context) (client.ClockStatus, error) {
 	found, err := n.Clock(ctx)
 	if err != nil {
 		return client.ClockStatus{}, err
@@ -71,8 +71,8 @@ func (n apiNode) ClockStatus(ctx context.Context) (client.ClockStatus, error) {
 	return status, nil
 }
 
-// Autopilot implements httpapi.Membership.
-func (n apiNode) Autopilot() (client.AutopilotState, error) {
+// Autopilot implements httpapi.Operator.
+func (n operator) Autopilot() (client.AutopilotState, error) {
 	found, err := n.AutopilotState()
 	if err != nil {
 		return client.AutopilotState{}, err
@@ -101,13 +101,13 @@ func (n apiNode) Autopilot() (client.AutopilotState, error) {
 	return state, nil
 }
 
-// GossipKeyring implements httpapi.Membership.
-func (n apiNode) GossipKeyring(ctx context.Context) (httpapi.GossipKeyring, error) {
+// GossipKeyring implements httpapi.Operator.
+func (n operator) GossipKeyring(ctx context.Context) (httpapi.GossipKeyring, error) {
 	return describeKeyring(n.Node.GossipKeyring(ctx))
 }
 
-// ChangeGossipKeyring implements httpapi.Membership.
-func (n apiNode) ChangeGossipKeyring(ctx context.Context, step, key string) (httpapi.GossipKeyring, error) {
+// ChangeGossipKeyring implements httpapi.Operator.
+func (n operator) ChangeGossipKeyring(ctx context.Context, step, key string) (httpapi.GossipKeyring, error) {
 	return describeKeyring(n.Node.ChangeGossipKeyring(ctx, gossip.Step(step), key))
 }
 
@@ -119,8 +119,8 @@ func describeKeyring(ring gossip.Summary, err error) (httpapi.GossipKeyring, err
 	return shown, err
 }
 
-// SealKeyMembers implements httpapi.Membership.
-func (n apiNode) SealKeyMembers(ctx context.Context) ([]barrier.SealKeyMember, error) {
+// SealKeyMembers implements httpapi.Operator.
+func (n operator) SealKeyMembers(ctx context.Context) ([]barrier.SealKeyMember, error) {
 	members, err := n.AskMembers(ctx)
 	if err != nil {
 		return nil, err
