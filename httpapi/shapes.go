@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"strconv"
 	"strings"
 	"time"
@@ -130,13 +131,17 @@ func describeMount(m *lease.Mount, now lease.Time) client.Mount {
 	}
 }
 
-func describeConfig(m *lease.Mount, c lease.MountConfig) client.MountConfig {
-	shown := client.MountConfig{
-		DefaultLeaseTTL: int64(c.DefaultTTL / time.Second), MaxLeaseTTL: int64(c.MaxTTL / time.Second),
-		RevokeAttempts: c.RevokeAttempts, RevokeBackoff: int64(c.RevokeBackoff / time.Second),
-		RevokeBackoffMax: int64(c.RevokeBackoffMax / time.Second), RevokeTimeout: int64(c.RevokeTimeout / time.Second),
-		RevokeConcurrency: c.RevokeConcurrency, RevokeRate: c.RevokeRate, ReconcileInterval: int64(c.ReconcileInterval / time.Second),
+// describeConfig returns the settings under the names with which they are written, durations in seconds.
+func describeConfig(m *lease.Mount, c lease.MountConfig) (shown client.MountConfig) {
+	values := make(map[string]int64)
+	for _, s := range lease.MountDurations {
+		values[s.Name] = int64(*s.Of(&c) / time.Second)
 	}
+	for _, s := range lease.MountNumbers {
+		values[s.Name] = int64(*s.Of(&c))
+	}
+	text, _ := json.Marshal(values) // neither fails with numbers
+	_ = json.Unmarshal(text, &shown)
 	describeKept(m, &shown)
 	return shown
 }
