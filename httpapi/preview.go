@@ -65,7 +65,7 @@ func capturedPrefix(c *call) (lessor.Criteria, error) {
 }
 
 func oneLeaseID(c *call) (lessor.Criteria, error) {
-	return lessor.Criteria{Prefix: c.leaseID}, c.oneLease()
+	return lessor.Criteria{Prefix: c.leaseID, OneLease: true}, c.oneLease()
 }
 
 func givenAccessor(c *call) (lessor.Criteria, error) {

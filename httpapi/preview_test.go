@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -30,6 +31,10 @@ func TestPreview(t *testing.T) {
 		if fmt.Sprint(got.data()["leases"]) == "0" || got.data()["examples"] == nil {
 			t.Errorf("%s: got %s, want leases", c.path, got.text)
 		}
+	}
+	got = r.root("PUT", "sys/leases/revoke", `{"lease_id":"locks","preview":true}`)
+	if fmt.Sprint(got.data()["leases"]) != "0" || strings.Contains(got.text, ids["bot"]) {
+		t.Errorf("a prefix in place of a lease's ID: got %s, want no leases", got.text)
 	}
 	want(t, "a batch", r.root("POST", "sys/leases/batch", `{"items":[{"operation":"revoke","lease_id":"`+ids["bot"]+`","preview":true}]}`), 200)
 	want(t, "a spelling that is no flag", r.root("PUT", "sys/leases/revoke-prefix/locks?preview=perhaps", ""), 400)

@@ -10,6 +10,7 @@ import (
 // Criteria select leases as callers describe them. All that are given must hold.
 type Criteria struct {
 	Prefix      string // of lease IDs, matched by whole segments
+	OneLease    bool   // for previews: nothing matches unless Prefix is the ID of a lease
 	Mount       string // path or accessor
 	Role        string // of the lease
 	Accessor    string // of the requesting token

@@ -41,13 +41,18 @@ type Preview struct {
 func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.Time) (*Preview, error) {
 	p := &previewing{now: now, out: &Preview{}, mounts: map[string]*Group{}, roles: map[mountRole]*Group{}, owners: map[string]*Group{}, covered: map[string]bool{}}
 	var err error
+	missing := false
 	l.replica.Read(func(v *fsm.View) {
+		missing = of.OneLease && v.Lease(of.Prefix) == nil
 		p.search.Criteria, p.search.Accessor, err = of.Resolve(v, ns)
 		p.search.Namespace, p.search.Now, p.search.Limit = ns, now, previewStep
 		p.known, p.out.Undestroyed = p.total(v), p.undestroyed(v)
 	})
 	if err != nil {
 		return nil, err
+	}
+	if missing {
+		return &Preview{}, nil
 	}
 	if p.search.Criteria == (lease.Criteria{}) && p.search.Accessor == "" {
 		return nil, lease.Errorf(lease.Invalid, "say what is to be revoked: a prefix, a mount, an accessor or another criterion of sys/leases/search")
