@@ -9,8 +9,13 @@ import (
 
 // EnableAuth enables an auth method at a path below auth/, such as "userpass".
 func (c *Client) EnableAuth(ctx context.Context, path string, in MountInput) error {
-	_, err := c.do(ctx, request{method: http.MethodPost, path: "sys/auth/" + path, body: in})
+	_, err := c.WriteAuth(ctx, path, in)
 	return err
+}
+
+// WriteAuth is EnableAuth with the response, whose warnings name settings that are rarely intended.
+func (c *Client) WriteAuth(ctx context.Context, path string, in MountInput) (*Envelope[any], error) {
+	return call[any](ctx, c, request{method: http.MethodPost, path: "sys/auth/" + path, body: in})
 }
 
 // ListAuth lists the auth methods by path, without auth/ in front; paths end in a slash.

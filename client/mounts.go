@@ -32,8 +32,13 @@ func tuning(path string) string { return "sys/mounts/" + join(path, "tune") }
 
 // TuneMount changes the tuning of the engine at a path.
 func (c *Client) TuneMount(ctx context.Context, path string, in MountConfigInput) error {
-	_, err := c.do(ctx, request{method: http.MethodPost, path: tuning(path), body: in})
+	_, err := c.WriteTuning(ctx, path, in)
 	return err
+}
+
+// WriteTuning is TuneMount with the response, whose warnings name settings that are rarely intended.
+func (c *Client) WriteTuning(ctx context.Context, path string, in MountConfigInput) (*Envelope[any], error) {
+	return call[any](ctx, c, request{method: http.MethodPost, path: tuning(path), body: in})
 }
 
 // DisableMount revokes all leases of the engine at a path and removes the engine. It returns when both are done. If a

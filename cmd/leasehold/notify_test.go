@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-// socket is the socket of a service manager, as systemd makes it for a unit of Type=notify.
+// notifySocket is the socket of a service manager, as systemd makes it for a unit of Type=notify.
 type socket struct {
 	t        *testing.T
 	conn     *net.UnixConn

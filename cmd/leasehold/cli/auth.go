@@ -51,9 +51,11 @@ is auth/TYPE, unless -path says otherwise.`,
 		}
 		ask.Type, ask.Config, ask.Options = method, settings.input(), options
 		at := cleanPath(cmp.Or(path, method))
-		if err := c.EnableAuth(cmd.Context(), at, ask); err != nil {
+		enabled, err := c.WriteAuth(cmd.Context(), at, ask)
+		if err != nil {
 			return failed(err, "enabling %s auth", method)
 		}
+		out.warn(enabled.Warnings)
 		out.success("Success! Enabled %s auth method at: %s/", method, at)
 		return nil
 	})

@@ -38,9 +38,11 @@ func tuneCommand(conn *connection, out *output, kind mountKind, cmd *cobra.Comma
 	optionsFlag(cmd, &options)
 	cmd.Flags().StringVar(&description, "description", "", kind.purpose)
 	cmd.RunE = conn.atPath(kind.missing, func(cmd *cobra.Command, c *client.Client, path string) error {
-		if err := c.TuneMount(cmd.Context(), kind.below+path, tuned(cmd, settings(), description, options)); err != nil {
+		written, err := c.WriteTuning(cmd.Context(), kind.below+path, tuned(cmd, settings(), description, options))
+		if err != nil {
 			return failed(err, "tuning %s %s/", kind.what, path)
 		}
+		out.warn(written.Warnings)
 		out.success("Success! Tuned the %s at: %s/", kind.what, path)
 		return nil
 	})
