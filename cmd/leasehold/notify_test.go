@@ -16,14 +16,14 @@ import (
 )
 
 // notifySocket is the socket of a service manager, as systemd makes it for a unit of Type=notify.
-type socket struct {
+type notifySocket struct {
 	t        *testing.T
 	conn     *net.UnixConn
 	path     string
 	messages []string // all messages, in order
 }
 
-func listenNotify(t *testing.T) *socket {
+func listenNotify(t *testing.T) *notifySocket {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "notify") // the path of a socket is limited to 107 bytes
 	if err != nil {
@@ -38,11 +38,11 @@ func listenNotify(t *testing.T) *socket {
 		conn.Close()
 		os.RemoveAll(dir)
 	})
-	return &socket{t: t, conn: conn, path: path}
+	return &notifySocket{t: t, conn: conn, path: path}
 }
 
 // await reads messages until one matches, and returns those before it.
-func (s *socket) await(pattern string) []string {
+func (s *notifySocket) await(pattern string) []string {
 	s.t.Helper()
 	re, first := regexp.MustCompile(pattern), len(s.messages)
 	if err := s.conn.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
