@@ -48,17 +48,27 @@ func (c *call) readBody() error {
 	if c.r.ContentLength > limit {
 		return errBodySize(limit)
 	}
-	// The buffer grows with the received data, not with the announced length, which a client can set to any value.
-	body := bytes.NewBuffer(make([]byte, 0, min(max(c.r.ContentLength, 0), firstRead)+bytes.MinRead))
-	_, err := body.ReadFrom(io.LimitReader(c.r.Body, limit+1))
-	c.body = body.Bytes()
-	if err != nil {
+	var err error
+	if c.body, err = readAtMost(c.r.Body, c.r.ContentLength, limit+1); err != nil {
 		return lease.Errorf(lease.Invalid, "the body could not be read to its end")
 	}
 	if int64(len(c.body)) > limit {
 		return errBodySize(limit)
 	}
 	return nil
+}
+
+// readAtMost reads a body up to limit bytes. announced is its length, -1 if that is unknown. Beyond firstRead, the buffer grows with
+// the received data, since a client can announce any length.
+func readAtMost(body io.Reader, announced, limit int64) ([]byte, error) {
+	if announced > 0 && announced <= firstRead {
+		text := make([]byte, announced)
+		_, err := io.ReadFull(body, text)
+		return text, err
+	}
+	buf := bytes.NewBuffer(make([]byte, 0, min(max(announced, 0), firstRead)+bytes.MinRead))
+	_, err := buf.ReadFrom(io.LimitReader(body, limit))
+	return buf.Bytes(), err
 }
 
 // readParams decodes the parameters: from the body for writes, from the query for all others. If the route table allows it,
