@@ -2,6 +2,7 @@ package multiplex
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -37,11 +38,10 @@ type Client struct {
 
 // RoundTrip implements http.RoundTripper. The request's body must be small.
 func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) {
-	var text []byte
+	var text bytes.Buffer
 	if r.Body != nil {
 		defer r.Body.Close()
-		var err error
-		if text, err = io.ReadAll(r.Body); err != nil {
+		if _, err := io.Copy(&text, r.Body); err != nil { // a body that is in memory writes itself at once
 			return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 		}
 	}
@@ -49,7 +49,7 @@ func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
-	return conn.roundTrip(r, text)
+	return conn.roundTrip(r, text.Bytes())
 }
 
 // Close closes all connections. Outstanding requests fail.
@@ -251,12 +251,12 @@ func (c *clientConn) fail(err error) {
 	clear(c.calls)
 }
 
-func decodeResponse(content []byte) (*http.Response, error) {
+func decodeResponse(content string) (*http.Response, error) {
 	if len(content) < 2 {
 		return nil, errFrame
 	}
 	status := int(content[0]) | int(content[1])<<8
-	d := &decoder{text: string(content[2:])}
+	d := &decoder{text: content[2:]}
 	h := d.header()
 	if d.bad {
 		return nil, errFrame

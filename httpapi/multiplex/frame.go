@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"runtime"
+	"strings"
 	"sync"
 )
 
@@ -100,18 +100,28 @@ func (w *frameWriter) end() (sent uint64) {
 }
 
 // readFrame reads the next frame.
-func readFrame(r *bufio.Reader) (call uint32, kind byte, content []byte, err error) {
-	var header [frameHeader]byte
-	if _, err := io.ReadFull(r, header[:]); err != nil {
-		return 0, 0, nil, err
+func readFrame(r *bufio.Reader) (call uint32, kind byte, content string, err error) {
+	header, err := r.Peek(frameHeader)
+	if err != nil {
+		return 0, 0, "", err
 	}
-	size := binary.LittleEndian.Uint32(header[:])
+	size := binary.LittleEndian.Uint32(header)
 	if size > maxFrame {
-		return 0, 0, nil, fmt.Errorf("%w: %d bytes", errFrame, size)
+		return 0, 0, "", fmt.Errorf("%w: %d bytes", errFrame, size)
 	}
-	content = make([]byte, size)
-	_, err = io.ReadFull(r, content)
-	return binary.LittleEndian.Uint32(header[4:]), header[8], content, err
+	call, kind = binary.LittleEndian.Uint32(header[4:]), header[8]
+	r.Discard(frameHeader) // cannot fail after Peek
+	var text strings.Builder
+	text.Grow(int(size))
+	for left := int(size); left > 0; left = int(size) - text.Len() {
+		part, err := r.Peek(min(left, r.Size()))
+		if err != nil {
+			return 0, 0, "", err
+		}
+		text.Write(part)
+		r.Discard(len(part))
+	}
+	return call, kind, text.String(), nil
 }
 
 func appendText(buf []byte, text string) []byte {

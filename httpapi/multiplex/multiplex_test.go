@@ -79,6 +79,27 @@ func TestManyRequestsShareAConnection(t *testing.T) {
 	}
 }
 
+// TestAResponseHasNothingOfTheOneBefore: workers keep their memory from one request to the next.
+func TestAResponseHasNothingOfTheOneBefore(t *testing.T) {
+	w := start(t, func(w http.ResponseWriter, r *http.Request) {
+		if len(w.Header()) > 0 {
+			t.Errorf("the handler finds the header %v", w.Header())
+		}
+		if r.URL.Path != "/nothing" {
+			echoing(w, r)
+		}
+	})
+	for _, size := range []int{10, maxKept + 1, 200 << 10, 10} { // also larger than the buffers of both readers
+		text := strings.Repeat("x", size)
+		if status, got, err := w.send(t.Context(), "/", text); err != nil || status != http.StatusTeapot || got != `POST / ["one" "two"]  `+text {
+			t.Errorf("%d bytes: got %d, %d bytes, %v", size, status, len(got), err)
+		}
+		if status, got, err := w.send(t.Context(), "/nothing", ""); err != nil || status != http.StatusOK || got != "" {
+			t.Errorf("after %d bytes: got %d, %.80q, %v, want 200 and no body", size, status, got, err)
+		}
+	}
+}
+
 // TestACallerThatLeavesCancelsItsRequest: the handler's context ends, and the connection serves others.
 func TestACallerThatLeavesCancelsItsRequest(t *testing.T) {
 	begun, ended := make(chan struct{}), make(chan struct{})
@@ -204,15 +225,15 @@ func FuzzDecode(f *testing.F) {
 	fmt.Fprint(w, "text")
 	f.Add(w.encode(nil))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		if resp, err := decodeResponse(content); err == nil && resp.Body == nil {
+		if resp, err := decodeResponse(string(content)); err == nil && resp.Body == nil {
 			t.Error("a response without a body")
 		}
-		got, err := decodeRequest(content)
+		got, err := decodeRequest(string(content))
 		if err != nil {
 			return
 		}
 		text, _ := io.ReadAll(got.Body)
-		again, err := decodeRequest(encodeRequest(nil, got, text))
+		again, err := decodeRequest(string(encodeRequest(nil, &got, text)))
 		if err != nil || again.Method != got.Method || again.URL.RequestURI() != got.URL.RequestURI() || len(again.Header) != len(got.Header) {
 			t.Errorf("decoded %+v, and encoded again %+v, %v", got, again, err)
 		}

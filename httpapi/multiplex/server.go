@@ -2,7 +2,6 @@ package multiplex
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"net/http"
 	"net/url"
@@ -42,7 +41,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer conn.Close()
 	c := &serverConn{out: newFrameWriter(conn), in: rw.Reader, remote: r.RemoteAddr, next: s.next, calls: make(map[uint32]context.CancelFunc),
-		queue: make(chan func())}
+		queue: make(chan incoming)}
 	if !s.add(c) {
 		return
 	}
@@ -110,7 +109,7 @@ type serverConn struct {
 	mu    sync.Mutex // guards calls and idle
 	calls map[uint32]context.CancelFunc
 	idle  int            // workers that wait for a request
-	queue chan func()    // to a worker
+	queue chan incoming  // to a worker
 	wg    sync.WaitGroup // workers
 }
 
@@ -142,19 +141,28 @@ func (c *serverConn) serve(ctx context.Context) {
 			}
 			c.mu.Unlock()
 		case requestFrame:
-			r, err := decodeRequest(content)
-			if err != nil {
+			if c.begin(ctx, call, content) != nil {
 				return
 			}
-			r.RemoteAddr = c.remote
-			c.begin(ctx, call, r)
 		}
 	}
 }
 
-// begin hands a request to an idle worker, or to a new one.
-func (c *serverConn) begin(ctx context.Context, call uint32, r *http.Request) {
+// incoming is a request with the number of its call.
+type incoming struct {
+	call    uint32
+	request *http.Request
+}
+
+// begin decodes a request and hands it to an idle worker, or to a new one.
+func (c *serverConn) begin(ctx context.Context, call uint32, content string) error {
+	r, err := decodeRequest(content)
+	if err != nil {
+		return err
+	}
+	r.RemoteAddr = c.remote
 	ctx, cancel := context.WithCancel(ctx)
+	in := incoming{call, r.WithContext(ctx)}
 	c.mu.Lock()
 	c.calls[call] = cancel
 	waiting := c.idle > 0
@@ -162,30 +170,34 @@ func (c *serverConn) begin(ctx context.Context, call uint32, r *http.Request) {
 		c.idle--
 	}
 	c.mu.Unlock()
-	work := func() { c.answer(ctx, call, r) }
 	if waiting {
-		c.queue <- work
-		return
+		c.queue <- in
+	} else {
+		c.wg.Go(func() { c.work(in) })
 	}
-	c.wg.Go(func() {
-		for more := true; more; {
-			work()
-			c.mu.Lock()
-			stay := c.idle < maxIdle
-			if stay {
-				c.idle++
-			}
-			c.mu.Unlock()
-			if !stay {
-				return
-			}
-			work, more = <-c.queue
+	return nil
+}
+
+// work answers a request, and further ones as long as this worker is needed.
+func (c *serverConn) work(in incoming) {
+	w := &recorder{header: make(http.Header)}
+	for more := true; more; in, more = <-c.queue {
+		c.answer(w, in.call, in.request)
+		w.reset()
+		c.mu.Lock()
+		stay := c.idle < maxIdle
+		if stay {
+			c.idle++
 		}
-	})
+		c.mu.Unlock()
+		if !stay {
+			return
+		}
+	}
 }
 
 // answer serves a request.
-func (c *serverConn) answer(ctx context.Context, call uint32, r *http.Request) {
+func (c *serverConn) answer(w *recorder, call uint32, r *http.Request) {
 	defer func() {
 		c.mu.Lock()
 		c.calls[call]()
@@ -197,16 +209,26 @@ func (c *serverConn) answer(ctx context.Context, call uint32, r *http.Request) {
 			c.out.add(call, abortFrame, nil)
 		}
 	}()
-	w := &recorder{header: make(http.Header, 8)}
-	c.next.ServeHTTP(w, r.WithContext(ctx))
+	c.next.ServeHTTP(w, r)
 	c.out.add(call, responseFrame, w.encode)
 }
 
 // recorder is a ResponseWriter that keeps the response.
 type recorder struct {
 	header http.Header
-	head   []byte // status and header in the form for a frame; nil until they are written
-	body   bytes.Buffer
+	head   []byte // status and header in the form for a frame; empty until they are written
+	body   []byte
+}
+
+// maxKept is the size up to which a recorder keeps the memory of a body, in bytes.
+const maxKept = 8 << 10
+
+// reset prepares for the next response.
+func (w *recorder) reset() {
+	clear(w.header)
+	if w.head, w.body = w.head[:0], w.body[:0]; cap(w.body) > maxKept {
+		w.body = nil
+	}
 }
 
 // Header implements http.ResponseWriter.
@@ -214,20 +236,21 @@ func (w *recorder) Header() http.Header { return w.header }
 
 // WriteHeader implements http.ResponseWriter.
 func (w *recorder) WriteHeader(status int) {
-	if w.head == nil && status >= http.StatusOK {
-		w.head = appendHeader(append(make([]byte, 0, 512), byte(status), byte(status>>8)), w.header)
+	if len(w.head) == 0 && status >= http.StatusOK {
+		w.head = appendHeader(append(w.head, byte(status), byte(status>>8)), w.header)
 	}
 }
 
 // Write implements io.Writer.
 func (w *recorder) Write(b []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
-	return w.body.Write(b)
+	w.body = append(w.body, b...)
+	return len(b), nil
 }
 
 func (w *recorder) encode(buf []byte) []byte {
 	w.WriteHeader(http.StatusOK)
-	return append(append(buf, w.head...), w.body.Bytes()...)
+	return append(append(buf, w.head...), w.body...)
 }
 
 func encodeRequest(buf []byte, r *http.Request, body []byte) []byte {
@@ -235,13 +258,13 @@ func encodeRequest(buf []byte, r *http.Request, body []byte) []byte {
 	return append(appendHeader(buf, r.Header), body...)
 }
 
-func decodeRequest(content []byte) (*http.Request, error) {
-	d := &decoder{text: string(content)}
-	r := &http.Request{Method: d.string(), RequestURI: d.string(), Host: d.string(), Header: d.header(),
+func decodeRequest(content string) (http.Request, error) {
+	d := &decoder{text: content}
+	r := http.Request{Method: d.string(), RequestURI: d.string(), Host: d.string(), Header: d.header(),
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	u, err := url.ParseRequestURI(r.RequestURI)
 	if d.bad || err != nil {
-		return nil, errFrame
+		return r, errFrame
 	}
 	r.URL, r.ContentLength, r.Body = u, int64(len(d.text)), body{strings.NewReader(d.text)}
 	return r, nil
