@@ -13,7 +13,7 @@ import (
 const (
 	collectorShare = 0.02
 	collectorSpeed = 1 << 30 // bytes of live memory a second of processor time, about
-	minHeadroom    = 24 << 20
+	minHeadroom    = 12 << 20
 	// Under load, it is at most headroomShare percent of a large live memory, and busyHeadroom over a small one.
 	headroomShare = 50
 	busyHeadroom  = 96 << 20
@@ -89,5 +89,5 @@ func gcPercent(live uint64, rate float64) int {
 	size := float64(live)
 	headroom := rate * size / collectorSpeed / collectorShare
 	headroom = max(minHeadroom, min(headroom, max(busyHeadroom, size*headroomShare/100)))
-	return int(min(headroom*100/size, largest))
+	return int(min(max(headroom*100/size, 1), largest)) // with 0, one collection would follow the other
 }

@@ -13,10 +13,11 @@ func TestCollectorHeadroom(t *testing.T) {
 		want int
 	}{
 		{0, 0, 2000},
-		{mib, 0, 2000},             // the limit, however little memory is live
-		{24 * mib, 0, 100},         // the minimum
+		{mib / 2, 0, 2000},         // the limit, however little memory is live
+		{12 * mib, 0, 100},         // the minimum
 		{96 * mib, 500 * mib, 100}, // busyHeadroom
-		{1024 * mib, 0, 2},         // at rest, a large store needs little more than its live memory
+		{1024 * mib, 0, 1},         // at rest, a large store needs little more than its live memory
+		{4096 * mib, 0, 1},         // but never nothing
 		{1024 * mib, 4 * mib, 19},  // 200 MiB, which last for 50 s
 		{1024 * mib, 500 * mib, headroomShare},
 	}
