@@ -36,6 +36,7 @@ func (s *State) Apply(index uint64, entry []byte) ([]Result, error) {
 	} else {
 		c.now = max(c.now, now, 1) // never zero, since zero means "never"
 		results = make([]Result, len(cmds))
+		c.prefetchRenewals(cmds)
 		for i, d := range cmds {
 			c.seq++
 			c.apply(&results[i], d)

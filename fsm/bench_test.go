@@ -138,11 +138,13 @@ func BenchmarkRevokeAmongManyPlain(b *testing.B) {
 // BenchmarkSweep: the largest step of a job over plain leases, which is the longest time for which one entry delays the others.
 func BenchmarkSweep(b *testing.B) {
 	w := newWorld(b)
+	w.must(&command.SetFeatureLevel{Level: fsm.FeatureLevel})
 	n := b.N * fsm.MaxSweep
 	for i := 0; i < n; i += fsm.MaxSweep {
 		var cmds []fsm.Command
 		for k := range fsm.MaxSweep {
-			cmds = append(cmds, &command.Issue{Grant: grant(fmt.Sprintf("locks/b/%012d", i+k), rootHash, time.Hour)})
+			scattered := uint64(i+k) * 0x9e3779b97f4a7c15 // as with random IDs, the sweep's order is not that of the memory
+			cmds = append(cmds, &command.Issue{Grant: grant(fmt.Sprintf("locks/b/%016x", scattered), rootHash, time.Hour)})
 		}
 		w.must(cmds...)
 	}

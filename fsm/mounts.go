@@ -15,12 +15,14 @@ func (c *core) putMount(m *lease.Mount) {
 
 // mountOf returns the mount with the longest path with which path begins.
 func (c *core) mountOf(namespace, path string) *lease.Mount {
+	// This is nsKey of the path and a slash. Nearly every request gets here, and for a usual path nothing is allocated.
+	key := append(append(append(append(make([]byte, 0, 128), namespace...), 0), path...), '/')
 	for end := len(path); end > 0; {
-		if id, ok := c.mountPaths[nsKey(namespace, path[:end])]; ok {
-			m, _ := c.mounts.Get(id)
-			return m
+		id, ok := c.mountPaths[string(key[:len(namespace)+1+end])]
+		if !ok && end == len(path) {
+			id, ok = c.mountPaths[string(key)]
 		}
-		if id, ok := c.mountPaths[nsKey(namespace, path[:end]+"/")]; ok && end == len(path) {
+		if ok {
 			m, _ := c.mounts.Get(id)
 			return m
 		}

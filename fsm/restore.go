@@ -326,8 +326,8 @@ func (l *loader) covers() []cover {
 // newer than a job for its path has not ended.
 func (l *loader) link() {
 	c, covers := l.c, l.covers()
-	for some := range slices.Chunk(l.leases, 64) {
-		prefetch(some)
+	for some := range slices.Chunk(l.leases, prefetchStep) {
+		prefetchLeases(some)
 		for _, a := range some {
 			for len(covers) > 0 && covers[0].seq <= a.seq {
 				c.detachCovered(covers[0].sel)
@@ -342,17 +342,4 @@ func (l *loader) link() {
 	for _, left := range covers {
 		c.detachCovered(left.sel)
 	}
-}
-
-// prefetch reads leases that are scattered over the memory. In so short a loop, the processor waits for many of them at once.
-// The result only keeps the compiler from removing the loop.
-//
-//go:noinline
-func prefetch(leases []numbered) (sum byte) {
-	for _, a := range leases {
-		if l := a.rec.Lease; l.Ending == nil && l.ID != "" {
-			sum += l.ID[0]
-		}
-	}
-	return sum
 }

@@ -90,7 +90,10 @@ func (s *sweep) batch() bool {
 		})
 	}
 	s.budget -= len(found)
-	for _, l := range found {
+	for i, l := range found {
+		if i%prefetchStep == 0 {
+			s.c.prefetchRemovals(found[i:min(i+prefetchStep, len(found))])
+		}
 		switch {
 		case l.Seq >= s.j.Covers(), mountID != "" && l.MountID != mountID: // newer, or of an earlier mount at this path
 		case l.Kind == lease.OfToken:

@@ -29,6 +29,17 @@ type Entry struct {
 	prev, next *Entry // in a bucket
 }
 
+// Neighbours counts the entries beside e in its bucket. It reads them, which brings them into the processor's cache.
+func (e *Entry) Neighbours() (n int) {
+	if e.prev != nil && e.prev.next == e {
+		n++
+	}
+	if e.next != nil && e.next.prev == e {
+		n++
+	}
+	return n
+}
+
 // Place is a kind of sorted set.
 type Place uint8
 

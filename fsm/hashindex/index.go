@@ -47,6 +47,36 @@ func (x *Index[V]) Get(key string) (v V) {
 	return v
 }
 
+// MaxCandidates is the number of keys that Candidates takes.
+const MaxCandidates = 64
+
+// Candidates appends to list the value that each key probably has, and nothing for most keys that have none. It only compares hashes,
+// and reads the slots of all keys at the same time, so it is a cheap way to bring them into the processor's cache.
+func (x *Index[V]) Candidates(list []V, keys []string) []V {
+	var searches [MaxCandidates]struct {
+		table       *table[V]
+		hash, first uint32
+	}
+	for i, key := range keys {
+		searches[i].table, searches[i].hash = x.tableOf(key)
+	}
+	for i := range keys {
+		if s := &searches[i]; s.table.count > 0 {
+			s.first = s.table.hashes[s.table.home(s.hash)]
+		}
+	}
+	for _, s := range searches[:len(keys)] {
+		t := s.table
+		for i := t.home(s.hash); s.first != 0 && t.hashes[i] != 0; i = t.next(i) {
+			if t.hashes[i] == s.hash {
+				list = append(list, t.values[i])
+				break
+			}
+		}
+	}
+	return list
+}
+
 // Set adds v, in place of a value with the same key.
 func (x *Index[V]) Set(v V) {
 	key := v.Key()

@@ -3,6 +3,7 @@ package hashindex
 import (
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 )
@@ -51,6 +52,26 @@ func TestKeysWithOneHashAtTheEndOfATable(t *testing.T) {
 	for key, want := range map[string]bool{"a": false, "b": true, "c": true} {
 		if i, found := one.find(last, key); found != want || found && one.values[i].key != key {
 			t.Errorf("%s: found is %t in slot %d, want %t", key, found, i, want)
+		}
+	}
+}
+
+func TestCandidatesAreTheValuesOfTheKeys(t *testing.T) {
+	for _, size := range []int{0, 10, 5000} { // with few values, most tables have no slots
+		x := New[*item]()
+		for i := range size {
+			x.Set(&item{strconv.Itoa(2 * i)})
+		}
+		var keys []string
+		var want []*item
+		for i := range MaxCandidates {
+			keys = append(keys, strconv.Itoa(i))
+			if it := x.Get(keys[i]); it != nil {
+				want = append(want, it)
+			}
+		}
+		if got := x.Candidates(nil, keys); !slices.Equal(got, want) {
+			t.Errorf("among %d values: got %d candidates, want the %d values in the keys' order", size, len(got), len(want))
 		}
 	}
 }
