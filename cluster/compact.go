@@ -25,6 +25,10 @@ const (
 	// burstFactor times the limit is reached.
 	burstCommands = 20_000 // in one interval
 	burstFactor   = 4
+	// A node at rest has time for a snapshot, so its limits are lower by restFactor.
+	restCommands  = 100 // at most in one interval
+	restIntervals = 10  // one after the other
+	restFactor    = 4
 )
 
 // compaction limits the length of this node's log.
@@ -78,6 +82,7 @@ func (c *compaction) run(ctx context.Context) {
 type sinceSnapshot struct {
 	from    uint64
 	seen    uint64 // commands at the last check
+	calm    int    // checks in a row that found the node at rest
 	lineage string
 	sealed  uint64 // the change of the seal key that the snapshot contains
 	margin  uint64 // percent added to the limit
@@ -91,7 +96,7 @@ func marginOf(nodeID string) uint64 {
 }
 
 func (c *sinceSnapshot) begin(s *fsm.State) {
-	c.seen = 0
+	c.seen, c.calm = 0, 0
 	s.Read(func(v *fsm.View) { c.from, c.lineage, c.sealed = v.Seq(), v.Lineage(), sealChangeOf(v) })
 }
 
@@ -104,8 +109,14 @@ func (c *sinceSnapshot) due(s *fsm.State) bool {
 		other = v.Lineage() != c.lineage || sealChangeOf(v) != c.sealed
 	})
 	limit := max(compactAfter, leases/compactShare) * (100 + c.margin) / 100
-	if commands-c.seen > burstCommands {
+	if c.calm++; commands-c.seen > restCommands {
+		c.calm = 0
+	}
+	switch {
+	case commands-c.seen > burstCommands:
 		limit *= burstFactor
+	case c.calm >= restIntervals:
+		limit /= restFactor
 	}
 	c.seen = commands
 	return other || commands >= limit

@@ -55,6 +55,25 @@ func TestSnapshotIsDueByCommands(t *testing.T) {
 	if commands != burstFactor*compactAfter {
 		t.Errorf("during a burst a snapshot is due after %d commands, want %d", commands, burstFactor*compactAfter)
 	}
+	for _, tt := range []struct{ entries, wantChecks int }{
+		{compactAfter / restFactor / 4096, restIntervals + 1}, // the first check finds them
+		{compactAfter/restFactor/4096 - 1, 0},
+	} {
+		c.begin(state)
+		for range tt.entries {
+			index++
+			apply(index, 4096)
+		}
+		got := 0
+		for checks := 1; got == 0 && checks < 3*restIntervals; checks++ {
+			if c.due(state) {
+				got = checks
+			}
+		}
+		if got != tt.wantChecks {
+			t.Errorf("at rest after %d commands, a snapshot is due at check %d, want %d (0: never)", tt.entries*4096, got, tt.wantChecks)
+		}
+	}
 }
 
 // TestASnapshotIsDueAfterARestore: the parts of a restored snapshot are in the log, so a new snapshot is due at once, but only

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	logCacheEntries = 64 // replication and apply read what was just written; an entry may have 256 KiB
+	logCacheEntries = 16 // replication and apply read what was just written; an entry may have 256 KiB
 	SnapshotsKept   = 2  // the older one is used if the newer one is damaged
 	boltLockWait    = 3 * time.Second
 	dirMode         = 0o700
