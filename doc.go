@@ -8,7 +8,7 @@
 //	          lessor/core --> lessor, lessor/{tokens,mounts,reconcile}
 //	                      --> lessor/{engines,barrier,revocation,quotas} --> lessor/{replica,keylock}
 //	          lessor/events --> fsm
-//	          cluster --> cluster/{disk,members}, cluster/{transport,gossip} --> cluster/peer
+//	          cluster --> cluster/{disk,members}, cluster/{transport,gossip} --> cluster/peer --> cluster/socket
 //	level 1   fsm --> lease, seal     backend --> lease     backend/<name> --> backend     policy --> lease
 //	          snapshot --> fsm
 //	level 0   lease      client      seal      cert      audit      lease/{charset,spelling}      (standard library only)      telemetry

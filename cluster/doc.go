@@ -24,6 +24,7 @@
 //	transport    raft's messages over the peer port
 //	disk         the log, the vote, snapshots, and further records of the node
 //	peer         the port between the nodes
+//	socket       cheap reads and writes of TCP connections
 //	members      the types that describe the members, for the API too
 //	gossip       finds other nodes, and replaces the keys of gossip
 //	hclogger     logs of the libraries

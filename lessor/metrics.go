@@ -23,9 +23,9 @@ func newMetrics(reg *telemetry.Registry, r *replica.Replica) *metrics {
 	return &metrics{
 		register:     reg.NewSample("Issues of leases on this node, including the time that the target takes.", "expire", "register"),
 		renew:        reg.NewSample("Renewals of leases on this node.", "expire", "renew"),
-		revoke:       reg.NewSample("Revocations of single leases on this node; the wait for the end only with sync.", "expire", "revoke"),
-		revokePrefix: reg.NewSample("Revocations of prefixes on this node; the wait for the end only with sync.", "expire", "revoke-prefix"),
-		revokeForce:  reg.NewSample("Revocations of prefixes by force on this node, with the wait for the end.", "expire", "revoke-force"),
+		revoke:       reg.NewSample("Revocations of single leases on this node; with sync, including the wait until they are complete.", "expire", "revoke"),
+		revokePrefix: reg.NewSample("Revocations of prefixes on this node; with sync, including the wait until they are complete.", "expire", "revoke-prefix"),
+		revokeForce:  reg.NewSample("Revocations of prefixes by force on this node, including the wait until they are complete.", "expire", "revoke-force"),
 	}
 }
 
@@ -39,7 +39,7 @@ var (
 	descByStatus  = prometheus.NewDesc("leasehold_leases", "Leases by mount and stored status.", []string{"mount", "status"}, nil)
 	descOldest    = prometheus.NewDesc("leasehold_oldest_lease_seconds", "Age of a mount's oldest lease, to the minute; 0 without leases.", []string{"mount"}, nil)
 	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a mount's target does not answer and its circuit breaker is open, else 1.", []string{"mount"}, nil)
-	descFrozen    = prometheus.NewDesc("leasehold_mount_frozen", "1 while a mount is frozen, so that nothing of it is destroyed.", []string{"mount"}, nil)
+	descFrozen    = prometheus.NewDesc("leasehold_mount_frozen", "1 while a mount is frozen, so that none of its credentials is destroyed.", []string{"mount"}, nil)
 	descJobs      = prometheus.NewDesc("leasehold_jobs", "Revocation jobs by state; finished ones are kept for a while.", []string{"state"}, nil)
 	descHeld      = prometheus.NewDesc("leasehold_restore_held", "1 while a restored state is held and nothing ends.", nil, nil)
 	descMalformed = prometheus.NewDesc("leasehold_malformed_commands", "Commands and entries of the log that could not be decoded and changed nothing.", nil, nil)
