@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -21,6 +22,9 @@ const (
 	// A node that has allocated less than restRate bytes a second for restAfter returns the headroom of its last burst to the system.
 	restRate  = 4 << 20
 	restAfter = 30 * time.Second
+	// maxReturned is the most memory that is returned at once, in bytes. That cannot be interrupted, and gigabytes would stop a node
+	// for so long that it loses its leadership.
+	maxReturned = 128 << 20
 	// openingShare applies while a node opens: a restore allocates only live memory, and each collection during it
 	// would scan all of that again.
 	openingShare = 400
@@ -38,7 +42,7 @@ func tuneCollector(ctx context.Context, opened <-chan struct{}) {
 		return
 	case <-opened:
 	}
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/free:bytes"}}
 	metrics.Read(sample)
 	allocated, load, last := sample[1].Value.Uint64(), allocation{rate: busyHeadroom}, 0
 	ticker := time.NewTicker(tuneInterval)
@@ -52,6 +56,8 @@ func tuneCollector(ctx context.Context, opened <-chan struct{}) {
 		metrics.Read(sample)
 		now := sample[1].Value.Uint64()
 		if load.observe(float64(now-allocated) / tuneInterval.Seconds()) {
+			runtime.GC() // the runtime then returns memory gradually, but keeps a tenth more than is live
+		} else if load.returnsRest(sample[2].Value.Uint64()) {
 			debug.FreeOSMemory()
 		}
 		allocated = now
@@ -64,20 +70,30 @@ func tuneCollector(ctx context.Context, opened <-chan struct{}) {
 
 // allocation estimates how fast a node will allocate memory.
 type allocation struct {
-	rate float64       // bytes a second
-	calm time.Duration // since it was last above restRate
+	rate    float64       // bytes a second
+	calm    time.Duration // since it was last above restRate
+	pending bool          // the node is at rest, and has not returned all memory of its last burst
 }
 
 // observe takes the rate of the last tuneInterval, and reports whether the node has just come to rest after a burst.
 func (a *allocation) observe(rate float64) (rests bool) {
 	a.rate = max(rate, a.rate*0.98) // soon after a burst, the next one is expected
 	if a.calm += tuneInterval; rate > restRate {
-		a.calm = 0
+		a.calm, a.pending = 0, false
 	}
 	if rests = a.calm >= restAfter && a.rate > restRate; rests {
-		a.rate = rate
+		a.rate, a.pending = rate, true
 	}
 	return rests
+}
+
+// returnsRest reports whether the node should now return its free memory, of which it has so many bytes. It does once after a burst.
+func (a *allocation) returnsRest(free uint64) bool {
+	if !a.pending || free > maxReturned {
+		return false
+	}
+	a.pending = false
+	return true
 }
 
 // gcPercent returns the GC percentage that gives live bytes their headroom while rate bytes a second are allocated.

@@ -28,7 +28,7 @@ func TestCollectorHeadroom(t *testing.T) {
 	}
 }
 
-func TestMemoryIsReturnedOnceAfterABurst(t *testing.T) {
+func TestANodeComesToRestOnceAfterABurst(t *testing.T) {
 	var load allocation
 	for _, tt := range []struct {
 		rate  float64
@@ -48,7 +48,30 @@ func TestMemoryIsReturnedOnceAfterABurst(t *testing.T) {
 			}
 		}
 		if got != tt.want {
-			t.Errorf("%.0f bytes a second for %v: memory was returned %d times, want %d", tt.rate, tt.lasts, got, tt.want)
+			t.Errorf("%.0f bytes a second for %v: came to rest %d times, want %d", tt.rate, tt.lasts, got, tt.want)
 		}
 	}
+}
+
+func TestMuchMemoryIsNotReturnedAtOnce(t *testing.T) {
+	var load allocation
+	rest := func() {
+		load.observe(50 * restRate)
+		for !load.observe(0) {
+		}
+	}
+	want := func(when string, free uint64, want bool) {
+		t.Helper()
+		if got := load.returnsRest(free); got != want {
+			t.Errorf("%s, with %d MiB: got %t, want %t", when, free>>20, got, want)
+		}
+	}
+	want("before a burst", maxReturned, false)
+	rest()
+	want("at rest", 2<<30, false)
+	want("when the runtime has returned most of it", maxReturned, true)
+	want("once more", maxReturned, false)
+	rest()
+	load.observe(50 * restRate)
+	want("in the next burst", maxReturned, false)
 }
