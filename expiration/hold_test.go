@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
@@ -82,4 +83,26 @@ func TestS23_NothingEndsWhileTheStateIsHeld(t *testing.T) {
 			t.Errorf("%d calls, want %d", got, n+1)
 		}
 	})
+}
+
+// TestS23_PlanOfAHeldState: a held state gets nothing from a plan, however much is due. The log would refuse it, and the loop would
+// propose it again without a pause.
+func TestS23_PlanOfAHeldState(t *testing.T) {
+	p := newPlanner(t, fakeMount("a", lease.MountConfig{}))
+	p.revoking("a/creds", 2)
+	p.add("a/later", 1, time.Minute)
+	var packed bytes.Buffer
+	if err := p.state.Snapshot().Pack(&packed); err != nil {
+		t.Fatal(err)
+	}
+	p.do(&command.StageRestore{Restore: "r", Epoch: 1, Data: packed.Bytes()})
+	p.do(&command.CommitRestore{Restore: "r", Epoch: 1, Parts: 1, Reason: "test"})
+	p.advance(time.Hour)
+	if todo := p.plan(&expiration.InProgress{}); len(todo.Expire) != 0 || len(todo.Claim) != 0 || todo.Wake != 0 {
+		t.Errorf("held: expires %v, claims %v, wake %s; want nothing", todo.Expire, todo.Claim, todo.Wake)
+	}
+	p.do(&command.ReleaseHold{})
+	if todo := p.plan(&expiration.InProgress{}); len(todo.Expire) != 1 || len(todo.Claim) != 2 {
+		t.Errorf("released: expires %v, claims %v; want one and two", todo.Expire, todo.Claim)
+	}
 }
