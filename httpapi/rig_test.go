@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -243,6 +244,8 @@ type rig struct {
 	node   *node
 	server *httpapi.Server
 	audits map[string]*audit.Log // by node
+
+	auditStep, auditAhead atomic.Int64 // see auditNow
 }
 
 func newRig(t testing.TB) *rig { return newRigWith(t, lessortest.Options{}) }
@@ -256,8 +259,13 @@ func newRigWith(t testing.TB, o lessortest.Options) *rig {
 	return r
 }
 
+// auditNow is the clock of audit devices. Each reading moves it ahead by auditStep, in nanoseconds.
+func (r *rig) auditNow() time.Time {
+	return time.Now().Add(time.Duration(r.auditAhead.Add(r.auditStep.Load())))
+}
+
 func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
-	log := audit.New(audit.Config{Node: n.id, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	log := audit.New(audit.Config{Node: n.id, Now: r.auditNow, Log: slog.New(slog.DiscardHandler)})
 	r.audits[n.id] = log
 	r.t.Cleanup(func() { log.Close() })
 	return httpapi.New(httpapi.Config{
