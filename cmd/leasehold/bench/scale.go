@@ -103,8 +103,8 @@ func (s *scale) memory(ctx context.Context) error {
 		return ctx.Err()
 	case <-time.After(s.rest):
 	}
-	fmt.Fprintf(s.out, "resident memory of the nodes: %v MiB after %s of rest, at most %v MiB\n",
-		s.t.memory("VmRSS"), s.rest, s.t.memory("VmHWM"))
+	fmt.Fprintf(s.out, "resident memory of the nodes: %v MiB after %s of rest, %v MiB without mapped files; at most %v MiB\n",
+		s.t.memory("VmRSS"), s.rest, s.t.memory("RssAnon"), s.t.memory("VmHWM"))
 	s.t.pids = nil // the next steps replace the processes
 	return nil
 }
