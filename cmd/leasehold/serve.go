@@ -98,6 +98,7 @@ func serve(ctx context.Context, c Config, log *slog.Logger, reload reloader, std
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	log = log.With("node", c.NodeID)
+	relaxTimers()
 	n, err := openNode(ctx, c, log, fail)
 	if err != nil {
 		return err

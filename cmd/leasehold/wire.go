@@ -65,7 +65,6 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 	opened := make(chan struct{})
 	defer close(opened)
 	go tuneCollector(ctx, opened)
-	relaxTimers()
 	keys, err := sealKeys(c, log)
 	if err != nil {
 		return nil, err
