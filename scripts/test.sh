@@ -156,8 +156,11 @@ container or in a privileged one, to run them all."
 fi
 if [[ "${1:-}" == fast ]]; then
   beside staticcheck yielding go tool -modfile=scripts/tools.mod staticcheck ./...
+  beside cluster step "tests of cluster, which mostly wait" go test -short -parallel 6 ./cluster
+  beside others yielding step "other tests" go test -short -parallel 4 $(go list ./client ./... | grep -v /test/ | grep -vxFf <(go list ./cluster "${readers[@]}"))
   step "tests that run programs" go test -short -count=1 -parallel 4 "${readers[@]}"
-  step "other tests" go test -short -parallel 4 $(go list ./cluster ./client ./... | grep -v /test/ | grep -vxFf <(go list "${readers[@]}"))
+  finish cluster
+  finish others
   step "staticcheck" finish staticcheck
   end
 fi
