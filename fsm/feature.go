@@ -10,7 +10,7 @@ import (
 // FeatureLevel is the highest level of commands that this build understands. It grows by one with every release that adds
 // commands. The cluster's level is in the log. It is raised only when all members understand the new level, and no command above
 // it is proposed before (T30).
-const FeatureLevel = 6
+const FeatureLevel = 7
 
 // levelOfWaiting is the first level at which revoked intents wait for their creators. Members with an earlier level would make
 // them due at once, and the states would diverge.
@@ -39,6 +39,9 @@ const LevelOfJournals = 6
 // levelOfEvenPace is the first level at which a job whose pace changes schedules each of its leases once. Before, it scheduled
 // suspended leases twice, and jobs of tokens and searches no others.
 const levelOfEvenPace = 6
+
+// LevelOfChecksums is the first level at which every member writes and verifies checksums of log entries and of its files.
+const LevelOfChecksums = 7
 
 // LevelOf returns the feature level that a cluster must have before cmd may be proposed.
 func LevelOf(cmd Command) uint32 {

@@ -9,9 +9,9 @@ import (
 const lastOfLevelOne = 56
 
 // TestT30_EveryCommandHasItsLevel: every command added later has a level that this build understands, and some command or the
-// journal needs the level of the build.
+// stored data needs the level of the build.
 func TestT30_EveryCommandHasItsLevel(t *testing.T) {
-	highest := uint32(LevelOfJournals)
+	highest := uint32(LevelOfChecksums)
 	for i, row := range commandTypes {
 		number, level := row.number, LevelOf(row.new())
 		if byNumber[number] != &commandTypes[i] || byMessage[reflect.TypeOf(row.new())] != &commandTypes[i] {

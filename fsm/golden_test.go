@@ -18,14 +18,14 @@ import (
 )
 
 // The results of the golden logs must never change: every later version must apply an old entry in the same way. Otherwise nodes
-// that replay it diverge from those that start from a snapshot. The first logs, of feature levels 2 to 5, are released, so the
+// that replay it diverge from those that start from a snapshot. The first logs, of feature levels 2 to 6, are released, so the
 // test no longer writes them. The last one grows until its level is released.
 const (
 	goldenOldest = "golden"
-	goldenNext   = "golden/level6"
+	goldenNext   = "golden/level7"
 )
 
-var goldenDirs = []string{goldenOldest, "golden/level3", "golden/level4", "golden/level5", goldenNext}
+var goldenDirs = []string{goldenOldest, "golden/level3", "golden/level4", "golden/level5", "golden/level6", goldenNext}
 
 // goldenLog returns the entries of the oldest golden log.
 func goldenLog(t testing.TB) [][]byte { return readLog(t, goldenOldest) }
@@ -50,7 +50,7 @@ func readLog(t testing.TB, dir string) [][]byte {
 // TestS18_GoldenLog: logs that earlier versions wrote, with every type of command, are replayed.
 func TestS18_GoldenLog(t *testing.T) {
 	if *update {
-		writeGolden(t, goldenNext, levelSixWorld(t))
+		writeGolden(t, goldenNext, levelSevenWorld(t))
 	}
 	for _, dir := range goldenDirs {
 		s := fsm.New()
@@ -159,11 +159,10 @@ func sameEntry(a, b []byte) bool {
 	})
 }
 
-// levelSixWorld applies every type of command that is new in feature level 6, and older ones that have new effects. So far there
-// are none.
-func levelSixWorld(t testing.TB) *world {
+// levelSevenWorld applies every type of command that is new in feature level 7, and older ones that have new effects.
+func levelSevenWorld(t testing.TB) *world {
 	w := newWorld(t)
-	w.must(&command.SetFeatureLevel{Level: 6})
+	w.must(&command.SetFeatureLevel{Level: 7})
 	w.target("db/creds/app/1", rootHash, time.Hour)
 	return w
 }
