@@ -177,6 +177,9 @@ type Request struct {
 type Response struct {
 	Data     map[string]any
 	Warnings []string
+	// Advice has warnings that do not change the status: an answer without Data and Warnings stays a 204, on which Vault's clients
+	// rely, and has them in a header. In any other answer they follow the Warnings.
+	Advice []string
 	// Duration is shown as lease_duration although there is no lease: it is the interval at which to read again.
 	Duration time.Duration
 	// Gone makes the answer a 404 although it has data: it describes something that was deleted or never existed.

@@ -15,6 +15,14 @@ func Done(warnings []string) *Response {
 	return &Response{Warnings: warnings}
 }
 
+// Advised is Done for a change that may have advice as well (see Response.Advice).
+func Advised(warnings, advice []string) *Response {
+	if len(warnings)+len(advice) == 0 {
+		return nil
+	}
+	return &Response{Warnings: warnings, Advice: advice}
+}
+
 // Keys returns a Handler that lists an engine's keys below a prefix.
 func Keys(prefix string) Handler {
 	return func(_ context.Context, req *Request, _ string) (*Response, error) { return ListKeys(req, prefix) }

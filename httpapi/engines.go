@@ -3,6 +3,7 @@ package httpapi
 import (
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/leasehold/leasehold/backend"
@@ -61,11 +62,16 @@ func (h *engineHandlers) handleMount(c *call) (response, error) {
 	switch {
 	case err != nil:
 		return response{}, err
+	case resp != nil && resp.Data == nil && len(resp.Warnings) == 0 && len(resp.Advice) > 0:
+		for _, text := range resp.Advice {
+			c.advise(field.CleanText(text))
+		}
 	case resp != nil:
 		if len(resp.Warnings) == 0 {
 			h.adviseOnRole(c)
 		}
-		a := response{enveloped: true, data: orNull(resp.Data), leaseDuration: seconds(resp.Duration), warnings: resp.Warnings, mountType: c.mount.Type}
+		a := response{enveloped: true, data: orNull(resp.Data), leaseDuration: seconds(resp.Duration), mountType: c.mount.Type,
+			warnings: slices.Concat(resp.Warnings, resp.Advice)}
 		if resp.Gone {
 			a.status = http.StatusNotFound
 		}
