@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -34,8 +33,10 @@ func connectionKey(name string) string { return connectionPrefix + name }
 
 // connection has the address of a server and the account that manages the logins there.
 type connection struct {
-	Plugin       string   `json:"plugin"`
-	URL          string   `json:"url"` // with placeholders for the account
+	Plugin string `json:"plugin"`
+	URL    string `json:"url"` // with placeholders for the account
+	// WrittenURL is set only in the store, where URL is resolved: it is the URL as it was written, if that differs.
+	WrittenURL   string   `json:"written_url,omitempty"`
 	Username     string   `json:"username,omitempty"`
 	Password     string   `json:"password,omitempty"`
 	AllowedRoles []string `json:"allowed_roles,omitempty"`
@@ -43,6 +44,7 @@ type connection struct {
 	Candidates     []string `json:"candidates,omitempty"`
 	Rotation       []string `json:"rotation,omitempty"` // root_rotation_statements
 	NameTemplate   string   `json:"name_template,omitempty"`
+	PlainNames     bool     `json:"plain_names,omitempty"`    // names of logins have only a-z, 0-9 and _
 	Authentication string   `json:"authentication,omitempty"` // "": the password is sent as it is
 	MaxOpen        int      `json:"max_open,omitempty"`       // 0: DefaultMaxOpen
 	MaxIdle        int      `json:"max_idle,omitempty"`       // 0: as many as MaxOpen allows
@@ -69,12 +71,19 @@ func loadConnection(store backend.Store, name string) (*connection, backend.Vers
 	if c == nil && err == nil {
 		err = &missingConnection{name}
 	}
+	if c != nil && c.WrittenURL != "" {
+		c.URL, c.WrittenURL = c.WrittenURL, ""
+	}
 	return c, version, err
 }
 
 // store writes c, provided that seen is still the current version.
 func (c *connection) store(ctx context.Context, store backend.Store, name string, seen backend.Version) error {
-	return stored.Replace(ctx, store, connectionKey(name), fmt.Sprintf("connection %q", name), seen, c)
+	out := *c
+	if d, ok := dialects[c.Plugin]; ok && d.resolve(c) != c.URL {
+		out.URL, out.WrittenURL = d.resolve(c), c.URL
+	}
+	return stored.Replace(ctx, store, connectionKey(name), fmt.Sprintf("connection %q", name), seen, &out)
 }
 
 func (c *connection) maxOpen() int {
@@ -125,6 +134,9 @@ func readConnection(_ context.Context, req *backend.Request, name string) (*back
 	}
 	if c.SentIdle != nil {
 		details["max_idle_connections"] = *c.SentIdle // reads return the value that was written
+	}
+	if c.PlainNames {
+		details["plain_usernames"] = true
 	}
 	if c.IdleTime != 0 {
 		details["max_connection_idle_time"] = c.IdleTime.String()
@@ -214,6 +226,9 @@ func (c *connection) read(in *field.Reader) error {
 			c.Rotation = in.Strings(name)
 		}
 	}
+	if in.Has("plain_usernames") {
+		c.PlainNames = in.Bool("plain_usernames", false)
+	}
 	if in.Has("max_open_connections") {
 		c.MaxOpen = in.Int("max_open_connections", 0)
 	}
@@ -263,11 +278,8 @@ func (c *connection) check(in *field.Reader) (dialect, error) {
 		return nil, lease.Errorf(lease.Invalid, "plugin_name: %q is not known: send %s", field.CleanText(c.Plugin), pluginNames)
 	}
 	for name, text := range map[string]string{"username": c.Username, "password": c.Password, "connection_url": c.URL} {
-		if len(text) > MaxURL {
-			in.Failf("%s: %d bytes long, at most %d are taken", name, len(text), MaxURL)
-		}
-		if strings.ContainsAny(text, "\x00\r\n") || name == "username" && strings.ContainsAny(text, `\{`) {
-			in.Failf("%s: holds a character that is not taken there", name)
+		if err := checkText(name, text); err != nil {
+			in.Failf("%s: %s", name, err)
 		}
 	}
 	if c.MaxOpen < 0 || c.MaxOpen > MaxMaxOpen {
@@ -291,7 +303,7 @@ func (c *connection) check(in *field.Reader) (dialect, error) {
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
-	if err := d.adopt(c); err != nil {
+	if err := c.adoptURL(d, in); err != nil {
 		return nil, lease.Errorf(lease.Invalid, "connection_url: %s", err)
 	}
 	return d, nil
@@ -308,7 +320,7 @@ func verify(ctx context.Context, d dialect, c *connection) error {
 	}
 	if err != nil {
 		return &lease.Error{Code: lease.Invalid,
-			Message: "error creating database object: error verifying connection: " + backend.Scrub(err.Error(), c.secrets())}
+			Message: "error creating database object: error verifying connection: " + backend.Scrub(fromTokens.Replace(err.Error()), c.secrets())}
 	}
 	return nil
 }

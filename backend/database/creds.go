@@ -47,7 +47,7 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 		return nil, lease.Errorf(lease.Invalid, "role %q: %s", name, err)
 	}
 	in := credsFields.Read(req.Params)
-	n := &namer{template: c.NameTemplate, max: d.maxName(), role: name, now: req.Now.Std(), random: req.Random}
+	n := &namer{template: c.NameTemplate, plain: c.PlainNames, max: d.maxName(), role: name, now: req.Now.Std(), random: req.Random}
 	if req.Token != nil {
 		n.display = req.Token.DisplayName
 	}

@@ -36,6 +36,9 @@ type dialect interface {
 	maxName() int
 	// adopt checks the URL of c, and moves an account in it to the fields of c. The error never contains the URL.
 	adopt(c *connection) error
+	// resolve returns the URL of c without options of other drivers, and with the username filled in where {{username}} is only a
+	// part of a value. Nodes of feature level 6 understand only this form.
+	resolve(c *connection) string
 	// user returns the account that connections use; "" if the URL is invalid.
 	user(c *connection) string
 	// place returns the host and port of the server to which c leads; "" if the URL is invalid.
@@ -153,9 +156,10 @@ func openDB(c *connection, d dialect, connectors []driver.Connector) *sql.DB {
 
 // fallback is a driver.Connector that tries several connectors, one per password.
 type fallback struct {
-	d          dialect
-	connectors []driver.Connector
-	worked     atomic.Int32 // index of the last one that succeeded
+	d           dialect
+	connectors  []driver.Connector
+	worked      atomic.Int32 // index of the last one that succeeded
+	probeFailed atomic.Pointer[time.Time]
 }
 
 // Connect starts with the connector that succeeded last. It tries all of them twice, since the password may change between two
@@ -175,7 +179,7 @@ func (f *fallback) Connect(ctx context.Context) (driver.Conn, error) {
 		conn, err := f.connectors[at].Connect(ctx)
 		if err == nil {
 			f.worked.Store(int32(at))
-			return conn, nil
+			return &probedConn{driverConn: conn.(driverConn), failed: &f.probeFailed}, nil
 		}
 		if refused == nil {
 			refused = err

@@ -28,7 +28,7 @@ func (p *pool) scrub(doing string, err error, made ...string) error {
 			secrets = append(secrets, secret[:n], secret[len(secret)-n:])
 		}
 	}
-	return cleaned{backend.Scrub(fmt.Sprintf("%s: %s", doing, err), secrets), err}
+	return cleaned{backend.Scrub(fromTokens.Replace(fmt.Sprintf("%s: %s", doing, err)), secrets), err}
 }
 
 // failure returns the error for a caller of the API. It contains the server's error code; the server's message is only for the

@@ -21,6 +21,7 @@ var (
 		field.Field{Name: "allowed_roles", Globs: true, Kind: field.Strings, Help: "The roles that can use the connection; * matches any text."},
 		field.Field{Name: "verify_connection", Null: true, Kind: field.Bool, Help: "Whether to test the connection before it is stored."},
 		field.Field{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for login names."},
+		field.Field{Name: "plain_usernames", Optional: true, Kind: field.Bool, Help: "Whether login names have only a-z, 0-9 and _."},
 		field.Field{Name: "password_authentication", Optional: true, Kind: field.Text, Help: "How passwords are sent to PostgreSQL: password or scram-sha-256."},
 		field.Field{Name: "password_policy", Kind: field.Text, Help: "Not supported: password policies do not exist here."},
 		field.Field{Name: "root_rotation_statements", Aliases: []string{"root_credentials_rotate_statements"}, Kind: field.Texts, Help: "The statements that change the account's password."},
@@ -38,7 +39,7 @@ var (
 		field.Field{Name: "plugin_version", Kind: field.Text, Help: "Always empty."},
 		field.Field{Name: "connection_details", Kind: field.Object, Help: "How to connect to the server.", Fields: field.NewTable(connectionFields.Pick(
 			"connection_url", "username", "max_open_connections", "max_idle_connections", "max_connection_lifetime", "max_connection_idle_time",
-			"username_template", "password_authentication", "tls_ca", "tls_certificate", "tls_server_name")...)},
+			"username_template", "plain_usernames", "password_authentication", "tls_ca", "tls_certificate", "tls_server_name")...)},
 		field.Field{Name: "root_credentials_rotate_statements", Kind: field.Texts, Help: "The same as root_rotation_statements."},
 	)...).Named("DatabaseConnection")
 	roleFields = field.NewTable(nameField,

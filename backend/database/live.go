@@ -21,7 +21,7 @@ const (
 )
 
 // liveOn counts the leases whose logins can only be dropped through a connection: leases of its roles, of roles that used it
-// before, and of deleted roles.
+// before they were changed or deleted, and of deleted roles whose connection is not recorded.
 func liveOn(req *backend.Request, name string) (int, error) {
 	if req.Live == nil {
 		return 0, nil
@@ -30,8 +30,12 @@ func liveOn(req *backend.Request, name string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	changed, err := req.Store.List(formerPrefix)
+	if err != nil {
+		return 0, err
+	}
 	elsewhere := 0
-	for _, key := range roles {
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(append(roles, changed...)))) {
 		r, err := loadRole(req.Store, key)
 		if err != nil {
 			return 0, err
@@ -40,7 +44,7 @@ func liveOn(req *backend.Request, name string) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if r != nil && r.Connection != name && !slices.Contains(former, name) {
+		if (r == nil || r.Connection != name) && !slices.Contains(former, name) {
 			elsewhere += req.Live(key)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-// A connection that leases need can only be deleted by force. Leases of deleted roles count for every connection, since theirs is
+// A connection that leases need can only be deleted by force. Leases of deleted roles count for every connection if theirs is
 // unknown.
 func TestConnectionsThatLeasesNeedAreKept(t *testing.T) {
 	store := backendtest.NewStore()
@@ -156,4 +156,20 @@ func TestConnectionsThatRolesHaveLeftAreKept(t *testing.T) {
 	must(do(backend.Delete, "config/a", nil))
 	must(do(backend.Delete, "config/b", nil))
 	wantRefusal(t, do(backend.Delete, "config/c", nil), "1 lease:")
+}
+
+func TestLeasesOfADeletedRoleNeedOnlyItsConnection(t *testing.T) {
+	store, live := backendtest.NewStore(), map[string]int{"": 2, "app": 2}
+	for key, value := range map[string]string{connectionKey("used"): `{}`, connectionKey("unused"): `{}`, roleKey("app"): `{"connection":"used"}`} {
+		if err := store.Put(t.Context(), key, []byte(value)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, path := range []string{"roles/app", "config/unused"} {
+		if _, err := served(t, store, live, backend.Delete, path, nil); err != nil {
+			t.Errorf("delete %s: %v", path, err)
+		}
+	}
+	_, err := served(t, store, live, backend.Delete, "config/used", nil)
+	wantRefusal(t, err, "2 leases")
 }

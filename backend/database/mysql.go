@@ -59,25 +59,6 @@ func (mysqlDialect) classify(err error) errorClass {
 	}
 }
 
-var errMySQLURL = errors.New("cannot be read: write it as {{username}}:{{password}}@tcp(host:3306)/?tls=true")
-
-func (d mysqlDialect) adopt(c *connection) error {
-	end := strings.LastIndexByte(c.URL, '/')
-	if end < 0 {
-		return errMySQLURL
-	}
-	if at := strings.LastIndexByte(c.URL[:end], '@'); at >= 0 {
-		same := func(text string) (string, error) { return text, nil }
-		account, err := adoptAccount(c, c.URL[:at], same)
-		if err != nil {
-			return err
-		}
-		c.URL = account + c.URL[at:]
-	}
-	_, err := d.config(c)
-	return err
-}
-
 func (d mysqlDialect) user(c *connection) string {
 	config, err := d.config(c)
 	if err != nil {
@@ -96,16 +77,16 @@ func (d mysqlDialect) place(c *connection) string {
 
 // config reads the URL, which is a DSN of the driver. Options that let a server read local files, or that allow several
 // statements at once, are disabled whatever the URL contains.
-func (mysqlDialect) config(c *connection) (*mysql.Config, error) {
-	text := placeholderSpace.ReplaceAllString(c.URL, "{{$1}}")
-	text = strings.NewReplacer("{{username}}", userToken, "{{password}}", passwordToken).Replace(text)
-	if strings.Contains(text, "{{") {
-		return nil, errors.New("has a placeholder other than {{username}} and {{password}}")
-	}
-	config, err := mysql.ParseDSN(text)
+func (d mysqlDialect) config(c *connection) (*mysql.Config, error) {
+	text, err := withTokens(d.resolve(c))
 	if err != nil {
-		return nil, errMySQLURL
+		return nil, err
 	}
+	config, err := parseDSN(text)
+	if err != nil {
+		return nil, err
+	}
+	config.DBName = strings.ReplaceAll(config.DBName, userToken, c.Username)
 	if config.User == "" || config.User == userToken {
 		config.User = c.Username
 	}

@@ -18,6 +18,7 @@ const (
 // namer makes the names of a role's logins.
 type namer struct {
 	template string // "": v-<display name>-<role>-<mark>-<random>
+	plain    bool   // only a-z, 0-9 and _
 	max      int    // bytes that the server allows
 	display  string
 	role     string
@@ -28,6 +29,16 @@ type namer struct {
 // name returns the name of a login. Whatever the template gives, the name contains the mark and enough of random to be unique,
 // and consists of letters, digits, "_" and single dashes.
 func (n *namer) name(mark, random string) string {
+	if n.plain {
+		return plainName(n.compose(plainName(mark), plainName(random)))
+	}
+	return n.compose(mark, random)
+}
+
+// plainName returns a name or a mark in the form that needs no quotes in SQL.
+func plainName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "-", "_")) }
+
+func (n *namer) compose(mark, random string) string {
 	fit := min(nameRandom, max(minNameRandom, n.max-len("v-xxx-xxx-")-len(mark)-1), len(random))
 	random = random[:fit]
 	room := n.max - len(mark) - len(random) - 1

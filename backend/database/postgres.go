@@ -10,8 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,6 +39,8 @@ func (postgresDialect) classify(err error) errorClass {
 	switch {
 	case strings.HasPrefix(e.Code, "28"):
 		v.login = true
+	case e.Code == "08P01" && strings.Contains(e.Message, "authentication failed"): // PgBouncer has one code for all its errors
+		v.login = true
 	case strings.HasPrefix(e.Code, "42"), strings.HasPrefix(e.Code, "0A"), strings.HasPrefix(e.Code, "2B"):
 		v.permanent = true
 	case e.Code == "40001", e.Code == "40P01", e.Code == "XX000" && strings.HasPrefix(e.Message, "tuple concurrently"):
@@ -52,64 +52,6 @@ func (postgresDialect) classify(err error) errorClass {
 // temporaryClasses are the classes for connections, transactions, resources, locks, actions of operators, and internal errors of
 // the server.
 var temporaryClasses = []string{"08", "25", "40", "53", "55", "57", "58", "XX"}
-
-// Placeholders for the account while the URL is parsed.
-const (
-	userToken     = "leasehold_username"
-	passwordToken = "leasehold_password"
-)
-
-// placeholderSpace matches a placeholder with optional white space.
-var placeholderSpace = regexp.MustCompile(`\{\{[ \t]*([a-z]+)[ \t]*\}\}`)
-
-var errPostgresURL = errors.New("cannot be read: write it as postgresql://{{username}}:{{password}}@host:5432/database?sslmode=verify-full")
-
-func (d postgresDialect) adopt(c *connection) error {
-	if c.URL == "" {
-		return errPostgresURL
-	}
-	if scheme, rest, ok := strings.Cut(c.URL, "://"); ok {
-		end := strings.IndexAny(rest, "/?#")
-		if end < 0 {
-			end = len(rest)
-		}
-		if at := strings.LastIndexByte(rest[:end], '@'); at >= 0 {
-			account, err := adoptAccount(c, rest[:at], url.PathUnescape)
-			if err != nil {
-				return err
-			}
-			c.URL = scheme + "://" + account + rest[at:]
-		}
-	}
-	_, err := d.config(c)
-	return err
-}
-
-// adoptAccount moves "user:password" from a URL to the fields of c, and returns the text that replaces it in the URL.
-func adoptAccount(c *connection, account string, unescape func(string) (string, error)) (string, error) {
-	user, password, both := strings.Cut(account, ":")
-	take := func(text, placeholder string, field *string) (string, error) {
-		if text == "" || strings.Contains(text, "{{") {
-			return text, nil
-		}
-		plain, err := unescape(text)
-		if err != nil || *field != "" && *field != plain {
-			return "", fmt.Errorf("its %s is not that of the field: write %s in its place", strings.Trim(placeholder, "{}"), placeholder)
-		}
-		*field = plain
-		return placeholder, nil
-	}
-	user, err := take(user, "{{username}}", &c.Username)
-	if err != nil || !both {
-		return user, err
-	}
-	old := c.Password
-	password, err = take(password, "{{password}}", &c.Password)
-	if c.Password != old {
-		c.Candidates = nil
-	}
-	return user + ":" + password, err
-}
 
 func (d postgresDialect) user(c *connection) string {
 	config, err := d.config(c)
@@ -139,14 +81,13 @@ func hostPort(host string, port uint16) string {
 
 // config reads the URL. The password is added afterwards, so that it needs no escaping.
 func (d postgresDialect) config(c *connection) (*pgx.ConnConfig, error) {
-	text := placeholderSpace.ReplaceAllString(c.URL, "{{$1}}")
-	text = strings.NewReplacer("{{username}}", userToken, "{{password}}", passwordToken).Replace(text)
-	if strings.Contains(text, "{{") {
-		return nil, errors.New("has a placeholder other than {{username}} and {{password}}")
+	text, err := withTokens(d.resolve(c))
+	if err != nil {
+		return nil, err
 	}
 	config, err := pgx.ParseConfig(text)
 	if err != nil {
-		return nil, errPostgresURL
+		return nil, postgresURLError(err)
 	}
 	if config.Password != "" && config.Password != passwordToken && strings.Contains(text, config.Password) {
 		return nil, errors.New("holds a password: write {{password}} in its place, and the password into that field")
@@ -159,6 +100,11 @@ func (d postgresDialect) config(c *connection) (*pgx.ConnConfig, error) {
 	}
 	if config.Database == userToken {
 		config.Database = c.Username
+	}
+	for name, value := range config.RuntimeParams {
+		if value == userToken {
+			config.RuntimeParams[name] = c.Username
+		}
 	}
 	if config.ConnectTimeout == 0 || config.ConnectTimeout > connectTimeout {
 		config.ConnectTimeout = connectTimeout
@@ -201,10 +147,13 @@ func (d postgresDialect) open(c *connection) (server, error) {
 	for _, password := range c.passwords() {
 		one := config.Copy()
 		one.Password = password
-		connectors = append(connectors, stdlib.GetConnector(*one))
+		connectors = append(connectors, stdlib.GetConnector(*one, noPing))
 	}
 	return &postgres{db: openDB(c, d, connectors), turn: make(chan struct{}, 1), tries: c.maxIdle() + 1}, nil
 }
+
+// noPing turns the driver's own probe off, which has no time limit (see probedConn).
+var noPing = stdlib.OptionShouldPing(func(context.Context, stdlib.ShouldPingParams) bool { return false })
 
 // postgres is a PostgreSQL server.
 type postgres struct {
@@ -228,7 +177,7 @@ func (p *postgres) session(ctx context.Context, fn func(*pgconn.PgConn) error) e
 	}
 	defer c.Close()
 	err = c.Raw(func(dc any) error {
-		conn := dc.(*stdlib.Conn).Conn().PgConn()
+		conn := dc.(*probedConn).driverConn.(*stdlib.Conn).Conn().PgConn()
 		err := fn(conn)
 		if err != nil && !conn.IsClosed() && conn.TxStatus() != 'I' && ctx.Err() == nil {
 			run(ctx, conn, "ROLLBACK")

@@ -158,21 +158,23 @@ func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn
 	}
 	seen := map[string]bool{}
 	for _, name := range names {
-		err := b.inventory(ctx, r, name, func(item backend.Item) error {
-			if seen[item.ExternalName] {
-				return nil
+		for _, mark := range []string{r.Mark, plainName(r.Mark)} { // plain_usernames may have been changed since an issue
+			err := b.inventory(ctx, r, name, mark, func(item backend.Item) error {
+				if seen[item.ExternalName] {
+					return nil
+				}
+				seen[item.ExternalName] = true
+				return fn(item)
+			})
+			if err != nil {
+				return err
 			}
-			seen[item.ExternalName] = true
-			return fn(item)
-		})
-		if err != nil {
-			return err
 		}
 	}
 	return nil
 }
 
-func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, name string, fn func(backend.Item) error) error {
+func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, name, mark string, fn func(backend.Item) error) error {
 	key := poolKey{r.Mount.ID, name}
 	p, err := b.pools.get(r.Store, key)
 	if err != nil {
@@ -184,7 +186,7 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 		return err
 	}
 	for after := ""; ; {
-		page, err := p.names(ctx, r.Mark, after, inventoryPage)
+		page, err := p.names(ctx, mark, after, inventoryPage)
 		if err != nil {
 			return p.failure(fmt.Sprintf("list the logins of connection %q", name), err)
 		}

@@ -2,6 +2,7 @@ package dbtest
 
 import (
 	"bytes"
+	"maps"
 	"net"
 	"sync"
 	"testing"
@@ -26,13 +27,15 @@ type Proxy struct {
 	listener net.Listener
 	wg       sync.WaitGroup
 
-	mu     sync.Mutex // guards all fields below
-	fault  *Fault
-	healed chan struct{} // closed by Heal
-	open   map[net.Conn]bool
-	closed bool
-	hits   int
-	peak   int // maximum number of concurrent clients so far
+	mu        sync.Mutex // guards all fields below
+	fault     *Fault
+	healed    chan struct{} // closed by Heal
+	open      map[net.Conn]bool
+	silent    map[net.Conn]bool // connections whose data is discarded
+	discarded []byte
+	closed    bool
+	hits      int
+	peak      int // maximum number of concurrent clients so far
 }
 
 // StartProxy starts a proxy for the server at target. It stops at the end of the test.
@@ -78,6 +81,30 @@ func (p *Proxy) Cut() {
 	for c := range p.open {
 		c.Close()
 	}
+}
+
+// Silence discards all further requests on the open connections, as after a failover that sends no reset. New connections work.
+func (p *Proxy) Silence() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.silent = maps.Clone(p.open)
+}
+
+// Discarded returns the data that was sent on silent connections.
+func (p *Proxy) Discarded() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return string(p.discarded)
+}
+
+// discard reports whether a connection is silent, and then records its data.
+func (p *Proxy) discard(c net.Conn, data []byte) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.silent[c] {
+		p.discarded = append(p.discarded, data...)
+	}
+	return p.silent[c]
 }
 
 func (p *Proxy) close() {
@@ -190,6 +217,9 @@ func (p *Proxy) forward(client, server net.Conn, withhold chan<- Fault) {
 		n, err := client.Read(buf)
 		if err != nil {
 			return
+		}
+		if p.discard(client, buf[:n]) {
+			continue
 		}
 		f, healed, met := p.met(buf[:n])
 		switch {

@@ -9,7 +9,11 @@ import (
 
 // plain matches values that are safe in every position. They are the only ones allowed in dollar quotes, which may contain code,
 // and in comments, because nothing can be escaped there.
-var plain = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.:+ -]*[A-Za-z0-9_])?$`)
+var plain = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.:+@ -]*[A-Za-z0-9_])?$`)
+
+// verifier matches a SCRAM verifier, which is as safe: a colon follows each of its dollar signs before the next one, so none of them
+// begins a tag, and it can end neither quotes nor a comment.
+var verifier = regexp.MustCompile(`^SCRAM-SHA-256\$[0-9]+:[A-Za-z0-9+/]+=+\$[A-Za-z0-9+/]+=:[A-Za-z0-9+/]+=$`)
 
 // Render replaces the placeholders by values. Inside quotes, a value is escaped for them. Outside, "name" and "username" become a
 // quoted name, and all others a quoted text. It returns an error if a placeholder has no value, or if a value is not allowed in
@@ -78,7 +82,7 @@ func (s Syntax) fit(p piece, value string) (string, error) {
 		}
 		return s.QuoteText(value), nil
 	}
-	if !plain.MatchString(value) || strings.Contains(value, "--") {
+	if !plain.MatchString(value) && !verifier.MatchString(value) || strings.Contains(value, "--") {
 		return "", fmt.Errorf("{{%s}} is in %s, where its value cannot be escaped: move it out", p.placeholder, p.place)
 	}
 	return value, nil
