@@ -22,6 +22,7 @@ type membership struct {
 	state     *fsm.State
 	proposer  *proposer
 	admission *admission
+	history   *history
 	tokens    *joinTokens
 	reads     *readIndex
 	port      *peer.Port
@@ -157,19 +158,27 @@ func (m *membership) refuseDuplicate(ctx context.Context, member raft.Server, re
 
 // hasAllWrites reports whether this node has everything that the member with the emptied disk ever acknowledged. This is so if
 // they are the only two members, since neither acknowledges anything without the other. Otherwise no leader could be elected that
-// would admit the member again.
+// would admit the member again. The membership must be committed: if it is not, a third member may have gone on with the other.
 func (m *membership) hasAllWrites(id string) bool {
-	servers := m.servers()
-	if len(servers) != 2 || id == m.self || !m.admission.votes() {
-		return false
+	pair := func() bool {
+		others := m.otherVoters()
+		self, _ := m.server(m.self)
+		return len(m.servers()) == 2 && len(others) == 1 && string(others[0].ID) == id && self.ID != "" && self.Suffrage == raft.Voter
 	}
-	both := 0
-	for _, s := range servers {
-		if s.Suffrage == raft.Voter && (string(s.ID) == id || string(s.ID) == m.self) {
-			both++
+	// Raft may replace the membership while the log is read.
+	return m.admission.votes() && pair() && m.membershipCommitted() && pair()
+}
+
+// membershipCommitted reports whether this node knows that the latest membership in its log is committed. The first one counts as
+// committed, because the founders agreed on it.
+func (m *membership) membershipCommitted() bool {
+	for i, last := max(m.history.committed(), 1)+1, m.raft.LastIndex(); i <= last; i++ {
+		var entry raft.Log
+		if m.history.logs.GetLog(i, &entry) != nil || entry.Type == raft.LogConfiguration {
+			return false
 		}
 	}
-	return both == 2
+	return true
 }
 
 // removeVote removes the vote of a member with an empty disk before it may catch up, so that nothing depends any more on what it

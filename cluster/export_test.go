@@ -102,3 +102,6 @@ func (n *Node) Origin() (cluster, recovery string) {
 	id := n.admission.now()
 	return id.Cluster, id.Recovery
 }
+
+// Votes reports whether the state of this node's disk allows it to vote.
+func (n *Node) Votes() bool { return n.admission.votes() }

@@ -187,7 +187,8 @@ func (n *Node) openHistory(recovered bool) error {
 		return fmt.Errorf("this node stopped itself earlier and must not go on with its data: %s", why)
 	}
 	n.history = &history{state: n.cfg.State, logs: n.stores.Log, stop: n.stopForGood}
-	n.disks.history, n.leading.history, n.admission.inspect = n.history, n.history, n.history.repeated
+	n.disks.history, n.leading.history, n.membership.history = n.history, n.history, n.history
+	n.admission.inspect = n.history.repeated
 	noted, err := n.stores.LoadProgress()
 	if err != nil {
 		return err

@@ -5,8 +5,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
@@ -120,5 +123,66 @@ func TestALostLogIsAnEmptiedDisk(t *testing.T) {
 	}
 	if !log.has("this node has caught up") {
 		t.Error("it was a full member before it had caught up")
+	}
+}
+
+// membershipHook is a log that calls a function once, before it stores the next membership.
+type membershipHook struct {
+	raft.LogStore
+	next *atomic.Pointer[func()]
+}
+
+func (l membershipHook) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
+
+func (l membershipHook) StoreLogs(entries []*raft.Log) error {
+	for _, e := range entries {
+		if e.Type != raft.LogConfiguration {
+			continue
+		}
+		if hook := l.next.Swap(nil); hook != nil {
+			(*hook)()
+		}
+	}
+	return l.LogStore.StoreLogs(entries)
+}
+
+// TestS1_AnUncommittedPairAdmitsNoEmptyDisk: a leader fails while it removes the third member. Its log says that it is one of two,
+// but the other two have gone on without it. So it must not admit one of them with an empty disk, which would elect it.
+func TestS1_AnUncommittedPairAdmitsNoEmptyDisk(t *testing.T) {
+	t.Parallel()
+	var next atomic.Pointer[func()]
+	var log bytesLog
+	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		cfg.WrapLogStore = func(inner raft.LogStore) raft.LogStore { return membershipHook{inner, &next} }
+	}})
+	awaitLevel(c)
+	waitOrigins(c)
+	var old *cluster.Node
+	c.Wait("a removal that only the leader stores", func() bool {
+		leader := c.WaitLeader()
+		next.Store(new(func() { c.Isolate(leader.ID()) }))
+		_ = leader.RemovePeer(within(t, 10*time.Second), others(c, leader.ID())[1])
+		old = leader
+		return next.Swap(nil) == nil
+	})
+	rest := others(c, old.ID())
+	emptied, third := rest[0], rest[1]
+	c.Stop(old.ID())
+	for _, id := range rest {
+		c.Network.Break(old.ID(), id)
+	}
+	mustPut(t, c.WaitLeaderOtherThan(old.ID()), "p", "acknowledged")
+	c.Kill(emptied)
+	c.Wipe(emptied)
+	c.Heal()
+	c.Isolate(third)
+	c.Restart(old.ID())
+	c.Restart(emptied)
+	c.Wait("the emptied node to be refused or admitted", func() bool {
+		return log.has("start the members that are down") || c.Node(emptied).Votes()
+	})
+	if c.Node(emptied).Votes() {
+		t.Fatalf("%s was admitted by %s, which lacks an acknowledged write", emptied, old.ID())
 	}
 }
