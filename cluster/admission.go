@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"crypto/rand"
 	"errors"
 	"io"
 	"sync"
@@ -60,21 +59,23 @@ func (a *admission) open(store disk.IdentityStore, node string, empty, renewed b
 	if !found || empty && id.Status == disk.StatusMember {
 		id = disk.NewIdentity(node) // without raft's data, the rest of a directory counts as empty
 	}
-	if !empty && (renewed || id.Status != disk.StatusJoining && id.Status != disk.StatusSetBack) {
-		id.Status, id.CatchUpTo = disk.StatusMember, 0
-	}
-	if renewed {
-		id.Stopped = ""
+	switch {
+	case renewed:
+		id.Status, id.Stopped = disk.StatusMember, ""
+	case id.Status == disk.StatusJoining: // this may be an image of a node that has become a voter since
+		id.Status = disk.StatusSetBack
+	case !empty && id.Status != disk.StatusSetBack:
+		id.Status = disk.StatusMember
 	}
 	if id.Status != disk.StatusMember || renewed {
 		close(a.judged)
 	}
-	if id.CountID == "" {
-		id.CountID, id.Starts = rand.Text(), 0
+	id.Node, id.CatchUpTo, a.store = node, 0, store
+	if id.CountID == "" || renewed {
+		id.NewCount()
 	}
-	id.Node, a.store = node, store
 	started := id
-	started.Starts, started.StartID = id.Starts+1, rand.Text()
+	started.CountStart()
 	err = a.set(started)
 	if errors.Is(err, syscall.ENOSPC) && !empty && id.Status == disk.StatusMember {
 		a.hold(id) // raft's data says the same, and without space the node acknowledges nothing that could be lost
@@ -90,6 +91,10 @@ func (a *admission) become(s disk.Status, since uint64) error {
 	id := a.now()
 	if id.Status == disk.StatusMember || s == disk.StatusBootstrap && id.Status != disk.StatusEmpty {
 		return nil
+	}
+	if id.Status == disk.StatusSetBack {
+		id.NewCount()
+		id.CountStart()
 	}
 	id.Status, id.CatchUpTo = s, since
 	return a.set(id)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/disk"
 )
 
 // TestS1_ADiskThatWasSetBackDoesNotVote: a disk was set back to an older image. Together with the third node, which was away, its
@@ -190,5 +191,67 @@ func TestTheIndexOfAMembership(t *testing.T) {
 	c.WaitApplied()
 	if got := index(c.Node("n1")); got < now {
 		t.Errorf("after a restart: the membership has index %d, want at least %d", got, now)
+	}
+}
+
+// TestADiskThatWasAdmittedAgainIsTrusted: the others accept the reports of a disk that was set back and has caught up, although it
+// was started fewer times than they had seen. So it votes at its next start, when the third node is down.
+func TestADiskThatWasAdmittedAgainIsTrusted(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
+	awaitLevel(c)
+	waitOrigins(c)
+	keeper := c.WaitLeader().ID()
+	restored, third := others(c, keeper)[0], others(c, keeper)[1]
+	dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
+	c.Stop(restored)
+	image(t, dir, kept)
+	for range 3 {
+		c.Stop(restored)
+		c.Restart(restored)
+	}
+	seen := func(starts uint64) func() bool {
+		return func() bool {
+			return c.Node(keeper).SeenStarts(restored) == starts && c.Node(third).SeenStarts(restored) == starts
+		}
+	}
+	c.Wait("the others to know of its fourth start", seen(4))
+	c.Stop(restored)
+	image(t, kept, dir)
+	c.Restart(restored)
+	c.Wait("the others to know of its new count", seen(1))
+	c.Wait("three voters", func() bool { return voters(t, c.WaitLeader()) == 3 })
+	c.WaitApplied()
+
+	c.Stop(third)
+	c.Stop(restored)
+	c.Restart(restored)
+	c.Wait("a write by the two", func() bool { return put(within(t, time.Second), c.WaitLeader(), "p", "text") == nil })
+}
+
+// TestS1_AnImageOfAJoiningNodeIsAdmittedAgain: an image was taken while a node caught up. The node may have become a voter since,
+// so what the leader allowed it then does not hold when the image is started.
+func TestS1_AnImageOfAJoiningNodeIsAdmittedAgain(t *testing.T) {
+	t.Parallel()
+	var log bytesLog
+	stores := map[string]*disk.Stores{}
+	c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+		cfg.Log, stores[cfg.NodeID] = slog.New(slog.NewTextHandler(&log, nil)), cfg.Stores
+	}})
+	awaitLevel(c)
+	waitOrigins(c)
+	id := others(c, c.WaitLeader().ID())[0]
+	c.Stop(id)
+	identity, _, err := stores[id].Identity.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	identity.Status, identity.CatchUpTo = disk.StatusJoining, 2
+	if err := stores[id].Identity.Save(identity); err != nil {
+		t.Fatal(err)
+	}
+	c.Wait("the node to vote", c.Restart(id).Votes)
+	if !log.has("its vote is taken away", id) {
+		t.Error("it votes, and no leader has admitted it")
 	}
 }

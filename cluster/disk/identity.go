@@ -52,13 +52,20 @@ func (id Identity) MustRejoin() bool {
 
 // starts records the node's starts, and why it stopped for good.
 type starts struct {
-	// CountID identifies the count of starts, and is random. Both are lost if the node is rolled back to an older build.
+	// CountID identifies the count of starts, and is random. A new count begins when the disk is admitted or recovered, and after
+	// a roll-back to a build that does not count.
 	CountID string `json:"count,omitempty"`
 	Starts  uint64 `json:"starts,omitempty"`
 	StartID string `json:"run,omitempty"` // of the last start; random, to distinguish two disks made from one image
 	// Stopped is the reason why the node must not continue with this data; "": it may.
 	Stopped string `json:"stopped,omitempty"`
 }
+
+// NewCount begins a new count of starts. What others saw of the earlier starts does not apply to it.
+func (s *starts) NewCount() { s.CountID, s.Starts = rand.Text(), 0 }
+
+// CountStart adds a start.
+func (s *starts) CountStart() { s.Starts, s.StartID = s.Starts+1, rand.Text() }
 
 // Origin identifies the cluster to which the data of a disk belongs.
 type Origin struct {

@@ -111,8 +111,9 @@ type Report struct {
 	Index   uint64 `json:"index"` // of the last entry that is both stored and committed
 }
 
-// Behind reports whether a disk has lost something since it was seen.
+// Behind reports whether a disk has lost something since it was seen. Starts and terms are compared within one count only: a new
+// count begins when the cluster has accepted the loss.
 func (d Report) Behind(seen Report) bool {
-	again := d.CountID == seen.CountID && (d.Starts < seen.Starts || d.Starts == seen.Starts && d.StartID != seen.StartID)
-	return d.Term < seen.Term || d.Index < seen.Index || again
+	earlierStart := d.Starts < seen.Starts || d.Starts == seen.Starts && d.StartID != seen.StartID
+	return d.Index < seen.Index || d.CountID == seen.CountID && (earlierStart || d.Term < seen.Term)
 }
