@@ -32,6 +32,8 @@ type admission struct {
 	asked    chan struct{} // cap 1: receives a value when another leader or candidate has sent a request that was refused
 	// inspect returns an error if a leader sends entries of another history.
 	inspect func([]*raft.Log) error
+	// prepare may change a request before raft gets it.
+	prepare func(request any)
 
 	change serial // serializes writes of the identity; guards store
 	store  disk.IdentityStore
@@ -44,7 +46,7 @@ type admission struct {
 
 func newAdmission() *admission {
 	return &admission{admitted: make(chan struct{}), judged: make(chan struct{}), asked: make(chan struct{}, 1),
-		inspect: func([]*raft.Log) error { return nil }}
+		inspect: func([]*raft.Log) error { return nil }, prepare: func(any) {}}
 }
 
 // open reads the disk's identity, or creates one. empty means that the disk has no raft data. renewed means that an operator has
@@ -211,7 +213,8 @@ func (a *admission) refuse(rpc raft.RPC) bool {
 		why = errStarting
 	} else if id := a.now(); id.Stopped != "" {
 		why = errors.New(id.Stopped)
-	} else if from, ok := rpc.Command.(raft.WithRPCHeader); ok {
+	}
+	if from, ok := rpc.Command.(raft.WithRPCHeader); ok {
 		a.noteAsker(from.GetRPCHeader())
 	}
 	refuseRPC(rpc, why)
@@ -257,6 +260,7 @@ func (a *admission) pass(from <-chan raft.RPC, done <-chan struct{}) <-chan raft
 						continue
 					}
 				}
+				a.prepare(rpc.Command)
 				select {
 				case to <- rpc:
 				case <-done:

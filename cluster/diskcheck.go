@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,7 +20,8 @@ import (
 // acknowledged since. The other members cannot see the difference, and the node could help to elect a leader that lacks entries
 // which both had acknowledged. So members record how far they saw each other's disks. A node that starts asks them, and does not
 // vote or acknowledge anything until one of them has answered. If its disk is behind what they saw, it has to be admitted again,
-// like a node with an empty disk.
+// like a node with an empty disk. The one that answers may itself have been down since before the image was made: then no running
+// node knows of the loss, and the node that has the lost entries stops when it returns (history.go).
 
 const (
 	// disksInterval is how often the leader checks the members' disks, and sends the results to all members.
@@ -61,17 +63,12 @@ func (s *seenDisks) all() map[string]disk.Report {
 	return maps.Clone(s.disks)
 }
 
-// keep removes all reports except those of the given members.
+// keep removes all reports except those of the given members. Without members, which a node does not know at first, it keeps all.
 func (s *seenDisks) keep(servers []raft.Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.disks, func(id string, _ disk.Report) bool {
-		for _, server := range servers {
-			if string(server.ID) == id {
-				return false
-			}
-		}
-		return true
+		return len(servers) > 0 && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id })
 	})
 }
 
@@ -128,54 +125,52 @@ func (d *diskCheck) start(committed uint64) (lost bool, err error) {
 	return committed > last, nil
 }
 
-// ask asks the other voters what they know about this node's disk, and decides whether the node may continue as a member. The
-// leader's answer also has its leaderships, which show whether the cluster has lost what this node had applied.
+// ask asks other nodes what they know about this node's disk, and decides whether the node may continue as a member. It asks the
+// voters that it knows, and any node that sends it raft's requests: the voters may all have been replaced while it was down.
 func (d *diskCheck) ask(ctx context.Context) {
-	others := d.otherVoters()
+	if d.admission.isJudged() {
+		return
+	}
 	asking, enough := context.WithCancel(ctx)
-	defer enough()
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	defer enough()
-	answers := make(chan struct{}, len(others))
-	for _, s := range others {
-		asked.Go(func() { d.askOther(asking, s, answers) })
+	voters := d.otherVoters()
+	answers := make(chan string, len(voters)+1)
+	silent := make(map[string]bool)
+	for _, s := range voters {
+		silent[string(s.ID)] = true
+		asked.Go(func() { d.askUntilAnswered(asking, func() raft.Server { return s }, answers) })
 	}
+	asked.Go(func() { d.askUntilAnswered(asking, d.caller, answers) })
 	var limit <-chan time.Time
-	for range others {
+	for len(silent) > 0 {
 		select {
-		case <-answers:
+		case id := <-answers:
+			delete(silent, id)
 			if limit == nil {
 				limit = time.After(askedLimit)
 			}
-			continue
 		case <-limit:
-		case <-d.admission.judged: // by the leader's report
+			clear(silent)
 		case <-ctx.Done():
 			return
 		}
-		break
 	}
 	d.judge()
 }
 
-// askOther asks a member what it knows about this node's disk, until it answers, and compares the histories.
-func (d *diskCheck) askOther(ctx context.Context, s raft.Server, answers chan<- struct{}) {
-	question, err := json.Marshal(memberQuestion{Leaderships: true})
-	if err != nil {
-		d.fatal(err)
-		return
-	}
+// caller returns the last node whose request was refused, the zero value if there is none.
+func (d *diskCheck) caller() raft.Server {
+	by := d.admission.askedBy()
+	return raft.Server{ID: raft.ServerID(by.ID), Address: raft.ServerAddress(by.Addr)}
+}
+
+// askUntilAnswered asks the node that whom returns, again and again, and sends the ID of the one that has answered.
+func (d *diskCheck) askUntilAnswered(ctx context.Context, whom func() raft.Server, answers chan<- string) {
 	for ctx.Err() == nil {
-		report, err := d.status.ask(ctx, s, question)
-		if lease.CodeOf(err) == lease.Unsupported {
-			answers <- struct{}{} // an earlier release, which does not know this request
-			return
-		}
-		if err == nil {
-			d.seen.add(report.Seen)
-			d.history.compare(report.Leaderships, report.Applied)
-			answers <- struct{}{}
+		if s := whom(); s.ID != "" && string(s.ID) != d.self && d.askOne(ctx, s) {
+			answers <- string(s.ID)
 			return
 		}
 		select {
@@ -185,11 +180,31 @@ func (d *diskCheck) askOther(ctx context.Context, s raft.Server, answers chan<- 
 	}
 }
 
-// judge decides once, by what the others know, whether this node's disk was set back.
+// askOne asks a node about this node's disk, and reports whether the answer counts. A leader's answer also has its leaderships,
+// which show whether the cluster has lost what this node had applied.
+func (d *diskCheck) askOne(ctx context.Context, s raft.Server) bool {
+	question, err := json.Marshal(memberQuestion{Leaderships: true})
+	if err != nil {
+		d.fatal(err)
+		return false
+	}
+	report, err := d.status.ask(ctx, s, question)
+	if err != nil {
+		return lease.CodeOf(err) == lease.Unsupported // an earlier release, which does not know this request
+	}
+	if !d.isMember(report.ID) && report.LastIndex <= d.history.before {
+		return false // it did not join later: it was removed, and has missed that
+	}
+	d.seen.add(report.Seen)
+	d.history.compare(report.Leaderships, report.Applied)
+	return true
+}
+
+// judge decides, by what the others know, whether this node's disk was set back.
 func (d *diskCheck) judge() {
 	seen := d.seen.of(d.self)
 	back := d.started.Behind(seen)
-	if back && !d.admission.isJudged() {
+	if back {
 		d.log.Error("this node's disk is older than what the others saw of it: it does not vote until it has caught up",
 			"index", d.started.Index, "seen_index", seen.Index, "term", d.started.Term, "seen_term", seen.Term,
 			"start", d.started.Starts, "seen_start", seen.Starts)
@@ -206,9 +221,7 @@ func (d *diskCheck) run(ctx context.Context) error {
 	for {
 		servers := d.servers()
 		d.seen.add(map[string]disk.Report{d.self: d.report()})
-		if len(servers) > 0 {
-			d.seen.keep(servers)
-		}
+		d.seen.keep(servers)
 		body, err := json.Marshal(memberQuestion{Seen: d.seen.all(), Last: d.status.lastOf(servers)})
 		if err != nil {
 			return err

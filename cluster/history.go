@@ -188,7 +188,7 @@ func (n *Node) openHistory(recovered bool) error {
 	}
 	n.history = &history{state: n.cfg.State, logs: n.stores.Log, stop: n.stopForGood}
 	n.disks.history, n.leading.history, n.membership.history = n.history, n.history, n.history
-	n.admission.inspect = n.history.repeated
+	n.admission.inspect, n.admission.prepare = n.history.repeated, n.allowNewCandidate
 	noted, err := n.stores.LoadProgress()
 	if err != nil {
 		return err

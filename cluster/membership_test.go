@@ -162,8 +162,8 @@ func (g *gossipers) start(i, expect int) *cluster.Node {
 		GossipBind: g.seeds[i], GossipKeys: [][]byte{g.key}, RetryJoin: g.seeds, BootstrapExpect: expect,
 		APIAddr: "http://" + id + ".test", Version: "test",
 		HeartbeatTimeout: time.Second, Stabilization: 300 * time.Millisecond,
-		ReconcileInterval: time.Second,
-		Now:               time.Now, Log: clustertest.Logger(g.t), State: fsm.New(),
+		ReconcileInterval: time.Second, PeerKeys: clustertest.PeerKeys,
+		Now: time.Now, Log: clustertest.Logger(g.t), State: fsm.New(),
 	}
 	if g.configure != nil {
 		g.configure(&cfg)
@@ -264,7 +264,7 @@ func TestASecondNodeWithOneIDIsRefused(t *testing.T) {
 			c.Wait("its record", func() bool { return leader.APIAddr(first.ID()) != "" })
 			stopped := make(chan error, 1)
 			second, err := cluster.Open(cluster.Config{
-				NodeID: first.ID(), PeerBind: "127.0.0.1:0", AskPeers: []string{leader.PeerAddr()},
+				NodeID: first.ID(), PeerBind: "127.0.0.1:0", AskPeers: []string{leader.PeerAddr()}, PeerKeys: clustertest.PeerKeys,
 				APIAddr: "http://second.test", Version: "test", FeatureLevel: fsm.FeatureLevel, Network: c.Network.Of("second"),
 				Now: time.Now, Log: clustertest.Logger(t), State: fsm.New(), Fatal: func(err error) { stopped <- err },
 			})

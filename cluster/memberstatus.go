@@ -243,22 +243,20 @@ func (s *memberStatus) ask(ctx context.Context, server raft.Server, question []b
 	return report, err
 }
 
-// processQuestion uses what a leader has sent with its request, and returns the request. It returns the zero value for requests
-// that are empty or not from a member.
+// processQuestion uses what a leader has sent with its request, and returns the request. What a node sends that is no member is
+// ignored.
 func (s *memberStatus) processQuestion(ctx context.Context, body []byte) (question memberQuestion) {
 	if len(body) == 0 || json.Unmarshal(body, &question) != nil {
 		return memberQuestion{}
 	}
-	if caller, known := peer.Caller(ctx); known {
-		if _, member := s.server(caller); !member {
-			return memberQuestion{}
-		}
+	if caller, known := peer.Caller(ctx); known && !s.isMember(caller) {
+		return memberQuestion{}
 	}
 	s.states.checkAgainst(question.State)
 	s.last.merge(question.Last, s.now())
 	if question.Seen != nil {
+		s.disks.seen.keep(s.servers())
 		s.disks.seen.add(question.Seen)
-		s.disks.judge()
 	}
 	return question
 }

@@ -28,9 +28,6 @@ func TestNewAddressesForAllAtOnce(t *testing.T) {
 			gossip := func(cfg *cluster.Config) {
 				cfg.GossipBind, cfg.GossipKeys = seeds[cfg.NodeID], [][]byte{key}
 				cfg.RetryJoin = []string{seeds["n1"], seeds["n2"], seeds["n3"]}
-				if cfg.Credentials == nil {
-					cfg.PeerKeys = func() ([][]byte, error) { return [][]byte{[]byte("the key of the cluster")}, nil }
-				}
 			}
 			var c *clustertest.Cluster
 			if name == "certificates" {

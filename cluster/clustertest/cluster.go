@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,7 +21,11 @@ import (
 // on a machine with few processors, where elections take several attempts.
 const Patience = time.Minute
 
-// Options configure the nodes. The zero value gives nodes in memory with time-outs short enough for tests.
+// PeerKeys returns the key by which the nodes prove to each other who they are, as servers without certificates do.
+func PeerKeys() ([][]byte, error) { return [][]byte{[]byte("the key of the cluster")}, nil }
+
+// Options configure the nodes. The zero value gives nodes that are configured as servers are, but keep their data in memory and
+// have time-outs that suit tests.
 type Options struct {
 	// Disk keeps the nodes' data on disk, as a server does. Otherwise it is kept in memory as long as the Cluster, so that a
 	// stopped node still finds it.
@@ -92,6 +97,7 @@ func (c *Cluster) config(id string) cluster.Config {
 		Log:               Logger(c.t),
 		State:             fsm.New(),
 		Network:           c.Network.Of(id),
+		PeerKeys:          PeerKeys,
 		Fatal:             func(err error) { c.noteFatal(id, err) },
 	}
 	for _, other := range c.ids {
@@ -163,10 +169,7 @@ func (c *Cluster) Join() *cluster.Node {
 // Rejoined restarts a node that was started by Join.
 func (c *Cluster) Rejoined(id string) *cluster.Node {
 	c.t.Helper()
-	var known []string
-	for _, other := range c.ids {
-		known = append(known, c.addrs[other])
-	}
+	known := slices.Sorted(maps.Values(c.addrs))
 	c.mu.Lock()
 	cfg := c.config(id)
 	delete(c.fatal, id)
