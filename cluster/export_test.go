@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cluster/peer"
+	"github.com/leasehold/leasehold/fsm"
 )
 
 // Confirm is confirm, for tests that ask on behalf of a leader of another term.
@@ -105,3 +106,10 @@ func (n *Node) Origin() (cluster, recovery string) {
 
 // Votes reports whether the state of this node's disk allows it to vote.
 func (n *Node) Votes() bool { return n.admission.votes() }
+
+// AskLeaderships asks a member for the leaderships in its state, as a starting node does.
+func (n *Node) AskLeaderships(ctx context.Context, id string) ([]fsm.Leadership, error) {
+	s, _ := n.server(id)
+	report, err := n.status.ask(ctx, s, []byte(`{"leaderships":true}`))
+	return report.Leaderships, err
+}

@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
 )
 
 // image copies a stopped node's directory, or restores the copy.
@@ -235,4 +237,21 @@ func checkStopped(t *testing.T, c *clustertest.Cluster, id string) {
 	if want := "must not go on with its data"; !strings.Contains(err.Error(), want) {
 		t.Errorf("got %q, want %q in it", err, want)
 	}
+}
+
+// TestAStartingNodeGetsAllLeaderships: it compares them with its own history before it votes, however many the state has.
+func TestAStartingNodeGetsAllLeaderships(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 2, clustertest.Options{})
+	awaitLevel(c)
+	var cmds []fsm.Command
+	for i := range uint64(fsm.KeptLeaderships) {
+		cmds = append(cmds, &command.Leadership{Term: 1000 + i, First: 1e9 + i, Appended: 1e18})
+	}
+	c.Wait("all leaderships in the leader's answer", func() bool {
+		leader := c.WaitLeader()
+		leader.ProposeAll(within(t, 5*time.Second), cmds)
+		got, _ := c.Node(others(c, leader.ID())[0]).AskLeaderships(within(t, 5*time.Second), leader.ID())
+		return len(got) == fsm.KeptLeaderships
+	})
 }

@@ -29,6 +29,9 @@ func NewClient(dial func(context.Context, Addr, byte) (net.Conn, error), now fun
 // Call makes a call to a node. If the connection breaks before any part of the call was sent, it tries once more. An error with
 // lease.Unavailable means that there was no answer.
 func (c *Client) Call(ctx context.Context, to Addr, v Verb, body []byte) ([]byte, error) {
+	if err := checkSize(body); err != nil {
+		return nil, err
+	}
 	begun := c.now()
 	for again := false; ; again = true {
 		p, err := c.conn(ctx, to)
@@ -159,7 +162,7 @@ func (p *clientConn) run(to Addr) {
 	close(p.up)
 	in := bufio.NewReader(conn)
 	for {
-		number, outcome, body, err := readFrame(in)
+		number, outcome, body, err := readFrame(in, MaxBody)
 		if err != nil {
 			p.fail(err)
 			return

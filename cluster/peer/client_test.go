@@ -42,7 +42,7 @@ func TestACallIsMadeAgainOnlyIfNothingWasSent(t *testing.T) {
 				go func() { // the other node
 					in := bufio.NewReader(there)
 					for {
-						number, _, body, err := readFrame(in)
+						number, _, body, err := readFrame(in, MaxBody)
 						if err != nil {
 							return
 						}
@@ -118,4 +118,27 @@ func TestAShortCallLeavesItsConnectionToTheNext(t *testing.T) {
 			t.Errorf("%d connections, want that the silent one was given up", dials.Load())
 		}
 	})
+}
+
+// TestAMessageThatIsTooLargeFailsAlone: the caller learns the cause, and the connection goes on serving other calls.
+func TestAMessageThatIsTooLargeFailsAlone(t *testing.T) {
+	double := func(_ context.Context, body []byte) ([]byte, error) { return append(body, body...), nil }
+	s := server{handlers: map[Verb]Handler{VerbMember: {Serve: double}}, now: time.Now}
+	var dials atomic.Int32
+	c := NewClient(func(context.Context, Addr, byte) (net.Conn, error) {
+		dials.Add(1)
+		here, there := net.Pipe()
+		go s.serve(there)
+		return here, nil
+	}, time.Now)
+	defer c.Close()
+	for _, size := range []int{MaxBody + 1, MaxBody/2 + 1} {
+		if _, err := c.Call(t.Context(), Addr{}, VerbMember, make([]byte, size)); lease.CodeOf(err) != lease.TooLarge {
+			t.Errorf("a call of %d bytes: got %v, want %v", size, err, lease.TooLarge)
+		}
+	}
+	answer, err := c.Call(t.Context(), Addr{}, VerbMember, make([]byte, MaxBody/2))
+	if err != nil || len(answer) != MaxBody || dials.Load() != 1 {
+		t.Errorf("got %d bytes, %v, on connection %d; want %d on the first", len(answer), err, dials.Load(), MaxBody)
+	}
 }

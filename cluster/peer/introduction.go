@@ -156,7 +156,7 @@ func (p *Port) introduce(ctx context.Context, conn net.Conn, to Addr, proto byte
 	if err := sendIntroduction(conn, []byte{ProtoCall}, byte(verbIntroduce), introductionMessage{Nonce: nonce}); err != nil {
 		return nil, err
 	}
-	_, outcome, body, err := readFrame(conn)
+	_, outcome, body, err := readFrame(conn, maxIntroduction)
 	switch {
 	case err != nil:
 		return nil, err
@@ -236,7 +236,7 @@ func (p *Port) acceptIntroduction(conn net.Conn, proto byte) (net.Conn, byte, er
 	}
 	conn.SetDeadline(p.cfg.Now().Add(firstByteLimit))
 	defer conn.SetDeadline(time.Time{})
-	number, kind, body, err := readFrame(conn)
+	number, kind, body, err := readFrame(conn, maxIntroduction)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -280,7 +280,7 @@ func (p *Port) answerIntroduction(conn net.Conn, first []byte) (other Identity, 
 	if err := sendIntroduction(conn, nil, outcomeOK, answer); err != nil {
 		return other, err
 	}
-	_, kind, body, err := readFrame(conn)
+	_, kind, body, err := readFrame(conn, maxIntroduction)
 	if err != nil {
 		return other, err
 	}

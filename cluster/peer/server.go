@@ -39,8 +39,12 @@ const (
 )
 
 const (
-	maxFrame      = 64 << 10 // bytes of a frame after its length
-	frameHeader   = 9        // number and verb
+	// MaxBody is the size in bytes of the largest call or answer. The largest that is sent has a leader's leaderships, 130 KiB.
+	MaxBody = 1 << 20
+	// maxIntroduction is the same for a connection whose other end has not proven who it is.
+	maxIntroduction = 64 << 10
+
+	frameHeader   = 9 // number and verb
 	callWriteWait = 2 * time.Second
 	DialLimit     = 2 * time.Second
 	slowCalls     = 64 // calls served at the same time per connection, without the quick ones
@@ -56,13 +60,22 @@ func appendFrame(b []byte, number uint64, kind byte, body []byte) []byte {
 	return append(b, body...)
 }
 
-func readFrame(r io.Reader) (number uint64, kind byte, body []byte, err error) {
+// checkSize returns an error for a body that the other node would not read. Sending it would end the connection, with all its calls.
+func checkSize(body []byte) error {
+	if len(body) > MaxBody {
+		return lease.Errorf(lease.TooLarge, "a message between nodes has %d bytes, and at most %d are possible", len(body), MaxBody)
+	}
+	return nil
+}
+
+// readFrame reads a frame whose body has at most limit bytes.
+func readFrame(r io.Reader, limit uint32) (number uint64, kind byte, body []byte, err error) {
 	var head [4 + frameHeader]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return 0, 0, nil, err
 	}
 	size := binary.BigEndian.Uint32(head[:4])
-	if size < frameHeader || size > maxFrame {
+	if size < frameHeader || size-frameHeader > limit {
 		return 0, 0, nil, fmt.Errorf("frame of %d bytes", size)
 	}
 	if rest := size - frameHeader; rest > 0 {
@@ -102,9 +115,13 @@ func (s *server) serve(conn net.Conn) {
 	}()
 	answer := func(number uint64, result []byte, err error) {
 		outcome := outcomeOK
+		if err == nil {
+			err = checkSize(result)
+		}
 		if err != nil {
 			e := asLeaseError(err)
 			outcome, result = byte(e.Code), []byte(e.Error())
+			result = result[:min(len(result), MaxBody)]
 		}
 		frame := appendFrame(nil, number, outcome, result)
 		mu.Lock()
@@ -116,7 +133,7 @@ func (s *server) serve(conn net.Conn) {
 	}
 	in := bufio.NewReader(conn)
 	for {
-		number, kind, body, err := readFrame(in)
+		number, kind, body, err := readFrame(in, MaxBody)
 		if err != nil {
 			return
 		}

@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/cluster/peer"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// fillLargest gives v the largest value that is expected: numbers with all their digits, texts as long as a host name, all
+// leaderships that a state keeps, and a hundred of everything else, which is members or keys.
+func fillLargest(v reflect.Value) {
+	const members, text = 100, 253
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString(strings.Repeat("x", text))
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.Int, reflect.Int64:
+		v.SetInt(math.MinInt64)
+	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
+		v.SetUint(math.MaxUint64)
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fillLargest(v.Elem())
+	case reflect.Struct:
+		for i := range v.NumField() {
+			fillLargest(v.Field(i))
+		}
+	case reflect.Slice:
+		count := members
+		if v.Type().Elem() == reflect.TypeFor[fsm.Leadership]() {
+			count = fsm.KeptLeaderships
+		}
+		v.Set(reflect.MakeSlice(v.Type(), count, count))
+		for i := range count {
+			fillLargest(v.Index(i))
+		}
+	case reflect.Map:
+		v.Set(reflect.MakeMap(v.Type()))
+		value := reflect.New(v.Type().Elem()).Elem()
+		fillLargest(value)
+		for i := range members {
+			v.SetMapIndex(reflect.ValueOf(fmt.Sprintf("%0*d", text, i)), value)
+		}
+	default:
+		panic("no largest value for " + v.Type().String())
+	}
+}
+
+// TestTheLargestMessagesFitIntoAFrame covers the calls whose size varies, with fields that are added later. It is in the package
+// because the messages are not exported. The other calls carry a few numbers, a list of founders, or at most gossip.MaxKeys keys.
+func TestTheLargestMessagesFitIntoAFrame(t *testing.T) {
+	for _, message := range []any{&memberReport{}, &memberQuestion{}, &joinRequest{}, &joinResponse{}, &peer.Addr{}} {
+		fillLargest(reflect.ValueOf(message).Elem())
+		text, err := json.Marshal(message)
+		if err != nil || len(text) > peer.MaxBody/2 {
+			t.Errorf("%T: got %d bytes, %v; want at most half of %d", message, len(text), err, peer.MaxBody)
+		}
+	}
+}
