@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs all checks: format, vet, static checks, race tests, conformance tests with independent clients on three
 # real nodes, a short failover run. "test.sh fast" stops after the unit tests. A failure does not stop the other
-# checks: the last lines list all failures, and the time of each part.
+# checks: the last lines list the time of each part, all failures, and the file that keeps the output of a failed run.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # The same settings as "make build", so that all steps share one build cache, except the race tests, whose
@@ -9,8 +9,21 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # only debuggers need, which takes less time.
 export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w"
 
-logs=$(mktemp -d)
-trap 'rm -rf "$logs"' EXIT
+# The script runs itself once more, so that all its output also goes to a file. That stays if the run fails or is interrupted.
+if [[ -z ${LEASEHOLD_TEST_LOGS:-} ]]; then
+  logs=$(mktemp -d "${TMPDIR:-/tmp}/leasehold-test.XXXXXX")
+  report() {
+    grep -hE '^ *--- FAIL|^FAIL[[:space:]]+[a-z]|^panic: ' "$logs"/* | awk '!seen[$0]++' | head -n 50 || true
+    echo "The full output of this run is in $logs"
+  }
+  trap report EXIT
+  LEASEHOLD_TEST_LOGS=$logs scripts/test.sh "$@" 2>&1 | tee "$logs/output"
+  trap - EXIT
+  rm -rf "$logs"
+  exit 0
+fi
+logs=$LEASEHOLD_TEST_LOGS
+unset LEASEHOLD_TEST_LOGS
 touch "$logs/.failed" "$logs/.times"
 
 # step NAME COMMAND...: runs one check, and records its time and a failure, in files because it may run beside others.
@@ -111,7 +124,7 @@ calculatingRaces() {
 }
 
 # This test needs a build without the race detector: see cluster/moved_test.go.
-unraced() { go test -count=1 -v -run '^TestNewAddressesForAllAtOnce$' ./cluster | grep -E '^(--- |ok|FAIL|panic)|_test\.go:[0-9]+:'; }
+unraced() { go test -count=1 -run '^TestNewAddressesForAllAtOnce$' ./cluster; }
 
 # These tests measure how long writes and expiries take, so nothing else may run at the same time.
 timed='^(TestGracefulStop|TestFailoverUnderLoad|TestTheDemosLeaseEndsInTime)$'
