@@ -11,7 +11,6 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/cluster/disk"
 )
 
 // TestS1_ADiskThatWasSetBackDoesNotVote: a disk was set back to an older image. Together with the third node, which was away, its
@@ -234,20 +233,15 @@ func TestADiskThatWasAdmittedAgainIsTrusted(t *testing.T) {
 func TestS1_AnImageOfAJoiningNodeIsAdmittedAgain(t *testing.T) {
 	t.Parallel()
 	var log bytesLog
-	stores := map[string]*disk.Stores{}
 	c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-		cfg.Log, stores[cfg.NodeID] = slog.New(slog.NewTextHandler(&log, nil)), cfg.Stores
+		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
 	}})
 	awaitLevel(c)
 	waitOrigins(c)
 	id := others(c, c.WaitLeader().ID())[0]
+	n := c.Node(id)
 	c.Stop(id)
-	identity, _, err := stores[id].Identity.Load()
-	if err != nil {
-		t.Fatal(err)
-	}
-	identity.Status, identity.CatchUpTo = disk.StatusJoining, 2
-	if err := stores[id].Identity.Save(identity); err != nil {
+	if err := n.SaveAsJoining(2); err != nil {
 		t.Fatal(err)
 	}
 	c.Wait("the node to vote", c.Restart(id).Votes)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
@@ -112,4 +113,11 @@ func (n *Node) AskLeaderships(ctx context.Context, id string) ([]fsm.Leadership,
 	s, _ := n.server(id)
 	report, err := n.status.ask(ctx, s, []byte(`{"leaderships":true}`))
 	return report.Leaderships, err
+}
+
+// SaveAsJoining gives the stores of a closed node the identity that they had while the node caught up to an index.
+func (n *Node) SaveAsJoining(index uint64) error {
+	id := n.admission.now()
+	id.Status, id.CatchUpTo = disk.StatusJoining, index
+	return n.stores.Identity.Save(id)
 }

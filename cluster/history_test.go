@@ -255,3 +255,38 @@ func TestAStartingNodeGetsAllLeaderships(t *testing.T) {
 		return len(got) == fsm.KeptLeaderships
 	})
 }
+
+// TestS1_ALossThatNoRunningNodeCanKnow is the limit that docs/reliability.md states. The only node that can say how far a disk was
+// has been down since before the image was made. So the two go on without an acknowledged write. The node that has the write keeps
+// it, and stops when it returns.
+func TestS1_ALossThatNoRunningNodeCanKnow(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
+	awaitLevel(c)
+	waitOrigins(c)
+	keeper, restored, away := "n1", "n2", "n3"
+	dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
+	c.Stop(away)
+	c.Stop(restored)
+	image(t, dir, kept)
+	c.Restart(restored)
+	c.Wait("a write", func() bool { return put(within(t, time.Second), c.WaitLeader(), "p", "acknowledged") == nil })
+	c.WaitApplied()
+	c.Kill(keeper)
+	c.Kill(restored)
+	image(t, kept, dir)
+	c.Restart(away)
+	c.Restart(restored)
+	c.Wait("the two to go on", func() bool { return put(within(t, time.Second), c.WaitLeader(), "q", "text") == nil })
+	mustGet(t, c.WaitLeader(), "p", "")
+
+	c.Restart(keeper)
+	c.Wait("the node with the write to stop", func() bool { return c.Fatal(keeper) != nil })
+	if err := c.Fatal(keeper); !strings.Contains(err.Error(), "nothing was deleted here") {
+		t.Errorf("got %v, want it to say what happened", err)
+	}
+	stopAll(c)
+	checkStopped(t, c, keeper)
+	startAlone(t, c, keeper)
+	mustGet(t, c.WaitLeader(), "p", "acknowledged")
+}

@@ -87,7 +87,7 @@ func TestAShortCallLeavesItsConnectionToTheNext(t *testing.T) {
 			here, there := net.Pipe()
 			go func() {
 				for {
-					number, _, body, err := readFrame(there)
+					number, _, body, err := readFrame(there, MaxBody)
 					if err != nil {
 						return
 					}
