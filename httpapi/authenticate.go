@@ -52,17 +52,11 @@ func (a *authenticator) authenticate(c *call) error {
 	if c.needsNoToken() {
 		return nil
 	}
-	secret := c.bearer()
-	hash, err := a.barrier.HashToken(secret)
-	if err != nil {
-		return err
+	if !c.useTaken { // which may have been the last
+		if err := a.identify(c); err != nil {
+			return err
+		}
 	}
-	var h tokenHolder
-	a.state.Read(func(v *fsm.View) { h.find(v, hash, c.now) })
-	if secret == "" || !h.alive || !tokenparams.Permits(h.token.BoundCIDRs, c.clientAddr()) {
-		return a.failures.count(c, c.tokenRefusal(secret))
-	}
-	c.token, c.tokenNS = h.token, h.namespace
 	if err := c.enterNamespace(); err != nil {
 		return err
 	}
@@ -73,12 +67,31 @@ func (a *authenticator) authenticate(c *call) error {
 			return denied("a wrapping token opens what it wraps, with sys/wrapping/unwrap, and nothing else")
 		}
 		return nil
-	case c.token.NumUses == 0:
+	case c.token.NumUses == 0, c.useTaken:
 		return nil
 	case c.leaderless:
 		return errNoLeader // a use is a write
 	}
 	return a.consumeUse(c)
+}
+
+// identify sets the token of a call, if it is valid.
+func (a *authenticator) identify(c *call) error {
+	secret := c.bearer()
+	hash, err := a.barrier.HashToken(secret)
+	if err != nil {
+		return err
+	}
+	var h tokenHolder
+	a.state.Read(func(v *fsm.View) { h.find(v, hash, c.now) })
+	if secret == "" || !h.alive || !tokenparams.Permits(h.token.BoundCIDRs, c.clientAddr()) {
+		if c.badToken == nil {
+			c.badToken = a.failures.count(c, c.tokenRefusal(secret))
+		}
+		return c.badToken
+	}
+	c.token, c.tokenNS = h.token, h.namespace
+	return nil
 }
 
 // tokenRefusal returns the error for a bearer secret without a valid token. If a wrapping token is used as the caller's own
@@ -151,7 +164,7 @@ func (a *authenticator) consumeUse(c *call) error {
 	if err != nil {
 		return err
 	}
-	c.token = t
+	c.token, c.useTaken = t, true
 	return nil
 }
 

@@ -101,6 +101,9 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 		return response{}, errTooManyBatches
 	}
 
+	if err := h.pipeline.consistency.confirm(c); err != nil {
+		return response{}, err
+	}
 	items := make([]batchItem, len(texts))
 	together := h.lessor.NewBatch(len(texts))
 	var apart []*batchItem
@@ -125,7 +128,6 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 			it.err = err
 		}
 	}
-	h.confirmResults(c, items)
 	return h.encodeResults(c, items, warnings), nil
 }
 
@@ -314,27 +316,5 @@ func (p *pipeline) runItem(c *call) (a response, err error) {
 	if err := p.targetCalls.admit(c); err != nil {
 		return response{}, err
 	}
-	if a, err = p.perform(c); err != nil {
-		err = p.consistency.confirmLeadership(c, err, true)
-	}
-	return a, err
-}
-
-// confirmResults makes sure that this node still leads, if there are results that no log entry proves. Otherwise it replaces them.
-func (h *batchHandlers) confirmResults(c *call, items []batchItem) {
-	unproven := func(it *batchItem) bool {
-		return it.err != nil && dependsOnState(it.err) || it.err == nil && it.call.route.oneLease == client.BatchLookup
-	}
-	lost, asked := error(nil), false
-	for i := range items {
-		if it := &items[i]; unproven(it) {
-			if !asked {
-				lost, asked = h.pipeline.consistency.confirmLeadership(c, nil, false), true
-			}
-			if lost == nil {
-				return
-			}
-			it.answer, it.err = response{}, lost
-		}
-	}
+	return p.perform(c)
 }

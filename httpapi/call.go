@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/policy"
 )
 
@@ -97,6 +98,12 @@ type call struct {
 	leaderless bool
 	// nothingProposed means that the handler used only this leader's state.
 	nothingProposed bool
+	// confirmed means that a majority has confirmed this leader's state since the call began.
+	confirmed bool
+	// useTaken means that the call has consumed its use of a limited-use token.
+	useTaken bool
+	badToken error           // the answer to an invalid token, once the failure is counted
+	writes   replica.Witness // of the handler
 }
 
 // request is what the client sent, and how it arrived.

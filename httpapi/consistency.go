@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"time"
 
@@ -116,7 +115,7 @@ func (cs *consistency) refresh(c *call) error {
 		return err
 	}
 	if ready && cs.node.Ready() && cs.node.Term() == term {
-		c.term = term
+		c.term, c.confirmed = term, true
 	}
 	return nil
 }
@@ -168,37 +167,4 @@ func (cs *consistency) awaitIndex(c *call) error {
 		return nil
 	}
 	return errTooNew
-}
-
-// confirmLeadership returns err, or an error that this node was not the leader. A refusal, or success without a log entry,
-// is only valid if this node is still the leader. acted means that the handler may have written something.
-func (cs *consistency) confirmLeadership(c *call, err error, acted bool) error {
-	if c.term == 0 || c.route != nil && c.route.where != onLeader || !dependsOnState(err) {
-		return err
-	}
-	_, lost := cs.node.ReadIndex(c.ctx)
-	if lost == nil && cs.node.Ready() && cs.node.Term() == c.term {
-		return err
-	}
-	if gone := c.ctx.Err(); gone != nil { // the caller's context, not that of the leadership
-		return gone
-	}
-	if acted {
-		return &lease.Error{Code: lease.Uncertain, Err: errors.Join(err, lost),
-			Message: "this node stopped leading while it served the request: it may have happened, look first"}
-	}
-	return errLostLeadership
-}
-
-// dependsOnState reports whether a result reveals something about the state.
-func dependsOnState(err error) bool {
-	var e *lease.Error
-	if !errors.As(err, &e) {
-		return err == nil
-	}
-	switch e.Code {
-	case lease.Invalid, lease.Denied, lease.NotFound, lease.Unsupported, lease.Conflict, lease.Limited:
-		return true
-	}
-	return false
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -53,6 +54,18 @@ type redirect struct{ location string }
 
 func (r *redirect) Error() string { return "redirect" }
 
+// steps are called in their order until one of them fails.
+type steps []func(*call) error
+
+func (list steps) run(c *call) error {
+	for _, step := range list {
+		if err := step(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // pipeline serves requests. Each one passes through the same steps.
 type pipeline struct {
 	node interface {
@@ -68,7 +81,8 @@ type pipeline struct {
 	metrics  *metrics
 	tracer   *telemetry.Tracer
 
-	steps        []func(*call) error // called in this order until one of them fails
+	arrival, decision steps
+
 	forward      *forwarder
 	locate       *locator
 	consistency  *consistency
@@ -94,7 +108,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		targetCalls:  newTargetCalls(cfg),
 	}
 	p.limits = newRateLimiter(cfg, forward)
-	p.steps = []func(*call) error{
+	p.arrival = steps{
 		(*call).readVerb,
 		locate.readPath,
 		p.limits.admit,
@@ -104,6 +118,8 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		p.limits.admitLogin,
 		newLoginQueue().admit,
 		p.targetCalls.admit,
+	}
+	p.decision = steps{
 		p.consistency.ensure,
 		p.authenticate.authenticate,
 		p.authorize.authorize,
@@ -183,9 +199,16 @@ func (q *request) identify() {
 
 // admit runs the steps and records the request.
 func (p *pipeline) admit(c *call) error {
-	for _, step := range p.steps {
-		if err := step(c); err != nil {
-			return p.consistency.confirmLeadership(c, err, false)
+	if err := p.arrival.run(c); err != nil {
+		return err
+	}
+	if refusal := p.decision.run(c); refusal != nil {
+		outdated, err := p.consistency.recheck(c, refusal)
+		if outdated {
+			refusal = p.decision.run(c)
+		}
+		if err = cmp.Or(err, refusal); err != nil {
+			return err
 		}
 	}
 	return p.audit.recordRequest(c)
@@ -201,7 +224,7 @@ func (p *pipeline) run(c *call) (response, error) {
 		p.authenticate.revokeIfUsedUp(c)
 		return answerHelp(c), nil
 	}
-	a, err := p.handle(c)
+	a, err := p.handleConfirmed(c)
 	if c.leaderless {
 		p.markLeaderless(c, &a)
 	}
@@ -211,10 +234,8 @@ func (p *pipeline) run(c *call) (response, error) {
 	if c.wrapTTL != 0 && (c.op == opList || c.op == opScan) && errors.Is(err, errNoData) {
 		a, err = response{enveloped: true}, nil // a wrapped list is never "not found"
 	}
-	if err != nil || c.nothingProposed {
-		if sure := p.consistency.confirmLeadership(c, err, !c.nothingProposed); sure != nil {
-			return response{}, sure
-		}
+	if err != nil {
+		return response{}, err
 	}
 	if c.wrapTTL != 0 {
 		return p.wrap(c, a)

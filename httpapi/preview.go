@@ -40,6 +40,9 @@ func (p *pipeline) perform(c *call) (response, error) {
 		return c.route.serve(c)
 	}
 	c.nothingProposed = true
+	if err := p.consistency.confirm(c); err != nil {
+		return response{}, err
+	}
 	of, err := c.route.preview(c)
 	if err != nil {
 		return response{}, err

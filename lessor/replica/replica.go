@@ -36,6 +36,7 @@ func (r *Replica) Read(f func(*fsm.View)) { r.State.Read(f) }
 
 // Propose appends a command to the log and returns the result of applying it. The error is a *lease.Error, see Proposer.
 func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
+	tellWitness(ctx)
 	res, err := r.Proposer.Propose(ctx, cmd)
 	if err != nil {
 		return res, lease.AsError(err)
@@ -46,6 +47,7 @@ func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, err
 // ProposeAll appends commands to the log in their order and returns their results, each with its own Err, as from Propose. A
 // Proposer that can put them into few entries does so.
 func (r *Replica) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result {
+	tellWitness(ctx)
 	if p, ok := r.Proposer.(interface {
 		ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result
 	}); ok {

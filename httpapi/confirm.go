@@ -1,0 +1,77 @@
+package httpapi
+
+import (
+	"errors"
+
+	"github.com/leasehold/leasehold/lease"
+)
+
+// A write is served from the leader's state without asking the others, since its log entry proves that the state was current. A
+// refusal has no such entry, and neither has a write with nothing to do. The leader may have been replaced, or may not have applied
+// an entry that a follower already shows. So it confirms its state with a majority, and then decides again (S6).
+
+// confirm returns once this leader's state includes everything that was committed when the call began.
+func (cs *consistency) confirm(c *call) error {
+	if c.confirmed || c.term == 0 {
+		return nil
+	}
+	now, lost := cs.node.ReadIndex(c.ctx)
+	if lost == nil && cs.node.Ready() && cs.node.Term() == c.term {
+		c.confirmed, c.now = true, max(c.now, now)
+		return nil
+	}
+	if gone := c.ctx.Err(); gone != nil { // the caller's context, not that of the leadership
+		return gone
+	}
+	return errLostLeadership
+}
+
+// recheck confirms the state that a result without a log entry is based on. outdated means that the state has changed since.
+func (cs *consistency) recheck(c *call, result error) (outdated bool, err error) {
+	if c.confirmed || c.term == 0 || c.route != nil && c.route.where != onLeader || !dependsOnState(result) {
+		return false, nil
+	}
+	if err := cs.confirm(c); err != nil {
+		return false, err
+	}
+	return cs.state.Applied() != c.locatedAt, nil
+}
+
+// handleConfirmed calls the handler, and confirms its result unless a log entry does.
+func (p *pipeline) handleConfirmed(c *call) (response, error) {
+	c.writes.Context = c.ctx
+	c.ctx = &c.writes
+	a, err := p.handle(c)
+	if err == nil && !c.nothingProposed {
+		return a, nil
+	}
+	switch outdated, lost := p.consistency.recheck(c, err); {
+	case lost == errLostLeadership && !c.nothingProposed:
+		return response{}, &lease.Error{Code: lease.Uncertain, Err: err,
+			Message: "this node stopped leading while it served the request: it may have happened, look first"}
+	case lost != nil:
+		return response{}, lost
+	case outdated && c.repeatable(err):
+		c.fieldReader, c.nothingProposed = nil, false
+		return p.handle(c)
+	}
+	return a, err
+}
+
+// repeatable reports whether the handler has left no trace: in the log, at a target, or in a count of failed logins.
+func (c *call) repeatable(result error) bool {
+	return !c.writes.Proposed() && c.streamed == nil && c.route.access != open && targetMessage(result) == ""
+}
+
+// dependsOnState reports whether a result reveals something about the state.
+func dependsOnState(err error) bool {
+	var e *lease.Error
+	if !errors.As(err, &e) {
+		return err == nil
+	}
+	switch e.Code {
+	case lease.Invalid, lease.Denied, lease.NotFound, lease.Unsupported, lease.Conflict, lease.Limited:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,32 @@
+package replica
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+// Witness is a context that notices when a command is proposed with it, or with a context that is derived from it. Work that has
+// proposed nothing can be repeated.
+type Witness struct {
+	context.Context
+	proposed atomic.Bool
+}
+
+type witnessKey struct{}
+
+// Value implements context.Context.
+func (w *Witness) Value(key any) any {
+	if key == (witnessKey{}) {
+		return w
+	}
+	return w.Context.Value(key)
+}
+
+// Proposed reports whether a command was proposed, whatever became of it.
+func (w *Witness) Proposed() bool { return w.proposed.Load() }
+
+func tellWitness(ctx context.Context) {
+	if w, ok := ctx.Value(witnessKey{}).(*Witness); ok {
+		w.proposed.Store(true)
+	}
+}
