@@ -276,6 +276,18 @@ func IsPermanent(err error) bool {
 	return errors.As(err, &p)
 }
 
+type waitingError struct{ err error }
+
+func (e waitingError) Error() string { return e.err.Error() }
+func (e waitingError) Unwrap() error { return e.err }
+
+// Waiting marks an error of Destroy: the target works, but this object has to wait for something, such as a lock. The call is repeated
+// with the usual pauses for as long as that takes: it neither makes the lease irrevocable nor counts against the target.
+func Waiting(err error) error { return waitingError{err} }
+
+// IsWaiting reports whether err is marked by Waiting.
+func IsWaiting(err error) bool { return errors.As(err, new(waitingError)) }
+
 type staleError struct{ err error }
 
 func (e staleError) Error() string { return e.err.Error() }

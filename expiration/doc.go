@@ -20,6 +20,7 @@
 //     that waits becomes due at once, irrevocable leases too. Only failures of the target count: not permanent errors, not errors
 //     before the call, and not failures of leases that are irrevocable already. The state records whether a breaker is open
 //     (lease.Mount.Down), so that the next leader begins with a probe.
+//   - A lease that only waits at a target that works (backend.Waiting) never becomes irrevocable by that, and opens no breaker.
 //   - No lease of a frozen mount is claimed until the mount is thawed or the freeze ends.
 //   - While the state is held after a restore, nothing at all is ended, swept or claimed (S23).
 //   - Clients have priority: at most one batch of expiries is under way, and the size of all batches is limited.

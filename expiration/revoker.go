@@ -44,7 +44,10 @@ func (r *run) revoke(ctx context.Context, l *lease.Lease, timeout time.Duration)
 		a.finish(ctx)
 		return out
 	}
-	if out.err = err; reached && !backend.IsPermanent(err) && !backend.IsStale(err) {
+	switch out.err = err; {
+	case backend.IsWaiting(err):
+		out.verdict = answers
+	case reached && !backend.IsPermanent(err) && !backend.IsStale(err):
 		out.verdict = fails
 	}
 	a.retryAtOnce = backend.IsStale(err) && a.leap(ctx)
@@ -134,8 +137,10 @@ func (a *attempt) fail(ctx context.Context, cause error) {
 	if a.retryAtOnce {
 		retryAfter = 0
 	}
+	waiting := backend.IsWaiting(cause)
+	a.State.Read(func(v *fsm.View) { waiting = waiting && v.FeatureLevel() >= fsm.LevelOfLockWaits })
 	res, err := a.record(ctx, &command.Fail{Id: a.lease.ID, Claim: a.lease.Ending.Claim, Error: lease.CauseText(cause),
-		RetryAfter: int64(retryAfter), Permanent: backend.IsPermanent(cause) && !a.retryAtOnce})
+		RetryAfter: int64(retryAfter), Permanent: backend.IsPermanent(cause) && !a.retryAtOnce, Waiting: waiting})
 	if err != nil {
 		a.unrecorded(err)
 		return

@@ -207,7 +207,8 @@ func (c *core) removeRevoked(rec *record, kind journal.Kind) {
 }
 
 // applyFail records a failed attempt and when the next one is due. The proposer chooses the pause, because its jitter is random.
-// The mount's settings determine the number of quick attempts.
+// The mount's settings determine the number of quick attempts. An attempt that only had to wait changes no status, and is repeated
+// after its pause even if the lease is irrevocable.
 func (c *core) applyFail(r *Result, m *command.Fail) {
 	rec := c.claimedBy(m.Id, m.Claim)
 	if rec == nil {
@@ -232,7 +233,9 @@ func (c *core) applyFail(r *Result, m *command.Fail) {
 	if mount, ok := c.mounts.Get(l.MountID); ok {
 		quick = mount.Config.WithDefaults().RevokeAttempts
 	}
-	if l.Status == lease.Irrevocable || m.Permanent || e.Attempts >= quick {
+	if m.Waiting && c.level >= LevelOfLockWaits {
+		e.Waits++
+	} else if l.Status == lease.Irrevocable || m.Permanent || e.Attempts-int(e.Waits) >= quick {
 		if l.Status != lease.Irrevocable && !m.Permanent {
 			text = "out of retries: " + text
 		}

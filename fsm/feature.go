@@ -43,6 +43,10 @@ const levelOfEvenPace = 6
 // LevelOfChecksums is the first level at which every member writes and verifies checksums of log entries and of its files.
 const LevelOfChecksums = 7
 
+// LevelOfLockWaits is the first level at which an attempt that only had to wait, for example for a lock, uses up none of a lease's
+// quick attempts.
+const LevelOfLockWaits = 7
+
 // LevelOf returns the feature level that a cluster must have before cmd may be proposed.
 func LevelOf(cmd Command) uint32 {
 	if versioned(cmd) {

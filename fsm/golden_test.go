@@ -164,6 +164,9 @@ func levelSevenWorld(t testing.TB) *world {
 	w := newWorld(t)
 	w.must(&command.SetFeatureLevel{Level: 7})
 	w.target("db/creds/app/1", rootHash, time.Hour)
+	w.target("db/creds/app/waits", rootHash, time.Hour)
+	w.must(&command.Revoke{Ids: []string{"db/creds/app/waits"}, Cause: "revoked"})
+	w.must(&command.Fail{Id: "db/creds/app/waits", Claim: w.claimed("db/creds/app/waits"), Error: "locked", Waiting: true})
 	return w
 }
 

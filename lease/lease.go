@@ -113,6 +113,7 @@ type Ending struct {
 	Since       Time
 	Force       bool     // remove the lease after one attempt, whatever the backend answers
 	Paced       bool     // a job's pace has set NextAttempt; 0 then means that the job is paused
+	Waits       int32    // those of the Attempts that only had to wait, and do not count towards irrevocable
 	Job         uint64   // the revocation job that counts it, 0: none
 	OtherJobs   []uint64 // further jobs that cover and count it
 	Attempts    int      // failed attempts so far

@@ -2202,6 +2202,7 @@ type Fail struct {
 	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	RetryAfter    int64                  `protobuf:"varint,4,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"` // duration until the next attempt, jitter included
 	Permanent     bool                   `protobuf:"varint,5,opt,name=permanent,proto3" json:"permanent,omitempty"`                     // irrevocable at once
+	Waiting       bool                   `protobuf:"varint,6,opt,name=waiting,proto3" json:"waiting,omitempty"`                         // from feature level 7 on: it uses up none of the quick attempts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2267,6 +2268,13 @@ func (x *Fail) GetRetryAfter() int64 {
 func (x *Fail) GetPermanent() bool {
 	if x != nil {
 		return x.Permanent
+	}
+	return false
+}
+
+func (x *Fail) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
 	}
 	return false
 }
@@ -5096,6 +5104,7 @@ type Ending struct {
 	OtherJobs     []uint64               `protobuf:"varint,9,rep,packed,name=other_jobs,json=otherJobs,proto3" json:"other_jobs,omitempty"` // jobs that count it beside job
 	Requester     *Requester             `protobuf:"bytes,10,opt,name=requester,proto3" json:"requester,omitempty"`                         // from feature level 5 on
 	Paced         bool                   `protobuf:"varint,11,opt,name=paced,proto3" json:"paced,omitempty"`                                // a job's pace set next_attempt
+	Waits         int32                  `protobuf:"varint,12,opt,name=waits,proto3" json:"waits,omitempty"`                                // from feature level 7 on: those of the attempts that only had to wait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5205,6 +5214,13 @@ func (x *Ending) GetPaced() bool {
 		return x.Paced
 	}
 	return false
+}
+
+func (x *Ending) GetWaits() int32 {
+	if x != nil {
+		return x.Waits
+	}
+	return 0
 }
 
 // Requester is who requested a lease.
@@ -6929,14 +6945,15 @@ const file_command_proto_rawDesc = "" +
 	"\atimeout\x18\x03 \x01(\x03R\atimeout\".\n" +
 	"\x06Finish\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05claim\x18\x02 \x01(\x04R\x05claim\"\x81\x01\n" +
+	"\x05claim\x18\x02 \x01(\x04R\x05claim\"\x9b\x01\n" +
 	"\x04Fail\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05claim\x18\x02 \x01(\x04R\x05claim\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1f\n" +
 	"\vretry_after\x18\x04 \x01(\x03R\n" +
 	"retryAfter\x12\x1c\n" +
-	"\tpermanent\x18\x05 \x01(\bR\tpermanent\"\xa5\x01\n" +
+	"\tpermanent\x18\x05 \x01(\bR\tpermanent\x12\x18\n" +
+	"\awaiting\x18\x06 \x01(\bR\awaiting\"\xa5\x01\n" +
 	"\bSelector\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
@@ -7178,7 +7195,7 @@ const file_command_proto_rawDesc = "" +
 	"\x05since\x18\x03 \x01(\x03R\x05since\x12%\n" +
 	"\x0esnapshot_index\x18\x04 \x01(\x04R\rsnapshotIndex\x12!\n" +
 	"\fsnapshot_now\x18\x05 \x01(\x03R\vsnapshotNow\x12\x18\n" +
-	"\acluster\x18\x06 \x01(\tR\acluster\"\xb8\x02\n" +
+	"\acluster\x18\x06 \x01(\tR\acluster\"\xce\x02\n" +
 	"\x06Ending\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
@@ -7192,7 +7209,8 @@ const file_command_proto_rawDesc = "" +
 	"other_jobs\x18\t \x03(\x04R\totherJobs\x12:\n" +
 	"\trequester\x18\n" +
 	" \x01(\v2\x1c.leasehold.command.RequesterR\trequester\x12\x14\n" +
-	"\x05paced\x18\v \x01(\bR\x05paced\"{\n" +
+	"\x05paced\x18\v \x01(\bR\x05paced\x12\x14\n" +
+	"\x05waits\x18\f \x01(\x05R\x05waits\"{\n" +
 	"\tRequester\x12\x1a\n" +
 	"\baccessor\x18\x01 \x01(\tR\baccessor\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x12\n" +

@@ -1,0 +1,85 @@
+package expiration_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/expiration"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/lease"
+)
+
+// scripted is a backend whose Destroy returns what a function gives for the number of the attempt.
+type scripted struct {
+	*fake.Backend
+	answer func(attempt int) error
+}
+
+func (s scripted) Destroy(_ context.Context, d *backend.Destruction) error {
+	return s.answer(d.Attempt)
+}
+
+var errLocked = backend.Waiting(errors.New("a table is locked"))
+
+// waitingRig runs a leader at a feature level, with one lease that ends at once.
+func waitingRig(t *testing.T, level uint32, answer func(attempt int) error, test func(r *rig, id string)) {
+	bubble(t, func(r *rig) {
+		r.must(&command.SetFeatureLevel{Level: level})
+		r.target("a/creds/1", time.Second)
+		defer r.lead(2, func(cfg *expiration.Config) { cfg.Backends = backend.NewRegistry(scripted{r.backend, answer}) })()
+		test(r, "a/creds/1")
+	})
+}
+
+// However long a lease waits, it keeps all its quick attempts for real failures, and its target does not count as down.
+func TestWaitingMakesNoLeaseIrrevocable(t *testing.T) {
+	var failures atomic.Int32
+	var unlocked atomic.Bool
+	answer := func(int) error {
+		if !unlocked.Load() {
+			return errLocked
+		}
+		failures.Add(1)
+		return errors.New("down")
+	}
+	waitingRig(t, fsm.LevelOfLockWaits, answer, func(r *rig, id string) {
+		time.Sleep(3 * time.Hour)
+		if l := r.lease(id); l.Status != lease.Revoking || l.Ending.Attempts < 30 || l.Ending.Error != "a table is locked" {
+			r.t.Errorf("got %s with %+v, want a lease that is tried often and says why it waits", l.Status, l.Ending)
+		}
+		if _, reports := proposed[*command.SetMountHealth](r); len(reports) != 0 {
+			r.t.Errorf("the target was reported: %v", reports)
+		}
+		unlocked.Store(true)
+		for r.lease(id).Status != lease.Irrevocable {
+			time.Sleep(100 * time.Millisecond)
+		}
+		if got := failures.Load(); got != lease.DefaultRevokeAttempts {
+			r.t.Errorf("irrevocable after %d failures, want %d", got, lease.DefaultRevokeAttempts)
+		}
+	})
+}
+
+func TestAnIrrevocableLeaseThatOnlyWaitsIsTriedSoon(t *testing.T) {
+	answers := []error{backend.Permanent(errors.New("no owner")), errLocked, nil}
+	waitingRig(t, fsm.LevelOfLockWaits, func(attempt int) error { return answers[attempt-1] }, func(r *rig, id string) {
+		r.waitGone(id, lease.IrrevocableRetry+10*time.Minute)
+	})
+}
+
+// Members of an earlier level would count the attempt, so the leader does too.
+func TestWaitingCountsBelowItsFeatureLevel(t *testing.T) {
+	waitingRig(t, fsm.LevelOfLockWaits-1, func(int) error { return errLocked }, func(r *rig, id string) {
+		time.Sleep(30 * time.Minute)
+		_, fails := proposed[*command.Fail](r)
+		if l := r.lease(id); l.Status != lease.Irrevocable || fails[0].Waiting {
+			r.t.Errorf("got %s after %v, want irrevocable after a command without the field", l.Status, fails[0])
+		}
+	})
+}
