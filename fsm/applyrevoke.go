@@ -206,6 +206,9 @@ func (c *core) removeRevoked(rec *record, kind journal.Kind) {
 	})
 }
 
+// levelOfIrrevocableEvents is the first level at which the failure that makes a lease irrevocable is an event of its own kind.
+const levelOfIrrevocableEvents = 7
+
 // applyFail records a failed attempt and when the next one is due. The proposer chooses the pause, because its jitter is random.
 // The mount's settings determine the number of quick attempts. An attempt that only had to wait changes no status, and is repeated
 // after its pause even if the lease is irrevocable.
@@ -245,11 +248,11 @@ func (c *core) applyFail(r *Result, m *command.Fail) {
 	e.Error = lease.CutError(text)
 	l.Ending = &e
 	c.failInJobs(&l)
-	c.replace(rec, &l)
-	if l.Status == lease.Irrevocable && rec.Lease.Status != lease.Irrevocable {
-		c.note(journal.Irrevocable, &l)
-	} else {
-		c.note(journal.RevokeFailed, &l)
+	event := journal.RevokeFailed
+	if l.Status == lease.Irrevocable && rec.Lease.Status != lease.Irrevocable && c.level >= levelOfIrrevocableEvents {
+		event = journal.Irrevocable
 	}
+	c.replace(rec, &l)
+	c.note(event, &l)
 	r.Lease = &l
 }

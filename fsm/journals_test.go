@@ -112,3 +112,22 @@ func TestJournalsTellWhatBecameOfLeases(t *testing.T) {
 		t.Error("nobody was woken for the event")
 	}
 }
+
+// TestTheFailureThatMakesALeaseIrrevocableIsToldOnce: members of level 6 record it as any other failure, and the journal is part of
+// the state.
+func TestTheFailureThatMakesALeaseIrrevocableIsToldOnce(t *testing.T) {
+	for level, event := range map[uint32]string{6: "revoke_failed", 7: "irrevocable"} {
+		w := newWorld(t)
+		w.must(&command.SetFeatureLevel{Level: level},
+			&command.TuneMount{Id: targetMnt, Config: fsm.ConfigRecord(lease.MountConfig{RevokeAttempts: 2})})
+		w.target("db/a", rootHash, time.Hour)
+		w.must(&command.Revoke{Ids: []string{"db/a"}, Cause: "revoked"})
+		before := len(records(t, w.s, fsm.Events))
+		for range 3 {
+			w.must(&command.Fail{Id: "db/a", Claim: w.claimed("db/a"), Error: "refused"})
+			w.advance(lease.IrrevocableRetry)
+		}
+		wantTold(t, fmt.Sprint("level ", level), records(t, w.s, fsm.Events)[before:],
+			"revoke_failed db/a revoked", event+" db/a revoked", "revoke_failed db/a revoked")
+	}
+}
