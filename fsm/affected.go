@@ -9,23 +9,13 @@ const countBudget = 1 << 19
 // checkAtMost returns an error if revoking what matches the criteria would end more than limit leases.
 func (c *core) checkAtMost(namespace string, k *lease.Criteria, limit int) *lease.Error {
 	v, ended, looked := &View{c}, 0, 0
-	q := &searching{c: c, Search: Search{Namespace: namespace, Criteria: *k, Now: c.now}}
-	visit := func(l *lease.Lease) bool {
+	c.eachCandidate(namespace, k, func(l *lease.Lease) bool {
 		looked++
 		if l.Namespace == namespace && c.matches(l, k) {
 			ended += v.Affected(l, k, limit-ended+1)
 		}
 		return ended <= limit && looked <= countBudget
-	}
-	if few := q.few(); few != nil {
-		for _, l := range few {
-			if !visit(l) {
-				break
-			}
-		}
-	} else {
-		q.fromPath().each(visit)
-	}
+	})
 	switch {
 	case ended > limit:
 		return lease.Errorf(lease.Conflict, "this would revoke more than %d leases: nothing was revoked", limit)
@@ -34,6 +24,47 @@ func (c *core) checkAtMost(namespace string, k *lease.Criteria, limit int) *leas
 			"name a prefix, a mount or a login too", countBudget)
 	}
 	return nil
+}
+
+// eachCandidate calls fn with leases among which are all living ones that match the criteria, until it returns false. How many they
+// are decides about a command, so it does not use the plan of a search, which is free to differ between nodes.
+func (c *core) eachCandidate(namespace string, k *lease.Criteria, fn func(*lease.Lease) bool) {
+	q := &searching{c: c, Search: Search{Namespace: namespace, Criteria: *k}}
+	if c.level < levelOfExactIndexes {
+		prefix, _ := q.pathWith(c.rolePaths.remembered[roleKey{k.MountID, k.Role}])
+		q.below(prefix)(fn)
+		return
+	}
+	switch byPath := q.fromPath(); {
+	case byPath.count <= countBudget, k.Owner == "" && k.DisplayName == "" && k.Login.Auth == "":
+		byPath.each(fn)
+	case k.Owner != "":
+		c.eachOfOwner(k.Owner, fn)
+	default:
+		more := true
+		c.principals.each(namespace, k.DisplayName, k.Login, func(p *principal) bool {
+			p.after(0).each(func(r *record) bool {
+				// After a snapshot, an ended lease that does not say who requested it may be listed with another principal.
+				if e := r.Lease.Ending; e == nil || e.Requester != nil {
+					more = fn(r.Lease)
+				}
+				return more
+			})
+			return more
+		})
+	}
+}
+
+// eachOfOwner calls fn with the lease of a token and with its secrets that have not ended, until it returns false.
+func (c *core) eachOfOwner(hash string, fn func(*lease.Lease) bool) {
+	t := c.tokenByHash[hash]
+	if t == nil || !fn(c.leases.Get(t.LeaseID).Lease) {
+		return
+	}
+	if o := c.owners[hash]; o != nil {
+		for r := o.first; r != nil && fn(r.Lease); r = r.ownNext {
+		}
+	}
 }
 
 // Affected returns how many living leases end if a lease that matches the criteria is revoked: the lease itself and, if it is that

@@ -105,7 +105,7 @@ type core struct {
 	issued         series // all leases
 	shared         leaseParts
 	principals     principals
-	rolePaths      map[roleKey]string // the path that all leases of a role were requested from, "" if there are several
+	rolePaths      rolePaths
 	owners         map[string]*owned
 	children       childTree
 	irrevocable    ordered.Tree[*lease.Lease]      // by (ExpireTime, ID)
@@ -176,7 +176,7 @@ func newCore(host *State) *core {
 		journals:    newJournals(),
 		quotas:      newQuotas(),
 		principals:  newPrincipals(),
-		rolePaths:   make(map[roleKey]string),
+		rolePaths:   newRolePaths(),
 		searching:   make(map[uint64]lease.Selector),
 		mountPaths:  make(map[string]string),
 		policyAge:   newPolicyAges(),

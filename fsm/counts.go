@@ -61,27 +61,6 @@ func bump[K comparable](m map[K]*Tally, key K, s lease.Status, delta int) {
 	}
 }
 
-// notePath records the path of a role's leases. Searches use it to find them by their IDs.
-func (c *core) notePath(l *lease.Lease) {
-	if l.Role == "" {
-		return
-	}
-	key := roleKey{l.MountID, l.Role}
-	switch path, known := c.rolePaths[key]; {
-	case !known:
-		c.rolePaths[key] = l.Path()
-	case path != l.Path() && path != "":
-		c.rolePaths[key] = ""
-	}
-}
-
-// forgetPath forgets a role without leases. The counts must have been updated before.
-func (c *core) forgetPath(l *lease.Lease) {
-	if key := (roleKey{l.MountID, l.Role}); l.Role != "" && c.counts.roles[key] == nil {
-		delete(c.rolePaths, key)
-	}
-}
-
 func (n *counters) mount(id string) Tally {
 	if t := n.mounts[id]; t != nil {
 		return *t

@@ -40,6 +40,10 @@ const LevelOfJournals = 6
 // suspended leases twice, and jobs of tokens and searches no others.
 const levelOfEvenPace = 6
 
+// levelOfExactIndexes is the first level at which every index that a command consults follows from the state alone. Before, some
+// remembered how the state had come about, which a node that starts from a snapshot cannot know.
+const levelOfExactIndexes = 7
+
 // LevelOfChecksums is the first level at which every member writes and verifies checksums of log entries and of its files.
 const LevelOfChecksums = 7
 

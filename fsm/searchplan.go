@@ -34,8 +34,7 @@ type source struct {
 
 // fromOwner finds the leases of one token. Those that have ended are not in the owner's list.
 func (q *searching) fromOwner() source {
-	t := q.c.tokenByHash[q.Owner]
-	if t == nil {
+	if q.c.tokenByHash[q.Owner] == nil {
 		return source{}
 	}
 	s, ended := source{count: 1}, source{}
@@ -43,18 +42,11 @@ func (q *searching) fromOwner() source {
 		ended = q.amongEnded(func(l *lease.Lease) bool { return l.Owner == q.Owner })
 		s.count += ended.count
 	}
-	o := q.c.owners[q.Owner]
-	if o != nil {
+	if o := q.c.owners[q.Owner]; o != nil {
 		s.count += o.count
 	}
 	s.each = func(fn func(*lease.Lease) bool) {
-		if r := q.c.leases.Get(t.LeaseID); r != nil {
-			fn(r.Lease)
-		}
-		if o != nil {
-			for r := o.first; r != nil && fn(r.Lease); r = r.ownNext {
-			}
-		}
+		q.c.eachOfOwner(q.Owner, fn)
 		if ended.each != nil {
 			ended.each(fn)
 		}
@@ -75,21 +67,23 @@ func (q *searching) amongEnded(quick func(*lease.Lease) bool) source {
 // path returns the longest path below which all results lie, by their prefix, role or mount. ok is false if it is the whole
 // namespace.
 func (q *searching) path() (prefix string, ok bool) {
+	return q.pathWith(q.c.rolePaths.of(roleKey{q.MountID, q.Role}))
+}
+
+// pathWith is path for a role whose leases lie below ofRole.
+func (q *searching) pathWith(ofRole string) (prefix string, ok bool) {
 	prefix = q.Prefix
 	if m, there := q.c.mounts.Get(q.MountID); there && len(m.Path) > len(prefix) && !q.c.isTokenMount(m) {
 		prefix = strings.TrimSuffix(m.Path, "/")
 	}
-	if path := q.c.rolePaths[roleKey{q.MountID, q.Role}]; q.MountID != "" && q.Role != "" && len(path) > len(prefix) {
-		prefix = path
+	if len(ofRole) > len(prefix) {
+		prefix = ofRole
 	}
 	return prefix, prefix != ""
 }
 
 func (q *searching) fromPath() source {
-	prefix, ok := q.path()
-	if !ok {
-		return source{count: q.c.countPrefix(q.Namespace, ""), each: q.below("")}
-	}
+	prefix, _ := q.path()
 	return source{count: q.c.countPrefix(q.Namespace, prefix), each: q.below(prefix)}
 }
 

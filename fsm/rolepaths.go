@@ -1,0 +1,90 @@
+package fsm
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/leasehold/leasehold/fsm/ordered"
+	"github.com/leasehold/leasehold/lease"
+)
+
+// rolePaths counts the leases of each role by the directories of their IDs, so that searches find them without a list of their own.
+type rolePaths struct {
+	directories ordered.Tree[roleDirectory]
+
+	// remembered has the path that all leases of a role were requested from, "" if there have been several since the role last had
+	// none. A node that starts from a snapshot knows less, so it is only kept to decide as members before levelOfExactIndexes do.
+	remembered map[roleKey]string
+}
+
+// roleDirectory is a lease ID up to and with its last slash, with the number of a role's leases there.
+type roleDirectory struct {
+	roleKey
+	path   string
+	leases *int
+}
+
+func newRolePaths() rolePaths {
+	return rolePaths{remembered: make(map[roleKey]string), directories: ordered.NewTree(func(a, b roleDirectory) bool {
+		if a.roleKey != b.roleKey {
+			return cmp.Or(strings.Compare(a.mountID, b.mountID), strings.Compare(a.role, b.role)) < 0
+		}
+		return a.path < b.path
+	})}
+}
+
+func directoryOf(l *lease.Lease) roleDirectory {
+	return roleDirectory{roleKey: roleKey{l.MountID, l.Role}, path: l.ID[:strings.LastIndexByte(l.ID, '/')+1]}
+}
+
+// notePath counts a new lease.
+func (c *core) notePath(l *lease.Lease) {
+	if l.Role == "" {
+		return
+	}
+	paths, at := &c.rolePaths, directoryOf(l)
+	if known, ok := paths.directories.Get(at); ok {
+		*known.leases++
+	} else {
+		at.leases = new(1)
+		paths.directories.Set(at)
+	}
+	if c.level >= levelOfExactIndexes {
+		return
+	}
+	if path, known := paths.remembered[at.roleKey]; !known {
+		paths.remembered[at.roleKey] = l.Path()
+	} else if path != l.Path() {
+		paths.remembered[at.roleKey] = ""
+	}
+}
+
+// forgetPath undoes notePath. The counts of roles must have been updated before.
+func (c *core) forgetPath(l *lease.Lease) {
+	if l.Role == "" {
+		return
+	}
+	at, _ := c.rolePaths.directories.Get(directoryOf(l))
+	if *at.leases--; *at.leases > 0 {
+		return
+	}
+	c.rolePaths.directories.Delete(at)
+	if c.counts.roles[at.roleKey] == nil {
+		delete(c.rolePaths.remembered, at.roleKey)
+	}
+}
+
+// of returns the longest path below which all leases of a role lie, without a slash at its end; "" if there is none.
+func (p *rolePaths) of(role roleKey) string {
+	var first, last roleDirectory
+	p.directories.Ascend(roleDirectory{roleKey: role}, func(d roleDirectory) bool { first = d; return false })
+	if first.roleKey != role {
+		return ""
+	}
+	p.directories.Descend(roleDirectory{roleKey: role, path: "\xff"}, func(d roleDirectory) bool { last = d; return false })
+	common := 0
+	for common < min(len(first.path), len(last.path)) && first.path[common] == last.path[common] {
+		common++
+	}
+	return first.path[:max(0, strings.LastIndexByte(first.path[:common], '/'))]
+}
