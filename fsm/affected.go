@@ -4,7 +4,7 @@ import "github.com/leasehold/leasehold/lease"
 
 // countBudget is the maximum number of leases that a command looks at to count those that it would end, so that it does not hold
 // up others.
-const countBudget = 1 << 19
+var countBudget = 1 << 19
 
 // checkAtMost returns an error if revoking what matches the criteria would end more than limit leases.
 func (c *core) checkAtMost(namespace string, k *lease.Criteria, limit int) *lease.Error {

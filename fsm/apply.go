@@ -9,7 +9,7 @@ import (
 )
 
 // drainLimit is the maximum number of due-index entries that are moved per log entry.
-const drainLimit = 1024
+var drainLimit = 1024
 
 // Apply executes one committed entry and returns a Result per command, in order. An error means that the node must stop: it is
 // too old for the entry, or its state is not the cluster's, so continuing would make its state diverge (S19). Malformed bytes,

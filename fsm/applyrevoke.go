@@ -30,11 +30,13 @@ func (c *core) applyRevoke(r *Result, m *command.Revoke) {
 // MaxRetry is the maximum number of leases in one RetryRevocations command.
 const MaxRetry = 1024
 
+var maxRetry = MaxRetry
+
 // applyRetryRevocations makes leases that are being revoked due for their next attempt. Their failures are not reset, and an
 // irrevocable lease stays irrevocable until an attempt succeeds.
 func (c *core) applyRetryRevocations(r *Result, m *command.RetryRevocations) {
-	if len(m.Ids) > MaxRetry {
-		r.Err = lease.Errorf(lease.Invalid, "%d leases are to be retried at once: name at most %d", len(m.Ids), MaxRetry)
+	if len(m.Ids) > maxRetry {
+		r.Err = lease.Errorf(lease.Invalid, "%d leases are to be retried at once: name at most %d", len(m.Ids), maxRetry)
 		return
 	}
 	limit := 1

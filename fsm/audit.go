@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-const (
+var (
 	// maxAuditDevices is the maximum number of audit devices in a cluster. Every call waits for all of them.
 	maxAuditDevices = 16
 	// maxAuditBytes is the maximum size of a device's path, description and options together.

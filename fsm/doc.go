@@ -13,6 +13,13 @@
 // parent, the indexes of irrevocable leases, of accessors and of entries that expire, and the lists of policies that tokens
 // share.
 //
+// Whatever a command consults must follow from the replicated state alone, not from the way in which it came about: a node that
+// starts from a snapshot does not know that way.
+//
+// # Limits
+//
+// Budgets, step sizes and limits are variables, which only tests change: they shrink them all, so that short histories cross them.
+//
 // # Time
 //
 // An entry carries the leader's log time. The state keeps the highest that it has seen, so time never goes back (S10). Commands

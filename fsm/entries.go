@@ -12,7 +12,7 @@ import (
 
 // entryForgetLimit is the maximum number of entries that a command removes because they have expired or their mount is gone. It
 // is more than one command can add, and small enough not to delay the log.
-const entryForgetLimit = 128
+var entryForgetLimit = 128
 
 // entry is a sealed value of a mount. An expired entry is invisible, whether it has been removed or not.
 type entry struct {

@@ -228,7 +228,7 @@ func (c *core) checkJobs() error {
 }
 
 // EntryForgetLimit is the maximum number of entries that one command may remove.
-const EntryForgetLimit = entryForgetLimit
+var EntryForgetLimit = entryForgetLimit
 
 // EntryCount returns the number of stored entries, including expired ones.
 func (s *State) EntryCount() int {

@@ -11,7 +11,7 @@ import (
 
 // maxFoundJobs is the maximum number of jobs that revoke the results of a search and are still marking leases. Every look at a
 // lease checks them all.
-const maxFoundJobs = 64
+var maxFoundJobs = 64
 
 // applyRevokeFound opens the job that revokes the leases of a search. Like a prefix, it has ended them all with this entry, or
 // none if they are more than the caller expects.
@@ -65,7 +65,7 @@ func (c *core) coveredBySearch(l *lease.Lease) bool {
 }
 
 // lookFactor is how many leases a step of such a job may look at for each that it may end.
-const lookFactor = 16
+var lookFactor = 16
 
 // found looks at the next leases in order of IDs, ends those that match the search, and reports whether there may be more. It
 // skips leases that are being revoked already, and stops at a token, whose descendants are processed first.

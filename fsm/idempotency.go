@@ -7,11 +7,13 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
+// idempotencyKept is how long a key is kept at most.
+const idempotencyKept = 24 * time.Hour
+
 // Limits of the tables of idempotency keys. Keys that are kept for a day were chosen by the client, and new ones are refused when
 // the table is full. Short-lived keys are made by client libraries for their own retries, and the oldest are dropped to make
 // room.
-const (
-	idempotencyKept        = 24 * time.Hour
+var (
 	idempotencyMax         = 100_000 // of each table
 	idempotencyForgetLimit = 8       // removed per command and table: more than one command can add
 )

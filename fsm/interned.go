@@ -9,7 +9,7 @@ type interned[T comparable] struct {
 }
 
 // maxInterned bounds the memory of an interned. Then the values are collected anew, and some equal ones are stored twice.
-const maxInterned = 1 << 13
+var maxInterned = 1 << 13
 
 // of returns the shared value that is equal to v.
 func (in *interned[T]) of(v T) *T {

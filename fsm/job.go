@@ -10,10 +10,12 @@ import (
 )
 
 // keepFinishedJobs is the number of finished jobs that are kept.
-const keepFinishedJobs = 1000
+var keepFinishedJobs = 1000
 
 // MaxSweep is the maximum number of leases and tokens that one Sweep command may end, so that no entry delays the others (S17).
 const MaxSweep = 1024
+
+var maxSweep = MaxSweep
 
 func (c *core) applyOpenJob(r *Result, m *command.OpenJob) {
 	sel := lease.Selector{Kind: lease.SelectorKind(m.Selector.GetKind()), Namespace: m.Selector.GetNamespace(),
@@ -205,7 +207,7 @@ func (c *core) applySweep(r *Result, m *command.Sweep) {
 		r.Err = lease.ErrChanged
 		return
 	}
-	s := sweep{c: c, j: j, budget: min(int(m.Limit), MaxSweep)}
+	s := sweep{c: c, j: j, budget: min(int(m.Limit), maxSweep)}
 	s.run()
 	r.Count, r.Ended = s.ended, s.endedLeases
 	r.Job = j

@@ -8,12 +8,18 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-// The limits of the journals, in bytes. That of the history can be changed.
+// The limit of the history unless it is changed, and the highest that can be set, in bytes.
 const (
-	eventBytes          = 16 << 20
-	renewalBytes        = 4 << 20
 	DefaultHistoryBytes = 64 << 20
 	MaxHistoryBytes     = 1 << 30
+)
+
+// The limits with which the journals begin, and the size of the parts in which they drop records, in bytes.
+var (
+	eventBytes   = 16 << 20
+	renewalBytes = 4 << 20
+	historyBytes = DefaultHistoryBytes
+	chunkBytes   = journal.ChunkSize
 )
 
 // DefaultHistory is how long it is known what became of a lease, unless that is changed.
@@ -31,8 +37,8 @@ type journals struct {
 }
 
 func newJournals() journals {
-	return journals{events: journal.New(eventBytes), renewals: journal.New(renewalBytes), history: journal.New(DefaultHistoryBytes),
-		keep: DefaultHistory, limit: DefaultHistoryBytes}
+	return journals{events: journal.NewChunked(eventBytes, chunkBytes), renewals: journal.NewChunked(renewalBytes, chunkBytes),
+		history: journal.NewChunked(historyBytes, chunkBytes), keep: DefaultHistory, limit: historyBytes}
 }
 
 // all returns the journals by the numbers that they have in snapshots.

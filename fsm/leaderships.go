@@ -15,6 +15,8 @@ import (
 // KeptLeaderships is the number of leaderships that a state keeps, which is enough for years.
 const KeptLeaderships = 1000
 
+var keptLeaderships = KeptLeaderships
+
 // Leadership records where a leadership began in raft's log. If two nodes have different records for the same part of the log,
 // their histories have diverged.
 type Leadership struct {
@@ -27,7 +29,7 @@ func (c *core) applyLeadership(_ *Result, m *command.Leadership) {
 	if n := len(c.leaderships); n > 0 && c.leaderships[n-1].First >= m.First {
 		return // recorded already
 	}
-	kept := c.leaderships[max(0, len(c.leaderships)+1-KeptLeaderships):]
+	kept := c.leaderships[max(0, len(c.leaderships)+1-keptLeaderships):]
 	c.leaderships = append(kept[:len(kept):len(kept)], Leadership{m.Term, m.First, m.Appended, c.index})
 }
 

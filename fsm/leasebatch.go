@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-const (
+var (
 	batchLeases = 1024
 	maxBatches  = 8 // decoded in advance
 )

@@ -93,7 +93,7 @@ func (f *frozenLeases) release() {
 }
 
 // frozenStep is the number of leases that are read while the state is locked.
-const frozenStep = 512
+var frozenStep = 512
 
 // scan calls fn with the leases from (namespace, id) on, while it returns true. The state is not locked during the calls.
 func (f *frozenLeases) scan(namespace, id string, fn func(*lease.Lease) bool) {

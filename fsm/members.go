@@ -9,12 +9,11 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-const (
-	// JoinTokenMaxTTL is the maximum TTL of a join token.
-	JoinTokenMaxTTL = 10 * time.Minute
-	// maxJoinTokens is the maximum number of valid join tokens.
-	maxJoinTokens = 64
-)
+// JoinTokenMaxTTL is the maximum TTL of a join token.
+const JoinTokenMaxTTL = 10 * time.Minute
+
+// maxJoinTokens is the maximum number of valid join tokens.
+var maxJoinTokens = 64
 
 // Autopilot holds the settings for the leader's maintenance of the members. The leader's own defaults apply until Set is true, and for
 // fields that are zero.

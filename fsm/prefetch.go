@@ -13,7 +13,7 @@ import (
 // reads at once. They change nothing, and their results only keep the compiler from removing the loops.
 
 // prefetchStep is the number of leases that are read together, and prefetchFrom the number from which that pays.
-const (
+var (
 	prefetchStep = hashindex.MaxCandidates
 	prefetchFrom = 4
 )
@@ -21,14 +21,14 @@ const (
 // prefetchRenewals prepares for the renewals among the commands of an entry.
 func (c *core) prefetchRenewals(cmds []decoded) {
 	for some := range slices.Chunk(cmds, prefetchStep) {
-		ids := make([]string, 0, prefetchStep)
+		ids := make([]string, 0, hashindex.MaxCandidates)
 		for _, d := range some {
 			if m, ok := d.cmd.(*command.Renew); ok {
 				ids = append(ids, m.Id)
 			}
 		}
 		if len(ids) >= prefetchFrom {
-			prefetchRecords(c.leases.Candidates(make([]*record, 0, prefetchStep), ids))
+			prefetchRecords(c.leases.Candidates(make([]*record, 0, hashindex.MaxCandidates), ids))
 		}
 	}
 }
@@ -38,11 +38,11 @@ func (c *core) prefetchRemovals(leases []*lease.Lease) {
 	if len(leases) < prefetchFrom {
 		return
 	}
-	ids := make([]string, 0, prefetchStep)
+	ids := make([]string, 0, hashindex.MaxCandidates)
 	for _, l := range leases {
 		ids = append(ids, l.ID)
 	}
-	records := c.leases.Candidates(make([]*record, 0, prefetchStep), ids)
+	records := c.leases.Candidates(make([]*record, 0, hashindex.MaxCandidates), ids)
 	prefetchRecords(records)
 	prefetchLists(records)
 }

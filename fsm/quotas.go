@@ -22,6 +22,8 @@ const (
 // MaxQuotas is the maximum number of quotas of both kinds together.
 const MaxQuotas = 100_000
 
+var maxQuotas = MaxQuotas
+
 // Quota is a rule that limits leases or requests at a place: the whole cluster (no namespace, mount or path), a namespace, a mount,
 // a path below it, or the logins with a role. Stored values are immutable.
 type Quota struct {
@@ -207,8 +209,8 @@ func (c *core) checkQuota(q *Quota) *lease.Error {
 		return lease.Errorf(lease.Invalid, "'rate' is invalid")
 	case other != nil && other.Name != q.Name:
 		return lease.Errorf(lease.Invalid, "quota rule with similar properties exists under the name %q", other.Name)
-	case c.quotas.byName.Len() >= MaxQuotas && c.quotas.get(quotaID{q.Kind, q.Name}) == nil:
-		return lease.Errorf(lease.Limited, "there are %d quotas: delete some first", MaxQuotas)
+	case c.quotas.byName.Len() >= maxQuotas && c.quotas.get(quotaID{q.Kind, q.Name}) == nil:
+		return lease.Errorf(lease.Limited, "there are %d quotas: delete some first", maxQuotas)
 	}
 	return nil
 }

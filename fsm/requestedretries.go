@@ -7,7 +7,7 @@ import (
 )
 
 // Limits of the leases for which a retry can be requested while their target is down.
-const (
+var (
 	maxRequestedRetries        = 1024 // leases in all
 	maxRequestedRetriesOfMount = 64   // leases of one mount that were named individually
 )

@@ -7,7 +7,7 @@ import (
 )
 
 // runLength is the maximum number of records in a run.
-const runLength = 127 // with the header that Go adds, they take 1 KiB
+var runLength = 127 // with the header that Go adds, they take 1 KiB
 
 // series keeps records in the order in which their leases were created. Appending and removing a record costs the same however
 // long the series is, and finding a position costs little.

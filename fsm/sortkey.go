@@ -34,7 +34,7 @@ type directories struct {
 	last    uint32
 }
 
-const maxDirectories = 1 << 13
+var maxDirectories = 1 << 13
 
 // abbreviate returns r with its key.
 func (ds *directories) abbreviate(r *record) sortedRecord {

@@ -8,20 +8,21 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-// chunkSize is the number of bytes after which a new chunk begins. A chunk's memory has room for one more record of usual size, so
+// ChunkSize is the number of bytes after which a new chunk begins. A chunk's memory has room for one more record of usual size, so
 // that it need not grow.
 const (
-	chunkSize  = 64 << 10
+	ChunkSize  = 64 << 10
 	usualBytes = 1 << 10
 )
 
 // Journal is a bounded sequence of records. The zero value has no limit and is not ready for use; see New.
 type Journal struct {
-	limit  int // bytes of all chunks
-	chunks []*chunk
-	bytes  int
-	next   uint64 // number of the next record
-	enc    encoder
+	limit     int // bytes of all chunks
+	chunkSize int
+	chunks    []*chunk
+	bytes     int
+	next      uint64 // number of the next record
+	enc       encoder
 }
 
 // chunk is a part of a journal. Its data is only ever appended to.
@@ -32,7 +33,12 @@ type chunk struct {
 }
 
 // New returns an empty journal that keeps up to limit bytes, rounded up to whole chunks.
-func New(limit int) *Journal { return &Journal{limit: limit, next: 1} }
+func New(limit int) *Journal { return NewChunked(limit, ChunkSize) }
+
+// NewChunked is New with chunks of another size.
+func NewChunked(limit, chunkSize int) *Journal {
+	return &Journal{limit: limit, chunkSize: chunkSize, next: 1}
+}
 
 // SetLimit changes the number of bytes that are kept.
 func (j *Journal) SetLimit(limit int) {
@@ -43,8 +49,8 @@ func (j *Journal) SetLimit(limit int) {
 // Append adds a record and returns its number.
 func (j *Journal) Append(r *Record) uint64 {
 	last := j.last()
-	if last == nil || len(last.data) >= chunkSize {
-		last = &chunk{first: j.next, data: make([]byte, 0, chunkSize+usualBytes)}
+	if last == nil || len(last.data) >= j.chunkSize {
+		last = &chunk{first: j.next, data: make([]byte, 0, j.chunkSize+usualBytes)}
 		j.chunks = append(j.chunks, last)
 		j.enc = newEncoder()
 	}

@@ -1,0 +1,70 @@
+package fsm
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// shrunk is a limit with the range of values that it takes in tests.
+type shrunk struct {
+	value    *int
+	from, to int
+}
+
+// decidingLimits take part in decisions, so they must be equal on all nodes.
+var decidingLimits = map[string]shrunk{
+	"countBudget": {&countBudget, 1, 8}, "lookFactor": {&lookFactor, 1, 3}, "maxFoundJobs": {&maxFoundJobs, 1, 4},
+	"maxSweep": {&maxSweep, 1, 6}, "maxRetry": {&maxRetry, 1, 3}, "keepFinishedJobs": {&keepFinishedJobs, 1, 3},
+	"idempotencyMax": {&idempotencyMax, 1, 4}, "idempotencyForgetLimit": {&idempotencyForgetLimit, 1, 2},
+	"entryForgetLimit": {&entryForgetLimit, 1, 2}, "maxQuotas": {&maxQuotas, 1, 4}, "maxJoinTokens": {&maxJoinTokens, 1, 2},
+	"maxAuditDevices": {&maxAuditDevices, 1, 2}, "maxAuditBytes": {&maxAuditBytes, 10, 30}, "keptLeaderships": {&keptLeaderships, 1, 3},
+	"eventBytes": {&eventBytes, 100, 1000}, "renewalBytes": {&renewalBytes, 50, 300}, "historyBytes": {&historyBytes, 100, 1000},
+	"chunkBytes": {&chunkBytes, 1, 400},
+}
+
+// localLimits only trade memory against time, so nodes with different values must still agree.
+var localLimits = map[string]shrunk{
+	"drainLimit": {&drainLimit, 1, 3}, "maxInterned": {&maxInterned, 1, 3}, "maxDirectories": {&maxDirectories, 1, 3},
+	"runLength": {&runLength, 1, 9}, "frozenStep": {&frozenStep, 1, 4}, "batchLeases": {&batchLeases, 1, 8},
+	"maxBatches": {&maxBatches, 1, 2}, "prefetchStep": {&prefetchStep, 1, 4}, "prefetchFrom": {&prefetchFrom, 1, 2},
+	"maxRequestedRetries": {&maxRequestedRetries, 1, 3}, "maxRequestedRetriesOfMount": {&maxRequestedRetriesOfMount, 1, 2},
+}
+
+// Limits are values for limits, by their names.
+type Limits map[string]int
+
+// ShrunkLimits returns small random values of the limits that take part in decisions.
+func ShrunkLimits(chance *rand.Rand) Limits { return draw(decidingLimits, chance) }
+
+// ShrunkLocalLimits returns small random values of the limits that may differ between nodes.
+func ShrunkLocalLimits(chance *rand.Rand) Limits { return draw(localLimits, chance) }
+
+func draw(limits map[string]shrunk, chance *rand.Rand) Limits {
+	values := make(Limits)
+	for _, name := range slices.Sorted(maps.Keys(limits)) {
+		l := limits[name]
+		values[name] = l.from + chance.IntN(l.to-l.from+1)
+	}
+	return values
+}
+
+// Use puts the values into effect for all states, and returns those that they replace.
+func (values Limits) Use() (before Limits) {
+	before = make(Limits, len(values))
+	for name, value := range values {
+		l, ok := decidingLimits[name]
+		if !ok {
+			l = localLimits[name]
+		}
+		before[name], *l.value = *l.value, value
+	}
+	return before
+}
+
+// UseIn is Use until the end of a test, which must not be a parallel one.
+func (values Limits) UseIn(t testing.TB) {
+	before := values.Use()
+	t.Cleanup(func() { before.Use() })
+}
