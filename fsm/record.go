@@ -205,6 +205,7 @@ func jobFromRecord(rec *command.Job) *lease.Job {
 	}
 	if s.GetCriteria() != nil {
 		criteria := criteriaFromRecord(s.Criteria)
+		criteria.Prefix = s.Criteria.Prefix // it was trimmed when the job was opened, and once more might match more
 		j.Selector.Criteria = &criteria
 	}
 	return j
