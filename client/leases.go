@@ -107,6 +107,8 @@ type RevokeOptions struct {
 type Revoked struct {
 	Job    string // the ID of the job that continues the revocation, "" if there is none
 	Leases int    // number of leases that were there; -1 if the server does not say
+	// Warning says that a paused job keeps some of the credentials from being destroyed, "" if there is none.
+	Warning string
 }
 
 // Revoke revokes the lease with the ID target, or all leases below it. It returns no error if there are none.
@@ -131,7 +133,7 @@ func (c *Client) revoke(ctx context.Context, r request) (Revoked, error) {
 	if err != nil {
 		leases = -1
 	}
-	return Revoked{Job: answer.header.Get(JobHeader), Leases: leases}, nil
+	return Revoked{Job: answer.header.Get(JobHeader), Leases: leases, Warning: answer.header.Get(WarningHeader)}, nil
 }
 
 // TidyLeases starts a job that revokes the leases whose token is gone; the response's Job is its ID. While such a job

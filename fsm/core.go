@@ -121,9 +121,10 @@ type core struct {
 	entryEnds      endTree                   // by (at, key)
 	leftBehind     ordered.Set[string]       // UUIDs of removed mounts of which entries may be left
 	claimed        map[string]struct{}
-	openJobs       ordered.Set[uint64]            // jobs that still count leases
-	sweeping       ordered.Set[uint64]            // jobs that are still marking leases
-	waiting        map[uint64][]uint64            // the jobs that wait for a job, by its ID
+	openJobs       ordered.Set[uint64] // jobs that still count leases
+	sweeping       ordered.Set[uint64] // jobs that are still marking leases
+	waiting        map[uint64][]uint64 // the jobs that wait for a job, by its ID
+	pauses         pauses
 	unmatched      map[uint64]ordered.Set[string] // IDs of leases that a job counts although its selector does not match them, or suspends
 	finished       jobTree                        // finished jobs that are kept, by (Finished, ID)
 	due            dueindex.Index
@@ -183,6 +184,7 @@ func newCore(host *State) *core {
 		prefixJobs:  make(map[string]uint64),
 		byPrefix:    make(map[string]jobsOfPrefix),
 		waiting:     make(map[uint64][]uint64),
+		pauses:      newPauses(),
 		unmatched:   make(map[uint64]ordered.Set[string]),
 		claimed:     make(map[string]struct{}),
 		due:         dueindex.New(),

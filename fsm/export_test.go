@@ -151,6 +151,9 @@ func (c *core) checkJobs() error {
 			}
 		}
 	}
+	if err := c.checkPauses(); err != nil {
+		fail("%v", err)
+	}
 	for _, ids := range c.unmatched {
 		elsewhere -= ids.Len()
 	}

@@ -167,6 +167,10 @@ func levelSevenWorld(t testing.TB) *world {
 	w.target("db/creds/app/waits", rootHash, time.Hour)
 	w.must(&command.Revoke{Ids: []string{"db/creds/app/waits"}, Cause: "revoked"})
 	w.must(&command.Fail{Id: "db/creds/app/waits", Claim: w.claimed("db/creds/app/waits"), Error: "locked", Waiting: true})
+	w.target("db/creds/paused/1", rootHash, time.Hour)
+	w.must(&command.PaceJob{Job: w.must(openPrefix("db/creds/paused"))[0].Job.ID, Paused: true})
+	w.target("db/creds/paused/2", rootHash, time.Hour)
+	w.sweep(w.must(openPrefix("db/creds/paused"))[0].Job.ID, 2)
 	return w
 }
 

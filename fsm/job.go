@@ -50,7 +50,8 @@ func (c *core) openJob(sel lease.Selector, cause lease.Cause, force bool) *lease
 }
 
 // openFor returns the open job with the same selector and the same effect, or nil. Once a mount or namespace is in use again, it
-// needs a new job. A token ends only once, and tidy jobs skip leases that have ended.
+// needs a new job. A token ends only once, and tidy jobs skip leases that have ended. A paused job would hold back the leases that
+// were issued below its prefix since.
 func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease.Job {
 	if c.level < levelOfOneJob {
 		return nil
@@ -69,7 +70,11 @@ func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease
 		}
 	}
 	for _, id := range slices.Backward(ids) {
-		if j := c.job(id); j != nil && j.State != lease.JobFinished && j.Cause == cause && j.Force == force {
+		j := c.job(id)
+		if j == nil || j.Paused && sel.Kind == lease.SelectPrefix && c.level >= levelOfFirmPauses {
+			continue
+		}
+		if j.State != lease.JobFinished && j.Cause == cause && j.Force == force {
 			return j
 		}
 	}
@@ -118,6 +123,7 @@ func (c *core) storeJob(j *lease.Job) {
 	}
 	c.notePrefix(j)
 	c.noteFound(j)
+	c.pauses.note(j)
 	if j.State != lease.JobFinished {
 		c.openJobs.Insert(j.ID)
 	} else {

@@ -37,40 +37,13 @@ func (c *core) applyPaceJob(r *Result, m *command.PaceJob) {
 	r.Job = j
 }
 
-// isSuspended reports whether the credential of a lease is not destroyed because its job is paused.
-func isSuspended(l *lease.Lease) bool {
-	return l.Ending != nil && l.Ending.Paced && l.Ending.NextAttempt == 0
-}
-
-// paused reports whether all jobs that count a lease are paused.
-func (c *core) paused(e *lease.Ending) bool {
-	if e.Job == 0 {
-		return false
-	}
-	for _, id := range append([]uint64{e.Job}, e.OtherJobs...) {
-		if j, ok := c.jobs.Get(id); ok && !j.Paused {
-			return false
-		}
-	}
-	return true
-}
-
-// suspend suspends a lease that is due if its jobs are paused, and reports whether it did.
-func (c *core) suspend(rec *record) bool {
-	if !c.paused(rec.Lease.Ending) {
-		return false
-	}
-	c.schedule(rec, 0)
-	return true
-}
-
 // pace schedules the next attempt of a lease at the pace of a job that has reached it. Leases that wait for their creator are
 // left alone: they are suspended when they are due.
 func (c *core) pace(rec *record, j *lease.Job) {
 	e := rec.Lease.Ending
 	switch {
 	case e == nil || rec.Lease.Kind != lease.Target || e.Claim != 0 || c.awaitsCreator(rec.Lease):
-	case j.Paused:
+	case j.Paused, c.pausedBy(rec.Lease) != nil:
 		c.suspend(rec)
 	default:
 		c.schedule(rec, max(j.NextSlot, e.NextAttempt))

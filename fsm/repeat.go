@@ -51,6 +51,9 @@ func (c *core) indexUnmatched(l *lease.Lease, present bool) {
 }
 
 func (c *core) indexUnmatchedFor(l *lease.Lease, job uint64, present bool) {
+	if isSuspended(l) {
+		c.countSuspended(job, present)
+	}
 	ids := c.unmatched[job]
 	if !present {
 		if ids != nil {

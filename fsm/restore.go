@@ -269,6 +269,7 @@ func (l *loader) job(j *lease.Job) {
 	}
 	c.notePrefix(j)
 	c.noteFound(j)
+	c.pauses.note(j)
 	c.openJobs.Insert(j.ID)
 	for _, successor := range j.Successors {
 		c.waiting[successor] = append(c.waiting[successor], j.ID)

@@ -146,7 +146,7 @@ func (s *sweep) end(rec *record) {
 	switch {
 	case s.c.leases.Get(l.ID) == nil:
 		s.j.Done++
-	case s.j.Paused || s.j.Rate > 0:
+	case s.j.Paused || s.j.Rate > 0 || s.c.pausedBy(rec.Lease) != nil:
 		s.c.pace(rec, s.j)
 	case byRequest(s.j.Cause):
 		s.c.requestRetry(rec.Lease, 1)

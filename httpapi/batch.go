@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -142,6 +144,8 @@ func splitBatch(body []byte) (texts [][]byte, warnings []string, err error) {
 		return nil, nil, errTooManyItems
 	case err != nil:
 		return nil, nil, lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
+	case slices.Contains(unknown, "preview"), slices.Contains(unknown, "at_most"):
+		return nil, nil, lease.Invalidf("nothing was done: a batch takes neither preview nor at_most: set preview in each item that revokes")
 	case len(unknown) > 0:
 		warnings = []string{"Endpoint ignored these unrecognized parameters: [" + strings.Join(unknown, " ") + "]"}
 	}
@@ -237,7 +241,7 @@ func (it *batchItem) join(h *batchHandlers, together *lessor.Batch) (joined bool
 	if s.route.class == backend.Issue {
 		return it.joinIssue(together)
 	}
-	if err := s.oneLease(); err != nil {
+	if err := cmp.Or(s.refuseIdleSafeguards(), s.oneLease()); err != nil {
 		return true, err
 	}
 	in := s.reader()
@@ -257,7 +261,10 @@ func (it *batchItem) join(h *batchHandlers, together *lessor.Batch) (joined bool
 		if err := in.Err(); err != nil || sync || in.Has("preview") { // its handler knows what to do
 			return err != nil, err
 		}
-		together.Revoke(s.ns.id, s.leaseID, func(job uint64, err error) { it.answer, it.err = s.revoked(job, false, err) })
+		together.Revoke(s.ns.id, s.leaseID, func(job uint64, err error) {
+			it.answer, it.err = s.revoked(job, false, err)
+			h.leases.warnOfPause(s, &it.answer)
+		})
 		return true, nil
 	}
 	it.answer, err = h.leases.lookupLease(s)

@@ -8,8 +8,11 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"reflect"
+	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lease/charset"
@@ -91,24 +94,40 @@ func (c *call) readParams() error {
 }
 
 func (c *call) readAllParams() error {
-	if (c.op == opWrite || c.op == opPatch) && (c.route == nil || !c.route.queryOnWrite) {
-		return c.bodyParams()
-	}
-	if c.query != nil {
-		c.params = formParams(c.query)
-	}
-	if c.route == nil || !c.route.bodyOnRead && !c.route.queryOnWrite || len(c.body) == 0 {
+	writes := c.op == opWrite || c.op == opPatch
+	if !writes && (c.route == nil || !c.route.bodyOnRead || len(c.body) == 0) {
+		if c.query != nil {
+			c.params = formParams(c.query)
+		}
 		return nil
 	}
-	fromQuery := c.params
 	if err := c.bodyParams(); err != nil {
 		return err
 	}
-	if c.params == nil {
-		c.params = make(map[string]any)
+	switch {
+	case c.query == nil || c.route == nil:
+	case !writes || c.route.queryOnWrite:
+		return c.addQuery(c.query)
+	case c.route.preview != nil && c.query.Has("preview"):
+		return c.addQuery(url.Values{"preview": c.query["preview"]})
 	}
-	for name, value := range fromQuery {
-		c.params[name] = value
+	return nil
+}
+
+// addQuery adds parameters of the query to those of the body. Policies, the audit log and the handler all get the result. If both
+// have a parameter, the query counts for a read, as in Vault; for anything else they must agree.
+func (c *call) addQuery(query url.Values) error {
+	fromQuery := formParams(query)
+	for _, name := range slices.Sorted(maps.Keys(fromQuery)) {
+		value, fields := fromQuery[name], c.route.input
+		other, both := c.params[name]
+		if both && c.op != opRead && c.op != opList && !reflect.DeepEqual(fields.Value(name, other), fields.Value(name, value)) {
+			return lease.Invalidf("nothing was done: %q has one value in the query and another in the body: send it once", field.CleanText(name))
+		}
+		if c.params == nil {
+			c.params = make(map[string]any)
+		}
+		c.params[name], c.isJSON = value, false
 	}
 	return nil
 }

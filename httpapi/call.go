@@ -124,7 +124,7 @@ type request struct {
 	body          []byte
 	// streamed is the body of a request whose handler reads it as a stream; nil for all others.
 	streamed *streamedBody
-	// isJSON means that the parameters come from a JSON body.
+	// isJSON means that all parameters come from a JSON body.
 	isJSON bool
 	params map[string]any
 	// wrapTTL is the TTL of the wrapping token for the response; 0 if it is not wrapped.

@@ -32,7 +32,7 @@ type handlers struct {
 func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *leadingSince) *handlers {
 	core, node, state := cfg.Core, cfg.Node, cfg.State
 	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID()}
-	p.preview = leases.preview
+	p.leases = leases
 	return &handlers{
 		leases:       leases,
 		events:       newEventHandlers(cfg, &p.authorize.acls),

@@ -88,6 +88,7 @@ func emptyIfNil(list []string) []string {
 func (h *maintenanceHandlers) retryLeases(c *call) (response, error) {
 	in := c.reader()
 	req := mounts.RetryRequest{LeaseID: in.String("lease_id"), Prefix: in.String("prefix"), Mount: in.String("mount"), Error: in.String("error")}
+	c.refuseEmpty("nothing was retried", retryFields.Fields()...)
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}

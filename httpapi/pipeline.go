@@ -18,7 +18,6 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/tokens"
 	"github.com/leasehold/leasehold/telemetry"
@@ -91,7 +90,7 @@ type pipeline struct {
 	audit        *auditor
 	targetCalls  *targetCalls
 	limits       *rateLimiter
-	preview      func(*call, lessor.Criteria) (response, error)
+	leases       *leaseHandlers
 }
 
 func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {

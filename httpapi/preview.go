@@ -12,53 +12,11 @@ import (
 func (h *leaseHandlers) previewRevocation(c *call) (response, error) {
 	in := c.reader()
 	of := criteriaOf(in)
+	c.refuseEmpty("nothing was previewed", criteriaFields...)
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
 	return h.preview(c, of)
-}
-
-// perform calls the handler of a request. If the request revokes something and the parameter preview is set, in the query or in the
-// body, it only tells what would be revoked.
-func (p *pipeline) perform(c *call) (response, error) {
-	if c.route.preview == nil {
-		return c.route.serve(c)
-	}
-	if err := c.refuseIdleSafeguards(); err != nil {
-		return response{}, err
-	}
-	wanted, err := c.flag("preview")
-	if _, sent := c.params["preview"]; sent && err == nil { // reading other parameters here would add warnings about them
-		in := c.reader()
-		wanted = in.Bool("preview", false) || wanted
-		err = in.Err()
-	}
-	if err != nil {
-		return response{}, err
-	}
-	if !wanted {
-		return c.route.serve(c)
-	}
-	c.nothingProposed = true
-	if err := p.consistency.confirm(c); err != nil {
-		return response{}, err
-	}
-	of, err := c.route.preview(c)
-	if err != nil {
-		return response{}, err
-	}
-	return p.preview(c, of)
-}
-
-// refuseIdleSafeguards refuses a revocation with a parameter that is meant to hold it back and would have no effect.
-func (c *call) refuseIdleSafeguards() error {
-	if _, sent := c.params["at_most"]; sent || c.query.Has("at_most") {
-		return lease.Invalidf("nothing was revoked: only sys/leases/revoke-search takes at_most, with a prefix, a mount or an accessor")
-	}
-	if c.params["preview"] == "" || c.query.Has("preview") && c.query.Get("preview") == "" {
-		return lease.Invalidf("nothing was revoked: preview has no value: use preview=true")
-	}
-	return nil
 }
 
 // These functions return what a request would revoke.

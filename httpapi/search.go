@@ -15,7 +15,7 @@ import (
 
 func (h *leaseHandlers) searchRoutes() []route {
 	return []route{
-		{path: "sys/leases/preview", operation: read | write, access: sudo,
+		{path: "sys/leases/preview", operation: read | write, access: sudo, queryOnWrite: true,
 			input: previewFields, query: apidoc.QueryOf(previewFields), body: client.Search{}, output: client.RevocationPreview{}, serve: h.previewRevocation,
 			help: "Shows what a revocation of the leases that match a search would end. Revokes nothing."},
 		{path: "sys/leases/search", operation: read, access: sudo,
@@ -151,6 +151,9 @@ func describeFound(f *lessor.FoundLease, now lease.Time) *client.FoundLease {
 func (h *leaseHandlers) revokeFound(c *call) (response, error) {
 	in := c.reader()
 	k, how := criteriaOf(in), lessor.FoundOptions{Sync: in.Bool("sync", false), AtMost: in.Int("at_most", 0)}
+	if k != (lessor.Criteria{}) { // otherwise the error says which criteria there are
+		c.refuseEmpty("nothing was revoked", append(revokeSearchFields.Pick("at_most"), criteriaFields...)...)
+	}
 	if how.AtMost < 0 {
 		in.Failf("at_most: %d is not a number of leases", how.AtMost)
 	}

@@ -54,7 +54,7 @@ func (h *snapshotHandlers) routes() []route {
 		{path: "sys/storage/raft/hold", operation: read, access: sudo, output: client.HoldStatus{}, serve: h.readHold, help: "Returns whether revocations are held after a restore."},
 		{path: "sys/storage/raft/hold", operation: remove, where: onLeader, access: sudo,
 			input: field.NewTable(textField("restore", "The ID of the restore whose hold is released.")), query: []string{"restore string"}, serve: h.releaseHold,
-			help: "Releases the hold, so that credentials of ended leases are destroyed."},
+			bodyOnRead: true, help: "Releases the hold, so that credentials of ended leases are destroyed."},
 	}
 }
 

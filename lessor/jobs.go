@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/revocation"
 )
 
 // Job returns a revocation job of a namespace that is in progress or finished recently.
@@ -61,6 +62,17 @@ func (l *Lessor) PaceJob(ctx context.Context, ns string, id uint64, pace Pace) (
 		return nil, err
 	}
 	return res.Job, nil
+}
+
+// PauseWarning returns a warning if a paused job holds credentials of a revocation in a namespace, which is given by its job, or by its
+// lease if that is 0. Otherwise it returns "".
+func (l *Lessor) PauseWarning(ns string, jobID uint64, leaseID string) (text string) {
+	l.replica.Read(func(v *fsm.View) {
+		if le := v.Lease(leaseID); le == nil || le.Namespace == ns {
+			text = revocation.PauseWarning(v, jobID, leaseID)
+		}
+	})
+	return text
 }
 
 // maxLookForAny limits how long FoundNothing holds up the answer to a revocation.

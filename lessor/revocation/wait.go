@@ -10,7 +10,7 @@ import (
 )
 
 // WaitForLease waits until the lease is gone, or until an attempt to destroy it fails. failures is the number of failed
-// attempts that the caller already knows. It does not wait for a frozen mount to be thawed.
+// attempts that the caller already knows. It does not wait for a frozen mount or a paused job.
 func WaitForLease(ctx context.Context, r *replica.Replica, id string, failures int) error {
 	what := "the lease"
 	watch := func() (<-chan struct{}, func()) { return r.State.WatchLease(id) }
@@ -24,6 +24,9 @@ func WaitForLease(ctx context.Context, r *replica.Replica, id string, failures i
 		case le.Ending != nil && le.Ending.Attempts > failures:
 			return false, lease.Errorf(lease.Invalid, "%s", failure(le.Ending.Error))
 		}
+		if paused := v.PausedBy(le); paused != nil {
+			return false, pausedError(paused)
+		}
 		if frozen := frozenMountOfLease(v, le, r.Now()); frozen != nil {
 			return false, FrozenError(frozen, AfterThaw)
 		}
@@ -32,8 +35,17 @@ func WaitForLease(ctx context.Context, r *replica.Replica, id string, failures i
 }
 
 // WaitForJob waits until all leases of a job are gone, or until the first failed attempt. Failures do not end the wait for
-// a forced job. It does not wait for a frozen mount to be thawed.
+// a forced job. It does not wait for a frozen mount or a paused job.
 func WaitForJob(ctx context.Context, r *replica.Replica, id uint64) error {
+	var paused *lease.Job
+	r.Read(func(v *fsm.View) {
+		if j := v.Job(id); j != nil {
+			paused = v.PauseCovering(j)
+		}
+	})
+	if paused != nil {
+		return pausedError(paused)
+	}
 	var what string
 	watch := func() (<-chan struct{}, func()) { return r.State.WatchJob(id) }
 	return wait(ctx, r, watch, &what, func(v *fsm.View) (gone bool, err error) {
@@ -46,6 +58,9 @@ func WaitForJob(ctx context.Context, r *replica.Replica, id uint64) error {
 		case j.FailedLease != "":
 			return false, lease.Errorf(lease.Invalid, "failed to revoke %q (%d / %d): %s",
 				j.FailedLease, j.FailedAt, max(j.Total, j.FailedAt), failure(j.Error))
+		}
+		if paused := v.PauseBlocking(j); paused != nil {
+			return false, pausedError(paused)
 		}
 		if frozen := frozenMountOfJob(v, j, r.Now()); frozen != nil {
 			return false, FrozenError(frozen, AfterThaw)

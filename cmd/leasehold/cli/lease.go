@@ -175,10 +175,16 @@ func revokeRunE(conn *connection, out *output, confirm confirmFunc, flags *revok
 		if cmd.Flags().Changed("at-most") && flags.atMost < 1 {
 			return usagef("-at-most needs a number from 1 on. Leave it out to revoke without a limit.")
 		}
+		if err := refuseEmptyCriteria(cmd); err != nil {
+			return err
+		}
 		if flags.search {
 			var err error
 			if flags.criteria.Prefix, err = onePrefix(args); err != nil {
 				return err
+			}
+			if len(args) == 1 && flags.criteria.Prefix == "" {
+				return usagef("The prefix is empty, so nothing was revoked: give one, or leave the argument out.")
 			}
 			if flags.prefix {
 				return usagef("Use -search or -prefix, not both: the argument of -search is a prefix already.")
@@ -211,17 +217,21 @@ func revokeRunE(conn *connection, out *output, confirm confirmFunc, flags *revok
 			}
 			return revokePrefix(cmd, c, out, id, how, flags.force)
 		}
-		done, err := c.Revoke(cmd.Context(), id, client.RevokeOptions{How: how})
-		if err != nil {
-			return failed(err, "revoking lease %s", id)
-		}
-		if done.Leases == 0 {
-			explainNoLease(out, id)
-			return nil
-		}
-		printRevoked(out, how, "Success! Revoked lease: %s (if it existed)", id)
-		return nil
+		return revokeLease(cmd, c, out, id, how)
 	})
+}
+
+func revokeLease(cmd *cobra.Command, c *client.Client, out *output, id string, how client.Revocation) error {
+	done, err := c.Revoke(cmd.Context(), id, client.RevokeOptions{How: how})
+	if err != nil {
+		return failed(err, "revoking lease %s", id)
+	}
+	if done.Leases == 0 {
+		explainNoLease(out, id)
+		return nil
+	}
+	printRevoked(out, done, how, "Success! Revoked lease: %s (if it existed)", id)
+	return nil
 }
 
 func revokePrefix(cmd *cobra.Command, c *client.Client, out *output, prefix string, how client.Revocation, force bool) error {
@@ -243,7 +253,7 @@ func revokePrefix(cmd *cobra.Command, c *client.Client, out *output, prefix stri
 	case force:
 		out.success("Success! Force revoked any leases with prefix: %s", prefix)
 	default:
-		printRevoked(out, how, "Success! Revoked any leases with prefix: %s (if there were any)", prefix)
+		printRevoked(out, done, how, "Success! Revoked any leases with prefix: %s (if there were any)", prefix)
 		if how == client.Queued {
 			printJobHint(out, done.Job)
 		}
@@ -263,7 +273,10 @@ func explainNoPrefix(out *output, prefix string) {
 	fmt.Fprintf(out.stderr, "Nothing was revoked: there are no leases below %s. A prefix covers whole names: a/b covers a/b/c but not a/bc.\n", prefix)
 }
 
-func printRevoked(out *output, how client.Revocation, done string, args ...any) {
+func printRevoked(out *output, revoked client.Revoked, how client.Revocation, done string, args ...any) {
+	if revoked.Warning != "" {
+		out.warn([]string{revoked.Warning})
+	}
 	if how == client.Queued {
 		out.success("All revocation operations queued successfully!")
 		return

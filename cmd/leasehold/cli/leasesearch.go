@@ -28,6 +28,17 @@ func requesterFlags(flags *pflag.FlagSet, auth, displayName, accessor, address, 
 	flags.StringVar(role, "role", "", "of this role")
 }
 
+// refuseEmptyCriteria returns an error if a flag that narrows a command was given without a value, as by a shell variable that is not
+// set. Requests leave empty criteria out, so the command would act on more leases than were meant.
+func refuseEmptyCriteria(cmd *cobra.Command) error {
+	for _, name := range []string{"auth", "display-name", "accessor", "address", "mount", "role", "label", "prefix", "error"} {
+		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && cleanPath(f.Value.String()) == "" {
+			return usagef("-%s has no value, so nothing was done: give one, or leave the flag out.", name)
+		}
+	}
+	return nil
+}
+
 func leaseSearchCommand(conn *connection, out *output) *cobra.Command {
 	var which client.Search
 	var how client.SearchOptions
@@ -187,7 +198,7 @@ func revokeSearch(cmd *cobra.Command, c *client.Client, out *output, confirm con
 		fmt.Fprintf(out.stderr, "Nothing was revoked: there are no leases with %s.\n", describeSearch(which))
 		return nil
 	}
-	printRevoked(out, how, "Success! Revoked what the search found.")
+	printRevoked(out, done, how, "Success! Revoked what the search found.")
 	if how == client.Queued {
 		printJobHint(out, done.Job)
 	}

@@ -27,8 +27,13 @@ Leases of a frozen engine wait until it is thawed.`,
 		if len(args) > 1 {
 			return usagef("Too many arguments (expected 1 at most, got %d).", len(args))
 		}
+		if err := refuseEmptyCriteria(cmd); err != nil {
+			return err
+		}
 		if len(args) == 1 {
-			which.LeaseID = strings.TrimSpace(args[0])
+			if which.LeaseID = strings.TrimSpace(args[0]); which.LeaseID == "" {
+				return usagef(missingID)
+			}
 		}
 		which.Prefix, which.Mount = cleanPath(which.Prefix), cleanPath(which.Mount)
 		if which == (client.RetryRequest{}) {

@@ -1,0 +1,108 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/lease"
+)
+
+// perform calls the handler of a request. If the request revokes something and the parameter preview is set, in the query or in the
+// body, it only tells what would be revoked.
+func (p *pipeline) perform(c *call) (response, error) {
+	if err := c.refuseIdleSafeguards(); err != nil {
+		return response{}, err
+	}
+	if c.route.preview != nil && c.params["preview"] != nil { // reading other parameters here would add warnings about them
+		in := c.reader()
+		wanted := in.Bool("preview", false)
+		if err := in.Err(); err != nil {
+			return response{}, err
+		}
+		if wanted {
+			return p.previewInstead(c)
+		}
+	}
+	a, err := c.route.serve(c)
+	if err == nil {
+		p.leases.warnOfPause(c, &a)
+	}
+	return a, err
+}
+
+func (p *pipeline) previewInstead(c *call) (response, error) {
+	c.nothingProposed = true
+	if err := p.consistency.confirm(c); err != nil {
+		return response{}, err
+	}
+	of, err := c.route.preview(c)
+	if err != nil {
+		return response{}, err
+	}
+	return p.leases.preview(c, of)
+}
+
+// warnOfPause adds a warning to the response to a revocation if a paused job keeps some of its credentials from being destroyed.
+func (h *leaseHandlers) warnOfPause(c *call, a *response) {
+	if a.job == 0 && a.status != http.StatusAccepted {
+		return
+	}
+	text := h.lessor.PauseWarning(c.ns.id, a.job, c.leaseID)
+	if text == "" {
+		return
+	}
+	if a.warnings = append(a.warnings, text); !a.hasBody() {
+		c.advise(text)
+	}
+}
+
+// refuseIdleSafeguards refuses a change with a parameter that is meant to hold it back and would have no effect. Many routes revoke
+// indirectly, such as a remount, a thaw or a restore, so this holds for all of them, except where parameters are the client's own.
+func (c *call) refuseIdleSafeguards() error {
+	if c.route.where != onLeader || c.mount != nil && c.op != opDelete {
+		return nil
+	}
+	params := c.params
+	if c.route.input.IsFreeForm() {
+		params = nil
+	}
+	if _, sent := params["at_most"]; (sent || c.query.Has("at_most")) && c.route.input.Find("at_most") == nil {
+		return lease.Invalidf("nothing was revoked: only sys/leases/revoke-search takes at_most, with a prefix, a mount or an accessor")
+	}
+	if err := c.checkPreview(params["preview"]); err != nil {
+		return err
+	}
+	for _, value := range c.query["preview"] {
+		if err := c.checkPreview(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkPreview returns an error for a value of the parameter preview that the route would not follow.
+func (c *call) checkPreview(value any) error {
+	if text, ok := value.(string); ok && strings.TrimSpace(text) == "" {
+		return lease.Invalidf("nothing was revoked: preview has no value: use preview=true")
+	}
+	if value == nil || c.route.preview != nil {
+		return nil
+	}
+	if wanted, err := field.ParseBool(value); wanted || err != nil {
+		return lease.Invalidf("nothing was done: this path has no preview: sys/leases/preview tells what revoking a prefix, a mount " +
+			"or a search would end")
+	}
+	return nil
+}
+
+// refuseEmpty fails if one of the fields that narrow a request was sent without a value, as by a shell variable that is not set.
+// Ignoring it would widen the request. outcome begins the message.
+func (c *call) refuseEmpty(outcome string, fields ...field.Field) {
+	for _, f := range fields {
+		value, sent := c.params[f.Name]
+		if text, ok := value.(string); sent && (value == nil || ok && strings.Trim(text, "/ \t\r\n") == "") {
+			c.reader().Failf("%s: %s has no value: give one, or leave the parameter out", outcome, f.Name)
+		}
+	}
+}
