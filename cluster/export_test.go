@@ -121,3 +121,9 @@ func (n *Node) SaveAsJoining(index uint64) error {
 	id.Status, id.CatchUpTo = disk.StatusJoining, index
 	return n.stores.Identity.Save(id)
 }
+
+// AskForAdmission sends this node's join request to another node, and reports whether that has admitted it.
+func (n *Node) AskForAdmission(ctx context.Context, other *Node) (bool, error) {
+	answer, err := n.joining.request(ctx, peer.Addr{ID: other.ID(), Addr: other.PeerAddr()})
+	return answer.Done, err
+}

@@ -151,9 +151,7 @@ func (l membershipHook) StoreLogs(entries []*raft.Log) error {
 func TestS1_AnUncommittedPairAdmitsNoEmptyDisk(t *testing.T) {
 	t.Parallel()
 	var next atomic.Pointer[func()]
-	var log bytesLog
 	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
 		cfg.WrapLogStore = func(inner raft.LogStore) raft.LogStore { return membershipHook{inner, &next} }
 	}})
 	awaitLevel(c)
@@ -177,12 +175,16 @@ func TestS1_AnUncommittedPairAdmitsNoEmptyDisk(t *testing.T) {
 	c.Wipe(emptied)
 	c.Heal()
 	c.Isolate(third)
-	c.Restart(old.ID())
-	c.Restart(emptied)
-	c.Wait("the emptied node to be refused or admitted", func() bool {
-		return log.has("start the members that are down") || c.Node(emptied).Votes()
+	old = c.Restart(old.ID())
+	n := c.Restart(emptied)
+	c.Wait("the old leader to trust its own disk", old.Votes)
+	var admitted bool
+	c.Wait("its answer", func() bool {
+		var err error
+		admitted, err = n.AskForAdmission(within(t, 5*time.Second), old)
+		return err == nil
 	})
-	if c.Node(emptied).Votes() {
-		t.Fatalf("%s was admitted by %s, which lacks an acknowledged write", emptied, old.ID())
+	if admitted || n.Votes() {
+		t.Errorf("%s was admitted by %s, which lacks an acknowledged write", emptied, old.ID())
 	}
 }
