@@ -191,3 +191,6 @@ func (q *request) clientAddr() netip.Addr {
 	}
 	return at.Addr().Unmap()
 }
+
+// endless reports whether the response to the request is a stream without an end.
+func (s *resource) endless() bool { return s.route != nil && s.route.endless }

@@ -1,11 +1,9 @@
 package httpapi
 
 import (
-	"context"
 	"log/slog"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
@@ -18,8 +16,6 @@ import (
 )
 
 const (
-	// maxEventStreams is the maximum number of streams of events that a node serves at the same time.
-	maxEventStreams = 1000
 	// defaultAhead is how long before their end leases are told as expiring.
 	defaultAhead = 10 * time.Minute
 	// freshContact is how recently a node must have heard from the leader to rely on its estimate of log time, and how far it stays
@@ -27,7 +23,7 @@ const (
 	freshContact = time.Second
 )
 
-var errTooManyStreams = lease.Errorf(lease.Limited, "this node serves %d streams of events, which is the limit: ask another node", maxEventStreams)
+var errLastUse = lease.Errorf(lease.Invalid, "the token had one use left, and a stream ends with its token: take a token with more uses")
 
 // eventHandlers serve events and the history of leases.
 type eventHandlers struct {
@@ -35,30 +31,26 @@ type eventHandlers struct {
 		Now() lease.Time
 		LastContact() (time.Duration, bool)
 	}
-	state  *fsm.State
-	lessor *lessor.Lessor
-	feed   *events.Feed
-	acls   *aclCache
-	now    func() time.Time
-	log    *slog.Logger
-
-	mu      sync.Mutex // guards streams
-	streams int
-	closing context.Context // ends when the node shuts down
-	close   context.CancelFunc
+	state      *fsm.State
+	lessor     *lessor.Lessor
+	feed       *events.Feed
+	authorizer *authorizer
+	streams    *streams
+	now        func() time.Time
+	log        *slog.Logger
 }
 
-func newEventHandlers(cfg *Config, acls *aclCache) *eventHandlers {
-	h := &eventHandlers{node: cfg.Node, state: cfg.State, lessor: cfg.Core.Lessor, acls: acls, now: cfg.Now, log: cfg.Log}
+func newEventHandlers(cfg *Config, p *pipeline) *eventHandlers {
+	h := &eventHandlers{node: cfg.Node, state: cfg.State, lessor: cfg.Core.Lessor, authorizer: p.authorize, streams: p.forward.streams,
+		now: cfg.Now, log: cfg.Log}
 	h.feed = events.New(cfg.State, h.logTime)
-	h.closing, h.close = context.WithCancel(context.Background())
-	registerStreamMetrics(cfg.Metrics, h.open)
+	registerStreamMetrics(cfg.Metrics, h.streams.count)
 	return h
 }
 
 func (h *eventHandlers) routes() []route {
 	return append([]route{
-		{path: "sys/leases/events", operation: read, input: eventFields, media: []string{"text/event-stream"}, serve: h.watch,
+		{path: "sys/leases/events", operation: read, input: eventFields, media: []string{"text/event-stream"}, serve: h.watch, endless: true,
 			help: "Streams what happens to leases, as server-sent events."},
 	}, h.historyRoutes()...)
 }
@@ -121,10 +113,14 @@ func (h *eventHandlers) watch(c *call) (response, error) {
 	if s.at, err = h.begin(after, since); err != nil {
 		return response{}, err
 	}
-	if !h.enter() {
-		return response{}, errTooManyStreams
+	if c.token.NumUses == lease.SpentUses {
+		return response{}, errLastUse
 	}
-	c.atEnd(h.leave)
+	holder := h.holderOf(c.token)
+	if err := h.streams.enter(holder); err != nil {
+		return response{}, err
+	}
+	c.atEnd(func() { h.streams.leave(holder) })
 	return response{stream: s.run}, nil
 }
 
@@ -155,28 +151,22 @@ func (h *eventHandlers) parseSince(text string) (lease.Time, error) {
 	return max(h.logTime().Add(-ago), 1), nil
 }
 
-// open returns the number of streams.
-func (h *eventHandlers) open() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.streams
+// holderOf returns the hash of the token for which the streams of t count: its highest ancestor below the root tokens, so that nobody
+// gets more streams by creating tokens.
+func (h *eventHandlers) holderOf(t *lease.Token) string {
+	h.state.Read(func(v *fsm.View) {
+		for parent := v.Parent(t); parent != nil && !parent.Root(); parent = v.Parent(t) {
+			t = parent
+		}
+	})
+	return t.Hash
 }
 
-// enter counts a new stream, unless there are too many.
-func (h *eventHandlers) enter() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.streams >= maxEventStreams {
-		return false
-	}
-	h.streams++
-	return true
-}
-
-func (h *eventHandlers) leave() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.streams--
+// lostCluster reports whether this node has not heard from a leader for so long that its state is too old even for stale reads. An
+// election takes much less time.
+func (h *eventHandlers) lostCluster() bool {
+	since, ever := h.node.LastContact()
+	return !ever || since > maxStaleness
 }
 
 // readTypes reads which events are wanted: all but renewals, unless types are named.

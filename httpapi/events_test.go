@@ -27,7 +27,7 @@ type stream struct {
 }
 
 // follow opens a stream of events on a server.
-func follow(t *testing.T, at, token, query, lastID string) *stream {
+func follow(t *testing.T, at, token, query, lastID string, edit ...func(*http.Request)) *stream {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	t.Cleanup(cancel)
@@ -38,6 +38,9 @@ func follow(t *testing.T, at, token, query, lastID string) *stream {
 	req.Header.Set("X-Vault-Token", token)
 	if lastID != "" {
 		req.Header.Set("Last-Event-ID", lastID)
+	}
+	for _, e := range edit {
+		e(req)
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -33,24 +32,22 @@ type eventStream struct {
 	options events.Options
 	at      events.Position
 
-	w       http.ResponseWriter
-	control *http.ResponseController
-	buf     []byte
-	wrote   time.Time // the last time
+	w     *streamWriter
+	buf   []byte
+	wrote time.Time // the last time
 }
 
-// run sends events until the client leaves, its token ends or the node shuts down.
+// run sends events until the client leaves, its request is no longer allowed, or the node loses its cluster or shuts down.
 func (s *eventStream) run(w http.ResponseWriter) error {
 	c := s.viewer.call
-	s.w, s.control = w, http.NewResponseController(w)
-	_ = s.control.SetReadDeadline(time.Time{}) // the ResponseWriter of tests has no deadlines
-	defer context.AfterFunc(s.h.closing, func() { s.limitWrite() })()
+	var stop func() bool
+	s.w, stop = s.h.streams.begin(c, s.h.now)
+	defer stop()
 	headEvents(w)
-	c.answered = s.h.now()
 	s.wrote = c.answered
 	s.buf = append(s.buf, "retry: 1000\n"...)
 	s.place()
-	for s.viewer.refresh() {
+	for s.viewer.refresh() && !s.h.lostCluster() {
 		looked, happened := s.h.now(), s.h.state.WatchEvents()
 		var renewed <-chan struct{}
 		if s.options.Renewals {
@@ -87,7 +84,7 @@ func (s *eventStream) wait(looked time.Time, happened, renewed <-chan struct{}) 
 	case <-look.C:
 	case <-over:
 		return false
-	case <-s.h.closing.Done():
+	case <-s.h.streams.closing.Done():
 		return false
 	}
 	if pause := eventPause - s.h.now().Sub(looked); pause > 0 {
@@ -96,7 +93,7 @@ func (s *eventStream) wait(looked time.Time, happened, renewed <-chan struct{}) 
 		case <-look.C:
 		case <-over:
 			return false
-		case <-s.h.closing.Done():
+		case <-s.h.streams.closing.Done():
 			return false
 		}
 	}
@@ -136,27 +133,17 @@ func (s *eventStream) event(e client.LeaseEvent, after events.Position) {
 	s.buf = fmt.Appendf(s.buf, "event: %s\nid: %s\ndata: %s\n\n", e.Type, after, data)
 }
 
-// limitWrite sets how long the current or the next write may take.
-func (s *eventStream) limitWrite() {
-	limit := eventWrite
-	if s.h.closing.Err() != nil {
-		limit = eventFarewell
-	}
-	_ = s.control.SetWriteDeadline(s.h.now().Add(limit))
-}
-
 // flush sends what was added.
 func (s *eventStream) flush() error {
 	if len(s.buf) == 0 {
 		return nil
 	}
 	s.wrote = s.h.now()
-	s.limitWrite()
 	if _, err := s.w.Write(s.buf); err != nil {
 		return err
 	}
 	if s.buf = s.buf[:0]; cap(s.buf) > maxPooled {
 		s.buf = nil
 	}
-	return s.control.Flush()
+	return nil
 }

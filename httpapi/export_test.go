@@ -56,6 +56,23 @@ const (
 	LoginCost        = loginFailureWeight
 )
 
+// These are the limits for streams.
+const (
+	MaxStreams      = maxEventStreams
+	ReservedStreams = reservedStreams
+	FewStreams      = fewStreams
+)
+
+// HoldStreams counts n streams for a holder, as if they were open.
+func HoldStreams(s *Server, holder string, n int) error {
+	for range n {
+		if err := s.pipeline.forward.streams.enter(holder); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // CountFailure records one failure of an address and reports whether the limit is exceeded.
 func CountFailure(s *Server, addr netip.Addr) bool {
 	return s.pipeline.authenticate.failures.exceeded(addr, 1)

@@ -70,13 +70,16 @@ type forwarder struct {
 	understands func(leader string) bool // whether a node accepts connections of small
 	transport   *http.Transport          // the same, for other requests
 	targetCalls *http.Transport          // the same, for calls that wait for targets
-	dials       chan struct{}            // holds an element for each connection that is being opened
+	streamCalls *http.Transport          // the same, for responses without an end, which must not take the connections of others
+	streams     *streams
+	dials       chan struct{} // holds an element for each connection that is being opened
 }
 
 func newForwarder(node forwardingNode, understands func(leader string) bool, now func() time.Time, log *slog.Logger, patience time.Duration) *forwarder {
 	f := &forwarder{node: node, understands: understands, now: now, log: log, patience: patience, dials: make(chan struct{}, maxDials)}
 	f.small.Dial = func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
 	f.transport, f.targetCalls = f.newTransport(maxPeers), f.newTransport(maxForwarded)
+	f.streamCalls, f.streams = f.newTransport(0), newStreams() // the leader limits their number
 	return f
 }
 
@@ -85,6 +88,7 @@ func (f *forwarder) close() {
 	f.small.Close()
 	f.transport.CloseIdleConnections()
 	f.targetCalls.CloseIdleConnections()
+	f.streamCalls.CloseIdleConnections()
 }
 
 // newTransport returns a transport with at most limit connections to each node. The host of an address is the member's ID,
@@ -199,6 +203,9 @@ var errNotSent = errors.New("not sent")
 func (f *forwarder) sendTo(c *call, leader string) error {
 	ctx, cancel := f.leaders.bind(c.ctx, leader)
 	defer cancel()
+	if c.endless() {
+		defer context.AfterFunc(f.streams.closing, cancel)()
+	}
 	out := c.outgoing(ctx, leader)
 	_, span := telemetry.BeginCall(ctx, "forward", out.Header)
 	span.Set("leasehold.leader", leader)
@@ -207,7 +214,7 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 	if c.isSmall() && f.understands(leader) {
 		resp, err = f.small.RoundTrip(out)
 	} else {
-		resp, err = f.sendAlone(out, c.waitsForTarget)
+		resp, err = sendAlone(out, f.transportFor(c))
 	}
 	span.End(err != nil)
 	if err != nil {
@@ -233,9 +240,19 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 	return errAnswered
 }
 
+func (f *forwarder) transportFor(c *call) *http.Transport {
+	switch {
+	case c.waitsForTarget:
+		return f.targetCalls
+	case c.endless():
+		return f.streamCalls
+	}
+	return f.transport
+}
+
 // sendAlone sends a request on a connection that it shares with no other. The transport would itself repeat a GET or a request
 // with an Idempotency-Key, but not one whose body it cannot rewind.
-func (f *forwarder) sendAlone(out *http.Request, waitsForTarget bool) (*http.Response, error) {
+func sendAlone(out *http.Request, transport *http.Transport) (*http.Response, error) {
 	var conn *countingConn
 	var before int64
 	out = out.WithContext(httptrace.WithClientTrace(out.Context(), &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
@@ -243,10 +260,6 @@ func (f *forwarder) sendAlone(out *http.Request, waitsForTarget bool) (*http.Res
 			before = conn.written.Load()
 		}
 	}}))
-	transport := f.transport
-	if waitsForTarget {
-		transport = f.targetCalls
-	}
 	resp, err := transport.RoundTrip(out)
 	if err != nil && (conn == nil || conn.written.Load() == before) {
 		return nil, errNotSent
@@ -295,6 +308,12 @@ func (f *forwarder) relay(c *call, resp *http.Response) {
 		}
 	}
 	c.w.WriteHeader(resp.StatusCode)
+	if c.endless() && resp.StatusCode == http.StatusOK {
+		w, stop := f.streams.begin(c, f.now)
+		defer stop()
+		_, _ = io.Copy(w, resp.Body) // however it ends, the client continues after the last complete event
+		return
+	}
 	var buf []byte
 	if _, inMemory := resp.Body.(io.WriterTo); !inMemory {
 		size := resp.ContentLength + 1 // with a byte to see the end

@@ -35,7 +35,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 	p.leases = leases
 	return &handlers{
 		leases:       leases,
-		events:       newEventHandlers(cfg, &p.authorize.acls),
+		events:       newEventHandlers(cfg, p),
 		batch:        newBatchHandlers(p, leases),
 		tokens:       &tokenHandlers{state: state, tokens: core.Tokens, roles: core.Roles, barrier: core.Barrier, leases: leases},
 		policies:     &policyHandlers{state: state, policies: core.Policies},

@@ -256,7 +256,7 @@ func (c *call) atEnd(do func()) {
 // limitTime sets the deadline of a request that may wait for other systems. Reads from this node's own state do not need
 // one, because waiting for the state has its own limits.
 func (c *call) limitTime(now func() time.Time) {
-	if c.hasDeadline {
+	if c.hasDeadline || c.endless() {
 		return
 	}
 	c.hasDeadline = true

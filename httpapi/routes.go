@@ -57,6 +57,7 @@ type route struct {
 
 	preview    func(*call) (lessor.Criteria, error) // what the request revokes; nil: it revokes nothing, or has no preview
 	stream     bool                                 // its handler reads the body, which may be large
+	endless    bool                                 // its response is a stream without an end, so it has no deadline
 	slow       bool                                 // may take longer than ordinary requests, usually because it waits for targets
 	slowIfSync bool                                 // waits for targets only if the parameter sync requests it
 	bodyOnRead bool                                 // takes parameters from a body even if the method is GET or DELETE

@@ -235,7 +235,7 @@ func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
 	servers, stop := s.servers, s.stop
 	s.mu.Unlock()
-	s.handlers.events.close() // these requests have no end of their own
+	s.pipeline.forward.streams.close() // these requests have no end of their own
 	shared := make(chan error, 1)
 	go func() { shared <- s.peerHandler.Shutdown(ctx) }()
 	var errs []error

@@ -24,20 +24,24 @@ func (h *eventHandlers) viewer(c *call) *viewer {
 	return &viewer{call: c, h: h, acl: c.acl, visible: make(map[string]bool)}
 }
 
-// refresh reads the caller's rights again, and returns false if its token has ended or may not read the path any more.
+// refresh authorizes the request again, and returns false if it would be refused now, or if its namespace is gone.
 func (v *viewer) refresh() bool {
 	c := v.call
 	var holder tokenHolder
+	var served bool
 	now := max(v.h.node.Now(), c.now)
-	v.h.state.Read(func(view *fsm.View) { holder.find(view, c.token.Hash, now) })
-	if !holder.alive {
+	v.h.state.Read(func(view *fsm.View) {
+		holder.find(view, c.token.Hash, now)
+		served = view.Namespace(c.ns.id) != nil
+	})
+	if !holder.alive || !served || v.h.authorizer.authorize(c) != nil {
 		return false
 	}
-	if acl := v.h.acls.get(holder.token); acl != v.acl {
-		v.acl = acl
+	if c.acl != v.acl {
+		v.acl = c.acl
 		clear(v.visible)
 	}
-	return v.acl.Root() || v.acl.Check(policy.Request{Path: c.policyPrefix() + c.path, Capability: policy.Read, Params: c.params}).Allowed
+	return true
 }
 
 // sees reports whether the caller may see a record.

@@ -1,0 +1,106 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/lease"
+)
+
+const (
+	// maxEventStreams is the maximum number of streams of events that a node serves at the same time.
+	maxEventStreams = 1000
+	// reservedStreams of them, the last ones, are for tokens that have fewer than fewStreams.
+	reservedStreams = 250
+	fewStreams      = 10
+)
+
+var (
+	errTooManyStreams = lease.Errorf(lease.Limited, "this node serves %d streams of events, which is the limit: ask another node",
+		maxEventStreams)
+	errStreamsReserved = lease.Errorf(lease.Limited, "this node keeps its last %d streams of events for tokens that have fewer than %d, "+
+		"with their children: close some, or ask another node", reservedStreams, fewStreams)
+)
+
+// streams counts the responses without an end that a node serves, and ends them when it shuts down. It is safe for concurrent use.
+type streams struct {
+	closing context.Context // ends when the node shuts down
+	close   context.CancelFunc
+
+	mu       sync.Mutex // guards the fields below
+	all      int
+	byHolder map[string]int
+}
+
+func newStreams() *streams {
+	s := &streams{byHolder: make(map[string]int)}
+	s.closing, s.close = context.WithCancel(context.Background())
+	return s
+}
+
+func (s *streams) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.all
+}
+
+// enter counts a new stream of a holder, unless there are too many.
+func (s *streams) enter(holder string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.all >= maxEventStreams:
+		return errTooManyStreams
+	case s.all >= maxEventStreams-reservedStreams && s.byHolder[holder] >= fewStreams:
+		return errStreamsReserved
+	}
+	s.all++
+	s.byHolder[holder]++
+	return nil
+}
+
+func (s *streams) leave(holder string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all--
+	if s.byHolder[holder]--; s.byHolder[holder] == 0 {
+		delete(s.byHolder, holder)
+	}
+}
+
+// streamWriter sends each write to the client at once. It replaces the deadlines of the connection by one for each write.
+type streamWriter struct {
+	w       http.ResponseWriter
+	control *http.ResponseController
+	closing context.Context
+	now     func() time.Time
+}
+
+// begin returns the writer of a call's stream. The caller must call stop at the end.
+func (s *streams) begin(c *call, now func() time.Time) (w *streamWriter, stop func() bool) {
+	w = &streamWriter{w: c.w, control: http.NewResponseController(c.w), closing: s.closing, now: now}
+	_ = w.control.SetReadDeadline(time.Time{}) // the ResponseWriter of tests has no deadlines
+	c.answered = now()
+	return w, context.AfterFunc(s.closing, w.limitWrite)
+}
+
+// limitWrite sets how long the current or the next write may take.
+func (w *streamWriter) limitWrite() {
+	limit := eventWrite
+	if w.closing.Err() != nil {
+		limit = eventFarewell
+	}
+	_ = w.control.SetWriteDeadline(w.now().Add(limit))
+}
+
+// Write implements io.Writer.
+func (w *streamWriter) Write(b []byte) (int, error) {
+	w.limitWrite()
+	n, err := w.w.Write(b)
+	if err == nil {
+		err = w.control.Flush()
+	}
+	return n, err
+}
