@@ -129,6 +129,21 @@ type Target interface {
 	Destroy(ctx context.Context, d *Destruction) error
 }
 
+// Limited is implemented by targets whose leases take their TTLs from a role.
+type Limited interface {
+	// Limits returns the current limits for renewing a lease of a role, nil if there is no such role.
+	Limits(store Store, role string) (*RoleLimits, error)
+}
+
+// RoleLimits are the TTLs of a role. Zero means the mount's.
+type RoleLimits struct {
+	DefaultTTL time.Duration
+	MaxTTL     time.Duration // counted from the issue
+	// DefaultSince is when DefaultTTL got its value, zero if that is not known. A lease does not record whether its TTL was its
+	// holder's choice or the role's, so it keeps that TTL until the default changes.
+	DefaultSince lease.Time
+}
+
 // Store is a mount's configuration: values by key, sealed at rest. On a follower it is read-only.
 type Store interface {
 	// Get returns the value and whether there is one.

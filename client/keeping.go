@@ -147,7 +147,7 @@ func (k *Keeper) markRevoked() {
 // failed, so that not every client creates a new credential after an outage.
 func (k *Keeper) attempt(ctx context.Context) error {
 	switch {
-	case k.token.gone, k.token.notReplaced, k.token.ended() && !k.token.renewer.revive(ctx):
+	case k.token.gone, k.token.notReplaced, k.tokenUsedUp(), k.token.ended() && !k.token.renewer.revive(ctx):
 		if err := k.loginAgain(ctx); err != nil {
 			return err
 		}
@@ -172,6 +172,13 @@ func (k *Keeper) attempt(ctx context.Context) error {
 	return k.fetch(ctx)
 }
 
+// tokenUsedUp reports whether the credential is ending because the current token cannot live longer, so that another credential
+// of that token would end at the same time.
+func (k *Keeper) tokenUsedUp() bool {
+	h := k.credential
+	return h.token == k.token && h.ending() && h.renewer.byToken && !h.renewer.unanswered
+}
+
 // loginAgain gets a new token if there is a Login.
 func (k *Keeper) loginAgain(ctx context.Context) error {
 	if k.config.Login != nil {
@@ -183,7 +190,7 @@ func (k *Keeper) loginAgain(ctx context.Context) error {
 		if k.token.renewer.unanswered && k.token.renewer.left() > 0 {
 			return err
 		}
-	} else if k.token.notReplaced {
+	} else if k.token.notReplaced || k.tokenUsedUp() {
 		err = ErrEnding
 	}
 	return final{fmt.Errorf("the token can be kept no longer, and there is no KeeperConfig.Login to earn another: %w", err)}

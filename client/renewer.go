@@ -23,6 +23,9 @@ const (
 // joinShare is the part of the remaining time for which a renewal waits for others, to be sent together with them.
 const joinShare = 50
 
+// shortenedFrom is how much earlier an expiry must be to count as shortened, and not as rounded or delayed on its way.
+const shortenedFrom = 2 * time.Second
+
 // RenewerConfig configures a Renewer. The zero value suits most programs.
 //
 // The functions are called by the Renewer's own goroutine: the next renewal waits for them. They may call Stop, which
@@ -35,16 +38,18 @@ type RenewerConfig struct {
 
 // Renewer keeps a lease or a token renewed. It renews after about two thirds of the remaining time, with random
 // jitter, so that leases created together are not renewed together. It retries through failures of the cluster and of
-// the target until about a tenth of the TTL is left.
+// the target until about a tenth of the TTL is left. If the token of a lease cannot live as long as the lease, the
+// token's end counts as that of the lease.
 type Renewer struct {
 	config    RenewerConfig
 	renew     func(context.Context, time.Duration) (*Secret, error)
 	callbacks *callbacks
 
-	longest    time.Duration // the longest TTL that was ever granted; the grace period depends on it
+	longest    time.Duration // the longest TTL granted since the lease was last shortened; the grace period depends on it
 	ahead      time.Duration // the least grace period, up to half of longest
 	end        time.Time
 	limit      time.Time // expiry of the token that the lease belongs to, zero if none is known
+	byToken    bool      // end is the latest end of the token that the lease belongs to, not the lease's own
 	renewable  bool
 	asked      time.Time // when the latest renewal was sent
 	doubted    bool      // the next renewal is to show whether the lease is gone
@@ -235,15 +240,35 @@ func (r *Renewer) take(asked time.Time, secret *Secret) {
 		seconds, renewable = secret.Auth.LeaseDuration, secret.Auth.Renewable
 	}
 	granted := time.Duration(seconds) * time.Second
+	tokenTTL, byToken := tokenTTLOf(secret.Warnings)
+	if r.byToken = byToken; byToken {
+		granted = min(granted, max(tokenTTL, time.Millisecond)) // zero would mean that it never expires
+	}
 	end := asked.Add(granted)
-	// If the server grants less than requested, and no later expiry than before, the limit is reached: another
-	// renewal would change nothing.
-	limited := granted < cmp.Or(r.config.Increment, r.longest) && end.Sub(r.end) <= time.Second
+	gain := end.Sub(r.end)
+	if !r.end.IsZero() && gain < -shortenedFrom { // as after a role was changed: what was granted before says nothing any more
+		r.longest = max(granted, time.Millisecond)
+	}
+	// If the server grants less than requested, and the same expiry as before, the limit is reached: another renewal
+	// would change nothing.
+	limited := granted < cmp.Or(r.config.Increment, r.longest) && gain >= -shortenedFrom && gain <= time.Second
 	r.end, r.renewable = end, renewable && !limited
 	r.longest = max(r.longest, granted)
 	if r.taken != nil {
 		r.taken()
 	}
+}
+
+// tokenTTLOf returns how long the token of a lease can live at most, if the server warns that the lease ends with it. Warnings are
+// part of every form of a response: single, in a batch, or unwrapped.
+func tokenTTLOf(warnings []string) (ttl time.Duration, found bool) {
+	for _, w := range warnings {
+		if _, text, ok := strings.Cut(w, "token, which cannot live longer than "); ok {
+			ttl, err := time.ParseDuration(strings.Trim(text, `"`))
+			return ttl, err == nil
+		}
+	}
+	return 0, false
 }
 
 // ends is when the lease expires if it is not renewed; zero if it never does.

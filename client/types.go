@@ -87,8 +87,10 @@ type LeaseLookup struct {
 	IssueTime       time.Time         `json:"issue_time"`
 	ExpireTime      *time.Time        `json:"expire_time"`
 	LastRenewal     *time.Time        `json:"last_renewal"`
-	LastRenewalTime *time.Time        `json:"last_renewal_time"` // the same value, under the name in Vault's documentation
-	TTL             int64             `json:"ttl"`               // whole seconds left; 0 or less after expiry
+	LastRenewalTime *time.Time        `json:"last_renewal_time"`           // the same value, under the name in Vault's documentation
+	TTL             int64             `json:"ttl"`                         // whole seconds left; 0 or less after expiry
+	TokenExpireTime *time.Time        `json:"token_expire_time,omitempty"` // the latest end of its token, if that is before ExpireTime
+	TokenTTL        int64             `json:"token_ttl,omitempty"`         // whole seconds until TokenExpireTime
 	Renewable       bool              `json:"renewable"`
 	Path            string            `json:"path"`
 	Status          string            `json:"status"`

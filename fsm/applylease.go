@@ -62,20 +62,6 @@ func (c *core) start(r *Result, l *lease.Lease, want time.Duration) *lease.Error
 	return nil
 }
 
-// limits returns the limits of a lease's TTL, with the current settings of its mount.
-func (c *core) limits(l *lease.Lease) lease.Limits {
-	var conf lease.MountConfig
-	if m, ok := c.mounts.Get(l.MountID); ok {
-		conf = m.Config
-	}
-	conf = conf.WithDefaults()
-	limits := lease.Limits{Default: conf.DefaultTTL, Max: lease.MinLimit(conf.MaxTTL, l.MaxTTL), Period: l.Period}
-	if l.Kind == lease.OfToken {
-		limits.Max, limits.Hard = conf.MaxTTL, l.MaxTTL
-	}
-	return limits
-}
-
 func (c *core) applyIssue(r *Result, m *command.Issue) {
 	l, err := c.newLease(r, m.Grant, lease.Plain)
 	if l == nil {
@@ -176,7 +162,7 @@ func (c *core) applyRenew(r *Result, m *command.Renew) {
 		r.Lease = &l
 		return
 	}
-	c.renew(r, rec, time.Duration(m.Increment))
+	c.renew(r, rec, time.Duration(m.Increment), m.Limits)
 }
 
 // renewable returns why l cannot be renewed now, nil if it can.
@@ -194,8 +180,9 @@ func (c *core) renewable(l *lease.Lease) *lease.Error {
 	return nil
 }
 
-func (c *core) renew(r *Result, rec *record, increment time.Duration) {
+func (c *core) renew(r *Result, rec *record, increment time.Duration, role *command.RoleLimits) {
 	l := *rec.Lease
+	l.Source = c.sourceWith(rec.Lease, role)
 	if increment <= 0 {
 		increment = l.TTL
 	}

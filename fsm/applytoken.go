@@ -32,10 +32,7 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 	if r.Err != nil {
 		return
 	}
-	limit := t.ExplicitMaxTTL
-	if t.Period <= 0 { // the only limit of a periodic token that counts from the issue is its explicit maximum
-		limit = lease.MinLimit(limit, time.Duration(m.MaxTtl))
-	}
+	limit := tokenMaxTTL(t, t.Period, time.Duration(m.MaxTtl))
 	l := &lease.Lease{
 		ID: t.LeaseID, Status: lease.Active, Renewable: t.Renewable, Data: string(m.Data), IssueTime: c.now, Seq: c.seq, Fence: c.seq,
 		Source:  c.shared.sources.of(lease.Source{Namespace: t.Namespace, MountID: mount.ID, Role: t.Role, Kind: lease.OfToken, MaxTTL: limit, Period: t.Period}),
@@ -104,7 +101,12 @@ func (c *core) applyRenewToken(r *Result, m *command.RenewToken) {
 	if r.Err = c.renewable(rec.Lease); r.Err != nil {
 		return
 	}
-	c.renew(r, rec, time.Duration(m.Increment))
+	c.renew(r, rec, time.Duration(m.Increment), m.Limits)
+	if period := rec.Lease.Period; period != t.Period {
+		next := *t
+		next.Period, t = period, &next
+		c.putToken(t)
+	}
 	r.Token = t
 }
 

@@ -171,6 +171,9 @@ func levelSevenWorld(t testing.TB) *world {
 	w.must(&command.PaceJob{Job: w.must(openPrefix("db/creds/paused"))[0].Job.ID, Paused: true})
 	w.target("db/creds/paused/2", rootHash, time.Hour)
 	w.sweep(w.must(openPrefix("db/creds/paused"))[0].Job.ID, 2)
+	w.token("changed-role", rootHash, time.Hour)
+	w.must(&command.Renew{Id: "db/creds/app/1", Limits: &command.RoleLimits{MaxTtl: int64(5 * time.Minute)}},
+		&command.RenewToken{Hash: "changed-role", Limits: &command.RoleLimits{Period: int64(time.Minute)}})
 	return w
 }
 

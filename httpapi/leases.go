@@ -97,7 +97,8 @@ func (h *leaseHandlers) lookupLease(c *call) (response, error) {
 			return response{}, err
 		}
 	}
-	return response{data: look, topLevel: true, renewable: found.Renewable, warnings: warnAboutRestoreHold(h.state, c.reader().Warnings()),
+	warnings := append(found.Lease.TokenWarnings(c.now, found.TokenEnd), c.reader().Warnings()...)
+	return response{data: look, topLevel: true, renewable: found.Renewable, warnings: warnAboutRestoreHold(h.state, warnings),
 		mountType: systemType}, nil
 }
 

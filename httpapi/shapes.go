@@ -35,6 +35,9 @@ func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 		NamespacePath: f.NamespacePath, Role: l.Role, Labels: l.Labels(), Requester: describeRequester(f.From),
 	}
 	look.LastRenewalTime = look.LastRenewal
+	if f.TokenEnd != 0 {
+		look.TokenExpireTime, look.TokenTTL = timeOrNil(f.TokenEnd), int64(f.TokenEnd.Sub(now)/time.Second)
+	}
 	if e := l.Ending; e != nil {
 		look.Cause, look.Attempts, look.RevokeError = string(e.Cause), e.Attempts, e.Error
 		look.NextAttempt = timeOrNil(e.NextAttempt)

@@ -89,7 +89,8 @@ type Lease struct {
 	Ending *Ending // nil until something ends the lease
 }
 
-// Source is what the leases of a mount's role have in common, of which there may be millions. It never changes.
+// Source is what the leases of a mount's role have in common, of which there may be millions. It never changes: a renewal under other
+// limits gives the lease another one.
 type Source struct {
 	Namespace string // namespace ID; "" is the root namespace
 	MountID   string // UUID of the mount

@@ -98,3 +98,22 @@ func FormatTTL(d time.Duration) string {
 	}
 	return text
 }
+
+// tokenSlack is the share of a TTL by which a lease may outlast its token without a warning. A token and a lease that get the same
+// TTL one after the other are not worth one, and holders renew far earlier.
+const tokenSlack = 100
+
+// TokenWarnings returns a warning if the token of l ends before l, none otherwise. tokenEnd is the latest end of the token, zero if
+// it has none. Package client reads the token's time from the text.
+func (l *Lease) TokenWarnings(now, tokenEnd Time) []string {
+	ttl := l.Remaining(now)
+	if tokenEnd == 0 || l.ExpireTime == 0 || l.ExpireTime.Sub(tokenEnd) < max(ttl/tokenSlack, time.Second) {
+		return nil
+	}
+	owner := "token"
+	if l.Kind == OfToken {
+		owner = "parent token"
+	}
+	return []string{fmt.Sprintf("TTL of %q is not reached: it ends with its %s, which cannot live longer than %q",
+		FormatTTL(ttl.Round(time.Second)), owner, FormatTTL(max(tokenEnd.Sub(now), 0).Round(time.Second)))}
+}

@@ -50,18 +50,18 @@ func (b *Batch) Issue(ctx context.Context, r engines.Request, then func(*Issued,
 			then(nil, err)
 			return
 		}
-		then(p.issued(res, b.l.quotas.Warnings(res)), nil)
+		then(b.l.issuedAtOnce(p, res, b.l.quotas.Warnings(res)), nil)
 	})
 	return true, nil
 }
 
 // Renew adds a request as for Lessor.Renew. It returns false if the lease has a target.
 func (b *Batch) Renew(ns, id string, increment time.Duration, then func(*lease.Lease, []string, error)) (bool, error) {
-	le, _, err := b.l.renewable(ns, id)
+	found, err := b.l.renewable(ns, id)
 	if err != nil {
 		return true, err
 	}
-	if le.Kind == lease.Target {
+	if found.lease.Kind == lease.Target {
 		return false, nil
 	}
 	b.add(renewal(ns, id, increment), b.l.metrics.renew, func(res fsm.Result) {
@@ -69,7 +69,7 @@ func (b *Batch) Renew(ns, id string, increment time.Duration, then func(*lease.L
 			then(nil, nil, res.Err)
 			return
 		}
-		then(res.Lease, res.Cap.Warnings(), nil)
+		then(res.Lease, found.warnings(res.Lease, res.Cap), nil)
 	})
 	return true, nil
 }

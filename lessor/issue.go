@@ -36,7 +36,7 @@ func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) 
 		if err != nil {
 			return nil, err
 		}
-		return p.issued(res, warnings), nil
+		return l.issuedAtOnce(p, res, warnings), nil
 	}
 	target, ok := l.backends.Target(r.Mount.Type)
 	if !ok {
@@ -78,13 +78,13 @@ func (l *Lessor) planIssue(ctx context.Context, r engines.Request) (*plannedIssu
 // command returns the command that issues a lease without an external target.
 func (p *plannedIssue) command() fsm.Command { return &command.Issue{Grant: p.grant} }
 
-// issued returns the response to the request, once the command is applied. The warnings are those of the quotas.
-func (p *plannedIssue) issued(res fsm.Result, warnings []string) *Issued {
+// issuedAtOnce returns the response to a request without a target, once its command is applied. The warnings are those of the quotas.
+func (l *Lessor) issuedAtOnce(p *plannedIssue, res fsm.Result, warnings []string) *Issued {
 	now := res.Lease.IssueTime
 	if res.Repeated {
 		now = res.Now
 	}
-	return issued(p.mount, res.Lease, p.plan.Answer, now, p.plan.Warnings, res.Cap.Warnings(), warnings)
+	return l.issued(p.mount, res.Lease, p.plan.Answer, now, p.plan.Warnings, res.Cap.Warnings(), warnings)
 }
 
 // grant converts a plan to the form that is put into a command.
@@ -124,11 +124,12 @@ func leaseRequest(r engines.Request, g *command.Grant) quotas.LeaseRequest {
 }
 
 // issued returns the response at now, for the first request or for a repeated one with the same idempotency key.
-func issued(m *lease.Mount, le *lease.Lease, data map[string]any, now lease.Time, warnings ...[]string) *Issued {
+func (l *Lessor) issued(m *lease.Mount, le *lease.Lease, data map[string]any, now lease.Time, warnings ...[]string) *Issued {
 	out := &Issued{Lease: le, Mount: m, Data: data, Duration: le.Remaining(now).Round(time.Second)}
 	for _, w := range warnings {
 		out.Warnings = append(out.Warnings, w...)
 	}
+	out.Warnings = append(out.Warnings, l.replica.TokenWarnings(le, now)...)
 	return out
 }
 
@@ -197,7 +198,7 @@ func (i *issue) create(ctx context.Context, intent *lease.Lease) (*Issued, error
 	if res.Lease.Status != lease.Active { // it ended meanwhile, and is destroyed now that the target has answered
 		return nil, i.endedDuringIssue()
 	}
-	return issued(i.r.Mount, res.Lease, made.Data, res.Lease.IssueTime, i.plan.Warnings, made.Warnings, cut.Warnings()), nil
+	return i.l.issued(i.r.Mount, res.Lease, made.Data, res.Lease.IssueTime, i.plan.Warnings, made.Warnings, cut.Warnings()), nil
 }
 
 // activation returns the command that turns the intent into an active lease, with a TTL that the target allows.
@@ -219,7 +220,7 @@ func (i *issue) activation(made *backend.Created, ttl time.Duration, asked lease
 // ttl returns the TTL that the lease would get if it became active at now.
 func (i *issue) ttl(intent *lease.Lease, now lease.Time) (time.Duration, *lease.Cap, error) {
 	var lim lease.Limits
-	i.l.replica.Read(func(v *fsm.View) { lim = limits(v, intent) })
+	i.l.replica.Read(func(v *fsm.View) { lim = limits(v.Mount(intent.MountID), intent.MaxTTL) })
 	return lease.Grant(now, now, intent.TTL, lim)
 }
 

@@ -17,6 +17,7 @@ type LookupResult struct {
 	Mount           *lease.Mount  // nil if it no longer exists
 	NamespacePath   string
 	From            lease.Origin // who requested it
+	TokenEnd        lease.Time   // the latest end of its token, if that is before the end of an active lease; otherwise zero
 }
 
 // Lookup returns a lease and its status at now. It works on any node whose state is fresh enough for the caller. A pending
@@ -33,6 +34,9 @@ func (l *Lessor) Lookup(ns, id string, now lease.Time) (*LookupResult, error) {
 		}
 		f = &LookupResult{Lease: le, EffectiveStatus: v.EffectiveStatus(le, now), TTL: le.Remaining(now), Mount: v.Mount(le.MountID),
 			From: v.Requester(le)}
+		if end := v.TokenEnd(le); f.EffectiveStatus == lease.Active && end < le.ExpireTime {
+			f.TokenEnd = end
+		}
 		if n := v.Namespace(ns); n != nil {
 			f.NamespacePath = n.Path
 		}

@@ -13,26 +13,26 @@ import (
 	"github.com/leasehold/leasehold/telemetry"
 )
 
-// Renew sets the remaining time of a lease to increment, or to the default of its role or mount if that is zero. It returns
-// the renewed lease and warnings.
+// Renew sets the remaining time of a lease to increment, within the current limits of its role and mount. Zero asks for the TTL
+// of its issue, or for the default of its role if that has changed since. It returns the renewed lease and warnings.
 func (l *Lessor) Renew(ctx context.Context, ns, id string, increment time.Duration) (*lease.Lease, []string, error) {
 	defer l.replica.Measure(l.metrics.renew)()
-	le, mount, err := l.renewable(ns, id)
+	found, err := l.renewable(ns, id)
 	if err != nil {
 		return nil, nil, err
 	}
-	if le.Kind != lease.Target {
+	if found.lease.Kind != lease.Target {
 		res, err := l.replica.Propose(ctx, renewal(ns, id, increment))
 		if err != nil {
 			return nil, nil, err
 		}
-		return res.Lease, res.Cap.Warnings(), nil
+		return res.Lease, found.warnings(res.Lease, res.Cap), nil
 	}
-	target, ok := l.backends.Target(mount.Type)
+	target, ok := l.backends.Target(found.mount.Type)
 	if !ok {
-		return nil, nil, renewFailure(fmt.Errorf("this node has no backend of type %q", mount.Type))
+		return nil, nil, renewFailure(fmt.Errorf("this node has no backend of type %q", found.mount.Type))
 	}
-	unlock, err := l.locks.Lock(ctx, "renew\x00"+mount.ID, id) // counted apart from calls that create credentials
+	unlock, err := l.locks.Lock(ctx, "renew\x00"+found.mount.ID, id) // counted apart from calls that create credentials
 	if err != nil {
 		return nil, nil, err
 	}
@@ -44,55 +44,72 @@ func renewal(ns, id string, increment time.Duration) fsm.Command {
 	return &command.Renew{Id: id, Namespace: ns, Increment: int64(max(increment, 0))}
 }
 
+// toRenew is a lease before its renewal.
+type toRenew struct {
+	lease    *lease.Lease
+	mount    *lease.Mount
+	tokenEnd lease.Time // see fsm.View.TokenEnd
+	level    uint32     // the cluster's feature level
+}
+
+// warnings returns the warnings for the lease after its renewal.
+func (r toRenew) warnings(renewed *lease.Lease, cut *lease.Cap) []string {
+	return append(cut.Warnings(), renewed.TokenWarnings(renewed.LastRenewal, r.tokenEnd)...)
+}
+
 // renewable returns the lease if it appears renewable; the state machine makes the final decision. The order of the checks
 // is Vault's.
-func (l *Lessor) renewable(ns, id string) (*lease.Lease, *lease.Mount, error) {
+func (l *Lessor) renewable(ns, id string) (toRenew, error) {
 	now := l.replica.Now()
 	var le *lease.Lease
-	var mount *lease.Mount
+	var found toRenew
 	var status lease.Status
 	l.replica.Read(func(v *fsm.View) {
 		if le = v.Lease(id); le != nil {
-			status, mount = v.EffectiveStatus(le, now), v.Mount(le.MountID)
+			status, found = v.EffectiveStatus(le, now), toRenew{le, v.Mount(le.MountID), v.TokenEnd(le), v.FeatureLevel()}
 		}
 	})
 	switch {
-	case le == nil || le.Namespace != ns || le.Status == lease.Pending || mount == nil:
-		return nil, nil, lease.ErrLeaseNotFound
+	case le == nil || le.Namespace != ns || le.Status == lease.Pending || found.mount == nil:
+		return toRenew{}, lease.ErrLeaseNotFound
 	case status == lease.Irrevocable:
-		return nil, nil, lease.ErrIrrevocable
+		return toRenew{}, lease.ErrIrrevocable
 	case status != lease.Active:
-		return nil, nil, lease.ErrLeaseExpired
+		return toRenew{}, lease.ErrLeaseExpired
 	case le.ExpireTime == 0 || !le.Renewable:
-		return nil, nil, lease.ErrNotRenewable
+		return toRenew{}, lease.ErrNotRenewable
 	case le.Kind == lease.OfToken:
-		return nil, nil, lease.ErrRenewToken
+		return toRenew{}, lease.ErrRenewToken
 	}
-	return le, mount, nil
+	return found, nil
 }
 
 // renewTarget renews a lease whose target may enforce its own expiry. The caller holds the lease's lock.
 func (l *Lessor) renewTarget(ctx context.Context, t backend.Target, ns, id string, increment time.Duration) (*lease.Lease, []string, error) {
-	le, mount, err := l.renewable(ns, id) // again, because waiting for the lock may have taken long
+	found, err := l.renewable(ns, id) // again, because waiting for the lock may have taken long
 	if err != nil {
 		return nil, nil, err
 	}
-	now := l.replica.Now()
-	if increment <= 0 {
-		increment = le.TTL
+	le, mount := found.lease, found.mount
+	lim, role, err := l.currentLimits(t, found)
+	if err != nil {
+		return nil, nil, renewFailure(err)
 	}
-	var lim lease.Limits
-	l.replica.Read(func(v *fsm.View) { lim = limits(v, le) })
+	now := l.replica.Now()
 	ttl, cut, err := lease.Grant(now, le.IssueTime, increment, lim)
 	if err != nil {
 		return nil, nil, lease.AsError(err)
 	}
+	renew := &command.Renew{Id: id, Namespace: ns, Increment: int64(ttl), Limits: role}
 	if ttl < le.Remaining(now) {
-		return l.shorten(ctx, t, le, mount, ttl, cut)
+		if le, err = l.shorten(ctx, t, mount, renew); err != nil {
+			return nil, nil, err
+		}
+		return le, found.warnings(le, cut), nil
 	}
 	allowed, err := l.callRenew(ctx, t, le, mount, ttl)
 	if err != nil {
-		if _, _, ended := l.renewable(ns, id); ended != nil {
+		if _, ended := l.renewable(ns, id); ended != nil {
 			return nil, nil, ended // the lease was revoked meanwhile, so the target refused
 		}
 	}
@@ -107,23 +124,22 @@ func (l *Lessor) renewTarget(ctx context.Context, t backend.Target, ns, id strin
 	if left <= 0 {
 		return nil, nil, renewFailure(errors.New("the target took longer than the lease would have lasted"))
 	}
-	res, err := l.replica.Propose(ctx, &command.Renew{Id: id, Namespace: ns, Increment: int64(left)})
-	if err != nil {
-		return nil, nil, err
-	}
-	return res.Lease, cut.Warnings(), nil
-}
-
-// shorten moves the end of the lease first and the target's expiry after it. If the target then fails, its expiry is later
-// than the lease's end, which is what matters.
-func (l *Lessor) shorten(ctx context.Context, t backend.Target, le *lease.Lease, mount *lease.Mount, ttl time.Duration, cut *lease.Cap) (*lease.Lease, []string, error) {
-	renew := &command.Renew{Id: le.ID, Namespace: le.Namespace, Increment: int64(ttl)}
+	renew.Increment = int64(left)
 	res, err := l.replica.Propose(ctx, renew)
 	if err != nil {
 		return nil, nil, err
 	}
-	warnings := cut.Warnings()
-	le = res.Lease
+	return res.Lease, found.warnings(res.Lease, cut), nil
+}
+
+// shorten moves the end of the lease first and the target's expiry after it. If the target then fails, its expiry is later
+// than the lease's end, which is what matters.
+func (l *Lessor) shorten(ctx context.Context, t backend.Target, mount *lease.Mount, renew *command.Renew) (*lease.Lease, error) {
+	res, err := l.replica.Propose(ctx, renew)
+	if err != nil {
+		return nil, err
+	}
+	le := res.Lease
 	// The lease has already been renewed, so the target must get the Generation of le. callRenew adds one for a renewal
 	// that is still to come.
 	before := *le
@@ -141,12 +157,12 @@ func (l *Lessor) shorten(ctx context.Context, t backend.Target, le *lease.Lease,
 		if left := remainingTTL(le.Remaining(asked), allowed, asked, l.replica.Now()); left > 0 {
 			renew.Increment = int64(left)
 			if res, err = l.replica.Propose(ctx, renew); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 			le = res.Lease
 		}
 	}
-	return le, warnings, nil
+	return le, nil
 }
 
 // callRenew asks the target to set the expiry of le's credential to ttl from now.

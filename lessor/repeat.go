@@ -79,7 +79,7 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	if ended != nil {
 		return nil, ended
 	}
-	return issued(i.r.Mount, le, made.Data, now, i.plan.Warnings, made.Warnings), nil
+	return i.l.issued(i.r.Mount, le, made.Data, now, i.plan.Warnings, made.Warnings), nil
 }
 
 // repeatable returns the lease if its credential may be created, for the first time or again.

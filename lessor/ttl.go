@@ -3,7 +3,9 @@ package lessor
 import (
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -30,13 +32,41 @@ func remainingTTL(ttl, limit time.Duration, asked, now lease.Time) time.Duration
 	return ttl
 }
 
-// limits returns the limits on l's TTL from the settings of its mount. The state machine applies the same ones to the
-// command; here they are needed to tell a target which TTL to expect.
-func limits(v *fsm.View, l *lease.Lease) lease.Limits {
+// limits returns the limits on the TTL of a lease whose role has the limit maxTTL. The state machine applies the same ones to
+// the command; here they are needed to tell a target which TTL to expect.
+func limits(m *lease.Mount, maxTTL time.Duration) lease.Limits {
 	var conf lease.MountConfig
-	if m := v.Mount(l.MountID); m != nil {
+	if m != nil {
 		conf = m.Config
 	}
 	conf = conf.WithDefaults()
-	return lease.Limits{Default: conf.DefaultTTL, Max: lease.MinLimit(conf.MaxTTL, l.MaxTTL), Period: l.Period}
+	return lease.Limits{Default: conf.DefaultTTL, Max: lease.MinLimit(conf.MaxTTL, maxTTL)}
+}
+
+// currentLimits returns the limits of a renewal by the lease's role as it is now, and what the command must bring of them.
+func (l *Lessor) currentLimits(t backend.Target, r toRenew) (lease.Limits, *command.RoleLimits, error) {
+	le := r.lease
+	ttl, maxTTL := le.TTL, le.MaxTTL
+	var changed *command.RoleLimits
+	if limited, ok := t.(backend.Limited); ok {
+		role, err := limited.Limits(l.barrier.Store(le.MountID), le.Role)
+		if err != nil {
+			return lease.Limits{}, nil, err
+		}
+		if role != nil && (ttl == 0 || role.DefaultSince > le.IssueTime) {
+			ttl = role.DefaultTTL
+		}
+		switch {
+		case role == nil || role.MaxTTL == maxTTL: // the target decides about the leases of a deleted role
+		case r.level < fsm.LevelOfRoleLimits: // a lower limit needs nothing but a smaller increment
+			maxTTL = lease.MinLimit(maxTTL, role.MaxTTL)
+		default:
+			maxTTL, changed = role.MaxTTL, &command.RoleLimits{MaxTtl: int64(role.MaxTTL)}
+		}
+	}
+	lim := limits(r.mount, maxTTL)
+	if ttl > 0 {
+		lim.Default = ttl
+	}
+	return lim, changed, nil
 }

@@ -14,13 +14,23 @@ const limitsKey = "config/lease"
 
 // limits are the settings of config/lease: the TTLs of leases of IAM users. Zero means the mount's.
 type limits struct {
-	Default time.Duration `json:"default,omitempty"`
-	Max     time.Duration `json:"max,omitempty"`
+	Default      time.Duration `json:"default,omitempty"`
+	Max          time.Duration `json:"max,omitempty"`
+	DefaultSince lease.Time    `json:"default_since,omitempty"` // see backend.RoleLimits
 }
 
 // loadLimits returns nil if config/lease was never written.
 func loadLimits(store backend.Store) (*limits, error) {
 	return stored.Load[limits](store, limitsKey, limitsKey)
+}
+
+// Limits returns the current TTLs of IAM users, which are the same for all roles. Other leases are not renewable.
+func (*Backend) Limits(store backend.Store, _ string) (*backend.RoleLimits, error) {
+	l, err := stored.LoadOrNew[limits](store, limitsKey, limitsKey)
+	if err != nil {
+		return nil, err
+	}
+	return &backend.RoleLimits{DefaultTTL: l.Default, MaxTTL: l.Max, DefaultSince: l.DefaultSince}, nil
 }
 
 func readLimits(_ context.Context, req *backend.Request, _ string) (*backend.Response, error) {
@@ -44,8 +54,11 @@ func writeLimits(ctx context.Context, req *backend.Request, _ string) (*backend.
 		}
 		return d, nil
 	}
-	l := new(limits)
-	var err error
+	l, err := stored.LoadOrNew[limits](req.Store, limitsKey, limitsKey)
+	if err != nil {
+		return nil, err
+	}
+	defaultTTL := l.Default
 	if l.Default, err = read("lease"); err != nil {
 		return nil, err
 	}
@@ -54,6 +67,9 @@ func writeLimits(ctx context.Context, req *backend.Request, _ string) (*backend.
 	}
 	if l.Max > 0 && l.Default > l.Max {
 		return nil, lease.Errorf(lease.Invalid, "lease: %v is longer than lease_max %v: make it shorter, or lease_max longer", l.Default, l.Max)
+	}
+	if l.Default != defaultTTL {
+		l.DefaultSince = req.Now
 	}
 	if err := stored.Save(ctx, req.Store, limitsKey, "config/lease", l); err != nil {
 		return nil, err

@@ -21,13 +21,14 @@ func roleKey(name string) string { return rolePrefix + name }
 
 // role has the connection and the statements for its logins.
 type role struct {
-	Connection string        `json:"connection"`
-	Creation   []string      `json:"creation,omitempty"`
-	Revocation []string      `json:"revocation,omitempty"`
-	Renewal    []string      `json:"renewal,omitempty"`
-	Rollback   []string      `json:"rollback,omitempty"`
-	DefaultTTL time.Duration `json:"default_ttl,omitempty"`
-	MaxTTL     time.Duration `json:"max_ttl,omitempty"`
+	Connection   string        `json:"connection"`
+	Creation     []string      `json:"creation,omitempty"`
+	Revocation   []string      `json:"revocation,omitempty"`
+	Renewal      []string      `json:"renewal,omitempty"`
+	Rollback     []string      `json:"rollback,omitempty"`
+	DefaultTTL   time.Duration `json:"default_ttl,omitempty"`
+	MaxTTL       time.Duration `json:"max_ttl,omitempty"`
+	DefaultSince lease.Time    `json:"default_since,omitempty"` // see backend.RoleLimits
 }
 
 // The allowed placeholders for each kind of statement.
@@ -83,11 +84,14 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		return nil, err
 	}
 	if r == nil {
-		r = new(role)
+		r = &role{DefaultSince: req.Now}
 	}
 	was := r.Connection
 	in := roleFields.Read(req.Params)
-	r.read(in)
+	defaultTTL := r.DefaultTTL
+	if r.read(in); r.DefaultTTL != defaultTTL {
+		r.DefaultSince = req.Now
+	}
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
@@ -206,4 +210,13 @@ func parseAll(syntax statement.Syntax, texts, placeholders []string) ([]*stateme
 		}
 	}
 	return all, nil
+}
+
+// Limits returns the current TTLs of a role.
+func (*Backend) Limits(store backend.Store, name string) (*backend.RoleLimits, error) {
+	r, err := loadRole(store, name)
+	if r == nil || err != nil {
+		return nil, err
+	}
+	return &backend.RoleLimits{DefaultTTL: r.DefaultTTL, MaxTTL: r.MaxTTL, DefaultSince: r.DefaultSince}, nil
 }

@@ -41,6 +41,7 @@ type role struct {
 	Secret       string         `json:"secret"`
 	DefaultTTL   time.Duration  `json:"default_ttl,omitempty"`
 	MaxTTL       time.Duration  `json:"max_ttl,omitempty"`
+	DefaultSince lease.Time     `json:"default_since,omitempty"` // see backend.RoleLimits
 	Renewable    bool           `json:"renewable"`
 	Params       map[string]any `json:"params,omitempty"`
 	Dev          bool           `json:"dev,omitempty"` // written on a -dev server, which may call loopback addresses
@@ -107,11 +108,14 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		return nil, err
 	}
 	if r == nil {
-		r = &role{Renewable: true}
+		r = &role{Renewable: true, DefaultSince: req.Now}
 	}
 	r.Dev = req.DevMode
 	in := roleFields.Read(req.Params)
-	r.read(in)
+	defaultTTL := r.DefaultTTL
+	if r.read(in); r.DefaultTTL != defaultTTL {
+		r.DefaultSince = req.Now
+	}
 	r.check(in, cfg, req)
 	if err := in.Err(); err != nil {
 		return nil, err
@@ -234,4 +238,13 @@ func checkParams(in *field.Reader, params map[string]any) {
 	if len(text) > MaxParams {
 		in.Failf("params: %d bytes as JSON, at most %d are sent: keep them at the service and send a reference", len(text), MaxParams)
 	}
+}
+
+// Limits returns the current TTLs of a role.
+func (*Backend) Limits(store backend.Store, name string) (*backend.RoleLimits, error) {
+	r, err := loadRole(store, name)
+	if r == nil || err != nil {
+		return nil, err
+	}
+	return &backend.RoleLimits{DefaultTTL: r.DefaultTTL, MaxTTL: r.MaxTTL, DefaultSince: r.DefaultSince}, nil
 }

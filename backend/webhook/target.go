@@ -72,10 +72,6 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 
 // Renew sends the service the lease's new end. It makes no call for a role without a renew URL, and fails for a deleted role.
 func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration, error) {
-	k, err := decodeLeaseData(r.Internal)
-	if err != nil {
-		return 0, err
-	}
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -86,10 +82,14 @@ func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration,
 	if current == nil {
 		return 0, lease.Errorf(lease.Invalid, "role %q was deleted: its leases live to their end and renew no more", r.Role)
 	}
-	k.Role = *current
-	if k.Role.RenewURL == "" {
+	if current.RenewURL == "" {
 		return 0, nil
 	}
+	k, err := decodeLeaseData(r.Internal)
+	if err != nil {
+		return 0, err
+	}
+	k.Role = *current
 	cfg, err := loadConfig(r.Store)
 	if err != nil {
 		return 0, err

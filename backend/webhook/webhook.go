@@ -135,7 +135,7 @@ type leaseData struct {
 
 // newLeaseData returns the data of a lease before the service has answered.
 func newLeaseData(r role, params map[string]any, dev bool) *leaseData {
-	r.Params, r.InventoryURL = nil, "" // params has the role's Params, and leases do not need the InventoryURL
+	r.Params, r.InventoryURL, r.DefaultSince = nil, "", 0 // params has the role's Params, and leases do not need the others
 	return &leaseData{Role: r, Params: params, Dev: dev}
 }
 

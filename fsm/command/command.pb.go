@@ -1836,6 +1836,7 @@ type Renew struct {
 	Increment     int64                  `protobuf:"varint,3,opt,name=increment,proto3" json:"increment,omitempty"`   // wanted from now; 0: the lease's own TTL
 	Generation    uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"` // if not 0, what the author saw
 	Final         bool                   `protobuf:"varint,5,opt,name=final,proto3" json:"final,omitempty"`           // the target refused: not renewable any more, end unchanged
+	Limits        *RoleLimits            `protobuf:"bytes,6,opt,name=limits,proto3" json:"limits,omitempty"`          // absent: the lease keeps its own. From feature level 7 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1905,6 +1906,66 @@ func (x *Renew) GetFinal() bool {
 	return false
 }
 
+func (x *Renew) GetLimits() *RoleLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+// RoleLimits are the limits that a role has at the time of a renewal. They replace those of the lease if it is renewed.
+type RoleLimits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MaxTtl        int64                  `protobuf:"varint,1,opt,name=max_ttl,json=maxTtl,proto3" json:"max_ttl,omitempty"` // from the issue; 0: only the mount's. A token's explicit maximum stays
+	Period        int64                  `protobuf:"varint,2,opt,name=period,proto3" json:"period,omitempty"`               // only for tokens; 0: not periodic
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoleLimits) Reset() {
+	*x = RoleLimits{}
+	mi := &file_command_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoleLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoleLimits) ProtoMessage() {}
+
+func (x *RoleLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoleLimits.ProtoReflect.Descriptor instead.
+func (*RoleLimits) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *RoleLimits) GetMaxTtl() int64 {
+	if x != nil {
+		return x.MaxTtl
+	}
+	return 0
+}
+
+func (x *RoleLimits) GetPeriod() int64 {
+	if x != nil {
+		return x.Period
+	}
+	return 0
+}
+
 // Revoke ends leases by hand, in any namespace given. Unknown IDs are skipped.
 type Revoke struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1918,7 +1979,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_command_proto_msgTypes[30]
+	mi := &file_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +1991,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[30]
+	mi := &file_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2004,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{30}
+	return file_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Revoke) GetIds() []string {
@@ -1985,7 +2046,7 @@ type Ref struct {
 
 func (x *Ref) Reset() {
 	*x = Ref{}
-	mi := &file_command_proto_msgTypes[31]
+	mi := &file_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1997,7 +2058,7 @@ func (x *Ref) String() string {
 func (*Ref) ProtoMessage() {}
 
 func (x *Ref) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[31]
+	mi := &file_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2010,7 +2071,7 @@ func (x *Ref) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ref.ProtoReflect.Descriptor instead.
 func (*Ref) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{31}
+	return file_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Ref) GetId() string {
@@ -2038,7 +2099,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_command_proto_msgTypes[32]
+	mi := &file_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2111,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[32]
+	mi := &file_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2124,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{32}
+	return file_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Expire) GetEpoch() uint64 {
@@ -2092,7 +2153,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_command_proto_msgTypes[33]
+	mi := &file_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2104,7 +2165,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[33]
+	mi := &file_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2178,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{33}
+	return file_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Claim) GetEpoch() uint64 {
@@ -2152,7 +2213,7 @@ type Finish struct {
 
 func (x *Finish) Reset() {
 	*x = Finish{}
-	mi := &file_command_proto_msgTypes[34]
+	mi := &file_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2225,7 @@ func (x *Finish) String() string {
 func (*Finish) ProtoMessage() {}
 
 func (x *Finish) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[34]
+	mi := &file_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2238,7 @@ func (x *Finish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finish.ProtoReflect.Descriptor instead.
 func (*Finish) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{34}
+	return file_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Finish) GetId() string {
@@ -2209,7 +2270,7 @@ type Fail struct {
 
 func (x *Fail) Reset() {
 	*x = Fail{}
-	mi := &file_command_proto_msgTypes[35]
+	mi := &file_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2282,7 @@ func (x *Fail) String() string {
 func (*Fail) ProtoMessage() {}
 
 func (x *Fail) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[35]
+	mi := &file_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2295,7 @@ func (x *Fail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fail.ProtoReflect.Descriptor instead.
 func (*Fail) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{35}
+	return file_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Fail) GetId() string {
@@ -2292,7 +2353,7 @@ type Selector struct {
 
 func (x *Selector) Reset() {
 	*x = Selector{}
-	mi := &file_command_proto_msgTypes[36]
+	mi := &file_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2365,7 @@ func (x *Selector) String() string {
 func (*Selector) ProtoMessage() {}
 
 func (x *Selector) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[36]
+	mi := &file_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2378,7 @@ func (x *Selector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Selector.ProtoReflect.Descriptor instead.
 func (*Selector) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{36}
+	return file_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Selector) GetKind() uint32 {
@@ -2374,7 +2435,7 @@ type Criteria struct {
 
 func (x *Criteria) Reset() {
 	*x = Criteria{}
-	mi := &file_command_proto_msgTypes[37]
+	mi := &file_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2447,7 @@ func (x *Criteria) String() string {
 func (*Criteria) ProtoMessage() {}
 
 func (x *Criteria) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[37]
+	mi := &file_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2460,7 @@ func (x *Criteria) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Criteria.ProtoReflect.Descriptor instead.
 func (*Criteria) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{37}
+	return file_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Criteria) GetPrefix() string {
@@ -2487,7 +2548,7 @@ type RevokeFound struct {
 
 func (x *RevokeFound) Reset() {
 	*x = RevokeFound{}
-	mi := &file_command_proto_msgTypes[38]
+	mi := &file_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +2560,7 @@ func (x *RevokeFound) String() string {
 func (*RevokeFound) ProtoMessage() {}
 
 func (x *RevokeFound) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[38]
+	mi := &file_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +2573,7 @@ func (x *RevokeFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeFound.ProtoReflect.Descriptor instead.
 func (*RevokeFound) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{38}
+	return file_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RevokeFound) GetNamespace() string {
@@ -2570,7 +2631,7 @@ type PaceJob struct {
 
 func (x *PaceJob) Reset() {
 	*x = PaceJob{}
-	mi := &file_command_proto_msgTypes[39]
+	mi := &file_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2582,7 +2643,7 @@ func (x *PaceJob) String() string {
 func (*PaceJob) ProtoMessage() {}
 
 func (x *PaceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[39]
+	mi := &file_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2595,7 +2656,7 @@ func (x *PaceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaceJob.ProtoReflect.Descriptor instead.
 func (*PaceJob) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{39}
+	return file_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PaceJob) GetJob() uint64 {
@@ -2637,7 +2698,7 @@ type KeepHistory struct {
 
 func (x *KeepHistory) Reset() {
 	*x = KeepHistory{}
-	mi := &file_command_proto_msgTypes[40]
+	mi := &file_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2710,7 @@ func (x *KeepHistory) String() string {
 func (*KeepHistory) ProtoMessage() {}
 
 func (x *KeepHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[40]
+	mi := &file_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2723,7 @@ func (x *KeepHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepHistory.ProtoReflect.Descriptor instead.
 func (*KeepHistory) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{40}
+	return file_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeepHistory) GetDuration() int64 {
@@ -2706,7 +2767,7 @@ type PutQuota struct {
 
 func (x *PutQuota) Reset() {
 	*x = PutQuota{}
-	mi := &file_command_proto_msgTypes[41]
+	mi := &file_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2718,7 +2779,7 @@ func (x *PutQuota) String() string {
 func (*PutQuota) ProtoMessage() {}
 
 func (x *PutQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[41]
+	mi := &file_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2731,7 +2792,7 @@ func (x *PutQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutQuota.ProtoReflect.Descriptor instead.
 func (*PutQuota) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{41}
+	return file_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PutQuota) GetKind() uint32 {
@@ -2870,7 +2931,7 @@ type DeleteQuota struct {
 
 func (x *DeleteQuota) Reset() {
 	*x = DeleteQuota{}
-	mi := &file_command_proto_msgTypes[42]
+	mi := &file_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2882,7 +2943,7 @@ func (x *DeleteQuota) String() string {
 func (*DeleteQuota) ProtoMessage() {}
 
 func (x *DeleteQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[42]
+	mi := &file_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2895,7 +2956,7 @@ func (x *DeleteQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteQuota.ProtoReflect.Descriptor instead.
 func (*DeleteQuota) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{42}
+	return file_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DeleteQuota) GetKind() uint32 {
@@ -2926,7 +2987,7 @@ type SetQuotaConfig struct {
 
 func (x *SetQuotaConfig) Reset() {
 	*x = SetQuotaConfig{}
-	mi := &file_command_proto_msgTypes[43]
+	mi := &file_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2938,7 +2999,7 @@ func (x *SetQuotaConfig) String() string {
 func (*SetQuotaConfig) ProtoMessage() {}
 
 func (x *SetQuotaConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[43]
+	mi := &file_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2951,7 +3012,7 @@ func (x *SetQuotaConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuotaConfig.ProtoReflect.Descriptor instead.
 func (*SetQuotaConfig) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{43}
+	return file_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetQuotaConfig) GetAuditRefusals() bool {
@@ -2998,7 +3059,7 @@ type Paths struct {
 
 func (x *Paths) Reset() {
 	*x = Paths{}
-	mi := &file_command_proto_msgTypes[44]
+	mi := &file_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3071,7 @@ func (x *Paths) String() string {
 func (*Paths) ProtoMessage() {}
 
 func (x *Paths) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[44]
+	mi := &file_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3084,7 @@ func (x *Paths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Paths.ProtoReflect.Descriptor instead.
 func (*Paths) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{44}
+	return file_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Paths) GetPaths() []string {
@@ -3045,7 +3106,7 @@ type OpenJob struct {
 
 func (x *OpenJob) Reset() {
 	*x = OpenJob{}
-	mi := &file_command_proto_msgTypes[45]
+	mi := &file_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3057,7 +3118,7 @@ func (x *OpenJob) String() string {
 func (*OpenJob) ProtoMessage() {}
 
 func (x *OpenJob) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[45]
+	mi := &file_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3070,7 +3131,7 @@ func (x *OpenJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenJob.ProtoReflect.Descriptor instead.
 func (*OpenJob) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{45}
+	return file_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *OpenJob) GetSelector() *Selector {
@@ -3105,7 +3166,7 @@ type OpenTidy struct {
 
 func (x *OpenTidy) Reset() {
 	*x = OpenTidy{}
-	mi := &file_command_proto_msgTypes[46]
+	mi := &file_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3178,7 @@ func (x *OpenTidy) String() string {
 func (*OpenTidy) ProtoMessage() {}
 
 func (x *OpenTidy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[46]
+	mi := &file_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3191,7 @@ func (x *OpenTidy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTidy.ProtoReflect.Descriptor instead.
 func (*OpenTidy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{46}
+	return file_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *OpenTidy) GetNamespace() string {
@@ -3152,7 +3213,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3164,7 +3225,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3177,7 +3238,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{47}
+	return file_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Sweep) GetEpoch() uint64 {
@@ -3218,7 +3279,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3291,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3304,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{48}
+	return file_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateToken) GetToken() *Token {
@@ -3306,13 +3367,14 @@ type RenewToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hash          string                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
 	Increment     int64                  `protobuf:"varint,2,opt,name=increment,proto3" json:"increment,omitempty"`
+	Limits        *RoleLimits            `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"` // as in Renew
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RenewToken) Reset() {
 	*x = RenewToken{}
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3324,7 +3386,7 @@ func (x *RenewToken) String() string {
 func (*RenewToken) ProtoMessage() {}
 
 func (x *RenewToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3337,7 +3399,7 @@ func (x *RenewToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewToken.ProtoReflect.Descriptor instead.
 func (*RenewToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{49}
+	return file_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RenewToken) GetHash() string {
@@ -3354,6 +3416,13 @@ func (x *RenewToken) GetIncrement() int64 {
 	return 0
 }
 
+func (x *RenewToken) GetLimits() *RoleLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
 // UseToken takes one use of a limited-use token.
 type UseToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3364,7 +3433,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3376,7 +3445,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3389,7 +3458,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{50}
+	return file_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *UseToken) GetHash() string {
@@ -3411,7 +3480,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3423,7 +3492,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3436,7 +3505,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{51}
+	return file_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RevokeToken) GetHash() string {
@@ -3471,7 +3540,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3483,7 +3552,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3496,7 +3565,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{52}
+	return file_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PutPolicy) GetNamespace() string {
@@ -3530,7 +3599,7 @@ type DeletePolicy struct {
 
 func (x *DeletePolicy) Reset() {
 	*x = DeletePolicy{}
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3542,7 +3611,7 @@ func (x *DeletePolicy) String() string {
 func (*DeletePolicy) ProtoMessage() {}
 
 func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3555,7 +3624,7 @@ func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicy.ProtoReflect.Descriptor instead.
 func (*DeletePolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{53}
+	return file_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeletePolicy) GetNamespace() string {
@@ -3589,7 +3658,7 @@ type MountConfig struct {
 
 func (x *MountConfig) Reset() {
 	*x = MountConfig{}
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3601,7 +3670,7 @@ func (x *MountConfig) String() string {
 func (*MountConfig) ProtoMessage() {}
 
 func (x *MountConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3614,7 +3683,7 @@ func (x *MountConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountConfig.ProtoReflect.Descriptor instead.
 func (*MountConfig) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{54}
+	return file_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MountConfig) GetDefaultTtl() int64 {
@@ -3696,7 +3765,7 @@ type EnableMount struct {
 
 func (x *EnableMount) Reset() {
 	*x = EnableMount{}
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3708,7 +3777,7 @@ func (x *EnableMount) String() string {
 func (*EnableMount) ProtoMessage() {}
 
 func (x *EnableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3721,7 +3790,7 @@ func (x *EnableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableMount.ProtoReflect.Descriptor instead.
 func (*EnableMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{55}
+	return file_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *EnableMount) GetId() string {
@@ -3793,7 +3862,7 @@ type TuneMount struct {
 
 func (x *TuneMount) Reset() {
 	*x = TuneMount{}
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3805,7 +3874,7 @@ func (x *TuneMount) String() string {
 func (*TuneMount) ProtoMessage() {}
 
 func (x *TuneMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3818,7 +3887,7 @@ func (x *TuneMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneMount.ProtoReflect.Descriptor instead.
 func (*TuneMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{56}
+	return file_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TuneMount) GetId() string {
@@ -3859,7 +3928,7 @@ type DisableMount struct {
 
 func (x *DisableMount) Reset() {
 	*x = DisableMount{}
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3871,7 +3940,7 @@ func (x *DisableMount) String() string {
 func (*DisableMount) ProtoMessage() {}
 
 func (x *DisableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3884,7 +3953,7 @@ func (x *DisableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableMount.ProtoReflect.Descriptor instead.
 func (*DisableMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{57}
+	return file_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DisableMount) GetId() string {
@@ -3907,7 +3976,7 @@ type FreezeMount struct {
 
 func (x *FreezeMount) Reset() {
 	*x = FreezeMount{}
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +3988,7 @@ func (x *FreezeMount) String() string {
 func (*FreezeMount) ProtoMessage() {}
 
 func (x *FreezeMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +4001,7 @@ func (x *FreezeMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeMount.ProtoReflect.Descriptor instead.
 func (*FreezeMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{58}
+	return file_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FreezeMount) GetId() string {
@@ -3965,7 +4034,7 @@ type ThawMount struct {
 
 func (x *ThawMount) Reset() {
 	*x = ThawMount{}
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3977,7 +4046,7 @@ func (x *ThawMount) String() string {
 func (*ThawMount) ProtoMessage() {}
 
 func (x *ThawMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3990,7 +4059,7 @@ func (x *ThawMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawMount.ProtoReflect.Descriptor instead.
 func (*ThawMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{59}
+	return file_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ThawMount) GetId() string {
@@ -4013,7 +4082,7 @@ type SetMountHealth struct {
 
 func (x *SetMountHealth) Reset() {
 	*x = SetMountHealth{}
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4025,7 +4094,7 @@ func (x *SetMountHealth) String() string {
 func (*SetMountHealth) ProtoMessage() {}
 
 func (x *SetMountHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4038,7 +4107,7 @@ func (x *SetMountHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMountHealth.ProtoReflect.Descriptor instead.
 func (*SetMountHealth) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{60}
+	return file_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetMountHealth) GetEpoch() uint64 {
@@ -4074,7 +4143,7 @@ type RetryRevocations struct {
 
 func (x *RetryRevocations) Reset() {
 	*x = RetryRevocations{}
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4086,7 +4155,7 @@ func (x *RetryRevocations) String() string {
 func (*RetryRevocations) ProtoMessage() {}
 
 func (x *RetryRevocations) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4099,7 +4168,7 @@ func (x *RetryRevocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRevocations.ProtoReflect.Descriptor instead.
 func (*RetryRevocations) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{61}
+	return file_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RetryRevocations) GetNamespace() string {
@@ -4127,7 +4196,7 @@ type MoveMount struct {
 
 func (x *MoveMount) Reset() {
 	*x = MoveMount{}
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4139,7 +4208,7 @@ func (x *MoveMount) String() string {
 func (*MoveMount) ProtoMessage() {}
 
 func (x *MoveMount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4152,7 +4221,7 @@ func (x *MoveMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveMount.ProtoReflect.Descriptor instead.
 func (*MoveMount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{62}
+	return file_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MoveMount) GetId() string {
@@ -4182,7 +4251,7 @@ type PutEntry struct {
 
 func (x *PutEntry) Reset() {
 	*x = PutEntry{}
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4194,7 +4263,7 @@ func (x *PutEntry) String() string {
 func (*PutEntry) ProtoMessage() {}
 
 func (x *PutEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4207,7 +4276,7 @@ func (x *PutEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEntry.ProtoReflect.Descriptor instead.
 func (*PutEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{63}
+	return file_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PutEntry) GetMountId() string {
@@ -4252,7 +4321,7 @@ type SwapEntry struct {
 
 func (x *SwapEntry) Reset() {
 	*x = SwapEntry{}
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4333,7 @@ func (x *SwapEntry) String() string {
 func (*SwapEntry) ProtoMessage() {}
 
 func (x *SwapEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4346,7 @@ func (x *SwapEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapEntry.ProtoReflect.Descriptor instead.
 func (*SwapEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{64}
+	return file_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SwapEntry) GetMountId() string {
@@ -4325,7 +4394,7 @@ type DeleteEntry struct {
 
 func (x *DeleteEntry) Reset() {
 	*x = DeleteEntry{}
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4337,7 +4406,7 @@ func (x *DeleteEntry) String() string {
 func (*DeleteEntry) ProtoMessage() {}
 
 func (x *DeleteEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4350,7 +4419,7 @@ func (x *DeleteEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteEntry.ProtoReflect.Descriptor instead.
 func (*DeleteEntry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{65}
+	return file_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DeleteEntry) GetMountId() string {
@@ -4378,7 +4447,7 @@ type PutNamespace struct {
 
 func (x *PutNamespace) Reset() {
 	*x = PutNamespace{}
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4390,7 +4459,7 @@ func (x *PutNamespace) String() string {
 func (*PutNamespace) ProtoMessage() {}
 
 func (x *PutNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4403,7 +4472,7 @@ func (x *PutNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNamespace.ProtoReflect.Descriptor instead.
 func (*PutNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{66}
+	return file_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PutNamespace) GetId() string {
@@ -4437,7 +4506,7 @@ type DeleteNamespace struct {
 
 func (x *DeleteNamespace) Reset() {
 	*x = DeleteNamespace{}
-	mi := &file_command_proto_msgTypes[67]
+	mi := &file_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4518,7 @@ func (x *DeleteNamespace) String() string {
 func (*DeleteNamespace) ProtoMessage() {}
 
 func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[67]
+	mi := &file_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4531,7 @@ func (x *DeleteNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNamespace.ProtoReflect.Descriptor instead.
 func (*DeleteNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{67}
+	return file_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeleteNamespace) GetId() string {
@@ -4483,7 +4552,7 @@ type CreateNamespace struct {
 
 func (x *CreateNamespace) Reset() {
 	*x = CreateNamespace{}
-	mi := &file_command_proto_msgTypes[68]
+	mi := &file_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4495,7 +4564,7 @@ func (x *CreateNamespace) String() string {
 func (*CreateNamespace) ProtoMessage() {}
 
 func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[68]
+	mi := &file_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4508,7 +4577,7 @@ func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespace.ProtoReflect.Descriptor instead.
 func (*CreateNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{68}
+	return file_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CreateNamespace) GetNamespace() *PutNamespace {
@@ -4537,7 +4606,7 @@ type CloseNamespace struct {
 
 func (x *CloseNamespace) Reset() {
 	*x = CloseNamespace{}
-	mi := &file_command_proto_msgTypes[69]
+	mi := &file_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4549,7 +4618,7 @@ func (x *CloseNamespace) String() string {
 func (*CloseNamespace) ProtoMessage() {}
 
 func (x *CloseNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[69]
+	mi := &file_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4562,7 +4631,7 @@ func (x *CloseNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseNamespace.ProtoReflect.Descriptor instead.
 func (*CloseNamespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{69}
+	return file_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CloseNamespace) GetId() string {
@@ -4595,7 +4664,7 @@ type PutAudit struct {
 
 func (x *PutAudit) Reset() {
 	*x = PutAudit{}
-	mi := &file_command_proto_msgTypes[70]
+	mi := &file_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4607,7 +4676,7 @@ func (x *PutAudit) String() string {
 func (*PutAudit) ProtoMessage() {}
 
 func (x *PutAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[70]
+	mi := &file_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4620,7 +4689,7 @@ func (x *PutAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAudit.ProtoReflect.Descriptor instead.
 func (*PutAudit) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{70}
+	return file_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PutAudit) GetId() string {
@@ -4682,7 +4751,7 @@ type DeleteAudit struct {
 
 func (x *DeleteAudit) Reset() {
 	*x = DeleteAudit{}
-	mi := &file_command_proto_msgTypes[71]
+	mi := &file_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +4763,7 @@ func (x *DeleteAudit) String() string {
 func (*DeleteAudit) ProtoMessage() {}
 
 func (x *DeleteAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[71]
+	mi := &file_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +4776,7 @@ func (x *DeleteAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAudit.ProtoReflect.Descriptor instead.
 func (*DeleteAudit) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{71}
+	return file_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DeleteAudit) GetPath() string {
@@ -4746,7 +4815,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_command_proto_msgTypes[72]
+	mi := &file_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4758,7 +4827,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[72]
+	mi := &file_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4771,7 +4840,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{72}
+	return file_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Header) GetFormat() uint32 {
@@ -4936,7 +5005,7 @@ type SealChange struct {
 
 func (x *SealChange) Reset() {
 	*x = SealChange{}
-	mi := &file_command_proto_msgTypes[73]
+	mi := &file_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4948,7 +5017,7 @@ func (x *SealChange) String() string {
 func (*SealChange) ProtoMessage() {}
 
 func (x *SealChange) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[73]
+	mi := &file_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4961,7 +5030,7 @@ func (x *SealChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealChange.ProtoReflect.Descriptor instead.
 func (*SealChange) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{73}
+	return file_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SealChange) GetId() uint64 {
@@ -5021,7 +5090,7 @@ type RestoreHold struct {
 
 func (x *RestoreHold) Reset() {
 	*x = RestoreHold{}
-	mi := &file_command_proto_msgTypes[74]
+	mi := &file_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5033,7 +5102,7 @@ func (x *RestoreHold) String() string {
 func (*RestoreHold) ProtoMessage() {}
 
 func (x *RestoreHold) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[74]
+	mi := &file_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5046,7 +5115,7 @@ func (x *RestoreHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreHold.ProtoReflect.Descriptor instead.
 func (*RestoreHold) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{74}
+	return file_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RestoreHold) GetRestore() string {
@@ -5111,7 +5180,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_command_proto_msgTypes[75]
+	mi := &file_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5123,7 +5192,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[75]
+	mi := &file_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5136,7 +5205,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{75}
+	return file_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Ending) GetCause() string {
@@ -5236,7 +5305,7 @@ type Requester struct {
 
 func (x *Requester) Reset() {
 	*x = Requester{}
-	mi := &file_command_proto_msgTypes[76]
+	mi := &file_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5248,7 +5317,7 @@ func (x *Requester) String() string {
 func (*Requester) ProtoMessage() {}
 
 func (x *Requester) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[76]
+	mi := &file_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5261,7 +5330,7 @@ func (x *Requester) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requester.ProtoReflect.Descriptor instead.
 func (*Requester) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{76}
+	return file_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Requester) GetAccessor() string {
@@ -5324,7 +5393,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_command_proto_msgTypes[77]
+	mi := &file_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5336,7 +5405,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[77]
+	mi := &file_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5349,7 +5418,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{77}
+	return file_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Lease) GetId() string {
@@ -5531,7 +5600,7 @@ type Pair struct {
 
 func (x *Pair) Reset() {
 	*x = Pair{}
-	mi := &file_command_proto_msgTypes[78]
+	mi := &file_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5543,7 +5612,7 @@ func (x *Pair) String() string {
 func (*Pair) ProtoMessage() {}
 
 func (x *Pair) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[78]
+	mi := &file_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5556,7 +5625,7 @@ func (x *Pair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pair.ProtoReflect.Descriptor instead.
 func (*Pair) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{78}
+	return file_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Pair) GetKey() string {
@@ -5602,7 +5671,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_command_proto_msgTypes[79]
+	mi := &file_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5614,7 +5683,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[79]
+	mi := &file_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5627,7 +5696,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{79}
+	return file_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Token) GetHash() string {
@@ -5793,7 +5862,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_command_proto_msgTypes[80]
+	mi := &file_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5805,7 +5874,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[80]
+	mi := &file_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5818,7 +5887,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{80}
+	return file_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Mount) GetSpec() *EnableMount {
@@ -5889,7 +5958,7 @@ type Frozen struct {
 
 func (x *Frozen) Reset() {
 	*x = Frozen{}
-	mi := &file_command_proto_msgTypes[81]
+	mi := &file_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5901,7 +5970,7 @@ func (x *Frozen) String() string {
 func (*Frozen) ProtoMessage() {}
 
 func (x *Frozen) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[81]
+	mi := &file_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5914,7 +5983,7 @@ func (x *Frozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frozen.ProtoReflect.Descriptor instead.
 func (*Frozen) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{81}
+	return file_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Frozen) GetReason() string {
@@ -5950,7 +6019,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_command_proto_msgTypes[82]
+	mi := &file_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5962,7 +6031,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[82]
+	mi := &file_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5975,7 +6044,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{82}
+	return file_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Policy) GetNamespace() string {
@@ -6019,7 +6088,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_command_proto_msgTypes[83]
+	mi := &file_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6031,7 +6100,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[83]
+	mi := &file_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6044,7 +6113,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{83}
+	return file_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Entry) GetMountId() string {
@@ -6095,7 +6164,7 @@ type Namespace struct {
 
 func (x *Namespace) Reset() {
 	*x = Namespace{}
-	mi := &file_command_proto_msgTypes[84]
+	mi := &file_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6107,7 +6176,7 @@ func (x *Namespace) String() string {
 func (*Namespace) ProtoMessage() {}
 
 func (x *Namespace) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[84]
+	mi := &file_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6120,7 +6189,7 @@ func (x *Namespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namespace.ProtoReflect.Descriptor instead.
 func (*Namespace) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{84}
+	return file_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Namespace) GetId() string {
@@ -6189,7 +6258,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_command_proto_msgTypes[85]
+	mi := &file_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6201,7 +6270,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[85]
+	mi := &file_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6214,7 +6283,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{85}
+	return file_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Job) GetId() uint64 {
@@ -6387,7 +6456,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_command_proto_msgTypes[86]
+	mi := &file_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6468,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[86]
+	mi := &file_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6481,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{86}
+	return file_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Node) GetSpec() *PutNode {
@@ -6434,7 +6503,7 @@ type JoinTokenRecord struct {
 
 func (x *JoinTokenRecord) Reset() {
 	*x = JoinTokenRecord{}
-	mi := &file_command_proto_msgTypes[87]
+	mi := &file_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6446,7 +6515,7 @@ func (x *JoinTokenRecord) String() string {
 func (*JoinTokenRecord) ProtoMessage() {}
 
 func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[87]
+	mi := &file_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6459,7 +6528,7 @@ func (x *JoinTokenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenRecord.ProtoReflect.Descriptor instead.
 func (*JoinTokenRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{87}
+	return file_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *JoinTokenRecord) GetNodeId() string {
@@ -6504,7 +6573,7 @@ type IdempotencyRecord struct {
 
 func (x *IdempotencyRecord) Reset() {
 	*x = IdempotencyRecord{}
-	mi := &file_command_proto_msgTypes[88]
+	mi := &file_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +6585,7 @@ func (x *IdempotencyRecord) String() string {
 func (*IdempotencyRecord) ProtoMessage() {}
 
 func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[88]
+	mi := &file_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +6598,7 @@ func (x *IdempotencyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRecord.ProtoReflect.Descriptor instead.
 func (*IdempotencyRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{88}
+	return file_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *IdempotencyRecord) GetKey() []byte {
@@ -6588,7 +6657,7 @@ type Journal struct {
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_command_proto_msgTypes[89]
+	mi := &file_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6600,7 +6669,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[89]
+	mi := &file_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6613,7 +6682,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{89}
+	return file_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Journal) GetJournal() uint32 {
@@ -6665,7 +6734,7 @@ type Creator struct {
 
 func (x *Creator) Reset() {
 	*x = Creator{}
-	mi := &file_command_proto_msgTypes[90]
+	mi := &file_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6677,7 +6746,7 @@ func (x *Creator) String() string {
 func (*Creator) ProtoMessage() {}
 
 func (x *Creator) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[90]
+	mi := &file_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6690,7 +6759,7 @@ func (x *Creator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Creator.ProtoReflect.Descriptor instead.
 func (*Creator) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{90}
+	return file_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Creator) GetLeaseId() string {
@@ -6738,7 +6807,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_command_proto_msgTypes[91]
+	mi := &file_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6750,7 +6819,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[91]
+	mi := &file_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6763,7 +6832,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{91}
+	return file_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AuditRecord) GetSpec() *PutAudit {
@@ -6917,7 +6986,7 @@ const file_command_proto_rawDesc = "" +
 	"\aAbandon\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x12\n" +
-	"\x04open\x18\x03 \x01(\bR\x04open\"\x89\x01\n" +
+	"\x04open\x18\x03 \x01(\bR\x04open\"\xc0\x01\n" +
 	"\x05Renew\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +
@@ -6925,7 +6994,12 @@ const file_command_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x04 \x01(\x04R\n" +
 	"generation\x12\x14\n" +
-	"\x05final\x18\x05 \x01(\bR\x05final\"d\n" +
+	"\x05final\x18\x05 \x01(\bR\x05final\x125\n" +
+	"\x06limits\x18\x06 \x01(\v2\x1d.leasehold.command.RoleLimitsR\x06limits\"=\n" +
+	"\n" +
+	"RoleLimits\x12\x17\n" +
+	"\amax_ttl\x18\x01 \x01(\x03R\x06maxTtl\x12\x16\n" +
+	"\x06period\x18\x02 \x01(\x03R\x06period\"d\n" +
 	"\x06Revoke\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
@@ -7042,11 +7116,12 @@ const file_command_proto_rawDesc = "" +
 	"\amax_ttl\x18\x05 \x01(\x03R\x06maxTtl\x12\x12\n" +
 	"\x04data\x18\x06 \x01(\fR\x04data\x12\x18\n" +
 	"\aaddress\x18\a \x01(\fR\aaddress\x12!\n" +
-	"\fquota_exempt\x18\b \x01(\bR\vquotaExempt\">\n" +
+	"\fquota_exempt\x18\b \x01(\bR\vquotaExempt\"u\n" +
 	"\n" +
 	"RenewToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1c\n" +
-	"\tincrement\x18\x02 \x01(\x03R\tincrement\"\x1e\n" +
+	"\tincrement\x18\x02 \x01(\x03R\tincrement\x125\n" +
+	"\x06limits\x18\x03 \x01(\v2\x1d.leasehold.command.RoleLimitsR\x06limits\"\x1e\n" +
 	"\bUseToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\"`\n" +
 	"\vRevokeToken\x12\x12\n" +
@@ -7378,7 +7453,7 @@ func file_command_proto_rawDescGZIP() []byte {
 	return file_command_proto_rawDescData
 }
 
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
 var file_command_proto_goTypes = []any{
 	(*Init)(nil),              // 0: leasehold.command.Init
 	(*Epoch)(nil),             // 1: leasehold.command.Epoch
@@ -7410,118 +7485,121 @@ var file_command_proto_goTypes = []any{
 	(*Complete)(nil),          // 27: leasehold.command.Complete
 	(*Abandon)(nil),           // 28: leasehold.command.Abandon
 	(*Renew)(nil),             // 29: leasehold.command.Renew
-	(*Revoke)(nil),            // 30: leasehold.command.Revoke
-	(*Ref)(nil),               // 31: leasehold.command.Ref
-	(*Expire)(nil),            // 32: leasehold.command.Expire
-	(*Claim)(nil),             // 33: leasehold.command.Claim
-	(*Finish)(nil),            // 34: leasehold.command.Finish
-	(*Fail)(nil),              // 35: leasehold.command.Fail
-	(*Selector)(nil),          // 36: leasehold.command.Selector
-	(*Criteria)(nil),          // 37: leasehold.command.Criteria
-	(*RevokeFound)(nil),       // 38: leasehold.command.RevokeFound
-	(*PaceJob)(nil),           // 39: leasehold.command.PaceJob
-	(*KeepHistory)(nil),       // 40: leasehold.command.KeepHistory
-	(*PutQuota)(nil),          // 41: leasehold.command.PutQuota
-	(*DeleteQuota)(nil),       // 42: leasehold.command.DeleteQuota
-	(*SetQuotaConfig)(nil),    // 43: leasehold.command.SetQuotaConfig
-	(*Paths)(nil),             // 44: leasehold.command.Paths
-	(*OpenJob)(nil),           // 45: leasehold.command.OpenJob
-	(*OpenTidy)(nil),          // 46: leasehold.command.OpenTidy
-	(*Sweep)(nil),             // 47: leasehold.command.Sweep
-	(*CreateToken)(nil),       // 48: leasehold.command.CreateToken
-	(*RenewToken)(nil),        // 49: leasehold.command.RenewToken
-	(*UseToken)(nil),          // 50: leasehold.command.UseToken
-	(*RevokeToken)(nil),       // 51: leasehold.command.RevokeToken
-	(*PutPolicy)(nil),         // 52: leasehold.command.PutPolicy
-	(*DeletePolicy)(nil),      // 53: leasehold.command.DeletePolicy
-	(*MountConfig)(nil),       // 54: leasehold.command.MountConfig
-	(*EnableMount)(nil),       // 55: leasehold.command.EnableMount
-	(*TuneMount)(nil),         // 56: leasehold.command.TuneMount
-	(*DisableMount)(nil),      // 57: leasehold.command.DisableMount
-	(*FreezeMount)(nil),       // 58: leasehold.command.FreezeMount
-	(*ThawMount)(nil),         // 59: leasehold.command.ThawMount
-	(*SetMountHealth)(nil),    // 60: leasehold.command.SetMountHealth
-	(*RetryRevocations)(nil),  // 61: leasehold.command.RetryRevocations
-	(*MoveMount)(nil),         // 62: leasehold.command.MoveMount
-	(*PutEntry)(nil),          // 63: leasehold.command.PutEntry
-	(*SwapEntry)(nil),         // 64: leasehold.command.SwapEntry
-	(*DeleteEntry)(nil),       // 65: leasehold.command.DeleteEntry
-	(*PutNamespace)(nil),      // 66: leasehold.command.PutNamespace
-	(*DeleteNamespace)(nil),   // 67: leasehold.command.DeleteNamespace
-	(*CreateNamespace)(nil),   // 68: leasehold.command.CreateNamespace
-	(*CloseNamespace)(nil),    // 69: leasehold.command.CloseNamespace
-	(*PutAudit)(nil),          // 70: leasehold.command.PutAudit
-	(*DeleteAudit)(nil),       // 71: leasehold.command.DeleteAudit
-	(*Header)(nil),            // 72: leasehold.command.Header
-	(*SealChange)(nil),        // 73: leasehold.command.SealChange
-	(*RestoreHold)(nil),       // 74: leasehold.command.RestoreHold
-	(*Ending)(nil),            // 75: leasehold.command.Ending
-	(*Requester)(nil),         // 76: leasehold.command.Requester
-	(*Lease)(nil),             // 77: leasehold.command.Lease
-	(*Pair)(nil),              // 78: leasehold.command.Pair
-	(*Token)(nil),             // 79: leasehold.command.Token
-	(*Mount)(nil),             // 80: leasehold.command.Mount
-	(*Frozen)(nil),            // 81: leasehold.command.Frozen
-	(*Policy)(nil),            // 82: leasehold.command.Policy
-	(*Entry)(nil),             // 83: leasehold.command.Entry
-	(*Namespace)(nil),         // 84: leasehold.command.Namespace
-	(*Job)(nil),               // 85: leasehold.command.Job
-	(*Node)(nil),              // 86: leasehold.command.Node
-	(*JoinTokenRecord)(nil),   // 87: leasehold.command.JoinTokenRecord
-	(*IdempotencyRecord)(nil), // 88: leasehold.command.IdempotencyRecord
-	(*Journal)(nil),           // 89: leasehold.command.Journal
-	(*Creator)(nil),           // 90: leasehold.command.Creator
-	(*AuditRecord)(nil),       // 91: leasehold.command.AuditRecord
-	nil,                       // 92: leasehold.command.Grant.LabelsEntry
-	nil,                       // 93: leasehold.command.EnableMount.OptionsEntry
-	nil,                       // 94: leasehold.command.TuneMount.OptionsEntry
-	nil,                       // 95: leasehold.command.PutNamespace.MetadataEntry
-	nil,                       // 96: leasehold.command.PutAudit.OptionsEntry
+	(*RoleLimits)(nil),        // 30: leasehold.command.RoleLimits
+	(*Revoke)(nil),            // 31: leasehold.command.Revoke
+	(*Ref)(nil),               // 32: leasehold.command.Ref
+	(*Expire)(nil),            // 33: leasehold.command.Expire
+	(*Claim)(nil),             // 34: leasehold.command.Claim
+	(*Finish)(nil),            // 35: leasehold.command.Finish
+	(*Fail)(nil),              // 36: leasehold.command.Fail
+	(*Selector)(nil),          // 37: leasehold.command.Selector
+	(*Criteria)(nil),          // 38: leasehold.command.Criteria
+	(*RevokeFound)(nil),       // 39: leasehold.command.RevokeFound
+	(*PaceJob)(nil),           // 40: leasehold.command.PaceJob
+	(*KeepHistory)(nil),       // 41: leasehold.command.KeepHistory
+	(*PutQuota)(nil),          // 42: leasehold.command.PutQuota
+	(*DeleteQuota)(nil),       // 43: leasehold.command.DeleteQuota
+	(*SetQuotaConfig)(nil),    // 44: leasehold.command.SetQuotaConfig
+	(*Paths)(nil),             // 45: leasehold.command.Paths
+	(*OpenJob)(nil),           // 46: leasehold.command.OpenJob
+	(*OpenTidy)(nil),          // 47: leasehold.command.OpenTidy
+	(*Sweep)(nil),             // 48: leasehold.command.Sweep
+	(*CreateToken)(nil),       // 49: leasehold.command.CreateToken
+	(*RenewToken)(nil),        // 50: leasehold.command.RenewToken
+	(*UseToken)(nil),          // 51: leasehold.command.UseToken
+	(*RevokeToken)(nil),       // 52: leasehold.command.RevokeToken
+	(*PutPolicy)(nil),         // 53: leasehold.command.PutPolicy
+	(*DeletePolicy)(nil),      // 54: leasehold.command.DeletePolicy
+	(*MountConfig)(nil),       // 55: leasehold.command.MountConfig
+	(*EnableMount)(nil),       // 56: leasehold.command.EnableMount
+	(*TuneMount)(nil),         // 57: leasehold.command.TuneMount
+	(*DisableMount)(nil),      // 58: leasehold.command.DisableMount
+	(*FreezeMount)(nil),       // 59: leasehold.command.FreezeMount
+	(*ThawMount)(nil),         // 60: leasehold.command.ThawMount
+	(*SetMountHealth)(nil),    // 61: leasehold.command.SetMountHealth
+	(*RetryRevocations)(nil),  // 62: leasehold.command.RetryRevocations
+	(*MoveMount)(nil),         // 63: leasehold.command.MoveMount
+	(*PutEntry)(nil),          // 64: leasehold.command.PutEntry
+	(*SwapEntry)(nil),         // 65: leasehold.command.SwapEntry
+	(*DeleteEntry)(nil),       // 66: leasehold.command.DeleteEntry
+	(*PutNamespace)(nil),      // 67: leasehold.command.PutNamespace
+	(*DeleteNamespace)(nil),   // 68: leasehold.command.DeleteNamespace
+	(*CreateNamespace)(nil),   // 69: leasehold.command.CreateNamespace
+	(*CloseNamespace)(nil),    // 70: leasehold.command.CloseNamespace
+	(*PutAudit)(nil),          // 71: leasehold.command.PutAudit
+	(*DeleteAudit)(nil),       // 72: leasehold.command.DeleteAudit
+	(*Header)(nil),            // 73: leasehold.command.Header
+	(*SealChange)(nil),        // 74: leasehold.command.SealChange
+	(*RestoreHold)(nil),       // 75: leasehold.command.RestoreHold
+	(*Ending)(nil),            // 76: leasehold.command.Ending
+	(*Requester)(nil),         // 77: leasehold.command.Requester
+	(*Lease)(nil),             // 78: leasehold.command.Lease
+	(*Pair)(nil),              // 79: leasehold.command.Pair
+	(*Token)(nil),             // 80: leasehold.command.Token
+	(*Mount)(nil),             // 81: leasehold.command.Mount
+	(*Frozen)(nil),            // 82: leasehold.command.Frozen
+	(*Policy)(nil),            // 83: leasehold.command.Policy
+	(*Entry)(nil),             // 84: leasehold.command.Entry
+	(*Namespace)(nil),         // 85: leasehold.command.Namespace
+	(*Job)(nil),               // 86: leasehold.command.Job
+	(*Node)(nil),              // 87: leasehold.command.Node
+	(*JoinTokenRecord)(nil),   // 88: leasehold.command.JoinTokenRecord
+	(*IdempotencyRecord)(nil), // 89: leasehold.command.IdempotencyRecord
+	(*Journal)(nil),           // 90: leasehold.command.Journal
+	(*Creator)(nil),           // 91: leasehold.command.Creator
+	(*AuditRecord)(nil),       // 92: leasehold.command.AuditRecord
+	nil,                       // 93: leasehold.command.Grant.LabelsEntry
+	nil,                       // 94: leasehold.command.EnableMount.OptionsEntry
+	nil,                       // 95: leasehold.command.TuneMount.OptionsEntry
+	nil,                       // 96: leasehold.command.PutNamespace.MetadataEntry
+	nil,                       // 97: leasehold.command.PutAudit.OptionsEntry
 }
 var file_command_proto_depIdxs = []int32{
-	79, // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
-	55, // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
+	80, // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
+	56, // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
 	19, // 2: leasehold.command.Reseal.values:type_name -> leasehold.command.Resealed
-	92, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
+	93, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
 	22, // 4: leasehold.command.Grant.idempotency:type_name -> leasehold.command.Idempotency
 	21, // 5: leasehold.command.Issue.grant:type_name -> leasehold.command.Grant
 	21, // 6: leasehold.command.Reserve.grant:type_name -> leasehold.command.Grant
-	31, // 7: leasehold.command.Expire.leases:type_name -> leasehold.command.Ref
-	37, // 8: leasehold.command.Selector.criteria:type_name -> leasehold.command.Criteria
-	37, // 9: leasehold.command.RevokeFound.criteria:type_name -> leasehold.command.Criteria
-	44, // 10: leasehold.command.SetQuotaConfig.exempt_paths:type_name -> leasehold.command.Paths
-	44, // 11: leasehold.command.SetQuotaConfig.absolute_exempt_paths:type_name -> leasehold.command.Paths
-	36, // 12: leasehold.command.OpenJob.selector:type_name -> leasehold.command.Selector
-	79, // 13: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
-	93, // 14: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
-	54, // 15: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
-	94, // 16: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
-	54, // 17: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
-	95, // 18: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
-	66, // 19: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
-	55, // 20: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
-	96, // 21: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
-	74, // 22: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
-	73, // 23: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
-	7,  // 24: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
-	5,  // 25: leasehold.command.Header.leaderships:type_name -> leasehold.command.Leadership
-	76, // 26: leasehold.command.Ending.requester:type_name -> leasehold.command.Requester
-	78, // 27: leasehold.command.Lease.labels:type_name -> leasehold.command.Pair
-	75, // 28: leasehold.command.Lease.ending:type_name -> leasehold.command.Ending
-	78, // 29: leasehold.command.Token.meta:type_name -> leasehold.command.Pair
-	55, // 30: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
-	78, // 31: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
-	81, // 32: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
-	78, // 33: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
-	36, // 34: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
-	8,  // 35: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
-	70, // 36: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
-	78, // 37: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	30, // 7: leasehold.command.Renew.limits:type_name -> leasehold.command.RoleLimits
+	32, // 8: leasehold.command.Expire.leases:type_name -> leasehold.command.Ref
+	38, // 9: leasehold.command.Selector.criteria:type_name -> leasehold.command.Criteria
+	38, // 10: leasehold.command.RevokeFound.criteria:type_name -> leasehold.command.Criteria
+	45, // 11: leasehold.command.SetQuotaConfig.exempt_paths:type_name -> leasehold.command.Paths
+	45, // 12: leasehold.command.SetQuotaConfig.absolute_exempt_paths:type_name -> leasehold.command.Paths
+	37, // 13: leasehold.command.OpenJob.selector:type_name -> leasehold.command.Selector
+	80, // 14: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
+	30, // 15: leasehold.command.RenewToken.limits:type_name -> leasehold.command.RoleLimits
+	94, // 16: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
+	55, // 17: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
+	95, // 18: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
+	55, // 19: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
+	96, // 20: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
+	67, // 21: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
+	56, // 22: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
+	97, // 23: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
+	75, // 24: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
+	74, // 25: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
+	7,  // 26: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
+	5,  // 27: leasehold.command.Header.leaderships:type_name -> leasehold.command.Leadership
+	77, // 28: leasehold.command.Ending.requester:type_name -> leasehold.command.Requester
+	79, // 29: leasehold.command.Lease.labels:type_name -> leasehold.command.Pair
+	76, // 30: leasehold.command.Lease.ending:type_name -> leasehold.command.Ending
+	79, // 31: leasehold.command.Token.meta:type_name -> leasehold.command.Pair
+	56, // 32: leasehold.command.Mount.spec:type_name -> leasehold.command.EnableMount
+	79, // 33: leasehold.command.Mount.options:type_name -> leasehold.command.Pair
+	82, // 34: leasehold.command.Mount.frozen:type_name -> leasehold.command.Frozen
+	79, // 35: leasehold.command.Namespace.metadata:type_name -> leasehold.command.Pair
+	37, // 36: leasehold.command.Job.selector:type_name -> leasehold.command.Selector
+	8,  // 37: leasehold.command.Node.spec:type_name -> leasehold.command.PutNode
+	71, // 38: leasehold.command.AuditRecord.spec:type_name -> leasehold.command.PutAudit
+	79, // 39: leasehold.command.AuditRecord.options:type_name -> leasehold.command.Pair
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7529,14 +7607,14 @@ func file_command_proto_init() {
 	if File_command_proto != nil {
 		return
 	}
-	file_command_proto_msgTypes[43].OneofWrappers = []any{}
+	file_command_proto_msgTypes[44].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   97,
+			NumMessages:   98,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -85,6 +85,13 @@ func (r *Replica) ClientAddress(a netip.Addr) []byte {
 	return a.Unmap().AsSlice()
 }
 
+// TokenWarnings returns a warning if a token above l cannot live as long as l.
+func (r *Replica) TokenWarnings(l *lease.Lease, now lease.Time) []string {
+	var end lease.Time
+	r.Read(func(v *fsm.View) { end = v.TokenEnd(l) })
+	return l.TokenWarnings(now, end)
+}
+
 // CheckLevel returns an error if some member does not support the command.
 func (r *Replica) CheckLevel(cmd fsm.Command) error {
 	if needs := fsm.LevelOf(cmd); r.FeatureLevel() < needs {

@@ -3,15 +3,12 @@ package tokens
 import (
 	"context"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
-	"github.com/leasehold/leasehold/lessor/mounts"
 	"github.com/leasehold/leasehold/lessor/quotas"
 	"github.com/leasehold/leasehold/policy"
 )
@@ -98,46 +95,7 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 	if err != nil {
 		return nil, err
 	}
+	outlived := s.replica.TokenWarnings(res.Lease, res.Lease.IssueTime)
 	return &Created{Bearer: bearer, Token: res.Token, Lease: res.Lease,
-		Warnings: slices.Concat(res.Cap.Warnings(), s.missingPolicies(res.Token), warnings)}, nil
-}
-
-// loginIncrement asks the auth method that created t how far it may be renewed. It returns the increment to propose: the
-// requested one, or the method's current TTL, within the remaining limit.
-func (s *Store) loginIncrement(ctx context.Context, t *lease.Token, increment time.Duration) (time.Duration, error) {
-	if !strings.HasPrefix(t.Path, mounts.AuthPrefix) || strings.HasPrefix(t.Path, mounts.TokenPath) {
-		return increment, nil
-	}
-	var le *lease.Lease
-	var mount *lease.Mount
-	s.replica.Read(func(v *fsm.View) {
-		if le = v.Lease(t.LeaseID); le != nil {
-			mount = v.Mount(le.MountID)
-		}
-	})
-	if mount == nil {
-		return 0, lease.ErrTokenNotFound
-	}
-	method, err := s.authenticator(mount, "")
-	if err != nil {
-		return 0, err
-	}
-	lim, err := method.RenewLogin(ctx, &backend.LoginRenewal{Mount: mount, Token: t, Store: s.barrier.Store(mount.ID)})
-	if err != nil {
-		return 0, lease.UpstreamError(err)
-	}
-	if increment <= 0 {
-		increment = lim.TTL
-	}
-	if lim.MaxTTL <= 0 || t.Period > 0 {
-		return increment, nil
-	}
-	left := le.IssueTime.Add(lim.MaxTTL).Sub(s.replica.Now())
-	if left <= 0 {
-		return 0, lease.ErrPastMaxTTL
-	}
-	if increment <= 0 {
-		return min(left, mount.Config.WithDefaults().DefaultTTL), nil
-	}
-	return min(left, increment), nil
+		Warnings: slices.Concat(res.Cap.Warnings(), s.missingPolicies(res.Token), warnings, outlived)}, nil
 }

@@ -43,6 +43,9 @@ type Role struct {
 	Orphan     bool   `json:"orphan,omitempty"`
 	Renewable  bool   `json:"renewable,omitempty"`
 	PathSuffix string `json:"path_suffix,omitempty"` // ends the path of the tokens' leases
+	// PeriodSince is when Period got its value, zero if that is not known. A token does not record whether its period was its
+	// creator's choice or the role's, so it keeps a shorter one until the role's changes.
+	PeriodSince lease.Time `json:"period_since,omitempty"`
 
 	tokenparams.Params
 }
@@ -98,8 +101,12 @@ func (r *Roles) Put(ctx context.Context, ns, name string, change func(*Role) err
 				return err
 			}
 		}
+		period := role.Period
 		if err := change(role); err != nil {
 			return err
+		}
+		if text == nil || role.Period != period {
+			role.PeriodSince = r.replica.Now()
 		}
 		if err := role.check(); err != nil {
 			return err
@@ -133,16 +140,19 @@ func (r *Roles) asked(req Request) (*Role, error) {
 	return role, err
 }
 
-// checkRenewal refuses to renew a token whose role was deleted, because the role defines what the token may do.
-func (r *Roles) checkRenewal(t *lease.Token) error {
-	if t.Role == "" || !strings.HasPrefix(t.Path, mounts.TokenPath) {
-		return nil
-	}
+// period returns the period that the role of t gives it now. A token whose role was deleted is not renewed, because the role
+// defines what the token may do.
+func (r *Roles) period(t *lease.Token) (time.Duration, error) {
 	role, err := r.Get(t.Namespace, t.Role)
-	if err == nil && role == nil {
-		err = lease.Invalidf("original token role %q could not be found, not renewing", t.Role)
+	switch {
+	case err != nil:
+		return 0, err
+	case role == nil:
+		return 0, lease.Invalidf("original token role %q could not be found, not renewing", t.Role)
+	case role.PeriodSince > t.Created:
+		return role.Period, nil
 	}
-	return err
+	return lease.MinLimit(t.Period, role.Period), nil
 }
 
 // store returns where a namespace's token roles are stored. They belong to its token mount, so that they are deleted with

@@ -41,6 +41,7 @@ func TestTokenRolesAreKept(t *testing.T) {
 		AllowedPoliciesGlob: []string{"dev-*"}, DisallowedPoliciesGlob: []string{"*-admin"}, Orphan: true, PathSuffix: "v1/a",
 		Params: tokenparams.Params{Period: time.Hour, NumUses: 3, BoundCIDRs: []string{"10.0.0.0/8"}, Type: "service"},
 	}
+	want.PeriodSince = w.Clock.Now()
 	given := want
 	given.AllowedPolicies, given.DisallowedPolicies = []string{" Ops", "dev", "dev", ""}, []string{"x", "ROOT"}
 	putRole(t, w, "ci", given)

@@ -153,24 +153,6 @@ func (s *Store) missingPolicies(t *lease.Token) []string {
 	return warnings
 }
 
-// Renew sets the remaining time of a token to increment, or to its original TTL if that is zero. It returns the token with
-// its lease and warnings.
-func (s *Store) Renew(ctx context.Context, t *lease.Token, increment time.Duration) (*lease.Token, *lease.Lease, []string, error) {
-	defer s.replica.Measure(s.renew)()
-	increment, err := s.loginIncrement(ctx, t, increment)
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	if err := s.roles.checkRenewal(t); err != nil {
-		return nil, nil, nil, err
-	}
-	res, err := s.replica.Propose(ctx, &command.RenewToken{Hash: t.Hash, Increment: int64(max(increment, 0))})
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	return res.Token, res.Lease, res.Cap.Warnings(), nil
-}
-
 // Revoke revokes a token with all its descendants and their leases. With orphanChildren it revokes only the token, and its
 // children become orphans. When it returns, all of them are unusable, and the job removes them; its ID is zero if nothing
 // depended on the token. An unknown token is not an error.

@@ -107,6 +107,7 @@ function facts(lease) {
     ["Time left", lease.expire_time ? duration(lease.ttl) : "no end"],
     ["Issued", exact(parseTime(lease.issue_time))],
     ["Ends", lease.expire_time ? exact(parseTime(lease.expire_time)) : "never"],
+    ["Ends with its token by", lease.token_expire_time ? exact(parseTime(lease.token_expire_time)) : null],
     ["Last renewal", lease.last_renewal ? exact(parseTime(lease.last_renewal)) : "none"],
     ["Renewable", lease.renewable ? "yes" : "no"],
     ["Labels", Object.entries(lease.labels ?? {}).map(([k, v]) => h("code", { class: "label", key: k }, `${k}=${v}`))],

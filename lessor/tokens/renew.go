@@ -1,0 +1,81 @@
+package tokens
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/mounts"
+)
+
+// Renew sets the remaining time of a token to increment, within the current limits of its role and mount. Zero asks for the
+// current TTL of its login's role, or else for its original TTL. It returns the token with its lease and warnings.
+func (s *Store) Renew(ctx context.Context, t *lease.Token, increment time.Duration) (*lease.Token, *lease.Lease, []string, error) {
+	defer s.replica.Measure(s.renew)()
+	cmd := &command.RenewToken{Hash: t.Hash, Increment: int64(max(increment, 0))}
+	var err error
+	switch byToken := strings.HasPrefix(t.Path, mounts.TokenPath); {
+	case byToken && t.Role != "":
+		err = s.limitByTokenRole(t, cmd)
+	case !byToken && strings.HasPrefix(t.Path, mounts.AuthPrefix):
+		err = s.limitByLogin(ctx, t, cmd)
+	}
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	res, err := s.replica.Propose(ctx, cmd)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	return res.Token, res.Lease, append(res.Cap.Warnings(), s.replica.TokenWarnings(res.Lease, res.Lease.LastRenewal)...), nil
+}
+
+// limitByTokenRole gives a renewal the current period of the token's role.
+func (s *Store) limitByTokenRole(t *lease.Token, cmd *command.RenewToken) error {
+	period, err := s.roles.period(t)
+	if err == nil && s.replica.FeatureLevel() >= fsm.LevelOfRoleLimits {
+		cmd.Limits = &command.RoleLimits{Period: int64(period)}
+	}
+	return err
+}
+
+// limitByLogin gives a renewal the current limits of the auth method that created t.
+func (s *Store) limitByLogin(ctx context.Context, t *lease.Token, cmd *command.RenewToken) error {
+	var le *lease.Lease
+	var mount *lease.Mount
+	var level uint32
+	s.replica.Read(func(v *fsm.View) {
+		if le = v.Lease(t.LeaseID); le != nil {
+			mount, level = v.Mount(le.MountID), v.FeatureLevel()
+		}
+	})
+	if mount == nil {
+		return lease.ErrTokenNotFound
+	}
+	method, err := s.authenticator(mount, "")
+	if err != nil {
+		return err
+	}
+	role, err := method.RenewLogin(ctx, &backend.LoginRenewal{Mount: mount, Token: t, Store: s.barrier.Store(mount.ID)})
+	if err != nil {
+		return lease.UpstreamError(err)
+	}
+	increment := cmp.Or(time.Duration(cmd.Increment), role.TTL, mount.Config.WithDefaults().DefaultTTL)
+	switch {
+	case level >= fsm.LevelOfRoleLimits:
+		cmd.Limits = &command.RoleLimits{MaxTtl: int64(role.MaxTTL), Period: int64(role.Period)}
+	case role.MaxTTL > 0 && t.Period <= 0: // a lower limit needs nothing but a smaller increment
+		left := le.IssueTime.Add(role.MaxTTL).Sub(s.replica.Now())
+		if left <= 0 {
+			return lease.ErrPastMaxTTL
+		}
+		increment = min(increment, left)
+	}
+	cmd.Increment = int64(increment)
+	return nil
+}
