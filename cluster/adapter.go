@@ -21,6 +21,8 @@ type adapter struct {
 	clock   *logClock
 	fatal   func(error)
 	closing <-chan struct{} // closed when the node stops
+	// applied is Config.Applied.
+	applied func(index uint64, results []fsm.Result)
 	// understood is the highest feature level that this build supports.
 	understood uint32
 	membership membershipIndex
@@ -86,6 +88,9 @@ func (a *adapter) Apply(entry *raft.Log) any {
 	if err := a.checkLevel(); err != nil {
 		a.stop(err)
 		return err
+	}
+	if a.applied != nil {
+		a.applied(entry.Index, results)
 	}
 	return results
 }

@@ -117,6 +117,8 @@ type Config struct {
 	WrapLogStore func(raft.LogStore) raft.LogStore
 	// Stores, if set, replace the stores in DataDir or in memory. For tests that restart a node without a disk.
 	Stores *disk.Stores
+	// Applied, if set, is called with the results of each entry before the next one is applied. For tests that compare nodes.
+	Applied func(index uint64, results []fsm.Result)
 }
 
 // withDefaults returns c with defaults in all fields that are zero.

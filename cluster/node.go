@@ -128,7 +128,7 @@ func (n *Node) openStores() error {
 		return err
 	}
 	n.adapter = &adapter{state: n.cfg.State, clock: n.clock, fatal: n.fatal, closing: n.ctx.Done(), understood: n.cfg.FeatureLevel}
-	n.peers.index = &n.adapter.membership
+	n.peers.index, n.adapter.applied = &n.adapter.membership, n.cfg.Applied
 	return nil
 }
 
