@@ -115,7 +115,8 @@ type core struct {
 	prefixJobs     map[string]uint64 // by nsKey(namespace, prefix): older leases have ended, since a job sweeps the prefix
 	byPrefix       map[string]jobsOfPrefix
 	searching      map[uint64]lease.Selector // jobs that revoke the results of a search and are still marking leases
-	tidying        uint64                    // the open tidy job, 0: none
+	tidying        ordered.Set[uint64]       // tidy jobs that sweep
+	lastTidy       uint64                    // the one that changed last, 0 once it is done: decides before levelOfExactIndexes
 	idemByAge      idemTree                  // by (expires, key), without the short-lived ones
 	idemShortLived idemTree                  // the short-lived ones, in the same order
 	entryEnds      endTree                   // by (at, key)
@@ -168,6 +169,7 @@ func newCore(host *State) *core {
 		nsPaths:     ordered.NewMap[string, *Namespace](),
 		leftBehind:  ordered.NewSet[string](),
 		openJobs:    ordered.NewSet[uint64](),
+		tidying:     ordered.NewSet[uint64](),
 		sweeping:    ordered.NewSet[uint64](),
 		leases:      hashindex.New[*record](),
 		tokenByHash: make(map[string]*lease.Token),

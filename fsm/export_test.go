@@ -58,6 +58,20 @@ func (c *core) checkLeases() error {
 		}
 		return true
 	})
+	directories := map[roleDirectory]int{}
+	for _, r := range c.leases.All() {
+		if r.Lease.Role != "" {
+			directories[directoryOf(r.Lease)]++
+		}
+	}
+	counted := map[roleDirectory]int{}
+	c.rolePaths.directories.Scan(func(d roleDirectory) bool {
+		counted[roleDirectory{roleKey: d.roleKey, path: d.path}] = *d.leases
+		return true
+	})
+	if !maps.Equal(counted, directories) {
+		fail("directories of roles: got %v, want %v", counted, directories)
+	}
 	if c.irrevocable.Len() != irrevocable {
 		fail("%d in the order of irrevocable leases, want %d", c.irrevocable.Len(), irrevocable)
 	}
@@ -161,7 +175,7 @@ func (c *core) checkJobs() error {
 		fail("jobs count %d leases elsewhere that they do not", -elsewhere)
 	}
 	prefixes := map[string]uint64{}
-	var tidying uint64
+	var tidying []uint64
 	open, sweeping, finished, waiting := 0, 0, 0, 0
 	ofPrefix := map[string][]uint64{}
 	c.jobs.Scan(func(id uint64, j *lease.Job) bool {
@@ -177,10 +191,7 @@ func (c *core) checkJobs() error {
 				prefixes[key] = max(prefixes[key], j.Covers())
 			}
 			if j.Selector.Kind == lease.SelectOwnerless {
-				if tidying != 0 {
-					fail("jobs %d and %d tidy at once", tidying, id)
-				}
-				tidying = id
+				tidying = append(tidying, id)
 			}
 		case lease.JobFinished:
 			finished++
@@ -209,8 +220,8 @@ func (c *core) checkJobs() error {
 		fail("jobs: %d open, %d sweeping, %d finished; want %d, %d, %d", c.openJobs.Len(), c.sweeping.Len(), c.finished.Len(),
 			open, sweeping, finished)
 	}
-	if tidying != c.tidying {
-		fail("job %d tidies, noted is %d", tidying, c.tidying)
+	if !slices.Equal(tidying, c.tidying.Keys()) {
+		fail("jobs %v tidy, noted are %v", tidying, c.tidying.Keys())
 	}
 	if len(left) != 0 {
 		fail("leases are counted by jobs that are gone: %v", left)

@@ -8,22 +8,35 @@ import (
 // applyOpenTidy opens the job that ends leases without a valid owner. Only one can be open in the whole cluster; a second request
 // returns the same job. The job covers nothing, so a lease that it has not reached yet has not ended.
 func (c *core) applyOpenTidy(r *Result, m *command.OpenTidy) {
-	if c.tidying != 0 {
-		r.Job, r.Repeated = c.job(c.tidying), true
+	if id := c.openTidy(); id != 0 {
+		r.Job, r.Repeated = c.job(id), true
 		return
 	}
 	sel := lease.Selector{Kind: lease.SelectOwnerless, Namespace: m.Namespace, Display: "tidy"}
 	r.Job = c.openJob(sel, lease.CauseTidy, false)
 }
 
-// noteTidy records which tidy job is open.
+// openTidy returns the newest tidy job that sweeps, 0 if there is none. An older one sweeps beside it after a change of its pace.
+func (c *core) openTidy() uint64 {
+	if c.level < levelOfExactIndexes {
+		return c.lastTidy
+	}
+	id, _ := c.tidying.Max()
+	return id
+}
+
+// noteTidy records which tidy jobs sweep.
 func (c *core) noteTidy(j *lease.Job) {
 	switch {
 	case j.Selector.Kind != lease.SelectOwnerless:
 	case j.State == lease.JobSweeping:
-		c.tidying = j.ID
-	case c.tidying == j.ID:
-		c.tidying = 0
+		c.tidying.Insert(j.ID)
+		c.lastTidy = j.ID
+	default:
+		c.tidying.Delete(j.ID)
+		if c.lastTidy == j.ID {
+			c.lastTidy = 0
+		}
 	}
 }
 

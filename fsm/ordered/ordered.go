@@ -39,6 +39,7 @@ type Set[K cmp.Ordered] interface {
 	Insert(K)
 	Delete(K)
 	Min() (K, bool)
+	Max() (K, bool)
 	Keys() []K
 	Scan(func(K) bool)
 	Reverse(func(K) bool)
