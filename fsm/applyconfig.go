@@ -42,6 +42,9 @@ func (c *core) enableMount(r *Result, ns *Namespace, m *command.EnableMount) {
 	if r.Err = mount.Config.Check(); r.Err != nil {
 		return
 	}
+	if c.level >= levelOfExactIndexes {
+		c.leftBehind.Delete(m.Id) // an earlier mount with the UUID left nothing, and what this one stores must stay
+	}
 	c.putMount(mount)
 	r.Mount = mount
 }
