@@ -81,7 +81,7 @@ race() { env CGO_ENABLED=1 go test "${detector[@]}" -timeout=15m "$@"; }
 
 # In these tests of the state machine one goroutine does everything, so the race detector cannot find anything. They run
 # without it, with the model test.
-alone='^(TestS20_(BriefKeysMakeRoom|KeysAreForgottenAfterADay)|TestS22_DamagedSnapshotsAreRefused|TestSealedCountsHold|TestS19_AbsurdCommands|Test(AuditDevices|JoinTokens)AgainstAModel|TestL15_TheStateDoesNotGrow)$'
+alone='^(TestS20_(BriefKeysMakeRoom|KeysAreForgottenAfterADay)|TestS22_DamagedSnapshotsAreRefused|TestSealedCountsHold|TestS19_AbsurdCommands|TestS18_ASnapshotChangesNoDecision|Test(AuditDevices|JoinTokens)AgainstAModel|TestL15_TheStateDoesNotGrow)$'
 
 # These scripts run hundreds of commands that start no goroutines of their own, and each takes a fifth of a second longer to start
 # with the race detector. They run without it. A new script runs with it.
