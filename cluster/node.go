@@ -152,7 +152,7 @@ func (n *Node) openPeerPort() (err error) {
 func (n *Node) openRaft() error {
 	logger := hclogger.New(n.cfg.Log, "raft")
 	n.transport = transport.New(transport.Config{
-		NodeID: n.cfg.NodeID, Port: n.port, Admit: n.admission.pass, Log: logger.Named("net"),
+		NodeID: n.cfg.NodeID, Port: n.port, Admit: n.admission.pass, Verify: n.verifySent, Log: logger.Named("net"),
 		TakeoverLimit: n.cfg.HeartbeatTimeout, // no other node can be elected before this time
 	})
 	rc := n.cfg.raftConfig(logger)
@@ -179,10 +179,7 @@ func (n *Node) openRaft() error {
 			return err
 		}
 	}
-	stable := votingStable{n.stores.Stable, n.admission}
-	n.raft, err = disk.NewRaft(n.cfg.DataDir, rc, n.adapter, historyLog{n.stores.Log, n.history}, stable,
-		historySnapshots{n.stores.Snapshots, n.history, n.adapter.membership.raise}, n.transport)
-	if err != nil {
+	if err := n.startRaft(rc); err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
 	n.history.raft.Store(n.raft)

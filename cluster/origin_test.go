@@ -44,6 +44,7 @@ func forget(t *testing.T, dir string) {
 		t.Fatalf("%s names no cluster: %s", file, text)
 	}
 	delete(id, "cluster_id")
+	delete(id, "checksum")
 	if text, err = json.Marshal(id); err == nil {
 		err = os.WriteFile(file, text, 0o600)
 	}

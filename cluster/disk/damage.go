@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"runtime/debug"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 )
@@ -18,6 +20,8 @@ func damaged(path string, why any) error {
 	return fmt.Errorf("%s is damaged (%v): if a majority of the other members runs, move %s away, keep it, and start this node with an "+
 		"empty directory: it gets its data from them; otherwise restore a snapshot", path, why, filepath.Dir(path))
 }
+
+var readOnly = &bbolt.Options{ReadOnly: true, Timeout: boltLockWait}
 
 // probeLog returns an error if raft's log is damaged, or if another process uses it.
 func probeLog(path string) (err error) {
@@ -38,7 +42,7 @@ func probeLog(path string) (err error) {
 			err = damaged(path, r)
 		}
 	}()
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: boltLockWait})
+	db, err := bbolt.Open(path, 0o600, readOnly)
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("open %s: %w", path, ErrInUse)
@@ -55,71 +59,77 @@ func probeLog(path string) (err error) {
 	return nil
 }
 
-// checkEntries returns an error if an entry of the log cannot be decoded, for which raft would panic. After a snapshot was received,
-// there is a gap in the log, so it is read from both ends.
-func checkEntries(path string, logs raft.LogStore) error {
-	first, err := logs.FirstIndex()
+// The buckets of raft's database.
+var (
+	logsBucket = []byte("logs")
+	confBucket = []byte("conf")
+)
+
+// span is a run of consecutive entries.
+type span struct{ first, last uint64 }
+
+// checkContent returns an error if an entry or a value in a database with intact pages is damaged. What it reads stays resident until
+// the database is closed, so it opens the file itself.
+func checkContent(path string) error {
+	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
+		return nil // it will be created
+	}
+	db, err := bbolt.Open(path, 0o600, readOnly)
 	if err != nil {
+		return fmt.Errorf("open %s: %w", path, err)
+	}
+	var spans []span
+	err = db.View(func(tx *bbolt.Tx) (err error) {
+		spans, err = checkBuckets(tx)
+		return err
+	})
+	if err = errors.Join(err, db.Close()); err != nil {
 		return damaged(path, err)
 	}
-	last, err := logs.LastIndex()
+	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: readOnly})
 	if err != nil {
-		return damaged(path, err)
+		return fmt.Errorf("open %s: %w", path, err)
 	}
+	defer store.Close()
 	var entry raft.Log
-	intact := func(index uint64) (found bool, err error) {
-		entry = raft.Log{Data: entry.Data[:0]}
-		switch err := logs.GetLog(index, &entry); {
-		case errors.Is(err, raft.ErrLogNotFound):
-			return false, nil
-		case err != nil:
-			return false, damaged(path, fmt.Sprintf("entry %d: %v", index, err))
-		case entry.Index != index:
-			return false, damaged(path, fmt.Sprintf("entry %d says that it is entry %d", index, entry.Index))
-		}
-		return true, nil
-	}
-	up := first
-	for found := true; found && up <= last; up++ {
-		if found, err = intact(up); err != nil {
-			return err
-		}
-	}
-	for found := true; found && last > up; last-- {
-		if found, err = intact(last); err != nil {
-			return err
+	for _, s := range spans {
+		for i := range s.last - s.first + 1 {
+			if err := (checkedLog{store, path}).GetLog(s.first+i, &entry); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// NewRaft is raft.NewRaft for a log and snapshots that may be incomplete, for which raft would panic.
-func NewRaft(dir string, rc *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.StableStore,
-	snapshots raft.SnapshotStore, transport raft.Transport) (r *raft.Raft, err error) {
-	defer func() {
-		if missing, ok := recover().(error); ok {
-			r, err = nil, damaged(filepath.Join(dir, snapshotsName),
-				fmt.Sprintf("the log does not reach back to a snapshot that can be read: %v", missing))
+// checkBuckets verifies the values of the stable store, and returns the indexes that the log has.
+func checkBuckets(tx *bbolt.Tx) (spans []span, err error) {
+	if name, _ := tx.Cursor().First(); name == nil {
+		return nil, nil // the node crashed before it created them
+	}
+	logs, conf := tx.Bucket(logsBucket), tx.Bucket(confBucket)
+	if logs == nil || conf == nil { // the library would create an empty one
+		return nil, errors.New("a bucket is missing")
+	}
+	err = logs.ForEach(func(key, value []byte) error {
+		if len(key) != 8 || len(value) == 0 {
+			return fmt.Errorf("%x is no entry", key)
 		}
-	}()
-	return raft.NewRaft(rc, state, twoSnapshotLog{logs, snapshots}, stable, snapshots, transport)
-}
-
-// twoSnapshotLog keeps the entries since the older snapshot, so that this can replace the newer one if that is damaged.
-type twoSnapshotLog struct {
-	raft.LogStore
-	snapshots raft.SnapshotStore
-}
-
-// DeleteRange implements raft.LogStore. It keeps entries after the older snapshot if raft deletes them only to save space, which
-// is the case up to the newest snapshot.
-func (l twoSnapshotLog) DeleteRange(first, last uint64) error {
-	list, err := l.snapshots.List()
-	if err == nil && len(list) > 1 && last <= list[0].Index {
-		last = min(last, list[1].Index)
-	}
-	if last < first {
+		if index, n := binary.BigEndian.Uint64(key), len(spans); n > 0 && spans[n-1].last+1 == index {
+			spans[n-1].last = index
+		} else {
+			spans = append(spans, span{index, index})
+		}
 		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	return l.LogStore.DeleteRange(first, last)
+	return spans, conf.ForEach(func(key, value []byte) error {
+		if len(value) == 0 {
+			return fmt.Errorf("the value %q is missing", key)
+		}
+		_, err := verifyValue(key, value)
+		return err
+	})
 }

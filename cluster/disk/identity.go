@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -96,11 +97,11 @@ func (d identityFileStore) Load() (id Identity, found bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return Identity{}, false, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(text, &id)
-	}
 	if err != nil {
 		return Identity{}, false, fmt.Errorf("read %s: %w", path, err)
+	}
+	if err := cmp.Or(verifyJSON(text), json.Unmarshal(text, &id)); err != nil {
+		return Identity{}, false, damaged(path, err)
 	}
 	return id, true, nil
 }
@@ -110,7 +111,7 @@ func (d identityFileStore) Save(id Identity) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(d.dir, identityFileName), append(text, '\n')); err != nil {
+	if err := replaceFile(filepath.Join(d.dir, identityFileName), withJSONChecksum(text)); err != nil {
 		return fmt.Errorf("write whose data this is: %w", err)
 	}
 	return nil

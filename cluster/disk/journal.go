@@ -28,8 +28,6 @@ const (
 	recordAlign  = 64
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // journal is a file to which raft's entries are appended until the database has them. It is not safe for concurrent use.
 type journal struct {
 	file       *os.File
@@ -198,6 +196,10 @@ func readRecord(text []byte, generation uint64) (entries []*raft.Log, size int, 
 const entryHeader = 8 + 8 + 8 + 1 + 4 + 4
 
 func appendEntry(buf []byte, e *raft.Log) []byte {
+	return append(append(appendEntryHeader(buf, e, e.Extensions), e.Data...), e.Extensions...)
+}
+
+func appendEntryHeader(buf []byte, e *raft.Log, extensions []byte) []byte {
 	var appended int64
 	if !e.AppendedAt.IsZero() {
 		appended = e.AppendedAt.UnixNano()
@@ -207,8 +209,7 @@ func appendEntry(buf []byte, e *raft.Log) []byte {
 	buf = binary.LittleEndian.AppendUint64(buf, uint64(appended))
 	buf = append(buf, byte(e.Type))
 	buf = binary.LittleEndian.AppendUint32(buf, uint32(len(e.Data)))
-	buf = binary.LittleEndian.AppendUint32(buf, uint32(len(e.Extensions)))
-	return append(append(buf, e.Data...), e.Extensions...)
+	return binary.LittleEndian.AppendUint32(buf, uint32(len(extensions)))
 }
 
 func readEntry(text []byte) (e *raft.Log, rest []byte, err error) {

@@ -2,9 +2,11 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"io"
 	"slices"
 
@@ -20,6 +22,7 @@ const (
 	leafPage      = 2
 	bucketElement = 1  // flag of an element whose value is a bucket
 	bucketHeader  = 16 // its root page, and a number that is not used here
+	metaSize      = 56 // of the content of a meta page, before its checksum
 )
 
 // pageCheck reads the pages of a bbolt file. The library also checks them when it opens the file for writing, but in a goroutine of
@@ -35,7 +38,22 @@ type pageCheck struct {
 func checkPages(file io.ReaderAt, tx *bbolt.Tx) error {
 	size := uint64(tx.DB().Info().PageSize)
 	c := pageCheck{file: file, size: size, used: make([]bool, uint64(tx.Size())/size)}
-	return c.tree(uint64(tx.Cursor().Bucket().Root()), nil, nil)
+	return cmp.Or(c.meta(0), c.meta(1), c.tree(uint64(tx.Cursor().Bucket().Root()), nil, nil))
+}
+
+// meta checks one of the two pages that say where the tree begins. The library would use the other one in its place, and so forget
+// the last write, which may be a vote. A power cut does not damage them, since the content of each is within one sector.
+func (c *pageCheck) meta(id uint64) error {
+	text := make([]byte, metaSize+8)
+	if _, err := c.file.ReadAt(text, int64(id*c.size+pageHeader)); err != nil {
+		return fmt.Errorf("read page %d: %w", id, err)
+	}
+	sum := fnv.New64a()
+	sum.Write(text[:metaSize])
+	if sum.Sum64() != binary.LittleEndian.Uint64(text[metaSize:]) {
+		return fmt.Errorf("page %d: %w", id, errChecksum)
+	}
+	return nil
 }
 
 // tree checks a page and all pages below it. Their keys must be at least from, and less than to if that is not nil.
@@ -79,6 +97,11 @@ func (c *pageCheck) elements(page, from, to []byte) error {
 	if kind != branchPage && kind != leafPage || kind == branchPage && count == 0 || pageHeader+count*elementSize > uint64(len(page)) {
 		return errElements
 	}
+	// Keys and values follow the elements without a gap, and then zeros. A count that is too low would hide entries.
+	next := pageHeader + count*elementSize
+	if count == 0 && len(bytes.Trim(page[next:min(next+elementSize, uint64(len(page)))], "\x00")) > 0 {
+		return errElements
+	}
 	keys, refers := make([][]byte, count), make([][]byte, count)
 	for i := range count {
 		at := pageHeader + i*elementSize
@@ -90,9 +113,10 @@ func (c *pageCheck) elements(page, from, to []byte) error {
 		if kind == leafPage {
 			start, key, value = at+n[1], n[2], n[3]
 		}
-		if start+key+value > uint64(len(page)) {
+		if start != next || start+key+value > uint64(len(page)) {
 			return errElements
 		}
+		next += key + value
 		keys[i] = page[start : start+key]
 		if bytes.Compare(keys[i], from) < 0 || to != nil && bytes.Compare(keys[i], to) >= 0 || i > 0 && bytes.Compare(keys[i-1], keys[i]) >= 0 {
 			return errors.New("its keys are not in order")

@@ -11,9 +11,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Keys of raft's store: its settings, and the change of the seal key for which rewriteLog last rewrote the file.
+// Keys of the stable store: the changes of the seal key for which the disk was last cleared, and the file last rewritten.
 var (
-	confBucket   = []byte("conf")
 	clearedKey   = []byte("leasehold_cleared")
 	rewrittenKey = []byte("leasehold_rewritten")
 )
@@ -37,7 +36,7 @@ func tryRewriteLog(path string) (done bool, err error) {
 	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
 		return false, nil // it will be created
 	}
-	old, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: boltLockWait})
+	old, err := bbolt.Open(path, 0o600, readOnly)
 	if err != nil {
 		return false, err
 	}
@@ -45,7 +44,8 @@ func tryRewriteLog(path string) (done bool, err error) {
 	var cleared, rewritten []byte
 	err = old.View(func(tx *bbolt.Tx) error {
 		if conf := tx.Bucket(confBucket); conf != nil {
-			cleared, rewritten = bytes.Clone(conf.Get(clearedKey)), bytes.Clone(conf.Get(rewrittenKey))
+			cleared, _ = cutTrailer(bytes.Clone(conf.Get(clearedKey)))
+			rewritten, _ = cutTrailer(bytes.Clone(conf.Get(rewrittenKey)))
 		}
 		return nil
 	})

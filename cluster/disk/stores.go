@@ -16,6 +16,7 @@ import (
 )
 
 const (
+	logName         = "raft.db"
 	logCacheEntries = 16 // replication and apply read what was just written; an entry may have 256 KiB
 	SnapshotsKept   = 2  // the older one is used if the newer one is damaged
 	boltLockWait    = 3 * time.Second
@@ -34,6 +35,8 @@ type Stores struct {
 	Progress  File // nil: the progress is lost with the process
 	Identity  IdentityStore
 
+	dir       string        // "": the data is not on disk
+	checked   bool          // Stable has checksums
 	close     func() error  // may be nil
 	ballast   *ballast      // nil: the data is not on disk
 	journaled *journaledLog // nil: the same
@@ -62,23 +65,28 @@ func Memory() *Stores {
 // Open opens the stores below dir. Every append is synced to disk before it returns. The cluster relies on that (S21), so it
 // cannot be turned off.
 func Open(dir string, log *slog.Logger) (*Stores, error) {
+	s, err := openFiles(dir, log)
+	if err != nil {
+		return nil, err
+	}
+	s.addChecksums()
+	return s, nil
+}
+
+func openFiles(dir string, log *slog.Logger) (*Stores, error) {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)
 	}
-	path := filepath.Join(dir, "raft.db")
+	path := filepath.Join(dir, logName)
 	if err := probeLog(path); err != nil {
+		return nil, err
+	}
+	if err := checkContent(path); err != nil {
 		return nil, err
 	}
 	rewriteLog(path, log)
 	bolt, err := openDatabase(path)
 	if err != nil {
-		return nil, err
-	}
-	// What the check reads stays resident until the database is closed.
-	if err := errors.Join(checkEntries(path, bolt), bolt.Close()); err != nil {
-		return nil, err
-	}
-	if bolt, err = openDatabase(path); err != nil {
 		return nil, err
 	}
 	snapshots, err := openSnapshots(dir, log)
@@ -102,8 +110,10 @@ func Open(dir string, log *slog.Logger) (*Stores, error) {
 	}
 	return &Stores{Log: journaled, Stable: store, Snapshots: snapshots, Clock: newClockFile(dir), Progress: newNotesFile(dir),
 		Identity: fullDiskIdentity{identityFileStore{dir}, store.ballast}, close: closeAll, ballast: store.ballast, journaled: journaled,
-		metrics: bolt.RunMetrics}, nil
+		metrics: bolt.RunMetrics, dir: dir}, nil
 }
+
+func (s *Stores) logPath() string { return filepath.Join(s.dir, logName) }
 
 func openDatabase(path string) (*raftboltdb.BoltStore, error) {
 	bolt, err := raftboltdb.New(raftboltdb.Options{
@@ -125,7 +135,8 @@ func openDatabase(path string) (*raftboltdb.BoltStore, error) {
 	return bolt, nil
 }
 
-// Prepare opens the configured stores, and adds the detection of stalls, the cache and the repair of the log after snapshots.
+// Prepare opens the configured stores, and adds checksums, the detection of stalls, the cache and the repair of the log after
+// snapshots.
 func Prepare(cfg Config) (*Stores, error) {
 	s := cfg.Stores
 	switch {
@@ -136,7 +147,7 @@ func Prepare(cfg Config) (*Stores, error) {
 		s = Memory()
 	default:
 		var err error
-		if s, err = Open(cfg.Dir, cfg.Log); err != nil {
+		if s, err = openFiles(cfg.Dir, cfg.Log); err != nil {
 			return nil, err
 		}
 	}
@@ -146,6 +157,7 @@ func Prepare(cfg Config) (*Stores, error) {
 	if cfg.WrapLog != nil {
 		s.Log = cfg.WrapLog(s.Log)
 	}
+	s.addChecksums()
 	s.stall = &stallWatch{LogStore: s.Log, now: cfg.Now}
 	cache, err := raft.NewLogCache(logCacheEntries, s.stall)
 	if err != nil {
@@ -176,6 +188,9 @@ func (s *Stores) CheckOwner(node, dir string) error {
 		return fmt.Errorf("read whose data this is: %w", err)
 	case len(owner) == 0 || string(owner) == node:
 		return nil
+	}
+	if id, found, err := s.Identity.Load(); err == nil && found && id.Node == node {
+		return damaged(s.logPath(), fmt.Sprintf("it belongs to node %q, but %s to %q", owner, identityFileName, node))
 	}
 	return fmt.Errorf("node_id: the data in %s belongs to node %q, not to %q: use an empty directory, or that node_id if no other node has it",
 		dir, owner, node)

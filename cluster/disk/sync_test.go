@@ -104,7 +104,7 @@ func TestS21_SyncingIsOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stores.Close()
-	for name, store := range map[string]any{"log": stores.journaled.db, "vote": stores.Stable} {
+	for name, store := range map[string]any{"log": stores.journaled.db, "vote": stores.Stable.(checkedStable).StableStore} {
 		off := reflect.ValueOf(store).Elem().FieldByName("conn").Elem().FieldByName("NoSync")
 		if !off.IsValid() || off.Bool() {
 			t.Errorf("%s: NoSync is %v, want false", name, off)

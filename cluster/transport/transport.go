@@ -46,7 +46,7 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	return l.dial(ctx, to, peer.ProtoRaft)
 }
 
-// Transport is raft's network transport with seven changes:
+// Transport is raft's network transport with eight changes:
 //
 // It does not use the fast path for heartbeats, which handles them outside raft's main loop, where they may change term and state
 // unexpectedly. Without it, they are processed in order (hashicorp/raft issue 695). Every election test covers this.
@@ -72,6 +72,8 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 //
 // It does not pass messages to raft that a node whose disk was emptied may not process: requests to vote, and to acknowledge
 // entries (S1).
+//
+// It sends no damaged entry (S22).
 type Transport struct {
 	*raft.NetworkTransport
 	*reachability
@@ -84,6 +86,8 @@ type Config struct {
 	Port   *peer.Port
 	// Admit forwards the messages that raft may process, until done is closed.
 	Admit func(from <-chan raft.RPC, done <-chan struct{}) <-chan raft.RPC
+	// Verify returns an error for an entry that must not be sent.
+	Verify func(*raft.Log) error
 	// TakeoverLimit is how long the target of a leadership transfer has to answer.
 	TakeoverLimit time.Duration
 	Log           hclog.Logger
@@ -127,6 +131,11 @@ func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *r
 		}, resp)
 		t.record(id, err != nil)
 		return err
+	}
+	for _, e := range req.Entries {
+		if err := t.cfg.Verify(e); err != nil {
+			return err
+		}
 	}
 	t.awaitReturn(id)
 	return retryStale(func() error { return t.NetworkTransport.AppendEntries(id, pin(id, to), req, resp) })

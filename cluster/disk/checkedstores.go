@@ -1,0 +1,101 @@
+package disk
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+)
+
+// checkedLog is a log that adds a checksum to each entry that it stores, and verifies it in each entry that it reads. The checksum
+// is a part of the entry, so it travels from the leader to all other members.
+type checkedLog struct {
+	raft.LogStore
+	path string // for messages
+}
+
+// StoreLog implements raft.LogStore.
+func (l checkedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+// StoreLogs implements raft.LogStore.
+func (l checkedLog) StoreLogs(entries []*raft.Log) error {
+	for _, e := range entries {
+		setChecksum(e)
+	}
+	return l.LogStore.StoreLogs(entries)
+}
+
+// GetLog implements raft.LogStore. An entry of an earlier release gets its checksum here, so that none is sent without one.
+func (l checkedLog) GetLog(index uint64, entry *raft.Log) error {
+	*entry = raft.Log{} // the decoder would keep the fields that a damaged entry lacks
+	switch err := l.LogStore.GetLog(index, entry); {
+	case errors.Is(err, raft.ErrLogNotFound):
+		return raft.ErrLogNotFound // raft compares with ==
+	case err != nil:
+		return damaged(l.path, fmt.Sprintf("entry %d: %v", index, err))
+	case entry.Index != index:
+		return damaged(l.path, fmt.Sprintf("entry %d says that it is entry %d", index, entry.Index))
+	}
+	switch err := VerifyEntry(entry); {
+	case errors.Is(err, ErrNoChecksum):
+		setChecksum(entry)
+	case err != nil:
+		return damaged(l.path, err)
+	}
+	return nil
+}
+
+// checkedStable is a stable store whose values end with a checksum. Earlier releases read only the first eight bytes of a number.
+// They take the candidate of a vote for another one, and so at worst refuse to repeat that vote.
+type checkedStable struct {
+	raft.StableStore
+	path string // for messages
+}
+
+// Set implements raft.StableStore.
+func (s checkedStable) Set(key, value []byte) error {
+	if bytes.Equal(key, ownerKey) { // earlier releases compare all of it, and so does CheckOwner
+		return s.StableStore.Set(key, value)
+	}
+	return s.StableStore.Set(key, withTrailer(value, valueSum(key, value)))
+}
+
+// Get implements raft.StableStore.
+func (s checkedStable) Get(key []byte) ([]byte, error) {
+	stored, err := s.StableStore.Get(key)
+	if err != nil {
+		return nil, err
+	}
+	value, err := verifyValue(key, stored)
+	if err != nil {
+		return nil, damaged(s.path, err)
+	}
+	return value, nil
+}
+
+// SetUint64 implements raft.StableStore.
+func (s checkedStable) SetUint64(key []byte, value uint64) error {
+	return s.Set(key, binary.BigEndian.AppendUint64(nil, value))
+}
+
+// GetUint64 implements raft.StableStore.
+func (s checkedStable) GetUint64(key []byte) (uint64, error) {
+	value, err := s.Get(key)
+	if err != nil {
+		return 0, err
+	}
+	if len(value) != 8 {
+		return 0, damaged(s.path, fmt.Sprintf("the value %q is no number", key))
+	}
+	return binary.BigEndian.Uint64(value), nil
+}
+
+// addChecksums puts the checks in front of the log and the stable store.
+func (s *Stores) addChecksums() {
+	s.Log = checkedLog{s.Log, s.logPath()}
+	if !s.checked { // an entry has one checksum however often it is set, but a value would get a second one
+		s.Stable, s.checked = checkedStable{s.Stable, s.logPath()}, true
+	}
+}
