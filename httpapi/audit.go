@@ -44,7 +44,7 @@ type auditor struct {
 // load balancers and clients call them constantly. An error means that the devices are unknown, so the request must not
 // continue.
 func (a *auditor) records(c *call) (bool, error) {
-	if a.devices == nil || !strings.HasPrefix(c.r.URL.Path, apiPrefix) {
+	if a.devices == nil || c.unrecorded || !strings.HasPrefix(c.r.URL.Path, apiPrefix) {
 		return false, nil
 	}
 	if row := c.route; row != nil && row.where == thisNode && row.access == open && c.op != opWrite {

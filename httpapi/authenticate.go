@@ -29,6 +29,14 @@ func (q *request) bearer() string {
 	return ""
 }
 
+// hashToken returns the hash of the request's token.
+func (c *call) hashToken(b *barrier.Barrier) (_ string, err error) {
+	if c.tokenHash == "" {
+		c.tokenHash, err = b.HashToken(c.bearer())
+	}
+	return c.tokenHash, err
+}
+
 // authenticator identifies the token of a request.
 type authenticator struct {
 	state    *fsm.State
@@ -51,6 +59,9 @@ type tokenHolder struct {
 func (a *authenticator) authenticate(c *call) error {
 	if c.needsNoToken() {
 		return nil
+	}
+	if c.item != nil {
+		c.item.takeUse()
 	}
 	if !c.useTaken { // which may have been the last
 		if err := a.identify(c); err != nil {
@@ -78,7 +89,7 @@ func (a *authenticator) authenticate(c *call) error {
 // identify sets the token of a call, if it is valid.
 func (a *authenticator) identify(c *call) error {
 	secret := c.bearer()
-	hash, err := a.barrier.HashToken(secret)
+	hash, err := c.hashToken(a.barrier)
 	if err != nil {
 		return err
 	}
@@ -107,28 +118,37 @@ func (c *call) tokenRefusal(secret string) error {
 }
 
 // enterNamespace checks that the request is for the token's namespace or one below it. For any other namespace the response
-// does not reveal whether it exists. If the request is for a namespace above and concerns the token itself or a single
-// lease, it is served in the token's namespace: clients that were given a token or a lease often do not know about
-// namespaces.
+// does not reveal whether it exists.
 func (c *call) enterNamespace() error {
+	if c.servedIn(c.tokenNS) {
+		c.ns = c.tokenNS
+		return nil
+	}
 	asked := c.ns.path
 	if !c.nsKnown {
-		asked = strings.Trim(c.r.Header.Get(headerNamespace), "/") + "/"
+		asked = c.askedNS + "/"
 	}
 	switch {
 	case !strings.HasPrefix(asked, c.tokenNS.path):
-		if c.nsKnown && c.route != nil && (c.route.aboutSelf || c.route.oneLease != "") && strings.HasPrefix(c.tokenNS.path, asked) {
-			c.ns = c.tokenNS
-			return nil
-		}
 		return denied("the token belongs to another namespace")
 	case !c.nsKnown:
 		return errNoNamespace
 	}
-	if c.r.Header.Get(headerNamespace) != "" {
+	if c.askedNS != "" && c.item == nil {
 		c.w.Header()[headerNamespace] = []string{c.ns.path}
 	}
 	return nil
+}
+
+// followsToken reports whether the request concerns the token itself or a single lease. Then it may name a namespace above the
+// token's: clients that were given a token or a lease often do not know about namespaces.
+func (s *resource) followsToken() bool {
+	return s.nsKnown && s.route != nil && (s.route.aboutSelf || s.route.oneLease != "")
+}
+
+// servedIn reports whether the namespace of the request's token serves it, instead of the one that it names.
+func (s *resource) servedIn(tokenNS namespace) bool {
+	return len(tokenNS.path) > len(s.ns.path) && s.followsToken() && strings.HasPrefix(tokenNS.path, s.ns.path)
 }
 
 // find looks up a token by its hash.

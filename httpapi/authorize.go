@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
+	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
@@ -44,12 +46,24 @@ func (a *authorizer) authorize(c *call) error {
 		}
 		return nil
 	}
-	if !c.acl.Root() && (c.route == nil || c.route.access != anyToken && c.route.access != optionalToken) {
-		if err := a.checkPolicies(c); err != nil {
-			return err
+	var err error
+	switch {
+	case c.acl.Root():
+	case c.route == nil || c.route.access == byPolicy || c.route.access == sudo:
+		err = a.checkPolicies(c)
+	case !c.help:
+		path := c.policyPrefix() + c.path
+		if d := c.acl.Check(policy.Request{Path: path, Capability: c.op.capability()}); c.route.isDeniedBy(d) {
+			err = denied(d.Explain(path))
 		}
 	}
-	return c.pathErr
+	return cmp.Or(err, c.pathErr)
+}
+
+// isDeniedBy reports whether a decision refuses a route that needs no policy. Vault's clients call sys/internal on their way to
+// other paths, so a wide rule such as that for sys/* leaves it alone.
+func (r *route) isDeniedBy(d policy.Decision) bool {
+	return d.Refusal == policy.DeniedByRule && (r.access == unlessDenied || strings.Contains(d.Rule, "sys/internal"))
 }
 
 // readLeaseID determines the lease that the request acts on: the one in the body, otherwise the one in the path. It is the

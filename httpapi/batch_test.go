@@ -106,14 +106,14 @@ func TestABatchLimits(t *testing.T) {
 }
 
 // TestT13_EachItemOfABatchIsAudited looks for the records of the items: they are those of calls by themselves, and their IDs
-// are that of the batch with the position.
+// are that of the batch with the position. A malformed item has none.
 func TestT13_EachItemOfABatchIsAudited(t *testing.T) {
 	r := newRig(t)
 	r.Enable("locks/", "lease", lease.MountConfig{})
 	id := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
 	file := r.auditFile()
 	a := r.root("POST", "sys/leases/batch", `{"items":[{"operation":"issue","path":"locks/b","ttl":"1h","data":{"password":"CANARY"}},`+
-		`{"operation":"renew","lease_id":"`+id+`"},{"operation":"revoke","lease_id":7}]}`)
+		`{"operation":"renew","lease_id":"`+id+`"},{"operation":"renew","lease_id":"none"},{"operation":"revoke","lease_id":7}]}`)
 	lines, text := auditLines(t, file)
 	got := make(map[string]int)
 	for _, l := range lines {
@@ -125,7 +125,7 @@ func TestT13_EachItemOfABatchIsAudited(t *testing.T) {
 		" request sys/leases/batch 0": 1, " response sys/leases/batch 200": 1,
 		".0 request locks/b 0": 1, ".0 response locks/b 200": 1,
 		".1 request sys/leases/renew 0": 1, ".1 response sys/leases/renew 200": 1,
-		".2 request sys/leases/revoke 0": 1, ".2 response sys/leases/revoke 400": 1,
+		".2 request sys/leases/renew 0": 1, ".2 response sys/leases/renew 400": 1,
 	}
 	if !maps.Equal(got, wanted) {
 		t.Errorf("records: got %v, want %v", got, wanted)

@@ -1,8 +1,8 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 
@@ -10,26 +10,22 @@ import (
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 )
 
-// sizePerItem is a guess of the encoded size of a result, in bytes.
-const sizePerItem = 192
-
-// encodeResults encodes the results of a batch and records them.
-func (h *batchHandlers) encodeResults(c *call, items []batchItem, warnings []string) response {
-	b := make([]byte, 0, len(items)*sizePerItem+16)
-	b = append(b, `{"results":[`...)
-	refused := 0
+// answer records the results of a batch and returns its response.
+func (h *batchHandlers) answer(items []batchItem, warnings []string) response {
+	refused, unrecorded := 0, 0
 	for i := range items {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		var ok bool
-		if b, ok = h.appendResult(b, &items[i]); !ok {
+		it := &items[i]
+		if h.record(it); it.err != nil {
 			refused++
 		}
+		if it.call.unrecorded {
+			unrecorded++
+		}
 	}
-	b = append(b, "]}"...)
 	return response{
-		list: b, encoded: fmt.Appendf(nil, `{"items":%d,"refused":%d}`, len(items), refused), warnings: warnings, mountType: systemType,
+		list:     func(w io.Writer) error { return writeResults(w, items) },
+		encoded:  fmt.Appendf(nil, `{"items":%d,"refused":%d,"unrecorded":%d}`, len(items), refused, unrecorded),
+		warnings: warnings, mountType: systemType,
 		undo: func() {
 			for i := range items {
 				h.pipeline.revokeUndelivered(&items[i].call, items[i].answer)
@@ -38,36 +34,53 @@ func (h *batchHandlers) encodeResults(c *call, items []batchItem, warnings []str
 	}
 }
 
-// appendResult appends the result of an item, and reports whether it was a success.
-func (h *batchHandlers) appendResult(b []byte, it *batchItem) ([]byte, bool) {
-	s, a, before := &it.call, &it.answer, len(b)
+// record records the result of an item. A success that no device accepts becomes a failure.
+func (h *batchHandlers) record(it *batchItem) {
+	p, c := h.pipeline, &it.call
 	if it.err == nil {
-		if b, it.err = a.appendResult(b); it.err == nil {
-			it.err = h.pipeline.audit.recordResponse(s, a, a.resultStatus(), nil)
+		if it.err = p.audit.recordResponse(c, &it.answer, it.answer.resultStatus(), nil); it.err == nil {
+			return
 		}
-		if it.err == nil {
-			return b, true
+		p.revokeUndelivered(c, it.answer)
+	}
+	it.answer = response{}
+	c.unrecorded = c.unrecorded || !c.requestRecorded && !it.isRecorded()
+	it.failure = p.refuse(c, it.err)
+}
+
+// writeResults writes the results in parts, so that a large answer is in memory only once.
+func writeResults(w io.Writer, items []batchItem) error {
+	b := append(make([]byte, 0, min(len(items)*sizePerItem, 2*copyBuffer)+16), `{"results":[`...)
+	for i := range items {
+		if i > 0 {
+			b = append(b, ',')
 		}
-		h.pipeline.revokeUndelivered(s, *a)
-		b, it.answer = b[:before], response{}
+		if b = items[i].appendResult(b); len(b) >= copyBuffer {
+			if _, err := w.Write(b); err != nil {
+				return err
+			}
+			b = b[:0]
+		}
 	}
-	if isFault(it.err) {
-		h.pipeline.log.Error("request failed", "request_id", s.id, "path", s.loggedPath(), "err", it.err)
-	}
-	f := h.pipeline.audit.recordRefusal(s, describeError(it.err))
+	_, err := w.Write(append(b, "]}"...))
+	return err
+}
+
+// appendResult appends the result of an item in the form of client.BatchResult, which omits what is empty.
+func (it *batchItem) appendResult(b []byte) []byte {
 	b = append(b, `{"status":`...)
-	b = strconv.AppendInt(b, int64(f.status), 10)
+	if it.err == nil {
+		return it.answer.appendResult(b)
+	}
+	b = strconv.AppendInt(b, int64(it.failure.status), 10)
 	if job := it.header[client.JobHeader]; len(job) > 0 {
 		b = append(b, `,"job":`...)
 		b = jsoncodec.AppendString(b, job[0])
 	}
 	b = append(b, `,"errors":`...)
-	b = jsoncodec.AppendStrings(b, f.texts)
-	return append(b, '}'), false
+	b = jsoncodec.AppendStrings(b, it.failure.texts)
+	return append(b, '}')
 }
-
-// isEmpty reports whether there is no response yet.
-func (a *response) isEmpty() bool { return a.status == 0 && !a.hasBody() }
 
 func (a *response) resultStatus() int {
 	if a.status == 0 {
@@ -76,9 +89,8 @@ func (a *response) resultStatus() int {
 	return a.status
 }
 
-// appendResult appends the response in the form of client.BatchResult, which omits what is empty.
-func (a *response) appendResult(b []byte) ([]byte, error) {
-	b = append(b, `{"status":`...)
+// appendResult appends the rest of a result that is a success, from the value of its status on.
+func (a *response) appendResult(b []byte) []byte {
 	b = strconv.AppendInt(b, int64(a.resultStatus()), 10)
 	if a.leaseID != "" {
 		b = append(b, `,"lease_id":`...)
@@ -88,13 +100,8 @@ func (a *response) appendResult(b []byte) ([]byte, error) {
 		b = append(b, `,"lease_duration":`...)
 		b = strconv.AppendInt(b, a.leaseDuration, 10)
 	}
-	if a.data != nil {
-		data, err := json.Marshal(a.data)
-		if err != nil {
-			return b, fmt.Errorf("encode answer: %w", err)
-		}
-		a.encoded = data
-		b = append(append(b, `,"data":`...), data...)
+	if a.encoded != nil {
+		b = append(append(b, `,"data":`...), a.encoded...)
 	}
 	if a.job != 0 {
 		b = append(b, `,"job":"`...)
@@ -104,5 +111,5 @@ func (a *response) appendResult(b []byte) ([]byte, error) {
 		b = append(b, `,"warnings":`...)
 		b = jsoncodec.AppendStrings(b, a.warnings)
 	}
-	return append(b, '}'), nil
+	return append(b, '}')
 }

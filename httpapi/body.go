@@ -36,6 +36,9 @@ func errBodySize(limit int64) error {
 
 // readBody reads the whole body, up to the limit. It is either parsed here or forwarded unchanged to the leader.
 func (c *call) readBody() error {
+	if c.item != nil {
+		return nil
+	}
 	if c.route != nil && c.route.stream && c.op == opWrite {
 		c.streamed = &streamedBody{ReadCloser: c.r.Body}
 		c.r.Body = c.streamed
@@ -77,7 +80,7 @@ func readAtMost(body io.Reader, announced, limit int64) ([]byte, error) {
 // readParams decodes the parameters: from the body for writes, from the query for all others. If the route table allows it,
 // other methods can have a body too, since Vault's own documentation uses `curl -X GET -d`.
 func (c *call) readParams() error {
-	if c.route != nil && c.route.batch && c.op == opWrite {
+	if c.item != nil || c.route != nil && c.route.batch && c.op == opWrite {
 		return nil
 	}
 	if err := c.readAllParams(); err != nil {

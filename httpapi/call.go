@@ -67,6 +67,7 @@ func (o operation) backend() backend.Operation {
 type call struct {
 	request
 	resource
+	item    *batchItem // nil for a request by itself
 	w       http.ResponseWriter
 	engines *engines.Router // used to interpret parameters
 	ctx     context.Context
@@ -75,6 +76,12 @@ type call struct {
 	hasDeadline bool
 	// countsLater means that rate limits count the call when its body is known.
 	countsLater bool
+	// limitedIn is the ID of the namespace whose rate limits count the call.
+	limitedIn string
+	// itemsCounted means that rate limits have counted the items of a batch, and refused limitedItems.
+	itemsCounted bool
+	limitedItems itemSet
+	answerBytes  int64 // of the node's room for answers
 	// waitsForTarget means that the call may wait for a target and is counted by targetCalls.
 	waitsForTarget bool
 	// forwarded means that another node answered the request.
@@ -84,16 +91,18 @@ type call struct {
 
 	fieldReader *field.Reader
 
-	now     lease.Time // log time for which the response is valid
-	term    uint64     // of the leadership that serves it, 0 on followers
-	token   *lease.Token
-	acl     *policy.ACL
-	tokenNS namespace
+	now       lease.Time // log time for which the response is valid
+	term      uint64     // of the leadership that serves it, 0 on followers
+	tokenHash string     // of the bearer; "" until it is needed
+	token     *lease.Token
+	acl       *policy.ACL
+	tokenNS   namespace
 	// ownOnly means that the rule that allowed the call is limited to leases of the token and its descendants.
 	ownOnly          bool
 	auditCall        *audit.Request // the audit record; nil until it is created
 	requestRecorded  bool           // before the request was carried out
 	responseRecorded bool           // or no device accepted it
+	unrecorded       bool           // it is refused, and gets no records
 	// leaderless means that this node answers from its own state, because there is no leader.
 	leaderless bool
 	// nothingProposed means that the handler used only this leader's state.
@@ -118,6 +127,7 @@ type request struct {
 
 	op            operation
 	help          bool   // the request only asks for the help text of the path
+	askedNS       string // the namespace that fullPath is relative to
 	fullPath      string // after /v1/, decoded once, without slashes at either end
 	trailingSlash bool   // the path ended in a slash
 	query         url.Values
@@ -136,6 +146,8 @@ type resource struct {
 	path    string    // without the request's namespace
 	ns      namespace // the request's namespace; nsKnown is false if it does not exist
 	nsKnown bool
+	// namedNS is the path of the namespace that header and path name. ns differs from it if the token's namespace serves.
+	namedNS string
 	// locatedAt is the index of the state in which the path was looked up.
 	locatedAt uint64
 

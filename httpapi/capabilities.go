@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,7 @@ type capabilityHandlers struct {
 	state   *fsm.State
 	barrier *barrier.Barrier
 	acls    *aclCache
+	locate  *locator
 }
 
 func (h *capabilityHandlers) routes() []route {
@@ -59,7 +61,7 @@ func (h *capabilityHandlers) capabilitiesSelf(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return describeCapabilities(c.acl, c.policyPrefix(), paths), nil
+	return h.describe(c, c.acl, c.policyPrefix(), paths), nil
 }
 
 // capabilitiesOf serves sys/capabilities.
@@ -101,7 +103,7 @@ func (h *capabilityHandlers) capabilitiesFound(c *call, unknown error, find func
 	if !ok {
 		return response{}, unknown
 	}
-	return describeCapabilities(h.acls.get(d.token), "", paths), nil
+	return h.describe(c, h.acls.get(d.token), "", paths), nil
 }
 
 // readPaths returns the requested paths without their leading slashes.
@@ -119,16 +121,51 @@ func readPaths(in *field.Reader) ([]string, error) {
 	return paths, nil
 }
 
-// describeCapabilities returns what policies grant on paths of the call's namespace. prefix precedes these paths in the policies.
-func describeCapabilities(acl *policy.ACL, prefix string, paths []string) response {
+// describe returns what policies grant on paths of the call's namespace. prefix precedes these paths in the policies.
+func (h *capabilityHandlers) describe(c *call, acl *policy.ACL, prefix string, paths []string) response {
 	caps := make(map[string][]string, len(paths)+1)
 	for _, p := range paths {
-		caps[p] = acl.Capabilities(prefix + p)
+		caps[p] = h.onPath(c, acl, prefix, p)
 	}
 	if len(paths) == 1 {
 		caps["capabilities"] = caps[paths[0]]
 	}
 	return response{data: caps, topLevel: true, mountType: systemType}
+}
+
+// onPath returns the capabilities on one path. As in authorize, the rules for both names of a route count, and some routes need none.
+func (h *capabilityHandlers) onPath(c *call, acl *policy.ACL, prefix, path string) []string {
+	granted := acl.Capabilities(prefix + path)
+	var rest string
+	h.state.Read(func(v *fsm.View) { _, rest = v.NamespaceAt(v.Namespace(c.ns.id), path) })
+	ep, captured := h.locate.router.find(strings.TrimSuffix(rest, "/"))
+	if ep == nil || acl.Root() {
+		return granted
+	}
+	decide := func(path string) policy.Decision {
+		return acl.Check(policy.Request{Path: path, Capability: policy.Read})
+	}
+	own := decide(prefix + path)
+	for op, row := range ep.rows {
+		switch {
+		case row == nil || row.access == open:
+		case row.access != byPolicy && row.access != sudo:
+			if !row.isDeniedBy(own) {
+				granted = append(granted, operation(op).capability().String())
+			}
+		case row.canonical != "" && own.Refusal != policy.DeniedByRule:
+			other := prefix + path[:len(path)-len(rest)] + (&resource{route: row, captured: captured}).canonicalPath()
+			if decide(other).Refusal == policy.DeniedByRule {
+				return []string{"deny"}
+			}
+			granted = append(granted, acl.Capabilities(other+rest[len(strings.TrimSuffix(rest, "/")):])...)
+		}
+	}
+	slices.Sort(granted)
+	if granted = slices.Compact(granted); len(granted) > 1 {
+		granted = slices.DeleteFunc(granted, func(name string) bool { return name == "deny" })
+	}
+	return granted
 }
 
 // resultant contains the effective rules of a token for Vault's web interface. The paths are absolute: they begin with the

@@ -15,6 +15,11 @@ func (cs *consistency) confirm(c *call) error {
 	if c.confirmed || c.term == 0 {
 		return nil
 	}
+	if c.item != nil {
+		err := c.item.batch.confirm()
+		c.confirmed = err == nil
+		return err
+	}
 	now, lost := cs.node.ReadIndex(c.ctx)
 	if lost == nil && cs.node.Ready() && cs.node.Term() == c.term {
 		c.confirmed, c.now = true, max(c.now, now)

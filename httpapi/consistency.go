@@ -40,6 +40,9 @@ type consistency struct {
 // ensure checks that this node may serve the request, as the leader or from a sufficiently new state. Otherwise it forwards
 // the request to the leader.
 func (cs *consistency) ensure(c *call) error {
+	if c.item != nil {
+		return cs.ensureItem(c)
+	}
 	if c.route != nil && c.route.slow {
 		c.limitTime(cs.forward.now)
 	}
@@ -65,6 +68,17 @@ func (cs *consistency) ensure(c *call) error {
 	if cs.locate.locateAgain(c); c.route != nil && c.route.where == onLeader {
 		return cs.onLeader(c)
 	}
+	return nil
+}
+
+// ensureItem is ensure for an item, whose batch has reached the leader.
+func (cs *consistency) ensureItem(c *call) error {
+	if c.route != nil && c.route.where != onLeader {
+		if err := cs.confirm(c); err != nil {
+			return err
+		}
+	}
+	cs.locate.locateAgain(c)
 	return nil
 }
 

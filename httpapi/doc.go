@@ -10,13 +10,17 @@
 //
 //	call           parses method, path and body, within limits
 //	locator        finds the namespace, route and mount of the path
+//	rateLimiter    counts the request, at the node that the client reached
 //	targetCalls    limits the number of calls that wait for targets
 //	consistency    forwards writes to the leader; for reads it waits until this node's state includes every
 //	               write acknowledged before
 //	authenticator  looks up the token in that state
 //	authorizer     checks the token's policies for the path, and the lease's owner if a rule requires it
+//	answerRoom     bounds the memory of answers
 //	auditor        records the request and later the response
 //	handler        decodes the parameters, calls the lessor, encodes the result
+//
+// An item of a batch is a call like any other: it passes the same steps and reaches the same handler (batch.go).
 //
 // Paths are taken from URL.Path, which is decoded exactly once, and access is checked for the same string that the handler
 // uses. One table (errors.go) maps errors to statuses, and one function (response.go) puts results into Vault's envelope.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -96,20 +97,27 @@ func (h *engineHandlers) issue(c *call) (response, error) {
 	if err := c.readKey(&req); err != nil {
 		return response{}, err
 	}
-	issued, err := h.lessor.Issue(c.ctx, req)
-	if err != nil {
-		return response{}, err
+	keyed := req.IdempotencyKey != ""
+	if together := c.together(); together != nil {
+		then := func(issued *lessor.Issued, err error) { c.joined(c.issued(issued, keyed, err)) }
+		if joined, err := together.Issue(c.ctx, req, then); joined {
+			return response{}, cmp.Or(err, errJoined)
+		}
 	}
-	return c.issued(issued, &req), nil
+	issued, err := h.lessor.Issue(c.ctx, req)
+	return c.issued(issued, keyed, err)
 }
 
 // issued returns the response with a new lease.
-func (s *resource) issued(issued *lessor.Issued, req *engines.Request) response {
+func (s *resource) issued(issued *lessor.Issued, keyed bool, err error) (response, error) {
+	if err != nil {
+		return response{}, err
+	}
 	return response{
 		// With a key the client can request the lease again, and may already have it.
-		isNew: req.IdempotencyKey == "", leaseID: issued.Lease.ID, renewable: issued.Lease.Renewable, leaseDuration: seconds(issued.Duration),
+		isNew: !keyed, leaseID: issued.Lease.ID, renewable: issued.Lease.Renewable, leaseDuration: seconds(issued.Duration),
 		data: orNull(issued.Data), warnings: issued.Warnings, mountType: s.mount.Type,
-	}
+	}, nil
 }
 
 // readKey reads the client's Idempotency-Key and the related headers. The requests of a batch have different keys.

@@ -207,6 +207,9 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 		defer context.AfterFunc(f.streams.closing, cancel)()
 	}
 	out := c.outgoing(ctx, leader)
+	if c.itemsCounted {
+		out.Header[headerLimitedItems] = c.limitedItems.header()
+	}
 	_, span := telemetry.BeginCall(ctx, "forward", out.Header)
 	span.Set("leasehold.leader", leader)
 	var resp *http.Response
@@ -270,7 +273,7 @@ func sendAlone(out *http.Request, transport *http.Transport) (*http.Response, er
 // isSmall reports whether the request and its response are small enough for a connection that all such requests share.
 func (c *call) isSmall() bool {
 	return c.streamed == nil && len(c.body) <= maxSmall && !c.waitsForTarget && c.op == opWrite &&
-		c.route != nil && (!c.route.slow || c.route.oneLease != "")
+		c.route != nil && !c.route.batch && (!c.route.slow || c.route.oneLease != "")
 }
 
 // outgoing returns the request in the form for another node.

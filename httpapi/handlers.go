@@ -36,10 +36,10 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 	return &handlers{
 		leases:       leases,
 		events:       newEventHandlers(cfg, p),
-		batch:        newBatchHandlers(p, leases),
+		batch:        &batchHandlers{pipeline: p, lessor: core.Lessor},
 		tokens:       &tokenHandlers{state: state, tokens: core.Tokens, roles: core.Roles, barrier: core.Barrier, leases: leases},
 		policies:     &policyHandlers{state: state, policies: core.Policies},
-		capabilities: &capabilityHandlers{state: state, barrier: core.Barrier, acls: &p.authorize.acls},
+		capabilities: &capabilityHandlers{state: state, barrier: core.Barrier, acls: &p.authorize.acls, locate: p.locate},
 		mounts:       &mountHandlers{state: state, mounts: core.Mounts},
 		namespaces:   &namespaceHandlers{state: state, namespaces: core.Namespaces},
 		wrapping:     &wrappingHandlers{wrapping: core.Wrapping, failures: failures},

@@ -22,14 +22,16 @@ var errNoHistory = &lease.Error{Code: lease.NotFound, Message: "nothing is known
 
 func (h *eventHandlers) historyRoutes() []route {
 	return []route{
-		{path: "sys/leases/history", operation: read, access: anyToken,
+		{path: "sys/leases/history", operation: read, access: unlessDenied, large: true,
 			input: field.NewTable(append([]field.Field{pageAfter, pageLimit}, recordFilter...)...), output: client.HistoryPage{}, serve: h.listHistory,
 			help: "Lists leases that have ended, the latest first."},
-		{path: "sys/leases/history/config", operation: read, access: sudo, output: client.HistoryConfig{}, serve: h.readHistoryConfig,
+		{path: "sys/leases/history/config", operation: read, access: sudo, rootOnly: true,
+			output: client.HistoryConfig{}, serve: h.readHistoryConfig,
 			help: "Reads how long the history of leases is kept, and its maximum size."},
-		{path: "sys/leases/history/config", operation: write, where: onLeader, access: sudo, input: historyFields, serve: h.writeHistoryConfig,
+		{path: "sys/leases/history/config", operation: write, where: onLeader, access: sudo, rootOnly: true,
+			input: historyFields, serve: h.writeHistoryConfig,
 			help: "Changes how long the history of leases is kept, and its maximum size."},
-		{path: "sys/leases/history/{path}", operation: read, access: anyToken,
+		{path: "sys/leases/history/{path}", operation: read, access: unlessDenied,
 			input: field.NewTable(inPath("lease_id", "The lease.")), output: client.LeaseHistory{}, serve: h.readHistory,
 			help: "Describes one lease, current or ended, and its history."},
 	}

@@ -17,7 +17,7 @@ func (h *leaseHandlers) irrevocableRoutes() []route {
 		{path: "sys/leases/count", operation: read,
 			input: field.NewTable(countedType, includeChildren), query: irrevocableQuery, output: client.LeaseCount{}, serve: h.countLeases, bodyOnRead: true,
 			help: "Counts leases by mount: type=irrevocable, include_child_namespaces."},
-		{path: "sys/leases", operation: read, access: sudo,
+		{path: "sys/leases", operation: read, access: sudo, large: true,
 			input: irrevocableFields, query: irrevocableQuery, output: client.IrrevocableList{}, serve: h.listIrrevocable, bodyOnRead: true,
 			help: "Lists leases that could not be revoked: type=irrevocable, limit, include_child_namespaces."},
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -166,19 +167,24 @@ func (h *leaseHandlers) renewLease(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
-	le, warnings, err := h.lessor.Renew(c.ctx, c.ns.id, c.leaseID, increment)
-	if err != nil {
-		return response{}, err
+	if together := c.together(); together != nil {
+		then := func(le *lease.Lease, warnings []string, err error) { c.joined(c.renewed(le, warnings, err)) }
+		if joined, err := together.Renew(c.ns.id, c.leaseID, increment, then); joined {
+			return response{}, cmp.Or(err, errJoined)
+		}
 	}
-	return c.renewed(le, warnings), nil
+	return c.renewed(h.lessor.Renew(c.ctx, c.ns.id, c.leaseID, increment))
 }
 
 // renewed returns the response with a renewed lease.
-func (c *call) renewed(le *lease.Lease, warnings []string) response {
+func (c *call) renewed(le *lease.Lease, warnings []string, err error) (response, error) {
+	if err != nil {
+		return response{}, err
+	}
 	return response{
 		leaseID: le.ID, renewable: le.Renewable, leaseDuration: seconds(le.Remaining(max(le.LastRenewal, le.IssueTime))),
 		warnings: append(warnings, c.reader().Warnings()...), mountType: systemType,
-	}
+	}, nil
 }
 
 // revokeLease serves sys/leases/revoke, with the ID in body or path.
@@ -190,6 +196,10 @@ func (h *leaseHandlers) revokeLease(c *call) (response, error) {
 	sync := in.Bool("sync", false)
 	if err := in.Err(); err != nil {
 		return response{}, err
+	}
+	if together := c.together(); together != nil && !sync {
+		together.Revoke(c.ns.id, c.leaseID, func(job uint64, err error) { c.joined(c.revoked(job, false, err)) })
+		return response{}, errJoined
 	}
 	r, err := h.lessor.RevokeLease(c.ctx, c.ns.id, c.leaseID, sync)
 	c.tellRevoked(r, err)

@@ -133,6 +133,9 @@ func only(has policy.Capability, sudo bool) func(*cell) bool {
 	return func(c *cell) bool { return c.open || c.anyToken || c.capability&has != 0 && (sudo || !c.sudo) }
 }
 
+// deniedByName is what a token may do whose policy denies the path: only what needs no token.
+func deniedByName(c *cell) bool { return c.open }
+
 // bearer is a kind of token.
 type bearer struct {
 	name string
@@ -210,10 +213,10 @@ func (m *matrix) validTokens() []*bearer {
 		{name: "sudo alone", rule: grant(`"sudo"`), may: only(0, false)},
 		{name: "all without sudo", rule: grant(allVerbs), may: only(verbs, false)},
 		{name: "sudo", rule: grant(allVerbs + `, "sudo"`), may: only(verbs, true)},
-		{name: "deny over grant", wide: true, may: only(0, false), rule: func(path string) string {
+		{name: "deny over grant", wide: true, may: deniedByName, rule: func(path string) string {
 			return grant(allVerbs+`, "sudo"`)("*") + grant(`"deny"`)(path) + grant(`"deny"`)(path+"/")
 		}},
-		{name: "deny over a longer path's grant", may: only(0, false), rule: func(path string) string {
+		{name: "deny over a longer path's grant", may: deniedByName, rule: func(path string) string {
 			return grant(allVerbs+`, "sudo"`)(path+"/more") + grant(`"deny"`)(path+"*")
 		}},
 	}

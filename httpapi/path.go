@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/lease"
@@ -18,6 +19,17 @@ import (
 const apiPrefix = "/v1/"
 
 var errTrailingSlash = lease.Errorf(lease.Invalid, "cannot write to a path ending in '/'")
+
+// readTarget reads what the call is to do, and to which path.
+func (c *call) readTarget() error {
+	if c.item != nil {
+		return c.item.read()
+	}
+	if err := c.readVerb(); err != nil {
+		return err
+	}
+	return c.readPath()
+}
 
 // readVerb converts the method to an operation.
 func (q *request) readVerb() error {
@@ -98,9 +110,9 @@ type locator struct {
 	engines *engines.Router
 }
 
-// readPath takes the path from the URL, where it was decoded exactly once, and finds its route. A path that is not clean is
+// readPath takes the path from the URL, where it was decoded exactly once. A path that is not clean is
 // refused or redirected, never silently corrected: access must be checked for the path that is used (T15).
-func (l *locator) readPath(c *call) error {
+func (c *call) readPath() error {
 	full := c.r.URL.Path
 	if strings.Contains(full, "//") {
 		clean := url.URL{Path: path.Clean(full), RawQuery: c.r.URL.RawQuery}
@@ -116,9 +128,14 @@ func (l *locator) readPath(c *call) error {
 	if err := checkURLPath(p); err != nil {
 		return err
 	}
-	c.namespaceHeader()
+	c.askedNS = withoutRoot(c.r.Header.Get(headerNamespace))
 	c.trailingSlash = strings.HasSuffix(p, "/")
 	c.fullPath = strings.TrimSuffix(p, "/")
+	return nil
+}
+
+// resolve finds what the path leads to.
+func (l *locator) resolve(c *call) error {
 	l.locate(c)
 	if c.trailingSlash && (c.op == opWrite || c.op == opPatch) && !allowsTrailingSlash(c.path) {
 		return errTrailingSlash
@@ -126,13 +143,14 @@ func (l *locator) readPath(c *call) error {
 	return nil
 }
 
-// namespaceHeader removes the name "root" from the header. Scripts for Vault Enterprise use it for the root namespace, and
-// no other namespace can have it.
-func (q *request) namespaceHeader() {
-	asked := strings.Trim(q.r.Header.Get(headerNamespace), "/")
+// withoutRoot removes the name "root" from the beginning of a namespace. Scripts for Vault Enterprise use it for the root namespace,
+// and no other namespace can have it. The header is forwarded as it came, so that the leader reads the same namespace from it.
+func withoutRoot(header string) string {
+	asked := strings.Trim(header, "/")
 	if first, below, _ := strings.Cut(asked, "/"); first == "root" {
-		q.r.Header.Set(headerNamespace, below)
+		return strings.TrimLeft(below, "/")
 	}
+	return asked
 }
 
 // tokenInPath contains the paths to which early clients append the token that they are about.
@@ -152,22 +170,25 @@ func (s *resource) takeToken() {
 // the path. Everything that follows, especially access control, uses this namespace and path.
 func (l *locator) locate(c *call) {
 	c.route, c.captured, c.pathErr, c.mount, c.pathInMount = nil, "", nil, nil, ""
-	asked := c.r.Header.Get(headerNamespace)
 	l.state.Read(func(v *fsm.View) {
 		c.locatedAt = v.Index()
-		base := v.NamespaceByPath(asked)
+		base := v.NamespaceByPath(c.askedNS)
 		if c.nsKnown = base != nil; !c.nsKnown {
 			c.ns, c.path = namespace{}, c.fullPath
 			return
 		}
 		ns, rest := v.NamespaceAt(base, c.fullPath)
-		c.ns, c.path = namespace{ns.ID, ns.Path}, rest
+		c.ns, c.namedNS, c.path = namespace{ns.ID, ns.Path}, ns.Path, rest
 		if !belongsToTable(rest) {
 			c.mount = v.MountOf(ns.ID, rest)
 		}
 	})
 	c.takeToken()
-	l.find(c)
+	if c.item != nil && c.item.operation == client.BatchIssue {
+		l.findIssuing(c)
+	} else {
+		l.find(c)
+	}
 	if c.route != nil && c.route.rootOnly && c.ns.id != "" && (c.route.access != open || c.op == opWrite || c.path != c.fullPath) {
 		c.route, c.pathErr = nil, errUnsupportedPath
 	}

@@ -80,7 +80,10 @@ type pipeline struct {
 	metrics  *metrics
 	tracer   *telemetry.Tracer
 
-	arrival, decision steps
+	// A request by itself and an item of a batch pass these three lists, one after the other.
+	intake   steps // finds out what is asked for, and counts it
+	arrival  steps // reads the rest, and waits for a turn
+	decision steps // decides by the state; repeated if a refusal came from an outdated one
 
 	forward      *forwarder
 	locate       *locator
@@ -90,6 +93,7 @@ type pipeline struct {
 	audit        *auditor
 	targetCalls  *targetCalls
 	limits       *rateLimiter
+	room         *answerRoom
 	leases       *leaseHandlers
 }
 
@@ -105,16 +109,20 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		authorize:    newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log),
 		audit:        &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
 		targetCalls:  newTargetCalls(cfg),
+		room:         newAnswerRoom(),
 	}
 	p.limits = newRateLimiter(cfg, forward)
-	p.arrival = steps{
-		(*call).readVerb,
-		locate.readPath,
+	p.intake = steps{
+		(*call).readTarget,
+		locate.resolve,
 		p.limits.admit,
+	}
+	p.arrival = steps{
 		(*call).readWrapping,
 		(*call).readBody,
 		(*call).readParams,
 		p.limits.admitLogin,
+		p.countItems,
 		newLoginQueue().admit,
 		p.targetCalls.admit,
 	}
@@ -123,6 +131,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		p.authenticate.authenticate,
 		p.authorize.authorize,
 		(*call).attachCertificates,
+		p.room.admit,
 	}
 	return p
 }
@@ -139,17 +148,14 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 	h["Content-Type"] = valueJSON
 	h[headerRequestID] = []string{c.id}
 	begin := p.now()
-	defer func() {
-		if c.cancel != nil {
-			c.cancel()
-		}
-	}()
+	defer c.end()
+	defer p.room.release(c)
 	defer func() {
 		if fault := recover(); fault != nil {
 			if fault == http.ErrAbortHandler {
 				panic(fault)
 			}
-			p.log.Error("panic in a request", "request_id", c.id, "fault", backend.DescribePanic(fault), "stack", string(debug.Stack()))
+			p.logPanic(c, fault)
 			p.fail(c, errInternal)
 		}
 	}()
@@ -172,6 +178,10 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 		p.log.Debug("request", "request_id", c.id, "method", r.Method, "path", c.loggedPath(), "client", c.addr,
 			"forwarded", peer, "took", took, "err", c.loggedError(err))
 	}
+}
+
+func (p *pipeline) logPanic(c *call, fault any) {
+	p.log.Error("panic in a request", "request_id", c.id, "fault", backend.DescribePanic(fault), "stack", string(debug.Stack()))
 }
 
 // identify sets the ID of the request and the address of its client. Headers between nodes are only accepted from other
@@ -198,6 +208,9 @@ func (q *request) identify() {
 
 // admit runs the steps and records the request.
 func (p *pipeline) admit(c *call) error {
+	if err := p.intake.run(c); err != nil {
+		return err
+	}
 	if err := p.arrival.run(c); err != nil {
 		return err
 	}
@@ -224,10 +237,17 @@ func (p *pipeline) run(c *call) (response, error) {
 		return answerHelp(c), nil
 	}
 	a, err := p.handleConfirmed(c)
+	p.authenticate.revokeIfUsedUp(c)
+	return p.conclude(c, a, err)
+}
+
+// conclude turns the result of a handler into the answer, for a request by itself and for an item of a batch.
+func (p *pipeline) conclude(c *call, a response, err error) (response, error) {
 	if c.leaderless {
 		p.markLeaderless(c, &a)
 	}
-	if p.authenticate.revokeIfUsedUp(c); err == nil {
+	if err == nil {
+		p.leases.warnOfPause(c, &a)
 		a = c.warnAboutUnread(a)
 	}
 	if c.wrapTTL != 0 && (c.op == opList || c.op == opScan) && errors.Is(err, errNoData) {
@@ -250,6 +270,13 @@ func (c *call) atEnd(do func()) {
 		if before != nil {
 			before()
 		}
+	}
+}
+
+// end runs what atEnd has registered.
+func (c *call) end() {
+	if c.cancel != nil {
+		c.cancel()
 	}
 }
 
@@ -303,14 +330,7 @@ func (p *pipeline) fail(c *call, err error) {
 		c.w.WriteHeader(http.StatusTemporaryRedirect)
 		return
 	}
-	f := p.audit.recordRefusal(c, describeError(p.withoutCluster(err)))
-	if isFault(err) {
-		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", err)
-	} else if why := c.loginRefusal(err); why != "" {
-		p.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(), "client", c.addr, "reason", why)
-	} else if words := targetMessage(err); words != "" {
-		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", words)
-	}
+	f := p.refuse(c, err)
 	if f.retry && h["Retry-After"] == nil {
 		h["Retry-After"] = valueRetry
 	}
@@ -322,6 +342,19 @@ func (p *pipeline) fail(c *call, err error) {
 	if _, err := c.w.Write(jsoncodec.AppendErrors(nil, f.texts)); err != nil {
 		p.log.Debug("the response could not be written", "request_id", c.id, "err", err)
 	}
+}
+
+// refuse records and logs an error, and returns what the client is told.
+func (p *pipeline) refuse(c *call, err error) failure {
+	f := p.audit.recordRefusal(c, describeError(p.withoutCluster(err)))
+	if isFault(err) {
+		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", err)
+	} else if why := c.loginRefusal(err); why != "" {
+		p.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(), "client", c.addr, "reason", why)
+	} else if words := targetMessage(err); words != "" {
+		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", words)
+	}
+	return f
 }
 
 // withoutCluster adds to an error why there is no leader if this node does not belong to a cluster yet.

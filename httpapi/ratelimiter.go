@@ -78,7 +78,13 @@ func (l *rateLimiter) rules() *rateRules {
 
 // admit counts a request before its body is read. A login whose role matters is counted by admitLogin.
 func (l *rateLimiter) admit(c *call) error {
-	if c.fromPeer { // the node that the client reached has counted it
+	switch it := c.item; {
+	case it == nil && c.fromPeer: // the node that the client reached has counted it
+		return nil
+	case it == nil || it.batch.counted != nil:
+	case it.batch.call.limitedItems.has(it.index): // see countItems
+		return refuseByRate(c, l.rules())
+	default:
 		return nil
 	}
 	x := l.rules()
@@ -100,16 +106,42 @@ func (l *rateLimiter) admitLogin(c *call) error {
 	return l.take(c, l.rules(), l.engines.LoginRole(c.mountRequest()))
 }
 
-// take counts a request for all rules that hold for it.
-func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
-	r := ratelimit.Request{Namespace: c.ns.path, NamespaceID: c.ns.id, Path: c.path, FullPath: c.path, Role: role}
+// find returns the rules that hold for a request, in the namespace that serves it.
+func (l *rateLimiter) find(c *call, x *rateRules, role string) []*fsm.Quota {
+	ns := l.servingNamespace(c)
+	c.limitedIn = ns.id
+	r := ratelimit.Request{Namespace: ns.path, NamespaceID: ns.id, Path: c.path, FullPath: c.path, Canonical: c.canonicalPath(), Role: role}
 	if c.mount != nil {
 		r.MountID, r.Path = c.mount.ID, strings.Trim(strings.TrimPrefix(c.path+"/", c.mount.Path), "/")
 	}
-	if c.ns.id != "" {
-		l.state.Read(func(v *fsm.View) { r.Above = v.NamespacesAbove(c.ns.id) })
+	if ns.id != "" {
+		l.state.Read(func(v *fsm.View) { r.Above = v.NamespacesAbove(ns.id) })
 	}
-	rules := x.Find(r)
+	if c.item != nil {
+		return c.item.batch.withoutCounted(c, x.Find(r))
+	}
+	return x.Find(r)
+}
+
+// servingNamespace returns the namespace in which authenticate will let the request be served.
+func (l *rateLimiter) servingNamespace(c *call) namespace {
+	if !c.followsToken() {
+		return c.ns
+	}
+	hash, err := c.hashToken(l.barrier)
+	if err != nil {
+		return c.ns
+	}
+	var holder tokenHolder
+	if l.state.Read(func(v *fsm.View) { holder.find(v, hash, v.Now()) }); c.servedIn(holder.namespace) {
+		return holder.namespace
+	}
+	return c.ns
+}
+
+// take counts a request for all rules that hold for it.
+func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
+	rules := l.find(c, x, role)
 	if len(rules) == 0 {
 		return nil
 	}
@@ -118,6 +150,9 @@ func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
 		counts[i] = l.count(c, q, role)
 	}
 	a := l.counts.Take(counts, l.now())
+	if c.item != nil {
+		c.item.noteCount(rules, a.Allowed)
+	}
 	h := c.w.Header()
 	if conf := x.Config(); conf.ResponseHeaders && !a.Blocked {
 		h["X-Ratelimit-Limit"], h["X-Ratelimit-Remaining"] = []string{strconv.Itoa(a.Limit)}, []string{strconv.Itoa(a.Remaining)}
@@ -128,7 +163,15 @@ func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
 	}
 	h["Retry-After"] = []string{wholeSeconds(a.Reset)}
 	l.refused.WithLabelValues(l.names.Bound(a.Rule.Name)).Inc()
-	c.responseRecorded = !x.Config().AuditRefusals // then nothing is written about it
+	return refuseByRate(c, x)
+}
+
+func refuseByRate(c *call, x *rateRules) error {
+	if !x.Config().AuditRefusals {
+		c.unrecorded = true
+	} else if c.item != nil {
+		c.item.recordsRefusal = true
+	}
 	return lease.Errorf(lease.Limited, "request path %q: rate limit quota exceeded", c.path)
 }
 
@@ -176,7 +219,7 @@ func (l *rateLimiter) caller(c *call) (token, role string) {
 	if secret == "" {
 		return "", ""
 	}
-	hash, err := l.barrier.HashToken(secret)
+	hash, err := c.hashToken(l.barrier)
 	if err != nil {
 		return "", ""
 	}

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"sync"
@@ -29,8 +30,10 @@ type response struct {
 	enveloped bool
 
 	encoded []byte // the encoded data, once it exists
-	// list is data that is already encoded. Then encoded is only what audit devices record of it.
-	list []byte
+	// list writes the data, which belongs at listAt in the envelope. Then encoded is only what audit devices record of it.
+	list   func(io.Writer) error
+	listAt int
+	held   int64 // bytes that stream keeps in memory
 	// undo revokes what a batch has created, if its response cannot be sent. May be nil.
 	undo func()
 
@@ -113,8 +116,27 @@ func (p *pipeline) respond(c *call, a response) error {
 	if len(body) == 0 || c.r.Method == http.MethodHead {
 		return nil
 	}
-	_, err = c.w.Write(body)
+	if a.list != nil {
+		if _, err := c.w.Write(body[:a.listAt]); err != nil {
+			return err
+		}
+		if err := a.list(c.w); err != nil {
+			return err
+		}
+	}
+	_, err = c.w.Write(body[a.listAt:])
 	return err
+}
+
+// encode encodes the data, unless that has been done.
+func (a *response) encode() (err error) {
+	if a.data == nil || a.encoded != nil {
+		return nil
+	}
+	if a.encoded, err = json.Marshal(a.data); err != nil {
+		return fmt.Errorf("encode answer: %w", err)
+	}
+	return nil
 }
 
 // append appends the body to b.
@@ -128,16 +150,12 @@ func (a *response) append(b []byte, id string) ([]byte, error) {
 	case !a.hasBody():
 		return b, nil
 	}
-	data := []byte("null")
-	if a.list != nil {
-		data = a.list
+	if err := a.encode(); err != nil {
+		return b, err
 	}
-	if a.data != nil {
-		var err error
-		if data, err = json.Marshal(a.data); err != nil {
-			return b, fmt.Errorf("encode answer: %w", err)
-		}
-		a.encoded = data
+	data := a.encoded
+	if a.data == nil {
+		data = []byte("null")
 	}
 	if a.wrap != nil {
 		id = "" // it is the ID of the wrapped response
@@ -155,7 +173,11 @@ func (a *response) append(b []byte, id string) ([]byte, error) {
 	b = append(b, `,"lease_duration":`...)
 	b = strconv.AppendInt(b, a.leaseDuration, 10)
 	b = append(b, `,"data":`...)
-	b = append(b, data...)
+	if a.list != nil {
+		a.listAt = len(b)
+	} else {
+		b = append(b, data...)
+	}
 	b = append(b, `,"wrap_info":`...)
 	if a.wrap == nil {
 		b = append(b, "null"...)

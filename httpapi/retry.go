@@ -13,6 +13,12 @@ import (
 // such a request has not changed anything, it is served as soon as there is a leader, here or on another node. So clients
 // do not notice the orderly stop of a node.
 func (p *pipeline) handle(c *call) (response, error) {
+	switch {
+	case c.item != nil: // its batch is repeated as a whole
+		return p.perform(c)
+	case c.route.where != onLeader:
+		return p.room.read(c, p.perform)
+	}
 	begin := p.now()
 	for {
 		a, err := p.perform(c)

@@ -64,6 +64,7 @@ type route struct {
 	// queryOnWrite means that parameters in the query count even if the method is POST.
 	queryOnWrite bool
 	rootOnly     bool          // about the whole cluster: it does not exist in a child namespace
+	large        bool          // its answer may have megabytes, as that of any list may
 	scans        bool          // its list can be recursive
 	unwraps      bool          // a wrapping token may use it to unwrap its response
 	aboutSelf    bool          // about the calling token, which may omit its namespace
@@ -96,7 +97,8 @@ type access uint8
 const (
 	byPolicy      access = iota // a token whose policies grant the capability
 	sudo                        // the same, and sudo
-	anyToken                    // a valid token; the handler returns only what its policies allow
+	unlessDenied                // a valid token whose policies do not deny the path; the handler does only what they allow
+	anyToken                    // the same for what clients ask unbidden: only a rule that names sys/internal denies it
 	open                        // nothing: a token is ignored
 	optionalToken               // a valid token or none; without one the handler returns less
 )
@@ -110,6 +112,17 @@ func inRoot(rows []route) []route {
 		rows[i].rootOnly = true
 	}
 	return rows
+}
+
+// canonicalPath returns the path that a call's old alias stands for, "" if it has none.
+func (s *resource) canonicalPath() string {
+	switch {
+	case s.route == nil || s.route.canonical == "":
+		return ""
+	case s.captured == "":
+		return s.route.canonical
+	}
+	return s.route.canonical + "/" + s.captured
 }
 
 // oldPaths returns rows once more for clients that use the paths without "leases/", which came first.

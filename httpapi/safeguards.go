@@ -24,11 +24,7 @@ func (p *pipeline) perform(c *call) (response, error) {
 			return p.previewInstead(c)
 		}
 	}
-	a, err := c.route.serve(c)
-	if err == nil {
-		p.leases.warnOfPause(c, &a)
-	}
-	return a, err
+	return c.route.serve(c)
 }
 
 func (p *pipeline) previewInstead(c *call) (response, error) {

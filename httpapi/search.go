@@ -18,7 +18,7 @@ func (h *leaseHandlers) searchRoutes() []route {
 		{path: "sys/leases/preview", operation: read | write, access: sudo, queryOnWrite: true,
 			input: previewFields, query: apidoc.QueryOf(previewFields), body: client.Search{}, output: client.RevocationPreview{}, serve: h.previewRevocation,
 			help: "Shows what a revocation of the leases that match a search would end. Revokes nothing."},
-		{path: "sys/leases/search", operation: read, access: sudo,
+		{path: "sys/leases/search", operation: read, access: sudo, large: true,
 			input: searchFields, output: client.FoundLeases{}, media: []string{"text/csv", "application/x-ndjson"}, serve: h.searchLeases,
 			help: "Finds leases: prefix, mount, role, accessor, display_name, auth, address, label, status, expires_before, expires_after, " +
 				"issued_before, issued_after, sort, after, limit, fields, format."},
@@ -116,7 +116,7 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 		warnings = append(warnings, "no index serves this search, and it has not looked at all leases yet: go on with 'after' set to 'next'")
 	}
 	if format != "json" {
-		return response{stream: func(w http.ResponseWriter) error {
+		return response{held: int64(len(found.Leases)) * sizePerItem, stream: func(w http.ResponseWriter) error {
 			for _, text := range warnings {
 				w.Header().Add("Warning", `299 - "`+strings.ReplaceAll(lease.Printable(text), `"`, "'")+`"`)
 			}

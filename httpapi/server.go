@@ -125,7 +125,6 @@ func New(cfg Config) *Server {
 		table = withOpenMetrics(table)
 	}
 	s.pipeline.locate.router = newRouter(table)
-	s.handlers.batch.useRoutes(s.pipeline.locate.router)
 	s.pipeline.locate.mounts = newEngineHandlers(&cfg, failures).routes()
 	s.clientHandler = cfg.ProxyCertificate.before(s.newEcho(false))
 	if cfg.Pprof {

@@ -124,7 +124,7 @@ func (m *matrix) residents() []*bearer {
 		}
 		add(&bearer{name: h.name + " without sudo", home: h.id, rule: at(grant(allVerbs), h.below), may: only(verbs, false)})
 		add(&bearer{name: h.name + " with sudo", home: h.id, rule: at(grant(allVerbs+`, "sudo"`), h.below), may: only(verbs, true)})
-		add(&bearer{name: h.name + " with all but this", home: h.id, may: only(0, false), rule: func(path string) string {
+		add(&bearer{name: h.name + " with all but this", home: h.id, may: deniedByName, rule: func(path string) string {
 			return grant(allVerbs+`, "sudo"`)("*") + grant(`"deny"`)(h.below+path)
 		}})
 		for _, other := range homes {

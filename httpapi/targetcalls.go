@@ -55,10 +55,13 @@ func newTargetCalls(cfg *Config) *targetCalls {
 		served: keylock.NewFairLimiter(maxServed), forwarded: keylock.NewFairLimiter(maxForwarded), older: keylock.NewFairLimiter(maxOlder)}
 }
 
-// admit counts a call that may wait for a target until it ends, or refuses it.
+// admit counts a call that may wait for a target until it ends, or refuses it. An item of a batch is counted when its turn comes.
 func (t *targetCalls) admit(c *call) error {
 	key := t.waitsFor(c)
 	if key == "" {
+		return nil
+	}
+	if c.waitsForTarget = true; c.item != nil && !c.item.hasTurn {
 		return nil
 	}
 	bound := t.forwarded
@@ -72,7 +75,6 @@ func (t *targetCalls) admit(c *call) error {
 	if err != nil {
 		return err
 	}
-	c.waitsForTarget = true
 	c.atEnd(release)
 	return nil
 }

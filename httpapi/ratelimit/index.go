@@ -16,6 +16,7 @@ type Request struct {
 	MountID     string   // "": the path is outside of all mounts
 	Path        string   // within the mount, or within the namespace if there is none
 	FullPath    string   // within the namespace
+	Canonical   string   // the path that FullPath is an old name of; "" if there is none. Rules for either of them hold.
 	Role        string   // of a login
 }
 
@@ -26,6 +27,7 @@ type Index struct {
 	lengths  map[place][]int // lengths of the patterns of a mount or namespace, the longest first
 	roles    map[string]bool // UUIDs of auth methods with rules for a role
 	byRole   bool            // some rule counts by role
+	places   bool            // some rule is for less than the whole cluster
 	exempt   map[string]bool // paths, and patterns without their "*"
 	patterns []string        // those of exempt
 }
@@ -49,6 +51,7 @@ func NewIndex(config fsm.QuotaConfig, rules []*fsm.Quota) *Index {
 		if q.Role != "" {
 			x.roles[q.MountID] = true
 		}
+		x.places = x.places || at != place{}
 		x.byRole = x.byRole || q.GroupBy == "role"
 	}
 	for _, list := range x.lengths {
@@ -78,6 +81,9 @@ func (x *Index) Config() fsm.QuotaConfig { return x.config }
 // Empty reports whether there are no rules.
 func (x *Index) Empty() bool { return len(x.rules) == 0 }
 
+// HasPlaces reports whether some rule is for a namespace, a mount or a path.
+func (x *Index) HasPlaces() bool { return x.places }
+
 // NeedsRole reports whether the rules for a login at a mount depend on its role.
 func (x *Index) NeedsRole(mountID string) bool { return x.byRole || x.roles[mountID] }
 
@@ -93,7 +99,7 @@ func (x *Index) exempted(r Request) bool {
 
 // Find returns the rules that must all allow a request: the most specific one, and those that are additive.
 func (x *Index) Find(r Request) []*fsm.Quota {
-	if x.exempted(r) {
+	if x.exempted(r) || r.Canonical != "" && x.exempted(Request{Namespace: r.Namespace, FullPath: r.Canonical}) {
 		return nil
 	}
 	var found []*fsm.Quota
@@ -101,7 +107,7 @@ func (x *Index) Find(r Request) []*fsm.Quota {
 	look := func(at place, below bool) {
 		specific := decided
 		for _, q := range x.rules[at] {
-			if below && !q.Inheritable {
+			if below && !q.Inheritable || slices.Contains(found, q) {
 				continue
 			}
 			if q.Additive || !specific {
@@ -114,12 +120,17 @@ func (x *Index) Find(r Request) []*fsm.Quota {
 	if r.Role != "" {
 		look(place{r.NamespaceID, r.MountID, "", r.Role}, false)
 	}
-	if r.Path != "" {
-		look(place{r.NamespaceID, r.MountID, r.Path, ""}, false)
+	paths := [...]string{r.Path, r.Canonical}
+	for _, path := range paths {
+		if path != "" {
+			look(place{r.NamespaceID, r.MountID, path, ""}, false)
+		}
 	}
 	for _, n := range x.lengths[mount] {
-		if n <= len(r.Path) {
-			look(place{r.NamespaceID, r.MountID, r.Path[:n] + "*", ""}, false)
+		for _, path := range paths {
+			if n <= len(path) {
+				look(place{r.NamespaceID, r.MountID, path[:n] + "*", ""}, false)
+			}
 		}
 	}
 	if r.MountID != "" {

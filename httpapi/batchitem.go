@@ -1,0 +1,150 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/httpapi/jsoncodec"
+	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor"
+)
+
+var errIssuesNoLeases = lease.Errorf(lease.Invalid, "path: it issues no leases: make this request by itself")
+
+// itemPaths are the paths of the operations on a single lease.
+var itemPaths = map[string]string{
+	client.BatchRenew: "sys/leases/renew", client.BatchLookup: "sys/leases/lookup", client.BatchRevoke: "sys/leases/revoke",
+}
+
+// batchItem is one request of a batch. It is also the http.ResponseWriter of its call, of which only the header is used.
+type batchItem struct {
+	call  call
+	batch *batch
+	index int
+	text  []byte
+
+	operation string
+	// recordsRefusal means that a refusal is worth audit records of its own, even if no valid token was seen.
+	recordsRefusal bool
+	hasTurn        bool  // it runs beside the others, because it may wait for a target
+	charged        int64 // bytes of the batch's budget for answers
+
+	answer  response
+	err     error
+	failure failure // err as it is sent
+	header  http.Header
+}
+
+// Header implements http.ResponseWriter.
+func (it *batchItem) Header() http.Header {
+	if it.header == nil {
+		it.header = make(http.Header)
+	}
+	return it.header
+}
+
+// Write implements http.ResponseWriter.
+func (it *batchItem) Write(b []byte) (int, error) { return len(b), nil }
+
+// WriteHeader implements http.ResponseWriter.
+func (it *batchItem) WriteHeader(int) {}
+
+// begin makes a new item a call with the client, the headers, the namespace and the deadline of its batch.
+func (it *batchItem) begin(b *batch, index int, text []byte) {
+	of, c := b.call, &it.call
+	it.batch, it.index, it.text = b, index, text
+	c.item, c.w, c.engines, c.ctx, c.hasDeadline = it, it, of.engines, of.ctx, true
+	c.r, c.fromPeer, c.addr, c.entryNode = of.r, of.fromPeer, of.addr, of.entryNode
+	c.id = of.id + "." + strconv.Itoa(index)
+	c.position = c.id[len(of.id):]
+	c.askedNS, c.tokenHash = of.namedNS, of.tokenHash
+	c.badToken = lease.ErrDenied // a token that ends during its batch is no guess
+	c.now, c.term, c.confirmed = of.now, of.term, b.confirmed.Load()
+}
+
+// read takes from an item what a request by itself has in its method, path and body.
+func (it *batchItem) read() error {
+	c := &it.call
+	var err error
+	if c.params, err = jsoncodec.DecodeObject(it.text); err != nil {
+		return lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
+	}
+	it.operation, _ = c.params["operation"].(string)
+	delete(c.params, "operation")
+	if c.op, c.fullPath = opWrite, itemPaths[it.operation]; c.fullPath != "" {
+		id, _ := c.params["lease_id"].(string)
+		c.unrecorded = id == "" // it is malformed, and is refused as the single call would be
+		return nil
+	}
+	if it.operation != client.BatchIssue {
+		return lease.Errorf(lease.Invalid, "operation: use %q, %q, %q or %q",
+			client.BatchIssue, client.BatchRenew, client.BatchLookup, client.BatchRevoke)
+	}
+	path, _ := c.params["path"].(string)
+	delete(c.params, "path")
+	switch c.fullPath = strings.Trim(path, "/"); {
+	case c.fullPath == "":
+		return lease.Errorf(lease.Invalid, "path: it is missing: name what to issue a lease for")
+	case strings.Contains(c.fullPath, "//"):
+		return lease.Errorf(lease.Invalid, "path: it has an empty segment")
+	}
+	return checkURLPath(c.fullPath)
+}
+
+// findIssuing is locator.find for an item that issues, which has no method. Engines that issue leases for reads and writes get a
+// write if there are parameters.
+func (l *locator) findIssuing(c *call) {
+	first, second := opWrite, opRead
+	if len(c.params) == 0 {
+		first, second = second, first
+	}
+	for _, c.op = range [...]operation{first, second, opWrite} {
+		c.pathErr = nil
+		if l.find(c); c.route != nil {
+			break
+		}
+	}
+	if c.route != nil && c.route.class != backend.Issue {
+		c.route, c.pathErr = nil, errIssuesNoLeases
+	}
+}
+
+// takeUse gives the use of a limited-use token that the batch has consumed to the first item that asks for it.
+func (it *batchItem) takeUse() {
+	if b, c := it.batch, &it.call; b.useLeft {
+		b.useLeft = false
+		c.token, c.tokenNS, c.useTaken = b.call.token, b.call.tokenNS, true
+	}
+}
+
+// isRecorded reports whether a refused item gets audit records of its own. Those that are malformed or come without a valid token
+// are only counted: a few bytes of a request would write kilobytes.
+func (it *batchItem) isRecorded() bool { return it.recordsRefusal || it.call.token != nil }
+
+// together returns the commands that a handler may add the call's command to; nil if it has to propose by itself.
+func (c *call) together() *lessor.Batch {
+	if c.item == nil || c.item.hasTurn {
+		return nil
+	}
+	return c.item.batch.together
+}
+
+// joined takes the result of a call whose handler has returned errJoined.
+func (c *call) joined(a response, err error) { c.item.finish(a, err) }
+
+// finish takes the result of the handler, and settles what its answer costs.
+func (it *batchItem) finish(a response, err error) {
+	p, c := it.batch.pipeline, &it.call
+	if a, err = p.conclude(c, a, err); err == nil {
+		if err = a.encode(); err != nil {
+			p.revokeUndelivered(c, a)
+			a = response{}
+		}
+	}
+	a.data = nil
+	it.answer, it.err = a, err
+	p.room.settle(it)
+}
