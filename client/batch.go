@@ -7,23 +7,46 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// withoutBatches is how long requests are sent one by one after a node has shown that it does not know batches. It may be
-	// replaced by a newer one in the meantime.
+	// withoutBatches is how long requests are sent one by one after a node has shown that it does not know batches, or
+	// that the token may not send them. Either may change in the meantime.
 	withoutBatches = 5 * time.Minute
+	// maxRefusedTokens is for how many tokens that is remembered.
+	maxRefusedTokens = 1000
 	// singlesAtOnce is how many are sent at the same time then.
 	singlesAtOnce = 16
+	// noRoomInBatch begins the error of an item beyond the budget for the answers of a batch.
+	noRoomInBatch = "the answers of this batch are larger than"
 )
 
 // batching is shared by all copies of a Client.
 type batching struct {
-	refusedUntil atomic.Int64 // Unix time in nanoseconds; batches are not tried before
-	renewals     renewals
+	renewals renewals
+
+	mu sync.Mutex // guards refusedUntil
+	// refusedUntil says until when batches are not tried, by token. One token's policies say nothing about another's.
+	refusedUntil map[string]time.Time
+}
+
+func (b *batching) isRefused(token string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return time.Now().Before(b.refusedUntil[token])
+}
+
+func (b *batching) noteRefusal(token string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.refusedUntil == nil || len(b.refusedUntil) >= maxRefusedTokens {
+		b.refusedUntil = make(map[string]time.Time)
+	}
+	b.refusedUntil[token] = time.Now().Add(withoutBatches)
 }
 
 // BatchOfRenewals returns an item for each of the leases. An increment of 0 requests their original TTLs.
@@ -38,7 +61,7 @@ func BatchOfRenewals(increment time.Duration, leaseIDs ...string) []BatchItem {
 // Batch issues, renews, looks up and revokes many leases with few requests. The results are in the order of the items. Each
 // item is carried out by itself: BatchResult.Err tells how it went, and the error of Batch only that the results from some item
 // on are missing. The server does not promise an order among the items. Retries within the call are safe, as for Issue. With
-// servers that do not know batches, the items are sent one by one.
+// servers that do not know batches, or if a policy denies them, the items are sent one by one.
 func (c *Client) Batch(ctx context.Context, items []BatchItem) ([]BatchResult, error) {
 	if ctx == nil {
 		return nil, errNoContext
@@ -58,7 +81,7 @@ func (c *Client) Batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 
 // batch sends at most MaxBatch items. If they are too large for one request, it sends each half by itself.
 func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, error) {
-	if time.Now().UnixNano() < c.shared.refusedUntil.Load() {
+	if c.shared.isRefused(c.token) {
 		return c.oneByOne(ctx, items), nil
 	}
 	c = c.WithWrapTTL(0)
@@ -67,7 +90,7 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 	})
 	switch CodeOf(err) {
 	case NotFound, Unsupported, Denied: // an older server refuses the unknown path to a token without a policy for it
-		c.shared.refusedUntil.Store(time.Now().Add(withoutBatches).UnixNano())
+		c.shared.noteRefusal(c.token)
 		return c.oneByOne(ctx, items), nil
 	}
 	if CodeOf(err) == TooLarge && len(items) > 1 {
@@ -94,7 +117,30 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 			}
 		}
 	}
+	c.repeatUnanswered(ctx, items, results)
 	return results, nil
+}
+
+// repeatUnanswered sends the items again for whose answers the batch had no room, and replaces their results.
+func (c *Client) repeatUnanswered(ctx context.Context, items []BatchItem, results []BatchResult) {
+	var again []BatchItem
+	var at []int
+	for i := range results {
+		if r := &results[i]; r.Status == http.StatusRequestEntityTooLarge && len(r.Errors) > 0 && strings.HasPrefix(r.Errors[0], noRoomInBatch) {
+			again, at = append(again, items[i]), append(at, i)
+		}
+	}
+	if len(again) == 0 || len(again) == len(items) {
+		return
+	}
+	more, err := c.batch(ctx, again)
+	for n, i := range at {
+		if n < len(more) {
+			results[i] = more[n]
+		} else {
+			results[i] = resultOf(nil, err)
+		}
+	}
 }
 
 // oneByOne sends items as requests of their own.

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"sync"
 	"time"
 )
@@ -101,6 +103,22 @@ func (c *Client) sendRenewals(set *renewalSet, by renewer, wait time.Duration) {
 	case len(items) == 1:
 		set.only, set.err = c.RenewLease(set.ctx, items[0].LeaseID, time.Duration(*items[0].Increment)*time.Second)
 	default:
-		set.results, set.err = c.Batch(set.ctx, items)
+		set.results, set.err = c.renewTogether(set.ctx, items)
 	}
+}
+
+// renewTogether is Batch for renewals. Their callers did not ask for a batch, so a refusal of the batch must not end their leases: then
+// they are sent one by one. If the first of them meets a rate limit too, the others would only add to the load.
+func (c *Client) renewTogether(ctx context.Context, items []BatchItem) ([]BatchResult, error) {
+	results, err := c.Batch(ctx, items)
+	refusal, refused := errors.AsType[*Error](err)
+	if !refused || refusal.StatusCode >= http.StatusInternalServerError {
+		return results, err
+	}
+	first := c.single(ctx, items[len(results)])
+	if CodeOf(first.Err()) == Limited {
+		return nil, first.Err()
+	}
+	results = append(results, first)
+	return append(results, c.oneByOne(ctx, items[len(results):])...), nil
 }
