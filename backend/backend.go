@@ -85,7 +85,7 @@ type Authenticator interface {
 
 // LoginPlan describes the token that a login gets.
 type LoginPlan struct {
-	Role        string // role or user of the login; RenewLogin gets it back in Token.Role
+	Role        string // role or user of the login, as lease.FoldName writes it; RenewLogin gets it back in Token.Role
 	DisplayName string
 	Policies    []string // "default" is added unless NoDefaultPolicy; "root" is refused
 	Meta        map[string]string

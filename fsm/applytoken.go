@@ -15,7 +15,8 @@ const spentGrace = time.Minute
 
 func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 	t := tokenFromRecord(m.Token)
-	t.RevokedBy, t.OrphansChildren, t.Login = 0, false, c.inheritedLogin(t.Parent)
+	t.RevokedBy, t.OrphansChildren = 0, false
+	c.inheritLogin(t)
 	mount, err := c.tokenLeasedBy(t, m.MountId)
 	switch {
 	case err != nil:

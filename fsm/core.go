@@ -125,6 +125,7 @@ type core struct {
 	openJobs       ordered.Set[uint64] // jobs that still count leases
 	sweeping       ordered.Set[uint64] // jobs that are still marking leases
 	waiting        map[uint64][]uint64 // the jobs that wait for a job, by its ID
+	guests         guests
 	pauses         pauses
 	unmatched      map[uint64]ordered.Set[string] // IDs of leases that a job counts although its selector does not match them, or suspends
 	finished       jobTree                        // finished jobs that are kept, by (Finished, ID)
@@ -186,6 +187,7 @@ func newCore(host *State) *core {
 		prefixJobs:  make(map[string]uint64),
 		byPrefix:    make(map[string]jobsOfPrefix),
 		waiting:     make(map[uint64][]uint64),
+		guests:      newGuests(),
 		pauses:      newPauses(),
 		unmatched:   make(map[uint64]ordered.Set[string]),
 		claimed:     make(map[string]struct{}),
@@ -231,6 +233,7 @@ func (c *core) replace(r *record, l *lease.Lease) {
 	c.indexStatus(l, 1)
 	if old.Ending == nil && l.Ending != nil {
 		c.removeFromOwner(r)
+		c.guests.remove(r)
 	}
 	if !sameJobs(old.Ending, l.Ending) || isSuspended(old) != isSuspended(l) {
 		c.indexUnmatched(old, false)

@@ -43,23 +43,28 @@ func (c *core) checkQuotas() error {
 
 // naiveUse counts the leases of a quota by looking at all of them.
 func (c *core) naiveUse(q *Quota, now lease.Time) (n int) {
+	role, below := c.storedNames(q)
 	for _, r := range c.leases.All() {
 		l := r.Lease
+		in := c.naivelyIn(q, l.Namespace)
+		if t := c.tokenByHash[l.Owner]; t != nil && q.IncludeSecrets && c.level >= levelOfNames {
+			in = c.loginNamespace(t) == q.Namespace
+		}
 		byStatus := l.Ending == nil
 		byTime := c.naiveStatus(l, now-now%lease.Time(time.Second)) <= lease.Active
 		m, _ := c.mounts.Get(l.MountID)
 		switch {
-		case l.Path() == lease.WrappingPath, !c.naivelyIn(q, l.Namespace):
+		case l.Path() == lease.WrappingPath, !in:
 		case q.IncludeSecrets:
 			of, _ := c.mounts.Get(q.MountID)
-			if byStatus && c.requester(l).Login == (lease.Login{Auth: of.Path, Role: q.Role}) {
+			if byStatus && c.requester(l).Login == (lease.Login{Auth: of.Path, Role: role}) {
 				n++
 			}
 		case q.Role != "":
-			if byStatus && l.MountID == q.MountID && l.Role == q.Role {
+			if byStatus && l.MountID == q.MountID && l.Role == role {
 				n++
 			}
-		case byTime && (q.MountID == "" || l.MountID == q.MountID && strings.HasPrefix(l.ID+"/", strings.TrimSuffix(m.Path+q.Path, "/")+"/")):
+		case byTime && (q.MountID == "" || l.MountID == q.MountID && strings.HasPrefix(l.ID+"/", m.Path+below)):
 			n++
 		}
 	}

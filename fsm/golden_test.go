@@ -174,6 +174,11 @@ func levelSevenWorld(t testing.TB) *world {
 	w.token("changed-role", rootHash, time.Hour)
 	w.must(&command.Renew{Id: "db/creds/app/1", Limits: &command.RoleLimits{MaxTtl: int64(5 * time.Minute)}},
 		&command.RenewToken{Hash: "changed-role", Limits: &command.RoleLimits{Period: int64(time.Minute)}})
+	guest := createToken("guest", "ci", time.Hour)
+	guest.Token.Namespace = "guests"
+	w.must(mountCommand("m-up", "", "auth/up/", "login"), createNamespace("guests", "guests/"),
+		fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: "ci", MountID: "m-up", Role: "CI", IncludeSecrets: true, MaxLeases: 2}),
+		loginOfCI("ci", "", "m-up"), guest)
 	return w
 }
 

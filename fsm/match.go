@@ -11,11 +11,11 @@ func (c *core) matches(l *lease.Lease, k *lease.Criteria) bool {
 		return true
 	}
 	r := c.leases.Get(l.ID) // nil: it is gone, and a reader still has it
-	return r != nil && requesterMatches(r, k)
+	return r != nil && c.requesterMatches(r, k)
 }
 
 func (c *core) recordMatches(r *record, k *lease.Criteria) bool {
-	return selfMatches(r.Lease, k) && requesterMatches(r, k)
+	return selfMatches(r.Lease, k) && c.requesterMatches(r, k)
 }
 
 // selfMatches checks what a lease says about itself.
@@ -33,8 +33,11 @@ func selfMatches(l *lease.Lease, k *lease.Criteria) bool {
 	return true
 }
 
-func requesterMatches(r *record, k *lease.Criteria) bool {
-	return k.DisplayName == "" && k.Login == (lease.Login{}) || r.runs[ofPrincipal].series.by.matches(k)
+func (c *core) requesterMatches(r *record, k *lease.Criteria) bool {
+	if k.Login == (lease.Login{}) {
+		return k.DisplayName == "" || r.runs[ofPrincipal].series.by.matches(k)
+	}
+	return r.runs[ofPrincipal].series.by.matches(k) && !c.isGuest(r)
 }
 
 // matches reports whether a principal has the display name and the login that are given.

@@ -103,16 +103,19 @@ type quotaID struct {
 
 // quotas holds the rules, and finds those for a lease without looking at others.
 type quotas struct {
-	config     *QuotaConfig // nil: the defaults. Immutable
-	byName     ordered.Tree[*Quota]
-	byPlace    map[place]*Quota
+	config  *QuotaConfig // nil: the defaults. Immutable
+	byName  ordered.Tree[*Quota]
+	byPlace map[place]*Quota
+	// misspelt has the names of rules for leases whose role or path is not folded, by their folded place. Earlier versions stored
+	// them as they were written.
+	misspelt   map[place][]string
 	ofLeases   int    // number of rules of the kind LeaseCount
 	forSecrets int    // number of rules with IncludeSecrets
 	changed    uint64 // number of the command that changed a rule or the settings last. Nodes may have different numbers
 }
 
 func newQuotas() quotas {
-	return quotas{byPlace: make(map[place]*Quota), byName: ordered.NewTree(func(a, b *Quota) bool {
+	return quotas{byPlace: make(map[place]*Quota), misspelt: make(map[place][]string), byName: ordered.NewTree(func(a, b *Quota) bool {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) < 0
 	})}
 }
@@ -154,9 +157,20 @@ func (qs *quotas) remove(id quotaID) {
 func (qs *quotas) count(q *Quota, delta int) {
 	if q.Kind == LeaseCount {
 		qs.ofLeases += delta
+		qs.noteSpelling(q, delta > 0)
 	}
 	if q.IncludeSecrets {
 		qs.forSecrets += delta
+	}
+}
+
+func (qs *quotas) noteSpelling(q *Quota, present bool) {
+	at := q.place()
+	if at.path, at.role = lease.FoldName(q.Path), lease.FoldName(q.Role); at == q.place() || q.Role != "" && at.role == "" {
+		return
+	}
+	if qs.misspelt[at] = keepSorted(qs.misspelt[at], q.Name, present); len(qs.misspelt[at]) == 0 {
+		delete(qs.misspelt, at)
 	}
 }
 

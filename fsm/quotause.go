@@ -80,7 +80,7 @@ func (c *core) governing(l *lease.Lease, owner *lease.Token) (g governing) {
 	at := place{kind: LeaseCount, namespace: l.Namespace, mountID: l.MountID}
 	if l.Kind == lease.OfToken && l.Role != "" {
 		at.role = l.Role
-		g[0] = c.quotas.byPlace[at]
+		g[0] = c.quotaAt(at, anyQuota)
 		at.role = ""
 	}
 	if g[0] == nil {
@@ -95,6 +95,31 @@ func (c *core) governing(l *lease.Lease, owner *lease.Token) (g governing) {
 	return g
 }
 
+// quotaAt returns the wanted quota of leases for a role or a path of a mount, the strictest if there are several spellings of it.
+func (c *core) quotaAt(at place, wanted func(*Quota) bool) (found *Quota) {
+	if q := c.quotas.byPlace[at]; q != nil && wanted(q) {
+		found = q
+	}
+	for _, name := range c.quotas.misspelt[at] {
+		q := c.quotas.get(quotaID{LeaseCount, name})
+		if role, below := c.storedNames(q); (role != q.Role || below != q.below) && wanted(q) && (found == nil || q.MaxLeases < found.MaxLeases) {
+			found = q
+		}
+	}
+	return found
+}
+
+func anyQuota(*Quota) bool { return true }
+
+// storedNames returns the role of a quota, and its path with a slash at its end, as the leases of its mount have them.
+func (c *core) storedNames(q *Quota) (role, below string) {
+	m, ok := c.mounts.Get(q.MountID)
+	if !ok || c.level < levelOfNames || !lease.FoldsNames(m.Path) {
+		return q.Role, q.below
+	}
+	return lease.FoldName(q.Role), lease.FoldName(q.below)
+}
+
 // quotaOfPath returns the most specific quota for the path of a lease: a path below its mount, the mount, its namespace, an
 // inheritable one of the namespaces above, or that of the cluster.
 func (c *core) quotaOfPath(at place, l *lease.Lease) *Quota {
@@ -102,7 +127,7 @@ func (c *core) quotaOfPath(at place, l *lease.Lease) *Quota {
 		below := l.ID[len(m.Path):]
 		for end := strings.LastIndexByte(below, '/'); end > 0; end = strings.LastIndexByte(below[:end], '/') {
 			at.path = below[:end]
-			if q := c.quotas.byPlace[at]; q != nil {
+			if q := c.quotaAt(at, anyQuota); q != nil {
 				return q
 			}
 		}
@@ -124,7 +149,7 @@ func (c *core) quotaOfPath(at place, l *lease.Lease) *Quota {
 	return nil
 }
 
-// quotaOfHolder returns the quota for everything that the logins of the owner's role lease in the namespace of l.
+// quotaOfHolder returns the quota for everything that the logins of the owner's role lease, in their namespace and below it.
 func (c *core) quotaOfHolder(l *lease.Lease, owner *lease.Token) *Quota {
 	var login lease.Login
 	if l.Kind == lease.OfToken {
@@ -135,11 +160,12 @@ func (c *core) quotaOfHolder(l *lease.Lease, owner *lease.Token) *Quota {
 	if login.Role == "" {
 		return nil
 	}
-	mount := c.mountPaths[nsKey(l.Namespace, login.Auth)]
-	if q := c.quotas.byPlace[place{kind: LeaseCount, namespace: l.Namespace, mountID: mount, role: login.Role}]; q != nil && q.IncludeSecrets {
-		return q
+	home := l.Namespace
+	if c.level >= levelOfNames {
+		home = c.loginNamespace(owner)
 	}
-	return nil
+	at := place{kind: LeaseCount, namespace: home, mountID: c.mountPaths[nsKey(home, login.Auth)], role: login.Role}
+	return c.quotaAt(at, func(q *Quota) bool { return q.IncludeSecrets })
 }
 
 // used returns how many living leases a quota counts at now, open intents included. If the result is less than enough, it is only
@@ -149,18 +175,19 @@ func (c *core) quotaOfHolder(l *lease.Lease, owner *lease.Token) *Quota {
 // ended counts until its end has been processed.
 func (c *core) used(q *Quota, now lease.Time, enough int) int {
 	m, _ := c.mounts.Get(q.MountID)
+	role, below := c.storedNames(q)
 	switch {
 	case m == nil:
 		return c.usedInNamespaces(q, now, enough)
 	case q.IncludeSecrets:
-		return c.principals.livingOf(loginKey{q.Namespace, lease.Login{Auth: m.Path, Role: q.Role}})
+		return c.livingOfLogin(loginKey{q.Namespace, lease.Login{Auth: m.Path, Role: role}})
 	case q.Role != "":
-		if t := c.counts.roles[roleKey{m.ID, q.Role}]; t != nil {
+		if t := c.counts.roles[roleKey{m.ID, role}]; t != nil {
 			return t[lease.Pending] + t[lease.Active]
 		}
 		return 0
 	}
-	return c.prefixes.Living(q.Namespace, m.Path, q.below, now.Second(), enough)
+	return c.prefixes.Living(q.Namespace, m.Path, below, now.Second(), enough)
 }
 
 // usedInNamespaces is used for a quota of the cluster or a namespace. Only if the bound is not below enough, the cost grows with the
@@ -264,7 +291,7 @@ func (v *View) QuotaRefuses(l *lease.Lease, token *lease.Token, now lease.Time) 
 				own.MountID = m.ID
 			}
 		}
-		t.Login = c.inheritedLogin(t.Parent)
+		c.inheritLogin(&t)
 		l, token = &own, &t
 	}
 	g := c.governing(l, token)

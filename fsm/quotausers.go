@@ -64,7 +64,7 @@ func (v *View) QuotaUsers(q *Quota, now lease.Time, limit int) (users []QuotaUse
 				continue
 			}
 			who := c.requester(l)
-			if q.Role != "" && (who.Role != q.Role || !q.IncludeSecrets && l.Kind != lease.OfToken) {
+			if q.Role != "" && !c.countsForRole(q, l, who.Login) {
 				continue
 			}
 			living++
@@ -85,6 +85,19 @@ func (v *View) QuotaUsers(q *Quota, now lease.Time, limit int) (users []QuotaUse
 	return users[:min(limit, len(users))], step > 1
 }
 
+// countsForRole reports whether a quota for a role counts a living lease, which was requested with a login.
+func (c *core) countsForRole(q *Quota, l *lease.Lease, login lease.Login) bool {
+	role, _ := c.storedNames(q)
+	m, ok := c.mounts.Get(q.MountID)
+	if !ok || login != (lease.Login{Auth: m.Path, Role: role}) {
+		return false
+	}
+	if r := c.leases.Get(l.ID); c.isGuest(r) {
+		return c.guests.home[r] == q.Namespace
+	}
+	return l.Namespace == q.Namespace
+}
+
 // span is a range of ranks in the tree of leases.
 type span struct{ from, to int }
 
@@ -94,10 +107,11 @@ func (c *core) spansOf(q *Quota) []span {
 		return []span{{0, c.tree.records.Len()}}
 	}
 	if m, ok := c.mounts.Get(q.MountID); ok && !q.IncludeSecrets {
-		return []span{c.spanBelow(q.Namespace, m.Path+q.below)}
+		_, below := c.storedNames(q)
+		return []span{c.spanBelow(q.Namespace, m.Path+below)}
 	}
 	spans := []span{c.spanBelow(q.Namespace, "")}
-	if top, ok := c.namespaceOf(q.Namespace); ok && q.Inheritable && q.MountID == "" {
+	if top, ok := c.namespaceOf(q.Namespace); ok && (q.Inheritable && q.MountID == "" || q.IncludeSecrets) {
 		c.nsPaths.Ascend(top.Path, func(path string, ns *Namespace) bool {
 			if strings.HasPrefix(path, top.Path) && ns != top {
 				spans = append(spans, c.spanBelow(ns.ID, ""))

@@ -96,7 +96,7 @@ func TokenRecord(t *lease.Token) *command.Token {
 		BoundCidrs: t.BoundCIDRs,
 	}
 	if t.Login != nil {
-		rec.Auth, rec.AuthRole = t.Login.Auth, t.Login.Role
+		rec.Auth, rec.AuthRole, rec.AuthAbove = t.Login.Auth, t.Login.Role, uint32(t.LoginAbove)
 	}
 	return rec
 }
@@ -114,7 +114,7 @@ func tokenFromRecord(rec *command.Token) *lease.Token {
 		t.Path = t.LeaseID[:len(t.Path)] // so that it shares the ID's memory
 	}
 	if rec.GetAuth() != "" {
-		t.Login = &lease.Login{Auth: rec.Auth, Role: rec.AuthRole}
+		t.Login, t.LoginAbove = &lease.Login{Auth: rec.Auth, Role: rec.AuthRole}, uint8(rec.AuthAbove)
 	}
 	return t
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -132,7 +133,7 @@ func (c *core) notePrefix(j *lease.Job) {
 }
 
 // keepSorted returns the sorted list with id in it if present is true, else without it.
-func keepSorted(ids []uint64, id uint64, present bool) []uint64 {
+func keepSorted[T cmp.Ordered](ids []T, id T, present bool) []T {
 	switch at, found := slices.BinarySearch(ids, id); {
 	case found == present:
 		return ids

@@ -124,6 +124,7 @@ func (c *core) addToSeries(r *record) {
 	c.issued.append(r)
 	p := c.principalOf(r.Lease)
 	p.include(r)
+	c.addGuest(r)
 	if r.Lease.Kind == lease.OfToken {
 		if t := c.tokenByHash[r.Lease.Owner]; t != nil {
 			p.shareNames(t, r.Lease)
@@ -138,6 +139,7 @@ func (p *principal) shareNames(t *lease.Token, own *lease.Lease) {
 
 func (c *core) removeFromSeries(r *record) {
 	c.issued.remove(r)
+	c.guests.remove(r)
 	c.principals.remove(r)
 }
 

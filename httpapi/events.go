@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/events"
 )
 
@@ -64,11 +65,12 @@ var (
 		textField("accessor", "The accessor of the token that requested them."),
 		textField("display_name", "The display name of that token."),
 		pathField("auth", "The login of that token: its mount, or its mount and role."),
-		textField("auth_role", "The role of that login."),
-		textField("address", "The address of the client, or its network."),
+		loginRoleField("auth_role", "The role of that login."),
+		networkField("address", "The address of the client, or its network."),
 	}
 	eventFields = field.NewTable(append([]field.Field{
-		{Name: "types", Aliases: []string{"type"}, Kind: field.Strings, Help: "The types of events, or all; default: all except renewed."},
+		{Name: "types", Aliases: []string{"type"}, Kind: field.Strings, Canonical: lease.FoldName,
+			Help: "The types of events, or all; default: all except renewed."},
 		durationField("ahead", "How long before its end a lease is reported as expiring; default: 10m."),
 		textField("after", "The ID of the last known event, after which to continue."),
 		textField("since", "The time of the first event, or how long ago it was."),
@@ -93,7 +95,7 @@ func (h *eventHandlers) watch(c *call) (response, error) {
 	in := c.reader()
 	s := &eventStream{h: h, viewer: h.viewer(c), types: make(map[string]bool)}
 	s.readTypes(in)
-	s.filter = readEventFilter(in)
+	s.filter = readEventFilter(c)
 	s.options.Ahead = in.Duration("ahead")
 	if s.options.Ahead == 0 {
 		s.options.Ahead = defaultAhead
@@ -192,7 +194,8 @@ func (s *eventStream) readTypes(in *field.Reader) {
 }
 
 // readEventFilter reads the parameters that select leases.
-func readEventFilter(in *field.Reader) events.Filter {
+func readEventFilter(c *call) events.Filter {
+	in := c.reader()
 	f := events.Filter{Prefix: in.String("prefix"), Mount: in.String("mount"), Role: in.String("role"), Accessor: in.String("accessor"),
 		DisplayName: in.String("display_name"), Auth: in.String("auth"), AuthRole: in.String("auth_role")}
 	if text := in.String("address"); text != "" {
@@ -201,6 +204,9 @@ func readEventFilter(in *field.Reader) events.Filter {
 			in.Failf("address: %q is neither an IP address nor a network such as 10.1.0.0/16", text)
 		}
 	}
+	c.engines.ReadNames(c.ns.id, func(n engines.Names) {
+		f.Prefix, f.Mount, f.DisplayName = n.Prefix(f.Prefix), n.MountPath(f.Mount), n.DisplayName(f.DisplayName)
+	})
 	return f.Clean()
 }
 

@@ -67,7 +67,7 @@ func (h *eventHandlers) readHistory(c *call) (response, error) {
 // listHistory serves sys/leases/history.
 func (h *eventHandlers) listHistory(c *call) (response, error) {
 	in := c.reader()
-	filter, limit, before := readEventFilter(in), in.Limit(), uint64(0)
+	filter, limit, before := readEventFilter(c), in.Limit(), uint64(0)
 	if after := in.String("after"); after != "" {
 		var err error
 		if before, err = strconv.ParseUint(after, 10, 64); err != nil || before == 0 {

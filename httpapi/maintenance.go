@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/mounts"
 	"github.com/leasehold/leasehold/lessor/reconcile"
 )
@@ -51,7 +52,7 @@ var (
 // reconcile serves sys/leases/reconcile.
 func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 	in := c.reader()
-	mount, fix := in.String("mount"), in.Bool("fix", false)
+	mount, fix := c.stored(engines.Names.MountPath, in.String("mount")), in.Bool("fix", false)
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
@@ -87,7 +88,8 @@ func emptyIfNil(list []string) []string {
 // retryLeases serves sys/leases/retry.
 func (h *maintenanceHandlers) retryLeases(c *call) (response, error) {
 	in := c.reader()
-	req := mounts.RetryRequest{LeaseID: in.String("lease_id"), Prefix: in.String("prefix"), Mount: in.String("mount"), Error: in.String("error")}
+	req := mounts.RetryRequest{LeaseID: in.String("lease_id"), Prefix: c.stored(engines.Names.Prefix, in.String("prefix")),
+		Mount: c.stored(engines.Names.MountPath, in.String("mount")), Error: in.String("error")}
 	c.refuseEmpty("nothing was retried", retryFields.Fields()...)
 	if err := in.Err(); err != nil {
 		return response{}, err

@@ -257,6 +257,7 @@ func (l *locator) find(c *call) {
 			c.captured = strings.ToLower(rest)
 			c.path = c.path[:len(c.path)-len(rest)] + c.captured
 		}
+		c.spellPrefix()
 	}
 }
 

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strconv"
 
@@ -37,7 +36,7 @@ func (h *quotaHandlers) routes() []route {
 		{path: leaseQuotaPath + "/{path}", operation: read, input: field.NewTable(quotaName), output: client.LeaseQuota{}, serve: h.readLeaseQuota,
 			help: "Reads a lease quota with the current number of leases."},
 		{path: leaseQuotaPath + "/{path}", operation: write, where: onLeader, input: leaseQuotaFields, body: client.LeaseQuota{}, serve: h.writeLeaseQuota,
-			help: "Writes a quota of leases: max_leases, path, role, inheritable, include_secrets."},
+			help: "Writes a quota of leases: max_leases, path, role, inheritable, include_secrets. Omitted fields stay the same."},
 		{path: leaseQuotaPath + "/{path}", operation: remove, where: onLeader, input: field.NewTable(quotaName), serve: h.removeQuota(fsm.LeaseCount),
 			help: "Deletes a quota of leases."},
 	}
@@ -47,7 +46,7 @@ var (
 	quotaName  = inPath("name", "The name of the quota.")
 	quotaPlace = []field.Field{quotaName,
 		pathField("path", "The scope: empty for the whole cluster, else a namespace, a mount or a path below it."),
-		textField("role", "Limits the logins with this role; path is then the auth method."),
+		loginRoleField("role", "Limits the logins with this role; path is then the auth method."),
 		flagField("inheritable", "Whether it also applies to child namespaces."),
 	}
 	leaseQuotaFields = field.NewTable(append(quotaPlace[:len(quotaPlace):len(quotaPlace)],
@@ -108,25 +107,41 @@ func (h *quotaHandlers) readLeaseQuota(c *call) (response, error) {
 	return response{data: found, mountType: systemType}, nil
 }
 
-// writeLeaseQuota serves sys/quotas/lease-count/:name with POST. As in Vault, fields that are left out get their defaults.
+// writeLeaseQuota serves sys/quotas/lease-count/:name with POST. As in Vault, it requires the limit. Other fields that are left out stay
+// as they are: without its path, a quota would be one for the whole cluster.
 func (h *quotaHandlers) writeLeaseQuota(c *call) (response, error) {
 	in := c.reader()
-	q := fsm.Quota{Kind: fsm.LeaseCount, Name: c.captured, Role: in.String("role"), Inheritable: in.Bool("inheritable", false),
-		MaxLeases: in.Int("max_leases", 0), IncludeSecrets: in.Bool("include_secrets", false)}
-	path := in.String("path")
-	if err := in.Err(); err != nil {
-		return response{}, err
-	}
-	switch {
-	case q.MaxLeases <= 0:
-		return response{}, lease.Invalidf("'max_leases' is invalid")
-	case q.IncludeSecrets && q.Role == "":
-		return response{}, lease.Invalidf("'include_secrets' is for quotas with a role: all others count secrets anyway")
-	}
-	if err := h.rules.Put(c.ctx, q, path); err != nil {
+	err := h.rules.Write(c.ctx, fsm.LeaseCount, c.captured, func(q *fsm.Quota, path *string) error {
+		readQuotaPlace(in, q, path)
+		q.MaxLeases = in.Int("max_leases", 0)
+		if in.Raw("include_secrets") != nil || q.Role == "" {
+			q.IncludeSecrets = in.Bool("include_secrets", false)
+		}
+		switch {
+		case q.MaxLeases <= 0:
+			in.Failf("'max_leases' is invalid")
+		case q.IncludeSecrets && q.Role == "":
+			in.Failf("'include_secrets' is for quotas with a role: all others count secrets anyway")
+		}
+		return in.Err()
+	})
+	if err != nil {
 		return response{}, err
 	}
 	return noContentOrWarnings(append(h.alreadyFull(c), in.Warnings()...)), nil
+}
+
+// readQuotaPlace applies the fields that say what a quota is for, if they were sent.
+func readQuotaPlace(in *field.Reader, q *fsm.Quota, path *string) {
+	if in.Raw("path") != nil {
+		*path = in.String("path")
+	}
+	if in.Raw("role") != nil {
+		q.Role = in.String("role")
+	}
+	if in.Raw("inheritable") != nil {
+		q.Inheritable = in.Bool("inheritable", false)
+	}
 }
 
 // alreadyFull returns a warning if a quota that was just written has no room.
@@ -230,22 +245,4 @@ func (h *quotaHandlers) usage(c *call) (response, error) {
 		})
 	}
 	return response{data: out, warnings: in.Warnings(), mountType: systemType}, nil
-}
-
-// readNumber reads a parameter that need not be a whole number; 0 if it is absent.
-func readNumber(c *call, name string) (float64, error) {
-	var text string
-	switch v := c.reader().Raw(name).(type) {
-	case nil:
-		return 0, nil
-	case json.Number:
-		text = v.String()
-	case string:
-		text = v
-	}
-	n, err := strconv.ParseFloat(text, 64)
-	if err != nil || !(n >= 0) || n > 1e15 {
-		return 0, lease.Invalidf("'%s' is invalid", name)
-	}
-	return n, nil
 }

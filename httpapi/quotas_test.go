@@ -84,7 +84,7 @@ func TestQuotaInput(t *testing.T) {
 		{`{"path":"auth/token","role":"x","max_leases":5}`, 400, `Mount path \"auth/token/\" does not support use`},
 		{`{"path":"auth/userpass/login","role":"x","max_leases":5}`, 400, "nothing below it"},
 		{`{"path":"locks/","include_secrets":true,"max_leases":5}`, 400, "quotas with a role"},
-		{`{"max_leases":1}`, 200, "none is revoked"},
+		{`{"path":"","max_leases":1}`, 200, "none is revoked"},
 	} {
 		says(t, c.body, r.root("POST", "sys/quotas/lease-count/q", c.body), c.status, c.text)
 	}

@@ -1,13 +1,15 @@
 package httpapi
 
 import (
+	"cmp"
+	"encoding/json"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/quotas"
 )
 
@@ -51,38 +53,66 @@ func (h *quotaHandlers) readRateQuota(c *call) (response, error) {
 // groupings are the values of group_by. The last two are Vault's; without entities, tokens take their place.
 var groupings = []string{"ip", "none", "token", "role", "entity_then_ip", "entity_then_none"}
 
-// writeRateQuota serves sys/quotas/rate-limit/:name with POST. As in Vault, fields that are left out get their defaults.
+// writeRateQuota serves sys/quotas/rate-limit/:name with POST. It requires the rate; other fields that are left out stay as they are.
 func (h *quotaHandlers) writeRateQuota(c *call) (response, error) {
 	in := c.reader()
-	q := fsm.Quota{Kind: fsm.RateLimit, Name: c.captured, Role: in.String("role"), Inheritable: in.Bool("inheritable", false),
-		Interval: in.Duration("interval"), BlockInterval: in.Duration("block_interval"), GroupBy: in.String("group_by"),
-		Cluster: in.Bool("cluster", false), Additive: in.Bool("additive", false)}
-	path := in.String("path")
-	var err error
-	if q.Rate, err = readNumber(c, "rate"); err == nil {
-		q.SecondaryRate, err = readNumber(c, "secondary_rate")
-	}
-	if in.Err() != nil {
-		err = in.Err()
-	}
-	if q.Interval == 0 {
-		q.Interval = time.Second
-	}
-	if q.GroupBy == "" {
-		q.GroupBy = groupings[0]
-	}
-	switch {
-	case err != nil:
-		return response{}, err
-	case q.Rate <= 0:
-		return response{}, lease.Invalidf("'rate' is invalid")
-	case q.Interval < time.Second || q.BlockInterval < 0:
-		return response{}, lease.Invalidf("'interval' is invalid: use at least one second, and no negative 'block_interval'")
-	case !slices.Contains(groupings, q.GroupBy):
-		return response{}, lease.Invalidf("'group_by' is invalid: use one of %q", groupings)
-	}
-	if err := h.rules.Put(c.ctx, q, path); err != nil {
+	err := h.rules.Write(c.ctx, fsm.RateLimit, c.captured, func(q *fsm.Quota, path *string) error {
+		readQuotaPlace(in, q, path)
+		readRates(in, q)
+		q.Interval, q.GroupBy = cmp.Or(q.Interval, time.Second), cmp.Or(q.GroupBy, groupings[0])
+		switch {
+		case q.Rate <= 0:
+			in.Failf("'rate' is invalid")
+		case q.Interval < time.Second || q.BlockInterval < 0:
+			in.Failf("'interval' is invalid: use at least one second, and no negative 'block_interval'")
+		case !slices.Contains(groupings, q.GroupBy):
+			in.Failf("'group_by' is invalid: use one of %q", groupings)
+		}
+		return in.Err()
+	})
+	if err != nil {
 		return response{}, err
 	}
 	return noContentOrWarnings(in.Warnings()), nil
+}
+
+// readRates applies the fields that say how a rate limit counts, if they were sent.
+func readRates(in *field.Reader, q *fsm.Quota) {
+	if in.Raw("interval") != nil {
+		q.Interval = in.Duration("interval")
+	}
+	if in.Raw("block_interval") != nil {
+		q.BlockInterval = in.Duration("block_interval")
+	}
+	if in.Raw("group_by") != nil {
+		q.GroupBy = in.String("group_by")
+	}
+	if in.Raw("cluster") != nil {
+		q.Cluster = in.Bool("cluster", false)
+	}
+	if in.Raw("additive") != nil {
+		q.Additive = in.Bool("additive", false)
+	}
+	if in.Raw("secondary_rate") != nil {
+		q.SecondaryRate = readNumber(in, "secondary_rate")
+	}
+	q.Rate = readNumber(in, "rate")
+}
+
+// readNumber reads a parameter that need not be a whole number; 0 if it is absent.
+func readNumber(in *field.Reader, name string) float64 {
+	var text string
+	switch v := in.Raw(name).(type) {
+	case nil:
+		return 0
+	case json.Number:
+		text = v.String()
+	case string:
+		text = v
+	}
+	n, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(n >= 0) || n > 1e15 {
+		in.Failf("'%s' is invalid", name)
+	}
+	return n
 }

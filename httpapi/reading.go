@@ -28,7 +28,11 @@ func (r *reading) Names(parameter string) []string {
 // Value returns the value that will be stored for a parameter.
 func (r *reading) Value(parameter string, sent any) any {
 	t, _ := r.table()
-	return t.Value(parameter, sent)
+	value := t.Value(parameter, sent)
+	if text, ok := value.(string); ok && t.Find(parameter) != nil {
+		return (*call)(r).storedValue(t.Find(parameter), text)
+	}
+	return value
 }
 
 // Implied returns fields inside objects, fields that other parameters imply, and the one in the path.

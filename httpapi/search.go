@@ -34,8 +34,8 @@ var (
 		textField("accessor", "The accessor of the token that requested them."),
 		textField("display_name", "The display name of that token."),
 		pathField("auth", "The auth method of the requester's login, with or without its role: kubernetes/builds."),
-		textField("address", "The IP address of the requester, or a network."),
-		textField("label", "A label of the leases: key:value."),
+		networkField("address", "The IP address of the requester, or a network."),
+		{Name: "label", Kind: field.Text, Canonical: canonicalLabel, Help: "A label of the leases: key:value."},
 	}
 	searchFields = field.NewTable(append(slices.Clone(criteriaFields),
 		textField("status", "pending, active, revoking or irrevocable."),

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/engines"
 )
 
 func (h *leaseHandlers) statsRoutes() []route {
@@ -24,7 +25,7 @@ var statsFields = field.NewTable(leasePrefix, pageAfter, pageLimit, flagField("m
 // leaseStats serves sys/leases/stats.
 func (h *leaseHandlers) leaseStats(c *call) (response, error) {
 	in := c.reader()
-	prefix, after, limit := in.String("prefix"), in.String("after"), in.Int("limit", 0)
+	prefix, after, limit := c.stored(engines.Names.Prefix, in.String("prefix")), in.String("after"), in.Int("limit", 0)
 	mounts := in.Bool("mounts", false)
 	if by := in.String("by"); by != "" {
 		if prefix != "" || after != "" {

@@ -55,3 +55,20 @@ func ParseNetwork(text string) (netip.Prefix, error) {
 func Within(id, prefix string) bool {
 	return prefix == "" || strings.HasPrefix(id, prefix) && (len(id) == len(prefix) || id[len(prefix)] == '/')
 }
+
+// FoldsNames reports whether the mount at a path stores the names of roles and users in lower case, however they are written. All auth
+// methods do, except that of tokens. For secrets engines, names that differ in case are different names.
+func FoldsNames(mountPath string) bool {
+	return strings.HasPrefix(mountPath, "auth/") && mountPath != "auth/token/"
+}
+
+// FoldName returns a name, or a path with one, as such a mount stores it.
+func FoldName(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
+
+// StoredName returns the name of a role, or a path below the mount at mountPath, as that mount stores it.
+func StoredName(mountPath, name string) string {
+	if FoldsNames(mountPath) {
+		return FoldName(name)
+	}
+	return name
+}

@@ -21,7 +21,8 @@ type Token struct {
 	ExplicitMaxTTL time.Duration
 	Period         time.Duration
 	Renewable      bool
-	NumUses        int // uses left; 0: unlimited; SpentUses: none left
+	LoginAbove     uint8 // by how many segments the namespace of Login is above Namespace
+	NumUses        int   // uses left; 0: unlimited; SpentUses: none left
 	// BoundCIDRs are the networks from which the token may be used. An empty list allows all.
 	BoundCIDRs []string
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/engines"
 )
 
 // Criteria select leases as callers describe them. All that are given must hold.
@@ -23,14 +24,18 @@ type Criteria struct {
 // Resolve converts criteria to those of the state machine. The accessor is set only if no token has it any more: leases that are
 // being revoked remember it. The error is Invalid.
 func (k Criteria) Resolve(v *fsm.View, ns string) (found lease.Criteria, accessor string, err error) {
-	found = lease.Criteria{Prefix: strings.Trim(k.Prefix, "/"), Role: k.Role, DisplayName: k.DisplayName}
+	names := engines.NamesIn(v, ns)
+	found = lease.Criteria{Prefix: names.Prefix(k.Prefix), DisplayName: names.DisplayName(k.DisplayName)}
+	if found.Role, err = names.Role(k.Role, k.Mount, k.Prefix); err != nil {
+		return found, "", err
+	}
 	if found.Prefix != "" {
 		if err := lease.CheckPath(found.Prefix); err != nil {
 			return found, "", lease.Errorf(lease.Invalid, "invalid prefix: %v", err)
 		}
 	}
 	if k.Mount != "" {
-		m := mountNamed(v, ns, k.Mount)
+		m := names.Mount(k.Mount)
 		if m == nil {
 			return found, "", lease.Errorf(lease.Invalid, "mount: no mount at %q", lease.Printable(k.Mount))
 		}
@@ -44,7 +49,7 @@ func (k Criteria) Resolve(v *fsm.View, ns string) (found lease.Criteria, accesso
 		}
 	}
 	if k.Auth != "" {
-		if found.Login = loginNamed(v, ns, k.Auth); found.Login == (lease.Login{}) {
+		if found.Login = names.Login(k.Auth); found.Login == (lease.Login{}) {
 			return found, "", lease.Errorf(lease.Invalid, "auth: no auth method at %q: give its path, and the login's role after it if you like, "+
 				"as in kubernetes/builds", lease.Printable(k.Auth))
 		}
@@ -63,28 +68,4 @@ func (k Criteria) Resolve(v *fsm.View, ns string) (found lease.Criteria, accesso
 		found.Label, found.Value = k.Label[:at], k.Label[at+1:]
 	}
 	return found, accessor, nil
-}
-
-// mountNamed returns the mount with a path or accessor, nil if there is none.
-func mountNamed(v *fsm.View, ns, name string) *lease.Mount {
-	path := strings.Trim(name, "/") + "/"
-	for _, m := range v.Mounts(ns) {
-		if m.Path == path || m.Accessor == name {
-			return m
-		}
-	}
-	return nil
-}
-
-// loginNamed reads the path of an auth method with an optional role. A method's path may have several segments.
-func loginNamed(v *fsm.View, ns, name string) (login lease.Login) {
-	const auth = "auth/"
-	name = strings.TrimPrefix(strings.Trim(name, "/"), auth) + "/"
-	for _, m := range v.Mounts(ns) {
-		path, ok := strings.CutPrefix(m.Path, auth)
-		if role, below := strings.CutPrefix(name, path); ok && below && len(m.Path) > len(login.Auth) {
-			login = lease.Login{Auth: m.Path, Role: strings.TrimSuffix(role, "/")}
-		}
-	}
-	return login
 }

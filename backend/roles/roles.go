@@ -87,7 +87,7 @@ func CheckName(name string) error {
 }
 
 // NormalName returns the canonical form of the role name in a login.
-func NormalName(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
+func NormalName(name string) string { return lease.FoldName(name) }
 
 // DisplayName returns the prefix of the display names of a mount's tokens: "jwt" at auth/jwt/.
 func DisplayName(mount *lease.Mount) string {

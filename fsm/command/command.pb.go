@@ -5665,6 +5665,7 @@ type Token struct {
 	BoundCidrs      []string               `protobuf:"bytes,19,rep,name=bound_cidrs,json=boundCidrs,proto3" json:"bound_cidrs,omitempty"`
 	Auth            string                 `protobuf:"bytes,20,opt,name=auth,proto3" json:"auth,omitempty"` // of a token that another token created: the login that both descend from
 	AuthRole        string                 `protobuf:"bytes,21,opt,name=auth_role,json=authRole,proto3" json:"auth_role,omitempty"`
+	AuthAbove       uint32                 `protobuf:"varint,22,opt,name=auth_above,json=authAbove,proto3" json:"auth_above,omitempty"` // by how many segments the namespace of that login is above the token's own
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5844,6 +5845,13 @@ func (x *Token) GetAuthRole() string {
 		return x.AuthRole
 	}
 	return ""
+}
+
+func (x *Token) GetAuthAbove() uint32 {
+	if x != nil {
+		return x.AuthAbove
+	}
+	return 0
 }
 
 type Mount struct {
@@ -7323,7 +7331,7 @@ const file_command_proto_rawDesc = "" +
 	"\aaddress\x18\x18 \x01(\fR\aaddress\".\n" +
 	"\x04Pair\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xdf\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xfe\x04\n" +
 	"\x05Token\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1a\n" +
 	"\baccessor\x18\x02 \x01(\tR\baccessor\x12\x1c\n" +
@@ -7348,7 +7356,9 @@ const file_command_proto_rawDesc = "" +
 	"\vbound_cidrs\x18\x13 \x03(\tR\n" +
 	"boundCidrs\x12\x12\n" +
 	"\x04auth\x18\x14 \x01(\tR\x04auth\x12\x1b\n" +
-	"\tauth_role\x18\x15 \x01(\tR\bauthRole\"\xa8\x02\n" +
+	"\tauth_role\x18\x15 \x01(\tR\bauthRole\x12\x1d\n" +
+	"\n" +
+	"auth_above\x18\x16 \x01(\rR\tauthAbove\"\xa8\x02\n" +
 	"\x05Mount\x122\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1e.leasehold.command.EnableMountR\x04spec\x121\n" +
 	"\aoptions\x18\x02 \x03(\v2\x17.leasehold.command.PairR\aoptions\x12\x10\n" +

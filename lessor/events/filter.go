@@ -32,10 +32,10 @@ func (f *Filter) Matches(r *journal.Record) bool {
 	switch {
 	case !lease.Within(r.ID, f.Prefix),
 		f.Mount != "" && strings.TrimSuffix(r.Mount, "/") != f.Mount,
-		f.Role != "" && r.Role != f.Role,
+		f.Role != "" && r.Role != lease.StoredName(r.Mount, f.Role),
 		f.Accessor != "" && r.From.Accessor != f.Accessor,
 		f.DisplayName != "" && r.From.DisplayName != f.DisplayName,
-		f.AuthRole != "" && r.From.Role != f.AuthRole,
+		f.AuthRole != "" && r.From.Role != lease.StoredName(r.From.Auth, f.AuthRole),
 		f.Address.IsValid() && !f.Address.Contains(r.From.Address):
 		return false
 	}
@@ -43,5 +43,6 @@ func (f *Filter) Matches(r *journal.Record) bool {
 		return true
 	}
 	auth := strings.TrimPrefix(r.From.Auth, "auth/")
-	return auth != "" && (strings.TrimSuffix(auth, "/") == f.Auth || auth+r.From.Role == f.Auth)
+	role, below := strings.CutPrefix(f.Auth, auth)
+	return auth != "" && (strings.TrimSuffix(auth, "/") == f.Auth || below && r.From.Role == lease.StoredName(r.From.Auth, role))
 }

@@ -123,7 +123,7 @@ func mayMatch(p journal.Part, want *Filter) bool {
 		return false
 	}
 	for _, text := range []string{want.Role, want.Accessor, want.DisplayName, want.AuthRole} {
-		if !bytes.Contains(p.Data, []byte(text)) {
+		if !bytes.Contains(p.Data, []byte(text)) && !bytes.Contains(p.Data, []byte(lease.FoldName(text))) {
 			return false
 		}
 	}

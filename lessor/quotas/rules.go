@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
@@ -14,15 +15,42 @@ import (
 // maxName limits the names of quotas, in bytes.
 const maxName = 256
 
+// maxWriters limits the callers that write quotas, or wait to do so.
+const maxWriters = 10_000
+
 // Rules writes and deletes quotas. It is safe for concurrent use.
-type Rules struct{ replica *replica.Replica }
+type Rules struct {
+	replica *replica.Replica
+	writers *backend.KeyedLock // by name, so that two changes of a quota do not undo each other
+}
 
 // NewRules returns a Rules.
-func NewRules(r *replica.Replica) *Rules { return &Rules{r} }
+func NewRules(r *replica.Replica) *Rules { return &Rules{r, backend.NewKeyedLock(maxWriters)} }
 
-// Put writes a quota for a path as users write it: "" for the whole cluster, "team/" for a namespace, "team/database" for a mount, or a path
-// below a mount. It sets the quota's Namespace, MountID and Path.
-func (s *Rules) Put(ctx context.Context, q fsm.Quota, path string) error {
+// Write creates or changes a quota. change gets the stored one, or an empty one, with its path as users write it: "" for the whole
+// cluster, "team/" for a namespace, "team/database" for a mount, or a path below a mount.
+func (s *Rules) Write(ctx context.Context, kind fsm.QuotaKind, name string, change func(q *fsm.Quota, path *string) error) error {
+	done, err := s.writers.Lock(ctx, "", name)
+	if err != nil {
+		return err
+	}
+	defer done()
+	q, path := fsm.Quota{Kind: kind, Name: name}, ""
+	s.replica.Read(func(v *fsm.View) {
+		if stored := v.Quota(kind, name); stored != nil {
+			q, path = *stored, Path(v, stored)
+			q.Seq, q.Pressure = 0, fsm.Relaxed
+			q.Inheritable = q.Inheritable && !q.Global() // nobody chose it
+		}
+	})
+	if err := change(&q, &path); err != nil {
+		return err
+	}
+	return s.put(ctx, q, path)
+}
+
+// put stores a quota. It sets its Namespace, MountID and Path.
+func (s *Rules) put(ctx context.Context, q fsm.Quota, path string) error {
 	if q.Name == "" || len(q.Name) > maxName || field.CheckText(q.Name) != nil {
 		return lease.Invalidf("invalid quota name %q: use plain text of at most %d bytes", lease.Printable(q.Name), maxName)
 	}
@@ -56,7 +84,7 @@ func place(v *fsm.View, q *fsm.Quota, path string) error {
 	system := q.Path == "sys" || strings.HasPrefix(q.Path, "sys/")
 	switch {
 	case m != nil:
-		q.MountID, q.Path = m.ID, strings.Trim(strings.TrimPrefix(q.Path+"/", m.Path), "/")
+		q.MountID, q.Path = m.ID, lease.StoredName(m.Path, strings.Trim(strings.TrimPrefix(q.Path+"/", m.Path), "/"))
 	case q.Path != "" && (!system || q.Kind == fsm.LeaseCount):
 		return lease.Invalidf("invalid mount path %q", asked)
 	}
@@ -71,10 +99,13 @@ func place(v *fsm.View, q *fsm.Quota, path string) error {
 	case q.Path != "":
 		return lease.Invalidf("a quota for a role needs the path of its auth method, %q, and nothing below it", m.Path)
 	}
+	if q.Role = lease.FoldName(q.Role); q.Role == "" {
+		return lease.Invalidf("'role' is invalid: it has only white space")
+	}
 	return nil
 }
 
-// Path returns the path of a quota as Put takes it.
+// Path returns the path of a quota as Write takes it.
 func Path(v *fsm.View, q *fsm.Quota) string {
 	path := ""
 	if ns := v.Namespace(q.Namespace); ns != nil {
@@ -92,7 +123,12 @@ func (s *Rules) Delete(ctx context.Context, kind fsm.QuotaKind, name string) err
 	if s.replica.CheckLevel(cmd) != nil {
 		return nil // there are none yet
 	}
-	_, err := s.replica.Propose(ctx, cmd)
+	done, err := s.writers.Lock(ctx, "", name)
+	if err != nil {
+		return err
+	}
+	defer done()
+	_, err = s.replica.Propose(ctx, cmd)
 	return err
 }
 

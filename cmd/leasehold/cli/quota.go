@@ -146,8 +146,8 @@ func quotaWriteCommand(conn *connection, out *output, in *input) *cobra.Command 
 	var rate bool
 	cmd := &cobra.Command{
 		Use:   "write NAME K=V...",
-		Short: "Create or replace a quota",
-		Long: `Creates or replaces a quota. Fields that are left out get their defaults.
+		Short: "Create or change a quota",
+		Long: `Creates or changes a quota. Give max_leases or rate; other fields that are left out stay as they are.
 
 leases: max_leases, path (default: the cluster), role, include_secrets, inheritable
 -rate:  rate, interval (1s), block_interval, path, role, inheritable, group_by (ip, token, role or
