@@ -127,3 +127,12 @@ func (n *Node) AskForAdmission(ctx context.Context, other *Node) (bool, error) {
 	answer, err := n.joining.request(ctx, peer.Addr{ID: other.ID(), Addr: other.PeerAddr()})
 	return answer.Done, err
 }
+
+// MustRejoin reports whether the node counts as empty or set back.
+func (n *Node) MustRejoin() bool { return n.admission.now().MustRejoin() }
+
+// Journals reports whether the node's database records that it needs a journal.
+func (n *Node) Journals() bool {
+	record, _ := n.stores.Stable.Get([]byte("leasehold_journal"))
+	return len(record) > 0
+}

@@ -12,6 +12,9 @@ import (
 
 // startRaft starts raft, with the checks of what it stores and receives.
 func (n *Node) startRaft(rc *raft.Config) (err error) {
+	if err := n.checkLostFiles(); err != nil {
+		return err
+	}
 	inspect := n.admission.inspect
 	n.admission.inspect = func(entries []*raft.Log) error {
 		if err := n.verifyReceived(entries); err != nil { // first, since a damaged entry looks like one of another history
@@ -28,6 +31,22 @@ func (n *Node) startRaft(rc *raft.Config) (err error) {
 		Stop:      n.adapter.stop,
 	})
 	return err
+}
+
+// checkLostFiles makes the node count as set back if a file is missing that had its votes, or entries that it acknowledged.
+func (n *Node) checkLostFiles() error {
+	path, err := n.stores.LostFile()
+	if err != nil || path == "" {
+		return err
+	}
+	if !n.admission.isJudged() {
+		n.log.Error("a file is missing in which this node may have had acknowledged writes: it does not vote until the other members "+
+			"have admitted it again. If there are none, read \"Damaged data\" in docs/recovery.md", "path", path)
+	}
+	if err := n.admission.judge(false); err != nil {
+		return err
+	}
+	return n.stores.ForgetLostFile()
 }
 
 // verifyReceived refuses damaged entries. The leader logs the reason, and sends them again.

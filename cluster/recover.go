@@ -65,6 +65,9 @@ func (n *Node) recoverPeers(rc *raft.Config) (recovered bool, err error) {
 	if err := n.stores.SaveProgress(disk.Progress{}, true); err != nil {
 		return false, fmt.Errorf("forget what this node knew of the others: %w", err)
 	}
+	if err := n.stores.ForgetLostFile(); err != nil {
+		return false, err
+	}
 	if !found {
 		id = disk.NewIdentity(n.cfg.NodeID)
 	}

@@ -62,7 +62,11 @@ func createJournal(path string, size int64) (_ *journal, err error) {
 	// Nobody can guess the generation, so data of an entry cannot pass for a record.
 	var generation [8]byte
 	rand.Read(generation[:]) // never fails
-	return &journal{file: f, size: size, generation: binary.LittleEndian.Uint64(generation[:])}, nil
+	j := &journal{file: f, size: size, generation: binary.LittleEndian.Uint64(generation[:])}
+	if err := j.void(); err != nil { // with a header, it cannot be taken for a file that was wiped
+		return nil, errors.Join(err, f.Close(), os.Remove(path))
+	}
+	return j, nil
 }
 
 // append writes a record with these entries and syncs it. If it does not fit, it returns errJournalFull and writes nothing. After
@@ -120,6 +124,13 @@ func (j *journal) header(buf []byte) []byte {
 	return binary.LittleEndian.AppendUint32(buf, crc32.Checksum(buf[start:], castagnoli))
 }
 
+func readHeader(file []byte) (generation uint64, err error) {
+	if binary.LittleEndian.Uint32(file) != journalMark || binary.LittleEndian.Uint32(file[12:]) != crc32.Checksum(file[:12], castagnoli) {
+		return 0, errors.New("its header cannot be read")
+	}
+	return binary.LittleEndian.Uint64(file[4:]), nil
+}
+
 func align(at int64) int64 { return (at + recordAlign - 1) / recordAlign * recordAlign }
 
 // recordSum returns the checksum of a record, without the field for it.
@@ -140,10 +151,10 @@ func readJournal(path string, last uint64) ([]*raft.Log, error) {
 	if len(file) < headerSize || bytes.Equal(file[:headerSize], make([]byte, headerSize)) {
 		return nil, nil // nothing was written yet
 	}
-	if binary.LittleEndian.Uint32(file) != journalMark || binary.LittleEndian.Uint32(file[12:]) != crc32.Checksum(file[:12], castagnoli) {
-		return nil, errors.New("its header cannot be read")
+	generation, err := readHeader(file)
+	if err != nil {
+		return nil, err
 	}
-	generation := binary.LittleEndian.Uint64(file[4:])
 	var found []*raft.Log
 	at, complete := int64(recordAlign), true
 	for at < int64(len(file)) {

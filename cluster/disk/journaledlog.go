@@ -28,15 +28,17 @@ const (
 // small write, so entries are appended there, and many of them move to the database at once in the background. A node that stops
 // orderly leaves no journal.
 type journaledLog struct {
-	db   raft.LogStore
+	db   database
 	path string // of the journal
 	size int64  // of the journal, in bytes
+	lost bool   // the journal that the database needs was missing at the start
 
 	writing sync.Mutex // held while the end of the log changes
 	journal *journal   // nil: appends go to the database; guarded by writing
 	// failed means that the journal must be cleared before anything else, since it may contain what is not in the log. Guarded by
 	// writing.
-	failed bool
+	failed   bool
+	required bool // the database may have a record that it needs a journal; guarded by writing
 
 	moving sync.Mutex // held while entries move to the database; acquired after writing
 
@@ -48,11 +50,14 @@ type journaledLog struct {
 }
 
 // openJournaledLog returns a log without a journal. It first moves to the database what a journal in dir contains since a crash.
-func openJournaledLog(db raft.LogStore, dir string) (*journaledLog, error) {
+func openJournaledLog(db database, dir string) (*journaledLog, error) {
 	l := &journaledLog{db: db, path: filepath.Join(dir, journalName), size: journalSize, much: make(chan struct{}, 1)}
 	last, err := db.LastIndex()
 	if err != nil {
 		return nil, fmt.Errorf("read last index of the log: %w", err)
+	}
+	if l.lost, err = l.findRequired(); err != nil {
+		return nil, err
 	}
 	if last > 0 { // otherwise the journal was beside another database
 		found, err := readJournal(l.path, last)
@@ -70,11 +75,17 @@ func openJournaledLog(db raft.LogStore, dir string) (*journaledLog, error) {
 	if err := os.Remove(l.path + newSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("remove an unfinished journal: %w", err)
 	}
+	if l.lost {
+		return l, nil
+	}
 	return l, l.remove()
 }
 
-// remove deletes the file of the journal.
+// remove deletes the file of the journal. The database has all its entries.
 func (l *journaledLog) remove() error {
+	if err := l.require(nil); err != nil {
+		return err
+	}
 	err := os.Remove(l.path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -282,7 +293,13 @@ func (l *journaledLog) renew() error {
 		l.journal = nil
 	}
 	l.failed = true // until the new file is certain to be found after a power cut
-	if err := errors.Join(os.Rename(l.path+newSuffix, l.path), SyncDir(filepath.Dir(l.path))); err != nil {
+	if err = l.require(nil); err == nil {
+		err = errors.Join(os.Rename(l.path+newSuffix, l.path), SyncDir(filepath.Dir(l.path)))
+	}
+	if err == nil {
+		err = l.require(j)
+	}
+	if err != nil {
 		return errors.Join(fmt.Errorf("replace the journal: %w", err), j.file.Close())
 	}
 	l.journal, l.failed = j, false
@@ -297,7 +314,7 @@ func (l *journaledLog) close() error {
 		return err
 	}
 	if l.journal == nil {
-		return nil
+		return l.repair()
 	}
 	err := l.journal.file.Close()
 	l.journal, l.failed = nil, false

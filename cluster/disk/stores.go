@@ -206,7 +206,7 @@ func (s *Stores) SetOwner(node string) error {
 
 // Term returns raft's term as stored on disk.
 func (s *Stores) Term() (uint64, error) {
-	term, err := s.Stable.GetUint64([]byte("CurrentTerm"))
+	term, err := s.Stable.GetUint64(termKey)
 	if err != nil && err.Error() != notFound {
 		return 0, fmt.Errorf("read the term: %w", err)
 	}
