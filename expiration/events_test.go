@@ -2,6 +2,7 @@ package expiration_test
 
 import (
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -119,7 +120,26 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 		}
 		heal()
 		stop()
+		j.wantDocumentedKinds(t)
 	})
+}
+
+// wantDocumentedKinds checks that there was an event of every kind in docs/audit.md, but the one that the audit log writes itself.
+func (j *journal) wantDocumentedKinds(t *testing.T) {
+	page, err := os.ReadFile("../docs/audit.md")
+	_, table, found := strings.Cut(string(page), "| `event.kind` | meaning |\n|---|---|\n")
+	if !found {
+		t.Errorf("docs/audit.md has no table of kinds: %v", err)
+	}
+	table, _, _ = strings.Cut(table, "\n\n")
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for row := range strings.Lines(table) {
+		kind := strings.Split(row, "`")[1]
+		if kind != audit.Lost && !slices.ContainsFunc(j.events, func(e audit.Event) bool { return e.Kind == kind }) {
+			t.Errorf("docs/audit.md has the kind %s, and no such event was recorded", kind)
+		}
+	}
 }
 
 // TestS26_ExpiryGoesOnUnrecorded: expiry does not wait for an audit log whose only device fails.
