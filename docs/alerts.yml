@@ -1,5 +1,5 @@
-# Alert rules for Prometheus. The tests check that every series named here is one that a node exports, and that each
-# rule fires when it should and only then: cmd/leasehold/testdata/alerts_test.yml, for "promtool test rules".
+# Alert rules for Prometheus. The tests cause every series named here to occur on a node (cmd/leasehold/alertseries_test.go), and
+# check that each rule fires when it should and only then: cmd/leasehold/testdata/alerts_test.yml, for "promtool test rules".
 groups:
   - name: leasehold
     rules:
@@ -106,7 +106,7 @@ groups:
           summary: The disk of {{ $labels.instance }} is full
           description: It takes no writes until there is space; nothing else is needed for it to recover.
       - alert: LeaseholdDiskSlow
-        expr: vault_raft_boltdb_storeLogs{quantile="0.99"} > 500
+        expr: vault_raft_leader_dispatchLog{quantile="0.99"} > 500 or vault_raft_rpc_appendEntries_storeLogs{quantile="0.99"} > 500 or vault_raft_boltdb_storeLogs{quantile="0.99"} > 500
         for: 5m
         labels: {severity: warning}
         annotations:

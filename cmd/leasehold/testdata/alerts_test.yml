@@ -368,6 +368,23 @@ tests:
             exp_annotations:
               summary: "The disk of n1 takes 800 ms for a write"
               description: "Every change waits for the disks of a majority."
+  - name: "DiskSlow: appends to the journal are slow, and the database is not written"
+    interval: 1m
+    input_series:
+      - {series: 'vault_raft_leader_dispatchLog{job="leasehold", instance="n1", quantile="0.99"}', values: "800x20"}
+      - {series: 'vault_raft_rpc_appendEntries_storeLogs{job="leasehold", instance="n2", quantile="0.99"}', values: "700x20"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: LeaseholdDiskSlow
+        exp_alerts:
+          - exp_labels: {instance: "n1", job: "leasehold", quantile: "0.99", severity: "warning"}
+            exp_annotations:
+              summary: "The disk of n1 takes 800 ms for a write"
+              description: "Every change waits for the disks of a majority."
+          - exp_labels: {instance: "n2", job: "leasehold", quantile: "0.99", severity: "warning"}
+            exp_annotations:
+              summary: "The disk of n2 takes 700 ms for a write"
+              description: "Every change waits for the disks of a majority."
   - name: "DiskSlow: writes take 20 ms"
     interval: 1m
     input_series:
