@@ -1,0 +1,276 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cert"
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/lessor/core"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/test/harness"
+)
+
+// watchedServer is a server in a process of its own, whose series are watched.
+type watchedServer struct {
+	t      *testing.T
+	client *http.Client
+	url    string
+}
+
+func watchServer(t *testing.T, w *seriesWatch, client *http.Client, args ...string) watchedServer {
+	t.Helper()
+	s := watchedServer{t, client, startServer(t, append(args, "-listener-telemetry-unauthenticated-metrics-access")...).awaitURL()}
+	clustertest.Wait(t, "the server to be initialized", func() bool {
+		status, _ := s.try("GET", "auth/token/lookup-self", "")
+		return status == http.StatusOK
+	})
+	w.scrape = func() string { return s.must("GET", "sys/metrics?format=prometheus", "") }
+	return s
+}
+
+// try returns the status 0 if there is no answer.
+func (s watchedServer) try(method, path, body string) (status int, text string) {
+	req, err := http.NewRequest(method, s.url+"/v1/"+path, strings.NewReader(body))
+	if err != nil {
+		return 0, err.Error()
+	}
+	req.Header.Set("X-Vault-Token", "root-of-s1")
+	resp, err := s.client.Do(req)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return 0, err.Error()
+	}
+	return resp.StatusCode, string(answer)
+}
+
+func (s watchedServer) must(method, path, body string) string {
+	s.t.Helper()
+	status, text := s.try(method, path, body)
+	if status/100 != 2 {
+		s.t.Fatalf("%s %s: got %d %s", method, path, status, text)
+	}
+	return text
+}
+
+func failingTarget(t *testing.T, w *seriesWatch) {
+	const mount = `mount="hooks/"`
+	var failure atomic.Int32
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if status := failure.Load(); status != 0 {
+			w.WriteHeader(int(status))
+		}
+		_, _ = io.WriteString(w, `{"data":{}}`) // the caller may have left
+	}))
+	t.Cleanup(target.Close)
+	p := newPKI(t)
+	p.issue("n1", cert.Request{Node: "n1"})
+	s := watchServer(t, w, p.client(""), p.secured()...)
+	w.await("leasehold_is_leader", equal(1))
+	w.await("vault_raft_state_candidate", above(0))
+	for _, which := range []string{`certificate="listener"`, `certificate="cluster_tls"`} {
+		w.await("leasehold_certificate_expiration_timestamp_seconds", func(end float64) bool {
+			return (time.Until(time.Unix(int64(end), 0)) - day).Abs() < time.Hour
+		}, which)
+	}
+
+	s.must("POST", "sys/mounts/hooks", `{"type":"webhook"}`)
+	s.must("POST", "hooks/config", `{"allowed_hosts":["127.0.0.1"]}`)
+	s.must("POST", "hooks/roles/ci", fmt.Sprintf(`{"issue_url":%q,"revoke_url":%[1]q,"secret":"correct horse battery staple"}`, target.URL))
+	s.must("POST", "hooks/creds/ci", `{"ttl":"1s"}`)
+	w.await("leasehold_expiry_ended_seconds_bucket", above(0))
+	w.await("leasehold_expiry_destroyed_seconds_bucket", above(0), mount)
+	w.await("leasehold_http_request_duration_seconds_count", above(0))
+	s.must("POST", "sys/mounts/hooks/freeze", `{"reason":"backup"}`)
+	w.await("leasehold_mount_frozen", equal(1), mount)
+	s.must("POST", "sys/mounts/hooks/thaw", "")
+
+	s.must("POST", "hooks/creds/ci", `{"ttl":"1h"}`)
+	failure.Store(http.StatusForbidden)
+	s.must("PUT", "sys/leases/revoke-prefix/hooks", `{"sync":false}`)
+	w.await(`leasehold_revocations_total{result="failed"}`, above(0), mount)
+	w.await("vault_expire_num_irrevocable_leases", equal(1))
+
+	failure.Store(http.StatusServiceUnavailable)
+	for range 8 { // each failed issue is rolled back, which fails too
+		s.try("POST", "hooks/creds/ci", "")
+	}
+	w.await(`leasehold_http_request_duration_seconds_count{code=~"5..", route!="sys/health"}`, above(0))
+	w.await("leasehold_backend_up", equal(0), mount)
+}
+
+func snapshotsAndRestore(t *testing.T, w *seriesWatch) {
+	args, dir := single(t, key(1))
+	archives := filepath.Join(dir, "archives")
+	s := watchServer(t, w, http.DefaultClient, append(args, "-storage-snapshot-dir="+archives, "-storage-snapshot-every=1s")...)
+	w.await(`leasehold_scheduled_snapshots_total{result="ok"}`, above(0))
+	if err := os.Rename(archives, archives+".moved"); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(archives, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.await(`leasehold_scheduled_snapshots_total{result="error"}`, above(0))
+
+	s.must("POST", "sys/mounts/locks", `{"type":"lease"}`)
+	s.must("POST", "sys/storage/raft/snapshot", s.must("GET", "sys/storage/raft/snapshot", ""))
+	w.await("leasehold_restore_held", equal(1))
+	s.must("POST", "locks/a", `{"ttl":"1s"}`) // the hold keeps the leader from ending it
+	w.await("leasehold_mount_overdue", equal(1), `mount="locks/"`)
+}
+
+func fullDisk(t *testing.T, w *seriesWatch) {
+	args, dir := single(t, key(1))
+	data := filepath.Join(dir, "data")
+	harness.SmallDisk(t, data, "24m")
+	s := watchServer(t, w, http.DefaultClient, args...)
+	s.must("POST", "sys/mounts/kv", `{"type":"kv"}`)
+	value, scrape := `{"k":"`+strings.Repeat("x", 200<<10)+`"}`, w.scrape
+	w.scrape = func() string {
+		for range 5 {
+			s.try("POST", "kv/a", value) // fails in the end
+		}
+		return scrape()
+	}
+	w.await(`vault_raft_boltdb_storeLogs{quantile="0.99"}`, above(0))
+	if err := os.WriteFile(filepath.Join(data, "filler"), make([]byte, 24<<20), 0o600); err == nil {
+		t.Fatal("the disk is larger than it should be")
+	}
+	w.await("leasehold_disk_full", equal(1))
+}
+
+func scrapeRegistry(reg *telemetry.Registry) string {
+	answer := httptest.NewRecorder()
+	reg.Prometheus().ServeHTTP(answer, httptest.NewRequest("GET", "/", nil))
+	return answer.Body.String()
+}
+
+// watchCluster starts three nodes in this process, and watches the series of the one that leads.
+func watchCluster(t *testing.T, w *seriesWatch, configure func(cfg *cluster.Config)) *clustertest.Cluster {
+	registries := map[string]*telemetry.Registry{}
+	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+		cfg.Metrics = telemetry.New("")
+		cfg.Metrics.AddLibraries()
+		registries[cfg.NodeID] = cfg.Metrics
+		configure(cfg)
+	}})
+	w.scrape = func() string { return scrapeRegistry(registries[c.WaitLeader().ID()]) }
+	return c
+}
+
+// writeToCluster has an entry written, whoever leads.
+func writeToCluster(t *testing.T, c *clustertest.Cluster) {
+	c.Wait("a write", func() bool {
+		_, err := c.WaitLeader().Propose(t.Context(), &command.PutPolicy{Name: "p", Text: "x"})
+		return err == nil
+	})
+}
+
+// slowLog is a log whose appends take longer by delay, in nanoseconds.
+type slowLog struct {
+	raft.LogStore
+	delay *atomic.Int64
+}
+
+func (l slowLog) StoreLogs(entries []*raft.Log) error {
+	time.Sleep(time.Duration(l.delay.Load()))
+	return l.LogStore.StoreLogs(entries)
+}
+
+func slowDiskAndLostMember(t *testing.T, w *seriesWatch) {
+	var delay atomic.Int64
+	c := watchCluster(t, w, func(cfg *cluster.Config) {
+		cfg.WrapLogStore = func(log raft.LogStore) raft.LogStore { return slowLog{log, &delay} }
+	})
+	w.await("vault_raft_peers", equal(3))
+	w.await("leasehold_failure_tolerance", equal(1))
+	scrape := w.scrape
+	w.scrape = func() string {
+		writeToCluster(t, c)
+		return scrape()
+	}
+	delay.Store(int64(550 * time.Millisecond))
+	w.await(`vault_raft_leader_dispatchLog{quantile="0.99"}`, above(500))
+	w.await(`vault_raft_rpc_appendEntries_storeLogs{quantile="0.99"}`, above(500))
+	delay.Store(0)
+
+	lost := "n1"
+	if c.WaitLeader().ID() == lost {
+		lost = "n2"
+	}
+	c.Stop(lost)
+	w.await("leasehold_peer_lag_entries", above(5), `peer="`+lost+`"`)
+	w.await("leasehold_failure_tolerance", equal(0))
+}
+
+func differingState(t *testing.T, w *seriesWatch) {
+	stray, err := fsm.EncodeCommand(&command.PutPolicy{Name: "never in the log"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := watchCluster(t, w, func(cfg *cluster.Config) {
+		cfg.CompareInterval = 200 * time.Millisecond
+		if cfg.NodeID != "n3" {
+			return
+		}
+		cfg.CompareInterval = time.Hour // as the leader it would stop itself, and the others would not know why
+		if _, err := cfg.State.Apply(0, fsm.EncodeEntry(1, [][]byte{stray})); err != nil {
+			t.Fatal(err)
+		}
+	})
+	scrape := w.scrape
+	w.scrape = func() string {
+		if leader := c.WaitLeader(); leader.ID() == "n3" {
+			_ = leader.StepDown(t.Context()) // it is tried again
+		}
+		return scrape()
+	}
+	w.await("leasehold_peer_state_differs", equal(1), `peer="n3"`)
+}
+
+func longOutage(t *testing.T, w *seriesWatch) {
+	var outage atomic.Int64
+	c := watchCluster(t, w, func(cfg *cluster.Config) {
+		cfg.Wall = func() time.Time { return time.Now().Round(0).Add(time.Duration(outage.Load())) }
+	})
+	writeToCluster(t, c)
+	c.WaitApplied()
+	for _, id := range []string{"n1", "n2", "n3"} {
+		c.Stop(id)
+	}
+	outage.Store(int64(3 * day))
+	c.Restart("n1")
+	c.Restart("n2")
+	w.await("leasehold_log_time_offset_seconds", offBy(day.Seconds()))
+	w.await("leasehold_log_time_unconfirmed_seconds", above(day.Seconds()))
+}
+
+// malformedEntry hands the bytes to the state itself, since no node would write them.
+func malformedEntry(t *testing.T, w *seriesWatch) {
+	world, reg := lessortest.New(t), telemetry.New("")
+	core.New(core.Config{State: world.State, Proposer: world.Proposer, Now: world.Clock.Now, Wall: world.Clock.Wall,
+		Backends: world.Backends, SealKey: world.SealKey, Metrics: reg})
+	w.scrape = func() string { return scrapeRegistry(reg) }
+	if _, err := world.State.Apply(world.State.Applied()+1, []byte{1}); err != nil {
+		t.Fatal(err)
+	}
+	w.await("leasehold_malformed_commands", equal(1))
+}
