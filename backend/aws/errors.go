@@ -148,11 +148,21 @@ func codeOf(err error) string {
 	return ""
 }
 
+// detailOf returns AWS's message about a call, "" if there is none.
+func detailOf(err error) string {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return f.detail
+	}
+	return ""
+}
+
 // denied reports whether AWS said that the call was not carried out.
 func denied(err error) bool {
 	var f *failure
 	return errors.As(err, &f) && f.denied
 }
+
+func accessDenied(err error) bool { return strings.HasPrefix(codeOf(err), "AccessDenied") }
 
 func absent(err error) bool { return codeOf(err) == codeAbsent }
 
@@ -185,7 +195,7 @@ func callerError(err error) error {
 		e.Message += ": the user has two access keys already: delete the one that is not in use"
 	case slices.Contains(keyCodes, f.code):
 		e.Message += ": it does not know the access key of config/root"
-	case strings.HasPrefix(f.code, "AccessDenied"):
+	case accessDenied(f):
 		e.Message += ": the credentials of config/root may not do this"
 	}
 	return e

@@ -225,3 +225,34 @@ func TestNoConnection(t *testing.T) {
 		t.Errorf("after the deadline: %v", fmt.Sprint(err))
 	}
 }
+
+// Under a policy for one path, IAM denies every call about a user that it does not know.
+func TestADeniedUserIsLookedForInTheList(t *testing.T) {
+	m := newMount(t)
+	m.server.Restrict("/leased/")
+	m.server.PageSize(1)
+	m.server.Lag(awstest.Lags{Users: 100 * time.Millisecond})
+	l, _ := m.issue("creds/full", nil)
+	m.server.Lag(awstest.Lags{})
+	never := m.prepare("creds/full", nil)
+	wantError := func(what string, l *testLease, text string) {
+		t.Helper()
+		if err := m.destroy(t.Context(), m.engine, l); err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("%s: got %v, want an error with %q", what, err, text)
+		}
+	}
+	wantError("a user who may still appear", never, "knows no user")
+	m.clock.pass(time.Hour)
+	m.end(never)
+
+	m.server.Restrict("/elsewhere/")
+	wantError("a user who exists, on the last page", l, "AccessDenied")
+	m.server.Restrict("/leased/")
+	m.end(l)
+	for kind, text := range map[awstest.Kind]string{awstest.Deny: "iam:ListUsers is needed", awstest.Garbage: "iam:ListUsers"} {
+		m.server.Plant(awstest.Fault{Kind: kind, Action: "ListUsers"})
+		wantError("without a list", l, text)
+		m.server.Heal()
+	}
+	m.end(l)
+}

@@ -183,11 +183,12 @@ var errNoKey = &failure{action: "iam:CreateAccessKey", reason: "AWS's answer to 
 	text: "AWS's answer to iam:CreateAccessKey holds no key"}
 
 // untilFound repeats a step as long as it does not find the user, which IAM has created but not yet replicated. It does not wait
-// for a missing policy or group.
+// for a missing policy or group. Under a policy for one path, IAM denies the call instead, and names the user without a path.
 func (u *user) untilFound(ctx context.Context, step func() error) error {
 	for try := 1; ; try++ {
 		err := step()
-		if !absent(err) || !strings.Contains(err.Error(), u.name) || try >= settleTries || !pause(ctx, u.b.pace.user) {
+		unknown := absent(err) && strings.Contains(err.Error(), u.name) || accessDenied(err) && strings.Contains(detailOf(err), "user "+u.name)
+		if !unknown || try >= settleTries || !pause(ctx, u.b.pace.user) {
 			return err
 		}
 	}

@@ -4,32 +4,19 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	awssdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/iam/types"
-	"github.com/aws/aws-sdk-go-v2/service/sts"
-
-	"github.com/leasehold/leasehold/backend"
 )
 
-const (
-	// settleTime is how long after the request the answer "no such user" is not accepted: the user may exist or still be created
-	// without IAM having replicated it.
-	settleTime = 5 * time.Minute
-	// absentPause is the first pause before another attempt with a user that may still appear; it doubles each time.
-	absentPause = 10 * time.Second
-	// deleteRounds is how often one attempt empties and deletes the user: calls of an abandoned creation may add something in
-	// between.
-	deleteRounds = 3
-)
+// deleteRounds is how often one attempt empties and deletes the user: calls of an abandoned creation may add something in between.
+const deleteRounds = 3
 
-// endUser removes everything from the user and deletes it. IAM's lists may lag behind, so it removes both what they contain and
-// what the lease has stored. DeleteUser decides: it refuses while something is left, and only its answer proves that there is no
+// delete removes everything from the user and deletes it. IAM's lists may lag behind, so it removes both what they contain and
+// what the lease has stored. DeleteUser decides: it refuses while something is left, and only its answer says that there is no
 // such user.
-func (s *session) endUser(ctx context.Context, d *backend.Destruction, k *leaseData) error {
-	u := &user{s, d.ExternalName}
+func (u *user) delete(ctx context.Context, k *leaseData) error {
 	var err, denied error
 	for round := range deleteRounds {
 		if err = u.empty(ctx, k); err != nil {
@@ -40,13 +27,8 @@ func (s *session) endUser(ctx context.Context, d *backend.Destruction, k *leaseD
 				return err
 			}
 		}
-		_, err = callIAM(ctx, s, "DeleteUser", (*iam.Client).DeleteUser, &iam.DeleteUserInput{UserName: &u.name})
-		switch {
-		case err == nil:
-			return nil
-		case absent(err):
-			return u.provenAbsent(ctx, d, k)
-		case codeOf(err) != codeConflict:
+		_, err = callIAM(ctx, u.session, "DeleteUser", (*iam.Client).DeleteUser, &iam.DeleteUserInput{UserName: &u.name})
+		if codeOf(err) != codeConflict {
 			return err
 		}
 	}
@@ -54,29 +36,6 @@ func (s *session) endUser(ctx context.Context, d *backend.Destruction, k *leaseD
 		return denied
 	}
 	return err
-}
-
-// provenAbsent returns nil if the answer "no such user" is reliable.
-func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leaseData) error {
-	age := u.b.now().Sub(k.Planned)
-	if age < settleTime {
-		wait := absentPause << min(max(d.Attempt-1, 0), 5)
-		return backend.RetryAfter(
-			fmt.Errorf("IAM knows no user %s, which was asked for %v ago: that is believed after %v", u.name, age.Round(time.Second), settleTime),
-			min(wait, max(settleTime-age, time.Second), settleTime))
-	}
-	if k.Account == "" {
-		return nil
-	}
-	identity, err := callSTS(ctx, u.session, "GetCallerIdentity", (*sts.Client).GetCallerIdentity, &sts.GetCallerIdentityInput{})
-	if err != nil {
-		return err
-	}
-	if account := awssdk.ToString(identity.Account); account != k.Account {
-		return fmt.Errorf("user %s was made in account %s, and config/root has the key of account %s: write the key of the former",
-			u.name, k.Account, backend.Scrub(account, nil))
-	}
-	return nil
 }
 
 // empty removes what a role gives the user. The keys come first: from then on nobody can use it.

@@ -2,7 +2,6 @@ package aws
 
 import (
 	"context"
-	"strings"
 
 	awssdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
@@ -17,7 +16,7 @@ func (u *user) removeExtras(ctx context.Context) (denied, err error) {
 		u.deletePassword, u.deactivateDevices, u.deleteCertificates, u.deleteSSHKeys, u.deleteServiceCredentials,
 	} {
 		switch err := ignoreAbsent(step(ctx)); {
-		case strings.HasPrefix(codeOf(err), "AccessDenied"):
+		case accessDenied(err):
 			denied = err
 		case err != nil:
 			return nil, err

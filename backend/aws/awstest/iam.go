@@ -75,6 +75,8 @@ func createUser(c *call) (*element, *apiError) {
 	switch {
 	case !userName.MatchString(name) || !userPath.MatchString(path) || len(tags) > 50:
 		return nil, errorf(http.StatusBadRequest, "ValidationError", "The specified value for userName or path is invalid.")
+	case !strings.HasPrefix(path, c.userPath):
+		return nil, c.denied((&user{account: c.account.id, name: name, path: path}).arn())
 	case c.view.users[strings.ToLower(name)] != nil:
 		return nil, errorf(http.StatusConflict, "EntityAlreadyExists", "User with name %s already exists.", name)
 	}

@@ -49,6 +49,7 @@ type Server struct {
 	lags     Lags
 	skew     time.Duration
 	pageSize int
+	userPath string // of the users that the operator may manage; "": all
 	faults   []*planted
 	words    string
 	healed   chan struct{}
@@ -116,6 +117,14 @@ func (s *Server) PageSize(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pageSize = n
+}
+
+// Restrict lets the operator manage only itself and the users below a path, as a policy for "user/leased/*" does. A user that does
+// not exist has no path, so calls about it are denied.
+func (s *Server) Restrict(userPath string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.userPath = userPath
 }
 
 // Hook sets a function that is called before each call with its action, such as "CreateUser". Nil: none.

@@ -194,10 +194,21 @@ func (c *call) find() (*user, *apiError) {
 		name = c.caller.user
 	}
 	u := c.view.users[strings.ToLower(name)]
-	if u == nil || u.name != Operator && c.now.Sub(u.created) < c.lags.Users {
+	switch unknown := u == nil || u.name != Operator && c.now.Sub(u.created) < c.lags.Users; {
+	case unknown && c.userPath != "":
+		return nil, c.denied("user " + name)
+	case unknown:
 		return nil, errorf(http.StatusNotFound, "NoSuchEntity", "The user with name %s cannot be found.", name)
+	case u.name != Operator && !strings.HasPrefix(u.path, c.userPath):
+		return nil, c.denied(u.arn())
 	}
 	return u, nil
+}
+
+// denied returns the error for a resource that the caller's policy does not cover.
+func (c *call) denied(resource string) *apiError {
+	return errorf(http.StatusForbidden, "AccessDenied", "User: %s is not authorized to perform: iam:%s on resource: %s",
+		c.caller.arn, c.action, resource)
 }
 
 // edit replaces the user that a call names by a copy, and returns the copy.

@@ -1,0 +1,89 @@
+package aws
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/iam"
+	"github.com/aws/aws-sdk-go-v2/service/iam/types"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"github.com/leasehold/leasehold/backend"
+)
+
+const (
+	// settleTime is how long after the request the answer "no such user" is not accepted: the user may exist or still be created
+	// without IAM having replicated it.
+	settleTime = 5 * time.Minute
+	// absentPause is the first pause before another attempt with a user that may still appear; it doubles each time.
+	absentPause = 10 * time.Second
+)
+
+// endUser deletes the user, or makes sure that there is none.
+func (s *session) endUser(ctx context.Context, d *backend.Destruction, k *leaseData) error {
+	u := &user{s, d.ExternalName}
+	err := u.delete(ctx, k)
+	if accessDenied(err) {
+		// A user that does not exist has no path. So a policy that allows only the users of one path denies all calls about it.
+		switch listed, listErr := u.listed(ctx); {
+		case accessDenied(listErr):
+			return fmt.Errorf("iam:ListUsers is needed to tell whether the user exists: %w", err)
+		case listErr != nil:
+			return listErr
+		case listed:
+			return err
+		}
+	} else if !absent(err) {
+		return err
+	}
+	return u.provenAbsent(ctx, d, k)
+}
+
+// listed reports whether the account has the user. It looks at all paths: a user that was moved to another one still has its keys.
+func (u *user) listed(ctx context.Context) (found bool, err error) {
+	_, err = allPages(func(marker *string) ([]types.User, *string, error) {
+		out, err := callIAM(ctx, u.session, "ListUsers", (*iam.Client).ListUsers,
+			&iam.ListUsersInput{MaxItems: awssdk.Int32(inventoryPage), Marker: marker})
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, other := range out.Users {
+			if found = strings.EqualFold(awssdk.ToString(other.UserName), u.name); found {
+				return nil, nil, nil
+			}
+		}
+		marker = next(out.IsTruncated, out.Marker)
+		if out.IsTruncated && marker == nil {
+			return nil, nil, errors.New("AWS's answer to iam:ListUsers is incomplete and has no marker for the rest")
+		}
+		return nil, marker, nil
+	})
+	return found, err
+}
+
+// provenAbsent returns nil if the answer "no such user" is reliable.
+func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leaseData) error {
+	age := u.b.now().Sub(k.Planned)
+	if age < settleTime {
+		wait := absentPause << min(max(d.Attempt-1, 0), 5)
+		return backend.RetryAfter(
+			fmt.Errorf("IAM knows no user %s, which was asked for %v ago: that is believed after %v", u.name, age.Round(time.Second), settleTime),
+			min(wait, max(settleTime-age, time.Second), settleTime))
+	}
+	if k.Account == "" {
+		return nil
+	}
+	identity, err := callSTS(ctx, u.session, "GetCallerIdentity", (*sts.Client).GetCallerIdentity, &sts.GetCallerIdentityInput{})
+	if err != nil {
+		return err
+	}
+	if account := awssdk.ToString(identity.Account); account != k.Account {
+		return fmt.Errorf("user %s was made in account %s, and config/root has the key of account %s: write the key of the former",
+			u.name, k.Account, backend.Scrub(account, nil))
+	}
+	return nil
+}
