@@ -172,7 +172,7 @@ func TestACustomRoleID(t *testing.T) {
 	first := r.role("ci", nil)
 	id, _ := r.secret("ci", nil)
 	r.must(write, "role/ci/role-id", params{"role_id": " host-7 ", "token_ttl": 5})
-	r.shows("role/ci/role-id", params{"role_id": "host-7"})
+	r.shows("role/ci/role-id", params{"role_id": " host-7 "})
 	if got := r.must(read, "role/ci", nil)["token_ttl"]; got != int64(0) {
 		t.Errorf("role-id changed token_ttl to %v", got)
 	}

@@ -1,6 +1,7 @@
 package approle
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -25,6 +26,7 @@ func roleKey(name string) string { return rolePrefix + name }
 type role struct {
 	Generation      string             `json:"generation"` // unique among all roles, deleted ones included
 	RoleID          string             `json:"role_id"`
+	WrittenID       string             `json:"written_id,omitempty"`            // RoleID as it was sent, if that differs
 	BindSecretID    bool               `json:"bind_secret_id"`                  // whether a login needs a secret_id
 	BoundCIDRs      []string           `json:"secret_id_bound_cidrs,omitempty"` // from which logins are allowed; empty: all
 	SecretIDNumUses int                `json:"secret_id_num_uses,omitempty"`    // of a new secret_id; 0: unlimited
@@ -71,7 +73,7 @@ func (r *role) read(in *field.Reader) {
 		r.SecretIDTTL = in.Duration("secret_id_ttl")
 	}
 	if in.Has("role_id") {
-		r.RoleID = readID(in, "role_id")
+		r.RoleID, r.WrittenID = readID(in, "role_id"), in.AsWritten("role_id")
 	}
 	if in.Bool("local_secret_ids", false) {
 		in.Failf("local_secret_ids: every node has every secret_id here, none can be kept to a part of them: leave it out or send false")
@@ -143,7 +145,7 @@ func readRoleID(_ context.Context, r *request) (*backend.Response, error) {
 	if ro == nil || err != nil {
 		return nil, err
 	}
-	return &backend.Response{Data: map[string]any{"role_id": ro.RoleID}}, nil
+	return &backend.Response{Data: map[string]any{"role_id": cmp.Or(ro.WrittenID, ro.RoleID)}}, nil
 }
 
 // writeRole creates a role, or changes the fields that were sent if it exists.

@@ -41,7 +41,7 @@ func TestARoleIsMergedAndShown(t *testing.T) {
 		"bind_secret_id": true, "secret_id_bound_cidrs": []string{"10.1.2.3/8", "127.0.0.1/32"}, "secret_id_num_uses": 40,
 		"secret_id_ttl": int64(600), "local_secret_ids": false, "token_ttl": int64(1200), "token_max_ttl": int64(1800),
 		"token_explicit_max_ttl": int64(0), "token_period": int64(0), "token_num_uses": 0,
-		"token_policies": []string{"dev", "ops"}, "token_no_default_policy": false, "token_bound_cidrs": []string{}, "token_type": "default",
+		"token_policies": []string{"Dev", "ops"}, "token_no_default_policy": false, "token_bound_cidrs": []string{}, "token_type": "default",
 	}
 	r.shows("role/ci", full)
 	r.must(write, "role/ci", params{"policies": "old", "period": 60})
@@ -155,7 +155,7 @@ func TestProperties(t *testing.T) {
 		want  params
 		after params // the field after its deletion
 	}{
-		{"policies", params{"token_policies": "b,a"}, params{"token_policies": []string{"a", "b"}, "policies": []string{"a", "b"}},
+		{"policies", params{"token_policies": "b,a"}, params{"token_policies": []string{"b", "a"}, "policies": []string{"b", "a"}},
 			params{"token_policies": []string{}, "policies": []string{}}},
 		{"policies", params{"policies": []any{"c"}}, params{"token_policies": []string{"c"}, "policies": []string{"c"}},
 			params{"token_policies": []string{}, "policies": []string{}}},

@@ -163,7 +163,7 @@ func TestRoles(t *testing.T) {
 	// white space.
 	m.write("roles/full", map[string]any{"policy_document": "{\n \"Statement\": [ ] }", "iam_groups": "", "user_path": ""})
 	got := m.read("roles/full")
-	if got["policy_document"] != `{"Statement":[]}` || len(got["iam_groups"].([]string)) != 0 || got["user_path"] != "/" ||
+	if got["policy_document"] != `{"Statement":[]}` || len(got["iam_groups"].([]string)) != 0 || got["user_path"] != "" ||
 		!slices.Equal(got["policy_arns"].([]string), []string{readOnly, billing}) {
 		t.Errorf("after a change: %v", got)
 	}

@@ -69,7 +69,7 @@ func readRole(_ context.Context, req *backend.Request, name string) (*backend.Re
 		"credential_type": strings.Join(r.Types, ","), "policy_arns": notNil(r.PolicyARNs), "role_arns": notNil(r.RoleARNs),
 		"policy_document": r.PolicyDocument, "iam_groups": notNil(r.Groups), "iam_tags": notNilMap(r.Tags),
 		"default_sts_ttl": int64(r.DefaultTTL / time.Second), "max_sts_ttl": int64(r.MaxTTL / time.Second),
-		"user_path": r.userPath(), "permissions_boundary_arn": r.Boundary, "external_id": r.ExternalID,
+		"user_path": r.UserPath, "permissions_boundary_arn": r.Boundary, "external_id": r.ExternalID,
 		"session_tags": notNilMap(r.SessionTags), "mfa_serial_number": r.MFASerial,
 	}}, nil
 }

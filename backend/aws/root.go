@@ -29,13 +29,14 @@ const rootKey = "config/root"
 // root has the credentials with which a mount manages its account, and the endpoints of AWS.
 type root struct {
 	// AccessKey and SecretKey are empty if the node's default credentials are used.
-	AccessKey    string `json:"access_key,omitempty"`
-	SecretKey    string `json:"secret_key,omitempty"`
-	Region       string `json:"region,omitempty"` // "": DefaultRegion
-	IAMEndpoint  string `json:"iam_endpoint,omitempty"`
-	STSEndpoint  string `json:"sts_endpoint,omitempty"`
-	MaxRetries   int    `json:"max_retries"`
-	NameTemplate string `json:"name_template,omitempty"`
+	AccessKey    string        `json:"access_key,omitempty"`
+	SecretKey    string        `json:"secret_key,omitempty"`
+	Region       string        `json:"region,omitempty"` // "": DefaultRegion
+	IAMEndpoint  string        `json:"iam_endpoint,omitempty"`
+	STSEndpoint  string        `json:"sts_endpoint,omitempty"`
+	MaxRetries   int           `json:"max_retries"`
+	NameTemplate string        `json:"name_template,omitempty"`
+	Written      field.Written `json:"written,omitempty"`
 	// Rotation is the state of an unfinished rotation (see rotate.go). Nil: none.
 	Rotation *rotation `json:"rotation,omitempty"`
 	// KeySince is when a rotation last replaced the key; zero: never.
@@ -78,10 +79,10 @@ func readRoot(_ context.Context, req *backend.Request, _ string) (*backend.Respo
 	if err != nil {
 		return nil, err
 	}
-	return &backend.Response{Data: map[string]any{
+	return &backend.Response{Data: r.Written.Show(map[string]any{
 		"access_key": r.AccessKey, "region": r.Region, "iam_endpoint": r.IAMEndpoint, "sts_endpoint": r.STSEndpoint,
 		"max_retries": r.MaxRetries, "username_template": r.NameTemplate,
-	}}, nil
+	})}, nil
 }
 
 // writeRoot changes only the fields that were sent. The empty value clears a field.
@@ -144,6 +145,7 @@ func (r *root) read(in *field.Reader) (warnings []string) {
 			*text = in.String(name)
 		}
 	}
+	r.Written = r.Written.Update(in)
 	if in.Has("max_retries") {
 		r.MaxRetries = in.Int("max_retries", sdkRetries)
 	}

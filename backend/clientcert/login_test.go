@@ -240,7 +240,7 @@ func TestRefusedRoles(t *testing.T) {
 	}
 	// Terraform sends these fields even if OCSP is not configured.
 	r.Must(backend.Write, "certs/x", params{"certificate": ca.pem(), "token_ttl": 60, "ocsp_enabled": false, "ocsp_fail_open": false, "ocsp_ca_certificates": "", "ocsp_servers_override": []any{}})
-	if got := r.Must(backend.Read, "certs/x", nil).Data; got["display_name"] != "x" || got["ocsp_enabled"] != false || got["certificate"] != strings.TrimSpace(ca.pem()) {
+	if got := r.Must(backend.Read, "certs/x", nil).Data; got["display_name"] != "x" || got["ocsp_enabled"] != false || got["certificate"] != ca.pem() {
 		t.Errorf("got %v", got)
 	}
 	if got := r.Must(backend.List, "certs", nil).Data["keys"]; !reflect.DeepEqual(got, []string{"x"}) {

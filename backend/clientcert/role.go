@@ -32,6 +32,7 @@ type role struct {
 	Allowed     map[string][]string `json:"allowed,omitempty"` // patterns, by the names in rules
 	Extensions  []string            `json:"required_extensions,omitempty"`
 	Metadata    []string            `json:"allowed_metadata_extensions,omitempty"` // OIDs
+	Written     field.Written       `json:"written,omitempty"`
 	tokenparams.Params
 }
 
@@ -80,6 +81,7 @@ func (r *role) Read(in *field.Reader) {
 	if in.Has("allowed_metadata_extensions") {
 		r.Metadata = readList(in, "allowed_metadata_extensions", func(text string) error { _, err := parseOID(text); return err })
 	}
+	r.Written = r.Written.Update(in)
 	r.Params.Read(in)
 	r.check(in)
 }
@@ -201,7 +203,7 @@ func (r *role) Data(name string) map[string]any {
 	for name := range rules {
 		data[name] = list(r.Allowed[name])
 	}
-	return data
+	return r.Written.Show(data)
 }
 
 // Warnings returns warnings about settings that are valid but rarely intended.

@@ -115,7 +115,7 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 	resp, err := m.do(backend.Read, "config/main", nil)
 	must(t, err)
 	want := map[string]any{
-		"plugin_name": "postgresql-database-plugin", "plugin_version": "", "allowed_roles": []string{"a", "b"}, "password_policy": "",
+		"plugin_name": "postgresql-database-plugin", "plugin_version": "", "allowed_roles": []string{"a", "b"}, "password_policy": "", "verify_connection": true,
 		"root_credentials_rotate_statements": []string{`ALTER ROLE "{{username}}" PASSWORD '{{password}}'`},
 		"connection_details": map[string]any{
 			"connection_url": m.srv.URL(m.srv.Addr), "username": m.srv.User, "max_open_connections": 7,

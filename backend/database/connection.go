@@ -56,6 +56,7 @@ type connection struct {
 	Certificate string        `json:"certificate,omitempty"`
 	Key         string        `json:"key,omitempty"`
 	ServerName  string        `json:"server_name,omitempty"`
+	Sent        asSent        `json:"sent,omitzero"`
 }
 
 // missingConnection is the error for a connection that does not exist. The text is Vault's.
@@ -135,9 +136,6 @@ func readConnection(_ context.Context, req *backend.Request, name string) (*back
 	if c.SentIdle != nil {
 		details["max_idle_connections"] = *c.SentIdle // reads return the value that was written
 	}
-	if c.PlainNames {
-		details["plain_usernames"] = true
-	}
 	if c.IdleTime != 0 {
 		details["max_connection_idle_time"] = c.IdleTime.String()
 	}
@@ -149,9 +147,10 @@ func readConnection(_ context.Context, req *backend.Request, name string) (*back
 			details[name] = value
 		}
 	}
+	c.Sent.show(details)
 	return &backend.Response{Data: map[string]any{
 		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": notNil(c.AllowedRoles),
-		"connection_details": details, "password_policy": "",
+		"connection_details": details, "password_policy": "", "verify_connection": !c.Sent.Unverified,
 		"root_credentials_rotate_statements": notNil(c.Rotation),
 	}}, nil
 }
@@ -245,6 +244,7 @@ func (c *connection) read(in *field.Reader) error {
 		c.Certificate, c.Key = in.String("tls_certificate_key"), ""
 	}
 	c.splitPEM()
+	c.Sent.read(in)
 	switch method := in.String("password_authentication"); method {
 	case "":
 	case "password":

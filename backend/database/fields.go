@@ -23,6 +23,7 @@ var (
 		field.Field{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for login names."},
 		field.Field{Name: "plain_usernames", Optional: true, Kind: field.Bool, Help: "Whether login names have only a-z, 0-9 and _."},
 		field.Field{Name: "password_authentication", Optional: true, Kind: field.Text, Help: "How passwords are sent to PostgreSQL: password or scram-sha-256."},
+		field.Field{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Stored and shown, without effect: the account needs no escaping."},
 		field.Field{Name: "password_policy", Kind: field.Text, Help: "Not supported: password policies do not exist here."},
 		field.Field{Name: "root_rotation_statements", Aliases: []string{"root_credentials_rotate_statements"}, Kind: field.Texts, Help: "The statements that change the account's password."},
 		field.Field{Name: "max_open_connections", Kind: field.Int, Help: "The maximum number of open connections."},
@@ -35,10 +36,10 @@ var (
 		field.Field{Name: "tls_certificate_key", OldFormOf: []string{"tls_certificate", "private_key"}, Kind: field.Text, Help: "The client certificate and its key in one text."},
 		field.Field{Name: "tls_server_name", Optional: true, Kind: field.Text, Help: "The name in the server's certificate, if it is not the host."},
 	).WithImplied(accountInURL).Named("DatabaseConnection")
-	shownConnection = field.NewTable(append(connectionFields.Pick("plugin_name", "allowed_roles", "password_policy"),
+	shownConnection = field.NewTable(append(connectionFields.Pick("plugin_name", "allowed_roles", "password_policy", "verify_connection"),
 		field.Field{Name: "plugin_version", Kind: field.Text, Help: "Always empty."},
 		field.Field{Name: "connection_details", Kind: field.Object, Help: "How to connect to the server.", Fields: field.NewTable(connectionFields.Pick(
-			"connection_url", "username", "max_open_connections", "max_idle_connections", "max_connection_lifetime", "max_connection_idle_time",
+			"connection_url", "disable_escaping", "username", "max_open_connections", "max_idle_connections", "max_connection_lifetime", "max_connection_idle_time",
 			"username_template", "plain_usernames", "password_authentication", "tls_ca", "tls_certificate", "tls_server_name")...)},
 		field.Field{Name: "root_credentials_rotate_statements", Kind: field.Texts, Help: "The same as root_rotation_statements."},
 	)...).Named("DatabaseConnection")

@@ -65,7 +65,7 @@ type Field struct {
 	AliasesShown bool
 }
 
-// Trimmed returns a Text that is stored without white space at its ends.
+// Trimmed returns a Text that is stored without white space at its ends. Written keeps it for answers.
 func Trimmed(name, help string) Field {
 	return Field{Name: name, Kind: Text, Normal: strings.TrimSpace, Help: help}
 }

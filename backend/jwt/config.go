@@ -30,14 +30,15 @@ const configKey = "config"
 
 // config has the issuer whose tokens a mount accepts. Exactly one of the first three fields is set.
 type config struct {
-	DiscoveryURL string   `json:"oidc_discovery_url,omitempty"`
-	KeysURL      string   `json:"jwks_url,omitempty"`
-	PublicKeys   []string `json:"jwt_validation_pubkeys,omitempty"`
-	DiscoveryCA  string   `json:"oidc_discovery_ca_pem,omitempty"`
-	KeysCA       string   `json:"jwks_ca_pem,omitempty"`
-	BoundIssuer  string   `json:"bound_issuer,omitempty"`
-	Algorithms   []string `json:"jwt_supported_algs,omitempty"` // empty: all asymmetric ones
-	DefaultRole  string   `json:"default_role,omitempty"`
+	DiscoveryURL string        `json:"oidc_discovery_url,omitempty"`
+	KeysURL      string        `json:"jwks_url,omitempty"`
+	PublicKeys   []string      `json:"jwt_validation_pubkeys,omitempty"`
+	DiscoveryCA  string        `json:"oidc_discovery_ca_pem,omitempty"`
+	KeysCA       string        `json:"jwks_ca_pem,omitempty"`
+	BoundIssuer  string        `json:"bound_issuer,omitempty"`
+	Algorithms   []string      `json:"jwt_supported_algs,omitempty"` // empty: all asymmetric ones
+	DefaultRole  string        `json:"default_role,omitempty"`
+	Written      field.Written `json:"written,omitempty"`
 	browserConfig
 }
 
@@ -83,7 +84,7 @@ func readConfig(_ context.Context, req *backend.Request, _ string) (*backend.Res
 		"bound_issuer": c.BoundIssuer, "jwt_supported_algs": list(c.Algorithms), "default_role": c.DefaultRole,
 	}
 	maps.Copy(data, c.browserConfig.data())
-	return &backend.Response{Data: data}, nil
+	return &backend.Response{Data: c.Written.Show(data)}, nil
 }
 
 // writeConfig replaces the whole config, as in Vault, after it has fetched the issuer's keys.
@@ -93,7 +94,7 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 		DiscoveryURL: in.String("oidc_discovery_url"), DiscoveryCA: in.String("oidc_discovery_ca_pem"),
 		KeysURL: in.String("jwks_url"), KeysCA: in.String("jwks_ca_pem"), PublicKeys: in.Texts("jwt_validation_pubkeys"),
 		BoundIssuer: in.String("bound_issuer"), Algorithms: in.Strings("jwt_supported_algs"), DefaultRole: in.String("default_role"),
-		browserConfig: readBrowserConfig(in),
+		browserConfig: readBrowserConfig(in), Written: field.Written{}.Update(in),
 	}
 	skip := in.Bool("skip_jwks_validation", false)
 	c.check(in)

@@ -54,7 +54,7 @@ func TestConfigs(t *testing.T) {
 	}
 	r.Must(backend.Write, "config", params{"oidc_discovery_url": r.issuer.URL + "/", "default_role": "CI"}) // with an extra slash
 	want := params{"oidc_discovery_url": r.issuer.URL + "/", "oidc_discovery_ca_pem": "", "jwks_url": "", "jwks_ca_pem": "",
-		"jwt_validation_pubkeys": []string{}, "bound_issuer": "", "jwt_supported_algs": []string{}, "default_role": "ci",
+		"jwt_validation_pubkeys": []string{}, "bound_issuer": "", "jwt_supported_algs": []string{}, "default_role": "CI",
 		"oidc_client_id": "", "oidc_response_mode": "", "oidc_response_types": []string{}, "namespace_in_state": false}
 	if got := r.Must(backend.Read, "config", nil).Data; !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %v\nwant %v", got, want)

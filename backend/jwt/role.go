@@ -33,6 +33,7 @@ type role struct {
 	ExpirationLeeway time.Duration     `json:"expiration_leeway,omitempty"`
 	NotBeforeLeeway  time.Duration     `json:"not_before_leeway,omitempty"`
 	ClockSkewLeeway  time.Duration     `json:"clock_skew_leeway,omitempty"`
+	Written          field.Written     `json:"written,omitempty"`
 	browserRole
 	tokenparams.Params
 
@@ -79,6 +80,7 @@ func (r *role) Read(in *field.Reader) {
 		}
 	}
 	r.browserRole.read(in)
+	r.Written = r.Written.Update(in)
 	r.Params.Read(in)
 	r.check(in)
 }
@@ -159,5 +161,5 @@ func (r *role) Data(string) map[string]any {
 		"clock_skew_leeway": int64(r.ClockSkewLeeway / time.Second),
 	})
 	maps.Copy(data, r.browserRole.data())
-	return data
+	return r.Written.Show(data)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/backend/stored"
 )
@@ -19,13 +20,14 @@ const (
 
 // config has the address of the API server and the credentials for it.
 type config struct {
-	Host       string   `json:"kubernetes_host"`
-	CA         string   `json:"kubernetes_ca_cert,omitempty"`
-	Reviewer   string   `json:"token_reviewer_jwt,omitempty"`
-	NoLocal    bool     `json:"disable_local_ca_jwt,omitempty"`
-	PublicKeys []string `json:"pem_keys,omitempty"`
-	Issuer     string   `json:"issuer,omitempty"`
-	CheckIss   bool     `json:"iss_validation,omitempty"`
+	Host       string        `json:"kubernetes_host"`
+	CA         string        `json:"kubernetes_ca_cert,omitempty"`
+	Reviewer   string        `json:"token_reviewer_jwt,omitempty"`
+	NoLocal    bool          `json:"disable_local_ca_jwt,omitempty"`
+	PublicKeys []string      `json:"pem_keys,omitempty"`
+	Issuer     string        `json:"issuer,omitempty"`
+	CheckIss   bool          `json:"iss_validation,omitempty"`
+	Written    field.Written `json:"written,omitempty"`
 }
 
 // loadConfig returns nil if no config was written.
@@ -39,19 +41,19 @@ func readConfig(_ context.Context, req *backend.Request, _ string) (*backend.Res
 	if c == nil || err != nil {
 		return nil, err
 	}
-	return &backend.Response{Data: map[string]any{
+	return &backend.Response{Data: c.Written.Show(map[string]any{
 		"kubernetes_host": c.Host, "kubernetes_ca_cert": c.CA, "token_reviewer_jwt_set": c.Reviewer != "", "disable_local_ca_jwt": c.NoLocal,
 		"pem_keys": append([]string{}, c.PublicKeys...), "issuer": c.Issuer, "disable_iss_validation": !c.CheckIss,
-	}}, nil
+	})}, nil
 }
 
 // writeConfig replaces the whole config, as in Vault: the reviewer's token is removed if it is not sent again.
 func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
 	in := configFields.Read(req.Params)
 	c := &config{
-		Host: strings.TrimRight(in.String("kubernetes_host"), "/"), CA: in.String("kubernetes_ca_cert"), Reviewer: in.String("token_reviewer_jwt"),
+		Host: in.String("kubernetes_host"), CA: in.String("kubernetes_ca_cert"), Reviewer: in.String("token_reviewer_jwt"),
 		NoLocal: in.Bool("disable_local_ca_jwt", false), PublicKeys: in.Texts("pem_keys"), Issuer: in.String("issuer"),
-		CheckIss: !in.Bool("disable_iss_validation", true),
+		CheckIss: !in.Bool("disable_iss_validation", true), Written: field.Written{}.Update(in),
 	}
 	if c.Host == "" {
 		in.Failf("no host provided: send kubernetes_host")

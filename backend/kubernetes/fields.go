@@ -14,7 +14,7 @@ var (
 	nameField = field.Field{Name: "role_name", Aliases: []string{"name"}, Kind: field.Text, InPath: true, Help: "The name of the role."}
 
 	configFields = field.NewTable(
-		field.Trimmed("kubernetes_host", "The URL of the API server."),
+		field.Field{Name: "kubernetes_host", Kind: field.Text, Normal: normalHost, Help: "The URL of the API server."},
 		field.Trimmed("kubernetes_ca_cert", "Trusted CA certificates for it, in PEM; default: those of the pod's cluster, or else of the system."),
 		field.Field{Name: "token_reviewer_jwt", Kind: field.Text, Normal: strings.TrimSpace, WriteOnly: true,
 			Help: "The token for reviews of tokens; default: the pod's own, or else the caller's."},
@@ -50,6 +50,9 @@ func (b *Backend) routes() []backend.Route {
 		{Path: "login", Operation: backend.Write, Class: backend.Login, Input: loginFields, Help: "Logs a pod in: role, jwt."},
 	})
 }
+
+// normalHost returns the URL to which the paths of the API are added.
+func normalHost(url string) string { return strings.TrimRight(strings.TrimSpace(url), "/") }
 
 // normalSource converts spellings with the same meaning to one form.
 func normalSource(s string) string {

@@ -23,10 +23,11 @@ const (
 
 // role has the service accounts that may log in and the properties of their tokens. Its lists are never changed in place.
 type role struct {
-	Names      []string `json:"bound_service_account_names"`
-	Namespaces []string `json:"bound_service_account_namespaces"`
-	Audience   string   `json:"audience,omitempty"`
-	Source     string   `json:"alias_name_source"`
+	Names      []string      `json:"bound_service_account_names"`
+	Namespaces []string      `json:"bound_service_account_namespaces"`
+	Audience   string        `json:"audience,omitempty"`
+	Source     string        `json:"alias_name_source"`
+	Written    field.Written `json:"written,omitempty"`
 	tokenparams.Params
 }
 
@@ -46,6 +47,7 @@ func (r *role) Read(in *field.Reader) {
 	if in.Has("alias_name_source") {
 		r.Source = in.String("alias_name_source")
 	}
+	r.Written = r.Written.Update(in)
 	r.Params.Read(in)
 	checkList(in, "bound_service_account_names", r.Names)
 	checkList(in, "bound_service_account_namespaces", r.Namespaces)
@@ -78,7 +80,7 @@ func (r *role) Data(string) map[string]any {
 	data := r.Params.Data()
 	maps.Copy(data, map[string]any{"bound_service_account_names": r.Names, "bound_service_account_namespaces": r.Namespaces,
 		"audience": r.Audience, "alias_name_source": r.Source})
-	return data
+	return r.Written.Show(data)
 }
 
 // Warnings returns warnings about settings that are valid but rarely intended.

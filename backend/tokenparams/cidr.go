@@ -66,6 +66,14 @@ func NormalCIDR(text string) string {
 	return network.String()
 }
 
+// shownCIDR returns an address or network as Vault shows it: like NormalCIDR, but with the host bits of a network.
+func shownCIDR(text string) string {
+	if network, err := netip.ParsePrefix(text); err == nil && !network.IsSingleIP() && !network.Addr().Is4In6() {
+		return network.String()
+	}
+	return NormalCIDR(text)
+}
+
 // readCIDRs removes duplicates and keeps the order of the list, so that users recognize it.
 func readCIDRs(in *field.Reader, name string) []string {
 	var clean []string

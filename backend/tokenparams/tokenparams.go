@@ -47,6 +47,9 @@ type Params struct {
 	NoDefaultPolicy bool          `json:"token_no_default_policy,omitempty"`
 	BoundCIDRs      []string      `json:"token_bound_cidrs,omitempty"` // addresses and networks in their shortest form
 	Type            string        `json:"token_type,omitempty"`        // service, default-service; "": default
+	// WrittenPolicies and WrittenCIDRs are the lists as answers show them, if that differs from the form above.
+	WrittenPolicies []string `json:"written_policies,omitempty"`
+	WrittenCIDRs    []string `json:"written_cidrs,omitempty"`
 	// Old has the deprecated names under which fields were last sent: answers then show these fields under both names.
 	Old []string `json:"old_names,omitempty"`
 }
@@ -86,6 +89,7 @@ func (p *Params) Read(in *field.Reader) {
 	r := &reader{Reader: in, params: p}
 	if name, ok := r.sent("token_bound_cidrs"); ok {
 		p.BoundCIDRs = readCIDRs(in, name)
+		p.WrittenCIDRs = writtenList(in, name, p.BoundCIDRs, MaxCIDRs, shownCIDR)
 	}
 	for _, d := range []struct {
 		name string
@@ -103,6 +107,7 @@ func (p *Params) Read(in *field.Reader) {
 	}
 	if name, ok := r.sent("token_policies"); ok {
 		p.Policies = readPolicies(in, name)
+		p.WrittenPolicies = writtenList(in, name, p.Policies, MaxPolicies, strings.TrimSpace)
 	}
 	if name, ok := r.sent("token_no_default_policy"); ok {
 		p.NoDefaultPolicy = in.Bool(name, false)
@@ -150,6 +155,19 @@ func (r *reader) sent(name string) (string, bool) {
 	}
 	r.params.Old = shown
 	return r.SentAs(name)
+}
+
+// writtenList returns a list as it was sent, with show applied to its entries, because Terraform takes each difference for a
+// change. It returns nil if that is the stored list, or has more than limit entries.
+func writtenList(in *field.Reader, name string, stored []string, limit int, show func(string) string) []string {
+	list, _ := field.ParseStrings(in.Raw(name)) // reading the stored form has reported the error
+	for i := range list {
+		list[i] = show(list[i])
+	}
+	if slices.Equal(list, stored) || len(list) > limit {
+		return nil
+	}
+	return list
 }
 
 func readPolicies(in *field.Reader, name string) []string {
@@ -203,16 +221,21 @@ func ReadType(in *field.Reader, name string) string {
 // and its lists.
 func (p *Params) Data() map[string]any {
 	seconds := func(d time.Duration) int64 { return int64(d / time.Second) }
-	list := func(l []string) []string { return append([]string{}, l...) }
+	list := func(written, stored []string) []string {
+		if written != nil {
+			return slices.Clone(written)
+		}
+		return append([]string{}, stored...)
+	}
 	data := map[string]any{
 		"token_ttl":               seconds(p.TTL),
 		"token_max_ttl":           seconds(p.MaxTTL),
 		"token_explicit_max_ttl":  seconds(p.ExplicitMaxTTL),
 		"token_period":            seconds(p.Period),
 		"token_num_uses":          p.NumUses,
-		"token_policies":          list(p.Policies),
+		"token_policies":          list(p.WrittenPolicies, p.Policies),
 		"token_no_default_policy": p.NoDefaultPolicy,
-		"token_bound_cidrs":       list(p.BoundCIDRs),
+		"token_bound_cidrs":       list(p.WrittenCIDRs, p.BoundCIDRs),
 		"token_type":              p.Type,
 	}
 	if p.Type == "" {

@@ -58,8 +58,9 @@ func TestReadTakesEveryField(t *testing.T) {
 	}
 	data := map[string]any{
 		"token_ttl": int64(600), "token_max_ttl": int64(7200), "token_explicit_max_ttl": int64(86400),
-		"token_period": int64(300), "token_num_uses": 3, "token_policies": []string{"a", "b", "root"},
-		"token_no_default_policy": true, "token_bound_cidrs": cidrs, "token_type": "service",
+		"token_period": int64(300), "token_num_uses": 3, "token_policies": []string{"B", "a", "b", "ROOT"},
+		"token_no_default_policy": true, "token_type": "service",
+		"token_bound_cidrs": []string{"10.1.2.3/8", "192.0.2.7", "10.0.0.0/8", "2001:db8::1"},
 	}
 	if got := p.Data(); !reflect.DeepEqual(got, data) {
 		t.Errorf("data: got  %v\nwant %v", got, data)

@@ -94,7 +94,7 @@ func TestUserIsMadeReadChangedListedAndDeleted(t *testing.T) {
 	w.write("users/bob", `{"password": "other"}`)
 	want := map[string]any{
 		"token_ttl": int64(3600), "token_max_ttl": int64(7200), "token_explicit_max_ttl": int64(0), "token_period": int64(0),
-		"token_num_uses": 0, "token_policies": []string{"dev", "ops"}, "token_no_default_policy": false,
+		"token_num_uses": 0, "token_policies": []string{"Dev", "ops"}, "token_no_default_policy": false,
 		"token_bound_cidrs": []string{"192.0.2.0/24"}, "token_type": "default", "ttl": int64(3600),
 	}
 	if got := w.read("alice"); !reflect.DeepEqual(got, want) {
@@ -204,7 +204,7 @@ func TestPoliciesPathChangesNothingElse(t *testing.T) {
 		t.Errorf("got %+v, %v; want the warnings %q", resp, err, want)
 	}
 	got := w.read("alice")
-	if !reflect.DeepEqual(got["token_policies"], []string{"x", "y"}) || got["token_ttl"] != int64(60) {
+	if !reflect.DeepEqual(got["token_policies"], []string{"x", "Y"}) || got["token_ttl"] != int64(60) {
 		t.Errorf("got %v", got)
 	}
 	w.write("users/alice/policies", `{"token_policies": ""}`)

@@ -1,0 +1,263 @@
+package all_test
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"maps"
+	"math/big"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/all"
+	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/lease"
+)
+
+// Terraform compares what it reads with what it wrote, and plans a change for each difference. So these tests write every field of
+// every path that can be written and read, with values in the form in which Vault returns them.
+
+// notReadBack are the fields that a table does not mark as WriteOnly, and that no answer has a value for.
+var notReadBack = []string{
+	"password", "private_key", // secrets
+	"force", // about one call
+	"password_policy", "local_secret_ids", "ocsp_enabled", "ocsp_fail_open", "ocsp_query_all_servers", "ocsp_ca_certificates",
+	"ocsp_servers_override", // refused unless they are empty
+}
+
+// object is a path that is written and read, with parameters that a write of it needs.
+type object struct {
+	engine backend.Backend
+	path   string
+	fields []field.Field
+	needs  []map[string]any // alternatives
+}
+
+// needs returns the required parameters of paths, in each form that allows other fields. issuer is a URL on loopback.
+func needs(t *testing.T, issuer string) map[string][]map[string]any {
+	type p = map[string]any
+	discovery := p{"oidc_discovery_url": issuer, "skip_jwks_validation": true}
+	jwtConfig := []p{{"jwt_validation_pubkeys": []any{publicKey}}, discovery, {"jwks_url": issuer, "skip_jwks_validation": true},
+		{"oidc_discovery_url": issuer, "skip_jwks_validation": true, "oidc_client_id": "id", "oidc_client_secret": "secret"}}
+	jwtRole := []p{{"role_type": "jwt", "user_claim": "sub", "bound_subject": "s"},
+		{"role_type": "oidc", "user_claim": "sub", "allowed_redirect_uris": "https://app.example/"}}
+	certificate, key := clientCertificate(t)
+	return map[string][]p{
+		"jwt config": jwtConfig, "oidc config": jwtConfig, "jwt role/a": jwtRole, "oidc role/a": jwtRole,
+		"kubernetes config": {{"kubernetes_host": issuer}},
+		"kubernetes role/a": {{"bound_service_account_names": "a", "bound_service_account_namespaces": "b"}},
+		"cert certs/a":      {{"certificate": authority}},
+		"webhook config":    {{}, {"client_cert": certificate, "client_key": key}},
+		"database config/a": {{"verify_connection": false}, {"verify_connection": false, "tls_certificate": certificate, "private_key": key}},
+		"aws config/root":   {{}, {"access_key": "AKIAIOSFODNN7EXAMPLE", "secret_key": "example"}},
+		"aws config/lease":  {{"lease": "1s", "lease_max": "24h"}},
+		"aws roles/a": {{}, {"credential_type": "assumed_role", "role_arns": "arn:aws:iam::123456789012:role/a"},
+			{"credential_type": "session_token", "policy_arns": ""}},
+	}
+}
+
+func clientCertificate(t *testing.T) (certificate, key string) {
+	private := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
+	der, err := x509.CreateCertificate(rand.NewChaCha8([32]byte{}), template, template, private.Public(), private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+}
+
+// values returns the values to write to a field. It takes some of them.
+func values(f field.Field, issuer string, needs []map[string]any) []any {
+	if f.Name == "oidc_discovery_url" || f.Name == "jwks_url" { // they are fetched
+		return []any{issuer + "/Keys/"}
+	}
+	list := func(texts ...any) any { return texts }
+	texts := []any{"a", "Mixed-Case", issuer, issuer + "/", "http://localhost/Hook/", authority, authority + "\n", "/leased/", "eu-west-1",
+		"service", "default", "jwt", "oidc", "glob", "query", "serviceaccount_name", "password", "scram-sha-256", "iam_user",
+		"postgresql-database-plugin", "postgresql://{{username}}:{{password}}@localhost:5432/App?sslmode=disable", `{"Statement":[]}`,
+		"{{random 20}}-{{.Mark}}", "v-{{random 20}}", "arn:aws:iam::aws:policy/Boundary", "arn:aws:iam::123456789012:mfa/a"}
+	for _, params := range needs {
+		for _, name := range slices.Sorted(maps.Keys(params)) {
+			if text, ok := params[name].(string); ok && text != "" && !strings.Contains(text, "PRIVATE KEY") {
+				texts = append(texts, text)
+			}
+		}
+	}
+	lists := []any{list("b", "Admin", "a"), list("10.1.2.3/8", "192.0.2.7"), list("localhost", "Example.org:443"), list("RS256", "EdDSA"),
+		list("code"), list("https://app.example/Back/"), list("1.2.3.4"), list("1.2.3.4:*"), list("arn:aws:iam::aws:policy/B"),
+		list("arn:aws:iam::123456789012:role/B")}
+	return map[field.Kind][]any{
+		field.Text: texts, field.Strings: lists, field.Set: lists,
+		field.Texts:    {list(publicKey), list(`CREATE ROLE "{{name}}"`, "SELECT 1, 2")},
+		field.Bool:     {true, false},
+		field.Int:      {json.Number("3"), json.Number("4096"), json.Number("-1")},
+		field.Duration: {json.Number("90"), json.Number("3600")},
+		field.Leeway:   {json.Number("90"), json.Number("-1")},
+		field.Map:      {map[string]any{"Team": "Ops", "b": "x"}},
+		field.Object:   {map[string]any{"Team": "Ops", "b": []any{"y", "x"}}},
+	}[f.Kind]
+}
+
+var placeholder = regexp.MustCompile(`\{\w+\}`)
+
+func objects(t *testing.T) (list []object, issuer string) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(server.Close)
+	engines := all.List()
+	for _, engine := range all.List() {
+		if v, ok := engine.(backend.ByOptions); ok {
+			engines = append(engines, v.ForOptions(map[string]string{"version": "2"}))
+		}
+	}
+	needed := needs(t, server.URL)
+	for _, engine := range engines {
+		for _, w := range engine.Routes() {
+			o := object{engine: engine, path: placeholder.ReplaceAllString(w.Path, "a")}
+			readable := slices.ContainsFunc(engine.Routes(), func(r backend.Route) bool {
+				return r.Path == w.Path && r.Operation == backend.Read && r.Class == backend.Query
+			})
+			// A secret's data is no field, and of a revocation list Vault returns only the serial numbers.
+			if w.Operation != backend.Write || !readable || o.path == "data/a" || o.path == "crls/a" {
+				continue
+			}
+			for _, f := range w.Input.Fields() {
+				if !f.InPath && !f.WriteOnly && f.OldFormOf == nil && !slices.Contains(notReadBack, f.Name) {
+					o.fields = append(o.fields, f)
+				}
+			}
+			if o.needs = needed[engine.Type()+" "+o.path]; o.needs == nil {
+				o.needs = []map[string]any{{}}
+			}
+			if len(o.fields) > 0 {
+				list = append(list, o)
+			}
+		}
+	}
+	return list, server.URL
+}
+
+// prepared is an object in a mount of its own.
+type prepared struct {
+	object
+	store backend.Store
+	now   lease.Time
+}
+
+func (o object) prepare(t reporter) prepared {
+	p := prepared{o, backendtest.NewStore(), 1}
+	for _, w := range fixtures[o.engine.Type()] {
+		if _, err := p.handle(t, backend.Write, w.Path, decode(t, w.Params).(map[string]any)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return p
+}
+
+func (p prepared) handle(t reporter, op backend.Operation, path string, params map[string]any) (*backend.Response, error) {
+	return p.engine.Handle(t.Context(), &backend.Request{Mount: &lease.Mount{ID: "m", Path: "m/", Type: p.engine.Type()},
+		Operation: op, Path: path, Params: params, Store: p.store, Random: rand.NewChaCha8([32]byte{}), Now: p.now})
+}
+
+// roundTrip writes a field and compares what is read. It returns false if the write is refused.
+func (p prepared) roundTrip(t reporter, needs map[string]any, f field.Field, value any) bool {
+	if f.Name == "verify_connection" && value == true {
+		return false // it would connect
+	}
+	params := maps.Clone(needs)
+	params[f.Name] = value
+	if _, err := p.handle(t, backend.Write, p.path, params); err != nil {
+		return false
+	}
+	resp, err := p.handle(t, backend.Read, p.path, nil)
+	if err != nil || resp == nil {
+		t.Fatalf("%s %s cannot be read: %v", p.engine.Type(), p.path, err)
+	}
+	data := asJSON(t, resp.Data).(map[string]any)
+	if details, ok := data["connection_details"].(map[string]any); ok {
+		maps.Copy(data, details)
+	}
+	got := data[f.Name]
+	for _, alias := range f.Aliases {
+		if got == nil {
+			got = data[alias]
+		}
+	}
+	if text, ok := got.(string); ok && f.ShownAs == field.Text { // a duration as Go writes it
+		d, _ := f.Value(text)
+		if want, _ := f.Value(value); d == want {
+			return true
+		}
+	}
+	if f.Name == "policy_document" { // Vault returns it without white space
+		value = strings.TrimSpace(value.(string))
+	}
+	if !reflect.DeepEqual(got, value) {
+		t.Fatalf("%s %s: %s is read as %#v, and was written as %#v", p.engine.Type(), p.path, f.Name, got, value)
+	}
+	return true
+}
+
+func asJSON(t reporter, v any) any {
+	text, err := json.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return decode(t, string(text))
+}
+
+func TestEveryFieldIsReadBack(t *testing.T) {
+	list, issuer := objects(t)
+	for _, o := range list {
+		for _, f := range o.fields {
+			t.Run(fmt.Sprintf("%s %s %s", o.engine.Type(), o.path, f.Name), func(t *testing.T) {
+				taken := false
+				for _, needs := range o.needs {
+					p := o.prepare(t)
+					for _, value := range values(f, issuer, o.needs) {
+						taken = p.roundTrip(t, needs, f, value) || taken
+					}
+				}
+				if !taken {
+					t.Error("it takes none of the values: add one")
+				}
+			})
+		}
+	}
+}
+
+// Texts come from files and here-documents, with white space around them, and replace other texts.
+func TestATextIsReadBackAsItWasWritten(t *testing.T) {
+	list, issuer := objects(t)
+	isText := func(f field.Field) bool { return f.Kind == field.Text }
+	list = slices.DeleteFunc(list, func(o object) bool { return !slices.ContainsFunc(o.fields, isText) })
+	space := rapid.SampledFrom([]string{"", "", "\n", " ", "\r\n", "\n\n\t"})
+	logSeed(t)
+	rapid.Check(t, func(t *rapid.T) {
+		o := list[rapid.IntRange(0, len(list)-1).Draw(t, "path")]
+		p, needs := o.prepare(t), rapid.SampledFrom(o.needs).Draw(t, "needs")
+		for _, f := range o.fields {
+			for _, value := range values(f, issuer, o.needs) {
+				if isText(f) {
+					p.roundTrip(t, needs, f, space.Draw(t, "before")+value.(string)+space.Draw(t, "after"))
+				}
+			}
+		}
+	})
+}
