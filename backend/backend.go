@@ -83,6 +83,18 @@ type Authenticator interface {
 	RenewLogin(ctx context.Context, r *LoginRenewal) (*LoginLimits, error)
 }
 
+// RoleReader is implemented by auth methods whose logins name their role. Rate limits count by it before the login is checked.
+type RoleReader interface {
+	// LoginRole returns the name of the role in a login, which may not exist; "" if there is none.
+	LoginRole(req *Request) (string, error)
+}
+
+// RoleFinder is RoleReader for auth methods that may choose the role by the client's connection.
+type RoleFinder interface {
+	// FindRole returns the role that Login would use. It changes nothing.
+	FindRole(ctx context.Context, req *Request) (string, error)
+}
+
 // LoginPlan describes the token that a login gets.
 type LoginPlan struct {
 	Role        string // role or user of the login, as lease.FoldName writes it; RenewLogin gets it back in Token.Role

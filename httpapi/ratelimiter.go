@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -67,13 +68,24 @@ func (l *rateLimiter) rules() *rateRules {
 	l.state.Read(func(v *fsm.View) {
 		var list []*fsm.Quota
 		v.Quotas(fsm.RateLimit, func(q *fsm.Quota) bool {
-			list = append(list, q)
+			list = append(list, withStoredNames(v, q))
 			return true
 		})
 		x.changed, x.Index = v.QuotasChanged(), ratelimit.NewIndex(v.QuotaConfig(), list)
 	})
 	l.index.Store(x)
 	return x
+}
+
+// withStoredNames returns a rule with its role and path as requests have them. Earlier versions stored them as they were written.
+func withStoredNames(v *fsm.View, q *fsm.Quota) *fsm.Quota {
+	m := v.Mount(q.MountID)
+	if m == nil || !lease.FoldsNames(m.Path) {
+		return q
+	}
+	folded := *q
+	folded.Role, folded.Path = cmp.Or(lease.FoldName(q.Role), q.Role), cmp.Or(lease.FoldName(q.Path), q.Path)
+	return &folded
 }
 
 // admit counts a request before its body is read. A login whose role matters is counted by admitLogin.
@@ -98,12 +110,13 @@ func (l *rateLimiter) admit(c *call) error {
 	return l.take(c, x, "")
 }
 
-// admitLogin counts a login by its role, which is in the body.
+// admitLogin counts a login by its role, which is in the body or follows from the client's certificate.
 func (l *rateLimiter) admitLogin(c *call) error {
 	if !c.countsLater {
 		return nil
 	}
-	return l.take(c, l.rules(), l.engines.LoginRole(c.mountRequest()))
+	ctx := backend.WithClientChain(c.ctx, c.presented())
+	return l.take(c, l.rules(), l.engines.LoginRole(ctx, c.mountRequest()))
 }
 
 // find returns the rules that hold for a request, in the namespace that serves it.
@@ -190,8 +203,8 @@ func (l *rateLimiter) count(c *call, q *fsm.Quota, role string) ratelimit.Count 
 	case "token", "entity_then_ip", "entity_then_none":
 		n.Group, _ = l.caller(c)
 	case "role":
-		if _, n.Group = l.caller(c); role != "" {
-			n.Group = "role " + c.mount.Path + " " + role
+		if _, n.Group = l.caller(c); role != "" { // anybody can attempt a login, so it does not count for the role's tokens
+			n.Group = "login " + c.ns.path + c.mount.Path + " " + role
 		}
 	default:
 		n.Group = addressGroup(c)
@@ -229,10 +242,9 @@ func (l *rateLimiter) caller(c *call) (token, role string) {
 			return
 		}
 		token = "token " + hash
-		if own := v.Lease(t.LeaseID); own != nil {
-			if login := v.Requester(own).Login; login.Role != "" {
-				role = "role " + login.Auth + " " + login.Role
-			}
+		login, home := v.LoginOf(t)
+		if ns := v.Namespace(home); ns != nil && login.Role != "" {
+			role = "role " + ns.Path + login.Auth + " " + login.Role
 		}
 	})
 	return token, role

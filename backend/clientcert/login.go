@@ -25,8 +25,20 @@ const metaFingerprint = "certificate_sha256"
 // would reveal that the role exists.
 const refusal = "invalid certificate or no client certificate supplied: no chain matching all constraints could be found for this login certificate"
 
-// LoginRole returns the name of the role in a login, which may not exist; "" if there is none.
-func (*Backend) LoginRole(req *backend.Request) (string, error) {
+// FindRole returns the name of the role in a login, which may not exist, or else that of the role that accepts the certificate.
+func (b *Backend) FindRole(ctx context.Context, req *backend.Request) (string, error) {
+	if name, err := askedRole(req); name != "" || err != nil {
+		return name, err
+	}
+	plan, err := b.Login(ctx, req) // it only reads
+	if err != nil {
+		return "", err
+	}
+	return plan.Role, nil
+}
+
+// askedRole returns the name of the role in a login, "" if there is none.
+func askedRole(req *backend.Request) (string, error) {
 	in := loginFields.Read(req.Params)
 	return in.String("name"), in.Err()
 }
@@ -34,7 +46,7 @@ func (*Backend) LoginRole(req *backend.Request) (string, error) {
 // Login checks the certificate of the client's connection and returns the token of the role in the request. Without a role name,
 // it uses the first role in the order of names that accepts the certificate.
 func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.LoginPlan, error) {
-	name, err := b.LoginRole(req)
+	name, err := askedRole(req)
 	if err != nil {
 		return nil, err
 	}

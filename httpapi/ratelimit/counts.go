@@ -2,20 +2,21 @@ package ratelimit
 
 import (
 	"math"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// maxWindows limits the stored windows. When there are as many, new groups of a rule share one.
+// maxWindows limits the stored windows. When there are as many, new groups of a rule and a kind share one.
 const maxWindows = 100_000
 
 // Count is one rule for a request, with the group that it counts for.
 type Count struct {
 	Rule      *fsm.Quota
-	Group     string
-	Secondary bool // the group is not of the kind that the rule names first, so its secondary rate holds
+	Group     string // its kind, a space, and its name
+	Secondary bool   // the group is not of the kind that the rule names first, so its secondary rate holds
 }
 
 func (n Count) limit() int {
@@ -101,7 +102,8 @@ func (c *Counts) window(n Count, now time.Time) *window {
 	if w == nil {
 		c.tidy(now)
 		if len(c.windows) >= maxWindows {
-			k.group = "_other"
+			kind, _, _ := strings.Cut(n.Group, " ")
+			k.group = "_other " + kind
 			w = c.windows[k]
 		}
 	}

@@ -122,20 +122,23 @@ func (r *Router) BackendRequest(req Request) *backend.Request {
 	}
 }
 
-// LoginRole returns the role of a login, as far as the auth method can tell without checking credentials; "" if it cannot.
-func (r *Router) LoginRole(req Request) string {
+// LoginRole returns the role of a login, as far as the auth method can tell without logging in; "" if it cannot.
+func (r *Router) LoginRole(ctx context.Context, req Request) string {
 	b, err := r.Backend(req.Mount, req.Path)
 	if err != nil {
 		return ""
 	}
-	if l, ok := b.(interface {
-		LoginRole(req *backend.Request) (string, error)
-	}); ok {
-		if role, err := l.LoginRole(r.BackendRequest(req)); err == nil {
-			return role
-		}
+	var role string
+	switch method := b.(type) {
+	case backend.RoleFinder:
+		role, err = method.FindRole(ctx, r.BackendRequest(req))
+	case backend.RoleReader:
+		role, err = method.LoginRole(r.BackendRequest(req))
 	}
-	return ""
+	if err != nil {
+		return ""
+	}
+	return role
 }
 
 // countLeases counts the remaining leases of a mount, or of one of its roles.
