@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 	"net/netip"
 	"time"
 
@@ -132,7 +133,8 @@ type Existing interface {
 // Target is implemented by backends whose leases have an object at an external target, such as a credential.
 type Target interface {
 	// Create makes the object under exactly intent.ExternalName. If that exists, an earlier attempt for the same intent made it:
-	// its secret is then replaced, and the new one returned. After any error, Destroy is called.
+	// its secret is then replaced, and the new one returned. After an error, Destroy is called, unless it is marked by
+	// NothingCreated.
 	Create(ctx context.Context, intent *Intent) (*Created, error)
 	// Renew moves the target's own limit, if it has one, to the lease's new end, r.ExpireTime. It returns the TTL that the target
 	// allows if that is shorter, else zero. After an error that wraps ErrRefused, the lease is no longer renewable.
@@ -198,6 +200,10 @@ type Request struct {
 	// Live returns how many leases of a role of this mount have an object at the target, including leases that are ending. If
 	// role is "", it counts all roles. May be nil in tests.
 	Live func(role string) int
+	// Siblings and Snapshot are used through MountsOfType and RootRotated. They are set only for a Write that Handle serves,
+	// and may be nil in tests.
+	Siblings iter.Seq2[*lease.Mount, Store]
+	Snapshot func(context.Context) error
 }
 
 // Response is the answer of Handle.
@@ -314,6 +320,18 @@ func Waiting(err error) error { return waitingError{err} }
 
 // IsWaiting reports whether err is marked by Waiting.
 func IsWaiting(err error) bool { return errors.As(err, new(waitingError)) }
+
+type nothingCreatedError struct{ err error }
+
+func (e nothingCreatedError) Error() string { return e.err.Error() }
+func (e nothingCreatedError) Unwrap() error { return e.err }
+
+// NothingCreated marks an error of Create after which it is certain that this call has left nothing at the target, because no
+// request for it was sent.
+func NothingCreated(err error) error { return nothingCreatedError{err} }
+
+// IsNothingCreated reports whether err is marked by NothingCreated.
+func IsNothingCreated(err error) bool { return errors.As(err, new(nothingCreatedError)) }
 
 type staleError struct{ err error }
 

@@ -203,4 +203,20 @@ type Hold struct {
 type HoldStatus struct {
 	Held bool  `json:"held"`
 	Hold *Hold `json:"hold"`
+	// Connections is set during a hold: a snapshot from before a rotation has credentials that no longer work.
+	Connections *ConnectionTest `json:"connections,omitempty"`
+}
+
+// ConnectionTest is the result of logins with the credentials that the engines have for their targets.
+type ConnectionTest struct {
+	Working  int                 `json:"working"`
+	Untested int                 `json:"untested"` // for lack of time
+	Failing  []FailingConnection `json:"failing"`
+}
+
+// FailingConnection is a connection with which the node could not log in.
+type FailingConnection struct {
+	Namespace string `json:"namespace"` // its path, "" for the root namespace
+	Path      string `json:"path"`      // such as "database/config/main"
+	Error     string `json:"error"`
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -138,11 +139,16 @@ func (c *core) applyAbandon(r *Result, m *command.Abandon) {
 		r.Err = err
 		return
 	}
-	if !m.Open || c.effectiveStatus(rec.Lease, c.now) != lease.Pending {
+	pending := c.effectiveStatus(rec.Lease, c.now) == lease.Pending
+	if !m.Open || !pending {
 		c.abandonIntent(rec)
 	}
 	c.creatorDone(rec.Lease)
 	r.Lease = rec.Lease
+	// Only the first creator has the lease's own number as its fence, so no other has been at the target.
+	if m.NothingCreated && c.level >= LevelOfNothingCreated && pending && !m.Open && m.Fence == rec.Lease.Seq {
+		c.removeRevoked(rec, journal.Revoked)
+	}
 }
 
 // abandonIntent makes the credential that the creator of an intent may have created due for destruction at once. Leases that

@@ -51,6 +51,9 @@ const LevelOfChecksums = 7
 // quick attempts.
 const LevelOfLockWaits = 7
 
+// LevelOfNothingCreated is the first level at which an intent whose only creator never reached the target is removed at once.
+const LevelOfNothingCreated = 7
+
 // LevelOf returns the feature level that a cluster must have before cmd may be proposed.
 func LevelOf(cmd Command) uint32 {
 	if versioned(cmd) {

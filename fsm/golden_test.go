@@ -179,6 +179,8 @@ func levelSevenWorld(t testing.TB) *world {
 	w.must(mountCommand("m-up", "", "auth/up/", "login"), createNamespace("guests", "guests/"),
 		fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: "ci", MountID: "m-up", Role: "CI", IncludeSecrets: true, MaxLeases: 2}),
 		loginOfCI("ci", "", "m-up"), guest)
+	unreached := w.must(reserve("db/creds/unreached/1", rootHash, time.Hour))[0].Lease
+	w.must(&command.Abandon{Id: unreached.ID, Fence: unreached.Fence, NothingCreated: true})
 	return w
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/barrier"
+	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/snapshot"
 )
 
@@ -34,6 +35,7 @@ type snapshotHandlers struct {
 	node    snapshotNode
 	state   *fsm.State
 	lessor  *lessor.Lessor
+	engines *engines.Router
 	barrier *barrier.Barrier
 	sealKey *barrier.SealKeyChange
 	now     func() time.Time
@@ -51,7 +53,7 @@ func (h *snapshotHandlers) routes() []route {
 			help: "Replaces the whole state with a snapshot of this cluster, and holds revocations."},
 		{path: "sys/storage/raft/snapshot-force", operation: write, where: onLeader, access: sudo, bodyMedia: "application/gzip", serve: h.restoreForced, slow: true, stream: true,
 			help: "Replaces the whole state with a snapshot of any cluster with a known seal key, and holds revocations."},
-		{path: "sys/storage/raft/hold", operation: read, access: sudo, output: client.HoldStatus{}, serve: h.readHold, help: "Returns whether revocations are held after a restore."},
+		{path: "sys/storage/raft/hold", operation: read, access: sudo, output: client.HoldStatus{}, serve: h.readHold, help: "Returns whether revocations are held after a restore, and which connections of engines do not work then."},
 		{path: "sys/storage/raft/hold", operation: remove, where: onLeader, access: sudo,
 			input: field.NewTable(textField("restore", "The ID of the restore whose hold is released.")), query: []string{"restore string"}, serve: h.releaseHold,
 			bodyOnRead: true, help: "Releases the hold, so that credentials of ended leases are destroyed."},
@@ -133,9 +135,32 @@ func describeHold(h *fsm.RestoreHold) *client.Hold {
 }
 
 // readHold serves sys/storage/raft/hold.
-func (h *snapshotHandlers) readHold(*call) (response, error) {
+func (h *snapshotHandlers) readHold(c *call) (response, error) {
 	hold := describeHold(restoreHoldIn(h.state))
-	return response{data: client.HoldStatus{Held: hold != nil, Hold: hold}, mountType: systemType}, nil
+	status := client.HoldStatus{Held: hold != nil, Hold: hold}
+	if status.Held {
+		tried, err := h.engines.TryConnections(c.ctx)
+		if err != nil {
+			return response{}, err
+		}
+		status.Connections = describeConnections(tried)
+	}
+	return response{data: status, mountType: systemType}, nil
+}
+
+func describeConnections(tried []*engines.Connection) *client.ConnectionTest {
+	test := &client.ConnectionTest{Failing: []client.FailingConnection{}}
+	for _, c := range tried {
+		switch {
+		case !c.Tested:
+			test.Untested++
+		case c.Err == nil:
+			test.Working++
+		default:
+			test.Failing = append(test.Failing, client.FailingConnection{Namespace: c.Namespace, Path: c.Path, Error: lease.ErrorText(c.Err)})
+		}
+	}
+	return test
 }
 
 // releaseHold serves sys/storage/raft/hold with DELETE.

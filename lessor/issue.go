@@ -142,6 +142,9 @@ type issue struct {
 	req    *backend.Request
 	id     string // of the lease
 	fence  uint64 // fencing index that the log assigned to this caller; 0 if there is none yet
+	// nothingCreated is set if the target was not reached. There is then nothing to destroy, which might never succeed: the
+	// mount's settings may be wrong, and cannot be corrected while a lease needs them.
+	nothingCreated bool
 }
 
 // run locks the lease before it proposes the intent, so that a repeated request waits for this one.
@@ -185,6 +188,7 @@ func (i *issue) create(ctx context.Context, intent *lease.Lease) (*Issued, error
 	}
 	made, err := i.callCreate(ctx, intent, ttl)
 	if err != nil {
+		i.nothingCreated = backend.IsNothingCreated(err) && i.l.replica.FeatureLevel() >= fsm.LevelOfNothingCreated
 		return nil, i.rollBack(ctx, lease.UpstreamError(err))
 	}
 	activate, err := i.activation(made, ttl, asked)

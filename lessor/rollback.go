@@ -19,7 +19,7 @@ func (l *Lessor) supportsIssueFencing() bool {
 // come back: then the intent stays open until its deadline, so that a repeated request can complete it.
 func (i *issue) rollBack(ctx context.Context, failure error) error {
 	left := i.r.IdempotencyKey != "" && ctx.Err() != nil
-	if err := i.abandon(ctx, left); errors.Is(err, lease.ErrSuperseded) {
+	if err := i.abandon(ctx, &command.Abandon{Id: i.id, Fence: i.fence, Open: left, NothingCreated: i.nothingCreated}); errors.Is(err, lease.ErrSuperseded) {
 		return err
 	}
 	if left {
@@ -31,9 +31,9 @@ func (i *issue) rollBack(ctx context.Context, failure error) error {
 
 // abandon records that this caller makes no more calls to the target, even if the client has disconnected. If that fails,
 // the intent ends at its deadline.
-func (i *issue) abandon(ctx context.Context, open bool) error {
+func (i *issue) abandon(ctx context.Context, cmd *command.Abandon) error {
 	if i.l.supportsIssueFencing() {
-		return i.clean(ctx, &command.Abandon{Id: i.id, Fence: i.fence, Open: open})
+		return i.clean(ctx, cmd)
 	}
 	if i.r.IdempotencyKey != "" {
 		return nil // a repeat may complete it or have done so; otherwise it ends at its deadline

@@ -46,9 +46,17 @@ type ScheduleConfig struct {
 type Schedule struct {
 	cfg  ScheduleConfig
 	busy chan struct{} // holds a token while a worker runs; the worker may outlast the leadership that started it
+	wake chan struct{} // tells the worker that an archive was requested
 
-	mu    sync.Mutex // guards stats
-	stats ScheduleStats
+	mu        sync.Mutex // guards the fields below
+	stats     ScheduleStats
+	requested *request // nil: no archive is requested
+}
+
+// request is the outcome of the next attempt to save an archive, for all who wait for it.
+type request struct {
+	done chan struct{}
+	err  error
 }
 
 // ScheduleStats counts what this node's schedule has done since the node started.
@@ -62,7 +70,7 @@ type ScheduleStats struct {
 
 // NewSchedule creates the directory if necessary, and returns an error if archives cannot be written to it.
 func NewSchedule(cfg ScheduleConfig) (*Schedule, error) {
-	s := &Schedule{cfg: cfg, busy: make(chan struct{}, 1)}
+	s := &Schedule{cfg: cfg, busy: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	if err := os.MkdirAll(cfg.Dir, dirMode); err != nil {
 		return nil, err
 	}
@@ -81,6 +89,50 @@ func (s *Schedule) Stats() ScheduleStats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stats
+}
+
+// SaveNow has an archive of the present state saved, whether one is due or not, and waits for it until ctx ends. If the attempt
+// fails, it is repeated like any other. On a node that does not lead, the request waits for its next leadership.
+func (s *Schedule) SaveNow(ctx context.Context) error {
+	r := s.request()
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+	select {
+	case <-r.done:
+		return r.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *Schedule) request() *request {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.requested == nil {
+		s.requested = &request{done: make(chan struct{})}
+	}
+	return s.requested
+}
+
+// saveIfDue saves an archive if one is requested or due, and otherwise returns the time until the next.
+func (s *Schedule) saveIfDue(ctx context.Context) (wait time.Duration, err error) {
+	s.mu.Lock()
+	r := s.requested
+	s.requested = nil // a later caller needs a later state
+	s.mu.Unlock()
+	if r == nil {
+		if wait, err = s.untilDue(); err != nil || wait > 0 {
+			return wait, err
+		}
+		return 0, s.save(ctx)
+	}
+	if r.err = s.save(ctx); r.err != nil {
+		s.request()
+	}
+	close(r.done)
+	return 0, r.err
 }
 
 // Run saves archives until ctx ends, and then returns soon even if the disk hangs.
@@ -108,10 +160,7 @@ func (s *Schedule) Run(ctx context.Context) error {
 func (s *Schedule) work(ctx context.Context) {
 	s.removeLeftovers()
 	for ctx.Err() == nil {
-		wait, err := s.untilDue()
-		if err == nil && wait <= 0 {
-			wait, err = 0, s.save(ctx)
-		}
+		wait, err := s.saveIfDue(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -123,6 +172,7 @@ func (s *Schedule) work(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
+		case <-s.wake:
 		case <-time.After(wait):
 		}
 	}
@@ -176,7 +226,7 @@ func (s *Schedule) save(ctx context.Context) error {
 	return s.prune()
 }
 
-// prune removes the oldest archives beyond Keep.
+// prune removes the archives beyond Keep.
 func (s *Schedule) prune() error {
 	files, err := s.list()
 	if err != nil {
@@ -184,12 +234,24 @@ func (s *Schedule) prune() error {
 	}
 	var failures []error
 	for len(files) > s.cfg.Keep {
-		if err := os.Remove(filepath.Join(s.cfg.Dir, files[0].name)); err != nil {
+		i := s.leastNeeded(files)
+		if err := os.Remove(filepath.Join(s.cfg.Dir, files[i].name)); err != nil {
 			failures = append(failures, fmt.Errorf("remove an old snapshot: %w", err))
 		}
-		files = files[1:]
+		files = slices.Delete(files, i, i+1)
 	}
 	return errors.Join(failures...)
+}
+
+// leastNeeded returns the index of the first archive whose neighbours are less than a period apart, else that of the oldest. So a
+// series of requested archives does not displace those of earlier periods.
+func (s *Schedule) leastNeeded(files []scheduled) int {
+	for i := 1; i < len(files)-1; i++ {
+		if files[i+1].taken.Sub(files[i-1].taken) < s.cfg.Every {
+			return i
+		}
+	}
+	return 0
 }
 
 // writeFile writes an unfinished file, syncs it and returns its path. After an error no file is left.

@@ -315,3 +315,28 @@ func TestScheduleNeedsItsDirectory(t *testing.T) {
 		}
 	}
 }
+
+// Requested archives are saved at once, again after a failure, and do not displace those of earlier periods.
+func TestScheduleSavesOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newKeeper(t, "n1", t.TempDir())
+		s := k.schedule(t)
+		defer lead(t, s)()
+		time.Sleep(time.Hour)
+		for range 5 {
+			time.Sleep(time.Minute)
+			if err := s.SaveNow(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wantNames(t, k.Dir, at0, at1, "prod-1-20000101T010500.000Z-70.snap")
+		full := errors.New("the disk is full")
+		k.taking(func(io.Writer) error { return full })
+		if err := s.SaveNow(t.Context()); !errors.Is(err, full) {
+			t.Errorf("got %v, want %v", err, full)
+		}
+		k.taking(nil)
+		time.Sleep(2 * time.Minute)
+		wantNames(t, k.Dir, at0, at1, "prod-1-20000101T010600.000Z-80.snap")
+	})
+}

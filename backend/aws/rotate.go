@@ -9,8 +9,10 @@ import (
 	awssdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/iam/types"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -75,7 +77,28 @@ func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, _ string
 	if err := u.deleteOld(ctx); err != nil {
 		return nil, callerError(err)
 	}
-	return &backend.Response{Data: map[string]any{"access_key": s.root.AccessKey}}, nil
+	return &backend.Response{Data: map[string]any{"access_key": s.root.AccessKey}, Advice: req.RootRotated(ctx)}, nil
+}
+
+// Connections returns config/root if it has a key: the nodes' own credentials are in no snapshot.
+func (*Backend) Connections(store backend.Store) ([]string, error) {
+	r, err := stored.Load[root](store, rootKey, rootKey)
+	if r == nil || r.AccessKey == "" {
+		return nil, err
+	}
+	return []string{rootKey}, nil
+}
+
+// TryConnection makes the one call to AWS that needs no permission.
+func (b *Backend) TryConnection(ctx context.Context, store backend.Store, _ string) error {
+	s, err := b.open(ctx, store)
+	if err == nil {
+		_, err = callSTS(ctx, s, "GetCallerIdentity", (*sts.Client).GetCallerIdentity, &sts.GetCallerIdentityInput{})
+	}
+	if err != nil {
+		return callerError(err)
+	}
+	return nil
 }
 
 // self returns the user that owns the config's key; its name is empty for the root user of an account.

@@ -41,7 +41,9 @@ type connection struct {
 	Password     string   `json:"password,omitempty"`
 	AllowedRoles []string `json:"allowed_roles,omitempty"`
 	// Candidates are passwords that may be valid instead of Password (see rotate.go).
-	Candidates     []string `json:"candidates,omitempty"`
+	Candidates []string `json:"candidates,omitempty"`
+	// SetAside has rotated passwords of an account to which the connection no longer leads, until its new settings have worked.
+	SetAside       *rotated `json:"set_aside,omitempty"`
 	Rotation       []string `json:"rotation,omitempty"` // root_rotation_statements
 	NameTemplate   string   `json:"name_template,omitempty"`
 	PlainNames     bool     `json:"plain_names,omitempty"`    // names of logins have only a-z, 0-9 and _
@@ -172,7 +174,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 	case err != nil:
 		return nil, err
 	}
-	was := c.place()
+	before := *c
 	in := connectionFields.Read(req.Params)
 	if err := c.read(in); err != nil {
 		return nil, err
@@ -181,26 +183,19 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 	if err != nil {
 		return nil, err
 	}
-	warnings, err := checkMove(in, req, name, was, c.place())
+	warnings, err := checkMove(in, req, name, before.place(), c.place())
 	if err != nil {
 		return nil, err
 	}
-	if in.Bool("verify_connection", true) {
-		if err := in.Err(); err != nil {
-			return nil, err
-		}
-		if err := verify(ctx, d, c); err != nil {
-			return nil, err
-		}
-	}
-	if err := in.Err(); err != nil {
+	advice, err := c.settlePasswords(ctx, d, in, &before)
+	if err != nil {
 		return nil, err
 	}
 	if err := c.store(ctx, req.Store, name, seen); err != nil {
 		return nil, err
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
-	return backend.Done(append(warnings, in.Warnings()...)), b.clearDeletedServer(ctx, req.Store, name)
+	return backend.Advised(append(warnings, in.Warnings()...), advice), b.clearDeletedServer(ctx, req.Store, name)
 }
 
 // read applies the fields that were sent; the empty value clears a field.
@@ -215,7 +210,7 @@ func (c *connection) read(in *field.Reader) error {
 		}
 	}
 	if in.Has("password") {
-		c.Password, c.Candidates = in.String("password"), nil
+		c.Password = in.String("password")
 	}
 	if in.Has("allowed_roles") {
 		c.AllowedRoles = in.Strings("allowed_roles")
@@ -307,22 +302,6 @@ func (c *connection) check(in *field.Reader) (dialect, error) {
 		return nil, lease.Errorf(lease.Invalid, "connection_url: %s", err)
 	}
 	return d, nil
-}
-
-// verify tests the settings with a new connection.
-func verify(ctx context.Context, d dialect, c *connection) error {
-	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
-	defer cancel()
-	srv, err := d.open(c)
-	if err == nil {
-		err = srv.ping(ctx)
-		srv.close()
-	}
-	if err != nil {
-		return &lease.Error{Code: lease.Invalid,
-			Message: "error creating database object: error verifying connection: " + backend.Scrub(fromTokens.Replace(err.Error()), c.secrets())}
-	}
-	return nil
 }
 
 // splitPEM separates the key from the certificates, because reads return the certificates.

@@ -41,7 +41,8 @@ type Options struct {
 // Backend is the engine. It has no state but its connections to databases, and is safe for concurrent use.
 type Backend struct {
 	*backend.RouteTable
-	pools *pools
+	pools     *pools
+	rotations *backend.KeyedLock
 }
 
 // New makes the engine.
@@ -49,7 +50,7 @@ func New(opts Options) *Backend {
 	if opts.IdleAfter == 0 {
 		opts.IdleAfter = DefaultIdleAfter
 	}
-	b := &Backend{pools: newPools(opts.IdleAfter)}
+	b := &Backend{pools: newPools(opts.IdleAfter), rotations: backend.NewKeyedLock(maxRotations)}
 	b.RouteTable = backend.NewRouteTable(b.routes())
 	return b
 }

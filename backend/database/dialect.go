@@ -45,6 +45,8 @@ type dialect interface {
 	place(c *connection) string
 	// open returns a server for c. It does not connect yet.
 	open(c *connection) (server, error)
+	// logIn opens a session of the account of c with this password, and sends no statement.
+	logIn(ctx context.Context, c *connection, password string) (accountSession, error)
 	// classify returns the meaning of a server's error.
 	classify(err error) errorClass
 }
@@ -61,8 +63,6 @@ type server interface {
 	drop(ctx context.Context, l *login) error
 	// names returns the names of logins that contain mark, sorted: at most limit of them, beginning after the name after.
 	names(ctx context.Context, mark, after string, limit int) ([]string, error)
-	// rotate gives the account of the connection a new password (or its verifier), with the given statements if there are any.
-	rotate(ctx context.Context, statements []*statement.Template, username, secret string) error
 	close()
 }
 

@@ -18,6 +18,11 @@ type cleaned struct {
 func (e cleaned) Error() string { return e.text }
 func (e cleaned) Unwrap() error { return e.cause }
 
+// unsent marks an error that came before any statement that changes something was sent.
+type unsent struct{ error }
+
+func (e unsent) Unwrap() error { return e.error }
+
 // scrub returns err with a text without secrets, preceded by the action that failed. For the secrets in made, parts are removed
 // as well: servers quote statements incompletely.
 func (p *pool) scrub(doing string, err error, made ...string) error {

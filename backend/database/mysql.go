@@ -142,7 +142,7 @@ const lockWait = 60
 func (m *mysqlServer) session(ctx context.Context, name string, list []*statement.Template, fn func(*sql.Conn) error) error {
 	c, err := m.db.Conn(ctx) // the driver checks whether an idle connection still works
 	if err != nil {
-		return err
+		return unsent{err}
 	}
 	var lock string
 	if _, err = c.ExecContext(ctx, "SET SESSION TRANSACTION READ WRITE"); err == nil { // the server's default may be read-only
@@ -150,7 +150,7 @@ func (m *mysqlServer) session(ctx context.Context, name string, list []*statemen
 	}
 	if err != nil {
 		discard(c)
-		return err
+		return unsent{err}
 	}
 	if err = fn(c); err == nil {
 		_, err = c.ExecContext(ctx, "DO RELEASE_LOCK("+mysqlSyntax.QuoteText(lock)+")")

@@ -7,11 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/go-sql-driver/mysql"
-
-	"github.com/leasehold/leasehold/backend/database/statement"
 )
 
 // numbered reports whether err is a server's error with one of the codes.
@@ -116,30 +113,6 @@ func (m *mysqlServer) renew(ctx context.Context, l *login) error {
 			return err
 		}
 		return each(ctx, c, steps)
-	})
-}
-
-// rotate runs the statements; without any it changes the password of the connected account.
-func (m *mysqlServer) rotate(ctx context.Context, list []*statement.Template, username, password string) error {
-	steps, err := render(list, map[string]string{"name": username, "username": username, "password": password})
-	if err != nil {
-		return err
-	}
-	return m.session(ctx, "rotate-root of "+username, list, func(c *sql.Conn) error {
-		if len(steps) > 0 {
-			return each(ctx, c, steps)
-		}
-		// The account is named, because MariaDB 10.11 accepts ALTER USER CURRENT_USER() without changing anything.
-		var self string
-		if err := c.QueryRowContext(ctx, "SELECT CURRENT_USER()").Scan(&self); err != nil {
-			return err
-		}
-		at := strings.LastIndexByte(self, '@')
-		if at < 0 {
-			return errors.New("the server does not say which account is connected")
-		}
-		_, err := c.ExecContext(ctx, "ALTER USER "+account(self[:at], self[at+1:])+" IDENTIFIED BY "+mysqlSyntax.QuoteText(password))
-		return err
 	})
 }
 

@@ -286,6 +286,9 @@ func (p *postgres) transact(ctx context.Context, name, look string, fn func(conn
 				return fn(conn, found)
 			})
 		})
+		if err != nil && !begun {
+			err = unsent{err}
+		}
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return err

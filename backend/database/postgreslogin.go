@@ -121,24 +121,6 @@ func (p *postgres) renew(ctx context.Context, l *login) error {
 	})
 }
 
-// rotate runs the statements in one transaction; without any it changes the password of the connected account.
-func (p *postgres) rotate(ctx context.Context, list []*statement.Template, username, secret string) error {
-	steps, err := render(list, map[string]string{"name": username, "username": username, "password": secret})
-	if err != nil {
-		return err
-	}
-	if len(steps) == 0 {
-		steps = []string{"ALTER ROLE CURRENT_USER PASSWORD " + postgresSyntax.QuoteText(secret)}
-	}
-	return p.transact(ctx, "rotate-root of "+username, "SELECT 1", func(conn *pgconn.PgConn, _ string) error {
-		results, err := run(ctx, conn, append(slices.Clone(steps), "COMMIT")...)
-		if err != nil {
-			err = stepError(err, results, len(steps))
-		}
-		return discardChanged(list, err)
-	})
-}
-
 func (p *postgres) names(ctx context.Context, mark, after string, limit int) ([]string, error) {
 	var names []string
 	err := p.session(ctx, func(conn *pgconn.PgConn) error {

@@ -2,124 +2,246 @@ package database
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/database/statement"
 	"github.com/leasehold/leasehold/lease"
 )
 
-// rotateRoot gives the connection's account a new password that nobody knows. Wherever it stops, the connection still works:
+const (
+	// rotateTimeout limits each step of a rotation that follows the change at the server, and the change itself.
+	rotateTimeout = 30 * time.Second
+	// maxRotations limits the rotations that run or wait.
+	maxRotations = 256
+)
+
+// rotation gives a connection's account a new password that nobody knows. Wherever it stops, the connection still works, and so do
+// the others that share the account (see sharers.go):
 //
 //  1. The current password is determined, and the new one stored as a candidate. From now on, new connections try the confirmed
 //     password first and then the candidates.
 //  2. The password is changed at the server. From now on, new connections need the candidate. Open connections stay open, so
 //     revocations in progress are not interrupted.
-//  3. The new password is tested with a connection and stored as confirmed. The old one becomes a candidate, because a concurrent
-//     rotation may have changed the password at the server last.
+//  3. The new password is tested. If it does not work, the session of step 2 sets the old one again: a pooler with its own list of
+//     passwords refuses the new one, and can no longer log in at the server with the old one.
+//  4. The new password is stored as confirmed. The old one becomes a candidate, because a rotation by a former leader may have
+//     changed the password at the server last.
 //
 // A rotation that stops after step 1 or 2 leaves a candidate, which does no harm.
+type rotation struct {
+	dialect    dialect
+	own        *holder
+	statements []*statement.Template
+	old, new   string // passwords
+	secret     string // replaces {{password}}
+
+	session accountSession
+	account identity
+	sharers []*holder // use the same account
+	others  []*holder // hold the same password for an account of the same name, at what seems to be another server
+}
+
 func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	c, seen, err := loadConnection(req.Store, name)
+	r, err := newRotation(req, name)
+	if err != nil {
+		return nil, err
+	}
+	// Rotations of one account take turns, through whichever connection: each could take the other's password back.
+	done, err := b.rotations.Lock(ctx, req.Mount.Namespace, r.own.conn.Username)
+	if err != nil {
+		return nil, err
+	}
+	if r, err = newRotation(req, name); err != nil { // the connection may have changed meanwhile
+		done()
+		return nil, err
+	}
+	advice, changed, err := r.run(ctx, req, b.pools)
+	done()
+	if changed { // also after an error: the candidate may be the only password that works
+		advice = append(advice, req.RootRotated(ctx)...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return backend.Advised(nil, advice), nil
+}
+
+func newRotation(req *backend.Request, name string) (*rotation, error) {
+	c, _, err := loadConnection(req.Store, name)
 	if err != nil {
 		return nil, missingIsInvalid(err)
 	}
 	if c.Username == "" || c.Password == "" {
 		return nil, lease.Errorf(lease.Invalid, "unable to rotate root credentials: connection %q has no username and password to start from: write them", name)
 	}
-	password, secret, err := c.newPassword(req.Random)
-	if err != nil {
-		return nil, err
+	d, ok := dialects[c.Plugin]
+	if !ok {
+		return nil, lease.Errorf(lease.Internal, "the plugin %q of connection %q is not known to this version", c.Plugin, name)
 	}
-	key := poolKey{req.Mount.ID, name}
-	if err := b.confirmCurrent(ctx, req.Store, key, c); err != nil {
-		return nil, err
-	}
-	c.addCandidate(password)
-	if err := c.store(ctx, req.Store, name, seen); err != nil {
-		return nil, err
-	}
-	p, err := b.pools.get(req.Store, key)
-	if err != nil {
-		return nil, missingIsInvalid(err)
-	}
-	defer b.pools.put(key, p)
-	statements, err := parseAll(p.dialect.syntax(), c.Rotation, rotationPlaceholders)
-	if err != nil {
+	r := &rotation{dialect: d, own: &holder{mount: req.Mount, store: req.Store, name: name, conn: c}}
+	if r.statements, err = parseAll(d.syntax(), c.Rotation, rotationPlaceholders); err != nil {
 		return nil, lease.Errorf(lease.Invalid, "root_rotation_statements: %s", err)
 	}
-	if err := p.rotate(ctx, statements, c.Username, secret); err != nil {
-		return nil, p.failure("rotate the root password", err, password, secret)
-	}
-	if err := p.testPassword(ctx, password); err != nil {
-		return nil, p.failure("connect with the new root password", err, password)
-	}
-	return nil, b.confirm(ctx, req, name, password)
+	r.new, r.secret, err = c.newPassword(req.Random)
+	return r, err
 }
 
-// confirmCurrent makes the current password the confirmed one of c. Otherwise repeated failed rotations could remove it from the
-// candidates.
-func (b *Backend) confirmCurrent(ctx context.Context, store backend.Store, key poolKey, c *connection) error {
-	p, err := b.pools.get(store, key)
-	if err != nil {
-		return missingIsInvalid(err)
+// run carries out the rotation. changed reports whether the server has the new password, or may have it.
+func (r *rotation) run(ctx context.Context, req *backend.Request, ps *pools) (advice []string, changed bool, err error) {
+	if r.session, r.old, err = logInWithAny(ctx, r.dialect, r.own.conn); err != nil {
+		return nil, false, r.failure("connect with the root password", err)
 	}
-	defer b.pools.put(key, p)
-	const doing = "connect with the root password"
-	for i, password := range c.passwords() {
-		err = p.testPassword(ctx, password)
+	defer r.session.close()
+	if err := r.identify(ctx); err != nil {
+		return nil, false, r.failure("rotate the root password", err)
+	}
+	if advice, err = r.findSharers(ctx, req); err != nil {
+		return nil, false, err
+	}
+	if err := r.propose(ctx, ps); err != nil {
+		return nil, false, err
+	}
+	ctx = context.WithoutCancel(ctx) // a caller who leaves must not prevent the test and the rollback
+	if changed, failure := r.change(ctx); failure != nil {
+		return nil, !r.rollBack(ctx, changed, failure), failure
+	}
+	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
+	defer cancel()
+	if err := r.own.update(ctx, r.confirm); errors.Is(err, errReplaced) {
+		failure := lease.Errorf(lease.Conflict, "connection %q was deleted or given another account during the rotation", r.own.name)
+		return nil, !r.rollBack(ctx, true, failure), failure
+	} else if err != nil {
+		return nil, true, err
+	}
+	return append(advice, r.confirmSharers(ctx)...), true, nil
+}
+
+// identify finds out whose password would be changed, and refuses if that could lock somebody out.
+func (r *rotation) identify(ctx context.Context) (err error) {
+	if r.account, err = r.session.identify(ctx); err != nil {
+		return err
+	}
+	if len(r.statements) == 0 && !r.loggedInAsItself() {
+		return &operatorError{errors.New("the server knows the session as another account than the connection's, as behind a pooler " +
+			"with a fixed user: rotate through a connection that leads to the server itself")}
+	}
+	if r.account.pooled && testPassword(ctx, r.dialect, r.own.conn, r.new) == nil {
+		return &operatorError{errors.New("a pooler accepts any password and logs in at the server with its own, which a rotation " +
+			"would make useless: let the pooler ask the server (PgBouncer: auth_query)")}
+	}
+	return nil
+}
+
+func (r *rotation) loggedInAsItself() bool { return r.account.logsInAs(r.dialect.user(r.own.conn)) }
+
+// holders returns the connections that need the new password.
+func (r *rotation) holders() []*holder { return append([]*holder{r.own}, r.sharers...) }
+
+// propose stores the new password as a candidate. The current one becomes the confirmed one, because repeated failed rotations
+// could otherwise remove it from the candidates.
+func (r *rotation) propose(ctx context.Context, ps *pools) error {
+	for _, h := range r.holders() {
+		err := h.update(ctx, func(c *connection) {
+			c.promote(r.old)
+			c.addCandidate(r.new)
+		})
+		if err != nil {
+			r.withdraw(ctx)
+		}
+		switch code := lease.CodeOf(err); {
+		case errors.Is(err, errReplaced), h != r.own && (code == lease.NotFound || code == lease.Conflict):
+			return lease.Errorf(lease.Conflict, "%s needs the new password, but is being changed, moved or disabled: rotate afterwards", h)
+		case err != nil:
+			return err
+		}
+		ps.drop(poolKey{h.mount.ID, h.name})
+	}
+	return nil
+}
+
+// change changes the password at the server and tests it. After an error, changed reports whether the server may have it.
+func (r *rotation) change(ctx context.Context) (changed bool, failure *lease.Error) {
+	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
+	defer cancel()
+	name := r.own.conn.Username
+	if r.loggedInAsItself() {
+		name = r.account.name
+	}
+	steps, err := render(r.statements, map[string]string{"name": name, "username": name, "password": r.secret})
+	if err == nil {
+		changed, err = r.session.change(ctx, steps, r.secret)
+	}
+	if err != nil {
+		return changed, r.failure("rotate the root password", err)
+	}
+	for _, h := range r.holders() {
+		err := testPassword(ctx, r.dialect, h.conn, r.new)
 		switch {
-		case err == nil && i == 0:
-			return nil
-		case err == nil:
-			c.Candidates = slices.Delete(c.Candidates, i-1, i)
-			c.addCandidate(c.Password)
-			c.Password = password
-			return nil
-		case !p.dialect.classify(err).login:
-			return p.failure(doing, err)
+		case err != nil && h == r.own:
+			return true, r.failure("connect with the new root password", err)
+		case h.worked && r.dialect.classify(err).login:
+			return true, r.failure("connect "+h.String()+" with the new root password", err)
 		}
 	}
-	return p.failure(doing, err)
+	return true, nil
 }
 
-// addCandidate adds password as the first candidate, and removes the oldest beyond MaxCandidates.
-func (c *connection) addCandidate(password string) {
-	c.Candidates = append([]string{password}, c.Candidates...)
-	c.Candidates = c.Candidates[:min(MaxCandidates, len(c.Candidates))]
+// rollBack takes a failed rotation back, and adds to failure how that went. It reports whether the old password is sure to work.
+func (r *rotation) rollBack(ctx context.Context, changed bool, failure *lease.Error) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rotateTimeout)
+	defer cancel()
+	if changed && r.restore(ctx) != nil {
+		failure.Message += "; the server may have the new password, so both are kept: rotate again"
+		return false
+	}
+	if changed {
+		failure.Message += "; the old password was set again"
+	}
+	if changed && r.account.pooled {
+		failure.Message += ". A pooler with its own list of passwords (PgBouncer: auth_file) must ask the server instead (auth_query)"
+	}
+	r.withdraw(ctx)
+	return true
 }
 
-// testPassword opens a connection with this password only.
-func (p *pool) testPassword(ctx context.Context, password string) error {
-	c := *p.conn
-	c.Password, c.Candidates = password, nil
-	srv, err := p.dialect.open(&c)
+// restore sets the old password again. If the session is lost, a pooler may still let a new one in with it.
+func (r *rotation) restore(ctx context.Context) error {
+	if !r.loggedInAsItself() {
+		return errors.New("the password of the session's account is not known")
+	}
+	if r.session.restore(ctx) == nil {
+		return nil
+	}
+	r.session.close() // releases its lock
+	s, err := r.dialect.logIn(ctx, r.own.conn, r.old)
 	if err != nil {
 		return err
 	}
-	defer srv.close()
-	return srv.ping(ctx)
+	defer s.close()
+	if account, err := s.identify(ctx); err != nil || account != r.account {
+		return errors.Join(err, errors.New("another server answers"))
+	}
+	return s.restore(ctx)
 }
 
-// confirm stores password as the confirmed one, unless an operator has written another meanwhile.
-func (b *Backend) confirm(ctx context.Context, req *backend.Request, name, password string) error {
-	const tries = 5
-	var err error
-	for range tries {
-		var c *connection
-		var seen backend.Version
-		if c, seen, err = loadConnection(req.Store, name); err != nil {
-			return missingIsInvalid(err)
-		}
-		i := slices.Index(c.Candidates, password)
-		if i < 0 {
-			return lease.Errorf(lease.Conflict, "the password of connection %q was written by another call during the rotation: make sure that it is the one in force", name)
-		}
-		c.Candidates = slices.Delete(c.Candidates, i, i+1)
-		c.addCandidate(c.Password)
-		c.Password = password
-		if err = c.store(ctx, req.Store, name, seen); lease.CodeOf(err) != lease.Conflict {
-			break
-		}
+// withdraw removes a candidate that is not in force. One that stays does no harm.
+func (r *rotation) withdraw(ctx context.Context) {
+	for _, h := range r.holders() {
+		_ = h.update(ctx, func(c *connection) {
+			c.Candidates = slices.DeleteFunc(c.Candidates, func(password string) bool { return password == r.new })
+		})
 	}
-	return err
+}
+
+// confirm also replaces a password that was written meanwhile: the server has the new one.
+func (r *rotation) confirm(c *connection) { c.promote(r.new) }
+
+// failure returns the error for the caller of the API.
+func (r *rotation) failure(doing string, err error) *lease.Error {
+	p := &pool{dialect: r.dialect, conn: r.own.conn}
+	failure, _ := errors.AsType[*lease.Error](p.failure(doing, err, r.new, r.secret))
+	return failure
 }

@@ -21,10 +21,15 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	}
 	var password string
 	var warnings []string
+	sent := false
 	err = b.pools.use(ctx, in.Request.Store, poolKey{in.Request.Mount.ID, k.Connection}, func(p *pool) error {
 		password, warnings, err = p.makeLogin(ctx, in, k)
+		sent = sent || !errors.As(err, new(unsent))
 		return err
 	})
+	if err != nil && !sent {
+		return nil, backend.NothingCreated(missingIsInvalid(err))
+	}
 	if err != nil {
 		return nil, missingIsInvalid(err)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +30,14 @@ func (n *node) openSchedule(log *slog.Logger) (*snapshot.Schedule, error) {
 			"or leave it empty", err)
 	}
 	return schedule, schedule.Register(n.metrics)
+}
+
+// extraSnapshot returns the function that saves a scheduled snapshot at once; nil: there is no schedule.
+func (n *node) extraSnapshot() func(context.Context) error {
+	if n.schedule == nil {
+		return nil
+	}
+	return n.schedule.SaveNow
 }
 
 // writeSnapshot writes an archive of this node's state, as sys/storage/raft/snapshot does.

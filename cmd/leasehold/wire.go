@@ -112,7 +112,7 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 	n.core = core.New(core.Config{
 		State: n.state, Proposer: n.cluster, Now: n.cluster.Now, Wall: wall, Backends: n.backends,
 		SealKey: keys[0], Log: log.With("component", "lessor"), DevMode: c.Dev,
-		IntentDeadline: c.IntentDeadline, Metrics: n.metrics, ClusterID: n.cluster.ClusterID,
+		IntentDeadline: c.IntentDeadline, Metrics: n.metrics, ClusterID: n.cluster.ClusterID, Snapshot: n.extraSnapshot(),
 	})
 	n.barrier.Store(n.core.Barrier)
 	if err := n.useKeys(keys); err != nil {

@@ -1769,12 +1769,13 @@ func (x *Complete) GetTtl() int64 {
 // Abandon says that its author is done at the target and has nothing to show for it. It ends an open intent, never
 // a lease.
 type Abandon struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Fence         uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"` // as in Complete
-	Open          bool                   `protobuf:"varint,3,opt,name=open,proto3" json:"open,omitempty"`   // leave the intent open: the caller left and may come back with its key
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Fence          uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`                                         // as in Complete
+	Open           bool                   `protobuf:"varint,3,opt,name=open,proto3" json:"open,omitempty"`                                           // leave the intent open: the caller left and may come back with its key
+	NothingCreated bool                   `protobuf:"varint,4,opt,name=nothing_created,json=nothingCreated,proto3" json:"nothing_created,omitempty"` // the author sent the target nothing: if it was the only one, nothing is to be destroyed
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Abandon) Reset() {
@@ -1824,6 +1825,13 @@ func (x *Abandon) GetFence() uint64 {
 func (x *Abandon) GetOpen() bool {
 	if x != nil {
 		return x.Open
+	}
+	return false
+}
+
+func (x *Abandon) GetNothingCreated() bool {
+	if x != nil {
+		return x.NothingCreated
 	}
 	return false
 }
@@ -6990,11 +6998,12 @@ const file_command_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x1a\n" +
 	"\binternal\x18\x03 \x01(\fR\binternal\x12\x10\n" +
-	"\x03ttl\x18\x04 \x01(\x03R\x03ttl\"C\n" +
+	"\x03ttl\x18\x04 \x01(\x03R\x03ttl\"l\n" +
 	"\aAbandon\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x12\n" +
-	"\x04open\x18\x03 \x01(\bR\x04open\"\xc0\x01\n" +
+	"\x04open\x18\x03 \x01(\bR\x04open\x12'\n" +
+	"\x0fnothing_created\x18\x04 \x01(\bR\x0enothingCreated\"\xc0\x01\n" +
 	"\x05Renew\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1c\n" +

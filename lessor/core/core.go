@@ -2,6 +2,7 @@
 package core
 
 import (
+	"context"
 	"crypto/rand"
 	"io"
 	"log/slog"
@@ -42,6 +43,8 @@ type Config struct {
 	Metrics        *telemetry.Registry // nil for no metrics
 	// ClusterID returns the ID in the members' data before the cluster is initialized, "" if there is none. It may be nil.
 	ClusterID func() string
+	// Snapshot saves a scheduled snapshot at once and waits for it. It is nil if there is no schedule.
+	Snapshot func(context.Context) error
 }
 
 // Core carries out requests. Its parts are safe for concurrent use.
@@ -83,7 +86,7 @@ func New(c Config) *Core {
 	r := &replica.Replica{State: c.State, Proposer: c.Proposer, Now: c.Now, Rand: c.Rand}
 	b := barrier.New(r, c.SealKey)
 	locks := keylock.New(maxLockCallers)
-	router := engines.NewRouter(r, b, c.Backends, c.DevMode)
+	router := engines.NewRouter(r, b, c.Backends, c.DevMode, c.Snapshot)
 	keeper := quotas.New(r, c.Log, c.Metrics)
 	store := tokens.New(r, b, router, keeper, c.Wall, c.Metrics)
 	return &Core{

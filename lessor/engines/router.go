@@ -21,11 +21,13 @@ type Router struct {
 	barrier  *barrier.Barrier
 	backends backend.Registry
 	devMode  bool
+	snapshot func(context.Context) error
 }
 
-// NewRouter returns a Router. devMode is passed on to backends.
-func NewRouter(r *replica.Replica, b *barrier.Barrier, backends backend.Registry, devMode bool) *Router {
-	return &Router{r, b, backends, devMode}
+// NewRouter returns a Router. devMode is passed on to backends. snapshot saves a scheduled snapshot at once; it is nil if there is no
+// schedule.
+func NewRouter(r *replica.Replica, b *barrier.Barrier, backends backend.Registry, devMode bool, snapshot func(context.Context) error) *Router {
+	return &Router{r, b, backends, devMode, snapshot}
 }
 
 // Request is a request for a path of a mount.
@@ -83,7 +85,11 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 		return nil, err
 	}
 	ctx, span := telemetry.BeginBackend(ctx, "handle", req.Mount.Type)
-	resp, err := b.Handle(ctx, r.BackendRequest(req))
+	call := r.BackendRequest(req)
+	if req.Operation == backend.Write {
+		call.Siblings, call.Snapshot = r.siblings(req.Mount), r.saveSnapshot
+	}
+	resp, err := b.Handle(ctx, call)
 	span.End(err != nil)
 	if err != nil {
 		return nil, lease.UpstreamError(err)

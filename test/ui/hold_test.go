@@ -4,13 +4,18 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
-// TestHeldAfterRestore: after a restore the page clearly shows that nothing is destroyed, until the hold is released with the
-// command that the page names.
+// TestHeldAfterRestore: after a restore the page clearly shows that nothing is destroyed and which connections do not work, until
+// the hold is released with the command that the page names.
 func TestHeldAfterRestore(t *testing.T) {
 	mount(t, "held", "lease", "{}")
 	issue(t, "held/one", "1h")
+	mount(t, "helddb", "database", "{}")
+	command(t, "write", "helddb/config/main", "plugin_name=postgresql-database-plugin", "verify_connection=false",
+		"connection_url=postgresql://leasehold@"+harness.Refused(t)+"/app")
 	p := newTab(t, cluster.Nodes[0])
 	p.expect("status of 503", "status of 412", "status of 429") // while the state is replaced
 	p.logIn(cluster.Token)
@@ -23,6 +28,7 @@ func TestHeldAfterRestore(t *testing.T) {
 	command(t, "operator", "raft", "snapshot", "restore", file)
 	t.Cleanup(func() { cluster.CLI("operator", "raft", "snapshot", "release") }) // for the other tests, if this one fails
 	p.sees("Nothing is destroyed: a restored snapshot is held.")
+	p.sees("The connection helddb/config/main does not work.")
 	named := js[string](p, `document.querySelector(".notice.warn code").textContent`)
 	args, ok := strings.CutPrefix(named, "leasehold ")
 	if !ok {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,9 @@ import (
 type status struct {
 	client.SealStatus
 	client.Leader
+	// During a hold, one of these is set. The test needs a token with sudo.
+	Connections      *client.ConnectionTest `json:"connections,omitempty"`
+	ConnectionsError string                 `json:"connections_error,omitempty"`
 }
 
 func statusCommand(conn *connection, out *output, rep *reporter) *cobra.Command {
@@ -58,7 +62,39 @@ func nodeStatus(ctx context.Context, c *client.Client) (*status, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &status{SealStatus: *seal, Leader: *leader}, nil
+	s := &status{SealStatus: *seal, Leader: *leader}
+	if s.Hold != nil {
+		s.testConnections(ctx, c)
+	}
+	return s, nil
+}
+
+// testConnections asks which connections work with the restored credentials. The status is valid without the answer.
+func (s *status) testConnections(ctx context.Context, c *client.Client) {
+	hold, err := c.Hold(ctx)
+	refused, ok := errors.AsType[*client.Error](err)
+	switch {
+	case ok && refused.StatusCode == http.StatusForbidden:
+		s.ConnectionsError = "needs a token with read and sudo on sys/storage/raft/hold"
+	case err != nil:
+		s.ConnectionsError = strings.Join(strings.Fields(err.Error()), " ")
+	default:
+		s.Connections = hold.Data.Connections
+	}
+}
+
+func (s *status) connectionRows(add func(string, any)) {
+	if s.ConnectionsError != "" {
+		add("Connections", "not tested: "+s.ConnectionsError)
+	}
+	test := s.Connections
+	if test == nil || test.Working+test.Untested+len(test.Failing) == 0 {
+		return
+	}
+	add("Connections", fmt.Sprintf("%d working, %d failing, %d not tested", test.Working, len(test.Failing), test.Untested))
+	for _, c := range test.Failing {
+		add("Failing Connection", c.Namespace+c.Path+": "+c.Error)
+	}
 }
 
 // rows returns the status in the order and the wording of Vault's CLI.
@@ -94,6 +130,7 @@ func (s *status) rows() [][]string {
 	}
 	if s.Hold != nil {
 		add("Held", s.Hold.Reason)
+		s.connectionRows(add)
 	}
 	if s.RaftCommittedIndex > 0 {
 		add("Raft Committed Index", s.RaftCommittedIndex)

@@ -10,6 +10,7 @@ import { href } from "../routes.js";
 import { members, tone } from "./cluster.js";
 import { engines, waiting } from "./engines.js";
 import * as most from "./most.js";
+import * as restored from "./restored.js";
 
 const prefixes = 200; // requested
 const rows = 6; // shown: the largest ones
@@ -22,7 +23,7 @@ export async function load(place, signal, part) {
   counts.then((stats) => part({ stats, cluster: null }), () => {}); // the cluster is slower
   const [stats, cluster, largest] = await Promise.all([counts, members(signal), most.load(signal)]);
   rates.note(stats.node, stats.counters);
-  return { stats, cluster, largest };
+  return { stats, cluster, largest, failing: restored.load(cluster?.health?.hold) };
 }
 
 export const draw = (view) => [
@@ -30,9 +31,9 @@ export const draw = (view) => [
   body(view, content, { needs: "The counts are shown to tokens with read and sudo on sys/leases/stats." }),
 ];
 
-function content({ stats, cluster, largest }) {
+function content({ stats, cluster, largest, failing }) {
   return h("div", { class: "stack", key: "content" },
-    held(cluster), silent(stats), alarm(stats), figures(stats),
+    held(cluster), restored.draw(failing), silent(stats), alarm(stats), figures(stats),
     h("div", { class: stats.counters ? "columns" : "" }, expiring(stats), stats.counters ? speed() : null),
     strip(cluster), most.draw(largest, stats.total), children(stats));
 }

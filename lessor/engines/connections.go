@@ -1,0 +1,108 @@
+package engines
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/lease"
+)
+
+const (
+	// tryTimeout limits the test of one connection, and tryAllTimeout that of all.
+	tryTimeout    = 4 * time.Second
+	tryAllTimeout = 8 * time.Second
+	maxTries      = 16 // at a time
+	// snapshotWait is how long the answer to a rotation waits for its snapshot.
+	snapshotWait = 10 * time.Second
+)
+
+// Connection is the result of a login with credentials that a mount has stored.
+type Connection struct {
+	Namespace string // its path
+	Path      string // within the namespace, such as "database/config/main"
+	Tested    bool   // false if there was no time left
+	Err       error
+}
+
+// TryConnections logs in with the stored credentials of all mounts in all namespaces.
+func (r *Router) TryConnections(ctx context.Context) ([]*Connection, error) {
+	ctx, cancel := context.WithTimeout(ctx, tryAllTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	slots := make(chan struct{}, maxTries)
+	var all []*Connection
+	for _, m := range r.allMounts() {
+		b, ok := r.backends.Of(m.Mount).(backend.Connector)
+		if !ok {
+			continue
+		}
+		store := r.barrier.Store(m.ID)
+		paths, err := b.Connections(store)
+		if err != nil {
+			return nil, err
+		}
+		for _, path := range paths {
+			c := &Connection{Namespace: m.namespacePath, Path: m.Path + path}
+			all = append(all, c)
+			slots <- struct{}{}
+			wg.Go(func() {
+				defer func() { <-slots }()
+				one, cancel := context.WithTimeout(ctx, tryTimeout)
+				defer cancel()
+				err := b.TryConnection(one, store, path)
+				if c.Tested = err == nil || ctx.Err() == nil; c.Tested {
+					c.Err = err
+				}
+			})
+		}
+	}
+	return all, nil
+}
+
+type namespacedMount struct {
+	*lease.Mount
+	namespacePath string
+}
+
+func (r *Router) allMounts() (all []namespacedMount) {
+	r.replica.Read(func(v *fsm.View) {
+		for _, m := range v.Mounts("") {
+			all = append(all, namespacedMount{m, ""})
+		}
+		for _, ns := range v.Namespaces() {
+			for _, m := range v.Mounts(ns.ID) {
+				all = append(all, namespacedMount{m, ns.Path})
+			}
+		}
+	})
+	return all
+}
+
+// siblings returns the mounts that have the type and the namespace of mount, with their stores.
+func (r *Router) siblings(mount *lease.Mount) iter.Seq2[*lease.Mount, backend.Store] {
+	return func(yield func(*lease.Mount, backend.Store) bool) {
+		var mounts []*lease.Mount
+		r.replica.Read(func(v *fsm.View) { mounts = slices.Clone(v.Mounts(mount.Namespace)) })
+		for _, m := range mounts {
+			if m.Type == mount.Type && !yield(m, r.barrier.Store(m.ID)) {
+				return
+			}
+		}
+	}
+}
+
+// saveSnapshot has a scheduled snapshot saved now. It is saved even if the wait for it ends.
+func (r *Router) saveSnapshot(ctx context.Context) error {
+	if r.snapshot == nil {
+		return backend.ErrNoSchedule
+	}
+	ctx, cancel := context.WithTimeout(ctx, snapshotWait)
+	defer cancel()
+	return r.snapshot(ctx)
+}

@@ -1,0 +1,89 @@
+package process
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/test/harness"
+)
+
+// TestRotateRootAndRestore follows one account through a wrong port, rotations with and without scheduled snapshots, and restores.
+func TestRotateRootAndRestore(t *testing.T) {
+	t.Parallel()
+	c, srv := start(t, 1), dbtest.StartPostgres(t)
+	srv.Exec(t, `CREATE ROLE keeper LOGIN CREATEROLE PASSWORD 'first-password'`)
+	c.must(200, 1, "POST", "sys/namespaces/team", "")
+	for _, prefix := range []string{"sys/mounts/db", "sys/mounts/reports", "team/sys/mounts/db"} {
+		c.must(204, 1, "POST", prefix, `{"type":"database"}`)
+	}
+	connect := func(mount, addr string) {
+		c.must(204, 1, "POST", mount+"/config/main", object(t, map[string]any{"plugin_name": "postgresql-database-plugin", "allowed_roles": "*",
+			"connection_url": srv.URL(addr), "username": "keeper", "password": "first-password", "verify_connection": false}))
+	}
+	connect("db", harness.Refused(t))
+	c.must(204, 1, "POST", "db/roles/app", `{"db_name":"main","creation_statements":"CREATE ROLE {{name}} LOGIN PASSWORD {{password}}"}`)
+	if r := c.send(1, "GET", "db/creds/app", ""); r.status == http.StatusOK {
+		t.Fatal("the wrong port has answered")
+	}
+	for _, mount := range []string{"db", "reports", "team/db"} {
+		connect(mount, srv.Addr) // the failed issue does not block the correction
+	}
+	run := func(args ...string) string {
+		out, err := c.cli(1, args...)
+		if err != nil {
+			t.Fatalf("%v: %v: %s", args, err, out)
+		}
+		return out
+	}
+	wantFailing := func(snapshot string, paths ...string) {
+		t.Helper()
+		run("operator", "raft", "snapshot", "restore", snapshot)
+		eventually(t, "the hold can be read", func() bool { return c.send(1, "GET", "sys/storage/raft/hold", "").status == http.StatusOK })
+		out := run("status")
+		for _, path := range paths {
+			if !strings.Contains(out, " "+path+"/config/main: connect: the database refuses the connection's account") {
+				t.Errorf("the status does not name %s:\n%s", path, out)
+			}
+		}
+		if want := fmt.Sprintf("%d working, %d failing", 3-len(paths), len(paths)); !strings.Contains(out, want) {
+			t.Errorf("the status lacks %q:\n%s", want, out)
+		}
+	}
+	before := filepath.Join(t.TempDir(), "before.snap")
+	run("operator", "raft", "snapshot", "save", before)
+	if got := c.must(204, 1, "POST", "db/rotate-root/main", "").header.Get(client.WarningHeader); !strings.Contains(got, "snapshot save") {
+		t.Errorf("without a schedule: got the warning %q", got)
+	}
+
+	c.script("down")
+	dir := filepath.Join(c.Dir, "backups")
+	text, err := os.ReadFile(c.file(1, "config.hcl"))
+	if err == nil {
+		with := strings.Replace(string(text), `storage "raft" {`, fmt.Sprintf("storage \"raft\" {\n  snapshot_dir = %q", dir), 1)
+		err = os.WriteFile(c.file(1, "config.hcl"), []byte(with), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.script("up")
+	got := c.must(204, 1, "POST", "reports/rotate-root/main", "").header.Get(client.WarningHeader)
+	if got != "" && !strings.Contains(got, "still being saved") {
+		t.Errorf("with a schedule: got the warning %q", got)
+	}
+	var saved []string
+	eventually(t, "a snapshot follows the rotation", func() bool {
+		saved, _ = filepath.Glob(filepath.Join(dir, "*.snap"))
+		return got == "" || len(saved) > 1
+	})
+	if len(saved) == 0 {
+		t.Fatal("no snapshot was saved")
+	}
+	wantFailing(saved[len(saved)-1], "team/db") // another namespace never gets the password
+	wantFailing(before, "db", "reports", "team/db")
+}
