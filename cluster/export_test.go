@@ -136,3 +136,6 @@ func (n *Node) Journals() bool {
 	record, _ := n.stores.Stable.Get([]byte("leasehold_journal"))
 	return len(record) > 0
 }
+
+// Inspect returns why the node would refuse an entry from a leader.
+func (n *Node) Inspect(e *raft.Log) error { return n.admission.inspect([]*raft.Log{e}) }
