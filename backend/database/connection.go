@@ -39,6 +39,7 @@ type connection struct {
 	WrittenURL   string   `json:"written_url,omitempty"`
 	Username     string   `json:"username,omitempty"`
 	Password     string   `json:"password,omitempty"`
+	Replicas     []string `json:"replicas,omitempty"` // as host:port
 	AllowedRoles []string `json:"allowed_roles,omitempty"`
 	// Candidates are passwords that may be valid instead of Password (see rotate.go).
 	Candidates []string `json:"candidates,omitempty"`
@@ -138,6 +139,9 @@ func readConnection(_ context.Context, req *backend.Request, name string) (*back
 	if c.SentIdle != nil {
 		details["max_idle_connections"] = *c.SentIdle // reads return the value that was written
 	}
+	if len(c.Replicas) > 0 {
+		details["replicas"] = c.Replicas
+	}
 	if c.IdleTime != 0 {
 		details["max_connection_idle_time"] = c.IdleTime.String()
 	}
@@ -195,6 +199,9 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 		return nil, err
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
+	if in.Bool("verify_connection", true) {
+		advice = append(advice, examine(ctx, d, c)...)
+	}
 	return backend.Advised(append(warnings, in.Warnings()...), advice), b.clearDeletedServer(ctx, req.Store, name)
 }
 
@@ -222,6 +229,10 @@ func (c *connection) read(in *field.Reader) error {
 	}
 	if in.Has("plain_usernames") {
 		c.PlainNames = in.Bool("plain_usernames", false)
+	}
+	if in.Has("replicas") {
+		c.Replicas = in.Strings("replicas")
+		checkReplicas(in, c.Replicas)
 	}
 	if in.Has("max_open_connections") {
 		c.MaxOpen = in.Int("max_open_connections", 0)

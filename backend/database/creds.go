@@ -18,6 +18,7 @@ type leaseData struct {
 	Creation   []string `json:"creation,omitempty"` // only until the login is created
 	Rollback   []string `json:"rollback,omitempty"` // like Creation
 	Revocation []string `json:"revocation,omitempty"`
+	Owner      string   `json:"owner,omitempty"`
 }
 
 func (k *leaseData) encode() ([]byte, error) { return stored.FormatLease(k) }
@@ -58,7 +59,8 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
-	k := leaseData{Connection: r.Connection, Plugin: c.Plugin, Creation: r.Creation, Rollback: r.Rollback, Revocation: r.Revocation}
+	k := leaseData{Connection: r.Connection, Plugin: c.Plugin, Creation: r.Creation, Rollback: r.Rollback, Revocation: r.Revocation,
+		Owner: r.Owner}
 	if plan.Internal, err = k.encode(); err != nil {
 		return nil, err
 	}

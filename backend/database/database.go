@@ -12,6 +12,8 @@
 //     So logins expire even if the whole cluster is down (T19, accounts with too many rights).
 //   - The values in statements are generated here from letters, digits and dashes, and quoted for their position (T18, SQL
 //     injection). No input of an API caller reaches SQL.
+//   - The end of a lease gives no object more rights than its login had, and waits only briefly for locks. A login whose drop would
+//     do harm stays, closed and without sessions.
 //   - A server that hangs or is down delays only its own callers: connections are limited per target, and every step ends with
 //     its context.
 //   - No error contains a password or a connection string, and none is longer than 256 bytes (T12, no secrets in errors).
@@ -73,6 +75,8 @@ func (b *Backend) routes() []backend.Route {
 				"root_rotation_statements, max_open_connections and others."},
 		{Path: "config/{name}", Operation: backend.Delete, Input: deleteFields, Serve: b.deleteConnection, Help: "Deletes a connection: force."},
 		{Path: "reset/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.reset), Help: "Closes the open connections, so that new ones are opened."},
+		{Path: "check/{name}", Operation: backend.Write, Input: onlyName, Output: checkFields, Serve: named(b.checkConnection),
+			Help: "Checks whether the connection's account can create, close and drop logins and end their sessions."},
 		{Path: "rotate-root/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.rotateRoot),
 			Help: "Gives the connection's account a new password, which is not shown."},
 		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: backend.Keys(rolePrefix), Help: "Lists the roles: after, limit."},

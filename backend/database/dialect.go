@@ -63,6 +63,9 @@ type server interface {
 	drop(ctx context.Context, l *login) error
 	// names returns the names of logins that contain mark, sorted: at most limit of them, beginning after the name after.
 	names(ctx context.Context, mark, after string, limit int) ([]string, error)
+	// check returns what keeps the account of c from creating, closing and dropping logins and from ending their sessions, each with
+	// its remedy. It changes nothing.
+	check(ctx context.Context, c *connection) (problems []string, err error)
 	close()
 }
 
@@ -73,8 +76,10 @@ type login struct {
 	until      time.Time
 	statements []*statement.Template
 	rollback   []*statement.Template
-	living     bool  // its lease is active, so it only needs a new password
-	faulty     error // why the role's statements cannot be used; nil: they are valid
+	owner      string // gets what the login owns; "": its group
+	orphan     bool   // it belongs to no lease
+	living     bool   // its lease is active, so it only needs a new password
+	faulty     error  // why the role's statements cannot be used; nil: they are valid
 }
 
 // custom reports whether the role has its own revocation statements.
@@ -132,6 +137,20 @@ type operatorError struct{ err error }
 func (e *operatorError) Error() string { return e.err.Error() }
 func (e *operatorError) Unwrap() error { return e.err }
 
+// waitError is the error of a drop that has to wait for something other than a lock, while the server itself works.
+type waitError struct{ err error }
+
+func (e *waitError) Error() string { return e.err.Error() }
+func (e *waitError) Unwrap() error { return e.err }
+
+// brief shortens a name from the server, so that the remedy after it still fits into a lease's error.
+func brief(text string, most int) string {
+	if r := []rune(text); len(r) > most {
+		return string(r[:most-1]) + "…"
+	}
+	return text
+}
+
 // errAbsent is the error for a login that does not exist.
 var errAbsent = errors.New("the login is not there")
 
@@ -141,6 +160,7 @@ type errorClass struct {
 	permanent bool   // a quick retry does not help: permissions, syntax and other things that an operator must fix
 	login     bool   // the account was refused
 	temporary bool   // may resolve itself: locks, lack of resources, a server that stops or is a standby
+	locked    bool   // it waited too long for another session's lock
 	busy      bool   // a concurrent change of the same rows of the catalog: a retry may succeed
 }
 

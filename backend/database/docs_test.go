@@ -54,6 +54,9 @@ func TestT19_DocumentedGrantsAreEnough(t *testing.T) {
 			m.srv.Database = "app"
 		}
 		m.connect(m.srv.Addr, map[string]any{"username": "leasehold", "password": "change-me-by-rotate-root"})
+		if got := m.problems(); got != "" {
+			t.Errorf("the check says %q", got)
+		}
 		m.write("rotate-root/main", nil)
 		for _, custom := range []string{"", map[string]string{
 			"postgres": `DROP ROLE "{{name}}"`,

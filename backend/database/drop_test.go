@@ -12,12 +12,12 @@ import (
 )
 
 // Objects and rights of a login do not prevent its drop, and its objects are not lost.
-func TestDropTakesOverWhatTheLoginOwns(t *testing.T) {
+func TestDropHandsOverWhatTheLoginOwns(t *testing.T) {
 	m := newMount(t, "postgres")
-	m.srv.Exec(t, "CREATE SCHEMA IF NOT EXISTS owned", "CREATE TABLE IF NOT EXISTS owned.given (id int)")
+	m.srv.Exec(t, "CREATE SCHEMA IF NOT EXISTS owned", "CREATE TABLE IF NOT EXISTS owned.given (id int)", "CREATE ROLE owners")
 	m.connect(m.srv.Addr, nil)
 	m.role("app", map[string]any{"creation_statements": []any{
-		`CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'; GRANT ALL ON SCHEMA owned TO "{{name}}"`,
+		`CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' IN ROLE owners; GRANT ALL ON SCHEMA owned TO "{{name}}"`,
 		`GRANT SELECT ON owned.given TO "{{name}}"; GRANT CONNECT, CREATE ON DATABASE postgres TO "{{name}}"`,
 		`ALTER DEFAULT PRIVILEGES IN SCHEMA owned GRANT SELECT ON TABLES TO "{{name}}"`,
 	}})
@@ -34,40 +34,10 @@ func TestDropTakesOverWhatTheLoginOwns(t *testing.T) {
 	if got := m.srv.Column(t, "SELECT id FROM owned.mine"); !slices.Equal(got, []string{"7"}) {
 		t.Errorf("the table holds %q, want what the login put there", got)
 	}
-	if got := m.srv.Column(t, "SELECT tableowner FROM pg_tables WHERE tablename = 'mine'"); !slices.Equal(got, []string{m.srv.User}) {
-		t.Errorf("the table belongs to %q, want the connection's account", got)
+	if got := m.srv.Column(t, "SELECT tableowner FROM pg_tables WHERE tablename = 'mine'"); !slices.Equal(got, []string{"owners"}) {
+		t.Errorf("the table belongs to %q, want the login's group", got)
 	}
-	m.srv.Exec(t, "DROP SCHEMA owned CASCADE", "DROP SCHEMA private")
-}
-
-// A transaction is limited to one database. If the login has something in others, the error names them, and nobody can log in
-// until that is removed.
-func TestDropNamesOtherDatabases(t *testing.T) {
-	m := newMount(t, "postgres")
-	m.srv.Exec(t, `CREATE DATABASE "else where"`)
-	m.connect(m.srv.Addr, nil)
-	m.role("app", nil)
-	l := m.issue("app")
-	connector, err := m.srv.Connector(m.srv.User, m.srv.Password, "else where")
-	must(t, err)
-	other := openAs(t, connector)
-	exec(t, other, `CREATE TABLE held (id int)`)
-	exec(t, other, `GRANT SELECT ON held TO "`+l.name+`"`)
-	session := l.session()
-
-	err = l.destroy(t.Context())
-	if err == nil || !backend.IsPermanent(err) || !strings.Contains(err.Error(), `"else where"`) {
-		t.Errorf("got %v, want a permanent error that names the other database", err)
-	}
-	l.wantRefused()
-	if _, err := session.ExecContext(t.Context(), "SELECT 1"); err == nil {
-		t.Error("a session of the login still works")
-	}
-	exec(t, other, `DROP OWNED BY "`+l.name+`"`)
-	must(t, l.destroy(t.Context()))
-	l.wantLiving(false)
-	other.Close()
-	m.srv.Exec(t, `DROP DATABASE "else where"`)
+	m.srv.Exec(t, "DROP SCHEMA owned CASCADE", "DROP SCHEMA private", "DROP ROLE owners")
 }
 
 // A role's own statements drop the login. If it is already gone, that is success, even if the statements would fail (S13,

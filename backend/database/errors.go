@@ -61,10 +61,14 @@ func (p *pool) failure(doing string, err error, made ...string) error {
 
 // destroyError returns the error of a destruction: permanent if an operator must fix it, otherwise one that is retried soon.
 func (p *pool) destroyError(err error) error {
-	var unfit *operatorError
-	out := p.scrub("end the login", err)
-	if errors.As(err, &unfit) || p.dialect.classify(err).permanent {
-		return backend.Permanent(out)
+	const doing = "end the login"
+	switch class := p.dialect.classify(err); {
+	case errors.As(err, new(*waitError)):
+		return backend.Waiting(p.scrub(doing, err))
+	case class.locked:
+		return backend.Waiting(p.scrub(doing+": it waits for a lock that another session holds, such as a report or a dump", err))
+	case class.permanent || errors.As(err, new(*operatorError)):
+		return backend.Permanent(p.scrub(doing, err))
 	}
-	return out
+	return p.scrub(doing, err)
 }

@@ -30,6 +30,7 @@ var (
 		field.Field{Name: "max_idle_connections", Kind: field.Int, Help: "The maximum number of idle connections."},
 		field.Field{Name: "max_connection_idle_time", Optional: true, Kind: field.Duration, ShownAs: field.Text, Help: "How long an idle connection stays open."},
 		field.Field{Name: "max_connection_lifetime", Kind: field.Duration, ShownAs: field.Text, Help: "The maximum age of a connection."},
+		field.Field{Name: "replicas", Optional: true, Kind: field.Strings, Help: "Further servers at which sessions are ended, as host:port."},
 		field.Field{Name: "tls_ca", Optional: true, Kind: field.Text, Help: "Trusted CA certificates, in PEM."},
 		field.Field{Name: "tls_certificate", Optional: true, Kind: field.Text, Help: "The client certificate, in PEM."},
 		field.Field{Name: "private_key", Kind: field.Text, Help: "The key of the client certificate, in PEM."},
@@ -40,7 +41,7 @@ var (
 		field.Field{Name: "plugin_version", Kind: field.Text, Help: "Always empty."},
 		field.Field{Name: "connection_details", Kind: field.Object, Help: "How to connect to the server.", Fields: field.NewTable(connectionFields.Pick(
 			"connection_url", "disable_escaping", "username", "max_open_connections", "max_idle_connections", "max_connection_lifetime", "max_connection_idle_time",
-			"username_template", "plain_usernames", "password_authentication", "tls_ca", "tls_certificate", "tls_server_name")...)},
+			"username_template", "plain_usernames", "password_authentication", "tls_ca", "tls_certificate", "tls_server_name", "replicas")...)},
 		field.Field{Name: "root_credentials_rotate_statements", Kind: field.Texts, Help: "The same as root_rotation_statements."},
 	)...).Named("DatabaseConnection")
 	roleFields = field.NewTable(nameField,
@@ -49,6 +50,7 @@ var (
 		field.Field{Name: "revocation_statements", Kind: field.Texts, Help: "The statements that drop a login."},
 		field.Field{Name: "renew_statements", Kind: field.Texts, Help: "The statements that extend a login."},
 		field.Field{Name: "rollback_statements", Kind: field.Texts, Help: "The statements that clean up after a failed creation."},
+		field.Field{Name: "reassign_owned_to", Optional: true, Kind: field.Text, Help: "The PostgreSQL role that gets what a login owns at its end."},
 		field.Field{Name: "default_ttl", Kind: field.Duration, Help: "The default TTL of logins."},
 		field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals."},
 		field.Field{Name: "credential_type", Kind: field.Text, Help: "The type of credentials: password."},
@@ -57,6 +59,9 @@ var (
 	credsFields = field.NewTable(nameField,
 		field.Field{Name: "ttl", Kind: field.Duration, Help: "How long the login lives before its lease has to be renewed."},
 	)
+	checkFields = field.NewTable(
+		field.Field{Name: "ready", Kind: field.Bool, Help: "Whether nothing is missing; otherwise the warnings say what is."},
+	).Named("DatabaseCheck")
 	loginFields = field.NewTable(
 		field.Field{Name: "username", Kind: field.Text, Help: "The name of the login."},
 		field.Field{Name: "password", Kind: field.Text, Help: "The password of the account."},

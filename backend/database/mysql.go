@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -35,6 +36,9 @@ const (
 	errNoSuchThread   = 1094
 	errKillDenied     = 1095
 	errNoPrivilege    = 1227
+	errLockWait       = 1205
+	errTimeLimit      = 1969
+	errNoVariable     = 1193
 	errSyntax         = 1064
 	errDefiner        = 4006 // DROP USER of the definer of an object, since MySQL 8.0.22
 	errBadAccountName = 1470
@@ -46,7 +50,7 @@ var permanentNumbers = []uint16{1044, 1046, 1049, errSyntax, errKillDenied, 1142
 
 // temporaryNumbers are error codes for too many connections, a server that stops or is read-only, locks, and interrupted
 // statements.
-var temporaryNumbers = []uint16{1040, 1053, 1205, 1213, 1290, 1317, 1792, 1836, 1927, 1969, 3024}
+var temporaryNumbers = []uint16{1040, 1053, errLockWait, 1213, 1290, 1317, 1792, 1836, 1927, errTimeLimit, 3024}
 
 func (mysqlDialect) classify(err error) errorClass {
 	var e *mysql.MySQLError
@@ -56,6 +60,7 @@ func (mysqlDialect) classify(err error) errorClass {
 	return errorClass{
 		code: "error " + strconv.Itoa(int(e.Number)), permanent: slices.Contains(permanentNumbers, e.Number),
 		login: e.Number == errAccessDenied || e.Number == 1698, temporary: slices.Contains(temporaryNumbers, e.Number),
+		locked: e.Number == errLockWait || e.Number == errTimeLimit,
 	}
 }
 
@@ -112,6 +117,19 @@ func (d mysqlDialect) open(c *connection) (server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connection_url: %w", err)
 	}
+	m := new(mysqlServer)
+	if m.db, err = d.connect(c, config); err != nil {
+		return nil, err
+	}
+	if m.replicas, err = d.openReplicas(c, config); err != nil {
+		m.close()
+		return nil, err
+	}
+	return m, nil
+}
+
+// connect returns the pool for one server.
+func (d mysqlDialect) connect(c *connection, config *mysql.Config) (*sql.DB, error) {
 	var connectors []driver.Connector
 	for _, password := range c.passwords() {
 		one := config.Clone()
@@ -122,17 +140,23 @@ func (d mysqlDialect) open(c *connection) (server, error) {
 		}
 		connectors = append(connectors, connector)
 	}
-	return &mysqlServer{db: openDB(c, d, connectors)}, nil
+	return openDB(c, d, connectors), nil
 }
 
 // mysqlServer is a MySQL or MariaDB server. It has no transactions for users and grants, so the next attempt completes unfinished
 // changes.
 type mysqlServer struct {
-	db *sql.DB
+	db       *sql.DB
+	replicas replicas
+	definers atomic.Pointer[definerScan] // the last one that can be used again
 }
 
 func (m *mysqlServer) ping(ctx context.Context) error { return m.db.PingContext(ctx) }
-func (m *mysqlServer) close()                         { m.db.Close() }
+
+func (m *mysqlServer) close() {
+	m.db.Close()
+	m.replicas.close()
+}
 
 // lockWait is how long the server waits for the lock of a login's name, in seconds; the caller's context may end earlier.
 const lockWait = 60

@@ -45,6 +45,8 @@ func (postgresDialect) classify(err error) errorClass {
 		v.permanent = true
 	case e.Code == "40001", e.Code == "40P01", e.Code == "XX000" && strings.HasPrefix(e.Message, "tuple concurrently"):
 		v.busy = true
+	case e.Code == "55P03":
+		v.locked = true
 	}
 	return v
 }
@@ -143,13 +145,25 @@ func (d postgresDialect) open(c *connection) (server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connection_url: %w", err)
 	}
+	p := d.connect(c, config)
+	p.replicas = d.openReplicas(c, config)
+	p.inDatabase = func(name string) *postgres {
+		other := config.Copy()
+		other.Database = name
+		return d.connect(c, other)
+	}
+	return p, nil
+}
+
+// connect returns the pool for one database of one server.
+func (d postgresDialect) connect(c *connection, config *pgx.ConnConfig) *postgres {
 	var connectors []driver.Connector
 	for _, password := range c.passwords() {
 		one := config.Copy()
 		one.Password = password
 		connectors = append(connectors, stdlib.GetConnector(*one, noPing))
 	}
-	return &postgres{db: openDB(c, d, connectors), turn: make(chan struct{}, 1), tries: c.maxIdle() + 1}, nil
+	return &postgres{db: openDB(c, d, connectors), turn: make(chan struct{}, 1), tries: c.maxIdle() + 1}
 }
 
 // noPing turns the driver's own probe off, which has no time limit (see probedConn).
@@ -157,7 +171,10 @@ var noPing = stdlib.OptionShouldPing(func(context.Context, stdlib.ShouldPingPara
 
 // postgres is a PostgreSQL server.
 type postgres struct {
-	db *sql.DB
+	db       *sql.DB
+	replicas replicas
+	// inDatabase returns a pool for another database of the server, which the caller closes.
+	inDatabase func(name string) *postgres
 	// tries is the number of attempts at the first step of a transaction: each idle connection may have failed.
 	tries int
 	// contended is set after two transactions changed the same row of the catalog, for which PostgreSQL returns an error. From
@@ -167,7 +184,11 @@ type postgres struct {
 }
 
 func (p *postgres) ping(ctx context.Context) error { return p.db.PingContext(ctx) }
-func (p *postgres) close()                         { p.db.Close() }
+
+func (p *postgres) close() {
+	p.db.Close()
+	p.replicas.close()
+}
 
 // session runs fn on a connection. If the connection is then closed or still in a transaction, it is not used again.
 func (p *postgres) session(ctx context.Context, fn func(*pgconn.PgConn) error) error {
@@ -235,15 +256,19 @@ func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgc
 const maxAnswer = 1 << 20
 
 // value returns the first column of the first row of the last result, "" if there is none.
-func value(results []*pgconn.Result) string {
-	if len(results) == 0 {
-		return ""
+func value(results []*pgconn.Result) string { return firstRow(results, 1)[0] }
+
+// firstRow returns n columns of the first row of the last result, "" for each that is missing or NULL.
+func firstRow(results []*pgconn.Result, n int) []string {
+	row := make([]string, n)
+	if len(results) > 0 && len(results[len(results)-1].Rows) > 0 {
+		for i, column := range results[len(results)-1].Rows[0] {
+			if i < n {
+				row[i] = string(column)
+			}
+		}
 	}
-	rows := results[len(results)-1].Rows
-	if len(rows) == 0 || len(rows[0]) == 0 {
-		return ""
-	}
-	return string(rows[0][0])
+	return row
 }
 
 // begin begins a transaction that holds the lock of a login's name, and returns the first column of the query look. The server

@@ -43,34 +43,32 @@ func entering(transactions, sessions *pgconn.Result) map[string]bool {
 }
 
 // endSessions waits until a disabled login has no sessions and can get no new ones.
-func (p *postgres) endSessions(ctx context.Context, oid string) error {
+func endSessions(ctx context.Context, conn *pgconn.PgConn, oid string) error {
 	terminate := "SELECT count(pg_catalog.pg_terminate_backend(pid)) FROM pg_catalog.pg_stat_activity WHERE usesysid = " +
 		oid + " AND pid <> pg_backend_pid()"
-	return p.session(ctx, func(conn *pgconn.PgConn) error {
-		var first map[string]bool // processes that start later find the login disabled
-		begun := time.Now()
-		for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
-			results, err := run(ctx, conn, transactionsQuery, sessionsQuery, terminate)
-			if err != nil {
-				return err
-			}
-			now := entering(results[0], results[1])
-			if first == nil {
-				first = now
-			}
-			wait := value(results) != "0"
-			for pid, looked := range now {
-				_, early := first[pid]
-				wait = wait || early && (looked || time.Since(begun) < entryTimeout)
-			}
-			if !wait {
-				return nil
-			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-				return fmt.Errorf("sessions of the login do not end: %w", ctx.Err())
-			}
+	var first map[string]bool // processes that start later find the login disabled
+	begun := time.Now()
+	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+		results, err := run(ctx, conn, transactionsQuery, sessionsQuery, terminate)
+		if err != nil {
+			return err
 		}
-	})
+		now := entering(results[0], results[1])
+		if first == nil {
+			first = now
+		}
+		wait := value(results) != "0"
+		for pid, looked := range now {
+			_, early := first[pid]
+			wait = wait || early && (looked || time.Since(begun) < entryTimeout)
+		}
+		if !wait {
+			return nil
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return fmt.Errorf("sessions of the login do not end: %w", ctx.Err())
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,7 @@ type role struct {
 	Revocation   []string      `json:"revocation,omitempty"`
 	Renewal      []string      `json:"renewal,omitempty"`
 	Rollback     []string      `json:"rollback,omitempty"`
+	Owner        string        `json:"owner,omitempty"` // reassign_owned_to
 	DefaultTTL   time.Duration `json:"default_ttl,omitempty"`
 	MaxTTL       time.Duration `json:"max_ttl,omitempty"`
 	DefaultSince lease.Time    `json:"default_since,omitempty"` // see backend.RoleLimits
@@ -74,6 +76,9 @@ func readRole(_ context.Context, req *backend.Request, name string) (*backend.Re
 	for _, s := range r.statements() {
 		data[s.field] = notNil(*s.texts)
 	}
+	if r.Owner != "" {
+		data["reassign_owned_to"] = r.Owner
+	}
 	return &backend.Response{Data: data}, nil
 }
 
@@ -98,17 +103,24 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 	if err := r.check(in, req.Store); err != nil {
 		return nil, err
 	}
+	advice, err := r.checkOwner(req.Store)
+	if err != nil {
+		return nil, err
+	}
 	if was == r.Connection {
 		was = ""
 	}
 	if err := recordFormer(ctx, req, name, was); err != nil {
 		return nil, err
 	}
-	return backend.Done(in.Warnings()), stored.Save(ctx, req.Store, roleKey(name), "role", r)
+	return backend.Advised(in.Warnings(), advice), stored.Save(ctx, req.Store, roleKey(name), "role", r)
 }
 
 // read applies the fields that were sent; the empty value clears a field.
 func (r *role) read(in *field.Reader) {
+	if in.Has("reassign_owned_to") {
+		r.Owner = in.String("reassign_owned_to")
+	}
 	if in.Has("db_name") {
 		r.Connection = in.String("db_name")
 	}
@@ -159,6 +171,34 @@ func (r *role) check(in *field.Reader, store backend.Store) error {
 		in.Failf("%s", err)
 	}
 	return in.Err()
+}
+
+// reassignsTo matches the new owner in a REASSIGN OWNED statement.
+var reassignsTo = regexp.MustCompile(`(?i)\bREASSIGN\s+OWNED\s+BY\s.+?\sTO\s+("[^"]+"|\w+)`)
+
+// checkOwner checks whom the role names as the owner of what its logins leave. Statements that name the connection's account are
+// only warned of: they do no harm until a login leaves something that runs with its owner's rights, and then they are undone.
+func (r *role) checkOwner(store backend.Store) (advice []string, err error) {
+	if most := (postgresDialect{}).maxName(); len(r.Owner) > most || field.CleanText(r.Owner) != r.Owner {
+		return nil, lease.Errorf(lease.Invalid, "reassign_owned_to: send the name of a role of PostgreSQL, of at most %d bytes", most)
+	}
+	account := ""
+	if c, d, err := usable(store, r.Connection); err == nil {
+		if account = d.user(c); r.Owner != "" && d.syntax() != postgresSyntax {
+			return nil, lease.Errorf(lease.Invalid, "reassign_owned_to: only PostgreSQL can give objects another owner: leave it out")
+		}
+	}
+	const remedy = "would get that account's rights: name a role that has no more rights than the logins"
+	if r.Owner != "" && r.Owner == account {
+		return nil, lease.Errorf(lease.Invalid, "reassign_owned_to: this is the connection's account, and views and functions %s", remedy)
+	}
+	for _, to := range reassignsTo.FindAllStringSubmatch(strings.Join(r.Revocation, "\n"), -1) {
+		if to[1] == `"`+account+`"` || slices.Contains([]string{"current_user", "current_role", "session_user", account}, strings.ToLower(to[1])) {
+			return []string{"revocation_statements reassign to the connection's account. " +
+				"A login that leaves views or functions will be kept, since they " + remedy}, nil
+		}
+	}
+	return nil, nil
 }
 
 // parse checks all statements by the syntax of one dialect.

@@ -120,13 +120,13 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		return err
 	}
 	if current != nil && current.Connection == k.Connection {
-		k.Revocation = current.Revocation
+		k.Revocation, k.Owner = current.Revocation, current.Owner
 	}
 	err = b.pools.use(ctx, d.Store, poolKey{d.Mount.ID, k.Connection}, func(p *pool) error {
 		if err := k.fits(p); err != nil {
 			return backend.Permanent(err)
 		}
-		l := &login{name: d.ExternalName, until: d.ExpireTime}
+		l := &login{name: d.ExternalName, until: d.ExpireTime, owner: k.Owner, orphan: d.LeaseID == ""}
 		if l.statements, err = parseAll(p.dialect.syntax(), k.Revocation, revocationPlaceholders); err != nil {
 			l.faulty = &operatorError{err} // the login is disabled all the same
 		}

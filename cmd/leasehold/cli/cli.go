@@ -148,6 +148,7 @@ func addCommands(root *cobra.Command, options Options, conn *connection, out *ou
 		oldAuth(conn, out, auth, authCommand(conn, out, confirm)),
 		secretsCommand(conn, out, confirm),
 		kvCommand(conn, out, in),
+		databaseCommand(conn, out),
 		policyCommand(conn, out, in, options.CheckPolicy),
 		auditCommand(conn, out, in, options.Audit),
 		quotaCommand(conn, out, in),

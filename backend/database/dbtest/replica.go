@@ -1,0 +1,55 @@
+package dbtest
+
+import (
+	"net"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// StartPostgresStandby starts a streaming standby of a PostgreSQL server. It stops at the end of the test.
+func StartPostgresStandby(t testing.TB, primary *Server) *Server {
+	return start(t, func() (*Server, error) { return open(standby{primary: primary}, primary.Database, "postgres") })
+}
+
+type standby struct {
+	postgres
+	primary *Server
+}
+
+func (k standby) prepare(s *Server) error {
+	program, err := k.program("pg_basebackup")
+	if err != nil {
+		return err
+	}
+	return s.run(exec.Command(program, "--no-sync", "--checkpoint=fast", "--write-recovery-conf", "--no-manifest",
+		"--dbname=postgresql://"+k.primary.User+":"+k.primary.Password+"@"+k.primary.Addr+"/?sslmode=disable", "-D", filepath.Join(s.dir, "data")))
+}
+
+// StartMariaDBPair starts a MariaDB server and a replica of it. They stop at the end of the test.
+func StartMariaDBPair(t testing.TB) (primary, replica *Server) {
+	t.Helper()
+	primary = start(t, func() (*Server, error) { return open(replicating{id: "1"}, "test", "nobody") })
+	replica = start(t, func() (*Server, error) { return open(replicating{id: "2"}, "test", "nobody") })
+	host, port, err := net.SplitHostPort(primary.Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	replica.Exec(t, "CHANGE MASTER TO MASTER_HOST = '"+host+"', MASTER_PORT = "+port+", MASTER_USER = '"+primary.User+
+		"', MASTER_PASSWORD = '"+primary.Password+"', MASTER_USE_GTID = slave_pos", "START SLAVE")
+	return primary, replica
+}
+
+// replicating is a MariaDB server with a binary log.
+type replicating struct {
+	mariadb
+	id string
+}
+
+func (k replicating) command(s *Server) (*exec.Cmd, error) {
+	cmd, err := k.mariadb.command(s)
+	if err == nil {
+		cmd.Args = append(cmd.Args, "--log-bin=binlog", "--server-id="+k.id)
+	}
+	return cmd, err
+}

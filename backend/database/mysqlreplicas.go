@@ -1,0 +1,64 @@
+package database
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// openReplicas returns the servers of the field replicas.
+func (d mysqlDialect) openReplicas(c *connection, config *mysql.Config) (replicas, error) {
+	var list replicas
+	for _, addr := range c.Replicas {
+		at := config.Clone()
+		if at.Net, at.Addr = "tcp", addr; at.TLS != nil && c.ServerName == "" {
+			at.TLS.ServerName, _, _ = splitAddr(addr)
+		}
+		db, err := d.connect(c, at)
+		if err != nil {
+			return list, err
+		}
+		list = append(list, &replica{addr: addr, db: db})
+	}
+	return list, nil
+}
+
+// endReplicaSessions ends the sessions of a locked or dropped user at the replicas.
+func (m *mysqlServer) endReplicaSessions(ctx context.Context, name string) error {
+	var primary, position string
+	err := m.db.QueryRowContext(ctx, "SELECT @@server_id, @@gtid_binlog_pos").Scan(&primary, &position)
+	if err := unlessNumbered(err, errNoVariable); err != nil { // MySQL has no such position
+		return err
+	}
+	return m.replicas.endSessions(ctx, mysqlDialect{}, func(ctx context.Context, r *replica) (bool, error) {
+		c, err := r.db.Conn(ctx)
+		if err != nil {
+			return false, err
+		}
+		closed, err := closedAt(ctx, c, name, primary, position)
+		if err == nil {
+			err = endUserSessions(ctx, c, name)
+		}
+		if err != nil {
+			discard(c) // the next connection has the privileges that were granted meanwhile
+			return false, err
+		}
+		return closed, c.Close()
+	})
+}
+
+// closedAt reports whether a replica has learned that a user is closed. That is so if it has reached the primary's position. Without
+// positions, the user must be gone there, or marked by keepDefiner.
+func closedAt(ctx context.Context, c *sql.Conn, name, primary, position string) (bool, error) {
+	if position != "" {
+		reached, err := column(ctx, c, "SELECT MASTER_GTID_WAIT("+mysqlSyntax.QuoteText(position)+", 0.1) FROM DUAL "+
+			"WHERE @@gtid_slave_pos <> '' AND @@server_id <> "+mysqlSyntax.QuoteText(primary))
+		if err != nil || len(reached) > 0 {
+			return slices.Contains(reached, "0"), err
+		}
+	}
+	marks, err := expiredPasswords(ctx, c, name)
+	return !slices.Contains(marks, "N"), err
+}

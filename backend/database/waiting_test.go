@@ -1,0 +1,94 @@
+package database_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/database/dbtest"
+)
+
+// wantWaiting checks that a drop gives up by itself, with an error after which it is tried again without limit.
+func (l *login) wantWaiting(text string) {
+	l.t.Helper()
+	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
+	defer cancel()
+	if err := l.destroy(ctx); !backend.IsWaiting(err) || backend.IsPermanent(err) || !strings.Contains(err.Error(), text) {
+		l.t.Errorf("got %v, want an error that waits, with %q in it", err, text)
+	}
+}
+
+func wantEnded(t *testing.T, s *dbtest.Session, want bool) {
+	t.Helper()
+	if _, err := s.ExecContext(t.Context(), "SELECT 1"); (err != nil) != want {
+		t.Errorf("a query of the session: got %v, want it ended: %v", err, want)
+	}
+}
+
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("in vain: %s", what)
+		}
+	}
+}
+
+// While a report reads a table, a drop that needs the table alone does not stay in the queue, where all other queries would wait
+// behind it. The login is closed meanwhile.
+func TestDropWaitsOnlyBrieflyForATable(t *testing.T) {
+	for _, c := range []struct{ name, kind, statements string }{
+		{"a change of owner", "postgres", ""},
+		{"statements on PostgreSQL", "postgres", `REASSIGN OWNED BY "{{name}}" TO report_owner; DROP ROLE "{{name}}"`},
+		{"statements on MariaDB", "mariadb", `ALTER TABLE test.reported COMMENT '{{name}}'; DROP USER '{{name}}'@'%'`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := newMount(t, c.kind)
+			m.connect(m.srv.Addr, nil)
+			m.srv.Exec(t, "CREATE TABLE reported (id int)", "CREATE ROLE report_owner")
+			defer m.srv.Exec(t, "DROP TABLE reported", "DROP ROLE report_owner")
+			m.role("app", map[string]any{"revocation_statements": c.statements})
+			l := m.issue("app")
+			if c.kind == "postgres" {
+				m.srv.Exec(t, `GRANT report_owner TO "`+l.name+`"`, `ALTER TABLE reported OWNER TO "`+l.name+`"`)
+			}
+			s := l.session()
+			report, err := m.srv.DB(t).Begin()
+			must(t, err)
+			defer report.Rollback()
+			_, err = report.Exec("SELECT * FROM reported")
+			must(t, err)
+
+			l.wantWaiting("waits for a lock")
+			l.wantRefused()
+			l.wantLiving(true)
+			wantEnded(t, s, true)
+			m.srv.Exec(t, "SELECT * FROM reported")
+			must(t, report.Commit())
+			must(t, l.destroy(t.Context()))
+			l.wantLiving(false)
+		})
+	}
+}
+
+// A dump's global lock keeps MariaDB from changing accounts. The sessions end all the same.
+func TestDropWaitsForADumpOfMariaDB(t *testing.T) {
+	m := newMount(t, "mariadb")
+	m.connect(m.srv.Addr, nil)
+	m.role("app", nil)
+	l := m.issue("app")
+	s := l.session()
+	dump, err := m.srv.Login(t.Context(), m.srv.User, m.srv.Password)
+	must(t, err)
+	defer dump.Close()
+	_, err = dump.ExecContext(t.Context(), "FLUSH TABLES WITH READ LOCK")
+	must(t, err)
+	l.wantWaiting("waits for a lock")
+	wantEnded(t, s, true)
+	_, err = dump.ExecContext(t.Context(), "UNLOCK TABLES")
+	must(t, err)
+	must(t, l.destroy(t.Context()))
+	l.wantLiving(false)
+}

@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+func databaseCommand(conn *connection, out *output) *cobra.Command {
+	return newGroup("database", "Check the connections of database engines",
+		`Connections and roles of the database engine are written with "leasehold write". These commands
+look at the servers behind them.`,
+		`  leasehold database check postgresql main`,
+		databaseCheckCommand(conn, out))
+}
+
+// checkedConnection is the result for one connection.
+type checkedConnection struct {
+	Connection string   `json:"connection"`
+	Ready      bool     `json:"ready"`
+	Problems   []string `json:"problems"`
+}
+
+func databaseCheckCommand(conn *connection, out *output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "check [MOUNT [CONNECTION]]",
+		Short: "Check that a connection's account can create and end logins",
+		Long: `Checks whether the account of a connection can create, close and drop logins, and see and end their
+sessions. What is missing is printed with the statement that mends it, and the exit code is then 2.
+Nothing is changed at the database. Without a connection, all of the mount are checked; without a
+mount, those of all database engines.`,
+		Example: `  leasehold database check
+  leasehold database check postgresql main
+  leasehold database check postgresql/config/main`,
+	}
+	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		if len(args) > 2 {
+			return usagef("Too many arguments (expected 2 at most, got %d).", len(args))
+		}
+		which, err := connectionsToCheck(cmd.Context(), c, args)
+		if err != nil {
+			return err
+		}
+		if len(which) == 0 {
+			return out.nothing("the connections of database engines")
+		}
+		var results []checkedConnection
+		for _, one := range which {
+			result := checkedConnection{Connection: one.mount + "/config/" + one.name, Problems: []string{}}
+			switch answer, err := c.Write(cmd.Context(), one.mount+"/check/"+one.name, nil); {
+			case err != nil && len(which) == 1:
+				return failed(err, "checking %s", result.Connection)
+			case err != nil: // the others are still checked
+				result.Problems = append(result.Problems, err.Error())
+			default:
+				result.Ready, result.Problems = answer.Data["ready"] == true, append(result.Problems, answer.Warnings...)
+			}
+			results = append(results, result)
+		}
+		return printChecks(out, results)
+	})
+	return cmd
+}
+
+type databaseConnection struct{ mount, name string }
+
+// connectionsToCheck returns the connections that the arguments select.
+func connectionsToCheck(ctx context.Context, c *client.Client, args []string) (which []databaseConnection, err error) {
+	var mounts []string
+	switch len(args) {
+	case 2:
+		return []databaseConnection{{cleanPath(args[0]), cleanPath(args[1])}}, nil
+	case 1:
+		if mount, name, ok := strings.Cut(cleanPath(args[0]), "/config/"); ok {
+			return []databaseConnection{{mount, name}}, nil
+		}
+		mounts = []string{cleanPath(args[0])}
+	default:
+		all, err := c.Mounts(ctx)
+		if err != nil {
+			return nil, failed(err, "listing the engines")
+		}
+		for path, m := range all.Data {
+			if m.Type == "database" {
+				mounts = append(mounts, cleanPath(path))
+			}
+		}
+		slices.Sort(mounts)
+	}
+	for _, mount := range mounts {
+		list, err := c.List(ctx, mount+"/config", client.Page{})
+		if absent(err) {
+			continue
+		}
+		if err != nil {
+			return nil, failed(err, "listing the connections of %s", mount)
+		}
+		for _, name := range list.Data.Keys {
+			which = append(which, databaseConnection{mount, name})
+		}
+	}
+	return which, nil
+}
+
+func printChecks(out *output, results []checkedConnection) (err error) {
+	if slices.ContainsFunc(results, func(r checkedConnection) bool { return !r.Ready }) {
+		err = exitCode(exitServer)
+	}
+	if out.format() != formatTable {
+		if failed := out.marshalled(results); failed != nil {
+			return failed
+		}
+		return err
+	}
+	for _, r := range results {
+		if r.Ready {
+			out.success("Success! %s can create and end logins.", r.Connection)
+			continue
+		}
+		fmt.Fprintf(out.stdout, "%s is not ready.\n", r.Connection)
+		out.warn(r.Problems)
+	}
+	return err
+}

@@ -1,0 +1,36 @@
+package credentials
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend/database/dbtest"
+)
+
+// An operator learns what an account lacks from the write of its connection, which stays a 204, and from "database check".
+func TestTheCommandLineSaysWhatAnAccountLacks(t *testing.T) {
+	const mend = "ALTER ROLE keeper CREATEROLE"
+	srv := dbtest.StartPostgres(t)
+	srv.Exec(t, "CREATE ROLE keeper LOGIN PASSWORD 'of-the-keeper'")
+	e := start(t).engine("db", srv, nil)
+	run := func(code int, stdout, stderr string, args ...string) {
+		t.Helper()
+		out, errs, got := e.CLI(args...)
+		if got != code || !strings.Contains(out, stdout) || !strings.Contains(errs, stderr) {
+			t.Errorf("%v: got exit code %d with %q and %q, want %d with %q and %q", args, got, out, errs, code, stdout, stderr)
+		}
+	}
+	run(0, "Success! Data written", mend, "write", "db/config/weak", "plugin_name=postgresql-database-plugin",
+		"connection_url="+srv.URL(srv.Addr), "username=keeper", "password=of-the-keeper")
+	for node := 1; node <= 3; node++ {
+		if r := e.send(node, "POST", "db/config/weak", `{"allowed_roles": "*"}`); r.status != 204 {
+			t.Errorf("a write at node %d: got %v, want 204", node, r)
+		}
+	}
+	run(0, "Success! db/config/main", "", "database", "check", "db", "main")
+	run(2, "db/config/weak is not ready", mend, "database", "check", "db/config/weak")
+	run(2, `"ready": false`, "", "database", "check", "-format=json", "db")
+	run(2, "", "failed to find entry", "database", "check", "db", "none")
+	srv.Exec(t, mend)
+	run(0, "Success! db/config/weak", "", "database", "check")
+}
