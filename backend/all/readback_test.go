@@ -85,6 +85,9 @@ func clientCertificate(t *testing.T) (certificate, key string) {
 
 // values returns the values to write to a field. It takes some of them.
 func values(f field.Field, issuer string, needs []map[string]any) []any {
+	if f.ShownAs == field.Text && strings.HasPrefix(f.Name, "max_connection_") { // Vault keeps their text
+		return []any{"90s", "1h"}
+	}
 	if f.Name == "oidc_discovery_url" || f.Name == "jwks_url" { // they are fetched
 		return []any{issuer + "/Keys/"}
 	}
@@ -92,6 +95,7 @@ func values(f field.Field, issuer string, needs []map[string]any) []any {
 	texts := []any{"a", "Mixed-Case", issuer, issuer + "/", "http://localhost/Hook/", authority, authority + "\n", "/leased/", "eu-west-1",
 		"service", "default", "jwt", "oidc", "glob", "query", "serviceaccount_name", "password", "scram-sha-256", "iam_user",
 		"postgresql-database-plugin", "postgresql://{{username}}:{{password}}@localhost:5432/App?sslmode=disable", `{"Statement":[]}`,
+		"postgresql://boss:{{password}}@localhost/App", "postgres://boss@localhost/App",
 		"{{random 20}}-{{.Mark}}", "v-{{random 20}}", "arn:aws:iam::aws:policy/Boundary", "arn:aws:iam::123456789012:mfa/a"}
 	for _, params := range needs {
 		for _, name := range slices.Sorted(maps.Keys(params)) {
@@ -109,7 +113,7 @@ func values(f field.Field, issuer string, needs []map[string]any) []any {
 		field.Bool:     {true, false},
 		field.Int:      {json.Number("3"), json.Number("4096"), json.Number("-1")},
 		field.Duration: {json.Number("90"), json.Number("3600")},
-		field.Leeway:   {json.Number("90"), json.Number("-1")},
+		field.Leeway:   {json.Number("90"), json.Number("-1"), json.Number("-300")},
 		field.Map:      {map[string]any{"Team": "Ops", "b": "x"}},
 		field.Object:   {map[string]any{"Team": "Ops", "b": []any{"y", "x"}}},
 	}[f.Kind]
@@ -199,7 +203,7 @@ func (p prepared) roundTrip(t reporter, needs map[string]any, f field.Field, val
 			got = data[alias]
 		}
 	}
-	if text, ok := got.(string); ok && f.ShownAs == field.Text { // a duration as Go writes it
+	if text, ok := got.(string); ok && f.ShownAs == field.Text && reflect.TypeOf(value) != reflect.TypeOf(got) { // a duration as Go writes it
 		d, _ := f.Value(text)
 		if want, _ := f.Value(value); d == want {
 			return true

@@ -261,7 +261,7 @@ func keep(t reporter, engine backend.Backend, path, needs, name string, value an
 		t.Fatalf("%s %s cannot be read: %v", engine.Type(), path, err)
 	}
 	kept, ok := resp.Data[shown]
-	if f := table.Find(shown); ok && f.Normal != nil { // it is shown as it was written, and used in its normal form
+	if f := table.Find(shown); ok && (f.Normal != nil || f.Kind == field.Leeway) { // it is shown as it was written, and used in its normal form
 		if kept, err = f.Value(asJSON(t, kept)); err != nil {
 			t.Fatal(err)
 		}

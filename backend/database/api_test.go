@@ -147,8 +147,8 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 func TestAccountInTheURL(t *testing.T) {
 	tests := []struct{ kind, url, username, password, shown, err string }{
 		{"postgres", "postgresql://bob:p%40ss-canary@h:5432/db?sslmode=disable", "", "", "postgresql://{{username}}:{{password}}@h:5432/db?sslmode=disable", ""},
-		{"postgres", "postgres://bob:{{ password }}@h/db", "", "x-canary", "postgres://{{username}}:{{ password }}@h/db", ""},
-		{"postgres", "postgres://bob@h/db", "", "", "postgres://{{username}}@h/db", ""},
+		{"postgres", "postgres://bob:{{ password }}@h/db", "", "x-canary", "postgres://bob:{{ password }}@h/db", ""},
+		{"postgres", "postgres://bob@h/db", "", "", "postgres://bob@h/db", ""},
 		{"postgres", "host=h user={{username}} password={{password}} dbname=d", "bob", "x-canary", "host=h user={{username}} password={{password}} dbname=d", ""},
 		{"postgres", "host=h user=bob password=x-canary dbname=d", "", "", "", "write {{password}} in its place"},
 		{"postgres", "postgres://bob:x-canary@h/db", "alice", "", "", "username is not that of the field"},

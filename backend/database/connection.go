@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -153,7 +154,7 @@ func readConnection(_ context.Context, req *backend.Request, name string) (*back
 			details[name] = value
 		}
 	}
-	c.Sent.show(details)
+	maps.Copy(details, c.Sent.Details)
 	return &backend.Response{Data: map[string]any{
 		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": notNil(c.AllowedRoles),
 		"connection_details": details, "password_policy": "", "verify_connection": !c.Sent.Unverified,
@@ -250,7 +251,7 @@ func (c *connection) read(in *field.Reader) error {
 		c.Certificate, c.Key = in.String("tls_certificate_key"), ""
 	}
 	c.splitPEM()
-	c.Sent.read(in)
+	c.Sent.read(in, c.Plugin)
 	switch method := in.String("password_authentication"); method {
 	case "":
 	case "password":

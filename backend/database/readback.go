@@ -1,49 +1,54 @@
 package database
 
-import "github.com/leasehold/leasehold/backend/field"
+import (
+	"maps"
 
-// asSent has the settings of a connection that mean the same as none, or have no effect. Reads return them all the same, as in
-// Vault: Terraform takes each difference for a change.
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+// asSent has the settings of a connection that are stored in another form, mean the same as none, or have no effect. Reads return
+// them as they were sent, as in Vault: Terraform takes each difference for a change.
 type asSent struct {
-	PlainPassword bool            `json:"plain_password,omitempty"` // password_authentication is "password"
-	ZeroOpen      bool            `json:"zero_open,omitempty"`      // max_open_connections is 0
-	Flags         map[string]bool `json:"flags,omitempty"`          // of shownFlags
-	Unverified    bool            `json:"unverified,omitempty"`     // of the last write
+	Details    map[string]any `json:"details,omitempty"`    // replace those of connection_details; never changed in place
+	Unverified bool           `json:"unverified,omitempty"` // by the last write
 }
 
-// shownFlags are in an answer if they were sent, even as false.
-var shownFlags = []string{"disable_escaping", "plain_usernames"}
-
-func (s *asSent) read(in *field.Reader) {
+// read applies the fields that were sent for a connection of a plugin.
+func (s *asSent) read(in *field.Reader, plugin string) {
+	details := map[string]any{}
+	maps.Copy(details, s.Details)
+	keep := func(name string, value any, differs bool) {
+		if !in.Has(name) {
+			return
+		}
+		if delete(details, name); differs && in.Raw(name) != nil {
+			details[name] = value
+		}
+	}
+	for _, name := range []string{"disable_escaping", "plain_usernames"} {
+		keep(name, in.Bool(name, false), true)
+	}
+	for _, name := range []string{"max_connection_lifetime", "max_connection_idle_time"} {
+		text, _ := in.Raw(name).(string)
+		keep(name, text, text != "" && len(text) <= maxDurationText)
+	}
+	keep("max_open_connections", 0, in.Int("max_open_connections", 0) == 0)
 	if method := in.String("password_authentication"); method != "" {
-		s.PlainPassword = method == "password"
+		keep("password_authentication", method, method != scramSHA256)
 	}
-	if in.Has("max_open_connections") {
-		s.ZeroOpen = in.Raw("max_open_connections") != nil && in.Int("max_open_connections", 0) == 0
+	if in.Has("username") { // it replaces an account in the earlier URL
+		delete(details, "connection_url")
 	}
-	for _, name := range shownFlags {
-		if in.Has(name) {
-			delete(s.Flags, name)
-		}
-		if in.Raw(name) != nil {
-			if s.Flags == nil {
-				s.Flags = map[string]bool{}
-			}
-			s.Flags[name] = in.Bool(name, false)
-		}
-	}
-	s.Unverified = !in.Bool("verify_connection", true)
+	url := in.String("connection_url")
+	keep("connection_url", url, namesOnlyUser(plugin, url))
+	s.Details, s.Unverified = details, !in.Bool("verify_connection", true)
 }
 
-// show adds the settings to the connection_details of an answer.
-func (s *asSent) show(details map[string]any) {
-	if s.PlainPassword {
-		details["password_authentication"] = "password"
-	}
-	if s.ZeroOpen {
-		details["max_open_connections"] = 0
-	}
-	for name, value := range s.Flags {
-		details[name] = value
-	}
+const maxDurationText = 64 // bytes
+
+// namesOnlyUser reports whether a URL contains the name of the account, but not its password.
+func namesOnlyUser(plugin, url string) bool {
+	d, known := dialects[plugin]
+	c := &connection{URL: url}
+	return known && url != "" && len(url) <= MaxURL && d.adopt(c) == nil && c.Username != "" && c.Password == ""
 }

@@ -101,6 +101,17 @@ func (r *Reader) Duration(name string) time.Duration { return read(r, name, Pars
 // Leeway reads a duration that may be negative, which becomes -1s; zero when absent.
 func (r *Reader) Leeway(name string) time.Duration { return read(r, name, ParseLeeway) }
 
+// LeewayAsWritten is Leeway that keeps the amount of a negative duration.
+func (r *Reader) LeewayAsWritten(name string) time.Duration {
+	d := r.Leeway(name)
+	if d < 0 {
+		text, _ := ParseString(r.Raw(name)) // Leeway has read both
+		amount, _ := ParseDuration(strings.TrimPrefix(text, "-"))
+		return min(d, -amount)
+	}
+	return d
+}
+
 // String reads text; "" when absent.
 func (r *Reader) String(name string) string { return read(r, name, ParseString) }
 

@@ -115,7 +115,7 @@ func TestRoles(t *testing.T) {
 		t.Errorf("got %+v, want a warning", resp)
 	}
 	data := r.Must(backend.Read, "role/ci", nil).Data
-	want := params{"role_type": "jwt", "user_claim": "sub", "clock_skew_leeway": int64(-1), "expiration_leeway": int64(120), "not_before_leeway": int64(0),
+	want := params{"role_type": "jwt", "user_claim": "sub", "clock_skew_leeway": int64(-300), "expiration_leeway": int64(120), "not_before_leeway": int64(0),
 		"bound_claims": params{"n": json.Number("1.0"), "b": true}, "bound_claims_type": "string", "token_ttl": int64(600)}
 	for name, value := range want {
 		if !reflect.DeepEqual(data[name], value) {

@@ -76,7 +76,7 @@ func (r *role) Read(in *field.Reader) {
 	for name, to := range map[string]*time.Duration{"expiration_leeway": &r.ExpirationLeeway, "not_before_leeway": &r.NotBeforeLeeway,
 		"clock_skew_leeway": &r.ClockSkewLeeway} {
 		if in.Has(name) {
-			*to = in.Leeway(name)
+			*to = in.LeewayAsWritten(name)
 		}
 	}
 	r.browserRole.read(in)
