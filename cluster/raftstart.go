@@ -15,7 +15,13 @@ func (n *Node) startRaft(rc *raft.Config) (err error) {
 	if err := n.checkLostFiles(); err != nil {
 		return err
 	}
-	inspect := n.admission.inspect
+	inspect, prepare := n.admission.inspect, n.admission.prepare
+	n.admission.prepare = func(request any) {
+		if req, ok := request.(*raft.AppendEntriesRequest); ok {
+			n.stores.PrepareAppend(req)
+		}
+		prepare(request)
+	}
 	n.admission.inspect = func(entries []*raft.Log) error {
 		if err := n.verifyReceived(entries); err != nil { // first, since a damaged entry looks like one of another history
 			return err

@@ -53,7 +53,7 @@ func (n *Node) recoverPeers(rc *raft.Config) (recovered bool, err error) {
 	// Raft applies the log to this temporary state and takes a snapshot of it. The node's own state is loaded from that snapshot
 	// later.
 	scratch := &adapter{state: fsm.New(), clock: newLogClock(n.cfg.Now), fatal: func(err error) { broken = err }, understood: n.cfg.FeatureLevel}
-	err = raft.RecoverCluster(rc, scratch, n.stores.Log, n.stores.Stable, n.stores.Snapshots, n.transport, configuration)
+	err = n.stores.Recover(rc, scratch, n.transport, configuration)
 	if err = errors.Join(err, broken); err != nil {
 		return false, fmt.Errorf("recover the cluster by %s: %w", path, err)
 	}

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"testing"
@@ -161,8 +160,8 @@ func TestL9_StartRepairsTheLog(t *testing.T) {
 	termAt(meta.Term)
 }
 
-// TestL9_RestartAfterASnapshotWasInstalled: a node that received a snapshot has a gap in its log, between its older entries and
-// those after the snapshot. It must be able to restart.
+// TestL9_RestartAfterASnapshotWasInstalled: a node that received a snapshot has no entries from before it, and is able to
+// restart.
 func TestL9_RestartAfterASnapshotWasInstalled(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
@@ -196,12 +195,11 @@ func TestL9_RestartAfterASnapshotWasInstalled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gap := stores.Log.GetLog(meta.Index, new(raft.Log))
 	if err := stores.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if first >= meta.Index || !errors.Is(gap, raft.ErrLogNotFound) {
-		t.Fatalf("the log begins at %d and has entry %d (%v): the test shows nothing", first, meta.Index, gap)
+	if first != meta.Index+1 {
+		t.Fatalf("the log begins at %d, want it to begin after the snapshot at %d", first, meta.Index)
 	}
 	mustGet(t, c.Restart(lagging), "r", "after the snapshot")
 	checkHashes(t, c)

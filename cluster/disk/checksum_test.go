@@ -137,7 +137,7 @@ func readChecked(path string) (string, error) {
 	if err := probeLog(path); err != nil {
 		return "", err
 	}
-	if err := checkContent(path); err != nil {
+	if _, err := checkContent(path); err != nil {
 		return "", err
 	}
 	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: readOnly})

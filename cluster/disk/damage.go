@@ -69,14 +69,14 @@ var (
 type span struct{ first, last uint64 }
 
 // checkContent returns an error if an entry or a value in a database with intact pages is damaged. What it reads stays resident until
-// the database is closed, so it opens the file itself.
-func checkContent(path string) error {
+// the database is closed, so it opens the file itself. It returns the indexes at which the log is not continuous.
+func checkContent(path string) (breaks []uint64, err error) {
 	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
-		return nil // it will be created
+		return nil, nil // it will be created
 	}
 	db, err := bbolt.Open(path, 0o600, readOnly)
 	if err != nil {
-		return fmt.Errorf("open %s: %w", path, err)
+		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	var spans []span
 	err = db.View(func(tx *bbolt.Tx) (err error) {
@@ -84,22 +84,28 @@ func checkContent(path string) error {
 		return err
 	})
 	if err = errors.Join(err, db.Close()); err != nil {
-		return damaged(path, err)
+		return nil, damaged(path, err)
 	}
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: readOnly})
 	if err != nil {
-		return fmt.Errorf("open %s: %w", path, err)
+		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	defer store.Close()
 	var entry raft.Log
-	for _, s := range spans {
+	for n, s := range spans {
+		if n > 0 {
+			breaks = append(breaks, s.first-1)
+		}
 		for i := range s.last - s.first + 1 {
 			if err := (checkedLog{store, path}).GetLog(s.first+i, &entry); err != nil {
-				return err
+				return nil, err
+			}
+			if isPlaceholder(&entry) {
+				breaks = append(breaks, entry.Index)
 			}
 		}
 	}
-	return nil
+	return breaks, nil
 }
 
 // checkBuckets verifies the values of the stable store, and returns the indexes that the log has.

@@ -31,7 +31,9 @@ type raftLog struct {
 
 func (l *raftLog) fail(err error) error {
 	l.failed.CompareAndSwap(nil, &err)
-	l.stop(err)
+	if l.running.Load() {
+		l.stop(err)
+	}
 	return err
 }
 
@@ -42,11 +44,9 @@ func (l *raftLog) GetLog(index uint64, entry *raft.Log) error {
 	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	if !l.running.Load() {
-		l.failed.Store(&err)
+	if err := l.fail(err); !l.running.Load() {
 		return err
 	}
-	_ = l.fail(err)
 	*entry = raft.Log{Index: index, Type: raft.LogNoop}
 	return nil
 }

@@ -3,97 +3,86 @@ package disk
 import (
 	"errors"
 	"fmt"
-	"log/slog"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 )
 
-// repairingSnapshots repairs a log whose entry at the index of a new snapshot has the term of another leader. This happens to a
-// leader that was cut off and returns with entries that were never committed. It gets a snapshot, and then the entries after it.
-// But it refuses those as long as its own entry at the snapshot's index has the wrong term, so the leader would send the snapshot
-// again, for ever (hashicorp/raft issue 697, L9). The snapshot contains what was committed at that index, so the entry itself is
-// not needed any more, and is replaced by an empty one with the right term.
+// Raft keeps a node's log when the node receives a snapshot, although the log may have entries that were never committed. If it has
+// the snapshot's last entry, all before that are the committed ones. Otherwise nothing is known about them, and raft would send
+// them to others once the node leads. So they are deleted whenever a snapshot was loaded, which also happens at each start. The
+// entries after the snapshot stay: the node may have acknowledged them, and raft replaces those that conflict.
 //
-// The number of uncommitted entries on such a node is limited: the proposer has two entries outstanding, far fewer than are kept
-// before a snapshot. So raft's compaction never removes the repaired entry.
-type repairingSnapshots struct {
-	raft.SnapshotStore
-	logs raft.LogStore
-	log  *slog.Logger
+// An entry with the snapshot's index and another term is replaced by a placeholder with the right term. The node would refuse the
+// entries after it, and the leader would send the snapshot again, for ever (hashicorp/raft issue 697, L9). The placeholder is never
+// sent, since raft needs the entry before it for that.
+
+func placeholderFor(snapshot *raft.SnapshotMeta) *raft.Log {
+	return &raft.Log{Index: snapshot.Index, Term: snapshot.Term, Type: raft.LogNoop}
 }
 
-// Create implements raft.SnapshotStore.
-func (m *repairingSnapshots) Create(version raft.SnapshotVersion, index, term uint64,
-	configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := m.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
-	if err != nil {
-		return nil, err
-	}
-	return &repairingSink{SnapshotSink: sink, store: m, index: index, term: term}, nil
-}
+// isPlaceholder relies on leaders, which give each entry a time.
+func isPlaceholder(e *raft.Log) bool { return e.Type == raft.LogNoop && e.AppendedAt.IsZero() }
 
-type repairingSink struct {
-	raft.SnapshotSink
-	store       *repairingSnapshots
-	index, term uint64
-	cancelled   bool
-}
-
-// Cancel implements raft.SnapshotSink.
-func (s *repairingSink) Cancel() error {
-	s.cancelled = true
-	return s.SnapshotSink.Cancel()
-}
-
-// Close implements io.Closer. The snapshot is on disk before the log is changed. If the node crashes between the two, repairNewest
-// completes the repair.
-func (s *repairingSink) Close() error {
-	if err := s.SnapshotSink.Close(); err != nil || s.cancelled {
+// repairLog makes the log fit a snapshot. It can be repeated after a failure or a crash at any step.
+func (s *Stores) repairLog(snapshot *raft.SnapshotMeta) error {
+	var own raft.Log
+	err := s.Log.GetLog(snapshot.Index, &own)
+	found := err == nil
+	if !found && !errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	return repairLog(s.store.logs, s.index, s.term, s.store.log)
-}
-
-// repairNewest repairs the log for the newest snapshot. It must run before raft reads either.
-func repairNewest(snapshots raft.SnapshotStore, logs raft.LogStore, log *slog.Logger) error {
-	list, err := snapshots.List()
-	if err != nil {
-		return fmt.Errorf("list snapshots: %w", err)
+	var unknown uint64 // the last entry that may not be the committed one
+	for _, index := range s.breaks {
+		if index <= snapshot.Index {
+			unknown = min(index, snapshot.Index-1)
+		}
 	}
-	if len(list) == 0 {
-		return nil
+	if !found || own.Term != snapshot.Term || isPlaceholder(&own) {
+		unknown = snapshot.Index - 1
 	}
-	return repairLog(logs, list[0].Index, list[0].Term, log)
-}
-
-// repairLog overwrites the entry at index if it exists and has another term. There may be a gap in the log: a node that received a
-// snapshot keeps the end of its old log, and the entries after the snapshot follow after the gap.
-func repairLog(logs raft.LogStore, index, term uint64, log *slog.Logger) error {
-	first, err := logs.FirstIndex()
+	first, err := s.Log.FirstIndex()
 	if err != nil {
 		return fmt.Errorf("read first index of the log: %w", err)
 	}
-	last, err := logs.LastIndex()
-	if err != nil {
-		return fmt.Errorf("read last index of the log: %w", err)
+	if first != 0 && first <= unknown {
+		s.log.Info("deleting the entries from before a received snapshot", "from", first, "to", unknown)
+		if err := s.Log.DeleteRange(first, unknown); err != nil {
+			return fmt.Errorf("delete the entries before entry %d: %w", unknown+1, err)
+		}
 	}
-	if first == 0 || index < first || index > last {
+	if !found || own.Term == snapshot.Term {
 		return nil
 	}
-	var entry raft.Log
-	switch err := logs.GetLog(index, &entry); {
-	case errors.Is(err, raft.ErrLogNotFound):
-		return nil
-	case err != nil:
-		return fmt.Errorf("read entry %d of the log: %w", index, err)
-	}
-	if entry.Term == term {
-		return nil
-	}
-	log.Warn("repairing the log: its entry at the snapshot's index was never committed",
-		"index", index, "term", entry.Term, "snapshot_term", term)
-	if err := logs.StoreLog(&raft.Log{Index: index, Term: term, Type: raft.LogNoop}); err != nil {
-		return fmt.Errorf("repair entry %d of the log: %w", index, err)
+	s.log.Warn("repairing the log: its entry at the snapshot's index was never committed",
+		"index", snapshot.Index, "term", own.Term, "snapshot_term", snapshot.Term)
+	if err := s.Log.StoreLog(placeholderFor(snapshot)); err != nil {
+		return fmt.Errorf("repair entry %d of the log: %w", snapshot.Index, err)
 	}
 	return nil
+}
+
+// checkReplaceable returns an error unless the log has the committed entries from after index from up to a snapshot that cannot be used.
+func (s *Stores) checkReplaceable(snapshot *raft.SnapshotMeta, from uint64, why error) error {
+	var own raft.Log
+	first, err := s.Log.FirstIndex()
+	complete := err == nil && first <= from+1 && s.Log.GetLog(snapshot.Index, &own) == nil && own.Term == snapshot.Term && !isPlaceholder(&own)
+	for _, index := range s.breaks {
+		complete = complete && (index <= from || index > snapshot.Index)
+	}
+	if complete {
+		return nil
+	}
+	return damaged(filepath.Join(s.dir, snapshotsName, snapshot.ID), fmt.Sprintf("%v; the log cannot replace it", why))
+}
+
+// PrepareAppend corrects a leader's request where raft would draw wrong conclusions from a log that does not fit the snapshot.
+func (s *Stores) PrepareAppend(req *raft.AppendEntriesRequest) {
+	// Raft would apply the node's own entries beyond those of the request, which may never have been committed.
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
+	// Entries that continue the snapshot need no comparison. Raft would look for its last entry in the log, or remember the term from
+	// before the repair.
+	if snapshot := s.loaded.Load(); snapshot != nil && req.PrevLogEntry == snapshot.Index && req.PrevLogTerm == snapshot.Term {
+		req.PrevLogEntry, req.PrevLogTerm = 0, 0
+	}
 }

@@ -9,7 +9,7 @@ import (
 
 // Parts are what raft is started with. The stores are those of Stores, or ones in front of them.
 type Parts struct {
-	State     raft.FSM
+	State     raft.ConfigurationStore
 	Log       raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
@@ -23,17 +23,49 @@ func (s *Stores) NewRaft(rc *raft.Config, p Parts) (r *raft.Raft, err error) {
 	logs := &raftLog{LogStore: p.Log, snapshots: p.Snapshots, stop: p.Stop}
 	defer func() {
 		switch cause := recover(); {
-		case cause == nil:
+		case cause == nil && err == nil:
 		case logs.failed.Load() != nil:
 			err = *logs.failed.Load()
 		case cause == raft.ErrLogNotFound:
 			err = damaged(filepath.Join(s.dir, snapshotsName),
 				fmt.Sprintf("%s does not reach back to a snapshot that can be read", s.logPath()))
-		default:
+		case cause != nil:
 			err = fmt.Errorf("%v", cause)
 		}
 	}()
-	r, err = raft.NewRaft(rc, p.State, logs, p.Stable, p.Snapshots, p.Transport)
+	r, err = raft.NewRaft(rc, repairingState{p.State, s, logs}, logs, p.Stable, p.Snapshots, p.Transport)
 	logs.running.Store(true)
 	return r, err
+}
+
+// Recover is raft.RecoverCluster, with the same checks and repairs as a start.
+func (s *Stores) Recover(rc *raft.Config, state raft.ConfigurationStore, transport raft.Transport, members raft.Configuration) error {
+	if err := s.dropOutdatedEnd(); err != nil {
+		return err
+	}
+	logs := &raftLog{}
+	err := raft.RecoverCluster(rc, repairingState{state, s, logs}, s.Log, s.Stable, s.Snapshots, transport, members)
+	if cause := logs.failed.Load(); cause != nil {
+		return *cause
+	}
+	s.breaks = nil
+	return err
+}
+
+// dropOutdatedEnd deletes the entries after the newest snapshot if they are from an earlier term. They do not continue it, and a
+// recovery would apply them.
+func (s *Stores) dropOutdatedEnd() error {
+	list, err := s.Snapshots.List()
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	var next raft.Log
+	if s.Log.GetLog(list[0].Index+1, &next) != nil || next.Term >= list[0].Term {
+		return nil // raft reports an entry that it cannot read
+	}
+	last, err := s.Log.LastIndex()
+	if err != nil {
+		return err
+	}
+	return s.Log.DeleteRange(next.Index, last)
 }

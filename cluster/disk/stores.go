@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -41,6 +42,9 @@ type Stores struct {
 	ballast   *ballast      // nil: the data is not on disk
 	journaled *journaledLog // nil: the same
 	stall     *stallWatch
+	log       *slog.Logger
+	breaks    []uint64                           // the ends of gaps and the placeholders that the log had at the start, in order
+	loaded    *atomic.Pointer[raft.SnapshotMeta] // the snapshot that the state was last loaded from
 	// metrics makes the log's store report by go-metrics until ctx ends; nil: the store has no metrics.
 	metrics func(ctx context.Context, interval time.Duration)
 }
@@ -81,7 +85,8 @@ func openFiles(dir string, log *slog.Logger) (*Stores, error) {
 	if err := probeLog(path); err != nil {
 		return nil, err
 	}
-	if err := checkContent(path); err != nil {
+	breaks, err := checkContent(path)
+	if err != nil {
 		return nil, err
 	}
 	rewriteLog(path, log)
@@ -110,7 +115,7 @@ func openFiles(dir string, log *slog.Logger) (*Stores, error) {
 	}
 	return &Stores{Log: journaled, Stable: store, Snapshots: snapshots, Clock: newClockFile(dir), Progress: newNotesFile(dir),
 		Identity: fullDiskIdentity{identityFileStore{dir}, store.ballast}, close: closeAll, ballast: store.ballast, journaled: journaled,
-		metrics: bolt.RunMetrics, dir: dir}, nil
+		metrics: bolt.RunMetrics, dir: dir, breaks: breaks}, nil
 }
 
 func (s *Stores) logPath() string { return filepath.Join(s.dir, logName) }
@@ -135,8 +140,7 @@ func openDatabase(path string) (*raftboltdb.BoltStore, error) {
 	return bolt, nil
 }
 
-// Prepare opens the configured stores, and adds checksums, the detection of stalls, the cache and the repair of the log after
-// snapshots.
+// Prepare opens the configured stores, and adds checksums, the detection of stalls and the cache.
 func Prepare(cfg Config) (*Stores, error) {
 	s := cfg.Stores
 	switch {
@@ -165,11 +169,7 @@ func Prepare(cfg Config) (*Stores, error) {
 		return nil, fmt.Errorf("open log cache: %w", err)
 	}
 	s.Log = cache
-	s.Snapshots = &repairingSnapshots{SnapshotStore: s.Snapshots, logs: cache, log: cfg.Log}
-	if err := repairNewest(s.Snapshots, cache, cfg.Log); err != nil {
-		s.Close()
-		return nil, err
-	}
+	s.Snapshots, s.log, s.loaded = watchedSnapshots{s.Snapshots}, cfg.Log, new(atomic.Pointer[raft.SnapshotMeta])
 	return s, nil
 }
 
