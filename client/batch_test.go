@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,6 +21,8 @@ import (
 type batchServer struct {
 	mu              sync.Mutex // guards the fields below
 	old             bool
+	refusal         int // the status for batches of the token "t"; 0 for none
+	room            int // for how many answers; 0 for all
 	batches, single int
 }
 
@@ -40,6 +43,9 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if s.old {
 		return respond(403, `{"errors":["permission denied"]}`), nil
 	}
+	if s.refusal != 0 && r.Header.Get("X-Vault-Token") == "t" {
+		return respond(s.refusal, `{"errors":["not this way"]}`), nil
+	}
 	var in struct{ Items []map[string]any }
 	_ = json.Unmarshal(body, &in)
 	if len(in.Items) == 900 {
@@ -49,6 +55,9 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	for i, item := range in.Items {
 		if results[i] = renewed(item["lease_id"]); item["lease_id"] == "gone" {
 			results[i] = `{"status":400,"errors":["lease not found"]}`
+		}
+		if s.room > 0 && i >= s.room {
+			results[i] = `{"status":413,"errors":["the answers of this batch are larger than 16 MiB: nothing was done"]}`
 		}
 	}
 	return respond(200, `{"data":{"results":[`+strings.Join(results, ",")+`]}}`), nil
@@ -88,6 +97,46 @@ func TestBatch(t *testing.T) {
 			t.Errorf("%d batches and %d single requests, want 2 and 6; %v", s.batches, s.single, err)
 		}
 	})
+}
+
+// TestBatchRepeatsItemsWithoutRoom also checks that a refusal of one token's batches says nothing about another's.
+func TestBatchRepeatsItemsWithoutRoom(t *testing.T) {
+	s := &batchServer{room: 2, refusal: 403}
+	c, ids := s.client(t), []string{"a", "b", "c", "d", "e"}
+	for _, by := range []*client.Client{c, c.WithToken("other")} {
+		results, err := by.Batch(t.Context(), client.BatchOfRenewals(0, ids...))
+		if err != nil || !slices.EqualFunc(results, ids, func(r client.BatchResult, id string) bool { return r.LeaseID == id }) {
+			t.Errorf("got %+v, %v", results, err)
+		}
+	}
+	if s.batches != 1+3 || s.single != 5 {
+		t.Errorf("got %d batches and %d single requests, want 4 and 5", s.batches, s.single)
+	}
+}
+
+// TestRenewersWhoseBatchIsRefused: no lease ends because batches are denied, limited or not understood.
+func TestRenewersWhoseBatchIsRefused(t *testing.T) {
+	for _, status := range []int{400, 403, 429} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &batchServer{refusal: status}
+			c := s.client(t)
+			var renewed atomic.Int64
+			for i := range 50 {
+				r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: fmt.Sprint("lease/", i), Renewable: true, LeaseDuration: 600},
+					client.RenewerConfig{OnRenew: func(*client.Secret) { renewed.Add(1) }})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer r.Stop()
+			}
+			time.Sleep(590 * time.Second)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if renewed.Load() != 50 || s.batches == 0 {
+				t.Errorf("status %d: got %d of 50 leases renewed, after %d batches", status, renewed.Load(), s.batches)
+			}
+		})
+	}
 }
 
 // TestRenewersJoin: renewals that are due at about the same time are sent together, and each Renewer gets its own answer.

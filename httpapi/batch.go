@@ -79,6 +79,7 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 		return response{}, errTooManyBatches
 	}
 
+	c.nothingProposed = len(texts) == 0
 	b := h.newBatch(c, len(texts))
 	items := make([]batchItem, len(texts))
 	var apart []*batchItem

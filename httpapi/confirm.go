@@ -47,7 +47,7 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 	c.writes.Context = c.ctx
 	c.ctx = &c.writes
 	a, err := p.handle(c)
-	if err == nil && !c.nothingProposed {
+	if err == nil && !c.nothingProposed && c.isProven() {
 		return a, nil
 	}
 	switch outdated, lost := p.consistency.recheck(c, err); {
@@ -56,12 +56,16 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 			Message: "this node stopped leading while it served the request: it may have happened, look first"}
 	case lost != nil:
 		return response{}, lost
-	case outdated && c.repeatable(err):
+	case outdated && (err != nil || c.nothingProposed) && c.repeatable(err):
 		c.fieldReader, c.nothingProposed = nil, false
 		return p.handle(c)
 	}
 	return a, err
 }
+
+// isProven reports whether a success needs no confirmation. Changes of the cluster go through raft by themselves, and the items of a
+// batch are confirmed each for itself.
+func (c *call) isProven() bool { return c.writes.Proposed() || c.route.rootOnly || c.route.batch }
 
 // repeatable reports whether the handler has left no trace: in the log, at a target, or in a count of failed logins.
 func (c *call) repeatable(result error) bool {

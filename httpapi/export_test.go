@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/policy"
 )
 
@@ -24,6 +26,10 @@ type Row struct {
 	OfSelf     bool
 	Canonical  string
 	Help       string
+	Pattern    string // the path with its name in braces
+	Local      bool   // it is about the node that is asked
+	Streamed   bool   // its body has no limit
+	Fields     []field.Field
 }
 
 // Rows returns the table, one row per method.
@@ -35,11 +41,39 @@ func Rows() []Row {
 			if r.operation&(1<<op) != 0 {
 				rows = append(rows, Row{Path: r.label(), Method: methods[op], Capability: op.capability(), Sudo: r.access == sudo,
 					Open: r.access == open, AnyToken: r.access == unlessDenied || r.access == anyToken || r.access == optionalToken, Anybody: r.access == optionalToken, Leader: r.where == onLeader, RootOnly: r.rootOnly,
-					Opens: r.unwraps, OneLease: r.oneLease != "", OfSelf: r.aboutSelf, Folds: r.lowerCase, Canonical: r.canonical, Help: r.help})
+					Opens: r.unwraps, OneLease: r.oneLease != "", OfSelf: r.aboutSelf, Folds: r.lowerCase, Canonical: r.canonical, Help: r.help,
+					Pattern: r.path, Local: r.where == thisNode, Streamed: r.stream, Fields: r.input.Fields()})
 			}
 		}
 	}
 	return rows
+}
+
+// MountRows returns the row of each class of paths below a mount.
+func MountRows() map[backend.Class]Row {
+	rows := make(map[backend.Class]Row)
+	for class, r := range new(engineHandlers).routes().byClass {
+		rows[class] = Row{Open: r.access == open, Leader: r.where == onLeader}
+	}
+	return rows
+}
+
+// ItemPaths are the paths of the operations of a batch, except issue.
+var ItemPaths = itemPaths
+
+// FillRoom takes all room for answers until free is called.
+func FillRoom(s *Server) (free func()) {
+	c := new(call)
+	s.pipeline.room.claim(c, maxNodeAnswers)
+	return func() { s.pipeline.room.release(c) }
+}
+
+// Room returns the bytes of answers in memory, and whether a request waits for room.
+func Room(s *Server) (used int64, awaited bool) {
+	r := s.pipeline.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.used, r.freed != nil
 }
 
 // MaxConns is the maximum number of client connections, which LimitConnections enforces.

@@ -98,6 +98,7 @@ func (h *maintenanceHandlers) retryLeases(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	c.nothingProposed = n == 0
 	return response{status: 202, data: client.RetryCount{LeaseCount: n}, warnings: append(warnings, in.Warnings()...), mountType: systemType}, nil
 }
 

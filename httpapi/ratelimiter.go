@@ -124,11 +124,14 @@ func (l *rateLimiter) find(c *call, x *rateRules, role string) []*fsm.Quota {
 	ns := l.servingNamespace(c)
 	c.limitedIn = ns.id
 	r := ratelimit.Request{Namespace: ns.path, NamespaceID: ns.id, Path: c.path, FullPath: c.path, Canonical: c.canonicalPath(), Role: role}
-	if c.mount != nil {
-		r.MountID, r.Path = c.mount.ID, strings.Trim(strings.TrimPrefix(c.path+"/", c.mount.Path), "/")
-	}
-	if ns.id != "" {
-		l.state.Read(func(v *fsm.View) { r.Above = v.NamespacesAbove(ns.id) })
+	mount := c.mount
+	l.state.Read(func(v *fsm.View) {
+		if r.Above = v.NamespacesAbove(ns.id); mount == nil {
+			mount = v.MountOf(ns.id, c.path) // the table serves auth/token, but rules name it as a mount
+		}
+	})
+	if mount != nil {
+		r.MountID, r.Path = mount.ID, strings.Trim(strings.TrimPrefix(c.path+"/", mount.Path), "/")
 	}
 	if c.item != nil {
 		return c.item.batch.withoutCounted(c, x.Find(r))

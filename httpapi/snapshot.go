@@ -170,6 +170,7 @@ func (h *snapshotHandlers) releaseHold(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
+	c.nothingProposed = restoreHoldIn(h.state) == nil
 	return noContent, h.lessor.ReleaseHold(c.ctx, restore)
 }
 

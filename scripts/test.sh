@@ -89,7 +89,7 @@ commands='^TestScripts$/^(audit|auth|clock|complete|dryrun|jobs|kv|kvversions|le
 
 # These tests send tens of thousands of requests one after the other, or end tens of thousands of leases in simulated time. They
 # run without the detector, too.
-many='^(TestT5_EveryPath(ByEveryTokenInEverySpelling|InANamespace)|TestT4_NothingIsFoundFromAnotherNamespace|TestNumber8_ALongListIsCutWithOneWarning|TestL12_MassExpiryIsBounded|TestL5_AnOutageOfHalfAnHour)$'
+many='^(TestT5_EveryRouteByEveryWayInObeysEveryRule|TestT5_EveryPath(ByEveryTokenInEverySpelling|InANamespace)|TestT4_NothingIsFoundFromAnotherNamespace|TestNumber8_ALongListIsCutWithOneWarning|TestL12_MassExpiryIsBounded|TestL5_AnOutageOfHalfAnHour)$'
 
 # Tests with nodes, processes and database servers mostly wait, so several run at a time. They run each time, in random
 # order. What only calculates runs beside them with a lower priority, because a node that gets no processor time loses its
