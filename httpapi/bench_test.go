@@ -99,3 +99,15 @@ func BenchmarkNothing(b *testing.B) {
 		http.NotFound(discard{http.Header{}}, req)
 	}
 }
+
+// BenchmarkBatch measures batches of 1,000 items.
+func BenchmarkBatch(b *testing.B) {
+	for name, item := range map[string]string{
+		"issue": `{"operation":"issue","path":"locks/build/42","ttl":"1h"}`, "renew": `{"operation":"renew","lease_id":"$id"}`,
+		"lookup": `{"operation":"lookup","lease_id":"$id"}`,
+	} {
+		b.Run(name, func(b *testing.B) {
+			benchmark(b, "sys/leases/batch", `{"items":[`+strings.Repeat(item+",", 999)+item+`]}`, false)
+		})
+	}
+}
