@@ -111,7 +111,7 @@ calculating() {
   step "race tests of what calculates" calculatingRaces
   step "fuzzing, 2 s a target" scripts/fuzz.sh 2s 1
   step "the model test of the state machine" go test -timeout=20m -run "$alone|^TestModel$" ./fsm
-  step "two hundred simulated clusters" go test -count=1 -timeout=20m ./test/sim
+  step "150 simulated clusters" go test -count=1 -timeout=20m ./test/sim
 }
 
 calculatingRaces() {

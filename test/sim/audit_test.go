@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,8 @@ type indexedHistory struct {
 func (whole *history) check() (wrong []violation) {
 	h := indexedHistory{whole, whole.books()}
 	for _, audit := range []func() []violation{
-		h.linearizable, h.auditLists, h.auditStale, h.auditTarget, h.auditGone, h.auditKeys, h.auditLeaders, h.auditReplicas, h.auditJobs, h.auditEnd, h.auditDelay,
+		h.linearizable, h.auditLists, h.auditStale, h.auditTarget, h.auditGone, h.auditKeys, h.auditLeaders,
+		h.auditReplicas, h.auditResults, h.auditJobs, h.auditQuota, h.auditEvents, h.auditStuck, h.auditEnd, h.auditDelay,
 	} {
 		wrong = append(wrong, audit()...)
 	}
@@ -51,17 +53,22 @@ func earliestEnd(book []op, at time.Duration) time.Duration {
 
 // revoked reports whether a call may have revoked the lease before a time.
 func revoked(book []op, at time.Duration) bool {
-	return slices.ContainsFunc(book, func(o op) bool { return (o.Kind == kRevoke || o.Kind == kPrefix) && o.Call <= at })
+	return slices.ContainsFunc(book, func(o op) bool { return o.revokes() && o.Call <= at })
 }
 
-// auditLists checks that a list contains every active lease and none that is gone. (S1, S5)
+func (o op) revokes() bool { return o.Kind == kRevoke || o.Kind == kPrefix || o.Kind == kRevokeToken }
+
+// auditLists checks that a list or a search contains every active lease, once, and none that is gone. (S1, S5)
 func (h indexedHistory) auditLists() (wrong []violation) {
 	for _, list := range h.Ops {
-		if list.Kind != kList || list.Out != ok {
+		if list.Kind != kList && list.Kind != kSearch || list.Out != ok {
 			continue
 		}
 		shown := make(map[string]bool, len(list.Listed))
 		for _, key := range list.Listed {
+			if shown[key] || strings.Contains(key, "/") {
+				wrong = append(wrong, violation{"S5", fmt.Sprintf("at %v a %s of %s shows %s once too often", list.Call, list.Kind, list.ID, key)})
+			}
 			shown[key] = true
 		}
 		for id, book := range h.books {
@@ -74,7 +81,7 @@ func (h indexedHistory) auditLists() (wrong []violation) {
 				return o.Out == ok && o.Ret < list.Call && (o.Kind == kLookup && o.Status == absent || o.Kind == kRevoke && o.Sync && o.Err == "")
 			})
 			if alive && !shown[key] || gone && shown[key] {
-				wrong = append(wrong, violation{"S1 S5", fmt.Sprintf("at %v a list shows %s: %v; it is gone: %v", list.Call, id, shown[key], gone)})
+				wrong = append(wrong, violation{"S1 S5", fmt.Sprintf("at %v a %s shows %s: %v; it is gone: %v", list.Call, list.Kind, id, shown[key], gone)})
 			}
 		}
 	}
@@ -201,6 +208,9 @@ func (h indexedHistory) auditReplicas() (wrong []violation) {
 		if twice && (first.Hash != x.Hash || first.Now != x.Now) {
 			wrong = append(wrong, violation{"S18", fmt.Sprintf("%s and %s differ at index %d", first.Node, x.Node, x.Index)})
 		}
+		if twice && first.Answers != x.Answers {
+			wrong = append(wrong, violation{"S18", fmt.Sprintf("at index %d, %s has %s, and %s has %s", x.Index, first.Node, first.Answers, x.Node, x.Answers)})
+		}
 		at[x.Index] = x
 	}
 	sorted := make([]sample, 0, len(at))
@@ -217,11 +227,85 @@ func (h indexedHistory) auditReplicas() (wrong []violation) {
 	return wrong
 }
 
-// auditJobs checks that a prefix that is revoked repeatedly has only one open job. (L15)
-func (h indexedHistory) auditJobs() (wrong []violation) {
+// auditResults checks that an entry has the same results on all nodes, also when it is applied again. (S18)
+func (h indexedHistory) auditResults() (wrong []violation) {
+	for _, index := range slices.Sorted(maps.Keys(h.Results)) {
+		if r := h.Results[index]; len(r) > 1 { // later ones follow from it
+			return []violation{{"S18", fmt.Sprintf("entry %d has other results on %s than on %s", index, r[1].Node, r[0].Node)}}
+		}
+	}
+	return nil
+}
+
+// auditQuota checks that no more leases live than the quota allows, and that it refuses none while it has room. (S27)
+func (h indexedHistory) auditQuota() (wrong []violation) {
+	var issues []op
+	for _, o := range h.Ops {
+		if o.Mount == seatsMount && o.Out != failed {
+			issues = append(issues, o)
+		}
+	}
+	for _, o := range issues {
+		least, most := 0, 0 // leases that live while o is served
+		for _, other := range issues {
+			book := h.books[other.ID]
+			if other.Out == ok && other.Ret <= o.Ret && !revoked(book, o.Ret) && earliestEnd(book, o.Ret) > o.Ret+epsilon {
+				least++
+			}
+			if other.Call <= o.Ret && (other.Out == unknown || other.Out == ok && mayLive(book, o.Call)) {
+				most++
+			}
+		}
+		if least > seats || o.Out == refused && most < seats {
+			wrong = append(wrong, violation{"S27", fmt.Sprintf("%d to %d leases of a quota of %d live: %s", least, most, seats, describe(o))})
+		}
+	}
+	return wrong
+}
+
+// mayLive reports whether a lease is not known to have ended before a time.
+func mayLive(book []op, at time.Duration) bool {
+	return !slices.ContainsFunc(book, func(o op) bool { return o.revokes() && o.Out == ok && o.Ret < at }) &&
+		slices.ContainsFunc(book, func(o op) bool { return o.Out == unknown || o.Exp+epsilon >= at })
+}
+
+// auditEvents checks that those who watch the events learn of an irrevocable lease. (L5)
+func (h indexedHistory) auditEvents() []violation {
 	for _, x := range h.Samples {
-		if x.Twice != "" {
-			wrong = append(wrong, violation{"L15", fmt.Sprintf("%s has two open jobs for %s at index %d", x.Node, x.Twice, x.Index)})
+		if x.Untold != "" {
+			return []violation{{"L5", fmt.Sprintf("%s is irrevocable on %s at index %d, and no event says so", x.Untold, x.Node, x.Index)}}
+		}
+	}
+	return nil
+}
+
+// auditStuck checks that the cluster recovered whenever the run waited for that between two faults. (L1, L9)
+func (h indexedHistory) auditStuck() (wrong []violation) {
+	for _, e := range h.Events {
+		if e.Action == stuck {
+			wrong = append(wrong, violation{e.Name, e.Err})
+		}
+	}
+	return wrong
+}
+
+// auditJobs checks that a prefix that is revoked repeatedly has only one open job, besides those that were paused (L15), and that
+// no job is lost (S1).
+func (h indexedHistory) auditJobs() (wrong []violation) {
+	paced := make(map[string]bool)
+	for _, o := range h.Ops {
+		if o.Kind == kPace {
+			paced[o.ID] = true
+		}
+		if o.Kind == kJob && o.Status == absent {
+			wrong = append(wrong, violation{"S1", fmt.Sprintf("%s was acknowledged, and is not found: %s", o.ID, describe(o))})
+		}
+	}
+	for _, x := range h.Samples {
+		for _, id := range x.Followed {
+			if !paced[fmt.Sprint("job ", id)] {
+				wrong = append(wrong, violation{"L15", fmt.Sprintf("%s has job %d and another for its prefix at index %d", x.Node, id, x.Index)})
+			}
 		}
 	}
 	return wrong
@@ -237,10 +321,11 @@ func (h indexedHistory) auditEnd() (wrong []violation) {
 		what      string
 	}{
 		{"L1", a.Led, "no leader"}, {"L2", a.Served, "no write is acknowledged"},
-		{"L9", a.Level, "not all nodes caught up"}, {"L5 L6", a.Settled, "leases did not end: " + strings.Join(a.Leases, ", ")},
+		{"L9", a.Level, "not all nodes caught up: " + a.Lacking}, {"L5 L6", a.Settled, "leases did not end: " + strings.Join(a.Leases, ", ")},
 	} {
-		if c.at == 0 {
+		if c.at == 0 { // the later ones follow from it
 			wrong = append(wrong, violation{c.guarantee, "after the heal: " + c.what})
+			break
 		}
 	}
 	for _, name := range a.Living {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor"
@@ -18,9 +17,10 @@ import (
 )
 
 const (
-	callLimit = 4 * time.Second // how long a client waits for an answer
-	keyTries  = 8               // attempts of an issue with an idempotency key
-	prefixes  = 6               // number of roles; each is a prefix that can be revoked
+	callLimit  = 4 * time.Second // how long a client waits for an answer
+	keyTries   = 8               // attempts of an issue with an idempotency key
+	prefixes   = 6               // number of roles; each is a prefix that can be revoked
+	rolePrefix = "db/creds/"
 )
 
 // client calls random nodes and records the results.
@@ -29,6 +29,9 @@ type client struct {
 	id  int
 	rng *rand.Rand
 	n   int
+
+	tokens []holder // each is the parent of the next
+	job    job      // the last one that it started
 }
 
 func (s *sim) client(id int) *client {
@@ -53,22 +56,38 @@ func (c *client) call(ctx context.Context) {
 		return
 	}
 	switch n := c.rng.IntN(100); {
-	case n < 22 || id == "":
-		c.issue(ctx, l, c.rng.IntN(3) == 0, c.rng.IntN(4) == 0)
-	case n < 50:
+	case n < 16 || id == "":
+		c.issue(ctx, l, root, c.place(), c.rng.IntN(4) == 0)
+	case n < 20:
+		c.issue(ctx, l, tenant, seat, false)
+	case n < 40:
 		c.renew(ctx, l, id)
-	case n < 76:
+	case n < 60:
 		c.lookup(ctx, l, id, false)
-	case n < 82:
+	case n < 64:
 		c.lookup(ctx, l, id, true)
-	case n < 92:
+	case n < 72:
 		c.revoke(ctx, l, id, c.rng.IntN(3) == 0)
-	case n < 94:
-		c.prefix(ctx, l, fmt.Sprintf("db/creds/r%d", c.rng.IntN(prefixes)))
+	case n < 75:
+		c.revokeRole(ctx, l, c.role(), n == 74)
+	case n < 78:
+		c.list(ctx, l, rolePrefix+c.role())
+	case n < 81:
+		c.search(ctx, l, c.role())
+	case n < 85:
+		c.batch(ctx, l)
+	case n < 88:
+		c.batchLookup(ctx, l)
+	case n < 91 && c.job.id != 0:
+		c.watchJob(ctx, l)
 	default:
-		c.list(ctx, l, fmt.Sprintf("db/creds/r%d", c.rng.IntN(prefixes)))
+		c.useToken(ctx, l)
 	}
 }
+
+func (c *client) role() string { return fmt.Sprint("r", c.rng.IntN(prefixes)) }
+
+func (c *client) ttl() time.Duration { return time.Duration(2+c.rng.IntN(14)) * time.Second }
 
 // pick returns one of the newest leases, or sometimes an older one. It returns "" if there are none.
 func (c *client) pick() string {
@@ -95,10 +114,28 @@ func (c *client) node() *life {
 
 var errLost = errors.New("the connection broke")
 
-// serve runs work on the node that serves a call to l, as the API does. A read is served by l, and a write by the leader that l
-// knows; it is forwarded only once. Both first get a read index. If work itself did not fail, an error means that the outcome is
-// failed or unknown.
+// serve is forward for work that needs a read index first.
 func (c *client) serve(ctx context.Context, l *life, write bool, work func(ctx context.Context, on *life, now lease.Time) error) (string, error) {
+	begun := false
+	out, err := c.forward(ctx, l, write, func(ctx context.Context, on *life) (err error) {
+		now := on.node.Now()
+		if c.s.opts.bug != stale {
+			if now, err = on.node.ReadIndex(ctx); err != nil {
+				return err
+			}
+		}
+		begun = true
+		return work(ctx, on, now)
+	})
+	if !begun {
+		return failed, err
+	}
+	return out, err
+}
+
+// forward runs work on the node that serves a call to l, as the API does, and returns the outcome. A read is served by l, and a
+// write by the leader that l knows; it is forwarded only once.
+func (c *client) forward(ctx context.Context, l *life, write bool, work func(ctx context.Context, on *life) error) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	ctx, done := l.untilEnd(ctx)
@@ -113,27 +150,24 @@ func (c *client) serve(ctx context.Context, l *life, write bool, work func(ctx c
 		ctx, gone = on.untilEnd(ctx)
 		defer gone()
 	}
-	now, err := on.node.Now(), error(nil)
-	if c.s.opts.bug != stale {
-		now, err = on.node.ReadIndex(ctx)
-	}
-	if err != nil {
-		return failed, err
-	}
-	err = work(ctx, on, now)
+	err := work(ctx, on)
 	if on != l && !on.gone() {
 		time.Sleep(c.s.net.draw(on.id, l.id))
 	}
-	var e *lease.Error
-	switch {
-	case l.gone() || on.gone() || on != l && c.s.net.cut(on.id, l.id):
+	if l.gone() || on.gone() || on != l && c.s.net.cut(on.id, l.id) {
 		return unknown, errLost
-	case err == nil:
-		return ok, nil
-	case errors.As(err, &e) && e.Code == lease.Uncertain:
-		return unknown, err
 	}
-	return failed, err
+	return outcome(err), err
+}
+
+func outcome(err error) string {
+	switch {
+	case err == nil:
+		return ok
+	case lease.CodeOf(err) == lease.Uncertain:
+		return unknown
+	}
+	return failed
 }
 
 // begin returns the record of a new call.
@@ -142,6 +176,10 @@ func (c *client) begin(kind string, l *life, id string) op {
 }
 
 func (c *client) end(o op, out string, err error) {
+	ended := errors.Is(err, lease.ErrLeaseExpired) || errors.Is(err, lease.ErrLeaseNotFound) || errors.Is(err, lease.ErrIrrevocable)
+	if out == failed && (o.Kind == kRenew && ended || o.Mount == seatsMount && lease.CodeOf(err) == lease.Limited) {
+		out = refused
+	}
 	o.Ret, o.Out = c.s.since(), out
 	if err != nil {
 		o.Err = err.Error()
@@ -149,31 +187,27 @@ func (c *client) end(o op, out string, err error) {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
 	c.s.hist.Ops = append(c.s.hist.Ops, o)
-	if o.Kind == kIssue && out == ok && !slices.Contains(c.s.leases, o.ID) {
+	if o.Kind == kIssue && out == ok && !o.Token && !slices.Contains(c.s.leases, o.ID) {
 		c.s.leases = append(c.s.leases, o.ID)
 	}
 }
 
 // issue asks for a lease. With an idempotency key, it repeats a call of unknown outcome until the outcome is known.
-func (c *client) issue(ctx context.Context, l *life, plain, keyed bool) {
+func (c *client) issue(ctx context.Context, l *life, by holder, at place, keyed bool) {
 	c.n++
 	o := c.begin(kIssue, l, "")
-	o.Inc = time.Duration(2+c.rng.IntN(14)) * time.Second
-	mount, path, verb := "db/", fmt.Sprintf("creds/r%d", c.rng.IntN(prefixes)), backend.Read
-	if plain {
-		mount, path, verb = "locks/", "job", backend.Write
-	}
+	o.Inc, o.Mount, o.Owners = c.ttl(), at.mount, by.chain
 	if keyed {
 		o.Key = fmt.Sprintf("c%d-%d", c.id, c.n)
 	}
 	for range keyTries {
 		var made *lessor.Issued
 		out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, now lease.Time) (err error) {
-			made, err = on.issue(ctx, mount, path, verb, o.Inc, o.Key, now)
+			made, err = on.issue(ctx, by, at, o.Inc, o.Key, now)
 			return err
 		})
 		if out == ok {
-			o.ID, o.Gen, o.Exp, o.Name = made.Lease.ID, uint64(made.Lease.Generation), c.s.logTime(made.Lease.ExpireTime), made.Lease.ExternalName()
+			c.issued(&o, made.Lease)
 		}
 		if e, refused := errors.AsType[*lease.Error](err); refused && e.Code == lease.Conflict && strings.HasSuffix(e.Message, "has ended") {
 			o.Spent = strings.Split(e.Message, `"`)[1]
@@ -190,23 +224,33 @@ func (c *client) issue(ctx context.Context, l *life, plain, keyed bool) {
 	c.end(o, unknown, errLost)
 }
 
+// issued records the lease that a call has made.
+func (c *client) issued(o *op, le *lease.Lease) {
+	o.ID, o.Gen, o.Exp, o.Name = le.ID, uint64(le.Generation), c.s.logTime(le.ExpireTime), le.ExternalName()
+}
+
 // issue issues a lease on the node that serves the call.
-func (l *life) issue(ctx context.Context, mount, path string, verb backend.Operation, ttl time.Duration, key string, now lease.Time) (*lessor.Issued, error) {
-	hash, err := l.core.Barrier.HashToken(rootToken)
+func (l *life) issue(ctx context.Context, by holder, at place, ttl time.Duration, key string, now lease.Time) (*lessor.Issued, error) {
+	r, err := l.request(by, at, ttl, key, now)
 	if err != nil {
 		return nil, err
-	}
-	r := engines.Request{Operation: verb, Path: path, IdempotencyKey: key, Now: now, Params: map[string]any{"ttl": json.Number(fmt.Sprint(int(ttl / time.Second)))}}
-	l.state.Read(func(v *fsm.View) { r.Mount, r.Token = v.MountOf("", mount+path), v.Token(hash) })
-	if r.Mount == nil || r.Token == nil {
-		return nil, lease.Errorf(lease.Internal, "no mount or token at %s", mount)
 	}
 	return l.core.Lessor.Issue(ctx, r)
 }
 
+func (l *life) request(by holder, at place, ttl time.Duration, key string, now lease.Time) (r engines.Request, err error) {
+	r = engines.Request{Operation: at.verb, Path: at.path, IdempotencyKey: key, Now: now,
+		Params: map[string]any{"ttl": json.Number(fmt.Sprint(int(ttl / time.Second)))}}
+	if l.state.Read(func(v *fsm.View) { r.Mount = v.MountOf("", at.mount+at.path) }); r.Mount == nil {
+		return r, lease.Errorf(lease.Internal, "no mount at %s", at.mount)
+	}
+	r.Token, err = l.token(by)
+	return r, err
+}
+
 func (c *client) renew(ctx context.Context, l *life, id string) {
 	o := c.begin(kRenew, l, id)
-	o.Inc = time.Duration(2+c.rng.IntN(14)) * time.Second
+	o.Inc = c.ttl()
 	out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, _ lease.Time) error {
 		le, _, err := on.core.Lessor.Renew(ctx, "", id, o.Inc)
 		if err == nil {
@@ -214,9 +258,6 @@ func (c *client) renew(ctx context.Context, l *life, id string) {
 		}
 		return err
 	})
-	if out == failed && (errors.Is(err, lease.ErrLeaseExpired) || errors.Is(err, lease.ErrLeaseNotFound) || errors.Is(err, lease.ErrIrrevocable)) {
-		out = refused
-	}
 	c.end(o, out, err)
 }
 
@@ -274,21 +315,12 @@ func (c *client) revoke(ctx context.Context, l *life, id string, sync bool) {
 		return err
 	})
 	var e *lease.Error
-	// The revocation was accepted, and an attempt at the target failed.
-	if out == failed && errors.As(err, &e) && e.Code == lease.Invalid {
+	// The revocation was accepted, and an attempt at the target failed, or a paused job holds it back.
+	if out == failed && errors.As(err, &e) && (e.Code == lease.Invalid || strings.Contains(e.Message, "is paused")) {
 		out = ok
 	} else if out == ok && sync {
 		o.Left = c.s.hasCredential(id)
 	}
-	c.end(o, out, err)
-}
-
-func (c *client) prefix(ctx context.Context, l *life, prefix string) {
-	o := c.begin(kPrefix, l, prefix)
-	out, err := c.serve(ctx, l, true, func(ctx context.Context, on *life, _ lease.Time) error {
-		_, err := on.core.Lessor.RevokePrefix(ctx, "", prefix, lessor.PrefixOptions{})
-		return err
-	})
 	c.end(o, out, err)
 }
 

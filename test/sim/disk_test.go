@@ -1,9 +1,7 @@
 package sim
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -20,8 +18,9 @@ import (
 // disk is the storage of one life of a node, in virtual time. Like the real stores, it answers when a write is synced. A power
 // cut may lose the other writes. The next life gets a copy, so that nobody sees what a dead life still writes.
 type disk struct {
-	latency time.Duration // the longest time of a sync
-	broken  func()        // called when the vote cannot be stored: raft then panics
+	latency    time.Duration // the longest time of a sync
+	broken     func()        // called when the vote cannot be stored: raft then panics
+	installing func()        // called when a snapshot arrives from a leader
 	// lies makes the disk answer before it has synced. This is a planted bug.
 	lies bool
 	// forgets makes the disk keep the first clock reading for ever. This is a planted bug.
@@ -31,21 +30,25 @@ type disk struct {
 	rng      *rand.Rand
 	logs     map[uint64]*raft.Log
 	kv       map[string][]byte
-	snaps    []snapshot // newest first
-	clock    [2][]byte  // the clock reading that was saved last, and the one that was synced last
-	notes    [2][]byte  // the same for the node's notes
+	identity clusterdisk.Identity // zero: none
+	snaps    []snapshot           // newest first
+	clock    [2][]byte            // the clock reading that was saved last, and the one that was synced last
+	notes    [2][]byte            // the same for the node's notes
 	pending  []*pending
 	unsure   []func(*disk) // with lies only: undoes the writes that were acknowledged but not synced
 	stalled  chan struct{} // if not nil, writes wait until it is closed
 	failing  bool          // syncs fail
 	full     bool
-	serial   int
-	installs int // snapshots received from a leader, in all lives
+	// These make one read in three fail, the next append, or the next append after the end of the log was deleted.
+	failsReads, failsAppend, failsOverwrite bool
+	storing                                 func(*raft.Log) // if not nil, it is called before an entry is stored
+	serial                                  int
 }
 
 type snapshot struct {
 	meta raft.SnapshotMeta
 	data []byte
+	sum  uint32 // of data when it was written
 }
 
 // pending is a write that is not synced yet.
@@ -57,9 +60,28 @@ func newDisk(rng *rand.Rand) *disk {
 	return &disk{latency: 2 * time.Millisecond, rng: rng, logs: make(map[uint64]*raft.Log), kv: make(map[string][]byte)}
 }
 
+// fork returns a source of random numbers for another disk, which has a lock of its own. The caller holds the lock.
+func (d *disk) fork() *rand.Rand { return rand.New(rand.NewPCG(d.rng.Uint64(), 0)) }
+
 // stores returns the disk in the form that the cluster package uses.
 func (d *disk) stores() *clusterdisk.Stores {
-	return &clusterdisk.Stores{Log: d, Stable: d, Snapshots: snapStore{d}, Clock: clockStore{d}, Progress: notesStore{d}}
+	return &clusterdisk.Stores{Log: d, Stable: d, Snapshots: snapStore{d}, Clock: clockStore{d}, Progress: notesStore{d},
+		Identity: identityStore{d}}
+}
+
+// identityStore is the file with the identity of the data.
+type identityStore struct{ d *disk }
+
+// Load implements clusterdisk.IdentityStore.
+func (s identityStore) Load() (clusterdisk.Identity, bool, error) {
+	s.d.mu.Lock()
+	defer s.d.mu.Unlock()
+	return s.d.identity, s.d.identity != clusterdisk.Identity{}, nil
+}
+
+// Save implements clusterdisk.IdentityStore.
+func (s identityStore) Save(id clusterdisk.Identity) error {
+	return s.d.write(func(to *disk) { to.identity = id })
 }
 
 // notesStore is the file with the node's notes.
@@ -117,10 +139,10 @@ func (d *disk) keepsReading() bool {
 func (d *disk) after() *disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	next := newDisk(d.rng)
+	next := newDisk(d.fork())
 	next.lies, next.forgets = d.lies, d.forgets
 	next.logs, next.kv, next.snaps = maps.Clone(d.logs), maps.Clone(d.kv), slices.Clone(d.snaps)
-	next.serial, next.installs = d.serial, d.installs
+	next.serial, next.identity = d.serial, d.identity
 	next.clock = [2][]byte{d.clock[d.rng.IntN(2)], d.clock[1]}
 	next.notes = [2][]byte{d.notes[d.rng.IntN(2)], d.notes[1]}
 	for _, undo := range slices.Backward(d.unsure) {
@@ -167,7 +189,7 @@ func (d *disk) write(apply func(*disk)) error {
 func (d *disk) heal() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.failing, d.full = false, false
+	d.failing, d.full, d.failsReads, d.failsAppend, d.failsOverwrite = false, false, false, false, false
 	if d.stalled != nil {
 		close(d.stalled)
 		d.stalled = nil
@@ -211,8 +233,11 @@ func (d *disk) last() (last uint64) {
 // GetLog implements raft.LogStore.
 func (d *disk) GetLog(index uint64, out *raft.Log) error {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	l := d.logs[index]
+	l, fails := d.logs[index], d.failsReads && d.rng.IntN(3) == 0
+	d.mu.Unlock()
+	if fails {
+		return syscall.EIO
+	}
 	if l == nil {
 		return raft.ErrLogNotFound
 	}
@@ -225,8 +250,18 @@ func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) 
 
 // StoreLogs implements raft.LogStore.
 func (d *disk) StoreLogs(logs []*raft.Log) error {
+	d.mu.Lock()
+	storing, fails := d.storing, d.failsAppend
+	d.failsAppend = false
+	d.mu.Unlock()
+	if fails {
+		return syscall.EIO
+	}
 	kept := make([]*raft.Log, len(logs))
 	for i, l := range logs {
+		if storing != nil {
+			storing(l)
+		}
 		c := *l
 		kept[i] = &c
 	}
@@ -259,6 +294,11 @@ func (d *disk) lie(apply, undo func(*disk)) error {
 
 // DeleteRange implements raft.LogStore.
 func (d *disk) DeleteRange(low, high uint64) error {
+	d.fault(func() {
+		if d.failsOverwrite && high >= d.last() {
+			d.failsOverwrite, d.failsAppend = false, true
+		}
+	})
 	return d.write(func(to *disk) {
 		for i := low; i <= high; i++ {
 			delete(to.logs, i)
@@ -300,88 +340,4 @@ func (d *disk) GetUint64(key []byte) (uint64, error) {
 		return 0, nil
 	}
 	return strconv.ParseUint(string(v), 10, 64)
-}
-
-// snapStore is the snapshots on the disk.
-type snapStore struct{ d *disk }
-
-// Create implements raft.SnapshotStore.
-func (s snapStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
-	if s.d.full {
-		return nil, syscall.ENOSPC
-	}
-	if last := s.d.last(); index > last && (len(s.d.snaps) == 0 || index > s.d.snaps[0].meta.Index) {
-		s.d.installs++ // a node's own snapshot is never ahead of its log
-	}
-	s.d.serial++
-	return &sink{d: s.d, meta: raft.SnapshotMeta{
-		Version: version, ID: strconv.Itoa(s.d.serial), Index: index, Term: term, Configuration: c, ConfigurationIndex: ci,
-	}}, nil
-}
-
-// List implements raft.SnapshotStore.
-func (s snapStore) List() ([]*raft.SnapshotMeta, error) {
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
-	var list []*raft.SnapshotMeta
-	for _, sn := range s.d.snaps {
-		meta := sn.meta
-		list = append(list, &meta)
-	}
-	return list, nil
-}
-
-// Open implements raft.SnapshotStore.
-func (s snapStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
-	for _, sn := range s.d.snaps {
-		if sn.meta.ID == id {
-			meta := sn.meta
-			return &meta, io.NopCloser(bytes.NewReader(sn.data)), nil
-		}
-	}
-	return nil, nil, errNotFound
-}
-
-// sink is a snapshot that is being written. It appears as a whole or not at all.
-type sink struct {
-	d    *disk
-	meta raft.SnapshotMeta
-	buf  bytes.Buffer
-	done bool
-}
-
-// Write implements io.Writer.
-func (s *sink) Write(p []byte) (int, error) { return s.buf.Write(p) }
-
-// Close implements io.Closer.
-func (s *sink) Close() error {
-	if s.done {
-		return nil
-	}
-	s.done = true
-	s.meta.Size = int64(s.buf.Len())
-	sn := snapshot{meta: s.meta, data: s.buf.Bytes()}
-	return s.d.write(func(to *disk) {
-		to.snaps = append([]snapshot{sn}, to.snaps...)
-		slices.SortStableFunc(to.snaps, func(a, b snapshot) int {
-			if a.meta.Term != b.meta.Term {
-				return int(b.meta.Term) - int(a.meta.Term)
-			}
-			return int(b.meta.Index) - int(a.meta.Index)
-		})
-		to.snaps = to.snaps[:min(len(to.snaps), 2)]
-	})
-}
-
-// ID implements raft.SnapshotSink.
-func (s *sink) ID() string { return s.meta.ID }
-
-// Cancel implements raft.SnapshotSink.
-func (s *sink) Cancel() error {
-	s.done = true
-	return nil
 }

@@ -2,9 +2,11 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
 )
 
@@ -25,13 +27,18 @@ type nemesis struct {
 	jump   int64 // nanoseconds
 
 	overlapping bool // another fault is in progress
+	struck      bool // there was a fault before
+	stuck       bool // the cluster has not recovered from a fault
 }
 
 // run causes faults until ctx ends. The returned function ends those that are still in progress then.
 func (n *nemesis) run(ctx context.Context) (stop func()) {
 	for {
-		if n.sleep(ctx, 300*time.Millisecond, 2*time.Second); ctx.Err() != nil {
+		if n.sleep(ctx, 300*time.Millisecond, 2*time.Second); ctx.Err() != nil || n.stuck {
 			return func() {}
+		}
+		if n.s.fragile && !n.s.damaged() && n.s.whole() {
+			n.s.fragile = false
 		}
 		first := n.strike(ctx)
 		second := func() {}
@@ -59,12 +66,15 @@ func (n *nemesis) sleep(ctx context.Context, least, most time.Duration) {
 		case <-ctx.Done():
 		case <-time.After(min(until-n.s.since(), 250*time.Millisecond)):
 		}
-		n.s.recordError(n.s.revive(false))
+		n.s.tend(false)
 	}
 }
 
 func (n *nemesis) strike(ctx context.Context) (stop func()) {
 	f := n.s.opts.faults[n.rng.IntN(len(n.s.opts.faults))]
+	if !n.struck { // consecutive seeds begin with each kind in turn, so that a batch has them all
+		f, n.struck = n.s.opts.faults[n.s.seed%uint64(len(n.s.opts.faults))], true
+	}
 	stop = f.start(ctx, n)
 	if stop == nil {
 		return func() {}
@@ -99,14 +109,16 @@ func (n *nemesis) others(id string) (ids []string) {
 	return ids
 }
 
-// cuts cuts or restores the links between a node and all others, in one or both directions.
+// cuts cuts or restores the links between a node and all others, in one or both directions. Those of members that have left or
+// will join are included.
 func (n *nemesis) cuts(id string, out, in, cut bool) {
 	n.s.net.set(func(at func(from, to string) *linkState) {
-		for _, other := range n.others(id) {
-			if out {
+		for i := range n.s.machines + 1 {
+			other := fmt.Sprintf("n%d", i+1)
+			if out && other != id {
 				at(id, other).cut = cut
 			}
-			if in {
+			if in && other != id {
 				at(other, id).cut = cut
 			}
 		}
@@ -193,10 +205,10 @@ func powerCut(_ context.Context, n *nemesis) func() {
 }
 
 // emptyDisk replaces a node's disk by an empty one while the leader is down and a third node lacks what only these two have
-// acknowledged. This happens at most once in a run, because two emptied disks may be a majority.
+// acknowledged. No other disk is lost until the cluster is whole again, because two may be a majority.
 func emptyDisk(ctx context.Context, n *nemesis) func() {
 	leader := n.s.leader()
-	if leader == nil || n.s.emptied {
+	if leader == nil || n.s.fragile {
 		return nil
 	}
 	rest := n.others(leader.id)
@@ -204,7 +216,7 @@ func emptyDisk(ctx context.Context, n *nemesis) func() {
 	n.cuts(rest[0], true, true, true)
 	n.sleep(ctx, 500*time.Millisecond, 2*time.Second)
 	if victim := n.s.at(rest[1]); victim != nil {
-		n.s.emptied = true
+		n.s.fragile = true
 		n.s.crash(leader, false, 3*time.Second+time.Duration(n.rng.Int64N(int64(5*time.Second))))
 		n.s.crash(victim, false, 100*time.Millisecond)
 		n.s.replaceDisk(victim.host)
@@ -273,7 +285,7 @@ func correctClocks(ctx context.Context, n *nemesis) func() {
 // that jumped last: without any clock that continues correctly, the cluster cannot know the time. For the same reason, no other
 // fault may cut that node off meanwhile.
 func startAhead(ctx context.Context, n *nemesis) func() {
-	if n.overlapping || n.s.leader() == nil {
+	if n.overlapping || n.s.fragile || n.s.leader() == nil {
 		return nil
 	}
 	n.sleep(ctx, time.Second, 2*time.Second) // a node records its clock several times a second, as soon as it knows log time
@@ -318,12 +330,24 @@ func snapshotNow(_ context.Context, n *nemesis) func() {
 	if v == nil {
 		return nil
 	}
-	n.s.wg.Go(func() {
-		if _, body, err := v.node.Snapshot(); err == nil {
-			body.Close()
-		}
-	})
+	n.s.wg.Go(v.snapshot)
 	return func() {}
+}
+
+func (l *life) snapshot() {
+	if _, body, err := l.node.Snapshot(); err == nil {
+		body.Close()
+	}
+}
+
+// slowLeader lets the leader's state fall behind those of its followers.
+func slowLeader(_ context.Context, n *nemesis) func() {
+	v := n.s.leader()
+	if v == nil {
+		return nil
+	}
+	v.slow.Store(true)
+	return func() { v.slow.Store(false) }
 }
 
 var faults = []fault{
@@ -360,5 +384,20 @@ var faults = []fault{
 	{"target does half", false, onTarget(fake.Fault{Stage: fake.Half})},
 	{"target is called twice", false, onTarget(fake.Fault{Stage: fake.Twice})},
 	{"target hangs", false, hang},
+	{"target refuses for good", false, onTarget(fake.Fault{Action: fake.Destroy, Times: 3, Err: backend.Permanent(fake.ErrDown)})},
 	{"snapshot", false, snapshotNow},
+	{"leader applies slowly", false, slowLeader},
+	{"one append fails", false, onDisk(false, func(d *disk) { d.failsAppend = true })},
+	{"reads fail", false, onDisk(false, func(d *disk) { d.failsReads = true })},
+	{"reads fail at the leader", false, onDisk(true, func(d *disk) { d.failsReads = true })},
+	{"member joins", false, memberJoins},
+	{"member leaves", false, memberLeaves(false)},
+	{"leader leaves", true, memberLeaves(true)},
+	{"member replaced", false, memberIsReplaced},
+	scenario("bit flips in an entry", bitFlips(flipInEntry)),
+	scenario("bit flips in the vote", bitFlips(flipInVote)),
+	scenario("append fails after a conflict", overwriteFails),
+	scenario("all others replaced", awayWhileReplaced),
+	scenario("node needed after it was set back", neededAfterSetBack),
+	scenario("removal interrupted", removalInterrupted),
 }

@@ -12,7 +12,7 @@ import (
 // Outcomes of a call.
 const (
 	ok      = "ok"
-	refused = "refused" // a renewal was refused because the lease has ended or does not exist
+	refused = "refused" // a renewal because the lease has ended or does not exist, or an issue by the quota
 	unknown = "unknown" // the call may have had its effect or not
 	failed  = "failed"  // the call had no effect
 )
@@ -26,7 +26,16 @@ const (
 	kRevoke = "revoke"
 	kPrefix = "revoke-prefix"
 	kList   = "list"
+
+	kBatchLookup = "lookup in a batch" // shows no generation
+	kRevokeToken = "revoke-token"
+	kSearch      = "search"
+	kJob         = "read job"
+	kPace        = "pace job"
 )
+
+// stuck is the action of an event which says that the cluster has not recovered from a fault. Its name is the guarantee.
+const stuck = "stuck"
 
 // States of a lease as a lookup shows them.
 const (
@@ -53,7 +62,12 @@ type op struct {
 	Name   string        `json:"name,omitempty"` // at the target
 	Left   bool          `json:"left,omitempty"` // the lease was reported as gone, but its credential still existed
 	Sync   bool          `json:"sync,omitempty"`
-	Spent  string        `json:"spent,omitempty"` // the ended lease that had used up the key, according to the answer
+	Spent  string        `json:"spent,omitempty"`  // the ended lease that had used up the key, according to the answer
+	Mount  string        `json:"mount,omitempty"`  // of an issue
+	Token  bool          `json:"token,omitempty"`  // the issue creates a token
+	Owners []string      `json:"owners,omitempty"` // the lease IDs of the tokens with which an issued lease ends
+	Batch  bool          `json:"batch,omitempty"`
+	Search bool          `json:"search,omitempty"` // the prefix is revoked by a search
 	Listed []string      `json:"listed,omitempty"`
 	Err    string        `json:"err,omitempty"`
 }
@@ -76,20 +90,29 @@ type event struct {
 
 // sample is the state of a node at an index.
 type sample struct {
-	Node  string        `json:"node"`
-	Life  int           `json:"life"`
-	Index uint64        `json:"index"`
-	Now   time.Duration `json:"now"` // log time
-	Hash  string        `json:"hash"`
-	At    time.Duration `json:"at"`
-	Twice string        `json:"twice,omitempty"` // a prefix with two open revocation jobs
+	Node     string        `json:"node"`
+	Life     int           `json:"life"`
+	Index    uint64        `json:"index"`
+	Now      time.Duration `json:"now"` // log time
+	Hash     string        `json:"hash"`
+	At       time.Duration `json:"at"`
+	Followed []uint64      `json:"followed,omitempty"` // open revocation jobs for whose prefix a newer one is open
+	Untold   string        `json:"untold,omitempty"`   // an irrevocable lease without that event
+	Answers  string        `json:"answers"`            // of indexes and counts
+}
+
+// result is a checksum of the results of an entry, with the first node that had them.
+type result struct {
+	Node string `json:"node"`
+	Sum  uint64 `json:"sum"`
 }
 
 // finalState is the state of the cluster after all faults were healed. Its times say when each condition was met.
 type finalState struct {
 	Healed   time.Duration `json:"healed"`
 	Led      time.Duration `json:"led"`      // a leader was ready
-	Level    time.Duration `json:"level"`    // all nodes had applied the same entries
+	Level    time.Duration `json:"level"`    // all nodes were voters and had applied the same entries
+	Lacking  string        `json:"lacking"`  // why they never were
 	Served   time.Duration `json:"served"`   // a write was acknowledged
 	Settled  time.Duration `json:"settled"`  // no lease was left
 	Leases   []string      `json:"leases"`   // leases that were left at the end
@@ -100,12 +123,13 @@ type finalState struct {
 
 // history is everything that the checks use.
 type history struct {
-	Seed    uint64     `json:"seed"`
-	Nodes   int        `json:"nodes"`
-	Ops     []op       `json:"ops"`
-	Events  []event    `json:"events"`
-	Samples []sample   `json:"samples"`
-	After   finalState `json:"after"`
+	Seed    uint64              `json:"seed"`
+	Nodes   int                 `json:"nodes"`
+	Ops     []op                `json:"ops"`
+	Events  []event             `json:"events"`
+	Samples []sample            `json:"samples"`
+	Results map[uint64][]result `json:"results"` // the different ones, by index
+	After   finalState          `json:"after"`
 }
 
 // save writes a history to a file below dir and returns its path.

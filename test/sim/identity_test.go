@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -23,10 +22,10 @@ func (n *nemesis) refusesDisk(h *host) {
 
 // cloneDisk lets a node restart with a copy of another node's disk, as if its machine had been created from the wrong image.
 // Meanwhile the leader is down, and that other node lacks what only the first two have acknowledged. The node must refuse the
-// disk, and then gets an empty one. Like emptyDisk, this happens at most once in a run.
+// disk, and then gets an empty one.
 func cloneDisk(ctx context.Context, n *nemesis) func() {
 	leader := n.s.leader()
-	if leader == nil || n.s.emptied || n.overlapping {
+	if leader == nil || n.s.fragile || n.overlapping {
 		return nil
 	}
 	rest := n.others(leader.id)
@@ -41,7 +40,7 @@ func cloneDisk(ctx context.Context, n *nemesis) func() {
 	if n.s.at(victim.id) != victim || n.s.at(other.id) != other {
 		return nil
 	}
-	n.s.emptied = true
+	n.s.fragile = true
 	n.s.crash(leader, false, 3*time.Second+time.Duration(n.rng.Int64N(int64(5*time.Second))))
 	if n.s.opts.bug == takesClones { // else it stays up: when all are down at once, nobody may know how much time has passed
 		n.s.crash(other, false, 100*time.Millisecond)
@@ -49,7 +48,7 @@ func cloneDisk(ctx context.Context, n *nemesis) func() {
 	n.s.crash(victim, false, 0)
 	victim.host.disk = other.host.disk.image()
 	if n.s.opts.bug == takesClones {
-		n.s.recordError(victim.host.disk.rename(victim.id))
+		victim.host.disk.rename(victim.id)
 		other.host.disk.notes = [2][]byte{}
 		n.s.recordError(n.s.boot(victim.host))
 		return func() {}
@@ -65,7 +64,7 @@ func cloneDisk(ctx context.Context, n *nemesis) func() {
 // swapDisks lets two nodes restart with each other's disks. Both must refuse, and then get their own back.
 func swapDisks(_ context.Context, n *nemesis) func() {
 	up := n.s.up()
-	if len(up) < 2 || n.overlapping || n.s.emptied { // any node may start with an empty disk
+	if len(up) < 2 || n.overlapping || n.s.fragile { // any node may start with an empty disk
 		return nil
 	}
 	n.rng.Shuffle(len(up), func(i, k int) { up[i], up[k] = up[k], up[i] })
@@ -89,7 +88,7 @@ func swapDisks(_ context.Context, n *nemesis) func() {
 func foreignDisk(field string) func(context.Context, *nemesis) func() {
 	return func(_ context.Context, n *nemesis) func() {
 		leader := n.s.leader()
-		if leader == nil || n.overlapping || len(n.s.up()) < len(n.s.hosts) {
+		if leader == nil || n.overlapping || n.s.fragile || len(n.s.up()) < len(n.s.hosts) {
 			return nil
 		}
 		rest := n.others(leader.id)
@@ -98,7 +97,8 @@ func foreignDisk(field string) func(context.Context, *nemesis) func() {
 		host, own := victim.host, victim.host.disk
 		host.disk = own.image()
 		if n.s.opts.bug != hidesOrigin {
-			n.s.recordError(host.disk.identify(field, "another"))
+			origin := &host.disk.identity.Origin
+			*map[string]*string{"cluster_id": &origin.Cluster, "recovery_id": &origin.Recovery}[field] = "another"
 		}
 		if err := n.s.boot(host); err == nil {
 			stranger := n.s.at(host.id)
@@ -118,20 +118,6 @@ func foreignDisk(field string) func(context.Context, *nemesis) func() {
 }
 
 // rename marks a disk as that of another node, so that the node cannot detect the wrong disk. This is a planted bug.
-func (d *disk) rename(node string) error {
-	d.kv["leasehold_node_id"], d.notes = []byte(node), [2][]byte{}
-	return d.identify("node_id", node)
-}
-
-// identify changes a field of the identity that is stored on a disk.
-func (d *disk) identify(field, value string) error {
-	const identity = "leasehold_identity"
-	var fields map[string]any
-	if err := json.Unmarshal(d.kv[identity], &fields); err != nil {
-		return err
-	}
-	fields[field] = value
-	text, err := json.Marshal(fields)
-	d.kv[identity] = text
-	return err
+func (d *disk) rename(node string) {
+	d.kv["leasehold_node_id"], d.notes, d.identity.Node = []byte(node), [2][]byte{}, node
 }

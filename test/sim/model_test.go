@@ -44,6 +44,8 @@ func (m modelLease) step(o op) (bool, modelLease) {
 			m.phase = over
 		}
 		return true, m
+	case kRevokeToken: // a token that has ended takes no lease
+		return m.phase != notIssued, modelLease{over, m.gen, m.low, m.high}
 	case kRenew:
 		return m.renew(o)
 	default:
@@ -70,7 +72,8 @@ func (m modelLease) mayHaveEnded(o op) bool { return m.phase == over || o.Ret >=
 func (m modelLease) look(o op) (bool, modelLease) {
 	switch o.Status {
 	case active:
-		fits := m.phase == living && o.Gen == m.gen && m.low <= o.Exp && o.Exp <= m.high && o.Call <= o.Exp+epsilon
+		fits := m.phase == living && (o.Gen == m.gen || o.Kind == kBatchLookup) && m.low <= o.Exp && o.Exp <= m.high &&
+			o.Call <= o.Exp+epsilon
 		m.low, m.high = o.Exp, o.Exp
 		return fits, m
 	case overdue: // its end is not in the log yet
@@ -102,15 +105,28 @@ func below(id, prefix string) bool { return strings.HasPrefix(id, prefix+"/") }
 
 // books returns the calls on each acknowledged lease, by lease ID.
 func (h *history) books() map[string][]op {
-	books := make(map[string][]op)
+	books, owned := make(map[string][]op), make(map[string][]string)
 	for _, o := range h.Ops {
 		if o.Kind == kIssue && o.Out == ok {
 			books[o.ID] = append(books[o.ID], o)
+			for _, token := range o.Owners {
+				owned[token] = append(owned[token], o.ID)
+			}
 		}
 	}
 	for _, o := range h.Ops {
 		switch {
+		case o.Kind == kIssue && o.Token && o.Out == ok: // its expiry counts as a revocation
+			for _, id := range owned[o.ID] {
+				if id != o.ID {
+					books[id] = append(books[id], op{Kind: kRevokeToken, ID: o.ID, Out: ok, Call: o.Exp - epsilon, Ret: o.Exp + epsilon})
+				}
+			}
 		case o.Out == failed || o.Kind == kIssue || o.Kind == kList:
+		case o.Kind == kRevokeToken:
+			for _, id := range owned[o.ID] {
+				books[id] = append(books[id], o)
+			}
 		case o.Kind == kPrefix:
 			for id, book := range books {
 				if below(id, o.ID) && (o.Out == unknown || book[0].Call < o.Ret) {
@@ -125,7 +141,7 @@ func (h *history) books() map[string][]op {
 }
 
 // linearizable checks the calls on each lease (S1, S2, S3, S5, S6, S7). A revoke-prefix counts as a revocation of each lease
-// below it (S8). Lists are checked by auditLists.
+// below it (S8), and the end of a token as one of each lease that depends on it (S17). Lists are checked by auditLists.
 func (h indexedHistory) linearizable() (wrong []violation) {
 	for _, id := range sortedKeys(h.books) {
 		var ops []porcupine.Operation
@@ -140,7 +156,7 @@ func (h indexedHistory) linearizable() (wrong []violation) {
 			ops = append(ops, porcupine.Operation{ClientId: o.Client, Input: o, Call: int64(o.Call), Return: int64(ret)})
 		}
 		if got := porcupine.CheckOperationsTimeout(leaseModel, ops, 20*time.Second); got != porcupine.Ok {
-			wrong = append(wrong, violation{"S1 S2 S3 S5 S6 S7 S8", fmt.Sprintf("the calls of %s have no order that explains them (%v):\n%s",
+			wrong = append(wrong, violation{"S1 S2 S3 S5 S6 S7 S8 S17", fmt.Sprintf("the calls of %s have no order that explains them (%v):\n%s",
 				id, got, listing(h.books[id]))})
 		}
 	}

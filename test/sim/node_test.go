@@ -5,18 +5,24 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
+	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
 	enginelease "github.com/leasehold/leasehold/backend/lease"
 	"github.com/leasehold/leasehold/cluster"
+	clusterdisk "github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/seal"
@@ -35,6 +41,12 @@ type host struct {
 	wall atomic.Int64  // error of its wall clock in nanoseconds
 	life *life         // nil if the node is down; guarded by sim.mu
 	back time.Duration // when the node is started again; 0: not automatically; guarded by sim.mu
+
+	off      bool        // the machine is destroyed
+	damaged  bool        // a bit has flipped on its disk
+	reported atomic.Bool // its last life ended with a report of damage
+
+	leaving, removing, removed atomic.Bool // it is to be removed; an attempt is in progress; one has succeeded
 }
 
 // life is one process of a host, with everything that a server has below its HTTP API.
@@ -48,7 +60,10 @@ type life struct {
 	state      *fsm.State
 	node       *cluster.Node
 	core       *core.Core
-	schedulers atomic.Int32 // number of schedulers that are running
+	api        http.Handler
+	slow       atomic.Bool   // applying an entry takes long
+	started    chan struct{} // closed when boot has ended
+	schedulers atomic.Int32  // number of schedulers that are running
 	ended      context.Context
 	end        context.CancelFunc
 }
@@ -72,7 +87,11 @@ type sim struct {
 	key    *seal.StaticKey
 	wg     sync.WaitGroup // for lives that are ending
 
-	emptied bool // a disk was replaced in this run; only the nemesis uses this field
+	installs atomic.Int32 // snapshots that nodes received from a leader
+
+	// Only the goroutine of the run uses these two fields, and changes hosts.
+	machines int  // hosts that were ever made
+	fragile  bool // a disk was lost or the members change, so that the loss of another disk may cost the majority for good
 
 	mu     sync.Mutex // guards the fields below
 	rng    *rand.Rand // for latencies; the order of its use does not depend on the seed alone
@@ -90,6 +109,8 @@ type options struct {
 	clients int
 	bug     bug
 	faults  []fault
+	// rareSnapshots makes nodes take snapshots only when a fault asks for one. On a server, minutes pass between two.
+	rareSnapshots bool
 }
 
 // bug is a planted bug, in the product or in what it relies on.
@@ -113,7 +134,7 @@ func newSim(seed uint64, opts options) (*sim, error) {
 		s.target.IgnoreFences()
 	}
 	s.net = newNetwork(rand.New(rand.NewPCG(seed, 2)))
-	s.hist.Seed, s.hist.Nodes = seed, opts.nodes
+	s.hist.Seed, s.hist.Nodes, s.hist.Results, s.machines = seed, opts.nodes, make(map[uint64][]result), opts.nodes
 	var err error
 	if s.key, err = seal.NewStaticKey(newChaCha(seed)); err != nil {
 		return nil, err
@@ -177,15 +198,57 @@ func (s *sim) config(h *host, l *life) cluster.Config {
 		Log:     slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("node", h.id),
 		State:   l.state,
 		Network: l.port, Stores: l.disk.stores(),
-		Fatal: func(error) { s.crash(l, false, time.Second) },
+		Stabilization: 2 * time.Second,
+		PeerKeys:      func() ([][]byte, error) { return [][]byte{[]byte("the key that all nodes share")}, nil },
+		Applied:       l.applied, Fatal: l.exit,
+	}
+	if s.opts.rareSnapshots {
+		cfg.SnapshotThreshold, cfg.TrailingLogs = 0, 100
 	}
 	for _, other := range s.hosts {
-		if h.new {
-			break
+		cfg.AskPeers = append(cfg.AskPeers, addrOf(other.id)) // a server finds them by gossip
+		if !h.new {
+			cfg.Bootstrap = append(cfg.Bootstrap, members.Member{ID: other.id, Address: addrOf(other.id), Voter: true})
 		}
-		cfg.Bootstrap = append(cfg.Bootstrap, members.Member{ID: other.id, Address: addrOf(other.id), Voter: true})
 	}
 	return cfg
+}
+
+// exit ends a life for a reason of its own. A supervisor starts the node again.
+func (l *life) exit(why error) {
+	<-l.started
+	if l.gone() {
+		return
+	}
+	s := l.sim
+	s.note(event{Action: "exit", Node: l.id, Life: l.number, At: s.since(), Err: why.Error()})
+	if strings.Contains(why.Error(), "removed from the cluster") && !l.host.leaving.Load() {
+		s.recordError(fmt.Errorf("%s is a member, and stops: %w", l.id, why))
+	}
+	l.host.reported.Store(isDamage(why))
+	s.crash(l, false, time.Second)
+}
+
+func isDamage(err error) bool { return err != nil && strings.Contains(err.Error(), "is damaged") }
+
+// servedNode is a node as its HTTP API sees it. It forwards nothing, because the clients do that.
+type servedNode struct{ *cluster.Node }
+
+// DialPeer implements httpapi.Node.
+func (servedNode) DialPeer(context.Context, string) (net.Conn, error) {
+	return nil, syscall.ECONNREFUSED
+}
+
+// startHost is boot by an operator: a node that says that its disk is damaged gets an empty one.
+func (s *sim) startHost(h *host) error {
+	if !h.reported.Swap(false) || !h.damaged {
+		if err := s.boot(h); !h.damaged || !isDamage(err) {
+			return err
+		}
+	}
+	s.note(event{Action: "damage found", Node: h.id, At: s.since()})
+	s.replaceDisk(h)
+	return s.boot(h)
 }
 
 // boot starts a host that is down.
@@ -194,15 +257,18 @@ func (s *sim) boot(h *host) error {
 	s.lives++
 	l := &life{
 		sim: s, host: h, id: h.id, number: s.lives, disk: h.disk, state: fsm.New(),
-		port: &port{net: s.net, id: h.id},
+		port: &port{net: s.net, id: h.id}, started: make(chan struct{}),
 	}
 	s.mu.Unlock()
+	defer close(l.started)
 	l.ended, l.end = context.WithCancel(context.Background())
 	l.disk.broken = func() { s.crash(l, true, 2*time.Second) }
+	l.disk.installing = func() { s.installs.Add(1) }
 	cfg := s.config(h, l)
 	var err error
 	if l.node, err = cluster.Open(cfg); err != nil {
 		l.port.die(false)
+		l.end()
 		return fmt.Errorf("start %s: %w", h.id, err)
 	}
 	engines := backend.NewRegistry(gate{s.target, l}, enginelease.New())
@@ -210,6 +276,7 @@ func (s *sim) boot(h *host) error {
 		State: l.state, Proposer: l.node, Now: l.node.Now, Wall: cfg.Wall, Backends: engines, SealKey: s.key,
 		IntentDeadline: intentDeadline, Log: cfg.Log,
 	})
+	l.api = httpapi.New(httpapi.Config{Node: servedNode{l.node}, State: l.state, Core: l.core, Now: time.Now, Log: cfg.Log}).Handler()
 	scheduler := expiration.New(expiration.Config{
 		State: l.state, Proposer: l.node, Now: l.node.Now, Epoch: l.node.Term, Backends: engines, Secrets: l.core.Barrier, Log: cfg.Log,
 		RecoveredMounts: l.core.Lessor.RecoveredMounts,
@@ -240,19 +307,19 @@ func (s *sim) crash(l *life, power bool, back time.Duration) {
 	if back > 0 {
 		l.host.back = s.since() + back
 	}
-	s.mu.Unlock()
 	l.port.die(power)
 	l.end()
 	l.host.disk = l.disk.after()
+	s.mu.Unlock()
 	s.note(event{Action: "crash", Node: l.id, Life: l.number, At: s.since()})
 	s.wg.Go(func() { _ = l.node.Close() }) // its port is dead, so it can no longer send anything
 }
 
 // replaceDisk gives a host that is down an empty disk.
 func (s *sim) replaceDisk(h *host) {
-	h.disk, h.new = newDisk(rand.New(rand.NewPCG(s.seed, 200))), true
+	h.disk, h.new, h.damaged = newDisk(rand.New(rand.NewPCG(s.seed, 200))), true, false
 	if s.opts.bug == votesEmpty {
-		h.disk.kv["leasehold_identity"] = []byte(`{"standing": "founder"}`)
+		h.disk.identity.Status = clusterdisk.StatusBootstrap
 	}
 }
 
@@ -294,15 +361,21 @@ func (s *sim) leader() *life {
 func (s *sim) revive(all bool) error {
 	for _, h := range s.hosts {
 		s.mu.Lock()
-		due := h.life == nil && (all || h.back > 0 && h.back <= s.since())
+		due := h.life == nil && !h.off && (all || h.back > 0 && h.back <= s.since())
 		s.mu.Unlock()
 		if due {
-			if err := s.boot(h); err != nil {
+			if err := s.startHost(h); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// tend does what a supervisor and an operator do: it calls revive and removeLeaving.
+func (s *sim) tend(all bool) {
+	s.removeLeaving()
+	s.recordError(s.revive(all))
 }
 
 func (s *sim) note(e event) {

@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -68,7 +69,7 @@ var plantedBugs = []struct {
 		return true
 	}},
 	{"a job for each repeat", "L15", func(h *history) bool {
-		h.Samples[0].Twice = "db"
+		h.Samples[0].Followed = []uint64{1}
 		return true
 	}},
 	{"a renewal that moved nothing", "S5", func(h *history) bool {
@@ -231,6 +232,48 @@ var plantedBugs = []struct {
 		h.Samples = append(h.Samples, sample{Node: "n1", Index: h.Samples[len(h.Samples)-1].Index + 1, Now: time.Second})
 		return true
 	}},
+	{"an index that differs", "S18", func(h *history) bool {
+		twin := h.Samples[0]
+		twin.Answers += "x"
+		h.Samples = append(h.Samples, twin)
+		return true
+	}},
+	{"a result that differs", "S18", func(h *history) bool {
+		h.Results[1] = []result{{"n1", 1}, {"n2", 2}}
+		return true
+	}},
+	{"a lease that outlives its token", "S17", func(h *history) bool {
+		o := h.find(func(o *op, _ []op) bool { return o.Kind == kIssue && !o.Token && len(o.Owners) > 0 })
+		if o == nil {
+			return false
+		}
+		h.Ops = append(h.Ops, op{Kind: kRevokeToken, ID: o.Owners[0], Out: ok, Call: o.Ret + 1, Ret: o.Ret + 2},
+			op{Kind: kBatchLookup, ID: o.ID, Out: ok, Status: active, Exp: o.Exp, Call: o.Ret + 3, Ret: o.Ret + 4})
+		return true
+	}},
+	{"a search that finds a lease twice", "S5", func(h *history) bool {
+		h.Ops = append(h.Ops, op{Kind: kSearch, ID: "none", Out: ok, Listed: []string{"a", "a"}})
+		return true
+	}},
+	{"a lost job", "S1", func(h *history) bool {
+		h.Ops = append(h.Ops, op{Kind: kJob, ID: "job 1", Out: failed, Status: absent})
+		return true
+	}},
+	{"a quota that allows too much", "S27", func(h *history) bool {
+		for i := range seats + 1 {
+			h.Ops = append(h.Ops, op{Kind: kIssue, Mount: seatsMount, ID: strconv.Itoa(i), Out: ok, Inc: time.Minute, Exp: time.Minute})
+		}
+		return true
+	}},
+	{"a quota that refuses too soon", "S27", func(h *history) bool {
+		h.Ops = append(h.Ops, op{Kind: kIssue, Mount: seatsMount, Out: refused})
+		return true
+	}},
+	{"an irrevocable lease without an event", "L5", func(h *history) bool { h.Samples[0].Untold = "db/a"; return true }},
+	{"a node that is stuck between two faults", "L9", func(h *history) bool {
+		h.Events = append(h.Events, event{Action: stuck, Name: "L9"})
+		return true
+	}},
 	{"no leader after the heal", "L1", func(h *history) bool { h.After.Led = 0; return true }},
 	{"a node that does not catch up", "L9", func(h *history) bool { h.After.Level = 0; return true }},
 	{"a lease that does not end", "L5", func(h *history) bool { h.After.Settled = 0; return true }},
@@ -260,7 +303,9 @@ func (h *history) destroy(change func(e *event)) bool {
 // TestTheChecksFindPlantedBugs alters a real history in many ways. Each time, the check for the broken guarantee must report it;
 // the unaltered history has no violation.
 func TestTheChecksFindPlantedBugs(t *testing.T) {
-	whole := simulate(t, 3, optionsOf(3))
+	opts := optionsOf(8)
+	opts.faults = []fault{{"leadership moved", true, transfer}} // leaves many calls to alter
+	whole := simulate(t, 8, opts)
 	if wrong := whole.check(); len(wrong) > 0 {
 		report(t, whole, wrong)
 		t.FailNow()
@@ -317,7 +362,7 @@ func TestTheSimulationFindsBugs(t *testing.T) {
 func TestAnEmptyBatchIsVoid(t *testing.T) {
 	c := newTally()
 	c.runs = 200
-	if why := c.void(); strings.Count(why, "\n")+1 != 7+len(faults)+8 {
+	if why := c.void(); strings.Count(why, "\n")+1 != len(kinds)+len(variants)+len(faults)+10 {
 		t.Errorf("an empty batch is void for:\n%s\nwant each kind of thing that is missing", why)
 	}
 }

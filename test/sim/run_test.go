@@ -11,7 +11,9 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/mounts"
+	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
 // Limits for the end of a run.
@@ -48,7 +50,7 @@ func await(limit, step time.Duration, cond func() bool) bool {
 // node may still exit because of a fault that has just ended.
 func (s *sim) awaitHealed(limit, step time.Duration, cond func() bool) bool {
 	return await(limit, step, func() bool {
-		s.recordError(s.revive(true))
+		s.tend(true)
 		return cond()
 	})
 }
@@ -76,7 +78,9 @@ func (s *sim) run() {
 	time.Sleep(callsAfterHeal)
 	stopCalls()
 	calls.Wait()
-	s.settle()
+	if s.hist.After.Level != 0 { // else it would wait for minutes in vain
+		s.settle()
+	}
 	unwatch()
 	watch.Wait()
 }
@@ -95,7 +99,7 @@ func (s *sim) bootstrap() error {
 	if _, err := l.core.Init(ctx, rootToken, "sim"); err != nil {
 		return fmt.Errorf("init: %w", err)
 	}
-	for path, kind := range map[string]string{"db": "fake", "locks": "lease"} {
+	for path, kind := range map[string]string{"db": "fake", "locks": "lease", seatsMount: "lease"} {
 		if _, err := l.core.Mounts.Enable(ctx, mounts.Request{Path: path, Type: kind}); err != nil {
 			return fmt.Errorf("enable %s: %w", path, err)
 		}
@@ -107,43 +111,17 @@ func (s *sim) bootstrap() error {
 		}
 		l.state.Read(func(v *fsm.View) { level = v.FeatureLevel() })
 	}
-	return nil
-}
-
-// watch records the nodes' states until ctx ends.
-func (s *sim) watch(ctx context.Context) {
-	for ctx.Err() == nil {
-		for _, l := range s.up() {
-			s.sample(l)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+	caller, err := l.token(root)
+	if err == nil {
+		_, err = l.core.Tokens.Create(ctx, caller, tokens.Request{Path: "auth/token/create", ID: tenant.bearer, Policies: []string{"default"}})
 	}
-}
-
-func (s *sim) sample(l *life) {
-	x := sample{Node: l.id, Life: l.number, At: s.since()}
-	var first, second uint64
-	l.state.Read(func(v *fsm.View) {
-		first, x.Now = v.Seq(), s.logTime(v.Now())
-		open := make(map[lease.Selector]bool)
-		for _, j := range v.OpenJobs(1000) {
-			if j.Selector.Kind == lease.SelectPrefix && open[j.Selector] {
-				x.Twice = j.Selector.Value
-			}
-			open[j.Selector] = true
-		}
-	})
-	x.Index, x.Hash = l.state.Hash()
-	l.state.Read(func(v *fsm.View) { second = v.Seq() })
-	if first != second {
-		return // an entry was applied meanwhile
+	if err != nil {
+		return fmt.Errorf("create the tenant's token: %w", err)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.hist.Samples = append(s.hist.Samples, x)
+	quota := fsm.Quota{Kind: fsm.LeaseCount, Name: "seats", MaxLeases: seats}
+	l.state.Read(func(v *fsm.View) { quota.MountID = v.MountOf("", seat.mount+seat.path).ID })
+	_, err = l.node.Propose(ctx, fsm.QuotaRecord(&quota))
+	return err
 }
 
 // heal ends all faults and waits until the cluster serves again.
@@ -160,42 +138,52 @@ func (s *sim) heal(stop func()) {
 	if s.awaitHealed(leadLimit, 20*time.Millisecond, func() bool { return s.leader() != nil }) {
 		after.Led = s.since()
 	}
-	s.awaitHealed(leadLimit, 20*time.Millisecond, func() bool {
-		l := s.leader()
-		if l == nil {
-			return false
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		now, err := l.node.ReadIndex(ctx)
-		if err == nil {
-			_, err = l.issue(ctx, "locks/", "probe", backend.Write, time.Second, "", now)
-		}
-		if err == nil {
-			after.Served = s.since()
-		}
-		return err == nil
-	})
-	if s.awaitHealed(levelLimit, 100*time.Millisecond, s.caughtUp) {
+	if s.awaitHealed(leadLimit, 20*time.Millisecond, s.serves) {
+		after.Served = s.since()
+	}
+	if s.awaitHealed(levelLimit, 100*time.Millisecond, s.whole) {
 		after.Level = s.since()
+	} else {
+		after.Lacking = s.lacking()
 	}
 }
 
-// caughtUp reports whether all nodes run and have applied all entries that the leader had committed at the time of the call.
-func (s *sim) caughtUp() bool {
+// serves reports whether a write is acknowledged now.
+func (s *sim) serves() bool {
 	l := s.leader()
-	up := s.up()
-	if l == nil || len(up) != len(s.hosts) {
+	if l == nil {
 		return false
 	}
-	index := l.node.CommitIndex()
-	time.Sleep(200 * time.Millisecond)
-	for _, l := range up {
-		if l.state.Applied() < index {
-			return false
+	ctx, cancel := context.WithTimeout(l.ended, time.Second)
+	defer cancel()
+	now, err := l.node.ReadIndex(ctx)
+	if err == nil {
+		_, err = l.issue(ctx, root, lock, time.Second, "", now)
+	}
+	return err == nil
+}
+
+// unblock does what is left to an operator: it resumes paused jobs, and revokes irrevocable leases again. What fails is found again
+// by the next call.
+func (s *sim) unblock() {
+	l := s.leader()
+	if l == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(l.ended, callLimit)
+	defer cancel()
+	for _, j := range l.core.Lessor.Jobs("", 0) {
+		if j.State != lease.JobFinished && j.Paused {
+			_, _ = l.core.Lessor.PaceJob(ctx, "", j.ID, lessor.Pace{Paused: new(false)})
 		}
 	}
-	return true
+	var ids []string
+	l.state.Read(func(v *fsm.View) {
+		v.Irrevocable(func(le *lease.Lease) bool { ids = append(ids, le.ID); return true })
+	})
+	for _, id := range ids {
+		_, _ = l.core.Lessor.Revoke(ctx, "", id, false)
+	}
 }
 
 // settle looks every lease up once more, and waits until all have ended.
@@ -212,23 +200,24 @@ func (s *sim) settle() {
 	}
 	if l := s.leader(); l != nil {
 		for range 5 { // leases whose time from expiry to destruction is measured in a healthy cluster
-			auditor.issue(context.Background(), l, false, false)
+			auditor.issue(context.Background(), l, root, place{"db/", "creds/r0", backend.Read}, false)
 		}
 	}
-	if s.awaitHealed(settleLimit, time.Second, func() bool { return s.leader() != nil && len(s.remaining()) == 0 }) {
+	if s.awaitHealed(settleLimit, time.Second, func() bool {
+		s.unblock()
+		return s.leader() != nil && len(s.remaining()) == 0
+	}) {
 		after.Settled = s.since()
 	}
-	s.awaitHealed(levelLimit, 100*time.Millisecond, s.caughtUp)
+	s.awaitHealed(levelLimit, 100*time.Millisecond, s.whole)
 	for _, l := range s.up() {
 		s.sample(l)
 	}
 	after.Leases, after.Living = s.remaining(), s.target.Living()
-	for _, h := range s.hosts {
-		h.disk.fault(func() { after.Installs += h.disk.installs })
-	}
+	after.Installs = int(s.installs.Load())
 }
 
-// remaining returns the leases that the leader still has, except those of tokens.
+// remaining returns the leases that the leader still has, except those of root and tenant, and its open jobs.
 func (s *sim) remaining() (ids []string) {
 	l := s.leader()
 	if l == nil {
@@ -236,11 +225,14 @@ func (s *sim) remaining() (ids []string) {
 	}
 	l.state.Read(func(v *fsm.View) {
 		v.Ascend("", "", func(le *lease.Lease) bool {
-			if le.Kind != lease.OfToken {
+			if le.Kind != lease.OfToken || le.ExpireTime != 0 && le.ExpireTime.Sub(le.IssueTime) < time.Hour {
 				ids = append(ids, fmt.Sprintf("%s (%v)", le.ID, le.Status))
 			}
 			return true
 		})
+		for _, j := range v.OpenJobs(1000) {
+			ids = append(ids, fmt.Sprintf("job %d (%v)", j.ID, j.State))
+		}
 	})
 	return ids
 }

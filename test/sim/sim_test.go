@@ -1,9 +1,9 @@
-// Package sim runs whole clusters in virtual time. Each has three to five nodes with the real raft, state, lessor and scheduler,
+// Package sim runs whole clusters in virtual time. Each begins with three to five nodes with the real raft, state, lessor and scheduler,
 // in a synctest bubble. The network, the disks, the clocks and the target are simulated, and a seed chooses their faults. Clients
 // record what they see, and each run is checked by its history alone.
 //
-//	go test ./test/sim                                        200 runs
-//	LEASEHOLD_SIM_RUNS=20000 go test -timeout 6h ./test/sim   a long test
+//	go test ./test/sim                                        150 runs
+//	LEASEHOLD_SIM_FOR=1h go test -v -timeout 0 -run TestLong ./test/sim
 //	LEASEHOLD_SIM_SEED=17 go test ./test/sim                  repeat the faults and calls of one seed
 //	LEASEHOLD_SIM_HISTORY=file go test ./test/sim             check a saved history again
 //
@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	defaultRuns = 200
+	defaultRuns = 150
 	standstill  = 5 * time.Minute // limit of the real time of one run
 )
 
@@ -55,8 +55,10 @@ func optionsOf(seed uint64) options {
 	case 5:
 		nodes = 4
 	}
-	return options{nodes: nodes, length: 25 * time.Second, clients: 7, faults: faults}
+	return options{nodes: nodes, length: 25 * time.Second, clients: 7, faults: faults, rareSnapshots: seed/8%3 == 0}
 }
+
+func newSeed() uint64 { return uint64(time.Now().UnixNano()) % 1e12 }
 
 // number reads an integer from the environment.
 func number(t *testing.T, name string, or uint64) uint64 {
@@ -80,7 +82,7 @@ func historyDir() string {
 }
 
 // TestSimulation runs clusters under random faults. They must keep their guarantees, and serve and clean up after the faults. (S1
-// to S3, S5 to S8, S10 to S15, S18, S20, S24, L1 to L3, L5, L6, L8, L9)
+// to S3, S5 to S8, S10 to S15, S17, S18, S20, S22, S24, S27, L1 to L3, L5, L6, L8, L9)
 func TestSimulation(t *testing.T) {
 	if path := os.Getenv("LEASEHOLD_SIM_HISTORY"); path != "" {
 		t.Skip("a kept history is judged instead")
@@ -90,7 +92,7 @@ func TestSimulation(t *testing.T) {
 	if first != 0 {
 		runs = 1
 	} else {
-		first = uint64(time.Now().UnixNano()) % 1e12
+		first = newSeed()
 	}
 	runs = number(t, "LEASEHOLD_SIM_RUNS", runs)
 	fmt.Printf("seeds %d to %d\n", first, first+runs-1)
@@ -112,7 +114,7 @@ func TestSimulation(t *testing.T) {
 	batch(first, runs)
 	// Chance decides how often each fault strikes, so up to as many runs again may follow.
 	const more = 25
-	for ; runs >= 50 && seen.void() != "" && uint64(seen.extra) < runs; seen.extra += more {
+	for ; runs >= 50 && !t.Failed() && seen.void() != "" && uint64(seen.extra) < runs; seen.extra += more {
 		batch(first+runs+uint64(seen.extra), more)
 	}
 	fmt.Print(seen)

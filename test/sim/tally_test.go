@@ -18,11 +18,14 @@ type tally struct {
 	runs         int
 	virtual      time.Duration
 	acked        map[string]int // acknowledged calls by kind
+	variants     map[string]int // the same by variant
 	unknown      int
 	early        int // calls acknowledged before the first fault; beforeFaults is the time that they took
 	beforeFaults time.Duration
 	expired      int // leases that ended by themselves
 	keyed        int // acknowledged issues with an idempotency key
+	full         int // issues that the quota refused
+	removed      int // members
 	crashes      int
 	installs     int
 	leads        int
@@ -33,7 +36,23 @@ type tally struct {
 	wrong        int
 }
 
-func newTally() *tally { return &tally{acked: make(map[string]int), faults: make(map[string]int)} }
+func newTally() *tally {
+	return &tally{acked: make(map[string]int), variants: make(map[string]int), faults: make(map[string]int)}
+}
+
+// A batch must have calls of all these kinds and variants.
+var (
+	kinds    = []string{kIssue, kRenew, kLookup, kStale, kRevoke, kPrefix, kList, kBatchLookup, kRevokeToken, kSearch, kJob}
+	variants = []string{"tokens created", "leases taken with a token", "items of batches", "revocations by a search", "jobs paced"}
+)
+
+// variant returns the element of variants that describes a call, or "".
+func (o op) variant() string {
+	if i := slices.Index([]bool{o.Token, len(o.Owners) > 0, o.Batch, o.Search, o.Kind == kPace}, true); i >= 0 {
+		return variants[i]
+	}
+	return ""
+}
 
 // add adds one run.
 func (c *tally) add(h *history, wrong int) {
@@ -66,6 +85,8 @@ func (c *tally) add(h *history, wrong int) {
 			}
 		case e.Action == "crash":
 			c.crashes++
+		case e.Action == "removed":
+			c.removed++
 		}
 	}
 	c.beforeFaults += first
@@ -78,6 +99,13 @@ func (c *tally) add(h *history, wrong int) {
 			}
 			if o.Key != "" {
 				c.keyed++
+			}
+			if v := o.variant(); v != "" {
+				c.variants[v]++
+			}
+		case refused:
+			if o.Kind == kIssue {
+				c.full++
 			}
 		case unknown:
 			c.unknown++
@@ -108,11 +136,16 @@ func (c *tally) void() string {
 			why = append(why, fmt.Sprintf("%s: %d, want %d", what, have, want))
 		}
 	}
-	for _, kind := range []string{kIssue, kRenew, kLookup, kStale, kRevoke, kPrefix, kList} {
+	for _, kind := range kinds {
 		need("acknowledged calls of kind "+kind, c.acked[kind], 10*c.runs)
 	}
+	for _, variant := range variants {
+		need(variant, c.variants[variant], 2*c.runs)
+	}
+	need("issues that the quota refused", c.full, c.runs)
+	need("members removed", c.removed, max(1, c.runs/20))
 	for _, f := range faults {
-		need("faults of kind "+f.name, c.faults[f.name], max(1, (c.runs-c.extra)/15))
+		need("faults of kind "+f.name, c.faults[f.name], max(1, (c.runs-c.extra)/len(faults)))
 	}
 	need("calls of unknown outcome", c.unknown, max(10, c.runs))
 	need("leases that ended by themselves", c.expired, 10*c.runs)
@@ -142,8 +175,8 @@ func (c *tally) String() string {
 		calls += n
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d runs, %.1f virtual hours, %d calls checked (%d of unknown outcome), %d leases expired, %d leaderships, %d crashes, %d snapshots installed, %d violations\n",
-		c.runs, c.virtual.Hours(), calls, c.unknown, c.expired, c.leads, c.crashes, c.installs, c.wrong)
+	fmt.Fprintf(&b, "%d runs, %.1f virtual hours, %d calls checked (%d of unknown outcome), %d leases expired, %d leaderships, %d crashes, %d snapshots installed, %d members removed, %d violations\n",
+		c.runs, c.virtual.Hours(), calls, c.unknown, c.expired, c.leads, c.crashes, c.installs, c.removed, c.wrong)
 	fmt.Fprintf(&b, "a leader ended to the next one ready: p50 %v, p99 %v of %d; a lease ended to its destruction: p50 %v, p99 %v of %d\n",
 		quantile(c.gaps, .5).Round(time.Millisecond), quantile(c.gaps, .99).Round(time.Millisecond), len(c.gaps),
 		quantile(c.delays, .5).Round(time.Millisecond), quantile(c.delays, .99).Round(time.Millisecond), len(c.delays))
