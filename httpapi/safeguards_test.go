@@ -1,6 +1,8 @@
 package httpapi_test
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,6 +39,27 @@ func TestEmptyAndConflictingCriteriaRevokeNothing(t *testing.T) {
 		t.Errorf("%q are left, want all", left)
 	}
 	want(t, "the same in both", r.root("POST", "sys/leases/revoke-search?prefix=locks/&at_most=3", `{"prefix":"locks","at_most":3}`), 202)
+}
+
+// TestTheAuditLogHasTheCriteriaThatWereUsed, from the query and the body.
+func TestTheAuditLogHasTheCriteriaThatWereUsed(t *testing.T) {
+	r, _ := newSearchRig(t)
+	file := r.auditFile()
+	want(t, "a preview", r.root("PUT", "sys/leases/revoke-prefix/locks?preview=true", `{"sync":true}`), 200)
+	want(t, "a search", r.root("POST", "sys/leases/revoke-search?prefix=locks", `{"label":"team:core"}`), 202)
+	used := map[string][]string{"sys/leases/revoke-prefix/locks": {"preview", "sync"}, "sys/leases/revoke-search": {"label", "prefix"}}
+	lines, _ := auditLines(t, file)
+	recorded := make(map[string][]string)
+	for _, l := range lines {
+		if l.Type == "request" {
+			recorded[l.Request.Path] = slices.Sorted(maps.Keys(l.Request.Data))
+		}
+	}
+	for path, names := range used {
+		if !slices.Equal(recorded[path], names) {
+			t.Errorf("%s: %q are recorded, want %q", path, recorded[path], names)
+		}
+	}
 }
 
 // TestNoChangeIgnoresASafeguard: with preview or at_most, no route of the table writes to the log, also one that revokes only indirectly.

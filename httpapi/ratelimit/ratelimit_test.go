@@ -124,3 +124,20 @@ func BenchmarkFind(b *testing.B) {
 		})
 	}
 }
+
+// TestAFloodOfLoginsLeavesTokensTheirRate: when there is no room for more groups, those of other kinds do not share the count.
+func TestAFloodOfLoginsLeavesTokensTheirRate(t *testing.T) {
+	var counts ratelimit.Counts
+	rule, now := &fsm.Quota{Name: "q", Rate: 1, Interval: time.Hour}, time.Unix(1, 0)
+	take := func(group string) bool {
+		return counts.Take([]ratelimit.Count{{Rule: rule, Group: group}}, now).Allowed
+	}
+	for n := 0; take(fmt.Sprint("login auth/up/ ", n)); n++ {
+		if n > 200_000 {
+			t.Fatal("the groups are not limited")
+		}
+	}
+	if !take("role auth/up/ ci") {
+		t.Error("the first request of a role's token was refused")
+	}
+}

@@ -194,7 +194,7 @@ func revokeSearch(cmd *cobra.Command, c *client.Client, out *output, confirm con
 	if err != nil {
 		return failed(err, "revoking what the search finds")
 	}
-	if done.Leases == 0 {
+	if done.Leases == 0 && done.Warning == "" {
 		fmt.Fprintf(out.stderr, "Nothing was revoked: there are no leases with %s.\n", describeSearch(which))
 		return nil
 	}

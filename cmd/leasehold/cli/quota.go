@@ -147,7 +147,7 @@ func quotaWriteCommand(conn *connection, out *output, in *input) *cobra.Command 
 	cmd := &cobra.Command{
 		Use:   "write NAME K=V...",
 		Short: "Create or change a quota",
-		Long: `Creates or changes a quota. Give max_leases or rate; other fields that are left out stay as they are.
+		Long: `Creates or changes a quota. Give max_leases or rate; other fields stay unless they are given.
 
 leases: max_leases, path (default: the cluster), role, include_secrets, inheritable
 -rate:  rate, interval (1s), block_interval, path, role, inheritable, group_by (ip, token, role or
