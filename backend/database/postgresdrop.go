@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +16,16 @@ import (
 // drop drops a login. Before the role's statements, it prevents new logins and ends the sessions. An absent login is success.
 func (p *postgres) drop(ctx context.Context, l *login) error {
 	oid, server, err := p.disable(ctx, l.name)
+	end := func(conn *pgconn.PgConn) error { return endSessions(ctx, conn, oid) }
+	if oid != "" && (postgresDialect{}).classify(err).locked { // a login can lock its own row, by changing its password in a transaction
+		if err = p.session(ctx, end); err == nil {
+			oid, server, err = p.disable(ctx, l.name)
+		}
+	}
 	if oid == "" || err != nil {
 		return err
 	}
-	if err := p.session(ctx, func(conn *pgconn.PgConn) error { return endSessions(ctx, conn, oid) }); err != nil {
+	if err := p.session(ctx, end); err != nil {
 		return err
 	}
 	if err := p.endReplicaSessions(ctx, l.name, server); err != nil {
@@ -50,21 +57,24 @@ func (p *postgres) disable(ctx context.Context, name string) (oid, server string
 			_, err := run(ctx, conn, "COMMIT")
 			return err
 		}
-		_, err := run(ctx, conn, "SET LOCAL synchronous_commit = "+durability, "ALTER ROLE "+quoted+" NOLOGIN", "COMMIT")
+		_, err := run(ctx, conn, "SET LOCAL synchronous_commit = "+durability, lockBriefly, "ALTER ROLE "+quoted+" NOLOGIN", "COMMIT")
 		server, rest, _ = strings.Cut(rest, " ")
 		member, us, _ := strings.Cut(rest, " ")
-		if err != nil || member == "true" {
+		if member == "true" || err != nil && !(postgresDialect{}).classify(err).locked {
 			return err
 		}
 		steps := []string{beginWrite, "GRANT " + quoted + " TO CURRENT_USER", "COMMIT"}
 		if us != "" { // a member of our account: mutual membership is not allowed
 			steps = slices.Insert(steps, 1, "REVOKE "+us+" FROM "+quoted)
 		}
-		_, err = run(ctx, conn, steps...)
-		if errors.As(err, new(*pgconn.PgError)) { // later steps report the missing membership; NOLOGIN is committed
-			_, err = run(ctx, conn, "ROLLBACK")
+		if err != nil {
+			steps = slices.Insert(steps, 0, "ROLLBACK")
 		}
-		return err
+		_, joined := run(ctx, conn, steps...)
+		if errors.As(joined, new(*pgconn.PgError)) { // later steps report the missing membership
+			_, joined = run(ctx, conn, "ROLLBACK")
+		}
+		return cmp.Or(joined, err)
 	})
 	return oid, server, err
 }

@@ -92,3 +92,15 @@ func TestDropWaitsForADumpOfMariaDB(t *testing.T) {
 	must(t, l.destroy(t.Context()))
 	l.wantLiving(false)
 }
+
+// A holder cannot keep its login open by locking the login's row of the catalog.
+func TestALoginCannotHoldUpItsOwnEnd(t *testing.T) {
+	m := newOwnersMount(t)
+	m.role("app", nil)
+	l := m.issue("app")
+	l.run("BEGIN", "ALTER ROLE CURRENT_USER PASSWORD 'another'")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	must(t, l.destroy(ctx))
+	l.wantLiving(false)
+}
