@@ -106,7 +106,7 @@ func values(f field.Field, issuer string, needs []map[string]any) []any {
 	}
 	lists := []any{list("b", "Admin", "a"), list("10.1.2.3/8", "192.0.2.7"), list("localhost", "Example.org:443"), list("RS256", "EdDSA"),
 		list("code"), list("https://app.example/Back/"), list("1.2.3.4"), list("1.2.3.4:*"), list("arn:aws:iam::aws:policy/B"),
-		list("arn:aws:iam::123456789012:role/B")}
+		list("arn:aws:iam::123456789012:role/B"), list("DB2.example:5432", "db1:5432")}
 	return map[field.Kind][]any{
 		field.Text: texts, field.Strings: lists, field.Set: lists,
 		field.Texts:    {list(publicKey), list(`CREATE ROLE "{{name}}"`, "SELECT 1, 2")},
