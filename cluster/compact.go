@@ -46,9 +46,9 @@ type compaction struct {
 	clearing struct{ clear, index uint64 } // used by clearDisk only
 }
 
-// run takes a snapshot in three cases: when so many commands were applied that replaying them would make a restart slow; after
-// the restore of an operator's snapshot, since its parts are in the log; and after a change of the seal key, so that a restart
-// needs only the new key. Every node decides for itself.
+// run takes a snapshot in four cases: when so many commands were applied that replaying them would make a restart slow; after
+// the restore of an operator's snapshot, since its parts are in the log; after a change of the seal key, so that a restart
+// needs only the new key; and in place of a damaged one. Every node decides for itself.
 func (c *compaction) run(ctx context.Context) {
 	ticker := time.NewTicker(compactInterval)
 	defer ticker.Stop()
@@ -61,7 +61,7 @@ func (c *compaction) run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		c.clearDisk()
-		if !since.due(c.state) {
+		if !since.due(c.state) && !c.stores.SnapshotDamaged(c.state.Applied()) {
 			continue
 		}
 		since.begin(c.state) // what is applied while the snapshot is written is not in it

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -36,7 +37,10 @@ func (n *Node) startRaft(rc *raft.Config) (err error) {
 		Transport: n.transport,
 		Stop:      n.adapter.stop,
 	})
-	return err
+	if err != nil {
+		return cmp.Or(n.adapter.stopped(), err) // a snapshot of a later feature level is not damaged
+	}
+	return nil
 }
 
 // checkLostFiles makes the node count as set back if a file is missing that had its votes, or entries that it acknowledged.

@@ -82,7 +82,7 @@ func (s *Stores) PrepareAppend(req *raft.AppendEntriesRequest) {
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
 	// Entries that continue the snapshot need no comparison. Raft would look for its last entry in the log, or remember the term from
 	// before the repair.
-	if snapshot := s.loaded.Load(); snapshot != nil && req.PrevLogEntry == snapshot.Index && req.PrevLogTerm == snapshot.Term {
+	if snapshot := s.watched.loaded.Load(); snapshot != nil && req.PrevLogEntry == snapshot.Index && req.PrevLogTerm == snapshot.Term {
 		req.PrevLogEntry, req.PrevLogTerm = 0, 0
 	}
 }

@@ -179,6 +179,9 @@ func TestASnapshotThatCannotBeLoadedLeavesTheLog(t *testing.T) {
 	if got, want := f.entries(), "1/1 2/1 3/1 4/1"; got != want {
 		t.Errorf("got the log %q, want %q", got, want)
 	}
+	if list, err := f.Snapshots.List(); err != nil || len(list) > 0 {
+		t.Errorf("the node would offer %v (%v)", list, err)
+	}
 }
 
 func TestARecoveryAppliesNoEntriesOfAnEarlierTerm(t *testing.T) {

@@ -93,10 +93,15 @@ func (s *Stores) Cleared() (change uint64, err error) {
 }
 
 // SetCleared records the change of the seal key for which the disk was cleared. It replaces the journal, which may still contain
-// entries that the log does not have any more.
+// entries that the log does not have any more, and removes a snapshot that was set aside.
 func (s *Stores) SetCleared(change uint64) error {
 	if s.journaled != nil && s.journaled.inUse() {
 		if err := s.journaled.renew(); err != nil {
+			return err
+		}
+	}
+	if s.files != nil {
+		if err := os.RemoveAll(s.files.setAsidePath()); err != nil {
 			return err
 		}
 	}

@@ -2,10 +2,12 @@ package disk
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -52,5 +54,92 @@ func TestAStartRemovesUnfinishedSnapshots(t *testing.T) {
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content) {
 		t.Errorf("got %d bytes and %v, want the %d that were written", len(got), err, len(content))
+	}
+}
+
+// withSnapshots returns a data directory with the entries from first to 9, and with snapshots. It returns the directory of the last.
+func withSnapshots(t *testing.T, first uint64, at ...uint64) (dir, newest string) {
+	t.Helper()
+	dir = t.TempDir()
+	s := mustOpen(t, dir)
+	for _, index := range at {
+		newest = filepath.Join(dir, snapshotsName, storeSnapshot(t, s, index, 1, fmt.Sprint("snapshot ", index)))
+	}
+	must(t, s.Log.StoreLogs(testEntries(first, 9, 1)), s.Close())
+	return dir, newest
+}
+
+// TestS22_EveryBitOfMeta: the snapshot is refused, and keeps its place in the list.
+func TestS22_EveryBitOfMeta(t *testing.T) {
+	dir, newest := withSnapshots(t, 1, 3, 6)
+	path := filepath.Join(newest, metaName)
+	whole, err := os.ReadFile(path)
+	must(t, err)
+	s, err := openSnapshots(dir, quiet)
+	must(t, err)
+	for bit := range 8 * len(whole) {
+		changed := bytes.Clone(whole)
+		changed[bit/8] ^= 1 << (bit % 8)
+		must(t, os.WriteFile(path, changed, 0o600))
+		clear(s.damaged)
+		list, err := s.List()
+		if err != nil || len(list) != 2 || list[0].Index != 6 || s.verify(list[0].ID) == nil {
+			t.Fatalf("%s is accepted, or the list is %v, %v", changed, list, err)
+		}
+	}
+}
+
+// TestMetaOfAnEarlierRelease: it uses raft's store directly. Each side reads the other's snapshots.
+func TestMetaOfAnEarlierRelease(t *testing.T) {
+	dir, newest := withSnapshots(t, 1, 3)
+	old, err := raft.NewFileSnapshotStore(dir, SnapshotsKept, io.Discard)
+	must(t, err)
+	_, content, err := old.Open(filepath.Base(newest))
+	must(t, err)
+	must(t, content.Close(), beginSnapshot(t, old, 6, []byte("old")).Close())
+	if got := <-mustStartFollower(t, dir).state.texts; got != "old" {
+		t.Errorf("the node starts from %q", got)
+	}
+}
+
+func TestS22_ADamagedSnapshotAtTheStart(t *testing.T) {
+	for name, tt := range map[string]struct {
+		first  uint64
+		at     []uint64
+		starts bool
+	}{
+		"the older one and the log replace it": {4, []uint64{3, 6}, true},
+		"the whole log replaces the only one":  {1, []uint64{6}, true},
+		"the log begins too late":              {5, []uint64{3, 6}, false},
+		"the log ends too early":               {4, []uint64{3, 12}, false},
+	} {
+		for _, file := range []string{stateName, metaName} {
+			t.Run(name+", "+file, func(t *testing.T) {
+				dir, newest := withSnapshots(t, tt.first, tt.at...)
+				must(t, os.Truncate(filepath.Join(newest, file), 5))
+				f, err := startFollower(t, dir)
+				if _, missing := os.Stat(newest); (err == nil) != tt.starts || (missing != nil) != tt.starts {
+					t.Fatalf("start: %v; the snapshot: %v", err, missing)
+				}
+				if !tt.starts {
+					if !strings.Contains(err.Error(), newest+" is damaged ("+file) {
+						t.Errorf("got %v, want it to name the file", err)
+					}
+					return
+				}
+				if f.SnapshotDamaged(5) || !f.SnapshotDamaged(6) {
+					t.Error("a new snapshot is not due from the index of the damaged one")
+				}
+				if storeSnapshot(t, f.Stores, 7, 1, "new"); f.SnapshotDamaged(7) {
+					t.Error("another snapshot is due")
+				}
+				aside := filepath.Join(dir, setAsideName, file)
+				_, before := os.Stat(aside)
+				must(t, before, f.SetCleared(1))
+				if _, err := os.Stat(aside); err == nil {
+					t.Error("what a replaced seal key can decrypt is still there")
+				}
+			})
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 
@@ -21,6 +22,7 @@ type Parts struct {
 // NewRaft is raft.NewRaft for a log and snapshots that may be damaged or incomplete, for which raft would panic.
 func (s *Stores) NewRaft(rc *raft.Config, p Parts) (r *raft.Raft, err error) {
 	logs := &raftLog{LogStore: p.Log, snapshots: p.Snapshots, stop: p.Stop}
+	state := &repairingState{ConfigurationStore: p.State, stores: s, logs: logs}
 	defer func() {
 		switch cause := recover(); {
 		case cause == nil && err == nil:
@@ -31,9 +33,11 @@ func (s *Stores) NewRaft(rc *raft.Config, p Parts) (r *raft.Raft, err error) {
 				fmt.Sprintf("%s does not reach back to a snapshot that can be read", s.logPath()))
 		case cause != nil:
 			err = fmt.Errorf("%v", cause)
+		case s.watched.damaged.Load() != nil && s.watched.loaded.Load() == nil:
+			err = damaged(filepath.Join(s.dir, snapshotsName), cmp.Or(state.refused, err))
 		}
 	}()
-	r, err = raft.NewRaft(rc, repairingState{p.State, s, logs}, logs, p.Stable, p.Snapshots, p.Transport)
+	r, err = raft.NewRaft(rc, state, logs, p.Stable, p.Snapshots, p.Transport)
 	logs.running.Store(true)
 	return r, err
 }
@@ -44,7 +48,7 @@ func (s *Stores) Recover(rc *raft.Config, state raft.ConfigurationStore, transpo
 		return err
 	}
 	logs := &raftLog{}
-	err := raft.RecoverCluster(rc, repairingState{state, s, logs}, s.Log, s.Stable, s.Snapshots, transport, members)
+	err := raft.RecoverCluster(rc, &repairingState{ConfigurationStore: state, stores: s, logs: logs}, s.Log, s.Stable, s.Snapshots, transport, members)
 	if cause := logs.failed.Load(); cause != nil {
 		return *cause
 	}

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -43,8 +42,9 @@ type Stores struct {
 	journaled *journaledLog // nil: the same
 	stall     *stallWatch
 	log       *slog.Logger
-	breaks    []uint64                           // the ends of gaps and the placeholders that the log had at the start, in order
-	loaded    *atomic.Pointer[raft.SnapshotMeta] // the snapshot that the state was last loaded from
+	breaks    []uint64 // the ends of gaps and the placeholders that the log had at the start, in order
+	watched   *watchedSnapshots
+	files     *snapshotFiles // nil: the data is not on disk
 	// metrics makes the log's store report by go-metrics until ctx ends; nil: the store has no metrics.
 	metrics func(ctx context.Context, interval time.Duration)
 }
@@ -106,6 +106,7 @@ func openFiles(dir string, log *slog.Logger) (*Stores, error) {
 		return nil, err
 	}
 	closeAll := func() error {
+		snapshots.close()
 		var write boundedWrite
 		err := write.do(journaled.close)
 		if write.writing != nil {
@@ -115,7 +116,7 @@ func openFiles(dir string, log *slog.Logger) (*Stores, error) {
 	}
 	return &Stores{Log: journaled, Stable: store, Snapshots: snapshots, Clock: newClockFile(dir), Progress: newNotesFile(dir),
 		Identity: fullDiskIdentity{identityFileStore{dir}, store.ballast}, close: closeAll, ballast: store.ballast, journaled: journaled,
-		metrics: bolt.RunMetrics, dir: dir, breaks: breaks}, nil
+		metrics: bolt.RunMetrics, dir: dir, breaks: breaks, files: snapshots}, nil
 }
 
 func (s *Stores) logPath() string { return filepath.Join(s.dir, logName) }
@@ -140,7 +141,7 @@ func openDatabase(path string) (*raftboltdb.BoltStore, error) {
 	return bolt, nil
 }
 
-// Prepare opens the configured stores, and adds checksums, the detection of stalls and the cache.
+// Prepare opens the configured stores, and adds checksums, the detection of stalls and the cache. It sets aside damaged snapshots.
 func Prepare(cfg Config) (*Stores, error) {
 	s := cfg.Stores
 	switch {
@@ -169,7 +170,12 @@ func Prepare(cfg Config) (*Stores, error) {
 		return nil, fmt.Errorf("open log cache: %w", err)
 	}
 	s.Log = cache
-	s.Snapshots, s.log, s.loaded = watchedSnapshots{s.Snapshots}, cfg.Log, new(atomic.Pointer[raft.SnapshotMeta])
+	s.watched = &watchedSnapshots{SnapshotStore: s.Snapshots}
+	s.Snapshots, s.log = s.watched, cfg.Log
+	if err := s.setAsideDamaged(); err != nil {
+		s.Close()
+		return nil, err
+	}
 	return s, nil
 }
 
