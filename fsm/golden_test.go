@@ -181,6 +181,9 @@ func levelSevenWorld(t testing.TB) *world {
 		loginOfCI("ci", "", "m-up"), guest)
 	unreached := w.must(reserve("db/creds/unreached/1", rootHash, time.Hour))[0].Lease
 	w.must(&command.Abandon{Id: unreached.ID, Fence: unreached.Fence, NothingCreated: true})
+	w.target("db/creds/app/irrevocable", rootHash, time.Hour)
+	w.must(&command.Revoke{Ids: []string{"db/creds/app/irrevocable"}, Cause: "revoked"})
+	w.must(&command.Fail{Id: "db/creds/app/irrevocable", Claim: w.claimed("db/creds/app/irrevocable"), Error: "refused", Permanent: true})
 	return w
 }
 

@@ -78,7 +78,8 @@ var historyCommands = []struct {
 	}},
 	{ofLeases, 8, func(h *history) fsm.Command {
 		l := h.mortal()
-		return &command.Renew{Id: l.ID, Namespace: l.Namespace, Increment: h.duration(), Generation: h.Uint64N(2), Final: h.rarely()}
+		return &command.Renew{Id: l.ID, Namespace: l.Namespace, Increment: h.duration(), Generation: h.Uint64N(2), Final: h.rarely(),
+			Limits: h.roleLimits()}
 	}},
 
 	{ofAttempts, 4, func(h *history) fsm.Command {
@@ -102,7 +103,8 @@ var historyCommands = []struct {
 	}},
 	{ofAttempts, 4, func(h *history) fsm.Command {
 		id, claim := h.claim()
-		return &command.Fail{Id: id, Claim: claim, Error: oneOf(h, "", "refused"), RetryAfter: int64(time.Second), Permanent: h.rarely()}
+		return &command.Fail{Id: id, Claim: claim, Error: oneOf(h, "", "refused"), RetryAfter: int64(time.Second), Permanent: h.rarely(),
+			Waiting: h.rarely()}
 	}},
 	{ofAttempts, 2, func(h *history) fsm.Command {
 		return &command.RetryRevocations{Namespace: h.namespace(), Ids: h.leaseIDs(isEnding)}
@@ -113,7 +115,9 @@ var historyCommands = []struct {
 	}},
 
 	{ofTokens, 16, (*history).createToken},
-	{ofTokens, 2, func(h *history) fsm.Command { return &command.RenewToken{Hash: h.token(), Increment: h.duration()} }},
+	{ofTokens, 2, func(h *history) fsm.Command {
+		return &command.RenewToken{Hash: h.token(), Increment: h.duration(), Limits: h.roleLimits()}
+	}},
 	{ofTokens, 2, func(h *history) fsm.Command { return &command.UseToken{Hash: h.token()} }},
 	{ofTokens, 3, func(h *history) fsm.Command {
 		return &command.RevokeToken{Hash: h.token(), Cause: "token-revoked", OrphanChildren: h.often()}

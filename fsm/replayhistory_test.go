@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
@@ -68,11 +70,27 @@ func (h *history) next() (cmds []fsm.Command) {
 		for n := oneOf(h, 1, 1, 1, 2, 4); len(cmds) < n; {
 			at, _ := slices.BinarySearch(h.weights, 1+h.IntN(h.weights[len(h.weights)-1]))
 			if cmd := historyCommands[at].make(h); cmd != nil && fsm.LevelOf(cmd) <= v.FeatureLevel() {
-				cmds = append(cmds, cmd)
+				cmds = append(cmds, h.vary(cmd))
 			}
 		}
 	})
 	return cmds
+}
+
+// vary sometimes sets a field that a command left out, so that histories also have fields which historyCommands does not know.
+func (h *history) vary(cmd fsm.Command) fsm.Command {
+	m := cmd.ProtoReflect()
+	fields := m.Descriptor().Fields()
+	if _, stops := cmd.(*command.Lineage); stops || fields.Len() == 0 || !h.exact() || !h.rarely() {
+		return cmd
+	}
+	other := m.New()
+	absurd{h.Rand, []string{"x", "n1", "ci", "db/", rootHash}}.fill(other)
+	f := fields.Get(h.IntN(fields.Len()))
+	if !m.Has(f) && other.Has(f) && f.Kind() != protoreflect.DoubleKind { // describeResult cannot write NaN
+		m.Set(f, other.Get(f))
+	}
+	return cmd
 }
 
 // planRestore saves a snapshot, and may plan an operator's restore of that or of the one before.
@@ -253,6 +271,10 @@ func (h *history) createToken() fsm.Command {
 	return cmd
 }
 
+func (h *history) roleLimits() *command.RoleLimits {
+	return oneOf(h, nil, &command.RoleLimits{MaxTtl: h.duration(), Period: oneOf(h, 0, h.duration())})
+}
+
 // mortal returns any lease but that of the root token, without which little more would happen.
 func (h *history) mortal() *lease.Lease {
 	return h.lease(func(l *lease.Lease) bool { return l.Kind != lease.OfToken || l.Owner != rootHash })
@@ -307,7 +329,7 @@ func (h *history) putQuota() fsm.Command {
 		q.Kind, q.Rate, q.Interval, q.Additive = fsm.RateLimit, 1.5, time.Second, h.often()
 	case 1:
 		m := h.mount("login")
-		q.Namespace, q.MountID, q.Role, q.IncludeSecrets = m.Namespace, m.ID, oneOf(h, "ci", "ops"), h.often()
+		q.Namespace, q.MountID, q.Role, q.IncludeSecrets = m.Namespace, m.ID, oneOf(h, "ci", "CI", "ops"), h.often()
 	case 2, 3:
 		m := h.mount()
 		q.Namespace, q.MountID, q.Path = m.Namespace, m.ID, oneOf(h, "", "", "creds", "a", "a/b")
