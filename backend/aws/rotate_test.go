@@ -291,3 +291,30 @@ func TestARotationThatStoppedWithACandidate(t *testing.T) {
 		m.usable()
 	})
 }
+
+// A snapshot from before a rotation has a deleted key: the answer warns, and after a restore the key is found not to work.
+func TestRotationOutdatesSnapshots(t *testing.T) {
+	m := newMount(t)
+	req := m.request(backend.Write, "config/rotate-root", nil)
+	req.Snapshot = func(context.Context) error { return backend.ErrNoSchedule }
+	saved, _, err := req.Store.Get("config/root")
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := m.node().Handle(t.Context(), req)
+	if err != nil || len(resp.Advice) != 1 {
+		t.Fatalf("got %+v, %v; want a warning", resp, err)
+	}
+	if paths, err := m.node().Connections(req.Store); err != nil || !slices.Equal(paths, []string{"config/root"}) {
+		t.Errorf("got the connections %q, %v", paths, err)
+	}
+	if err := m.node().TryConnection(t.Context(), req.Store, "config/root"); err != nil {
+		t.Errorf("the new key: %v", err)
+	}
+	if err := req.Store.Put(t.Context(), "config/root", saved); err != nil {
+		t.Fatal(err)
+	}
+	if m.node().TryConnection(t.Context(), req.Store, "config/root") == nil {
+		t.Error("the restored key is said to work")
+	}
+}
