@@ -93,8 +93,7 @@ func (a *authenticator) identify(c *call) error {
 	if err != nil {
 		return err
 	}
-	var h tokenHolder
-	a.state.Read(func(v *fsm.View) { h.find(v, hash, c.now) })
+	h := a.holderOf(c, hash)
 	if secret == "" || !h.alive || !tokenparams.Permits(h.token.BoundCIDRs, c.clientAddr()) {
 		if c.badToken == nil {
 			c.badToken = a.failures.count(c, c.tokenRefusal(secret))
@@ -103,6 +102,19 @@ func (a *authenticator) identify(c *call) error {
 	}
 	c.token, c.tokenNS = h.token, h.namespace
 	return nil
+}
+
+// holderOf looks up a call's token. One with limited uses changes with each item of a batch, so it is never taken from the last.
+func (a *authenticator) holderOf(c *call, hash string) (h tokenHolder) {
+	if it := c.item; it != nil && it.batch.holder.alive && it.batch.holder.token.NumUses == 0 && it.batch.holderAt == a.state.Applied() {
+		return it.batch.holder
+	}
+	a.state.Read(func(v *fsm.View) {
+		if h.find(v, hash, c.now); c.item != nil {
+			c.item.batch.holder, c.item.batch.holderAt = h, v.Index()
+		}
+	})
+	return h
 }
 
 // tokenRefusal returns the error for a bearer secret without a valid token. If a wrapping token is used as the caller's own

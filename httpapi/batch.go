@@ -61,6 +61,14 @@ type batch struct {
 	// useLeft means that the use of a limited-use token that the request has consumed is not yet given to an item.
 	useLeft bool
 
+	// Items are much alike, so the last results of two look-ups serve the next item while the state stays the same. Each look-up
+	// would wait for the entry that is being applied.
+	target   itemTarget
+	op       operation // for target
+	resource resource  // the same
+	holder   tokenHolder
+	holderAt uint64 // the index of holder's state
+
 	confirm   func() error // confirms the leader's state, once for all items
 	confirmed atomic.Bool
 }

@@ -94,6 +94,23 @@ func (it *batchItem) read() error {
 	return checkURLPath(c.fullPath)
 }
 
+// itemTarget is all that the route of an item depends on, besides the state.
+type itemTarget struct {
+	operation, path string
+	hasParams       bool
+}
+
+// locateItem is locate for an item.
+func (l *locator) locateItem(c *call) {
+	b, target := c.item.batch, itemTarget{c.item.operation, c.fullPath, len(c.params) > 0}
+	if b.target == target && b.resource.locatedAt == l.state.Applied() {
+		c.op, c.resource = b.op, b.resource
+		return
+	}
+	l.locate(c)
+	b.target, b.op, b.resource = target, c.op, c.resource
+}
+
 // findIssuing is locator.find for an item that issues, which has no method. Engines that issue leases for reads and writes get a
 // write if there are parameters.
 func (l *locator) findIssuing(c *call) {

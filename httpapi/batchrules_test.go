@@ -155,3 +155,16 @@ func TestAWideDenyLeavesWhatClientsAskUnbidden(t *testing.T) {
 	want(t, "a batch", r.call("POST", "sys/leases/batch", token, `{"items":[]}`), 403)
 	want(t, "the history", r.call("GET", "sys/leases/history", token, ""), 403)
 }
+
+// TestItemsFollowTheStateAsItChanges: the token ends between two items, when the leader confirms its state for the look-up.
+func TestItemsFollowTheStateAsItChanges(t *testing.T) {
+	r := newRig(t)
+	r.Enable("locks/", "lease", lease.MountConfig{})
+	token := r.policyToken("p", adminPolicy)
+	r.lagsBehind(func() { want(t, "revoke", r.root("POST", "auth/token/revoke", `{"token":"`+token+`"}`), 204) })
+	lookup := `{"operation":"lookup","lease_id":"` + r.issue("locks/a", "root", "") + `"}`
+	body := batchOf(1, `{"operation":"revoke","lease_id":"locks/none/x"}`, lookup, lookup)
+	if got := itemStatuses(t, r.call("POST", "sys/leases/batch", token, body)); got != "map[202:1 403:2]" {
+		t.Errorf("got %s, want the first item served and the others refused", got)
+	}
+}

@@ -47,8 +47,8 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 	c.writes.Context = c.ctx
 	c.ctx = &c.writes
 	a, err := p.handle(c)
-	if err == nil && !c.nothingProposed && c.isProven() {
-		return a, nil
+	if err == errJoined || err == nil && !c.nothingProposed && c.isProven() {
+		return a, err
 	}
 	switch outdated, lost := p.consistency.recheck(c, err); {
 	case lost == errLostLeadership && !c.nothingProposed:

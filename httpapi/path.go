@@ -136,6 +136,10 @@ func (c *call) readPath() error {
 
 // resolve finds what the path leads to.
 func (l *locator) resolve(c *call) error {
+	if c.item != nil {
+		l.locateItem(c)
+		return nil
+	}
 	l.locate(c)
 	if c.trailingSlash && (c.op == opWrite || c.op == opPatch) && !allowsTrailingSlash(c.path) {
 		return errTrailingSlash
