@@ -1,0 +1,82 @@
+#!/usr/bin/env bash
+# Compares two leasehold binaries in turns: the rate of issues, renewals, look-ups and revocations, and the nodes' processor time
+# for each. Every turn has a new cluster of three nodes on this machine. NEW generates the load for both.
+#
+#   scripts/bench-compare.sh OLD NEW [ROUNDS [SECONDS [KINDS]]]
+#
+# OLD and NEW are binaries or commits, which are then built. A round is a turn of each, and there are 5 by default. Each operation
+# runs for SECONDS (5). KINDS is single, batch, or single,batch (the default).
+set -euo pipefail
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+rounds=${3:-5} seconds=${4:-5} kinds=${5:-single,batch}
+if (($# < 2 || $# > 5)) || [[ ! "$rounds $seconds $kinds" =~ ^[1-9][0-9]*\ [1-9][0-9]*\ (single|batch|single,batch)$ ]]; then
+  sed -n '2,/^set -/p' "$0" | sed '$d;s/^# \{0,1\}//' >&2
+  exit 1
+fi
+work=$(mktemp -d)
+export LC_ALL=C LEASEHOLD_CLUSTER_DIR=${LEASEHOLD_CLUSTER_DIR:-.cluster/bench} LEASEHOLD_CLUSTER_PORTS=${LEASEHOLD_CLUSTER_PORTS:-84}
+p=$LEASEHOLD_CLUSTER_PORTS
+nodes=(-node="http://127.0.0.1:${p}10" -node="http://127.0.0.1:${p}20" -node="http://127.0.0.1:${p}30")
+trap '"$root/scripts/cluster.sh" wipe; rm -rf "$work"' EXIT
+
+# provide NAME BINARY-OR-COMMIT: puts the binary at $work/NAME.
+provide() {
+  if [[ -f "$2" && -x "$2" ]]; then
+    cp "$2" "$work/$1"
+  elif git -C "$root" cat-file -e "$2^{commit}" 2>/dev/null; then
+    mkdir "$work/$1.src"
+    git -C "$root" archive "$2" | tar -x -C "$work/$1.src"
+    (cd "$work/$1.src" && CGO_ENABLED=0 go build -trimpath -o "../$1" ./cmd/leasehold)
+  else
+    echo "bench-compare.sh: $2 is neither a binary nor a commit" >&2
+    exit 1
+  fi
+}
+
+# turn ROUND KIND NAME: prints a line for each operation: round, name, kind and operation, rate, microseconds.
+turn() {
+  local command=(ops -clients=64) settings
+  [[ "$2" == single ]] || command=(batch -clients=4 -size=1000)
+  scripts/cluster.sh wipe
+  settings=$(LEASEHOLD_BIN=$work/$3 scripts/cluster.sh up 3)
+  eval "$settings"
+  sleep 3 # a new cluster first raises its feature level, and begins its journals
+  "$work/new" bench "${command[@]}" -duration="${seconds}s" -pid="$(cat "$LEASEHOLD_CLUSTER_DIR"/n?/pid | paste -sd,)" "${nodes[@]}" >"$work/out"
+  if grep 'first failure' "$work/out" >&2; then exit 1; fi
+  sed -nE "s|^([a-z]+( up)?) +([0-9]+)/s .* ([0-9.]+) µs of .*|$1\t$3\t$2 \1\t\3\t\4|p" "$work/out"
+}
+
+provide old "$1"
+provide new "$2"
+cd "$root"
+echo "old: $1, new: $2; $(nproc) cores, load $(cut -d' ' -f1 /proc/loadavg); medians of $rounds rounds"
+for ((round = 1; round <= rounds; round++)); do
+  echo "round $round of $rounds" >&2
+  order=(old new)
+  ((round % 2)) || order=(new old) # so that a machine that gets faster or slower favours neither
+  for kind in ${kinds//,/ }; do
+    for name in "${order[@]}"; do turn "$round" "$kind" "$name" >>"$work/results"; done
+  done
+done
+
+awk -F'\t' -v rounds="$rounds" '
+  function median(list,   i, j, x) { # sorts the list
+    for (i = 2; i <= rounds; i++)
+      for (j = i; j > 1 && list[j-1] > list[j]; j--) { x = list[j]; list[j] = list[j-1]; list[j-1] = x }
+    return (list[int((rounds+1)/2)] + list[int(rounds/2)+1]) / 2
+  }
+  function table(column, title, digits,   i, r, old, new, share, middle) {
+    printf "\n%-28s %10s %10s   %s\n", title, "old", "new", "new/old in a round (lowest to highest)"
+    for (i = 1; i <= count; i++) {
+      for (r = 1; r <= rounds; r++) {
+        old[r] = value[r, "old", names[i], column]; new[r] = value[r, "new", names[i], column]
+        share[r] = old[r] ? 100 * new[r] / old[r] : 0
+      }
+      middle = median(share)
+      printf "%-28s %10." digits "f %10." digits "f   %5.1f %% (%.1f to %.1f)\n", names[i], median(old), median(new), middle, share[1], share[rounds]
+    }
+  }
+  !seen[$3]++ { names[++count] = $3 }
+  { value[$1, $2, $3, 4] = $4 + 0; value[$1, $2, $3, 5] = $5 + 0 }
+  END { table(4, "leases a second", 0); table(5, "microseconds of the nodes", 1) }
+' "$work/results"
