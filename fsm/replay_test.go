@@ -87,6 +87,9 @@ func runHistory(t *testing.T, seed uint64, seen outcomes) error {
 				return fmt.Errorf("entry %d, %T{%v}:\nrestored: %s\nreplayed: %s", index, cmd, cmd, got, want)
 			}
 		}
+		if got, want := comparedHash(restored), comparedHash(replayed); got != want {
+			return fmt.Errorf("entry %d: the states that Compare froze differ", index)
+		}
 		if chance.IntN(restoreEvery) == 0 {
 			if restored, err = restart(t, restored, replayed); err != nil {
 				return fmt.Errorf("after entry %d: %w", index, err)
@@ -103,6 +106,16 @@ func runHistory(t *testing.T, seed uint64, seen outcomes) error {
 		return fmt.Errorf("at the end, the restored state differs:\n%s", lineDiff(got, want))
 	}
 	return replayed.CheckInvariants()
+}
+
+// comparedHash returns the hash of the state that a Compare command froze, "" if none did. It also releases that state.
+func comparedHash(s *fsm.State) string {
+	select {
+	case frozen := <-s.ToCompare():
+		return frozen.Hash(nil)
+	default:
+		return ""
+	}
 }
 
 // restart compares the states of two nodes, and returns a node that has started from their snapshot.
