@@ -53,6 +53,7 @@ func TestEveryPathOfDatabase(t *testing.T) {
 			"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`}
 		runSteps(t, at, []step{
 			{"w", db + "/config/one", config}, {"r", db + "/config/one", nil}, {"l", db + "/config", nil}, {"w", db + "/reset/one", nil},
+			{"w", db + "/check/one", nil},
 			{"w", db + "/roles/ro", role}, {"r", db + "/roles/ro", nil}, {"l", db + "/roles", nil},
 			{"r", db + "/creds/ro", nil}, {"w", db + "/rotate-root/one", nil}, {"r", db + "/creds/ro", nil},
 			{"w", "sys/leases/reconcile", map[string]any{"mount": db}},
