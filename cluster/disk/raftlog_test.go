@@ -52,6 +52,7 @@ func TestL9_RaftKnowsTheEndOfItsLog(t *testing.T) {
 			must(t, tt.disk.LogStore.StoreLogs(testEntries(1, 5, 1)))
 			var stopped error
 			l := &raftLog{LogStore: &tt.disk, snapshots: raft.NewInmemSnapshotStore(), stop: func(err error) { stopped = err }}
+			l.running.Store(true)
 			err := l.DeleteRange(4, 5)
 			if err == nil {
 				err = l.StoreLogs(testEntries(4, 4, 2))
