@@ -193,6 +193,9 @@ func (j *joining) recordAdmission(answer joinResponse) error {
 	if !j.admission.now().MustRejoin() {
 		return nil
 	}
+	if err := j.stores.SetOwner(j.self); err != nil { // before the first entry, so that no other node can start with it
+		return err
+	}
 	if err := j.admission.setOrigin(answer.Origin); err != nil {
 		return err
 	}

@@ -293,6 +293,26 @@ func TestASecondNodeWithOneIDIsRefused(t *testing.T) {
 	}
 }
 
+// A new member may vote within moments, so its data is marked as its own before it takes an entry.
+func TestDataOfANodeThatHasJustJoinedIsRefused(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, 1, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) { cfg.ReconcileInterval = time.Minute }})
+	awaitLevel(c)
+	added := c.Join()
+	c.Wait("the new member to get entries", func() bool { return added.AppliedIndex() > 0 })
+	c.Stop(added.ID())
+	n, err := cluster.Open(cluster.Config{
+		NodeID: "other", PeerBind: "127.0.0.1:0", DataDir: c.Dir() + "/n2", FeatureLevel: fsm.FeatureLevel,
+		Now: time.Now, Log: clustertest.Logger(t), State: fsm.New(),
+	})
+	if err == nil {
+		n.Close()
+	}
+	if want := `belongs to node "n2"`; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}
+
 // TestDataOfAnotherNodeIsRefused: data belongs to the node that wrote it. A node with another ID refuses it without changes,
 // unless an operator has renamed the node with peers.json.
 func TestDataOfAnotherNodeIsRefused(t *testing.T) {
