@@ -1,0 +1,82 @@
+package backend
+
+import (
+	"errors"
+	"time"
+)
+
+type permanentError struct{ err error }
+
+func (e permanentError) Error() string { return e.err.Error() }
+func (e permanentError) Unwrap() error { return e.err }
+
+// Permanent marks an error of Destroy that quick retries would not resolve: the lease becomes irrevocable at once and is retried
+// slowly.
+func Permanent(err error) error { return permanentError{err} }
+
+// IsPermanent reports whether err is marked by Permanent.
+func IsPermanent(err error) bool {
+	var p permanentError
+	return errors.As(err, &p)
+}
+
+type waitingError struct{ err error }
+
+func (e waitingError) Error() string { return e.err.Error() }
+func (e waitingError) Unwrap() error { return e.err }
+
+// Waiting marks an error of Destroy: the target works, but this object has to wait for something, such as a lock. The call is repeated
+// with the usual pauses for as long as that takes: it neither makes the lease irrevocable nor counts against the target.
+func Waiting(err error) error { return waitingError{err} }
+
+// IsWaiting reports whether err is marked by Waiting.
+func IsWaiting(err error) bool { return errors.As(err, new(waitingError)) }
+
+type nothingCreatedError struct{ err error }
+
+func (e nothingCreatedError) Error() string { return e.err.Error() }
+func (e nothingCreatedError) Unwrap() error { return e.err }
+
+// NothingCreated marks an error of Create after which it is certain that this call has left nothing at the target, because no
+// request for it was sent.
+func NothingCreated(err error) error { return nothingCreatedError{err} }
+
+// IsNothingCreated reports whether err is marked by NothingCreated.
+func IsNothingCreated(err error) bool { return errors.As(err, new(nothingCreatedError)) }
+
+type staleError struct{ err error }
+
+func (e staleError) Error() string { return e.err.Error() }
+func (e staleError) Unwrap() error { return e.err }
+
+// Stale marks an error of Destroy: the target refused the fencing index because it has seen a higher one.
+func Stale(err error) error { return staleError{err} }
+
+// IsStale reports whether err is marked by Stale.
+func IsStale(err error) bool {
+	var s staleError
+	return errors.As(err, &s)
+}
+
+type retryAfterError struct {
+	err   error
+	after time.Duration
+}
+
+func (e retryAfterError) Error() string { return e.err.Error() }
+func (e retryAfterError) Unwrap() error { return e.err }
+
+// RetryAfter marks an error of Destroy with the pause that the target requested.
+func RetryAfter(err error, after time.Duration) error { return retryAfterError{err, after} }
+
+// RequestedPause returns the pause that the target requested, 0 if none.
+func RequestedPause(err error) time.Duration {
+	var r retryAfterError
+	if errors.As(err, &r) {
+		return r.after
+	}
+	return 0
+}
+
+// ErrRefused is wrapped by errors of Renew after which the lease is not renewable; the lease itself lives until its end.
+var ErrRefused = errors.New("the target refuses further renewals")
