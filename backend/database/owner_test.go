@@ -86,6 +86,8 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 		table    = "CREATE TABLE own.thing (id int)"
 		indexed  = `DO $$ BEGIN CREATE TABLE own.thing (id int); CREATE FUNCTION own.f(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 1';
 			CREATE INDEX ON own.thing (own.f(id)); END $$`
+		code = `DO $$ BEGIN CREATE TABLE own.thing (id int PRIMARY KEY);
+			CREATE FUNCTION own.f(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT true'; %s; END $$`
 		direct   = `; GRANT ALL ON SCHEMA own TO "{{name}}"`
 		writer   = "IN ROLE own_writer"
 		reassign = `REASSIGN OWNED BY "{{name}}" TO %s; DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}"`
@@ -104,6 +106,16 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 		{name: "a table to an owner with more rights", login: writer, named: "own_payroll", creates: table, owner: "own_payroll"},
 		{name: "no view to such an owner", login: writer, named: "own_payroll", creates: view, why: "(table own.salaries)"},
 		{name: "no code in an index either", login: writer, named: "own_admin", creates: indexed, why: "(CREATEROLE)"},
+		{name: "nor behind an operator", login: writer, named: "own_admin", why: "(CREATEROLE)", creates: fmt.Sprintf(code,
+			"CREATE OPERATOR own.!! (RIGHTARG = int, FUNCTION = own.f); CREATE INDEX ON own.thing ((OPERATOR(own.!!) id))")},
+		{name: "nor behind a domain", login: writer, named: "own_admin", why: "(CREATEROLE)", creates: fmt.Sprintf(code,
+			"CREATE DOMAIN own.d AS int CHECK (own.f(VALUE)); CREATE INDEX ON own.thing ((id::own.d))")},
+		{name: "nor in statistics", login: writer, named: "own_admin", why: "(CREATEROLE)", creates: fmt.Sprintf(code,
+			"CREATE STATISTICS own.s ON (own.f(id)) FROM own.thing")},
+		{name: "nor in a check that a cascade runs", login: writer, named: "own_admin", why: "(CREATEROLE)", creates: fmt.Sprintf(code,
+			"ALTER TABLE own.thing ADD up int REFERENCES own.thing ON UPDATE CASCADE CHECK (own.f(up))")},
+		{name: "a cascade that only deletes runs no code", login: writer, named: "own_admin", owner: "own_admin", creates: fmt.Sprintf(code,
+			"ALTER TABLE own.thing ADD up int REFERENCES own.thing ON DELETE CASCADE CHECK (own.f(up))")},
 		{name: "an owner in a predefined role", login: writer, named: "own_reads_all", creates: view, why: "(pg_read_all_data)"},
 		{name: "a superuser as the owner", login: writer, named: "root", creates: table, why: "root has the rights of the connection's account"},
 		{name: "an owner that does not exist", login: writer, named: "no'body", creates: table, why: "no'body does not exist"},
@@ -131,7 +143,7 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 			l.wantLiving(false)
 			wantValue(t, m.srv.DB(t), ownerOfThing, c.owner)
 			m.srv.Exec(t, "DO $$ BEGIN DROP VIEW IF EXISTS own.thing; EXCEPTION WHEN wrong_object_type THEN DROP TABLE own.thing; END $$",
-				"DROP FUNCTION IF EXISTS own.thing(), own.f(int)")
+				"DROP FUNCTION IF EXISTS own.thing(), own.f(int) CASCADE")
 		})
 	}
 }

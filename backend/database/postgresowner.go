@@ -27,12 +27,15 @@ const (
 	lastingObject = "classid NOT IN ('pg_default_acl'::regclass, 'pg_user_mapping'::regclass)"
 
 	// activeQuery selects the objects through which code runs with the rights of their owner: SECURITY DEFINER functions, views and
-	// rules, triggers (in cascades of foreign keys), and functions in indexes (in VACUUM and ANALYZE).
+	// rules, triggers, checks and defaults (in cascades of foreign keys), and expressions of indexes and statistics (in VACUUM and ANALYZE).
 	activeQuery = `SELECT 'pg_proc'::regclass AS classid, oid AS objid, proowner AS owner FROM pg_proc WHERE prosecdef
 		UNION ALL SELECT 'pg_class'::regclass, oid, relowner FROM pg_class WHERE relhasrules
 			OR oid IN (SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal)
 			OR oid IN (SELECT indrelid FROM pg_index JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = indexrelid
-				WHERE refclassid = 'pg_proc'::regclass)`
+				WHERE refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
+					OR refclassid = 'pg_type'::regclass AND refobjid IN (SELECT oid FROM pg_type WHERE typtype = 'd'))
+			OR oid IN (SELECT stxrelid FROM pg_statistic_ext)
+			OR oid IN (SELECT conrelid FROM pg_constraint WHERE confupdtype IN ('c', 'n', 'd') OR confdeltype IN ('n', 'd'))`
 
 	// aclsQuery selects the rights to objects.
 	aclsQuery = `SELECT 'pg_class'::regclass AS classid, oid AS objid, 0 AS objsubid, relacl AS acl FROM pg_class
