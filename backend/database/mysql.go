@@ -164,13 +164,19 @@ const lockWait = 60
 // session runs fn on a connection that holds the lock of a login's name, so that it waits for an abandoned creation. The
 // connection is closed after an error, which releases the lock, and if the statements may have changed the session.
 func (m *mysqlServer) session(ctx context.Context, name string, list []*statement.Template, fn func(*sql.Conn) error) error {
+	return m.sessionAfter(ctx, func(c *sql.Conn) (string, error) { return takeLock(ctx, c, name, lockWait) }, list, fn)
+}
+
+// sessionAfter is session with the lock that take returns.
+func (m *mysqlServer) sessionAfter(ctx context.Context, take func(*sql.Conn) (string, error), list []*statement.Template,
+	fn func(*sql.Conn) error) error {
 	c, err := m.db.Conn(ctx) // the driver checks whether an idle connection still works
 	if err != nil {
 		return unsent{err}
 	}
 	var lock string
 	if _, err = c.ExecContext(ctx, "SET SESSION TRANSACTION READ WRITE"); err == nil { // the server's default may be read-only
-		lock, err = takeLock(ctx, c, name)
+		lock, err = take(c)
 	}
 	if err != nil {
 		discard(c)
@@ -186,17 +192,19 @@ func (m *mysqlServer) session(ctx context.Context, name string, list []*statemen
 	return c.Close()
 }
 
+var errLockTaken = errors.New("another call is at work on the same login")
+
 // takeLock waits for the lock. On clusters without locks it does nothing.
-func takeLock(ctx context.Context, c *sql.Conn, name string) (string, error) {
+func takeLock(ctx context.Context, c *sql.Conn, name string, seconds int) (string, error) {
 	sum := sha256.Sum256([]byte(name))
 	lock := "leasehold-" + hex.EncodeToString(sum[:16])
 	var got sql.NullInt64
-	err := c.QueryRowContext(ctx, "SELECT GET_LOCK("+mysqlSyntax.QuoteText(lock)+", "+strconv.Itoa(lockWait)+")").Scan(&got)
+	err := c.QueryRowContext(ctx, "SELECT GET_LOCK("+mysqlSyntax.QuoteText(lock)+", "+strconv.Itoa(seconds)+")").Scan(&got)
 	switch {
 	case err != nil && (mysqlDialect{}).classify(err).code == "":
 		return "", err
 	case err == nil && got.Int64 != 1:
-		return "", errors.New("another call is at work on the same login")
+		return "", errLockTaken
 	}
 	return lock, nil
 }

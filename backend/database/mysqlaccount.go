@@ -79,7 +79,7 @@ func (a *mysqlAccount) lock(ctx context.Context) error {
 	if _, err := a.conn.ExecContext(ctx, "SET SESSION TRANSACTION READ WRITE"); err != nil { // the server's default may be read-only
 		return err
 	}
-	_, err := takeLock(ctx, a.conn, "rotate-root of "+a.id.name)
+	_, err := takeLock(ctx, a.conn, "rotate-root of "+a.id.name, lockWait)
 	return err
 }
 

@@ -14,7 +14,8 @@ import (
 // user. An absent login is success once it has no session left.
 func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 	closed := false
-	err := m.session(ctx, l.name, l.statements, func(c *sql.Conn) error {
+	take := func(c *sql.Conn) (string, error) { return takeLockForDrop(ctx, c, l.name) }
+	err := m.sessionAfter(ctx, take, l.statements, func(c *sql.Conn) error {
 		found, err := hosts(ctx, c, l.name)
 		if err != nil {
 			return err
@@ -42,6 +43,19 @@ func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 		return err
 	}
 	return errors.Join(m.endReplicaSessions(ctx, l.name), err)
+}
+
+// takeLockForDrop waits for the lock of a login's name. The login itself can hold that, so it is closed first if the lock is not
+// free soon. The drop repeats these steps and reports their failures.
+func takeLockForDrop(ctx context.Context, c *sql.Conn, name string) (string, error) {
+	if lock, err := takeLock(ctx, c, name, 1); !errors.Is(err, errLockTaken) {
+		return lock, err
+	}
+	if found, err := hosts(ctx, c, name); err == nil {
+		_, _ = lockAccounts(ctx, c, name, found)
+		_ = endUserSessions(ctx, c, name)
+	}
+	return takeLock(ctx, c, name, lockWait)
 }
 
 // briefly precedes a statement, so that MariaDB gives it up after some seconds. Statements about accounts ignore lock_wait_timeout.

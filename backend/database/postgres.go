@@ -271,15 +271,19 @@ func firstRow(results []*pgconn.Result, n int) []string {
 	return row
 }
 
-// begin begins a transaction that holds the lock of a login's name, and returns the first column of the query look. The server
-// holds the lock, so a destruction waits for an abandoned creation, which ends by itself after serverTimeout without a command.
-func begin(ctx context.Context, conn *pgconn.PgConn, name, look string) (string, error) {
+// lockName takes the lock of a login's name for the rest of a transaction. The server holds the lock, so a destruction waits for an
+// abandoned creation, which ends by itself after serverTimeout without a command.
+func lockName(name string) string {
 	sum := sha256.Sum256([]byte("leasehold login " + name))
-	lock := strconv.FormatInt(int64(binary.BigEndian.Uint64(sum[:8])), 10)
+	return "SELECT pg_advisory_xact_lock(" + strconv.FormatInt(int64(binary.BigEndian.Uint64(sum[:8])), 10) + ")"
+}
+
+// begin begins a transaction with the steps in first, and returns the first column of the last of them.
+func begin(ctx context.Context, conn *pgconn.PgConn, first ...string) (string, error) {
 	patience := strconv.FormatInt(serverTimeout.Milliseconds(), 10)
-	results, err := run(ctx, conn, beginWrite,
-		"SELECT set_config('idle_in_transaction_session_timeout', '"+patience+"', true), set_config('statement_timeout', '"+patience+"', true)",
-		"SELECT pg_advisory_xact_lock("+lock+")", look)
+	limit := "SELECT set_config('idle_in_transaction_session_timeout', '" + patience + "', true), " +
+		"set_config('statement_timeout', '" + patience + "', true)"
+	results, err := run(ctx, conn, append([]string{beginWrite, limit}, first...)...)
 	var e *pgconn.PgError
 	if len(results) == 0 && errors.As(err, &e) && strings.HasPrefix(e.Code, "0A") {
 		err = badConn{errStandby} // another connection may lead to the new primary
@@ -296,14 +300,19 @@ var errStandby = errors.New("the database is a standby, which takes no changes: 
 // serverTimeout limits both how long the server waits for the next command of a transaction and how long a statement runs.
 const serverTimeout = 2 * time.Minute
 
-// transact runs fn in a transaction for a login, after begin. It repeats the first step if an idle connection has failed, and the
-// whole transaction after a concurrent change of the same rows of the catalog.
+// transact runs fn in a transaction that holds the lock of a login's name, with the first column of the query look.
 func (p *postgres) transact(ctx context.Context, name, look string, fn func(conn *pgconn.PgConn, found string) error) error {
+	return p.transactAfter(ctx, []string{lockName(name), look}, fn)
+}
+
+// transactAfter runs fn in a transaction, after begin. It repeats the first steps if an idle connection has failed, and the whole
+// transaction after a concurrent change of the same rows of the catalog.
+func (p *postgres) transactAfter(ctx context.Context, first []string, fn func(conn *pgconn.PgConn, found string) error) error {
 	for try := 1; ; try++ {
 		begun := false
 		err := p.inTurn(ctx, func() error {
 			return p.session(ctx, func(conn *pgconn.PgConn) error {
-				found, err := begin(ctx, conn, name, look)
+				found, err := begin(ctx, conn, first...)
 				if err != nil {
 					return err
 				}

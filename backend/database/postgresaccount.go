@@ -121,7 +121,8 @@ func (a *postgresAccount) change(ctx context.Context, steps []string, secret str
 
 // lock begins the transaction of a change, and reads the account's verifier if the account may.
 func (a *postgresAccount) lock(ctx context.Context) error {
-	readable, err := begin(ctx, a.conn, "rotate-root of "+a.name, "SELECT pg_catalog.has_table_privilege('pg_catalog.pg_authid', 'SELECT')")
+	readable, err := begin(ctx, a.conn, lockName("rotate-root of "+a.name),
+		"SELECT pg_catalog.has_table_privilege('pg_catalog.pg_authid', 'SELECT')")
 	if err != nil || readable != "t" {
 		return err
 	}
@@ -134,7 +135,7 @@ func (a *postgresAccount) lock(ctx context.Context) error {
 
 func (a *postgresAccount) restore(ctx context.Context) error {
 	if a.conn.TxStatus() == 'I' { // a new session waits for the change of a lost one
-		if _, err := begin(ctx, a.conn, "rotate-root of "+a.name, "SELECT 1"); err != nil {
+		if _, err := begin(ctx, a.conn, lockName("rotate-root of "+a.name)); err != nil {
 			return err
 		}
 	}

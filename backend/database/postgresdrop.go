@@ -15,12 +15,19 @@ import (
 
 // drop drops a login. Before the role's statements, it prevents new logins and ends the sessions. An absent login is success.
 func (p *postgres) drop(ctx context.Context, l *login) error {
-	oid, server, err := p.disable(ctx, l.name)
+	oid, server, err := p.disable(ctx, l.name, lockBriefly, lockName(l.name))
 	end := func(conn *pgconn.PgConn) error { return endSessions(ctx, conn, oid) }
-	if oid != "" && (postgresDialect{}).classify(err).locked { // a login can lock its own row, by changing its password in a transaction
-		if err = p.session(ctx, end); err == nil {
-			oid, server, err = p.disable(ctx, l.name)
+	// The login itself may be in the way: it can take the lock of its name, and lock its row by changing its password in a transaction.
+	if (postgresDialect{}).classify(err).locked {
+		if oid == "" {
+			oid, _, _ = p.disable(ctx, l.name) // a failure is met again below
 		}
+		if oid != "" {
+			if err := p.session(ctx, end); err != nil {
+				return err
+			}
+		}
+		oid, server, err = p.disable(ctx, l.name, lockName(l.name))
 	}
 	if oid == "" || err != nil {
 		return err
@@ -42,7 +49,8 @@ func (p *postgres) drop(ctx context.Context, l *login) error {
 
 // disable prevents new logins. It also makes our account a member of the login, which is required to end its sessions and to
 // reassign its objects. It returns the login's OID, "" if it does not exist, and the serverIdentity if there are replicas.
-func (p *postgres) disable(ctx context.Context, name string) (oid, server string, err error) {
+// The steps in lock come first.
+func (p *postgres) disable(ctx context.Context, name string, lock ...string) (oid, server string, err error) {
 	quoted := postgresSyntax.QuoteName(name)
 	identity, durability := "''", "off" // if this commit is lost, it is repeated
 	if len(p.replicas) > 0 {
@@ -51,7 +59,7 @@ func (p *postgres) disable(ctx context.Context, name string) (oid, server string
 	look := "SELECT oid::text || ' ' || " + identity + " || ' ' || pg_has_role(current_user, oid, 'USAGE')::text || ' ' ||" +
 		" CASE WHEN pg_has_role(oid, current_user, 'MEMBER') THEN quote_ident(current_user::text) ELSE '' END" +
 		" FROM pg_catalog.pg_roles WHERE rolname = " + postgresSyntax.QuoteText(name)
-	err = p.transact(ctx, name, look, func(conn *pgconn.PgConn, found string) error {
+	err = p.transactAfter(ctx, append(lock, look), func(conn *pgconn.PgConn, found string) error {
 		var rest string
 		if oid, rest, _ = strings.Cut(found, " "); oid == "" {
 			_, err := run(ctx, conn, "COMMIT")

@@ -104,3 +104,24 @@ func TestALoginCannotHoldUpItsOwnEnd(t *testing.T) {
 	must(t, l.destroy(ctx))
 	l.wantLiving(false)
 }
+
+// Nor by taking the lock with which calls for one login take turns: every session may take it.
+func TestALoginCannotKeepItselfByTheLockOfItsName(t *testing.T) {
+	bothKinds(t, func(t *testing.T, kind string) {
+		m := newMount(t, kind)
+		m.connect(m.srv.Addr, map[string]any{"max_open_connections": 1})
+		m.role("app", nil)
+		l := m.issue("app")
+		l.run(map[string]string{
+			"postgres": "SELECT pg_advisory_lock(('x' || left(encode(sha256(('leasehold login ' || current_user)::bytea), 'hex'), 16))::bit(64)::bigint)",
+			"mariadb":  "DO GET_LOCK(CONCAT('leasehold-', LEFT(SHA2('" + l.name + "', 256), 32)), 0)",
+		}[kind])
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		if err := l.destroy(ctx); err != nil {
+			t.Error(err)
+		}
+		l.wantRefused()
+		l.wantLiving(false)
+	})
+}
