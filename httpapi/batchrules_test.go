@@ -7,8 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 
@@ -166,5 +168,30 @@ func TestItemsFollowTheStateAsItChanges(t *testing.T) {
 	body := batchOf(1, `{"operation":"revoke","lease_id":"locks/none/x"}`, lookup, lookup)
 	if got := itemStatuses(t, r.call("POST", "sys/leases/batch", token, body)); got != "map[202:1 403:2]" {
 		t.Errorf("got %s, want the first item served and the others refused", got)
+	}
+}
+
+// TestATargetHoldsUpNoItemInTheTokensNamespace: the request names no namespace, so the mount of a lease is known only with the token.
+func TestATargetHoldsUpNoItemInTheTokensNamespace(t *testing.T) {
+	r := newRig(t)
+	r.namespace("ns1", "team/")
+	want(t, "mount", r.root("POST", "team/sys/mounts/db", `{"type":"fake"}`), 204)
+	if err := r.Policies.Put(t.Context(), "ns1", "p", adminPolicy); err != nil {
+		t.Fatal(err)
+	}
+	token, _ := r.root("POST", "team/auth/token/create", `{"policies":["p"]}`).object("auth")["client_token"].(string)
+	renewal := func() string {
+		return `{"operation":"renew","lease_id":"` + r.issue("team/db/creds/app", token, "") + `"}`
+	}
+	body := batchOf(1, renewal(), renewal())
+	heal := r.Fake.Hang(fake.Renew)
+	answered := make(chan reply)
+	go func() { answered <- quickAsk(r.server.Handler(), "POST", "sys/leases/batch", token, body) }()
+	if err := r.Fake.Wait(lessortest.Patient(t), func([]fake.Call) bool { return r.Fake.Running("") == 2 }); err != nil {
+		t.Errorf("the second renewal waits for the first: %v", err)
+	}
+	heal()
+	if a := <-answered; strings.Count(a.text, `{"status":200,`) != 2 {
+		t.Errorf("got %s, want both renewed", a.text)
 	}
 }

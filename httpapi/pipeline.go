@@ -130,6 +130,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		p.consistency.ensure,
 		p.authenticate.authenticate,
 		p.authorize.authorize,
+		p.targetCalls.admitInTokensNamespace,
 		(*call).attachCertificates,
 		p.room.admit,
 	}

@@ -79,6 +79,14 @@ func (t *targetCalls) admit(c *call) error {
 	return nil
 }
 
+// admitInTokensNamespace is admit for a call that the namespace of its token serves: the mount of its lease was unknown on arrival.
+func (t *targetCalls) admitInTokensNamespace(c *call) error {
+	if c.waitsForTarget || c.ns.path == c.namedNS {
+		return nil
+	}
+	return t.admit(c)
+}
+
 // isOlder reports whether a member is known to run a release with fewer connections for these calls.
 func (t *targetCalls) isOlder(id string) (older bool) {
 	t.state.Read(func(v *fsm.View) {
