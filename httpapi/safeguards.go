@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/engines"
 )
 
 // perform calls the handler of a request. If the request revokes something and the parameter preview is set, in the query or in the
@@ -66,6 +67,9 @@ func (c *call) refuseIdleSafeguards() error {
 	if _, sent := params["at_most"]; (sent || c.query.Has("at_most")) && c.route.input.Find("at_most") == nil {
 		return lease.Invalidf("nothing was revoked: only sys/leases/revoke-search takes at_most, with a prefix, a mount or an accessor")
 	}
+	if err := c.refuseIdleCriteria(); err != nil {
+		return err
+	}
 	if err := c.checkPreview(params["preview"]); err != nil {
 		return err
 	}
@@ -75,6 +79,29 @@ func (c *call) refuseIdleSafeguards() error {
 		}
 	}
 	return nil
+}
+
+// refuseIdleCriteria refuses the revocation of a prefix that comes with a parameter of searches, by which its caller means less than
+// the whole prefix. Some of Vault's clients repeat the prefix in the body.
+func (c *call) refuseIdleCriteria() error {
+	if c.route.preview == nil || !strings.HasSuffix(c.route.path, "{prefix}") {
+		return nil
+	}
+	for _, params := range [...]map[string]any{c.params, formParams(c.query)} {
+		for _, f := range searchFields.Fields() {
+			if value, sent := params[f.Name]; sent && (f.Name != "prefix" || !c.coversCaptured(value)) {
+				return lease.Invalidf("nothing was revoked: the parameter %s does not narrow the prefix in the path: "+
+					"leave it out, or use sys/leases/revoke-search", f.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// coversCaptured reports whether the value of a parameter is a prefix that includes all of the one in the path.
+func (c *call) coversCaptured(value any) bool {
+	prefix, ok := value.(string)
+	return value == nil || ok && lease.Within(strings.Trim(c.captured, "/"), c.stored(engines.Names.Prefix, prefix))
 }
 
 // checkPreview returns an error for a value of the parameter preview that the route would not follow.

@@ -119,3 +119,20 @@ func TestRevocationsThatMeetAPausedJob(t *testing.T) {
 	r.Settle()
 	r.WantNoneLiving(t)
 }
+
+// TestAPrefixIgnoresNoCriterion: whoever names a role beside the prefix does not mean the leases of all roles.
+func TestAPrefixIgnoresNoCriterion(t *testing.T) {
+	r, ids := newSearchRig(t)
+	for _, path := range []string{"sys/leases/revoke-prefix/locks", "sys/revoke-prefix/locks", "sys/leases/revoke-force/locks"} {
+		for _, name := range []string{"prefix", "mount", "role", "accessor", "display_name", "auth", "address", "label", "issued_before"} {
+			says(t, name, r.root("PUT", path, `{"preview":true,"`+name+`":"locks/a"}`), 400, "does not narrow", name)
+			says(t, name, r.root("PUT", path+"?preview=true&"+name+"=locks/a", ""), 400, "does not narrow", name)
+		}
+	}
+	says(t, "a role", r.root("PUT", "sys/leases/revoke-prefix/locks", `{"role":"a"}`), 400, "revoke-search")
+	says(t, "an empty role", r.root("PUT", "sys/leases/revoke-prefix/locks", `{"role":""}`), 400, "revoke-search")
+	if left := names(t, r.root("GET", "sys/leases/search?status=active&mount=locks", ""), ids); left != "bot ci ci2" {
+		t.Errorf("%q are left, want all", left)
+	}
+	want(t, "hvac repeats the prefix", r.root("PUT", "sys/leases/revoke-prefix/locks/", `{"prefix":"locks/"}`), 202)
+}
