@@ -204,3 +204,21 @@ func TestChecksumsSurviveARollBack(t *testing.T) {
 	}
 	must(t, s.Log.GetLog(4, &entry), VerifyEntry(&entry)) // it can be sent to members that require a checksum
 }
+
+// TestARollBackAfterAChangeOfTheSealKey: an earlier release rewrites the file, and copies a value with its checksum to another key.
+func TestARollBackAfterAChangeOfTheSealKey(t *testing.T) {
+	dir := t.TempDir()
+	s := mustOpen(t, dir)
+	must(t, s.SetCleared(42), s.Close())
+
+	old, err := raftboltdb.NewBoltStore(filepath.Join(dir, logName))
+	must(t, err)
+	cleared, err := old.Get(clearedKey)
+	must(t, err, old.Set(rewrittenKey, cleared), old.Close())
+
+	s = mustOpen(t, dir)
+	defer s.Close()
+	if got, err := s.Cleared(); err != nil || got != 42 {
+		t.Errorf("got %d, %v, want 42", got, err)
+	}
+}

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -134,6 +135,9 @@ func checkBuckets(tx *bbolt.Tx) (spans []span, err error) {
 	return spans, conf.ForEach(func(key, value []byte) error {
 		if len(value) == 0 {
 			return fmt.Errorf("the value %q is missing", key)
+		}
+		if bytes.Equal(key, rewrittenKey) { // an earlier release copies it from there, with the checksum
+			key = clearedKey
 		}
 		_, err := verifyValue(key, value)
 		return err
