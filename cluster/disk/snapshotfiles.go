@@ -184,6 +184,8 @@ func (s *snapshotFiles) prune(newID string) error {
 		replaced = replaced || meta.ID == newID
 		_, why := s.readMeta(meta.ID)
 		switch why = cmp.Or(why, s.damaged[meta.ID]); {
+		case why != nil && meta.ID == newID: // without an error, raft would delete the entries that it replaces
+			return errors.Join(err, fmt.Errorf("read snapshot %s: %w", newID, why))
 		case why != nil && replaced:
 			err = errors.Join(err, s.setAside(meta.ID, why))
 			delete(s.damaged, meta.ID)

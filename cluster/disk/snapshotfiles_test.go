@@ -143,3 +143,18 @@ func TestS22_ADamagedSnapshotAtTheStart(t *testing.T) {
 		}
 	}
 }
+
+// TestANewSnapshotThatCannotBeReadFails: raft deletes the entries of a snapshot that was closed without an error. A read may also fail
+// for a moment, if the process has no file descriptors left.
+func TestANewSnapshotThatCannotBeReadFails(t *testing.T) {
+	dir, older := withSnapshots(t, 1, 3)
+	s, err := openSnapshots(dir, quiet)
+	must(t, err)
+	sink := beginSnapshot(t, s.store, 6, []byte("new"))
+	must(t, sink.Close(), os.Truncate(filepath.Join(s.dir, sink.ID(), metaName), 5))
+	if err := s.prune(sink.ID()); err == nil {
+		t.Error("the snapshot counts as taken")
+	}
+	must(t, s.verify(filepath.Base(older)))
+	s.close()
+}
