@@ -78,8 +78,9 @@ func (ps *pools) get(store backend.Store, key poolKey) (*pool, error) {
 	return p, nil
 }
 
-// changeTries is the number of attempts of a call if its account is refused and the connection was changed.
-const changeTries = 3
+// changeTries is the number of attempts of a call if its account is refused and the connection was changed. A slow call can
+// meet several rotations in a row.
+const changeTries = 10
 
 // use runs fn with the pool of the connection. If the server refuses the account and the connection was changed meanwhile, for
 // example by a rotation of its password, fn runs again with the new pool.
