@@ -2,7 +2,6 @@ package database_test
 
 import (
 	"database/sql"
-	"database/sql/driver"
 	"encoding/base64"
 	"encoding/json"
 	"reflect"
@@ -14,12 +13,6 @@ import (
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/test/harness"
 )
-
-func openAs(t testing.TB, connector driver.Connector) *sql.DB {
-	db := sql.OpenDB(connector)
-	t.Cleanup(func() { db.Close() })
-	return db
-}
 
 func exec(t testing.TB, db *sql.DB, statement string) {
 	t.Helper()
