@@ -30,9 +30,9 @@ func (p *postgres) check(ctx context.Context, c *connection) (problems []string,
 			problems = append(problems, lacks("cannot find logins and their objects, or end their sessions", "GRANT "+string(right[0])+" TO "+account))
 		}
 		results, err = run(ctx, conn, "SELECT rolsuper, rolcreaterole, rolinherit, "+
-			"(SELECT rolconnlimit FROM pg_catalog.pg_roles WHERE rolname = session_user AND NOT rolsuper) "+
-			"FROM pg_catalog.pg_roles WHERE rolname = current_user")
-		if row = firstRow(results, 4); err != nil || row[0] == "t" {
+			"(SELECT rolconnlimit FROM pg_catalog.pg_roles WHERE rolname = session_user AND NOT rolsuper), "+
+			"pg_catalog.pg_has_role('pg_signal_backend', 'MEMBER') FROM pg_catalog.pg_roles WHERE rolname = current_user")
+		if row = firstRow(results, 5); err != nil || row[0] == "t" {
 			return err
 		}
 		if row[1] != "t" { // attributes are not inherited, so it does not help if a group has it
@@ -41,6 +41,10 @@ func (p *postgres) check(ctx context.Context, c *connection) (problems []string,
 		if row[2] != "t" {
 			problems = append(problems, lacks("is NOINHERIT, and so cannot end the sessions of logins or remove their rights",
 				"ALTER ROLE "+account+" INHERIT"))
+		}
+		if row[4] != "t" && len(p.replicas) > 0 { // the membership in a closed login comes with the replay, which the login can hold up
+			problems = append(problems, lacks("cannot end sessions at a replica that lags, even if they cause the lag",
+				"GRANT pg_signal_backend TO "+account))
 		}
 		if limit, err := strconv.Atoi(row[3]); err == nil && limit >= 0 && limit < c.maxOpen() {
 			problems = append(problems, lacks(tooFewConnections(limit, c), "ALTER ROLE "+account+" CONNECTION LIMIT -1"))

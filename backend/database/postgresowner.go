@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -107,7 +108,7 @@ func handOver(ctx context.Context, conn *pgconn.PgConn, l *login, oid string) er
 	if err != nil {
 		return err
 	}
-	if _, err := run(ctx, conn, steps...); needsOperator(postgresDialect{}, err) {
+	if err := h.reassign(ctx, conn, steps); needsOperator(postgresDialect{}, err) {
 		return &operatorError{fmt.Errorf("it is closed, but keeps its objects in database %s (the account must be a member of their new owner, "+
 			"which needs CREATE on their schemas): %w", brief(h.database, 16), err)}
 	} else if err != nil {
@@ -118,6 +119,22 @@ func handOver(ctx context.Context, conn *pgconn.PgConn, l *login, oid string) er
 	}
 	if h, err = holdingsOf(ctx, conn, oid); h != nil {
 		return h.keeps("revocation_statements do not hand that over", nameAnOwner)
+	}
+	return err
+}
+
+// reassign runs the steps that hand the holdings over. They keep each table locked while they wait for the next, so the limit for one
+// lock is not enough.
+func (h *holdings) reassign(ctx context.Context, conn *pgconn.PgConn, steps []string) error {
+	limit := "SELECT pg_catalog.set_config('statement_timeout', (3000 + 20 * pg_catalog.count(*))::text, true) " +
+		"FROM pg_catalog.pg_shdepend WHERE " + dependsOn(h.owner) + " AND deptype = 'o'" // in ms; many objects take their time
+	usual := fmt.Sprintf("SET LOCAL statement_timeout = %d", serverTimeout.Milliseconds())
+	if _, err := inspect(ctx, conn, limit); err != nil {
+		return err
+	}
+	_, err := run(ctx, conn, append(slices.Clone(steps), usual)...)
+	if e := (*pgconn.PgError)(nil); errors.As(err, &e) && e.Code == "57014" {
+		return &waitError{fmt.Errorf("it waits for a lock on one table after another, which other sessions use: %w", err)}
 	}
 	return err
 }

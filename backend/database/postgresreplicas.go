@@ -2,8 +2,10 @@ package database
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -44,7 +46,8 @@ const serverIdentity = "extract(epoch FROM pg_catalog.pg_postmaster_start_time()
 // endReplicaSessions ends the sessions of a disabled login at the replicas. It must precede the drop, which takes away the account's
 // membership in the login and with it the right to end them.
 func (p *postgres) endReplicaSessions(ctx context.Context, name, primary string) error {
-	return p.replicas.endSessions(ctx, postgresDialect{}, func(ctx context.Context, r *replica) (closed bool, err error) {
+	var powerless atomic.Bool
+	err := p.replicas.endSessions(ctx, postgresDialect{}, func(ctx context.Context, r *replica) (closed bool, err error) {
 		if was := r.primary.Load(); was != nil && *was == primary {
 			return true, nil
 		}
@@ -66,6 +69,7 @@ func (p *postgres) endReplicaSessions(ctx context.Context, name, primary string)
 				closed = !standby
 				return nil
 			case standby && !mayEnd: // it has yet to replay the membership
+				powerless.Store(true)
 				return nil
 			}
 			closed = !open
@@ -73,4 +77,8 @@ func (p *postgres) endReplicaSessions(ctx context.Context, name, primary string)
 		})
 		return closed, err
 	})
+	if err != nil && powerless.Load() { // the login's own query may be what holds up the replay
+		return fmt.Errorf("%w; with pg_signal_backend, the account ends them in spite of a lag", err)
+	}
+	return err
 }

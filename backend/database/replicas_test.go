@@ -69,9 +69,6 @@ func TestSessionsEndAtReplicas(t *testing.T) {
 		must(t, l.destroyPatiently(t))
 		l.wantLiving(false)
 		wantEnded(t, s, true)
-		if got := r.problems(); got != "" {
-			t.Errorf("the check says %q, want nothing", got)
-		}
 
 		// Until the replica knows that the login is closed, it admits new sessions.
 		l = r.issue("app")
@@ -89,9 +86,13 @@ func TestSessionsEndAtReplicas(t *testing.T) {
 
 		if kind == "postgres" {
 			r.endsSessionsAtTheHostsOfTheURL(t)
-			r.connectWith(map[string]any{"replicas": r.replica.Addr})
+			r.connectWith(map[string]any{"replicas": r.replica.Addr, "connection_url": r.srv.URL(r.srv.Addr), "force": true})
+			r.endsSessionsInSpiteOfALag(t)
 		} else {
 			r.endsSessionsOfADefiner(t)
+		}
+		if got := r.problems(); got != "" {
+			t.Errorf("the check says %q, want nothing", got)
 		}
 
 		l = r.issue("app")
@@ -118,6 +119,25 @@ func (r *replicated) endsSessionsAtTheHostsOfTheURL(t *testing.T) {
 		l.wantLiving(false)
 		wantEnded(t, s, true)
 	}
+}
+
+// A report at a standby holds up the replay of a change to its table, and with it the news that its own login is closed.
+func (r *replicated) endsSessionsInSpiteOfALag(t *testing.T) {
+	const grant = "GRANT pg_signal_backend TO leasehold"
+	if got := r.problems(); !strings.Contains(got, grant) {
+		t.Errorf("the check says %q, want %q in it", got, grant)
+	}
+	r.srv.Exec(t, grant, "CREATE TABLE reported (id int)", "GRANT SELECT ON reported TO PUBLIC")
+	r.replica.Exec(t, "ALTER SYSTEM SET max_standby_streaming_delay = -1", "SELECT pg_reload_conf()")
+	l := r.issue("app")
+	s := l.sessionAt(t, r.replica)
+	for _, step := range []string{"BEGIN", "SELECT * FROM reported"} {
+		_, err := s.ExecContext(t.Context(), step)
+		must(t, err)
+	}
+	r.srv.Exec(t, "DROP TABLE reported")
+	must(t, l.destroyPatiently(t))
+	wantEnded(t, s, true)
 }
 
 func (r *replicated) endsSessionsOfADefiner(t *testing.T) {

@@ -2,7 +2,10 @@ package database_test
 
 import (
 	"context"
+	"database/sql"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -71,6 +74,44 @@ func TestDropWaitsOnlyBrieflyForATable(t *testing.T) {
 			l.wantLiving(false)
 		})
 	}
+}
+
+// The tables that a drop has got stay locked while it waits for the others, so short waits must not add up.
+func TestDropWaitsOnlyBrieflyForAllTablesTogether(t *testing.T) {
+	m := newOwnersMount(t)
+	m.role("app", map[string]any{"reassign_owned_to": "own_writer"})
+	l := m.issue("app")
+	db := m.srv.DB(t)
+	reports := map[string]*sql.Tx{}
+	for i := range 10 {
+		table := "own.reported" + strconv.Itoa(i)
+		m.srv.Exec(t, "CREATE TABLE "+table+" (id int)", "ALTER TABLE "+table+` OWNER TO "`+l.name+`"`)
+		report, err := db.Begin()
+		must(t, err)
+		defer report.Rollback()
+		_, err = report.Exec("SELECT * FROM " + table)
+		must(t, err)
+		reports[table] = report
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var ender sync.WaitGroup
+	ender.Go(func() { // each report ends before the wait for its table does
+		for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+			var table string
+			if db.QueryRow("SELECT relation::regclass::text FROM pg_locks WHERE NOT granted").Scan(&table) == nil && reports[table] != nil {
+				time.Sleep(600 * time.Millisecond)
+				reports[table].Rollback()
+			}
+		}
+	})
+	l.wantWaiting("waits for a lock")
+	stop()
+	ender.Wait()
+	for _, report := range reports {
+		report.Rollback()
+	}
+	must(t, l.destroyPatiently(t))
+	l.wantLiving(false)
 }
 
 // A dump's global lock keeps MariaDB from changing accounts. The sessions end all the same.
