@@ -133,11 +133,34 @@ func (h *capabilityHandlers) describe(c *call, acl *policy.ACL, prefix string, p
 	return response{data: caps, topLevel: true, mountType: systemType}
 }
 
+// spell returns a path in the spelling on which policies decide when it is called, and its part within its namespace.
+func (h *capabilityHandlers) spell(c *call, path string) (whole, rest string) {
+	asked := &call{engines: h.locate.engines}
+	h.state.Read(func(v *fsm.View) {
+		var ns *fsm.Namespace
+		if ns, rest = v.NamespaceAt(v.Namespace(c.ns.id), path); !belongsToTable(rest) {
+			asked.mount = v.MountOf(ns.ID, rest)
+		}
+		asked.ns.id = ns.ID
+	})
+	asked.path = strings.TrimSuffix(rest, "/")
+	above, slash := path[:len(path)-len(rest)], rest[len(asked.path):]
+	if asked.mount != nil {
+		asked.pathInMount = asked.path[min(len(asked.mount.Path), len(asked.path)):]
+		h.locate.spellInMount(asked)
+	} else if ep, captured := h.locate.router.find(asked.path); ep != nil {
+		if at := slices.IndexFunc(ep.rows[:], func(r *route) bool { return r != nil }); at >= 0 {
+			asked.route, asked.captured = ep.rows[at], captured
+			asked.spellCaptured()
+		}
+	}
+	return above + asked.path + slash, asked.path + slash
+}
+
 // onPath returns the capabilities on one path. As in authorize, the rules for both names of a route count, and some routes need none.
 func (h *capabilityHandlers) onPath(c *call, acl *policy.ACL, prefix, path string) []string {
+	path, rest := h.spell(c, path)
 	granted := acl.Capabilities(prefix + path)
-	var rest string
-	h.state.Read(func(v *fsm.View) { _, rest = v.NamespaceAt(v.Namespace(c.ns.id), path) })
 	ep, captured := h.locate.router.find(strings.TrimSuffix(rest, "/"))
 	if ep == nil || acl.Root() {
 		return granted

@@ -16,11 +16,26 @@ func (c *call) stored(convert func(engines.Names, string) string, name string) s
 	return name
 }
 
-// spellPrefix rewrites a path that ends in a prefix of lease IDs as the IDs have it, so that policies decide on what is used.
-func (c *call) spellPrefix() {
-	if lease.FoldsNames(c.captured) && strings.HasSuffix(c.route.path, "{prefix}") {
-		stored := c.stored(engines.Names.Prefix, c.captured)
-		c.path, c.captured = c.path[:len(c.path)-len(c.captured)]+stored, stored
+// spellCaptured rewrites a path that ends in a name, or in a prefix of lease IDs, as that is stored, so that policies decide on what
+// is used.
+func (c *call) spellCaptured() {
+	var stored string
+	switch {
+	case c.route.lowerCase:
+		stored = strings.ToLower(c.captured)
+	case lease.FoldsNames(c.captured) && strings.HasSuffix(c.route.path, "{prefix}"):
+		stored = c.stored(engines.Names.Prefix, c.captured)
+	default:
+		return
+	}
+	c.path, c.captured = c.path[:len(c.path)-len(c.captured)]+stored, stored
+}
+
+// spellInMount does the same for the path of a mount.
+func (l *locator) spellInMount(c *call) {
+	if normal := l.engines.NormalizePath(c.mount, c.pathInMount); normal != c.pathInMount {
+		c.path = c.path[:len(c.path)-len(c.pathInMount)] + normal
+		c.pathInMount = normal
 	}
 }
 

@@ -118,3 +118,18 @@ func TestAWriteOfSomeFieldsKeepsAQuotasOthers(t *testing.T) {
 	says(t, "changed", r.root("GET", rate, ""), 200, `"path":"auth/userpass/login/*"`,
 		`"rate":7,"interval":60,"block_interval":9,"group_by":"token"`, `"additive":true`)
 }
+
+// TestCapabilitiesDecideOnStoredNames, as the call does.
+func TestCapabilitiesDecideOnStoredNames(t *testing.T) {
+	r := newLoginRig(t)
+	for i, c := range []struct{ method, stored, spelt string }{
+		{"GET", "auth/userpass/users/ann", "auth/userpass/users/Ann"},
+		{"GET", "sys/policies/acl/default", "sys/policy/Default"},
+		{"PUT", "sys/leases/revoke-prefix/auth/userpass/login/ann", "sys/revoke-prefix/auth/userpass/login/Ann"},
+	} {
+		token := r.policyToken(fmt.Sprint("p", i), `path "*" { capabilities = ["read", "update", "sudo"] }
+path "`+c.stored+`" { capabilities = ["deny"] }`)
+		want(t, c.spelt, r.call(c.method, c.spelt, token, ""), 403)
+		says(t, c.spelt, r.call("POST", "sys/capabilities-self", token, `{"path":"`+c.spelt+`"}`), 200, `"`+c.spelt+`":["deny"]`)
+	}
+}

@@ -257,11 +257,7 @@ func (l *locator) find(c *call) {
 		c.pathErr = errUnsupportedVerb
 	default:
 		c.route, c.captured = ep.rows[c.op], rest
-		if c.route.lowerCase {
-			c.captured = strings.ToLower(rest)
-			c.path = c.path[:len(c.path)-len(rest)] + c.captured
-		}
-		c.spellPrefix()
+		c.spellCaptured()
 	}
 }
 
@@ -303,10 +299,7 @@ func (l *locator) findMount(c *call) {
 		c.pathErr = errUnsupportedPath
 		return
 	}
-	if normal := l.engines.NormalizePath(c.mount, c.pathInMount); normal != c.pathInMount {
-		c.path = c.path[:len(c.path)-len(c.pathInMount)] + normal
-		c.pathInMount = normal
-	}
+	l.spellInMount(c)
 	class, err := l.engines.Route(c.mount, c.op.backend(), c.pathInMount)
 	switch {
 	case err != nil:

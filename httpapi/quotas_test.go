@@ -157,3 +157,14 @@ func TestLongLivedLeasesAreWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+// TestARateLimitOnSysHoldsBelowIt, like one on a mount.
+func TestARateLimitOnSysHoldsBelowIt(t *testing.T) {
+	r := newRig(t)
+	says(t, "write", r.root("POST", "sys/quotas/rate-limit/sys", `{"path":"sys/","rate":1,"interval":"1h"}`), 204)
+	want(t, "the first", r.root("GET", "sys/mounts", ""), 200)
+	want(t, "the second", r.root("GET", "sys/auth", ""), 429)
+	want(t, "another path", r.root("GET", "auth/token/lookup-self", ""), 200)
+	want(t, "health", r.call("GET", "sys/health", "", ""), 200)
+	says(t, "read it", r.root("GET", "sys/quotas/rate-limit/sys", ""), 200, `"path":"sys"`)
+}

@@ -79,6 +79,11 @@ func (l *rateLimiter) rules() *rateRules {
 
 // withStoredNames returns a rule with its role and path as requests have them. Earlier versions stored them as they were written.
 func withStoredNames(v *fsm.View, q *fsm.Quota) *fsm.Quota {
+	if q.MountID == "" && q.Path == "sys" { // a mount to users, but not in the state
+		below := *q
+		below.Path = "sys/*"
+		return &below
+	}
 	m := v.Mount(q.MountID)
 	if m == nil || !lease.FoldsNames(m.Path) {
 		return q

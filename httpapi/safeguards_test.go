@@ -136,3 +136,16 @@ func TestAPrefixIgnoresNoCriterion(t *testing.T) {
 	}
 	want(t, "hvac repeats the prefix", r.root("PUT", "sys/leases/revoke-prefix/locks/", `{"prefix":"locks/"}`), 202)
 }
+
+// TestAnAcceptedRevocationNamesWhatItIgnored: the caller may have meant it to narrow the revocation.
+func TestAnAcceptedRevocationNamesWhatItIgnored(t *testing.T) {
+	r, ids := newSearchRig(t)
+	for _, c := range []struct{ path, body, warning string }{
+		{"sys/leases/revoke", `{"lease_id":"` + ids["bot"] + `","sync":false,"preview":false}`, ""},
+		{"sys/leases/revoke-prefix/locks", `{"only":"x"}`, "Endpoint ignored these unrecognized parameters: [only]"},
+	} {
+		if got := r.root("PUT", c.path, c.body); got.status != 202 || got.header.Get(client.WarningHeader) != c.warning {
+			t.Errorf("%s: got %d %v, want 202 and the warning %q", c.path, got.status, got.header, c.warning)
+		}
+	}
+}
