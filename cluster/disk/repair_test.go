@@ -184,6 +184,30 @@ func TestASnapshotThatCannotBeLoadedLeavesTheLog(t *testing.T) {
 	}
 }
 
+// savedState is a textState that takes empty snapshots.
+type savedState struct{ textState }
+
+func (s savedState) Snapshot() (raft.FSMSnapshot, error) { return s, nil }
+func (savedState) Persist(raft.SnapshotSink) error       { return nil }
+func (savedState) Release()                              {}
+
+func TestARecoveryLeavesNoTermBelowThatOfItsData(t *testing.T) {
+	for stored, want := range map[uint64]uint64{0: 7, 9: 9} { // 0: raft.db was lost
+		s, err := Prepare(Config{Dir: t.TempDir(), Now: time.Now, Log: quiet})
+		must(t, err)
+		storeSnapshot(t, s, 4, 7, "snapshot")
+		rc, state := raft.DefaultConfig(), savedState{textState{make(chan string, 100)}}
+		rc.LocalID, rc.Logger = "n1", hclog.NewNullLogger()
+		_, transport := raft.NewInmemTransport("n1")
+		must(t, s.Stable.SetUint64(termKey, stored))
+		must(t, s.Recover(rc, state, transport, raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}}))
+		if got, err := s.Term(); err != nil || got != want {
+			t.Errorf("from term %d: got %d and %v, want %d", stored, got, err, want)
+		}
+		must(t, s.Close())
+	}
+}
+
 func TestARecoveryAppliesNoEntriesOfAnEarlierTerm(t *testing.T) {
 	s, err := Prepare(Config{Dir: t.TempDir(), Now: time.Now, Log: quiet})
 	must(t, err)

@@ -69,6 +69,20 @@ func withSnapshots(t *testing.T, first uint64, at ...uint64) (dir, newest string
 	return dir, newest
 }
 
+func TestADeletedSnapshotIsReplaced(t *testing.T) {
+	dir, newest := withSnapshots(t, 5, 3, 6)
+	f := mustStartFollower(t, dir)
+	for _, path := range []string{newest, filepath.Dir(newest)} {
+		if f.SnapshotDamaged(9) {
+			t.Fatalf("a snapshot is due before %s is deleted", path)
+		}
+		if must(t, os.RemoveAll(path)); !f.SnapshotDamaged(9) {
+			t.Fatalf("no snapshot is due after %s was deleted", path)
+		}
+		storeSnapshot(t, f.Stores, 9, 1, "new")
+	}
+}
+
 // TestS22_EveryBitOfMeta: the snapshot is refused, and keeps its place in the list.
 func TestS22_EveryBitOfMeta(t *testing.T) {
 	dir, newest := withSnapshots(t, 1, 3, 6)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -46,11 +47,14 @@ func (w *watchedSnapshots) markDamaged(id string) {
 	}
 }
 
-// SnapshotDamaged reports whether a state with this index should be saved in place of a damaged snapshot. A leader offers other
-// members only its newest one.
+// SnapshotDamaged reports whether a state with this index should be saved in place of a damaged or deleted snapshot. A leader
+// offers other members only its newest one.
 func (s *Stores) SnapshotDamaged(applied uint64) bool {
 	bad := s.watched.damaged.Load()
-	if bad == nil || applied < bad.Index {
+	if bad == nil {
+		return s.snapshotMissing()
+	}
+	if applied < bad.Index {
 		return false
 	}
 	list, err := s.Snapshots.List()
@@ -59,6 +63,20 @@ func (s *Stores) SnapshotDamaged(applied uint64) bool {
 		return false
 	}
 	return true
+}
+
+// snapshotMissing reports whether the log does not reach back to a snapshot. Then the node could neither start again nor bring a
+// member up to date.
+func (s *Stores) snapshotMissing() bool {
+	first, err := s.Log.FirstIndex() // before the list, since entries are deleted after their snapshot is stored
+	if err != nil || first <= 1 {
+		return false
+	}
+	list, err := s.Snapshots.List()
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return len(list) == 0 || list[0].Index+1 < first
 }
 
 // setAsideDamaged makes sure that the newest snapshot on disk is intact. It sets aside those that are not, if the log and an older

@@ -53,7 +53,24 @@ func (s *Stores) Recover(rc *raft.Config, state raft.ConfigurationStore, transpo
 		return *cause
 	}
 	s.breaks = nil
-	return err
+	if err != nil {
+		return err
+	}
+	return s.raiseTerm()
+}
+
+// raiseTerm sets the term to that of the newest snapshot if it is lower, as after the loss of the log's file. Raft would count from
+// 1 again: the state would refuse such a leader, and its snapshots would pass for older ones.
+func (s *Stores) raiseTerm() error {
+	list, err := s.Snapshots.List()
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	term, err := s.Term()
+	if err != nil || term >= list[0].Term {
+		return err
+	}
+	return s.Stable.SetUint64(termKey, list[0].Term)
 }
 
 // dropOutdatedEnd deletes the entries after the newest snapshot if they are from an earlier term. They do not continue it, and a
