@@ -267,11 +267,19 @@ func (s *memberStatus) serveStats(context.Context, []byte) ([]byte, error) {
 	if !ok || !s.disks.admission.votes() { // a voter that may not vote yet would only weaken the majority
 		last = unreachable
 	}
-	term, err := strconv.ParseUint(s.raft.Stats()["last_log_term"], 10, 64)
+	term, err := lastTerm(s.raft)
 	if err != nil {
 		return nil, err
 	}
 	body := binary.BigEndian.AppendUint64(nil, uint64(last))
 	body = binary.BigEndian.AppendUint64(body, term)
 	return binary.BigEndian.AppendUint64(body, s.raft.LastIndex()), nil
+}
+
+// lastTerm returns the term that belongs to raft's last index. After a received snapshot, the log is behind until the next write.
+func lastTerm(r *raft.Raft) (uint64, error) {
+	stats := r.Stats()
+	ofLog, logErr := strconv.ParseUint(stats["last_log_term"], 10, 64)
+	ofSnapshot, snapshotErr := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
+	return max(ofLog, ofSnapshot), errors.Join(logErr, snapshotErr)
 }
