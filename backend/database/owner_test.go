@@ -121,6 +121,8 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 		{name: "an owner that does not exist", login: writer, named: "no'body", creates: table, why: "no'body does not exist"},
 		{name: "an owner beyond the account's reach", login: writer, named: "own_stranger", creates: table, why: "must be a member of their new owner"},
 		{name: "to the owner in the statements", login: writer, statements: fmt.Sprintf(reassign, "own_other"), creates: view, owner: "own_other"},
+		{name: "statements that name an owner with more rights", login: writer, statements: fmt.Sprintf(reassign, "Own_Payroll"), creates: view,
+			why: "(table own.salaries)"},
 		{name: "statements that name the account", login: writer, statements: fmt.Sprintf(reassign, "CURRENT_USER"), creates: function,
 			why: "would give it the account's rights"},
 		{name: "statements that miss the login", login: writer, statements: "REASSIGN OWNED BY own_bypass TO own_writer", creates: table,
@@ -143,7 +145,7 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 			l.wantLiving(false)
 			wantValue(t, m.srv.DB(t), ownerOfThing, c.owner)
 			m.srv.Exec(t, "DO $$ BEGIN DROP VIEW IF EXISTS own.thing; EXCEPTION WHEN wrong_object_type THEN DROP TABLE own.thing; END $$",
-				"DROP FUNCTION IF EXISTS own.thing(), own.f(int) CASCADE")
+				"DROP FUNCTION IF EXISTS own.thing(), own.f(int) CASCADE", "DROP DOMAIN IF EXISTS own.d")
 		})
 	}
 }

@@ -257,6 +257,9 @@ func (p *postgres) revokeBy(ctx context.Context, l *login, oid string) (ended bo
 				return err
 			}
 		}
+		if err := had.checkOwnersIn(ctx, conn, steps); err != nil {
+			return err
+		}
 		results, err := run(ctx, conn, append(slices.Clone(steps), "RESET ROLE", oidOf(l.name)+" AND rolcanlogin")...)
 		if err != nil {
 			return stepError(err, results, len(steps))

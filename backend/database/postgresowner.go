@@ -148,10 +148,35 @@ func (h *holdings) reassignment(ctx context.Context, conn *pgconn.PgConn, l *log
 		if len(own) == 0 { // for example in a DO block, which may do anything else too
 			return nil, h.keeps("revocation_statements do not hand that over", nameAnOwner)
 		}
-		return render(own, l.values())
+		steps, err := render(own, l.values())
+		if err != nil {
+			return nil, err
+		}
+		return steps, h.checkOwnersIn(ctx, conn, steps)
 	}
 	owner, err := h.safeOwner(ctx, conn, l.owner)
 	return []string{"REASSIGN OWNED BY " + postgresSyntax.QuoteName(l.name) + " TO " + postgresSyntax.QuoteName(owner)}, err
+}
+
+// checkOwnersIn returns an error if a role's statements name an owner at which an active object would gain rights. The words for the
+// session's own role are left to keptFromAccount. h may be nil.
+func (h *holdings) checkOwnersIn(ctx context.Context, conn *pgconn.PgConn, statements []string) error {
+	if h == nil || h.active == "" {
+		return nil
+	}
+	for _, to := range reassignsTo.FindAllStringSubmatch(strings.Join(statements, "\n"), -1) {
+		owner := strings.Trim(to[1], `"`)
+		if owner == to[1] {
+			owner = strings.ToLower(owner)
+			if slices.Contains([]string{"current_user", "current_role", "session_user"}, owner) {
+				continue
+			}
+		}
+		if _, err := h.safeOwner(ctx, conn, owner); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // safeOwner returns the named role, or without a name the login's only group, if the objects gain no rights there. A named role may
