@@ -15,10 +15,12 @@ import (
 // slowSync is the additional time of a slow sync.
 const slowSync = 300 * time.Millisecond
 
+const syncCalls = "fdatasync,fsync"
+
 // syncFaults make the system calls that sync a file slow or let them fail, or let the whole file system hang.
 func syncFaults(p *Processes, c Cluster) []Fault {
 	slow := func(ctx context.Context, node int) (func() error, error) {
-		return inject(ctx, c, node, fmt.Sprintf("delay_enter=%d", slowSync.Microseconds()))
+		return inject(ctx, c, node, syncCalls, fmt.Sprintf("delay_enter=%d", slowSync.Microseconds()))
 	}
 	// strace could not do this: it does not let go of a thread that it delays, even if the process is killed.
 	hung := func(_ context.Context, node int) (func() error, error) {
@@ -29,7 +31,7 @@ func syncFaults(p *Processes, c Cluster) []Fault {
 		return func() error { return errors.Join(d.thaw(), startAgain(c, node)) }, nil
 	}
 	failing := func(ctx context.Context, node int) (func() error, error) {
-		return inject(ctx, c, node, "error=EIO")
+		return inject(ctx, c, node, syncCalls+",pwrite64", "error=EIO") // a write to the journal syncs by itself
 	}
 	const short, long = 2 * time.Second, 8 * time.Second
 	return []Fault{
@@ -43,15 +45,15 @@ func syncFaults(p *Processes, c Cluster) []Fault {
 	}
 }
 
-// inject attaches strace to a node's process and changes the result of its syncs. This slows down all system calls of the
+// inject attaches strace to a node's process and changes the result of these calls. This slows down all system calls of the
 // process, as on an overloaded machine. The heal function detaches strace, and starts the node if it exited.
-func inject(ctx context.Context, c Cluster, node int, what string) (func() error, error) {
+func inject(ctx context.Context, c Cluster, node int, calls, what string) (func() error, error) {
 	pid := c.Pid(node)
 	if pid == 0 {
 		return nil, fmt.Errorf("node %d does not run", node)
 	}
 	cmd := exec.Command("strace", "-f", "-p", strconv.Itoa(pid), "-o", "/dev/null", "-e", "signal=none",
-		"-e", "trace=fdatasync,fsync", "-e", "inject=fdatasync,fsync:"+what)
+		"-e", "trace="+calls, "-e", "inject="+calls+":"+what)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	words, err := cmd.StderrPipe()
 	if err != nil {
