@@ -166,6 +166,7 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 		err = p.respond(c, a)
 	case errors.Is(err, errAnswered):
 		p.audit.recordHandOver(c)
+		p.limits.awaitRule(c)
 		err = nil
 	default:
 		p.fail(c, err)

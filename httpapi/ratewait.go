@@ -1,0 +1,27 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// ruleWait is how long a follower holds back the response to a change of quotas until it has applied the change.
+const ruleWait = time.Second
+
+// awaitRule waits until this node has applied a change of quotas that it has forwarded. Each node counts by its own state, so the
+// client's next request would escape a rate limit that it has just written. The response is sent when the handler returns.
+func (l *rateLimiter) awaitRule(c *call) {
+	if c.route == nil || c.r.Method == http.MethodGet || !strings.HasPrefix(c.route.path, "sys/quotas/") {
+		return
+	}
+	index, err := strconv.ParseUint(c.w.Header().Get(headerIndex), 10, 64)
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, ruleWait)
+	defer cancel()
+	_ = l.state.WaitApplied(ctx, index) // the change is committed, and holds here as soon as this node has caught up
+}
