@@ -38,8 +38,7 @@ func (l *lossyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // login is a read or a write. If the secret cannot be returned again, the first login is revoked.
 func TestS20_ALostAnswerMakesOneLogin(t *testing.T) {
 	for _, renewed := range []bool{false, true} {
-		r := newRig(t)
-		r.Lead()
+		r := newRig(t) // without duties in the background, one of which could still be destroying a login when Settle returns
 		r.Enable("db/", "fake", lease.MountConfig{})
 		address := dialled(t, r, r.server).Address()
 		for what, take := range map[string]func(c *client.Client) (*client.Secret, error){
