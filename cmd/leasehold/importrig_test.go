@@ -22,7 +22,6 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
-	"github.com/leasehold/leasehold/test/harness"
 )
 
 // side is a server of an import.
@@ -35,7 +34,7 @@ func startSide(t testing.TB) *side {
 	t.Helper()
 	var shown screen
 	cmd := exec.Command(os.Args[0], "server", "-dev", "-dev-listen-address=127.0.0.1:0")
-	cmd.Env = append(harness.Environ(), asLeasehold+"=1", "GORACE=atexit_sleep_ms=0")
+	cmd.Env = append(os.Environ(), asLeasehold+"=1", "GORACE=atexit_sleep_ms=0")
 	cmd.Stdout, cmd.Stderr = &shown, &shown
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

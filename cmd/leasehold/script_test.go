@@ -12,7 +12,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/clitest"
-	"github.com/leasehold/leasehold/test/harness"
 )
 
 // TestScripts runs the scripts in testdata. In addition to testscript's own commands they have
@@ -61,7 +60,7 @@ func startDev(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	var shown screen
 	cmd := exec.Command(os.Args[0], "server", "-dev", "-dev-listen-address=127.0.0.1:0")
-	cmd.Env = append(harness.Environ(), asLeasehold+"=1", "GORACE=atexit_sleep_ms=0")
+	cmd.Env = append(os.Environ(), asLeasehold+"=1", "GORACE=atexit_sleep_ms=0")
 	cmd.Stdout, cmd.Stderr = &shown, &shown
 	ts.Check(cmd.Start())
 	ended := make(chan struct{})

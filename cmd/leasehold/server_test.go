@@ -21,8 +21,6 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
-
-	"github.com/leasehold/leasehold/test/harness"
 )
 
 // asLeasehold is the variable that makes the test binary run as the leasehold command.
@@ -59,7 +57,7 @@ func startServer(t *testing.T, args ...string) *server {
 func startTool(t *testing.T, env []string, args ...string) *server {
 	t.Helper()
 	s := &server{t: t, cmd: exec.Command(os.Args[0], args...), done: make(chan struct{})}
-	s.cmd.Env = append(append(harness.Environ(), asLeasehold+"=1", "GORACE=atexit_sleep_ms=0"), env...)
+	s.cmd.Env = append(append(os.Environ(), asLeasehold+"=1", "GORACE=atexit_sleep_ms=0"), env...)
 	s.cmd.Stdout, s.cmd.Stderr = s, s
 	if err := s.cmd.Start(); err != nil {
 		t.Fatal(err)

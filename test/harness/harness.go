@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // Cluster is a running local cluster.
@@ -34,6 +33,11 @@ type Cluster struct {
 // Start starts n nodes on ports that begin with the given two digits, such as "83". The nodes run the binary in LEASEHOLD_BIN, or
 // bin/leasehold, which "make build" creates.
 func Start(n int, ports string) (*Cluster, error) { return StartPrepared(n, ports, nil) }
+
+// StartSteady is Start with the settings of Steady, for tests that are not about failover.
+func StartSteady(n int, ports string) (*Cluster, error) {
+	return StartPrepared(n, ports, func(string) ([]string, error) { return Steady(), nil })
+}
 
 // StartPrepared calls prepare before it starts the nodes. prepare gets the directory of the cluster's files, and returns
 // variables to add to the environment of the script and the nodes. It may be nil.
@@ -134,15 +138,9 @@ func repositoryRoot() (string, error) {
 	}
 }
 
-// Environ returns the environment of this process without WithoutRoot, because a node warns of LEASEHOLD_ variables that are not
-// settings. Settings reach the nodes.
-func Environ() []string {
-	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, WithoutRoot+"=") })
-}
-
 // Env returns the environment with which commands reach this cluster through node 1.
 func (c *Cluster) Env() []string {
-	env := append(Environ(), "LEASEHOLD_CLUSTER_DIR="+c.Dir, "LEASEHOLD_CLUSTER_PORTS="+c.Ports,
+	env := append(os.Environ(), "LEASEHOLD_CLUSTER_DIR="+c.Dir, "LEASEHOLD_CLUSTER_PORTS="+c.Ports,
 		"LEASEHOLD_BIN="+c.Bin)
 	env = append(env, c.extra...)
 	if len(c.Nodes) > 0 {
@@ -193,16 +191,22 @@ func (c *Cluster) Do(i int, method, path, body string) (int, string, error) {
 	return resp.StatusCode, string(answer), err
 }
 
-// Leader returns the index of the node that leads. It waits for one for up to ten seconds.
+// Leader waits until a node leads, and returns its index. Unless the nodes are Steady, another one may lead a moment later.
 func (c *Cluster) Leader() (int, error) {
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	leader := -1
+	Poll(func() bool {
 		for i := range c.Nodes {
 			if status, _, err := c.Do(i, "GET", "/v1/sys/health", ""); err == nil && status == http.StatusOK {
-				return i, nil
+				leader = i
+				return true
 			}
 		}
+		return false
+	})
+	if leader < 0 {
+		return 0, fmt.Errorf("no node leads after %v", WaitLimit)
 	}
-	return 0, fmt.Errorf("no node leads after 10 s")
+	return leader, nil
 }
 
 // Wipe stops all nodes and deletes their data.

@@ -1,7 +1,9 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -15,7 +17,10 @@ const portsWait = 20 * time.Minute
 // lock ends with the process at the latest.
 func lockPorts(ports string) (unlock func(), err error) {
 	name := filepath.Join(os.TempDir(), "leasehold-ports-"+ports+".lock")
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o666)
+	f, err := os.Open(name) // it may belong to another user, such as root
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = os.OpenFile(name, os.O_RDONLY|os.O_CREATE, 0o666)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -6,20 +6,12 @@ import (
 	"testing"
 )
 
-// WithoutRoot is an environment variable. If it is "1", tests that need root are skipped.
-const WithoutRoot = "LEASEHOLD_NO_ROOT"
-
-// NeedRoot fails a test because something that needs root failed with err, and says what to do. It skips the test only if
-// WithoutRoot is set, because a test that is skipped silently looks like one that passed.
+// NeedRoot fails a test if something that needs root failed with err, and says what to do.
 func NeedRoot(t testing.TB, err error) {
 	t.Helper()
-	if err == nil {
-		return
+	if err != nil {
+		t.Fatalf("%v: run this test as root on Linux, outside of a container or in a privileged one", err)
 	}
-	if os.Getenv(WithoutRoot) == "1" {
-		t.Skipf("%s=1: %v", WithoutRoot, err)
-	}
-	t.Fatalf("%v: run this test as root on Linux, outside of a container or in a privileged one, or set %s=1 to go without it", err, WithoutRoot)
 }
 
 // SmallDisk creates the directory dir and mounts an empty file system of the given size, such as "64k", there until the end of

@@ -1,0 +1,36 @@
+package harness
+
+import (
+	"testing"
+	"time"
+)
+
+// WaitLimit ends a wait of a test that hangs. It is no statement about speed.
+const WaitLimit = 90 * time.Second
+
+// The pause between two attempts starts short, because most conditions hold soon, and grows, to leave the processors to the nodes.
+const (
+	firstPause   = 5 * time.Millisecond
+	longestPause = 100 * time.Millisecond
+)
+
+// Eventually waits until holds returns true, and fails the test after WaitLimit. The condition must stay true once it is: a poll can
+// miss a state that passes.
+func Eventually(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	if !Poll(holds) {
+		t.Fatalf("waited %v for this in vain: %s", WaitLimit, what)
+	}
+}
+
+// Poll is Eventually for callers that have no test or report more about a failure. It returns false after WaitLimit.
+func Poll(holds func() bool) bool {
+	deadline := time.Now().Add(WaitLimit)
+	for pause := firstPause; !holds(); pause = min(2*pause, longestPause) {
+		if time.Now().After(deadline) {
+			return false
+		}
+		time.Sleep(pause)
+	}
+	return true
+}
