@@ -97,6 +97,8 @@ var allowedImports = map[string][]string{
 	"cmd/leasehold/importer": {"lease", "client", "policy", "backend"},
 	"cmd/leasehold": {"lease", "lease/charset", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "expiration", "cluster", "cert",
 		"httpapi", "snapshot", "telemetry", "textfile", "health", "cmd/leasehold"},
+	"internal/simnet": {},
+
 	"scripts":  {},
 	"examples": {},
 	"test":     {"lease", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "expiration", "cluster", "httpapi", "test"},
@@ -201,7 +203,7 @@ func TestLibrariesStayWhereTheyBelong(t *testing.T) {
 }
 
 // standardOnly are the packages that may import nothing but the standard library.
-var standardOnly = []string{"lease", "client", "seal", "audit", "lease/charset", "lease/spelling", "textfile"}
+var standardOnly = []string{"lease", "client", "seal", "audit", "lease/charset", "lease/spelling", "textfile", "internal/simnet"}
 
 // pure packages, and those below them, may not use a clock, random numbers, the network, the disk or a logger.
 var pure = map[string][]string{

@@ -1,0 +1,23 @@
+package simnet
+
+import (
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+)
+
+var (
+	errRefused    = os.NewSyscallError("connect", syscall.ECONNREFUSED)
+	errReset      = os.NewSyscallError("read", syscall.ECONNRESET)
+	errBrokenPipe = os.NewSyscallError("write", syscall.EPIPE)
+)
+
+// opError wraps an error as package net does. The address may be unknown.
+func opError(op string, addr netip.AddrPort, err error) *net.OpError {
+	e := &net.OpError{Op: op, Net: "tcp", Err: err}
+	if addr.IsValid() {
+		e.Addr = net.TCPAddrFromAddrPort(addr)
+	}
+	return e
+}

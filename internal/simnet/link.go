@@ -1,0 +1,108 @@
+package simnet
+
+import "time"
+
+// retransmit is the time after which a lost message, or an unanswered attempt to connect, is sent again.
+const retransmit = 200 * time.Millisecond
+
+// Quality describes one direction of the link between two hosts. The zero value is a perfect link.
+type Quality struct {
+	Delay  time.Duration // added to each message
+	Jitter time.Duration // the longest additional, random delay of a message
+	Loss   float64       // the share of messages that are lost and have to be sent again
+}
+
+type direction struct{ from, to string }
+
+type link struct {
+	Quality
+	cut bool
+}
+
+// SetLatency sets the time that every message takes on a perfect link. With a latency, a loop of requests lets virtual time pass.
+func (n *Network) SetLatency(d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.latency = d
+}
+
+// Cut holds back everything that one host sends to another. Attempts to connect, in either direction, hang.
+func (n *Network) Cut(from, to string) { n.change(from, to, func(l *link) { l.cut = true }) }
+
+// Restore ends a Cut.
+func (n *Network) Restore(from, to string) { n.change(from, to, func(l *link) { l.cut = false }) }
+
+// Delay delays everything that one host sends to another from now on.
+func (n *Network) Delay(from, to string, d time.Duration) {
+	n.change(from, to, func(l *link) { l.Delay = d })
+}
+
+// SetQuality sets the delay, jitter and loss of what one host sends to another from now on.
+func (n *Network) SetQuality(from, to string, q Quality) {
+	n.change(from, to, func(l *link) { l.Quality = q })
+}
+
+// Heal ends the faults of all links.
+func (n *Network) Heal() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	clear(n.links)
+	for c := range n.conns {
+		c.wake()
+	}
+}
+
+// Reset breaks all connections between two hosts. Both ends get ECONNRESET.
+func (n *Network) Reset(a, b string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.resetWhere(func(c *conn) bool { return c.inbound() == direction{a, b} || c.inbound() == direction{b, a} })
+}
+
+// IsCut reports whether what one host sends to another is held back.
+func (n *Network) IsCut(from, to string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.links[direction{from, to}].cut
+}
+
+// TravelTime draws the time that one message takes from one host to another.
+func (n *Network) TravelTime(from, to string) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.travelTime(direction{from, to})
+}
+
+func (n *Network) travelTime(dir direction) time.Duration {
+	l := n.links[dir]
+	d := n.latency + l.Delay
+	if l.Jitter > 0 {
+		d += time.Duration(n.rng.Int64N(int64(l.Jitter)))
+	}
+	for l.Loss > 0 && n.rng.Float64() < l.Loss && d < 10*retransmit {
+		d += retransmit
+	}
+	return d
+}
+
+func (n *Network) change(from, to string, change func(*link)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	dir := direction{from, to}
+	l := n.links[dir]
+	change(&l)
+	n.links[dir] = l
+	for c := range n.conns {
+		if c.inbound() == dir {
+			c.wake()
+		}
+	}
+}
+
+func (n *Network) resetWhere(pick func(*conn) bool) {
+	for c := range n.conns {
+		if pick(c) {
+			c.fail(errReset)
+		}
+	}
+}
