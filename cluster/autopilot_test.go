@@ -1,8 +1,11 @@
 package cluster_test
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
@@ -32,6 +35,32 @@ func voters(t *testing.T, n *cluster.Node) (count int) {
 	return count
 }
 
+// voterCounts returns the numbers of voters that the configurations in a log go through.
+func voterCounts(t *testing.T, log raft.LogStore) (counts []int) {
+	t.Helper()
+	last, err := log.LastIndex()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for index := uint64(1); index <= last; index++ {
+		var entry raft.Log
+		if err := log.GetLog(index, &entry); err != nil {
+			t.Fatal(err)
+		}
+		if entry.Type != raft.LogConfiguration {
+			continue
+		}
+		count := 0
+		for _, server := range raft.DecodeConfiguration(entry.Data).Servers {
+			if server.Suffrage == raft.Voter {
+				count++
+			}
+		}
+		counts = append(counts, count)
+	}
+	return slices.Compact(counts)
+}
+
 // TestDeadMembersAreKeptByDefault: removing dead members during a partition could destroy the cluster.
 func TestDeadMembersAreKeptByDefault(t *testing.T) {
 	t.Parallel()
@@ -49,7 +78,8 @@ func TestDeadMembersAreKeptByDefault(t *testing.T) {
 // TestDeadMemberIsReplaced: a dead voter is removed when enough others are healthy voters, and not before.
 func TestDeadMemberIsReplaced(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{})
+	logs := map[string]raft.LogStore{}
+	c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { logs[cfg.NodeID] = cfg.Stores.Log }})
 	setAutopilot(t, c, fsm.Autopilot{CleanupDeadServers: true, DeadServerLastContact: 500 * time.Millisecond, MinQuorum: 3})
 	leader := c.WaitLeader()
 	mustPut(t, leader, "p", "text")
@@ -60,19 +90,13 @@ func TestDeadMemberIsReplaced(t *testing.T) {
 		t.Fatal("the dead voter was removed before another took its place")
 	}
 	n4 := c.Join()
-	sawFour := false
-	c.Wait("the dead voter to be replaced", func() bool {
-		n := c.WaitLeader()
-		v, _ := voter(t, n, n4.ID())
-		_, there := voter(t, n, dead)
-		if !there && !v {
-			t.Fatal("the dead voter was removed before the new one voted")
-		}
-		sawFour = sawFour || voters(t, n) == 4
-		return !there
+	c.Wait("the dead voter to be removed", func() bool {
+		_, member := voter(t, c.WaitLeader(), dead)
+		return !member
 	})
-	if got := voters(t, c.WaitLeader()); got != 3 || !sawFour {
-		t.Errorf("%d voters, want 3, and 4 on the way there (seen: %v)", got, sawFour)
+	// The promotion and the removal may follow each other at once, so only the log shows their order reliably.
+	if got, want := voterCounts(t, logs[c.WaitLeader().ID()]), []int{3, 4, 3}; !slices.Equal(got, want) {
+		t.Errorf("the number of voters went through %v, want %v", got, want)
 	}
 	mustGet(t, n4, "p", "text")
 	c.Restart(dead) // it starts with its old data, and learns that it was removed

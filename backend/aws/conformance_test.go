@@ -70,13 +70,12 @@ var stepFaults = map[string]awstest.Kind{
 	"hang before": awstest.HangBefore, "hang after": awstest.HangAfter,
 }
 
-// limited returns the context for a call that may meet a fault: if the fault is a hanging call, the time-out is short.
-func limited(m *mount, kind awstest.Kind) (context.Context, context.CancelFunc) {
-	limit := 10 * time.Second
-	if kind == awstest.HangBefore || kind == awstest.HangAfter {
-		limit = 60 * time.Millisecond
-	}
-	return context.WithTimeout(m.Context(), limit)
+// untilHang returns a context that ends when a call hangs at the server. A timeout could end it at an earlier step, whose request
+// would then be carried out after the test has moved on.
+func untilHang(m *mount) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(m.Context())
+	m.server.OnHang(cancel)
+	return ctx, cancel
 }
 
 // TestS12_NoOrphanWhateverStepOfCreateFails checks every step of the creation of a user. After a failure or a crash there, the
@@ -112,7 +111,7 @@ func (m *mount) failCreate(kind awstest.Kind, step, times int) *testLease {
 	for range 2 {
 		l := m.prepare("creds/full", nil)
 		m.server.Plant(awstest.Fault{Kind: kind, Skip: step, Times: times})
-		ctx, cancel := limited(m, kind)
+		ctx, cancel := untilHang(m)
 		data, err := m.create(ctx, m.engine, l)
 		cancel()
 		m.server.Heal()
@@ -181,7 +180,7 @@ func TestS13_DestroyGoesOnWhereItStopped(t *testing.T) {
 			for step := range want {
 				l, _ := m.issue("creds/full", nil)
 				m.server.Plant(awstest.Fault{Kind: kind, Skip: step, Times: 1})
-				ctx, cancel := limited(m, kind)
+				ctx, cancel := untilHang(m)
 				err := m.destroy(ctx, m.engine, l)
 				cancel()
 				m.server.Heal()

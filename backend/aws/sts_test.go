@@ -147,7 +147,7 @@ func TestSTSFaults(t *testing.T) {
 			m := newMount(t)
 			l := m.prepare("sts/deploy", nil)
 			m.server.Plant(awstest.Fault{Kind: kind})
-			ctx, cancel := limited(m, kind)
+			ctx, cancel := untilHang(m)
 			defer cancel()
 			if _, err := m.create(ctx, m.engine, l); code(err) != lease.Upstream {
 				t.Errorf("create: %v", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -150,7 +151,11 @@ func killLeaders(t *testing.T, e *engine) {
 		l.wg.Go(func() { l.client(w%3+1, rand.New(rand.NewPCG(seed, uint64(w)))) })
 	}
 	chance := rand.New(rand.NewPCG(seed, 99))
-	for n := range kills {
+	// Whether a kill interrupts an issuance is a matter of chance, so the kills go on until enough have.
+	for n := 0; n < kills || !l.exercised(kills/4); n++ {
+		if n == 20*max(kills, 10) {
+			t.Fatalf("%d kills left %d outcomes unknown and %d intents to resolve", n, l.unknown.Load(), l.abandoned())
+		}
 		l.kill(chance)
 		if t.Failed() {
 			t.Fatalf("after %d kills", n+1)
@@ -162,7 +167,18 @@ func killLeaders(t *testing.T, e *engine) {
 	for deadline := time.Now().Add(resolveLimit); len(l.difference()) > 0 && time.Now().Before(deadline); {
 		time.Sleep(100 * time.Millisecond)
 	}
-	l.audit(kills)
+	l.audit()
+}
+
+// abandoned counts the intents that were resolved by their deadline or by their caller.
+func (c *cluster) abandoned() int { return c.logged(`msg="lease revoked"`, "cause=abandoned") }
+
+// exercised reports whether n issuances were interrupted, and whether a login was issued that will expire.
+func (l *ledger) exercised(n int) bool {
+	l.mu.Lock()
+	ends := slices.ContainsFunc(l.held, func(h *held) bool { return h.ttl < time.Minute })
+	l.mu.Unlock()
+	return ends && int(l.unknown.Load()) >= n && l.abandoned() >= n
 }
 
 // difference returns the logins without a lease and the leases without a login.
@@ -184,8 +200,8 @@ func (l *ledger) difference() []string {
 	return out
 }
 
-// audit checks all acknowledged logins, and that enough happened for the run to prove something.
-func (l *ledger) audit(kills int) {
+// audit checks all acknowledged logins.
+func (l *ledger) audit() {
 	t := l.t
 	var last time.Time
 	for _, h := range l.held {
@@ -221,15 +237,10 @@ func (l *ledger) audit(kills int) {
 		}
 		return nil
 	})
-	abandoned, orphans := l.logged(`msg="lease revoked"`, "cause=abandoned"), l.logged("an orphan was destroyed")
+	abandoned, orphans := l.abandoned(), l.logged("an orphan was destroyed")
 	t.Logf("%d logins acknowledged, of which %d live and %d have ended; %d calls with unknown outcome; %d intents resolved by their deadline or their caller",
 		len(l.held), living.Load(), ended.Load(), l.unknown.Load(), abandoned)
 	if orphans > 0 {
 		t.Errorf("%d logins were found in no lease and no intent", orphans)
-	}
-	// Otherwise no kill interrupted an issue, and the run proves nothing.
-	if abandoned < kills/4 || int(l.unknown.Load()) < kills/4 || living.Load() == 0 || ended.Load() == 0 {
-		t.Errorf("the run is void: %d intents resolved, %d outcomes unknown, %d logins living, %d ended", abandoned,
-			l.unknown.Load(), living.Load(), ended.Load())
 	}
 }

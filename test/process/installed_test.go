@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +20,7 @@ import (
 func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
+	eventually(t, "the feature level is raised, so that events are recorded", func() bool { return c.joinToken(1).status == 200 })
 	c.script("down")
 	for node := range 3 {
 		c.configureStorage(node+1, "snapshot_interval = \"200ms\"\nsnapshot_threshold = 20\ntrailing_logs = 1\n")
@@ -41,7 +44,12 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 	}
 
 	c.script("kill", fmt.Sprint(away))
-	after := happens(40)
+	after := happens(2)
+	missed := c.appliedIndex(c.leader())
+	after = append(after, happens(38)...)
+	for _, node := range c.others(away) { // either may lead when the node returns
+		eventually(t, "the entries that the node has missed are dropped", func() bool { return c.snapshotIndex(node) > missed+1 })
+	}
 	c.script("start", fmt.Sprint(away))
 	c.addNode(4)
 	c.script("start", "4")
@@ -73,6 +81,25 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 			t.Errorf("node %d goes on with %q, want a gap", node, got)
 		}
 	}
+}
+
+// appliedIndex returns the index of the last entry that a node has applied.
+func (c *cluster) appliedIndex(node int) uint64 {
+	c.t.Helper()
+	var state client.StateHash
+	decode(c.t, c.must(200, node, "GET", "sys/internal/state-hash", "").body, &state)
+	return state.AppliedIndex
+}
+
+// snapshotComplete is what raft logs after it has taken a snapshot and truncated its log.
+var snapshotComplete = regexp.MustCompile(`snapshot complete up to.* index=(\d+)`)
+
+// snapshotIndex returns the index of a node's last own snapshot, 0 if it has taken none.
+func (c *cluster) snapshotIndex(node int) (index uint64) {
+	for _, match := range snapshotComplete.FindAllStringSubmatch(c.log(node), -1) {
+		index, _ = strconv.ParseUint(match[1], 10, 64)
+	}
+	return index
 }
 
 // events returns the next events about slots/ that a node tells, and the ID of the last one.

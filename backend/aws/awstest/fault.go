@@ -52,6 +52,7 @@ type met struct {
 	action string
 	after  int
 	words  string
+	onHang func() // may be nil
 }
 
 // Plant adds a fault.
@@ -68,6 +69,13 @@ func (s *Server) Say(text string) {
 	s.words = text
 }
 
+// OnHang sets a function that is called whenever a call begins to hang.
+func (s *Server) OnHang(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.onHang = f
+}
+
 // Heal removes all faults and ends the hanging calls.
 func (s *Server) Heal() {
 	s.mu.Lock()
@@ -81,7 +89,7 @@ func (s *Server) Heal() {
 func (s *Server) meet(action string) met {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	found := met{action: action, words: s.words}
+	found := met{action: action, words: s.words, onHang: s.onHang}
 	for _, f := range s.faults {
 		if f.Action != "" && f.Action != action {
 			continue
@@ -117,6 +125,9 @@ func (s *Server) spoil(w http.ResponseWriter, r *http.Request, f met, healed <-c
 	case Redirect:
 		http.Redirect(w, r, s.URL+"/elsewhere", http.StatusTemporaryRedirect)
 	case HangBefore, HangAfter:
+		if f.onHang != nil {
+			f.onHang()
+		}
 		select {
 		case <-r.Context().Done():
 		case <-healed:

@@ -52,6 +52,7 @@ type Server struct {
 	userPath string // of the users that the operator may manage; "": all
 	faults   []*planted
 	words    string
+	onHang   func()
 	healed   chan struct{}
 	calls    []string
 	hook     func(action string)
