@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"reflect"
 	"slices"
@@ -14,7 +15,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/test/harness"
 )
 
 // asked is a cluster without a network. It records the requests to each node, except for health checks, and lets node
@@ -221,7 +221,7 @@ func TestDoubtStays(t *testing.T) {
 
 // The code of an error shows whether the call was sent, over real connections too.
 func TestCodesOfConnections(t *testing.T) {
-	c := newClient(t, client.Config{Address: "http://" + harness.Refused(t), MaxRetries: client.NoRetries})
+	c := newClient(t, client.Config{Address: "http://" + refusingAddress(t), MaxRetries: client.NoRetries})
 	if _, err := c.Read(t.Context(), "a", nil); client.CodeOf(err) != client.Unavailable || !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("nobody listens: got %v of code %v, want unavailable", err, client.CodeOf(err))
 	}
@@ -235,4 +235,21 @@ func TestCodesOfConnections(t *testing.T) {
 	if _, err := c.Write(t.Context(), "sys/wrapping/unwrap", nil); client.CodeOf(err) != client.Uncertain {
 		t.Errorf("the connection broke: got %v of code %v, want uncertain", err, client.CodeOf(err))
 	}
+}
+
+// refusingAddress returns a local address that refuses connections. It is the near end of an open connection, so that no other
+// process can get the port.
+func refusingAddress(t *testing.T) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	conn, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn.LocalAddr().String()
 }

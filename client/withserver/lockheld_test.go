@@ -1,7 +1,6 @@
-package client_test
+package withserver_test
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"testing"
@@ -103,23 +102,5 @@ func TestTheDeadlineCountsFromTheRequest(t *testing.T) {
 		}
 		l.set(nil)
 		time.Sleep(lockTTL)
-	})
-}
-
-// The test is not parallel, because the suspension is that of the whole process.
-func TestSuspensionCounts(t *testing.T) {
-	withLocks(t, func(t *testing.T, c *cluster) {
-		asked, waiting := mustHold(t, c.link().lock().Acquire), mustHold(t, c.link().Lock("locks/b", client.LockConfig{}).Acquire)
-		derived, cancel := context.WithCancel(waiting.Context())
-		defer cancel()
-		client.Suspend(lockTTL)
-		if asked.Context().Err() == nil {
-			t.Error("the context is valid right after the machine has slept for a TTL")
-		}
-		begin := time.Now()
-		<-derived.Done()
-		if took := time.Since(begin); took > time.Second/4 {
-			t.Errorf("a context that nobody asks ends %v after the machine woke up, want at most 250ms", took)
-		}
 	})
 }

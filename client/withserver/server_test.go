@@ -1,4 +1,6 @@
-package client_test
+// These tests run the package client against a real server. They are not in its directory, because "go mod tidy" follows the tests of
+// an imported package, and would put the server's modules into the go.sum of every program that uses the client.
+package withserver_test
 
 import (
 	"bytes"
@@ -154,6 +156,15 @@ func (c *cluster) count(prefix string) int {
 // client returns a Client for the cluster.
 func (c *cluster) client(token string) *client.Client {
 	return newClient(c.t, client.Config{Transport: c, Token: token})
+}
+
+func newClient(t *testing.T, config client.Config) *client.Client {
+	t.Helper()
+	c, err := client.New(config)
+	if err != nil {
+		t.Fatalf("New(%+v): %v", config, err)
+	}
+	return c
 }
 
 // must writes to a path as root, and fails the test on an error.
