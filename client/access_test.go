@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -285,24 +286,26 @@ func TestCapabilities(t *testing.T) {
 
 // WaitJob polls until the job is finished, and reports each state that it has seen.
 func TestWaitJob(t *testing.T) {
-	states := []string{client.JobSweeping, client.JobRevoking, client.JobFinished}
-	asked := 0
-	c := newServer(t, func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"data":{"id":"7","state":"`+states[min(asked, 2)]+`"}}`)
-		asked++
-	})
-	var seen []string
-	job, err := c.WaitJob(context.Background(), "7", func(j *client.Job) { seen = append(seen, j.State) })
-	if err != nil || job.State != client.JobFinished || !reflect.DeepEqual(seen, states) {
-		t.Errorf("got %+v, %v after %q, want the finished job after %q", job, err, seen, states)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		states := []string{client.JobSweeping, client.JobRevoking, client.JobFinished}
+		asked := 0
+		c := newServerInMemory(t, func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `{"data":{"id":"7","state":"`+states[min(asked, 2)]+`"}}`)
+			asked++
+		})
+		var seen []string
+		job, err := c.WaitJob(context.Background(), "7", func(j *client.Job) { seen = append(seen, j.State) })
+		if err != nil || job.State != client.JobFinished || !reflect.DeepEqual(seen, states) {
+			t.Errorf("got %+v, %v after %q, want the finished job after %q", job, err, seen, states)
+		}
 
-	c = newServer(t, func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"data":{"id":"7","state":"revoking"}}`)
+		c = newServerInMemory(t, func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `{"data":{"id":"7","state":"revoking"}}`)
+		})
+		ctx, cancel := context.WithCancel(context.Background())
+		job, err = c.WaitJob(ctx, "7", func(*client.Job) { cancel() })
+		if !errors.Is(err, context.Canceled) || job == nil || job.State != client.JobRevoking {
+			t.Errorf("got %+v, %v after the context's end, want the job as last seen", job, err)
+		}
 	})
-	ctx, cancel := context.WithCancel(context.Background())
-	job, err = c.WaitJob(ctx, "7", func(*client.Job) { cancel() })
-	if !errors.Is(err, context.Canceled) || job == nil || job.State != client.JobRevoking {
-		t.Errorf("got %+v, %v after the context's end, want the job as last seen", job, err)
-	}
 }

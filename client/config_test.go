@@ -5,12 +5,14 @@ import (
 	"encoding/pem"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,6 +94,12 @@ func TestNewRefuses(t *testing.T) {
 func TestTLS(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "{}") }))
 	server.Config.ErrorLog = log.New(io.Discard, "", 0) // refused handshakes are expected
+	var conns atomic.Int32
+	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			conns.Add(1)
+		}
+	}
 	server.StartTLS()
 	defer server.Close()
 	dir := t.TempDir()
@@ -111,14 +119,14 @@ func TestTLS(t *testing.T) {
 		"by a right name":   {client.TLSConfig{CACert: authority, ServerName: "example.com"}, true},
 		"by a wrong name":   {client.TLSConfig{CACert: authority, ServerName: "other.example"}, false},
 	} {
-		start := time.Now()
+		conns.Store(0)
 		c := newClient(t, client.Config{Address: server.URL, TLS: test.tls, MaxRetries: 100})
 		_, err := c.Read(context.Background(), "a", nil)
 		if (err == nil) != test.ok {
 			t.Errorf("trusting %s: got %v, want ok %v", name, err, test.ok)
 		}
-		if took := time.Since(start); took > 30*time.Second {
-			t.Errorf("trusting %s: got an answer after %v, want no retries", name, took)
+		if n := conns.Load(); n != 1 {
+			t.Errorf("trusting %s: got %d connections, want one and no retries", name, n)
 		}
 	}
 }

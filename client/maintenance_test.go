@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -101,36 +102,38 @@ func TestMountDecodesItsHealth(t *testing.T) {
 
 // WaitMigration polls until the move has succeeded or failed.
 func TestWaitMigration(t *testing.T) {
-	ctx := context.Background()
-	for _, test := range []struct {
-		name, err string
-		statuses  []string
-	}{
-		{"done", "", []string{client.MigrationInProgress, client.MigrationInProgress, client.MigrationSucceeded}},
-		{"failed", "", []string{client.MigrationInProgress, client.MigrationFailed}},
-		{"unknown", `unknown status "lost"`, []string{"lost"}},
-	} {
-		asked := 0
-		c := newServer(t, func(w http.ResponseWriter, _ *http.Request) {
-			io.WriteString(w, `{"data":{"migration_id":"7","migration_info":{"source_mount":"db/","status":"`+test.statuses[asked]+`"}}}`)
-			asked++
-		})
-		var seen []string
-		got, err := c.WaitMigration(ctx, "7", func(m *client.Migration) { seen = append(seen, m.Info.Status) })
-		if (test.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), test.err) {
-			t.Errorf("%s: got error %v, want %q", test.name, err, test.err)
+	synctest.Test(t, func(t *testing.T) {
+		ctx := context.Background()
+		for _, test := range []struct {
+			name, err string
+			statuses  []string
+		}{
+			{"done", "", []string{client.MigrationInProgress, client.MigrationInProgress, client.MigrationSucceeded}},
+			{"failed", "", []string{client.MigrationInProgress, client.MigrationFailed}},
+			{"unknown", `unknown status "lost"`, []string{"lost"}},
+		} {
+			asked := 0
+			c := newServerInMemory(t, func(w http.ResponseWriter, _ *http.Request) {
+				io.WriteString(w, `{"data":{"migration_id":"7","migration_info":{"source_mount":"db/","status":"`+test.statuses[asked]+`"}}}`)
+				asked++
+			})
+			var seen []string
+			got, err := c.WaitMigration(ctx, "7", func(m *client.Migration) { seen = append(seen, m.Info.Status) })
+			if (test.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), test.err) {
+				t.Errorf("%s: got error %v, want %q", test.name, err, test.err)
+			}
+			if last := test.statuses[len(test.statuses)-1]; got.Data.Info.Status != last || !reflect.DeepEqual(seen, test.statuses) {
+				t.Errorf("%s: got %+v after %q, want %q after %q", test.name, got.Data, seen, last, test.statuses)
+			}
 		}
-		if last := test.statuses[len(test.statuses)-1]; got.Data.Info.Status != last || !reflect.DeepEqual(seen, test.statuses) {
-			t.Errorf("%s: got %+v after %q, want %q after %q", test.name, got.Data, seen, last, test.statuses)
-		}
-	}
 
-	c := newServer(t, func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"data":{"migration_id":"7","migration_info":{"status":"in-progress"}}}`)
+		c := newServerInMemory(t, func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `{"data":{"migration_id":"7","migration_info":{"status":"in-progress"}}}`)
+		})
+		ctx, cancel := context.WithCancel(ctx)
+		got, err := c.WaitMigration(ctx, "7", func(*client.Migration) { cancel() })
+		if !errors.Is(err, context.Canceled) || got == nil || got.Data.ID != "7" {
+			t.Errorf("got %+v, %v after the context's end, want the move as last seen", got, err)
+		}
 	})
-	ctx, cancel := context.WithCancel(ctx)
-	got, err := c.WaitMigration(ctx, "7", func(*client.Migration) { cancel() })
-	if !errors.Is(err, context.Canceled) || got == nil || got.Data.ID != "7" {
-		t.Errorf("got %+v, %v after the context's end, want the move as last seen", got, err)
-	}
 }

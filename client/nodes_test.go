@@ -225,16 +225,21 @@ func TestCodesOfConnections(t *testing.T) {
 	if _, err := c.Read(t.Context(), "a", nil); client.CodeOf(err) != client.Unavailable || !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("nobody listens: got %v of code %v, want unavailable", err, client.CodeOf(err))
 	}
-	c = newServer(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if _, err := c.Read(ctx, "a", nil); client.CodeOf(err) != client.Uncertain || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("no answer in time: got %v of code %v, want uncertain", err, client.CodeOf(err))
-	}
 	c = newServer(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	if _, err := c.Write(t.Context(), "sys/wrapping/unwrap", nil); client.CodeOf(err) != client.Uncertain {
 		t.Errorf("the connection broke: got %v of code %v, want uncertain", err, client.CodeOf(err))
 	}
+}
+
+func TestACallWithoutAResponseInTimeIsUncertain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newServerInMemory(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if _, err := c.Read(ctx, "a", nil); client.CodeOf(err) != client.Uncertain || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("no answer in time: got %v of code %v, want uncertain", err, client.CodeOf(err))
+		}
+	})
 }
 
 // refusingAddress returns a local address that refuses connections. It is the near end of an open connection, so that no other

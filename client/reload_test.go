@@ -9,8 +9,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"io"
-	"log"
 	"math/big"
 	"net"
 	"net/http"
@@ -19,6 +17,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -59,83 +58,78 @@ func renewing(t *testing.T) (server *httptest.Server, present func(cert, key []b
 		}
 		serving.Store(&pair)
 	}
-	server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server = unstartedServer(t, newNetwork(t), func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"data":{"name":%q}}`, r.TLS.PeerCertificates[0].Subject.CommonName)
-	}))
+	})
 	server.EnableHTTP2 = true
-	server.Config.ErrorLog = log.New(io.Discard, "", 0) // refused handshakes are expected
 	server.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			return &tls.Config{Certificates: []tls.Certificate{*serving.Load()}, ClientAuth: tls.RequireAnyClientCert,
 				NextProtos: []string{"h2"}, SessionTicketsDisabled: true}, nil
 		}}
 	server.StartTLS()
-	t.Cleanup(server.Close)
 	return server, present
 }
 
 // A running client uses renewed certificates, both the server's authority and its own.
 func TestNewCertificatesAreTakenUp(t *testing.T) {
-	server, present := renewing(t)
-	authority, authorityKey := selfSigned(t, "server")
-	present(authority, authorityKey)
+	synctest.Test(t, func(t *testing.T) {
+		server, present := renewing(t)
+		authority, authorityKey := selfSigned(t, "server")
+		present(authority, authorityKey)
 
-	dir := t.TempDir()
-	volume := filepath.Join(dir, "authorities") // with the layout of a Kubernetes volume
-	write := func(name string, content []byte) {
-		t.Helper()
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, err := range []error{os.MkdirAll(filepath.Join(volume, "..1"), 0o700), os.Symlink("..1", filepath.Join(volume, "..data"))} {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	cert, key := selfSigned(t, "one")
-	write("authorities/ca.crt", authority)
-	write("cert", cert)
-	write("key", key)
-	c := newClient(t, client.Config{Address: server.URL, MaxRetries: client.NoRetries, TLS: client.TLSConfig{
-		CAPath: volume, ClientCert: filepath.Join(dir, "cert"), ClientKey: filepath.Join(dir, "key")}})
-	connect := func() (any, error) {
-		secret, err := c.Read(t.Context(), "a", nil)
-		if err != nil {
-			return nil, err
-		}
-		return secret.Data["name"], nil
-	}
-	until := func(what string, is func(name any, err error) bool) {
-		t.Helper()
-		for begin := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-			name, err := connect()
-			if is(name, err) {
-				return
+		dir := t.TempDir()
+		volume := filepath.Join(dir, "authorities") // with the layout of a Kubernetes volume
+		write := func(name string, content []byte) {
+			t.Helper()
+			if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+				t.Fatal(err)
 			}
-			if time.Since(begin) > 20*time.Second {
+		}
+		for _, err := range []error{os.MkdirAll(filepath.Join(volume, "..1"), 0o700), os.Symlink("..1", filepath.Join(volume, "..data"))} {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		cert, key := selfSigned(t, "one")
+		write("authorities/ca.crt", authority)
+		write("cert", cert)
+		write("key", key)
+		c := newClient(t, client.Config{Address: server.URL, MaxRetries: client.NoRetries, TLS: client.TLSConfig{
+			CAPath: volume, ClientCert: filepath.Join(dir, "cert"), ClientKey: filepath.Join(dir, "key")}})
+		connect := func() (any, error) {
+			secret, err := c.Read(t.Context(), "a", nil)
+			if err != nil {
+				return nil, err
+			}
+			return secret.Data["name"], nil
+		}
+		aSecondLater := func(what string, is func(name any, err error) bool) {
+			t.Helper()
+			time.Sleep(time.Second) // the client checks its files that often
+			if name, err := connect(); !is(name, err) {
 				t.Fatalf("%s: got %v, %v", what, name, err)
 			}
 		}
-	}
-	if name, err := connect(); err != nil || name != "one" {
-		t.Fatalf("got %v, %v, want an answer to the first certificate", name, err)
-	}
-
-	cert, key = selfSigned(t, "two")
-	write("cert", cert) // its key is not written yet
-	for begin := time.Now(); time.Since(begin) < 1200*time.Millisecond; time.Sleep(100 * time.Millisecond) {
 		if name, err := connect(); err != nil || name != "one" {
-			t.Fatalf("with half of the files: got %v, %v, want the first certificate", name, err)
+			t.Fatalf("got %v, %v, want an answer to the first certificate", name, err)
 		}
-	}
-	write("key", key)
-	until("a new certificate of the client", func(name any, err error) bool { return err == nil && name == "two" })
 
-	authority, authorityKey = selfSigned(t, "server")
-	present(authority, authorityKey)
-	server.CloseClientConnections()
-	until("an unknown authority", func(_ any, err error) bool { return err != nil })
-	write("authorities/ca.crt", authority)
-	until("a new authority", func(name any, err error) bool { return err == nil && name == "two" })
+		cert, key = selfSigned(t, "two")
+		write("cert", cert) // its key is not written yet
+		for begin := time.Now(); time.Since(begin) < 1200*time.Millisecond; time.Sleep(100 * time.Millisecond) {
+			if name, err := connect(); err != nil || name != "one" {
+				t.Fatalf("with half of the files: got %v, %v, want the first certificate", name, err)
+			}
+		}
+		write("key", key)
+		aSecondLater("a new certificate of the client", func(name any, err error) bool { return err == nil && name == "two" })
+
+		authority, authorityKey = selfSigned(t, "server")
+		present(authority, authorityKey)
+		server.CloseClientConnections()
+		aSecondLater("an unknown authority", func(_ any, err error) bool { return err != nil })
+		write("authorities/ca.crt", authority)
+		aSecondLater("a new authority", func(name any, err error) bool { return err == nil && name == "two" })
+	})
 }
