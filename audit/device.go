@@ -29,9 +29,8 @@ var (
 type record struct {
 	text []byte
 	done chan error // buffered for one result, so that the writer never waits
+	pool *sync.Pool
 }
-
-var records = sync.Pool{New: func() any { return &record{done: make(chan error, 1)} }}
 
 // maxPooled limits the size of the buffers that are kept for reuse, in bytes.
 const maxPooled = 64 << 10
@@ -39,7 +38,7 @@ const maxPooled = 64 << 10
 // free returns a record to the pool after its result was received.
 func (r *record) free() {
 	if cap(r.text) <= maxPooled {
-		records.Put(r)
+		r.pool.Put(r)
 	}
 }
 

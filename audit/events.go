@@ -161,7 +161,7 @@ func (l *Log) deliverEvents(devices []*device, batch []Event) bool {
 	sent := make([][]*record, len(devices))
 	for i, d := range devices {
 		for k := range batch {
-			r := records.Get().(*record)
+			r := l.records.Get().(*record)
 			ln := line{d, r.text[:0]}
 			ln.event(&batch[k], l.cfg.Node)
 			if r.text = ln.b; d.put(r) != nil {

@@ -38,6 +38,9 @@ type Log struct {
 
 	requestFailures, responseFailures atomic.Uint64
 
+	// The pools are not global, because channels and timers must stay in the testing/synctest bubble that made them.
+	records, timers sync.Pool
+
 	events events
 }
 
@@ -50,6 +53,8 @@ func New(cfg Config) *Log {
 		cfg.Log = slog.Default()
 	}
 	l := &Log{cfg: cfg}
+	l.records.New = func() any { return &record{done: make(chan error, 1), pool: &l.records} }
+	l.timers.New = func() any { return time.NewTimer(cfg.Timeout) }
 	l.devices.Store(new([]*device))
 	l.events.open(l)
 	return l
@@ -161,7 +166,7 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 	var room [4]sending
 	sent := room[:0]
 	for _, d := range devices {
-		r := records.Get().(*record)
+		r := l.records.Get().(*record)
 		r.text = encode(line{d, r.text[:0]})
 		if err := d.put(r); err != nil {
 			failed(d)
@@ -170,9 +175,9 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 		}
 		sent = append(sent, sending{d, r, d.stalled.Load()})
 	}
-	timer := timers.Get().(*time.Timer)
+	timer := l.timers.Get().(*time.Timer)
 	timer.Reset(l.cfg.Timeout)
-	defer timers.Put(timer)
+	defer l.timers.Put(timer)
 	defer timer.Stop()
 	timeout, taken := timer.C, false
 	for _, hanging := range [...]bool{false, true} {
@@ -197,8 +202,6 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 	}
 	return nil
 }
-
-var timers = sync.Pool{New: func() any { return time.NewTimer(defaultTimeout) }}
 
 // elapsed is the channel of a timer that has already fired.
 var elapsed = func() <-chan time.Time {
