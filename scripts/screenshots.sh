@@ -8,5 +8,5 @@ scripts/deps.sh
 [[ -n "${LEASEHOLD_BIN:-}" ]] || make -s build VERSION=0.1.0-dev
 out=docs/screenshots
 mkdir -p "$out"
-LEASEHOLD_SCREENSHOTS="$PWD/$out" go test -count=1 -run '^TestScreenshots$' ./test/ui
+LEASEHOLD_SCREENSHOTS="$PWD/$out" go test -tags manual -count=1 -run '^TestScreenshots$' ./test/ui
 du -sh "$out"

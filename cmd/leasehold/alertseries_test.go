@@ -15,12 +15,28 @@ import (
 // otherProblems selects the kinds of problems that have no alert of their own.
 const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|memory_low|rotation_overdue"}`
 
-// alertScenarios cause what the alerts are about. Each names the selectors, as docs/alerts.yml spells them, that it must see move.
-var alertScenarios = []struct {
+// alertScenario causes what some alerts are about.
+type alertScenario struct {
 	name      string
 	run       func(t *testing.T, w *seriesWatch)
-	selectors []string
-}{
+	selectors []string // those that it must see move, as docs/alerts.yml spells them
+}
+
+func (s alertScenario) play(t *testing.T) {
+	t.Parallel()
+	w := &seriesWatch{t: t}
+	s.run(t, w)
+	for _, selector := range s.selectors {
+		if !slices.Contains(w.seen, selector) {
+			t.Errorf("the scenario did not wait for %s", selector)
+		}
+	}
+}
+
+// fullDiskSelectors are those of TestTheSeriesOfAFullDiskOccur.
+var fullDiskSelectors = []string{"leasehold_disk_full", `vault_raft_boltdb_storeLogs{quantile="0.99"}`}
+
+var alertScenarios = []alertScenario{
 	{"a target that fails", failingTarget, []string{"leasehold_is_leader", "vault_raft_state_candidate",
 		"leasehold_certificate_expiration_timestamp_seconds", "leasehold_expiry_ended_seconds_bucket",
 		"leasehold_expiry_destroyed_seconds_bucket", "leasehold_mount_frozen", "leasehold_backend_up",
@@ -28,7 +44,6 @@ var alertScenarios = []struct {
 		`leasehold_http_request_duration_seconds_count{code=~"5..", route!="sys/health"}`}},
 	{"snapshots and a restore", snapshotsAndRestore, []string{`leasehold_scheduled_snapshots_total{result="ok"}`,
 		`leasehold_scheduled_snapshots_total{result="error"}`, "leasehold_restore_held", otherProblems, "leasehold_mount_overdue"}},
-	{"a full disk", fullDisk, []string{"leasehold_disk_full", `vault_raft_boltdb_storeLogs{quantile="0.99"}`}},
 	{"a slow disk and a lost member", slowDiskAndLostMember, []string{"vault_raft_peers", "leasehold_failure_tolerance",
 		"leasehold_peer_lag_entries", "leasehold_peer_healthy",
 		`vault_raft_leader_dispatchLog{quantile="0.99"}`, `vault_raft_rpc_appendEntries_storeLogs{quantile="0.99"}`}},
@@ -43,19 +58,10 @@ var alertScenarios = []struct {
 // can change it or not. Here each one that an alert selects moves, with the labels that the alert asks for.
 func TestEverySeriesOfAnAlertOccurs(t *testing.T) {
 	t.Parallel()
-	var caused []string
+	caused := slices.Clone(fullDiskSelectors)
 	for _, s := range alertScenarios {
 		caused = append(caused, s.selectors...)
-		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
-			w := &seriesWatch{t: t}
-			s.run(t, w)
-			for _, selector := range s.selectors {
-				if !slices.Contains(w.seen, selector) {
-					t.Errorf("the scenario did not wait for %s", selector)
-				}
-			}
-		})
+		t.Run(s.name, s.play)
 	}
 	named := seriesSelector.FindAllString(strings.Join(alertExprs(t), "\n"), -1)
 	for _, selector := range named {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -111,11 +113,6 @@ func (p pki) asked(url string, sessions tls.ClientSessionCache) (asked, resumed 
 	fmt.Fprint(conn, "GET /v1/sys/health HTTP/1.0\r\n\r\n")
 	_, _ = conn.Read(make([]byte, 1))
 	return asked, conn.ConnectionState().DidResume
-}
-
-// proxied sets the settings that belong together.
-func (c *Config) proxied(header, decoders, from string) {
-	c.Listener.ClientCertHeader, c.Listener.ClientCertDecoders, c.Listener.AuthorizedAddrs = header, decoders, []string{from}
 }
 
 // login sends the request of "vault login -method=cert".

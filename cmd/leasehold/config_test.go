@@ -243,3 +243,8 @@ func TestDocumentedFileIsSound(t *testing.T) {
 		t.Errorf("the sample: %v", err)
 	}
 }
+
+// proxied sets the settings that belong together.
+func (c *Config) proxied(header, decoders, from string) {
+	c.Listener.ClientCertHeader, c.Listener.ClientCertDecoders, c.Listener.AuthorizedAddrs = header, decoders, []string{from}
+}

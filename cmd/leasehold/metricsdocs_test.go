@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -121,41 +120,6 @@ func compareMetricsPage(t *testing.T, families map[string]string) {
 	for _, g := range groups {
 		if strings.HasPrefix("leasehold_", g) || strings.HasPrefix("vault_expire_", g) {
 			t.Errorf("docs/metrics.md describes %s* as one", g)
-		}
-	}
-}
-
-// TestAlertRules checks the rules with Prometheus' own tool: each fires in one situation and stays quiet in another.
-func TestAlertRules(t *testing.T) {
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Fatalf("promtool is missing: run scripts/deps.sh: %v", err)
-	}
-	const scenarios = "testdata/alerts_test.yml"
-	for _, args := range [][]string{{"check", "rules", "../../docs/alerts.yml"}, {"test", "rules", scenarios}} {
-		if out, err := exec.Command(tool, args...).CombinedOutput(); err != nil {
-			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
-		}
-	}
-	text, err := os.ReadFile(scenarios)
-	if err != nil {
-		t.Fatal(err)
-	}
-	fires, quiet := make(map[string]bool), make(map[string]bool)
-	for _, m := range regexp.MustCompile(`alertname: (\w+)\n +exp_alerts:( \[\])?`).FindAllStringSubmatch(string(text), -1) {
-		if m[2] == "" {
-			fires[m[1]] = true
-		} else {
-			quiet[m[1]] = true
-		}
-	}
-	rules := regexp.MustCompile(`(?m)^ +- alert: (\w+)$`).FindAllStringSubmatch(readPage(t, "alerts.yml"), -1)
-	if len(rules) < 20 {
-		t.Fatalf("docs/alerts.yml has %d rules: the test does not understand it", len(rules))
-	}
-	for _, rule := range rules {
-		if !fires[rule[1]] || !quiet[rule[1]] {
-			t.Errorf("%s needs a scenario in which %s fires (there: %v), and one in which it does not (%v)", scenarios, rule[1], fires[rule[1]], quiet[rule[1]])
 		}
 	}
 }

@@ -14,16 +14,18 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/clitest"
 )
 
-// TestScripts runs the scripts in testdata. In addition to testscript's own commands they have
+func TestScripts(t *testing.T) { runScripts(t, "testdata") }
+
+// runScripts runs the scripts in a directory. In addition to testscript's own commands they have
 //
 //	dev                     start a "server -dev", and set VAULT_ADDR and VAULT_TOKEN to its address and root token
 //	examples                run the examples of "leasehold -help"
 //	exits CODE CMD...       run CMD and check that it exits with exactly CODE
 //	keep NAME CMD...        run CMD and set the variable NAME to its output
 //	hurt SIGNAL FILE        wait for a process ID in FILE and send SIGNAL to that process
-func TestScripts(t *testing.T) {
+func runScripts(t *testing.T, dir string) {
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata",
+		Dir: dir,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("GORACE", "atexit_sleep_ms=0")
 			env.Setenv("HOME", env.WorkDir)

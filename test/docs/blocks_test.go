@@ -1,3 +1,5 @@
+//go:build system
+
 package docs
 
 import (
@@ -176,12 +178,18 @@ func TestOtherPages(t *testing.T) {
 	}
 }
 
-// TestCIRunsTheGate: CI runs "make test" and nothing else.
-func TestCIRunsTheGate(t *testing.T) {
-	if ci := read(t, ".ci/run"); !regexp.MustCompile(`(?m)^(exec )?make test$`).MatchString(ci) {
-		t.Errorf(".ci/run does not run make test:\n%s", ci)
+// blocks returns the shell blocks of a document. It fails if one is marked with another name than sh, because such a block would
+// not be run.
+func (d document) blocks(t *testing.T) []block {
+	t.Helper()
+	var out []block
+	for _, b := range d.allBlocks(t) {
+		switch b.kind {
+		case "sh":
+			out = append(out, b)
+		case "bash", "shell", "console":
+			t.Errorf("%s:%d: mark shell blocks as sh, so that they are run; this one is marked %s", d.name, b.line, b.kind)
+		}
 	}
-	if gate := read(t, "scripts/test.sh"); !strings.Contains(gate, "./test/...") {
-		t.Error("scripts/test.sh does not run the tests below test/")
-	}
+	return out
 }

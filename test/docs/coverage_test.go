@@ -2,7 +2,6 @@ package docs
 
 import (
 	"fmt"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -38,11 +37,19 @@ func (d document) unaccounted(t *testing.T, stepped map[string]bool) (lines []in
 			continue
 		}
 		m := mark.FindStringSubmatch(b.above)
-		if m == nil || m[2] != "" && exec.Command("grep", "-rqF", "--include=*_test.go", "func "+m[2]+"(", cluster.Root).Run() != nil {
+		if m == nil || m[2] != "" && !testExists(t, m[2]) {
 			lines = append(lines, b.line)
 		}
 	}
 	return lines
+}
+
+// testExists reports whether the repository has a test with this name, whatever its build tag.
+func testExists(t *testing.T, name string) bool {
+	t.Helper()
+	return slices.ContainsFunc(sourceFiles(t), func(file string) bool {
+		return strings.HasSuffix(file, "_test.go") && strings.Contains(read(t, file), "func "+name+"(")
+	})
 }
 
 func TestEveryBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
@@ -71,4 +78,26 @@ func TestABlockThatIsNotRunIsFound(t *testing.T) {
 			t.Errorf("%q: got the lines %v, want %d", above, got, want)
 		}
 	}
+}
+
+// step is a block of a document. It runs twice, as it does for an operator who is not sure whether it has completed.
+type step struct {
+	page, block string   // the page below docs/, and text that only this block has
+	on          []string // the machines that run it, in turn; nil: the operator's
+	with        []string // pairs of a placeholder and what stands for it here
+	// before and after are shell commands that run once, on the operator's machine. after checks the result.
+	before, after string
+	prints        string   // pattern for the output of the first run
+	refusals      []string // patterns for the errors of the second run, one for each command that fails
+}
+
+// find returns the step's block.
+func (st step) find(t *testing.T) block {
+	t.Helper()
+	name := "docs/" + st.page
+	found := slices.DeleteFunc(document{name, read(t, name)}.allBlocks(t), func(b block) bool { return !strings.Contains(b.text, st.block) })
+	if len(found) != 1 {
+		t.Fatalf("%s has %d blocks with %q, want 1", name, len(found), st.block)
+	}
+	return found[0]
 }

@@ -30,6 +30,9 @@ var notForUsers = []string{
 	"this node's disk is not fit to take over",
 }
 
+// notProduct are the directories whose texts users never see.
+var notProduct = []string{"test", "scripts", "fake", "backendtest", "awstest", "lessortest", "clustertest", "simnet"}
+
 // TestErrorsPage: each text on the page occurs in the code, and each fixed text of an error that the code declares by name is on
 // the page.
 func TestErrorsPage(t *testing.T) {
@@ -65,11 +68,11 @@ func TestErrorsPage(t *testing.T) {
 // name. Format verbs are replaced by an ellipsis.
 func codeTexts(t *testing.T) (literals, named []string) {
 	t.Helper()
-	err := filepath.WalkDir(cluster.Root, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && slices.Contains([]string{".git", "test", "scripts", "dist", "fake", "backendtest", "awstest", "lessortest", "clustertest"}, d.Name()) {
+		if d.IsDir() && slices.Contains(slices.Concat(notSource, notProduct), d.Name()) {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, ".pb.go") {

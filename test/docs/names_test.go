@@ -1,7 +1,6 @@
 package docs
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,7 +32,7 @@ func TestLinks(t *testing.T) {
 			if target == "" {
 				file = d.name
 			}
-			if _, err := os.Stat(filepath.Join(cluster.Root, file)); err != nil {
+			if _, err := os.Stat(filepath.Join(root, file)); err != nil {
 				t.Errorf("%s links to %s, which is not there", d.name, m[1])
 				continue
 			}
@@ -60,15 +59,13 @@ func anchors(text string) []string {
 // TestNamedFilesExist: every word in code style that looks like a file of the repository is one. The same holds for make targets
 // and the verbs of the scripts.
 func TestNamedFilesExist(t *testing.T) {
-	top := make(map[string]bool)
-	entries, err := os.ReadDir(cluster.Root)
-	if err != nil {
-		t.Fatal(err)
+	top, bases := make(map[string]bool), make(map[string]bool)
+	for _, file := range sourceFiles(t) {
+		if dir, _, ok := strings.Cut(file, "/"); ok {
+			top[dir] = true
+		}
+		bases[filepath.Base(file)] = true // a page may name a file without its directory
 	}
-	for _, e := range entries {
-		top[e.Name()] = e.IsDir()
-	}
-	bases := baseNames(t) // a page may name a file without its directory
 	makefile, seen := read(t, "Makefile"), 0
 	for _, d := range documents(t) {
 		for _, m := range span.FindAllStringSubmatch(d.text, -1) {
@@ -84,10 +81,10 @@ func TestNamedFilesExist(t *testing.T) {
 				continue
 			}
 			seen++
-			if _, err := os.Stat(filepath.Join(cluster.Root, word)); err == nil {
+			if _, err := os.Stat(filepath.Join(root, word)); err == nil {
 				continue
 			}
-			if _, err := os.Stat(filepath.Join(cluster.Root, filepath.Dir(d.name), word)); err != nil && !bases[word] {
+			if _, err := os.Stat(filepath.Join(root, filepath.Dir(d.name), word)); err != nil && !bases[word] {
 				t.Errorf("%s names %s, which is not there", d.name, word)
 			}
 		}
@@ -95,27 +92,6 @@ func TestNamedFilesExist(t *testing.T) {
 	if seen < 5 {
 		t.Errorf("%d names were found, want at least 5", seen)
 	}
-}
-
-// baseNames returns the names of all files without their directories.
-func baseNames(t *testing.T) map[string]bool {
-	t.Helper()
-	names := make(map[string]bool)
-	err := filepath.WalkDir(cluster.Root, func(path string, d os.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (d.Name() == ".git" || d.Name() == ".cluster" || d.Name() == "dist"):
-			return filepath.SkipDir
-		case !d.IsDir():
-			names[d.Name()] = true
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return names
 }
 
 // namesFile reports whether a word looks like a file of the repository: it begins with one of its directories, or has one of its
@@ -130,63 +106,12 @@ func namesFile(word string, top map[string]bool) bool {
 	return slices.Contains([]string{".go", ".md", ".sh", ".yml", ".proto", ".mod"}, filepath.Ext(word))
 }
 
-// setting matches a row of the table in docs/configuration.md.
-var setting = regexp.MustCompile("(?m)^\\| `([a-z_.]+)` \\| `([A-Z_]+)` \\| .* \\| (.+) \\|$")
-
-// TestConfigurationPage: the page lists exactly the settings of the server, and describes them as the server's help does.
-func TestConfigurationPage(t *testing.T) {
-	help, _, code := cluster.CLI("server", "--help")
-	if code != 0 {
-		t.Fatalf("leasehold server --help: exit code %d", code)
+// TestCIRunsTheGate: CI runs "make test" and nothing else.
+func TestCIRunsTheGate(t *testing.T) {
+	if ci := read(t, ".ci/run"); !regexp.MustCompile(`(?m)^(exec )?make test$`).MatchString(ci) {
+		t.Errorf(".ci/run does not run make test:\n%s", ci)
 	}
-	help, _, _ = strings.Cut(help, "Global Flags:")
-	has := make(map[string]string)
-	for _, m := range regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z-]+)(?: string(?:\[="true"\])?)? {2,}(.+)$`).FindAllStringSubmatch(help, -1) {
-		// These flags are not settings: they name the configuration file, print help, or start a development server.
-		if m[1] != "config" && m[1] != "help" && m[1] != "dev" && !strings.HasPrefix(m[1], "dev-") {
-			has[m[1]] = m[2]
-		}
+	if gate := read(t, "scripts/test.sh"); !strings.Contains(gate, "./test/...") {
+		t.Error("scripts/test.sh does not run the tests below test/")
 	}
-	if len(has) < 10 {
-		t.Fatalf("leasehold server --help shows %d settings:\n%s", len(has), help)
-	}
-	says := make(map[string]string)
-	for _, m := range setting.FindAllStringSubmatch(read(t, "docs/configuration.md"), -1) {
-		flag := strings.NewReplacer(".", "-", "_", "-").Replace(m[1])
-		says[flag] = m[3]
-		if want := "LEASEHOLD_" + strings.ToUpper(strings.ReplaceAll(m[1], ".", "__")); m[2] != want {
-			t.Errorf("%s has the variable %s on the page, want %s", m[1], m[2], want)
-		}
-	}
-	for flag, meaning := range has {
-		if says[flag] != meaning {
-			t.Errorf("-%s is %q to the server and %q on the page", flag, meaning, says[flag])
-		}
-	}
-	for flag := range says {
-		if has[flag] == "" {
-			t.Errorf("the page has -%s, the server has not", flag)
-		}
-	}
-}
-
-// TestConfigurationExample: the server accepts the configuration file on the page.
-func TestConfigurationExample(t *testing.T) {
-	m := regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(read(t, "docs/configuration.md"))
-	if m == nil {
-		t.Fatal("the page has no example")
-	}
-	dir := t.TempDir()
-	run(t, dir, "head -c 32 /dev/urandom | base64 > seal.key && chmod 600 seal.key && leasehold operator gossip generate > gossip.key && "+
-		"leasehold tls ca create -out=tls/ca && leasehold tls cert create -ca=tls/ca.pem -ca-key=tls/ca-key.pem -node=n1 -out=tls/n1")
-	text := strings.NewReplacer("/etc/leasehold", dir, "/var/lib/leasehold", filepath.Join(dir, "data")).Replace(m[1])
-	file := filepath.Join(dir, "leasehold.hcl")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, dir, fmt.Sprintf("leasehold validate %s", file))
-	if err := os.WriteFile(file, []byte(text+"\nno_such_setting = 1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, dir, fmt.Sprintf("! leasehold validate %s", file))
 }

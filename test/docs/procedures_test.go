@@ -1,9 +1,6 @@
 package docs
 
-import (
-	"slices"
-	"testing"
-)
+import "slices"
 
 var threeNodes = []string{"n1", "n2", "n3"}
 
@@ -102,16 +99,4 @@ leasehold cluster create -out=trial n6=$NET.6; cp cluster/n1/seal.key trial/n6
 mkdir -p n6/etc; cp -r trial/n6 n6/etc/leasehold; on n6 systemctl start leasehold
 export MY_PRODUCTION=$VAULT_TOKEN VAULT_ADDR=https://$NET.6:8200 VAULT_CACERT=trial/ca.pem
 export VAULT_TOKEN=$(leasehold operator init | awk '/Root Token/ {print $NF}')`},
-}
-
-// TestKeysAreReplacedWithEachStepTwice deploys three nodes, and replaces the root token and every key.
-func TestKeysAreReplacedWithEachStepTwice(t *testing.T) {
-	t.Parallel()
-	newSite(t, 1).follow(slices.Concat(deploy, replaceKeys))
-}
-
-// TestMachinesAreReplacedWithEachStepTwice deploys three nodes, replaces one, adds one, loses the majority, and tries a backup.
-func TestMachinesAreReplacedWithEachStepTwice(t *testing.T) {
-	t.Parallel()
-	newSite(t, 2).follow(slices.Concat(deploy, replaceMachines))
 }

@@ -1,3 +1,5 @@
+//go:build system
+
 package docs
 
 import (
@@ -5,20 +7,6 @@ import (
 
 	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
 )
-
-const managementURL = "https://rabbitmq.example.com:15671"
-
-var rabbitMQ = []step{
-	{page: "rabbitmq.md", block: "api/users/leasehold",
-		with: []string{managementURL, "$BROKER", "-u admin", "-u " + rabbittest.User + ":" + rabbittest.Password}},
-	{page: "rabbitmq.md", block: "secrets enable", with: []string{managementURL, "$BROKER"},
-		refusals: []string{inUse, "leave the password out"}},
-	{page: "rabbitmq.md", block: "write rabbitmq/roles/orders", prints: `ready +true`},
-	{page: "rabbitmq.md", block: "read rabbitmq/creds/orders", prints: `username +root-orders-lh-[0-9a-f]{8}-\w{24}\n`},
-	{page: "rabbitmq.md", block: "leasehold run", prints: `root-orders-\S+ received two apples`,
-		with: []string{"./orders amqps://rabbitmq.example.com", "$PROGRAM amqp://$AMQP"}},
-	{page: "rabbitmq.md", block: "lease reconcile"},
-}
 
 // TestRabbitMQPage follows the page with a real broker, from its first account to the program.
 func TestRabbitMQPage(t *testing.T) {

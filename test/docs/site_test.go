@@ -1,3 +1,5 @@
+//go:build system
+
 package docs
 
 import (
@@ -13,17 +15,6 @@ import (
 	"testing"
 	"time"
 )
-
-// step is a block of a document. It runs twice, as it does for an operator who is not sure whether it has completed.
-type step struct {
-	page, block string   // the page below docs/, and text that only this block has
-	on          []string // the machines that run it, in turn; nil: the operator's
-	with        []string // pairs of a placeholder and what stands for it here
-	// before and after are shell commands that run once, on the operator's machine. after checks the result.
-	before, after string
-	prints        string   // pattern for the output of the first run
-	refusals      []string // patterns for the errors of the second run, one for each command that fails
-}
 
 // stepLimit is the limit of one shell. Normally it ends within seconds.
 const stepLimit = 4 * time.Minute
@@ -129,15 +120,4 @@ func (s *site) localize(script string, with []string) string {
 	}
 	script = regexp.MustCompile(`\bn(\d)\.example\.com`).ReplaceAllString(script, s.net+".$1")
 	return regexp.MustCompile(`/(etc|var/lib|var/log)/leasehold`).ReplaceAllString(script, "$$ROOT$0")
-}
-
-// find returns the step's block.
-func (st step) find(t *testing.T) block {
-	t.Helper()
-	name := "docs/" + st.page
-	found := slices.DeleteFunc(document{name, read(t, name)}.allBlocks(t), func(b block) bool { return !strings.Contains(b.text, st.block) })
-	if len(found) != 1 {
-		t.Fatalf("%s has %d blocks with %q, want 1", name, len(found), st.block)
-	}
-	return found[0]
 }

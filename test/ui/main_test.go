@@ -1,9 +1,5 @@
-// Package ui tests the page at /ui/ in a real headless Chromium with a cluster of three real nodes: what people see, press and
-// type, and that certain things never happen, such as an error on the console, a request to another host, or a violation of the
-// page's content security policy.
-//
-// With LEASEHOLD_SCREENSHOTS=DIR, it instead writes pictures of every page to DIR (see scripts/screenshots.sh). With
-// LEASEHOLD_UI_MEASURE=URL, it measures how long the pages of a running cluster take to load (see docs/benchmarks.md).
+//go:build system || manual
+
 package ui
 
 import (
@@ -19,10 +15,8 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-const (
-	screenshotsVar = "LEASEHOLD_SCREENSHOTS"
-	measureVar     = "LEASEHOLD_UI_MEASURE"
-)
+// measureVar holds the addresses of a running cluster for TestMeasure. If it is set, no nodes are started.
+const measureVar = "LEASEHOLD_UI_MEASURE"
 
 var (
 	cluster *harness.Cluster // nil if a running cluster is measured

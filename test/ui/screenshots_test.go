@@ -1,3 +1,5 @@
+//go:build manual
+
 package ui
 
 import (
@@ -6,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,11 +16,14 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
+// screenshotsVar names the directory for the pictures.
+const screenshotsVar = "LEASEHOLD_SCREENSHOTS"
+
 // TestScreenshots takes pictures of every page in both themes, with realistic leases.
 func TestScreenshots(t *testing.T) {
 	dir := os.Getenv(screenshotsVar)
 	if dir == "" {
-		t.Skip("only for scripts/screenshots.sh")
+		t.Fatalf("%s is not set: run scripts/screenshots.sh", screenshotsVar)
 	}
 	lived := fillCluster(t)
 	p := newTab(t, cluster.Nodes[0])
@@ -163,32 +167,6 @@ func fillCluster(t testing.TB) (lived string) {
 		}
 	}()
 	return lived
-}
-
-// sendMany sends n requests, a few at a time.
-func sendMany(t testing.TB, n int, what func(i int) (path, body string)) {
-	t.Helper()
-	var all sync.WaitGroup
-	next, faults := make(chan int), make(chan error, n)
-	for range 8 {
-		all.Go(func() {
-			for i := range next {
-				path, body := what(i)
-				if status, text, err := cluster.Do(i%3, "POST", "/v1/"+path, body); err != nil || status != 200 {
-					faults <- fmt.Errorf("POST %s: %d %s %w", path, status, text, err)
-				}
-			}
-		})
-	}
-	for i := range n {
-		next <- i
-	}
-	close(next)
-	all.Wait()
-	close(faults)
-	for err := range faults {
-		t.Fatal(err)
-	}
 }
 
 // revoked starts revocation jobs. Some finish, and one has a slow target.

@@ -1,3 +1,5 @@
+//go:build system || manual
+
 package ui
 
 import (

@@ -1,3 +1,5 @@
+//go:build system || manual
+
 package ui
 
 import (
@@ -156,5 +158,31 @@ func eventually(t testing.TB, what string, condition func() bool) {
 		if time.Now().After(end) {
 			t.Fatalf("after %s still not: %s", patience, what)
 		}
+	}
+}
+
+// sendMany sends n requests, a few at a time.
+func sendMany(t testing.TB, n int, what func(i int) (path, body string)) {
+	t.Helper()
+	var all sync.WaitGroup
+	next, faults := make(chan int), make(chan error, n)
+	for range 8 {
+		all.Go(func() {
+			for i := range next {
+				path, body := what(i)
+				if status, text, err := cluster.Do(i%3, "POST", "/v1/"+path, body); err != nil || status != 200 {
+					faults <- fmt.Errorf("POST %s: %d %s %w", path, status, text, err)
+				}
+			}
+		})
+	}
+	for i := range n {
+		next <- i
+	}
+	close(next)
+	all.Wait()
+	close(faults)
+	for err := range faults {
+		t.Fatal(err)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build system
+
 package workloads
 
 import (
@@ -8,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -82,21 +83,6 @@ done`, github.URL, gitlab.URL)
 	for name, migration := range migrations {
 		t.Run("GitHub "+name, func(t *testing.T) { runGitHub(t, w, github, migration) })
 		t.Run("GitLab "+name, func(t *testing.T) { runGitLab(t, w, gitlab, migration) })
-	}
-}
-
-// TestTokensOutliveTheJobs: a login ends with the token that leased it, so the documented roles must cover the workflows' timeouts.
-func TestTokensOutliveTheJobs(t *testing.T) {
-	for _, platform := range []string{"github", "gitlab"} {
-		timeout := regexp.MustCompile(`timeout(?:-minutes)?: (\d+)`).FindSubmatch(read(t, root+"/packaging/ci/"+platform+".yml"))
-		ttl := regexp.MustCompile(`(?s)auth/` + platform + `/role/deploy .*?"token_ttl": "(\w+)"`).FindSubmatch(read(t, root+"/docs/jwt.md"))
-		if timeout == nil || ttl == nil {
-			t.Fatalf("%s: found the timeout %q and the token_ttl %q", platform, timeout, ttl)
-		}
-		job, _ := time.ParseDuration(string(timeout[1]) + "m")
-		if token, err := time.ParseDuration(string(ttl[1])); err != nil || token <= job {
-			t.Errorf("%s: the token lives for %s (%v), the job for %v", platform, ttl[1], err, job)
-		}
 	}
 }
 

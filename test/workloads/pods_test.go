@@ -1,3 +1,5 @@
+//go:build system
+
 package workloads
 
 import (
@@ -26,11 +28,9 @@ import (
 )
 
 const (
-	// skipWithoutDocker is an environment variable. Only if it is set to 1 are these tests skipped where Docker is missing.
-	skipWithoutDocker = "LEASEHOLD_NO_DOCKER"
-	image             = "leasehold-workloads-test"
-	network           = "leasehold-workloads-test"
-	waitLimit         = 90 * time.Second
+	image     = "leasehold-workloads-test"
+	network   = "leasehold-workloads-test"
+	waitLimit = 90 * time.Second
 )
 
 var falseWarning = regexp.MustCompile(`chmod 600|environment variable is ignored`)
@@ -49,10 +49,7 @@ type pods struct {
 func start(t *testing.T) *pods {
 	t.Helper()
 	if out, err := exec.Command("docker", "info").CombinedOutput(); err != nil {
-		if os.Getenv(skipWithoutDocker) == "1" {
-			t.Skipf("%s=1, and docker does not answer: %v", skipWithoutDocker, err)
-		}
-		t.Fatalf("docker does not answer; set %s=1 to go without this test: %v\n%s", skipWithoutDocker, err, out)
+		t.Fatalf("this test needs Docker, which does not answer: %v\n%s", err, out)
 	}
 	p := &pods{t: t, set: find[appsv1.StatefulSet](t, rendered(t)), keys: t.TempDir(), ready: map[string]string{}}
 	p.build()

@@ -33,17 +33,19 @@ func TestMain(m *testing.M) {
 	}})
 }
 
-// TestScripts runs the scripts in testdata. In addition to testscript's own commands they have
+func TestScripts(t *testing.T) { runScripts(t, "testdata") }
+
+// runScripts runs the scripts in a directory. In addition to testscript's own commands they have
 //
 //	api FILE             start a server with the script FILE (see readExchanges) and set VAULT_ADDR to it
 //	served               check that exactly the requests of FILE have arrived
 //	exits CODE CMD...    run CMD and check that it exits with exactly CODE
 //
 // The variable NOBODY has an address at which nothing listens. It is VAULT_ADDR until there is a server.
-func TestScripts(t *testing.T) {
+func runScripts(t *testing.T, dir string) {
 	nobody := "http://" + harness.Refused(t)
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata",
+		Dir: dir,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("VAULT_TOKEN", "hvs.test")

@@ -66,11 +66,7 @@ func TestLockLeavesTheTerminalToItsPipeline(t *testing.T) {
 }
 
 func TestNohupProtectsTheCommand(t *testing.T) {
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command("bash", "-c", `trap "" HUP; exec -a leasehold "$@"`, "bash", exe,
+	cmd := exec.Command("sh", "-c", `trap "" HUP; exec leasehold "$@"`, "sh",
 		"lock", "locks/a", "--", "sh", "-c", `kill -HUP $PPID $$; exit 5`)
 	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "VAULT_TOKEN=hvs.test", "VAULT_ADDR="+grantingServer(t).URL)
 	if shown, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 5 {

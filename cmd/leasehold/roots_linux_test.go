@@ -4,16 +4,13 @@ import (
 	"crypto/x509"
 	"os"
 	"os/exec"
-	"runtime"
 	"testing"
 )
 
-// TestPublicCAsAreBuiltIn runs itself in a process that finds no CA certificates, as in the image.
+// TestPublicCAsAreBuiltIn runs itself in a process that finds no CA certificates, as in the image. Only Linux reads
+// them from files.
 func TestPublicCAsAreBuiltIn(t *testing.T) {
 	t.Parallel()
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux reads CA certificates from files")
-	}
 	if os.Getenv("SSL_CERT_FILE") == os.DevNull {
 		if pool, err := x509.SystemCertPool(); err != nil || pool.Equal(x509.NewCertPool()) {
 			t.Fatalf("got no CA certificates (%v)", err)

@@ -1,0 +1,9 @@
+//go:build !race
+
+package cli_test
+
+import "testing"
+
+// TestScriptsWithoutGoroutines runs hundreds of commands that start no goroutines of their own. The race detector would find nothing
+// in them, and would make each take a fifth of a second longer to start.
+func TestScriptsWithoutGoroutines(t *testing.T) { runScripts(t, "testdata/norace") }

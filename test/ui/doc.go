@@ -1,0 +1,7 @@
+// Package ui tests the page at /ui/ in a real headless Chromium with a cluster of three real nodes: what people see, press and
+// type, and that certain things never happen, such as an error on the console, a request to another host, or a violation of the
+// page's content security policy.
+//
+// The tests have the build tag system. Two tools have the tag manual: one takes pictures of every page (see
+// scripts/screenshots.sh), the other measures how long the pages of a running cluster take to load (see docs/benchmarks.md).
+package ui
