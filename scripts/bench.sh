@@ -62,7 +62,7 @@ head "leasehold bench failover -runs=10 -how=stop"
 # These benchmarks start their own targets and cluster.
 scripts/cluster.sh wipe
 for what in PostgresLogins:2000x ExpiryToRefused:800x RedisLogins:8000x RabbitMQLogins:4000x; do
-  command=(go test -run=NONE -bench="${what%:*}" -benchtime="${what#*:}" ./test/credentials)
+  command=(go test -tags=integration -run=NONE -bench="${what%:*}" -benchtime="${what#*:}" ./test/credentials)
   head "${command[*]}"
   out=$("${command[@]}" 2>&1) || { echo "$out"; exit 1; }
   sed -n 's/^ *[a-z]*_test\.go:[0-9]*: //p' <<<"$out"

@@ -1,3 +1,5 @@
+//go:build integration
+
 package credentials
 
 import (
@@ -13,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // clients is the number of concurrent clients.
@@ -37,13 +40,13 @@ var setups = []struct {
 // number: it runs the role's statements and keeps no lease. Both sides have 32 clients and the same number of connections, and
 // they take turns.
 //
-//	go test -run=NONE -bench=PostgresLogins -benchtime=2000x ./test/credentials
+//	go test -tags=integration -run=NONE -bench=PostgresLogins -benchtime=2000x ./test/credentials
 func BenchmarkPostgresLogins(b *testing.B) {
 	if b.N < clients*rounds {
 		return // every benchmark first runs once with b.N = 1
 	}
 	srv := dbtest.StartPostgresWith(b, production...)
-	e := start(b).engine("database", srv, nil)
+	e := startWith(b).engine("database", srv, nil)
 	e.role("app", time.Hour)
 	sides := make([]side, len(setups))
 	for range rounds {
@@ -139,7 +142,7 @@ func barePool(b *testing.B, srv *dbtest.Server, connections int) *pgxpool.Pool {
 	if err != nil {
 		b.Fatal(err)
 	}
-	eventually(b, 10*time.Second, "the pool is full", func() bool { return pool.Stat().IdleConns() == int32(connections) })
+	harness.Eventually(b, "the pool is full", func() bool { return pool.Stat().IdleConns() == int32(connections) })
 	return pool
 }
 
@@ -185,18 +188,18 @@ func drop(b *testing.B, pool *pgxpool.Pool, names []string) {
 // BenchmarkExpiryToRefused measures, for b.N leases, the time from the end of a lease until the server refuses its login. Forty
 // leases end per second.
 //
-//	go test -run=NONE -bench=ExpiryToRefused -benchtime=800x ./test/credentials
+//	go test -tags=integration -run=NONE -bench=ExpiryToRefused -benchtime=800x ./test/credentials
 func BenchmarkExpiryToRefused(b *testing.B) {
 	if b.N < clients {
 		return // every benchmark first runs once with b.N = 1
 	}
-	e := start(b).engine("database", dbtest.StartPostgresWith(b, production...), nil)
+	e := startWith(b).engine("database", dbtest.StartPostgresWith(b, production...), nil)
 	e.role("app", time.Hour)
 	lags := make([]time.Duration, b.N)
 	var wg sync.WaitGroup
 	for i := range lags {
 		wg.Go(func() {
-			lag, err := e.watchEnd(b.Context(), i%3+1, "app", 2*time.Second)
+			lag, err := e.expiryLag(b.Context(), i%3+1)
 			if err != nil {
 				b.Error(err)
 			}
@@ -209,4 +212,21 @@ func BenchmarkExpiryToRefused(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 	b.Logf("%d leases: their logins are refused a median of %s after the end, p99 %s, worst %s", b.N,
 		lags[b.N/2].Round(time.Millisecond), lags[b.N*99/100].Round(time.Millisecond), lags[b.N-1].Round(time.Millisecond))
+}
+
+// expiryLag issues a login, and returns the time from the end of its lease until the server refuses it. The login has a session then.
+func (e *engine) expiryLag(ctx context.Context, node int) (time.Duration, error) {
+	c, r := e.ask(ctx, node, "app", 2*time.Second)
+	if c == nil {
+		return 0, fmt.Errorf("a login: got %v", r)
+	}
+	end, err := e.end(node, c.id)
+	if err != nil {
+		return 0, err
+	}
+	time.Sleep(time.Until(end) - 300*time.Millisecond)
+	if session, err := e.srv.Login(ctx, c.username, c.password); err == nil {
+		defer session.Close()
+	}
+	return e.lag(ctx, c, end)
 }

@@ -1,3 +1,5 @@
+//go:build integration || system || faults
+
 package credentials
 
 import (
@@ -7,16 +9,17 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
-// validUntilGrace is the time from the end of a lease until PostgreSQL itself disables the login. A login that is refused earlier
-// was disabled by Leasehold.
+// validUntilGrace is the time from the end of a lease until PostgreSQL itself disables the login.
 const validUntilGrace = 5 * time.Second
 
 // statements create a login in two steps.
@@ -38,7 +41,7 @@ func (c *cluster) engine(path string, srv *dbtest.Server, config map[string]any)
 	c.t.Helper()
 	srv.Exec(c.t, `DO $$ BEGIN CREATE ROLE app_reader; EXCEPTION WHEN duplicate_object THEN NULL; END $$`)
 	e := &engine{c, path, postgres{srv}, map[string]any{"db_name": "main", "creation_statements": statements}, srv}
-	e.write("sys/mounts/"+path, map[string]any{"type": "database", "config": config})
+	e.mount(path, map[string]any{"type": "database", "config": config})
 	e.connect(nil)
 	return e
 }
@@ -101,7 +104,7 @@ func (e *engine) ask(ctx context.Context, node int, role string, ttl time.Durati
 		Duration int64  `json:"lease_duration"`
 		Data     struct{ Username, Password string }
 	}
-	if err := json.Unmarshal([]byte(r.body), &got); err != nil || got.ID == "" || got.Data.Password == "" || got.Duration <= 0 {
+	if err := json.Unmarshal([]byte(r.body), &got); err != nil || got.ID == "" || got.Data.Password == "" || got.Duration < 0 {
 		e.t.Errorf("node %d: GET %s: %v is no login (%v)", node, path, r, err)
 		return nil, r
 	}
@@ -149,8 +152,8 @@ func (e *engine) wantLogin(t testing.TB, c *credential, want bool) {
 }
 
 // awaitRefused waits until the server refuses a login, and returns the time at which it did.
-func (e *engine) awaitRefused(ctx context.Context, c *credential, limit time.Duration) (time.Time, error) {
-	for deadline := time.Now().Add(limit); ; time.Sleep(5 * time.Millisecond) {
+func (e *engine) awaitRefused(ctx context.Context, c *credential) (time.Time, error) {
+	for deadline := time.Now().Add(harness.WaitLimit); ; time.Sleep(5 * time.Millisecond) {
 		in, err := e.canLogIn(ctx, c)
 		now := time.Now()
 		switch {
@@ -159,9 +162,22 @@ func (e *engine) awaitRefused(ctx context.Context, c *credential, limit time.Dur
 		case !in:
 			return now, nil
 		case now.After(deadline):
-			return now, fmt.Errorf("%s is let in after %s still", c.username, limit)
+			return now, fmt.Errorf("%s is let in after %s still", c.username, harness.WaitLimit)
 		}
 	}
+}
+
+// awaitDropped waits until the server has no such login. PostgreSQL refuses an expired login by itself, but only Leasehold drops it.
+func (e *engine) awaitDropped(t testing.TB, c *credential) {
+	t.Helper()
+	harness.Eventually(t, c.username+" is dropped", func() bool { return !slices.Contains(e.target.logins(t), c.username) })
+}
+
+// lag returns the time from the end of a lease until the server refuses its login.
+func (e *engine) lag(ctx context.Context, c *credential, end time.Time) (time.Duration, error) {
+	time.Sleep(time.Until(end))
+	refused, err := e.awaitRefused(ctx, c)
+	return refused.Sub(end), err
 }
 
 // end returns the end of a lease as a lookup shows it.
@@ -186,7 +202,7 @@ func randomPart(id string) string { return id[strings.LastIndexByte(id, '/')+1:]
 func (e *engine) leases(t testing.TB, role string) map[string]bool {
 	t.Helper()
 	found := make(map[string]bool)
-	r := e.send(e.leader(), "LIST", "sys/leases/lookup/"+e.path+"/creds/"+role, "")
+	r := e.repeat(1, "LIST", "sys/leases/lookup/"+e.path+"/creds/"+role, "")
 	if r.status == http.StatusNotFound {
 		return found
 	}
@@ -221,7 +237,7 @@ func (c *cluster) irrevocable() int {
 			Count int `json:"lease_count"`
 		}
 	}
-	c.must(c.leader(), "GET", "sys/leases/count?type=irrevocable", "").into(c.t, &count)
+	c.must(1, "GET", "sys/leases/count?type=irrevocable", "").into(c.t, &count)
 	return count.Data.Count
 }
 

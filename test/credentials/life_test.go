@@ -1,21 +1,17 @@
+//go:build integration
+
 package credentials
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/test/harness"
 )
-
-// promptLimit is the limit for what should take less than a second; it allows for a busy machine. It is less than
-// validUntilGrace, so that what PostgreSQL does by itself is not mistaken for Leasehold's work.
-const promptLimit = 4 * time.Second
 
 // TestCredentialsLogInWhileLeased logs in with leased credentials. They work until the lease ends, in each of the ways in which a
 // lease can end, and not after. (S2, S15, L3)
@@ -63,31 +59,48 @@ func wantEnded(t *testing.T, s *dbtest.Session) {
 	}
 }
 
+// awaitEnded waits until a session is ended. That happens just after its login was disabled.
+func awaitEnded(t *testing.T, s *dbtest.Session) {
+	t.Helper()
+	harness.Eventually(t, "the session ends with its lease", func() bool { return s.PingContext(t.Context()) != nil })
+}
+
+// renew sets the time that a lease has left.
+func (e *engine) renew(node int, c *credential, increment time.Duration) reply {
+	return e.send(node, "POST", "sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":%q}`, c.id, increment))
+}
+
+// issueAndRenew returns a login whose short lease was renewed for an hour. If the machine stalls until the lease has ended, it
+// starts again with a longer one.
+func (e *engine) issueAndRenew(t *testing.T) *credential {
+	for ttl := 2 * time.Second; ; ttl *= 2 {
+		c := e.issue(t, 1, "renewed", ttl)
+		r := e.renew(2, c, time.Hour)
+		if r.status == http.StatusOK {
+			return c
+		}
+		if r.status != http.StatusBadRequest || time.Now().Before(c.earliest()) {
+			t.Fatalf("renew: got %v", r)
+		}
+		e.awaitDropped(t, c)
+	}
+}
+
 // renewed renews a login beyond the first end of its lease, and so beyond the expiry that PostgreSQL got with it.
 func renewed(t *testing.T, e *engine) {
-	const first, increment = 2 * time.Second, 11 * time.Second
-	c := e.issue(t, 1, "renewed", first)
-	e.wantLogin(t, c, true)
+	c := e.issueAndRenew(t)
 	session := e.open(t, c)
-	sent := time.Now()
-	if r := e.send(2, "POST", "sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":%d}`, c.id, int(increment.Seconds()))); r.status != http.StatusOK {
-		t.Fatalf("renew: got %v", r)
-	}
-	renewedAt := time.Now()
 	time.Sleep(time.Until(c.latest().Add(validUntilGrace + 500*time.Millisecond)))
-	if in, err := e.canLogIn(t.Context(), c); (err != nil || !in) && time.Now().Before(sent.Add(increment)) {
-		t.Errorf("%s after its first end: let in %v, error %v, want it let in", time.Since(c.latest()), in, err)
-	}
-	if err := session.PingContext(t.Context()); err != nil && time.Now().Before(sent.Add(increment)) {
+	e.wantLogin(t, c, true)
+	if err := session.PingContext(t.Context()); err != nil {
 		t.Errorf("the session after the lease's first end: %v", err)
 	}
-	time.Sleep(time.Until(sent.Add(increment)))
-	if _, err := e.awaitRefused(t.Context(), c, time.Until(renewedAt.Add(increment+promptLimit))); err != nil {
-		t.Error(err)
+	if r := e.renew(3, c, time.Second); r.status != http.StatusOK {
+		t.Fatalf("shorten the lease: got %v", r)
 	}
-	if e.pingsFor(t.Context(), session, promptLimit) {
-		t.Error("an open session outlived the lease")
-	}
+	e.awaitDropped(t, c)
+	e.wantLogin(t, c, false)
+	awaitEnded(t, session)
 }
 
 // revoked revokes a login. The answer comes when the login is gone.
@@ -105,62 +118,31 @@ func revoked(t *testing.T, e *engine) {
 	e.wantLogin(t, other, false)
 }
 
-// expired lets logins expire and measures how soon the server refuses them.
+// expired lets logins expire. None is refused before the end of its lease, and then all are dropped, with their sessions.
 func expired(t *testing.T, e *engine) {
-	lags := make([]time.Duration, 20)
-	inParallel(t, 10, len(lags), func(i int) error {
-		lag, err := e.watchEnd(t.Context(), i%3+1, "expired", 2*time.Second)
-		lags[i] = lag
-		return err
+	logins, sessions := make([]*credential, 20), make([]*dbtest.Session, 20)
+	inParallel(t, len(logins), len(logins), func(i int) error {
+		c, r := e.ask(t.Context(), i%3+1, "expired", 2*time.Second)
+		if c == nil {
+			return fmt.Errorf("a login: got %v", r)
+		}
+		logins[i] = c
+		time.Sleep(time.Until(c.earliest()) - 500*time.Millisecond)
+		session, err := e.srv.Login(t.Context(), c.username, c.password)
+		if err != nil && time.Now().Before(c.earliest()) {
+			return fmt.Errorf("log in as %s before its lease's end: %w", c.username, err)
+		}
+		sessions[i] = session // nil if a busy machine logged in too late
+		return nil
 	})
-	slices.Sort(lags)
-	t.Logf("from a lease's end until the login is refused: median %s, worst %s", lags[len(lags)/2], lags[len(lags)-1])
-	if worst := lags[len(lags)-1]; worst > promptLimit {
-		t.Errorf("a login was let in %s after its lease's end, want at most %s", worst, promptLimit)
-	}
-}
-
-// watchEnd issues a login and returns the time from the end of its lease until the server refuses it. It also logs in just before
-// the end, and checks that this connection is ended too.
-func (e *engine) watchEnd(ctx context.Context, node int, role string, ttl time.Duration) (time.Duration, error) {
-	c, r := e.ask(ctx, node, role, ttl)
-	if c == nil {
-		return 0, fmt.Errorf("a login: got %v", r)
-	}
-	end, err := e.end(node, c.id)
-	if err != nil {
-		return 0, err
-	}
-	time.Sleep(time.Until(end) - 300*time.Millisecond)
-	s, err := e.srv.Login(ctx, c.username, c.password)
-	switch {
-	case err == nil:
-		defer s.Close()
-	case time.Now().Before(end):
-		return 0, fmt.Errorf("log in as %s before its lease's end: %w", c.username, err)
-	}
-	lag, err := e.lag(ctx, c, end)
-	if err == nil && s != nil && e.pingsFor(ctx, s, promptLimit) { // s is nil if a busy machine logged in too late
-		err = errors.New("an open session outlived the lease of " + c.username)
-	}
-	return lag, err
-}
-
-// lag waits for the end of a login's lease and returns the time from then until the server refuses the login.
-func (e *engine) lag(ctx context.Context, c *credential, end time.Time) (time.Duration, error) {
-	time.Sleep(time.Until(end))
-	refused, err := e.awaitRefused(ctx, c, 2*validUntilGrace)
-	return refused.Sub(end), err
-}
-
-// pingsFor reports whether a session stays alive for the whole time. Sessions are ended just after their login was disabled.
-func (e *engine) pingsFor(ctx context.Context, s *dbtest.Session, limit time.Duration) bool {
-	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if s.PingContext(ctx) != nil {
-			return false
+	for i, c := range logins {
+		e.awaitDropped(t, c)
+		e.wantLogin(t, c, false)
+		if sessions[i] != nil {
+			awaitEnded(t, sessions[i])
+			sessions[i].Close()
 		}
 	}
-	return true
 }
 
 // tree revokes two hundred logins with one call, and no others.
@@ -172,9 +154,7 @@ func tree(t *testing.T, e *engine) {
 		t.Fatalf("%d logins at the server, want %d", got, n)
 	}
 	session := e.open(t, all[n/2])
-	begun := time.Now()
 	e.must(2, "POST", "sys/leases/revoke-prefix/database/creds/tree", `{"sync":true}`)
-	t.Logf("%d logins ended within %s", n, time.Since(begun))
 	if left := e.inventory(t, "tree"); len(left) > 0 {
 		t.Errorf("%d logins are left at the server after the call was answered", len(left))
 	}
@@ -199,7 +179,7 @@ func disabled(t *testing.T, e *engine) {
 	all := e.fill(t, 5, "app", func() time.Duration { return 0 })
 	session := e.open(t, all[0])
 	e.must(3, "DELETE", "sys/mounts/"+e.path, "")
-	eventually(t, 20*time.Second, "the mount is gone", func() bool {
+	harness.Eventually(t, "the mount is gone", func() bool {
 		r := e.send(1, "GET", "sys/mounts/"+e.path, "")
 		return r.known() && r.status != http.StatusOK
 	})

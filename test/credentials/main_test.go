@@ -1,12 +1,13 @@
+//go:build integration || system || faults
+
 // Package credentials tests the promise of a lease with three real node processes and real servers: a login works while its
 // lease is active and is gone soon after, and none is left behind, whatever is killed, stopped or hangs meanwhile.
 //
-// The tests are short enough to run for every change. For long runs:
+// For long runs:
 //
-//	LEASEHOLD_KILLS=500 go test -timeout=2h -run=TestNoOrphan/postgres -v ./test/credentials
-//	LEASEHOLD_OUTAGE=10m LEASEHOLD_LEASES=10000 go test -timeout=1h -run=TestTargetDown -v ./test/credentials
+//	LEASEHOLD_KILLS=500 go test -tags=integration -timeout=2h -run=TestNoOrphanAfterLeaderKills -v ./test/credentials
+//	LEASEHOLD_OUTAGE=10m LEASEHOLD_LEASES=10000 go test -tags=system -timeout=1h -run=TestTargetDown -v ./test/credentials
 //
-// With LEASEHOLD_SLOW=1, as in "make faults", the tests with other servers than PostgreSQL run too.
 // LEASEHOLD_SEED sets the seed, which repeats the random choices of an earlier run. scripts/bench.sh runs the benchmarks.
 package credentials
 
@@ -15,7 +16,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -37,11 +37,17 @@ type cluster struct {
 	t testing.TB
 }
 
-// start starts three nodes for one test. All their answers, also those of nodes that are being killed, must match the OpenAPI
-// document. Benchmarks run without this check, because it takes time.
+// start starts three nodes whose leader survives a stall of the machine.
 func start(t testing.TB) *cluster {
 	t.Helper()
-	h, err := harness.Start(3, ports)
+	return startWith(t, harness.Steady()...)
+}
+
+// startWith starts three nodes with the given settings. All their responses, also those of nodes that are being killed, must match
+// the OpenAPI document. Benchmarks run without this check, because it takes time.
+func startWith(t testing.TB, settings ...string) *cluster {
+	t.Helper()
+	h, err := harness.StartPrepared(3, ports, func(string) ([]string, error) { return settings, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,11 +148,8 @@ func (r reply) into(t testing.TB, v any) {
 	}
 }
 
-// api sends requests without retries and with a short time-out.
-var api = &http.Client{
-	Timeout:   20 * time.Second,
-	Transport: &http.Transport{MaxIdleConnsPerHost: 64, DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext},
-}
+// api sends requests without retries.
+var api = &http.Client{Timeout: harness.WaitLimit, Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 
 // send sends a request to a node with the root token.
 func (c *cluster) send(node int, method, path, body string) reply {
@@ -171,27 +174,46 @@ func (c *cluster) sendWithin(ctx context.Context, node int, method, path, body s
 	return reply{status: resp.StatusCode, body: string(text)}
 }
 
-// must sends a request that must succeed.
+// repeat sends a request that may take effect twice, and sends it again if an election interrupts it.
+func (c *cluster) repeat(node int, method, path, body string) (r reply) {
+	harness.AcrossElections(harness.EvenIfDone, func() string {
+		r = c.send(node, method, path, body)
+		return r.body
+	})
+	return r
+}
+
+// must is repeat for a request that must succeed.
 func (c *cluster) must(node int, method, path, body string) reply {
 	c.t.Helper()
-	r := c.send(node, method, path, body)
+	r := c.repeat(node, method, path, body)
 	if r.err != nil || r.status > 204 {
 		c.t.Fatalf("node %d: %s %s: got %v, want success", node, method, path, r)
 	}
 	return r
 }
 
-// eventually waits until holds returns true, and returns how long that took.
-func eventually(t testing.TB, limit time.Duration, what string, holds func() bool) time.Duration {
-	t.Helper()
-	begun := time.Now()
-	for !holds() {
-		if time.Since(begun) > limit {
-			t.Fatalf("not within %v: %s", limit, what)
-		}
-		time.Sleep(20 * time.Millisecond)
+// mount enables an engine. An attempt that an election has interrupted may have enabled it already.
+func (c *cluster) mount(path string, body map[string]any) {
+	c.t.Helper()
+	text, err := json.Marshal(body)
+	if err != nil {
+		c.t.Fatal(err)
 	}
-	return time.Since(begun)
+	r := c.repeat(1, "POST", "sys/mounts/"+path, string(text))
+	if r.status != http.StatusNoContent && !strings.Contains(r.body, "path is already in use") {
+		c.t.Fatalf("enable %s: got %v", path, r)
+	}
+}
+
+// sleep waits for d, and reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // envInt returns an integer from the environment, or otherwise if it is not set.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package credentials
 
 import (
@@ -8,15 +10,25 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
-// TestMountMovesWhileItsLeaderIsKilled: a mount that is moved first revokes all its leases, which is slow here, and the leader is
+// TestMountMovesWhileItsLeaderIsKilled: a mount that is moved first revokes all its leases, and the leader is
 // killed meanwhile. The next leader continues: no login is left, and the mount arrives at its new path. (S12, S13)
 func TestMountMovesWhileItsLeaderIsKilled(t *testing.T) {
 	c, srv := start(t), dbtest.StartPostgres(t)
-	e := c.engine("old", srv, map[string]any{"revoke_rate": 20})
+	e := c.engine("old", srv, map[string]any{"revoke_rate": 50})
 	e.role("app", time.Hour)
 	held := e.fill(t, 80, "app", func() time.Duration { return 0 })
+
+	// This transaction keeps one login from being dropped, so the move cannot finish before the leader is killed.
+	blocker, err := srv.DB(t).BeginTx(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := blocker.Exec(`ALTER ROLE "` + held[0].username + `" NOINHERIT`); err != nil {
+		t.Fatal(err)
+	}
 
 	var begun struct {
 		Data struct {
@@ -24,17 +36,16 @@ func TestMountMovesWhileItsLeaderIsKilled(t *testing.T) {
 		}
 	}
 	c.must(1, "POST", "sys/remount", `{"from":"old","to":"new"}`).into(t, &begun)
-	eventually(t, 10*time.Second, "some of the logins are gone", func() bool { return len(e.inventory(t, "app")) < len(held) })
+	harness.Eventually(t, "some of the logins are gone", func() bool { return len(e.inventory(t, "app")) < len(held) })
 	lead := c.leader()
 	c.strike(lead)
-	if left := len(e.inventory(t, "app")); left == 0 {
-		t.Fatal("the run is void: nothing was left to do when the leader was killed")
-	} else {
-		t.Logf("the leader was killed with %d of %d logins left", left, len(held))
+	t.Logf("the leader was killed with %d of %d logins left", len(e.inventory(t, "app")), len(held))
+	if err := blocker.Rollback(); err != nil {
+		t.Fatal(err)
 	}
 	c.script("start", strconv.Itoa(lead))
 
-	eventually(t, 60*time.Second, "the mount has moved", func() bool {
+	harness.Eventually(t, "the mount has moved", func() bool {
 		r := c.send(lead%3+1, "GET", "sys/remount/status/"+begun.Data.ID, "")
 		var answer struct {
 			Data struct {

@@ -1,9 +1,8 @@
+//go:build faults
+
 package credentials
 
 import (
-	"context"
-	"crypto/rand"
-	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -13,37 +12,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+	"github.com/leasehold/leasehold/test/harness"
 )
-
-type rabbitMQ struct{ *rabbittest.Server }
-
-func (r rabbitMQ) canLogIn(_ context.Context, username, password string) (bool, error) {
-	return r.CanLogIn(username, password)
-}
-
-func (r rabbitMQ) logins(t testing.TB) []string { return r.Users(t, "") }
-
-// broker is a rabbitmq mount with its server.
-type broker struct {
-	*engine
-	srv   *rabbittest.Server
-	proxy *rabbittest.Proxy // nil: the mount calls the server itself
-}
-
-// permissions are those of every user, in the virtual host "/".
-var permissions = map[string]string{"configure": "^app", "write": "^app", "read": "^app"}
-
-// broker mounts the engine for a server, which it calls at uri with an account of its own.
-func (c *cluster) broker(srv *rabbittest.Server, uri string) *broker {
-	c.t.Helper()
-	account := "leasehold-" + rand.Text()
-	srv.PutUser(c.t, account, "first", "administrator")
-	e := &engine{cluster: c, path: "rabbitmq", target: rabbitMQ{srv},
-		roleFields: map[string]any{"vhosts": map[string]any{"/": permissions}}}
-	e.write("sys/mounts/rabbitmq", map[string]any{"type": "rabbitmq"})
-	e.write("rabbitmq/config/connection", map[string]any{"connection_uri": uri, "username": account, "password": "first"})
-	return &broker{engine: e, srv: srv}
-}
 
 // distantBroker starts a server whose answers take 30 ms, and mounts the engine for it.
 func (c *cluster) distantBroker() *broker {
@@ -59,11 +29,14 @@ func (c *cluster) distantBroker() *broker {
 	return b
 }
 
+// TestRabbitMQNoOrphanAfterLeaderKills is TestNoOrphanAfterLeaderKills with a real broker. (S12)
+func TestRabbitMQNoOrphanAfterLeaderKills(t *testing.T) {
+	killLeaders(t, startWith(t, shortIntents).distantBroker().engine)
+}
+
 // TestRabbitMQ checks the promises that all engines share, with three nodes and a real broker.
 func TestRabbitMQ(t *testing.T) {
-	onlyInFaults(t)
-	t.Setenv("LEASEHOLD_INTENT_DEADLINE", intentDeadline.String())
-	b := start(t).distantBroker()
+	b := startWith(t, append(harness.Steady(), shortIntents)...).distantBroker()
 	b.role("app", time.Hour)
 	for _, step := range []func(*broker, *testing.T){
 		(*broker).expiry, (*broker).freeze, (*broker).outage, (*broker).orphan, (*broker).killedRotation, (*broker).disable,
@@ -78,7 +51,7 @@ func (b *broker) revoke(c *credential) {
 
 func (b *broker) awaitDeleted(t *testing.T, c *credential) {
 	t.Helper()
-	if _, err := b.awaitRefused(t.Context(), c, time.Minute); err != nil {
+	if _, err := b.awaitRefused(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -86,7 +59,7 @@ func (b *broker) awaitDeleted(t *testing.T, c *credential) {
 // shows waits until a lookup of a lease has a text.
 func (b *broker) shows(t *testing.T, c *credential, text string) {
 	t.Helper()
-	eventually(t, time.Minute, "the lookup has "+text, func() bool {
+	harness.Eventually(t, "the lookup has "+text, func() bool {
 		return strings.Contains(b.send(2, "POST", "sys/leases/lookup", `{"lease_id":"`+c.id+`"}`).body, text)
 	})
 }
@@ -155,7 +128,7 @@ func (b *broker) orphan(t *testing.T) {
 	if r := b.must(2, "POST", "sys/leases/reconcile", `{"mount":"rabbitmq"}`); !strings.Contains(r.body, c.username) {
 		t.Errorf("the orphan %s is not in %v", c.username, r)
 	}
-	eventually(t, time.Minute, "the orphan is old enough, and destroyed", func() bool {
+	harness.Eventually(t, "the orphan is old enough, and destroyed", func() bool {
 		b.must(2, "POST", "sys/leases/reconcile", `{"mount":"rabbitmq","fix":true}`)
 		return len(b.srv.Users(t, c.username)) == 0
 	})
@@ -183,7 +156,7 @@ func (b *broker) killedRotation(t *testing.T) {
 	b.strike(lead)
 	b.script("start", strconv.Itoa(lead))
 	<-answered
-	eventually(t, time.Minute, "the next leader deletes a user", func() bool {
+	harness.Eventually(t, "the next leader deletes a user", func() bool {
 		return b.send(1, "POST", "sys/leases/revoke", `{"lease_id":"`+c.id+`","sync":true}`).status == http.StatusNoContent
 	})
 	b.awaitDeleted(t, c)
@@ -192,47 +165,5 @@ func (b *broker) killedRotation(t *testing.T) {
 func (b *broker) disable(t *testing.T) {
 	b.issue(t, 2, "app", 0)
 	b.must(3, "DELETE", "sys/mounts/"+b.path, "")
-	eventually(t, time.Minute, "no user is left", func() bool { return len(b.inventory(t, "app")) == 0 })
-}
-
-// BenchmarkRabbitMQLogins creates b.N users through Leasehold. For comparison, a plain HTTP client makes the same calls for as many
-// users, and keeps no lease. Both sides have 32 clients, and they take turns.
-//
-//	go test -run=NONE -bench=RabbitMQLogins -benchtime=4000x ./test/credentials
-func BenchmarkRabbitMQLogins(b *testing.B) {
-	if b.N < clients*rounds {
-		return // every benchmark first runs once with b.N = 1
-	}
-	srv := rabbittest.Start(b)
-	e := start(b).broker(srv, srv.URL)
-	e.role("app", time.Hour)
-	var s side
-	for range rounds {
-		n := b.N / rounds
-		var all []*credential
-		s.issued.time(n, func() { all = e.fillAt(b, clients, n, "app") })
-		s.revoked.time(n, func() { e.revokeAll(b, all) })
-		names := make([]string, n)
-		s.made.time(n, func() {
-			inParallel(b, clients, n, func(i int) error {
-				names[i] = "bare-root-app-" + rand.Text()
-				return createUser(b.Context(), srv, names[i])
-			})
-		})
-		s.dropped.time(n, func() {
-			inParallel(b, clients, n, func(i int) error { return srv.Call(b.Context(), http.MethodDelete, "users/"+names[i], nil, nil) })
-		})
-	}
-	b.ReportMetric(0, "ns/op") // the total time of both sides means nothing
-	b.Logf("%s issued a second, %.0f by the HTTP client alone", rateAndShare(s.issued, s.made), s.made.rate())
-	b.Logf("%s revoked a second, %.0f by the HTTP client alone", rateAndShare(s.revoked, s.dropped), s.dropped.rate())
-}
-
-func createUser(ctx context.Context, srv *rabbittest.Server, name string) error {
-	user := map[string]string{"password_hash": fmt.Sprintf("%.48s", rand.Text()+rand.Text()), // any 36 bytes in base64
-		"hashing_algorithm": "rabbit_password_hashing_sha256", "tags": ""}
-	if err := srv.Call(ctx, http.MethodPut, "users/"+name, user, nil); err != nil {
-		return err
-	}
-	return srv.Call(ctx, http.MethodPut, "permissions/%2F/"+name, permissions, nil)
+	harness.Eventually(t, "no user is left", func() bool { return len(b.inventory(t, "app")) == 0 })
 }

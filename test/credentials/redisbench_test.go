@@ -1,3 +1,5 @@
+//go:build integration
+
 package credentials
 
 import (
@@ -12,13 +14,13 @@ import (
 // no lease. Both sides have 32 clients and 32 connections, and they take turns. Leases without a target show what the log allows:
 // each takes one entry, and a user takes two.
 //
-//	go test -run=NONE -bench=RedisLogins -benchtime=8000x ./test/credentials
+//	go test -tags=integration -run=NONE -bench=RedisLogins -benchtime=8000x ./test/credentials
 func BenchmarkRedisLogins(b *testing.B) {
 	if b.N < clients*rounds {
 		return // every benchmark first runs once with b.N = 1
 	}
 	srv := dbtest.StartRedis(b)
-	e := start(b).redis("redis", map[string]any{"nodes": srv.Addr, "max_open_connections": clients})
+	e := startWith(b).redis("redis", map[string]any{"nodes": srv.Addr, "max_open_connections": clients})
 	e.write("sys/mounts/plain", map[string]any{"type": "lease"})
 	bare := dbtest.StartRedis(b).Client(dbtest.RedisUser, dbtest.RedisPassword)
 	defer bare.Close()

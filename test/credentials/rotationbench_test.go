@@ -1,3 +1,5 @@
+//go:build integration
+
 package credentials
 
 import (
@@ -14,7 +16,7 @@ import (
 // BenchmarkRotationDelay measures how long after their dates the rotations of b.N static roles of PostgreSQL begin. The roles are
 // created evenly over one period, which LEASEHOLD_PERIOD sets, and each is then rotated once.
 //
-//	go test -run=NONE -bench=RotationDelay -benchtime=1000x ./test/credentials
+//	go test -tags=integration -run=NONE -bench=RotationDelay -benchtime=1000x ./test/credentials
 func BenchmarkRotationDelay(b *testing.B) {
 	if b.N < clients {
 		return // every benchmark first runs once with b.N = 1
@@ -22,7 +24,7 @@ func BenchmarkRotationDelay(b *testing.B) {
 	period := envDuration(b, "LEASEHOLD_PERIOD", time.Minute)
 	srv := dbtest.StartPostgresWith(b, production...)
 	srv.Exec(b, fmt.Sprintf(`DO $$ BEGIN FOR i IN 0..%d LOOP EXECUTE format('CREATE ROLE static_%%s LOGIN', i); END LOOP; END $$`, b.N-1))
-	e := start(b).engine("database", srv, nil)
+	e := startWith(b).engine("database", srv, nil)
 	lead, begun := e.leader(), time.Now()
 	inParallel(b, clients, b.N, func(i int) error {
 		time.Sleep(time.Until(begun.Add(period * time.Duration(i) / time.Duration(b.N))))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package credentials
 
 import (
@@ -14,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // reconnectEvery is the pause between the logins of a client, and between its attempts to read.
@@ -33,14 +36,14 @@ type staticClients struct {
 	roles    []string
 	promised time.Duration // for how long after its rotation a password must work
 
-	rotations, logins, failed atomic.Int64
+	reads, rotations, logins, failed atomic.Int64
 }
 
 func (g *staticClients) read(ctx context.Context, role string) *staticLogin {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	var answer struct{ Data *staticLogin }
-	if r := g.sendWithin(ctx, rand.IntN(len(g.Nodes))+1, "GET", "db/static-creds/"+role, ""); r.status == http.StatusOK {
+	if r := g.sendWithin(ctx, int(g.reads.Add(1))%len(g.Nodes)+1, "GET", "db/static-creds/"+role, ""); r.status == http.StatusOK {
 		if err := json.Unmarshal([]byte(r.body), &answer); err != nil {
 			g.t.Errorf("%s: %v", role, err)
 		}
@@ -90,19 +93,10 @@ func (g *staticClients) logIn(login *staticLogin) error {
 	return err
 }
 
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // TestStaticRolesAcrossLeaderKills counts the failed logins of clients that reconnect all the time, with an overlap and without, while
 // the leader is killed. Afterwards each role shows a password that works. The figure of docs/static-roles.md comes from
 //
-//	LEASEHOLD_ROTATIONS=500 go test -run=TestStaticRoles -v ./test/credentials
+//	LEASEHOLD_ROTATIONS=500 go test -tags=integration -run=TestStaticRoles -v ./test/credentials
 //
 // Only such a run demands that none fails with an overlap: a client that a busy machine stalls for that long is locked out by design.
 func TestStaticRolesAcrossLeaderKills(t *testing.T) {
@@ -112,9 +106,10 @@ func TestStaticRolesAcrossLeaderKills(t *testing.T) {
 		rotations, period, overlap = full, 20*time.Second, 15*time.Second
 	}
 	kills, roles := max(1, rotations/10), min(max(2, rotations/9), 56)
-	c, srv := start(t), dbtest.StartMariaDB(t)
+	chance := rand.New(rand.NewPCG(harness.Seed(t), 0))
+	c, srv := startWith(t), dbtest.StartMariaDB(t)
 	e := &engine{cluster: c}
-	e.write("sys/mounts/db", map[string]any{"type": "database"})
+	e.mount("db", map[string]any{"type": "database"})
 	e.write("db/config/main", map[string]any{"plugin_name": "mysql-database-plugin", "connection_url": srv.URL(srv.Addr),
 		"username": srv.User, "password": srv.Password, "allowed_roles": "*"})
 	with := &staticClients{cluster: c, srv: srv, promised: period + overlap - time.Second}
@@ -141,15 +136,15 @@ func TestStaticRolesAcrossLeaderKills(t *testing.T) {
 	}
 
 	for kill := range kills {
-		eventually(t, 2*time.Minute, "rotations go on", func() bool { return int(with.rotations.Load()) >= kill*rotations/(2*kills) })
-		time.Sleep(rand.N(2 * time.Second))
+		harness.Eventually(t, "rotations go on", func() bool { return int(with.rotations.Load()) >= kill*rotations/(2*kills) })
+		time.Sleep(time.Duration(chance.Int64N(int64(2 * time.Second))))
 		lead := c.leader()
 		c.strike(lead)
 		c.script("start", strconv.Itoa(lead))
 	}
-	eventually(t, 10*time.Minute, "all rotations are done", func() bool {
-		return int(min(with.rotations.Load(), without.rotations.Load())) >= rotations
-	})
+	for done := 1; done <= rotations; done++ {
+		harness.Eventually(t, "rotations go on", func() bool { return int(min(with.rotations.Load(), without.rotations.Load())) >= done })
+	}
 	stop()
 	clients.Wait()
 
@@ -157,7 +152,7 @@ func TestStaticRolesAcrossLeaderKills(t *testing.T) {
 		t.Logf("%s: %d of %d logins failed, over %d rotations of %d roles and %d kills of the leader",
 			name, g.failed.Load(), g.logins.Load(), g.rotations.Load(), roles, kills)
 		for _, role := range g.roles {
-			eventually(t, time.Minute, role+" shows a password that works", func() bool {
+			harness.Eventually(t, role+" shows a password that works", func() bool {
 				login := g.read(t.Context(), role)
 				return login != nil && g.logIn(login) == nil
 			})

@@ -1,16 +1,17 @@
+//go:build integration || system || faults
+
 package credentials
 
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // target is the server at which an engine creates logins.
@@ -21,28 +22,10 @@ type target interface {
 	logins(t testing.TB) []string
 }
 
-// targets are the kinds of servers. Each mount starts one, and mounts an engine for it. A login should take some tens of
-// milliseconds to create, or hardly any kill of a leader meets an issue.
-var targets = []struct {
-	name  string
-	slow  bool // see onlyInFaults
-	mount func(c *cluster) *engine
-}{
-	{"postgres", false, func(c *cluster) *engine { return c.engine("database", dbtest.StartPostgres(c.t), nil) }},
-	{"rabbitmq", true, func(c *cluster) *engine { return c.distantBroker().engine }},
-}
-
-// onlyInFaults skips a test that takes too long to run for every change.
-func onlyInFaults(t *testing.T) {
-	if os.Getenv("LEASEHOLD_SLOW") == "" {
-		t.Skip(`runs in "make faults", or with LEASEHOLD_SLOW=1`)
-	}
-}
-
 type postgres struct{ *dbtest.Server }
 
 func (p postgres) canLogIn(ctx context.Context, username, password string) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, harness.WaitLimit)
 	defer cancel()
 	session, err := p.Login(ctx, username, password)
 	if err == nil {

@@ -1,0 +1,26 @@
+package harness
+
+import (
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"testing"
+)
+
+// Seed returns the seed for a test's random choices, and logs it. It is 1 unless LEASEHOLD_SEED is another number, or "random".
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed := uint64(1)
+	switch text := os.Getenv("LEASEHOLD_SEED"); text {
+	case "":
+	case "random":
+		seed = uint64(rand.Uint32())
+	default:
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			t.Fatalf(`LEASEHOLD_SEED is %q: use a number or "random"`, text)
+		}
+	}
+	t.Logf("LEASEHOLD_SEED=%d", seed)
+	return seed
+}
