@@ -33,7 +33,7 @@ source "$root/scripts/provide.sh"
 provide old "${1:-bcabe7e}"
 provide new "${2:-HEAD}"
 cd "$root/test/failover"
-go test -c -o "$work/count" .
+go test -tags=faults -c -o "$work/count" .
 
 # count CONDITION NAME PORTS: prints a line with the results.
 count() {

@@ -3,6 +3,7 @@
 #
 #   scripts/failover.sh                     processes of scripts/cluster.sh; 20 kills of the leader, one of each other fault
 #   scripts/failover.sh -compose            the containers of docker-compose.yml ("make image" first)
+#   scripts/failover.sh -signals            only kills, pauses and restarts, which need no root
 #   scripts/failover.sh -long               100 kills of the leader, 20 of each other fault, which last as long as they may
 #   scripts/failover.sh -kills N -others N  other numbers
 #   scripts/failover.sh -only 'pause,full disk'  faults whose names are these, or hold these words
@@ -20,10 +21,11 @@ command="scripts/failover.sh${*:+ $*}"
 fail() { echo "failover.sh: $*" >&2; exit 1; }
 number() { [[ "${2:-}" =~ ^[0-9]+$ ]] || fail "$1 is followed by a number, as in '$1 20'"; echo "$2"; }
 
-compose=0 long=0 kills=20 others=1 only="" seed="" out="" quota=0
+compose=0 signals=0 long=0 kills=20 others=1 only="" seed=random out="" quota=0
 while (($#)); do
   case "$1" in
     -compose) compose=1; shift ;;
+    -signals) signals=1; shift ;;
     -long) long=1 kills=100 others=20; shift ;;
     -kills) kills=$(number "$@"); shift 2 ;;
     -others) others=$(number "$@"); shift 2 ;;
@@ -40,8 +42,8 @@ elif [[ -z "${LEASEHOLD_BIN:-}" ]]; then
   make -s build
 fi
 if ((quota)); then
-  LEASEHOLD_QUOTA_KILLS=$kills exec go test -count=1 -timeout=24h -run='^TestS27_AQuotaIsExact$' -v ./test/failover
+  LEASEHOLD_QUOTA_KILLS=$kills exec go test -tags=integration -count=1 -timeout=24h -run='^TestS27_AQuotaIsExact$' -v ./test/failover
 fi
 export LEASEHOLD_COMPOSE=$compose LEASEHOLD_LONG=$long LEASEHOLD_KILLS=$kills LEASEHOLD_OTHERS=$others
-export LEASEHOLD_SOME=0 LEASEHOLD_ONLY=$only LEASEHOLD_SEED=$seed LEASEHOLD_RESULTS=$out LEASEHOLD_COMMAND=$command
-exec go test -count=1 -timeout=24h -run='^TestFaults$' -v ./test/failover
+export LEASEHOLD_SIGNALS=$signals LEASEHOLD_ONLY=$only LEASEHOLD_SEED=$seed LEASEHOLD_RESULTS=$out LEASEHOLD_COMMAND=$command
+exec go test -tags=faults -count=1 -timeout=24h -run='^TestEveryFault$' -v ./test/failover

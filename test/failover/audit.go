@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/test/failover/history"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // Limits of the waits in an audit.
 const (
-	catchUp = 30 * time.Second // a node that returned has caught up with the others (L9)
+	catchUp = harness.WaitLimit // a node that returned has caught up with the others (L9)
 	// tidy is the wait for everything that takes time by design. The open intents of a dead leader are cleaned up at most 30 s
 	// after their deadline (L6).
-	tidy        = intentDeadline + 30*time.Second
-	auditors    = 12
-	lookupTries = 20
+	tidy     = intentDeadline + 30*time.Second
+	auditors = 12
 )
 
 // audit pauses the clients, looks every lease up on every node, compares the nodes' states, the leases and the target, and has
@@ -122,15 +122,11 @@ func (l *load) leasesOf(ctx context.Context, path string) (ids []string, err err
 	return ids, err
 }
 
-// level lists one level. The cluster is healthy, so a failed call is repeated.
+// level lists one level.
 func (l *load) level(ctx context.Context, path string) ([]string, error) {
-	var a answer
-	for try := range lookupTries {
-		a = l.send(ctx, try%l.c.Size()+1, http.MethodGet, "sys/leases/lookup/"+path+"?list=true", "")
-		if keys, ok := keysOf(a); ok {
-			return keys, nil
-		}
-		pause(ctx, 100*time.Millisecond)
+	a := l.setUp(ctx, 1, http.MethodGet, "sys/leases/lookup/"+path+"?list=true", "")
+	if keys, ok := keysOf(a); ok {
+		return keys, nil
 	}
 	return nil, fmt.Errorf("list %s on a cluster that is well: %d %s (%v)", path, a.status, a.body, a.err)
 }
@@ -165,14 +161,12 @@ func (l *load) lookUp(ctx context.Context, e *entry, first int) error {
 	seen := history.Status("")
 	for n := range l.c.Size() {
 		node := (first+n)%l.c.Size() + 1
-		for try := 0; ; try++ {
-			if seen = l.lookup(ctx, 0, node, e); seen != "" {
-				break
-			}
-			if try == lookupTries || ctx.Err() != nil {
-				return fmt.Errorf("%s cannot be looked up at node %d of a cluster that is well", e.id, node)
-			}
-			pause(ctx, 100*time.Millisecond)
+		harness.Poll(func() bool {
+			seen = l.lookup(ctx, 0, node, e)
+			return seen != "" || ctx.Err() != nil
+		})
+		if seen == "" {
+			return fmt.Errorf("%s cannot be looked up at node %d of a cluster that is well", e.id, node)
 		}
 		if seen == history.Gone {
 			break // the other nodes agree: the checker reports a lease that comes back

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // callTimeout is how long a client waits for an answer.
@@ -81,6 +83,20 @@ func (c *caller) send(ctx context.Context, node int, method, path, body string, 
 	}
 	return a
 }
+
+// setUp sends a request that is not part of the history and may take effect twice, and repeats it across elections.
+func (c *caller) setUp(ctx context.Context, node int, method, path, body string) (a answer) {
+	patient := *c
+	patient.http = &http.Client{Transport: c.http.Transport, Timeout: harness.WaitLimit}
+	harness.AcrossElections(harness.EvenIfDone, func() string {
+		a = patient.send(ctx, node, method, path, body)
+		return string(a.body)
+	})
+	return a
+}
+
+// done reports whether a request of setUp has had its effect. An interrupted attempt may have enabled a mount already.
+func (a answer) done() bool { return a.good() || a.contains("path is already in use") }
 
 // didNothing reports whether the call certainly had no effect: it was not sent, or the node says so.
 func (a answer) didNothing() bool {

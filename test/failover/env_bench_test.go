@@ -1,3 +1,5 @@
+//go:build system
+
 package failover_test
 
 import (
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/test/failover/faults"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // BenchmarkNextWrite measures the time until the next acknowledged write, without other load. Unlike TestFaults it runs the binary in
@@ -63,7 +66,7 @@ func measureRounds(b *testing.B, round func(*envNodes) time.Duration) {
 // nextWrite starts a write every 25 ms, through the nodes in turn, and returns the time until one is acknowledged.
 func (c *envNodes) nextWrite(nodes []int) time.Duration {
 	begin, acknowledged := time.Now(), make(chan time.Duration, 1)
-	for i := 0; time.Since(begin) < envPatience; i++ {
+	for i := 0; time.Since(begin) < harness.WaitLimit; i++ {
 		go func() {
 			if c.send(nodes[i%len(nodes)], "POST", "slots/a", envHour).status == http.StatusOK {
 				select {
@@ -78,6 +81,6 @@ func (c *envNodes) nextWrite(nodes []int) time.Duration {
 		case <-time.After(25 * time.Millisecond):
 		}
 	}
-	c.t.Fatalf("no write within %v", envPatience)
+	c.t.Fatalf("no write within %v", harness.WaitLimit)
 	return 0
 }

@@ -1,3 +1,5 @@
+//go:build system || faults
+
 package failover_test
 
 import (
@@ -22,9 +24,6 @@ import (
 // envPorts is the first two digits of every port in the tests that need an Environment.
 const envPorts = "89"
 
-// envPatience is the limit of every wait. Normally the condition is met much earlier.
-const envPatience = 60 * time.Second
-
 // envNodes is a cluster of processes in an Environment. It implements faults.Cluster.
 type envNodes struct {
 	*harness.Cluster
@@ -35,11 +34,6 @@ type envNodes struct {
 // envStart starts three nodes. The settings are added to their environment.
 func envStart(t testing.TB, o faults.Options, settings ...string) *envNodes {
 	t.Helper()
-	if err := faults.Missing(); err != nil && os.Getenv(faults.WithoutRoot) == "1" {
-		t.Skipf("%s=1: %v", faults.WithoutRoot, err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +58,8 @@ func envStart(t testing.TB, o faults.Options, settings ...string) *envNodes {
 		}
 		c.Wipe()
 	})
-	if r := c.send(1, "POST", "sys/mounts/slots", `{"type":"lease"}`); r.status != http.StatusNoContent {
+	r := c.repeat(1, "POST", "sys/mounts/slots", `{"type":"lease"}`)
+	if r.status != http.StatusNoContent && !strings.Contains(r.body, "path is already in use") {
 		t.Fatalf("mount: got %v", r)
 	}
 	return c
@@ -147,11 +142,7 @@ next:
 
 func (c *envNodes) eventually(what string, holds func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(envPatience); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("not within %v: %s", envPatience, what)
-		}
-	}
+	harness.Eventually(c.t, what, holds)
 }
 
 // strike starts a fault. The returned function heals it; otherwise the end of the test does.
@@ -229,6 +220,15 @@ func (c *envNodes) send(node int, method, path, body string) envReply {
 	return envReply{status: resp.StatusCode, body: string(text), took: time.Since(begin)}
 }
 
+// repeat is send for a request that may take effect twice. It is sent again if an election interrupts it.
+func (c *envNodes) repeat(node int, method, path, body string) (r envReply) {
+	harness.AcrossElections(harness.EvenIfDone, func() string {
+		r = c.send(node, method, path, body)
+		return r.body
+	})
+	return r
+}
+
 const envHour = `{"ttl":"1h"}`
 
 // envLarge is a lease of several kilobytes, so that the log needs new pages.
@@ -246,7 +246,7 @@ func (c *envNodes) write(node int, body string) (id string) {
 }
 
 func (c *envNodes) lookup(node int, id string) envReply {
-	return c.send(node, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`)
+	return c.repeat(node, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`)
 }
 
 // holds waits until all nodes have the same state, and fails if a lease is missing on any of them.

@@ -57,7 +57,7 @@ func (r *Run) hangTarget(ctx context.Context, node int) (func() error, error) {
 	var lease struct {
 		ID string `json:"lease_id"`
 	}
-	made := r.load.send(ctx, node, http.MethodPost, "slots/beside/a-hanging-target", `{"ttl":"1h"}`)
+	made := r.load.setUp(ctx, node, http.MethodPost, "slots/beside/a-hanging-target", `{"ttl":"1h"}`)
 	if err := made.decode(&lease); err != nil || lease.ID == "" {
 		return nil, fmt.Errorf("a lease to renew: %d %s (%v)", made.status, made.body, made.err)
 	}
@@ -118,7 +118,7 @@ func (r *Run) judge(there, leader *renewals) {
 	}
 	r.Log("renewals beside a target that hangs: p50 %s, p99 %s of %d through the follower that is asked for its credentials, %s and %s of %d through the leader",
 		there.at(0.5), there.at(0.99), len(there.took), leader.at(0.5), leader.at(0.99), len(leader.took))
-	if there.at(0.5) > leader.at(0.5)+maxDelay {
+	if r.Measure && there.at(0.5) > leader.at(0.5)+maxDelay {
 		r.rec.violate("L7", "beside a target that hangs the median renewal takes %s, and %s through the leader", there.at(0.5), leader.at(0.5))
 	}
 }

@@ -24,7 +24,7 @@ const (
 // of its disk, otherwise an empty one. (S1)
 func (r *Run) loseDisk(old bool) func(context.Context, int) (func() error, error) {
 	return func(ctx context.Context, node int) (func() error, error) {
-		soon := r.load.send(ctx, node, http.MethodPost, "sys/storage/raft/autopilot/configuration", `{"server_stabilization_time":"1s"}`)
+		soon := r.load.setUp(ctx, node, http.MethodPost, "sys/storage/raft/autopilot/configuration", `{"server_stabilization_time":"1s"}`)
 		if !soon.good() {
 			return nil, fmt.Errorf("have new members vote soon: %d %s (%v)", soon.status, soon.body, soon.err)
 		}

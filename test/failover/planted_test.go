@@ -1,3 +1,5 @@
+//go:build faults
+
 package failover
 
 import (
@@ -57,10 +59,7 @@ func TestPlantedSlipsAreFound(t *testing.T) {
 	for _, p := range plantedSlips {
 		t.Run(strings.ReplaceAll(p.fault, " ", "_"), func(t *testing.T) {
 			o := Options{Others: 1, Only: p.fault, Seed: 1, Dir: t.TempDir(), Log: t.Logf}
-			c, env := cluster(t, o)
-			if env == nil && p.before != nil {
-				t.Skip("clocks are set only as root")
-			}
+			c, env := startInEnvironment(t)
 			data := func(node int) string { return filepath.Join(c.Dir(node), "data") }
 			o.plant = func(r *Run, f faults.Fault) faults.Fault {
 				strike := f.Strike

@@ -1,17 +1,18 @@
+//go:build integration
+
 package failover
 
 import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/test/failover/history"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // Size of the race for a quota.
@@ -46,18 +47,8 @@ type quotaRace struct {
 // exactly as many as the quotas allow. The leases of one of them stand for credentials of a target, which creates none for a refused call.
 // LEASEHOLD_QUOTA_KILLS is the number of leaders to kill, one in each race.
 func TestS27_AQuotaIsExact(t *testing.T) {
-	kills := 2
-	if text := os.Getenv("LEASEHOLD_QUOTA_KILLS"); text != "" {
-		var err error
-		if kills, err = strconv.Atoi(text); err != nil {
-			t.Fatalf("LEASEHOLD_QUOTA_KILLS is %q: use a number", text)
-		}
-	}
-	c, err := startProcesses(3, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Wipe)
+	kills := envInt(t, "LEASEHOLD_QUOTA_KILLS", 2)
+	c := startPlain(t)
 	r := newQuotaRace(t, c)
 	for kill := range kills {
 		begin := time.Now()
@@ -79,6 +70,7 @@ func TestS27_AQuotaIsExact(t *testing.T) {
 
 func newQuotaRace(t *testing.T, c Cluster) *quotaRace {
 	r := &quotaRace{caller: newCaller(c, time.Now()), t: t, ctx: t.Context()}
+	r.http.Timeout = harness.WaitLimit // no node hangs here
 	names, creds := &contested{path: "names/race", quota: "names"}, &contested{path: "creds/creds/race", quota: "creds"}
 	r.places = []*contested{names, creds}
 	var err error
@@ -114,16 +106,11 @@ func newQuotaRace(t *testing.T, c Cluster) *quotaRace {
 	return r
 }
 
-// want sends a request to a healthy cluster with the root token, and fails the test if it is refused. A new cluster first has to
-// learn which feature level its members support, and says so with a 503.
+// want sends a request with the root token, and fails the test if it is refused.
 func (r *quotaRace) want(method, path, body string) answer {
 	r.t.Helper()
-	a := r.send(r.ctx, 1, method, path, body)
-	for end := time.Now().Add(30 * time.Second); a.status == http.StatusServiceUnavailable && time.Now().Before(end); {
-		time.Sleep(100 * time.Millisecond)
-		a = r.send(r.ctx, 1, method, path, body)
-	}
-	if !a.good() {
+	a := r.setUp(r.ctx, 1, method, path, body)
+	if !a.done() {
 		r.t.Fatalf("%s %s: got %d %s (%v)", method, path, a.status, a.body, a.err)
 	}
 	return a
@@ -193,7 +180,7 @@ func (r *quotaRace) issue(p *contested, node int, acked func()) bool {
 	case a.status == http.StatusTooManyRequests && a.contains("lease count quota exceeded"):
 		p.refused.Add(1)
 		return false
-	case a.unknown():
+	case a.unknown() || a.contains("leadership changed while the credential was being made"):
 		p.unknown.Add(1)
 	case !a.didNothing():
 		r.t.Errorf("a caller of %s got %d %s", p.path, a.status, a.body)
@@ -235,7 +222,7 @@ func (r *quotaRace) settle(p *contested) {
 		var quota struct {
 			Data struct{ Counter int }
 		}
-		a := r.send(r.ctx, node, http.MethodGet, "sys/quotas/lease-count/"+p.quota, "")
+		a := r.setUp(r.ctx, node, http.MethodGet, "sys/quotas/lease-count/"+p.quota, "")
 		if err := a.decode(&quota); err != nil || quota.Data.Counter != quotaLimit {
 			r.t.Errorf("%s: node %d counts %s, want %d leases", p.quota, node, a.body, quotaLimit)
 		}

@@ -3,6 +3,7 @@ package failover
 import (
 	"bufio"
 	"fmt"
+	"maps"
 	"os"
 	"sync"
 	"time"
@@ -134,6 +135,16 @@ func (r *recorder) counts() counts {
 		n.acked += a
 	}
 	return n
+}
+
+// tally returns what the run has seen so far.
+func (r *recorder) tally(kills int) history.Tally {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return history.Tally{
+		Acked: maps.Clone(r.acked), Unknown: r.unknown, Kills: kills,
+		Expired: r.checker.Expired, Undecided: r.checker.Undecided, Locks: r.checker.Locks(),
+	}
 }
 
 // close flushes and closes the file.

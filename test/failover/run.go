@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/test/failover/faults"
 	"github.com/leasehold/leasehold/test/failover/history"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // Options are the settings of a run.
@@ -20,7 +21,7 @@ type Options struct {
 	Compose bool   // use the containers of docker-compose.yml instead of processes of scripts/cluster.sh
 	Kills   int    // how often the leader is killed with SIGKILL
 	Others  int    // how often each other fault strikes
-	Some    int    // how many kinds of other faults, chosen by the seed; 0: all
+	Measure bool   // also judge rates and delays, which is meaningful only on a quiet machine
 	Long    bool   // faults last up to their maximum
 	Only    string // names of faults or parts of names, separated by commas; "": all
 	Seed    uint64
@@ -44,7 +45,7 @@ type Run struct {
 	load    *load
 	rng     *rand.Rand
 
-	tally   history.Tally
+	kills   int // of the leader
 	results map[string]*Result
 	stock   stockCalls
 	begin   time.Time
@@ -52,8 +53,9 @@ type Run struct {
 
 // Limits of a run.
 const (
-	warmUp        = 2 * time.Second
-	recoveryLimit = time.Minute // after a fault was healed
+	warmUpCalls   = 300
+	extraStrikes  = 30 // after the plan, while the run has seen too little
+	recoveryLimit = harness.WaitLimit
 	probeRate     = 25 * time.Millisecond
 	probeLimit    = 20 * time.Second // how long probe repeats writes during a fault
 )
@@ -96,7 +98,7 @@ func Play(ctx context.Context, o Options, c Cluster, env faults.Environment) (re
 
 // finish does the last audit, after everything that ended has been cleaned up.
 func (r *Run) finish(ctx context.Context) error {
-	if s := r.stock; s.bare*100 > s.bareCalls {
+	if s := r.stock; r.Measure && s.bare*100 > s.bareCalls {
 		r.rec.violate("L13", "%d of %d calls without retries failed in rolling restarts, which is more than 1 %%", s.bare, s.bareCalls)
 	}
 	if err := r.load.awaitCleanup(ctx, r.target); err != nil {
@@ -105,20 +107,24 @@ func (r *Run) finish(ctx context.Context) error {
 	return r.load.audit(ctx, r.target)
 }
 
-// play does the strikes of the plan.
+// play does the strikes of the plan. On a slow machine they may see too few calls to prove anything, so it then repeats the plan
+// until they have seen enough.
 func (r *Run) play(ctx context.Context) error {
 	if err := r.awaitHealthy(ctx); err != nil {
 		return err
 	}
-	pause(ctx, warmUp/4)
-	at, before := r.load.now(), r.rec.counts()
-	pause(ctx, warmUp)
-	r.tally.Before = float64(r.rec.counts().acked-before.acked) / (r.load.now() - at).Seconds()
+	if !harness.Poll(func() bool { return r.rec.counts().acked >= warmUpCalls }) {
+		return fmt.Errorf("only %d calls were acknowledged before the first fault", r.rec.counts().acked)
+	}
 	plan := r.plan()
-	for i, f := range plan {
+	if len(plan) == 0 {
+		return fmt.Errorf("no fault is selected by %q", r.Only)
+	}
+	for i := 0; i < len(plan) || i < len(plan)+extraStrikes && r.needsMore(); i++ {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		f := plan[i%len(plan)]
 		if err := r.strike(ctx, f); err != nil {
 			return fmt.Errorf("strike %d of %d, %s: %w", i+1, len(plan), f.Name, err)
 		}
@@ -127,6 +133,11 @@ func (r *Run) play(ctx context.Context) error {
 			last(res.Failover), last(res.Gaps), r.rec.counts().checked, r.rec.counts().violations)
 	}
 	return nil
+}
+
+// needsMore reports whether the run has found nothing, and has seen too little for that to mean anything.
+func (r *Run) needsMore() bool {
+	return r.rec.counts().violations == 0 && r.rec.tally(r.kills).Void() != ""
 }
 
 func last(list []float64) float64 {
@@ -150,13 +161,10 @@ func (r *Run) plan() (plan []faults.Fault) {
 		}
 	}
 	r.rng.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
-	others := 0
 	for _, f := range kinds {
 		n := r.Others
 		if f.Name == killLeader {
 			n = r.Kills
-		} else if others++; r.Some > 0 && others > r.Some {
-			n = 0
 		}
 		plan = append(plan, slices.Repeat([]faults.Fault{f}, n)...)
 	}
@@ -188,8 +196,7 @@ func (r *Run) strike(ctx context.Context, f faults.Fault) error {
 		return err
 	}
 	r.rec.struck(r.load.now())
-	changed, err := r.waitAndHeal(ctx, f, node, heal)
-	if err != nil {
+	if err := r.waitAndHeal(ctx, f, node, heal); err != nil {
 		return err
 	}
 	first, gap := r.rec.measured(r.load.now())
@@ -197,27 +204,15 @@ func (r *Run) strike(ctx context.Context, f faults.Fault) error {
 		r.rec.violate("L9", "after %s: %v", f.Name, err)
 		return err
 	}
-	if f.Aim == faults.Leader && !f.Keeps {
-		r.tally.Aimed++
-		if changed {
-			r.tally.Changes++
-		} else {
-			r.Log("no other node was seen to lead after %s of node %d, at %v", f.Name, node, at)
-		}
-	}
 	r.file(f, before, stock, first, gap)
 	return nil
 }
 
-// waitAndHeal waits while a fault lasts, heals it, and waits until the cluster is healthy. It reports whether another node led
-// meanwhile.
-func (r *Run) waitAndHeal(ctx context.Context, f faults.Fault, node int, heal func() error) (changed bool, err error) {
+// waitAndHeal waits while a fault lasts, heals it, and waits until the cluster is healthy. A fault that must end a leadership lasts
+// until another node leads.
+func (r *Run) waitAndHeal(ctx context.Context, f faults.Fault, node int, heal func() error) (err error) {
 	window, stop := context.WithCancel(ctx)
-	elected, probed := make(chan bool, 1), make(chan struct{})
-	go func() {
-		_, err := findLeader(window, r.cluster, node)
-		elected <- err == nil
-	}()
+	probed := make(chan struct{})
 	probe := func() {
 		defer close(probed)
 		if measuresNextWrite(f) {
@@ -232,6 +227,9 @@ func (r *Run) waitAndHeal(ctx context.Context, f faults.Fault, node int, heal fu
 		most = min(f.Most, f.Least+time.Second)
 	}
 	pause(ctx, r.between(f.Least, most))
+	if f.Aim == faults.Leader && !f.Keeps {
+		r.awaitSuccessor(ctx, f, node)
+	}
 	if restartsAll(f) {
 		r.rec.restarted(r.load.now())
 		go probe()
@@ -247,7 +245,16 @@ func (r *Run) waitAndHeal(ctx context.Context, f faults.Fault, node int, heal fu
 	}
 	stop()
 	<-probed
-	return <-elected, err
+	return err
+}
+
+// awaitSuccessor waits until another node leads than the one that was struck. (L1)
+func (r *Run) awaitSuccessor(ctx context.Context, f faults.Fault, struck int) {
+	wait, cancel := context.WithTimeout(ctx, recoveryLimit)
+	defer cancel()
+	if _, err := findLeader(wait, r.cluster, struck); err != nil && ctx.Err() == nil {
+		r.rec.violate("L1", "no other node leads after %s of node %d", f.Name, struck)
+	}
 }
 
 // revive starts the nodes that exited during a fault.

@@ -1,3 +1,5 @@
+//go:build manual
+
 package failover
 
 import (
@@ -11,7 +13,7 @@ import (
 func TestStoredHistory(t *testing.T) {
 	name := os.Getenv("LEASEHOLD_HISTORY")
 	if name == "" {
-		t.Skip("LEASEHOLD_HISTORY names no file")
+		t.Fatal("LEASEHOLD_HISTORY names no file")
 	}
 	file, err := os.Open(name)
 	if err != nil {

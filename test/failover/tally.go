@@ -54,8 +54,8 @@ func (r *Run) file(f faults.Fault, before counts, stock stockCalls, first, gap t
 	res.StockFail += r.stock.failed - stock.failed
 	res.Bare += r.stock.bareCalls - stock.bareCalls
 	res.BareFail += r.stock.bare - stock.bare
-	if now.unknown > before.unknown {
-		r.tally.Breaking++
+	if f.Name == killLeader {
+		r.kills++
 	}
 }
 
@@ -67,10 +67,11 @@ func (r *Run) report(report *Report) {
 	for _, v := range r.rec.violations {
 		report.Violations = append(report.Violations, v.String())
 	}
-	r.tally.Acked, r.tally.Unknown = r.rec.acked, r.rec.unknown
-	r.tally.Expired, r.tally.Undecided = r.rec.checker.Expired, r.rec.checker.Undecided
-	r.tally.Locks, report.Locks = r.rec.checker.Locks, r.rec.checker.Locks
-	report.Void = r.tally.Void()
+	tally := r.rec.tally(r.kills)
+	report.Locks = tally.Locks
+	if len(report.Violations) == 0 {
+		report.Void = tally.Void()
+	}
 	report.Checked = r.rec.checker.Checked
 	r.target.mu.Lock()
 	report.Stale, report.Again = r.target.stale, r.target.again

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/test/failover/history"
+	"github.com/leasehold/leasehold/test/harness"
 	"github.com/leasehold/leasehold/test/lockcheck"
 )
 
@@ -49,13 +50,17 @@ func startLoad(c *caller, rec *recorder, t *target, seed uint64) (*load, error) 
 		{"stuck/config", fmt.Sprintf(`{"allowed_hosts":[%q],"ca_cert":%q}`, host, t.ca)},
 		{"stuck/roles/any", fmt.Sprintf(`{"issue_url":"%[1]s/stuck","revoke_url":"%[1]s/stuck","secret":"a signing key for tests"}`, t.url)},
 	} {
-		if a := c.send(l.ctx, 1, http.MethodPost, q[0], q[1]); !a.good() {
+		if a := c.setUp(l.ctx, 1, http.MethodPost, q[0], q[1]); !a.done() {
 			return nil, fmt.Errorf("set up %s: %d %s (%v)", q[0], a.status, a.body, a.err)
 		}
 	}
 	for range groupsOpen {
 		for engine := range 2 {
-			if _, ok := l.newGroup(engine, 1, t); !ok {
+			opened := func() bool {
+				_, ok := l.newGroup(engine, 1, t)
+				return ok
+			}
+			if !harness.Poll(opened) {
 				return nil, fmt.Errorf("set up a group of the engines")
 			}
 		}

@@ -28,7 +28,7 @@ const containerTable = "inet leasehold_faults"
 // MissingForContainers returns an error that names what this host lacks for network faults of containers, or nil.
 func MissingForContainers() error {
 	if os.Geteuid() != 0 {
-		return fmt.Errorf("%w: run as root, or set %s=1 to go without partitions", ErrNoRoot, WithoutRoot)
+		return fmt.Errorf("%w: run as root", ErrNoRoot)
 	}
 	for tool, from := range map[string]string{"nft": "nftables", "nsenter": "util-linux"} {
 		if _, err := exec.LookPath(tool); err != nil {

@@ -20,7 +20,7 @@ const (
 type Fault struct {
 	Name string // as in the report, for example "one-way partition"
 	Aim  Aim
-	// Keeps is set if the struck leader may keep its leadership. A run is then valid without a change of leader.
+	// Keeps is set if the struck leader may keep its leadership. Otherwise the fault lasts until another node leads.
 	Keeps bool
 	// Strike injects the fault into a node, counted from 1, and returns the function that heals it. heal is called once, also
 	// when the run is over or was interrupted; afterwards the node runs or can be started. If Strike returns an error, it has

@@ -1,3 +1,5 @@
+//go:build faults
+
 package faults
 
 import (
@@ -32,12 +34,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// needRoot fails the test if something is missing, or skips it if LEASEHOLD_NO_ROOT is set.
+// needRoot fails the test if something is missing.
 func needRoot(t *testing.T) {
 	t.Helper()
-	if err := Missing(); err != nil && os.Getenv(WithoutRoot) == "1" {
-		t.Skipf("%s=1: %v", WithoutRoot, err)
-	} else if err != nil {
+	if err := Missing(); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -14,9 +14,6 @@ import (
 	"time"
 )
 
-// WithoutRoot is an environment variable. If it is "1", tests that need root are skipped.
-const WithoutRoot = "LEASEHOLD_NO_ROOT"
-
 // ErrNoRoot is wrapped in the errors that Missing and Prepare return without root.
 var ErrNoRoot = errors.New("faults of network and disk need root")
 
@@ -54,7 +51,7 @@ func NewProcesses(o Options) *Processes {
 // Missing returns an error that names what this host lacks for the faults of processes, or nil.
 func Missing() error {
 	if os.Geteuid() != 0 {
-		return fmt.Errorf("%w: run as root, or set %s=1 to go without the tests that need it", ErrNoRoot, WithoutRoot)
+		return fmt.Errorf("%w: run as root", ErrNoRoot)
 	}
 	var missing []string
 	for tool, from := range map[string]string{"nft": "nftables", "setpriv": "util-linux", "mount": "mount", "umount": "mount", "fsfreeze": "util-linux",

@@ -37,7 +37,6 @@ type Checker struct {
 	Checked   int // clients' calls that were checked
 	Expired   int // leases that ended by themselves
 	Undecided int // leases for which the search for an order took too long
-	Locks     lockcheck.Tally
 
 	known   map[string]*leaseRecord
 	groups  map[string][]Event // calls on prefixes: revoke-prefix and list
@@ -140,12 +139,17 @@ func (c *Checker) audit(e Event) (found []Violation) {
 
 // auditLocks checks the holders, the fencing tokens and the order of the waiters of all locks.
 func (c *Checker) auditLocks() (found []Violation) {
-	broken, tally := lockcheck.Check(c.locks)
+	broken, _ := lockcheck.Check(c.locks)
 	for _, v := range broken {
 		found = append(found, Violation{Rule: v.Rule, What: v.What})
 	}
-	c.Locks = tally
 	return found
+}
+
+// Locks counts what can be judged of the locks so far.
+func (c *Checker) Locks() lockcheck.Tally {
+	_, tally := lockcheck.Check(c.locks)
+	return tally
 }
 
 // replicas checks that all nodes have the same state at the same index (S18).

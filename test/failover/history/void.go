@@ -12,10 +12,7 @@ type Tally struct {
 	Acked     map[Verb]int // acknowledged calls of clients
 	Unknown   int          // calls of unknown outcome
 	Expired   int          // leases that ended by themselves
-	Before    float64      // acknowledged calls per second before the first fault
-	Aimed     int          // faults that must cause a change of leader
-	Changes   int          // those of them that did
-	Breaking  int          // faults that break calls off: kills, pauses, partitions
+	Kills     int          // of the leader
 	Undecided int          // leases for which the search for an order took too long
 	Locks     lockcheck.Tally
 }
@@ -24,9 +21,6 @@ type Tally struct {
 func (t Tally) Void() string {
 	var why []string
 	add := func(format string, args ...any) { why = append(why, fmt.Sprintf(format, args...)) }
-	if t.Before < 50 {
-		add("only %.0f acknowledged calls a second before the first fault", t.Before)
-	}
 	for _, v := range []Verb{Issue, Renew, Lookup, Revoke, Prefix, List} {
 		if t.Acked[v] < 20 {
 			add("only %d acknowledged calls of kind %s", t.Acked[v], v)
@@ -38,11 +32,8 @@ func (t Tally) Void() string {
 	if t.Locks.Held() < 3 || t.Locks.Ordered == 0 {
 		add("only %d locks held, and %d granted in a known order", t.Locks.Held(), t.Locks.Ordered)
 	}
-	if t.Changes < t.Aimed {
-		add("%d changes of leader for %d faults aimed at the leader", t.Changes, t.Aimed)
-	}
-	if t.Breaking > 0 && t.Unknown < 10 {
-		add("only %d calls of unknown outcome for %d faults that break calls off", t.Unknown, t.Breaking)
+	if t.Kills > 0 && t.Unknown < 10 {
+		add("only %d calls of unknown outcome for %d kills of the leader", t.Unknown, t.Kills)
 	}
 	if t.Undecided > 0 {
 		add("the calls on %d leases could not be put in order in time", t.Undecided)

@@ -16,13 +16,12 @@ func TestVoidRuns(t *testing.T) {
 			acked[v] = 20
 		}
 		locks := lockcheck.Tally{Endings: map[lockcheck.Ending]int{lockcheck.Released: 3}, Ordered: 1}
-		return history.Tally{Acked: acked, Unknown: 10, Expired: 10, Before: 50, Aimed: 3, Changes: 3, Breaking: 3, Locks: locks}
+		return history.Tally{Acked: acked, Unknown: 10, Expired: 10, Kills: 3, Locks: locks}
 	}
 	if why := enough().Void(); why != "" {
 		t.Errorf("a run that saw enough is void: %s", why)
 	}
 	for want, less := range map[string]func(*history.Tally){
-		"calls a second":           func(y *history.Tally) { y.Before = 49.9 },
 		"kind issue":               func(y *history.Tally) { y.Acked[history.Issue] = 19 },
 		"kind renew":               func(y *history.Tally) { y.Acked[history.Renew] = 19 },
 		"kind lookup":              func(y *history.Tally) { y.Acked[history.Lookup] = 19 },
@@ -30,7 +29,6 @@ func TestVoidRuns(t *testing.T) {
 		"kind revoke-prefix":       func(y *history.Tally) { y.Acked[history.Prefix] = 19 },
 		"kind list":                func(y *history.Tally) { y.Acked[history.List] = 19 },
 		"expired by themselves":    func(y *history.Tally) { y.Expired = 9 },
-		"2 changes of leader":      func(y *history.Tally) { y.Changes = 2 },
 		"calls of unknown outcome": func(y *history.Tally) { y.Unknown = 9 },
 		"0 locks held":             func(y *history.Tally) { y.Locks.Endings = nil },
 		"0 granted in":             func(y *history.Tally) { y.Locks.Ordered = 0 },
