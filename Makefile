@@ -3,10 +3,10 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 TOOL    := go tool -modfile=scripts/tools.mod
 
-.PHONY: help build demo test check faults fuzz bench generate man image deb release cluster clean
+.PHONY: help build demo test test-system check faults fuzz bench generate man image deb release cluster clean
 
 help: ## list the targets
-	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 13
 
 build: ## build bin/leasehold, a static binary
 	@scripts/build.sh '$(LDFLAGS)'
@@ -14,19 +14,22 @@ build: ## build bin/leasehold, a static binary
 demo: build ## start three nodes and play: issue, renew, kill and freeze the leader, expire, revoke a tree
 	scripts/demo.sh
 
-test: ## everything that CI runs: format, vet, static checks, race tests, conformance, failover
-	scripts/test.sh
+test: ## linters, race tests, simulation, and real nodes with stock clients and real targets; installs Debian packages
+	scripts/test.sh test
 
-check: ## the fast part of "make test"
-	scripts/test.sh fast
+test-system: ## containers, packages, browser, documents, upgrades, disk and network faults; needs root and Docker
+	scripts/test.sh system
 
-faults: build ## the simulated clusters, and each fault of disks, networks, clocks and memory by itself, as root
-	go test -count=1 -p 1 -timeout=60m ./test/sim ./test/failover/... ./test/memory
-	LEASEHOLD_REDIS_KILLS=100 LEASEHOLD_RESTARTS=20 go test -count=1 -timeout=60m -run=TestRedis -v ./test/credentials
-	LEASEHOLD_SLOW=1 LEASEHOLD_KILLS=100 go test -count=1 -timeout=60m -run 'TestNoOrphan|TestRabbitMQ' ./test/credentials
-	LEASEHOLD_ROTATIONS=500 go test -count=1 -timeout=60m -run=TestStaticRoles -v ./test/credentials
+check: ## linters and the short tests; installs nothing
+	scripts/test.sh check
 
-fuzz: ## look for inputs that break a parser, 30 s each; "make test" tries the same inputs each time
+faults: export LEASEHOLD_SEED ?= random
+faults: build ## every kind of fault, long runs and new seeds; needs root
+	LEASEHOLD_KILLS=100 scripts/test.sh faults
+	go test -tags=integration,system -count=1 -timeout=60m ./test/sim
+	LEASEHOLD_KILLS=100 LEASEHOLD_RESTARTS=20 LEASEHOLD_ROTATIONS=500 go test -tags=integration -count=1 -timeout=2h -v ./test/credentials
+
+fuzz: ## look for inputs that break a parser, 30 s each; "make test-system" tries the same inputs each time
 	scripts/fuzz.sh 30s
 	go test -count=1 ./policy ./backend/all ./backend/backendtest ./backend/kv -rapid.seed=0 -rapid.checks=2000
 

@@ -1,44 +1,63 @@
 #!/usr/bin/env bash
-# Installs missing packages that the tests need from the distribution: curl; hvac, the Python client of Vault, and
-# the packages for the service in docs/python.md, all for Debian's own interpreter; strace, with which a test
-# checks that appends are synced, and makes syncs fail; nft and mkfs.ext4 for partitions and disks in the failover
-# tests; PostgreSQL, MariaDB, PgBouncer, Redis, Sentinel and RabbitMQ, which the tests start themselves; the aws command,
-# which checks the tests' replacement for AWS; Chromium for the tests of the page; HAProxy and nginx for the examples with
-# proxies; the tools that install the Debian package and check its unit; kubectl, which renders the manifests for
-# Kubernetes; promtool, which checks the alert rules and is part of the package prometheus. No service is started
-# or enabled. Arguments name further packages.
+# Installs the Debian packages that tests need and that are missing. No service is started or enabled.
+#
+#   scripts/deps.sh [-missing] [integration | system]
+#
+# The argument is the build tag of the tests; system, the default, includes integration. With -missing it only names the packages.
 set -euo pipefail
+list_only=0
+[[ "${1:-}" != -missing ]] || { list_only=1; shift; }
+tag=${1:-system}
+[[ "$tag" == integration || "$tag" == system ]] || { echo "usage: scripts/deps.sh [-missing] [integration | system]" >&2; exit 2; }
+
 missing=()
-for package in "$@"; do
-  dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null | grep -qx installed || missing+=("$package")
-done
-command -v curl >/dev/null || missing+=(curl)
-command -v strace >/dev/null || missing+=(strace)
-command -v nft >/dev/null || missing+=(nftables)
-command -v mkfs.ext4 >/dev/null || missing+=(e2fsprogs)
-[[ -x /usr/bin/python3 ]] && /usr/bin/python3 -c 'import hvac' 2>/dev/null || missing+=(python3-hvac)
-[[ -x /usr/bin/python3 ]] && /usr/bin/python3 -c 'import psycopg2, sqlalchemy' 2>/dev/null || missing+=(python3-psycopg2 python3-sqlalchemy)
-compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql-15)
-[[ -x /usr/sbin/mariadbd ]] || missing+=(mariadb-server-core)
-[[ -x /usr/sbin/pgbouncer ]] || missing+=(pgbouncer)
-command -v redis-server >/dev/null || missing+=(redis-server)
-command -v redis-sentinel >/dev/null || missing+=(redis-sentinel)
-[[ -x /usr/lib/rabbitmq/bin/rabbitmq-server ]] || missing+=(rabbitmq-server)
-[[ -x /usr/bin/aws ]] || missing+=(awscli)
-[[ -x /usr/bin/chromium ]] || missing+=(chromium fonts-dejavu-core)
-command -v kubectl >/dev/null || missing+=(kubernetes-client)
-[[ -x /usr/sbin/haproxy ]] || missing+=(haproxy)
-[[ -x /usr/sbin/nginx ]] || missing+=(nginx)
-command -v systemd-analyze >/dev/null || missing+=(systemd)
-command -v deb-systemd-helper >/dev/null || missing+=(init-system-helpers)
-command -v adduser >/dev/null || missing+=(adduser)
-command -v ip >/dev/null || missing+=(iproute2)
-command -v pgrep >/dev/null || missing+=(procps)
-command -v promtool >/dev/null || missing+=(prometheus)
+
+# need PROGRAM PACKAGE...: notes the packages as missing if the program is. It is a name, or a path that may have a wildcard.
+need() { command -v "$1" >/dev/null || compgen -G "$1" >/dev/null || missing+=("${@:2}"); }
+
+# need_module MODULE PACKAGE: the same for a module of Debian's own Python.
+need_module() { /usr/bin/python3 -c "import $1" 2>/dev/null || missing+=("$2"); }
+
+need gcc gcc libc6-dev # for the race detector
+need curl curl
+need git git
+need pgrep procps
+need strace strace # shows that appends are synced, and makes syncs fail
+need '/usr/lib/postgresql/*/bin/initdb' postgresql-15
+need /usr/sbin/mariadbd mariadb-server-core
+need /usr/sbin/pgbouncer pgbouncer
+need redis-server redis-server
+need redis-sentinel redis-sentinel
+need /usr/lib/rabbitmq/bin/rabbitmq-server rabbitmq-server
+need /usr/bin/aws awscli # checks the stand-in for AWS
+need promtool prometheus # checks the alert rules
+need /usr/sbin/haproxy haproxy
+need /usr/sbin/nginx nginx
+need_module hvac python3-hvac
+need_module psycopg2 python3-psycopg2
+need_module sqlalchemy python3-sqlalchemy
+if [[ "$tag" == system ]]; then
+  need nft nftables
+  need ip iproute2
+  need mkfs.ext4 e2fsprogs
+  need docker-compose docker-compose
+  need /usr/bin/chromium chromium fonts-dejavu-core
+  need kubectl kubernetes-client
+  need systemd-analyze systemd
+  need deb-systemd-helper init-system-helpers
+  need adduser adduser
+fi
+
 ((${#missing[@]})) || exit 0
+if ((list_only)); then
+  echo "${missing[*]}"
+  exit 0
+fi
+echo "installing: ${missing[*]}"
+command -v apt-get >/dev/null || { echo "deps.sh: there is no apt-get: install them in another way" >&2; exit 1; }
+((EUID == 0)) || sudo true || { echo "deps.sh: that needs root or sudo" >&2; exit 1; }
 sudo=""
 ((EUID == 0)) || sudo=sudo
-export DEBIAN_FRONTEND=noninteractive
 
 # By default the server packages start their services, and that of PostgreSQL first creates a cluster. Both are
 # turned off here.
@@ -54,11 +73,10 @@ if [[ " ${missing[*]} " == *" postgresql-15 "* && ! -e /etc/postgresql-common/cr
 fi
 
 $sudo apt-get update -qq
-$sudo apt-get install -y -qq --no-install-recommends -o Dpkg::Options::=--force-confold "${missing[@]}" >/dev/null
+$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends -o Dpkg::Options::=--force-confold "${missing[@]}" >/dev/null
 for service in prometheus pgbouncer redis-server redis-sentinel rabbitmq-server; do
   if [[ " ${missing[*]} " == *" $service "* ]] && command -v systemctl >/dev/null; then
     $sudo systemctl disable --quiet "$service" 2>/dev/null || true # it must not start at boot either
     [[ $service != rabbitmq-server ]] || $sudo systemctl disable --quiet epmd.socket epmd 2>/dev/null || true
   fi
 done
-echo "installed: ${missing[*]}"

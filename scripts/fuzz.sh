@@ -2,7 +2,7 @@
 # Runs every fuzz target of the module for the given time each, four at a time: scripts/fuzz.sh 30s
 #
 # With a seed as second argument, each run tries the same inputs, as many as the time allows: it starts from the
-# committed inputs alone, not from those that earlier runs on this machine found. "make test" does so; a run without a
+# committed inputs alone, not from those that earlier runs on this machine found. "make test-system" does so; a run without a
 # seed looks for new ones.
 #
 # A run fails on an input that makes a target fail, which "go test" saves and names, and on any other error except
