@@ -11,18 +11,47 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/simnet"
 )
 
 // world is a server, and a client that connects to it.
 type world struct {
 	*Client
-	server *Server
-	addr   string
-	dials  int
+	server  *Server
+	network *simnet.Network // nil on loopback
+	addr    string
+	dials   int
 }
 
-func start(t testing.TB, handler http.HandlerFunc) *world {
+// start serves a handler on a network in memory. It must be called inside a bubble.
+func start(t *testing.T, handler http.HandlerFunc) *world {
+	w := &world{Client: new(Client), server: NewServer(handler), network: simnet.New(1)}
+	w.Dial = func(ctx context.Context, host string) (net.Conn, error) {
+		w.dials++
+		return w.network.Host("client").Dial(ctx, host)
+	}
+	w.serve(t, w.server)
+	t.Cleanup(w.Close)
+	return w
+}
+
+// serve starts a server to which the client sends from now on.
+func (w *world) serve(t *testing.T, handler http.Handler) {
+	l, err := w.network.Host("server").Listen(":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: handler}
+	go server.Serve(l)
+	t.Cleanup(func() { server.Close() })
+	w.addr = l.Addr().String()
+}
+
+// startOnLoopback is start with real sockets, which split and join frames as their buffers fill.
+func startOnLoopback(t testing.TB, handler http.HandlerFunc) *world {
 	w := &world{Client: new(Client), server: NewServer(handler)}
 	listener := httptest.NewServer(w.server)
 	w.addr = listener.Listener.Addr().String()
@@ -62,7 +91,7 @@ func echoing(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestManyRequestsShareAConnection(t *testing.T) {
-	w := start(t, echoing)
+	w := startOnLoopback(t, echoing)
 	var wg sync.WaitGroup
 	for i := range 200 {
 		wg.Go(func() {
@@ -81,7 +110,7 @@ func TestManyRequestsShareAConnection(t *testing.T) {
 
 // TestAResponseHasNothingOfTheOneBefore: workers keep their memory from one request to the next.
 func TestAResponseHasNothingOfTheOneBefore(t *testing.T) {
-	w := start(t, func(w http.ResponseWriter, r *http.Request) {
+	w := startOnLoopback(t, func(w http.ResponseWriter, r *http.Request) {
 		if len(w.Header()) > 0 {
 			t.Errorf("the handler finds the header %v", w.Header())
 		}
@@ -102,118 +131,105 @@ func TestAResponseHasNothingOfTheOneBefore(t *testing.T) {
 
 // TestACallerThatLeavesCancelsItsRequest: the handler's context ends, and the connection serves others.
 func TestACallerThatLeavesCancelsItsRequest(t *testing.T) {
-	begun, ended := make(chan struct{}), make(chan struct{})
-	w := start(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/wait" {
-			return
+	synctest.Test(t, func(t *testing.T) {
+		begun, ended := make(chan struct{}), make(chan struct{})
+		w := start(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/wait" {
+				return
+			}
+			close(begun)
+			<-r.Context().Done()
+			close(ended)
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			<-begun
+			cancel()
+		}()
+		if _, _, err := w.send(ctx, "/wait", ""); !errors.Is(err, context.Canceled) || errors.Is(err, ErrNotSent) {
+			t.Errorf("got %v, want that the context ended", err)
 		}
-		close(begun)
-		<-r.Context().Done()
-		close(ended)
+		synctest.Wait()
+		select {
+		case <-ended:
+		default:
+			t.Fatal("the handler does not learn that its caller left")
+		}
+		if status, _, err := w.send(t.Context(), "/", ""); status != http.StatusOK || err != nil || w.dials != 1 {
+			t.Errorf("the next request: %d, %v over connection %d, want 200 over the first", status, err, w.dials)
+		}
 	})
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		<-begun
-		cancel()
-	}()
-	if _, _, err := w.send(ctx, "/wait", ""); !errors.Is(err, context.Canceled) || errors.Is(err, ErrNotSent) {
-		t.Errorf("got %v, want that the context ended", err)
-	}
-	select {
-	case <-ended:
-	case <-time.After(10 * time.Second):
-		t.Fatal("the handler does not learn that its caller left")
-	}
-	if status, _, err := w.send(t.Context(), "/", ""); status != http.StatusOK || err != nil || w.dials != 1 {
-		t.Errorf("the next request: %d, %v over connection %d, want 200 over the first", status, err, w.dials)
-	}
 }
 
 // TestWhatWasNotSentIsSaid: only a request of which the server cannot have seen anything may be repeated.
 func TestWhatWasNotSentIsSaid(t *testing.T) {
-	release := make(chan struct{})
-	w := start(t, func(http.ResponseWriter, *http.Request) { <-release })
-	defer close(release)
-	sent := make(chan error, 1)
-	go func() {
-		_, _, err := w.send(t.Context(), "/", "")
-		sent <- err
-	}()
-	conn := w.connected(t)
-	for conn.outstanding() == 0 {
-		time.Sleep(time.Millisecond)
-	}
-	time.Sleep(20 * time.Millisecond) // until it is on its way
-	conn.out.conn.Close()
-	if err := <-sent; err == nil || errors.Is(err, ErrNotSent) {
-		t.Errorf("a request that was sent: got %v, want another error than ErrNotSent", err)
-	}
-	w.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("no route") }
-	if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, ErrNotSent) || !strings.Contains(err.Error(), "no route") {
-		t.Errorf("a host that cannot be reached: got %v, want ErrNotSent and the reason", err)
-	}
-}
-
-func (w *world) connected(t *testing.T) *clientConn {
-	t.Helper()
-	for begin := time.Now(); time.Since(begin) < 10*time.Second; time.Sleep(time.Millisecond) {
-		w.mu.Lock()
-		c := w.conns[w.addr]
-		w.mu.Unlock()
-		if c != nil {
-			<-c.ready
-			return c
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		w := start(t, func(http.ResponseWriter, *http.Request) { <-release })
+		defer close(release)
+		sent := make(chan error, 1)
+		go func() {
+			_, _, err := w.send(t.Context(), "/", "")
+			sent <- err
+		}()
+		synctest.Wait() // until the handler has it
+		w.network.Reset("client", "server")
+		if err := <-sent; err == nil || errors.Is(err, ErrNotSent) {
+			t.Errorf("a request that was sent: got %v, want another error than ErrNotSent", err)
 		}
-	}
-	t.Fatal("no connection was opened")
-	return nil
-}
-
-func (c *clientConn) outstanding() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.calls)
+		w.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("no route") }
+		if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, ErrNotSent) || !strings.Contains(err.Error(), "no route") {
+			t.Errorf("a host that cannot be reached: got %v, want ErrNotSent and the reason", err)
+		}
+	})
 }
 
 // TestShutdownLosesNothing: while clients send, the server stops. Each request is answered or was not sent.
 func TestShutdownLosesNothing(t *testing.T) {
-	w := start(t, func(w http.ResponseWriter, _ *http.Request) {
-		time.Sleep(time.Millisecond)
-		fmt.Fprint(w, "done")
-	})
-	var wg sync.WaitGroup
-	for range 20 {
-		wg.Go(func() {
-			for {
-				_, got, err := w.send(t.Context(), "/", "")
-				if errors.Is(err, ErrNotSent) {
-					return
-				}
-				if err != nil || got != "done" {
-					t.Errorf("got %q, %v, want an answer or ErrNotSent", got, err)
-					return
-				}
-			}
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, func(w http.ResponseWriter, _ *http.Request) {
+			time.Sleep(time.Millisecond)
+			fmt.Fprint(w, "done")
 		})
-	}
-	time.Sleep(50 * time.Millisecond)
-	if err := w.server.Shutdown(t.Context()); err != nil {
-		t.Errorf("shutdown: %v", err)
-	}
-	wg.Wait()
+		w.network.SetLatency(100 * time.Microsecond)
+		if _, _, err := w.send(t.Context(), "/", ""); err != nil { // opens the connection
+			t.Fatal(err)
+		}
+		var wg sync.WaitGroup
+		for i := range 20 {
+			wg.Go(func() {
+				time.Sleep(time.Duration(i) * 60 * time.Microsecond) // so that the stop meets calls at every stage
+				for {
+					_, got, err := w.send(t.Context(), "/", "")
+					if errors.Is(err, ErrNotSent) {
+						return
+					}
+					if err != nil || got != "done" {
+						t.Errorf("got %q, %v, want an answer or ErrNotSent", got, err)
+						return
+					}
+				}
+			})
+		}
+		time.Sleep(50 * time.Millisecond)
+		if err := w.server.Shutdown(t.Context()); err != nil {
+			t.Errorf("shutdown: %v", err)
+		}
+		wg.Wait()
+	})
 }
 
 func TestFaultsOfHandlers(t *testing.T) {
-	w := start(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
-	if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, errAborted) {
-		t.Errorf("got %v, want errAborted", err)
-	}
-	plain := httptest.NewServer(http.HandlerFunc(echoing)) // a server that knows nothing of this protocol
-	defer plain.Close()
-	w.addr = plain.Listener.Addr().String()
-	if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, ErrNotSent) || !strings.Contains(err.Error(), "not upgraded") {
-		t.Errorf("got %v, want that the connection was not upgraded", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+		if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, errAborted) {
+			t.Errorf("got %v, want errAborted", err)
+		}
+		w.serve(t, http.HandlerFunc(echoing)) // a server that knows nothing of this protocol
+		if _, _, err := w.send(t.Context(), "/", ""); !errors.Is(err, ErrNotSent) || !strings.Contains(err.Error(), "not upgraded") {
+			t.Errorf("got %v, want that the connection was not upgraded", err)
+		}
+	})
 }
 
 // FuzzDecode decodes any content, and what was encoded to the same.
@@ -248,7 +264,7 @@ func BenchmarkCalls(b *testing.B) {
 	})
 	for _, name := range []string{"multiplex", "HTTP/1.1", "HTTP/2"} {
 		b.Run(name, func(b *testing.B) {
-			w := start(b, handler)
+			w := startOnLoopback(b, handler)
 			var transport http.RoundTripper = w.Client
 			if name != "multiplex" {
 				server := httptest.NewUnstartedServer(handler)
