@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/audit"
@@ -69,141 +70,149 @@ func auditLines(t testing.TB, file string) (lines []auditLine, text []byte) {
 // TestT13_EveryCallIsAudited checks that each request and response is recorded with its token, address and path, whatever
 // its status, and that no record contains a secret. Status paths that need no token are not recorded.
 func TestT13_EveryCallIsAudited(t *testing.T) {
-	r := newRig(t)
-	r.Enable("locks/", "lease", lease.MountConfig{})
-	token := r.policyToken("mine", `path "locks/*" { capabilities = ["create", "update"] }`)
-	r.namespace("ns1", "team/")
-	file := r.auditFile()
-	id := r.issue("locks/a", token, `{"ttl":"1h","data":{"password":"CANARY-data"},"labels":{"team":"core"}}`)
-	for _, c := range []struct {
-		method, path, token, body string
-		status                    int
-	}{
-		{"POST", "sys/leases/renew", "", `{"lease_id":"x"}`, 403}, {"POST", "sys/leases/renew", "CANARY-bad", `{"lease_id":"x"}`, 403},
-		{"GET", "sys/mounts", token, "", 403}, {"GET", "sys/nothing", lessortest.RootToken, "", 404}, {"DELETE", "sys/mounts", lessortest.RootToken, "", 405},
-		{"POST", "locks/a", token, `{"password":"CANARY-cut`, 400}, {"POST", "locks/a/", token, "", 400}, {"GET", "locks//a", token, "", 307},
-		{"GET", "sys/leases/lookup?list=maybe", token, "", 400}, {"POST", "sys/leases/lookup", lessortest.RootToken, `{"lease_id":"` + id + `"}`, 200},
-		{"LIST", "sys/leases/lookup/locks", lessortest.RootToken, "", 200}, {"POST", "locks/x", token, `{"data":{"secret":"CANARY-kv","pin":987654321}}`, 200},
-		{"POST", "auth/token/create", lessortest.RootToken, `{"policies":["mine"]}`, 200},
-		{"POST", "auth/token/lookup", lessortest.RootToken, `{"token":"` + token + `"}`, 200}, {"GET", "team/sys/mounts", lessortest.RootToken, "", 200},
-		{"POST", "sys/audit-hash/file", lessortest.RootToken, `{"input":"CANARY-data"}`, 200}, {"PUT", "sys/init", "", "", 400},
-		{"POST", "sys/wrapping/unwrap", "", `{"token":"CANARY-wrap"}`, 403}, {"PUT", "sys/leases/revoke", lessortest.RootToken, `{"lease_id":"` + id + `"}`, 202},
-		{"GET", "sys/storage/raft/snapshot", lessortest.RootToken, "", 200},
-	} {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Enable("locks/", "lease", lease.MountConfig{})
+		token := r.policyToken("mine", `path "locks/*" { capabilities = ["create", "update"] }`)
+		r.namespace("ns1", "team/")
+		file := r.auditFile()
+		id := r.issue("locks/a", token, `{"ttl":"1h","data":{"password":"CANARY-data"},"labels":{"team":"core"}}`)
+		for _, c := range []struct {
+			method, path, token, body string
+			status                    int
+		}{
+			{"POST", "sys/leases/renew", "", `{"lease_id":"x"}`, 403}, {"POST", "sys/leases/renew", "CANARY-bad", `{"lease_id":"x"}`, 403},
+			{"GET", "sys/mounts", token, "", 403}, {"GET", "sys/nothing", lessortest.RootToken, "", 404}, {"DELETE", "sys/mounts", lessortest.RootToken, "", 405},
+			{"POST", "locks/a", token, `{"password":"CANARY-cut`, 400}, {"POST", "locks/a/", token, "", 400}, {"GET", "locks//a", token, "", 307},
+			{"GET", "sys/leases/lookup?list=maybe", token, "", 400}, {"POST", "sys/leases/lookup", lessortest.RootToken, `{"lease_id":"` + id + `"}`, 200},
+			{"LIST", "sys/leases/lookup/locks", lessortest.RootToken, "", 200}, {"POST", "locks/x", token, `{"data":{"secret":"CANARY-kv","pin":987654321}}`, 200},
+			{"POST", "auth/token/create", lessortest.RootToken, `{"policies":["mine"]}`, 200},
+			{"POST", "auth/token/lookup", lessortest.RootToken, `{"token":"` + token + `"}`, 200}, {"GET", "team/sys/mounts", lessortest.RootToken, "", 200},
+			{"POST", "sys/audit-hash/file", lessortest.RootToken, `{"input":"CANARY-data"}`, 200}, {"PUT", "sys/init", "", "", 400},
+			{"POST", "sys/wrapping/unwrap", "", `{"token":"CANARY-wrap"}`, 403}, {"PUT", "sys/leases/revoke", lessortest.RootToken, `{"lease_id":"` + id + `"}`, 202},
+			{"GET", "sys/storage/raft/snapshot", lessortest.RootToken, "", 200},
+		} {
+			before, _ := auditLines(t, file)
+			got := r.call(c.method, c.path, c.token, c.body)
+			what := c.method + " " + c.path
+			want(t, what, got, c.status)
+			lines, _ := auditLines(t, file)
+			if lines = lines[len(before):]; len(lines) != 2 || lines[0].Type != "request" || lines[1].Type != "response" {
+				t.Fatalf("%s: recorded %+v, want a request and a response", what, lines)
+			}
+			path, _, _ := strings.Cut(strings.TrimPrefix(c.path, "team/"), "?")
+			for _, l := range lines {
+				if l.Request.ID == "" || l.Request.ID != lines[0].Request.ID || strings.Trim(l.Request.Path, "/") != strings.Trim(path, "/") ||
+					l.Request.Remote_Address != "192.0.2.1" || l.Leasehold.Node != "n1" || l.Leasehold.Via != "n1" {
+					t.Errorf("%s: %+v", what, l)
+				}
+				hash, _ := r.audits["n1"].Hash("file/", c.token)
+				if c.token != "" && l.Request.Client_Token != hash {
+					t.Errorf("%s: client_token %q, want that of %q", what, l.Request.Client_Token, c.token)
+				}
+			}
+			if id := got.str("request_id"); id != "" && id != lines[0].Request.ID {
+				t.Errorf("%s: the answer has the request ID %s, the record %s", what, id, lines[0].Request.ID)
+			}
+			if got := lines[1].Leasehold.Status; got != c.status {
+				t.Errorf("%s: recorded status %d, want %d", what, got, c.status)
+			}
+			if failed := c.status >= 400; failed != (lines[1].Error != "") {
+				t.Errorf("%s: recorded error %q", what, lines[1].Error)
+			}
+		}
 		before, _ := auditLines(t, file)
-		got := r.call(c.method, c.path, c.token, c.body)
-		what := c.method + " " + c.path
-		want(t, what, got, c.status)
-		lines, _ := auditLines(t, file)
-		if lines = lines[len(before):]; len(lines) != 2 || lines[0].Type != "request" || lines[1].Type != "response" {
-			t.Fatalf("%s: recorded %+v, want a request and a response", what, lines)
+		for _, open := range []string{"sys/health", "sys/leader", "sys/seal-status", "sys/init"} {
+			r.call("GET", open, "", "")
+			r.call("HEAD", open, "", "")
 		}
-		path, _, _ := strings.Cut(strings.TrimPrefix(c.path, "team/"), "?")
-		for _, l := range lines {
-			if l.Request.ID == "" || l.Request.ID != lines[0].Request.ID || strings.Trim(l.Request.Path, "/") != strings.Trim(path, "/") ||
-				l.Request.Remote_Address != "192.0.2.1" || l.Leasehold.Node != "n1" || l.Leasehold.Via != "n1" {
-				t.Errorf("%s: %+v", what, l)
-			}
-			hash, _ := r.audits["n1"].Hash("file/", c.token)
-			if c.token != "" && l.Request.Client_Token != hash {
-				t.Errorf("%s: client_token %q, want that of %q", what, l.Request.Client_Token, c.token)
+		lines, text := auditLines(t, file)
+		if len(lines) != len(before) {
+			t.Errorf("recorded %+v", lines[len(before):])
+		}
+		for _, secret := range []string{"CANARY", "987654321", token} {
+			if bytes.Contains(text, []byte(secret)) {
+				t.Errorf("%q is in the log", secret)
 			}
 		}
-		if id := got.str("request_id"); id != "" && id != lines[0].Request.ID {
-			t.Errorf("%s: the answer has the request ID %s, the record %s", what, id, lines[0].Request.ID)
+		hash, err := r.audits["n1"].Hash("file/", "CANARY-data")
+		if err != nil || bytes.Count(text, []byte(hash)) < 3 { // request, response, audit-hash
+			t.Errorf("the hash of what was leased is there %d times: %v", bytes.Count(text, []byte(hash)), err)
 		}
-		if got := lines[1].Leasehold.Status; got != c.status {
-			t.Errorf("%s: recorded status %d, want %d", what, got, c.status)
-		}
-		if failed := c.status >= 400; failed != (lines[1].Error != "") {
-			t.Errorf("%s: recorded error %q", what, lines[1].Error)
-		}
-	}
-	before, _ := auditLines(t, file)
-	for _, open := range []string{"sys/health", "sys/leader", "sys/seal-status", "sys/init"} {
-		r.call("GET", open, "", "")
-		r.call("HEAD", open, "", "")
-	}
-	lines, text := auditLines(t, file)
-	if len(lines) != len(before) {
-		t.Errorf("recorded %+v", lines[len(before):])
-	}
-	for _, secret := range []string{"CANARY", "987654321", token} {
-		if bytes.Contains(text, []byte(secret)) {
-			t.Errorf("%q is in the log", secret)
-		}
-	}
-	hash, err := r.audits["n1"].Hash("file/", "CANARY-data")
-	if err != nil || bytes.Count(text, []byte(hash)) < 3 { // request, response, audit-hash
-		t.Errorf("the hash of what was leased is there %d times: %v", bytes.Count(text, []byte(hash)), err)
-	}
+	})
 }
 
 // TestRefusalsForHasteAreAudited checks that a 429 after too many failures is recorded like other responses.
 func TestRefusalsForHasteAreAudited(t *testing.T) {
-	r := newRig(t)
-	file := r.auditFile()
-	for n := 0; r.call("GET", "sys/mounts", "bad", "").status != 429; n++ {
-		if n > 10_000 {
-			t.Fatal("never too many")
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		file := r.auditFile()
+		for n := 0; r.call("GET", "sys/mounts", "bad", "").status != 429; n++ {
+			if n > 10_000 {
+				t.Fatal("never too many")
+			}
 		}
-	}
-	lines, _ := auditLines(t, file)
-	if last := lines[len(lines)-1]; last.Leasehold.Status != 429 || !strings.Contains(last.Error, "too many") {
-		t.Errorf("recorded %+v", last)
-	}
+		lines, _ := auditLines(t, file)
+		if last := lines[len(lines)-1]; last.Leasehold.Status != 429 || !strings.Contains(last.Error, "too many") {
+			t.Errorf("recorded %+v", last)
+		}
+	})
 }
 
 // TestAnswersWithoutALeaderAreAudited checks that the node that got the request records it.
 func TestAnswersWithoutALeaderAreAudited(t *testing.T) {
-	r := newRig(t)
-	file := r.auditFile()
-	r.node.change(func(n *node) { n.leader, n.ready, n.alone = "", false, true })
-	want(t, "write", r.root("POST", "sys/mounts/x", `{"type":"lease"}`), 503)
-	lines, _ := auditLines(t, file)
-	if last := lines[len(lines)-1]; last.Type != "response" || last.Leasehold.Status != 503 || last.Request.Path != "sys/mounts/x" {
-		t.Errorf("recorded %+v", last)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		file := r.auditFile()
+		r.node.change(func(n *node) { n.leader, n.ready, n.alone = "", false, true })
+		want(t, "write", r.root("POST", "sys/mounts/x", `{"type":"lease"}`), 503)
+		lines, _ := auditLines(t, file)
+		if last := lines[len(lines)-1]; last.Type != "response" || last.Leasehold.Status != 503 || last.Request.Path != "sys/mounts/x" {
+			t.Errorf("recorded %+v", last)
+		}
+	})
 }
 
 // TestForwardedCallsAreAuditedOnce checks that the node that carries out a forwarded request records it, with the client's
 // address and the forwarding node, and that a follower records the requests that it answers itself.
 func TestForwardedCallsAreAuditedOnce(t *testing.T) {
-	p := newPair(t)
-	file := p.auditFile() // both nodes write to it, since they are in one process
-	want(t, "a read that opens it", p.via("GET", "sys/mounts", lessortest.RootToken, ""), 200)
-	forged := header("X-Leasehold-Entry-Node", "forged")
-	a := p.via("POST", "locks/a", lessortest.RootToken, `{"ttl":"1h"}`, forged)
-	want(t, "issue", a, 200)
-	lines, _ := auditLines(t, file)
-	found := 0
-	for _, l := range lines {
-		if l.Request.ID != a.str("request_id") {
-			continue
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		file := p.auditFile() // both nodes write to it, since they are in one process
+		want(t, "a read that opens it", p.via("GET", "sys/mounts", lessortest.RootToken, ""), 200)
+		forged := header("X-Leasehold-Entry-Node", "forged")
+		a := p.via("POST", "locks/a", lessortest.RootToken, `{"ttl":"1h"}`, forged)
+		want(t, "issue", a, 200)
+		lines, _ := auditLines(t, file)
+		found := 0
+		for _, l := range lines {
+			if l.Request.ID != a.str("request_id") {
+				continue
+			}
+			found++
+			if l.Leasehold.Node != "n1" || l.Leasehold.Via != "n2" || l.Request.Remote_Address != "192.0.2.1" {
+				t.Errorf("recorded %+v", l)
+			}
 		}
-		found++
-		if l.Leasehold.Node != "n1" || l.Leasehold.Via != "n2" || l.Request.Remote_Address != "192.0.2.1" {
-			t.Errorf("recorded %+v", l)
+		if found != 2 || lines[len(lines)-1].Response.Secret.Lease_ID != a.str("lease_id") {
+			t.Errorf("recorded %d times: %+v", found, lines)
 		}
-	}
-	if found != 2 || lines[len(lines)-1].Response.Secret.Lease_ID != a.str("lease_id") {
-		t.Errorf("recorded %d times: %+v", found, lines)
-	}
-	want(t, "read", p.via("GET", "sys/mounts", lessortest.RootToken, ""), 200)
-	lines, _ = auditLines(t, file)
-	for _, l := range lines[len(lines)-2:] {
-		if l.Leasehold.Node != "n2" || l.Leasehold.Via != "n2" {
-			t.Errorf("a read at the follower: recorded %+v", l)
+		want(t, "read", p.via("GET", "sys/mounts", lessortest.RootToken, ""), 200)
+		lines, _ = auditLines(t, file)
+		for _, l := range lines[len(lines)-2:] {
+			if l.Leasehold.Node != "n2" || l.Leasehold.Via != "n2" {
+				t.Errorf("a read at the follower: recorded %+v", l)
+			}
 		}
-	}
-	// A node that is no longer the leader does not record its refusal of a forwarded request: no client gets it.
-	p.node.change(func(n *node) { n.ready, n.leader = false, "" })
-	before := len(lines)
-	want(t, "no leader", p.via("POST", "locks/b", lessortest.RootToken, `{"ttl":"1h"}`), 503)
-	lines, _ = auditLines(t, file)
-	if lines = lines[before:]; len(lines) != 2 || lines[0].Leasehold.Node != "n2" || lines[1].Leasehold.Status != 503 {
-		t.Errorf("without a leader: recorded %+v", lines)
-	}
+		// A node that is no longer the leader does not record its refusal of a forwarded request: no client gets it.
+		p.node.change(func(n *node) { n.ready, n.leader = false, "" })
+		before := len(lines)
+		want(t, "no leader", p.via("POST", "locks/b", lessortest.RootToken, `{"ttl":"1h"}`), 503)
+		lines, _ = auditLines(t, file)
+		if lines = lines[before:]; len(lines) != 2 || lines[0].Leasehold.Node != "n2" || lines[1].Leasehold.Status != 503 {
+			t.Errorf("without a leader: recorded %+v", lines)
+		}
+	})
 }
 
 // collector receives the records of a socket device until it is stopped. While it is deaf it reads nothing.
@@ -329,56 +338,60 @@ func TestS26_NothingLeavesUnrecorded(t *testing.T) {
 
 // TestAuditPaths checks the API of the audit devices.
 func TestAuditPaths(t *testing.T) {
-	r := newRig(t)
-	file := filepath.Join(t.TempDir(), "a.log")
-	options := `"options":{"file_path":"` + file + `","mode":"0640"}`
-	if a := r.root("GET", "sys/audit", ""); a.status != 200 || len(a.data()) != 0 {
-		t.Errorf("none: %s", a.text)
-	}
-	want(t, "LIST of none", r.root("LIST", "sys/audit", ""), 404)
-	for _, c := range []struct{ path, body, want string }{
-		{"file", `{"type":"nope"}`, `unknown backend type: "nope"`}, {"file", `{}`, `unknown backend type: ""`},
-		{"file", `{"type":"file"}`, `"file_path" is required`}, {"file", `{"type":"file","options":{"file_path":"/none/a"}}`, `unable to open "/none/a"`},
-		{"fi le", `{"type":"file",` + options + `}`, "invalid audit path"},
-	} {
-		if a := r.root("PUT", "sys/audit/"+strings.ReplaceAll(c.path, " ", "%20"), c.body); a.status != 400 || !strings.Contains(fmt.Sprint(a.errors()), c.want) {
-			t.Errorf("%s: got %d %s, want %q", c.body, a.status, a.text, c.want)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		file := filepath.Join(t.TempDir(), "a.log")
+		options := `"options":{"file_path":"` + file + `","mode":"0640"}`
+		if a := r.root("GET", "sys/audit", ""); a.status != 200 || len(a.data()) != 0 {
+			t.Errorf("none: %s", a.text)
 		}
-	}
-	want(t, "enable", r.root("PUT", "sys/audit/file", `{"type":"file","description":"all of it","local":true,`+options+`}`), 204)
-	want(t, "again", r.root("POST", "sys/audit/file", `{"type":"file",`+options+`}`), 400, "path already in use")
-	want(t, "below", r.root("POST", "sys/audit/file/x", `{"type":"file",`+options+`}`), 400, "path already in use")
-	a := r.root("GET", "sys/audit", "")
-	got, _ := json.Marshal(a.data()["file/"])
-	shown := `{"description":"all of it","local":true,"options":{"file_path":"` + file + `","mode":"0640"},"path":"file/","type":"file"}`
-	if string(got) != shown || a.body["file/"] == nil {
-		t.Errorf("got %s, want %s, at the top too", a.text, shown)
-	}
-	if a := r.root("LIST", "sys/audit", ""); fmt.Sprint(a.data()["keys"]) != "[file/]" {
-		t.Errorf("LIST: %s", a.text)
-	}
-	hash := r.root("PUT", "sys/audit-hash/file", `{"input":"x"}`)
-	if h, _ := hash.data()["hash"].(string); len(h) != len("hmac-sha256:")+64 || hash.str("hash") != h {
-		t.Errorf("hash: %s", hash.text)
-	}
-	want(t, "hash of nothing", r.root("PUT", "sys/audit-hash/file", ""), 400, `the "input" parameter is empty`)
-	want(t, "hash nowhere", r.root("PUT", "sys/audit-hash/none", `{"input":"x"}`), 400, `unknown audit backend: "none"`)
-	want(t, "disable", r.root("DELETE", "sys/audit/file", ""), 204)
-	want(t, "disable again", r.root("DELETE", "sys/audit/file", ""), 204)
-	before, _ := auditLines(t, file)
-	want(t, "after", r.root("GET", "sys/mounts", ""), 200)
-	if after, _ := auditLines(t, file); len(after) != len(before) {
-		t.Errorf("recorded %+v by a device that is gone", after[len(before):])
-	}
+		want(t, "LIST of none", r.root("LIST", "sys/audit", ""), 404)
+		for _, c := range []struct{ path, body, want string }{
+			{"file", `{"type":"nope"}`, `unknown backend type: "nope"`}, {"file", `{}`, `unknown backend type: ""`},
+			{"file", `{"type":"file"}`, `"file_path" is required`}, {"file", `{"type":"file","options":{"file_path":"/none/a"}}`, `unable to open "/none/a"`},
+			{"fi le", `{"type":"file",` + options + `}`, "invalid audit path"},
+		} {
+			if a := r.root("PUT", "sys/audit/"+strings.ReplaceAll(c.path, " ", "%20"), c.body); a.status != 400 || !strings.Contains(fmt.Sprint(a.errors()), c.want) {
+				t.Errorf("%s: got %d %s, want %q", c.body, a.status, a.text, c.want)
+			}
+		}
+		want(t, "enable", r.root("PUT", "sys/audit/file", `{"type":"file","description":"all of it","local":true,`+options+`}`), 204)
+		want(t, "again", r.root("POST", "sys/audit/file", `{"type":"file",`+options+`}`), 400, "path already in use")
+		want(t, "below", r.root("POST", "sys/audit/file/x", `{"type":"file",`+options+`}`), 400, "path already in use")
+		a := r.root("GET", "sys/audit", "")
+		got, _ := json.Marshal(a.data()["file/"])
+		shown := `{"description":"all of it","local":true,"options":{"file_path":"` + file + `","mode":"0640"},"path":"file/","type":"file"}`
+		if string(got) != shown || a.body["file/"] == nil {
+			t.Errorf("got %s, want %s, at the top too", a.text, shown)
+		}
+		if a := r.root("LIST", "sys/audit", ""); fmt.Sprint(a.data()["keys"]) != "[file/]" {
+			t.Errorf("LIST: %s", a.text)
+		}
+		hash := r.root("PUT", "sys/audit-hash/file", `{"input":"x"}`)
+		if h, _ := hash.data()["hash"].(string); len(h) != len("hmac-sha256:")+64 || hash.str("hash") != h {
+			t.Errorf("hash: %s", hash.text)
+		}
+		want(t, "hash of nothing", r.root("PUT", "sys/audit-hash/file", ""), 400, `the "input" parameter is empty`)
+		want(t, "hash nowhere", r.root("PUT", "sys/audit-hash/none", `{"input":"x"}`), 400, `unknown audit backend: "none"`)
+		want(t, "disable", r.root("DELETE", "sys/audit/file", ""), 204)
+		want(t, "disable again", r.root("DELETE", "sys/audit/file", ""), 204)
+		before, _ := auditLines(t, file)
+		want(t, "after", r.root("GET", "sys/mounts", ""), 200)
+		if after, _ := auditLines(t, file); len(after) != len(before) {
+			t.Errorf("recorded %+v by a device that is gone", after[len(before):])
+		}
+	})
 }
 
 // TestTheHashIsThatOfAllNodes checks that all nodes use the same hash key, which is replicated in sealed form.
 func TestTheHashIsThatOfAllNodes(t *testing.T) {
-	p := newPair(t)
-	p.auditFile()
-	one := p.root("PUT", "sys/audit-hash/file", `{"input":"x"}`)
-	two := p.via("PUT", "sys/audit-hash/file", lessortest.RootToken, `{"input":"x"}`)
-	if one.str("hash") == "" || one.str("hash") != two.str("hash") {
-		t.Errorf("%s, %s", one.text, two.text)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.auditFile()
+		one := p.root("PUT", "sys/audit-hash/file", `{"input":"x"}`)
+		two := p.via("PUT", "sys/audit-hash/file", lessortest.RootToken, `{"input":"x"}`)
+		if one.str("hash") == "" || one.str("hash") != two.str("hash") {
+			t.Errorf("%s, %s", one.text, two.text)
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -15,26 +16,23 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
-// dialled starts a server on loopback and returns a client for it.
-func dialled(t *testing.T, r *rig, s *httpapi.Server) *client.Client {
-	t.Helper()
-	api, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+// open makes a server listen until the test ends, and returns a client for it. A nil transport is the client's own.
+func (r *rig) open(s *httpapi.Server, api net.Listener, transport http.RoundTripper) *client.Client {
+	r.t.Helper()
 	s.Open(api, nil)
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	r.t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), lessortest.Patience)
 		defer cancel()
 		if err := s.Close(ctx); err != nil {
-			t.Errorf("close: %v", err)
+			r.t.Errorf("close: %v", err)
 		}
 	})
-	c, err := client.New(client.Config{Address: "http://" + api.Addr().String(), Token: "root"})
+	c, err := client.New(client.Config{Address: "http://" + api.Addr().String(), Token: "root", Transport: transport})
 	if err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
 	return c
 }
@@ -53,7 +51,11 @@ func mustOf(t *testing.T) func(what string, err error) {
 func TestClientAndServerAgree(t *testing.T) {
 	r := newRig(t)
 	r.Lead()
-	c := dialled(t, r, r.server)
+	api, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := r.open(r.server, api, nil)
 	ctx := t.Context()
 	must := mustOf(t)
 	must("enable", c.EnableMount(ctx, "locks", client.MountInput{Type: "lease", Config: client.MountConfigInput{MaxLeaseTTL: "2h0m0s"}}))
@@ -99,119 +101,122 @@ func TestClientAndServerAgree(t *testing.T) {
 
 // TestClientAndServerAgreeOnTheRest makes the calls for tokens, policies and the cluster.
 func TestClientAndServerAgreeOnTheRest(t *testing.T) {
-	r := newRig(t)
-	r.Enable("locks/", "lease", lease.MountConfig{})
-	c := dialled(t, r, r.server)
-	ctx := t.Context()
-	must := mustOf(t)
-	must("policy", c.PutPolicy(ctx, "app", `path "locks/*" { capabilities = ["update"] }`))
-	policies, err := c.Policies(ctx)
-	must("policies", err)
-	if len(policies.Data.Keys) != 3 {
-		t.Errorf("policies: got %v, want app, default and root", policies.Data.Keys)
-	}
-	made, err := c.CreateToken(ctx, client.TokenCreateRequest{Policies: []string{"app"}, TTL: "1h0m0s"})
-	must("create token", err)
-	own := c.WithToken(made.Auth.ClientToken)
-	self, err := own.LookupSelf(ctx)
-	must("look at itself", err)
-	if self.Data.TTL != 3600 || self.Data.ID != made.Auth.ClientToken || self.Data.Orphan {
-		t.Errorf("lookup-self: got %+v", self.Data)
-	}
-	_, err = own.Issue(ctx, "locks/x", client.IssueRequest{})
-	must("issue by the token", err)
-	if _, err := own.Policies(ctx); client.CodeOf(err) != client.Denied {
-		t.Errorf("policies by the token: got %v, want a denial", err)
-	}
-	must("revoke itself", own.RevokeSelf(ctx))
-	count, err := c.CountIrrevocable(ctx)
-	must("count", err)
-	list, err := c.ListIrrevocable(ctx, -1)
-	must("list irrevocable", err)
-	if count.Data.LeaseCount != 0 || list.Data.LeaseCount != 0 {
-		t.Errorf("irrevocable: got %d and %d, want none", count.Data.LeaseCount, list.Data.LeaseCount)
-	}
-	health, status, err := c.Health(ctx)
-	must("health", err)
-	if !health.Initialized || status != http.StatusOK {
-		t.Errorf("health: got %d %+v, want 200", status, health)
-	}
-	members, err := c.RaftConfiguration(ctx)
-	must("members", err)
-	if len(members.Data.Config.Servers) != 2 {
-		t.Errorf("members: got %+v, want two", members.Data)
-	}
-	var archive bytes.Buffer
-	must("snapshot", c.Snapshot(ctx, &archive))
-	if hash, err := c.StateHash(ctx); err != nil || hash.AppliedIndex != r.State.Applied() {
-		t.Errorf("state hash: got %+v, %v, want index %d", hash, err, r.State.Applied())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Enable("locks/", "lease", lease.MountConfig{})
+		c := r.open(r.server, r.listen(), r.transport())
+		ctx := t.Context()
+		must := mustOf(t)
+		must("policy", c.PutPolicy(ctx, "app", `path "locks/*" { capabilities = ["update"] }`))
+		policies, err := c.Policies(ctx)
+		must("policies", err)
+		if len(policies.Data.Keys) != 3 {
+			t.Errorf("policies: got %v, want app, default and root", policies.Data.Keys)
+		}
+		made, err := c.CreateToken(ctx, client.TokenCreateRequest{Policies: []string{"app"}, TTL: "1h0m0s"})
+		must("create token", err)
+		own := c.WithToken(made.Auth.ClientToken)
+		self, err := own.LookupSelf(ctx)
+		must("look at itself", err)
+		if self.Data.TTL != 3600 || self.Data.ID != made.Auth.ClientToken || self.Data.Orphan {
+			t.Errorf("lookup-self: got %+v", self.Data)
+		}
+		_, err = own.Issue(ctx, "locks/x", client.IssueRequest{})
+		must("issue by the token", err)
+		if _, err := own.Policies(ctx); client.CodeOf(err) != client.Denied {
+			t.Errorf("policies by the token: got %v, want a denial", err)
+		}
+		must("revoke itself", own.RevokeSelf(ctx))
+		count, err := c.CountIrrevocable(ctx)
+		must("count", err)
+		list, err := c.ListIrrevocable(ctx, -1)
+		must("list irrevocable", err)
+		if count.Data.LeaseCount != 0 || list.Data.LeaseCount != 0 {
+			t.Errorf("irrevocable: got %d and %d, want none", count.Data.LeaseCount, list.Data.LeaseCount)
+		}
+		health, status, err := c.Health(ctx)
+		must("health", err)
+		if !health.Initialized || status != http.StatusOK {
+			t.Errorf("health: got %d %+v, want 200", status, health)
+		}
+		members, err := c.RaftConfiguration(ctx)
+		must("members", err)
+		if len(members.Data.Config.Servers) != 2 {
+			t.Errorf("members: got %+v, want two", members.Data)
+		}
+		var archive bytes.Buffer
+		must("snapshot", c.Snapshot(ctx, &archive))
+		if hash, err := c.StateHash(ctx); err != nil || hash.AppliedIndex != r.State.Applied() {
+			t.Errorf("state hash: got %+v, %v, want index %d", hash, err, r.State.Applied())
+		}
+	})
 }
 
 // TestNumber8_ALongListIsCutWithOneWarning lists more leases than the default limit of a list.
 func TestNumber8_ALongListIsCutWithOneWarning(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes 10,050 leases")
-	}
-	r := newRig(t)
-	m := r.Enable("db/", "fake", lease.MountConfig{RevokeAttempts: 1})
-	r.Fake.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Permanent(fake.ErrDown)})
-	for range 10_050 {
-		r.Issue(m, "creds/r", r.Root(), nil)
-	}
-	want(t, "revoke all", r.root("PUT", "sys/leases/revoke-prefix/db", ""), 202)
-	r.Settle()
-	got := r.root("GET", "sys/leases?type=irrevocable", "")
-	leases, _ := got.data()["leases"].([]any)
-	if warnings, _ := got.body["warnings"].([]any); len(leases) != 10_000 || len(warnings) != 1 {
-		t.Errorf("got %d leases and %d warnings, want 10000 and 1", len(leases), len(warnings))
-	}
-	got = r.root("GET", "sys/leases?type=irrevocable&limit=none", "")
-	leases, _ = got.data()["leases"].([]any)
-	if len(leases) != 10_050 || got.body["warnings"] != nil {
-		t.Errorf("without a limit: got %d leases and warnings %v, want 10050 and none", len(leases), got.body["warnings"])
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		m := r.Enable("db/", "fake", lease.MountConfig{RevokeAttempts: 1})
+		r.Fake.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Permanent(fake.ErrDown)})
+		for range 10_050 {
+			r.Issue(m, "creds/r", r.Root(), nil)
+		}
+		want(t, "revoke all", r.root("PUT", "sys/leases/revoke-prefix/db", ""), 202)
+		r.Settle()
+		got := r.root("GET", "sys/leases?type=irrevocable", "")
+		leases, _ := got.data()["leases"].([]any)
+		if warnings, _ := got.body["warnings"].([]any); len(leases) != 10_000 || len(warnings) != 1 {
+			t.Errorf("got %d leases and %d warnings, want 10000 and 1", len(leases), len(warnings))
+		}
+		got = r.root("GET", "sys/leases?type=irrevocable&limit=none", "")
+		leases, _ = got.data()["leases"].([]any)
+		if len(leases) != 10_050 || got.body["warnings"] != nil {
+			t.Errorf("without a limit: got %d leases and warnings %v, want 10050 and none", len(leases), got.body["warnings"])
+		}
+	})
 }
 
 // TestClientKnowsTheErrors checks the errors to which programs react, each with the ID of its request.
 func TestClientKnowsTheErrors(t *testing.T) {
-	r := newRig(t)
-	r.Lead()
-	r.Enable("locks/", "lease", lease.MountConfig{MaxTTL: time.Hour})
-	c := dialled(t, r, r.server)
-	ctx := t.Context()
-	no := false
-	fixed, err := c.Issue(ctx, "locks/fixed", client.IssueRequest{Renewable: &no})
-	mustOf(t)("issue", err)
-	wrapped, err := c.Wrap(ctx, map[string]any{"a": "b"}, time.Minute)
-	mustOf(t)("wrap", err)
-	_, err = c.Unwrap(ctx, wrapped.Token)
-	mustOf(t)("unwrap", err)
-	for _, test := range []struct {
-		want error
-		call func() error
-	}{
-		{client.ErrLeaseNotFound, func() error { _, err := c.RenewLease(ctx, "locks/none", 0); return err }},
-		{client.ErrLeaseNotFound, func() error { _, err := c.LookupLease(ctx, "locks/none"); return err }},
-		{client.ErrNotRenewable, func() error { _, err := c.RenewLease(ctx, fixed.LeaseID, 0); return err }},
-		{client.ErrDenied, func() error { _, err := c.WithToken("hvs.none").Policies(ctx); return err }},
-		{client.ErrTokenNotFound, func() error { _, err := c.LookupToken(ctx, "hvs.none"); return err }},
-		{client.ErrPathInUse, func() error { return c.EnableMount(ctx, "locks", client.MountInput{Type: "lease"}) }},
-		{client.ErrUnwrapped, func() error { _, err := c.Unwrap(ctx, wrapped.Token); return err }},
-	} {
-		err := test.call()
-		refused, ok := errors.AsType[*client.Error](err)
-		if !errors.Is(err, test.want) || !ok || refused.RequestID == "" || !strings.Contains(err.Error(), refused.RequestID) {
-			t.Errorf("got %v, want %v with the request's ID", err, test.want)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Lead()
+		r.Enable("locks/", "lease", lease.MountConfig{MaxTTL: time.Hour})
+		c := r.open(r.server, r.listen(), r.transport())
+		ctx := t.Context()
+		no := false
+		fixed, err := c.Issue(ctx, "locks/fixed", client.IssueRequest{Renewable: &no})
+		mustOf(t)("issue", err)
+		wrapped, err := c.Wrap(ctx, map[string]any{"a": "b"}, time.Minute)
+		mustOf(t)("wrap", err)
+		_, err = c.Unwrap(ctx, wrapped.Token)
+		mustOf(t)("unwrap", err)
+		for _, test := range []struct {
+			want error
+			call func() error
+		}{
+			{client.ErrLeaseNotFound, func() error { _, err := c.RenewLease(ctx, "locks/none", 0); return err }},
+			{client.ErrLeaseNotFound, func() error { _, err := c.LookupLease(ctx, "locks/none"); return err }},
+			{client.ErrNotRenewable, func() error { _, err := c.RenewLease(ctx, fixed.LeaseID, 0); return err }},
+			{client.ErrDenied, func() error { _, err := c.WithToken("hvs.none").Policies(ctx); return err }},
+			{client.ErrTokenNotFound, func() error { _, err := c.LookupToken(ctx, "hvs.none"); return err }},
+			{client.ErrPathInUse, func() error { return c.EnableMount(ctx, "locks", client.MountInput{Type: "lease"}) }},
+			{client.ErrUnwrapped, func() error { _, err := c.Unwrap(ctx, wrapped.Token); return err }},
+		} {
+			err := test.call()
+			refused, ok := errors.AsType[*client.Error](err)
+			if !errors.Is(err, test.want) || !ok || refused.RequestID == "" || !strings.Contains(err.Error(), refused.RequestID) {
+				t.Errorf("got %v, want %v with the request's ID", err, test.want)
+			}
+			if errors.Is(err, client.ErrLeaseExpired) || errors.Is(err, errors.New(test.want.Error())) {
+				t.Errorf("%v is taken for another error", err)
+			}
 		}
-		if errors.Is(err, client.ErrLeaseExpired) || errors.Is(err, errors.New(test.want.Error())) {
-			t.Errorf("%v is taken for another error", err)
+		if err := c.RevokeLease(ctx, fixed.LeaseID, client.Waiting); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if err := c.RevokeLease(ctx, fixed.LeaseID, client.Waiting); err != nil {
-		t.Fatal(err)
-	}
-	if answer, err := c.Delete(ctx, "sys/policies/acl/none", nil); err != nil || answer.RequestID == "" {
-		t.Errorf("an answer without a body: got %+v, %v, want the request's ID", answer, err)
-	}
+		if answer, err := c.Delete(ctx, "sys/policies/acl/none", nil); err != nil || answer.RequestID == "" {
+			t.Errorf("an answer without a body: got %+v, %v, want the request's ID", answer, err)
+		}
+	})
 }

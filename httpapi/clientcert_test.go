@@ -17,6 +17,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -52,39 +53,43 @@ func inPEM(der []byte) string {
 
 // TestACertificateThatWasNotPassedOn checks the error if an older node did not pass on the certificate: it must name the cause.
 func TestACertificateThatWasNotPassedOn(t *testing.T) {
-	r, der := certRig(t)
-	by := func(value string) reply {
-		return ask(t, r.server.PeerHandler(), "PUT", "auth/cert/login", "", `{"name":"web"}`, header("X-Leasehold-Entry-Node", "n3"), func(r *http.Request) {
-			if value != "" {
-				r.Header.Set("X-Leasehold-Client-Cert", value)
-			}
-		})
-	}
-	want(t, "a certificate", by(base64.StdEncoding.EncodeToString(der)), 200)
-	want(t, "an older node", by(""), 400, "no client certificate found",
-		"the node n3, which the client reached, is of an older version and does not pass certificates on: log in through another node until it is updated")
-	want(t, "no certificate", by("none: because"), 400, "no client certificate found", "because")
-	want(t, "nonsense", by("nonsense"), 400, "no client certificate found", "what the node n3 has forwarded is not a certificate")
+	synctest.Test(t, func(t *testing.T) {
+		r, der := certRig(t)
+		by := func(value string) reply {
+			return ask(t, r.server.PeerHandler(), "PUT", "auth/cert/login", "", `{"name":"web"}`, header("X-Leasehold-Entry-Node", "n3"), func(r *http.Request) {
+				if value != "" {
+					r.Header.Set("X-Leasehold-Client-Cert", value)
+				}
+			})
+		}
+		want(t, "a certificate", by(base64.StdEncoding.EncodeToString(der)), 200)
+		want(t, "an older node", by(""), 400, "no client certificate found",
+			"the node n3, which the client reached, is of an older version and does not pass certificates on: log in through another node until it is updated")
+		want(t, "no certificate", by("none: because"), 400, "no client certificate found", "because")
+		want(t, "nonsense", by("nonsense"), 400, "no client certificate found", "what the node n3 has forwarded is not a certificate")
+	})
 }
 
 // TestCertificatesOfProxies checks that the header of a proxy is read in each encoding, and only if it comes from the proxy.
 func TestCertificatesOfProxies(t *testing.T) {
-	r, der := certRig(t)
-	b64 := base64.StdEncoding.EncodeToString(der)
-	values := map[string]string{"URL": strings.ReplaceAll(url.PathEscape(inPEM(der)), "+", "%2B"), "BASE64": b64 + "," + b64, "RFC9440": ":" + b64 + ":"}
-	for _, encoding := range httpapi.CertificateEncodings() {
-		server := httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-			ProxyCertificate: httpapi.ProxyCertificate{Header: "client-cert", Encoding: encoding, Proxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}})
-		t.Cleanup(func() { server.Close(context.Background()) })
-		login := func(from string, values ...string) reply {
-			return ask(t, server.Handler(), "PUT", "auth/cert/login", "", "{}", func(r *http.Request) { r.RemoteAddr, r.Header["Client-Cert"] = from, values })
+	synctest.Test(t, func(t *testing.T) {
+		r, der := certRig(t)
+		b64 := base64.StdEncoding.EncodeToString(der)
+		values := map[string]string{"URL": strings.ReplaceAll(url.PathEscape(inPEM(der)), "+", "%2B"), "BASE64": b64 + "," + b64, "RFC9440": ":" + b64 + ":"}
+		for _, encoding := range httpapi.CertificateEncodings() {
+			server := httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
+				ProxyCertificate: httpapi.ProxyCertificate{Header: "client-cert", Encoding: encoding, Proxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}})
+			t.Cleanup(func() { server.Close(context.Background()) })
+			login := func(from string, values ...string) reply {
+				return ask(t, server.Handler(), "PUT", "auth/cert/login", "", "{}", func(r *http.Request) { r.RemoteAddr, r.Header["Client-Cert"] = from, values })
+			}
+			want(t, encoding, login("10.1.2.3:4", values[encoding]), 200)
+			want(t, encoding+" from elsewhere", login("192.0.2.1:4", values[encoding]), 400, "no client certificate found", "the request came without TLS: log in over https")
+			want(t, encoding+" twice", login("10.1.2.3:4", values[encoding], values[encoding]), 400, "no client certificate found",
+				"the header client-cert came 2 times: have the proxy replace what clients send")
+			want(t, encoding+" empty", login("10.1.2.3:4", ""), 400, "no client certificate found")
+			want(t, encoding+" nonsense", login("10.1.2.3:4", "x%zz"), 400, "no client certificate found",
+				"the value that the proxy forwarded in the header client-cert is not a certificate in the encoding "+encoding)
 		}
-		want(t, encoding, login("10.1.2.3:4", values[encoding]), 200)
-		want(t, encoding+" from elsewhere", login("192.0.2.1:4", values[encoding]), 400, "no client certificate found", "the request came without TLS: log in over https")
-		want(t, encoding+" twice", login("10.1.2.3:4", values[encoding], values[encoding]), 400, "no client certificate found",
-			"the header client-cert came 2 times: have the proxy replace what clients send")
-		want(t, encoding+" empty", login("10.1.2.3:4", ""), 400, "no client certificate found")
-		want(t, encoding+" nonsense", login("10.1.2.3:4", "x%zz"), 400, "no client certificate found",
-			"the value that the proxy forwarded in the header client-cert is not a certificate in the encoding "+encoding)
-	}
+	})
 }

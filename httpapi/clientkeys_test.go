@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
@@ -15,13 +16,14 @@ import (
 
 // lossyTransport is a transport that loses the first response for a path, after calling a function with it.
 type lossyTransport struct {
+	next http.RoundTripper
 	path string
 	look func(answer string)
 	lost bool
 }
 
 func (l *lossyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := http.DefaultTransport.RoundTrip(r)
+	response, err := l.next.RoundTrip(r)
 	if err != nil || l.lost || !strings.HasSuffix(r.URL.Path, l.path) {
 		return response, err
 	}
@@ -37,43 +39,45 @@ func (l *lossyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestS20_ALostAnswerMakesOneLogin checks that a lost response does not cause a second login by our own client, whether the
 // login is a read or a write. If the secret cannot be returned again, the first login is revoked.
 func TestS20_ALostAnswerMakesOneLogin(t *testing.T) {
-	for _, renewed := range []bool{false, true} {
-		r := newRig(t) // without duties in the background, one of which could still be destroying a login when Settle returns
-		r.Enable("db/", "fake", lease.MountConfig{})
-		address := dialled(t, r, r.server).Address()
-		for what, take := range map[string]func(c *client.Client) (*client.Secret, error){
-			"read": func(c *client.Client) (*client.Secret, error) { return c.Read(t.Context(), "db/creds/a", nil) },
-			"write": func(c *client.Client) (*client.Secret, error) {
-				return c.Write(t.Context(), "db/creds/a", map[string]any{})
-			},
-		} {
-			before := len(r.Fake.Living())
-			wire := &lossyTransport{path: "db/creds/a"}
-			if renewed {
-				wire.look = func(string) {
-					ids := r.leases(true)
-					id := ids[slices.IndexFunc(ids, func(id string) bool { return strings.HasPrefix(id, "db/") && r.Lease(id).Generation == 0 })]
-					if _, _, err := r.Lessor.Renew(t.Context(), "", id, 0); err != nil {
-						t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		for _, renewed := range []bool{false, true} {
+			r := newRig(t) // without duties in the background, one of which could still be destroying a login when Settle returns
+			r.Enable("db/", "fake", lease.MountConfig{})
+			address := "http://" + r.serve(r.server.Handler()).addr
+			for what, take := range map[string]func(c *client.Client) (*client.Secret, error){
+				"read": func(c *client.Client) (*client.Secret, error) { return c.Read(t.Context(), "db/creds/a", nil) },
+				"write": func(c *client.Client) (*client.Secret, error) {
+					return c.Write(t.Context(), "db/creds/a", map[string]any{})
+				},
+			} {
+				before := len(r.Fake.Living())
+				wire := &lossyTransport{next: r.transport(), path: "db/creds/a"}
+				if renewed {
+					wire.look = func(string) {
+						ids := r.leases(true)
+						id := ids[slices.IndexFunc(ids, func(id string) bool { return strings.HasPrefix(id, "db/") && r.Lease(id).Generation == 0 })]
+						if _, _, err := r.Lessor.Renew(t.Context(), "", id, 0); err != nil {
+							t.Error(err)
+						}
 					}
 				}
+				c, err := client.New(client.Config{Address: address, Token: "root", Transport: wire})
+				if err != nil {
+					t.Fatal(err)
+				}
+				secret, err := take(c)
+				if err != nil {
+					t.Fatalf("%s: %v", what, err)
+				}
+				r.Settle()
+				living := r.Fake.Living()
+				if len(living) != before+1 || !slices.Contains(living, secret.Data["username"].(string)) || !wire.lost {
+					t.Errorf("%s, renewed %v: got %v, and living are %v, want one more than %d", what, renewed, secret.Data, living, before)
+				}
 			}
-			c, err := client.New(client.Config{Address: address, Token: "root", Transport: wire})
-			if err != nil {
-				t.Fatal(err)
-			}
-			secret, err := take(c)
-			if err != nil {
-				t.Fatalf("%s: %v", what, err)
-			}
-			r.Settle()
-			living := r.Fake.Living()
-			if len(living) != before+1 || !slices.Contains(living, secret.Data["username"].(string)) || !wire.lost {
-				t.Errorf("%s, renewed %v: got %v, and living are %v, want one more than %d", what, renewed, secret.Data, living, before)
+			if calls := r.Fake.Calls(fake.Create); len(calls) != 4 {
+				t.Errorf("renewed %v: got %d calls to create, want each login asked for twice", renewed, len(calls))
 			}
 		}
-		if calls := r.Fake.Calls(fake.Create); len(calls) != 4 {
-			t.Errorf("renewed %v: got %d calls to create, want each login asked for twice", renewed, len(calls))
-		}
-	}
+	})
 }

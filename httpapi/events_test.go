@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -27,11 +27,11 @@ type stream struct {
 }
 
 // follow opens a stream of events on a server.
-func follow(t *testing.T, at, token, query, lastID string, edit ...func(*http.Request)) *stream {
+func follow(t *testing.T, at site, token, query, lastID string, edit ...func(*http.Request)) *stream {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	t.Cleanup(cancel)
-	req, err := http.NewRequestWithContext(ctx, "GET", at+"/v1/sys/leases/events"+query, nil)
+	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+at.addr+"/v1/sys/leases/events"+query, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func follow(t *testing.T, at, token, query, lastID string, edit ...func(*http.Re
 	for _, e := range edit {
 		e(req)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := at.client.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,134 +102,138 @@ func (s *stream) wants(events ...string) {
 	}
 }
 
-func eventRig(t *testing.T) (*rig, string) {
+func eventRig(t *testing.T) (*rig, site) {
 	t.Helper()
 	r := newRig(t)
 	r.Enable("locks/", "lease", lease.MountConfig{})
-	server := httptest.NewServer(r.server.Handler())
-	t.Cleanup(server.Close)
-	t.Cleanup(func() { _ = r.server.Close(context.Background()) }) // before the line above
-	return r, server.URL
+	at := r.serve(r.server.Handler())
+	t.Cleanup(func() { _ = r.server.Close(context.Background()) })
+	return r, at
 }
 
 func TestEventsGoOnWhereTheyWere(t *testing.T) {
-	r, at := eventRig(t)
-	first := follow(t, at, lessortest.RootToken, "?types=all", "")
-	a := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
-	r.root("PUT", "sys/leases/renew/"+a, `{"increment":"2h"}`)
-	first.wants("issued "+a, "renewed "+a)
-	seen := first.lastID
-	first.cancel()
+	synctest.Test(t, func(t *testing.T) {
+		r, at := eventRig(t)
+		first := follow(t, at, lessortest.RootToken, "?types=all", "")
+		a := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
+		r.root("PUT", "sys/leases/renew/"+a, `{"increment":"2h"}`)
+		first.wants("issued "+a, "renewed "+a)
+		seen := first.lastID
+		first.cancel()
 
-	b := r.issue("locks/b", lessortest.RootToken, `{"ttl":"1h"}`)
-	r.root("PUT", "sys/leases/revoke/"+a, "")
-	again := follow(t, at, lessortest.RootToken, "", seen)
-	again.wants("issued "+b, "revoked "+a)
-	all := follow(t, at, lessortest.RootToken, "?since=1h&prefix=locks/a", "")
-	all.wants("issued "+a, "revoked "+a)
+		b := r.issue("locks/b", lessortest.RootToken, `{"ttl":"1h"}`)
+		r.root("PUT", "sys/leases/revoke/"+a, "")
+		again := follow(t, at, lessortest.RootToken, "", seen)
+		again.wants("issued "+b, "revoked "+a)
+		all := follow(t, at, lessortest.RootToken, "?since=1h&prefix=locks/a", "")
+		all.wants("issued "+a, "revoked "+a)
 
-	r.Clock.Advance(50*time.Minute + 3*time.Second)
-	c := r.issue("locks/c", lessortest.RootToken, `{"ttl":"1h"}`) // log time goes on with an entry
-	again.wants("issued "+c, "expiring "+b)
-	if e := follow(t, at, lessortest.RootToken, "", "none"); e.resp.StatusCode != 400 {
-		t.Errorf("an ID that is none got %d", e.resp.StatusCode)
-	}
+		r.Clock.Advance(50*time.Minute + 3*time.Second)
+		c := r.issue("locks/c", lessortest.RootToken, `{"ttl":"1h"}`) // log time goes on with an entry
+		again.wants("issued "+c, "expiring "+b)
+		if e := follow(t, at, lessortest.RootToken, "", "none"); e.resp.StatusCode != 400 {
+			t.Errorf("an ID that is none got %d", e.resp.StatusCode)
+		}
 
-	// What was dropped is told, and the shutdown ends the stream.
-	r.Clock.Advance(time.Hour)
-	r.root("POST", "sys/leases/history/config", `{"duration":"1m"}`)
-	d := r.issue("locks/d", lessortest.RootToken, `{"ttl":"1h"}`)
-	late := follow(t, at, lessortest.RootToken, "?types=issued,gap", seen)
-	if e := late.next(); e == nil || e.Type != client.EventGap || e.Missing != 3 {
-		t.Fatalf("in place of a gap: %+v", e)
-	}
-	late.wants("issued " + d)
-	go r.server.Close(context.Background())
-	if e := late.next(); e != nil {
-		t.Errorf("after the shutdown: %+v", e)
-	}
+		// What was dropped is told, and the shutdown ends the stream.
+		r.Clock.Advance(time.Hour)
+		r.root("POST", "sys/leases/history/config", `{"duration":"1m"}`)
+		d := r.issue("locks/d", lessortest.RootToken, `{"ttl":"1h"}`)
+		late := follow(t, at, lessortest.RootToken, "?types=issued,gap", seen)
+		if e := late.next(); e == nil || e.Type != client.EventGap || e.Missing != 3 {
+			t.Fatalf("in place of a gap: %+v", e)
+		}
+		late.wants("issued " + d)
+		go r.server.Close(context.Background())
+		if e := late.next(); e != nil {
+			t.Errorf("after the shutdown: %+v", e)
+		}
+	})
 }
 
 func TestEventsShowWhatThePoliciesAllow(t *testing.T) {
-	r, at := eventRig(t)
-	watch := `path "sys/leases/events" { capabilities = ["read"] }
+	synctest.Test(t, func(t *testing.T) {
+		r, at := eventRig(t)
+		watch := `path "sys/leases/events" { capabilities = ["read"] }
 		path "locks/*" { capabilities = ["create", "update"] }`
-	own := r.policyToken("own", watch)
-	some := r.policyToken("some", watch+` path "sys/leases/lookup/locks/a" { capabilities = ["list", "sudo"] }`)
-	none := r.policyToken("none", `path "locks/*" { capabilities = ["create", "update"] }`)
-	if s := follow(t, at, none, "", ""); s.resp.StatusCode != 403 {
-		t.Errorf("without a policy for events: %d", s.resp.StatusCode)
-	}
-	ofOwn, ofSome := follow(t, at, own, "", ""), follow(t, at, some, "", "")
-	a := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
-	b := r.issue("locks/b", lessortest.RootToken, `{"ttl":"1h"}`)
-	mine := r.issue("locks/b", own, `{"ttl":"1h"}`)
-	last := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
-	ofSome.wants("issued "+a, "issued "+last)
-	ofOwn.wants("issued " + mine)
+		own := r.policyToken("own", watch)
+		some := r.policyToken("some", watch+` path "sys/leases/lookup/locks/a" { capabilities = ["list", "sudo"] }`)
+		none := r.policyToken("none", `path "locks/*" { capabilities = ["create", "update"] }`)
+		if s := follow(t, at, none, "", ""); s.resp.StatusCode != 403 {
+			t.Errorf("without a policy for events: %d", s.resp.StatusCode)
+		}
+		ofOwn, ofSome := follow(t, at, own, "", ""), follow(t, at, some, "", "")
+		a := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
+		b := r.issue("locks/b", lessortest.RootToken, `{"ttl":"1h"}`)
+		mine := r.issue("locks/b", own, `{"ttl":"1h"}`)
+		last := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
+		ofSome.wants("issued "+a, "issued "+last)
+		ofOwn.wants("issued " + mine)
 
-	for _, id := range []string{a, b, mine} {
-		r.root("PUT", "sys/leases/revoke/"+id, "")
-	}
-	ofOwn.wants("revoked " + mine)
-	history := func(token, query string) (ids []string) {
-		t.Helper()
-		var page client.Envelope[client.HistoryPage]
-		if err := json.Unmarshal([]byte(r.call("GET", "sys/leases/history"+query, token, "").text), &page); err != nil {
-			t.Fatal(err)
+		for _, id := range []string{a, b, mine} {
+			r.root("PUT", "sys/leases/revoke/"+id, "")
 		}
-		for _, l := range page.Data.Leases {
-			ids = append(ids, l.LeaseID)
+		ofOwn.wants("revoked " + mine)
+		history := func(token, query string) (ids []string) {
+			t.Helper()
+			var page client.Envelope[client.HistoryPage]
+			if err := json.Unmarshal([]byte(r.call("GET", "sys/leases/history"+query, token, "").text), &page); err != nil {
+				t.Fatal(err)
+			}
+			for _, l := range page.Data.Leases {
+				ids = append(ids, l.LeaseID)
+			}
+			return append(ids, page.Data.Next)
 		}
-		return append(ids, page.Data.Next)
-	}
-	for _, c := range []struct {
-		token, query string
-		want         []string
-	}{
-		{lessortest.RootToken, "?prefix=locks", []string{mine, b, a, ""}}, {lessortest.RootToken, "?prefix=locks/a", []string{a, ""}},
-		{lessortest.RootToken, "?limit=2", []string{mine, b, "2"}}, {lessortest.RootToken, "?after=2", []string{a, ""}},
-		{own, "", []string{mine, ""}}, {some, "?prefix=locks/a", []string{a, ""}}, {some, "?prefix=locks/b", []string{""}},
-	} {
-		if got := history(c.token, c.query); !slices.Equal(got, c.want) {
-			t.Errorf("history%s: got %q, want %q", c.query, got, c.want)
+		for _, c := range []struct {
+			token, query string
+			want         []string
+		}{
+			{lessortest.RootToken, "?prefix=locks", []string{mine, b, a, ""}}, {lessortest.RootToken, "?prefix=locks/a", []string{a, ""}},
+			{lessortest.RootToken, "?limit=2", []string{mine, b, "2"}}, {lessortest.RootToken, "?after=2", []string{a, ""}},
+			{own, "", []string{mine, ""}}, {some, "?prefix=locks/a", []string{a, ""}}, {some, "?prefix=locks/b", []string{""}},
+		} {
+			if got := history(c.token, c.query); !slices.Equal(got, c.want) {
+				t.Errorf("history%s: got %q, want %q", c.query, got, c.want)
+			}
 		}
-	}
-	want(t, "the lease of somebody else", r.call("GET", "sys/leases/history/"+b, own, ""), 404)
-	gone := r.call("GET", "sys/leases/history/"+mine, own, "")
-	if d := gone.data(); d["living"] != false || d["cause"] != "revoked" || len(d["events"].([]any)) != 2 {
-		t.Errorf("the history of a lease that is gone: %s", gone.text)
-	}
-	if living := r.root("GET", "sys/leases/history/"+last, ""); living.data()["type"] != "active" {
-		t.Errorf("the history of a lease that lives: %s", living.text)
-	}
+		want(t, "the lease of somebody else", r.call("GET", "sys/leases/history/"+b, own, ""), 404)
+		gone := r.call("GET", "sys/leases/history/"+mine, own, "")
+		if d := gone.data(); d["living"] != false || d["cause"] != "revoked" || len(d["events"].([]any)) != 2 {
+			t.Errorf("the history of a lease that is gone: %s", gone.text)
+		}
+		if living := r.root("GET", "sys/leases/history/"+last, ""); living.data()["type"] != "active" {
+			t.Errorf("the history of a lease that lives: %s", living.text)
+		}
 
-	r.call("POST", "auth/token/revoke-self", own, "")
-	r.root("PUT", "auth/token/revoke", `{"token":"`+own+`"}`)
-	for e := ofOwn.next(); e != nil; e = ofOwn.next() {
-		if e.LeaseID == a || e.LeaseID == b {
-			t.Errorf("the token saw %+v", e)
+		r.call("POST", "auth/token/revoke-self", own, "")
+		r.root("PUT", "auth/token/revoke", `{"token":"`+own+`"}`)
+		for e := ofOwn.next(); e != nil; e = ofOwn.next() {
+			if e.LeaseID == a || e.LeaseID == b {
+				t.Errorf("the token saw %+v", e)
+			}
 		}
-	}
+	})
 }
 
 // TestStreamsOfEventsAreCounted: the metric follows the streams that are open.
 func TestStreamsOfEventsAreCounted(t *testing.T) {
-	r, at := eventRig(t)
-	wants := func(want int) {
-		t.Helper()
-		line, text := fmt.Sprintf("\nleasehold_event_streams %d\n", want), ""
-		for deadline := time.Now().Add(30 * time.Second); !strings.Contains(text, line); time.Sleep(5 * time.Millisecond) {
-			if text = r.root("GET", "sys/metrics?format=prometheus", "").text; time.Now().After(deadline) {
+	synctest.Test(t, func(t *testing.T) {
+		r, at := eventRig(t)
+		wants := func(want int) {
+			t.Helper()
+			synctest.Wait()
+			line := fmt.Sprintf("\nleasehold_event_streams %d\n", want)
+			if text := r.root("GET", "sys/metrics?format=prometheus", "").text; !strings.Contains(text, line) {
 				t.Fatalf("no line %q in %s", line, text)
 			}
 		}
-	}
-	wants(0)
-	one, two := follow(t, at, lessortest.RootToken, "", ""), follow(t, at, lessortest.RootToken, "", "")
-	wants(2)
-	one.cancel()
-	wants(1)
-	two.cancel()
-	wants(0)
+		wants(0)
+		one, two := follow(t, at, lessortest.RootToken, "", ""), follow(t, at, lessortest.RootToken, "", "")
+		wants(2)
+		one.cancel()
+		wants(1)
+		two.cancel()
+		wants(0)
+	})
 }

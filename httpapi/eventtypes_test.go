@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -41,66 +42,68 @@ func documentedEventTypes(t *testing.T) (types []string) {
 // TestEveryDocumentedEventOccurs: whoever watches for just one type of docs/events.md gets such an event. A new type needs a cause
 // here.
 func TestEveryDocumentedEventOccurs(t *testing.T) {
-	r, at := eventRig(t)
-	db := r.Enable("db/", "fake", lease.MountConfig{RevokeAttempts: 2})
-	streams := map[string]*stream{}
-	for _, kind := range documentedEventTypes(t) {
-		if streams[kind] = follow(t, at, lessortest.RootToken, "?types="+kind, ""); streams[kind].resp.StatusCode != 200 {
-			t.Fatalf("types=%s: got %s", kind, streams[kind].resp.Status)
+	synctest.Test(t, func(t *testing.T) {
+		r, at := eventRig(t)
+		db := r.Enable("db/", "fake", lease.MountConfig{RevokeAttempts: 2})
+		streams := map[string]*stream{}
+		for _, kind := range documentedEventTypes(t) {
+			if streams[kind] = follow(t, at, lessortest.RootToken, "?types="+kind, ""); streams[kind].resp.StatusCode != 200 {
+				t.Fatalf("types=%s: got %s", kind, streams[kind].resp.Status)
+			}
 		}
-	}
-	beginning := streams[client.EventGap].lastID
-	sees := func(kind, about string) {
-		t.Helper()
-		if e := streams[kind].next(); e == nil || e.Type != kind || !strings.Contains(e.LeaseID+e.Mount+e.Path, about) {
-			t.Fatalf("got %+v, want the event %s about %q", e, kind, about)
+		beginning := streams[client.EventGap].lastID
+		sees := func(kind, about string) {
+			t.Helper()
+			if e := streams[kind].next(); e == nil || e.Type != kind || !strings.Contains(e.LeaseID+e.Mount+e.Path, about) {
+				t.Fatalf("got %+v, want the event %s about %q", e, kind, about)
+			}
+			delete(streams, kind)
 		}
-		delete(streams, kind)
-	}
 
-	lock := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
-	sees("issued", lock)
-	want(t, "renew", r.root("PUT", "sys/leases/renew/"+lock, `{"increment":"2h"}`), 200)
-	sees("renewed", lock)
-	r.Clock.Advance(115 * time.Minute)
-	want(t, "quota", r.root("POST", "sys/quotas/lease-count/few", `{"path":"locks/","max_leases":1}`), 200)
-	sees("quota", "locks/")
-	sees("expiring", lock)
-	want(t, "revoke", r.root("PUT", "sys/leases/revoke/"+lock, ""), 202)
-	sees("revoked", lock)
-	want(t, "freeze", r.root("POST", "sys/mounts/db/freeze", `{"reason":"backup"}`), 204)
-	sees("frozen", "db/")
-	want(t, "thaw", r.root("POST", "sys/mounts/db/thaw", ""), 204)
-	sees("thawed", "db/")
+		lock := r.issue("locks/a", lessortest.RootToken, `{"ttl":"1h"}`)
+		sees("issued", lock)
+		want(t, "renew", r.root("PUT", "sys/leases/renew/"+lock, `{"increment":"2h"}`), 200)
+		sees("renewed", lock)
+		r.Clock.Advance(115 * time.Minute)
+		want(t, "quota", r.root("POST", "sys/quotas/lease-count/few", `{"path":"locks/","max_leases":1}`), 200)
+		sees("quota", "locks/")
+		sees("expiring", lock)
+		want(t, "revoke", r.root("PUT", "sys/leases/revoke/"+lock, ""), 202)
+		sees("revoked", lock)
+		want(t, "freeze", r.root("POST", "sys/mounts/db/freeze", `{"reason":"backup"}`), 204)
+		sees("frozen", "db/")
+		want(t, "thaw", r.root("POST", "sys/mounts/db/thaw", ""), 204)
+		sees("thawed", "db/")
 
-	login := r.Issue(db, "creds/app", r.Root(), map[string]any{"ttl": "1m"}).Lease.ID
-	r.Fake.Inject(fake.Fault{Action: fake.Destroy})
-	for range 2 {
-		r.Clock.Advance(2 * time.Minute)
-		r.Settle()
-	}
-	sees("revoking", login)
-	sees("revoke_failed", login)
-	sees("irrevocable", login)
-	stop := r.Lead()
-	want(t, "revoke by force", r.root("PUT", "sys/leases/revoke-force/db", ""), 204)
-	stop()
-	sees("forgotten", login)
-
-	for kind, failed := range map[string]bool{"rotated": false, "rotate_failed": true} {
-		if _, err := r.Proposer.Propose(t.Context(), &command.NoteRotation{MountId: db.ID, Path: "config/main", Failed: failed}); err != nil {
-			t.Fatal(err)
+		login := r.Issue(db, "creds/app", r.Root(), map[string]any{"ttl": "1m"}).Lease.ID
+		r.Fake.Inject(fake.Fault{Action: fake.Destroy})
+		for range 2 {
+			r.Clock.Advance(2 * time.Minute)
+			r.Settle()
 		}
-		sees(kind, "db/config/main")
-	}
+		sees("revoking", login)
+		sees("revoke_failed", login)
+		sees("irrevocable", login)
+		stop := r.Lead()
+		want(t, "revoke by force", r.root("PUT", "sys/leases/revoke-force/db", ""), 204)
+		stop()
+		sees("forgotten", login)
 
-	r.Clock.Advance(time.Hour)
-	r.root("POST", "sys/leases/history/config", `{"duration":"1m"}`)
-	r.issue("locks/b", lessortest.RootToken, `{"ttl":"1h"}`)
-	streams["gap"] = follow(t, at, lessortest.RootToken, "?types=gap", beginning)
-	sees("gap", "")
+		for kind, failed := range map[string]bool{"rotated": false, "rotate_failed": true} {
+			if _, err := r.Proposer.Propose(t.Context(), &command.NoteRotation{MountId: db.ID, Path: "config/main", Failed: failed}); err != nil {
+				t.Fatal(err)
+			}
+			sees(kind, "db/config/main")
+		}
 
-	for kind := range streams {
-		t.Errorf("docs/events.md has the type %s, and nothing here causes it", kind)
-	}
+		r.Clock.Advance(time.Hour)
+		r.root("POST", "sys/leases/history/config", `{"duration":"1m"}`)
+		r.issue("locks/b", lessortest.RootToken, `{"ttl":"1h"}`)
+		streams["gap"] = follow(t, at, lessortest.RootToken, "?types=gap", beginning)
+		sees("gap", "")
+
+		for kind := range streams {
+			t.Errorf("docs/events.md has the type %s, and nothing here causes it", kind)
+		}
+	})
 }

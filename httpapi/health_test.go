@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -57,47 +58,53 @@ func TestHealthOfARestartedNode(t *testing.T) {
 // Terraform and Nomad disable features for old servers. The version of the build, for example a commit, is in a separate
 // field.
 func TestVersionIsThatOfTheAPI(t *testing.T) {
-	r := newRig(t)
-	for _, path := range []string{"sys/seal-status", "sys/health"} {
-		got := r.call("GET", path, "", "")
-		if api, own := got.str("version"), got.str("leasehold_version"); api != "1.14.0" || own != "1.2.3" {
-			t.Errorf("%s: got version %q and leasehold_version %q, want 1.14.0 and 1.2.3", path, api, own)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		for _, path := range []string{"sys/seal-status", "sys/health"} {
+			got := r.call("GET", path, "", "")
+			if api, own := got.str("version"), got.str("leasehold_version"); api != "1.14.0" || own != "1.2.3" {
+				t.Errorf("%s: got version %q and leasehold_version %q, want 1.14.0 and 1.2.3", path, api, own)
+			}
 		}
-	}
+	})
 }
 
 // TestWhoIsMissing checks that someone who initializes a cluster before all of its nodes run sees how many do.
 func TestWhoIsMissing(t *testing.T) {
-	r := newRig(t)
-	r.node.change(func(n *node) { n.leader, n.ready, n.waiting = "", false, "1 of 3 nodes are there" })
-	want(t, "init", r.call("PUT", "sys/init", "", "{}"), 503, "no cluster is founded yet, 1 of 3 nodes are there: nothing was done")
-	r.node.change(func(n *node) { n.waiting = "" })
-	want(t, "without a leader", r.call("PUT", "sys/init", "", "{}"), 503, "the cluster has no leader: nothing was done, try again")
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.node.change(func(n *node) { n.leader, n.ready, n.waiting = "", false, "1 of 3 nodes are there" })
+		want(t, "init", r.call("PUT", "sys/init", "", "{}"), 503, "no cluster is founded yet, 1 of 3 nodes are there: nothing was done")
+		r.node.change(func(n *node) { n.waiting = "" })
+		want(t, "without a leader", r.call("PUT", "sys/init", "", "{}"), 503, "the cluster has no leader: nothing was done, try again")
+	})
 }
 
 // TestHealthAndReadiness: a node that serves stays behind a load balancer, but is ready only if the majority can rely on it.
 func TestHealthAndReadiness(t *testing.T) {
-	for _, tt := range []struct {
-		name                  string
-		leads, healthy, votes bool
-		plain, ready          int
-	}{
-		{"a healthy voter", false, true, true, 200, 200},
-		{"a non-voter", false, true, false, 200, 503},
-		{"a follower with a full disk", false, false, true, 503, 503},
-		{"a leader with a full disk", true, false, true, 200, 503},
-	} {
-		w := lessortest.New(t)
-		n := &node{id: "n1", world: w, state: w.State, term: 3, leader: "n2"}
-		if tt.leads {
-			n.leader, n.ready = "n1", true
-		}
-		server := httpapi.New(httpapi.Config{Node: n, State: n.state, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler),
-			Health: func() *client.NodeHealth { return &client.NodeHealth{Healthy: tt.healthy, Votes: tt.votes} }})
-		for query, want := range map[string]int{"": tt.plain, "&voter=true&uninitcode=200": tt.ready, "&voter=perhaps": 400} {
-			if got := ask(t, server.Handler(), "GET", "sys/health?standbyok=true"+query, "", ""); got.status != want {
-				t.Errorf("%s, %q: got %d, want %d", tt.name, query, got.status, want)
+	synctest.Test(t, func(t *testing.T) {
+		for _, tt := range []struct {
+			name                  string
+			leads, healthy, votes bool
+			plain, ready          int
+		}{
+			{"a healthy voter", false, true, true, 200, 200},
+			{"a non-voter", false, true, false, 200, 503},
+			{"a follower with a full disk", false, false, true, 503, 503},
+			{"a leader with a full disk", true, false, true, 200, 503},
+		} {
+			w := lessortest.New(t)
+			n := &node{id: "n1", world: w, state: w.State, term: 3, leader: "n2"}
+			if tt.leads {
+				n.leader, n.ready = "n1", true
+			}
+			server := httpapi.New(httpapi.Config{Node: n, State: n.state, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+				Health: func() *client.NodeHealth { return &client.NodeHealth{Healthy: tt.healthy, Votes: tt.votes} }})
+			for query, want := range map[string]int{"": tt.plain, "&voter=true&uninitcode=200": tt.ready, "&voter=perhaps": 400} {
+				if got := ask(t, server.Handler(), "GET", "sys/health?standbyok=true"+query, "", ""); got.status != want {
+					t.Errorf("%s, %q: got %d, want %d", tt.name, query, got.status, want)
+				}
 			}
 		}
-	}
+	})
 }

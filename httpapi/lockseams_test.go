@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -22,111 +23,123 @@ func TestAWaiterLearnsWhyItGetsNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r, follower := lockRig(t)
-			defer r.Lead()()
-			token := r.policyToken("waiter", `path "mutex/*" { capabilities = ["update"] }`)
-			held := r.issue("mutex/a", lessortest.RootToken, "")
-			answer := later(func() reply { return ask(t, follower, "POST", "mutex/a", token, `{"wait":"50s"}`) })
-			r.awaitWaiters(1)
-			if got := r.root(c.method, c.path, strings.Replace(c.body, "TOKEN", token, 1)); got.status >= 300 {
-				t.Fatalf("got %d %s", got.status, got.text)
-			}
-			if c.status == 403 {
-				r.root("PUT", "sys/leases/revoke/"+held, "")
-			}
-			want(t, "the waiter", <-answer, c.status)
+			synctest.Test(t, func(t *testing.T) {
+				r, follower := lockRig(t)
+				defer r.Lead()()
+				token := r.policyToken("waiter", `path "mutex/*" { capabilities = ["update"] }`)
+				held := r.issue("mutex/a", lessortest.RootToken, "")
+				answer := later(func() reply { return ask(t, follower, "POST", "mutex/a", token, `{"wait":"50s"}`) })
+				r.awaitWaiters(1)
+				if got := r.root(c.method, c.path, strings.Replace(c.body, "TOKEN", token, 1)); got.status >= 300 {
+					t.Fatalf("got %d %s", got.status, got.text)
+				}
+				if c.status == 403 {
+					r.root("PUT", "sys/leases/revoke/"+held, "")
+				}
+				want(t, "the waiter", <-answer, c.status)
+			})
 		})
 	}
 }
 
 func TestEverySpellingOfANameIsOneLock(t *testing.T) {
 	t.Parallel()
-	r, _ := lockRig(t)
-	r.issue("mutex/jobs/a", lessortest.RootToken, "")
-	for _, path := range []string{"mutex/jobs/a/", "mutex/jobs//a", "mutex//jobs/a", "mutex/jobs%2Fa", "mutex/jobs/%61", "mutex/jobs/./a",
-		"mutex/jobs/b/../a", "mutex/jobs/a?limit=2"} {
-		if got := r.root("POST", path, ""); got.status == 200 {
-			t.Errorf("%s: got %s, want no second holder", path, got.text)
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := lockRig(t)
+		r.issue("mutex/jobs/a", lessortest.RootToken, "")
+		for _, path := range []string{"mutex/jobs/a/", "mutex/jobs//a", "mutex//jobs/a", "mutex/jobs%2Fa", "mutex/jobs/%61", "mutex/jobs/./a",
+			"mutex/jobs/b/../a", "mutex/jobs/a?limit=2"} {
+			if got := r.root("POST", path, ""); got.status == 200 {
+				t.Errorf("%s: got %s, want no second holder", path, got.text)
+			}
 		}
-	}
+	})
 }
 
 func TestLocksOfNamespacesAreApart(t *testing.T) {
 	t.Parallel()
-	r, _ := lockRig(t)
-	team := header("X-Vault-Namespace", "team")
-	create := func() {
-		want(t, "namespace", r.root("POST", "sys/namespaces/team", ""), 200)
-		want(t, "mount", r.root("POST", "sys/mounts/mutex", `{"type":"lock"}`, team), 204)
-	}
-	create()
-	r.issue("mutex/a", lessortest.RootToken, "")
-	if got := r.root("GET", "sys/locks", "", team); !strings.Contains(got.text, `"locks":[]`) {
-		t.Errorf("the namespace lists %s", got.text)
-	}
-	r.issue("team/mutex/a", lessortest.RootToken, "")
-	want(t, "by header", r.root("POST", "mutex/a", "", team), 409)
-	r.root("POST", "sys/locks/break/mutex/a", "", team)
-	want(t, "broken in the namespace", r.root("POST", "mutex/a", "", team), 200)
-	want(t, "not broken above it", r.root("POST", "mutex/a", ""), 409)
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := lockRig(t)
+		team := header("X-Vault-Namespace", "team")
+		create := func() {
+			want(t, "namespace", r.root("POST", "sys/namespaces/team", ""), 200)
+			want(t, "mount", r.root("POST", "sys/mounts/mutex", `{"type":"lock"}`, team), 204)
+		}
+		create()
+		r.issue("mutex/a", lessortest.RootToken, "")
+		if got := r.root("GET", "sys/locks", "", team); !strings.Contains(got.text, `"locks":[]`) {
+			t.Errorf("the namespace lists %s", got.text)
+		}
+		r.issue("team/mutex/a", lessortest.RootToken, "")
+		want(t, "by header", r.root("POST", "mutex/a", "", team), 409)
+		r.root("POST", "sys/locks/break/mutex/a", "", team)
+		want(t, "broken in the namespace", r.root("POST", "mutex/a", "", team), 200)
+		want(t, "not broken above it", r.root("POST", "mutex/a", ""), 409)
 
-	r.root("DELETE", "sys/namespaces/team", "")
-	r.Settle()
-	create()
-	if got := r.root("POST", "mutex/a", "", team); !strings.Contains(got.text, "is blocked until") {
-		t.Errorf("in a namespace that took the path: got %d %s, want the place blocked", got.status, got.text)
-	}
+		r.root("DELETE", "sys/namespaces/team", "")
+		r.Settle()
+		create()
+		if got := r.root("POST", "mutex/a", "", team); !strings.Contains(got.text, "is blocked until") {
+			t.Errorf("in a namespace that took the path: got %d %s, want the place blocked", got.status, got.text)
+		}
+	})
 }
 
 func TestLocksInABatch(t *testing.T) {
 	t.Parallel()
-	r, _ := lockRig(t)
-	batch := func(items string) string { return r.root("POST", "sys/leases/batch", `{"items":[`+items+`]}`).text }
-	const take = `{"operation":"issue","path":"mutex/a"}`
-	got := batch(take + "," + take + `,{"operation":"issue","path":"mutex/b","wait":"1s"}`)
-	if strings.Count(got, `"fencing_token":`) != 1 || !strings.Contains(got, "lock is held") || !strings.Contains(got, "cannot wait") {
-		t.Errorf("got %s, want one grant and two refusals", got)
-	}
-	id := r.issue("mutex/c", lessortest.RootToken, "")
-	got = batch(fmt.Sprintf(`{"operation":"renew","lease_id":%q},{"operation":"revoke","lease_id":%[1]q}`, id))
-	if !strings.Contains(got, `"ttl_ms":15000`) {
-		t.Errorf("got %s, want the renewal's TTL", got)
-	}
-	want(t, "after the release", r.root("POST", "mutex/c", ""), 200)
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := lockRig(t)
+		batch := func(items string) string { return r.root("POST", "sys/leases/batch", `{"items":[`+items+`]}`).text }
+		const take = `{"operation":"issue","path":"mutex/a"}`
+		got := batch(take + "," + take + `,{"operation":"issue","path":"mutex/b","wait":"1s"}`)
+		if strings.Count(got, `"fencing_token":`) != 1 || !strings.Contains(got, "lock is held") || !strings.Contains(got, "cannot wait") {
+			t.Errorf("got %s, want one grant and two refusals", got)
+		}
+		id := r.issue("mutex/c", lessortest.RootToken, "")
+		got = batch(fmt.Sprintf(`{"operation":"renew","lease_id":%q},{"operation":"revoke","lease_id":%[1]q}`, id))
+		if !strings.Contains(got, `"ttl_ms":15000`) {
+			t.Errorf("got %s, want the renewal's TTL", got)
+		}
+		want(t, "after the release", r.root("POST", "mutex/c", ""), 200)
+	})
 }
 
 func TestALockWithAWrappedAnswerOrALimitedToken(t *testing.T) {
 	t.Parallel()
-	r, _ := lockRig(t)
-	limited := func(uses int) string {
-		return r.root("POST", "auth/token/create", fmt.Sprintf(`{"num_uses":%d}`, uses)).body["auth"].(map[string]any)["client_token"].(string)
-	}
-	want(t, "with the last use", r.call("POST", "mutex/a", limited(1), ""), 400)
-	token := limited(2)
-	r.call("PUT", "sys/leases/revoke/"+r.issue("mutex/a", token, ""), token, "")
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := lockRig(t)
+		limited := func(uses int) string {
+			return r.root("POST", "auth/token/create", fmt.Sprintf(`{"num_uses":%d}`, uses)).body["auth"].(map[string]any)["client_token"].(string)
+		}
+		want(t, "with the last use", r.call("POST", "mutex/a", limited(1), ""), 400)
+		token := limited(2)
+		r.call("PUT", "sys/leases/revoke/"+r.issue("mutex/a", token, ""), token, "")
 
-	wrapped := r.root("POST", "mutex/a", "", header("X-Vault-Wrap-TTL", "60"))
-	want(t, "released with the last use", wrapped, 200)
-	grant := r.call("POST", "sys/wrapping/unwrap", wrapped.body["wrap_info"].(map[string]any)["token"].(string), "")
-	holders := r.root("GET", "mutex/a", "").data()["holders"].([]any)
-	if got := holders[0].(map[string]any)["fencing_token"]; got != grant.data()["fencing_token"] {
-		t.Errorf("the holder has the fencing token %v, and the wrapped answer is %s", got, grant.text)
-	}
+		wrapped := r.root("POST", "mutex/a", "", header("X-Vault-Wrap-TTL", "60"))
+		want(t, "released with the last use", wrapped, 200)
+		grant := r.call("POST", "sys/wrapping/unwrap", wrapped.body["wrap_info"].(map[string]any)["token"].(string), "")
+		holders := r.root("GET", "mutex/a", "").data()["holders"].([]any)
+		if got := holders[0].(map[string]any)["fencing_token"]; got != grant.data()["fencing_token"] {
+			t.Errorf("the holder has the fencing token %v, and the wrapped answer is %s", got, grant.text)
+		}
+	})
 }
 
 func TestWaitersDoNotHoldUpANodeThatStops(t *testing.T) {
 	t.Parallel()
-	r, _ := lockRig(t)
-	r.issue("mutex/a", lessortest.RootToken, "")
-	answer := later(func() reply { return r.root("POST", "mutex/a", `{"wait":"50s"}`) })
-	r.awaitWaiters(1)
-	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
-	defer cancel()
-	if err := r.server.Close(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if got := <-answer; got.status < 500 || !strings.Contains(got.text, "cut off") {
-		t.Errorf("got %d %s, want to be told to repeat the call", got.status, got.text)
-	}
-	r.awaitWaiters(0)
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := lockRig(t)
+		r.issue("mutex/a", lessortest.RootToken, "")
+		answer := later(func() reply { return r.root("POST", "mutex/a", `{"wait":"50s"}`) })
+		r.awaitWaiters(1)
+		ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+		defer cancel()
+		if err := r.server.Close(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-answer; got.status < 500 || !strings.Contains(got.text, "cut off") {
+			t.Errorf("got %d %s, want to be told to repeat the call", got.status, got.text)
+		}
+		r.awaitWaiters(0)
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -35,28 +36,28 @@ func (s *slowMethod) Login(context.Context, *backend.Request) (*backend.LoginPla
 // TestLoginsTakeTurns checks that only a few of many concurrent logins are processed at once, that none is refused, and
 // that logins at other mounts do not wait.
 func TestLoginsTakeTurns(t *testing.T) {
-	const logins, atOnce = 40, 8
-	slow := &slowMethod{Backend: userpass.New(), release: make(chan struct{})}
-	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New(), slow}})
-	for _, method := range []string{"slow", "userpass"} {
-		want(t, "enable "+method, r.root("POST", "sys/auth/"+method, `{"type":"`+method+`"}`), 204)
-		want(t, "a user", r.root("POST", "auth/"+method+"/users/ann", `{"password":"correct horse","token_ttl":"1h"}`), 204)
-	}
-	var wg sync.WaitGroup
-	answers := make(chan reply, logins)
-	for range logins {
-		wg.Go(func() { answers <- r.call("POST", "auth/slow/login/ann", "", `{"password":"correct horse"}`) })
-	}
-	for end := time.Now().Add(10 * time.Second); slow.inside.Load() < atOnce && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
-	}
-	want(t, "a login elsewhere", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 200)
-	if n := slow.inside.Load(); n != atOnce {
-		t.Errorf("%d logins are worked on at once, want %d", n, atOnce)
-	}
-	close(slow.release)
-	wg.Wait()
-	for range logins {
-		want(t, "a login that waited", <-answers, 200)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const logins, atOnce = 40, 8
+		slow := &slowMethod{Backend: userpass.New(), release: make(chan struct{})}
+		r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New(), slow}})
+		for _, method := range []string{"slow", "userpass"} {
+			want(t, "enable "+method, r.root("POST", "sys/auth/"+method, `{"type":"`+method+`"}`), 204)
+			want(t, "a user", r.root("POST", "auth/"+method+"/users/ann", `{"password":"correct horse","token_ttl":"1h"}`), 204)
+		}
+		var wg sync.WaitGroup
+		answers := make(chan reply, logins)
+		for range logins {
+			wg.Go(func() { answers <- r.call("POST", "auth/slow/login/ann", "", `{"password":"correct horse"}`) })
+		}
+		synctest.Wait()
+		want(t, "a login elsewhere", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 200)
+		if n := slow.inside.Load(); n != atOnce {
+			t.Errorf("%d logins are worked on at once, want %d", n, atOnce)
+		}
+		close(slow.release)
+		wg.Wait()
+		for range logins {
+			want(t, "a login that waited", <-answers, 200)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -38,24 +39,26 @@ func TestT12_APanicTellsNoSecret(t *testing.T) {
 		"the words": {nil, "interface conversion: interface {} is string, not int"},
 	} {
 		t.Run(what, func(t *testing.T) {
-			r := newRig(t)
-			r.Enable("db/", "fake", lease.MountConfig{})
-			log := r.logEverything()
-			r.Fake.Observe(func(fake.Call) {
-				if c.fault != nil {
-					panic(c.fault)
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t)
+				r.Enable("db/", "fake", lease.MountConfig{})
+				log := r.logEverything()
+				r.Fake.Observe(func(fake.Call) {
+					if c.fault != nil {
+						panic(c.fault)
+					}
+					_ = any(canary).(int)
+				})
+				a := r.root("POST", "db/creds/app", `{"password":"`+canary+`"}`)
+				want(t, "the answer", a, 500, multi("internal error"))
+				said := log.String()
+				if !strings.Contains(said, "panic in a request") || !strings.Contains(said, c.told) || !strings.Contains(said, "fake/script.go") {
+					t.Errorf("want a panic with its place and %q in the log: %s", c.told, said)
 				}
-				_ = any(canary).(int)
+				if strings.Contains(said+a.text, "CANARY") {
+					t.Errorf("the secret is there: %s%s", said, a.text)
+				}
 			})
-			a := r.root("POST", "db/creds/app", `{"password":"`+canary+`"}`)
-			want(t, "the answer", a, 500, multi("internal error"))
-			said := log.String()
-			if !strings.Contains(said, "panic in a request") || !strings.Contains(said, c.told) || !strings.Contains(said, "fake/script.go") {
-				t.Errorf("want a panic with its place and %q in the log: %s", c.told, said)
-			}
-			if strings.Contains(said+a.text, "CANARY") {
-				t.Errorf("the secret is there: %s%s", said, a.text)
-			}
 		})
 	}
 }
@@ -63,25 +66,27 @@ func TestT12_APanicTellsNoSecret(t *testing.T) {
 // TestT12_LogsTellNoTokenOfAPath checks that the log does not contain tokens that early clients send in the path, whether
 // or not the request is served and for all methods. Other served paths are logged, so that a request can be found.
 func TestT12_LogsTellNoTokenOfAPath(t *testing.T) {
-	r := newRig(t)
-	r.Enable("locks/", "lease", lease.MountConfig{})
-	log := r.logEverything()
-	for _, path := range []string{"auth/token/lookup/CANARY", "auth/token/renew/CANARY", "auth/token/revoke/CANARY", "nowhere/CANARY", "sys/CANARY"} {
-		for _, method := range []string{"GET", "POST", "DELETE", "LIST"} {
-			if a := r.root(method, path, ""); a.status < 400 && !strings.HasPrefix(path, "auth/token/") {
-				t.Errorf("%s %s is served: %d", method, path, a.status)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Enable("locks/", "lease", lease.MountConfig{})
+		log := r.logEverything()
+		for _, path := range []string{"auth/token/lookup/CANARY", "auth/token/renew/CANARY", "auth/token/revoke/CANARY", "nowhere/CANARY", "sys/CANARY"} {
+			for _, method := range []string{"GET", "POST", "DELETE", "LIST"} {
+				if a := r.root(method, path, ""); a.status < 400 && !strings.HasPrefix(path, "auth/token/") {
+					t.Errorf("%s %s is served: %d", method, path, a.status)
+				}
+				r.call(method, path, "", "")
 			}
-			r.call(method, path, "", "")
 		}
-	}
-	r.issue("locks/build/1", lessortest.RootToken, `{"ttl":"1h"}`)
-	said := log.String()
-	if strings.Contains(said, "CANARY") {
-		t.Errorf("the path is there: %s", said[strings.Index(said, "CANARY")-200:][:300])
-	}
-	for _, told := range []string{"path=auth/…", "path=nowhere/…", "path=locks/build/1"} {
-		if !strings.Contains(said, told) {
-			t.Errorf("the log lacks %q: this test shows nothing: %s", told, said)
+		r.issue("locks/build/1", lessortest.RootToken, `{"ttl":"1h"}`)
+		said := log.String()
+		if strings.Contains(said, "CANARY") {
+			t.Errorf("the path is there: %s", said[strings.Index(said, "CANARY")-200:][:300])
 		}
-	}
+		for _, told := range []string{"path=auth/…", "path=nowhere/…", "path=locks/build/1"} {
+			if !strings.Contains(said, told) {
+				t.Errorf("the log lacks %q: this test shows nothing: %s", told, said)
+			}
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -49,125 +50,131 @@ func newMemoryRig(t *testing.T) (*rig, *switchedMemory) {
 
 func TestLowMemoryRefusesOnlyGrowth(t *testing.T) {
 	t.Parallel()
-	r, memory := newMemoryRig(t)
-	wrapped, key, none := header("X-Vault-Wrap-TTL", "60"), header("Idempotency-Key", "first"), func(*http.Request) {}
-	id := fmt.Sprintf(`{"lease_id":%q}`, r.root("POST", "slots/a", `{}`, key).str("lease_id"))
-	memory.full.Store(true)
-	for _, c := range []struct {
-		method, path, body string
-		edit               func(*http.Request)
-		want               int
-	}{
-		{"POST", "slots/a", `{}`, none, 503},
-		{"POST", "slots/a", `{}`, header("Idempotency-Key", "second"), 503},
-		{"GET", "db/creds/ci", "", none, 503},
-		{"POST", "auth/token/create", `{}`, none, 503},
-		{"POST", "kv/data/a", `{"data":{"k":"w"}}`, none, 503},
-		{"POST", "kv/data/b", `{"data":{"k":"w"}}`, none, 503},
-		{"GET", "kv/data/a", "", wrapped, 503},
-		{"POST", "sys/wrapping/wrap", `{"k":"v"}`, wrapped, 503},
-		{"POST", "sys/mounts/more", `{"type":"lease"}`, none, 503},
-		{"POST", "sys/namespaces/team", `{}`, none, 503},
-		{"POST", "sys/policies/acl/q", `{"policy":"# empty"}`, none, 503},
-		{"POST", "auth/approle/role/new", `{}`, none, 503},
+	synctest.Test(t, func(t *testing.T) {
+		r, memory := newMemoryRig(t)
+		wrapped, key, none := header("X-Vault-Wrap-TTL", "60"), header("Idempotency-Key", "first"), func(*http.Request) {}
+		id := fmt.Sprintf(`{"lease_id":%q}`, r.root("POST", "slots/a", `{}`, key).str("lease_id"))
+		memory.full.Store(true)
+		for _, c := range []struct {
+			method, path, body string
+			edit               func(*http.Request)
+			want               int
+		}{
+			{"POST", "slots/a", `{}`, none, 503},
+			{"POST", "slots/a", `{}`, header("Idempotency-Key", "second"), 503},
+			{"GET", "db/creds/ci", "", none, 503},
+			{"POST", "auth/token/create", `{}`, none, 503},
+			{"POST", "kv/data/a", `{"data":{"k":"w"}}`, none, 503},
+			{"POST", "kv/data/b", `{"data":{"k":"w"}}`, none, 503},
+			{"GET", "kv/data/a", "", wrapped, 503},
+			{"POST", "sys/wrapping/wrap", `{"k":"v"}`, wrapped, 503},
+			{"POST", "sys/mounts/more", `{"type":"lease"}`, none, 503},
+			{"POST", "sys/namespaces/team", `{}`, none, 503},
+			{"POST", "sys/policies/acl/q", `{"policy":"# empty"}`, none, 503},
+			{"POST", "auth/approle/role/new", `{}`, none, 503},
 
-		{"POST", "slots/a", `{}`, key, 200},
-		{"PUT", "sys/leases/renew", id, none, 200},
-		{"PUT", "sys/leases/renew", id, wrapped, 200},
-		{"PUT", "sys/leases/lookup", id, none, 200},
-		{"GET", "kv/data/a", "", none, 200},
-		{"POST", "sys/policies/acl/p", `{"policy":"path \"*\" { capabilities = [\"deny\"] }"}`, none, 204},
-		{"POST", "sys/quotas/lease-count/q", `{"max_leases":10}`, none, 204},
-		{"DELETE", "kv/data/a", "", none, 204},
-		{"PUT", "kv/destroy/a", `{"versions":[1]}`, none, 204},
-		{"DELETE", "kv/metadata/a", "", none, 204},
-	} {
-		a := r.root(c.method, c.path, c.body, c.edit)
-		if a.status != c.want || c.want == 503 && (a.errors()[0] != lowOnMemory || a.header.Get("Retry-After") == "") {
-			t.Errorf("%s %s %s: got %d %s, want %d", c.method, c.path, c.body, a.status, a.text, c.want)
+			{"POST", "slots/a", `{}`, key, 200},
+			{"PUT", "sys/leases/renew", id, none, 200},
+			{"PUT", "sys/leases/renew", id, wrapped, 200},
+			{"PUT", "sys/leases/lookup", id, none, 200},
+			{"GET", "kv/data/a", "", none, 200},
+			{"POST", "sys/policies/acl/p", `{"policy":"path \"*\" { capabilities = [\"deny\"] }"}`, none, 204},
+			{"POST", "sys/quotas/lease-count/q", `{"max_leases":10}`, none, 204},
+			{"DELETE", "kv/data/a", "", none, 204},
+			{"PUT", "kv/destroy/a", `{"versions":[1]}`, none, 204},
+			{"DELETE", "kv/metadata/a", "", none, 204},
+		} {
+			a := r.root(c.method, c.path, c.body, c.edit)
+			if a.status != c.want || c.want == 503 && (a.errors()[0] != lowOnMemory || a.header.Get("Retry-After") == "") {
+				t.Errorf("%s %s %s: got %d %s, want %d", c.method, c.path, c.body, a.status, a.text, c.want)
+			}
 		}
-	}
 
-	issue, renew := `{"operation":"issue","path":"slots/b"}`, `{"operation":"renew",`+id[1:]
-	a := r.root("POST", "sys/leases/batch", `{"items":[`+strings.Join([]string{issue, renew, issue, `{"operation":"revoke",` + id[1:]}, ",")+`]}`)
-	var statuses []any
-	for _, result := range a.data()["results"].([]any) {
-		statuses = append(statuses, result.(map[string]any)["status"])
-	}
-	if got := fmt.Sprint(statuses); got != "[503 200 503 202]" && got != "[503 200 503 204]" {
-		t.Errorf("a batch: got %s, want only its issues refused", a.text)
-	}
+		issue, renew := `{"operation":"issue","path":"slots/b"}`, `{"operation":"renew",`+id[1:]
+		a := r.root("POST", "sys/leases/batch", `{"items":[`+strings.Join([]string{issue, renew, issue, `{"operation":"revoke",` + id[1:]}, ",")+`]}`)
+		var statuses []any
+		for _, result := range a.data()["results"].([]any) {
+			statuses = append(statuses, result.(map[string]any)["status"])
+		}
+		if got := fmt.Sprint(statuses); got != "[503 200 503 202]" && got != "[503 200 503 204]" {
+			t.Errorf("a batch: got %s, want only its issues refused", a.text)
+		}
+	})
 }
 
 // TestLowMemoryAdmitsTheLoginsOfOperators also checks that a refused login leaves its secret_id usable.
 func TestLowMemoryAdmitsTheLoginsOfOperators(t *testing.T) {
 	t.Parallel()
-	r, memory := newMemoryRig(t)
-	const update, sudo = `["update"]`, `["update","sudo"]`
-	for i, c := range []struct {
-		path, capabilities string
-		admitted           bool
-	}{
-		{"sys/leases/revoke-prefix/*", sudo, true},
-		{"sys/leases/revoke-prefix/db/creds/ci", sudo, true},
-		{"sys/revoke-prefix/db/*", sudo, true},
-		{"+/sys/leases/*", sudo, true},
-		{"*", sudo, true},
-		{"sys/quotas/*", update, true},
-		{"sys/quotas/rate-limit/ci", update, true},
-		{"sys/leases/*", update, false},
-		{"sys/quotas/*", `["read"]`, false},
-		{"kv/*", update, false},
-		{"sys/leases/revoke-prefix/*", `["deny"]`, false},
-	} {
-		name := fmt.Sprint("r", i)
-		r.policyToken(name, fmt.Sprintf("path %q { capabilities = %s }", c.path, c.capabilities))
-		r.root("POST", "auth/approle/role/"+name, fmt.Sprintf(`{"role_id":%q,"token_policies":%[1]q,"secret_id_num_uses":1}`, name))
-		login := fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, name, r.root("POST", "auth/approle/role/"+name+"/secret-id", "").data()["secret_id"])
-		memory.full.Store(true)
-		a := r.call("POST", "auth/approle/login", "", login)
-		memory.full.Store(false)
-		if (a.status == http.StatusOK) != c.admitted || !c.admitted && a.status != http.StatusServiceUnavailable {
-			t.Errorf("%s on %s: got %d %s, want admitted %t", c.capabilities, c.path, a.status, a.text, c.admitted)
+	synctest.Test(t, func(t *testing.T) {
+		r, memory := newMemoryRig(t)
+		const update, sudo = `["update"]`, `["update","sudo"]`
+		for i, c := range []struct {
+			path, capabilities string
+			admitted           bool
+		}{
+			{"sys/leases/revoke-prefix/*", sudo, true},
+			{"sys/leases/revoke-prefix/db/creds/ci", sudo, true},
+			{"sys/revoke-prefix/db/*", sudo, true},
+			{"+/sys/leases/*", sudo, true},
+			{"*", sudo, true},
+			{"sys/quotas/*", update, true},
+			{"sys/quotas/rate-limit/ci", update, true},
+			{"sys/leases/*", update, false},
+			{"sys/quotas/*", `["read"]`, false},
+			{"kv/*", update, false},
+			{"sys/leases/revoke-prefix/*", `["deny"]`, false},
+		} {
+			name := fmt.Sprint("r", i)
+			r.policyToken(name, fmt.Sprintf("path %q { capabilities = %s }", c.path, c.capabilities))
+			r.root("POST", "auth/approle/role/"+name, fmt.Sprintf(`{"role_id":%q,"token_policies":%[1]q,"secret_id_num_uses":1}`, name))
+			login := fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, name, r.root("POST", "auth/approle/role/"+name+"/secret-id", "").data()["secret_id"])
+			memory.full.Store(true)
+			a := r.call("POST", "auth/approle/login", "", login)
+			memory.full.Store(false)
+			if (a.status == http.StatusOK) != c.admitted || !c.admitted && a.status != http.StatusServiceUnavailable {
+				t.Errorf("%s on %s: got %d %s, want admitted %t", c.capabilities, c.path, a.status, a.text, c.admitted)
+			}
+			if again := r.call("POST", "auth/approle/login", "", login); (again.status == http.StatusOK) == c.admitted {
+				t.Errorf("%s on %s, again: got %d %s, want one login in all", c.capabilities, c.path, again.status, again.text)
+			}
 		}
-		if again := r.call("POST", "auth/approle/login", "", login); (again.status == http.StatusOK) == c.admitted {
-			t.Errorf("%s on %s, again: got %d %s, want one login in all", c.capabilities, c.path, again.status, again.text)
-		}
-	}
+	})
 }
 
 // TestSmallNodeRunsABatchInParts: the parts have 512 items. The second has one that waits for a target, and so stays until the end.
 func TestSmallNodeRunsABatchInParts(t *testing.T) {
 	t.Parallel()
-	r, _ := newMemoryRig(t)
-	small := httpapi.New(httpapi.Config{Audit: r.audits["n1"], Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now,
-		Log: slog.New(slog.DiscardHandler), MemoryLimit: 64 << 20}).Handler()
-	items, paths := make([]string, 1100), make([]string, 1100)
-	for i := range items {
-		if paths[i] = fmt.Sprint("slots/", i); i == 600 {
-			paths[i] = "db/creds/ci"
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newMemoryRig(t)
+		small := httpapi.New(httpapi.Config{Audit: r.audits["n1"], Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now,
+			Log: slog.New(slog.DiscardHandler), MemoryLimit: 64 << 20}).Handler()
+		items, paths := make([]string, 1100), make([]string, 1100)
+		for i := range items {
+			if paths[i] = fmt.Sprint("slots/", i); i == 600 {
+				paths[i] = "db/creds/ci"
+			}
+			items[i] = fmt.Sprintf(`{"operation":"issue","path":%q}`, paths[i])
 		}
-		items[i] = fmt.Sprintf(`{"operation":"issue","path":%q}`, paths[i])
-	}
-	body := `{"items":[` + strings.Join(items, ",") + `]}`
-	results := ask(t, small, "POST", "sys/leases/batch", lessortest.RootToken, body).data()["results"].([]any)
-	for i, path := range paths {
-		if id, _ := results[i].(map[string]any)["lease_id"].(string); !strings.HasPrefix(id, path+"/") {
-			t.Fatalf("item %d: got %v, want a lease of %s", i, results[i], path)
+		body := `{"items":[` + strings.Join(items, ",") + `]}`
+		results := ask(t, small, "POST", "sys/leases/batch", lessortest.RootToken, body).data()["results"].([]any)
+		for i, path := range paths {
+			if id, _ := results[i].(map[string]any)["lease_id"].(string); !strings.HasPrefix(id, path+"/") {
+				t.Fatalf("item %d: got %v, want a lease of %s", i, results[i], path)
+			}
 		}
-	}
 
-	t.Log("a response that cannot be recorded takes back the leases of all parts")
-	before := len(r.leases(true))
-	stopAudit, _ := goneCollector(r)
-	r.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
-		if _, ok := cmd.(*command.Reserve); ok {
-			stopAudit()
+		t.Log("a response that cannot be recorded takes back the leases of all parts")
+		before := len(r.leases(true))
+		stopAudit, _ := goneCollector(r)
+		r.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
+			if _, ok := cmd.(*command.Reserve); ok {
+				stopAudit()
+			}
+			return lessortest.Commit
+		})
+		want(t, "the batch", ask(t, small, "POST", "sys/leases/batch", lessortest.RootToken, body), 500, multi("internal error"))
+		if got := len(r.leases(true)); got != before {
+			t.Errorf("got %d leases, want %d", got, before)
 		}
-		return lessortest.Commit
 	})
-	want(t, "the batch", ask(t, small, "POST", "sys/leases/batch", lessortest.RootToken, body), 500, multi("internal error"))
-	if got := len(r.leases(true)); got != before {
-		t.Errorf("got %d leases, want %d", got, before)
-	}
 }

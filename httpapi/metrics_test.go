@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
@@ -39,56 +40,62 @@ func wantLines(t *testing.T, text string, lines ...string) {
 }
 
 func TestMetricsNeedATokenThatMayReadThem(t *testing.T) {
-	r := measured(t, false)
-	want(t, "without a token", r.call("GET", "sys/metrics", "", ""), 403)
-	want(t, "with the default policy", r.call("GET", "sys/metrics", r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer, ""), 403)
-	want(t, "with read", r.call("GET", "sys/metrics", r.policyToken("scrape", `path "sys/metrics" { capabilities = ["read"] }`), ""), 200)
-	want(t, "with a method that it has not", r.root("POST", "sys/metrics", "{}"), 405)
-	if a := r.root("GET", "sys/metrics?format=xml", ""); a.status != 400 || !strings.Contains(a.text, `metric response format \"xml\" unknown`) {
-		t.Errorf("an unknown format: got %d %s", a.status, a.text)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, false)
+		want(t, "without a token", r.call("GET", "sys/metrics", "", ""), 403)
+		want(t, "with the default policy", r.call("GET", "sys/metrics", r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer, ""), 403)
+		want(t, "with read", r.call("GET", "sys/metrics", r.policyToken("scrape", `path "sys/metrics" { capabilities = ["read"] }`), ""), 200)
+		want(t, "with a method that it has not", r.root("POST", "sys/metrics", "{}"), 405)
+		if a := r.root("GET", "sys/metrics?format=xml", ""); a.status != 400 || !strings.Contains(a.text, `metric response format \"xml\" unknown`) {
+			t.Errorf("an unknown format: got %d %s", a.status, a.text)
+		}
+	})
 }
 
 func TestMetricsForEverybody(t *testing.T) {
-	r := measured(t, true)
-	a := r.call("GET", "sys/metrics?format=prometheus", "", "")
-	want(t, "without a token", a, 200)
-	if got := a.header.Get("Content-Type"); !strings.HasPrefix(got, "text/plain; version=0.0.4") {
-		t.Errorf("content type: got %q", got)
-	}
-	want(t, "with a wrong one", r.call("GET", "sys/metrics", "nobody", ""), 200)
-	want(t, "another path", r.call("GET", "sys/mounts", "", ""), 403)
-	as := func(accept string) string {
-		return r.call("GET", "sys/metrics", "", "", header("Accept", accept)).header.Get("Content-Type")
-	}
-	if got := as("application/openmetrics-text;version=1.0.0,*/*;q=0.1"); !strings.HasPrefix(got, "application/openmetrics-text") {
-		t.Errorf("to a Prometheus server: got %q", got)
-	}
-	if got := as("application/json"); got != "application/json" {
-		t.Errorf("to who wants JSON: got %q", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, true)
+		a := r.call("GET", "sys/metrics?format=prometheus", "", "")
+		want(t, "without a token", a, 200)
+		if got := a.header.Get("Content-Type"); !strings.HasPrefix(got, "text/plain; version=0.0.4") {
+			t.Errorf("content type: got %q", got)
+		}
+		want(t, "with a wrong one", r.call("GET", "sys/metrics", "nobody", ""), 200)
+		want(t, "another path", r.call("GET", "sys/mounts", "", ""), 403)
+		as := func(accept string) string {
+			return r.call("GET", "sys/metrics", "", "", header("Accept", accept)).header.Get("Content-Type")
+		}
+		if got := as("application/openmetrics-text;version=1.0.0,*/*;q=0.1"); !strings.HasPrefix(got, "application/openmetrics-text") {
+			t.Errorf("to a Prometheus server: got %q", got)
+		}
+		if got := as("application/json"); got != "application/json" {
+			t.Errorf("to who wants JSON: got %q", got)
+		}
+	})
 }
 
 func TestMetricsFollowTheState(t *testing.T) {
-	r := measured(t, true)
-	text := func() string { return r.call("GET", "sys/metrics?format=prometheus", "", "").text }
-	wantLines(t, text(), `leasehold_leases{mount="locks/",status="active"} 0`, `leasehold_leases{mount="locks/",status="irrevocable"} 0`,
-		"vault_expire_num_irrevocable_leases 0", `leasehold_jobs{state="revoking"} 0`, `leasehold_backend_up{mount="locks/"} 1`,
-		"leasehold_restore_held 0", "vault_expire_register_count 0", "leasehold_forwarded_total 0")
-	before := gaugeOf(t, r, "vault.expire.num_leases", nil)
-	for i := range 3 {
-		r.issue(fmt.Sprintf("locks/build/%d", i), "root", `{"ttl":"1h"}`)
-	}
-	wantLines(t, text(), `leasehold_leases{mount="locks/",status="active"} 3`, "vault_expire_register_count 3",
-		`leasehold_http_request_duration_seconds_count{code="200",method="POST",route="lease/*"} 3`)
-	if got := gaugeOf(t, r, "vault.expire.num_leases", nil); got != before+3 {
-		t.Errorf("leases in JSON: got %v, want %v", got, before+3)
-	}
-	if got := gaugeOf(t, r, "leasehold_leases", map[string]string{"mount": "locks/", "status": "active"}); got != 3 {
-		t.Errorf("leases of the mount in JSON: got %v, want 3", got)
-	}
-	want(t, "revoke", r.root("PUT", "sys/leases/revoke-prefix/locks", ""), 202)
-	wantLines(t, text(), "vault_expire_revoke_prefix_count 1")
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, true)
+		text := func() string { return r.call("GET", "sys/metrics?format=prometheus", "", "").text }
+		wantLines(t, text(), `leasehold_leases{mount="locks/",status="active"} 0`, `leasehold_leases{mount="locks/",status="irrevocable"} 0`,
+			"vault_expire_num_irrevocable_leases 0", `leasehold_jobs{state="revoking"} 0`, `leasehold_backend_up{mount="locks/"} 1`,
+			"leasehold_restore_held 0", "vault_expire_register_count 0", "leasehold_forwarded_total 0")
+		before := gaugeOf(t, r, "vault.expire.num_leases", nil)
+		for i := range 3 {
+			r.issue(fmt.Sprintf("locks/build/%d", i), "root", `{"ttl":"1h"}`)
+		}
+		wantLines(t, text(), `leasehold_leases{mount="locks/",status="active"} 3`, "vault_expire_register_count 3",
+			`leasehold_http_request_duration_seconds_count{code="200",method="POST",route="lease/*"} 3`)
+		if got := gaugeOf(t, r, "vault.expire.num_leases", nil); got != before+3 {
+			t.Errorf("leases in JSON: got %v, want %v", got, before+3)
+		}
+		if got := gaugeOf(t, r, "leasehold_leases", map[string]string{"mount": "locks/", "status": "active"}); got != 3 {
+			t.Errorf("leases of the mount in JSON: got %v, want 3", got)
+		}
+		want(t, "revoke", r.root("PUT", "sys/leases/revoke-prefix/locks", ""), 202)
+		wantLines(t, text(), "vault_expire_revoke_prefix_count 1")
+	})
 }
 
 // gaugeOf returns a gauge from the JSON format.
@@ -120,67 +127,73 @@ next:
 // TestMetricsAreOfTheNodeThatIsAsked checks that each node returns its own metrics, and that both nodes count a forwarded
 // request, each in its own way.
 func TestMetricsAreOfTheNodeThatIsAsked(t *testing.T) {
-	p := newPair(t)
-	text := func(h http.Handler) string {
-		a := ask(t, h, "GET", "sys/metrics?format=prometheus", "root", "")
-		want(t, "metrics", a, 200)
-		return a.text
-	}
-	want(t, "issue", p.via("POST", "locks/build/1", "root", `{"ttl":"1h"}`), 200)
-	wantLines(t, text(p.second.Handler()), "leasehold_forwarded_total 1", "vault_core_handle_request_count 0",
-		`leasehold_http_request_duration_seconds_count{code="200",method="POST",route="lease/*"} 1`)
-	leader := text(p.server.Handler())
-	wantLines(t, leader, "leasehold_forwarded_total 0", "vault_core_handle_request_count 1")
-	if strings.Contains(leader, `route="lease/*"`) {
-		t.Error("the leader counts another node's client as its own")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		text := func(h http.Handler) string {
+			a := ask(t, h, "GET", "sys/metrics?format=prometheus", "root", "")
+			want(t, "metrics", a, 200)
+			return a.text
+		}
+		want(t, "issue", p.via("POST", "locks/build/1", "root", `{"ttl":"1h"}`), 200)
+		wantLines(t, text(p.second.Handler()), "leasehold_forwarded_total 1", "vault_core_handle_request_count 0",
+			`leasehold_http_request_duration_seconds_count{code="200",method="POST",route="lease/*"} 1`)
+		leader := text(p.server.Handler())
+		wantLines(t, leader, "leasehold_forwarded_total 0", "vault_core_handle_request_count 1")
+		if strings.Contains(leader, `route="lease/*"`) {
+			t.Error("the leader counts another node's client as its own")
+		}
+	})
 }
 
 // TestT12_MetricsNameNobody checks that no label contains a value that clients can choose freely or that is confidential.
 func TestT12_MetricsNameNobody(t *testing.T) {
-	r := measured(t, true)
-	secret := r.NewToken(r.Root(), tokens.Request{Policies: []string{"canarypolicy"}, DisplayName: "canaryname", TTL: time.Hour})
-	id := r.issue("locks/canarypath", "root", `{"ttl":"1h","data":{"k":"canarydata"},"labels":{"l":"canarylabel"}}`)
-	r.call("GET", "locks/canarypath", secret.Bearer, "")
-	r.call("CANARYVERB", "canarynowhere/x?canaryquery=1", "canarytoken", "")
-	r.call("GET", "canarynowhere/x", "canarytoken", "")
-	r.root("PUT", "sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q}`, id))
-	for _, form := range []string{"sys/metrics", "sys/metrics?format=prometheus"} {
-		text := r.call("GET", form, "", "").text
-		for _, canary := range []string{"canary", "CANARY", secret.Bearer, secret.Token.Accessor, id} {
-			if strings.Contains(text, canary) {
-				t.Errorf("%s holds %q", form, canary)
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, true)
+		secret := r.NewToken(r.Root(), tokens.Request{Policies: []string{"canarypolicy"}, DisplayName: "canaryname", TTL: time.Hour})
+		id := r.issue("locks/canarypath", "root", `{"ttl":"1h","data":{"k":"canarydata"},"labels":{"l":"canarylabel"}}`)
+		r.call("GET", "locks/canarypath", secret.Bearer, "")
+		r.call("CANARYVERB", "canarynowhere/x?canaryquery=1", "canarytoken", "")
+		r.call("GET", "canarynowhere/x", "canarytoken", "")
+		r.root("PUT", "sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q}`, id))
+		for _, form := range []string{"sys/metrics", "sys/metrics?format=prometheus"} {
+			text := r.call("GET", form, "", "").text
+			for _, canary := range []string{"canary", "CANARY", secret.Bearer, secret.Token.Accessor, id} {
+				if strings.Contains(text, canary) {
+					t.Errorf("%s holds %q", form, canary)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestMetricsOfManyMounts checks that the number of series is limited even with many mounts, and that the total is still
 // correct.
 func TestMetricsOfManyMounts(t *testing.T) {
-	r := measured(t, true)
-	for i := range 300 {
-		r.Enable(fmt.Sprintf("m%03d/", i), "lease", lease.MountConfig{})
-	}
-	r.issue("m299/x", "root", `{"ttl":"1h"}`)
-	for range 2 {
-		text := r.call("GET", "sys/metrics?format=prometheus", "", "").text
-		if n := strings.Count(text, "\nleasehold_backend_up{"); n > 201 {
-			t.Errorf("%d series of one family", n)
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, true)
+		for i := range 300 {
+			r.Enable(fmt.Sprintf("m%03d/", i), "lease", lease.MountConfig{})
 		}
-		// The random UUIDs decide which mounts have their own series, so the root token's mount may be counted under the
-		// others.
-		shown, all := 0.0, -1.0
-		for line := range strings.Lines(text) {
-			var v float64
-			if fmt.Sscan(line[strings.LastIndexByte(line, ' ')+1:], &v); strings.HasPrefix(line, "leasehold_leases{mount=") {
-				shown += v
-			} else if strings.HasPrefix(line, "vault_expire_num_leases ") {
-				all = v
+		r.issue("m299/x", "root", `{"ttl":"1h"}`)
+		for range 2 {
+			text := r.call("GET", "sys/metrics?format=prometheus", "", "").text
+			if n := strings.Count(text, "\nleasehold_backend_up{"); n > 201 {
+				t.Errorf("%d series of one family", n)
+			}
+			// The random UUIDs decide which mounts have their own series, so the root token's mount may be counted under the
+			// others.
+			shown, all := 0.0, -1.0
+			for line := range strings.Lines(text) {
+				var v float64
+				if fmt.Sscan(line[strings.LastIndexByte(line, ' ')+1:], &v); strings.HasPrefix(line, "leasehold_leases{mount=") {
+					shown += v
+				} else if strings.HasPrefix(line, "vault_expire_num_leases ") {
+					all = v
+				}
+			}
+			if shown != all || all < 1 {
+				t.Errorf("leases of all mounts: got %v, want %v", shown, all)
 			}
 		}
-		if shown != all || all < 1 {
-			t.Errorf("leases of all mounts: got %v, want %v", shown, all)
-		}
-	}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/getkin/kin-openapi/openapi3"
 
@@ -88,15 +89,17 @@ func TestOpenAPIDocument(t *testing.T) {
 
 // TestOpenAPIIsServed checks that any valid token can read the document, with and without Vault's parameter.
 func TestOpenAPIIsServed(t *testing.T) {
-	r := newRig(t)
-	token := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}}).Bearer
-	a := r.call("GET", "sys/internal/specs/openapi", token, "")
-	b := r.call("GET", "sys/internal/specs/openapi?generic_mount_paths=true", token, "")
-	want(t, "the document", a, 200)
-	if a.text != b.text || a.str("openapi") != "3.0.3" || a.header.Get("Content-Type") != "application/json" {
-		t.Errorf("got %q, %q", a.str("openapi"), a.header.Get("Content-Type"))
-	}
-	want(t, "nobody", r.call("GET", "sys/internal/specs/openapi", "", ""), 403)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		token := r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}}).Bearer
+		a := r.call("GET", "sys/internal/specs/openapi", token, "")
+		b := r.call("GET", "sys/internal/specs/openapi?generic_mount_paths=true", token, "")
+		want(t, "the document", a, 200)
+		if a.text != b.text || a.str("openapi") != "3.0.3" || a.header.Get("Content-Type") != "application/json" {
+			t.Errorf("got %q, %q", a.str("openapi"), a.header.Get("Content-Type"))
+		}
+		want(t, "nobody", r.call("GET", "sys/internal/specs/openapi", "", ""), 403)
+	})
 }
 
 // checkAnswer compares a response with the document. Responses of paths outside the table must have the general schema.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
@@ -25,32 +26,36 @@ func at(path string) func(*http.Request) {
 }
 
 func TestPprofIsOffUnlessItIsSet(t *testing.T) {
-	r := newRig(t)
-	const off = "profiles are off on this node: set enable_pprof = true in its configuration and restart it"
-	want(t, "a profile", r.root("GET", "sys/pprof/heap", ""), 404, off)
-	want(t, "the list", r.root("GET", "sys/pprof", ""), 404, off)
-	want(t, "a profile, by nobody", r.call("GET", "sys/pprof/heap", "", ""), 403, "permission denied")
-	want(t, "Go's path", r.root("GET", "", "", at("/debug/pprof/heap")), 404)
-	want(t, "Go's list", r.root("GET", "", "", at("/debug/pprof/")), 404)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		const off = "profiles are off on this node: set enable_pprof = true in its configuration and restart it"
+		want(t, "a profile", r.root("GET", "sys/pprof/heap", ""), 404, off)
+		want(t, "the list", r.root("GET", "sys/pprof", ""), 404, off)
+		want(t, "a profile, by nobody", r.call("GET", "sys/pprof/heap", "", ""), 403, "permission denied")
+		want(t, "Go's path", r.root("GET", "", "", at("/debug/pprof/heap")), 404)
+		want(t, "Go's list", r.root("GET", "", "", at("/debug/pprof/")), 404)
+	})
 }
 
 func TestPprofNeedsSudo(t *testing.T) {
-	r := profiled(t)
-	reader := r.policyToken("reader", `path "sys/pprof/*" { capabilities = ["read"] }`)
-	other := r.policyToken("other", `path "sys/metrics" { capabilities = ["read", "sudo"] }`)
-	admin := r.policyToken("admin", `path "sys/pprof/*" { capabilities = ["read", "sudo"] }`)
-	for _, path := range []string{"/v1/sys/pprof/heap", "/debug/pprof/heap", "/debug/pprof/heap/"} {
-		want(t, path+" without a token", r.call("GET", "", "", "", at(path)), 403, "permission denied")
-		want(t, path+" with a wrong token", r.call("GET", "", "wrong", "", at(path)), 403, "permission denied")
-		want(t, path+" without sudo", r.call("GET", "", reader, "", at(path)), 403)
-		want(t, path+" with sudo elsewhere", r.call("GET", "", other, "", at(path)), 403)
-		a := r.call("GET", "", admin, "", at(path))
-		if a.status != 200 || a.header.Get("Content-Type") != "application/octet-stream" || !strings.HasPrefix(a.text, "\x1f\x8b") {
-			t.Errorf("%s with sudo: got %d, %q and %.40q, want a packed profile", path, a.status, a.header.Get("Content-Type"), a.text)
+	synctest.Test(t, func(t *testing.T) {
+		r := profiled(t)
+		reader := r.policyToken("reader", `path "sys/pprof/*" { capabilities = ["read"] }`)
+		other := r.policyToken("other", `path "sys/metrics" { capabilities = ["read", "sudo"] }`)
+		admin := r.policyToken("admin", `path "sys/pprof/*" { capabilities = ["read", "sudo"] }`)
+		for _, path := range []string{"/v1/sys/pprof/heap", "/debug/pprof/heap", "/debug/pprof/heap/"} {
+			want(t, path+" without a token", r.call("GET", "", "", "", at(path)), 403, "permission denied")
+			want(t, path+" with a wrong token", r.call("GET", "", "wrong", "", at(path)), 403, "permission denied")
+			want(t, path+" without sudo", r.call("GET", "", reader, "", at(path)), 403)
+			want(t, path+" with sudo elsewhere", r.call("GET", "", other, "", at(path)), 403)
+			a := r.call("GET", "", admin, "", at(path))
+			if a.status != 200 || a.header.Get("Content-Type") != "application/octet-stream" || !strings.HasPrefix(a.text, "\x1f\x8b") {
+				t.Errorf("%s with sudo: got %d, %q and %.40q, want a packed profile", path, a.status, a.header.Get("Content-Type"), a.text)
+			}
+			want(t, path+" in another namespace", r.call("GET", "", "root", "", at(path), inNamespace("none/")), 404)
 		}
-		want(t, path+" in another namespace", r.call("GET", "", "root", "", at(path), inNamespace("none/")), 404)
-	}
-	want(t, "a path beside", r.call("GET", "", admin, "", at("/debug/pprofile")), 404)
+		want(t, "a path beside", r.call("GET", "", admin, "", at("/debug/pprofile")), 404)
+	})
 }
 
 func TestProfiles(t *testing.T) {

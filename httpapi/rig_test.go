@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/core"
@@ -33,6 +34,7 @@ type node struct {
 	id    string
 	world *lessortest.World
 	state *fsm.State
+	host  *simnet.Host // from which it connects to its peers
 
 	mu        sync.Mutex // guards the fields below
 	leader    string
@@ -42,7 +44,7 @@ type node struct {
 	alone     bool   // there is no majority
 	silent    string // the leader that does not answer
 	apiAddr   string
-	peers     map[string]*peerListener
+	peers     map[string]string // addresses by ID
 	stepped   int
 	removed   []string
 	autopilot fsm.Autopilot
@@ -90,12 +92,12 @@ func (n *node) ReadIndex(ctx context.Context) (lease.Time, error) {
 
 func (n *node) DialPeer(ctx context.Context, id string) (net.Conn, error) {
 	n.mu.Lock()
-	l := n.peers[id]
+	addr, known := n.peers[id]
 	n.mu.Unlock()
-	if l == nil {
+	if !known {
 		return nil, lease.Errorf(lease.Unavailable, "nobody there")
 	}
-	return l.dial(ctx)
+	return n.host.Dial(ctx, addr)
 }
 
 func (n *node) Members() (members.List, error) {
@@ -186,48 +188,16 @@ func (n *node) StepDown(context.Context) error {
 	return nil
 }
 
-// peerListener provides connections in memory.
-type peerListener struct {
-	conns chan net.Conn
-	done  chan struct{}
-	once  sync.Once
-}
-
-func newPeerListener() *peerListener {
-	return &peerListener{conns: make(chan net.Conn), done: make(chan struct{})}
-}
-
-func (l *peerListener) dial(ctx context.Context) (net.Conn, error) {
-	near, far := net.Pipe()
-	select {
-	case l.conns <- far:
-		return near, nil
-	case <-l.done:
-		return nil, net.ErrClosed
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-func (l *peerListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *peerListener) Close() error   { l.once.Do(func() { close(l.done) }); return nil }
-func (l *peerListener) Addr() net.Addr { return &net.TCPAddr{} }
-
-// rig is a leader with its server.
+// rig is a leader with its server. Tests create it inside a synctest bubble, so that no timeout or rate limit of the server depends on
+// the speed of the machine. Log time is separate: it stands still until the test moves Clock.
 type rig struct {
 	*lessortest.World
 	t      testing.TB
 	node   *node
 	server *httpapi.Server
 	audits map[string]*audit.Log // by node
+
+	network *simnet.Network
 
 	auditStep, auditAhead atomic.Int64 // see auditNow
 }
@@ -237,8 +207,9 @@ func newRig(t testing.TB) *rig { return newRigWith(t, lessortest.Options{}) }
 func newRigWith(t testing.TB, o lessortest.Options) *rig {
 	t.Helper()
 	w := lessortest.NewWith(t, o)
-	n := &node{id: "n1", world: w, state: w.State, leader: "n1", ready: true, term: 1, apiAddr: "http://n1:8200", peers: map[string]*peerListener{}}
+	n := &node{id: "n1", world: w, state: w.State, leader: "n1", ready: true, term: 1, apiAddr: "http://n1:8200"}
 	r := &rig{World: w, t: t, node: n, audits: map[string]*audit.Log{}}
+	r.network = simnet.New(1)
 	r.server = r.serverOf(n, w.Core)
 	return r
 }
@@ -249,19 +220,11 @@ func (r *rig) auditNow() time.Time {
 }
 
 func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
-	return r.serverHolding(n, l, shortHold)
-}
-
-// shortHold is how long a request waits for a leader, so that the tests of its absence are quick.
-const shortHold = 300 * time.Millisecond
-
-func (r *rig) serverHolding(n *node, l *core.Core, hold time.Duration) *httpapi.Server {
 	log := audit.New(audit.Config{Node: n.id, Now: r.auditNow, Log: slog.New(slog.DiscardHandler)})
 	r.audits[n.id] = log
 	r.t.Cleanup(func() { log.Close() })
 	return httpapi.New(httpapi.Config{
 		Audit: log, Node: n, Operator: n, State: n.state, Core: l, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-		ForwardHold: hold,
 	})
 }
 

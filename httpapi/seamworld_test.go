@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -37,6 +36,7 @@ var seamOthers = []string{"", "beside/"}
 const allRights = `capabilities = ["create", "read", "update", "delete", "list", "patch", "sudo"]`
 
 // seamWorld is a leader and a follower with one state, which has the same resources under the same names in each namespace.
+// Subtests share it, so it cannot be in a bubble: no outcome may depend on a timeout.
 type seamWorld struct {
 	*rig
 	follower *node
@@ -75,12 +75,8 @@ func newSeamWorld(t *testing.T) *seamWorld {
 			t.Fatal(err)
 		}
 	}
-	w.follower = &node{id: "n2", world: w.World, state: w.State, leader: "n1", term: 1, peers: map[string]*peerListener{"n1": newPeerListener()}}
 	leader := w.start(w.node, time.Minute)
-	peers := &http.Server{Handler: leader.PeerHandler()}
-	var wg sync.WaitGroup
-	wg.Go(func() { peers.Serve(w.follower.peers["n1"]) })
-	t.Cleanup(func() { peers.Close(); wg.Wait() })
+	w.follower = w.newFollower(w.State, leader.PeerHandler())
 	w.patient = seamNodes{leader.Handler(), w.start(w.follower, time.Minute).Handler()}
 	w.hasty = seamNodes{w.start(w.node, time.Millisecond).Handler(), w.start(w.follower, time.Millisecond).Handler()}
 
@@ -104,7 +100,7 @@ func newSeamWorld(t *testing.T) *seamWorld {
 
 func (w *seamWorld) start(n *node, patience time.Duration) *httpapi.Server {
 	quiet := slog.New(slog.DiscardHandler)
-	log := audit.New(audit.Config{Node: n.id, Now: time.Now, Log: quiet})
+	log := audit.New(audit.Config{Node: n.id, Now: time.Now, Log: quiet, Timeout: lessortest.Patience})
 	s := httpapi.New(httpapi.Config{Audit: log, Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: quiet, ForwardHold: patience})
 	w.t.Cleanup(func() { s.Close(context.Background()); log.Close() })
 	return s

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -70,157 +71,169 @@ func names(t *testing.T, a reply, ids map[string]string) string {
 }
 
 func TestSearch(t *testing.T) {
-	r, ids := newSearchRig(t)
-	now := r.Clock.Now().Std()
-	for query, expected := range map[string]string{
-		"prefix=locks":                                              "bot ci ci2 old",
-		"prefix=/locks/ci/":                                         "ci",
-		"mount=db":                                                  "down",
-		"role=deploy":                                               "down",
-		"auth=approle&prefix=locks":                                 "ci ci2",
-		"auth=auth/approle/ci&prefix=locks":                         "ci ci2",
-		"auth=approle/other":                                        "",
-		"display_name=token-bot&mount=locks/":                       "bot old",
-		"address=10.2.0.0/16&mount=locks":                           "bot old",
-		"address=10.2.0.2&mount=db":                                 "down",
-		"label=team:core":                                           "ci ci2",
-		"label=x=1":                                                 "bot",
-		"status=revoking":                                           "down old",
-		"status=active&mount=locks":                                 "bot ci ci2",
-		"status=ended&sort=issue_time":                              "old down",
-		"status=irrevocable":                                        "",
-		"expires_before=%2B1h&expires_after=now":                    "bot",
-		"expires_before=+1h&expires_after=now":                      "bot", // a "+" that was not escaped
-		"sort=expire_time&mount=locks":                              "old bot ci ci2",
-		"sort=-expire_time&mount=locks&limit=2":                     "ci2 ci",
-		"sort=-issue_time&mount=locks&limit=1":                      "bot",
-		"issued_after=-4m&prefix=locks":                             "bot",
-		"issued_before=-4m&prefix=locks":                            "ci ci2",
-		"issued_before=" + fmt.Sprint(now.Unix()-4*60):              "ci ci2",
-		"issued_before=" + fmt.Sprint(now.Unix()) + "000&label=x:1": "bot",
-		"issued_before=" + url.QueryEscape(now.Add(-4*time.Minute).Format(time.RFC3339)) + "&prefix=locks": "ci ci2",
-	} {
-		if got := names(t, r.root("GET", "sys/leases/search?"+query, ""), ids); got != expected {
-			t.Errorf("%s: found %q, want %q", query, got, expected)
+	synctest.Test(t, func(t *testing.T) {
+		r, ids := newSearchRig(t)
+		now := r.Clock.Now().Std()
+		for query, expected := range map[string]string{
+			"prefix=locks":                                              "bot ci ci2 old",
+			"prefix=/locks/ci/":                                         "ci",
+			"mount=db":                                                  "down",
+			"role=deploy":                                               "down",
+			"auth=approle&prefix=locks":                                 "ci ci2",
+			"auth=auth/approle/ci&prefix=locks":                         "ci ci2",
+			"auth=approle/other":                                        "",
+			"display_name=token-bot&mount=locks/":                       "bot old",
+			"address=10.2.0.0/16&mount=locks":                           "bot old",
+			"address=10.2.0.2&mount=db":                                 "down",
+			"label=team:core":                                           "ci ci2",
+			"label=x=1":                                                 "bot",
+			"status=revoking":                                           "down old",
+			"status=active&mount=locks":                                 "bot ci ci2",
+			"status=ended&sort=issue_time":                              "old down",
+			"status=irrevocable":                                        "",
+			"expires_before=%2B1h&expires_after=now":                    "bot",
+			"expires_before=+1h&expires_after=now":                      "bot", // a "+" that was not escaped
+			"sort=expire_time&mount=locks":                              "old bot ci ci2",
+			"sort=-expire_time&mount=locks&limit=2":                     "ci2 ci",
+			"sort=-issue_time&mount=locks&limit=1":                      "bot",
+			"issued_after=-4m&prefix=locks":                             "bot",
+			"issued_before=-4m&prefix=locks":                            "ci ci2",
+			"issued_before=" + fmt.Sprint(now.Unix()-4*60):              "ci ci2",
+			"issued_before=" + fmt.Sprint(now.Unix()) + "000&label=x:1": "bot",
+			"issued_before=" + url.QueryEscape(now.Add(-4*time.Minute).Format(time.RFC3339)) + "&prefix=locks": "ci ci2",
+		} {
+			if got := names(t, r.root("GET", "sys/leases/search?"+query, ""), ids); got != expected {
+				t.Errorf("%s: found %q, want %q", query, got, expected)
+			}
 		}
-	}
-	for query, message := range map[string]string{
-		"status=dead":                         `status: "dead" is unknown: use one of any, pending, active, revoking, irrevocable, ended`,
-		"format=xml":                          `format: "xml" is unknown: use one of json, ndjson, csv`,
-		"sort=ttl":                            `sort: "ttl" is unknown: use one of id, issue_time, expire_time, -id, -issue_time, -expire_time`,
-		"expires_before=soon":                 `expires_before: "soon" is not a time`,
-		"mount=none":                          `mount: no mount at "none"`,
-		"auth=none/x":                         `auth: no auth method at "none/x"`,
-		"address=here":                        `address: "here" is neither`,
-		"label=team":                          `label: "team" has no value`,
-		"limit=10001":                         "limit: 10001 is not between 1 and 10000",
-		"fields=id,owner":                     `fields: "owner" is unknown: choose from id, mount, role`,
-		"sort=issue_time&after=x":             `after: "x" is not the 'next'`,
-		"sort=expire_time&status=irrevocable": "sort: leases that are irrevocable are not sorted",
-	} {
-		a := r.root("GET", "sys/leases/search?"+query, "")
-		if a.status != 400 || !strings.Contains(a.errors()[0], message) {
-			t.Errorf("%s: got %d %s, want %q", query, a.status, a.text, message)
+		for query, message := range map[string]string{
+			"status=dead":                         `status: "dead" is unknown: use one of any, pending, active, revoking, irrevocable, ended`,
+			"format=xml":                          `format: "xml" is unknown: use one of json, ndjson, csv`,
+			"sort=ttl":                            `sort: "ttl" is unknown: use one of id, issue_time, expire_time, -id, -issue_time, -expire_time`,
+			"expires_before=soon":                 `expires_before: "soon" is not a time`,
+			"mount=none":                          `mount: no mount at "none"`,
+			"auth=none/x":                         `auth: no auth method at "none/x"`,
+			"address=here":                        `address: "here" is neither`,
+			"label=team":                          `label: "team" has no value`,
+			"limit=10001":                         "limit: 10001 is not between 1 and 10000",
+			"fields=id,owner":                     `fields: "owner" is unknown: choose from id, mount, role`,
+			"sort=issue_time&after=x":             `after: "x" is not the 'next'`,
+			"sort=expire_time&status=irrevocable": "sort: leases that are irrevocable are not sorted",
+		} {
+			a := r.root("GET", "sys/leases/search?"+query, "")
+			if a.status != 400 || !strings.Contains(a.errors()[0], message) {
+				t.Errorf("%s: got %d %s, want %q", query, a.status, a.text, message)
+			}
 		}
-	}
-	weak := r.policyToken("weak", `path "sys/leases/search" { capabilities = ["read"] }`)
-	want(t, "without sudo", r.call("GET", "sys/leases/search", weak, ""), 403)
+		weak := r.policyToken("weak", `path "sys/leases/search" { capabilities = ["read"] }`)
+		want(t, "without sudo", r.call("GET", "sys/leases/search", weak, ""), 403)
+	})
 }
 
 // TestSearchPages checks that pages in each order contain every lease once.
 func TestSearchPages(t *testing.T) {
-	r, _ := newSearchRig(t)
-	for _, order := range []string{"id", "-id", "issue_time", "-issue_time", "expire_time", "-expire_time"} {
-		all, paged, after := r.root("GET", "sys/leases/search?fields=id&sort="+order, "").data()["leases"], []any{}, ""
-		for pages := 0; pages == 0 || after != "" && pages < 20; pages++ {
-			d := r.root("GET", "sys/leases/search?fields=id&limit=2&sort="+order+"&after="+url.QueryEscape(after), "").data()
-			paged = append(paged, d["leases"].([]any)...)
-			after, _ = d["next"].(string)
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newSearchRig(t)
+		for _, order := range []string{"id", "-id", "issue_time", "-issue_time", "expire_time", "-expire_time"} {
+			all, paged, after := r.root("GET", "sys/leases/search?fields=id&sort="+order, "").data()["leases"], []any{}, ""
+			for pages := 0; pages == 0 || after != "" && pages < 20; pages++ {
+				d := r.root("GET", "sys/leases/search?fields=id&limit=2&sort="+order+"&after="+url.QueryEscape(after), "").data()
+				paged = append(paged, d["leases"].([]any)...)
+				after, _ = d["next"].(string)
+			}
+			if len(paged) < 6 || fmt.Sprint(paged) != fmt.Sprint(all) {
+				t.Errorf("%s: the pages have %v, want %v", order, paged, all)
+			}
 		}
-		if len(paged) < 6 || fmt.Sprint(paged) != fmt.Sprint(all) {
-			t.Errorf("%s: the pages have %v, want %v", order, paged, all)
-		}
-	}
+	})
 }
 
 func TestSearchFormats(t *testing.T) {
-	r, ids := newSearchRig(t)
-	a := r.root("GET", "sys/leases/search?mount=locks&format=csv&fields=id,display_name,labels,ttl&limit=3&sort=issue_time", "")
-	rows, err := csv.NewReader(strings.NewReader(a.text)).ReadAll()
-	if err != nil || len(rows) != 4 || fmt.Sprint(rows[0]) != "[id display_name labels ttl]" || rows[1][0] != ids["ci"] || rows[1][2] != "team:core" ||
-		!strings.HasPrefix(a.header.Get("Content-Type"), "text/csv") || a.header.Get(client.NextHeader) == "" {
-		t.Errorf("csv: %v %v\n%s", err, a.header, a.text)
-	}
-	lines := strings.Split(strings.TrimSpace(r.root("GET", "sys/leases/search?label=x:1&format=ndjson&fields=id,accessor,status", "").text), "\n")
-	if want := fmt.Sprintf(`{"id":%q,"status":"active","requester":{"accessor":`, ids["bot"]); len(lines) != 1 || !strings.HasPrefix(lines[0], want) {
-		t.Errorf("ndjson: got %q, want one line with %s", lines, want)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r, ids := newSearchRig(t)
+		a := r.root("GET", "sys/leases/search?mount=locks&format=csv&fields=id,display_name,labels,ttl&limit=3&sort=issue_time", "")
+		rows, err := csv.NewReader(strings.NewReader(a.text)).ReadAll()
+		if err != nil || len(rows) != 4 || fmt.Sprint(rows[0]) != "[id display_name labels ttl]" || rows[1][0] != ids["ci"] || rows[1][2] != "team:core" ||
+			!strings.HasPrefix(a.header.Get("Content-Type"), "text/csv") || a.header.Get(client.NextHeader) == "" {
+			t.Errorf("csv: %v %v\n%s", err, a.header, a.text)
+		}
+		lines := strings.Split(strings.TrimSpace(r.root("GET", "sys/leases/search?label=x:1&format=ndjson&fields=id,accessor,status", "").text), "\n")
+		if want := fmt.Sprintf(`{"id":%q,"status":"active","requester":{"accessor":`, ids["bot"]); len(lines) != 1 || !strings.HasPrefix(lines[0], want) {
+			t.Errorf("ndjson: got %q, want one line with %s", lines, want)
+		}
+	})
 }
 
 // TestSearchCellsAreNoFormulas checks that a spreadsheet shows what users wrote, and runs none of it.
 func TestSearchCellsAreNoFormulas(t *testing.T) {
-	r, _ := newSearchRig(t)
-	for i, name := range []string{`=cmd()`, "+1", "@x", "-x"} {
-		path := fmt.Sprintf("locks/f%d", i)
-		want(t, "issue", r.root("POST", path, fmt.Sprintf(`{"labels":{%q:"v"}}`, name)), 200)
-		a := r.root("GET", "sys/leases/search?format=csv&fields=labels,ttl&prefix="+path, "")
-		if !strings.Contains(a.text, "'"+name+":v,") {
-			t.Errorf("got %q, want the label %s as text", a.text, name)
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newSearchRig(t)
+		for i, name := range []string{`=cmd()`, "+1", "@x", "-x"} {
+			path := fmt.Sprintf("locks/f%d", i)
+			want(t, "issue", r.root("POST", path, fmt.Sprintf(`{"labels":{%q:"v"}}`, name)), 200)
+			a := r.root("GET", "sys/leases/search?format=csv&fields=labels,ttl&prefix="+path, "")
+			if !strings.Contains(a.text, "'"+name+":v,") {
+				t.Errorf("got %q, want the label %s as text", a.text, name)
+			}
 		}
-	}
+	})
 }
 
 func TestRevokeSearch(t *testing.T) {
-	r, ids := newSearchRig(t)
-	for body, message := range map[string]string{
-		``:                                    "no criteria are given",
-		`{"prefix":""}`:                       "no criteria are given",
-		`{"mount":"locks","status":"active"}`: "status: a revocation cannot be limited by it",
-		`{"mount":"locks","expires_before":"+1h"}`: "expires_before: a revocation cannot be limited by it",
-		`{"mount":"locks","lable":"team:core"}`:    "nothing was revoked: Endpoint ignored these unrecognized parameters: [lable]",
-		`{"accessor":"gone"}`:                      `no token has the accessor "gone"`,
-	} {
-		a := r.root("POST", "sys/leases/revoke-search", body)
-		if a.status != 400 || !strings.Contains(a.errors()[0], message) {
-			t.Errorf("%s: got %d %s, want %q", body, a.status, a.text, message)
+	synctest.Test(t, func(t *testing.T) {
+		r, ids := newSearchRig(t)
+		for body, message := range map[string]string{
+			``:                                    "no criteria are given",
+			`{"prefix":""}`:                       "no criteria are given",
+			`{"mount":"locks","status":"active"}`: "status: a revocation cannot be limited by it",
+			`{"mount":"locks","expires_before":"+1h"}`: "expires_before: a revocation cannot be limited by it",
+			`{"mount":"locks","lable":"team:core"}`:    "nothing was revoked: Endpoint ignored these unrecognized parameters: [lable]",
+			`{"accessor":"gone"}`:                      `no token has the accessor "gone"`,
+		} {
+			a := r.root("POST", "sys/leases/revoke-search", body)
+			if a.status != 400 || !strings.Contains(a.errors()[0], message) {
+				t.Errorf("%s: got %d %s, want %q", body, a.status, a.text, message)
+			}
 		}
-	}
-	if got := names(t, r.root("GET", "sys/leases/search?mount=locks&status=active", ""), ids); got != "bot ci ci2" {
-		t.Fatalf("after refusals, %q are active", got)
-	}
-	// The criterion in the query counts too: without it, everything of the mount would end.
-	a := r.root("PUT", "sys/leases/revoke-search?label=team:core", `{"mount":"locks"}`)
-	want(t, "revoke", a, 202)
-	if got := names(t, r.root("GET", "sys/leases/search?mount=locks&status=active", ""), ids); got != "bot" {
-		t.Errorf("after the revocation, %q are active, want bot", got)
-	}
-	if got := names(t, r.root("GET", "sys/leases/search?status=revoking", ""), ids); got != "down ci ci2 old" {
-		t.Errorf("%q are being revoked, want down ci ci2 old", got)
-	}
-	job := r.root("GET", "sys/leases/jobs/"+a.header.Get(client.JobHeader), "").data()
-	if job["selector"] != "search:mount=locks label=team:core" || job["cause"] != "revoke-search" {
-		t.Errorf("got the job %v", job)
-	}
+		if got := names(t, r.root("GET", "sys/leases/search?mount=locks&status=active", ""), ids); got != "bot ci ci2" {
+			t.Fatalf("after refusals, %q are active", got)
+		}
+		// The criterion in the query counts too: without it, everything of the mount would end.
+		a := r.root("PUT", "sys/leases/revoke-search?label=team:core", `{"mount":"locks"}`)
+		want(t, "revoke", a, 202)
+		if got := names(t, r.root("GET", "sys/leases/search?mount=locks&status=active", ""), ids); got != "bot" {
+			t.Errorf("after the revocation, %q are active, want bot", got)
+		}
+		if got := names(t, r.root("GET", "sys/leases/search?status=revoking", ""), ids); got != "down ci ci2 old" {
+			t.Errorf("%q are being revoked, want down ci ci2 old", got)
+		}
+		job := r.root("GET", "sys/leases/jobs/"+a.header.Get(client.JobHeader), "").data()
+		if job["selector"] != "search:mount=locks label=team:core" || job["cause"] != "revoke-search" {
+			t.Errorf("got the job %v", job)
+		}
+	})
 }
 
 func TestCountsByGroup(t *testing.T) {
-	r, _ := newSearchRig(t)
-	for by, expected := range map[string]string{
-		"display_name": "[{approle 4} {token-bot 4}", "auth": "[{auth/token/ 5} {auth/approle/ci 4}]", "mount": "[{locks/ 4}", "role": "[{ci 2 auth/approle/} {deploy 1 db/}]",
-		"label:team": "[{core 2} {=cmd() 1}]",
-	} {
-		var got []string
-		for _, g := range statsOf(t, r.root("GET", "sys/leases/stats?by="+by, "")).Groups {
-			got = append(got, strings.TrimRight(fmt.Sprintf("{%s %d %s", g.Key, g.Total, g.Mount), " ")+"}")
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newSearchRig(t)
+		for by, expected := range map[string]string{
+			"display_name": "[{approle 4} {token-bot 4}", "auth": "[{auth/token/ 5} {auth/approle/ci 4}]", "mount": "[{locks/ 4}", "role": "[{ci 2 auth/approle/} {deploy 1 db/}]",
+			"label:team": "[{core 2} {=cmd() 1}]",
+		} {
+			var got []string
+			for _, g := range statsOf(t, r.root("GET", "sys/leases/stats?by="+by, "")).Groups {
+				got = append(got, strings.TrimRight(fmt.Sprintf("{%s %d %s", g.Key, g.Total, g.Mount), " ")+"}")
+			}
+			if text := fmt.Sprint(got); !strings.HasPrefix(text, expected) {
+				t.Errorf("by %s: got %s, want %s", by, text, expected)
+			}
 		}
-		if text := fmt.Sprint(got); !strings.HasPrefix(text, expected) {
-			t.Errorf("by %s: got %s, want %s", by, text, expected)
+		if s := statsOf(t, r.root("GET", "sys/leases/stats?by=mount&limit=1", "")); len(s.Groups) != 1 || s.GroupCount != 4 {
+			t.Errorf("with a limit: %+v", s)
 		}
-	}
-	if s := statsOf(t, r.root("GET", "sys/leases/stats?by=mount&limit=1", "")); len(s.Groups) != 1 || s.GroupCount != 4 {
-		t.Errorf("with a limit: %+v", s)
-	}
-	for _, query := range []string{"by=owner", "by=label:", "by=mount&prefix=locks", "by=mount&limit=10001"} {
-		want(t, query, r.root("GET", "sys/leases/stats?"+query, ""), 400)
-	}
+		for _, query := range []string{"by=owner", "by=label:", "by=mount&prefix=locks", "by=mount&limit=10001"} {
+			want(t, query, r.root("GET", "sys/leases/stats?"+query, ""), 400)
+		}
+	})
 }

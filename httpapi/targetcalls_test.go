@@ -1,10 +1,9 @@
 package httpapi_test
 
 import (
-	"context"
-	"net/http"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -21,18 +20,13 @@ func (p *pair) rush(ask func() reply) (hanging int, release func()) {
 	refused := make(chan reply, calls)
 	var wg sync.WaitGroup
 	release = func() { heal(); wg.Wait() }
-	end := time.Now().Add(time.Minute)
-	for begun := 1; begun <= calls; begun++ {
+	for range calls {
 		wg.Go(func() { refused <- ask() })
-		if begun%50 != 0 { // in small groups, so that none waits too long for its connection on a busy machine
-			continue
-		}
-		for hanging = p.Fake.Running(""); hanging+len(refused) < begun; hanging = p.Fake.Running("") {
-			if time.Sleep(time.Millisecond); time.Now().After(end) {
-				release()
-				p.t.Fatalf("of %d calls %d hang and %d were refused: the rest is nowhere", begun, hanging, len(refused))
-			}
-		}
+	}
+	synctest.Wait()
+	if hanging = p.Fake.Running(""); hanging+len(refused) != calls {
+		defer release()
+		p.t.Fatalf("of %d calls %d hang and %d were refused: the rest is nowhere", calls, hanging, len(refused))
 	}
 	for range calls - hanging {
 		got := <-refused
@@ -47,59 +41,62 @@ func (p *pair) rush(ask func() reply) (hanging int, release func()) {
 // TestL7_AHangingTargetHoldsUpNobodyElse checks that other requests through a follower are not affected, whether they are
 // for another mount or for existing leases of the mount whose target hangs.
 func TestL7_AHangingTargetHoldsUpNobodyElse(t *testing.T) {
-	p := newPairHolding(t, time.Minute)
-	p.Enable("other/", "fake", lease.MountConfig{})
-	p.sync()
-	lock := p.via("POST", "locks/x", "root", `{"ttl":"1h"}`).str("lease_id")
-	login := p.via("GET", "db/creds/r", "root", "").str("lease_id")
-	hanging, release := p.rush(func() reply { return p.via("GET", "db/creds/r", "root", "") })
-	if hanging < 500 {
-		t.Errorf("%d calls wait for the target, want room for an ordinary rush: 500 at least", hanging)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	within := func(r *http.Request) { *r = *r.WithContext(ctx) }
-	for _, c := range []struct {
-		what, method, path, body string
-		status                   int
-	}{
-		{"a renewal", "PUT", "sys/leases/renew", `{"lease_id":"` + lock + `"}`, 200},
-		{"a renewal at the same target", "PUT", "sys/leases/renew", `{"lease_id":"` + login + `"}`, 200},
-		{"a look-up", "PUT", "sys/leases/lookup", `{"lease_id":"` + login + `"}`, 200},
-		{"an issue without a target", "POST", "locks/y", "", 200},
-		{"a change of the mount's configuration", "POST", "db/config", `{"value":"x"}`, 204},
-		{"a revocation at the same target", "PUT", "sys/leases/revoke", `{"lease_id":"` + login + `"}`, 202},
-	} {
-		want(t, c.what, p.via(c.method, c.path, "root", c.body, within), c.status)
-	}
-	other := make(chan reply, 1)
-	go func() { other <- p.via("GET", "other/creds/r", "root", "", within) }()
-	for p.Fake.Running("other/") == 0 && ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
-	}
-	release()
-	want(t, "an issue at another target", <-other, 200)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.Enable("other/", "fake", lease.MountConfig{})
+		p.sync()
+		lock := p.via("POST", "locks/x", "root", `{"ttl":"1h"}`).str("lease_id")
+		login := p.via("GET", "db/creds/r", "root", "").str("lease_id")
+		hanging, release := p.rush(func() reply { return p.via("GET", "db/creds/r", "root", "") })
+		if hanging < 500 {
+			t.Errorf("%d calls wait for the target, want room for an ordinary rush: 500 at least", hanging)
+		}
+		begin := time.Now()
+		for _, c := range []struct {
+			what, method, path, body string
+			status                   int
+		}{
+			{"a renewal", "PUT", "sys/leases/renew", `{"lease_id":"` + lock + `"}`, 200},
+			{"a renewal at the same target", "PUT", "sys/leases/renew", `{"lease_id":"` + login + `"}`, 200},
+			{"a look-up", "PUT", "sys/leases/lookup", `{"lease_id":"` + login + `"}`, 200},
+			{"an issue without a target", "POST", "locks/y", "", 200},
+			{"a change of the mount's configuration", "POST", "db/config", `{"value":"x"}`, 204},
+			{"a revocation at the same target", "PUT", "sys/leases/revoke", `{"lease_id":"` + login + `"}`, 202},
+		} {
+			want(t, c.what, p.via(c.method, c.path, "root", c.body), c.status)
+		}
+		other := make(chan reply, 1)
+		go func() { other <- p.via("GET", "other/creds/r", "root", "") }()
+		synctest.Wait()
+		if took, reached := time.Since(begin), p.Fake.Running("other/"); took != 0 || reached != 1 {
+			t.Errorf("the other requests waited for %v, and %d reached the other target; want no wait, and 1", took, reached)
+		}
+		release()
+		want(t, "an issue at another target", <-other, 200)
+	})
 }
 
 // TestOlderNodesKeepConnectionsFree checks the limits with older nodes. A node of the first release forwards everything
 // over 512 connections, and as a leader accepts 1,024 in total. A newer node must leave some of them free for calls that do
 // not wait for targets.
 func TestOlderNodesKeepConnectionsFree(t *testing.T) {
-	for older, ask := range map[string]func(p *pair) reply{
-		"n1": func(p *pair) reply { return p.via("GET", "db/creds/r", "root", "") },
-		"n2": func(p *pair) reply {
-			return ask(p.t, p.server.PeerHandler(), "GET", "db/creds/r", "root", "", header("X-Leasehold-Entry-Node", "n2"))
-		},
-	} {
-		p := newPairHolding(t, time.Minute)
-		if _, err := p.Proposer.Propose(t.Context(), &command.PutNode{Id: older, FeatureLevel: 2}); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		for older, ask := range map[string]func(p *pair) reply{
+			"n1": func(p *pair) reply { return p.via("GET", "db/creds/r", "root", "") },
+			"n2": func(p *pair) reply {
+				return ask(p.t, p.server.PeerHandler(), "GET", "db/creds/r", "root", "", header("X-Leasehold-Entry-Node", "n2"))
+			},
+		} {
+			p := newPair(t)
+			if _, err := p.Proposer.Propose(t.Context(), &command.PutNode{Id: older, FeatureLevel: 2}); err != nil {
+				t.Fatal(err)
+			}
+			p.sync()
+			hanging, release := p.rush(func() reply { return ask(p) })
+			if hanging > 256 {
+				t.Errorf("%s is older: %d calls wait for one target, want half of its connections at most", older, hanging)
+			}
+			release()
 		}
-		p.sync()
-		hanging, release := p.rush(func() reply { return ask(p) })
-		if hanging > 256 {
-			t.Errorf("%s is older: %d calls wait for one target, want half of its connections at most", older, hanging)
-		}
-		release()
-	}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/approle"
@@ -67,145 +68,157 @@ func (r *rig) wantWrites(what, token, path string, allowed bool, in ...func(*htt
 }
 
 func TestValuesAreFixedAtLoginAndPassedToChildren(t *testing.T) {
-	r := newTeamRig(t, 0)
-	want(t, "policy", r.writeTeamPolicy(teamText, ""), 204)
-	want(t, "token role", r.root("POST", "auth/token/roles/child", `{}`), 204)
-	want(t, "token role for orphans", r.root("POST", "auth/token/roles/orphan", `{"orphan":true}`), 204)
-	red, blue := r.loginOfTeam("red"), r.loginOfTeam("blue")
-	r.wantWrites("the later login", blue, "kv/blue/x", true)
-	create := func(parent, path string) string {
-		return r.tokenIn(r.call("POST", "auth/token/"+path, parent, `{"meta":{"team":"blue"},"display_name":"blue"}`))
-	}
-	for what, tt := range map[string]struct {
-		token    string
-		inherits bool
-	}{
-		"the earlier login": {red, true}, "a grandchild": {create(create(red, "create"), "create"), true},
-		"a child by a role": {create(red, "create/child"), true}, "an orphan by a role": {create(red, "create/orphan"), false},
-		"an orphan": {create(red, "create-orphan"), false},
-	} {
-		r.wantWrites(what, tt.token, "kv/red/x", tt.inherits)
-		r.wantWrites(what, tt.token, "kv/blue/x", false)
-	}
-	if got := r.call("GET", "sys/internal/ui/resultant-acl", red, ""); !strings.Contains(got.text, `"kv/red/"`) {
-		t.Errorf("got the rules %s, want them with the value", got.text)
-	}
-	want(t, "the mount of a path with a value", r.call("GET", "sys/internal/ui/mounts/kv/red/x", red, ""), 200)
-	want(t, "the mount, without a value", r.call("GET", "sys/internal/ui/mounts/kv/red/x", create(red, "create-orphan"), ""), 403)
+	synctest.Test(t, func(t *testing.T) {
+		r := newTeamRig(t, 0)
+		want(t, "policy", r.writeTeamPolicy(teamText, ""), 204)
+		want(t, "token role", r.root("POST", "auth/token/roles/child", `{}`), 204)
+		want(t, "token role for orphans", r.root("POST", "auth/token/roles/orphan", `{"orphan":true}`), 204)
+		red, blue := r.loginOfTeam("red"), r.loginOfTeam("blue")
+		r.wantWrites("the later login", blue, "kv/blue/x", true)
+		create := func(parent, path string) string {
+			return r.tokenIn(r.call("POST", "auth/token/"+path, parent, `{"meta":{"team":"blue"},"display_name":"blue"}`))
+		}
+		for what, tt := range map[string]struct {
+			token    string
+			inherits bool
+		}{
+			"the earlier login": {red, true}, "a grandchild": {create(create(red, "create"), "create"), true},
+			"a child by a role": {create(red, "create/child"), true}, "an orphan by a role": {create(red, "create/orphan"), false},
+			"an orphan": {create(red, "create-orphan"), false},
+		} {
+			r.wantWrites(what, tt.token, "kv/red/x", tt.inherits)
+			r.wantWrites(what, tt.token, "kv/blue/x", false)
+		}
+		if got := r.call("GET", "sys/internal/ui/resultant-acl", red, ""); !strings.Contains(got.text, `"kv/red/"`) {
+			t.Errorf("got the rules %s, want them with the value", got.text)
+		}
+		want(t, "the mount of a path with a value", r.call("GET", "sys/internal/ui/mounts/kv/red/x", red, ""), 200)
+		want(t, "the mount, without a value", r.call("GET", "sys/internal/ui/mounts/kv/red/x", create(red, "create-orphan"), ""), 403)
+	})
 }
 
 func TestAPolicyMustAllowSlashesAndWildcards(t *testing.T) {
-	r := newTeamRig(t, 0)
-	slash, plus := r.loginOfTeam("a/b"), r.loginOfTeam("+")
-	for _, allow := range []string{"", "slashes", "wildcards", ""} {
-		field := ""
-		if allow != "" {
-			field = `,"allow_` + allow + `_in_identity_templates":true`
-		}
-		want(t, "policy", r.writeTeamPolicy(teamText, field), 204)
-		r.wantWrites("a slash with "+allow, slash, "kv/a/b/x", allow == "slashes")
-		r.wantWrites("a + with "+allow, plus, "kv/any/x", allow == "wildcards")
-		for _, path := range []string{"sys/policies/acl/team", "sys/policy/team"} {
-			if got := r.root("GET", path, ""); !strings.Contains(got.text, field) || allow == "" && strings.Contains(got.text, "allow_") {
-				t.Errorf("%s: got %s, want %q", path, got.text, field)
+	synctest.Test(t, func(t *testing.T) {
+		r := newTeamRig(t, 0)
+		slash, plus := r.loginOfTeam("a/b"), r.loginOfTeam("+")
+		for _, allow := range []string{"", "slashes", "wildcards", ""} {
+			field := ""
+			if allow != "" {
+				field = `,"allow_` + allow + `_in_identity_templates":true`
+			}
+			want(t, "policy", r.writeTeamPolicy(teamText, field), 204)
+			r.wantWrites("a slash with "+allow, slash, "kv/a/b/x", allow == "slashes")
+			r.wantWrites("a + with "+allow, plus, "kv/any/x", allow == "wildcards")
+			for _, path := range []string{"sys/policies/acl/team", "sys/policy/team"} {
+				if got := r.root("GET", path, ""); !strings.Contains(got.text, field) || allow == "" && strings.Contains(got.text, "allow_") {
+					t.Errorf("%s: got %s, want %q", path, got.text, field)
+				}
 			}
 		}
-	}
-	got := r.call("GET", "kv/a/b/x", slash, "")
-	if !strings.Contains(got.text, "the policy does not allow the / in the token's value for "+team) {
-		t.Errorf("got %s, want the reason", got.text)
-	}
+		got := r.call("GET", "kv/a/b/x", slash, "")
+		if !strings.Contains(got.text, "the policy does not allow the / in the token's value for "+team) {
+			t.Errorf("got %s, want the reason", got.text)
+		}
+	})
 }
 
 // TestValuesBelongToTheirMount uses a child whose parent was revoked alone, since all other tokens end when their mount moves or goes.
 func TestValuesBelongToTheirMount(t *testing.T) {
-	r := newTeamRig(t, 0)
-	accessor := r.root("GET", "sys/"+teamAuth, "").data()["accessor"].(string)
-	text := teamText + `path "kv/id/{{identity.entity.aliases.` + accessor + `.name}}" { policy = "write" }`
-	want(t, "policy", r.writeTeamPolicy(text, ""), 204)
-	login := r.loginOfTeam("red")
-	child := r.tokenIn(r.call("POST", "auth/token/create", login, "{}"))
-	want(t, "revoke", r.root("POST", "auth/token/revoke-orphan", `{"token":"`+login+`"}`), 204)
-	r.wantWrites("by path", child, "kv/red/x", true)
+	synctest.Test(t, func(t *testing.T) {
+		r := newTeamRig(t, 0)
+		accessor := r.root("GET", "sys/"+teamAuth, "").data()["accessor"].(string)
+		text := teamText + `path "kv/id/{{identity.entity.aliases.` + accessor + `.name}}" { policy = "write" }`
+		want(t, "policy", r.writeTeamPolicy(text, ""), 204)
+		login := r.loginOfTeam("red")
+		child := r.tokenIn(r.call("POST", "auth/token/create", login, "{}"))
+		want(t, "revoke", r.root("POST", "auth/token/revoke-orphan", `{"token":"`+login+`"}`), 204)
+		r.wantWrites("by path", child, "kv/red/x", true)
 
-	want(t, "move", r.root("POST", "sys/remount", `{"from":"`+teamAuth+`","to":"auth/moved"}`), 200)
-	r.Settle()
-	r.enableTeams()
-	r.wantWrites("moved, by path", child, "kv/red/x", false)
-	r.wantWrites("moved, by accessor", child, "kv/id/ci-id", true)
-	next := r.loginOfTeam("red")
-	r.wantWrites("the new mount, by path", next, "kv/red/x", true)
-	r.wantWrites("the new mount, by the old accessor", next, "kv/id/ci-id", false)
+		want(t, "move", r.root("POST", "sys/remount", `{"from":"`+teamAuth+`","to":"auth/moved"}`), 200)
+		r.Settle()
+		r.enableTeams()
+		r.wantWrites("moved, by path", child, "kv/red/x", false)
+		r.wantWrites("moved, by accessor", child, "kv/id/ci-id", true)
+		next := r.loginOfTeam("red")
+		r.wantWrites("the new mount, by path", next, "kv/red/x", true)
+		r.wantWrites("the new mount, by the old accessor", next, "kv/id/ci-id", false)
 
-	child = r.tokenIn(r.call("POST", "auth/token/create", next, "{}"))
-	want(t, "revoke", r.root("POST", "auth/token/revoke-orphan", `{"token":"`+next+`"}`), 204)
-	r.Lead()
-	want(t, "disable", r.root("DELETE", "sys/"+teamAuth, ""), 204)
-	r.enableTeams()
-	r.wantWrites("disabled and enabled again", child, "kv/red/x", false)
+		child = r.tokenIn(r.call("POST", "auth/token/create", next, "{}"))
+		want(t, "revoke", r.root("POST", "auth/token/revoke-orphan", `{"token":"`+next+`"}`), 204)
+		r.Lead()
+		want(t, "disable", r.root("DELETE", "sys/"+teamAuth, ""), 204)
+		r.enableTeams()
+		r.wantWrites("disabled and enabled again", child, "kv/red/x", false)
+	})
 }
 
 func TestAPathNamesTheMountInThePolicysNamespace(t *testing.T) {
-	r, in := newTeamRig(t, 0), inNamespace("sub")
-	want(t, "namespace", r.root("POST", "sys/namespaces/sub", "{}"), 200)
-	want(t, "kv", r.root("POST", "sys/mounts/kv", `{"type":"kv"}`, in), 204)
-	want(t, "policy above", r.writeTeamPolicy(`path "sub/auth/token/create" { policy = "sudo" }`, ""), 204)
-	if got := r.writeTeamPolicy(teamText, "", in); !strings.Contains(got.text, "no auth method is enabled at") {
-		t.Errorf("a policy written ahead: got %d %s, want a warning", got.status, got.text)
-	}
-	r.enableTeams(in)
-	r.wantWrites("a login there", r.loginOfTeam("red", in), "kv/red/x", true, in)
-	guest := r.tokenIn(r.call("POST", "auth/token/create", r.loginOfTeam("red"), `{"policies":["team"]}`, in))
-	r.wantWrites("the child of a login above", guest, "kv/red/x", false, in)
+	synctest.Test(t, func(t *testing.T) {
+		r, in := newTeamRig(t, 0), inNamespace("sub")
+		want(t, "namespace", r.root("POST", "sys/namespaces/sub", "{}"), 200)
+		want(t, "kv", r.root("POST", "sys/mounts/kv", `{"type":"kv"}`, in), 204)
+		want(t, "policy above", r.writeTeamPolicy(`path "sub/auth/token/create" { policy = "sudo" }`, ""), 204)
+		if got := r.writeTeamPolicy(teamText, "", in); !strings.Contains(got.text, "no auth method is enabled at") {
+			t.Errorf("a policy written ahead: got %d %s, want a warning", got.status, got.text)
+		}
+		r.enableTeams(in)
+		r.wantWrites("a login there", r.loginOfTeam("red", in), "kv/red/x", true, in)
+		guest := r.tokenIn(r.call("POST", "auth/token/create", r.loginOfTeam("red"), `{"policies":["team"]}`, in))
+		r.wantWrites("the child of a login above", guest, "kv/red/x", false, in)
+	})
 }
 
 func TestTemplatesWaitForTheFeatureLevel(t *testing.T) {
-	r := newTeamRig(t, 8)
-	want(t, "braces in a comment", r.writeTeamPolicy("# "+team+"\npath \"a\" {}", ""), 204)
-	for _, got := range []reply{r.writeTeamPolicy(teamText, ""), r.writeTeamPolicy(`path "a" {}`, `,"allow_slashes_in_identity_templates":true`)} {
-		if got.status != 503 || !strings.Contains(got.text, "feature level 9") {
-			t.Errorf("got %d %s, want it refused for the level", got.status, got.text)
+	synctest.Test(t, func(t *testing.T) {
+		r := newTeamRig(t, 8)
+		want(t, "braces in a comment", r.writeTeamPolicy("# "+team+"\npath \"a\" {}", ""), 204)
+		for _, got := range []reply{r.writeTeamPolicy(teamText, ""), r.writeTeamPolicy(`path "a" {}`, `,"allow_slashes_in_identity_templates":true`)} {
+			if got.status != 503 || !strings.Contains(got.text, "feature level 9") {
+				t.Errorf("got %d %s, want it refused for the level", got.status, got.text)
+			}
 		}
-	}
-	old := r.loginOfTeam("red")
-	if _, err := r.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: 9}); err != nil {
-		t.Fatal(err)
-	}
-	want(t, "policy", r.writeTeamPolicy(teamText, ""), 204)
-	r.wantWrites("a login before the upgrade", old, "kv/red/x", false)
-	r.wantWrites("a login after it", r.loginOfTeam("red"), "kv/red/x", true)
+		old := r.loginOfTeam("red")
+		if _, err := r.Proposer.Propose(t.Context(), &command.SetFeatureLevel{Level: 9}); err != nil {
+			t.Fatal(err)
+		}
+		want(t, "policy", r.writeTeamPolicy(teamText, ""), 204)
+		r.wantWrites("a login before the upgrade", old, "kv/red/x", false)
+		r.wantWrites("a login after it", r.loginOfTeam("red"), "kv/red/x", true)
+	})
 }
 
 func TestTemplatesInRulesForLeasesAndWrapping(t *testing.T) {
-	r := newTeamRig(t, 0)
-	want(t, "mount", r.root("POST", "sys/mounts/jobs", `{"type":"lease"}`), 204)
-	want(t, "policy", r.writeTeamPolicy(`path "jobs/`+team+`/*" { policy = "write" }
+	synctest.Test(t, func(t *testing.T) {
+		r := newTeamRig(t, 0)
+		want(t, "mount", r.root("POST", "sys/mounts/jobs", `{"type":"lease"}`), 204)
+		want(t, "policy", r.writeTeamPolicy(`path "jobs/`+team+`/*" { policy = "write" }
 		path "sys/leases/revoke/jobs/`+team+`/*" { capabilities = ["update"] lease_scope = "own" }
 		path "sys/leases/lookup/jobs/`+team+`/*" { capabilities = ["list", "sudo"] }
 		path "kv/*" { policy = "write" }
 		path "kv/`+team+`/*" { policy = "write" max_wrapping_ttl = "1m" }`, ""), 204)
-	red, other, none := r.loginOfTeam("red"), r.loginOfTeam("red"), r.loginOfTeam("*")
-	id := r.issue("jobs/red/1", red, "{}")
-	blue := r.issue("jobs/blue/1", lessortest.RootToken, "{}")
-	want(t, "listing", r.call("LIST", "sys/leases/lookup/jobs/red/1", other, ""), 200)
-	want(t, "listing another team", r.call("LIST", "sys/leases/lookup/jobs/blue/1", other, ""), 403)
-	items := `{"items":[{"operation":"issue","path":"jobs/red/2"},{"operation":"issue","path":"jobs/blue/2"}]}`
-	if got := itemStatuses(t, r.call("POST", "sys/leases/batch", red, items)); got != "map[200:1 403:1]" {
-		t.Errorf("a batch: got %s, want 200 and 403", got)
-	}
-	want(t, "another login's lease", r.call("PUT", "sys/leases/revoke/"+id, other, ""), 400)
-	want(t, "its own lease", r.call("PUT", "sys/leases/revoke/"+id, red, ""), 202)
-	want(t, "the other team's lease", r.root("PUT", "sys/leases/revoke/"+blue, ""), 202)
-	r.Settle()
-	want(t, "the history of the team", r.call("GET", "sys/leases/history/"+id, other, ""), 200)
-	want(t, "the history of another team", r.call("GET", "sys/leases/history/"+blue, other, ""), 404)
-
-	r.wantWrites("where the template does not apply", red, "kv/blue/x", true)
-	for token, path := range map[string]string{red: "kv/red/x", none: "kv/blue/x"} {
-		if got := r.call("GET", path, token, ""); !isDenied(got) {
-			t.Errorf("%s without wrapping: got %s, want it denied", path, got.text)
+		red, other, none := r.loginOfTeam("red"), r.loginOfTeam("red"), r.loginOfTeam("*")
+		id := r.issue("jobs/red/1", red, "{}")
+		blue := r.issue("jobs/blue/1", lessortest.RootToken, "{}")
+		want(t, "listing", r.call("LIST", "sys/leases/lookup/jobs/red/1", other, ""), 200)
+		want(t, "listing another team", r.call("LIST", "sys/leases/lookup/jobs/blue/1", other, ""), 403)
+		items := `{"items":[{"operation":"issue","path":"jobs/red/2"},{"operation":"issue","path":"jobs/blue/2"}]}`
+		if got := itemStatuses(t, r.call("POST", "sys/leases/batch", red, items)); got != "map[200:1 403:1]" {
+			t.Errorf("a batch: got %s, want 200 and 403", got)
 		}
-	}
-	want(t, "a value", r.root("PUT", "kv/blue/x", `{"v":"1"}`), 204)
-	want(t, "wrapped", r.call("GET", "kv/blue/x", none, "", header("X-Vault-Wrap-TTL", "30s")), 200)
+		want(t, "another login's lease", r.call("PUT", "sys/leases/revoke/"+id, other, ""), 400)
+		want(t, "its own lease", r.call("PUT", "sys/leases/revoke/"+id, red, ""), 202)
+		want(t, "the other team's lease", r.root("PUT", "sys/leases/revoke/"+blue, ""), 202)
+		r.Settle()
+		want(t, "the history of the team", r.call("GET", "sys/leases/history/"+id, other, ""), 200)
+		want(t, "the history of another team", r.call("GET", "sys/leases/history/"+blue, other, ""), 404)
+
+		r.wantWrites("where the template does not apply", red, "kv/blue/x", true)
+		for token, path := range map[string]string{red: "kv/red/x", none: "kv/blue/x"} {
+			if got := r.call("GET", path, token, ""); !isDenied(got) {
+				t.Errorf("%s without wrapping: got %s, want it denied", path, got.text)
+			}
+		}
+		want(t, "a value", r.root("PUT", "kv/blue/x", `{"v":"1"}`), 204)
+		want(t, "wrapped", r.call("GET", "kv/blue/x", none, "", header("X-Vault-Wrap-TTL", "30s")), 200)
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
@@ -33,22 +34,24 @@ func fetch(h http.Handler, method, path string, header ...string) *httptest.Resp
 }
 
 func TestUIPaths(t *testing.T) {
-	with, without := uiServer(t, true), uiServer(t, false)
-	for _, c := range []struct {
-		h            http.Handler
-		method, path string
-		want         int
-	}{
-		{with, "GET", "/", 307}, {with, "GET", "/ui", 307}, {with, "GET", "/ui/nothing.js", 404}, {with, "GET", "/ui/../ui.go", 404},
-		{with, "GET", "/ui/js/../index.html", 404}, {with, "POST", "/ui/", 405}, {with, "DELETE", "/", 405}, {with, "GET", "/v1/sys/leader", 200},
-		{without, "GET", "/", 404}, {without, "GET", "/ui", 404}, {without, "GET", "/ui/", 404}, {without, "GET", "/v1/sys/leader", 200},
-	} {
-		w := fetch(c.h, c.method, c.path)
-		if w.Code != c.want {
-			t.Errorf("%s %s: %d %s, want %d", c.method, c.path, w.Code, w.Body, c.want)
+	synctest.Test(t, func(t *testing.T) {
+		with, without := uiServer(t, true), uiServer(t, false)
+		for _, c := range []struct {
+			h            http.Handler
+			method, path string
+			want         int
+		}{
+			{with, "GET", "/", 307}, {with, "GET", "/ui", 307}, {with, "GET", "/ui/nothing.js", 404}, {with, "GET", "/ui/../ui.go", 404},
+			{with, "GET", "/ui/js/../index.html", 404}, {with, "POST", "/ui/", 405}, {with, "DELETE", "/", 405}, {with, "GET", "/v1/sys/leader", 200},
+			{without, "GET", "/", 404}, {without, "GET", "/ui", 404}, {without, "GET", "/ui/", 404}, {without, "GET", "/v1/sys/leader", 200},
+		} {
+			w := fetch(c.h, c.method, c.path)
+			if w.Code != c.want {
+				t.Errorf("%s %s: %d %s, want %d", c.method, c.path, w.Code, w.Body, c.want)
+			}
+			if c.want == 307 && w.Header().Get("Location") != "/ui/" {
+				t.Errorf("%s leads to %q", c.path, w.Header().Get("Location"))
+			}
 		}
-		if c.want == 307 && w.Header().Get("Location") != "/ui/" {
-			t.Errorf("%s leads to %q", c.path, w.Header().Get("Location"))
-		}
-	}
+	})
 }
