@@ -142,19 +142,19 @@ func (c *client) forward(ctx context.Context, l *life, write bool, work func(ctx
 	defer done()
 	on := l
 	if write && !l.node.Ready() {
-		if on = c.s.at(l.node.LeaderID()); on == nil || on == l || c.s.net.cut(l.id, on.id) || c.s.net.cut(on.id, l.id) {
+		if on = c.s.at(l.node.LeaderID()); on == nil || on == l || c.s.net.IsCut(l.id, on.id) || c.s.net.IsCut(on.id, l.id) {
 			return failed, lease.ErrNotLeader
 		}
-		time.Sleep(c.s.net.draw(l.id, on.id))
+		time.Sleep(c.s.net.TravelTime(l.id, on.id))
 		var gone func()
 		ctx, gone = on.untilEnd(ctx)
 		defer gone()
 	}
 	err := work(ctx, on)
 	if on != l && !on.gone() {
-		time.Sleep(c.s.net.draw(on.id, l.id))
+		time.Sleep(c.s.net.TravelTime(on.id, l.id))
 	}
-	if l.gone() || on.gone() || on != l && c.s.net.cut(on.id, l.id) {
+	if l.gone() || on.gone() || on != l && c.s.net.IsCut(on.id, l.id) {
 		return unknown, errLost
 	}
 	return outcome(err), err

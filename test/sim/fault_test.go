@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/internal/simnet"
 )
 
 // fault is one kind of fault. start causes it and returns the function that ends it, or nil if the fault is not possible now.
@@ -111,17 +112,23 @@ func (n *nemesis) others(id string) (ids []string) {
 // cuts cuts or restores the links between a node and all others, in one or both directions. Those of members that have left or
 // will join are included.
 func (n *nemesis) cuts(id string, out, in, cut bool) {
-	n.s.net.set(func(at func(from, to string) *linkState) {
-		for i := range n.s.machines + 1 {
-			other := fmt.Sprintf("n%d", i+1)
-			if out && other != id {
-				at(id, other).cut = cut
-			}
-			if in && other != id {
-				at(other, id).cut = cut
-			}
+	for i := range n.s.machines + 1 {
+		other := fmt.Sprintf("n%d", i+1)
+		if out && other != id {
+			n.setCut(id, other, cut)
 		}
-	})
+		if in && other != id {
+			n.setCut(other, id, cut)
+		}
+	}
+}
+
+func (n *nemesis) setCut(from, to string, cut bool) {
+	if cut {
+		n.s.net.Cut(from, to)
+	} else {
+		n.s.net.Restore(from, to)
+	}
 }
 
 func isolate(leader, out, in bool) func(context.Context, *nemesis) func() {
@@ -140,33 +147,29 @@ func bridge(_ context.Context, n *nemesis) func() {
 	ids := n.others(n.s.hosts[n.rng.IntN(len(n.s.hosts))].id)
 	half := len(ids) / 2
 	set := func(cut bool) {
-		n.s.net.set(func(at func(from, to string) *linkState) {
-			for _, a := range ids[:half] {
-				for _, b := range ids[half:] {
-					at(a, b).cut, at(b, a).cut = cut, cut
-				}
+		for _, a := range ids[:half] {
+			for _, b := range ids[half:] {
+				n.setCut(a, b, cut)
+				n.setCut(b, a, cut)
 			}
-		})
+		}
 	}
 	set(true)
 	return func() { set(false) }
 }
 
 // badLinks makes all links slow or lossy.
-func badLinks(as linkState) func(context.Context, *nemesis) func() {
+func badLinks(as simnet.Quality) func(context.Context, *nemesis) func() {
 	return func(_ context.Context, n *nemesis) func() {
-		set := func(w linkState) {
-			n.s.net.set(func(at func(from, to string) *linkState) {
-				for _, a := range n.s.hosts {
-					for _, b := range n.others(a.id) {
-						l := at(a.id, b)
-						l.delay, l.jitter, l.loss = w.delay, w.jitter, w.loss
-					}
+		set := func(q simnet.Quality) {
+			for _, a := range n.s.hosts {
+				for _, b := range n.others(a.id) {
+					n.s.net.SetQuality(a.id, b, q)
 				}
-			})
+			}
 		}
 		set(as)
-		return func() { set(linkState{}) }
+		return func() { set(simnet.Quality{}) }
 	}
 }
 
@@ -175,7 +178,7 @@ func resets(_ context.Context, n *nemesis) func() {
 	if v == nil {
 		return nil
 	}
-	n.s.net.sever(func(a, b string) bool { return a == v.id }, false)
+	v.net.ResetConnections()
 	return func() {}
 }
 

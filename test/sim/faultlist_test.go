@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/internal/simnet"
 )
 
 // faults are all kinds of faults.
@@ -14,8 +15,8 @@ var faults = []fault{
 	{"leader not heard", true, isolate(true, true, false)},
 	{"leader deaf", false, isolate(true, false, true)},
 	{"bridge", false, bridge},
-	{"slow network", false, badLinks(linkState{delay: 30 * time.Millisecond, jitter: 60 * time.Millisecond})},
-	{"lossy network", false, badLinks(linkState{loss: 0.3, jitter: 5 * time.Millisecond})},
+	{"slow network", false, badLinks(simnet.Quality{Delay: 30 * time.Millisecond, Jitter: 60 * time.Millisecond})},
+	{"lossy network", false, badLinks(simnet.Quality{Loss: 0.3, Jitter: 5 * time.Millisecond})},
 	{"connections reset", false, resets},
 	{"leader killed", true, kill(true, false)},
 	{"node killed", false, kill(false, false)},

@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/seal"
@@ -33,7 +34,10 @@ import (
 const (
 	rootToken      = "root-of-the-simulation"
 	intentDeadline = 20 * time.Second
+	latency        = 200 * time.Microsecond // of a message on a link without faults
 )
+
+func addrOf(id string) string { return id + ":8300" }
 
 // host is a node in all its lives.
 type host struct {
@@ -57,7 +61,7 @@ type life struct {
 	host       *host
 	id         string
 	number     int
-	port       *port
+	net        *simnet.Host
 	disk       *disk
 	state      *fsm.State
 	node       *cluster.Node
@@ -84,7 +88,7 @@ type sim struct {
 	opts   options
 	seed   uint64
 	start  time.Time
-	net    *network
+	net    *simnet.Network
 	target *fake.Backend
 	key    *seal.StaticKey
 	wg     sync.WaitGroup // for lives that are ending
@@ -140,7 +144,8 @@ func newSim(seed uint64, opts options) (*sim, error) {
 	if seed%2 == 0 {
 		s.target.IgnoreFences()
 	}
-	s.net = newNetwork(rand.New(rand.NewPCG(seed, 2)))
+	s.net = simnet.New(seed)
+	s.net.SetLatency(latency)
 	s.hist.Seed, s.hist.Nodes, s.hist.Results, s.machines = seed, opts.nodes, make(map[uint64][]result), opts.nodes
 	var err error
 	if s.key, err = seal.NewStaticKey(newChaCha(seed)); err != nil {
@@ -204,7 +209,7 @@ func (s *sim) config(h *host, l *life) cluster.Config {
 		Now: time.Now, Wall: func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) },
 		Log:     slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("node", h.id),
 		State:   l.state,
-		Network: l.port, Stores: l.disk.stores(),
+		Network: l.net, Stores: l.disk.stores(),
 		Stabilization: 2 * time.Second,
 		PeerKeys:      func() ([][]byte, error) { return [][]byte{[]byte("the key that all nodes share")}, nil },
 		Applied:       l.applied, Fatal: l.exit, FixedTimeouts: slices.Contains(s.opts.fixedTimeouts, h.id),
@@ -264,7 +269,7 @@ func (s *sim) boot(h *host) error {
 	s.lives++
 	l := &life{
 		sim: s, host: h, id: h.id, number: s.lives, disk: h.disk, state: fsm.New(),
-		port: &port{net: s.net, id: h.id}, started: make(chan struct{}),
+		net: s.net.Host(h.id), started: make(chan struct{}),
 	}
 	s.mu.Unlock()
 	defer close(l.started)
@@ -274,7 +279,7 @@ func (s *sim) boot(h *host) error {
 	cfg := s.config(h, l)
 	var err error
 	if l.node, err = cluster.Open(cfg); err != nil {
-		l.port.die(false)
+		l.net.Kill()
 		l.end()
 		return fmt.Errorf("start %s: %w", h.id, err)
 	}
@@ -314,12 +319,16 @@ func (s *sim) crash(l *life, power bool, back time.Duration) {
 	if back > 0 {
 		l.host.back = s.since() + back
 	}
-	l.port.die(power)
+	if power {
+		l.net.PowerOff()
+	} else {
+		l.net.Kill()
+	}
 	l.end()
 	l.host.disk = l.disk.after()
 	s.mu.Unlock()
 	s.note(event{Action: "crash", Node: l.id, Life: l.number, At: s.since()})
-	s.wg.Go(func() { _ = l.node.Close() }) // its port is dead, so it can no longer send anything
+	s.wg.Go(func() { _ = l.node.Close() }) // its host is dead, so it can no longer send anything
 }
 
 // replaceDisk gives a host that is down an empty disk.

@@ -136,7 +136,7 @@ func (s *sim) heal(stop func()) {
 	after := &s.hist.After
 	after.Healed = s.since()
 	stop()
-	s.net.heal()
+	s.net.Heal()
 	s.target.Heal()
 	for _, h := range s.hosts {
 		// The wall clocks keep their errors, because nothing may depend on them.
@@ -249,7 +249,7 @@ func (s *sim) remaining() (ids []string) {
 
 // close stops all nodes, and waits for them and for those that crashed earlier.
 func (s *sim) close() {
-	s.net.heal()
+	s.net.Heal()
 	for _, h := range s.hosts {
 		h.disk.heal()
 	}

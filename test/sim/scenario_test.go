@@ -96,11 +96,10 @@ func (n *nemesis) cutBefore(leader *life, pick func(*raft.Log) bool) (done func(
 	leader.disk.fault(func() {
 		leader.disk.storing = func(e *raft.Log) {
 			if pick(e) && !cut.Swap(true) {
-				n.s.net.set(func(at func(from, to string) *linkState) {
-					for _, other := range others {
-						at(leader.id, other).cut, at(other, leader.id).cut = true, true
-					}
-				})
+				for _, other := range others {
+					n.s.net.Cut(leader.id, other)
+					n.s.net.Cut(other, leader.id)
+				}
 			}
 		}
 	})
@@ -112,7 +111,7 @@ func overwriteFails(n *nemesis, leader *life, _ []*life) {
 	leader.disk.fault(func() { leader.disk.failsOverwrite = true })
 	n.cutBefore(leader, func(*raft.Log) bool { return true })
 	n.wait(2*time.Second, 3*time.Second)
-	n.s.net.heal()
+	n.s.net.Heal()
 }
 
 // awayWhileReplaced keeps a voter down while all others are replaced, one by one.
@@ -168,7 +167,7 @@ func removalInterrupted(n *nemesis, leader *life, rest []*life) {
 	cut := n.cutBefore(leader, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration })
 	leader.remove(unwanted.id)
 	n.stop(leader.host)
-	n.s.net.heal()
+	n.s.net.Heal()
 	if !cut() || !n.expectService("without the leader") {
 		return
 	}
@@ -179,7 +178,7 @@ func removalInterrupted(n *nemesis, leader *life, rest []*life) {
 	n.start(leader.host)
 	n.start(emptied)
 	n.wait(3*time.Second, 6*time.Second)
-	n.s.net.heal()
+	n.s.net.Heal()
 }
 
 // leadsAfterSnapshot leaves an uncommitted entry in a leader's log, which then gets a snapshot and leads again. Another node needs
@@ -193,7 +192,7 @@ func leadsAfterSnapshot(n *nemesis, leader *life, rest []*life) {
 	await(leadLimit, 50*time.Millisecond, cut)
 	n.wait(50*time.Millisecond, 100*time.Millisecond)
 	n.stop(leader.host)
-	n.s.net.heal()
+	n.s.net.Heal()
 	n.wait(4*time.Second, 5*time.Second)
 	for _, l := range n.s.up() {
 		n.snapshotTwice(l)

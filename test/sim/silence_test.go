@@ -85,9 +85,8 @@ func TestNoEarlyElectionInDoubt(t *testing.T) {
 		play  func(n *nemesis, leader *life, rest []*life)
 	}{
 		"only one follower misses the leader": {play: func(n *nemesis, leader *life, rest []*life) {
-			n.s.net.set(func(at func(from, to string) *linkState) {
-				at(leader.id, rest[0].id).cut, at(rest[0].id, leader.id).cut = true, true
-			})
+			n.s.net.Cut(leader.id, rest[0].id)
+			n.s.net.Cut(rest[0].id, leader.id)
 		}},
 		"the disks of all followers stall": {play: func(n *nemesis, leader *life, rest []*life) {
 			for _, l := range rest {
