@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 )
@@ -13,9 +15,12 @@ import (
 // levelPause is the time between two checks while the cluster's level is below this build's.
 const levelPause = 100 * time.Millisecond
 
-// levelWait is how long a command waits for the level that it needs. A new cluster reaches it when every member has reported its
-// own level.
+// levelWait is how long a command waits for the level that it needs. The level follows shortly after the last member's upgrade.
 const levelWait = 1500 * time.Millisecond
+
+// foundingRounds is how often the leader of a new cluster asks a member for its level before it serves without that member. It is a
+// count and not a duration, so that a pause of the leader's process cannot use it up.
+const foundingRounds = 3
 
 // featureLevels raises the cluster's feature level.
 type featureLevels struct {
@@ -24,9 +29,57 @@ type featureLevels struct {
 	understood uint32 // the highest level that this build supports
 	proposer   *proposer
 	origin     *dataOrigin
+	status     *memberStatus
+	membership *membership
 	interval   time.Duration                                // between two checks while nothing changes
 	raised     func(ctx context.Context, term uint64) error // called after each step
 	log        *slog.Logger
+}
+
+// establish gives a new cluster its feature level and its ID before its leader is ready, so that the first request finds every
+// feature. A member that is down or of an earlier release reports its level later, when it asks to join; until then the cluster
+// serves without a level.
+func (f *featureLevels) establish(ctx context.Context) error {
+	var isNew bool
+	f.state.Read(func(v *fsm.View) { isNew = v.FeatureLevel() == 0 && !v.Cluster().Initialized })
+	if !isNew {
+		return nil
+	}
+	for round := 1; ; round++ {
+		answered, err := f.recordMembers(ctx)
+		if err != nil {
+			return err
+		}
+		if answered || round == foundingRounds || !sleep(ctx, levelPause) {
+			break
+		}
+	}
+	if _, err := f.step(ctx); err != nil {
+		return err
+	}
+	f.origin.identify(ctx)
+	return nil
+}
+
+// recordMembers asks the members that have no record for theirs and stores them. It reports whether all have answered.
+func (f *featureLevels) recordMembers(ctx context.Context) (answered bool, err error) {
+	var missing []raft.Server
+	for _, s := range f.servers() {
+		if recordOf(f.state, string(s.ID)).ID == "" {
+			missing = append(missing, s)
+		}
+	}
+	reports := f.status.askEach(ctx, missing)
+	for _, r := range reports {
+		if s, _ := f.server(r.ID); r.FeatureLevel == 0 || r.PeerAddr != string(s.Address) {
+			continue // an earlier release, or a member whose new address must be checked when it joins
+		}
+		record := fsm.Node{ID: r.ID, PeerAddr: r.PeerAddr, APIAddr: r.APIAddr, Version: r.Version, FeatureLevel: r.FeatureLevel}
+		if err := f.membership.writeRecord(ctx, record); err != nil {
+			return false, err
+		}
+	}
+	return len(reports) == len(missing), nil
 }
 
 // raise is a duty. It raises the cluster's feature level to the highest that every member supports, so that a command of a newer
@@ -35,14 +88,11 @@ type featureLevels struct {
 func (f *featureLevels) raise(ctx context.Context) error {
 	for {
 		pause := f.interval
-		if level, higher := f.common(); higher {
-			if _, err := f.proposer.propose(ctx, &command.SetFeatureLevel{Level: level}); err != nil {
-				f.log.Debug("feature level not raised", "level", level, "err", err)
-			} else {
-				f.log.Info("feature level raised", "level", level)
-				if err := f.raised(ctx, f.raft.CurrentTerm()); err != nil { // a lower level did not allow it
-					f.log.Debug("leadership not recorded", "err", err)
-				}
+		if raised, err := f.step(ctx); err != nil {
+			f.log.Debug("feature level not raised", "err", err)
+		} else if raised {
+			if err := f.raised(ctx, f.raft.CurrentTerm()); err != nil { // a lower level did not allow it
+				f.log.Debug("leadership not recorded", "err", err)
 			}
 		}
 		f.origin.identify(ctx)
@@ -55,6 +105,19 @@ func (f *featureLevels) raise(ctx context.Context) error {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// step raises the level if every member supports a higher one.
+func (f *featureLevels) step(ctx context.Context) (raised bool, err error) {
+	level, higher := f.common()
+	if !higher {
+		return false, nil
+	}
+	if _, err := f.proposer.propose(ctx, &command.SetFeatureLevel{Level: level}); err != nil {
+		return false, fmt.Errorf("raise the feature level to %d: %w", level, err)
+	}
+	f.log.Info("feature level raised", "level", level)
+	return true, nil
 }
 
 // common returns the highest level that every member supports, and whether it is above the cluster's.

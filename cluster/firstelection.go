@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -77,17 +76,7 @@ func (e *firstElection) waits() bool {
 func (e *firstElection) ask(ctx context.Context, voters []raft.Server) []memberReport {
 	ctx, cancel := cancelAfter(ctx, e.heartbeat/firstTurnShare)
 	defer cancel()
-	reports := make([]memberReport, len(voters))
-	var asked sync.WaitGroup
-	for i, s := range voters {
-		asked.Go(func() {
-			if report, err := e.status.ask(ctx, s, nil); err == nil {
-				reports[i] = report
-			}
-		})
-	}
-	asked.Wait()
-	return slices.DeleteFunc(reports, func(r memberReport) bool { return r.ID == "" })
+	return e.status.askEach(ctx, voters)
 }
 
 // firstTurn returns how many voters stand before this one, and how many may vote, including it. Longer logs come first, since

@@ -70,6 +70,7 @@ type leading struct {
 	membership *membership
 	history    *history
 	origin     *dataOrigin
+	levels     *featureLevels
 	problems   *health.Problems
 	record     fsm.Node      // this node's record as it should be in the state
 	own        []Duty        // of the node itself
@@ -203,8 +204,8 @@ func (l *leading) barrier(ctx context.Context) error {
 	}
 }
 
-// takeOver proposes the first entries of a leadership: the epoch, which invalidates unfinished work of earlier leaders, and this
-// node's addresses.
+// takeOver proposes the first entries of a leadership: the epoch, which invalidates unfinished work of earlier leaders, this
+// node's addresses and, in a new cluster, the feature level.
 func (l *leading) takeOver(ctx context.Context, term uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, takeoverLimit)
 	defer cancel()
@@ -219,6 +220,9 @@ func (l *leading) takeOver(ctx context.Context, term uint64) error {
 	}
 	if err := l.membership.record(ctx, l.record); err != nil {
 		return fmt.Errorf("record own addresses: %w", err)
+	}
+	if err := l.levels.establish(ctx); err != nil {
+		return fmt.Errorf("establish the feature level: %w", err)
 	}
 	return l.recordLeadership(ctx, term)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -61,6 +62,10 @@ type memberReport struct {
 	Memory    Memory        `json:"memory,omitzero"`
 	Health    *Health       `json:"health,omitempty"` // nil from earlier releases
 
+	// The rest of its record, for the leader of a new cluster. Earlier releases do not send it.
+	APIAddr      string `json:"api_addr,omitempty"`
+	FeatureLevel uint32 `json:"feature_level,omitempty"`
+
 	Disk disk.Report            `json:"disk"`
 	Seen map[string]disk.Report `json:"seen,omitempty"` // what it knows about the members' disks
 
@@ -90,7 +95,7 @@ type memberStatus struct {
 	memory    func() Memory
 	health    func() Health
 	healthy   func() bool
-	version   string
+	record    fsm.Node // this node's record as it should be in the state
 	disks     *diskCheck
 	states    *stateCheck
 	cleared   *atomic.Uint64
@@ -111,9 +116,10 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 		keys = s.sealKeys()
 	}
 	report := memberReport{
-		ID: s.self, PeerAddr: s.peerAddr, Version: s.version, Term: s.raft.CurrentTerm(), Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(),
+		ID: s.self, PeerAddr: s.peerAddr, Version: s.record.Version, Term: s.raft.CurrentTerm(), Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(),
 		Contact: last, Wall: s.wall().UnixNano(), SealKeys: keys, Cleared: s.cleared.Load(), Disk: s.disks.report(), Seen: s.disks.seen.all(), State: s.states.own.Load(),
 	}
+	report.APIAddr, report.FeatureLevel = s.record.APIAddr, s.record.FeatureLevel
 	report.Health, report.Memory = new(s.health()), s.memory()
 	if question.Leaderships && s.ready() {
 		s.state.Read(func(v *fsm.View) { report.Leaderships = v.Leaderships() })
@@ -229,7 +235,7 @@ func (s *memberStatus) recall(m *Member) {
 // lastOf returns what the members last said, and what this node has to say now.
 func (s *memberStatus) lastOf(servers []raft.Server) map[string]lastReport {
 	now := s.now()
-	s.last.add(memberReport{ID: s.self, Version: s.version, Term: s.raft.CurrentTerm(), Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(),
+	s.last.add(memberReport{ID: s.self, Version: s.record.Version, Term: s.raft.CurrentTerm(), Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(),
 		Memory: s.memory()}, now)
 	present := make(map[string]bool, len(servers))
 	for _, server := range servers {
@@ -264,6 +270,21 @@ func (s *memberStatus) ask(ctx context.Context, server raft.Server, question []b
 		s.last.add(report, s.now())
 	}
 	return report, err
+}
+
+// askEach asks members at the same time, and returns the reports of those that answer.
+func (s *memberStatus) askEach(ctx context.Context, servers []raft.Server) []memberReport {
+	reports := make([]memberReport, len(servers))
+	var asked sync.WaitGroup
+	for i, server := range servers {
+		asked.Go(func() {
+			if report, err := s.ask(ctx, server, nil); err == nil {
+				reports[i] = report
+			}
+		})
+	}
+	asked.Wait()
+	return slices.DeleteFunc(reports, func(r memberReport) bool { return r.ID == "" })
 }
 
 // processQuestion uses what a leader has sent with its request, and returns the request. What a node sends that is no member is

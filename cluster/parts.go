@@ -33,7 +33,7 @@ func (n *Node) makeParts() error {
 	n.silence = newSilenceWatch(n)
 
 	n.status = &memberStatus{peers: n.peers, state: cfg.State, clock: n.clock, now: cfg.Now, wall: cfg.Wall,
-		sealKeys: cfg.SealKeys, memory: n.memory, health: n.Health, healthy: n.healthy, version: cfg.Version, ready: n.Ready}
+		sealKeys: cfg.SealKeys, memory: n.memory, health: n.Health, healthy: n.healthy, record: record, ready: n.Ready}
 	n.states = &stateCheck{peers: n.peers, state: cfg.State, status: n.status, proposer: n.proposer, interval: cfg.CompareInterval,
 		now: cfg.Now, stop: n.stopForGood, log: n.log}
 	n.disks = &diskCheck{peers: n.peers, admission: n.admission, stores: n.stores, status: n.status, fatal: n.fatal, log: n.log}
@@ -57,11 +57,11 @@ func (n *Node) makeParts() error {
 		now: cfg.Now, ready: n.Ready,
 		change: &n.change, remove: n.membership.remove, stats: n.status.serveStats, log: n.log, autopilotLog: hclogger.New(cfg.Log, "autopilot")}
 	n.levels = &featureLevels{peers: n.peers, state: cfg.State, understood: cfg.FeatureLevel, proposer: n.proposer, origin: n.origin,
-		interval: cfg.ReconcileInterval, raised: n.leading.recordLeadership, log: n.log}
+		status: n.status, membership: n.membership, interval: cfg.ReconcileInterval, raised: n.leading.recordLeadership, log: n.log}
 	n.restore = &restore{peers: n.peers, state: cfg.State, understood: cfg.FeatureLevel, clock: n.clock, level: level, term: &n.leading.term,
 		awaitLevel: n.AwaitLevel, propose: n.Propose, log: n.log, orders: make(chan *restoreOrder)}
 
-	n.leading.clocks, n.leading.proposer, n.leading.transfer = n.clocks, n.proposer, n.transfer
+	n.leading.clocks, n.leading.proposer, n.leading.transfer, n.leading.levels = n.clocks, n.proposer, n.transfer, n.levels
 	n.leading.restore, n.leading.membership, n.leading.origin = n.restore, n.membership, n.origin
 	n.leading.problems, n.clocks.problems = cfg.Problems, cfg.Problems
 	n.compaction.problems, n.joining.problems = cfg.Problems, cfg.Problems

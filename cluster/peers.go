@@ -55,7 +55,7 @@ func (m *peers) Members() (members.List, error) {
 	return list, nil
 }
 
-// servers returns the members of the latest configuration, none if it is not available.
+// servers returns the members of the latest configuration, none if it is not available. The slice is raft's own: do not change it.
 func (m *peers) servers() []raft.Server {
 	future := m.raft.GetConfiguration()
 	if future.Error() != nil {
