@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -218,6 +219,9 @@ func (s *snapshotFiles) prune(newID string) error {
 // Create implements raft.SnapshotStore.
 func (s *snapshotFiles) Create(version raft.SnapshotVersion, index, term uint64,
 	configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	// Raft names a snapshot by its term, its index and the millisecond. Clearing a disk takes two at one index, and a fast disk would
+	// give both the same name.
+	time.Sleep(time.Millisecond)
 	sink, err := s.store.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -24,6 +25,24 @@ func beginSnapshot(t *testing.T, s raft.SnapshotStore, index uint64, content []b
 		t.Fatal(err)
 	}
 	return sink
+}
+
+// In virtual time the disk is infinitely fast.
+func TestTwoSnapshotsAtOneIndex(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := openSnapshots(t.TempDir(), slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			if err := beginSnapshot(t, s, 1, []byte("state")).Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if list, err := s.List(); err != nil || len(list) != 2 {
+			t.Errorf("got %d snapshots, %v, want 2", len(list), err)
+		}
+	})
 }
 
 func TestAStartRemovesUnfinishedSnapshots(t *testing.T) {
