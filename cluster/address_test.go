@@ -25,34 +25,36 @@ func addresses(t *testing.T, n *cluster.Node) map[string]string {
 // With two such mistakes the cluster would lose its majority, even after they were corrected.
 func TestAnAddressIsRecordedWhenItWasReached(t *testing.T) {
 	t.Parallel()
-	slips := map[string]string{}
-	c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.PeerAdvertise = slips[cfg.NodeID] }})
-	leader := c.WaitLeader()
-	mustPut(t, leader, "p", "text")
-	c.WaitApplied()
-	right := addresses(t, leader)
-	slipped := others(c, leader.ID())
-	for _, id := range slipped {
-		slips[id] = clustertest.FreeAddr(t)
-		c.Stop(id)
-		c.Restart(id)
-		mustGet(t, c.Node(id), "p", "text")
-	}
-	// Whichever node leads now, including one with a mistake itself, must keep all old addresses, since nothing answers at the
-	// new ones.
-	for range 3 {
-		mustPut(t, c.WaitLeader(), "p", "text")
+	clustertest.Bubble(t, func(t *testing.T) {
+		slips := map[string]string{}
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.PeerAdvertise = slips[cfg.NodeID] }})
+		leader := c.WaitLeader()
+		mustPut(t, leader, "p", "text")
 		c.WaitApplied()
-	}
-	for id, addr := range addresses(t, c.WaitLeader()) {
-		if addr != right[id] {
-			t.Errorf("%s is recorded at %s, where nobody answers, want %s", id, addr, right[id])
+		right := addresses(t, leader)
+		slipped := others(c, leader.ID())
+		for _, id := range slipped {
+			slips[id] = c.NewAddr()
+			c.Stop(id)
+			c.Restart(id)
+			mustGet(t, c.Node(id), "p", "text")
 		}
-	}
-	for _, id := range slipped {
-		delete(slips, id)
-		c.Stop(id)
-		c.Restart(id)
-	}
-	mustPut(t, c.WaitLeader(), "p", "after")
+		// Whichever node leads now, including one with a mistake itself, must keep all old addresses, since nothing answers at the
+		// new ones.
+		for range 3 {
+			mustPut(t, c.WaitLeader(), "p", "text")
+			c.WaitApplied()
+		}
+		for id, addr := range addresses(t, c.WaitLeader()) {
+			if addr != right[id] {
+				t.Errorf("%s is recorded at %s, where nobody answers, want %s", id, addr, right[id])
+			}
+		}
+		for _, id := range slipped {
+			delete(slips, id)
+			c.Stop(id)
+			c.Restart(id)
+		}
+		mustPut(t, c.WaitLeader(), "p", "after")
+	})
 }

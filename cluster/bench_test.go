@@ -6,12 +6,11 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm/command"
 )
 
 func benchReads(b *testing.B, size, clients int, pick func(*clustertest.Cluster) *cluster.Node) {
-	c := clustertest.Start(b, size, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.Network = peer.TCP{} }})
+	c := clustertest.Start(b, size, clustertest.Options{TCP: true})
 	c.WaitLeader()
 	c.WaitApplied()
 	n := pick(c)
@@ -47,7 +46,7 @@ func BenchmarkReadIndexFollower64(b *testing.B) { benchReads(b, 3, 64, follower)
 func BenchmarkReadIndexSingleNode(b *testing.B) { benchReads(b, 1, 64, leader) }
 
 func benchPropose(b *testing.B, clients int, disk bool) {
-	c := clustertest.Start(b, 3, clustertest.Options{Disk: disk, Configure: func(cfg *cluster.Config) { cfg.Network = peer.TCP{} }})
+	c := clustertest.Start(b, 3, clustertest.Options{Disk: disk, TCP: true})
 	n := c.WaitLeader()
 	ctx := within(b, time.Minute)
 	cmd := &command.PutPolicy{Name: "p", Text: "a text of the size that a lease has, more or less, which is a hundred bytes and some more to fill it up"}

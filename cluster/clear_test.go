@@ -27,50 +27,52 @@ func sealedBy(version uint32, text string) []byte {
 // decrypt, in its log or its snapshots. No member needs them either: members restart, and one that lost its disk returns.
 func TestWhatAReplacedSealKeyOpensLeavesTheDisk(t *testing.T) {
 	t.Parallel()
-	c := startRestorable(t, 3, clustertest.Options{Disk: true})
-	old, secret := []byte("wrapped"), []byte("a password that is still in force")
-	do := func(cmd fsm.Command) {
-		t.Helper()
-		if _, err := c.WaitLeader().Propose(t.Context(), cmd); err != nil {
-			t.Fatal(err)
-		}
-	}
-	entry := sealedBy(1, string(secret))
-	do(&command.PutEntry{MountId: "m-token", Key: "config", Value: entry})
-	do(&command.UseSealKey{Seen: old, Keyring: []byte("under another key"), DataKey: 2})
-	anew := sealedBy(2, "what nobody can read")
-	do(&command.Reseal{Values: []*command.Resealed{{Kind: uint32(fsm.SealedEntry), Id: "m-token", Key: "config", Seen: []byte(seal.Mark(entry)), Value: anew}}})
-	c.Wait("all disks are cleared", func() bool {
-		members, err := c.WaitLeader().AskMembers(t.Context())
-		change := seen(c.WaitLeader(), (*fsm.View).Cluster).SealChange
-		for _, m := range members {
-			if m.Cleared == 0 || m.Cleared != change.Clear {
-				return false
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startRestorable(t, 3, clustertest.Options{Disk: true})
+		old, secret := []byte("wrapped"), []byte("a password that is still in force")
+		do := func(cmd fsm.Command) {
+			t.Helper()
+			if _, err := c.WaitLeader().Propose(t.Context(), cmd); err != nil {
+				t.Fatal(err)
 			}
 		}
-		return err == nil
-	})
-	for _, id := range []string{"n1", "n2", "n3"} {
-		c.Stop(id)
-		for _, found := range onDisk(t, filepath.Join(c.Dir(), id), old, secret) {
-			t.Errorf("%s still has it: %s", id, found)
+		entry := sealedBy(1, string(secret))
+		do(&command.PutEntry{MountId: "m-token", Key: "config", Value: entry})
+		do(&command.UseSealKey{Seen: old, Keyring: []byte("under another key"), DataKey: 2})
+		anew := sealedBy(2, "what nobody can read")
+		do(&command.Reseal{Values: []*command.Resealed{{Kind: uint32(fsm.SealedEntry), Id: "m-token", Key: "config", Seen: []byte(seal.Mark(entry)), Value: anew}}})
+		c.Wait("all disks are cleared", func() bool {
+			members, err := c.WaitLeader().AskMembers(t.Context())
+			change := seen(c.WaitLeader(), (*fsm.View).Cluster).SealChange
+			for _, m := range members {
+				if m.Cleared == 0 || m.Cleared != change.Clear {
+					return false
+				}
+			}
+			return err == nil
+		})
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.Stop(id)
+			for _, found := range onDisk(t, filepath.Join(c.Dir(), id), old, secret) {
+				t.Errorf("%s still has it: %s", id, found)
+			}
 		}
-	}
-	for _, id := range []string{"n1", "n2", "n3"} {
-		c.Restart(id)
-	}
-	c.WaitLeader()
-	for _, id := range []string{"n1", "n2", "n3"} { // not even in free pages of its file
-		file, err := os.ReadFile(filepath.Join(c.Dir(), id, "raft.db"))
-		if err != nil || bytes.Contains(file, old) || bytes.Contains(file, secret) {
-			t.Errorf("%s still has it in the file of its log, after a restart (%v)", id, err)
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.Restart(id)
 		}
-	}
-	c.Stop("n2")
-	c.Wipe("n2")
-	c.Restart("n2")
-	c.Wait("the member that lost its disk has all", func() bool {
-		return bytes.Equal(seen(c.Node("n2"), func(v *fsm.View) []byte { value, _ := v.Entry("m-token", "config"); return value }), anew)
+		c.WaitLeader()
+		for _, id := range []string{"n1", "n2", "n3"} { // not even in free pages of its file
+			file, err := os.ReadFile(filepath.Join(c.Dir(), id, "raft.db"))
+			if err != nil || bytes.Contains(file, old) || bytes.Contains(file, secret) {
+				t.Errorf("%s still has it in the file of its log, after a restart (%v)", id, err)
+			}
+		}
+		c.Stop("n2")
+		c.Wipe("n2")
+		c.Restart("n2")
+		c.Wait("the member that lost its disk has all", func() bool {
+			return bytes.Equal(seen(c.Node("n2"), func(v *fsm.View) []byte { value, _ := v.Entry("m-token", "config"); return value }), anew)
+		})
 	})
 }
 

@@ -40,86 +40,90 @@ func mustClock(t *testing.T, n *cluster.Node) cluster.ClockState {
 // restarts.
 func TestS2_AnOperatorConfirmsALongOutage(t *testing.T) {
 	t.Parallel()
-	const outage = 72 * time.Hour
-	var (
-		w    wallClocks
-		said lockedBuffer
-	)
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-		w.configure(cfg)
-		cfg.Log = slog.New(slog.NewTextHandler(&said, nil))
-	}})
-	mustPut(t, c.WaitLeader(), "p", "kept")
-	c.WaitApplied()
-	before := logTime(c.WaitLeader())
-	for _, id := range three {
-		c.Stop(id)
-	}
-	w.set(outage, three...)
-	c.Restart("n1")
-	c.Restart("n2")
-	leader := c.WaitLeader()
-	if went := logTime(leader).Sub(before); went > time.Minute {
-		t.Fatalf("log time advanced by %v, and a voter was away", went)
-	}
-	mustStepDown(t, leader) // the doubt does not depend on one leader
-	c.Wait("another leader", func() bool { l := c.Leader(); return l != nil && l != leader })
-	leader = c.WaitLeader()
-	state := mustClock(t, leader)
-	c.Wait("72h to be confirmed, and n3 away", func() bool {
+	clustertest.Bubble(t, func(t *testing.T) {
+		const outage = 72 * time.Hour
+		var (
+			w    wallClocks
+			said lockedBuffer
+		)
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+			w.configure(cfg)
+			cfg.Log = slog.New(slog.NewTextHandler(&said, nil))
+		}})
+		mustPut(t, c.WaitLeader(), "p", "kept")
+		c.WaitApplied()
+		before := logTime(c.WaitLeader())
+		for _, id := range three {
+			c.Stop(id)
+		}
+		w.set(outage, three...)
+		c.Restart("n1")
+		c.Restart("n2")
+		leader := c.WaitLeader()
+		if went := logTime(leader).Sub(before); went > time.Minute {
+			t.Fatalf("log time advanced by %v, and a voter was away", went)
+		}
+		mustStepDown(t, leader) // the doubt does not depend on one leader
+		c.Wait("another leader", func() bool { l := c.Leader(); return l != nil && l != leader })
+		leader = c.WaitLeader()
+		state := mustClock(t, leader)
+		c.Wait("72h to be confirmed, and n3 away", func() bool {
+			state = mustClock(t, leader)
+			return state.Agreed && (state.Unconfirmed-outage).Abs() < time.Minute && len(state.Members) == 3 && !state.Members[2].Answered
+		})
+
+		refusedConfirm(t, leader, state.LogTime, outage+time.Hour, "a majority of the voters' clocks is only")
+		refusedConfirm(t, leader, state.LogTime, -time.Hour, "only move forward")
+		refusedConfirm(t, leader, state.LogTime.Add(-10*time.Minute), outage, "older than 5 minutes")
+		refusedConfirm(t, leader, state.LogTime.Add(time.Hour), outage, "not of this cluster")
+
+		if err := leader.ConfirmClock(within(t, 5*time.Second), state.LogTime, 24*time.Hour); err != nil {
+			t.Fatal(err)
+		}
+		if err := leader.ConfirmClock(within(t, 5*time.Second), state.LogTime, 24*time.Hour); err != nil {
+			t.Errorf("the same again: %v", err)
+		}
+		if went := logTime(leader).Sub(before); (went - 24*time.Hour).Abs() > time.Minute {
+			t.Fatalf("log time advanced by %v, want the 24h that were confirmed twice", went)
+		}
+		c.Wait("log time to follow the clocks again", func() bool { return mustClock(t, leader).Unconfirmed > 0 })
 		state = mustClock(t, leader)
-		return state.Agreed && (state.Unconfirmed-outage).Abs() < time.Minute && len(state.Members) == 3 && !state.Members[2].Answered
+		if err := leader.ConfirmClock(within(t, 5*time.Second), state.LogTime, state.Unconfirmed); err != nil {
+			t.Fatal(err)
+		}
+		refusedConfirm(t, leader, leader.Now(), time.Hour, "nothing to confirm")
+		c.Restart("n3")
+		restartAll(c, func() {})
+		leader = c.WaitLeader()
+		mustPut(t, leader, "p", "kept too")
+		if went := logTime(leader).Sub(before); (went - outage).Abs() > time.Minute {
+			t.Errorf("after a restart of all, log time has gone on by %v, want %v", went, outage)
+		}
+		if !strings.Contains(said.String(), "leasehold operator clock confirm") {
+			t.Error("the log does not say how an operator confirms the time")
+		}
+		if strings.Contains(said.String(), "log time jumped ahead") {
+			t.Error("a leadership ended over the time that was confirmed")
+		}
 	})
-
-	refusedConfirm(t, leader, state.LogTime, outage+time.Hour, "a majority of the voters' clocks is only")
-	refusedConfirm(t, leader, state.LogTime, -time.Hour, "only move forward")
-	refusedConfirm(t, leader, state.LogTime.Add(-10*time.Minute), outage, "older than 5 minutes")
-	refusedConfirm(t, leader, state.LogTime.Add(time.Hour), outage, "not of this cluster")
-
-	if err := leader.ConfirmClock(within(t, 5*time.Second), state.LogTime, 24*time.Hour); err != nil {
-		t.Fatal(err)
-	}
-	if err := leader.ConfirmClock(within(t, 5*time.Second), state.LogTime, 24*time.Hour); err != nil {
-		t.Errorf("the same again: %v", err)
-	}
-	if went := logTime(leader).Sub(before); (went - 24*time.Hour).Abs() > time.Minute {
-		t.Fatalf("log time advanced by %v, want the 24h that were confirmed twice", went)
-	}
-	c.Wait("log time to follow the clocks again", func() bool { return mustClock(t, leader).Unconfirmed > 0 })
-	state = mustClock(t, leader)
-	if err := leader.ConfirmClock(within(t, 5*time.Second), state.LogTime, state.Unconfirmed); err != nil {
-		t.Fatal(err)
-	}
-	refusedConfirm(t, leader, leader.Now(), time.Hour, "nothing to confirm")
-	c.Restart("n3")
-	restartAll(c, func() {})
-	leader = c.WaitLeader()
-	mustPut(t, leader, "p", "kept too")
-	if went := logTime(leader).Sub(before); (went - outage).Abs() > time.Minute {
-		t.Errorf("after a restart of all, log time has gone on by %v, want %v", went, outage)
-	}
-	if !strings.Contains(said.String(), "leasehold operator clock confirm") {
-		t.Error("the log does not say how an operator confirms the time")
-	}
-	if strings.Contains(said.String(), "log time jumped ahead") {
-		t.Error("a leadership ended over the time that was confirmed")
-	}
 }
 
 // TestS2_ClocksThatDisagreeConfirmNothing: clocks that do not agree cannot be used for a confirmation.
 func TestS2_ClocksThatDisagreeConfirmNothing(t *testing.T) {
 	t.Parallel()
-	var w wallClocks
-	c := clustertest.Start(t, 3, clustertest.Options{Configure: w.configure})
-	leader := c.WaitLeader()
-	w.set(10*time.Hour, "n1")
-	w.set(20*time.Hour, "n2")
-	refusedConfirm(t, leader, leader.Now(), 10*time.Hour, "do not agree")
-	w.set(0, "n1")
-	refusedConfirm(t, leader, leader.Now(), 20*time.Hour, "nothing to confirm")
-	w.set(20*time.Hour, "n1")
-	w.set(10*time.Hour, "n3")
-	if state := mustClock(t, leader); (state.Unconfirmed - 20*time.Hour).Abs() > time.Minute {
-		t.Errorf("got %+v, want the 20h of two clocks", state)
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		var w wallClocks
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: w.configure})
+		leader := c.WaitLeader()
+		w.set(10*time.Hour, "n1")
+		w.set(20*time.Hour, "n2")
+		refusedConfirm(t, leader, leader.Now(), 10*time.Hour, "do not agree")
+		w.set(0, "n1")
+		refusedConfirm(t, leader, leader.Now(), 20*time.Hour, "nothing to confirm")
+		w.set(20*time.Hour, "n1")
+		w.set(10*time.Hour, "n3")
+		if state := mustClock(t, leader); (state.Unconfirmed - 20*time.Hour).Abs() > time.Minute {
+			t.Errorf("got %+v, want the 20h of two clocks", state)
+		}
+	})
 }

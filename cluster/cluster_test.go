@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -49,7 +51,7 @@ func mustPut(t *testing.T, n *cluster.Node, name, text string) {
 	}
 }
 
-// mustGet reads from n. It waits while the cluster has no leader, since on a busy machine there may be an election at any time.
+// mustGet reads from n. It waits while the cluster has no leader.
 func mustGet(t *testing.T, n *cluster.Node, name, want string) {
 	t.Helper()
 	ctx := within(t, clustertest.Patience)
@@ -75,6 +77,14 @@ func mustStepDown(t *testing.T, leader *cluster.Node) {
 	}
 }
 
+// lonelyHost returns the network for a node that a test opens itself, and that needs no other.
+func lonelyHost() *simnet.Host { return clustertest.NewNetwork().Host("lonely") }
+
+// dialPeerPort connects to a node from a host that is no member.
+func dialPeerPort(t testing.TB, c *clustertest.Cluster, n *cluster.Node) (net.Conn, error) {
+	return c.Network.Host("stranger").Dial(t.Context(), n.PeerAddr())
+}
+
 func code(err error) lease.Code {
 	var e *lease.Error
 	if errors.As(err, &e) {
@@ -85,13 +95,15 @@ func code(err error) lease.Code {
 
 func TestEveryNodeReadsWhatTheLeaderAcknowledged(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{})
-	leader := c.WaitLeader()
-	for i := range 50 {
-		name, text := fmt.Sprintf("p%d", i), fmt.Sprintf("text %d", i)
-		mustPut(t, leader, name, text)
-		for _, n := range c.Nodes() {
-			mustGet(t, n, name, text)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{})
+		leader := c.WaitLeader()
+		for i := range 50 {
+			name, text := fmt.Sprintf("p%d", i), fmt.Sprintf("text %d", i)
+			mustPut(t, leader, name, text)
+			for _, n := range c.Nodes() {
+				mustGet(t, n, name, text)
+			}
 		}
-	}
+	})
 }

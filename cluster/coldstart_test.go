@@ -71,6 +71,7 @@ func restartAll(c *clustertest.Cluster, down func()) {
 // TestS2_AColdStartGoesOnByTheTimeThatPassed: each case sets the errors of the clocks before the first start, while the cluster
 // is running, and while it is down. want is how far log time may advance over the restart, within a minute.
 func TestS2_AColdStartGoesOnByTheTimeThatPassed(t *testing.T) {
+	t.Parallel()
 	const month = 30 * 24 * time.Hour
 	tests := []struct {
 		name                 string
@@ -120,32 +121,34 @@ func TestS2_AColdStartGoesOnByTheTimeThatPassed(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			var w wallClocks
-			if tt.first != nil {
-				tt.first(&w)
-			}
-			c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: w.configure})
-			mustPut(t, c.WaitLeader(), "p", "kept")
-			if tt.running != nil {
-				tt.running(&w)
-				time.Sleep(1500 * time.Millisecond) // each node saves a reading once a second
-			}
-			c.WaitApplied()
-			before := logTime(c.WaitLeader())
-			restartAll(c, func() {
-				if tt.down != nil {
-					tt.down(&w)
+			clustertest.Bubble(t, func(t *testing.T) {
+				var w wallClocks
+				if tt.first != nil {
+					tt.first(&w)
 				}
-				for _, id := range three {
-					if tt.forget {
-						mustRemove(t, filepath.Join(c.Dir(), id, "clock"))
+				c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: w.configure})
+				mustPut(t, c.WaitLeader(), "p", "kept")
+				if tt.running != nil {
+					tt.running(&w)
+					time.Sleep(1500 * time.Millisecond) // each node saves a reading once a second
+				}
+				c.WaitApplied()
+				before := logTime(c.WaitLeader())
+				restartAll(c, func() {
+					if tt.down != nil {
+						tt.down(&w)
 					}
+					for _, id := range three {
+						if tt.forget {
+							mustRemove(t, filepath.Join(c.Dir(), id, "clock"))
+						}
+					}
+				})
+				mustPut(t, c.WaitLeader(), "p", "kept too")
+				if went := logTime(c.WaitLeader()).Sub(before); (went - tt.want).Abs() > time.Minute {
+					t.Errorf("log time advanced by %v over the restart, want %v", went, tt.want)
 				}
 			})
-			mustPut(t, c.WaitLeader(), "p", "kept too")
-			if went := logTime(c.WaitLeader()).Sub(before); (went - tt.want).Abs() > time.Minute {
-				t.Errorf("log time advanced by %v over the restart, want %v", went, tt.want)
-			}
 		})
 	}
 }
@@ -154,24 +157,26 @@ func TestS2_AColdStartGoesOnByTheTimeThatPassed(t *testing.T) {
 // one had time to start.
 func TestS2_AColdStartWaitsForTheLastVoter(t *testing.T) {
 	t.Parallel()
-	var w wallClocks
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: w.configure})
-	mustPut(t, c.WaitLeader(), "p", "kept")
-	c.WaitApplied()
-	before := logTime(c.WaitLeader())
-	for _, id := range three {
-		c.Stop(id)
-	}
-	w.set(20*time.Hour, "n1", "n2")
-	c.Restart("n1")
-	c.Restart("n2")
-	c.Wait("a leader of two", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
-	time.Sleep(2 * time.Second) // a leader that did not wait would be ready by then
-	c.Restart("n3")
-	mustPut(t, c.WaitLeader(), "p", "kept too")
-	if went := logTime(c.WaitLeader()).Sub(before); went > time.Minute {
-		t.Errorf("log time advanced by %v", went)
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		var w wallClocks
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: w.configure})
+		mustPut(t, c.WaitLeader(), "p", "kept")
+		c.WaitApplied()
+		before := logTime(c.WaitLeader())
+		for _, id := range three {
+			c.Stop(id)
+		}
+		w.set(20*time.Hour, "n1", "n2")
+		c.Restart("n1")
+		c.Restart("n2")
+		c.Wait("a leader of two", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
+		time.Sleep(2 * time.Second) // a leader that did not wait would be ready by then
+		c.Restart("n3")
+		mustPut(t, c.WaitLeader(), "p", "kept too")
+		if went := logTime(c.WaitLeader()).Sub(before); went > time.Minute {
+			t.Errorf("log time advanced by %v", went)
+		}
+	})
 }
 
 // TestS11_ColdStartWaitsForAClockThatDecides: all nodes were down, and one of the first two that return has a clock that is an
@@ -179,60 +184,64 @@ func TestS2_AColdStartWaitsForTheLastVoter(t *testing.T) {
 // hour.
 func TestS11_ColdStartWaitsForAClockThatDecides(t *testing.T) {
 	t.Parallel()
-	const outage = 30 * time.Minute
-	var passed time.Duration // time between the two starts, on all wall clocks
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-		off := passed
-		if passed > 0 && cfg.NodeID == "n1" {
-			off -= time.Hour
+	clustertest.Bubble(t, func(t *testing.T) {
+		const outage = 30 * time.Minute
+		var passed time.Duration // time between the two starts, on all wall clocks
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+			off := passed
+			if passed > 0 && cfg.NodeID == "n1" {
+				off -= time.Hour
+			}
+			cfg.Wall = func() time.Time { return time.Now().Add(off) }
+		}})
+		mustPut(t, c.WaitLeader(), "p", "kept")
+		c.WaitApplied()
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.Stop(id)
 		}
-		cfg.Wall = func() time.Time { return time.Now().Add(off) }
-	}})
-	mustPut(t, c.WaitLeader(), "p", "kept")
-	c.WaitApplied()
-	for _, id := range []string{"n1", "n2", "n3"} {
-		c.Stop(id)
-	}
-	passed = outage
-	c.Restart("n1")
-	c.Restart("n2")
-	c.Wait("a leader of two", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
-	time.Sleep(1500 * time.Millisecond) // a leader that did not wait would be ready by then
-	c.Restart("n3")
-	leader := c.WaitLeader()
-	mustPut(t, leader, "p", "kept too")
-	if off := lease.At(time.Now().Add(outage)).Sub(logTime(leader)); off.Abs() > time.Minute {
-		t.Errorf("log time is %v behind the clocks of the majority", off)
-	}
+		passed = outage
+		c.Restart("n1")
+		c.Restart("n2")
+		c.Wait("a leader of two", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
+		time.Sleep(1500 * time.Millisecond) // a leader that did not wait would be ready by then
+		c.Restart("n3")
+		leader := c.WaitLeader()
+		mustPut(t, leader, "p", "kept too")
+		if off := lease.At(time.Now().Add(outage)).Sub(logTime(leader)); off.Abs() > time.Minute {
+			t.Errorf("log time is %v behind the clocks of the majority", off)
+		}
+	})
 }
 
 // TestLogTimeFarOffIsTold: while log time is far from the clocks, both the log and the list of members show it.
 func TestLogTimeFarOffIsTold(t *testing.T) {
 	t.Parallel()
-	var (
-		w    wallClocks
-		said lockedBuffer
-	)
-	c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) {
-		w.configure(cfg)
-		cfg.Log = slog.New(slog.NewTextHandler(&said, nil))
-	}})
-	leader := c.WaitLeader()
-	const far = "log time is far from the voters' clocks"
-	if strings.Contains(said.String(), far) {
-		t.Fatal("a new cluster says that log time is far off")
-	}
-	w.set(3*time.Hour, "n1")
-	c.Wait("a warning", func() bool { return strings.Contains(said.String(), far) })
-	members, err := leader.AskMembers(within(t, 5*time.Second))
-	if err != nil || len(members) != 1 || (members[0].LogTimeOffset+3*time.Hour).Abs() > time.Minute {
-		t.Errorf("members: got %+v, %v, want log time 3h behind", members, err)
-	}
-	w.set(0, "n1")
-	c.Wait("the end of it", func() bool { return strings.Contains(said.String(), "log time is near the voters' clocks again") })
-	if got := strings.Count(said.String(), far); got != 1 {
-		t.Errorf("it was said %d times, want once", got)
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		var (
+			w    wallClocks
+			said lockedBuffer
+		)
+		c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			w.configure(cfg)
+			cfg.Log = slog.New(slog.NewTextHandler(&said, nil))
+		}})
+		leader := c.WaitLeader()
+		const far = "log time is far from the voters' clocks"
+		if strings.Contains(said.String(), far) {
+			t.Fatal("a new cluster says that log time is far off")
+		}
+		w.set(3*time.Hour, "n1")
+		c.Wait("a warning", func() bool { return strings.Contains(said.String(), far) })
+		members, err := leader.AskMembers(within(t, 5*time.Second))
+		if err != nil || len(members) != 1 || (members[0].LogTimeOffset+3*time.Hour).Abs() > time.Minute {
+			t.Errorf("members: got %+v, %v, want log time 3h behind", members, err)
+		}
+		w.set(0, "n1")
+		c.Wait("the end of it", func() bool { return strings.Contains(said.String(), "log time is near the voters' clocks again") })
+		if got := strings.Count(said.String(), far); got != 1 {
+			t.Errorf("it was said %d times, want once", got)
+		}
+	})
 }
 
 // lockedBuffer is a buffer that several goroutines can write to.
@@ -257,24 +266,26 @@ func (b *lockedBuffer) String() string {
 // This is not a cold start, so their wall clocks, which are all half an hour ahead by then, do not count.
 func TestS11_ANodeThatWasDownAsksForLogTime(t *testing.T) {
 	t.Parallel()
-	var off atomic.Int64
-	c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-		cfg.Wall = func() time.Time { return time.Now().Add(time.Duration(off.Load())) }
-	}})
-	leader := c.WaitLeader()
-	mustPut(t, leader, "p", "text")
-	c.WaitApplied()
-	off.Store(int64(30 * time.Minute))
-	for _, n := range c.Nodes() {
-		if n != leader {
-			n.ForgetLogTime() // either may lead next; the present leader knows log time
+	clustertest.Bubble(t, func(t *testing.T) {
+		var off atomic.Int64
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.Wall = func() time.Time { return time.Now().Add(time.Duration(off.Load())) }
+		}})
+		leader := c.WaitLeader()
+		mustPut(t, leader, "p", "text")
+		c.WaitApplied()
+		off.Store(int64(30 * time.Minute))
+		for _, n := range c.Nodes() {
+			if n != leader {
+				n.ForgetLogTime() // either may lead next; the present leader knows log time
+			}
 		}
-	}
-	term := leader.Term()
-	mustStepDown(t, leader)
-	c.Wait("another leadership", func() bool { l := c.Leader(); return l != nil && l.Term() > term })
-	mustPut(t, c.WaitLeader(), "p", "more")
-	if ahead := logTime(c.WaitLeader()).Sub(lease.At(time.Now())); ahead.Abs() > time.Minute {
-		t.Errorf("log time moved by %v with the wall clocks", ahead)
-	}
+		term := leader.Term()
+		mustStepDown(t, leader)
+		c.Wait("another leadership", func() bool { l := c.Leader(); return l != nil && l.Term() > term })
+		mustPut(t, c.WaitLeader(), "p", "more")
+		if ahead := logTime(c.WaitLeader()).Sub(lease.At(time.Now())); ahead.Abs() > time.Minute {
+			t.Errorf("log time moved by %v with the wall clocks", ahead)
+		}
+	})
 }

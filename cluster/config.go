@@ -125,6 +125,8 @@ type Config struct {
 	PeerKeys func() ([][]byte, error)
 	// Network is the network below the peer port's TLS; nil: TCP.
 	Network peer.Network
+	// GossipNetwork is the network of gossip; nil: UDP and TCP.
+	GossipNetwork gossip.Network
 	// WrapLogStore, if set, returns a log store in front of the real one. For fault tests.
 	WrapLogStore func(raft.LogStore) raft.LogStore
 	// Stores, if set, replace the stores in DataDir or in memory. For tests that restart a node without a disk.

@@ -53,12 +53,14 @@ func newestState(t *testing.T, dir string) string {
 // TestS22_ADamagedSnapshot: if the newer snapshot is damaged, the node uses the older one and the log since then.
 func TestS22_ADamagedSnapshot(t *testing.T) {
 	t.Parallel()
-	c, dir := withSnapshots(t)
-	if err := os.Truncate(newestState(t, dir), 10); err != nil {
-		t.Fatal(err)
-	}
-	c.Restart("n1")
-	mustGet(t, c.WaitLeader(), "p19", "2")
+	clustertest.Bubble(t, func(t *testing.T) {
+		c, dir := withSnapshots(t)
+		if err := os.Truncate(newestState(t, dir), 10); err != nil {
+			t.Fatal(err)
+		}
+		c.Restart("n1")
+		mustGet(t, c.WaitLeader(), "p19", "2")
+	})
 }
 
 // TestS22_DamageThatIsNotRepairedHere: if a node cannot start with the data that is left, its error names the file, and explains
@@ -93,21 +95,24 @@ func TestS22_DamageThatIsNotRepairedHere(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			_, dir := withSnapshots(t)
-			if err := tt.damage(dir); err != nil {
-				t.Fatal(err)
-			}
-			n, err := cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", FeatureLevel: fsm.FeatureLevel,
-				Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
-			if err == nil {
-				n.Close()
-				t.Fatal("the node started")
-			}
-			for _, want := range []string{filepath.Join(dir, tt.file), "is damaged", "move " + dir + " away, keep it"} {
-				if !strings.Contains(err.Error(), want) {
-					t.Errorf("got %q, want %q in it", err, want)
+			t.Parallel()
+			clustertest.Bubble(t, func(t *testing.T) {
+				_, dir := withSnapshots(t)
+				if err := tt.damage(dir); err != nil {
+					t.Fatal(err)
 				}
-			}
+				n, err := cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", Network: lonelyHost(), FeatureLevel: fsm.FeatureLevel,
+					Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
+				if err == nil {
+					n.Close()
+					t.Fatal("the node started")
+				}
+				for _, want := range []string{filepath.Join(dir, tt.file), "is damaged", "move " + dir + " away, keep it"} {
+					if !strings.Contains(err.Error(), want) {
+						t.Errorf("got %q, want %q in it", err, want)
+					}
+				}
+			})
 		})
 	}
 }
@@ -116,32 +121,35 @@ func TestS22_DamageThatIsNotRepairedHere(t *testing.T) {
 // others.
 func TestDataOfAClusterOfOneIsNotThatOfThree(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	open := func(expect int) (*cluster.Node, error) {
-		return cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", PeerAdvertise: "127.0.0.1:1", BootstrapExpect: expect,
-			GossipBind: udpAddr(t), FeatureLevel: fsm.FeatureLevel, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
-	}
-	alone, err := open(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	clustertest.Wait(t, "it to lead", alone.Ready)
-	mustPut(t, alone, "p", "text")
-	if err := alone.Close(); err != nil {
-		t.Fatal(err)
-	}
-	n, err := open(3)
-	if err == nil {
-		n.Close()
-		t.Fatal("it started as one of three")
-	}
-	if want := "founded alone: use an empty directory"; !strings.Contains(err.Error(), want) {
-		t.Errorf("got %q, want %q in it", err, want)
-	}
-	if n, err = open(1); err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
-	clustertest.Wait(t, "it to lead", n.Ready)
-	mustGet(t, n, "p", "text")
+	clustertest.Bubble(t, func(t *testing.T) {
+		dir, host := t.TempDir(), lonelyHost()
+		open := func(expect int) (*cluster.Node, error) {
+			return cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", Network: host, PeerAdvertise: "127.0.0.1:1", BootstrapExpect: expect,
+				GossipBind: gossipAddr(0), GossipNetwork: clustertest.Gossip(host),
+				FeatureLevel: fsm.FeatureLevel, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
+		}
+		alone, err := open(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		clustertest.Wait(t, "it to lead", alone.Ready)
+		mustPut(t, alone, "p", "text")
+		if err := alone.Close(); err != nil {
+			t.Fatal(err)
+		}
+		n, err := open(3)
+		if err == nil {
+			n.Close()
+			t.Fatal("it started as one of three")
+		}
+		if want := "founded alone: use an empty directory"; !strings.Contains(err.Error(), want) {
+			t.Errorf("got %q, want %q in it", err, want)
+		}
+		if n, err = open(1); err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		clustertest.Wait(t, "it to lead", n.Ready)
+		mustGet(t, n, "p", "text")
+	})
 }

@@ -18,234 +18,246 @@ import (
 // it does not vote.
 func TestS1_ADiskThatWasSetBackDoesNotVote(t *testing.T) {
 	t.Parallel()
-	var log bytesLog
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-	}})
-	leader := c.WaitLeader()
-	c.WaitApplied()
-	rest := others(c, leader.ID())
-	restored, behind := rest[0], rest[1]
-	dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
-	c.Stop(restored)
-	image(t, dir, kept)
-	c.Restart(restored)
-	c.Wait("the others to know of its second start", func() bool { return c.Node(behind).SeenStarts(restored) == 2 })
-	c.Stop(behind)
-	for i := range 20 {
-		mustPut(t, leader, fmt.Sprintf("p%d", i), "acknowledged")
-	}
-	c.Kill(leader.ID())
-	c.Kill(restored)
-	image(t, kept, dir)
-	c.Restart(behind)
-	c.Restart(restored)
-	for deadline := time.Now().Add(4 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if l := c.Leader(); l != nil {
-			t.Fatalf("%s leads by the vote of a disk that was set back", l.ID())
+	clustertest.Bubble(t, func(t *testing.T) {
+		var log bytesLog
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+			cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		}})
+		leader := c.WaitLeader()
+		c.WaitApplied()
+		rest := others(c, leader.ID())
+		restored, behind := rest[0], rest[1]
+		dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
+		c.Stop(restored)
+		image(t, dir, kept)
+		c.Restart(restored)
+		c.Wait("the others to know of its second start", func() bool { return c.Node(behind).SeenStarts(restored) == 2 })
+		c.Stop(behind)
+		for i := range 20 {
+			mustPut(t, leader, fmt.Sprintf("p%d", i), "acknowledged")
 		}
-	}
-	if !log.has("older than what the others saw of it") {
-		t.Error("the log does not say that the disk was set back")
-	}
-	c.Restart(leader.ID())
-	now := c.WaitLeader()
-	for i := range 20 {
-		mustGet(t, now, fmt.Sprintf("p%d", i), "acknowledged")
-	}
-	c.Wait("it to be let in", func() bool { v, _ := voter(t, c.WaitLeader(), restored); return !v })
-	c.Wait("it to vote again", func() bool { v, _ := voter(t, c.WaitLeader(), restored); return v })
-	checkHashes(t, c)
+		c.Kill(leader.ID())
+		c.Kill(restored)
+		image(t, kept, dir)
+		c.Restart(behind)
+		c.Restart(restored)
+		for deadline := time.Now().Add(4 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+			if l := c.Leader(); l != nil {
+				t.Fatalf("%s leads by the vote of a disk that was set back", l.ID())
+			}
+		}
+		if !log.has("older than what the others saw of it") {
+			t.Error("the log does not say that the disk was set back")
+		}
+		c.Restart(leader.ID())
+		now := c.WaitLeader()
+		for i := range 20 {
+			mustGet(t, now, fmt.Sprintf("p%d", i), "acknowledged")
+		}
+		c.Wait("it to be let in", func() bool { v, _ := voter(t, c.WaitLeader(), restored); return !v })
+		c.Wait("it to vote again", func() bool { v, _ := voter(t, c.WaitLeader(), restored); return v })
+		checkHashes(t, c)
+	})
 }
 
 // TestS1_TwoDisksThatWereSetBackWait: two of three machines are restored from older images, and the third one is running. It
 // cannot be elected alone, and the two do not vote. So nothing is lost, and an operator can continue with the third node's data.
 func TestS1_TwoDisksThatWereSetBackWait(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
-	good, rest := setBack(t, c, func() {
-		mustPut(t, c.WaitLeader(), "lost", "text")
-		c.WaitApplied()
-		c.Wait("n3 to have seen the others' disks", func() bool {
-			return c.Node("n3").SeenStarts("n1") == 2 && c.Node("n3").SeenStarts("n2") == 2
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
+		good, rest := setBack(t, c, func() {
+			mustPut(t, c.WaitLeader(), "lost", "text")
+			c.WaitApplied()
+			c.Wait("n3 to have seen the others' disks", func() bool {
+				return c.Node("n3").SeenStarts("n1") == 2 && c.Node("n3").SeenStarts("n2") == 2
+			})
 		})
-	})
-	c.Restart(good)
-	for _, id := range rest {
-		c.Restart(id)
-	}
-	for deadline := time.Now().Add(4 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if l := c.Leader(); l != nil && l.ID() != good {
-			t.Fatalf("%s leads with an old disk", l.ID())
+		c.Restart(good)
+		for _, id := range rest {
+			c.Restart(id)
 		}
-	}
-	stopAll(c)
-	startAlone(t, c, good)
-	mustGet(t, c.WaitLeader(), "lost", "text")
+		for deadline := time.Now().Add(4 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+			if l := c.Leader(); l != nil && l.ID() != good {
+				t.Fatalf("%s leads with an old disk", l.ID())
+			}
+		}
+		stopAll(c)
+		startAlone(t, c, good)
+		mustGet(t, c.WaitLeader(), "lost", "text")
+	})
 }
 
 // TestS1_ADiskMayLoseWhatWasNeverCommitted: entries at the end of a log that were never committed are removed when their node
 // returns. A disk that has lost such entries was not set back.
 func TestS1_ADiskMayLoseWhatWasNeverCommitted(t *testing.T) {
 	t.Parallel()
-	var log bytesLog
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-	}})
-	old := c.WaitLeader()
-	mustPut(t, old, "p", "text")
-	c.WaitApplied()
-	id, term := old.ID(), old.Term()
-	c.Stop(id)
-	appendUncommitted(t, filepath.Join(c.Dir(), id), term, 50)
-	leader := c.WaitLeaderOtherThan(id)
-	c.Restart(id)
-	c.Wait("the others to know of its second start", func() bool { return leader.SeenStarts(id) == 2 })
-	c.Kill(id)
-	c.Restart(id)
-	c.Wait("the others to know of its third start", func() bool { return leader.SeenStarts(id) == 3 })
-	if log.has("older than what the others saw of it") {
-		t.Error("a disk that has all that was committed is taken for one that was set back")
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		var log bytesLog
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+			cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		}})
+		old := c.WaitLeader()
+		mustPut(t, old, "p", "text")
+		c.WaitApplied()
+		id, term := old.ID(), old.Term()
+		c.Stop(id)
+		appendUncommitted(t, filepath.Join(c.Dir(), id), term, 50)
+		leader := c.WaitLeaderOtherThan(id)
+		c.Restart(id)
+		c.Wait("the others to know of its second start", func() bool { return leader.SeenStarts(id) == 2 })
+		c.Kill(id)
+		c.Restart(id)
+		c.Wait("the others to know of its third start", func() bool { return leader.SeenStarts(id) == 3 })
+		if log.has("older than what the others saw of it") {
+			t.Error("a disk that has all that was committed is taken for one that was set back")
+		}
+	})
 }
 
 // TestARollBackIsNoDiskThatWasSetBack: a node was rolled back to a build that does not count starts, and then upgraded again. Its
 // disk still counts as the same.
 func TestARollBackIsNoDiskThatWasSetBack(t *testing.T) {
 	t.Parallel()
-	var log bytesLog
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-	}})
-	leader := c.WaitLeader()
-	id := others(c, leader.ID())[0]
-	c.Wait("the others to know its disk", func() bool { return leader.SeenStarts(id) == 1 })
-	c.Stop(id)
-	file := filepath.Join(c.Dir(), id, "identity.json")
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var known struct {
-		Node     string `json:"node_id"`
-		Disk     string `json:"disk_id"`
-		Standing string `json:"standing"`
-	}
-	if err := json.Unmarshal(text, &known); err != nil {
-		t.Fatal(err)
-	}
-	if text, err = json.Marshal(known); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c.Restart(id)
-	mustPut(t, c.WaitLeader(), "p", "text")
-	c.WaitApplied()
-	if v, _ := voter(t, c.WaitLeader(), id); !v || log.has("older than what the others saw of it") {
-		t.Error("its disk is taken for one that was set back")
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		var log bytesLog
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+			cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		}})
+		leader := c.WaitLeader()
+		id := others(c, leader.ID())[0]
+		c.Wait("the others to know its disk", func() bool { return leader.SeenStarts(id) == 1 })
+		c.Stop(id)
+		file := filepath.Join(c.Dir(), id, "identity.json")
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var known struct {
+			Node     string `json:"node_id"`
+			Disk     string `json:"disk_id"`
+			Standing string `json:"standing"`
+		}
+		if err := json.Unmarshal(text, &known); err != nil {
+			t.Fatal(err)
+		}
+		if text, err = json.Marshal(known); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.Restart(id)
+		mustPut(t, c.WaitLeader(), "p", "text")
+		c.WaitApplied()
+		if v, _ := voter(t, c.WaitLeader(), id); !v || log.has("older than what the others saw of it") {
+			t.Error("its disk is taken for one that was set back")
+		}
+	})
 }
 
 // TestTheIndexOfAMembership: all nodes use the index of the entry that contains a membership. A change that is based on an older
 // membership is refused.
 func TestTheIndexOfAMembership(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
-	leader := c.WaitLeader()
-	index := func(n *cluster.Node) uint64 {
-		cfg, err := n.Members()
-		if err != nil {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
+		leader := c.WaitLeader()
+		index := func(n *cluster.Node) uint64 {
+			cfg, err := n.Members()
+			if err != nil {
+				t.Fatal(err)
+			}
+			return cfg.Index
+		}
+		first := index(leader)
+		if first != 1 {
+			t.Errorf("the first membership has index %d, want 1", first)
+		}
+		joined := c.Join()
+		c.Wait("the new node to vote", func() bool { v, _ := voter(t, c.WaitLeader(), joined.ID()); return v })
+		c.WaitApplied()
+		now := index(c.WaitLeader())
+		for _, n := range c.Nodes() {
+			if got := index(n); got != now || got <= first {
+				t.Errorf("%s: the membership has index %d, the leader's %d", n.ID(), got, now)
+			}
+		}
+		if err := c.WaitLeader().ChangeAt(first, joined.ID(), joined.PeerAddr()); err == nil {
+			t.Error("a change was made that was decided on the first membership")
+		}
+		c.Wait("a change on the present membership to be made", func() bool {
+			return c.WaitLeader().ChangeAt(index(c.WaitLeader()), joined.ID(), joined.PeerAddr()) == nil
+		})
+		c.Stop("n1")
+		if _, body, err := c.WaitLeader().Snapshot(); err != nil {
 			t.Fatal(err)
+		} else {
+			body.Close()
 		}
-		return cfg.Index
-	}
-	first := index(leader)
-	if first != 1 {
-		t.Errorf("the first membership has index %d, want 1", first)
-	}
-	joined := c.Join()
-	c.Wait("the new node to vote", func() bool { v, _ := voter(t, c.WaitLeader(), joined.ID()); return v })
-	c.WaitApplied()
-	now := index(c.WaitLeader())
-	for _, n := range c.Nodes() {
-		if got := index(n); got != now || got <= first {
-			t.Errorf("%s: the membership has index %d, the leader's %d", n.ID(), got, now)
+		c.Restart("n1")
+		c.WaitApplied()
+		if got := index(c.Node("n1")); got < now {
+			t.Errorf("after a restart: the membership has index %d, want at least %d", got, now)
 		}
-	}
-	if err := c.WaitLeader().ChangeAt(first, joined.ID(), joined.PeerAddr()); err == nil {
-		t.Error("a change was made that was decided on the first membership")
-	}
-	c.Wait("a change on the present membership to be made", func() bool {
-		return c.WaitLeader().ChangeAt(index(c.WaitLeader()), joined.ID(), joined.PeerAddr()) == nil
 	})
-	c.Stop("n1")
-	if _, body, err := c.WaitLeader().Snapshot(); err != nil {
-		t.Fatal(err)
-	} else {
-		body.Close()
-	}
-	c.Restart("n1")
-	c.WaitApplied()
-	if got := index(c.Node("n1")); got < now {
-		t.Errorf("after a restart: the membership has index %d, want at least %d", got, now)
-	}
 }
 
 // TestADiskThatWasAdmittedAgainIsTrusted: the others accept the reports of a disk that was set back and has caught up, although it
 // was started fewer times than they had seen. So it votes at its next start, when the third node is down.
 func TestADiskThatWasAdmittedAgainIsTrusted(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
-	awaitLevel(c)
-	waitOrigins(c)
-	keeper := c.WaitLeader().ID()
-	restored, third := others(c, keeper)[0], others(c, keeper)[1]
-	dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
-	c.Stop(restored)
-	image(t, dir, kept)
-	for range 3 {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
+		waitOrigins(c)
+		keeper := c.WaitLeader().ID()
+		restored, third := others(c, keeper)[0], others(c, keeper)[1]
+		dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
+		c.Stop(restored)
+		image(t, dir, kept)
+		for range 3 {
+			c.Stop(restored)
+			c.Restart(restored)
+		}
+		seen := func(starts uint64) func() bool {
+			return func() bool {
+				return c.Node(keeper).SeenStarts(restored) == starts && c.Node(third).SeenStarts(restored) == starts
+			}
+		}
+		c.Wait("the others to know of its fourth start", seen(4))
+		c.Stop(restored)
+		image(t, kept, dir)
+		c.Restart(restored)
+		c.Wait("the others to know of its new count", seen(1))
+		c.Wait("three voters", func() bool { return voters(t, c.WaitLeader()) == 3 })
+		c.WaitApplied()
+
+		c.Stop(third)
 		c.Stop(restored)
 		c.Restart(restored)
-	}
-	seen := func(starts uint64) func() bool {
-		return func() bool {
-			return c.Node(keeper).SeenStarts(restored) == starts && c.Node(third).SeenStarts(restored) == starts
-		}
-	}
-	c.Wait("the others to know of its fourth start", seen(4))
-	c.Stop(restored)
-	image(t, kept, dir)
-	c.Restart(restored)
-	c.Wait("the others to know of its new count", seen(1))
-	c.Wait("three voters", func() bool { return voters(t, c.WaitLeader()) == 3 })
-	c.WaitApplied()
-
-	c.Stop(third)
-	c.Stop(restored)
-	c.Restart(restored)
-	c.Wait("a write by the two", func() bool { return put(within(t, time.Second), c.WaitLeader(), "p", "text") == nil })
+		c.Wait("a write by the two", func() bool { return put(within(t, time.Second), c.WaitLeader(), "p", "text") == nil })
+	})
 }
 
 // TestS1_AnImageOfAJoiningNodeIsAdmittedAgain: an image was taken while a node caught up. The node may have become a voter since,
 // so what the leader allowed it then does not hold when the image is started.
 func TestS1_AnImageOfAJoiningNodeIsAdmittedAgain(t *testing.T) {
 	t.Parallel()
-	var log bytesLog
-	c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-	}})
-	awaitLevel(c)
-	waitOrigins(c)
-	id := others(c, c.WaitLeader().ID())[0]
-	n := c.Node(id)
-	c.Stop(id)
-	if err := n.SaveAsJoining(2); err != nil {
-		t.Fatal(err)
-	}
-	c.Wait("the node to vote", c.Restart(id).Votes)
-	if !log.has("its vote is taken away", id) {
-		t.Error("it votes, and no leader has admitted it")
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		var log bytesLog
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		}})
+		waitOrigins(c)
+		id := others(c, c.WaitLeader().ID())[0]
+		n := c.Node(id)
+		c.Stop(id)
+		if err := n.SaveAsJoining(2); err != nil {
+			t.Fatal(err)
+		}
+		c.Wait("the node to vote", c.Restart(id).Votes)
+		if !log.has("its vote is taken away", id) {
+			t.Error("it votes, and no leader has admitted it")
+		}
+	})
 }

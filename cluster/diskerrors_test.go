@@ -57,73 +57,77 @@ func startUnreliable(t *testing.T) (*clustertest.Cluster, map[string]*unreliable
 // TestL9_AFailedAppendAfterAConflict: a leader that was cut off has to replace its last entry, and its disk fails once.
 func TestL9_AFailedAppendAfterAConflict(t *testing.T) {
 	t.Parallel()
-	c, logs := startUnreliable(t)
-	awaitLevel(c)
-	// There is no conflict if the write waited behind an entry that a follower had received before the cut. Then try again.
-	for range 10 {
-		old := c.WaitLeader()
-		log := logs[old.ID()]
-		log.failures.Store(1)
-		c.Isolate(old.ID())
-		if put(within(t, 3*time.Second), old, "p", "never committed") == nil {
-			t.Fatal("a leader without a majority has committed")
+	clustertest.Bubble(t, func(t *testing.T) {
+		c, logs := startUnreliable(t)
+		c.WaitLeader()
+		// There is no conflict if the write waited behind an entry that a follower had received before the cut. Then try again.
+		for range 10 {
+			old := c.WaitLeader()
+			log := logs[old.ID()]
+			log.failures.Store(1)
+			c.Isolate(old.ID())
+			if put(within(t, 3*time.Second), old, "p", "never committed") == nil {
+				t.Fatal("a leader without a majority has committed")
+			}
+			mustPut(t, c.WaitLeaderOtherThan(old.ID()), "p", "text")
+			c.Heal()
+			c.WaitApplied()
+			if !log.deleted.Load() {
+				continue
+			}
+			if left, err := log.failures.Load(), c.Fatal(old.ID()); left > 0 || err != nil {
+				t.Errorf("%d failures are left, and the node has stopped with %v", left, err)
+			}
+			return
 		}
-		mustPut(t, c.WaitLeaderOtherThan(old.ID()), "p", "text")
-		c.Heal()
-		c.WaitApplied()
-		if !log.deleted.Load() {
-			continue
-		}
-		if left, err := log.failures.Load(), c.Fatal(old.ID()); left > 0 || err != nil {
-			t.Errorf("%d failures are left, and the node has stopped with %v", left, err)
-		}
-		return
-	}
-	t.Fatal("no leader had to replace an entry")
+		t.Fatal("no leader had to replace an entry")
+	})
 }
 
 // TestS22_DamageWhileANodeRuns: an entry changes on the disk after the check at the start. The node stops before it applies the entry,
 // or sends it on.
 func TestS22_DamageWhileANodeRuns(t *testing.T) {
 	t.Parallel()
-	c, logs := startUnreliable(t)
-	leader := c.WaitLeader()
-	rest := others(c, leader.ID())
-	applies, receives := rest[0], rest[1]
-	mustPut(t, leader, "p", "first")
-	c.WaitApplied()
-	c.Stop(receives)
-	for range 64 { // as many as the leader may have read already for the stopped node
-		mustPut(t, leader, "q", "text")
-	}
-	mustPut(t, leader, "p", "sound")
-	for range 20 { // more than the cache has
-		mustPut(t, leader, "q", "text")
-	}
-	c.WaitApplied()
-	stopsWithout := func(damaged, other string) {
-		t.Helper()
-		logs[damaged].flips.Store(true)
-		c.Rejoin(other)
-		c.Wait(damaged+" to stop", func() bool { return c.Fatal(damaged) != nil })
-		if err := c.Fatal(damaged); !strings.Contains(err.Error(), "raft.db is damaged") {
-			t.Errorf("%s stops with %v, want that raft.db is damaged", damaged, err)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c, logs := startUnreliable(t)
+		leader := c.WaitLeader()
+		rest := others(c, leader.ID())
+		applies, receives := rest[0], rest[1]
+		mustPut(t, leader, "p", "first")
+		c.WaitApplied()
+		c.Stop(receives)
+		for range 64 { // as many as the leader may have read already for the stopped node
+			mustPut(t, leader, "q", "text")
 		}
-		if p := seenPolicy(c.Node(other), "p"); p == "round" {
-			t.Errorf("%s has applied the damaged entry", other)
+		mustPut(t, leader, "p", "sound")
+		for range 20 { // more than the cache has
+			mustPut(t, leader, "q", "text")
 		}
-	}
-	restartAlone := func(id string) {
-		c.Stop(id)
-		c.Isolate(id)
-		c.Restart(id)
-	}
-	restartAlone(applies)
-	stopsWithout(applies, applies)
-	c.Stop(applies)
-	logs[applies].flips.Store(false)
-	restartAlone(receives)
-	stopsWithout(leader.ID(), receives) // only that node can be elected
+		c.WaitApplied()
+		stopsWithout := func(damaged, other string) {
+			t.Helper()
+			logs[damaged].flips.Store(true)
+			c.Rejoin(other)
+			c.Wait(damaged+" to stop", func() bool { return c.Fatal(damaged) != nil })
+			if err := c.Fatal(damaged); !strings.Contains(err.Error(), "raft.db is damaged") {
+				t.Errorf("%s stops with %v, want that raft.db is damaged", damaged, err)
+			}
+			if p := seenPolicy(c.Node(other), "p"); p == "round" {
+				t.Errorf("%s has applied the damaged entry", other)
+			}
+		}
+		restartAlone := func(id string) {
+			c.Stop(id)
+			c.Isolate(id)
+			c.Restart(id)
+		}
+		restartAlone(applies)
+		stopsWithout(applies, applies)
+		c.Stop(applies)
+		logs[applies].flips.Store(false)
+		restartAlone(receives)
+		stopsWithout(leader.ID(), receives) // only that node can be elected
+	})
 }
 
 func seenPolicy(n *cluster.Node, name string) (text string) {
@@ -138,28 +142,26 @@ func seenPolicy(n *cluster.Node, name string) (text string) {
 // TestS22_ReceivedEntries: an entry without a checksum is accepted only while the leader may be an earlier release.
 func TestS22_ReceivedEntries(t *testing.T) {
 	t.Parallel()
-	stores, err := disk.Prepare(disk.Config{Now: time.Now, Log: clustertest.Logger(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	without := raft.Log{Index: 1 << 30, Term: 1, Data: []byte("sound")}
-	sound := without
-	if err := stores.Log.StoreLog(&sound); err != nil {
-		t.Fatal(err)
-	}
-	changed := sound
-	changed.Data = []byte("round")
-	for _, level := range []uint32{fsm.LevelOfChecksums - 1, fsm.LevelOfChecksums} {
-		c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FeatureLevel = level }})
-		n := c.WaitLeader()
-		c.Wait("the feature level", func() (reached bool) {
-			n.State().Read(func(v *fsm.View) { reached = v.FeatureLevel() == level })
-			return reached
-		})
-		for e, want := range map[*raft.Log]bool{&sound: true, &changed: false, &without: level < fsm.LevelOfChecksums} {
-			if err := n.Inspect(e); (err == nil) != want {
-				t.Errorf("level %d, %+v: got %v, want accepted: %v", level, e, err, want)
+	clustertest.Bubble(t, func(t *testing.T) {
+		stores, err := disk.Prepare(disk.Config{Now: time.Now, Log: clustertest.Logger(t)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		without := raft.Log{Index: 1 << 30, Term: 1, Data: []byte("sound")}
+		sound := without
+		if err := stores.Log.StoreLog(&sound); err != nil {
+			t.Fatal(err)
+		}
+		changed := sound
+		changed.Data = []byte("round")
+		for _, level := range []uint32{fsm.LevelOfChecksums - 1, fsm.LevelOfChecksums} {
+			c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FeatureLevel = level }})
+			n := c.WaitLeader()
+			for e, want := range map[*raft.Log]bool{&sound: true, &changed: false, &without: level < fsm.LevelOfChecksums} {
+				if err := n.Inspect(e); (err == nil) != want {
+					t.Errorf("level %d, %+v: got %v, want accepted: %v", level, e, err, want)
+				}
 			}
 		}
-	}
+	})
 }

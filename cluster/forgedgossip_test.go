@@ -6,10 +6,9 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
-	"net"
+	"net/netip"
 	"reflect"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/simnet"
 )
 
 // Messages of memberlist: a byte for the type, and a map in msgpack.
@@ -30,18 +30,18 @@ const (
 // forger sends false gossip, encrypted with the right key.
 type forger struct {
 	t     *testing.T
-	conn  net.PacketConn
+	conn  *simnet.PacketConn
 	aead  cipher.AEAD
 	label string
 }
 
-func newForger(t *testing.T, key []byte, label string) *forger {
+func newForger(t *testing.T, host *simnet.Host, key []byte, label string) *forger {
 	t.Helper()
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+	conn, err := host.ListenPacket("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { conn.Close() })
+	t.Cleanup(conn.Close)
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		t.Fatal(err)
@@ -77,18 +77,12 @@ func (f *forger) send(to string, kind byte, pairs ...any) {
 	rand.Read(nonce)
 	packet = append(append(packet, 1), nonce...)
 	packet = f.aead.Seal(packet, nonce, msg, []byte(f.label))
-	addr, err := net.ResolveUDPAddr("udp", to)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	if _, err := f.conn.WriteTo(packet, addr); err != nil {
-		f.t.Error(err)
-	}
+	f.conn.Send(netip.MustParseAddrPort(to), packet)
 }
 
 // trap listens at an address that false gossip gives to a node, and counts the connections.
-func trap(t *testing.T) (addr string, came *atomic.Int64) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+func trap(t *testing.T, host *simnet.Host) (addr string, came *atomic.Int64) {
+	l, err := host.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,87 +131,84 @@ func factsOf(t *testing.T, n *cluster.Node) facts {
 // not change raft's configuration, the addresses to which requests are sent, or the leader, and no write may fail.
 func TestT8_ForgedGossip(t *testing.T) {
 	t.Parallel()
-	k := newGossipNodes(t, 3)
-	leader := k.started()
-	clustertest.Wait(t, "all to vote and be recorded", func() bool {
-		f := factsOf(t, leader)
-		return len(f.Records) == 3 && !slices.ContainsFunc(f.Config.Servers, func(s members.Member) bool { return !s.Voter })
-	})
-	before := factsOf(t, leader)
-	for _, n := range k.nodes {
-		clustertest.Wait(t, n.ID()+" to know the same", func() bool { return reflect.DeepEqual(factsOf(t, n), before) })
-	}
-	victim := k.others(leader)[0]
-	evil, came := trap(t)
-	lie := cluster.GossipMeta(evil, "http://"+evil)
-
-	// Additional members: one with an unknown name and the leader's address, and one with the name of a member.
-	if _, err := k.stranger("x", k.key, cluster.GossipMeta(leader.PeerAddr(), "http://"+evil)); err != nil {
-		t.Fatal(err)
-	}
-	k.stranger(victim.ID(), k.key, lie)
-
-	f := newForger(t, k.key, t.Name())
-	believed := map[string]bool{}
-	port := func(addr string) uint16 {
-		_, text, _ := net.SplitHostPort(addr)
-		n, _ := strconv.ParseUint(text, 10, 16)
-		return uint16(n)
-	}
-	incarnation := uint32(1000)
-	deadline := time.Now().Add(clustertest.Patience)
-	for round := 0; round < 60 || len(believed) < 3; round++ {
-		if time.Now().After(deadline) {
-			t.Fatalf("the nodes believed only %v: the forgery proves nothing", believed)
-		}
-		for i, to := range k.seeds {
-			for j, about := range []string{"a", "b", "c"} {
-				if i == j {
-					continue // a node ignores gossip about itself
-				}
-				incarnation += 10
-				switch round % 3 {
-				case 0:
-					f.send(to, forgedDead, "Incarnation", incarnation, "Node", about, "From", leader.ID())
-				case 1:
-					f.send(to, forgedSuspect, "Incarnation", incarnation, "Node", about, "From", victim.ID())
-				case 2: // alive at its right gossip address, with false metadata
-					f.send(to, forgedAlive, "Incarnation", incarnation, "Node", about, "Addr", []byte{127, 0, 0, 1},
-						"Port", port(k.seeds[j]), "Meta", lie, "Vsn", []byte{1, 5, 2, 0, 0, 0})
-				}
-			}
-			f.send(to, forgedAlive, "Incarnation", incarnation, "Node", "y", "Addr", []byte{127, 0, 0, 1},
-				"Port", port(f.conn.LocalAddr().String()), "Meta", lie, "Vsn", []byte{1, 5, 2, 0, 0, 0})
-		}
-		time.Sleep(20 * time.Millisecond)
+	clustertest.Bubble(t, func(t *testing.T) {
+		k := newGossipNodes(t, 3)
+		leader := k.started()
+		clustertest.Wait(t, "all to vote and be recorded", func() bool {
+			f := factsOf(t, leader)
+			return len(f.Records) == 3 && !slices.ContainsFunc(f.Config.Servers, func(s members.Member) bool { return !s.Voter })
+		})
+		before := factsOf(t, leader)
 		for _, n := range k.nodes {
-			if during := factsOf(t, n); !reflect.DeepEqual(during, before) {
-				t.Fatalf("%s: forged gossip changed\n%+v\ninto\n%+v", n.ID(), before, during)
+			clustertest.Wait(t, n.ID()+" to know the same", func() bool { return reflect.DeepEqual(factsOf(t, n), before) })
+		}
+		victim := k.others(leader)[0]
+		evil, came := trap(t, k.network.Host("forger"))
+		lie := cluster.GossipMeta(evil, "http://"+evil)
+
+		// Additional members: one with an unknown name and the leader's address, and one with the name of a member.
+		if _, err := k.stranger("x", k.key, cluster.GossipMeta(leader.PeerAddr(), "http://"+evil)); err != nil {
+			t.Fatal(err)
+		}
+		k.stranger(victim.ID(), k.key, lie)
+
+		f := newForger(t, k.network.Host("forger"), k.key, t.Name())
+		believed := map[string]bool{}
+		incarnation := uint32(1000)
+		deadline := time.Now().Add(clustertest.Patience)
+		for round := 0; round < 60 || len(believed) < 3; round++ {
+			if time.Now().After(deadline) {
+				t.Fatalf("the nodes believed only %v: the forgery proves nothing", believed)
 			}
-			seen := n.GossipMembers()
-			believed["there is an x"] = believed["there is an x"] || slices.Contains(seen, "x")
-			if len(slices.DeleteFunc(seen, func(id string) bool { return id > "c" })) < 3 {
-				believed["a member is dead"] = true
+			for i, to := range k.seeds {
+				for j, about := range []string{"a", "b", "c"} {
+					if i == j {
+						continue // a node ignores gossip about itself
+					}
+					incarnation += 10
+					switch round % 3 {
+					case 0:
+						f.send(to, forgedDead, "Incarnation", incarnation, "Node", about, "From", leader.ID())
+					case 1:
+						f.send(to, forgedSuspect, "Incarnation", incarnation, "Node", about, "From", victim.ID())
+					case 2: // alive at its right gossip address, with false metadata
+						f.send(to, forgedAlive, "Incarnation", incarnation, "Node", about, "Addr", []byte{127, 0, 0, 1},
+							"Port", netip.MustParseAddrPort(k.seeds[j]).Port(), "Meta", lie, "Vsn", []byte{1, 5, 2, 0, 0, 0})
+					}
+				}
+				f.send(to, forgedAlive, "Incarnation", incarnation, "Node", "y", "Addr", []byte{127, 0, 0, 1},
+					"Port", f.conn.Addr().Port(), "Meta", lie, "Vsn", []byte{1, 5, 2, 0, 0, 0})
 			}
-			if slices.Contains(n.GossipPeerAddrs(), evil) {
-				believed["a member is elsewhere"] = true
+			time.Sleep(20 * time.Millisecond)
+			for _, n := range k.nodes {
+				if during := factsOf(t, n); !reflect.DeepEqual(during, before) {
+					t.Fatalf("%s: forged gossip changed\n%+v\ninto\n%+v", n.ID(), before, during)
+				}
+				seen := n.GossipMembers()
+				believed["there is an x"] = believed["there is an x"] || slices.Contains(seen, "x")
+				if len(slices.DeleteFunc(seen, func(id string) bool { return id > "c" })) < 3 {
+					believed["a member is dead"] = true
+				}
+				if slices.Contains(n.GossipPeerAddrs(), evil) {
+					believed["a member is elsewhere"] = true
+				}
+			}
+			for lie, yes := range believed {
+				if !yes {
+					delete(believed, lie)
+				}
+			}
+			mustPut(t, leader, fmt.Sprintf("p%d", round), "text")
+		}
+		time.Sleep(1500 * time.Millisecond) // more than one round of the reconciler
+		for _, n := range k.nodes {
+			mustGet(t, n, "p59", "text")
+			if after := factsOf(t, n); !reflect.DeepEqual(after, before) {
+				t.Errorf("%s: forged gossip changed\n%+v\ninto\n%+v", n.ID(), before, after)
 			}
 		}
-		for lie, yes := range believed {
-			if !yes {
-				delete(believed, lie)
-			}
+		if n := came.Load(); n > 0 {
+			t.Errorf("%d connections were made to an address that gossip told alone", n)
 		}
-		mustPut(t, leader, fmt.Sprintf("p%d", round), "text")
-	}
-	time.Sleep(1500 * time.Millisecond) // more than one round of the reconciler
-	for _, n := range k.nodes {
-		mustGet(t, n, "p59", "text")
-		if after := factsOf(t, n); !reflect.DeepEqual(after, before) {
-			t.Errorf("%s: forged gossip changed\n%+v\ninto\n%+v", n.ID(), before, after)
-		}
-	}
-	if n := came.Load(); n > 0 {
-		t.Errorf("%d connections were made to an address that gossip told alone", n)
-	}
+	})
 }

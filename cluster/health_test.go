@@ -75,44 +75,46 @@ func TestAFollowerThatMakesNoProgressIsUnhealthy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var victim atomic.Value
-			c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-				id := cfg.NodeID
-				strike := func() error {
-					for victim.Load() == id && t.Context().Err() == nil {
-						if fault.fails {
-							return errors.New("input/output error")
+			clustertest.Bubble(t, func(t *testing.T) {
+				var victim atomic.Value
+				c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+					id := cfg.NodeID
+					strike := func() error {
+						for victim.Load() == id && t.Context().Err() == nil {
+							if fault.fails {
+								return errors.New("input/output error")
+							}
+							time.Sleep(10 * time.Millisecond)
 						}
-						time.Sleep(10 * time.Millisecond)
+						return nil
 					}
-					return nil
+					cfg.StallLimit = 2 * time.Second
+					if fault.inApplying {
+						cfg.Applied = func(uint64, []fsm.Result) { _ = strike() }
+					} else {
+						cfg.WrapLogStore = func(log raft.LogStore) raft.LogStore { return hookedLog{log, strike} }
+					}
+				}})
+				awaitVerdict(t, c, "n1", true, 1)
+				id := "n1"
+				if c.WaitLeader().ID() == id {
+					id = "n2"
 				}
-				cfg.StallLimit = 2 * time.Second
-				if fault.inApplying {
-					cfg.Applied = func(uint64, []fsm.Result) { _ = strike() }
-				} else {
-					cfg.WrapLogStore = func(log raft.LogStore) raft.LogStore { return hookedLog{log, strike} }
+				victim.Store(id)
+				c.Wait("a write", func() bool {
+					_, err := c.WaitLeader().Propose(t.Context(), &command.PutPolicy{Name: "p", Text: "x"})
+					return err == nil
+				})
+				c.Wait("the node's own verdict", func() bool { return !c.Node(id).Health().Healthy })
+				if found := awaitVerdict(t, c, id, false, 0); !hasProblem(found, fault.kind) {
+					t.Errorf("the leader shows %+v, want the problem %s", found, fault.kind)
 				}
-			}})
-			awaitVerdict(t, c, "n1", true, 1)
-			id := "n1"
-			if c.WaitLeader().ID() == id {
-				id = "n2"
-			}
-			victim.Store(id)
-			c.Wait("a write", func() bool {
-				_, err := c.WaitLeader().Propose(t.Context(), &command.PutPolicy{Name: "p", Text: "x"})
-				return err == nil
+				wantHealthySuccessor(c, id)
+				victim.Store("")
+				if found := awaitVerdict(t, c, id, true, 1); hasProblem(found, fault.kind) {
+					t.Errorf("after the fault, the leader still shows %+v", found)
+				}
 			})
-			c.Wait("the node's own verdict", func() bool { return !c.Node(id).Health().Healthy })
-			if found := awaitVerdict(t, c, id, false, 0); !hasProblem(found, fault.kind) {
-				t.Errorf("the leader shows %+v, want the problem %s", found, fault.kind)
-			}
-			wantHealthySuccessor(c, id)
-			victim.Store("")
-			if found := awaitVerdict(t, c, id, true, 1); hasProblem(found, fault.kind) {
-				t.Errorf("after the fault, the leader still shows %+v", found)
-			}
 		})
 	}
 }
@@ -120,23 +122,25 @@ func TestAFollowerThatMakesNoProgressIsUnhealthy(t *testing.T) {
 // TestAReplacedDiskVotesOnlyWhenItCounts: readiness probes rely on Votes, so the cluster must survive the loss of another node then.
 func TestAReplacedDiskVotesOnlyWhenItCounts(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{})
-	awaitVerdict(t, c, "n3", true, 1)
-	c.Stop("n3")
-	c.Wipe("n3")
-	c.WaitLeaderOtherThan("n3")
-	replaced := c.Restart("n3")
-	c.Wait("its vote", func() bool { return replaced.Health().Votes })
-	if found := replaced.Health(); !found.Healthy || len(found.Problems) > 0 {
-		t.Errorf("it votes, and reports %+v", found)
-	}
-	other := "n1"
-	if c.WaitLeader().ID() == other {
-		other = "n2"
-	}
-	c.Stop(other)
-	c.Wait("a write", func() bool {
-		_, err := c.WaitLeader().Propose(t.Context(), &command.PutPolicy{Name: "p", Text: "x"})
-		return err == nil
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{})
+		awaitVerdict(t, c, "n3", true, 1)
+		c.Stop("n3")
+		c.Wipe("n3")
+		c.WaitLeaderOtherThan("n3")
+		replaced := c.Restart("n3")
+		c.Wait("its vote", func() bool { return replaced.Health().Votes })
+		if found := replaced.Health(); !found.Healthy || len(found.Problems) > 0 {
+			t.Errorf("it votes, and reports %+v", found)
+		}
+		other := "n1"
+		if c.WaitLeader().ID() == other {
+			other = "n2"
+		}
+		c.Stop(other)
+		c.Wait("a write", func() bool {
+			_, err := c.WaitLeader().Propose(t.Context(), &command.PutPolicy{Name: "p", Text: "x"})
+			return err == nil
+		})
 	})
 }

@@ -31,7 +31,6 @@ func image(t *testing.T, from, to string) {
 func setBack(t *testing.T, c *clustertest.Cluster, meanwhile func()) (good string, others []string) {
 	t.Helper()
 	good, others = "n3", []string{"n1", "n2"}
-	awaitLevel(c)
 	waitOrigins(c) // else either history would give the cluster an ID of its own
 	mustPut(t, c.WaitLeader(), "before", "text")
 	c.WaitApplied()
@@ -48,14 +47,6 @@ func setBack(t *testing.T, c *clustertest.Cluster, meanwhile func()) (good strin
 		image(t, filepath.Join(images, id), filepath.Join(c.Dir(), id))
 	}
 	return good, others
-}
-
-// awaitLevel waits until all commands may be proposed.
-func awaitLevel(c *clustertest.Cluster) {
-	c.Wait("the feature level", func() (all bool) {
-		c.WaitLeader().State().Read(func(v *fsm.View) { all = v.FeatureLevel() == fsm.FeatureLevel })
-		return all
-	})
 }
 
 func stopAll(c *clustertest.Cluster) {
@@ -101,34 +92,36 @@ func TestS1_TheLastGoodCopyIsNotDeleted(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-				if tt.trailing != 0 {
-					cfg.TrailingLogs = tt.trailing
+			clustertest.Bubble(t, func(t *testing.T) {
+				c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+					if tt.trailing != 0 {
+						cfg.TrailingLogs = tt.trailing
+					}
+				}})
+				good, others := setBack(t, c, func() { tt.meanwhile(t, c) })
+				for _, id := range others {
+					c.Restart(id)
 				}
-			}})
-			good, others := setBack(t, c, func() { tt.meanwhile(t, c) })
-			for _, id := range others {
-				c.Restart(id)
-			}
-			for i := range 20 {
-				mustPut(t, c.WaitLeader(), "after", fmt.Sprint(i))
-			}
-			if tt.goes != nil {
-				tt.goes(t, c)
-			}
-			c.Restart(good)
-			c.Wait("the good copy to stop", func() bool { return c.Fatal(good) != nil })
-			if err := c.Fatal(good); !strings.Contains(err.Error(), "nothing was deleted here") {
-				t.Errorf("got %v, want it to say what happened", err)
-			}
-			mustPut(t, c.WaitLeader(), "after", "the end") // the others continue
-			c.Stop(good)
-			checkStopped(t, c, good)
-			for _, id := range others {
-				c.Stop(id)
-			}
-			startAlone(t, c, good)
-			mustGet(t, c.WaitLeader(), "lost", "text")
+				for i := range 20 {
+					mustPut(t, c.WaitLeader(), "after", fmt.Sprint(i))
+				}
+				if tt.goes != nil {
+					tt.goes(t, c)
+				}
+				c.Restart(good)
+				c.Wait("the good copy to stop", func() bool { return c.Fatal(good) != nil })
+				if err := c.Fatal(good); !strings.Contains(err.Error(), "nothing was deleted here") {
+					t.Errorf("got %v, want it to say what happened", err)
+				}
+				mustPut(t, c.WaitLeader(), "after", "the end") // the others continue
+				c.Stop(good)
+				checkStopped(t, c, good)
+				for _, id := range others {
+					c.Stop(id)
+				}
+				startAlone(t, c, good)
+				mustGet(t, c.WaitLeader(), "lost", "text")
+			})
 		})
 	}
 }
@@ -166,36 +159,38 @@ func snapshotsAlone(t *testing.T, c *clustertest.Cluster) {
 // either.
 func TestS1_AFrozenNodeKeepsWhatItApplied(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
-	mustPut(t, c.WaitLeader(), "before", "text")
-	c.WaitApplied()
-	images, rest := t.TempDir(), []string{"n1", "n2"}
-	swap := func(from, to func(id string) string) {
-		for _, id := range rest {
-			c.Stop(id)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
+		mustPut(t, c.WaitLeader(), "before", "text")
+		c.WaitApplied()
+		images, rest := t.TempDir(), []string{"n1", "n2"}
+		swap := func(from, to func(id string) string) {
+			for _, id := range rest {
+				c.Stop(id)
+			}
+			for _, id := range rest {
+				image(t, from(id), to(id))
+			}
 		}
-		for _, id := range rest {
-			image(t, from(id), to(id))
-		}
-	}
-	data := func(id string) string { return filepath.Join(c.Dir(), id) }
-	kept := func(id string) string { return filepath.Join(images, id) }
-	swap(data, kept)
-	c.Restart("n1")
-	c.Restart("n2")
-	mustPut(t, c.WaitLeader(), "lost", "text")
-	c.WaitApplied()
-	c.Isolate("n3")
-	swap(kept, data)
-	c.Restart("n1")
-	c.Restart("n2")
-	mustPut(t, c.WaitLeaderOtherThan("n3"), "after", "text")
-	c.Rejoin("n3")
-	c.Wait("either side to stop", func() bool { // the others stop if n3's later term makes it lead before it notices
-		return c.Fatal("n3") != nil || c.Fatal("n1") != nil && c.Fatal("n2") != nil
+		data := func(id string) string { return filepath.Join(c.Dir(), id) }
+		kept := func(id string) string { return filepath.Join(images, id) }
+		swap(data, kept)
+		c.Restart("n1")
+		c.Restart("n2")
+		mustPut(t, c.WaitLeader(), "lost", "text")
+		c.WaitApplied()
+		c.Isolate("n3")
+		swap(kept, data)
+		c.Restart("n1")
+		c.Restart("n2")
+		mustPut(t, c.WaitLeaderOtherThan("n3"), "after", "text")
+		c.Rejoin("n3")
+		c.Wait("either side to stop", func() bool { // the others stop if n3's later term makes it lead before it notices
+			return c.Fatal("n3") != nil || c.Fatal("n1") != nil && c.Fatal("n2") != nil
+		})
+		mustGetHere(t, c.Node("n3"), "lost", "text")
+		mustGetHere(t, c.Node("n3"), "after", "")
 	})
-	mustGetHere(t, c.Node("n3"), "lost", "text")
-	mustGetHere(t, c.Node("n3"), "after", "")
 }
 
 // mustGetHere reads what this node itself has applied.
@@ -242,17 +237,19 @@ func checkStopped(t *testing.T, c *clustertest.Cluster, id string) {
 // TestAStartingNodeGetsAllLeaderships: it compares them with its own history before it votes, however many the state has.
 func TestAStartingNodeGetsAllLeaderships(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 2, clustertest.Options{})
-	awaitLevel(c)
-	var cmds []fsm.Command
-	for i := range uint64(fsm.KeptLeaderships) {
-		cmds = append(cmds, &command.Leadership{Term: 1000 + i, First: 1e9 + i, Appended: 1e18})
-	}
-	c.Wait("all leaderships in the leader's answer", func() bool {
-		leader := c.WaitLeader()
-		leader.ProposeAll(within(t, 5*time.Second), cmds)
-		got, _ := c.Node(others(c, leader.ID())[0]).AskLeaderships(within(t, 5*time.Second), leader.ID())
-		return len(got) == fsm.KeptLeaderships
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 2, clustertest.Options{})
+		c.WaitLeader()
+		var cmds []fsm.Command
+		for i := range uint64(fsm.KeptLeaderships) {
+			cmds = append(cmds, &command.Leadership{Term: 1000 + i, First: 1e9 + i, Appended: 1e18})
+		}
+		c.Wait("all leaderships in the leader's answer", func() bool {
+			leader := c.WaitLeader()
+			leader.ProposeAll(within(t, 5*time.Second), cmds)
+			got, _ := c.Node(others(c, leader.ID())[0]).AskLeaderships(within(t, 5*time.Second), leader.ID())
+			return len(got) == fsm.KeptLeaderships
+		})
 	})
 }
 
@@ -261,32 +258,33 @@ func TestAStartingNodeGetsAllLeaderships(t *testing.T) {
 // it, and stops when it returns.
 func TestS1_ALossThatNoRunningNodeCanKnow(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
-	awaitLevel(c)
-	waitOrigins(c)
-	keeper, restored, away := "n1", "n2", "n3"
-	dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
-	c.Stop(away)
-	c.Stop(restored)
-	image(t, dir, kept)
-	c.Restart(restored)
-	c.Wait("a write", func() bool { return put(within(t, time.Second), c.WaitLeader(), "p", "acknowledged") == nil })
-	c.WaitApplied()
-	c.Kill(keeper)
-	c.Kill(restored)
-	image(t, kept, dir)
-	c.Restart(away)
-	c.Restart(restored)
-	c.Wait("the two to go on", func() bool { return put(within(t, time.Second), c.WaitLeader(), "q", "text") == nil })
-	mustGet(t, c.WaitLeader(), "p", "")
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true})
+		waitOrigins(c)
+		keeper, restored, away := "n1", "n2", "n3"
+		dir, kept := filepath.Join(c.Dir(), restored), filepath.Join(t.TempDir(), "image")
+		c.Stop(away)
+		c.Stop(restored)
+		image(t, dir, kept)
+		c.Restart(restored)
+		c.Wait("a write", func() bool { return put(within(t, time.Second), c.WaitLeader(), "p", "acknowledged") == nil })
+		c.WaitApplied()
+		c.Kill(keeper)
+		c.Kill(restored)
+		image(t, kept, dir)
+		c.Restart(away)
+		c.Restart(restored)
+		c.Wait("the two to go on", func() bool { return put(within(t, time.Second), c.WaitLeader(), "q", "text") == nil })
+		mustGet(t, c.WaitLeader(), "p", "")
 
-	c.Restart(keeper)
-	c.Wait("the node with the write to stop", func() bool { return c.Fatal(keeper) != nil })
-	if err := c.Fatal(keeper); !strings.Contains(err.Error(), "nothing was deleted here") {
-		t.Errorf("got %v, want it to say what happened", err)
-	}
-	stopAll(c)
-	checkStopped(t, c, keeper)
-	startAlone(t, c, keeper)
-	mustGet(t, c.WaitLeader(), "p", "acknowledged")
+		c.Restart(keeper)
+		c.Wait("the node with the write to stop", func() bool { return c.Fatal(keeper) != nil })
+		if err := c.Fatal(keeper); !strings.Contains(err.Error(), "nothing was deleted here") {
+			t.Errorf("got %v, want it to say what happened", err)
+		}
+		stopAll(c)
+		checkStopped(t, c, keeper)
+		startAlone(t, c, keeper)
+		mustGet(t, c.WaitLeader(), "p", "acknowledged")
+	})
 }

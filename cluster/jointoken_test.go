@@ -68,11 +68,7 @@ func newTokenCluster(t *testing.T, required bool) *tokenCluster {
 			return d.tokens[id], nil
 		}
 	}})
-	d.Wait("the feature level", func() bool {
-		var level uint32
-		d.WaitLeader().State().Read(func(v *fsm.View) { level = v.FeatureLevel() })
-		return level >= 2
-	})
+	d.WaitLeader()
 	return d
 }
 
@@ -107,106 +103,116 @@ func (d *tokenCluster) member(t *testing.T, id string) {
 // TestT9_JoinNeedsAToken: a new node is admitted only with a token that was created for it. Otherwise both sides log the reason.
 func TestT9_JoinNeedsAToken(t *testing.T) {
 	t.Parallel()
-	d := newTokenCluster(t, true)
-	n4 := d.Join()
-	d.Wait("both sides to say so", func() bool {
-		return d.log.has("a node was not let in", "id=n4", "presented no join token") &&
-			d.log.has("the cluster does not let this node in", "join-token n4")
-	})
-	d.refused(t, "no token", "n4", 500*time.Millisecond)
-	d.give("n4", "join.guessed")
-	d.Wait("the leader to say so", func() bool { return d.log.has("a node was not let in", "id=n4", "not the newest token") })
-	d.give("n4", d.make(t, "n5", 0))
-	d.refused(t, "another node's token", "n4", time.Second)
-	old := d.make(t, "n4", 0)
-	token := d.make(t, "n4", 0)
-	d.give("n4", old)
-	d.refused(t, "a token that was replaced", "n4", time.Second)
-	d.give("n4", token)
-	d.member(t, "n4")
-	mustPut(t, d.WaitLeader(), "p", "text")
-	mustGet(t, n4, "p", "text")
-	if d.log.has(token) || d.log.has(old) {
-		t.Error("a token is in the log")
-	}
-	d.WaitLeader().State().Read(func(v *fsm.View) {
-		if made, ok := v.JoinToken("n4"); ok {
-			t.Errorf("the spent token is kept: %+v", made)
+	clustertest.Bubble(t, func(t *testing.T) {
+		d := newTokenCluster(t, true)
+		n4 := d.Join()
+		d.Wait("both sides to say so", func() bool {
+			return d.log.has("a node was not let in", "id=n4", "presented no join token") &&
+				d.log.has("the cluster does not let this node in", "join-token n4")
+		})
+		d.refused(t, "no token", "n4", 500*time.Millisecond)
+		d.give("n4", "join.guessed")
+		d.Wait("the leader to say so", func() bool { return d.log.has("a node was not let in", "id=n4", "not the newest token") })
+		d.give("n4", d.make(t, "n5", 0))
+		d.refused(t, "another node's token", "n4", time.Second)
+		old := d.make(t, "n4", 0)
+		token := d.make(t, "n4", 0)
+		d.give("n4", old)
+		d.refused(t, "a token that was replaced", "n4", time.Second)
+		d.give("n4", token)
+		d.member(t, "n4")
+		mustPut(t, d.WaitLeader(), "p", "text")
+		mustGet(t, n4, "p", "text")
+		if d.log.has(token) || d.log.has(old) {
+			t.Error("a token is in the log")
 		}
-		if made, ok := v.JoinToken("n5"); !ok || strings.Contains(made.Hash, token) || len(made.Hash) != 64 {
-			t.Errorf("n5's token at rest: %+v", made)
+		d.WaitLeader().State().Read(func(v *fsm.View) {
+			if made, ok := v.JoinToken("n4"); ok {
+				t.Errorf("the spent token is kept: %+v", made)
+			}
+			if made, ok := v.JoinToken("n5"); !ok || strings.Contains(made.Hash, token) || len(made.Hash) != 64 {
+				t.Errorf("n5's token at rest: %+v", made)
+			}
+		})
+		if _, err := d.WaitLeader().CreateJoinToken(within(t, time.Second), "n4", 0); code(err) != lease.Conflict {
+			t.Errorf("a token for a member: got %v, want a conflict", err)
 		}
 	})
-	if _, err := d.WaitLeader().CreateJoinToken(within(t, time.Second), "n4", 0); code(err) != lease.Conflict {
-		t.Errorf("a token for a member: got %v, want a conflict", err)
-	}
 }
 
 // TestT9_ASpentTokenLetsNobodyIn: this includes the node for which the token was created, after it was removed.
 func TestT9_ASpentTokenLetsNobodyIn(t *testing.T) {
 	t.Parallel()
-	d := newTokenCluster(t, true)
-	token := d.make(t, "n4", 0)
-	d.give("n4", token)
-	n4 := d.Join()
-	d.member(t, "n4")
-	mustPut(t, d.WaitLeader(), "p", "text")
-	mustGet(t, n4, "p", "text")
-	if err := d.WaitLeader().RemovePeer(within(t, 5*time.Second), "n4"); err != nil {
-		t.Fatal(err)
-	}
-	d.Wait("n4 to stop", func() bool { return d.Fatal("n4") != nil })
-	d.Stop("n4")
-	d.Wipe("n4")
-	d.Rejoined("n4")
-	d.refused(t, "a spent token", "n4", time.Second)
-	d.give("n4", d.make(t, "n4", 0))
-	d.member(t, "n4")
+	clustertest.Bubble(t, func(t *testing.T) {
+		d := newTokenCluster(t, true)
+		token := d.make(t, "n4", 0)
+		d.give("n4", token)
+		n4 := d.Join()
+		d.member(t, "n4")
+		mustPut(t, d.WaitLeader(), "p", "text")
+		mustGet(t, n4, "p", "text")
+		if err := d.WaitLeader().RemovePeer(within(t, 5*time.Second), "n4"); err != nil {
+			t.Fatal(err)
+		}
+		d.Wait("n4 to stop", func() bool { return d.Fatal("n4") != nil })
+		d.Stop("n4")
+		d.Wipe("n4")
+		d.Rejoined("n4")
+		d.refused(t, "a spent token", "n4", time.Second)
+		d.give("n4", d.make(t, "n4", 0))
+		d.member(t, "n4")
+	})
 }
 
 // TestT9_AnExpiredToken: log time decides when a token expires.
 func TestT9_AnExpiredToken(t *testing.T) {
 	t.Parallel()
-	d := newTokenCluster(t, true)
-	d.give("n4", d.make(t, "n4", 100*time.Millisecond))
-	time.Sleep(200 * time.Millisecond)
-	mustPut(t, d.WaitLeader(), "p", "text") // a new entry, which advances log time
-	d.Join()
-	d.Wait("the leader to say so", func() bool { return d.log.has("a node was not let in", "it has expired") })
-	d.refused(t, "an expired token", "n4", 500*time.Millisecond)
+	clustertest.Bubble(t, func(t *testing.T) {
+		d := newTokenCluster(t, true)
+		d.give("n4", d.make(t, "n4", 100*time.Millisecond))
+		time.Sleep(200 * time.Millisecond)
+		mustPut(t, d.WaitLeader(), "p", "text") // a new entry, which advances log time
+		d.Join()
+		d.Wait("the leader to say so", func() bool { return d.log.has("a node was not let in", "it has expired") })
+		d.refused(t, "an expired token", "n4", 500*time.Millisecond)
+	})
 }
 
 // TestT9_MembersNeedNoToken: a member that returns with another address is known.
 func TestT9_MembersNeedNoToken(t *testing.T) {
 	t.Parallel()
-	d := newTokenCluster(t, true)
-	id := others(d.Cluster, d.WaitLeader().ID())[0]
-	d.Stop(id)
-	d.Move(id)
-	n := d.Restart(id)
-	mustPut(t, d.WaitLeader(), "p", "text")
-	mustGet(t, n, "p", "text")
-	d.Wait("its new address", func() bool {
-		cfg, err := d.WaitLeader().Members()
-		if err != nil {
-			return false
-		}
-		for _, s := range cfg.Servers {
-			if s.ID == id {
-				return s.Address == n.PeerAddr()
+	clustertest.Bubble(t, func(t *testing.T) {
+		d := newTokenCluster(t, true)
+		id := others(d.Cluster, d.WaitLeader().ID())[0]
+		d.Stop(id)
+		d.Move(id)
+		n := d.Restart(id)
+		mustPut(t, d.WaitLeader(), "p", "text")
+		mustGet(t, n, "p", "text")
+		d.Wait("its new address", func() bool {
+			cfg, err := d.WaitLeader().Members()
+			if err != nil {
+				return false
 			}
-		}
-		return false
+			for _, s := range cfg.Servers {
+				if s.ID == id {
+					return s.Address == n.PeerAddr()
+				}
+			}
+			return false
+		})
 	})
 }
 
 // TestT9_ATokenThatIsPresentedMustBeGood: a request with an invalid token is refused, even if no token is required.
 func TestT9_ATokenThatIsPresentedMustBeGood(t *testing.T) {
 	t.Parallel()
-	d := newTokenCluster(t, false)
-	d.give("n4", "join.guessed")
-	d.Join()
-	d.refused(t, "a bad token", "n4", time.Second)
-	d.give("n4", "")
-	d.member(t, "n4")
+	clustertest.Bubble(t, func(t *testing.T) {
+		d := newTokenCluster(t, false)
+		d.give("n4", "join.guessed")
+		d.Join()
+		d.refused(t, "a bad token", "n4", time.Second)
+		d.give("n4", "")
+		d.member(t, "n4")
+	})
 }

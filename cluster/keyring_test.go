@@ -103,7 +103,11 @@ func (k *gossipNodes) others(of *cluster.Node) []*cluster.Node {
 func (k *gossipNodes) stranger(name string, key, meta []byte) (*memberlist.Memberlist, error) {
 	conf := memberlist.DefaultLANConfig()
 	conf.Name, conf.Label, conf.SecretKey = name, k.t.Name(), key
-	conf.BindAddr, conf.BindPort, conf.AdvertisePort = "127.0.0.1", 0, 0
+	transport, err := clustertest.Gossip(k.network.Host("stranger"))("127.0.0.1:0")
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	conf.Transport = transport
 	conf.LogOutput = &k.log
 	conf.Delegate = fixedMeta(meta)
 	list, err := memberlist.Create(conf)
@@ -156,48 +160,50 @@ func (k *gossipNodes) step(leader *cluster.Node, step gossip.Step, key, want str
 // the new key, and the old key is no longer accepted.
 func TestT8_GossipKeyRotation(t *testing.T) {
 	t.Parallel()
-	k := newGossipNodes(t, 4)
-	leader := k.started()
-	oldSum := sha256.Sum256(k.key)
-	old := hex.EncodeToString(oldSum[:4])
-	key, text, fresh := newGossipKey()
-	k.step(leader, gossip.Install, text, old+" 3/3, "+fresh+" 3/0")
-	k.step(leader, gossip.Install, text, old+" 3/3, "+fresh+" 3/0") // repeating a step has no effect
-	k.step(leader, gossip.Use, text, fresh+" 3/3, "+old+" 3/0")
-	k.step(leader, gossip.Remove, old, fresh+" 3/3")
-	k.sees(k.nodes, "a b c")
+	clustertest.Bubble(t, func(t *testing.T) {
+		k := newGossipNodes(t, 4)
+		leader := k.started()
+		oldSum := sha256.Sum256(k.key)
+		old := hex.EncodeToString(oldSum[:4])
+		key, text, fresh := newGossipKey()
+		k.step(leader, gossip.Install, text, old+" 3/3, "+fresh+" 3/0")
+		k.step(leader, gossip.Install, text, old+" 3/3, "+fresh+" 3/0") // repeating a step has no effect
+		k.step(leader, gossip.Use, text, fresh+" 3/3, "+old+" 3/0")
+		k.step(leader, gossip.Remove, old, fresh+" 3/3")
+		k.sees(k.nodes, "a b c")
 
-	gone := k.others(leader)[0]
-	gone.Close()
-	k.nodes = k.others(gone)
-	var left []string
-	for _, n := range k.nodes {
-		left = append(left, n.ID())
-	}
-	k.sees(k.nodes, strings.Join(left, " ")) // with the new key: one asks the other before it says so
-	k.start(int(gone.ID()[0]-'a'), 3)
-	k.sees(k.nodes, "a b c")
-	mustGet(t, k.nodes[2], "p", "text")
-	for _, id := range []string{"a", "b", "c"} {
-		if got := k.file(id); len(got) != 1 || !bytes.Equal(got[0], key) {
-			t.Errorf("the file of %s has %d keys, want the new one alone", id, len(got))
+		gone := k.others(leader)[0]
+		gone.Close()
+		k.nodes = k.others(gone)
+		var left []string
+		for _, n := range k.nodes {
+			left = append(left, n.ID())
 		}
-	}
+		k.sees(k.nodes, strings.Join(left, " ")) // with the new key: one asks the other before it says so
+		k.start(int(gone.ID()[0]-'a'), 3)
+		k.sees(k.nodes, "a b c")
+		mustGet(t, k.nodes[2], "p", "text")
+		for _, id := range []string{"a", "b", "c"} {
+			if got := k.file(id); len(got) != 1 || !bytes.Equal(got[0], key) {
+				t.Errorf("the file of %s has %d keys, want the new one alone", id, len(got))
+			}
+		}
 
-	if _, err := k.stranger("x", k.key, nil); err == nil {
-		t.Error("somebody with the old key alone joined")
-	}
-	late := k.start(3, 3)       // with the old key
-	time.Sleep(2 * time.Second) // long enough for several attempts
-	if got := late.GossipMembers(); len(got) != 1 {
-		t.Errorf("a node with the old key alone sees %q, want itself", got)
-	}
-	k.sees(k.nodes[:3], "a b c")
-	if _, err := k.stranger("y", key, cluster.GossipMeta("127.0.0.1:1", "")); err != nil {
-		t.Errorf("somebody with the new key: %v", err)
-	}
-	k.nowhere(key)
-	k.nowhere(k.key)
+		if _, err := k.stranger("x", k.key, nil); err == nil {
+			t.Error("somebody with the old key alone joined")
+		}
+		late := k.start(3, 3)       // with the old key
+		time.Sleep(2 * time.Second) // long enough for several attempts
+		if got := late.GossipMembers(); len(got) != 1 {
+			t.Errorf("a node with the old key alone sees %q, want itself", got)
+		}
+		k.sees(k.nodes[:3], "a b c")
+		if _, err := k.stranger("y", key, cluster.GossipMeta("127.0.0.1:1", "")); err != nil {
+			t.Errorf("somebody with the new key: %v", err)
+		}
+		k.nowhere(key)
+		k.nowhere(k.key)
+	})
 }
 
 // nowhere checks that a key is neither in raft's log nor in the log of the process.
@@ -228,108 +234,112 @@ func (k *gossipNodes) nowhere(key []byte) {
 // the result says so.
 func TestT8_GossipKeyringRefuses(t *testing.T) {
 	t.Parallel()
-	k := newGossipNodes(t, 3)
-	leader := k.started()
-	oldSum := sha256.Sum256(k.key)
-	old := hex.EncodeToString(oldSum[:4])
-	_, text, fresh := newGossipKey()
-	refused := func(n *cluster.Node, step gossip.Step, key string, want lease.Code, words ...string) {
-		t.Helper()
-		_, err := n.ChangeGossipKeyring(within(t, 10*time.Second), step, key)
-		if err == nil || code(err) != want {
-			t.Fatalf("%s: got %v, want %v", step, err, want)
-		}
-		for _, word := range words {
-			if !strings.Contains(err.Error(), word) {
-				t.Errorf("%s: %q does not say %q", step, err, word)
+	clustertest.Bubble(t, func(t *testing.T) {
+		k := newGossipNodes(t, 3)
+		leader := k.started()
+		oldSum := sha256.Sum256(k.key)
+		old := hex.EncodeToString(oldSum[:4])
+		_, text, fresh := newGossipKey()
+		refused := func(n *cluster.Node, step gossip.Step, key string, want lease.Code, words ...string) {
+			t.Helper()
+			_, err := n.ChangeGossipKeyring(within(t, 10*time.Second), step, key)
+			if err == nil || code(err) != want {
+				t.Fatalf("%s: got %v, want %v", step, err, want)
+			}
+			for _, word := range words {
+				if !strings.Contains(err.Error(), word) {
+					t.Errorf("%s: %q does not say %q", step, err, word)
+				}
+			}
+			if strings.Contains(err.Error(), text) {
+				t.Errorf("%s: the error has the key", step)
 			}
 		}
-		if strings.Contains(err.Error(), text) {
-			t.Errorf("%s: the error has the key", step)
+		refused(leader, gossip.Install, "c2hvcnQ=", lease.Invalid, "key has 5 bytes and not 32", "operator gossip generate")
+		refused(leader, gossip.Install, "no base64", lease.Invalid, "key is not base64")
+		refused(leader, gossip.Use, text, lease.NotFound, "no member has this key")
+		refused(leader, gossip.Use, "zzz", lease.Invalid, "neither a key nor a fingerprint")
+		refused(leader, gossip.Remove, old, lease.Conflict, old+" is the primary key of a, b, c")
+		refused(k.others(leader)[0], gossip.Install, text, lease.ErrNotLeader.Code)
+
+		mate := k.others(leader)[0]
+		k.readOnly(mate.ID(), true)
+		ring, err := leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, text)
+		if err != nil || len(ring.Warnings) != 1 || !strings.HasPrefix(ring.Warnings[0], mate.ID()+" ") || !strings.Contains(ring.Warnings[0], "keys of "+mate.ID()+": read-only file system") {
+			t.Errorf("install where %s cannot write: %q, %v, want one warning of it", mate.ID(), ring.Warnings, err)
 		}
-	}
-	refused(leader, gossip.Install, "c2hvcnQ=", lease.Invalid, "key has 5 bytes and not 32", "operator gossip generate")
-	refused(leader, gossip.Install, "no base64", lease.Invalid, "key is not base64")
-	refused(leader, gossip.Use, text, lease.NotFound, "no member has this key")
-	refused(leader, gossip.Use, "zzz", lease.Invalid, "neither a key nor a fingerprint")
-	refused(leader, gossip.Remove, old, lease.Conflict, old+" is the primary key of a, b, c")
-	refused(k.others(leader)[0], gossip.Install, text, lease.ErrNotLeader.Code)
+		if got, want := counted(ring), old+" 3/3, "+fresh+" 3/0"; got != want {
+			t.Errorf("got %q, want %q: it is in memory all the same", got, want)
+		}
+		if got := k.file(mate.ID()); got != nil {
+			t.Errorf("the file that cannot be written has %d keys", len(got))
+		}
+		k.readOnly(mate.ID(), false)
+		if ring, err = leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, text); err != nil || len(ring.Warnings) > 0 {
+			t.Errorf("again, where it can: %q, %v", ring.Warnings, err)
+		}
 
-	mate := k.others(leader)[0]
-	k.readOnly(mate.ID(), true)
-	ring, err := leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, text)
-	if err != nil || len(ring.Warnings) != 1 || !strings.HasPrefix(ring.Warnings[0], mate.ID()+" ") || !strings.Contains(ring.Warnings[0], "keys of "+mate.ID()+": read-only file system") {
-		t.Errorf("install where %s cannot write: %q, %v, want one warning of it", mate.ID(), ring.Warnings, err)
-	}
-	if got, want := counted(ring), old+" 3/3, "+fresh+" 3/0"; got != want {
-		t.Errorf("got %q, want %q: it is in memory all the same", got, want)
-	}
-	if got := k.file(mate.ID()); got != nil {
-		t.Errorf("the file that cannot be written has %d keys", len(got))
-	}
-	k.readOnly(mate.ID(), false)
-	if ring, err = leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, text); err != nil || len(ring.Warnings) > 0 {
-		t.Errorf("again, where it can: %q, %v", ring.Warnings, err)
-	}
-
-	mate.Close() // the two others continue
-	k.nodes = k.others(mate)
-	refused(leader, gossip.Use, fresh, lease.Unavailable, "nothing was changed", mate.ID()+": ")
-	refused(leader, gossip.Remove, fresh, lease.Unavailable, "nothing was changed", mate.ID()+": ")
-	_, another, _ := newGossipKey()
-	refused(leader, gossip.Install, another, lease.Unavailable, "did not succeed on every member", mate.ID()+": ", "repeat")
-	ring, err = leader.GossipKeyring(within(t, 10*time.Second))
-	if err != nil || ring.Members != 3 || len(ring.Warnings) != 1 || ring.Keys[0].Fingerprint != old || ring.Keys[0].Primary != 2 {
-		t.Errorf("list with one away: %+v, %v", ring, err)
-	}
-	// It returns without the key that it has missed.
-	back := k.start(int(mate.ID()[0]-'a'), 3)
-	mustGet(t, back, "p", "text")
-	k.sees(k.nodes, "a b c")
-	clustertest.Wait(t, "an answer of every member", func() bool {
-		ring, err := leader.GossipKeyring(within(t, 10*time.Second))
-		return err == nil && len(ring.Warnings) == 0
-	})
-	refused(leader, gossip.Use, another, lease.Conflict, "is not on "+back.ID()+": install it first")
-	for range gossip.MaxKeys - 3 {
+		mate.Close() // the two others continue
+		k.nodes = k.others(mate)
+		refused(leader, gossip.Use, fresh, lease.Unavailable, "nothing was changed", mate.ID()+": ")
+		refused(leader, gossip.Remove, fresh, lease.Unavailable, "nothing was changed", mate.ID()+": ")
+		_, another, _ := newGossipKey()
+		refused(leader, gossip.Install, another, lease.Unavailable, "did not succeed on every member", mate.ID()+": ", "repeat")
+		ring, err = leader.GossipKeyring(within(t, 10*time.Second))
+		if err != nil || ring.Members != 3 || len(ring.Warnings) != 1 || ring.Keys[0].Fingerprint != old || ring.Keys[0].Primary != 2 {
+			t.Errorf("list with one away: %+v, %v", ring, err)
+		}
+		// It returns without the key that it has missed.
+		back := k.start(int(mate.ID()[0]-'a'), 3)
+		mustGet(t, back, "p", "text")
+		k.sees(k.nodes, "a b c")
+		clustertest.Wait(t, "an answer of every member", func() bool {
+			ring, err := leader.GossipKeyring(within(t, 10*time.Second))
+			return err == nil && len(ring.Warnings) == 0
+		})
+		refused(leader, gossip.Use, another, lease.Conflict, "is not on "+back.ID()+": install it first")
+		for range gossip.MaxKeys - 3 {
+			_, more, _ := newGossipKey()
+			if _, err := leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, more); err != nil {
+				t.Fatal(err)
+			}
+		}
 		_, more, _ := newGossipKey()
-		if _, err := leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, more); err != nil {
+		refused(leader, gossip.Install, more, lease.Unavailable, "it has 8 keys, which is the maximum")
+		if ring, err = leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Remove, fresh); err != nil { // not the last key
 			t.Fatal(err)
 		}
-	}
-	_, more, _ := newGossipKey()
-	refused(leader, gossip.Install, more, lease.Unavailable, "it has 8 keys, which is the maximum")
-	if ring, err = leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Remove, fresh); err != nil { // not the last key
-		t.Fatal(err)
-	}
-	if ring.Keys[0].Fingerprint != old || ring.Keys[0].Primary != 3 || strings.Contains(counted(ring), fresh) {
-		t.Errorf("after a key of the middle was removed: %s, want %s first and no %s", counted(ring), old, fresh)
-	}
-	k.sees(k.nodes, "a b c")
+		if ring.Keys[0].Fingerprint != old || ring.Keys[0].Primary != 3 || strings.Contains(counted(ring), fresh) {
+			t.Errorf("after a key of the middle was removed: %s, want %s first and no %s", counted(ring), old, fresh)
+		}
+		k.sees(k.nodes, "a b c")
+	})
 }
 
 // TestT8_KeyringIsTheLeaders: a member accepts gossip keys only from the leader that it follows, whatever a caller claims to be.
 func TestT8_KeyringIsTheLeaders(t *testing.T) {
 	t.Parallel()
-	s := startSecured(t, 3)
-	leader := s.WaitLeader()
-	ids := others(s.Cluster, leader.ID())
-	mustGet(t, leader, "none", "")
-	key, _, _ := newGossipKey()
-	for _, id := range ids {
-		s.Wait("it follows", func() bool { return s.Node(id).LeaderID() == leader.ID() })
-	}
-	mate := s.Node(ids[0])
-	if err := leader.AskKeyring(within(t, 5*time.Second), ids[1], leader.ID(), key); err != nil {
-		t.Errorf("the leader: %v", err)
-	}
-	if err := mate.AskKeyring(within(t, 5*time.Second), ids[1], leader.ID(), key); code(err) != lease.Invalid {
-		t.Errorf("another in the leader's name: got %v, want %v", err, lease.Invalid)
-	}
-	if err := mate.AskKeyring(within(t, 5*time.Second), ids[1], mate.ID(), key); code(err) != lease.Unavailable || !strings.Contains(err.Error(), "only the leader can change") {
-		t.Errorf("another in its own name: got %v, want %v", err, lease.Unavailable)
-	}
-	if _, err := leader.ChangeGossipKeyring(within(t, 5*time.Second), gossip.Remove, "0a1b2c3d"); code(err) != lease.Conflict {
-		t.Errorf("where nobody gossips: got %v, want %v", err, lease.Conflict)
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		s := startSecured(t, 3)
+		leader := s.WaitLeader()
+		ids := others(s.Cluster, leader.ID())
+		mustGet(t, leader, "none", "")
+		key, _, _ := newGossipKey()
+		for _, id := range ids {
+			s.Wait("it follows", func() bool { return s.Node(id).LeaderID() == leader.ID() })
+		}
+		mate := s.Node(ids[0])
+		if err := leader.AskKeyring(within(t, 5*time.Second), ids[1], leader.ID(), key); err != nil {
+			t.Errorf("the leader: %v", err)
+		}
+		if err := mate.AskKeyring(within(t, 5*time.Second), ids[1], leader.ID(), key); code(err) != lease.Invalid {
+			t.Errorf("another in the leader's name: got %v, want %v", err, lease.Invalid)
+		}
+		if err := mate.AskKeyring(within(t, 5*time.Second), ids[1], mate.ID(), key); code(err) != lease.Unavailable || !strings.Contains(err.Error(), "only the leader can change") {
+			t.Errorf("another in its own name: got %v, want %v", err, lease.Unavailable)
+		}
+		if _, err := leader.ChangeGossipKeyring(within(t, 5*time.Second), gossip.Remove, "0a1b2c3d"); code(err) != lease.Conflict {
+			t.Errorf("where nobody gossips: got %v, want %v", err, lease.Conflict)
+		}
+	})
 }

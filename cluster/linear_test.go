@@ -1,9 +1,12 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -181,61 +184,73 @@ func prepare(t *testing.T, n *cluster.Node) {
 	}
 }
 
+// testSeed returns the seed in LEASEHOLD_SEED: a number, or "random" for a new one. The default is 1.
+func testSeed(t *testing.T) uint64 {
+	t.Helper()
+	text := cmp.Or(os.Getenv("LEASEHOLD_SEED"), "1")
+	seed, err := strconv.ParseUint(text, 10, 64)
+	if text == "random" {
+		seed = rand.Uint64()
+	} else if err != nil {
+		t.Fatalf("LEASEHOLD_SEED: got %q, want a number or random", text)
+	}
+	t.Logf("LEASEHOLD_SEED=%d", seed)
+	return seed
+}
+
 func TestS5_LeasesAreLinearizableUnderPartitions(t *testing.T) {
 	t.Parallel()
-	length, clients, leases := 6*time.Second, 6, 4
-	if testing.Short() {
-		length = 2 * time.Second
-	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	c := clustertest.Start(t, 3, clustertest.Options{})
-	prepare(t, c.WaitLeader())
-	c.WaitApplied()
+	seed := testSeed(t)
+	clustertest.Bubble(t, func(t *testing.T) {
+		const length, clients, leases = 6 * time.Second, 6, 4
+		c := clustertest.Start(t, 3, clustertest.Options{})
+		prepare(t, c.WaitLeader())
+		c.WaitApplied()
 
-	ctx, cancel := context.WithTimeout(context.Background(), length)
-	defer cancel()
-	var wg sync.WaitGroup
-	start := time.Now()
-	all := make([]*leaseClient, clients)
-	for i := range all {
-		lc := &leaseClient{id: i, start: start}
-		all[i] = lc
-		rng := rand.New(rand.NewPCG(seed, uint64(i)))
-		wg.Go(func() {
-			for ctx.Err() == nil {
-				id := fmt.Sprintf("locks/a/%d", rng.IntN(leases))
-				verb := []leaseVerb{issue, renew, renew, revoke, lookup, lookup, lookup}[rng.IntN(7)]
-				nodes := c.Nodes()
-				lc.do(nodes[rng.IntN(len(nodes))], leaseInput{verb, id})
-				time.Sleep(time.Duration(rng.IntN(int(4 * time.Millisecond))))
+		ctx, cancel := context.WithTimeout(context.Background(), length)
+		defer cancel()
+		var wg sync.WaitGroup
+		start := time.Now()
+		all := make([]*leaseClient, clients)
+		for i := range all {
+			lc := &leaseClient{id: i, start: start}
+			all[i] = lc
+			rng := rand.New(rand.NewPCG(seed, uint64(i)))
+			wg.Go(func() {
+				for ctx.Err() == nil {
+					id := fmt.Sprintf("locks/a/%d", rng.IntN(leases))
+					verb := []leaseVerb{issue, renew, renew, revoke, lookup, lookup, lookup}[rng.IntN(7)]
+					nodes := c.Nodes()
+					lc.do(nodes[rng.IntN(len(nodes))], leaseInput{verb, id})
+					time.Sleep(time.Duration(rng.IntN(int(4 * time.Millisecond))))
+				}
+			})
+		}
+		faults := injectFaults(ctx, c, rand.New(rand.NewPCG(seed, 99)))
+		wg.Wait()
+		c.Heal()
+
+		var history []porcupine.Operation
+		seen := map[leaseVerb]int{}
+		for _, lc := range all {
+			for _, op := range lc.ops {
+				if !op.Output.(leaseOutput).unknown {
+					seen[op.Input.(leaseInput).verb]++
+				}
 			}
-		})
-	}
-	faults := injectFaults(ctx, c, rand.New(rand.NewPCG(seed, 99)))
-	wg.Wait()
-	c.Heal()
-
-	var history []porcupine.Operation
-	seen := map[leaseVerb]int{}
-	for _, lc := range all {
-		for _, op := range lc.ops {
-			if !op.Output.(leaseOutput).unknown {
-				seen[op.Input.(leaseInput).verb]++
+			history = append(history, lc.ops...)
+		}
+		for _, verb := range []leaseVerb{issue, renew, revoke, lookup} {
+			if seen[verb] < 20 {
+				t.Errorf("only %d calls of %s were answered: the run shows nothing", seen[verb], verb)
 			}
 		}
-		history = append(history, lc.ops...)
-	}
-	for _, verb := range []leaseVerb{issue, renew, revoke, lookup} {
-		if seen[verb] < 20 {
-			t.Errorf("only %d calls of %s were answered: the run shows nothing", seen[verb], verb)
+		t.Logf("%d faults, %d calls: %v", faults, len(history), seen)
+		if got := porcupine.CheckOperationsTimeout(leaseChecker, history, time.Minute); got != porcupine.Ok {
+			t.Errorf("history of %d calls: %v, want %v (seed %d)", len(history), got, porcupine.Ok, seed)
 		}
-	}
-	t.Logf("%d faults, %d calls: %v", faults, len(history), seen)
-	if got := porcupine.CheckOperationsTimeout(leaseChecker, history, time.Minute); got != porcupine.Ok {
-		t.Errorf("history of %d calls: %v, want %v (seed %d)", len(history), got, porcupine.Ok, seed)
-	}
-	checkHashes(t, c)
+		checkHashes(t, c)
+	})
 }
 
 // injectFaults causes one fault after another until ctx ends, and returns their number.
@@ -259,7 +274,7 @@ func injectFaults(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) i
 		case kind == 2 && leader != nil:
 			leader.StepDown(ctx)
 		default:
-			c.Network.Break(ids[rng.IntN(3)], ids[rng.IntN(3)])
+			c.Network.Reset(ids[rng.IntN(3)], ids[rng.IntN(3)])
 		}
 		pause(200*time.Millisecond, 900*time.Millisecond)
 		c.Heal()

@@ -31,54 +31,58 @@ func stopAsInACrash(t *testing.T, c *clustertest.Cluster, id string) (journal st
 // others have admitted it.
 func TestS22_ANodeWithoutItsJournalIsSetBack(t *testing.T) {
 	t.Parallel()
-	var log bytesLog
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-	}})
-	leader := c.WaitLeader()
-	id := others(c, leader.ID())[0]
-	mustPut(t, leader, "p", "text")
-	journal := stopAsInACrash(t, c, id)
-	stores := filepath.Dir(journal)
-	for _, lost := range []string{journal, filepath.Join(stores, "notes")} { // the notes might show the loss, too
-		if err := os.Remove(lost); err != nil && !os.IsNotExist(err) {
-			t.Fatal(err)
+	clustertest.Bubble(t, func(t *testing.T) {
+		var log bytesLog
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+			cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		}})
+		leader := c.WaitLeader()
+		id := others(c, leader.ID())[0]
+		mustPut(t, leader, "p", "text")
+		journal := stopAsInACrash(t, c, id)
+		stores := filepath.Dir(journal)
+		for _, lost := range []string{journal, filepath.Join(stores, "notes")} { // the notes might show the loss, too
+			if err := os.Remove(lost); err != nil && !os.IsNotExist(err) {
+				t.Fatal(err)
+			}
 		}
-	}
-	c.Isolate(id)
-	for range 2 {
+		c.Isolate(id)
+		for range 2 {
+			c.Stop(id)
+			if !c.Restart(id).MustRejoin() {
+				t.Fatal("the node trusts a disk without its journal")
+			}
+		}
+		if !log.has("a file is missing", journal) {
+			t.Error("the log does not name the file")
+		}
+		c.Heal()
+		c.Wait("it to vote again", c.Node(id).Votes)
+		mustGet(t, c.Node(id), "p", "text")
 		c.Stop(id)
-		if !c.Restart(id).MustRejoin() {
-			t.Fatal("the node trusts a disk without its journal")
+		c.Isolate(id)
+		if c.Restart(id).MustRejoin() {
+			t.Error("the node distrusts its disk after a clean stop")
 		}
-	}
-	if !log.has("a file is missing", journal) {
-		t.Error("the log does not name the file")
-	}
-	c.Heal()
-	c.Wait("it to vote again", c.Node(id).Votes)
-	mustGet(t, c.Node(id), "p", "text")
-	c.Stop(id)
-	c.Isolate(id)
-	if c.Restart(id).MustRejoin() {
-		t.Error("the node distrusts its disk after a clean stop")
-	}
+	})
 }
 
 // TestS22_ASingleNodeWithoutItsJournal goes on when an operator accepts the loss.
 func TestS22_ASingleNodeWithoutItsJournal(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 1, clustertest.Options{Disk: true})
-	mustPut(t, c.WaitLeader(), "p", "text")
-	c.Stop("n1")
-	c.Restart("n1")
-	if err := os.Remove(stopAsInACrash(t, c, "n1")); err != nil {
-		t.Fatal(err)
-	}
-	if !c.Restart("n1").MustRejoin() {
-		t.Fatal("the node trusts a disk without its journal")
-	}
-	c.Stop("n1")
-	startAlone(t, c, "n1")
-	mustGet(t, c.WaitLeader(), "p", "text")
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 1, clustertest.Options{Disk: true})
+		mustPut(t, c.WaitLeader(), "p", "text")
+		c.Stop("n1")
+		c.Restart("n1")
+		if err := os.Remove(stopAsInACrash(t, c, "n1")); err != nil {
+			t.Fatal(err)
+		}
+		if !c.Restart("n1").MustRejoin() {
+			t.Fatal("the node trusts a disk without its journal")
+		}
+		c.Stop("n1")
+		startAlone(t, c, "n1")
+		mustGet(t, c.WaitLeader(), "p", "text")
+	})
 }

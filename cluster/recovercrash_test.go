@@ -17,60 +17,63 @@ import (
 // and after another restart.
 func TestS1_ARecoveryThatIsKilled(t *testing.T) {
 	t.Parallel()
-	configs := map[string]cluster.Config{}
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) { configs[cfg.NodeID] = *cfg }})
-	leader := c.WaitLeader()
-	for i := range 20 {
-		mustPut(t, leader, fmt.Sprintf("p%d", i), "text")
-	}
-	c.WaitApplied()
-	id := others(c, leader.ID())[0]
-	addr := c.Node(id).PeerAddr()
-	for _, id := range three {
-		c.Kill(id)
-	}
-	cfg := configs[id]
-	before := cfg.DataDir
-	if err := knowMore(before, id); err != nil {
-		t.Fatal(err)
-	}
-	writePeers(t, before, fmt.Sprintf(`[{"id": %q, "address": %q}]`, id, addr))
+	clustertest.Bubble(t, func(t *testing.T) {
+		configs := map[string]cluster.Config{}
+		c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) { configs[cfg.NodeID] = *cfg }})
+		leader := c.WaitLeader()
+		for i := range 20 {
+			mustPut(t, leader, fmt.Sprintf("p%d", i), "text")
+		}
+		c.WaitApplied()
+		id := others(c, leader.ID())[0]
+		addr := c.Node(id).PeerAddr()
+		for _, id := range three {
+			c.Kill(id)
+		}
+		cfg := configs[id]
+		cfg.Network = c.Network.Host(id)
+		before := cfg.DataDir
+		if err := knowMore(before, id); err != nil {
+			t.Fatal(err)
+		}
+		writePeers(t, before, fmt.Sprintf(`[{"id": %q, "address": %q}]`, id, addr))
 
-	var lineage string
-	away := false
-	for steps, alive := 0, false; !alive; steps++ {
-		for _, putBack := range []bool{false, true} {
-			dir := t.TempDir()
-			if err := os.CopyFS(dir, os.DirFS(before)); err != nil {
-				t.Fatal(err)
-			}
-			died := openDying(t, cfg, dir, steps)
-			if alive = !died; alive {
-				break
-			}
-			done, _ := filepath.Glob(filepath.Join(dir, "raft", "peers.json.*.done"))
-			if putBack && (away || len(done) == 0) {
-				continue
-			}
-			if putBack { // as if the process had died slightly earlier
-				away = true
-				if err := os.Rename(done[0], filepath.Join(dir, "raft", "peers.json")); err != nil {
+		var lineage string
+		away := false
+		for steps, alive := 0, false; !alive; steps++ {
+			for _, putBack := range []bool{false, true} {
+				dir := t.TempDir()
+				if err := os.CopyFS(dir, os.DirFS(before)); err != nil {
 					t.Fatal(err)
 				}
-			}
-			what := fmt.Sprintf("killed after %d steps, the file put back: %t", steps, putBack)
-			for range 2 {
-				if got := startRecovered(t, c, cfg, dir, what); lineage == "" {
-					lineage = got
-				} else if got != lineage {
-					t.Errorf("%s: got the lineage %q, want %q", what, got, lineage)
+				died := openDying(t, cfg, dir, steps)
+				if alive = !died; alive {
+					break
+				}
+				done, _ := filepath.Glob(filepath.Join(dir, "raft", "peers.json.*.done"))
+				if putBack && (away || len(done) == 0) {
+					continue
+				}
+				if putBack { // as if the process had died slightly earlier
+					away = true
+					if err := os.Rename(done[0], filepath.Join(dir, "raft", "peers.json")); err != nil {
+						t.Fatal(err)
+					}
+				}
+				what := fmt.Sprintf("killed after %d steps, the file put back: %t", steps, putBack)
+				for range 2 {
+					if got := startRecovered(t, c, cfg, dir, what); lineage == "" {
+						lineage = got
+					} else if got != lineage {
+						t.Errorf("%s: got the lineage %q, want %q", what, got, lineage)
+					}
 				}
 			}
+			if steps > 100 {
+				t.Fatal("the recovery does not end")
+			}
 		}
-		if steps > 100 {
-			t.Fatal("the recovery does not end")
-		}
-	}
+	})
 }
 
 // openDying starts a node whose process is killed after a number of durable steps, and reports whether that happened before it

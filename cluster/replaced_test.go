@@ -11,7 +11,6 @@ import (
 // replaceWhileAway stops n3, replaces the given members by new nodes, and writes the policy "p". It returns the IDs of the new nodes.
 func replaceWhileAway(t *testing.T, c *clustertest.Cluster, members ...string) (added []string) {
 	t.Helper()
-	awaitLevel(c)
 	waitOrigins(c)
 	c.WaitApplied()
 	c.Stop("n3")
@@ -36,21 +35,25 @@ func replaceWhileAway(t *testing.T, c *clustertest.Cluster, members ...string) (
 // that calls it.
 func TestL9_AVoterReturnsAfterTheOthersWereReplaced(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{})
-	replaceWhileAway(t, c, "n1", "n2")
-	c.Wait("n3 to vote", c.Restart("n3").Votes)
-	c.WaitApplied()
-	mustGetHere(t, c.Node("n3"), "p", "text")
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{})
+		replaceWhileAway(t, c, "n1", "n2")
+		c.Wait("n3 to vote", c.Restart("n3").Votes)
+		c.WaitApplied()
+		mustGetHere(t, c.Node("n3"), "p", "text")
+	})
 }
 
 // TestL9_AVoterElectsANodeThatItDoesNotKnow: two of three voters run, and one of them has never heard of the other.
 func TestL9_AVoterElectsANodeThatItDoesNotKnow(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, 3, clustertest.Options{})
-	added := replaceWhileAway(t, c, "n1")[0]
-	c.Kill("n2")
-	c.Wait("the majority to be lost", func() bool { return !c.Node(added).IsLeader() })
-	c.Restart("n3")
-	c.WaitApplied()
-	mustGetHere(t, c.Node("n3"), "p", "text")
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{})
+		added := replaceWhileAway(t, c, "n1")[0]
+		c.Kill("n2")
+		c.Wait("the majority to be lost", func() bool { return !c.Node(added).IsLeader() })
+		c.Restart("n3")
+		c.WaitApplied()
+		mustGetHere(t, c.Node("n3"), "p", "text")
+	})
 }

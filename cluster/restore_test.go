@@ -33,7 +33,6 @@ func startRestorable(t *testing.T, size int, opts clustertest.Options) *clustert
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Wait("the feature level", func() bool { return seen(leader, (*fsm.View).FeatureLevel) >= fsm.FeatureLevel })
 	return c
 }
 
@@ -64,123 +63,129 @@ func saved(t *testing.T, n *cluster.Node) func() *fsm.State {
 // all of them.
 func TestS23_ARestoreReachesAllNodesHeld(t *testing.T) {
 	t.Parallel()
-	c := startRestorable(t, 3, clustertest.Options{Disk: true})
-	leader := c.WaitLeader()
-	mustPut(t, leader, "p", "old")
-	state := saved(t, leader)
-	mustPut(t, leader, "p", "new")
-	mustPut(t, leader, "q", "later")
-	c.WaitApplied()
-	now, index, seq := leader.Now(), leader.AppliedIndex(), seen(leader, (*fsm.View).Seq)
-	lagging := c.WaitLeader().ID()
-	for _, n := range c.Nodes() { // one follower is stopped during the whole restore
-		if n.ID() != leader.ID() {
-			lagging = n.ID()
-		}
-	}
-	c.Stop(lagging)
-	if err := leader.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: "a test"}); err != nil {
-		t.Fatal(err)
-	}
-	mustPut(t, c.WaitLeader(), "r", "after it")
-	c.Restart(lagging)
-	check := func(when string, held bool) {
-		t.Helper()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startRestorable(t, 3, clustertest.Options{Disk: true})
+		leader := c.WaitLeader()
+		mustPut(t, leader, "p", "old")
+		state := saved(t, leader)
+		mustPut(t, leader, "p", "new")
+		mustPut(t, leader, "q", "later")
 		c.WaitApplied()
-		for _, n := range c.Nodes() {
-			if n.Now() < now || n.AppliedIndex() <= index || seen(n, (*fsm.View).Seq) <= seq {
-				t.Errorf("%s: %s is at time %d, index %d, command %d; was at %d, %d, %d", when, n.ID(), n.Now(), n.AppliedIndex(),
-					seen(n, (*fsm.View).Seq), now, index, seq)
-			}
-			if hold := seen(n, (*fsm.View).RestoreHold); (hold != nil) != held || held && hold.Reason != "a test" {
-				t.Errorf("%s: %s holds %+v, want %v", when, n.ID(), hold, held)
-			}
-			mustGet(t, n, "p", "old")
-			mustGet(t, n, "r", "after it")
-			if seen(n, func(v *fsm.View) *fsm.Policy { return v.Policy("", "q") }) != nil {
-				t.Errorf("%s: %s has what is newer than the snapshot", when, n.ID())
+		now, index, seq := leader.Now(), leader.AppliedIndex(), seen(leader, (*fsm.View).Seq)
+		lagging := c.WaitLeader().ID()
+		for _, n := range c.Nodes() { // one follower is stopped during the whole restore
+			if n.ID() != leader.ID() {
+				lagging = n.ID()
 			}
 		}
-		checkHashes(t, c)
-	}
-	check("restored", true)
-	before := c.WaitLeader()
-	mustStepDown(t, before)
-	c.WaitLeaderOtherThan(before.ID())
-	check("another leads", true)
-	for _, id := range []string{"n1", "n2", "n3"} {
-		c.Stop(id)
-	}
-	for _, id := range []string{"n1", "n2", "n3"} {
-		c.Restart(id)
-	}
-	c.WaitLeader()
-	check("all were started again", true)
-	if _, err := c.WaitLeader().Propose(within(t, 10*time.Second), &command.ReleaseHold{}); err != nil {
-		t.Fatal(err)
-	}
-	check("released", false)
+		c.Stop(lagging)
+		if err := leader.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: "a test"}); err != nil {
+			t.Fatal(err)
+		}
+		mustPut(t, c.WaitLeader(), "r", "after it")
+		c.Restart(lagging)
+		check := func(when string, held bool) {
+			t.Helper()
+			c.WaitApplied()
+			for _, n := range c.Nodes() {
+				if n.Now() < now || n.AppliedIndex() <= index || seen(n, (*fsm.View).Seq) <= seq {
+					t.Errorf("%s: %s is at time %d, index %d, command %d; was at %d, %d, %d", when, n.ID(), n.Now(), n.AppliedIndex(),
+						seen(n, (*fsm.View).Seq), now, index, seq)
+				}
+				if hold := seen(n, (*fsm.View).RestoreHold); (hold != nil) != held || held && hold.Reason != "a test" {
+					t.Errorf("%s: %s holds %+v, want %v", when, n.ID(), hold, held)
+				}
+				mustGet(t, n, "p", "old")
+				mustGet(t, n, "r", "after it")
+				if seen(n, func(v *fsm.View) *fsm.Policy { return v.Policy("", "q") }) != nil {
+					t.Errorf("%s: %s has what is newer than the snapshot", when, n.ID())
+				}
+			}
+			checkHashes(t, c)
+		}
+		check("restored", true)
+		before := c.WaitLeader()
+		mustStepDown(t, before)
+		c.WaitLeaderOtherThan(before.ID())
+		check("another leads", true)
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.Stop(id)
+		}
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.Restart(id)
+		}
+		c.WaitLeader()
+		check("all were started again", true)
+		if _, err := c.WaitLeader().Propose(within(t, 10*time.Second), &command.ReleaseHold{}); err != nil {
+			t.Fatal(err)
+		}
+		check("released", false)
+	})
 }
 
 // TestS23_DutiesEndBeforeARestore: no duty runs while the state is replaced, and all run again afterwards. Commands that are
 // proposed in the meantime are refused, not lost.
 func TestS23_DutiesEndBeforeARestore(t *testing.T) {
 	t.Parallel()
-	var c *clustertest.Cluster
-	started, ended := make(chan uint64, 100), make(chan string, 100)
-	c = startRestorable(t, 3, clustertest.Options{Duties: func(n func() *cluster.Node) []cluster.Duty {
-		return []cluster.Duty{func(ctx context.Context) error {
-			started <- n().Term()
-			<-ctx.Done()
-			ended <- seen(n(), (*fsm.View).Lineage)
-			return ctx.Err()
-		}}
-	}})
-	leader := c.WaitLeader()
-	term := <-started
-	if err := leader.Restore(within(t, 20*time.Second), saved(t, leader)(), snapshot.Restore{Reason: "a test"}); err != nil {
-		t.Fatal(err)
-	}
-	if lineage := <-ended; lineage != "" {
-		t.Errorf("a duty ran when the state was that of restore %q", lineage)
-	}
-	c.Wait("the duty runs again", func() bool { return len(started) > 0 })
-	if again := <-started; again != term && leader.Term() == term {
-		t.Errorf("the duty runs in term %d, want %d", again, term)
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		var c *clustertest.Cluster
+		started, ended := make(chan uint64, 100), make(chan string, 100)
+		c = startRestorable(t, 3, clustertest.Options{Duties: func(n func() *cluster.Node) []cluster.Duty {
+			return []cluster.Duty{func(ctx context.Context) error {
+				started <- n().Term()
+				<-ctx.Done()
+				ended <- seen(n(), (*fsm.View).Lineage)
+				return ctx.Err()
+			}}
+		}})
+		leader := c.WaitLeader()
+		term := <-started
+		if err := leader.Restore(within(t, 20*time.Second), saved(t, leader)(), snapshot.Restore{Reason: "a test"}); err != nil {
+			t.Fatal(err)
+		}
+		if lineage := <-ended; lineage != "" {
+			t.Errorf("a duty ran when the state was that of restore %q", lineage)
+		}
+		c.Wait("the duty runs again", func() bool { return len(started) > 0 })
+		if again := <-started; again != term && leader.Term() == term {
+			t.Errorf("the duty runs in term %d, want %d", again, term)
+		}
+	})
 }
 
 // TestARestoreIsRefused: a snapshot that cannot be restored is refused, and nothing is replaced.
 func TestARestoreIsRefused(t *testing.T) {
 	t.Parallel()
-	c := startRestorable(t, 3, clustertest.Options{})
-	leader := c.WaitLeader()
-	mustPut(t, leader, "p", "text")
-	state := saved(t, leader)
-	refuse := func(what string, n *cluster.Node, s *fsm.State, want lease.Code, text string) {
-		t.Helper()
-		err := n.Restore(within(t, 10*time.Second), s, snapshot.Restore{Reason: "a test"})
-		if code(err) != want || !strings.Contains(err.Error(), text) {
-			t.Errorf("%s: got %v, want code %s and %q", what, err, want, text)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startRestorable(t, 3, clustertest.Options{})
+		leader := c.WaitLeader()
+		mustPut(t, leader, "p", "text")
+		state := saved(t, leader)
+		refuse := func(what string, n *cluster.Node, s *fsm.State, want lease.Code, text string) {
+			t.Helper()
+			err := n.Restore(within(t, 10*time.Second), s, snapshot.Restore{Reason: "a test"})
+			if code(err) != want || !strings.Contains(err.Error(), text) {
+				t.Errorf("%s: got %v, want code %s and %q", what, err, want, text)
+			}
 		}
-	}
-	for _, n := range c.Nodes() {
-		if n.ID() != leader.ID() {
-			refuse("on a follower", n, state(), lease.Unavailable, "")
+		for _, n := range c.Nodes() {
+			if n.ID() != leader.ID() {
+				refuse("on a follower", n, state(), lease.Unavailable, "")
+			}
 		}
-	}
-	refuse("of nothing", leader, fsm.New(), lease.Invalid, "not initialized")
-	newer := state()
-	if err := applyAll(newer, &command.SetFeatureLevel{Level: 99}); err != nil {
-		t.Fatal(err)
-	}
-	refuse("of a newer level", leader, newer, lease.Invalid, "run a newer leasehold")
-	for _, n := range c.Nodes() {
-		if seen(n, (*fsm.View).Lineage) != "" {
-			t.Errorf("%s has another state", n.ID())
+		refuse("of nothing", leader, fsm.New(), lease.Invalid, "not initialized")
+		newer := state()
+		if err := applyAll(newer, &command.SetFeatureLevel{Level: 99}); err != nil {
+			t.Fatal(err)
 		}
-		mustGet(t, n, "p", "text")
-	}
+		refuse("of a newer level", leader, newer, lease.Invalid, "run a newer leasehold")
+		for _, n := range c.Nodes() {
+			if seen(n, (*fsm.View).Lineage) != "" {
+				t.Errorf("%s has another state", n.ID())
+			}
+			mustGet(t, n, "p", "text")
+		}
+	})
 }
 
 func applyAll(s *fsm.State, cmds ...fsm.Command) error {
@@ -232,6 +237,7 @@ func (s striking) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l
 // either the old state or the new one. The leader returns with its data, and all three have the same state. The result that the
 // caller got must be right: the restore did not happen, did happen, or may have happened.
 func TestS18_ALeaderKilledInARestore(t *testing.T) {
+	t.Parallel()
 	for _, m := range []moment{
 		{name: "the first part is on its disk", on: "leader", part: 1},
 		{name: "the second part is on its disk", on: "leader", part: 2},
@@ -243,7 +249,7 @@ func TestS18_ALeaderKilledInARestore(t *testing.T) {
 	} {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
-			m.play(t)
+			clustertest.Bubble(t, m.play)
 		})
 	}
 }
@@ -296,6 +302,7 @@ func (m moment) play(t *testing.T) {
 		<-struck
 	}
 	c.Kill(id)
+	c.Rejoin(id)
 	if m.on != "" {
 		err = <-answer
 	}
@@ -353,35 +360,37 @@ func text(n int) string {
 // stepped down, frees the staged parts, and the next one succeeds.
 func TestARestoreThatIsCutOffLeavesNothing(t *testing.T) {
 	t.Parallel()
-	c := startRestorable(t, 3, clustertest.Options{})
-	leader := c.WaitLeader()
-	mustPut(t, leader, "p", "old")
-	state := saved(t, leader)
-	bare := len(snapshotBytes(t, leader))
-	if _, err := leader.Propose(within(t, 10*time.Second), &command.StageRestore{Restore: "lost", Epoch: leader.Term(),
-		Data: []byte(text(100 << 10))}); err != nil {
-		t.Fatal(err)
-	}
-	if got := len(snapshotBytes(t, leader)); got < bare+90<<10 {
-		t.Fatalf("a snapshot has %d bytes with a part and had %d without", got, bare)
-	}
-	mustStepDown(t, leader)
-	next := c.WaitLeaderOtherThan(leader.ID())
-	c.WaitApplied()
-	for _, n := range c.Nodes() {
-		if got := len(snapshotBytes(t, n)); got > bare+10<<10 {
-			t.Errorf("%s: a snapshot has %d bytes after the leadership ended, and had %d", n.ID(), got, bare)
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startRestorable(t, 3, clustertest.Options{})
+		leader := c.WaitLeader()
+		mustPut(t, leader, "p", "old")
+		state := saved(t, leader)
+		bare := len(snapshotBytes(t, leader))
+		if _, err := leader.Propose(within(t, 10*time.Second), &command.StageRestore{Restore: "lost", Epoch: leader.Term(),
+			Data: []byte(text(100 << 10))}); err != nil {
+			t.Fatal(err)
 		}
-	}
-	mustPut(t, next, "p", "new")
-	if err := next.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: "a test"}); err != nil {
-		t.Fatal(err)
-	}
-	c.WaitApplied()
-	for _, n := range c.Nodes() {
-		mustGet(t, n, "p", "old")
-	}
-	checkHashes(t, c)
+		if got := len(snapshotBytes(t, leader)); got < bare+90<<10 {
+			t.Fatalf("a snapshot has %d bytes with a part and had %d without", got, bare)
+		}
+		mustStepDown(t, leader)
+		next := c.WaitLeaderOtherThan(leader.ID())
+		c.WaitApplied()
+		for _, n := range c.Nodes() {
+			if got := len(snapshotBytes(t, n)); got > bare+10<<10 {
+				t.Errorf("%s: a snapshot has %d bytes after the leadership ended, and had %d", n.ID(), got, bare)
+			}
+		}
+		mustPut(t, next, "p", "new")
+		if err := next.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: "a test"}); err != nil {
+			t.Fatal(err)
+		}
+		c.WaitApplied()
+		for _, n := range c.Nodes() {
+			mustGet(t, n, "p", "old")
+		}
+		checkHashes(t, c)
+	})
 }
 
 func snapshotBytes(t *testing.T, n *cluster.Node) []byte {

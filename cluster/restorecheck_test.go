@@ -13,34 +13,36 @@ import (
 
 func TestEveryMemberTriesTheAuditDevicesOfASnapshot(t *testing.T) {
 	t.Parallel()
-	c := startRestorable(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-		id := cfg.NodeID
-		cfg.ProbeAudit = func(_ string, options map[string]string) error {
-			if options["missing_on"] == id {
-				return errors.New("no such directory")
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := startRestorable(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			id := cfg.NodeID
+			cfg.ProbeAudit = func(_ string, options map[string]string) error {
+				if options["missing_on"] == id {
+					return errors.New("no such directory")
+				}
+				return nil
 			}
-			return nil
+		}})
+		leader := c.WaitLeader()
+		follower := others(c, leader.ID())[0]
+		checkWith := func(path, missingOn string) (string, error) {
+			device := &command.PutAudit{Id: path, Path: path, Key: []byte("k"), Options: map[string]string{"missing_on": missingOn}}
+			if _, err := leader.Propose(t.Context(), device); err != nil {
+				t.Fatal(err)
+			}
+			warnings, err := leader.CheckRestore(within(t, 20*time.Second), saved(t, leader)())
+			return strings.Join(warnings, "\n"), err
 		}
-	}})
-	leader := c.WaitLeader()
-	follower := others(c, leader.ID())[0]
-	checkWith := func(path, missingOn string) (string, error) {
-		device := &command.PutAudit{Id: path, Path: path, Key: []byte("k"), Options: map[string]string{"missing_on": missingOn}}
-		if _, err := leader.Propose(t.Context(), device); err != nil {
-			t.Fatal(err)
+		want := follower + " cannot use the audit device a/ (no such directory)"
+		if _, err := checkWith("a/", follower); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("without any device: got %v, want %q", err, want)
 		}
-		warnings, err := leader.CheckRestore(within(t, 20*time.Second), saved(t, leader)())
-		return strings.Join(warnings, "\n"), err
-	}
-	want := follower + " cannot use the audit device a/ (no such directory)"
-	if _, err := checkWith("a/", follower); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("without any device: got %v, want %q", err, want)
-	}
-	if warnings, err := checkWith("b/", ""); err != nil || warnings != want {
-		t.Errorf("with one of two: got %q and %v, want the warning %q", warnings, err, want)
-	}
-	c.Stop(follower)
-	if warnings, err := checkWith("c/", ""); err != nil || !strings.Contains(warnings, "not known whether "+follower) {
-		t.Errorf("with a member down: got %q and %v, want a warning", warnings, err)
-	}
+		if warnings, err := checkWith("b/", ""); err != nil || warnings != want {
+			t.Errorf("with one of two: got %q and %v, want the warning %q", warnings, err, want)
+		}
+		c.Stop(follower)
+		if warnings, err := checkWith("c/", ""); err != nil || !strings.Contains(warnings, "not known whether "+follower) {
+			t.Errorf("with a member down: got %q and %v, want a warning", warnings, err)
+		}
+	})
 }

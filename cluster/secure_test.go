@@ -19,7 +19,6 @@ import (
 	"github.com/leasehold/leasehold/cert"
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/cluster/peer"
 )
 
 const clusterName = "blue"
@@ -116,7 +115,7 @@ func startSecured(t *testing.T, size int, more ...func(*cluster.Config)) *secure
 	t.Helper()
 	s := &secured{authority: newAuthority(t), held: make(map[string]*credentials)}
 	s.Cluster = clustertest.Start(t, size, clustertest.Options{Configure: func(cfg *cluster.Config) {
-		cfg.ClusterName, cfg.Network = clusterName, peer.TCP{}
+		cfg.ClusterName = clusterName
 		cfg.Log = slog.New(slog.NewTextHandler(&s.log, nil))
 		if s.held[cfg.NodeID] == nil {
 			s.held[cfg.NodeID] = new(credentials).set(s.node(cfg.NodeID), s.pool())
@@ -129,6 +128,16 @@ func startSecured(t *testing.T, size int, more ...func(*cluster.Config)) *secure
 	return s
 }
 
+// handshake connects to a node's peer port with TLS.
+func (s *secured) handshake(n *cluster.Node, conf *tls.Config) (*tls.Conn, error) {
+	plain, err := dialPeerPort(s.t, s.Cluster, n)
+	if err != nil {
+		return nil, err
+	}
+	conn := tls.Client(plain, conf)
+	return conn, conn.Handshake()
+}
+
 // dial connects to a node's peer port with the certificate own, and names a protocol. It returns the connection after the
 // handshake, which the node may still refuse.
 func (s *secured) dial(n *cluster.Node, own *tls.Certificate, proto byte) *tls.Conn {
@@ -137,7 +146,7 @@ func (s *secured) dial(n *cluster.Node, own *tls.Certificate, proto byte) *tls.C
 	if own != nil {
 		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own, nil }
 	}
-	conn, err := tls.Dial("tcp", n.PeerAddr(), conf)
+	conn, err := s.handshake(n, conf)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -204,118 +213,124 @@ func ask(conn net.Conn, kind byte, body string) (outcome byte, answer string, er
 // every node, transfer leadership, admit another node, and send a large part of the log to a node that was away.
 func TestT7_AClusterUnderTLS(t *testing.T) {
 	t.Parallel()
-	s := startSecured(t, 3)
-	leader := s.WaitLeader()
-	mustPut(t, leader, "p", "text")
-	for _, n := range s.Nodes() {
-		mustGet(t, n, "p", "text")
-	}
-	away := others(s.Cluster, leader.ID())[0]
-	s.Stop(away)
-	mustPut(t, leader, "p", "while one was away")
-	s.Restart(away)
-	mustStepDown(t, s.WaitLeader())
-	s.WaitLeaderOtherThan(leader.ID())
-	n4 := s.Join()
-	s.Wait("the new member", func() bool { _, member := voter(t, s.WaitLeader(), n4.ID()); return member })
-	for _, n := range s.Nodes() {
-		mustGet(t, n, "p", "while one was away")
-	}
-	if got := s.log.count("was refused"); got != 0 {
-		t.Errorf("%d refusals were logged, want none\n%s", got, s.log.text.String())
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		s := startSecured(t, 3)
+		leader := s.WaitLeader()
+		mustPut(t, leader, "p", "text")
+		for _, n := range s.Nodes() {
+			mustGet(t, n, "p", "text")
+		}
+		away := others(s.Cluster, leader.ID())[0]
+		s.Stop(away)
+		mustPut(t, leader, "p", "while one was away")
+		s.Restart(away)
+		mustStepDown(t, s.WaitLeader())
+		s.WaitLeaderOtherThan(leader.ID())
+		n4 := s.Join()
+		s.Wait("the new member", func() bool { _, member := voter(t, s.WaitLeader(), n4.ID()); return member })
+		for _, n := range s.Nodes() {
+			mustGet(t, n, "p", "while one was away")
+		}
+		if got := s.log.count("was refused"); got != 0 {
+			t.Errorf("%d refusals were logged, want none\n%s", got, s.log.text.String())
+		}
+	})
 }
 
 // TestT7_StrangersAreRefused: a node that has no certificate from this cluster's authority with the name of a member gets no
 // answer in any protocol. The reason is logged once, however often it tries.
 func TestT7_StrangersAreRefused(t *testing.T) {
 	t.Parallel()
-	s := startSecured(t, 1)
-	leader := s.WaitLeader()
-	other := newAuthority(t)
-	past := time.Now().Add(-48 * time.Hour)
-	tests := []struct {
-		name, reason string
-		own          *tls.Certificate
-	}{
-		{"no certificate", "didn't provide a certificate", nil},
-		{"another authority", "signed by an authority that this node does not know", other.node("n2")},
-		{"another cluster", "names no node of cluster blue", s.issue(cert.Request{Node: "n2", Cluster: "red"})},
-		{"a client of the API", "names no node of cluster blue", s.issue(cert.Request{Client: "ann"})},
-		{"ended", "has expired or is not yet valid", s.issue(cert.Request{Node: "n2", Now: past, Lifetime: time.Hour})},
-		{"not begun", "has expired or is not yet valid", s.issue(cert.Request{Node: "n2", Now: time.Now().Add(3 * time.Hour), Lifetime: time.Hour})},
-	}
-	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		s := startSecured(t, 1)
+		leader := s.WaitLeader()
+		other := newAuthority(t)
+		past := time.Now().Add(-48 * time.Hour)
+		tests := []struct {
+			name, reason string
+			own          *tls.Certificate
+		}{
+			{"no certificate", "didn't provide a certificate", nil},
+			{"another authority", "signed by an authority that this node does not know", other.node("n2")},
+			{"another cluster", "names no node of cluster blue", s.issue(cert.Request{Node: "n2", Cluster: "red"})},
+			{"a client of the API", "names no node of cluster blue", s.issue(cert.Request{Client: "ann"})},
+			{"ended", "has expired or is not yet valid", s.issue(cert.Request{Node: "n2", Now: past, Lifetime: time.Hour})},
+			{"not begun", "has expired or is not yet valid", s.issue(cert.Request{Node: "n2", Now: time.Now().Add(3 * time.Hour), Lifetime: time.Hour})},
+		}
+		for _, tt := range tests {
 			for range 2 {
 				for _, proto := range []byte("RCH") {
 					conn := s.dial(leader, tt.own, proto)
 					if outcome, answer, err := ask(conn, callTerm, ""); err == nil {
-						t.Errorf("protocol %c: got outcome %d and %q, want to be cut off", proto, outcome, answer)
+						t.Errorf("%s, protocol %c: got outcome %d and %q, want to be cut off", tt.name, proto, outcome, answer)
 					}
 				}
 			}
-			s.Wait("the reason", func() bool { return s.log.count(tt.reason) > 0 })
-		})
-	}
-	// Two of the six attempts have the same reason and address.
-	if got, want := s.log.count("was refused"), 5; got != want {
-		t.Errorf("%d lines about refusals, want %d: one for each reason\n%s", got, want, s.log.text.String())
-	}
-	conn := s.dial(leader, s.node("n2"), 'C')
-	if outcome, _, err := ask(conn, callTerm, ""); outcome != 0 || err != nil {
-		t.Errorf("with a certificate: got outcome %d, %v, want an answer", outcome, err)
-	}
-	mustPut(t, leader, "p", "served")
+			s.Wait("the reason for "+tt.name, func() bool { return s.log.count(tt.reason) > 0 })
+		}
+		// Two of the six attempts have the same reason and address.
+		if got, want := s.log.count("was refused"), 5; got != want {
+			t.Errorf("%d lines about refusals, want %d: one for each reason\n%s", got, want, s.log.text.String())
+		}
+		conn := s.dial(leader, s.node("n2"), 'C')
+		if outcome, _, err := ask(conn, callTerm, ""); outcome != 0 || err != nil {
+			t.Errorf("with a certificate: got outcome %d, %v, want an answer", outcome, err)
+		}
+		mustPut(t, leader, "p", "served")
+	})
 }
 
 // TestT7_NoPlainTextAndNoOldTLS: a port with TLS does not answer plain text, a node with TLS does not answer one without, and old
 // versions of TLS are refused.
 func TestT7_NoPlainTextAndNoOldTLS(t *testing.T) {
 	t.Parallel()
-	s := startSecured(t, 1)
-	leader := s.WaitLeader()
-	conn, err := net.Dial("tcp", leader.PeerAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(10 * time.Second))
-	_, _ = conn.Write([]byte("C"))
-	if outcome, answer, err := ask(conn, callTerm, ""); err == nil && outcome == 0 {
-		t.Errorf("in plain text: got %q", answer)
-	}
-	s.Wait("the reason", func() bool { return s.log.count("does not speak TLS") == 1 })
-	if conn, err := tls.Dial("tcp", leader.PeerAddr(), &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}); err == nil {
-		conn.Close()
-		t.Error("TLS 1.2 was spoken")
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		s := startSecured(t, 1)
+		leader := s.WaitLeader()
+		conn, err := dialPeerPort(t, s.Cluster, leader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		conn.SetDeadline(time.Now().Add(10 * time.Second))
+		_, _ = conn.Write([]byte("C"))
+		if outcome, answer, err := ask(conn, callTerm, ""); err == nil && outcome == 0 {
+			t.Errorf("in plain text: got %q", answer)
+		}
+		s.Wait("the reason", func() bool { return s.log.count("does not speak TLS") == 1 })
+		if conn, err := s.handshake(leader, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}); err == nil {
+			conn.Close()
+			t.Error("TLS 1.2 was spoken")
+		}
+	})
 }
 
 // TestT7_TheAnsweringNodeMustBeTheOneThatWasMeant: a node that dials accepts only the expected node. Here n2 shows the valid
 // certificate of n3. Nobody communicates with it until it shows its own again.
 func TestT7_TheAnsweringNodeMustBeTheOneThatWasMeant(t *testing.T) {
 	t.Parallel()
-	s := startSecured(t, 3)
-	s.WaitLeader()
-	mustPut(t, s.WaitLeader(), "p", "before")
-	s.Stop("n2")
-	s.held["n2"].set(s.node("n3"), s.pool())
-	n2 := s.Restart("n2")
-	s.Wait("the reason", func() bool { return s.log.count("the certificate is of node n3, not of n2") > 0 })
-	leader := s.WaitLeader()
-	mustPut(t, leader, "p", "meanwhile")
-	index := leader.AppliedIndex()
-	if _, err := leader.DialPeer(within(t, 2*time.Second), "n2"); err == nil || !strings.Contains(err.Error(), "of node n3, not of n2") {
-		t.Errorf("dial n2: got %v, want the other certificate to be named", err)
-	}
-	if n2.AppliedIndex() >= index {
-		t.Error("the node with another's certificate got the log")
-	}
-	s.held["n2"].set(s.node("n2"), s.pool())
-	ctx, cancel := context.WithTimeout(context.Background(), clustertest.Patience)
-	defer cancel()
-	if err := n2.State().WaitApplied(ctx, index); err != nil {
-		t.Errorf("with its own certificate: %v", err)
-	}
+	clustertest.Bubble(t, func(t *testing.T) {
+		s := startSecured(t, 3)
+		s.WaitLeader()
+		mustPut(t, s.WaitLeader(), "p", "before")
+		s.Stop("n2")
+		s.held["n2"].set(s.node("n3"), s.pool())
+		n2 := s.Restart("n2")
+		s.Wait("the reason", func() bool { return s.log.count("the certificate is of node n3, not of n2") > 0 })
+		leader := s.WaitLeader()
+		mustPut(t, leader, "p", "meanwhile")
+		index := leader.AppliedIndex()
+		if _, err := leader.DialPeer(within(t, 2*time.Second), "n2"); err == nil || !strings.Contains(err.Error(), "of node n3, not of n2") {
+			t.Errorf("dial n2: got %v, want the other certificate to be named", err)
+		}
+		if n2.AppliedIndex() >= index {
+			t.Error("the node with another's certificate got the log")
+		}
+		s.held["n2"].set(s.node("n2"), s.pool())
+		ctx, cancel := context.WithTimeout(context.Background(), clustertest.Patience)
+		defer cancel()
+		if err := n2.State().WaitApplied(ctx, index); err != nil {
+			t.Errorf("with its own certificate: %v", err)
+		}
+	})
 }

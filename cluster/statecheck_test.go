@@ -29,41 +29,44 @@ func flipped(t *testing.T) *fsm.State {
 // TestS18_AStateThatDiffersIsFound: a node whose state differs from the others' is found and stopped, whether it is a follower or
 // the leader. It returns with their state. No other node is stopped.
 func TestS18_AStateThatDiffersIsFound(t *testing.T) {
+	t.Parallel()
 	for _, leads := range []bool{false, true} {
 		t.Run(map[bool]string{false: "a follower", true: "the leader"}[leads], func(t *testing.T) {
 			t.Parallel()
-			faulty := true
-			c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
-				cfg.CompareInterval = 100 * time.Millisecond
-				if cfg.NodeID == "n3" && faulty {
-					cfg.State = flipped(t)
+			clustertest.Bubble(t, func(t *testing.T) {
+				faulty := true
+				c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+					cfg.CompareInterval = 100 * time.Millisecond
+					if cfg.NodeID == "n3" && faulty {
+						cfg.State = flipped(t)
+					}
+					if leads != (cfg.NodeID == "n3") { // the others never compare states
+						cfg.CompareInterval = time.Hour
+					}
+				}})
+				mustPut(t, c.WaitLeader(), "p", "text")
+				for end := time.Now().Add(clustertest.Patience); c.Fatal("n3") == nil && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+					if l := c.Leader(); l != nil && leads != (l.ID() == "n3") {
+						_ = l.StepDown(within(t, time.Second))
+					}
 				}
-				if leads != (cfg.NodeID == "n3") { // the others never compare states
-					cfg.CompareInterval = time.Hour
+				if err := c.Fatal("n3"); err == nil || !strings.Contains(err.Error(), "this node's state differs") {
+					t.Fatalf("n3 ended with %v, want it to say that its state differs", err)
 				}
-			}})
-			mustPut(t, c.WaitLeader(), "p", "text")
-			for end := time.Now().Add(clustertest.Patience); c.Fatal("n3") == nil && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-				if l := c.Leader(); l != nil && leads != (l.ID() == "n3") {
-					_ = l.StepDown(within(t, time.Second))
+				c.Stop("n3")
+				checkStopped(t, c, "n3")
+				c.Wipe("n3")
+				faulty = false
+				c.Restart("n3")
+				c.Wait("it to vote again", func() bool { v, _ := voter(t, c.WaitLeader(), "n3"); return v })
+				mustGet(t, c.Node("n3"), "p", "text")
+				checkHashes(t, c)
+				for _, id := range []string{"n1", "n2"} {
+					if err := c.Fatal(id); err != nil {
+						t.Errorf("%s ended: %v", id, err)
+					}
 				}
-			}
-			if err := c.Fatal("n3"); err == nil || !strings.Contains(err.Error(), "this node's state differs") {
-				t.Fatalf("n3 ended with %v, want it to say that its state differs", err)
-			}
-			c.Stop("n3")
-			checkStopped(t, c, "n3")
-			c.Wipe("n3")
-			faulty = false
-			c.Restart("n3")
-			c.Wait("it to vote again", func() bool { v, _ := voter(t, c.WaitLeader(), "n3"); return v })
-			mustGet(t, c.Node("n3"), "p", "text")
-			checkHashes(t, c)
-			for _, id := range []string{"n1", "n2"} {
-				if err := c.Fatal(id); err != nil {
-					t.Errorf("%s ended: %v", id, err)
-				}
-			}
+			})
 		})
 	}
 }

@@ -104,32 +104,36 @@ func startGated(t *testing.T, gate func(middle uint64) *gatedLog) (*clustertest.
 // applied the whole log before. Otherwise it would give entries a log time that has already passed.
 func TestS10_TheBarrierComesBeforeTheClock(t *testing.T) {
 	t.Parallel()
-	c, g, logged := startGated(t, func(middle uint64) *gatedLog { return newGate(middle, false) })
-	node := c.Node("n1")
-	for end := time.Now().Add(hold); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if now := node.Now(); now > 0 && now < logged {
-			t.Errorf("log time begins at %v, before the %v of the log that is not read yet", now, logged)
-			break
+	clustertest.Bubble(t, func(t *testing.T) {
+		c, g, logged := startGated(t, func(middle uint64) *gatedLog { return newGate(middle, false) })
+		node := c.Node("n1")
+		for end := time.Now().Add(hold); time.Now().Before(end); time.Sleep(time.Millisecond) {
+			if now := node.Now(); now > 0 && now < logged {
+				t.Errorf("log time begins at %v, before the %v of the log that is not read yet", now, logged)
+				break
+			}
 		}
-	}
-	g.open()
-	if now := c.WaitLeader().Now(); now < logged {
-		t.Errorf("the leader's log time is %v, want at least the log's %v", now, logged)
-	}
+		g.open()
+		if now := c.WaitLeader().Now(); now < logged {
+			t.Errorf("the leader's log time is %v, want at least the log's %v", now, logged)
+		}
+	})
 }
 
 // TestS6_NotReadyBeforeTheEpoch: a leader is not ready, and answers no reads, before the entry that opens its epoch is applied.
 // Until then, its state may lack acknowledged writes.
 func TestS6_NotReadyBeforeTheEpoch(t *testing.T) {
 	t.Parallel()
-	c, g, _ := startGated(t, func(uint64) *gatedLog { return newGate(0, true) })
-	node := c.Node("n1")
-	for end := time.Now().Add(hold); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if node.Ready() {
-			t.Error("the leader is ready before its epoch is in the log")
-			break
+	clustertest.Bubble(t, func(t *testing.T) {
+		c, g, _ := startGated(t, func(uint64) *gatedLog { return newGate(0, true) })
+		node := c.Node("n1")
+		for end := time.Now().Add(hold); time.Now().Before(end); time.Sleep(time.Millisecond) {
+			if node.Ready() {
+				t.Error("the leader is ready before its epoch is in the log")
+				break
+			}
 		}
-	}
-	g.open()
-	mustGet(t, c.WaitLeader(), "a", "kept")
+		g.open()
+		mustGet(t, c.WaitLeader(), "a", "kept")
+	})
 }

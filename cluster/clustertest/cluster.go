@@ -1,7 +1,6 @@
 package clustertest
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -15,21 +14,24 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/simnet"
 )
 
-// Patience is how long the Wait functions wait before they fail the test. It is long because other tests may run beside this one
-// on a machine with few processors, where elections take several attempts.
+// Patience is how long the Wait functions wait before they fail the test. It only ends a test that hangs.
 const Patience = time.Minute
 
 // PeerKeys returns the key by which the nodes prove to each other who they are, as servers without certificates do.
 func PeerKeys() ([][]byte, error) { return [][]byte{[]byte("the key of the cluster")}, nil }
 
 // Options configure the nodes. The zero value gives nodes that are configured as servers are, but keep their data in memory and
-// have time-outs that suit tests.
+// promote and check their members sooner.
 type Options struct {
 	// Disk keeps the nodes' data on disk, as a server does. Otherwise it is kept in memory as long as the Cluster, so that a
 	// stopped node still finds it.
 	Disk bool
+	// TCP runs the nodes on loopback, for benchmarks and for tests outside of a bubble. The Cluster then has no Network, and so no
+	// faults. Its timeouts are long, so that a pause of the process causes no election.
+	TCP bool
 	// Configure may change a node's configuration before each start.
 	Configure func(cfg *cluster.Config)
 	// Duties returns the duties of a node. It is called each time the node is started.
@@ -38,13 +40,14 @@ type Options struct {
 
 // Cluster is a set of nodes named n1, n2, ... that can be stopped and started individually.
 type Cluster struct {
-	Network *Network
+	Network *simnet.Network // its hosts are named after the nodes
 
 	t     testing.TB
 	opts  Options
 	dir   string
 	ids   []string
 	addrs map[string]string
+	ports int // given out by NewAddr
 
 	mu     sync.Mutex // guards the fields below
 	nodes  map[string]*cluster.Node
@@ -53,17 +56,19 @@ type Cluster struct {
 	wiped  map[string]bool // wiped since they were created
 }
 
-// Start runs a cluster of size voters and stops it when the test ends.
+// Start runs a cluster of size voters and stops it when the test ends. Unless opts.TCP is set, call it inside Bubble.
 func Start(t testing.TB, size int, opts Options) *Cluster {
 	t.Helper()
 	c := &Cluster{
-		Network: NewNetwork(),
-		t:       t, opts: opts,
+		t: t, opts: opts,
 		addrs:  make(map[string]string),
 		nodes:  make(map[string]*cluster.Node),
 		stores: make(map[string]*disk.Stores),
 		fatal:  make(map[string]error),
 		wiped:  make(map[string]bool),
+	}
+	if !opts.TCP {
+		c.Network = NewNetwork()
 	}
 	if opts.Disk {
 		c.dir = t.TempDir()
@@ -71,7 +76,7 @@ func Start(t testing.TB, size int, opts Options) *Cluster {
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.ids = append(c.ids, id)
-		c.addrs[id] = FreeAddr(t)
+		c.addrs[id] = c.NewAddr()
 	}
 	t.Cleanup(c.stopAll)
 	for _, id := range c.ids {
@@ -87,18 +92,20 @@ func (c *Cluster) config(id string) cluster.Config {
 		APIAddr:  "http://" + id + ".test",
 		Version:  "test",
 
-		FeatureLevel: fsm.FeatureLevel,
-		// Longer than in production: with several tests at a time, busy processors would cause elections.
-		HeartbeatTimeout:  time.Second,
-		CommitTimeout:     10 * time.Millisecond,
+		FeatureLevel:      fsm.FeatureLevel,
 		ReconcileInterval: time.Second,
 		Stabilization:     500 * time.Millisecond,
 		Now:               time.Now,
 		Log:               Logger(c.t),
 		State:             fsm.New(),
-		Network:           c.Network.Of(id),
 		PeerKeys:          PeerKeys,
 		Fatal:             func(err error) { c.noteFatal(id, err) },
+	}
+	if c.opts.TCP {
+		cfg.HeartbeatTimeout, cfg.StallLimit = 10*time.Second, Patience
+	} else {
+		host := c.Network.Host(id)
+		cfg.Network, cfg.GossipNetwork = host, Gossip(host)
 	}
 	for _, other := range c.ids {
 		if c.wiped[id] { // it must join instead of bootstrapping the cluster
@@ -118,6 +125,15 @@ func (c *Cluster) config(id string) cluster.Config {
 		c.opts.Configure(&cfg)
 	}
 	return cfg
+}
+
+// NewAddr returns an address that no node has had.
+func (c *Cluster) NewAddr() string {
+	if c.opts.TCP {
+		return FreeAddr(c.t)
+	}
+	c.ports++
+	return fmt.Sprintf("127.0.0.1:%d", firstPort+c.ports)
 }
 
 // Dir returns the directory with the nodes' data directories, which are named after the nodes. It requires Options.Disk.
@@ -162,7 +178,7 @@ func (c *Cluster) TryRestart(id string) (*cluster.Node, error) {
 func (c *Cluster) Join() *cluster.Node {
 	c.t.Helper()
 	id := fmt.Sprintf("n%d", len(c.addrs)+1)
-	c.addrs[id] = FreeAddr(c.t)
+	c.addrs[id] = c.NewAddr()
 	return c.Rejoined(id)
 }
 
@@ -187,7 +203,7 @@ func (c *Cluster) Rejoined(id string) *cluster.Node {
 }
 
 // Move gives a stopped node another address.
-func (c *Cluster) Move(id string) { c.addrs[id] = FreeAddr(c.t) }
+func (c *Cluster) Move(id string) { c.addrs[id] = c.NewAddr() }
 
 // Stop stops a node as SIGTERM does. Its data is kept.
 func (c *Cluster) Stop(id string) {
@@ -211,12 +227,11 @@ func (c *Cluster) Forget(id string) {
 	delete(c.nodes, id)
 }
 
-// Kill stops a node without a message to the others: nothing that it sends while it stops arrives.
+// Kill stops a node as SIGKILL does: its connections are reset, and nothing that it sends while it stops arrives.
 func (c *Cluster) Kill(id string) {
 	c.t.Helper()
-	c.Isolate(id)
+	c.Network.Host(id).Kill()
 	c.Stop(id)
-	c.Rejoin(id)
 }
 
 // Wipe deletes a stopped node's data, as if its disk had been replaced.
@@ -233,7 +248,9 @@ func (c *Cluster) Wipe(id string) {
 }
 
 func (c *Cluster) stopAll() {
-	c.Network.Heal()
+	if c.Network != nil {
+		c.Heal()
+	}
 	for _, id := range c.all() {
 		c.Stop(id)
 	}
@@ -297,75 +314,10 @@ func (c *Cluster) Isolate(id string) {
 // Rejoin ends all cuts of one node's links.
 func (c *Cluster) Rejoin(id string) {
 	for _, other := range c.all() {
-		c.Network.Open(id, other)
-		c.Network.Open(other, id)
+		c.Network.Restore(id, other)
+		c.Network.Restore(other, id)
 	}
 }
 
 // Heal ends all faults of the network.
 func (c *Cluster) Heal() { c.Network.Heal() }
-
-// Leader returns the node that leads and is ready, nil if there is none. During a partition there may be two for a moment; then
-// it returns the one with the later term.
-func (c *Cluster) Leader() *cluster.Node {
-	var leader *cluster.Node
-	for _, n := range c.Nodes() {
-		if n.Ready() && (leader == nil || n.Term() > leader.Term()) {
-			leader = n
-		}
-	}
-	return leader
-}
-
-// WaitLeader waits for a ready leader.
-func (c *Cluster) WaitLeader() *cluster.Node {
-	c.t.Helper()
-	return c.WaitLeaderOtherThan("")
-}
-
-// WaitLeaderOtherThan waits for a ready leader that is not the given node.
-func (c *Cluster) WaitLeaderOtherThan(id string) *cluster.Node {
-	c.t.Helper()
-	var leader *cluster.Node
-	c.Wait("a ready leader", func() bool {
-		leader = nil
-		for _, n := range c.Nodes() {
-			if n.ID() != id && n.Ready() && (leader == nil || n.Term() > leader.Term()) {
-				leader = n
-			}
-		}
-		return leader != nil
-	})
-	return leader
-}
-
-// WaitApplied waits until every running node has applied what the leader has committed.
-func (c *Cluster) WaitApplied() {
-	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
-	defer cancel()
-	index := c.WaitLeader().AppliedIndex()
-	for _, n := range c.Nodes() {
-		if err := n.State().WaitApplied(ctx, index); err != nil {
-			c.t.Fatalf("%s applied %d, want %d: %v", n.ID(), n.AppliedIndex(), index, err)
-		}
-	}
-}
-
-// Wait waits until cond holds.
-func (c *Cluster) Wait(what string, cond func() bool) {
-	c.t.Helper()
-	Wait(c.t, what, cond)
-}
-
-// Wait waits until cond holds, and fails the test when that takes longer than Patience.
-func Wait(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(Patience)
-	for !cond() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for %s", Patience, what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}

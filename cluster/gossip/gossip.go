@@ -39,7 +39,11 @@ type Config struct {
 	SaveKeys func(keys [][]byte) error
 	Self     func() Node // describes this node to others; called whenever they are told
 	Log      *slog.Logger
+	Network  Network // nil: UDP and TCP
 }
+
+// Network listens for gossip on an address. Tests use it to replace the sockets.
+type Network func(addr string) (memberlist.Transport, error)
 
 // Discovery sees which nodes gossip. A nil Discovery sees none. It is safe for concurrent use.
 type Discovery struct {
@@ -68,6 +72,11 @@ func Open(cfg Config) (*Discovery, error) {
 	}
 	mc.Keyring = d.keyring.ring
 	mc.Delegate, mc.Events = d, d
+	if cfg.Network != nil {
+		if mc.Transport, err = cfg.Network(cfg.Bind); err != nil {
+			return nil, fmt.Errorf("start gossip: %w", err)
+		}
+	}
 	if d.list, err = memberlist.Create(mc); err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}

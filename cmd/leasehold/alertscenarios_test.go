@@ -150,7 +150,7 @@ func scrapeRegistry(reg *telemetry.Registry) string {
 // watchCluster starts three nodes in this process, and watches the series of the one that leads.
 func watchCluster(t *testing.T, w *seriesWatch, configure func(cfg *cluster.Config)) *clustertest.Cluster {
 	registries := map[string]*telemetry.Registry{}
-	c := clustertest.Start(t, 3, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) {
+	c := clustertest.Start(t, 3, clustertest.Options{TCP: true, Disk: true, Configure: func(cfg *cluster.Config) {
 		cfg.Metrics = telemetry.New("")
 		cfg.Metrics.AddLibraries()
 		registries[cfg.NodeID] = cfg.Metrics

@@ -13,7 +13,7 @@
 //
 // As with TCP, a connection is an ordered stream: a lost message arrives late and delays those behind it, and what was sent into a
 // cut link arrives when the link is restored. Messages on different connections may overtake each other. Unlike with TCP, a write
-// never blocks, so it is safe to hold a mutex during one.
+// never blocks, so it is safe to hold a mutex during one. ListenPacket adds datagrams.
 //
 // A network must be created in the bubble that uses it. Without SetLatency or a fault, nothing takes any time.
 package simnet

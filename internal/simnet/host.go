@@ -162,6 +162,11 @@ func (h *Host) die() {
 			l.close()
 		}
 	}
+	for _, c := range h.net.packetConns {
+		if c.host == h {
+			c.close()
+		}
+	}
 }
 
 func splitAddr(addr string) (name string, port uint16, err error) {

@@ -75,15 +75,22 @@ func (n *Network) TravelTime(from, to string) time.Duration {
 
 func (n *Network) travelTime(dir direction) time.Duration {
 	l := n.links[dir]
-	d := n.latency + l.Delay
-	if l.Jitter > 0 {
-		d += time.Duration(n.rng.Int64N(int64(l.Jitter)))
-	}
-	for l.Loss > 0 && n.rng.Float64() < l.Loss && d < 10*retransmit {
+	d := n.delay(l)
+	for n.loses(l) && d < 10*retransmit {
 		d += retransmit
 	}
 	return d
 }
+
+func (n *Network) delay(l link) time.Duration {
+	d := n.latency + l.Delay
+	if l.Jitter > 0 {
+		d += time.Duration(n.rng.Int64N(int64(l.Jitter)))
+	}
+	return d
+}
+
+func (n *Network) loses(l link) bool { return l.Loss > 0 && n.rng.Float64() < l.Loss }
 
 func (n *Network) change(from, to string, change func(*link)) {
 	n.mu.Lock()

@@ -11,16 +11,17 @@ import (
 
 // Network connects hosts. It is safe for concurrent use.
 type Network struct {
-	mu        sync.Mutex // guards the fields below, and all hosts, listeners and connections
-	rng       *rand.Rand
-	latency   time.Duration
-	links     map[direction]link
-	hosts     map[string]*Host
-	names     map[string]netip.Addr
-	owners    map[netip.AddrPort]string // the host that listens on an address, or was the last to do so
-	listeners map[netip.AddrPort]*listener
-	conns     map[*conn]struct{} // the ends that are open
-	lastPort  uint16
+	mu          sync.Mutex // guards the fields below, and all hosts, listeners and connections
+	rng         *rand.Rand
+	latency     time.Duration
+	links       map[direction]link
+	hosts       map[string]*Host
+	names       map[string]netip.Addr
+	owners      map[netip.AddrPort]string // the host that listens on an address, or was the last to do so
+	listeners   map[netip.AddrPort]*listener
+	packetConns map[netip.AddrPort]*PacketConn
+	conns       map[*conn]struct{} // the ends that are open
+	lastPort    uint16
 }
 
 var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
@@ -28,13 +29,14 @@ var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 // New returns a network without hosts or faults. The seed is for the jitter and loss of links.
 func New(seed uint64) *Network {
 	return &Network{
-		rng:       rand.New(rand.NewPCG(seed, 2)),
-		links:     make(map[direction]link),
-		hosts:     make(map[string]*Host),
-		names:     map[string]netip.Addr{"localhost": loopback},
-		owners:    make(map[netip.AddrPort]string),
-		listeners: make(map[netip.AddrPort]*listener),
-		conns:     make(map[*conn]struct{}),
+		rng:         rand.New(rand.NewPCG(seed, 2)),
+		links:       make(map[direction]link),
+		hosts:       make(map[string]*Host),
+		names:       map[string]netip.Addr{"localhost": loopback},
+		owners:      make(map[netip.AddrPort]string),
+		listeners:   make(map[netip.AddrPort]*listener),
+		packetConns: make(map[netip.AddrPort]*PacketConn),
+		conns:       make(map[*conn]struct{}),
 	}
 }
 
@@ -106,7 +108,7 @@ func (n *Network) freePort(ip netip.Addr) netip.AddrPort {
 	const firstEphemeral = 32768
 	for {
 		n.lastPort = max(n.lastPort+1, firstEphemeral)
-		if addr := netip.AddrPortFrom(ip, n.lastPort); n.listeners[addr] == nil {
+		if addr := netip.AddrPortFrom(ip, n.lastPort); n.listeners[addr] == nil && n.packetConns[addr] == nil {
 			return addr
 		}
 	}

@@ -1,0 +1,74 @@
+package clustertest
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster"
+)
+
+// Leader returns the node that leads and is ready, nil if there is none. During a partition there may be two for a moment; then
+// it returns the one with the later term.
+func (c *Cluster) Leader() *cluster.Node {
+	var leader *cluster.Node
+	for _, n := range c.Nodes() {
+		if n.Ready() && (leader == nil || n.Term() > leader.Term()) {
+			leader = n
+		}
+	}
+	return leader
+}
+
+// WaitLeader waits for a ready leader.
+func (c *Cluster) WaitLeader() *cluster.Node {
+	c.t.Helper()
+	return c.WaitLeaderOtherThan("")
+}
+
+// WaitLeaderOtherThan waits for a ready leader that is not the given node.
+func (c *Cluster) WaitLeaderOtherThan(id string) *cluster.Node {
+	c.t.Helper()
+	var leader *cluster.Node
+	c.Wait("a ready leader", func() bool {
+		leader = nil
+		for _, n := range c.Nodes() {
+			if n.ID() != id && n.Ready() && (leader == nil || n.Term() > leader.Term()) {
+				leader = n
+			}
+		}
+		return leader != nil
+	})
+	return leader
+}
+
+// WaitApplied waits until every running node has applied what the leader has committed.
+func (c *Cluster) WaitApplied() {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	defer cancel()
+	index := c.WaitLeader().AppliedIndex()
+	for _, n := range c.Nodes() {
+		if err := n.State().WaitApplied(ctx, index); err != nil {
+			c.t.Fatalf("%s applied %d, want %d: %v", n.ID(), n.AppliedIndex(), index, err)
+		}
+	}
+}
+
+// Wait waits until cond holds.
+func (c *Cluster) Wait(what string, cond func() bool) {
+	c.t.Helper()
+	Wait(c.t, what, cond)
+}
+
+// Wait waits until cond holds, and fails the test when that takes longer than Patience.
+func Wait(t testing.TB, what string, cond func() bool) {
+	t.Helper()
+	deadline := time.Now().Add(Patience)
+	for !cond() {
+		if time.Now().After(deadline) {
+			t.Fatalf("waited %v for %s", Patience, what)
+		}
+		time.Sleep(2 * time.Millisecond)
+	}
+}
