@@ -2,8 +2,11 @@ package leasehold
 
 import (
 	"encoding/json"
-	"errors"
+	"io/fs"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -235,21 +238,29 @@ func TestPurePackages(t *testing.T) {
 // TestClockIsNotReadInPurePackages: time enters the log in one place. The packages fsm and lease use neither clocks nor timers.
 // Packages that wait may use timers, but get the time as an argument.
 func TestClockIsNotReadInPurePackages(t *testing.T) {
-	const reading = `time\.(Now|Since|Until)\(`
-	const any = `time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`
-	for _, c := range []struct {
-		pattern string
-		dirs    []string
-	}{
-		{any, []string{"fsm", "lease"}},
-		{reading, []string{"lessor", "expiration", "policy", "seal", "backend/lease", "backend/field", "backend/kv",
-			"backend/tokenparams", "backend/userpass", "backend/approle"}},
-	} {
-		args := append([]string{"-rnE", c.pattern, "--include=*.go", "--exclude=*_test.go"}, c.dirs...)
-		out, err := exec.Command("grep", args...).CombinedOutput()
-		var exit *exec.ExitError
-		if !errors.As(err, &exit) || exit.ExitCode() != 1 { // status 1: nothing found
-			t.Errorf("the clock is read (grep says %v):\n%s", err, out)
+	reading := regexp.MustCompile(`time\.(Now|Since|Until)\(`)
+	waiting := regexp.MustCompile(`time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
+	forbid(t, waiting, "fsm", "lease")
+	forbid(t, reading, "lessor", "expiration", "policy", "seal", "backend/lease", "backend/field", "backend/kv", "backend/tokenparams",
+		"backend/userpass", "backend/approle")
+}
+
+// forbid fails the test for each match in the Go files below dirs, apart from tests.
+func forbid(t *testing.T, pattern *regexp.Regexp, dirs ...string) {
+	t.Helper()
+	for _, dir := range dirs {
+		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			code, err := os.ReadFile(path)
+			if match := pattern.Find(code); match != nil {
+				t.Errorf("%s has %s", path, match)
+			}
+			return err
+		})
+		if err != nil {
+			t.Error(err)
 		}
 	}
 }

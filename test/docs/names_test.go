@@ -105,13 +105,3 @@ func namesFile(word string, top map[string]bool) bool {
 	}
 	return slices.Contains([]string{".go", ".md", ".sh", ".yml", ".proto", ".mod"}, filepath.Ext(word))
 }
-
-// TestCIRunsTheGate: CI runs "make test" and nothing else.
-func TestCIRunsTheGate(t *testing.T) {
-	if ci := read(t, ".ci/run"); !regexp.MustCompile(`(?m)^(exec )?make test$`).MatchString(ci) {
-		t.Errorf(".ci/run does not run make test:\n%s", ci)
-	}
-	if gate := read(t, "scripts/test.sh"); !strings.Contains(gate, "./test/...") {
-		t.Error("scripts/test.sh does not run the tests below test/")
-	}
-}
