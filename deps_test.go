@@ -47,7 +47,7 @@ func packages(t *testing.T) []listed {
 // have no entry of their own. A package without an entry may import nothing of the module. The package comment draws the same
 // rules.
 var allowedImports = map[string][]string{
-	"lease": {}, "audit": {}, "lease/charset": {}, "lease/spelling": {},
+	"lease": {}, "audit": {"internal/dial"}, "lease/charset": {}, "lease/spelling": {},
 	"textfile": {"lease/charset"},
 	"client":   {"textfile"}, "seal": {"textfile"}, "cert": {"textfile"},
 	"fsm/command":       {},
@@ -59,7 +59,7 @@ var allowedImports = map[string][]string{
 	"fsm/table":         {"lease", "seal", "fsm/command", "fsm/ordered", "fsm/hashindex", "fsm/dueindex", "fsm/prefixtree"},
 	"fsm":               {"lease", "seal", "fsm"},
 	"policy":            {"lease", "lease/spelling"},
-	"backend":           {"lease", "backend", "seal", "lease/charset", "lease/spelling"},
+	"backend":           {"lease", "backend", "seal", "lease/charset", "lease/spelling", "internal/dial"},
 	"telemetry":         {},
 	"health":            {},
 	"lessor/keylock":    {"lease", "backend"},
@@ -81,31 +81,33 @@ var allowedImports = map[string][]string{
 	"lessor/core":         {"lease", "seal", "audit", "fsm", "backend", "telemetry", "lessor"},
 	"lessor/lessortest":   {"lease", "seal", "audit", "fsm", "backend", "lessor"},
 	"expiration":          {"lease", "seal", "audit", "fsm", "backend", "telemetry"},
-	"cluster":             {"lease", "seal", "fsm", "cert", "telemetry", "health", "snapshot", "textfile", "cluster"},
-	"cluster/clustertest": {"fsm", "cluster", "internal/simnet"},
+	"cluster":             {"lease", "seal", "fsm", "cert", "telemetry", "health", "snapshot", "textfile", "cluster", "internal/dial"},
+	"cluster/clustertest": {"fsm", "cluster", "internal/simnet", "internal/dial"},
 	"cluster/members":     {"lease"},
-	"cluster/peer":        {"lease", "cert", "cluster/socket"},
+	"cluster/peer":        {"lease", "cert", "cluster/socket", "internal/dial"},
 	"cluster/silence":     {},
 	"cluster/socket":      {},
 	"cluster/disk":        {"lease", "health", "cluster/hclogger"},
 	"cluster/transport":   {"cluster/peer"},
-	"cluster/gossip":      {"lease", "health", "cluster/peer", "cluster/hclogger"},
+	"cluster/gossip":      {"lease", "health", "cluster/peer", "cluster/hclogger", "internal/dial"},
 	"cluster/hclogger":    {},
 	"snapshot":            {"lease", "seal", "fsm"},
 	"httpapi": {"lease", "lease/charset", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "snapshot", "telemetry",
-		"health", "cluster/members", "httpapi"},
+		"health", "cluster/members", "httpapi", "internal/dial"},
 	"httpapi/apidoc":    {"lease", "client", "backend"},
 	"httpapi/multiplex": {},
 	"cmd/leasehold/cli": {"client", "seal", "lease/charset", "textfile", "cmd/leasehold/importer"},
 
 	"cmd/leasehold/importer": {"lease", "client", "policy", "backend"},
 	"cmd/leasehold": {"lease", "lease/charset", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "expiration", "cluster", "cert",
-		"httpapi", "snapshot", "telemetry", "textfile", "health", "cmd/leasehold"},
-	"internal/simnet": {},
+		"httpapi", "snapshot", "telemetry", "textfile", "health", "cmd/leasehold", "internal/dial"},
+	"internal/dial":          {},
+	"internal/dial/dialtest": {"internal/dial", "internal/simnet"},
+	"internal/simnet":        {},
 
 	"scripts":  {},
 	"examples": {},
-	"test":     {"lease", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "expiration", "cluster", "httpapi", "test"},
+	"test":     {"lease", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "expiration", "cluster", "httpapi", "test", "internal/dial"},
 }
 
 // rule finds the longest entry of allowedImports that covers a package.
@@ -207,7 +209,8 @@ func TestLibrariesStayWhereTheyBelong(t *testing.T) {
 }
 
 // standardOnly are the packages that may import nothing but the standard library.
-var standardOnly = []string{"lease", "client", "seal", "audit", "lease/charset", "lease/spelling", "textfile", "internal/simnet"}
+var standardOnly = []string{"lease", "client", "seal", "audit", "lease/charset", "lease/spelling", "textfile", "internal/dial",
+	"internal/simnet"}
 
 // pure packages, and those below them, may not use a clock, random numbers, the network, the disk or a logger.
 var pure = map[string][]string{

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/audit"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata")
@@ -33,7 +34,7 @@ type rig struct {
 func newRig(t *testing.T, options ...string) *rig {
 	dir := t.TempDir()
 	r := &rig{t: t, dir: dir, file: filepath.Join(dir, "audit.log")}
-	r.cfg = audit.Config{Node: "n1", Dir: filepath.Join(dir, "heads"), Now: func() time.Time { return noon },
+	r.cfg = audit.Config{Node: "n1", Dialer: dialtest.New(t), Dir: filepath.Join(dir, "heads"), Now: func() time.Time { return noon },
 		Log: slog.New(slog.NewTextHandler(&r.serverLog, nil)), Timeout: 20 * time.Second}
 	r.open(options...)
 	t.Cleanup(func() { r.Log.Close() })
@@ -268,7 +269,7 @@ func TestOptions(t *testing.T) {
 			name, value, _ := strings.Cut(o, "=")
 			d.Options[name] = value
 		}
-		l := audit.New(audit.Config{Now: time.Now, Log: slog.New(slog.NewTextHandler(io.Discard, nil))})
+		l := audit.New(audit.Config{Dialer: dialtest.New(t), Now: time.Now, Log: slog.New(slog.NewTextHandler(io.Discard, nil))})
 		err := l.Probe(d)
 		switch {
 		case c.want == "" && err != nil:

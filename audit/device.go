@@ -86,7 +86,7 @@ func start(d Device, cfg Config) *device {
 	if dev.settings, err = read(d); err != nil {
 		dev.sink = brokenSink{err}
 	} else {
-		dev.sink = dev.settings.sink(cfg.Node)
+		dev.sink = dev.settings.sink(cfg)
 	}
 	go dev.run()
 	return dev

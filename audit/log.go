@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // defaultTimeout is how long a caller waits for a device.
@@ -15,8 +17,9 @@ const defaultTimeout = 2 * time.Second
 
 // Config configures a Log.
 type Config struct {
-	Node    string // the name of this node in the lines
-	Dir     string // directory for the heads of the chains; "" to keep none
+	Node    string      // the name of this node in the lines
+	Dir     string      // directory for the heads of the chains; "" to keep none
+	Dialer  dial.Dialer // for socket devices
 	Now     func() time.Time
 	Log     *slog.Logger
 	Timeout time.Duration // how long a device may take to write a record; 0 means two seconds
@@ -101,7 +104,7 @@ func (l *Log) Probe(d Device) error {
 	}
 	done := make(chan error, 1)
 	go func() {
-		k := s.sink(l.cfg.Node)
+		k := s.sink(l.cfg)
 		_, err := k.open()
 		done <- errors.Join(err, k.close())
 	}()

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // sink is the destination of a device's lines. Only one goroutine uses it.
@@ -27,16 +30,16 @@ type sink interface {
 }
 
 // sink returns the sink for these settings.
-func (s settings) sink(node string) sink {
+func (s settings) sink(cfg Config) sink {
 	switch {
 	case s.address != "":
-		return &socketSink{network: s.network, address: s.address, timeout: s.timeout}
+		return &socketSink{dialer: cfg.Dialer, network: s.network, address: s.address, timeout: s.timeout}
 	case s.path == toStdout:
 		return &streamSink{os.Stdout}
 	case s.path == toDiscard:
 		return &streamSink{io.Discard}
 	}
-	return &fileSink{node: node, path: s.path, mode: s.mode, keepMode: s.keepMode}
+	return &fileSink{node: cfg.Node, path: s.path, mode: s.mode, keepMode: s.keepMode}
 }
 
 // fileSink appends to a regular file. Several nodes of one machine may share it.
@@ -157,6 +160,7 @@ const maxDatagram = 65507
 
 // socketSink sends lines to a collector.
 type socketSink struct {
+	dialer           dial.Dialer
 	network, address string
 	timeout          time.Duration
 	conn             net.Conn
@@ -164,7 +168,7 @@ type socketSink struct {
 
 func (s *socketSink) open() ([]byte, error) {
 	_ = s.close()
-	conn, err := net.DialTimeout(s.network, s.address, s.timeout)
+	conn, err := s.dialer.Dial(context.Background(), s.network, s.address, dial.Options{Timeout: s.timeout})
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/telemetry"
 )
 
@@ -123,7 +124,9 @@ type Config struct {
 	// PeerKeys returns secrets by which nodes without Credentials prove to each other that they belong together. One common
 	// secret is enough. If it is nil, nodes believe each other without proof.
 	PeerKeys func() ([][]byte, error)
-	// Network is the network below the peer port's TLS; nil: TCP.
+	// Dialer opens the connections of gossip and resolves its names.
+	Dialer dial.Dialer
+	// Network is the network below the peer port's TLS; nil: TCP through Dialer.
 	Network peer.Network
 	// GossipNetwork is the network of gossip; nil: UDP and TCP.
 	GossipNetwork gossip.Network
@@ -175,7 +178,7 @@ func (c Config) withDefaults() Config {
 		c.Problems = new(health.Problems)
 	}
 	if c.Network == nil {
-		c.Network = peer.TCP{}
+		c.Network = peer.TCP{Dialer: c.Dialer}
 	}
 	return c
 }

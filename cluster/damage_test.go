@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 // withSnapshots returns the directory of a stopped node that has two snapshots and a log reaching back to the older one.
@@ -125,7 +126,7 @@ func TestDataOfAClusterOfOneIsNotThatOfThree(t *testing.T) {
 		dir, host := t.TempDir(), lonelyHost()
 		open := func(expect int) (*cluster.Node, error) {
 			return cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", Network: host, PeerAdvertise: "127.0.0.1:1", BootstrapExpect: expect,
-				GossipBind: gossipAddr(0), GossipNetwork: clustertest.Gossip(host),
+				GossipBind: gossipAddr(0), GossipNetwork: clustertest.Gossip(host), Dialer: dialtest.New(t),
 				FeatureLevel: fsm.FeatureLevel, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 		}
 		alone, err := open(1)

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/lease"
 )
@@ -164,7 +165,7 @@ func (g *gossipers) start(i, expect int) *cluster.Node {
 	host := g.network.Host(id)
 	cfg := cluster.Config{
 		NodeID: id, ClusterName: g.t.Name(), PeerBind: "127.0.0.1:0", Network: host, GossipNetwork: clustertest.Gossip(host),
-		GossipBind: g.seeds[i], GossipKeys: [][]byte{g.key}, RetryJoin: g.seeds, BootstrapExpect: expect,
+		GossipBind: g.seeds[i], GossipKeys: [][]byte{g.key}, RetryJoin: g.seeds, BootstrapExpect: expect, Dialer: dialtest.Simulated(g.network, id),
 		APIAddr: "http://" + id + ".test", Version: "test",
 		Stabilization:     300 * time.Millisecond,
 		ReconcileInterval: time.Second, PeerKeys: clustertest.PeerKeys,

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -34,7 +35,7 @@ type hooks struct {
 
 func mount(t *testing.T, url string, config map[string]any) *hooks {
 	t.Helper()
-	h := &hooks{t: t, engine: webhook.New(webhook.Options{}), store: backendtest.NewStore()}
+	h := &hooks{t: t, engine: webhook.New(webhook.Options{Dialer: dialtest.New(t)}), store: backendtest.NewStore()}
 	t.Cleanup(func() { h.engine.Close() })
 	h.do(backend.Write, "config", config)
 	h.do(backend.Write, "roles/ci", map[string]any{

@@ -121,7 +121,13 @@ func FailingAddresses(s *Server) int {
 }
 
 // CheckJoinAddress checks an address that this node was asked to join. local means that the caller is on this machine.
-func CheckJoinAddress(local bool, addr string) error { return leaderQuery{local: local}.check(addr) }
+func CheckJoinAddress(local bool, addr string) error {
+	to, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return err
+	}
+	return leaderQuery{local: local}.check(to.Addr())
+}
 
 // HoldProfiling blocks other profiles, as if one were being taken, until done is called.
 func HoldProfiling(s *Server) (done func()) {

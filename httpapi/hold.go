@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -14,6 +15,7 @@ import (
 
 // holdHandlers show and end the hold after a restore.
 type holdHandlers struct {
+	dialer  dial.Dialer
 	state   *fsm.State
 	lessor  *lessor.Lessor
 	engines *engines.Router
@@ -93,7 +95,7 @@ func (h *holdHandlers) releaseHold(c *call) (response, error) {
 		c.tellUnchanged()
 		return noContent, nil
 	}
-	if running := runningSources(c.ctx, h.state, hold); len(running) > 0 {
+	if running := runningSources(c.ctx, h.dialer, h.state, hold); len(running) > 0 {
 		if !force {
 			return response{}, sourcesRun(running)
 		}
@@ -119,7 +121,7 @@ func (h *holdHandlers) preview(c *call) (response, error) {
 		shown.Mounts = append(shown.Mounts, client.ReleasedMount{Namespace: r.Namespace, Path: r.Mount.Path, Leases: r.Leases,
 			LeasesIfExtended: r.Anyway, Destroys: r.AtTarget && !shown.Drill, DestroysOrphans: r.Reconciles && !shown.Drill})
 	}
-	if running := runningSources(c.ctx, h.state, hold); len(running) > 0 {
+	if running := runningSources(c.ctx, h.dialer, h.state, hold); len(running) > 0 {
 		shown.RunningMembers, shown.Refusal = running, sourcesRun(running).Message
 	}
 	return response{data: shown, mountType: systemType}, nil

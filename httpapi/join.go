@@ -15,12 +15,12 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -44,6 +44,7 @@ type joiningNode interface {
 
 // joinHandlers serve requests to join a cluster.
 type joinHandlers struct {
+	dialer  dial.Dialer
 	node    joiningNode
 	log     *slog.Logger
 	joining sync.Mutex // held while this node queries another cluster
@@ -88,7 +89,7 @@ func (h *joinHandlers) joinCluster(c *call) (response, error) {
 	defer h.joining.Unlock()
 	ctx, cancel := context.WithTimeout(c.ctx, joinLimit)
 	defer cancel()
-	q := leaderQuery{local: fromLoopback(c.addr)}
+	q := leaderQuery{dialer: h.dialer, local: fromLoopback(c.addr)}
 	peer, err := q.leaderPeer(ctx, addr, ca)
 	if err == nil {
 		err = h.node.AskToJoin(peer)
@@ -109,7 +110,8 @@ func fromLoopback(addr string) bool {
 
 // leaderQuery asks a node of another cluster for its leader's address for peers.
 type leaderQuery struct {
-	local bool // the caller is on this machine, and can reach its services anyway
+	dialer dial.Dialer
+	local  bool // the caller is on this machine, and can reach its services anyway
 }
 
 var (
@@ -132,11 +134,9 @@ func (q leaderQuery) leaderPeer(ctx context.Context, addr, ca string) (string, e
 			return "", lease.Errorf(lease.Invalid, "leader_ca_cert contains no PEM certificate")
 		}
 	}
-	dialer := &net.Dialer{ControlContext: func(_ context.Context, _, to string, _ syscall.RawConn) error {
-		return q.check(to) // after DNS, so that a name cannot resolve to something else later
-	}}
+	connect := dial.Func(q.dialer, dial.Options{Check: func(to netip.AddrPort) error { return q.check(to.Addr()) }})
 	asker := &http.Client{
-		Transport:     &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: trusted, DisableKeepAlives: true},
+		Transport:     &http.Transport{DialContext: connect, TLSClientConfig: trusted, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.Scheme+"://"+u.Host+"/v1/sys/leader", nil)
@@ -156,8 +156,8 @@ func (q leaderQuery) leaderPeer(ctx context.Context, addr, ca string) (string, e
 	if err != nil || host == "" || !validPort(port) {
 		return "", noCluster(errors.New("the response has no address with a port"))
 	}
-	if _, err := netip.ParseAddr(host); err == nil {
-		if err := q.check(found.LeaderClusterAddress); err != nil {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		if err := q.check(ip); err != nil {
 			return "", noCluster(err)
 		}
 	}
@@ -175,12 +175,8 @@ func validPort(port string) bool {
 
 // check refuses addresses that cannot belong to a node on another machine: link-local ones, where clouds provide
 // credentials, multicast and unspecified ones, and those of this machine unless the caller is on it.
-func (q leaderQuery) check(address string) error {
-	to, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return fmt.Errorf("address %q: %w", address, err)
-	}
-	ip := to.Addr().WithZone("").Unmap()
+func (q leaderQuery) check(ip netip.Addr) error {
+	ip = ip.WithZone("").Unmap()
 	if ip.IsGlobalUnicast() || q.local && ip.IsLoopback() {
 		return nil
 	}

@@ -22,6 +22,7 @@ import (
 // configured returns another server of the rig's node, with some more settings.
 func (r *rig) configured(cfg httpapi.Config) http.Handler {
 	cfg.Node, cfg.Operator, cfg.State, cfg.Core = r.node, r.node, r.node.state, r.World.Core
+	cfg.Dialer = r.dialer
 	cfg.Now, cfg.Log, cfg.ForwardHold = time.Now, slog.New(slog.DiscardHandler), time.Second
 	return httpapi.New(cfg).Handler()
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/barrier"
@@ -198,6 +199,7 @@ type rig struct {
 	audits map[string]*audit.Log // by node
 
 	network *simnet.Network
+	dialer  *dialtest.Dialer // of the servers that are made from now on
 
 	auditStep, auditAhead atomic.Int64 // see auditNow
 }
@@ -208,7 +210,7 @@ func newRigWith(t testing.TB, o lessortest.Options) *rig {
 	t.Helper()
 	w := lessortest.NewWith(t, o)
 	n := &node{id: "n1", world: w, state: w.State, leader: "n1", ready: true, term: 1, apiAddr: "http://n1:8200"}
-	r := &rig{World: w, t: t, node: n, audits: map[string]*audit.Log{}}
+	r := &rig{World: w, t: t, dialer: dialtest.New(t), node: n, audits: map[string]*audit.Log{}}
 	r.network = simnet.New(1)
 	r.server = r.serverOf(n, w.Core)
 	return r
@@ -220,11 +222,12 @@ func (r *rig) auditNow() time.Time {
 }
 
 func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
-	log := audit.New(audit.Config{Node: n.id, Now: r.auditNow, Log: slog.New(slog.DiscardHandler)})
+	log := audit.New(audit.Config{Node: n.id, Dialer: r.dialer, Now: r.auditNow, Log: slog.New(slog.DiscardHandler)})
 	r.audits[n.id] = log
 	r.t.Cleanup(func() { log.Close() })
 	return httpapi.New(httpapi.Config{
 		Audit: log, Node: n, Operator: n, State: n.state, Core: l, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
+		Dialer: r.dialer,
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
 	"github.com/leasehold/leasehold/httpapi/ui"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/telemetry"
@@ -54,6 +55,8 @@ type Config struct {
 	Now      func() time.Time // wall time, for deadlines and for times in responses
 	Log      *slog.Logger
 	Version  string
+	// Dialer reaches other clusters: the one to join, and the one that a snapshot came from.
+	Dialer dial.Dialer
 	// TLS is for connections of clients; nil means plain text. Connections of peers are already protected.
 	TLS *tls.Config
 	// ProxyCertificate configures how a proxy passes on clients' certificates.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -27,7 +28,7 @@ const (
 
 // runningSources asks the members of the clusters that a held state came from, and returns those that may still be running.
 // Two clusters with the same leases destroy each other's credentials. A drill destroys nothing, and asks nobody.
-func runningSources(ctx context.Context, state *fsm.State, hold *fsm.RestoreHold) (running []client.SourceMember) {
+func runningSources(ctx context.Context, dialer dial.Dialer, state *fsm.State, hold *fsm.RestoreHold) (running []client.SourceMember) {
 	if state.IsDrill() {
 		return nil
 	}
@@ -38,8 +39,8 @@ func runningSources(ctx context.Context, state *fsm.State, hold *fsm.RestoreHold
 	var asking sync.WaitGroup
 	for i, n := range hold.SourceMembers {
 		asking.Go(func() {
-			switch health, signOfLife := askHealth(ctx, n.APIAddr, sourceTimeout); {
-			case signOfLife != "" && !isAmong(ctx, n.APIAddr, own):
+			switch health, signOfLife := askHealth(ctx, dialer, n.APIAddr, sourceTimeout); {
+			case signOfLife != "" && !isAmong(ctx, dialer, n.APIAddr, own):
 				answers[i] = signOfLife
 			case health != nil && health.Initialized && !health.Drill && (health.StorageID == "" || health.StorageID != storage):
 				answers[i] = "answers as another running cluster"
@@ -68,7 +69,7 @@ func sourcesRun(running []client.SourceMember) *lease.Error {
 // askHealth returns the answer of sys/health at an address. Without one, signOfLife says why a node may be there all the same; it is
 // "" if nothing suggests that. The two clusters need not share an authority, so the certificate is not verified. That is safe:
 // nothing secret is sent, and an answer can only prevent the release.
-func askHealth(ctx context.Context, address string, timeout time.Duration) (health *client.Health, signOfLife string) {
+func askHealth(ctx context.Context, dialer dial.Dialer, address string, timeout time.Duration) (health *client.Health, signOfLife string) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var connected, wantsCertificate atomic.Bool
@@ -80,7 +81,7 @@ func askHealth(ctx context.Context, address string, timeout time.Duration) (heal
 		},
 	}}
 	transport.DialContext = func(_ context.Context, network, address string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		conn, err := dialer.Dial(ctx, network, address, dial.Options{})
 		if err == nil {
 			connected.Store(true)
 			context.AfterFunc(ctx, func() { _ = conn.Close() }) // the transport would go on waiting for a handshake
@@ -119,22 +120,22 @@ func getJSON(ctx context.Context, transport http.RoundTripper, address string, i
 }
 
 // isAmong reports whether an address leads to one of the members, under any name.
-func isAmong(ctx context.Context, address string, members []fsm.Node) bool {
+func isAmong(ctx context.Context, dialer dial.Dialer, address string, members []fsm.Node) bool {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	wanted := endpoints(ctx, address)
+	wanted := endpoints(ctx, dialer, address)
 	return slices.ContainsFunc(members, func(n fsm.Node) bool {
-		return slices.ContainsFunc(endpoints(ctx, n.APIAddr), func(e string) bool { return slices.Contains(wanted, e) })
+		return slices.ContainsFunc(endpoints(ctx, dialer, n.APIAddr), func(e string) bool { return slices.Contains(wanted, e) })
 	})
 }
 
 // endpoints returns the IP addresses of a URL's host, each with its port.
-func endpoints(ctx context.Context, address string) []string {
+func endpoints(ctx context.Context, dialer dial.Dialer, address string) []string {
 	u, err := url.Parse(address)
 	if err != nil {
 		return nil
 	}
-	found, _ := net.DefaultResolver.LookupHost(ctx, u.Hostname()) // a name that is unknown leads nowhere
+	found, _ := dialer.LookupHost(ctx, u.Hostname()) // a name that is unknown leads nowhere
 	for i, ip := range found {
 		found[i] = net.JoinHostPort(ip, u.Port())
 	}

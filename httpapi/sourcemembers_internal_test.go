@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 func TestASourceMemberWithoutHealthMayStillRun(t *testing.T) {
@@ -32,7 +34,7 @@ func TestASourceMemberWithoutHealthMayStillRun(t *testing.T) {
 		"a proxy that hangs up": {serve(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }), time.Minute, ""},
 		"another program":       {serve(http.NotFound), time.Minute, ""},
 	} {
-		health, got := askHealth(t.Context(), c.address, c.timeout)
+		health, got := askHealth(t.Context(), dialtest.New(t), c.address, c.timeout)
 		if health != nil || !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %v and %q, want no health and %q", name, health, got, c.want)
 		}

@@ -18,24 +18,25 @@ import (
 	"github.com/leasehold/leasehold/backend/rabbitmq"
 	"github.com/leasehold/leasehold/backend/userpass"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
-// List returns one backend of each type, in the order of the OpenAPI document.
-func List() []backend.Backend {
+// List returns one backend of each type, in the order of the OpenAPI document. They connect through dialer.
+func List(dialer dial.Dialer) []backend.Backend {
 	return []backend.Backend{
 		leaseengine.New(),
 		lock.New(),
 		kv.New(),
-		webhook.New(webhook.Options{}),
-		database.New(database.Options{}),
-		aws.New(aws.Options{}),
-		rabbitmq.New(),
+		webhook.New(webhook.Options{Dialer: dialer}),
+		database.New(database.Options{Dialer: dialer}),
+		aws.New(aws.Options{Dialer: dialer}),
+		rabbitmq.New(rabbitmq.Options{Dialer: dialer}),
 
 		userpass.New(),
 		approle.New(),
-		jwt.New(jwt.Options{}),
-		jwt.New(jwt.Options{Type: "oidc"}),
-		kubernetes.New(kubernetes.Options{}),
+		jwt.New(jwt.Options{Dialer: dialer}),
+		jwt.New(jwt.Options{Dialer: dialer, Type: "oidc"}),
+		kubernetes.New(kubernetes.Options{Dialer: dialer}),
 		clientcert.New(clientcert.Options{}),
 	}
 }
@@ -45,7 +46,7 @@ const DemoType = "lease"
 
 // Specs returns the engines in the order of List. They describe the types of mounts, and must not serve requests.
 var Specs = sync.OnceValue(func() (specs []*backend.Spec) {
-	for _, b := range List() {
+	for _, b := range List(nil) {
 		specs = append(specs, b.Spec())
 	}
 	return specs

@@ -5,10 +5,11 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/all"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 func TestEachTypeIsListedOnce(t *testing.T) {
-	registry := backend.NewRegistry(all.List()...)
+	registry := backend.NewRegistry(all.List(dialtest.New(t))...)
 	taken := make(map[string]bool)
 	for _, engine := range all.Specs() {
 		names := append(engine.Aliases, engine.Type)

@@ -7,14 +7,15 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/all"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
 // The requests have no store, so a call that reached an engine would panic.
 func TestNoEngineReachesItsTargetInADrill(t *testing.T) {
-	registry := backend.NewRegistry(all.List()...).WithDrill(func() bool { return true })
+	registry := backend.NewRegistry(all.List(dialtest.New(t))...).WithDrill(func() bool { return true })
 	braces, refused := regexp.MustCompile(`\{\w+\}`), 0
-	for _, b := range all.List() {
+	for _, b := range all.List(dialtest.New(t)) {
 		if b.Spec().Target == nil {
 			continue
 		}

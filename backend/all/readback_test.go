@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -145,7 +146,7 @@ func objects(t *testing.T) (list []object, issuer string) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(server.Close)
 	var engines []*backend.Spec
-	for _, b := range all.List() {
+	for _, b := range all.List(dialtest.New(t)) {
 		engine := b.Spec()
 		engines = append(append(engines, engine), engine.Variants...)
 	}

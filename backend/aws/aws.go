@@ -24,11 +24,13 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // Options are the dependencies of a Backend.
 type Options struct {
-	Now func() time.Time // the clock for the age of users and keys; nil: the system's
+	Dialer dial.Dialer
+	Now    func() time.Time // the clock for the age of users and keys; nil: the system's
 }
 
 // Backend is the engine. It has no state but its connections, and is safe for concurrent use.
@@ -52,7 +54,7 @@ func New(opts Options) *Backend {
 		opts.Now = time.Now
 	}
 	b := &Backend{
-		now: opts.Now, clients: newClients(),
+		now: opts.Now, clients: newClients(opts.Dialer),
 		pace: pace{user: 500 * time.Millisecond, key: 500 * time.Millisecond, proof: 300 * time.Millisecond},
 	}
 	b.RouteTable = backend.NewRouteTable(b.routes())

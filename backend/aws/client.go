@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // Limits of calls and connections.
@@ -43,6 +43,7 @@ type client struct {
 
 // clients caches a client for each config, so that calls with the same config share connections, credentials and the retry quota.
 type clients struct {
+	dialer    dial.Dialer
 	http      *http.Client
 	transport *http.Transport
 
@@ -56,10 +57,10 @@ type cached struct {
 }
 
 // newClients makes an HTTP client that follows no redirects. Like all AWS clients, it uses the proxy that the environment names.
-func newClients() *clients {
+func newClients(dialer dial.Dialer) *clients {
 	transport := &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		DialContext:           dial.Func(dialer, dial.Options{Timeout: dialTimeout}),
 		TLSClientConfig:       &tls.Config{MinVersion: tls.VersionTLS12},
 		TLSHandshakeTimeout:   dialTimeout,
 		ResponseHeaderTimeout: attemptTimeout,
@@ -68,7 +69,7 @@ func newClients() *clients {
 		MaxConnsPerHost:       maxConnections,
 		IdleConnTimeout:       idleTimeout,
 	}
-	return &clients{transport: transport, http: &http.Client{
+	return &clients{dialer: dialer, transport: transport, http: &http.Client{
 		Transport:     bounded{transport},
 		Timeout:       attemptTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -114,7 +115,7 @@ func (c *clients) get(ctx context.Context, r *root) (*client, error) {
 	if found := c.find(key); found != nil {
 		return found, nil
 	}
-	made, err := newClient(ctx, r, c.http)
+	made, err := c.newClient(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -140,10 +141,10 @@ func (c *clients) find(key [sha256.Size]byte) *client {
 
 // newClient makes a client with the config's key, or with the default credentials of the node: the environment, the shared files,
 // the role of the container or of the machine.
-func newClient(ctx context.Context, r *root, doer *http.Client) (*client, error) {
+func (c *clients) newClient(ctx context.Context, r *root) (*client, error) {
 	retryer := newRetryer(r.MaxRetries)
 	conf := awssdk.Config{
-		Region: r.Region, HTTPClient: doer, Retryer: func() awssdk.Retryer { return retryer },
+		Region: r.Region, HTTPClient: c.http, Retryer: func() awssdk.Retryer { return retryer },
 		Credentials: credentials.NewStaticCredentialsProvider(r.AccessKey, r.SecretKey, ""),
 	}
 	if r.AccessKey == "" {
@@ -152,10 +153,10 @@ func newClient(ctx context.Context, r *root, doer *http.Client) (*client, error)
 			options = append(options, config.WithRegion(r.Region))
 		}
 		var err error
-		if conf, err = config.LoadDefaultConfig(ctx, options...); err != nil {
+		if conf, err = loadNodeConfig(ctx, c.dialer, options...); err != nil {
 			return nil, fmt.Errorf("find the credentials of the node: %w", err)
 		}
-		conf.HTTPClient = doer
+		conf.HTTPClient = c.http
 	} else {
 		conf.Credentials = awssdk.NewCredentialsCache(conf.Credentials)
 	}

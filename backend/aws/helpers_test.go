@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/backend/aws"
 	"github.com/leasehold/leasehold/backend/aws/awstest"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -70,7 +71,7 @@ func newMount(t *testing.T) *mount {
 
 // node returns another engine on the same mount, like another node.
 func (m *mount) node() *aws.Backend {
-	engine := aws.New(aws.Options{Now: m.clock.now})
+	engine := aws.New(aws.Options{Dialer: dialtest.New(m), Now: m.clock.now})
 	engine.Hurry(60 * time.Millisecond)
 	m.Cleanup(func() { engine.Close() })
 	return engine

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // accountSession is a session of a connection's own account, outside the pool. It stays open while the account's password is
@@ -46,9 +47,9 @@ func (id identity) logsInAs(user string) bool {
 }
 
 // logInWithAny opens a session with the first password of c that the server accepts.
-func logInWithAny(ctx context.Context, d dialect, c *connection) (s accountSession, password string, err error) {
+func logInWithAny(ctx context.Context, dialer dial.Dialer, d dialect, c *connection) (s accountSession, password string, err error) {
 	for _, password = range c.passwords() {
-		if s, err = d.logIn(ctx, c, password); !d.classify(err).login {
+		if s, err = d.logIn(ctx, dialer, c, password); !d.classify(err).login {
 			break
 		}
 	}
@@ -56,8 +57,8 @@ func logInWithAny(ctx context.Context, d dialect, c *connection) (s accountSessi
 }
 
 // testPassword logs in with this password only. It sends no statement, for which a pooler may have no connection left.
-func testPassword(ctx context.Context, d dialect, c *connection, password string) error {
-	s, err := d.logIn(ctx, c, password)
+func testPassword(ctx context.Context, dialer dial.Dialer, d dialect, c *connection, password string) error {
+	s, err := d.logIn(ctx, dialer, c, password)
 	if err == nil {
 		s.close()
 	}
@@ -65,12 +66,12 @@ func testPassword(ctx context.Context, d dialect, c *connection, password string
 }
 
 // TryConnection logs in with a connection's account.
-func (*Backend) TryConnection(ctx context.Context, store backend.Store, path string) error {
+func (b *Backend) TryConnection(ctx context.Context, store backend.Store, path string) error {
 	c, d, err := usable(store, strings.TrimPrefix(path, connections.Prefix))
 	if err != nil {
 		return err
 	}
-	s, _, err := logInWithAny(ctx, d, c)
+	s, _, err := logInWithAny(ctx, b.dialer, d, c)
 	if err == nil {
 		defer s.close()
 		_, err = s.identify(ctx) // a pooler logs in at the server only for a statement

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/database"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -22,7 +23,7 @@ func exec(t testing.TB, db *sql.DB, statement string) {
 }
 
 func TestRoutes(t *testing.T) {
-	engine := database.New(database.Options{})
+	engine := database.New(database.Options{Dialer: dialtest.New(t)})
 	defer engine.Close()
 	const query, change, issue, none = backend.Query, backend.Change, backend.Issue, backend.Class(0)
 	tests := []struct {

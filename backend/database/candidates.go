@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -79,7 +80,8 @@ func (c *connection) rotated() *rotated {
 
 // settlePasswords verifies the settings that a write has changed from before, unless it asks not to, and decides which passwords are
 // kept. Nobody could write a rotated password again, so it is kept until another has worked.
-func (c *connection) settlePasswords(ctx context.Context, d dialect, in *field.Reader, before *connection) (advice []string, err error) {
+func (c *connection) settlePasswords(ctx context.Context, dialer dial.Dialer, d dialect, in *field.Reader,
+	before *connection) (advice []string, err error) {
 	verifying := in.Bool("verify_connection", true)
 	if err := in.Err(); err != nil {
 		return nil, err
@@ -100,7 +102,7 @@ func (c *connection) settlePasswords(ctx context.Context, d dialect, in *field.R
 	switch {
 	case verifying:
 		c.SetAside = nil
-		return nil, verify(ctx, d, c, written && kept)
+		return nil, verify(ctx, dialer, d, c, written && kept)
 	case kept:
 		return []string{"the password that rotate-root made is kept, and the written one is used if the server refuses that. " +
 			"To replace it, write a password that works without verify_connection=false"}, nil
@@ -112,10 +114,10 @@ func (c *connection) settlePasswords(ctx context.Context, d dialect, in *field.R
 }
 
 // verify tests the settings with a new connection. replacesRotated says that c has a written password instead of a rotated one.
-func verify(ctx context.Context, d dialect, c *connection, replacesRotated bool) error {
+func verify(ctx context.Context, dialer dial.Dialer, d dialect, c *connection, replacesRotated bool) error {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	srv, err := d.open(c)
+	srv, err := d.open(dialer, c)
 	if err == nil {
 		err = srv.ping(ctx)
 		srv.close()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // checkConnection serves check/<name>. It also closes the pool: sessions of MySQL and MariaDB keep the global privileges with which they
@@ -17,19 +18,19 @@ func (b *Backend) checkConnection(ctx context.Context, req *backend.Request, nam
 	if err != nil {
 		return nil, err
 	}
-	if err := verify(ctx, d, c, false); err != nil {
+	if err := verify(ctx, b.dialer, d, c, false); err != nil {
 		return nil, err
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
-	problems := examine(ctx, d, c)
+	problems := examine(ctx, b.dialer, d, c)
 	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems}, nil
 }
 
 // examine returns a warning for everything that the connection's account lacks, as new connections find it.
-func examine(ctx context.Context, d dialect, c *connection) (problems []string) {
+func examine(ctx context.Context, dialer dial.Dialer, d dialect, c *connection) (problems []string) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	srv, err := d.open(c)
+	srv, err := d.open(dialer, c)
 	if err == nil {
 		problems, err = srv.check(ctx, c)
 		srv.close()

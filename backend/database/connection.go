@@ -231,7 +231,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 		if warnings, err = checkMove(in, req, name, was, c.place()); err != nil {
 			return err
 		}
-		if advice, err = c.settlePasswords(ctx, d, in, &before); err != nil {
+		if advice, err = c.settlePasswords(ctx, b.dialer, d, in, &before); err != nil {
 			return err
 		}
 		advice = slices.Concat(advice, ofPolicy, c.staticMoveAdvice(req.Store, name, was))
@@ -242,7 +242,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
 	if in.Bool("verify_connection", true) {
-		advice = append(advice, examine(ctx, d, written)...)
+		advice = append(advice, examine(ctx, b.dialer, d, written)...)
 	}
 	warnings = append(warnings, redisAdvice(d, in)...)
 	return backend.Advised(append(warnings, in.Warnings()...), append(advice, ofSchedule...)), b.clearDeletedServer(ctx, req.Store, name)

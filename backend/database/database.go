@@ -29,14 +29,16 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 )
 
 // MaxName is the maximum length of the names of connections and roles, in bytes.
 const MaxName = 128
 
-// Options are the settings of a Backend.
+// Options are the dependencies and settings of a Backend.
 type Options struct {
+	Dialer dial.Dialer
 	// IdleAfter is how long an unused pool of connections is kept; 0: DefaultIdleAfter.
 	IdleAfter time.Duration
 }
@@ -44,6 +46,7 @@ type Options struct {
 // Backend is the engine. It has no state but its connections to databases, and is safe for concurrent use.
 type Backend struct {
 	*backend.RouteTable
+	dialer    dial.Dialer
 	pools     *pools
 	rotations *backend.KeyedLock
 	statics   *backend.KeyedLock // by static role
@@ -55,7 +58,7 @@ func New(opts Options) *Backend {
 	if opts.IdleAfter == 0 {
 		opts.IdleAfter = DefaultIdleAfter
 	}
-	b := &Backend{pools: newPools(opts.IdleAfter), rotations: backend.NewKeyedLock(maxRotations)}
+	b := &Backend{dialer: opts.Dialer, pools: newPools(opts.Dialer, opts.IdleAfter), rotations: backend.NewKeyedLock(maxRotations)}
 	b.statics, b.claims = backend.NewKeyedLock(maxStaticCalls), backend.NewKeyedLock(maxStaticCalls)
 	b.RouteTable = backend.NewRouteTable(append(b.routes(), b.staticRoutes()...))
 	return b

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/statement"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 const (
@@ -57,9 +58,9 @@ type dialect interface {
 	// place returns the host and port of the server to which c leads; "" if the URL is invalid.
 	place(c *connection) string
 	// open returns a server for c. It does not connect yet.
-	open(c *connection) (server, error)
+	open(dialer dial.Dialer, c *connection) (server, error)
 	// logIn opens a session of the account of c with this password, and sends no statement.
-	logIn(ctx context.Context, c *connection, password string) (accountSession, error)
+	logIn(ctx context.Context, dialer dial.Dialer, c *connection, password string) (accountSession, error)
 	// classify returns the meaning of a server's error.
 	classify(err error) errorClass
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -23,8 +24,8 @@ type rules []string
 func (r rules) empty() bool                                { return len(r) == 0 }
 func (r rules) render(map[string]string) ([]string, error) { return r, nil }
 
-func (ruleDialect) level() uint32                      { return 9 }
-func (d ruleDialect) open(*connection) (server, error) { return d.server, nil }
+func (ruleDialect) level() uint32                                   { return 9 }
+func (d ruleDialect) open(dial.Dialer, *connection) (server, error) { return d.server, nil }
 
 func (ruleDialect) parse(_ purpose, texts []string) (script, error) {
 	var list rules

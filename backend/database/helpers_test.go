@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/database"
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -101,7 +102,7 @@ func mountBefore(t testing.TB, kind string, srv *dbtest.Server) *mount {
 
 // reset gives m a new engine and a new store.
 func (m *mount) reset(t testing.TB) {
-	m.t, m.engine, m.store, m.display = t, database.New(database.Options{}), backendtest.NewStore(), "token"
+	m.t, m.engine, m.store, m.display = t, database.New(database.Options{Dialer: dialtest.New(t)}), backendtest.NewStore(), "token"
 }
 
 func (m *mount) request(op backend.Operation, path string, params map[string]any) *backend.Request {

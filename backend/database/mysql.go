@@ -17,6 +17,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/leasehold/leasehold/backend/database/statement"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 type mysqlDialect struct{}
@@ -116,12 +117,22 @@ func (d mysqlDialect) config(c *connection) (*mysql.Config, error) {
 	return config, err
 }
 
-func (d mysqlDialect) open(c *connection) (server, error) {
+// dialConfig is config for connecting.
+func (d mysqlDialect) dialConfig(dialer dial.Dialer, c *connection) (*mysql.Config, error) {
 	config, err := d.config(c)
+	if err != nil {
+		return nil, err
+	}
+	config.DialFunc = dial.Func(dialer, dial.Options{})
+	return config, nil
+}
+
+func (d mysqlDialect) open(dialer dial.Dialer, c *connection) (server, error) {
+	config, err := d.dialConfig(dialer, c)
 	if err != nil {
 		return nil, fmt.Errorf("connection_url: %w", err)
 	}
-	m := new(mysqlServer)
+	m := &mysqlServer{dialer: dialer}
 	if m.db, err = d.connect(c, config); err != nil {
 		return nil, err
 	}
@@ -150,6 +161,7 @@ func (d mysqlDialect) connect(c *connection, config *mysql.Config) (*sql.DB, err
 // mysqlServer is a MySQL or MariaDB server. It has no transactions for users and grants, so the next attempt completes unfinished
 // changes.
 type mysqlServer struct {
+	dialer   dial.Dialer // for logins outside the pool
 	db       *sql.DB
 	replicas replicas
 	definers atomic.Pointer[definerScan] // the last one that can be used again

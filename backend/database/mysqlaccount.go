@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // mysqlAccount is the accountSession of MySQL and MariaDB.
@@ -16,10 +18,10 @@ type mysqlAccount struct {
 	id       identity
 }
 
-func (d mysqlDialect) logIn(ctx context.Context, c *connection, password string) (accountSession, error) {
+func (d mysqlDialect) logIn(ctx context.Context, dialer dial.Dialer, c *connection, password string) (accountSession, error) {
 	one := *c
 	one.Password, one.Candidates = password, nil
-	srv, err := d.open(&one)
+	srv, err := d.open(dialer, &one)
 	if err != nil {
 		return nil, &operatorError{err}
 	}

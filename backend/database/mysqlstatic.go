@@ -116,9 +116,9 @@ func (m *mysqlServer) endAccountSessions(ctx context.Context, username string) e
 	return m.endSessionsAtReplicas(ctx, username, func(context.Context, *sql.Conn, string) (bool, error) { return true, nil })
 }
 
-func (*mysqlServer) accepts(ctx context.Context, c *connection, login credential) error {
+func (m *mysqlServer) accepts(ctx context.Context, c *connection, login credential) error {
 	d := mysqlDialect{}
-	config, err := d.config(c)
+	config, err := d.dialConfig(m.dialer, c)
 	if err != nil {
 		return &operatorError{fmt.Errorf("connection_url: %w", err)}
 	}

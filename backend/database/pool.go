@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // DefaultIdleAfter is how long an unused pool, or an unused connection in a pool, is kept.
@@ -18,6 +19,7 @@ type poolKey struct{ mount, name string }
 // pools has one open pool per connection. A pool belongs to one version of the connection: after a change, calls in progress
 // continue with the old pool, which is closed after the last of them.
 type pools struct {
+	dialer    dial.Dialer
 	idleAfter time.Duration
 
 	mu     sync.Mutex // guards all fields below, and users and retired of each pool
@@ -36,8 +38,8 @@ type pool struct {
 	idle    *time.Timer // runs while users is 0
 }
 
-func newPools(idleAfter time.Duration) *pools {
-	return &pools{idleAfter: idleAfter, open: map[poolKey]*pool{}}
+func newPools(dialer dial.Dialer, idleAfter time.Duration) *pools {
+	return &pools{dialer: dialer, idleAfter: idleAfter, open: map[poolKey]*pool{}}
 }
 
 var errClosed = errors.New("the database engine is shutting down")
@@ -63,7 +65,7 @@ func (ps *pools) get(store backend.Store, key poolKey) (*pool, error) {
 		if !ok {
 			return nil, errors.New("the connection's plugin is not known to this version")
 		}
-		srv, err := d.open(c)
+		srv, err := d.open(ps.dialer, c)
 		if err != nil {
 			return nil, err
 		}

@@ -19,6 +19,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 type postgresDialect struct{}
@@ -142,13 +144,23 @@ func (postgresDialect) secure(c *connection, config *pgx.ConnConfig) error {
 	return nil
 }
 
-func (d postgresDialect) open(c *connection) (server, error) {
+// dialConfig is config for connecting. The driver sends its cancel requests through the same dialer.
+func (d postgresDialect) dialConfig(dialer dial.Dialer, c *connection) (*pgx.ConnConfig, error) {
 	config, err := d.config(c)
+	if err != nil {
+		return nil, err
+	}
+	config.DialFunc, config.LookupFunc = dial.Func(dialer, dial.Options{Timeout: config.ConnectTimeout}), dialer.LookupHost
+	return config, nil
+}
+
+func (d postgresDialect) open(dialer dial.Dialer, c *connection) (server, error) {
+	config, err := d.dialConfig(dialer, c)
 	if err != nil {
 		return nil, fmt.Errorf("connection_url: %w", err)
 	}
 	p := d.connect(c, config)
-	p.replicas = d.openReplicas(c, config)
+	p.dialer, p.replicas = dialer, d.openReplicas(c, config)
 	p.inDatabase = func(name string) *postgres {
 		other := config.Copy()
 		other.Database = name
@@ -173,6 +185,7 @@ var noPing = stdlib.OptionShouldPing(func(context.Context, stdlib.ShouldPingPara
 
 // postgres is a PostgreSQL server.
 type postgres struct {
+	dialer   dial.Dialer // for logins outside the pool
 	db       *sql.DB
 	replicas replicas
 	// inDatabase returns a pool for another database of the server, which the caller closes.

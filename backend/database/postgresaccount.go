@@ -14,6 +14,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // postgresAccount is the accountSession of PostgreSQL.
@@ -25,8 +27,8 @@ type postgresAccount struct {
 	secret string
 }
 
-func (d postgresDialect) logIn(ctx context.Context, c *connection, password string) (accountSession, error) {
-	config, err := d.config(c)
+func (d postgresDialect) logIn(ctx context.Context, dialer dial.Dialer, c *connection, password string) (accountSession, error) {
+	config, err := d.dialConfig(dialer, c)
 	if err != nil {
 		return nil, &operatorError{fmt.Errorf("connection_url: %w", err)}
 	}

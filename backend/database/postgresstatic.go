@@ -81,9 +81,9 @@ func (p *postgres) endAccountSessions(ctx context.Context, username string) erro
 	})
 }
 
-func (*postgres) accepts(ctx context.Context, c *connection, login credential) error {
+func (p *postgres) accepts(ctx context.Context, c *connection, login credential) error {
 	d := postgresDialect{}
-	config, err := d.config(c)
+	config, err := d.dialConfig(p.dialer, c)
 	if err != nil {
 		return &operatorError{fmt.Errorf("connection_url: %w", err)}
 	}

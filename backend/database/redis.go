@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/database/redis"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // levelOfRedis is the first feature level whose members can delete the users of Redis.
@@ -83,11 +84,12 @@ func (redisDialect) place(c *connection) string {
 	}
 }
 
-func (redisDialect) open(c *connection) (server, error) {
+func (redisDialect) open(dialer dial.Dialer, c *connection) (server, error) {
 	config, err := c.redisConfig()
 	if err != nil {
 		return nil, err
 	}
+	config.Dialer = dialer
 	return &redisServer{nodes: redis.Open(config)}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/database/redis"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // redisSession stands for the account on all nodes. It connects anew for each step, with every password that a node may have.
@@ -15,11 +16,12 @@ type redisSession struct {
 	password string // with which it has logged in
 }
 
-func (redisDialect) logIn(ctx context.Context, c *connection, password string) (accountSession, error) {
+func (redisDialect) logIn(ctx context.Context, dialer dial.Dialer, c *connection, password string) (accountSession, error) {
 	config, err := c.redisConfig()
 	if err != nil {
 		return nil, err
 	}
+	config.Dialer = dialer
 	s := &redisSession{config: config, password: password}
 	nodes := s.open(password)
 	defer nodes.Close()

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/rotation"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -34,6 +35,7 @@ const (
 //
 // A rotation that stops after step 1 or 2 leaves a candidate, which does no harm.
 type rootRotation struct {
+	dialer     dial.Dialer
 	dialect    dialect
 	own        *holder
 	statements script
@@ -77,7 +79,7 @@ func (b *Backend) rootRotator() backend.Rotator {
 }
 
 func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, name string, proceed func() error) (*backend.Response, error) {
-	r, err := newRotation(req, name)
+	r, err := b.newRotation(req, name)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +89,7 @@ func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, name 
 		return nil, err
 	}
 	if err = proceed(); err == nil {
-		r, err = newRotation(req, name) // the connection may have changed meanwhile
+		r, err = b.newRotation(req, name) // the connection may have changed meanwhile
 	}
 	if err != nil {
 		done()
@@ -105,7 +107,7 @@ func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, name 
 	return backend.Advised(nil, append(advice, r.own.conn.rotationAdvice()...)), nil
 }
 
-func newRotation(req *backend.Request, name string) (*rootRotation, error) {
+func (b *Backend) newRotation(req *backend.Request, name string) (*rootRotation, error) {
 	c, _, err := loadConnection(req.Store, name)
 	if err != nil {
 		return nil, missingIsInvalid(err)
@@ -118,7 +120,8 @@ func newRotation(req *backend.Request, name string) (*rootRotation, error) {
 	if !ok {
 		return nil, lease.Errorf(lease.Internal, "the plugin %q of connection %q is not known to this version", c.Plugin, name)
 	}
-	r := &rootRotation{dialect: d, now: req.CurrentTime, own: &holder{mount: req.Mount, store: req.Store, name: name, conn: c}}
+	r := &rootRotation{dialer: b.dialer, dialect: d, now: req.CurrentTime,
+		own: &holder{mount: req.Mount, store: req.Store, name: name, conn: c}}
 	if r.statements, err = d.parse(forRotation, c.Rotation); err != nil {
 		return nil, lease.Errorf(lease.Invalid, "root_rotation_statements: %s", err)
 	}
@@ -130,7 +133,7 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	if r.new, r.secret, err = r.own.conn.drawPassword(req, "", r.own.conn.passwords(), r.statements); err != nil {
 		return nil, false, err
 	}
-	if r.session, r.old, err = logInWithAny(ctx, r.dialect, r.own.conn); err != nil {
+	if r.session, r.old, err = logInWithAny(ctx, r.dialer, r.dialect, r.own.conn); err != nil {
 		return nil, false, r.failure("connect with the root password", err)
 	}
 	defer r.session.close()
@@ -167,7 +170,7 @@ func (r *rootRotation) identify(ctx context.Context) (err error) {
 		return &operatorError{errors.New("the server knows the session as another account than the connection's, as behind a pooler " +
 			"with a fixed user: rotate through a connection that leads to the server itself")}
 	}
-	if r.account.pooled && testPassword(ctx, r.dialect, r.own.conn, r.new) == nil {
+	if r.account.pooled && testPassword(ctx, r.dialer, r.dialect, r.own.conn, r.new) == nil {
 		return &operatorError{errors.New("a pooler accepts any password and logs in at the server with its own, which a rotation " +
 			"would make useless: let the pooler ask the server (PgBouncer: auth_query)")}
 	}
@@ -218,7 +221,7 @@ func (r *rootRotation) change(ctx context.Context) (changed bool, failure *lease
 		return changed, r.failure("rotate the root password", err)
 	}
 	for _, h := range r.holders() {
-		err := testPassword(ctx, r.dialect, h.conn, r.new)
+		err := testPassword(ctx, r.dialer, r.dialect, h.conn, r.new)
 		switch {
 		case err != nil && h == r.own:
 			return true, r.failure("connect with the new root password", err)
@@ -256,7 +259,7 @@ func (r *rootRotation) restore(ctx context.Context) error {
 		return nil
 	}
 	r.session.close() // releases its lock
-	s, err := r.dialect.logIn(ctx, r.own.conn, r.old)
+	s, err := r.dialect.logIn(ctx, r.dialer, r.own.conn, r.old)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func (r *rootRotation) findSharers(ctx context.Context, req *backend.Request) (a
 	eachHolder(found, func(i int, h *holder) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
-		s, err := r.dialect.logIn(ctx, h.conn, r.old)
+		s, err := r.dialect.logIn(ctx, r.dialer, h.conn, r.old)
 		if err == nil {
 			defer s.close()
 			accounts[i], err = s.identify(ctx)
@@ -106,8 +106,8 @@ func (r *rootRotation) confirmSharers(ctx context.Context) (advice []string) {
 	}
 	failed := make([]error, len(r.others))
 	eachHolder(r.others, func(i int, h *holder) {
-		refused := r.dialect.classify(testPassword(ctx, r.dialect, h.conn, r.old)).login
-		if refused && testPassword(ctx, r.dialect, h.conn, r.new) == nil {
+		refused := r.dialect.classify(testPassword(ctx, r.dialer, r.dialect, h.conn, r.old)).login
+		if refused && testPassword(ctx, r.dialer, r.dialect, h.conn, r.new) == nil {
 			failed[i] = h.update(ctx, r.confirm)
 		}
 	})

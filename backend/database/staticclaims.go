@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -17,12 +18,15 @@ import (
 
 // claim holds the names of accounts from their check until the write that uses them is stored.
 type claim struct {
-	locks *backend.KeyedLock
-	req   *backend.Request
-	held  []func()
+	dialer dial.Dialer
+	locks  *backend.KeyedLock
+	req    *backend.Request
+	held   []func()
 }
 
-func (b *Backend) newClaim(req *backend.Request) *claim { return &claim{locks: b.claims, req: req} }
+func (b *Backend) newClaim(req *backend.Request) *claim {
+	return &claim{dialer: b.dialer, locks: b.claims, req: req}
+}
 
 func (cl *claim) hold(ctx context.Context, usernames []string) error {
 	cl.release()
@@ -114,7 +118,7 @@ func (cl *claim) check(ctx context.Context, wanted []accountUse) error {
 	others = append(slices.DeleteFunc(others, func(use accountUse) bool { return replaced[use.path] }), wanted...)
 	for _, use := range wanted {
 		for _, other := range others {
-			if use.path == other.path || !use.collides(ctx, other) {
+			if use.path == other.path || !use.collides(ctx, cl.dialer, other) {
 				continue
 			}
 			if !use.static {
@@ -127,27 +131,27 @@ func (cl *claim) check(ctx context.Context, wanted []accountUse) error {
 	return nil
 }
 
-func (use accountUse) collides(ctx context.Context, other accountUse) bool {
+func (use accountUse) collides(ctx context.Context, dialer dial.Dialer, other accountUse) bool {
 	d := dialects[use.via.Plugin]
 	switch {
 	case !use.static && !other.static, d != dialects[other.via.Plugin]:
 		return false
 	case !use.static:
-		return other.collides(ctx, use)
+		return other.collides(ctx, dialer, use)
 	case use.username != other.username && (other.static || use.username != other.via.Username):
 		return false
 	case use.via.place() == other.via.place():
 		return true
 	}
-	others := serversOf(ctx, d, other.via) // one server has many addresses
-	return slices.ContainsFunc(serversOf(ctx, d, use.via), func(server string) bool { return slices.Contains(others, server) })
+	others := serversOf(ctx, dialer, d, other.via) // one server has many addresses
+	return slices.ContainsFunc(serversOf(ctx, dialer, d, use.via), func(server string) bool { return slices.Contains(others, server) })
 }
 
 // serversOf returns what distinguishes each server of a connection; none if it does not answer.
-func serversOf(ctx context.Context, d dialect, c *connection) []string {
+func serversOf(ctx context.Context, dialer dial.Dialer, d dialect, c *connection) []string {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	s, _, err := logInWithAny(ctx, d, c)
+	s, _, err := logInWithAny(ctx, dialer, d, c)
 	if err != nil {
 		return nil
 	}

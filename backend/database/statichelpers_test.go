@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/database"
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -55,7 +56,7 @@ func newStatics(t *testing.T, kind string) *statics {
 }
 
 func newEngine(t *testing.T) *database.Backend {
-	engine := database.New(database.Options{})
+	engine := database.New(database.Options{Dialer: dialtest.New(t)})
 	t.Cleanup(func() { engine.Close() })
 	return engine
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/database"
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -115,7 +116,7 @@ func TestPoolsAreClosed(t *testing.T) {
 		{"a deletion", time.Hour, func() { m.do(backend.Delete, "config/main", nil) }},
 		{"the end of the engine", time.Hour, func() { m.engine.Close() }},
 	} {
-		m.engine = database.New(database.Options{IdleAfter: test.idle})
+		m.engine = database.New(database.Options{Dialer: dialtest.New(t), IdleAfter: test.idle})
 		connect()
 		must(t, m.issue("app").destroy(t.Context()))
 		if test.idle == time.Hour && open() != 1 {

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/jwt"
 	"github.com/leasehold/leasehold/backend/jwt/jwttest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -30,9 +31,9 @@ type people struct {
 }
 
 func newPeople(t testing.TB) *people {
-	p := &people{provider: jwttest.NewProvider(t), other: jwt.New(jwt.Options{Type: "oidc"})}
+	p := &people{provider: jwttest.NewProvider(t), other: jwt.New(jwt.Options{Dialer: dialtest.New(t), Type: "oidc"})}
 	t.Cleanup(func() { p.other.Close() })
-	p.rig = rig{backendtest.NewAuthMount(t, jwt.New(jwt.Options{Type: "oidc"})), p.provider.Issuer}
+	p.rig = rig{backendtest.NewAuthMount(t, jwt.New(jwt.Options{Dialer: dialtest.New(t), Type: "oidc"})), p.provider.Issuer}
 	p.Now = lease.At(time.Now())
 	p.Must(backend.Write, "config", p.provider.Config())
 	p.Must(backend.Write, "role/staff", params{"user_claim": "email", "allowed_redirect_uris": []any{ofCommand, ofPage}, "token_policies": "staff", "token_ttl": "8h"})
@@ -265,7 +266,7 @@ func TestTypesOfRoles(t *testing.T) {
 		{"jwt", []params{{"user_claim": "sub", uris: "javascript:alert(1)"}}, "allowed_redirect_uris: "},
 		{"jwt", []params{{"user_claim": "sub", uris: "https://a.test/#/x"}}, "allowed_redirect_uris: "},
 	} {
-		method, store := jwt.New(jwt.Options{Type: test.mount}), backendtest.NewStore()
+		method, store := jwt.New(jwt.Options{Dialer: dialtest.New(t), Type: test.mount}), backendtest.NewStore()
 		var role params
 		var err error
 		for _, in := range test.writes {

@@ -123,10 +123,10 @@ func (b *Backend) newIssuer(c *config) (*issuer, error) {
 	var err error
 	switch {
 	case c.DiscoveryURL != "":
-		i.client, err = outgoing.NewClient(c.DiscoveryURL, c.DiscoveryCA)
+		i.client, err = outgoing.NewClient(b.dialer, c.DiscoveryURL, c.DiscoveryCA)
 		i.fetch = i.discover
 	case c.KeysURL != "":
-		i.client, err = outgoing.NewClient(c.KeysURL, c.KeysCA)
+		i.client, err = outgoing.NewClient(b.dialer, c.KeysURL, c.KeysCA)
 		i.fetch = func(ctx context.Context) (*keySet, error) {
 			keys, err := i.fetchKeys(ctx, c.KeysURL)
 			return &keySet{keys: keys}, err

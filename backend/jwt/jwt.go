@@ -34,23 +34,26 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/roles"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // Options are the dependencies of a Backend.
 type Options struct {
-	Now  func() time.Time // the clock for the expiry of tokens; nil: the system's
-	Type string           // "jwt" or "oidc", which is also the default type of new roles; "": jwt
+	Dialer dial.Dialer
+	Now    func() time.Time // the clock for the expiry of tokens; nil: the system's
+	Type   string           // "jwt" or "oidc", which is also the default type of new roles; "": jwt
 }
 
 // Backend is the auth method. It has no state but the keys of issuers, and is safe for concurrent use.
 type Backend struct {
 	*backend.RouteTable
 	roles.Roles[role, *role]
-	kind  string // its Type
-	now   func() time.Time
-	ctx   context.Context // for fetches, which may last longer than the logins that started them
-	close context.CancelFunc
-	work  sync.WaitGroup
+	dialer dial.Dialer
+	kind   string // its Type
+	now    func() time.Time
+	ctx    context.Context // for fetches, which may last longer than the logins that started them
+	close  context.CancelFunc
+	work   sync.WaitGroup
 
 	mu      sync.Mutex // guards issuers
 	issuers map[string]*issuer
@@ -65,7 +68,8 @@ func New(opts Options) *Backend {
 		opts.Type = typeJWT
 	}
 	initial := func() *role { return newRole(opts.Type) }
-	b := &Backend{Roles: roles.Of("role", initial, readRole), kind: opts.Type, now: opts.Now, issuers: make(map[string]*issuer)}
+	b := &Backend{Roles: roles.Of("role", initial, readRole), dialer: opts.Dialer, kind: opts.Type, now: opts.Now,
+		issuers: make(map[string]*issuer)}
 	b.RouteTable = backend.NewRouteTable(b.routes())
 	b.ctx, b.close = context.WithCancel(context.Background())
 	return b

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/jwt"
 	"github.com/leasehold/leasehold/backend/jwt/jwttest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 type params = map[string]any
@@ -20,7 +21,7 @@ type rig struct {
 
 // newRig returns a mount that finds the issuer's keys by discovery.
 func newRig(t testing.TB) *rig {
-	r := &rig{backendtest.NewAuthMount(t, jwt.New(jwt.Options{})), jwttest.New(t)}
+	r := &rig{backendtest.NewAuthMount(t, jwt.New(jwt.Options{Dialer: dialtest.New(t)})), jwttest.New(t)}
 	r.Must(backend.Write, "config", params{"oidc_discovery_url": r.issuer.URL, "bound_issuer": r.issuer.URL})
 	return r
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/outgoing"
 	"github.com/leasehold/leasehold/backend/roles"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // accountDir is where a pod finds the token of its own service account and the CA certificate of its API server.
@@ -29,6 +30,7 @@ const accountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 // Options are the dependencies of a Backend.
 type Options struct {
+	Dialer     dial.Dialer
 	Now        func() time.Time // the clock for the expiry of tokens; nil: the system's
 	AccountDir string           // "": the directory that Kubernetes uses
 }
@@ -37,6 +39,7 @@ type Options struct {
 type Backend struct {
 	*backend.RouteTable
 	roles.Roles[role, *role]
+	dialer  dial.Dialer
 	now     func() time.Time
 	account string
 	calls   chan struct{} // contains one element for each current call to an API server
@@ -56,7 +59,7 @@ const (
 
 // New makes the auth method.
 func New(opts Options) *Backend {
-	b := &Backend{Roles: roles.Of("role", newRole, roleFields.Read), now: opts.Now, account: opts.AccountDir,
+	b := &Backend{Roles: roles.Of("role", newRole, roleFields.Read), dialer: opts.Dialer, now: opts.Now, account: opts.AccountDir,
 		calls: make(chan struct{}, maxCalls), clients: make(map[server]*outgoing.Client)}
 	if b.now == nil {
 		b.now = time.Now
@@ -90,7 +93,7 @@ func (b *Backend) client(at server) (*outgoing.Client, error) {
 	if c := b.clients[at]; c != nil {
 		return c, nil
 	}
-	c, err := outgoing.NewClient(at.host, at.ca)
+	c, err := outgoing.NewClient(b.dialer, at.host, at.ca)
 	if err != nil {
 		return nil, err
 	}

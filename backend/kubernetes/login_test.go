@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/kubernetes"
 	"github.com/leasehold/leasehold/backend/kubernetes/kubetest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -27,7 +28,7 @@ type rig struct {
 
 func newRig(t testing.TB) *rig {
 	r := &rig{server: kubetest.New(t), pod: t.TempDir()}
-	r.AuthMount = backendtest.NewAuthMount(t, kubernetes.New(kubernetes.Options{AccountDir: r.pod}))
+	r.AuthMount = backendtest.NewAuthMount(t, kubernetes.New(kubernetes.Options{Dialer: dialtest.New(t), AccountDir: r.pod}))
 	r.server.Reviewers = []string{"reviewer"}
 	r.Must(backend.Write, "config", params{"kubernetes_host": r.server.URL + "/", "kubernetes_ca_cert": r.server.CA(), "token_reviewer_jwt": "reviewer"})
 	r.Must(backend.Write, "role/shop", params{"bound_service_account_names": "billing,web-*", "bound_service_account_namespaces": "shop", "audience": "leasehold", "token_policies": "shop", "token_ttl": "1h"})

@@ -12,8 +12,9 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // Limits of a Client.
@@ -30,12 +31,13 @@ const (
 // just before the socket connects. It is safe for concurrent use.
 type Client struct {
 	http           *http.Client
+	dialer         dial.Dialer
 	configuredHost string // host of the URL that the operator configured
 }
 
 // NewClient makes a Client for the service at a URL that an operator configured. caPEM holds the trusted certificates; "" means
 // those of the system.
-func NewClient(base, caPEM string) (*Client, error) {
+func NewClient(dialer dial.Dialer, base, caPEM string) (*Client, error) {
 	u, err := Parse(base)
 	if err != nil {
 		return nil, err
@@ -44,7 +46,7 @@ func NewClient(base, caPEM string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{}
+	c := &Client{dialer: dialer}
 	if c.configuredHost, err = Host(u.Hostname()); err != nil {
 		return nil, err
 	}
@@ -113,19 +115,13 @@ func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, e
 	if err != nil {
 		return nil, fmt.Errorf("host %w", err)
 	}
-	dialer := net.Dialer{Timeout: dialTimeout,
-		ControlContext: func(_ context.Context, _, address string, _ syscall.RawConn) error { return c.check(host, address) }}
-	return dialer.DialContext(ctx, network, address)
+	check := func(resolved netip.AddrPort) error { return c.check(host, resolved.Addr().Unmap()) }
+	return c.dialer.Dial(ctx, network, address, dial.Options{Timeout: dialTimeout, Check: check})
 }
 
 // check decides whether the address that a host has resolved to may be called. The operator's own host may resolve to this
 // machine; a host that the service itself has named must not.
-func (c *Client) check(host, address string) error {
-	resolved, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return fmt.Errorf("address %q: %w", address, err)
-	}
-	addr := resolved.Addr().Unmap()
+func (c *Client) check(host string, addr netip.Addr) error {
 	if host == c.configuredHost && addr.String() == host {
 		return nil
 	}

@@ -1,12 +1,19 @@
-package outgoing
-
-// These tests are inside the package because a test cannot connect to the addresses that they check.
+package outgoing_test
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/simnet"
 )
 
 // The operator's own host may resolve to this machine. A host that the service names, or that a name server resolves wrongly,
@@ -26,13 +33,17 @@ func TestT16_WhichAddressesAreCalled(t *testing.T) {
 		{"http://localhost:8080", "127.0.0.1", "127.0.0.1:8081", ""},
 	}
 	for _, test := range tests {
-		c, err := NewClient(test.base, "")
+		addr := netip.MustParseAddrPort(test.address)
+		network := simnet.New(1) // nothing listens there, so an attempt to connect is refused
+		dialer := dialtest.Simulated(network, "node")
+		dialer.SetHost(test.host, addr.Addr().String())
+		c, err := outgoing.NewClient(dialer, test.base, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = c.check(test.host, test.address)
-		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
-			t.Errorf("%s, %s at %s: got %v, want %q", test.base, test.host, test.address, err, test.want)
+		_, err = c.Get(t.Context(), fmt.Sprintf("https://%s:%d", test.host, addr.Port()), 100)
+		if attempted := errors.Is(err, syscall.ECONNREFUSED); attempted != (test.want == "") || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s, %s at %s: got %v, want %q", test.base, test.host, test.address, err, cmp.Or(test.want, "an attempt to connect"))
 		}
 	}
 }
@@ -42,7 +53,7 @@ func TestAnswersAreBounded(t *testing.T) {
 		_, _ = w.Write([]byte(strings.Repeat("x", 100)))
 	}))
 	defer s.Close()
-	c, err := NewClient(s.URL, "")
+	c, err := outgoing.NewClient(dialtest.New(t), s.URL, "")
 	if err != nil {
 		t.Fatal(err)
 	}

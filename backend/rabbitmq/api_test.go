@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/rabbitmq"
 	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/mounts"
@@ -201,7 +202,7 @@ func TestAWrongConnectionIsExplained(t *testing.T) {
 func TestAMountWaitsForFeatureLevel8(t *testing.T) {
 	for level, allowed := range map[uint32]bool{7: false, 8: true} {
 		synctest.Test(t, func(t *testing.T) {
-			w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{rabbitmq.New()}, FeatureLevel: level})
+			w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{rabbitmq.New(rabbitmq.Options{Dialer: dialtest.New(t)})}, FeatureLevel: level})
 			_, err := w.Mounts.Enable(t.Context(), mounts.Request{Path: "broker", Type: "rabbitmq"})
 			if !allowed {
 				wantError(t, err, lease.Unavailable, "not every member")

@@ -1,19 +1,17 @@
 package rabbitmq
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 const (
@@ -32,6 +30,8 @@ type client struct {
 type clientKey struct{ uri, ca string }
 
 type clients struct {
+	dialer dial.Dialer
+
 	mu    sync.Mutex // guards byKey
 	byKey map[clientKey]*client
 }
@@ -50,9 +50,9 @@ func (cs *clients) get(c *connection) (*client, error) {
 	if cs.byKey == nil || len(cs.byKey) == maxClients { // the connections of dropped clients close when they have been idle
 		cs.byKey = make(map[clientKey]*client)
 	}
-	dialer := &net.Dialer{Timeout: connectTimeout, ControlContext: checkDial}
+	connect := dial.Func(cs.dialer, dial.Options{Timeout: connectTimeout, Check: checkDial})
 	cs.byKey[key] = &client{deleting: semaphore.NewWeighted(maxConns), http: outgoing.NewHTTPClient(&http.Transport{
-		DialContext: dialer.DialContext, TLSClientConfig: &tls.Config{RootCAs: roots}, TLSHandshakeTimeout: connectTimeout,
+		DialContext: connect, TLSClientConfig: &tls.Config{RootCAs: roots}, TLSHandshakeTimeout: connectTimeout,
 		MaxConnsPerHost: maxConns, MaxIdleConnsPerHost: maxConns,
 	})}
 	return cs.byKey[key], nil
@@ -68,13 +68,7 @@ func (cs *clients) close() error {
 }
 
 // checkDial sees the address to which a host name has resolved (T16, calls to internal addresses).
-func checkDial(_ context.Context, _, address string, _ syscall.RawConn) error {
-	resolved, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return err
-	}
-	return checkAddr(resolved.Addr())
-}
+func checkDial(resolved netip.AddrPort) error { return checkAddr(resolved.Addr()) }
 
 func checkAddr(addr netip.Addr) error {
 	if reason := outgoing.Forbidden(addr); reason != "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/rabbitmq"
 	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -94,7 +95,7 @@ type mount struct {
 
 func newMount(t *testing.T) *mount {
 	id := unique("m")
-	m := &mount{T: t, engine: rabbitmq.New().Spec(), mount: &lease.Mount{ID: id, Path: id + "/", Type: "rabbitmq"},
+	m := &mount{T: t, engine: rabbitmq.New(rabbitmq.Options{Dialer: dialtest.New(t)}).Spec(), mount: &lease.Mount{ID: id, Path: id + "/", Type: "rabbitmq"},
 		store: backendtest.NewStore(), mark: backend.Mark(unique("c")), now: 1}
 	t.Cleanup(func() { must(t, m.engine.Close()) })
 	return m

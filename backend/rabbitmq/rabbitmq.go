@@ -14,10 +14,16 @@ package rabbitmq
 import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // featureLevel is the first level at which all members can delete the users.
 const featureLevel = 8
+
+// Options are the dependencies of a Backend.
+type Options struct {
+	Dialer dial.Dialer
+}
 
 // Backend is the engine. It has no state but its connections, and is safe for concurrent use.
 type Backend struct {
@@ -27,8 +33,8 @@ type Backend struct {
 }
 
 // New makes the engine.
-func New() *Backend {
-	b := &Backend{rotations: backend.NewKeyedLock(maxRotations)}
+func New(opts Options) *Backend {
+	b := &Backend{clients: clients{dialer: opts.Dialer}, rotations: backend.NewKeyedLock(maxRotations)}
 	b.RouteTable = backend.NewRouteTable(b.routes())
 	return b
 }

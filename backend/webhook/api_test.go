@@ -1,21 +1,18 @@
 package webhook_test
 
 import (
-	"context"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
-	"net"
 	"net/http"
 	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"golang.org/x/net/dns/dnsmessage"
-
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -33,7 +30,7 @@ func TestRoutes(t *testing.T) {
 	}
 	for _, test := range tests {
 		for _, op := range []backend.Operation{r, l, w, d} {
-			class, err := webhook.New(webhook.Options{}).Route(op, test.path)
+			class, err := webhook.New(webhook.Options{Dialer: dialtest.New(t)}).Route(op, test.path)
 			var e *lease.Error
 			errors.As(err, &e)
 			switch want, ok := test.want[op]; {
@@ -257,15 +254,13 @@ func TestT16_RedirectsAreNotFollowed(t *testing.T) {
 	}
 }
 
-// The name server first answers 127.0.0.1, and later a forbidden address. The listener has the same port there, so only the check
-// of the address can prevent the call.
+// The name server first answers 127.0.0.1, and later a forbidden address. The error shows that the engine's check refused it, and
+// not the test's dialer.
 func TestT16_ANameThatChangesItsAnswer(t *testing.T) {
 	srv := startTLS(http.NotFoundHandler())
 	defer srv.Close()
-	var addr atomic.Value
-	addr.Store([4]byte{127, 0, 0, 1})
-	resolver := nameServer(t, &addr)
-	m := newMount(t, webhook.Options{Resolver: resolver})
+	m := newMount(t, webhook.Options{})
+	m.dialer.SetHost("example.com", "127.0.0.1")
 	cert := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw}))
 	m.write("config", map[string]any{"allowed_hosts": "example.com", "ca_cert": cert})
 	url := strings.Replace(srv.URL, "127.0.0.1", "example.com", 1) // a name in the test certificate
@@ -274,8 +269,8 @@ func TestT16_ANameThatChangesItsAnswer(t *testing.T) {
 	if err := m.engine.Destroy(t.Context(), m.destruction(internal)); err != nil {
 		t.Fatalf("with its first answer: %v", err)
 	}
-	for _, bad := range [][4]byte{{169, 254, 169, 254}, {0, 0, 0, 0}, {168, 63, 129, 16}} {
-		addr.Store(bad)
+	for _, bad := range []string{"169.254.169.254", "0.0.0.0", "168.63.129.16"} {
+		m.dialer.SetHost("example.com", bad)
 		m.engine.Close() // open connections lead to the address that was checked
 		err := m.engine.Destroy(t.Context(), m.destruction(internal))
 		if !backend.IsPermanent(err) || !strings.Contains(err.Error(), "is not called unless the address itself is in allowed_hosts") {
@@ -287,46 +282,4 @@ func TestT16_ANameThatChangesItsAnswer(t *testing.T) {
 			t.Errorf("%v: create: got %v", bad, err)
 		}
 	}
-}
-
-// nameServer returns a resolver that answers every question for an IPv4 address with addr.
-func nameServer(t *testing.T, addr *atomic.Value) *net.Resolver {
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan struct{})
-	t.Cleanup(func() {
-		conn.Close()
-		<-done
-	})
-	go func() {
-		defer close(done)
-		buf := make([]byte, 4096)
-		for {
-			n, from, err := conn.ReadFrom(buf)
-			if err != nil {
-				return
-			}
-			var msg dnsmessage.Message
-			if msg.Unpack(buf[:n]) != nil {
-				continue
-			}
-			msg.Response, msg.Authoritative, msg.Additionals = true, true, nil
-			for _, q := range msg.Questions {
-				if q.Type == dnsmessage.TypeA {
-					msg.Answers = append(msg.Answers, dnsmessage.Resource{
-						Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class, TTL: 1},
-						Body:   &dnsmessage.AResource{A: addr.Load().([4]byte)},
-					})
-				}
-			}
-			if out, err := msg.Pack(); err == nil {
-				conn.WriteTo(out, from)
-			}
-		}
-	}()
-	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "udp", conn.LocalAddr().String())
-	}}
 }

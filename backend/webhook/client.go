@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // Limits of clients and connections.
@@ -25,7 +25,7 @@ const (
 // clients caches an HTTP client for each config: calls with the same config share connections, and after a change none of the old
 // ones is used.
 type clients struct {
-	resolver *net.Resolver
+	dialer dial.Dialer
 
 	mu     sync.Mutex // guards recent
 	recent []*cached  // most recently used first, at most maxClients
@@ -49,7 +49,7 @@ func (c *clients) get(cfg *config, dev bool) (*http.Client, error) {
 	defer c.mu.Unlock()
 	at := slices.IndexFunc(c.recent, func(e *cached) bool { return e.key == key })
 	if at < 0 {
-		client, err := newClient(&guard{config: *cfg, dev: dev, resolver: c.resolver})
+		client, err := newClient(&guard{config: *cfg, dev: dev, dialer: c.dialer})
 		if err != nil {
 			return nil, err
 		}

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 const dialTimeout = 10 * time.Second
@@ -16,9 +16,9 @@ const dialTimeout = 10 * time.Second
 // guard opens connections. It checks each address just before the socket connects to it, so a name server cannot give another
 // address after the check.
 type guard struct {
-	config   config
-	dev      bool
-	resolver *net.Resolver
+	config config
+	dev    bool
+	dialer dial.Dialer
 }
 
 // addressError is the error for a forbidden address. An operator must change the configuration; a retry does not help.
@@ -48,22 +48,12 @@ func (g *guard) dial(ctx context.Context, network, address string) (net.Conn, er
 	if !g.config.lists(host, port) && !(g.dev && outgoing.IsLoopback(host)) {
 		return nil, fmt.Errorf("host %s is not in allowed_hosts", host)
 	}
-	dialer := net.Dialer{
-		Timeout: dialTimeout, Resolver: g.resolver,
-		ControlContext: func(_ context.Context, _, address string, _ syscall.RawConn) error {
-			return g.check(host, port, address)
-		},
-	}
-	return dialer.DialContext(ctx, network, address)
+	check := func(resolved netip.AddrPort) error { return g.check(host, port, resolved.Addr()) }
+	return g.dialer.Dial(ctx, network, address, dial.Options{Timeout: dialTimeout, Check: check})
 }
 
 // check checks the resolved address of an allowed host.
-func (g *guard) check(host, port, address string) error {
-	resolved, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return fmt.Errorf("address %q: %w", address, err)
-	}
-	addr := resolved.Addr()
+func (g *guard) check(host, port string, addr netip.Addr) error {
 	if outgoing.IsLoopback(host) && !addr.Unmap().IsLoopback() {
 		return &addressError{host, addr, "not loopback"}
 	}

@@ -5,7 +5,9 @@ package webhook
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -17,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 func TestT16_AddressesOfAHostListedByName(t *testing.T) {
@@ -55,7 +58,7 @@ func TestT16_AddressesOfAHostListedByName(t *testing.T) {
 		"ff02::1":                "multicast",
 	}
 	for addr, want := range tests {
-		err := g.check("hooks.test", "443", netip.AddrPortFrom(netip.MustParseAddr(addr), 443).String())
+		err := g.check("hooks.test", "443", netip.MustParseAddr(addr))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want a refusal that speaks of %q", addr, err, want)
 		}
@@ -65,10 +68,10 @@ func TestT16_AddressesOfAHostListedByName(t *testing.T) {
 func TestT16_AnAddressThatIsListedItselfIsMeant(t *testing.T) {
 	g := &guard{config: config{AllowedHosts: []string{"169.254.10.10:8443", "hooks.test"}}}
 	for _, host := range []string{"169.254.10.10", "hooks.test"} {
-		if err := g.check(host, "8443", "169.254.10.10:8443"); err != nil {
+		if err := g.check(host, "8443", netip.MustParseAddr("169.254.10.10")); err != nil {
 			t.Errorf("%s: got %v, want none", host, err)
 		}
-		if err := g.check(host, "443", "169.254.10.10:443"); err == nil {
+		if err := g.check(host, "443", netip.MustParseAddr("169.254.10.10")); err == nil {
 			t.Errorf("%s on another port: got no error", host)
 		}
 	}
@@ -76,20 +79,24 @@ func TestT16_AnAddressThatIsListedItselfIsMeant(t *testing.T) {
 
 func TestT16_LoopbackNamesReachLoopbackOnly(t *testing.T) {
 	g := &guard{config: config{AllowedHosts: []string{"localhost"}}, dev: true}
-	if err := g.check("localhost", "80", "10.0.0.1:80"); err == nil {
+	if err := g.check("localhost", "80", netip.MustParseAddr("10.0.0.1")); err == nil {
 		t.Error("localhost at 10.0.0.1: got no error")
 	}
-	if err := g.check("localhost", "80", "[::1]:80"); err != nil {
+	if err := g.check("localhost", "80", netip.IPv6Loopback()); err != nil {
 		t.Errorf("localhost at ::1: %v", err)
 	}
 }
 
 func TestT16_DialRefusesWhatIsNotListed(t *testing.T) {
-	g := &guard{config: config{AllowedHosts: []string{"hooks.test"}}, dev: true}
+	dialer := dialtest.New(t)
+	dialer.SetHost("other.test", "203.0.113.9")
+	g := &guard{config: config{AllowedHosts: []string{"hooks.test"}}, dev: true, dialer: dialer}
 	for _, address := range []string{"other.test:443", "10.0.0.1:443", "2130706433:80", "bad host:80", "nothing"} {
 		if conn, err := g.dial(t.Context(), "tcp", address); err == nil {
 			conn.Close()
 			t.Errorf("%s: dialled", address)
+		} else if errors.As(err, new(*net.OpError)) {
+			t.Errorf("%s: got the dialer's error %v, want the guard's", address, err)
 		}
 	}
 }

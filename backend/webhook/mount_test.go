@@ -9,19 +9,23 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
 // mount is a mount of the engine with its store.
 type mount struct {
 	*testing.T
+	dialer *dialtest.Dialer
 	engine *webhook.Backend
 	store  *backendtest.Store
 	dev    bool
 }
 
 func newMount(t *testing.T, opts webhook.Options) *mount {
-	m := &mount{T: t, engine: webhook.New(opts), store: backendtest.NewStore()}
+	dialer := dialtest.New(t)
+	opts.Dialer = dialer
+	m := &mount{T: t, dialer: dialer, engine: webhook.New(opts), store: backendtest.NewStore()}
 	t.Cleanup(func() { m.engine.Close() })
 	return m
 }

@@ -19,20 +19,20 @@ package webhook
 import (
 	"context"
 	"encoding/json"
-	"net"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 )
 
 // Options are the dependencies of a Backend.
 type Options struct {
-	Now      func() time.Time // the clock for signatures; nil: the system's
-	Resolver *net.Resolver    // nil: the system's
+	Dialer dial.Dialer
+	Now    func() time.Time // the clock for signatures; nil: the system's
 }
 
 // Backend is the engine. It has no state but its connections, and is safe for concurrent use.
@@ -48,7 +48,7 @@ func New(opts Options) *Backend {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	return &Backend{RouteTable: backend.NewRouteTable(routes()), now: opts.Now, clients: &clients{resolver: opts.Resolver},
+	return &Backend{RouteTable: backend.NewRouteTable(routes()), now: opts.Now, clients: &clients{dialer: opts.Dialer},
 		maxNames: MaxInventory}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -183,7 +184,7 @@ func TestRetryAfter(t *testing.T) {
 				w.Header().Set("Retry-After", test.header)
 				w.WriteHeader(status)
 			})
-			m.engine = webhook.New(webhook.Options{Now: func() time.Time { return now }})
+			m.engine = webhook.New(webhook.Options{Dialer: dialtest.New(t), Now: func() time.Time { return now }})
 			err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal))
 			if got := backend.RequestedPause(err); err == nil || got != test.want {
 				t.Errorf("%d with %q: got a pause of %v (%v), want %v", status, test.header, got, err, test.want)

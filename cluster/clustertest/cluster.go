@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/simnet"
 )
 
@@ -103,9 +104,11 @@ func (c *Cluster) config(id string) cluster.Config {
 	}
 	if c.opts.TCP {
 		cfg.HeartbeatTimeout, cfg.StallLimit = 10*time.Second, Patience
+		cfg.Dialer = dialtest.New(c.t)
 	} else {
 		host := c.Network.Host(id)
 		cfg.Network, cfg.GossipNetwork = host, Gossip(host)
+		cfg.Dialer = dialtest.Simulated(c.Network, id)
 	}
 	for _, other := range c.ids {
 		if c.wiped[id] { // it must join instead of bootstrapping the cluster

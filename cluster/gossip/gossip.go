@@ -7,6 +7,7 @@ package gossip
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -17,6 +18,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 const (
@@ -38,6 +41,7 @@ type Config struct {
 	// is nil, the new keys are lost at a restart.
 	SaveKeys func(keys [][]byte) error
 	Self     func() Node // describes this node to others; called whenever they are told
+	Dialer   dial.Dialer // for TCP and for names; UDP packets leave from the socket that listens
 	Log      *slog.Logger
 	Network  Network // nil: UDP and TCP
 }
@@ -48,6 +52,7 @@ type Network func(addr string) (memberlist.Transport, error)
 // Discovery sees which nodes gossip. A nil Discovery sees none. It is safe for concurrent use.
 type Discovery struct {
 	list    *memberlist.Memberlist
+	dialer  dial.Dialer
 	keyring *Keyring
 	self    func() Node
 	changed chan struct{} // cap 1: receives a value when something has changed
@@ -59,7 +64,7 @@ type Discovery struct {
 
 // Open starts gossip. It does not look for other nodes before KeepJoined.
 func Open(cfg Config) (*Discovery, error) {
-	d := &Discovery{self: cfg.Self, changed: make(chan struct{}, 1), seen: make(map[string]Node)}
+	d := &Discovery{dialer: cfg.Dialer, self: cfg.Self, changed: make(chan struct{}, 1), seen: make(map[string]Node)}
 	if size := len(d.self().Encode()); size > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("gossip: addresses and version take %d bytes, at most %d are allowed", size, memberlist.MetaMaxSize)
 	}
@@ -73,9 +78,12 @@ func Open(cfg Config) (*Discovery, error) {
 	mc.Keyring = d.keyring.ring
 	mc.Delegate, mc.Events = d, d
 	if cfg.Network != nil {
-		if mc.Transport, err = cfg.Network(cfg.Bind); err != nil {
-			return nil, fmt.Errorf("start gossip: %w", err)
-		}
+		mc.Transport, err = cfg.Network(cfg.Bind)
+	} else {
+		mc.Transport, err = listen(mc, cfg.Dialer)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start gossip: %w", err)
 	}
 	if d.list, err = memberlist.Create(mc); err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
@@ -91,7 +99,7 @@ func (d *Discovery) KeepJoined(ctx context.Context, known []string, log *slog.Lo
 	}
 	pause := joinPauseMin
 	for {
-		_, err := d.list.Join(known)
+		err := d.join(ctx, known)
 		wait := rejoinPause
 		if d.list.NumMembers() < 2 {
 			if err != nil {
@@ -108,6 +116,16 @@ func (d *Discovery) KeepJoined(ctx context.Context, known []string, log *slog.Lo
 		case <-time.After(wait/2 + rand.N(wait)):
 		}
 	}
+}
+
+// join contacts every address of the known nodes, and returns an error if none responds.
+func (d *Discovery) join(ctx context.Context, known []string) error {
+	addrs, unresolved := resolveAll(ctx, d.dialer, known)
+	joined, err := d.list.Join(addrs)
+	if joined > 0 {
+		return nil
+	}
+	return errors.Join(unresolved, err)
 }
 
 // Nodes returns the nodes that are alive, including this one, by ID.

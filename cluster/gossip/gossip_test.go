@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 func TestGossipMeta(t *testing.T) {
@@ -43,7 +45,7 @@ func TestGossipAddresses(t *testing.T) {
 		{":8301", "no..such..name:8301", "0.0.0.0:8301", ":8301"},
 		{"127.0.0.1:8301", "no..such..name:8301", "127.0.0.1:8301", ":8301"},
 	} {
-		cfg := Config{Bind: tt.bind, Advertise: tt.advertise, PeerAddr: "127.0.0.9:8201", Log: slog.New(slog.DiscardHandler)}
+		cfg := Config{Dialer: dialtest.New(t), Bind: tt.bind, Advertise: tt.advertise, PeerAddr: "127.0.0.9:8201", Log: slog.New(slog.DiscardHandler)}
 		mc := memberlist.DefaultLANConfig()
 		if err := cfg.setAddresses(mc); err != nil {
 			t.Errorf("%s: %v", tt.bind, err)
@@ -55,7 +57,7 @@ func TestGossipAddresses(t *testing.T) {
 			t.Errorf("%s with %q: got %s, told to others %s; want %s, %s", tt.bind, tt.advertise, bind, advertise, tt.wantBind, tt.wantAdvertise)
 		}
 	}
-	cfg := Config{Bind: "127.0.0.1:8301", Advertise: "0.0.0.0:8301", Log: slog.New(slog.DiscardHandler)}
+	cfg := Config{Dialer: dialtest.New(t), Bind: "127.0.0.1:8301", Advertise: "0.0.0.0:8301", Log: slog.New(slog.DiscardHandler)}
 	if err := cfg.setAddresses(memberlist.DefaultLANConfig()); err == nil {
 		t.Error("telling others 0.0.0.0: got no error")
 	}

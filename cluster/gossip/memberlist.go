@@ -29,7 +29,7 @@ func (c Config) memberlist() (*memberlist.Config, error) {
 // setAddresses resolves host names, since memberlist accepts only IP addresses, and listens on all interfaces if it gets a
 // name. If a node listens on all addresses and none is configured for others, the host of its peer port is advertised.
 func (c Config) setAddresses(mc *memberlist.Config) error {
-	bind, err := net.ResolveTCPAddr("tcp", c.Bind)
+	bind, err := resolveOwn(c.Dialer, c.Bind)
 	if err != nil {
 		return fmt.Errorf("gossip address: %w", err)
 	}
@@ -49,7 +49,7 @@ func (c Config) setAddresses(mc *memberlist.Config) error {
 		}
 		advertise = net.JoinHostPort(host, strconv.Itoa(bind.Port))
 	}
-	addr, err := net.ResolveTCPAddr("tcp", advertise)
+	addr, err := resolveOwn(c.Dialer, advertise)
 	_, unresolved := errors.AsType[*net.DNSError](err)
 	switch {
 	case unresolved: // a pod's name appears in the DNS only after the pod has started

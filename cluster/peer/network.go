@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/socket"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // Network is the network below the peer port. All TCP traffic between nodes goes through it, so that mutual TLS, or a test's
@@ -18,16 +19,15 @@ type Network interface {
 }
 
 // TCP is the plain Network.
-type TCP struct{}
+type TCP struct{ Dialer dial.Dialer }
 
 // Listen implements Network.
 func (TCP) Listen(addr string) (net.Listener, error) { return socket.Listen(addr) }
 
 // Dial implements Network. The keep-alive interval is short, because a machine that vanished sends no FIN, and a call to it would
 // otherwise hang until its own time-out.
-func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	d := net.Dialer{KeepAlive: 5 * time.Second}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+func (t TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := t.Dialer.Dial(ctx, "tcp", addr, dial.Options{KeepAlive: 5 * time.Second})
 	if err != nil {
 		return nil, err
 	}

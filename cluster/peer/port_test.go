@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -20,7 +21,7 @@ func (earlier) Mismatch(Identity, error)   {}
 
 // TestTheNumberOfForwardingConnectionsIsBounded: a connection above the limit is closed, and the others are not affected.
 func TestTheNumberOfForwardingConnectionsIsBounded(t *testing.T) {
-	p, err := Listen(t.Context(), Config{NodeID: "n1", Bind: "127.0.0.1:0", Network: TCP{}, Data: earlier{}, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	p, err := Listen(t.Context(), Config{NodeID: "n1", Bind: "127.0.0.1:0", Network: TCP{Dialer: dialtest.New(t)}, Data: earlier{}, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

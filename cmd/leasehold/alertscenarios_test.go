@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -262,7 +263,7 @@ func malformedEntry(t *testing.T, w *seriesWatch) {
 
 // overdueRotation schedules the rotation of an account at a server that is down, and lets an hour of log time pass.
 func overdueRotation(t *testing.T, w *seriesWatch) {
-	world, reg := lessortest.NewWith(t, lessortest.Options{Backends: all.List()}), telemetry.New("")
+	world, reg := lessortest.NewWith(t, lessortest.Options{Backends: all.List(dialtest.New(t))}), telemetry.New("")
 	leader := core.New(core.Config{State: world.State, Proposer: world.Proposer, Now: world.Clock.Now, Wall: world.Clock.Wall,
 		Backends: world.Backends, SealKey: world.SealKey, Metrics: reg})
 	w.scrape = func() string { return scrapeRegistry(reg) }

@@ -40,7 +40,7 @@ func (n *node) runSchedule(ctx context.Context) error {
 
 // probeAudit returns why this node could not use an audit device.
 func (n *node) probeAudit(kind string, options map[string]string) error {
-	log := audit.New(audit.Config{Node: n.config.NodeID, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	log := audit.New(audit.Config{Node: n.config.NodeID, Dialer: n.dialer, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
 	return errors.Join(log.Probe(audit.Device{Type: kind, Options: options}), log.Close())
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/core"
@@ -44,6 +45,7 @@ const (
 type node struct {
 	config       Config
 	log          *slog.Logger
+	dialer       dial.Dialer // every connection that the node opens, and every name that it resolves
 	rootToken    string
 	state        *fsm.State
 	cluster      *cluster.Node
@@ -72,7 +74,7 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 	if err != nil {
 		return nil, err
 	}
-	n := &node{config: c, log: log, state: fsm.New(), metrics: telemetry.New(c.Telemetry.MetricsPrefix)}
+	n := &node{config: c, log: log, dialer: dial.System(), state: fsm.New(), metrics: telemetry.New(c.Telemetry.MetricsPrefix)}
 	n.memory = openMemoryMeter(ctx, c, log)
 	n.metrics.AddProcess(version)
 	n.metrics.AddLibraries()
@@ -107,8 +109,8 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 		n.listener.Close()
 		return nil, openError(c, err)
 	}
-	n.audit = audit.New(audit.Config{Node: c.NodeID, Dir: auditDir(c), Now: time.Now, Log: log.With("component", "audit")})
-	n.backends = backend.NewRegistry(all.List()...)
+	n.audit = audit.New(audit.Config{Node: c.NodeID, Dir: auditDir(c), Dialer: n.dialer, Now: time.Now, Log: log.With("component", "audit")})
+	n.backends = backend.NewRegistry(all.List(n.dialer)...)
 	n.core = core.New(core.Config{
 		State: n.state, Proposer: n.cluster, Memory: n.cluster, Now: n.cluster.Now, Wall: wall, Backends: n.backends,
 		SealKey: keys[0], Log: log.With("component", "lessor"), DevMode: c.Dev, ClusterName: c.ClusterName,
@@ -135,6 +137,7 @@ func (n *node) connect(conf *cluster.Config, keys seal.StaticKeys) {
 	if n.certs.peers != nil {
 		conf.Credentials = n.certs.peers
 	}
+	conf.Dialer = n.dialer
 	conf.HashJoinToken, conf.Metrics, conf.SealKeys = n.hashJoinToken, n.metrics, n.sealKeyIDs
 	conf.PeerKeys, conf.Memory, conf.ProbeAudit = n.peerKeys(keys), n.memory.read, n.probeAudit
 	conf.Problems, conf.CertificateEnds, conf.LastBackup = &n.problems, n.certs.firstEnd, n.lastBackup
@@ -143,7 +146,7 @@ func (n *node) connect(conf *cluster.Config, keys seal.StaticKeys) {
 func (n *node) newAPI() *httpapi.Server {
 	c := n.config
 	return httpapi.New(httpapi.Config{
-		Node: n.cluster, Operator: operator{n.cluster}, State: n.state, Core: n.core, Now: time.Now,
+		Node: n.cluster, Operator: operator{n.cluster}, State: n.state, Core: n.core, Dialer: n.dialer, Now: time.Now,
 		Log: n.log.With("component", "http"), Version: version, Audit: n.audit, ForwardHold: c.ForwardHold,
 		TLS:         n.certs.apiConfig(requestsClientCerts(n.state, n.backends)),
 		MaxSnapshot: int64(c.Storage.SnapshotMaxSize) << 20, MemoryLimit: n.memory.read().Limit, Metrics: n.metrics,

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/webhook"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -32,7 +33,7 @@ type roleWorld struct {
 
 func newRoleWorld(t *testing.T, level uint32) *roleWorld {
 	w := &roleWorld{t: t, World: lessortest.NewWith(t, lessortest.Options{
-		FeatureLevel: level, Backends: []backend.Backend{webhook.New(webhook.Options{}), approle.New()}})}
+		FeatureLevel: level, Backends: []backend.Backend{webhook.New(webhook.Options{Dialer: dialtest.New(t)}), approle.New()}})}
 	w.hooks = w.Enable("hooks/", "webhook", lease.MountConfig{DefaultTTL: 7 * time.Hour, MaxTTL: 48 * time.Hour})
 	var err error
 	if w.login, err = w.Mounts.Enable(t.Context(), mounts.Request{Path: "approle", Auth: true, Type: "approle", Config: w.hooks.Config}); err != nil {

@@ -26,7 +26,7 @@ func (n *node) accepts(ctx context.Context, password string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
-	c, failure := dial(ctx, n.dialer, n.addr, n.config.TLS, Account{n.account.Username, []string{password}})
+	c, failure := n.connect(ctx, Account{n.account.Username, []string{password}})
 	if failure != nil {
 		return failure
 	}

@@ -10,6 +10,8 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // Account is what logs in at a node. Without passwords, nothing does.
@@ -31,9 +33,10 @@ type conn struct {
 // silence keeps the library from writing to stderr, past the server's log.
 var silence = sync.OnceFunc(logging.Disable)
 
-// dial connects and logs in.
-func dial(ctx context.Context, dialer *net.Dialer, addr string, config *tls.Config, account Account) (*conn, *Error) {
-	socket, err := dialer.DialContext(ctx, "tcp", addr)
+// connect opens a connection and logs in.
+func (n *node) connect(ctx context.Context, account Account) (*conn, *Error) {
+	addr, config := n.addr, n.config.TLS
+	socket, err := n.config.Dialer.Dial(ctx, "tcp", addr, dial.Options{Check: n.checkAddr})
 	if err == nil && config != nil {
 		socket, err = handshake(ctx, socket, addr, config)
 	}

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
 // MaxNodes is the maximum number of nodes of a deployment.
@@ -35,6 +36,7 @@ const (
 
 // Config describes a deployment. Its addresses are in the form of Address.
 type Config struct {
+	Dialer          dial.Dialer
 	Topology        Topology
 	Addrs           []string
 	PrimaryName     string // by which the Sentinels know it
@@ -80,7 +82,7 @@ func Open(config Config) *Deployment {
 		account = config.SentinelAccount
 	}
 	for _, addr := range config.Addrs {
-		n := newNode(&d.config, addr, account, new(net.Dialer))
+		n := newNode(&d.config, addr, account, nil)
 		if d.seeds = append(d.seeds, n); config.Topology == Listed {
 			d.members = append(d.members, member{node: n, gone: slices.Contains(config.Gone, addr)})
 		}

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/outgoing"
@@ -189,25 +188,19 @@ func (d *Deployment) adopt(former []member, announced announcement) (members []m
 	}
 	for _, addr := range slices.Sorted(maps.Keys(announced)) {
 		if nodes[addr] == nil {
-			nodes[addr] = newNode(&d.config, addr, d.config.Account, d.dialerFor(addr))
+			nodes[addr] = newNode(&d.config, addr, d.config.Account, d.checkFor(addr))
 		}
 		members = append(members, member{nodes[addr], announced[addr], slices.Contains(d.config.Gone, addr)})
 	}
 	return members
 }
 
-// dialerFor returns a dialer that checks an announced address after its name was resolved, at each connection.
-func (d *Deployment) dialerFor(addr string) *net.Dialer {
+// checkFor returns the check of an announced address, which is made after its name was resolved, at each connection.
+func (d *Deployment) checkFor(addr string) func(netip.AddrPort) error {
 	if d.config.Topology == Cluster && slices.Contains(d.config.Addrs, addr) { // it gets the account's password anyway
-		return new(net.Dialer)
+		return nil
 	}
-	return &net.Dialer{Control: func(_, resolved string, _ syscall.RawConn) error {
-		target, err := netip.ParseAddrPort(resolved)
-		if err != nil {
-			return err
-		}
-		return d.config.checkAnnounced(target.Addr().Unmap())
-	}}
+	return func(resolved netip.AddrPort) error { return d.config.checkAnnounced(resolved.Addr().Unmap()) }
 }
 
 func (c *Config) checkAnnounced(ip netip.Addr) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend/database"
 	"github.com/leasehold/leasehold/backend/database/dbtest"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -28,7 +29,7 @@ type mount struct {
 }
 
 func emptyMount(t testing.TB, level uint32) *mount {
-	engine := database.New(database.Options{})
+	engine := database.New(database.Options{Dialer: dialtest.New(t)})
 	t.Cleanup(func() { engine.Close() })
 	w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine}, FeatureLevel: level})
 	return &mount{w, t, engine, w.Enable("redis", "database", lease.MountConfig{})}

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend/database/dbtest"
 	"github.com/leasehold/leasehold/backend/database/redis"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -95,7 +96,7 @@ func TestANewLeaderWritesMissingUsersAtOnceAndTheOthersOverSeveralRounds(t *test
 		}
 	}
 	lead := func(wants ...int) {
-		d := redis.Open(redis.Config{Addrs: []string{srv.Addr}, MaxOpen: 1, MaxIdle: 1})
+		d := redis.Open(redis.Config{Dialer: dialtest.New(t), Addrs: []string{srv.Addr}, MaxOpen: 1, MaxIdle: 1})
 		defer d.Close()
 		for round, want := range wants {
 			got := 0

@@ -2,7 +2,7 @@ package redis
 
 import (
 	"context"
-	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -18,15 +18,15 @@ const (
 
 // node is a server with a limited pool of connections and a breaker. It is safe for concurrent use.
 type node struct {
-	addr    string
-	config  *Config
-	account Account
-	dialer  *net.Dialer
-	slots   chan struct{} // one element for each connection in use
-	life    context.Context
-	end     context.CancelFunc
-	probes  sync.WaitGroup
-	users   *users
+	addr      string
+	config    *Config
+	account   Account
+	checkAddr func(netip.AddrPort) error // nil: any address is accepted
+	slots     chan struct{}              // one element for each connection in use
+	life      context.Context
+	end       context.CancelFunc
+	probes    sync.WaitGroup
+	users     *users
 
 	mu      sync.Mutex // guards the fields below
 	idle    []*conn
@@ -34,8 +34,8 @@ type node struct {
 	probing bool
 }
 
-func newNode(config *Config, addr string, account Account, dialer *net.Dialer) *node {
-	n := &node{addr: addr, config: config, account: account, dialer: dialer,
+func newNode(config *Config, addr string, account Account, checkAddr func(netip.AddrPort) error) *node {
+	n := &node{addr: addr, config: config, account: account, checkAddr: checkAddr,
 		slots: make(chan struct{}, config.MaxOpen), users: newUsers()}
 	n.life, n.end = context.WithCancel(context.Background())
 	return n
@@ -82,7 +82,7 @@ func (n *node) send(ctx context.Context, cmds []command) ([]*goredis.Cmd, *Error
 		}
 		n.closeIdle() // the node may have restarted since they were used
 	}
-	fresh, failure := dial(ctx, n.dialer, n.addr, n.config.TLS, n.account)
+	fresh, failure := n.connect(ctx, n.account)
 	if failure != nil {
 		failure.unsent = c == nil
 		return nil, failure
@@ -107,7 +107,7 @@ func (n *node) tripped() bool {
 func (n *node) probe() {
 	ctx, cancel := context.WithTimeout(n.life, probeTimeout)
 	defer cancel()
-	c, failure := dial(ctx, n.dialer, n.addr, n.config.TLS, n.account)
+	c, failure := n.connect(ctx, n.account)
 	if failure == nil {
 		_, failure = c.send(ctx, []command{whoAmI})
 		c.close()

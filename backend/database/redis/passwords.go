@@ -91,7 +91,7 @@ func (n *node) refusals(ctx context.Context, list []Credential) (refusals []erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
-	c, failure := dial(ctx, n.dialer, n.addr, n.config.TLS, Account{})
+	c, failure := n.connect(ctx, Account{})
 	if failure != nil {
 		return nil, failure
 	}

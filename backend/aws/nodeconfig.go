@@ -1,0 +1,58 @@
+package aws
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
+
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+// The SDK's own timeouts for the instance metadata service. They are short because most machines have none.
+const (
+	metadataDialTimeout     = 250 * time.Millisecond
+	metadataResponseTimeout = 500 * time.Millisecond
+)
+
+// loadNodeConfig is config.LoadDefaultConfig with sources of credentials that connect through dialer: STS, SSO, a container's
+// endpoint and the instance metadata service.
+func loadNodeConfig(ctx context.Context, dialer dial.Dialer, options ...func(*config.LoadOptions) error) (awssdk.Config, error) {
+	// AWS_CA_BUNDLE works only with this type of client.
+	client := withDialer(awshttp.NewBuildableClient(), dialer, awshttp.DefaultDialConnectTimeout)
+	metadata := new(metadataClient)
+	conf, err := config.LoadDefaultConfig(ctx, append(options,
+		config.WithHTTPClient(client),
+		// The other modes replace the client's dialer in order to shorten its timeout.
+		config.WithDefaultsMode(awssdk.DefaultsModeLegacy),
+		config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = client }),
+		config.WithEC2RoleCredentialOptions(func(o *ec2rolecreds.Options) { o.Client = metadata }),
+	)...)
+	if err != nil {
+		return conf, err
+	}
+	if withBundle, ok := conf.HTTPClient.(*awshttp.BuildableClient); ok {
+		client = withBundle
+	}
+	// imds replaces the dialer too, unless the client is frozen.
+	frozen := withDialer(client, dialer, metadataDialTimeout).
+		WithTransportOptions(func(t *http.Transport) { t.ResponseHeaderTimeout = metadataResponseTimeout }).
+		Freeze()
+	metadata.Client = imds.NewFromConfig(conf, func(o *imds.Options) { o.HTTPClient = frozen })
+	return conf, nil
+}
+
+// metadataClient is handed to the SDK before the configuration is loaded from which its Client is made.
+type metadataClient struct{ *imds.Client }
+
+func withDialer(client *awshttp.BuildableClient, dialer dial.Dialer, timeout time.Duration) *awshttp.BuildableClient {
+	return client.WithTransportOptions(func(t *http.Transport) {
+		t.DialContext = dial.Func(dialer, dial.Options{Timeout: timeout, KeepAlive: awshttp.DefaultDialKeepAliveTimeout})
+	})
+}

@@ -1,0 +1,98 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+// portTries limits the search for a port that is free for both TCP and UDP.
+const portTries = 10
+
+// transport is memberlist's own transport, except that it opens TCP connections through the node's dialer.
+type transport struct {
+	*memberlist.NetTransport
+	dialer dial.Dialer
+}
+
+// listen opens the sockets of gossip. If the system chooses the port, it is written to mc.
+func listen(mc *memberlist.Config, dialer dial.Dialer) (*transport, error) {
+	for try := 1; ; try++ {
+		sockets, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
+			BindAddrs: []string{mc.BindAddr}, BindPort: mc.BindPort, Logger: mc.Logger,
+		})
+		if err != nil && (mc.BindPort != 0 || try == portTries) {
+			return nil, fmt.Errorf("could not set up network transport: %w", err)
+		}
+		if err != nil {
+			continue
+		}
+		if mc.BindPort == 0 {
+			mc.BindPort, mc.AdvertisePort = sockets.GetAutoBindPort(), sockets.GetAutoBindPort()
+		}
+		return &transport{sockets, dialer}, nil
+	}
+}
+
+// DialTimeout implements memberlist.Transport.
+func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	return t.dialer.Dial(context.Background(), "tcp", addr, dial.Options{Timeout: timeout})
+}
+
+// DialAddressTimeout implements memberlist.NodeAwareTransport.
+func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	return t.DialTimeout(to.Addr, timeout)
+}
+
+// resolveOwn resolves an address of this node, whose host may be empty. Of a name's addresses it prefers the first of IPv4.
+func resolveOwn(dialer dial.Dialer, address string) (*net.TCPAddr, error) {
+	host, service, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	port, err := net.LookupPort("tcp", service)
+	if err != nil || host == "" {
+		return &net.TCPAddr{Port: port}, err
+	}
+	found, err := dialer.LookupHost(context.Background(), host)
+	if err != nil {
+		return nil, err
+	}
+	firstV4 := slices.IndexFunc(found, func(ip string) bool { return !strings.Contains(ip, ":") })
+	ip, err := netip.ParseAddr(found[max(firstV4, 0)])
+	return &net.TCPAddr{IP: ip.AsSlice(), Port: port}, err
+}
+
+// resolveAll replaces each entry of the form [node/]host[:port] by one for each IP address of the host, since memberlist would ask
+// the name servers itself. The error is about the entries that are left out.
+func resolveAll(ctx context.Context, dialer dial.Dialer, entries []string) (resolved []string, err error) {
+	for _, entry := range entries {
+		afterNode := strings.IndexByte(entry, '/') + 1
+		node, address := entry[:afterNode], entry[afterNode:]
+		host, port, noPort := net.SplitHostPort(address)
+		if noPort != nil {
+			host = strings.Trim(address, "[]")
+		}
+		found, failure := dialer.LookupHost(ctx, host)
+		if failure != nil {
+			err = errors.Join(err, fmt.Errorf("resolve %s: %w", entry, failure))
+		}
+		for _, ip := range found {
+			ip, _, _ = strings.Cut(ip, "%") // memberlist takes an address with a zone for a name
+			if noPort == nil {
+				ip = net.JoinHostPort(ip, port)
+			}
+			resolved = append(resolved, node+ip)
+		}
+	}
+	return resolved, err
+}
