@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/getkin/kin-openapi/openapi3"
 )
@@ -159,7 +158,7 @@ func (c *Contract) learn(x *exchange, at place) {
 	}
 	select {
 	case <-x.read:
-	case <-time.After(time.Second): // an answer before the request was read is a refusal
+	default: // an answer before the request was read is a refusal
 		return
 	}
 	if json.Unmarshal(x.sent, &in) != nil {

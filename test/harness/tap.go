@@ -125,13 +125,16 @@ func (t *tap) serve(client net.Conn) {
 			_ = tcp.CloseWrite()
 		}
 	})
-	t.answers(&heldAnswer{from: node, to: client}, asked)
+	t.answers(&held{from: node, to: client}, asked)
 }
 
 // readRequests forwards what the client sends, and sends each request to asked after its header was read. It closes asked when
-// the client sends something else than a request.
+// the client sends something else than a request. Bytes are forwarded only after they were parsed, so a request is always known
+// before the node answers it.
 func readRequests(client io.Reader, node io.Writer, asked chan<- *exchange) {
-	in := bufio.NewReader(io.TeeReader(client, node))
+	h := &held{from: client, to: node}
+	defer func() { _ = h.flush() }()
+	in := bufio.NewReader(flushFirst{h})
 	for {
 		req, err := http.ReadRequest(in)
 		if err != nil {
@@ -152,15 +155,25 @@ func readRequests(client io.Reader, node io.Writer, asked chan<- *exchange) {
 	}
 }
 
-// heldAnswer holds back what a node sends until flush is called. With passThrough set, it forwards everything at once.
-type heldAnswer struct {
+// flushFirst forwards what was read before, each time that more is needed.
+type flushFirst struct{ *held }
+
+func (f flushFirst) Read(p []byte) (int, error) {
+	if err := f.flush(); err != nil {
+		return 0, err
+	}
+	return f.held.Read(p)
+}
+
+// held holds back what it reads until flush is called. With passThrough set, it forwards everything at once.
+type held struct {
 	from        io.Reader
 	to          io.Writer
 	pending     bytes.Buffer
 	passThrough bool
 }
 
-func (h *heldAnswer) Read(p []byte) (int, error) {
+func (h *held) Read(p []byte) (int, error) {
 	n, err := h.from.Read(p)
 	h.pending.Write(p[:n])
 	if h.passThrough {
@@ -171,14 +184,14 @@ func (h *heldAnswer) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (h *heldAnswer) flush() error {
+func (h *held) flush() error {
 	_, err := h.pending.WriteTo(h.to)
 	return err
 }
 
 // answers reads the node's answers, has them checked and forwards them. It returns when the node or the client has closed the
 // connection.
-func (t *tap) answers(h *heldAnswer, asked <-chan *exchange) {
+func (t *tap) answers(h *held, asked <-chan *exchange) {
 	defer func() { _ = h.flush() }()
 	in := bufio.NewReader(h)
 	for {
@@ -200,21 +213,18 @@ func (t *tap) answers(h *heldAnswer, asked <-chan *exchange) {
 	}
 }
 
-// next returns the request that is being answered, or nil if the client sent no valid request. Requests are forwarded while they
-// are being read, so the answer may come first; next therefore waits for a moment.
+// next returns the request that is being answered, or nil if the client sent no valid request.
 func next(asked <-chan *exchange) *exchange {
-	patience := time.NewTimer(time.Second)
-	defer patience.Stop()
 	select {
 	case x := <-asked:
 		return x
-	case <-patience.C:
+	default:
 		return nil
 	}
 }
 
 // answer reads one answer. After an error the connection cannot be used any more.
-func (t *tap) answer(h *heldAnswer, in *bufio.Reader, x *exchange) error {
+func (t *tap) answer(h *held, in *bufio.Reader, x *exchange) error {
 	resp, err := http.ReadResponse(in, x.request)
 	for err == nil && resp.StatusCode < 200 { // an interim answer, such as "100 Continue"
 		if err = h.flush(); err == nil {

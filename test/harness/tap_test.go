@@ -291,7 +291,7 @@ func TestTapOfWhatIsNoHTTP(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(WaitLimit))
 	fmt.Fprint(conn, "no request at all\r\n\r\n")
 	text, err := io.ReadAll(conn)
 	if err != nil || !strings.HasPrefix(string(text), "HTTP/1.1 400 ") {
