@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -18,9 +20,9 @@ import (
 const certHeader = "Client-Cert"
 
 // proxied configures the nodes to trust a proxy on this machine.
-func proxied(string) ([]string, error) {
+func proxied() []string {
 	const prefix = "LEASEHOLD_LISTENER__X_FORWARDED_FOR_"
-	return []string{prefix + "CLIENT_CERT_HEADER=" + certHeader, prefix + "CLIENT_CERT_HEADER_DECODERS=RFC9440", prefix + "AUTHORIZED_ADDRS=127.0.0.1"}, nil
+	return []string{prefix + "CLIENT_CERT_HEADER=" + certHeader, prefix + "CLIENT_CERT_HEADER_DECODERS=RFC9440", prefix + "AUTHORIZED_ADDRS=127.0.0.1"}
 }
 
 // TestCertInANamespace: a login in a namespace returns a token of that namespace, through each node and however the request names

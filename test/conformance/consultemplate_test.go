@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -6,8 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
 	"github.com/leasehold/leasehold/backend/kubernetes/kubetest"
@@ -15,24 +17,31 @@ import (
 
 // consulTemplate returns the path of the program.
 func consulTemplate(t *testing.T) string {
-	program := filepath.Join(t.TempDir(), "consul-template")
+	t.Helper()
+	return must[string](t)(buildConsulTemplate())
+}
+
+// buildConsulTemplate puts the program beside the cluster's directory, with which it is deleted.
+var buildConsulTemplate = sync.OnceValues(func() (string, error) {
+	program := filepath.Join(filepath.Dir(cluster.Dir), "consul-template")
 	// "go run" keeps the linked binary in the build cache, which "go build" does not. Instead of running it, cp copies it.
 	build := exec.Command("go", "run", "-modfile=scripts/clients.mod", "-exec=cp", "github.com/hashicorp/consul-template", program)
 	build.Dir = cluster.Root
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build consul-template: %v\n%s", err, out)
+		return "", fmt.Errorf("build consul-template: %w\n%s", err, out)
 	}
-	return program
-}
+	return program, nil
+})
 
 // TestConsulTemplate runs the unmodified program: it logs in as a pod by Vault's Go package for that, and writes what it reads from both
 // versions of kv and from an engine whose leases it has to renew.
 func TestConsulTemplate(t *testing.T) {
+	t.Parallel()
 	program := consulTemplate(t)
 	api, s := kubetest.New(t), newService(t, healthy)
 	api.Reviewers = []string{"reviewer"}
 	values, versions, engine, pods := mount(t, "kv", nil), mount(t, "kv-v2", nil), hooks(t, s, nil), authMethod(t, "kubernetes", nil)
-	role(t, s, engine, "brief", map[string]any{"default_ttl": "3s", "max_ttl": "1h"})
+	role(t, s, engine, "brief", map[string]any{"default_ttl": watchedTTL.String(), "max_ttl": "1h"})
 	call(t, "PUT", values+"/app", map[string]any{"password": "first"}).want(204)
 	call(t, "PUT", versions+"/data/app", map[string]any{"data": map[string]any{"password": "second"}}).want(200)
 	rules := policy(t, fmt.Sprintf(`path %q { capabilities = ["read"] }
@@ -77,12 +86,12 @@ END
 			t.Logf("consul-template: %v\n%s", err, said.String())
 		}
 	}()
-	eventually(t, 20*time.Second, "the template is written", func() bool {
+	eventually(t, "the template is written", func() bool {
 		out, _ := os.ReadFile(written)
 		text = string(out)
 		return strings.HasPrefix(text, "first second lh-")
 	})
-	eventually(t, 20*time.Second, "its lease is renewed", func() bool { return len(s.of("renew", engine+"/creds/brief")) > 1 })
+	eventually(t, "its lease is renewed", func() bool { return len(s.of("renew", engine+"/creds/brief")) > 1 })
 	if out, err := os.ReadFile(written); err != nil || string(out) != text {
 		t.Errorf("the login was replaced instead of renewed: %q became %q (%v)", text, out, err)
 	}
@@ -90,6 +99,7 @@ END
 
 // TestConsulTemplateFollowsAStaticRole shows that the program obeys ttl: otherwise it would read again only after five minutes.
 func TestConsulTemplateFollowsAStaticRole(t *testing.T) {
+	t.Parallel()
 	program, srv, db := consulTemplate(t), dbtest.StartRedis(t), mount(t, "database", nil)
 	srv.Do("ACL", "SETUSER", dbtest.RedisUser, "+client|kill")
 	for _, name := range []string{"blue", "green"} {
@@ -119,7 +129,7 @@ func TestConsulTemplateFollowsAStaticRole(t *testing.T) {
 		}
 	}()
 	worked := map[string]bool{}
-	eventually(t, 2*time.Minute, "both accounts are written with passwords that work", func() bool {
+	eventually(t, "both accounts are written with passwords that work", func() bool {
 		out, _ := os.ReadFile(written)
 		if name, password, ok := strings.Cut(string(out), " "); ok && !worked[name] && srv.Accepts(name, password) {
 			worked[name] = true

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -13,24 +15,17 @@ type contest struct {
 	status int // status of the answer to calls that come too late
 }
 
-// run makes the calls at the same time, spread over all nodes. prepare creates what they compete for, and returns the call. There
-// must never be more than the allowed number of successes. Fewer successes, or another refusal, are a fault as well, unless the
-// leader changed meanwhile. In that case the outcome of a call may be unknown, and the contest is repeated.
+// run makes the calls at the same time, spread over all nodes. prepare creates what they compete for, and returns the call. Exactly
+// the allowed number must succeed, and the others must be refused.
 func (q contest) run(t *testing.T, at func(int) sdk, prepare func() func(c sdk) error) {
 	t.Helper()
-	for range 4 {
-		try, before := prepare(), currentLeadership(t)
-		won, odd := q.race(at, try)
-		switch {
-		case won > q.wins:
-			t.Fatalf("%d of %d racing calls succeeded, want %d", won, q.calls, q.wins)
-		case won == q.wins && odd == nil:
-			return
-		case currentLeadership(t) == before:
-			t.Fatalf("%d of %d racing calls succeeded, want %d; one of the others failed with %v, want the status %d", won, q.calls, q.wins, odd, q.status)
-		}
+	won, odd := q.race(at, prepare())
+	if won != q.wins {
+		t.Errorf("%d of %d racing calls succeeded, want %d", won, q.calls, q.wins)
 	}
-	t.Fatal("no contest took place under one leader: the machine is too busy")
+	if odd != nil {
+		t.Errorf("a racing call failed with %v, want the status %d", odd, q.status)
+	}
 }
 
 // race returns the number of successful calls, and any error other than the expected refusal.
@@ -64,14 +59,3 @@ func (q contest) race(at func(int) sdk, try func(c sdk) error) (won int, odd err
 }
 
 var errTooLate = errors.New("refused as it should be")
-
-// currentLeadership returns a text that identifies the current leadership.
-func currentLeadership(t testing.TB) string {
-	t.Helper()
-	for {
-		r := send(t, request{node: leader(t), method: "GET", path: "/v1/sys/leader", token: anonymous}).want(200)
-		if r.get("is_self") == true {
-			return r.text("leader_address") + r.text("active_time")
-		}
-	}
-}

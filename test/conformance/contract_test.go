@@ -1,9 +1,14 @@
+//go:build integration
+
 package conformance
 
 import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
 )
 
 // unseen lists the operations that never succeed in these tests, each with the reason.
@@ -14,6 +19,7 @@ var unseen = map[string]string{
 	"POST /sys/init":                                "scripts/cluster.sh starts the nodes so that they initialize themselves",
 	"POST /sys/storage/raft/snapshot-drill":         "nothing ends a drill; cmd/leasehold has clusters for it",
 	"POST /sys/storage/raft/hold/extend":            "it would save the leases whose end is awaited here; cmd/leasehold extends some",
+	"POST /sys/storage/raft/clock":                  "there is no outage to confirm; test/process has one",
 	"POST /sys/seal-key/use":                        noSealKey,
 	"POST /sys/seal-key/finish":                     noSealKey,
 	"POST /sys/storage/raft/gossip-keyring/install": noGossipKey,
@@ -37,7 +43,7 @@ const noGossipKey = "these nodes gossip without a key; cmd/leasehold has three t
 func judgeContract() (code int) {
 	cluster.Untap()
 	faults := contract.Faults()
-	if all := flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""; all {
+	if allSelected() {
 		faults = append(faults, contract.Unseen(unseen)...)
 	}
 	for _, f := range faults {
@@ -46,4 +52,26 @@ func judgeContract() (code int) {
 	}
 	fmt.Fprintln(os.Stderr, contract.Summary())
 	return code
+}
+
+// allSelected reports whether the flags select all tests of the package, as they also do when scripts/test.sh names each of them.
+func allSelected() bool {
+	run := flag.Lookup("test.run").Value.String()
+	selected, err := regexp.Compile(run)
+	if err != nil || strings.Contains(run, "/") || flag.Lookup("test.skip").Value.String() != "" {
+		return false
+	}
+	files, _ := filepath.Glob("*_test.go") // the pattern is valid
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return false
+		}
+		for _, m := range testName.FindAllStringSubmatch(string(text), -1) {
+			if name := m[1]; name != "" && name != "TestMain" && !selected.MatchString(name) {
+				return false
+			}
+		}
+	}
+	return true
 }

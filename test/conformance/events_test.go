@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -67,10 +69,7 @@ func TestEventsSurviveFailoverAndRestart(t *testing.T) {
 	step("at the beginning")
 	lead := leader(t)
 	script(t, "kill", strconv.Itoa(lead))
-	eventually(t, 15*time.Second, "a survivor acknowledges a write", func() bool {
-		r, err := request{node: lead%3 + 1, method: "PUT", path: "/v1/sys/leases/tidy"}.by(briefClient)
-		return err == nil && r.status == 202
-	})
+	awaitWrite(t, lead%3+1)
 	script(t, "start", strconv.Itoa(lead))
 	waitAll(t)
 	step("after a failover")

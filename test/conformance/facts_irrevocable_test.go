@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -155,7 +157,7 @@ func manyIrrevocable(t *testing.T) {
 		issueMany(t, min(left, 2000), func(int) map[string]any { return map[string]any{"path": path + "/creds/ci"} })
 	}
 	call(t, "PUT", "sys/leases/revoke-prefix/"+path, nil).want(202)
-	eventually(t, time.Minute, fmt.Sprintf("%d irrevocable leases", many), func() bool {
+	eventually(t, fmt.Sprintf("%d irrevocable leases", many), func() bool {
 		return fmt.Sprint(call(t, "GET", "sys/leases/count?type=irrevocable", nil).get("data.lease_count")) == fmt.Sprint(many)
 	})
 }
@@ -273,10 +275,9 @@ func TestFact61_MarkedIrrevocableWithItsError(t *testing.T) {
 func TestFact62_TimesOfAnIrrevocableLeaseStay(t *testing.T) {
 	s := newService(t, refusing(403, "no"))
 	path := hooks(t, s, oneAttempt)
-	id := issue(t, path+"/creds/ci", map[string]any{"ttl": "3s"})
-	call(t, "PUT", "sys/leases/renew", map[string]any{"lease_id": id, "increment": 2}).want(200)
+	id := expiring(t, path+"/creds/ci")
 	before := lookup(t, id).want(200)
-	eventually(t, 10*time.Second, "the lease is irrevocable", func() bool {
+	eventually(t, "the lease is irrevocable", func() bool {
 		return lookup(t, id).want(200).get("data.status") == "irrevocable"
 	})
 	after := lookup(t, id)
@@ -321,10 +322,8 @@ func TestFact67_APassingErrorDoesNot(t *testing.T) {
 			path := hooks(t, s, nil)
 			id := issue(t, path+"/creds/ci", nil)
 			call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id}).want(202)
-			eventually(t, 5*time.Second, "a revoke call", func() bool { return len(s.of("revoke", id)) == 1 })
-			for end := time.Now().Add(300 * time.Millisecond); time.Now().Before(end); {
-				lookup(t, id).want(200).wantGet("data.status", "revoking")
-			}
+			eventually(t, "the failure is recorded", func() bool { return lookup(t, id).want(200).get("data.attempts") != nil })
+			lookup(t, id).want(200).wantGet("data.status", "revoking")
 			call(t, "GET", "sys/leases/count?type=irrevocable", nil).wantGet("data.lease_count", 0)
 		})
 	}
@@ -338,7 +337,7 @@ func TestFact79_RevokeOfAnIrrevocableLeaseTriesAgain(t *testing.T) {
 	id := irrevocable(t, path, 1)[0]
 	s.set(healthy)
 	call(t, "PUT", "sys/leases/revoke/"+id, map[string]any{"sync": false}).want(202)
-	eventually(t, 5*time.Second, "the lease is gone", func() bool { return gone(t, id) })
+	eventually(t, "the lease is gone", func() bool { return gone(t, id) })
 	if calls := s.of("revoke", id); len(calls) != 2 {
 		t.Errorf("%d revoke calls, want 2: the first and the one asked for", len(calls))
 	}

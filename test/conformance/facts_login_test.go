@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -67,17 +69,19 @@ func TestFact43_ARenewalAsksTheLoginMethod(t *testing.T) {
 }
 
 func TestFact47_ThePeriodBeatsTheMaximumAtALogin(t *testing.T) {
-	t.Parallel() // most of its time is waiting
+	t.Parallel()
 	path := authMethod(t, "approle", nil)
 	call(t, "POST", "sys/mounts/auth/"+path+"/tune", map[string]any{"default_lease_ttl": "5s", "max_lease_ttl": "5s"}).want(204)
 	made := login(t, machine(t, path, "ci", map[string]any{"token_period": "5s"})).wantGet("auth.lease_duration", 5)
 	token := made.text("auth.client_token")
-	for range 2 {
-		time.Sleep(3 * time.Second)
-		send(t, request{method: "PUT", path: "/v1/auth/token/renew-self", token: token}).want(200)
-		ttl := send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).want(200).number("data.ttl")
-		if ttl < 4 || ttl > 5 {
-			t.Errorf("after a renewal the token lasts %d s, want its period of 5", ttl)
+	maximum := logTime(t).Add(5 * time.Second)
+	eventually(t, "the token is renewed after the maximum", func() bool {
+		asked := logTime(t)
+		send(t, request{method: "PUT", path: "/v1/auth/token/renew-self", token: token}).want(200).wantGet("auth.lease_duration", 5)
+		end := send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).want(200).time("data.expire_time")
+		if left := end.Sub(asked); left < 5*time.Second || end.After(logTime(t).Add(5*time.Second)) {
+			t.Fatalf("after a renewal the token lasts %v, want its period of 5s", left)
 		}
-	}
+		return asked.After(maximum)
+	})
 }

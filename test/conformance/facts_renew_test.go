@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -49,7 +51,7 @@ func TestFact40_AfterARenewalTheExpiryRevokes(t *testing.T) {
 	path := hooks(t, s, nil)
 	id := issue(t, path+"/creds/ci", map[string]any{"ttl": "1h"})
 	renew(t, id, 1).want(200).wantGet("lease_duration", 1)
-	eventually(t, 5*time.Second, "the lease is gone", func() bool { return gone(t, id) })
+	eventually(t, "the lease is gone", func() bool { return gone(t, id) })
 	if n, m := len(s.of("renew", id)), len(s.of("revoke", id)); n != 1 || m != 1 {
 		t.Errorf("%d renew and %d revoke calls, want one each", n, m)
 	}
@@ -59,28 +61,31 @@ func TestFact40_AfterARenewalTheExpiryRevokes(t *testing.T) {
 // ever.
 func TestFact41_TheLastSecondBeforeMaxTTL(t *testing.T) {
 	path := mount(t, "lease", nil)
+	earliest := logTime(t).Add(2 * time.Second)
 	id := issue(t, path+"/a", map[string]any{"ttl": "2s", "max_ttl": "2s"})
-	end := time.Now().Add(1600 * time.Millisecond)
-	for renewed := 0; ; renewed++ {
+	latest := logTime(t).Add(2 * time.Second)
+	eventually(t, "a renewal is refused", func() bool {
+		asked := logTime(t)
 		r := renew(t, id, 3600)
 		if r.status == 400 {
 			r.wantErrorWith(400, "lease")
-			break
+			return true
 		}
 		if d := r.want(200).number("lease_duration"); d < 1 || d > 2 {
-			t.Fatalf("renewal %d answers a lease_duration of %d, want 1 or 2", renewed, d)
+			t.Fatalf("a renewal answers a lease_duration of %d, want 1 or 2", d)
 		}
 		if found := lookup(t, id); found.status == 200 && found.get("data.expire_time") == nil {
 			t.Fatal("the lease lasts for ever")
 		}
-		if time.Since(end) > 3*time.Second {
+		if asked.After(latest) {
 			t.Fatal("the lease renews past its maximum")
 		}
+		return false
+	})
+	if early := earliest.Sub(logTime(t)); early > 0 {
+		t.Errorf("the lease ended %v before its maximum", early)
 	}
-	if time.Now().Before(end) {
-		t.Error("the lease ended before its maximum")
-	}
-	eventually(t, 2*time.Second, "the lease is gone", func() bool { return gone(t, id) })
+	eventually(t, "the lease is gone", func() bool { return gone(t, id) })
 }
 
 func TestFact42_TheServiceGetsWhatItAskedToKeep(t *testing.T) {
@@ -88,7 +93,9 @@ func TestFact42_TheServiceGetsWhatItAskedToKeep(t *testing.T) {
 	path := hooks(t, s, nil)
 	id := issue(t, path+"/creds/ci", nil)
 	s.set(func(c hook) (int, string) { return 200, `{"ttl": 600}` })
-	if d := renew(t, id, 1800).want(200).number("lease_duration"); d < 599 || d > 600 { // counted from the time of the call
+	begin := logTime(t)
+	d := renew(t, id, 1800).want(200).number("lease_duration")
+	if took := logTime(t).Sub(begin); d < 599-int64(took.Seconds()) || d > 600 { // counted from the time of the call
 		t.Errorf("lease_duration is %d, want the 600 that the service allows", d)
 	}
 	c := s.of("renew", id)[0]
@@ -107,14 +114,15 @@ func TestFact44_ARenewedTokenIsTheSameToken(t *testing.T) {
 
 func TestFact45_APeriodicTokenKeepsItsPeriodAndOneLease(t *testing.T) {
 	token := newToken(t, map[string]any{"period": "1m", "ttl": "1h", "policies": []string{"default"}}).text("auth.client_token")
-	before := len(call(t, "LIST", "sys/leases/lookup/auth/token/create", nil).want(200).strings("data.keys"))
+	before := tokenLeases(t)
 	r := call(t, "PUT", "auth/token/renew", map[string]any{"token": token, "increment": "1h"}).want(200)
 	if d := r.number("auth.lease_duration"); d > 60 || d < 59 {
 		t.Errorf("lease_duration is %d, want the period of 60", d)
 	}
-	after := len(call(t, "LIST", "sys/leases/lookup/auth/token/create", nil).want(200).strings("data.keys"))
-	if after != before {
-		t.Errorf("%d token leases after the renewal, %d before", after, before)
+	for id := range tokenLeases(t) {
+		if !before[id] {
+			t.Errorf("the renewal has created the lease %s", id)
+		}
 	}
 }
 
@@ -148,8 +156,8 @@ func rootLease(t *testing.T) string {
 
 func TestFact51_AnExpiredLeaseIsNotRenewable(t *testing.T) {
 	s := newService(t, refusing(500, "later"))
-	id := issue(t, hooks(t, s, nil)+"/creds/ci", map[string]any{"ttl": "1s"})
-	eventually(t, 5*time.Second, "a revoke call", func() bool { return len(s.of("revoke", id)) > 0 })
+	id := expiring(t, hooks(t, s, nil)+"/creds/ci")
+	eventually(t, "a revoke call", func() bool { return len(s.of("revoke", id)) > 0 })
 	lookup(t, id).want(200).wantGet("data.renewable", false).wantGet("data.status", "revoking")
 	renew(t, id, 60).wantError(400, "lease expired")
 }
@@ -173,41 +181,53 @@ func TestFact53_ATokensLeaseIsRenewableAsTheToken(t *testing.T) {
 // tokenLease creates a token and returns its lease ID: the one that was not in the list before.
 func tokenLease(t *testing.T, params map[string]any) string {
 	t.Helper()
-	const prefix = "auth/token/create"
-	before := make(map[string]bool)
-	if r := call(t, "LIST", "sys/leases/lookup/"+prefix, nil); r.status == 200 {
-		for _, key := range r.strings("data.keys") {
-			before[key] = true
-		}
-	}
+	before := tokenLeases(t)
 	newToken(t, params)
-	for _, key := range call(t, "LIST", "sys/leases/lookup/"+prefix, nil).want(200).strings("data.keys") {
-		if !before[key] {
-			return prefix + "/" + key
+	for id := range tokenLeases(t) {
+		if !before[id] {
+			return id
 		}
 	}
 	t.Fatal("a new token has no lease")
 	return ""
 }
 
+// tokenLeases returns the lease IDs of tokens. Their number is of no use, since the tokens of earlier tests expire at any time.
+func tokenLeases(t *testing.T) map[string]bool {
+	t.Helper()
+	const prefix = "auth/token/create/"
+	ids := make(map[string]bool)
+	if r := call(t, "LIST", "sys/leases/lookup/"+prefix, nil); r.status != 404 {
+		for _, key := range r.want(200).strings("data.keys") {
+			ids[prefix+key] = true
+		}
+	}
+	return ids
+}
+
 // TestFact46_ThePeriodBeatsTheMaximum compares two periodic tokens. The one with an explicit maximum TTL ends at that time, and
 // the other can be renewed without limit.
 func TestFact46_ThePeriodBeatsTheMaximum(t *testing.T) {
-	free := newToken(t, map[string]any{"period": "2s", "policies": []string{"default"}}).text("auth.client_token")
-	bound := newToken(t, map[string]any{"period": "2s", "explicit_max_ttl": "4s", "policies": []string{"default"}}).text("auth.client_token")
-	begin := time.Now()
+	t.Parallel()
+	const period, maximum = 5, 7 * time.Second
+	free := newToken(t, map[string]any{"period": period, "policies": []string{"default"}}).text("auth.client_token")
+	begin := logTime(t)
+	bound := newToken(t, map[string]any{"period": period, "explicit_max_ttl": maximum.String(), "policies": []string{"default"}}).text("auth.client_token")
+	latest := logTime(t).Add(maximum)
 	self := func(token string) *reply {
 		return send(t, request{method: "PUT", path: "/v1/auth/token/renew-self", body: map[string]any{"increment": 3600}, token: token})
 	}
-	boundEnded := time.Duration(0)
-	for time.Since(begin) < 6*time.Second {
-		self(free).want(200).wantGet("auth.lease_duration", 2)
-		if r := self(bound); r.status != 200 && boundEnded == 0 {
-			boundEnded = time.Since(begin)
+	eventually(t, "the token with a maximum ends", func() bool {
+		self(free).want(200).wantGet("auth.lease_duration", period)
+		asked := logTime(t)
+		ended := self(bound).status != 200
+		if !ended && asked.After(latest) {
+			t.Fatal("the token renews past its maximum")
 		}
-		time.Sleep(500 * time.Millisecond)
+		return ended
+	})
+	if age := logTime(t).Sub(begin); age < maximum {
+		t.Errorf("the token with an explicit maximum of %v ended after %v", maximum, age)
 	}
-	if boundEnded < 3500*time.Millisecond {
-		t.Errorf("the token with an explicit maximum of 4s ended after %s", boundEnded)
-	}
+	self(free).want(200).wantGet("auth.lease_duration", period)
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -42,12 +44,15 @@ func TestFact28_RevokeCallsTheServiceOnce(t *testing.T) {
 }
 
 func TestFact29_ExpiryCallsTheServiceUnasked(t *testing.T) {
+	t.Parallel()
+	const ttl = 5 * time.Second
 	s := newService(t, healthy)
-	begin := time.Now()
-	id := issue(t, hooks(t, s, nil)+"/creds/ci", map[string]any{"ttl": 1})
-	eventually(t, 4*time.Second, "a revoke call", func() bool { return len(s.of("revoke", id)) == 1 })
-	if took := time.Since(begin); took < time.Second {
-		t.Errorf("the lease of 1 s was revoked after %s", took)
+	path := hooks(t, s, nil)
+	begin := logTime(t)
+	id := issue(t, path+"/creds/ci", map[string]any{"ttl": ttl.String()})
+	eventually(t, "a revoke call", func() bool { return len(s.of("revoke", id)) == 1 })
+	if age := logTime(t).Sub(begin); age < ttl {
+		t.Errorf("the lease of %v was revoked after %v", ttl, age)
 	}
 }
 
@@ -85,7 +90,7 @@ func TestFact31_ATokensEndRevokesWhatItLeased(t *testing.T) {
 		send(t, request{method: "GET", path: "/v1/" + path + "/creds/ci", token: token}).want(200)
 	}
 	call(t, "PUT", "auth/token/revoke", map[string]any{"token": token}).want(204)
-	eventually(t, 5*time.Second, "three revoke calls", func() bool { return len(s.of("revoke", path+"/")) == 3 })
+	eventually(t, "three revoke calls", func() bool { return len(s.of("revoke", path+"/")) == 3 })
 }
 
 func TestFact32_ATokensEndDoesNotWaitForTheService(t *testing.T) {
@@ -108,9 +113,9 @@ func TestFact32_ATokensEndDoesNotWaitForTheService(t *testing.T) {
 	}
 	// This is answered although no call to the target can complete.
 	call(t, "PUT", "auth/token/revoke", map[string]any{"token": token}).want(204)
-	eventually(t, 5*time.Second, "three calls at once", func() bool { return most.Load() == 3 })
+	eventually(t, "three calls at once", func() bool { return most.Load() == 3 })
 	close(release)
-	eventually(t, 5*time.Second, "nothing is left", func() bool {
+	eventually(t, "nothing is left", func() bool {
 		return call(t, "LIST", "sys/leases/lookup/"+path, nil).status == 404
 	})
 }
@@ -164,19 +169,21 @@ func TestFact37_RevokeHandsBackWhatWasKept(t *testing.T) {
 }
 
 func TestFact73_TheListOfTokenLeasesShrinksByOne(t *testing.T) {
-	var tokens []string
+	var tokens, ids []string
 	for range 4 {
-		tokens = append(tokens, newToken(t, map[string]any{"ttl": "1h", "policies": []string{"default"}}).text("auth.client_token"))
+		token := unique("listed")
+		tokens = append(tokens, token)
+		ids = append(ids, tokenLease(t, map[string]any{"id": token, "ttl": "1h", "policies": []string{"default"}}))
 	}
-	count := func() int {
-		return len(call(t, "LIST", "sys/leases/lookup/auth/token/create", nil).want(200).strings("data.keys"))
-	}
-	newToken(t, map[string]any{"policies": []string{"default"}}) // so that the list is not empty
-	before := count()
 	for i, token := range tokens {
 		call(t, "PUT", "auth/token/revoke", map[string]any{"token": token}).want(204)
-		want := before - i - 1
-		eventually(t, 3*time.Second, fmt.Sprintf("%d token leases", want), func() bool { return count() == want })
+		eventually(t, "the token's lease is not listed any more", func() bool { return !tokenLeases(t)[ids[i]] })
+		listed := tokenLeases(t)
+		for _, id := range ids[i+1:] {
+			if !listed[id] {
+				t.Errorf("%s is missing after another token was revoked", id)
+			}
+		}
 	}
 }
 

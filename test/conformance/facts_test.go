@@ -121,11 +121,12 @@ var testName = regexp.MustCompile(`(?m)^func (Test\w+)\(|t\.Run\("(Test\w+)"`)
 func testNames(t *testing.T) map[string]bool {
 	t.Helper()
 	names := make(map[string]bool)
-	err := filepath.WalkDir(cluster.Root, func(path string, d os.DirEntry, err error) error {
+	const root = "../.."
+	err := filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && strings.HasPrefix(d.Name(), ".") {
+		if d.IsDir() && path != root && strings.HasPrefix(d.Name(), ".") {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(path, "_test.go") {

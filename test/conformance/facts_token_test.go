@@ -1,9 +1,10 @@
+//go:build integration
+
 package conformance
 
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestFact22_AnIDBeginsWithTheRequestsPath(t *testing.T) {
@@ -60,8 +61,9 @@ func TestFact57_TidyLeavesLeasesOfLivingTokens(t *testing.T) {
 	path := mount(t, "lease", nil)
 	token := newToken(t, map[string]any{"ttl": "1h"}).text("auth.client_token")
 	id := send(t, request{method: "POST", path: "/v1/" + path + "/a", token: token}).want(200).text("lease_id")
-	call(t, "POST", "sys/leases/tidy", nil).want(202)
-	for end := time.Now().Add(500 * time.Millisecond); time.Now().Before(end); {
-		lookup(t, id).want(200).wantGet("data.status", "active")
-	}
+	job := call(t, "POST", "sys/leases/tidy", nil).want(202).header.Get("X-Leasehold-Job")
+	eventually(t, "the job is finished", func() bool {
+		return call(t, "GET", "sys/leases/jobs/"+job, nil).want(200).text("data.state") == "finished"
+	})
+	lookup(t, id).want(200).wantGet("data.status", "active")
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // TestS20_AHangingNodeCostsNothing pauses one node after the other, and so also the leader. Like on a stuck machine, its
@@ -24,7 +27,7 @@ func TestS20_AHangingNodeCostsNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		held, err := c.Issue(t.Context(), slots+"/held", client.IssueRequest{TTL: "20s"})
+		held, err := c.Issue(t.Context(), slots+"/held", client.IssueRequest{TTL: "1h"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,20 +41,20 @@ func TestS20_AHangingNodeCostsNothing(t *testing.T) {
 			}
 		}
 		defer resume()
-		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second) // less than the remaining time of the lease
+		ctx, cancel := context.WithTimeout(t.Context(), harness.WaitLimit)
 		defer cancel()
-		begin := time.Now()
 		login, err := c.WithToken(cluster.Token).Read(ctx, path+"/creds/ci", nil)
 		if err != nil {
 			t.Fatalf("a login while node %d hangs: %v", node, err)
 		}
-		t.Logf("a login after %v", time.Since(begin).Round(time.Millisecond))
 		if _, err := c.RenewLease(ctx, held.LeaseID, time.Minute); err != nil {
 			t.Errorf("a renewal while node %d hangs: %v", node, err)
 		}
 		resume()
 		waitAll(t)
-		time.Sleep(time.Second) // for the calls that the node had received
+		script(t, "stop", strconv.Itoa(node)) // it finishes the calls that it has received
+		script(t, "start", strconv.Itoa(node))
+		waitAll(t)
 		made := s.of("issue", path+"/")[before:]
 		if len(made) != 1 || made[0].LeaseID != login.LeaseID || login.Data["login"] != made[0].ExternalName {
 			t.Errorf("the service was asked for %+v, want one login, which is %v of %s", made, login.Data, login.LeaseID)

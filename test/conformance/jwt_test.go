@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -8,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/backend/jwt/jwttest"
 )
@@ -34,6 +35,7 @@ func platform(t testing.TB, issuer *jwttest.Issuer, role map[string]any) string 
 // TestClientsLogInWithAPlatformsToken logs in through each node, with both clients, and also after the issuer has changed its
 // keys.
 func TestClientsLogInWithAPlatformsToken(t *testing.T) {
+	t.Parallel() // the leader fetches keys only every five seconds
 	issuer := jwttest.New(t)
 	rules := policy(t, `path "auth/token/create" { capabilities = ["update"] }`)
 	withEach(t, func(t *testing.T, at func(int) sdk) {
@@ -80,7 +82,7 @@ func second(_ *secret, err error) error { return err }
 // TestAnIssuerThatIsAway: while the issuer cannot be reached, tokens that were signed with known keys still work. If no key is
 // known, the answer is one after which clients retry.
 func TestAnIssuerThatIsAway(t *testing.T) {
-	t.Parallel() // most of its time is waiting
+	t.Parallel()
 	for _, away := range []string{"silent", "gone"} {
 		t.Run(away, func(t *testing.T) {
 			t.Parallel()
@@ -94,12 +96,12 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 			if issuer.Silence(true); away == "gone" {
 				issuer.Stop()
 			}
+			asked := issuer.Asked()
 			for node := 1; node <= 3; node++ {
-				begin := time.Now()
 				login(node).want(200)
-				if took := time.Since(begin); took > 2*time.Second {
-					t.Errorf("node %d: a login took %v", node, took)
-				}
+			}
+			if n := issuer.Asked() - asked; n > 0 {
+				t.Errorf("logins with a known key waited for the issuer %d times", n)
 			}
 			// Writing the configuration again removes the known keys.
 			call(t, "POST", "auth/"+path+"/config", map[string]any{"jwks_url": issuer.URL + "/keys", "default_role": "ci", "skip_jwks_validation": true}).want(200)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -242,6 +244,7 @@ func TestRaisingKVToVersionTwo(t *testing.T) {
 		get := func(path string) *reply { return send(t, request{node: node, method: "GET", path: "/v1/" + path}) }
 		get("sys/internal/ui/mounts/"+path+"/app/db").want(200).wantGet("data.options.version", "2").wantGet("data.path", path+"/").wantGet("data.type", "kv")
 		get(path+"/data/app/db").want(200).wantGet("data.data.user", "app").wantGet("data.metadata.version", 1).wantGet("lease_id", "")
+		get(path+"/subkeys/app/db").want(200).wantGet("data.subkeys", "map[user:<nil>]")
 		if old := get(path + "/app/db").want(404); !strings.Contains(fmt.Sprint(old.get("warnings")), "Invalid path for a versioned K/V secrets engine") {
 			t.Errorf("the old path: got %s, want Vault's warning", old.body)
 		}

@@ -1,14 +1,18 @@
+//go:build integration
+
 package conformance
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // limitedUse is something with a limited number of uses: a secret_id, a token, or a wrapped answer. It counts the outcomes of its
@@ -23,35 +27,6 @@ type limitedUse struct {
 	mu sync.Mutex // guards the fields below
 	outcomes
 	tokens []string // tokens from successful logins
-}
-
-// outcomes counts the outcomes of the calls with one limitedUse.
-type outcomes struct {
-	had      int       // successes
-	refused  int       // refusals because no use was left
-	unknown  int       // calls that may have taken a use or not
-	noEffect int       // calls that certainly took no use: the node says so or was not reached
-	ended    time.Time // when the first refusal arrived
-	revived  bool      // a call that was sent after that refusal succeeded
-	wrong    string    // an answer that must not occur
-}
-
-// verdict returns what is wrong with the outcomes of calls that continued until the first refusal, or "". The failover test
-// relies on it, so it has its own test.
-func (a outcomes) verdict(uses int) string {
-	switch {
-	case a.wrong != "":
-		return a.wrong
-	case a.had > uses:
-		return fmt.Sprintf("it was had %d times, and has %d uses", a.had, uses)
-	case a.revived:
-		return "it was had after it was refused"
-	case a.ended.IsZero():
-		return "it never refuses"
-	case a.had+a.unknown < uses:
-		return fmt.Sprintf("it refuses, and was had %d times of %d, with %d calls of unknown outcome", a.had, uses, a.unknown)
-	}
-	return ""
 }
 
 // call makes one call through a node.
@@ -167,63 +142,99 @@ func (k *limitedUses) make(kind string, node int) *limitedUse {
 
 var kinds = []string{"login", "call", "unwrap"}
 
+// compete is one worker. It creates things with limited uses and races for them until ctx ends.
+func (k *limitedUses) compete(ctx context.Context, worker int) {
+	for n := worker; ctx.Err() == nil; n++ {
+		r := k.make(k.next(n), n/3%3+1)
+		if r == nil {
+			time.Sleep(20 * time.Millisecond) // a killed node refuses connections at once
+			continue
+		}
+		k.mu.Lock()
+		k.served = append(k.served, r)
+		k.mu.Unlock()
+		r.race()
+	}
+}
+
+// totals returns the sums of the outcomes so far, by kind.
+func (k *limitedUses) totals() map[string]outcomes {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	totals := make(map[string]outcomes)
+	for _, r := range k.served {
+		sum := totals[r.kind]
+		r.mu.Lock()
+		sum.had += r.had
+		sum.refused += r.refused
+		sum.unknown += r.unknown
+		sum.noEffect += r.noEffect
+		r.mu.Unlock()
+		totals[r.kind] = sum
+	}
+	return totals
+}
+
+// awaitMore waits for more successes of each kind, for the given number of refusals of each, and for that of calls that a fault
+// has disturbed.
+func (k *limitedUses) awaitMore(t *testing.T, refused, disturbed int) {
+	t.Helper()
+	before := k.totals()
+	eventually(t, "the races go on", func() bool {
+		now, failed := k.totals(), 0
+		for _, kind := range kinds {
+			a, b := before[kind], now[kind]
+			if b.had < a.had+10 || b.refused < a.refused+refused {
+				return false
+			}
+			failed += b.unknown + b.noEffect - a.unknown - a.noEffect
+		}
+		return failed >= disturbed
+	})
+}
+
 // TestFailoverOfUses kills the leader, and later lets leaders step down, while clients on all nodes compete for limited uses. No
 // use is granted twice, even by different leaders. A use is lost only with a call of unknown outcome. Tokens from successful
 // logins stay valid. (S1, S18, S25)
 func TestFailoverOfUses(t *testing.T) {
+	useDefaultTimeouts(t)
 	k := &limitedUses{method: authMethod(t, "approle", nil)}
 	k.roleID = fmt.Sprint(machine(t, k.method, "ci", map[string]any{"secret_id_num_uses": 3, "token_ttl": "1h"}).params["role_id"])
 	var old []*limitedUse // created under the first leader, and used after it was killed
 	for i := range 30 {
-		r := k.make(kinds[i%3], 0)
-		if r == nil {
-			t.Fatalf("a %s cannot be made", kinds[i%3])
-		}
+		var r *limitedUse
+		eventually(t, "a "+kinds[i%3]+" is made", func() bool {
+			r = k.make(kinds[i%3], 0)
+			return r != nil
+		})
 		old = append(old, r)
 	}
 	k.served = append(k.served, old...)
-	stop := make(chan struct{})
+	ctx, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
-	for w := range 6 {
-		load.Go(func() {
-			for n := w; ; n++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				r := k.make(k.next(n), n%3+1)
-				if r == nil {
-					time.Sleep(20 * time.Millisecond) // a killed node refuses connections at once
-					continue
-				}
-				k.mu.Lock()
-				k.served = append(k.served, r)
-				k.mu.Unlock()
-				r.race()
-			}
-		})
+	stop := func() {
+		cancel()
+		load.Wait()
 	}
-	time.Sleep(time.Second)
+	defer stop()
+	for w := range 6 {
+		load.Go(func() { k.compete(ctx, w) })
+	}
+	k.awaitMore(t, 3, 0)
 	lead := leader(t)
 	script(t, "kill", strconv.Itoa(lead))
 	for _, r := range old {
 		load.Go(r.race)
 	}
-	eventually(t, 15*time.Second, "another node leads", func() bool {
-		r, err := request{node: lead%3 + 1, method: "POST", path: "/v1/auth/token/create", body: `{"ttl":"60s"}`}.by(briefClient)
-		return err == nil && r.status == 200
-	})
-	time.Sleep(300 * time.Millisecond)
+	k.awaitMore(t, 0, 10) // with a node down, too few calls of a race arrive for a refusal
 	script(t, "start", strconv.Itoa(lead))
 	for range 3 { // also without a kill: the new leader may finish calls that the old one has begun
-		if r, err := (request{node: lead%3 + 1, method: "PUT", path: "/v1/sys/step-down"}).do(); err != nil || r.status != 204 && r.status != 503 {
-			t.Errorf("step-down: %v %+v", err, r)
+		if r := send(t, request{node: lead%3 + 1, method: "PUT", path: "/v1/sys/step-down"}); r.status != 204 && r.status != 503 {
+			t.Errorf("step-down: got %d %s", r.status, r.body)
 		}
-		time.Sleep(300 * time.Millisecond)
+		k.awaitMore(t, 3, 0)
 	}
-	close(stop)
-	load.Wait()
+	stop()
 	waitAll(t)
 	auditLimitedUses(t, k.served)
 	if hashes := stateHashes(t); diverged(hashes) {
@@ -234,24 +245,18 @@ func TestFailoverOfUses(t *testing.T) {
 // auditLimitedUses uses each until it refuses, and checks the outcomes.
 func auditLimitedUses(t *testing.T, all []*limitedUse) {
 	t.Helper()
-	total := make(map[string]*outcomes)
-	for _, kind := range kinds {
-		total[kind] = new(outcomes)
-	}
 	var tokens []string
 	for _, r := range all {
-		sum := total[r.kind]
-		sum.had, sum.refused, sum.unknown, sum.noEffect = sum.had+r.had, sum.refused+r.refused, sum.unknown+r.unknown, sum.noEffect+r.noEffect
 		tokens = append(tokens, r.tokens...)
 	}
 	inParallel(t, 12, len(all), func(i int) error {
 		r := all[i]
-		for try := 0; r.ended.IsZero() && try < r.uses+20; try++ {
-			before := r.noEffect
-			if r.call(i%3 + 1); r.noEffect > before {
-				time.Sleep(200 * time.Millisecond)
+		harness.Poll(func() bool {
+			if r.ended.IsZero() {
+				r.call(i%3 + 1)
 			}
-		}
+			return !r.ended.IsZero() || r.had > r.uses || r.wrong != ""
+		})
 		if verdict := r.verdict(r.uses); verdict != "" {
 			t.Errorf("a %s: %s; its account is %+v", r.kind, verdict, r.outcomes)
 		}
@@ -259,49 +264,10 @@ func auditLimitedUses(t *testing.T, all []*limitedUse) {
 	})
 	inParallel(t, 12, min(len(tokens), 150), func(i int) error {
 		token := tokens[len(tokens)-1-i]
-		r, err := request{node: i%3 + 1, method: "GET", path: "/v1/auth/token/lookup-self", token: token}.do()
+		r, err := request{node: i%3 + 1, method: "GET", path: "/v1/auth/token/lookup-self", token: token}.acrossElections()
 		if err == nil && r.status != 200 {
 			err = fmt.Errorf("a login was acknowledged and its token is gone: %d %s", r.status, r.body)
 		}
 		return err
 	})
-	var seen []string
-	unclear := 0
-	for _, kind := range kinds {
-		sum := total[kind]
-		seen = append(seen, fmt.Sprintf("%s: %d had, %d refused, %d unknown, %d undone", kind, sum.had, sum.refused, sum.unknown, sum.noEffect))
-		unclear += sum.unknown + sum.noEffect
-		if sum.had < 30 || sum.refused < 10 {
-			t.Errorf("the run is void: too few calls of the kind %s", kind)
-		}
-	}
-	if unclear < 10 {
-		t.Error("the run is void: the kill was hardly noticed")
-	}
-	t.Logf("%d rations; %s", len(all), strings.Join(seen, "; "))
-}
-
-// TestVerdictsOnRations gives verdict the outcomes of each fault that the failover test must find, and some that are correct.
-func TestVerdictsOnRations(t *testing.T) {
-	now := time.Unix(1800000000, 0)
-	for _, c := range []struct {
-		says string
-		a    outcomes
-		want string // part of the verdict
-	}{
-		{"all uses", outcomes{had: 3, refused: 2, ended: now}, ""},
-		{"a use that may have been taken", outcomes{had: 2, unknown: 1, ended: now}, ""},
-		{"an unknown call that took none", outcomes{had: 3, unknown: 2, ended: now}, ""},
-		{"a use too many", outcomes{had: 4, ended: now}, "4 times"},
-		{"a lost use", outcomes{had: 2, noEffect: 3, ended: now}, "2 times of 3, with 0"},
-		{"two lost of which one may be taken", outcomes{had: 1, unknown: 1, ended: now}, "1 times of 3, with 1"},
-		{"a use that came back", outcomes{had: 3, ended: now, revived: true}, "after it was refused"},
-		{"no end", outcomes{had: 3}, "never refuses"},
-		{"somebody else's answer", outcomes{had: 3, ended: now, wrong: "another"}, "another"},
-	} {
-		got := c.a.verdict(3)
-		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
-			t.Errorf("%s: the verdict is %q, want %q", c.says, got, c.want)
-		}
-	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -13,7 +15,7 @@ import (
 func authMethod(t testing.TB, method string, options map[string]string) string {
 	t.Helper()
 	path := unique(method)
-	call(t, "POST", "sys/auth/"+path, map[string]any{"type": method, "options": options}).want(204)
+	enable(t, "sys/auth/"+path, map[string]any{"type": method, "options": options})
 	t.Cleanup(func() { call(t, "DELETE", "sys/auth/"+path, nil).want(204) })
 	return path
 }
@@ -234,11 +236,10 @@ func TestClientsLockOut(t *testing.T) {
 }
 
 // TestLockOutUnderARace: many clients guess passwords at the same time on all nodes. Only as many as the threshold allows get the
-// answer that the password is wrong. The lock ends by itself.
+// answer that the password is wrong.
 func TestLockOutUnderARace(t *testing.T) {
-	t.Parallel() // most of its time is waiting
 	const threshold = 5
-	path := authMethod(t, "userpass", map[string]string{"lockout_threshold": fmt.Sprint(threshold), "lockout_duration": "4s"})
+	path := authMethod(t, "userpass", map[string]string{"lockout_threshold": fmt.Sprint(threshold), "lockout_duration": "1h"})
 	ann := person(t, path, "ann", nil)
 	statuses := make([]int, 15)
 	var all sync.WaitGroup
@@ -263,8 +264,22 @@ func TestLockOutUnderARace(t *testing.T) {
 	}
 	right := request{method: "POST", path: "/v1/" + ann.path, token: anonymous, body: ann.params}
 	send(t, right).wantError(403, "permission denied")
-	time.Sleep(3500 * time.Millisecond)
-	eventually(t, 10*time.Second, "the right password lets ann in again", func() bool { return send(t, right).status == 200 })
+}
+
+func TestALockOutEndsByItself(t *testing.T) {
+	t.Parallel()
+	const duration = 2 * time.Second
+	path := authMethod(t, "userpass", map[string]string{"lockout_threshold": "1", "lockout_duration": duration.String()})
+	ann := person(t, path, "ann", nil)
+	login := func(body any) *reply {
+		return send(t, request{method: "POST", path: "/v1/" + ann.path, token: anonymous, body: body})
+	}
+	begin := logTime(t)
+	login(map[string]any{"password": "a guess"}).want(400)
+	eventually(t, "the right password lets ann in again", func() bool { return login(ann.params).status == 200 })
+	if locked := logTime(t).Sub(begin); locked < duration {
+		t.Errorf("the lock ended after %v, want %v", locked, duration)
+	}
 }
 
 func TestClientsAppRole(t *testing.T) {

@@ -1,15 +1,11 @@
-// Package conformance tests that Leasehold behaves as others expect. The tests use clients of other projects (the Go clients of
-// Vault and OpenBao, Python's hvac, curl), the requests of Vault's command line, and the behaviours that upstream tests assert.
-// All tests run on three real node processes and spread their requests over them, so that each behaviour is also tested through
-// followers.
-//
-// A test named TestFact<n> checks line n in the list of upstream behaviours. facts_test.go contains the list and checks that it
-// is complete.
+//go:build integration
+
 package conformance
 
 import (
 	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -22,14 +18,23 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-var cluster *harness.Cluster
+var (
+	cluster *harness.Cluster
+	steady  = true // the leader of cluster changes only when a test changes it
+)
 
 // contract checks all answers, whichever client they are for.
 var contract = new(harness.Contract)
 
 func TestMain(m *testing.M) {
+	// The tests that call t.Parallel wait for leases to age, and need no processor meanwhile.
+	flag.Parse()
+	if err := flag.Set("test.parallel", "32"); err != nil {
+		panic(err)
+	}
+	settings := func(string) ([]string, error) { return append(harness.Steady(), proxied()...), nil }
 	var err error
-	if cluster, err = harness.StartPrepared(3, "83", proxied); err != nil {
+	if cluster, err = harness.StartPrepared(3, "83", settings); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -44,6 +49,27 @@ func TestMain(m *testing.M) {
 	}
 	cluster.Wipe()
 	os.Exit(code)
+}
+
+// useDefaultTimeouts replaces cluster, until the end of the test, by new nodes that elect leaders as in production.
+func useDefaultTimeouts(t testing.TB) {
+	t.Helper()
+	own, err := harness.Start(3, "93")
+	if err != nil {
+		t.Fatal(err)
+	}
+	shared := cluster
+	cluster, steady = own, false
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(own.Logs(25))
+		}
+		own.Wipe()
+		cluster, steady = shared, true
+	})
+	if err := own.Tap(contract); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // plain sends requests without redirects and retries, and allows enough connections for the load tests.
@@ -66,6 +92,8 @@ type reply struct {
 	header http.Header
 	body   string
 	object map[string]any // the body, if it is a JSON object
+
+	repeated bool // an election has interrupted an earlier attempt
 }
 
 // request is a request to a node. Fields with their zero value are left out.
@@ -133,10 +161,28 @@ func (q request) by(client *http.Client) (*reply, error) {
 	return r, nil
 }
 
+// acrossElections is do for a request that may take effect twice.
+func (q request) acrossElections() (r *reply, err error) {
+	attempts := 0
+	harness.AcrossElections(harness.EvenIfDone, func() string {
+		if r, err = q.do(); err != nil {
+			return ""
+		}
+		attempts++
+		r.repeated = attempts > 1
+		return r.body
+	})
+	return r, err
+}
+
 // send sends a request, and fails the test if there is no answer.
 func send(t testing.TB, q request) *reply {
 	t.Helper()
-	r, err := q.do()
+	do := q.do
+	if !steady {
+		do = q.acrossElections
+	}
+	r, err := do()
 	if err != nil {
 		t.Fatalf("%s %s: %v", q.method, q.path, err)
 	}
@@ -227,6 +273,15 @@ func (r *reply) number(path string) int64 {
 	return i
 }
 
+func (r *reply) time(path string) time.Time {
+	r.t.Helper()
+	at, err := time.Parse(time.RFC3339Nano, r.text(path))
+	if err != nil {
+		r.t.Fatalf("%s: %s: %v", r.asked, path, err)
+	}
+	return at
+}
+
 func (r *reply) strings(path string) []string {
 	r.t.Helper()
 	list, ok := r.get(path).([]any)
@@ -251,17 +306,7 @@ func (r *reply) wantGet(path string, want any) *reply {
 	return r
 }
 
-// eventually polls until the condition holds.
-func eventually(t testing.TB, limit time.Duration, what string, condition func() bool) {
-	t.Helper()
-	begin := time.Now()
-	for !condition() {
-		if time.Since(begin) > limit {
-			t.Fatalf("after %s still not: %s", limit, what)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
+var eventually = harness.Eventually
 
 // onEachNode runs check once for each node.
 func onEachNode(t *testing.T, check func(t *testing.T, node int)) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -7,6 +9,8 @@ import (
 
 	vault "github.com/hashicorp/vault/api"
 	openbao "github.com/openbao/openbao/api/v2"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // The clients' methods for members use their own types, so the tests call them directly and not through sdk.
@@ -73,7 +77,7 @@ func TestOpenBaoAutopilot(t *testing.T) {
 // settle waits until the leader knows the versions of all members, which they report after the cluster was started.
 func settle(t *testing.T) {
 	t.Helper()
-	eventually(t, 30*time.Second, "all members are healthy and known", func() bool {
+	eventually(t, "all members are healthy and known", func() bool {
 		state, err := vaultSys(t, 1).RaftAutopilotState()
 		known := err == nil && state != nil && state.Healthy && len(state.Servers) == len(cluster.Nodes)
 		for _, id := range []string{"n1", "n2", "n3"} {
@@ -87,18 +91,17 @@ func settle(t *testing.T) {
 func TestClientsAutopilotState(t *testing.T) {
 	settle(t)
 	onEachNode(t, func(t *testing.T, node int) {
-		v, err := vaultSys(t, node).RaftAutopilotState()
-		if err != nil {
-			t.Fatal(err)
-		}
-		o, err := baoSys(t, node).RaftAutopilotState()
-		if err != nil {
-			t.Fatal(err)
-		}
+		var v *vault.AutopilotState
+		var o *openbao.AutopilotState
+		eventually(t, "both clients see a healthy cluster", func() bool { // a member that stalls is unhealthy for a moment
+			v = must[*vault.AutopilotState](t)(vaultSys(t, node).RaftAutopilotState())
+			o = must[*openbao.AutopilotState](t)(baoSys(t, node).RaftAutopilotState())
+			return v.Healthy && o.Healthy
+		})
 		slices.Sort(v.Voters)
 		slices.Sort(o.Voters)
 		if want := []string{"n1", "n2", "n3"}; !slices.Equal(v.Voters, want) || !slices.Equal(o.Voters, want) || v.FailureTolerance != 1 || o.FailureTolerance != 1 ||
-			!o.Healthy || v.Leader == "" || v.Leader != o.Leader || len(v.NonVoters)+len(o.NonVoters) != 0 {
+			v.Leader == "" || v.Leader != o.Leader || len(v.NonVoters)+len(o.NonVoters) != 0 {
 			t.Fatalf("got %+v and %+v", v, o)
 		}
 		for _, id := range v.Voters {
@@ -158,12 +161,13 @@ func TestClientsHAStatus(t *testing.T) {
 // TestClientsRaftJoin: a node that is a member already answers that it has joined, whatever address it gets, and contacts nobody.
 // test/process tests a node that is not a member. Creating a join token requires a token with permission.
 func TestClientsRaftJoin(t *testing.T) {
+	nobody := "http://" + harness.Refused(t)
 	onEachNode(t, func(t *testing.T, node int) {
-		v, err := vaultSys(t, node).RaftJoin(&vault.RaftJoinRequest{LeaderAPIAddr: "http://127.0.0.1:1", Retry: true})
+		v, err := vaultSys(t, node).RaftJoin(&vault.RaftJoinRequest{LeaderAPIAddr: nobody, Retry: true})
 		if err != nil || !v.Joined {
 			t.Errorf("HashiCorp's client: got %+v, %v; want it joined", v, err)
 		}
-		o, err := baoSys(t, node).RaftJoin(&openbao.RaftJoinRequest{LeaderAPIAddr: "http://127.0.0.1:1"})
+		o, err := baoSys(t, node).RaftJoin(&openbao.RaftJoinRequest{LeaderAPIAddr: nobody})
 		if err != nil || !o.Joined {
 			t.Errorf("OpenBao's client: got %+v, %v; want it joined", o, err)
 		}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -5,7 +7,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/openbao/openbao/api/v2"
 )
@@ -42,7 +43,7 @@ func TestChildrensIrrevocableLeases(t *testing.T) {
 	hooksIn(t, s, sub, oneAttempt)
 	id := call(t, "GET", sub+"/hooks/creds/ci", nil).want(200).text("lease_id")
 	call(t, "PUT", sub+"/sys/leases/revoke", map[string]any{"lease_id": id}).want(202)
-	eventually(t, 15*time.Second, "the lease is irrevocable", func() bool { return count(0, sub, "").number("data.lease_count") == 1 })
+	eventually(t, "the lease is irrevocable", func() bool { return count(0, sub, "").number("data.lease_count") == 1 })
 	const below = "&include_child_namespaces=true"
 	for node := 1; node <= 3; node++ {
 		for _, c := range []struct {
@@ -105,7 +106,7 @@ func TestDeletingANamespace(t *testing.T) {
 		send(t, request{node: node, method: "GET", path: "/v1/sys/namespaces/" + name}).want(200).wantGet("data.tainted", true)
 	})
 	close(release)
-	eventually(t, 20*time.Second, "the job is finished", func() bool {
+	eventually(t, "the job is finished", func() bool {
 		return send(t, request{method: "GET", path: path}).want(200).text("data.state") == "finished"
 	})
 	onEachNode(t, func(t *testing.T, node int) {
@@ -118,7 +119,7 @@ func TestDeletingANamespace(t *testing.T) {
 	if n := len(s.of("revoke", "hooks/")); n != 5 {
 		t.Errorf("the service was called for %d leases, want 5", n)
 	}
-	eventually(t, 5*time.Second, "the namespace is gone", func() bool { return call(t, "GET", "sys/namespaces/"+name, nil).status == 404 })
+	eventually(t, "the namespace is gone", func() bool { return call(t, "GET", "sys/namespaces/"+name, nil).status == 404 })
 	call(t, "GET", name+"/values/a", nil).want(404)
 	call(t, "POST", "sys/mounts/"+name, map[string]any{"type": "lease"}).want(204) // the name is free
 	call(t, "DELETE", "sys/mounts/"+name, nil).want(204)
@@ -143,7 +144,7 @@ func TestOpenBaoNamespaces(t *testing.T) {
 	if err != nil || deleted.Status != "in-progress" {
 		t.Fatalf("deleted: %+v, %v; want that it is in progress", deleted, err)
 	}
-	eventually(t, 10*time.Second, "the namespace is gone", func() bool {
+	eventually(t, "the namespace is gone", func() bool {
 		read, err := at(1).ReadNamespace(name)
 		return err == nil && read == nil
 	})

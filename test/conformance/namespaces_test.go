@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -5,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // namespace creates a namespace through a client, and returns its path and its ID.
@@ -29,7 +30,7 @@ func removeNamespace(t *testing.T, below, name string) {
 		t.Errorf("%s: got %d %s", r.asked, r.status, r.body)
 		return
 	}
-	eventually(t, 15*time.Second, "the namespace "+name+" is gone", func() bool {
+	eventually(t, "the namespace "+name+" is gone", func() bool {
 		return send(t, request{method: "GET", path: "/v1/sys/namespaces/" + name, header: in}).status == 404
 	})
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -6,11 +8,9 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/backend/jwt/jwttest"
 )
@@ -101,10 +101,7 @@ func TestALeaderDiesWhileSomebodyLogsIn(t *testing.T) {
 		script(t, "start", strconv.Itoa(lead))
 		waitAll(t)
 	}()
-	eventually(t, 15*time.Second, "another node leads", func() bool {
-		r, err := request{node: lead%3 + 1, method: "POST", path: "/v1/auth/token/create", body: `{"ttl":"60s"}`}.by(briefClient)
-		return err == nil && r.status == 200
-	})
+	awaitWrite(t, lead%3+1)
 	for i, back := range backs {
 		other := (lead+i%2)%3 + 1 // one of the two remaining nodes
 		if made := must[*secret](t)(endLogin(at(other), path, back)); made.Auth == nil {
@@ -119,7 +116,13 @@ func TestEveryPathOfOIDC(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path := "auth/" + staff(t, "oidc", provider, nil)
 		runSteps(t, at, []step{{"r", path + "/config", nil}, {"r", path + "/role/staff", nil},
-			{"w", path + "/explain", map[string]any{"role": "staff", "redirect_uri": commandRedirect}}})
+			{"w", path + "/explain", map[string]any{"role": "staff", "redirect_uri": commandRedirect}},
+			{"l", path + "/role", nil}, {"d", path + "/role/staff", nil}})
+		// Such a method can have roles for workloads too.
+		runSteps(t, at, []step{
+			{"w", path + "/role/ci", map[string]any{"role_type": "jwt", "user_claim": "repository", "bound_audiences": workload["aud"],
+				"bound_claims": map[string]any{"repository": "acme/app"}}},
+			{"w", path + "/login", map[string]any{"role": "ci", "jwt": provider.Token(t, workload)}}})
 	})
 }
 
@@ -134,7 +137,7 @@ func TestCommandLogsInByTheBrowser(t *testing.T) {
 	_, port, _ := net.SplitHostPort(free.Addr().String())
 	free.Close()
 	login := func(args ...string) string {
-		cmd := exec.Command(filepath.Join(cluster.Root, "bin/leasehold"), append([]string{"login", "-no-store", "-method=oidc", "-path=" + path}, args...)...)
+		cmd := exec.Command(cluster.Bin, append([]string{"login", "-no-store", "-method=oidc", "-path=" + path}, args...)...)
 		cmd.Env = append(cluster.Env(), "BROWSER=curl --silent --location --output /dev/null", "PATH="+os.Getenv("PATH"), "HOME="+t.TempDir())
 		out, err := cmd.CombinedOutput()
 		return fmt.Sprintf("%s%v", out, err)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -179,11 +181,10 @@ func (b *baoClient) Watch(read func(sdk) (*secret, error)) (*watched, error) {
 	begin, out := time.Now(), new(watched)
 	go w.Start()
 	defer w.Stop()
-	for {
+	for done := false; !done || len(w.RenewCh()) > 0; { // the last renewal may still be in its channel
 		select {
 		case out.err = <-w.DoneCh():
-			out.took = time.Since(begin)
-			return out, nil
+			out.took, done = time.Since(begin), true
 		case r := <-w.RenewCh():
 			out.renewals++
 			if out.last, err = asSecret(r.Secret, nil); err != nil {
@@ -191,6 +192,7 @@ func (b *baoClient) Watch(read func(sdk) (*secret, error)) (*watched, error) {
 			}
 		}
 	}
+	return out, nil
 }
 
 func (b *baoClient) SetToken(token string)        { b.c.SetToken(token) }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -208,7 +210,7 @@ func TestAPausedJobStaysPaused(t *testing.T) {
 
 	begin := time.Now()
 	lease("-resume", id)
-	eventually(t, time.Minute, "the resumed job finishes", func() bool {
+	eventually(t, "the resumed job finishes", func() bool {
 		return call(t, "GET", "sys/leases/jobs/"+id, nil).want(200).text("data.state") == "finished"
 	})
 	if took := time.Since(begin); len(s.of("revoke", path+"/creds/ci/")) != leases || took < leases/10*time.Second/2 {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -91,7 +93,7 @@ var stock = []row{
 	// TestRemovePeer removes an existing member.
 	{command: "operator raft remove-peer X", requests: []sent{{"PUT", "sys/storage/raft/remove-peer", `{"server_id":"no-such-node"}`, 404, "errors:l"}}},
 	{command: "operator raft snapshot save", requests: []sent{{"GET", "sys/storage/raft/snapshot", "", 200, ""}}},
-	{command: "operator raft join", nobody: true, requests: []sent{{"POST", "sys/storage/raft/join", `{"auto_join":"","auto_join_scheme":"","auto_join_port":0,"leader_api_addr":"http://127.0.0.1:1","leader_ca_cert":"","leader_client_cert":"","leader_client_key":"","leader_tls_servername":"","retry":false,"non_voter":false}`, 200, "joined:b"}}},
+	{command: "operator raft join", nobody: true, requests: []sent{{"POST", "sys/storage/raft/join", `{"auto_join":"","auto_join_scheme":"","auto_join_port":0,"leader_api_addr":"SERVICE","leader_ca_cert":"","leader_client_cert":"","leader_client_key":"","leader_tls_servername":"","retry":false,"non_voter":false}`, 200, "joined:b"}}},
 	{command: "operator raft autopilot", requests: []sent{
 		{"GET", "sys/storage/raft/autopilot/configuration", "", 200, "data.cleanup_dead_servers:b data.dead_server_last_contact_threshold:s data.last_contact_threshold:s data.max_trailing_logs:n data.min_quorum:n data.server_stabilization_time:s"},
 		{"POST", "sys/storage/raft/autopilot/configuration", `{"cleanup_dead_servers":false,"max_trailing_logs":250}`, 204, ""},

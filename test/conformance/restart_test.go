@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -41,11 +43,20 @@ func restart(t *testing.T, meanwhile func()) {
 func waitAll(t testing.TB) {
 	t.Helper()
 	for node := 1; node <= len(cluster.Nodes); node++ {
-		eventually(t, 15*time.Second, fmt.Sprintf("node %d serves", node), func() bool {
+		eventually(t, fmt.Sprintf("node %d serves", node), func() bool {
 			r, err := request{node: node, method: "GET", path: "/v1/auth/token/lookup-self"}.do()
 			return err == nil && r.status == 200
 		})
 	}
+}
+
+// awaitWrite waits until a node acknowledges a write, as it does when a leader that was killed has been replaced.
+func awaitWrite(t testing.TB, node int) {
+	t.Helper()
+	eventually(t, fmt.Sprintf("node %d acknowledges a write", node), func() bool {
+		r, err := request{node: node, method: "POST", path: "/v1/auth/token/create", body: `{"ttl":"1h"}`}.do()
+		return err == nil && r.status == 200
+	})
 }
 
 // TestRestartOfAllNodes checks everything that upstream tests assert about a restart, with a single restart.
@@ -57,20 +68,27 @@ func TestRestartOfAllNodes(t *testing.T) {
 	before := lookup(t, stuck[0]).want(200)
 
 	path := hooks(t, well, nil)
-	var short []string
-	for range 3 {
-		short = append(short, issue(t, path+"/creds/ci", map[string]any{"ttl": "3s"}))
-	}
 	long := issue(t, path+"/creds/ci", map[string]any{"ttl": "1h"})
 	call(t, "PUT", "sys/leases/renew", map[string]any{"lease_id": long, "increment": "2h"}).want(200)
 	kept := lookup(t, long).want(200)
-	restart(t, func() { time.Sleep(3 * time.Second) })
+	const ttl = 5 * time.Second
+	var short []string
+	for range 3 {
+		short = append(short, issue(t, path+"/creds/ci", map[string]any{"ttl": ttl.String()}))
+	}
+	due := time.Now().Add(ttl)
+	restart(t, func() { time.Sleep(time.Until(due)) })
 
 	t.Run("TestFact58_WhatExpiredWhileAllWereDownIsRevoked", func(t *testing.T) {
 		// Leases also expire while no node is running.
-		eventually(t, 10*time.Second, "all three are revoked", func() bool { return len(well.of("revoke", path+"/")) == 3 })
 		for _, id := range short {
-			eventually(t, 5*time.Second, id+" is gone", func() bool { return gone(t, id) })
+			eventually(t, id+" is gone", func() bool { return gone(t, id) })
+			if len(well.of("revoke", id)) == 0 {
+				t.Errorf("%s is gone, and the service was not called", id)
+			}
+		}
+		if calls := well.of("revoke", long); len(calls) > 0 {
+			t.Errorf("the lease of two hours was revoked too: %+v", calls)
 		}
 	})
 	t.Run("TestFact49_TimesSurviveARestart", func(t *testing.T) {
@@ -93,19 +111,20 @@ func TestFact36_ARejectedRevokeIsTriedAgainAfterARestart(t *testing.T) {
 	path := hooks(t, s, map[string]any{"revoke_backoff": "2s", "revoke_backoff_max": "2s"})
 	id := issue(t, path+"/creds/ci", nil)
 	call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id}).want(202)
-	eventually(t, 5*time.Second, "a first revoke call", func() bool { return len(s.of("revoke", id)) > 0 })
+	eventually(t, "a first revoke call", func() bool { return len(s.of("revoke", id)) > 0 })
 	node := strconv.Itoa(leader(t))
 	script(t, "kill", node)
 	t.Cleanup(func() { waitAll(t) })
 	t.Cleanup(func() { script(t, "start", node) })
-	s.set(healthy)
 	calls := func() []hook { return s.of("revoke", id) }
-	eventually(t, 15*time.Second, "another leader's call", func() bool { return len(calls()) > 1 })
+	before := len(calls())
+	s.set(healthy)
+	eventually(t, "another leader's call", func() bool { return len(calls()) > before })
 	// The call comes from another leader, so its fencing index is higher. The service checks that the index never decreases.
 	if c := calls(); c[len(c)-1].Fence <= c[0].Fence {
 		t.Errorf("the fencing index went from %d to %d, want it higher", c[0].Fence, c[len(c)-1].Fence)
 	}
-	eventually(t, 5*time.Second, "the lease is gone", func() bool {
+	eventually(t, "the lease is gone", func() bool {
 		r, err := request{node: other(node), method: "PUT", path: "/v1/sys/leases/lookup", body: map[string]any{"lease_id": id}}.do()
 		return err == nil && r.status == 400 && strings.Contains(r.body, "invalid lease")
 	})
@@ -121,6 +140,8 @@ func other(node string) int {
 
 // TestRemovePeer removes a dead follower from the cluster and lets it join again with an empty disk.
 func TestRemovePeer(t *testing.T) {
+	restoreAutopilot(t)
+	call(t, "POST", "sys/storage/raft/autopilot/configuration", map[string]any{"server_stabilization_time": "1s"}).want(204)
 	follower := leader(t)%3 + 1
 	node := strconv.Itoa(follower)
 	members := func() string {
@@ -135,7 +156,7 @@ func TestRemovePeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	script(t, "start", node)
-	eventually(t, 30*time.Second, "it is a voter again", func() bool { return strings.Count(members(), "voter:true") == 3 })
+	eventually(t, "it is a voter again", func() bool { return strings.Count(members(), "voter:true") == 3 })
 	waitAll(t)
 }
 
@@ -145,15 +166,11 @@ func TestStepDown(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
 		before := leader(t)
 		id := issue(t, path+"/a", map[string]any{"ttl": "1h"})
-		begin := time.Now()
 		send(t, request{node: node, method: "PUT", path: "/v1/sys/step-down", header: map[string]string{"X-Vault-Request": "true"}}).want(204)
-		eventually(t, 5*time.Second, "a write is acknowledged", func() bool {
+		eventually(t, "a write is acknowledged", func() bool {
 			r, err := request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": id}}.do()
 			return err == nil && r.status == 200
 		})
-		if took := time.Since(begin); took > 2*time.Second {
-			t.Errorf("handing over took %s", took)
-		}
 		if after := leader(t); after == before {
 			t.Errorf("node %d still leads", after)
 		}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -9,7 +11,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 )
 
 // unpack reads a gzipped tar archive and checks its SHA256SUMS.
@@ -60,9 +61,14 @@ func TestClientsSnapshotRestore(t *testing.T) {
 		for _, force := range []bool{false, true} {
 			base := path + "/" + unique("saved")
 			kept := s(at(1).Write(base+"/kept", map[string]any{"ttl": "1h"})).LeaseID
-			short := s(at(1).Write(base+"/short", map[string]any{"ttl": "1s"})).LeaseID
+			var short string
 			var archive strings.Builder
-			ok(t, at(2).Snapshot(&archive))
+			eventually(t, "a snapshot is saved before a short lease ends", func() bool {
+				short = s(at(1).Write(base+"/short", map[string]any{"ttl": "1s"})).LeaseID
+				archive.Reset()
+				ok(t, at(2).Snapshot(&archive))
+				return !gone(t, short)
+			})
 			ok(t, at(3).Revoke(kept))
 			later := s(at(1).Write(base+"/later", map[string]any{"ttl": "1h"})).LeaseID
 
@@ -71,7 +77,7 @@ func TestClientsSnapshotRestore(t *testing.T) {
 			if _, err := at(3).Lookup(later); err != nil {
 				t.Errorf("after a damaged snapshot was refused: %v", err)
 			}
-			eventually(t, 20*time.Second, "the short lease ends", func() bool {
+			eventually(t, "the short lease ends", func() bool {
 				_, err := at(1).Lookup(short)
 				return err != nil
 			})
@@ -95,7 +101,7 @@ func TestClientsSnapshotRestore(t *testing.T) {
 				t.Errorf("the preview of the release: %v", preview.Data)
 			}
 			ok(t, at(2).Delete("sys/storage/raft/hold"))
-			eventually(t, 20*time.Second, "released, the lease that has ended is swept", func() bool {
+			eventually(t, "released, the lease that has ended is swept", func() bool {
 				_, err := at(1).Lookup(short)
 				return err != nil && at(1).Status(err) == 400
 			})

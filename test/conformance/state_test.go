@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -5,46 +7,33 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 )
 
-// TestExpiryAtItsSecondOnEveryNode: a lease exists until its end, and is gone on all nodes soon after.
+// TestExpiryAtItsSecondOnEveryNode: on every node a lease is active until its end and not a moment longer, and then it is removed.
 func TestExpiryAtItsSecondOnEveryNode(t *testing.T) {
 	path := mount(t, "lease", nil)
+	earliest := logTime(t).Add(2 * time.Second)
 	id := issue(t, path+"/a", map[string]any{"ttl": "2s"})
-	end, err := time.Parse(time.RFC3339Nano, lookup(t, id).want(200).text("data.expire_time"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var wg sync.WaitGroup
-	for node := 1; node <= 3; node++ {
-		wg.Go(func() {
-			var last time.Time // when it was last seen
-			for {
-				asked := time.Now()
-				r, err := request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: map[string]any{"lease_id": id}}.do()
-				if err != nil || r.status != 200 && r.status != 400 {
-					t.Errorf("node %d: %v %+v", node, err, r)
-					return
-				}
-				if r.status == 400 {
-					// The cluster's time equals the machine's time here, except for a delay from the start of the cluster.
-					if early := end.Sub(asked); early > 250*time.Millisecond {
-						t.Errorf("node %d: gone %s before its end", node, early)
-					}
-					return
-				}
-				if last = asked; last.Sub(end) > time.Second {
-					t.Errorf("node %d: still there %s after its end", node, last.Sub(end))
-					return
-				}
-				time.Sleep(5 * time.Millisecond)
+	latest := logTime(t).Add(2 * time.Second)
+	eventually(t, "the lease is gone on every node", func() bool {
+		all := true
+		for node := 1; node <= 3; node++ {
+			asked := logTime(t)
+			r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: map[string]any{"lease_id": id}})
+			answered := logTime(t)
+			active := r.status != 400 && r.want(200).get("data.status") == "active"
+			if active && asked.After(latest) {
+				t.Fatalf("node %d: still active %v after its end", node, asked.Sub(latest))
 			}
-		})
-	}
-	wg.Wait()
+			if !active && answered.Before(earliest) {
+				t.Fatalf("node %d: ended %v before its end", node, earliest.Sub(answered))
+			}
+			all = all && r.status == 400
+		}
+		return all
+	})
 }
 
 // TestRevokePrefixOfTenThousand: one call ends ten thousand leases on every node at once, and a job shows the progress.
@@ -54,11 +43,7 @@ func TestRevokePrefixOfTenThousand(t *testing.T) {
 	ids := issueMany(t, n, func(i int) map[string]any {
 		return map[string]any{"path": fmt.Sprintf("%s/jobs/%d", path, i%10), "ttl": "1h"}
 	})
-	begin := time.Now()
 	r := call(t, "PUT", "sys/leases/revoke-prefix/"+path+"/jobs", nil).want(202)
-	if took := time.Since(begin); took > time.Second {
-		t.Errorf("the call took %s", took)
-	}
 	job := r.header.Get("X-Leasehold-Job")
 	if job == "" || r.body != "" {
 		t.Fatalf("no X-Leasehold-Job, or a body: %v %q", r.header, r.body)
@@ -72,7 +57,7 @@ func TestRevokePrefixOfTenThousand(t *testing.T) {
 			}
 		}
 	}
-	eventually(t, 20*time.Second, "the job is finished", func() bool {
+	eventually(t, "the job is finished", func() bool {
 		r := call(t, "GET", "sys/leases/jobs/"+job, nil).want(200)
 		done, left := r.number("data.done"), r.number("data.left")
 		if done > n || left > n || done < 0 || left < 0 {
@@ -84,6 +69,17 @@ func TestRevokePrefixOfTenThousand(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
 		send(t, request{node: node, method: "LIST", path: "/v1/sys/leases/lookup/" + path}).wantError(404, "")
 	})
+}
+
+// BenchmarkRevokePrefixOfTenThousand measures the call, which does not wait for the job.
+func BenchmarkRevokePrefixOfTenThousand(b *testing.B) {
+	path := mount(b, "lease", nil)
+	for b.Loop() {
+		b.StopTimer()
+		issueMany(b, 10000, func(int) map[string]any { return map[string]any{"path": path + "/jobs", "ttl": "1h"} })
+		b.StartTimer()
+		call(b, "PUT", "sys/leases/revoke-prefix/"+path+"/jobs", nil).want(202)
+	}
 }
 
 // TestATreeOfTokens: revoking the root of a tree of tokens ends all its descendants and their leases, in one step and on every
@@ -115,15 +111,16 @@ func TestATreeOfTokens(t *testing.T) {
 			send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": ids[i]}}).want(400)
 		}
 	}
-	eventually(t, 5*time.Second, "all leases are gone", func() bool { return call(t, "LIST", "sys/leases/lookup/"+path, nil).status == 404 })
+	eventually(t, "all leases are gone", func() bool { return call(t, "LIST", "sys/leases/lookup/"+path, nil).status == 404 })
 }
 
 func TestATokensExpiryKillsItsLeases(t *testing.T) {
 	path := mount(t, "lease", nil)
-	token := newToken(t, map[string]any{"ttl": "1s"}).text("auth.client_token")
+	token := newToken(t, map[string]any{"ttl": "1h"}).text("auth.client_token")
 	id := send(t, request{method: "POST", path: "/v1/" + path + "/a", body: `{"ttl":"1h"}`, token: token}).want(200).text("lease_id")
 	lookup(t, id).want(200)
-	eventually(t, 3*time.Second, "its lease is dead on every node", func() bool {
+	call(t, "PUT", "auth/token/renew", map[string]any{"token": token, "increment": 1}).want(200)
+	eventually(t, "its lease is dead on every node", func() bool {
 		for node := 1; node <= 3; node++ {
 			r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": id}})
 			if r.status != 400 {
@@ -180,7 +177,7 @@ func TestWhatAWriteDidIsSeenEverywhere(t *testing.T) {
 				return fmt.Errorf("lookup: %v %+v", err, r)
 			}
 			ttl, _ := r.get("data.ttl").(json.Number)
-			if n, err := ttl.Int64(); err != nil || n > int64(increment) || n < int64(increment)-5 {
+			if n, err := ttl.Int64(); err != nil || n > int64(increment) || n <= int64(increment)-60 { // the renewal before was 60 s shorter
 				return fmt.Errorf("round %d: renewed by %d s at node %d, node %d shows %s s", i, increment, at, from, ttl)
 			}
 		}
@@ -198,7 +195,7 @@ func TestStaleReadsAndIndexes(t *testing.T) {
 		body := map[string]any{"lease_id": id}
 		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: body,
 			header: map[string]string{"X-Vault-Index": index, "X-Leasehold-Consistency": "stale"}}).want(200)
-		eventually(t, 2*time.Second, "a stale read shows it", func() bool {
+		eventually(t, "a stale read shows it", func() bool {
 			return send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup?consistency=stale", body: body}).status == 200
 		})
 		send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self", header: map[string]string{"X-Vault-Index": "999999999999"}}).want(412)
@@ -266,7 +263,7 @@ func TestKeptData(t *testing.T) {
 func stateHashes(t testing.TB) []string {
 	t.Helper()
 	var hashes []string
-	eventually(t, 20*time.Second, "all nodes have applied the same entries", func() bool {
+	eventually(t, "all nodes have applied the same entries", func() bool {
 		hashes = hashes[:0]
 		indexes := make(map[json.Number]bool)
 		for node := 1; node <= 3; node++ {

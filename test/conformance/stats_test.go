@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -6,7 +8,6 @@ import (
 	"reflect"
 	"strconv"
 	"testing"
-	"time"
 )
 
 // statsOf returns a node's counts below a prefix, without the values that only concern this node.
@@ -29,7 +30,7 @@ func statsOf(t testing.TB, node int, prefix string) (map[string]any, error) {
 func wantStats(t *testing.T, node int, prefix string, total int, byChild map[string]int) map[string]any {
 	t.Helper()
 	var data map[string]any
-	eventually(t, 15*time.Second, fmt.Sprintf("node %d counts", node), func() (answered bool) {
+	eventually(t, fmt.Sprintf("node %d counts", node), func() (answered bool) {
 		var err error
 		data, err = statsOf(t, node, prefix)
 		return err == nil

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -5,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // tidy starts a tidy job and returns its ID.
@@ -32,7 +33,7 @@ func TestTidyIsAJob(t *testing.T) {
 	}
 	for node := 1; node <= 3; node++ {
 		job := "/v1/sys/leases/jobs/" + tidy(t, node)
-		eventually(t, 10*time.Second, "the job is finished, as another node shows", func() bool {
+		eventually(t, "the job is finished, as another node shows", func() bool {
 			r := send(t, request{node: node%3 + 1, method: "GET", path: job}).want(200)
 			r.wantGet("data.cause", "tidy").wantGet("data.failed", 0)
 			return r.text("data.state") == "finished" && r.get("data.finished") != nil
@@ -57,7 +58,7 @@ func TestOneTidyAtATime(t *testing.T) {
 		return map[string]any{"path": fmt.Sprintf("%s/%d", path, i%7), "ttl": "1h"}
 	})
 	together := 0
-	for range 8 {
+	for round := 0; round < 8 || together == 0 && round < 200; round++ {
 		jobs := make([]string, callers)
 		var all sync.WaitGroup
 		begin := make(chan struct{})
@@ -70,7 +71,7 @@ func TestOneTidyAtATime(t *testing.T) {
 					t.Error(err)
 				case r.status == 202:
 					jobs[i] = r.header.Get("X-Leasehold-Job")
-				case r.status < 503: // during an election the outcome may be unknown
+				default:
 					t.Errorf("%s: got %d %s", r.asked, r.status, r.body)
 				}
 			})
@@ -90,10 +91,10 @@ func TestOneTidyAtATime(t *testing.T) {
 				together++
 			}
 		}
-		eventually(t, 10*time.Second, "nobody tidies any more", func() bool { return tidying(t) == 0 })
+		eventually(t, "nobody tidies any more", func() bool { return tidying(t) == 0 })
 	}
 	if together == 0 {
-		t.Error("no call met a job that was under way, though 6 came at once 8 times: they start one each")
+		t.Error("no call met a job that was under way, though 6 came at once 200 times: they start one each")
 	}
 	if keys := call(t, "LIST", "sys/leases/lookup/"+path+"/0", nil).want(200).strings("data.keys"); len(keys) != (leases+6)/7 {
 		t.Errorf("%d leases are left of %d", len(keys), (leases+6)/7)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -172,11 +174,10 @@ func (v *vaultClient) Watch(read func(sdk) (*secret, error)) (*watched, error) {
 	begin, out := time.Now(), new(watched)
 	go w.Start()
 	defer w.Stop()
-	for {
+	for done := false; !done || len(w.RenewCh()) > 0; { // the last renewal may still be in its channel
 		select {
 		case out.err = <-w.DoneCh():
-			out.took = time.Since(begin)
-			return out, nil
+			out.took, done = time.Since(begin), true
 		case r := <-w.RenewCh():
 			out.renewals++
 			if out.last, err = asSecret(r.Secret, nil); err != nil {
@@ -184,6 +185,7 @@ func (v *vaultClient) Watch(read func(sdk) (*secret, error)) (*watched, error) {
 			}
 		}
 	}
+	return out, nil
 }
 
 func (v *vaultClient) SetToken(token string)        { v.c.SetToken(token) }

@@ -1,9 +1,10 @@
+//go:build integration
+
 package conformance
 
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestWebhookFromEndToEnd follows a lease whose service fails. It is issued and renewed, and its destruction fails until it is
@@ -24,7 +25,7 @@ func TestWebhookFromEndToEnd(t *testing.T) {
 
 	s.set(refusing(500, "the database is away"))
 	call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id}).want(202)
-	eventually(t, 5*time.Second, "irrevocable after the one attempt it has", func() bool {
+	eventually(t, "irrevocable after the one attempt it has", func() bool {
 		return lookup(t, id).want(200).get("data.status") == "irrevocable"
 	})
 	accessor := accessorOf(t, path)
@@ -59,6 +60,7 @@ func TestWebhookFromEndToEnd(t *testing.T) {
 
 // TestWebhookRetriesWithGrowingPauses: temporary failures are retried automatically.
 func TestWebhookRetriesWithGrowingPauses(t *testing.T) {
+	t.Parallel()
 	failures := 3
 	s := newService(t, nil)
 	s.set(func(c hook) (int, string) {
@@ -68,8 +70,8 @@ func TestWebhookRetriesWithGrowingPauses(t *testing.T) {
 		return healthy(c)
 	})
 	path := hooks(t, s, map[string]any{"revoke_backoff": "1s", "revoke_backoff_max": "1s"})
-	id := issue(t, path+"/creds/ci", map[string]any{"ttl": 1})
-	eventually(t, 20*time.Second, "the lease is gone", func() bool { return gone(t, id) })
+	id := expiring(t, path+"/creds/ci")
+	eventually(t, "the lease is gone", func() bool { return gone(t, id) })
 	if n := len(s.of("revoke", id)); n != failures+1 {
 		t.Errorf("%d revoke calls, want %d", n, failures+1)
 	}
@@ -98,9 +100,9 @@ func TestWebhookAFailedIssueIsCleanedUp(t *testing.T) {
 	if r := call(t, "POST", path+"/creds/ci", nil).want(502); strings.Contains(r.body, "made, perhaps") {
 		t.Errorf("the caller sees the service's words: %s", r.body)
 	}
-	eventually(t, 5*time.Second, "a revoke call", func() bool { return len(s.of("revoke", path+"/")) == 1 })
+	eventually(t, "a revoke call", func() bool { return len(s.of("revoke", path+"/")) == 1 })
 	if a, b := s.of("issue", path+"/")[0], s.of("revoke", path+"/")[0]; a.ExternalName != b.ExternalName {
 		t.Errorf("revoked %s, want %s", b.ExternalName, a.ExternalName)
 	}
-	eventually(t, 5*time.Second, "no lease is left", func() bool { return call(t, "LIST", "sys/leases/lookup/"+path, nil).status == 404 })
+	eventually(t, "no lease is left", func() bool { return call(t, "LIST", "sys/leases/lookup/"+path, nil).status == 404 })
 }

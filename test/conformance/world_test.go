@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -25,8 +27,8 @@ func unique(prefix string) string { return fmt.Sprintf("%s-%d", prefix, names.Ad
 // mount enables an engine at a new path, and disables it after the test.
 func mount(t testing.TB, engine string, config map[string]any) string {
 	t.Helper()
-	path := unique(strings.ReplaceAll(strings.ToLower(t.Name()[len("Test"):]), "/", "-"))
-	call(t, "POST", "sys/mounts/"+path, map[string]any{"type": engine, "config": config}).want(204)
+	path := unique(strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(t.Name(), "Test")), "/", "-"))
+	enable(t, "sys/mounts/"+path, map[string]any{"type": engine, "config": config})
 	t.Cleanup(func() {
 		call(t, "PUT", "sys/leases/revoke-force/"+path, nil).want(204)
 		call(t, "DELETE", "sys/mounts/"+path, nil).want(204)
@@ -34,10 +36,34 @@ func mount(t testing.TB, engine string, config map[string]any) string {
 	return path
 }
 
+// enable enables an engine or an auth method.
+func enable(t testing.TB, path string, body map[string]any) {
+	t.Helper()
+	r := call(t, "POST", path, body)
+	if r.repeated && r.header.Get("X-Leasehold-Error-Code") == "path_in_use" {
+		return // by the earlier attempt
+	}
+	r.want(204)
+}
+
 // issue issues a lease of the lease engine and returns its ID.
 func issue(t testing.TB, path string, params map[string]any) string {
 	t.Helper()
 	return call(t, "POST", path, params).want(200).text("lease_id")
+}
+
+// expiring issues a lease that ends in a second. It is shortened afterwards, because issuing fails if it takes longer than the TTL.
+func expiring(t testing.TB, path string) string {
+	t.Helper()
+	id := issue(t, path, map[string]any{"ttl": "1h"})
+	renew(t, id, 1).want(200)
+	return id
+}
+
+// logTime returns the time by which leases end. Unlike the test's own clock, it tells exactly whether a lease must still be there.
+func logTime(t testing.TB) time.Time {
+	t.Helper()
+	return call(t, "GET", "sys/storage/raft/clock", nil).want(200).time("data.log_time")
 }
 
 // lookup looks a lease up at the next node.
@@ -227,7 +253,7 @@ func irrevocable(t testing.TB, path string, n int) []string {
 	}
 	call(t, "PUT", "sys/leases/revoke-prefix/"+path, nil).want(202)
 	accessor := accessorOf(t, path)
-	eventually(t, 20*time.Second, fmt.Sprintf("%d irrevocable leases at %s", n, path), func() bool {
+	eventually(t, fmt.Sprintf("%d irrevocable leases at %s", n, path), func() bool {
 		r := call(t, "GET", "sys/leases/count?type=irrevocable", nil).want(200)
 		return fmt.Sprint(r.get("data.counts."+accessor)) == fmt.Sprint(n)
 	})

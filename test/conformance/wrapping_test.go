@@ -1,3 +1,5 @@
+//go:build integration
+
 package conformance
 
 import (
@@ -63,10 +65,13 @@ func TestClientsWrapping(t *testing.T) {
 		wantUnusable(t, at, next.Token)
 
 		short, token := wrap(t, at(2), base, "1s", nil)
-		eventually(t, 5*time.Second, "a wrapping token ends", func() bool {
+		eventually(t, "a wrapping token ends", func() bool {
 			_, err := at(0).Write("sys/wrapping/lookup", map[string]any{"token": token})
-			return err != nil && time.Since(short.WrapInfo.CreationTime) > 900*time.Millisecond
+			return err != nil
 		})
+		if age := logTime(t).Sub(short.WrapInfo.CreationTime); age < time.Second {
+			t.Errorf("a wrapping token of 1s ended after %v", age)
+		}
 		wantUnusable(t, at, token)
 		wantUnusable(t, at, s(at(0).CreateToken(tokenRequest{TTL: "1h"})).Auth.ClientToken) // an ordinary token is not a wrapping token
 	})
