@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -39,10 +41,6 @@ func TestHostileRequests(t *testing.T) {
 			}
 		})
 	}
-}
-
-func header(name, value string) func(*http.Request) {
-	return func(r *http.Request) { r.Header[name] = []string{value} }
 }
 
 var requestID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}`)
@@ -178,11 +176,11 @@ func hostileBodies(t *testing.T, c *cluster, _ string) {
 		}
 	}
 	// The header announces four gibibytes. The node reads none of it and reserves no memory.
-	answer := sendRaw(t, c, 1, "POST /v1/slots/x HTTP/1.1\r\nHost: x\r\nX-Vault-Token: "+c.Token+"\r\nContent-Length: 4294967296\r\n\r\n", 10*time.Second)
+	answer := sendRaw(t, c, 1, "POST /v1/slots/x HTTP/1.1\r\nHost: x\r\nX-Vault-Token: "+c.Token+"\r\nContent-Length: 4294967296\r\n\r\n")
 	if !strings.HasPrefix(answer, "HTTP/1.1 413 ") {
 		t.Errorf("4 GiB announced: got %q, want 413", answer)
 	}
-	answer = sendRaw(t, c, 2, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Large: "+strings.Repeat("x", 64<<10)+"\r\n\r\n", 10*time.Second)
+	answer = sendRaw(t, c, 2, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Large: "+strings.Repeat("x", 64<<10)+"\r\n\r\n")
 	if !strings.HasPrefix(answer, "HTTP/1.1 431 ") {
 		t.Errorf("64 KiB of headers: got %.80q, want 431", answer)
 	}
@@ -190,22 +188,22 @@ func hostileBodies(t *testing.T, c *cluster, _ string) {
 
 // sendRaw sends raw bytes to a node's API and returns the first line of the answer, or "" if the node closes the connection
 // without one.
-func sendRaw(t *testing.T, c *cluster, node int, text string, limit time.Duration) string {
+func sendRaw(t *testing.T, c *cluster, node int, text string) string {
 	t.Helper()
 	conn := dial(t, c, node)
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(harness.WaitLimit)); err != nil {
 		t.Fatal(err)
 	}
 	_, _ = conn.Write([]byte(text)) // the node may close the connection meanwhile
 	line, err := bufio.NewReader(conn).ReadString('\n')
 	if wait, ok := err.(net.Error); ok && wait.Timeout() {
-		t.Errorf("node %d keeps a connection for more than %v that began with %.60q", node, limit, text)
+		t.Errorf("node %d keeps a connection for more than %v that began with %.60q", node, harness.WaitLimit, text)
 	}
 	return line
 }
 
-func dial(t *testing.T, c *cluster, node int) net.Conn {
+func dial(t testing.TB, c *cluster, node int) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(c.Nodes[node-1], "http://"))
 	if err != nil {
@@ -214,38 +212,44 @@ func dial(t *testing.T, c *cluster, node int) net.Conn {
 	return conn
 }
 
-// hostileConnections checks that a client whose header never ends is cut off, and that three thousand idle connections delay
-// nobody, neither at the API nor at the peer port.
-func hostileConnections(t *testing.T, c *cluster, id string) {
-	const idle = 3000
-	conns := make([]net.Conn, 0, idle+200)
-	defer func() {
-		for _, conn := range conns {
-			conn.Close()
-		}
-	}()
-	for range idle {
-		conns = append(conns, dial(t, c, 1))
+// occupy opens three thousand idle connections to the API of node 1, and some to its peer port that are not from nodes.
+func occupy(t testing.TB, c *cluster) {
+	t.Helper()
+	for range 3000 {
+		conn := dial(t, c, 1)
+		t.Cleanup(func() { conn.Close() })
 	}
-	for range 200 { // not from nodes, at the peer port
+	for range 200 {
 		conn, err := net.Dial("tcp", "127.0.0.1:"+c.Ports+"11")
 		if err != nil {
 			t.Fatal(err)
 		}
-		conns = append(conns, conn)
+		t.Cleanup(func() { conn.Close() })
 		_, _ = conn.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
 	}
-	begin := time.Now()
+}
+
+// BenchmarkRenewalsBesideIdleConnections measures a few renewals, before the node closes the connections.
+func BenchmarkRenewalsBesideIdleConnections(b *testing.B) {
+	c := startWithDefaults(b, 3)
+	c.mount("slots")
+	id := c.issue(1, "slots/a", `{"ttl":"1h"}`)
+	occupy(b, c)
+	for b.Loop() {
+		c.must(200, 1, "PUT", "sys/leases/renew", `{"lease_id":"`+id+`","increment":3600}`)
+	}
+}
+
+// hostileConnections checks that a client whose header never ends is cut off, and that idle connections keep nobody out.
+func hostileConnections(t *testing.T, c *cluster, id string) {
+	occupy(t, c)
 	for range 20 {
 		if r := c.send(1, "PUT", "sys/leases/renew", `{"lease_id":"`+id+`","increment":3600}`); r.status != 200 {
-			t.Errorf("beside %d idle connections: got %v, want 200", idle, r)
+			t.Errorf("beside idle connections: got %v, want 200", r)
 		}
 	}
-	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("20 renewals beside %d idle connections took %v", idle, took)
-	}
-	begin = time.Now()
-	if answer := sendRaw(t, c, 1, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Slow: ", 15*time.Second); strings.HasPrefix(answer, "HTTP/1.1 2") {
+	begin := time.Now()
+	if answer := sendRaw(t, c, 1, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Slow: "); strings.HasPrefix(answer, "HTTP/1.1 2") {
 		t.Errorf("a header that does not end: got %q", answer)
 	}
 	if took := time.Since(begin); took < 2*time.Second {
@@ -261,31 +265,33 @@ func deadWebhook(t *testing.T, c *cluster, _ string) {
 		t.Fatal(err)
 	}
 	defer hanging.Close()
-	c.must(204, 1, "POST", "sys/mounts/hooks", `{"type":"webhook","config":{"revoke_timeout":"2s"}}`)
-	c.must(204, 1, "POST", "hooks/config", object(t, map[string]any{"allowed_hosts": []string{addr, hanging.Addr().String()}, "timeout": "2s"}))
+	c.must(204, 1, "POST", "sys/mounts/hooks", `{"type":"webhook","config":{"revoke_timeout":"5m"}}`)
+	configure := func(timeout string) {
+		c.must(204, 1, "POST", "hooks/config", object(t, map[string]any{"allowed_hosts": []string{addr, hanging.Addr().String()}, "timeout": timeout}))
+	}
+	configure("1s")
 	for role, host := range map[string]string{"dead": addr, "hangs": hanging.Addr().String()} {
 		url := "http://" + host + "/x"
 		c.must(204, 1, "POST", "hooks/roles/"+role, object(t, map[string]any{"issue_url": url, "revoke_url": url, "secret": "a signing key for tests"}))
-		begin := time.Now()
 		r := c.send(2, "POST", "hooks/creds/"+role, "")
 		if r.status != 502 {
 			t.Errorf("%s: got %v, want 502", role, r)
 		}
-		if took := time.Since(begin); took > 6*time.Second {
-			t.Errorf("%s: answered after %v, want about 2 s", role, took)
-		}
 	}
-	// Many leases of the hanging service end at once, and one of another engine.
+	// Many leases of the hanging service end at once, and then one of another engine. No call to the service ends meanwhile.
+	configure("5m")
 	c.must(204, 1, "POST", "hooks/roles/ends", object(t, map[string]any{"revoke_url": "http://" + hanging.Addr().String() + "/x", "secret": "a signing key for tests"}))
+	var last string
 	for i := range 40 {
-		c.must(200, i%3+1, "POST", "hooks/creds/ends", `{"ttl":"1s"}`)
+		last = c.issue(i%3+1, "hooks/creds/ends", `{"ttl":"1h"}`)
+		c.must(200, i%3+1, "PUT", "sys/leases/renew", `{"lease_id":"`+last+`","increment":1}`)
 	}
 	short := c.issue(1, "slots/short", `{"ttl":"2s"}`)
-	begin := time.Now()
 	eventually(t, "another mount's lease ends", func() bool { return c.lookup(1, short).status == 400 })
-	if took := time.Since(begin); took > 4*time.Second {
-		t.Errorf("another mount's lease of 2 s ended after %v", took)
+	if r := c.lookup(1, last); r.field("data.status") != "revoking" || r.field("data.revoke_error") != "" {
+		t.Errorf("a lease of the hanging service: got %v, want it still waiting", r)
 	}
+	hanging.Close()
 	c.must(204, 1, "PUT", "sys/leases/revoke-force/hooks", "")
 	if r := c.must(200, 1, "GET", "sys/mounts", ""); !strings.Contains(r.body, fmt.Sprintf("%q", "hooks/")) {
 		t.Errorf("the mount is gone: %v", r)

@@ -1,3 +1,5 @@
+//go:build system
+
 package process
 
 import (
@@ -121,6 +123,7 @@ func TestT13_AuditOfThreeNodes(t *testing.T) {
 
 	// Fill the disk.
 	short := c.must(200, leader, "POST", "slots/d", `{"ttl":"3s"}`).field("lease_id")
+	ended := time.Now().Add(3100 * time.Millisecond) // log time may run 1 % slower than the clock
 	filler := filepath.Join(disk, "filler")
 	full, _ := os.Create(filler)
 	for block := make([]byte, 4<<10); len(block) > 0; {
@@ -136,7 +139,7 @@ func TestT13_AuditOfThreeNodes(t *testing.T) {
 	if r := c.send(leader, "GET", "sys/health", ""); r.status != 200 {
 		t.Errorf("health: %v", r)
 	}
-	time.Sleep(3 * time.Second) // until the lease has ended
+	time.Sleep(time.Until(ended)) // the nodes cannot be asked
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}

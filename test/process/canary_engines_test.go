@@ -1,3 +1,5 @@
+//go:build system
+
 package process
 
 import (
@@ -141,6 +143,7 @@ func (c *cluster) databaseErrors(t *testing.T, secrets canaries, srv *dbtest.Ser
 	secrets.find(t, "list of what is irrevocable", []byte(c.must(200, 1, "GET", "sys/leases?type=irrevocable", "").body))
 	c.wantLogged(t, "far far far")
 
+	host, port, _ := strings.Cut(srv.Addr, ":")
 	config := func(url, password string) string {
 		return object(t, map[string]any{"plugin_name": "postgresql-database-plugin", "allowed_roles": "*", "connection_url": url,
 			"username": "one", "password": password})
@@ -148,7 +151,7 @@ func (c *cluster) databaseErrors(t *testing.T, secrets canaries, srv *dbtest.Ser
 	c.wantFailure(t, secrets, 1, "POST", "db/config/wrong", config(srv.URL(srv.Addr), secrets.plant("wrong password")))
 	c.wantFailure(t, secrets, 2, "POST", "db/config/wrong", config("postgresql://one:"+secrets.plant("password in a URL that is none")+"@a b:c/", ""))
 	c.wantFailure(t, secrets, 3, "POST", "db/config/wrong", config("postgresql://one:"+secrets.plant("password in a URL with a space")+" @"+srv.Addr+"/x", ""))
-	c.wantFailure(t, secrets, 3, "POST", "db/config/wrong", config("host=127.0.0.1 user=one password="+secrets.plant("password in key words"), ""))
+	c.wantFailure(t, secrets, 3, "POST", "db/config/wrong", config("host="+host+" port="+port+" user=one password="+secrets.plant("password in key words"), ""))
 }
 
 // plantAWS does the same with the stand-in for AWS, which repeats the mount's own key in its errors.

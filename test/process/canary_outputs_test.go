@@ -1,8 +1,10 @@
+//go:build system
+
 package process
 
 import (
+	"bufio"
 	"bytes"
-	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
@@ -15,7 +17,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -47,7 +48,8 @@ func startVerbose(t *testing.T, secrets canaries) (*cluster, *outputs) {
 		t.Fatal(err)
 	}
 	c := started(t)(harness.StartPrepared(3, takePorts(t), func(string) ([]string, error) {
-		return []string{"LEASEHOLD_LOG_LEVEL=debug", "LEASEHOLD_GOSSIP__KEY_FILE=" + keys, "LEASEHOLD_TELEMETRY__OTLP_ENDPOINT=" + collector.URL, "LEASEHOLD_ENABLE_PPROF=true"}, nil
+		return append(harness.Steady(), "LEASEHOLD_LOG_LEVEL=debug", "LEASEHOLD_GOSSIP__KEY_FILE="+keys,
+			"LEASEHOLD_TELEMETRY__OTLP_ENDPOINT="+collector.URL, "LEASEHOLD_ENABLE_PPROF=true"), nil
 	}))
 	c.configure(2, "log_format = \"json\"\n")
 	c.script("stop", "2")
@@ -247,8 +249,7 @@ func (c *cluster) plantNodes(t *testing.T, secrets canaries) {
 		c.script("stop", fmt.Sprint(node+1))
 		c.script("start", fmt.Sprint(node+1))
 	}
-	// The test need not wait for the default.
-	c.must(204, 1, "POST", "sys/storage/raft/autopilot/configuration", `{"server_stabilization_time":"1s"}`)
+	c.stabilizeFor("1s")
 	c.configure(4, "join_token_file = \""+file+"\"\n")
 	c.script("start", "4")
 	eventually(t, "node 4 to say why it is not let in", func() bool { return strings.Contains(c.log(4), "the cluster does not let this node in") })
@@ -315,12 +316,11 @@ func (c *cluster) scanAnswers(t *testing.T, secrets canaries) {
 	}
 }
 
-// streamed returns what a node streams within a second about all leases so far.
+// streamed returns what a node streams about all leases so far, up to a new one.
 func (c *cluster) streamed(node int, edit func(*http.Request)) []byte {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, "GET", c.Nodes[node-1]+"/v1/sys/leases/events?types=all&since=1h", nil)
+	last := c.issue(node, "slots/last", `{"ttl":"1h"}`)
+	req, err := http.NewRequest("GET", c.Nodes[node-1]+"/v1/sys/leases/events?types=all&since=1h", nil)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -330,9 +330,13 @@ func (c *cluster) streamed(node int, edit func(*http.Request)) []byte {
 		c.t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	text, _ := io.ReadAll(resp.Body) // until the second is over
-	if !bytes.Contains(text, []byte("event: issued")) {
-		c.t.Errorf("node %d streams %q: this scan sees nothing", node, text)
+	var text []byte
+	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
+		text = append(append(text, lines.Bytes()...), '\n')
+		if strings.Contains(lines.Text(), last) && bytes.Count(text, []byte("event: issued")) > 1 {
+			return text
+		}
 	}
+	c.t.Errorf("node %d streams %q: this scan sees nothing", node, text)
 	return text
 }

@@ -1,3 +1,5 @@
+//go:build system
+
 package process
 
 import (
@@ -10,8 +12,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -24,7 +24,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -48,79 +47,6 @@ func keyPair(t *testing.T) (cert, key string) {
 	}
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
 		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
-}
-
-// canaries are secrets by name. The tests plant them and then search for them.
-type canaries map[string]string
-
-// plant creates a unique secret.
-func (s canaries) plant(name string) string {
-	s[name] = "canary" + rand.Text()
-	return s[name]
-}
-
-// specialCharacters are written differently in JSON, in URLs and by Go.
-const specialCharacters = "\"\\<&%+/\u00e9 ="
-
-// plantOdd creates a secret that needs escaping, and returns it as it is written in a JSON string.
-func (s canaries) plantOdd(t *testing.T, name string) string {
-	s[name] = "canary" + rand.Text() + specialCharacters
-	return strings.Trim(object(t, s[name]), `"`)
-}
-
-// encodings returns a secret as it is and in the usual encodings. In base64 it has three different forms, depending on the number
-// of bytes before it.
-func encodings(secret string) map[string]string {
-	quoted, _ := json.Marshal(secret) // encoding a string never fails
-	encodings := map[string]string{"plain": secret, "hex": hex.EncodeToString([]byte(secret)), "hex in capitals": fmt.Sprintf("%X", secret),
-		"URL": url.QueryEscape(secret), "part of a URL's path": url.PathEscape(secret),
-		"path of a URL": (&url.URL{Path: secret}).EscapedPath(), "JSON": strings.Trim(string(quoted), `"`),
-		"Go": strings.Trim(strconv.Quote(secret), `"`), "bytes": strings.Trim(fmt.Sprint([]byte(secret)), "[]"),
-		"bytes in JSON": strings.ReplaceAll(strings.Trim(fmt.Sprint([]byte(secret)), "[]"), " ", ",")}
-	for before := range 3 {
-		whole := (before + len(secret)) / 3 * 4 // up to the last character that does not depend on what follows
-		from := (before*4 + 2) / 3              // from the first character that does not depend on what precedes
-		text := append(make([]byte, before), secret...)
-		encodings[fmt.Sprintf("base64 at %d", before)] = base64.StdEncoding.EncodeToString(text)[from:whole]
-		encodings[fmt.Sprintf("base64 for URLs at %d", before)] = base64.URLEncoding.EncodeToString(text)[from:whole]
-	}
-	return encodings
-}
-
-// find fails the test if data contains a canary in any encoding.
-func (s canaries) find(t *testing.T, where string, data []byte) {
-	t.Helper()
-	for _, found := range s.search(data) {
-		t.Errorf("%s: %s is there", where, found)
-	}
-}
-
-// TestFormsAreFound: the scan finds a secret at any position in an encoded text.
-func TestFormsAreFound(t *testing.T) {
-	secret := "canary" + rand.Text() + specialCharacters
-	for before := range 4 {
-		text := strings.Repeat("b", before) + secret + "after"
-		quoted, _ := json.Marshal(text)
-		numbers, _ := json.Marshal(struct{ B []int }{ints(text)})
-		for name, encoded := range map[string]string{"plain": text, "hex": hex.EncodeToString([]byte(text)), "URL": url.QueryEscape(text),
-			"base64": base64.StdEncoding.EncodeToString([]byte(text)), "base64 for URLs": base64.RawURLEncoding.EncodeToString([]byte(text)),
-			"JSON": string(quoted), "Go": fmt.Sprintf("%q", text), "bytes": fmt.Sprintf("%v", []byte(text)), "bytes in JSON": string(numbers),
-			"path": (&url.URL{Path: text}).EscapedPath(), "hex in capitals": fmt.Sprintf("%X", text)} {
-			if len(canaries{"it": secret}.search([]byte(encoded))) == 0 {
-				t.Errorf("%s after %d others: not found in %s", name, before, encoded)
-			}
-			if found := (canaries{"another": "canary" + rand.Text() + specialCharacters}).search([]byte(encoded)); len(found) > 0 {
-				t.Errorf("%s after %d others: found %q, which is not in %s", name, before, found, encoded)
-			}
-		}
-	}
-}
-
-func ints(text string) (list []int) {
-	for _, b := range []byte(text) {
-		list = append(list, int(b))
-	}
-	return list
 }
 
 // visible is not a secret. If the scan finds it, the scan works.
@@ -251,15 +177,6 @@ func (c *cluster) plantWebhook(t *testing.T, secrets canaries) {
 			t.Errorf("a service gets back %q, want %q", got, internal)
 		}
 	}
-}
-
-func object(t *testing.T, v any) string {
-	t.Helper()
-	text, err := json.Marshal(v)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }
 
 // scan searches every file of the cluster except the two that are themselves secret.

@@ -1,3 +1,5 @@
+//go:build system
+
 package process
 
 import (
@@ -30,7 +32,7 @@ func startWithClock(t *testing.T, n int) (c *cluster, set func(off string)) {
 	}
 	set("0s")
 	c = started(t)(harness.StartPrepared(n, takePorts(t), func(string) ([]string, error) {
-		return []string{"LEASEHOLD_BIN=" + bin, faults.ClockVariable + "=" + clock}, nil
+		return append(harness.Steady(), "LEASEHOLD_BIN="+bin, faults.ClockVariable+"="+clock), nil
 	}))
 	return c, set
 }

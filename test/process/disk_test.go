@@ -1,3 +1,5 @@
+//go:build system
+
 package process
 
 import (
@@ -10,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -63,7 +64,7 @@ func (c *cluster) fill(node int) (empty func()) {
 // the node logs the reason, and it recovers as soon as there is space. (L11)
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startWithDefaults(t, 3)
 	c.mount("slots")
 	node := c.others(c.leader())[0]
 	c.script("stop", fmt.Sprint(node))
@@ -77,10 +78,12 @@ func TestFullDisk(t *testing.T) {
 		t.Helper()
 		for range 60 {
 			var r reply
-			for deadline := time.Now().Add(waitLimit); r.status != 200; {
-				if r = c.send(at, "POST", "slots/a", body); time.Now().After(deadline) {
-					t.Fatalf("writes are not taken: got %v", r)
-				}
+			taken := harness.Poll(func() bool {
+				r = c.send(at, "POST", "slots/a", body)
+				return r.status == 200
+			})
+			if !taken {
+				t.Fatalf("writes are not taken: got %v", r)
 			}
 			ids = append(ids, r.field("lease_id"))
 		}
@@ -93,9 +96,7 @@ func TestFullDisk(t *testing.T) {
 
 	c.moveLeadership(node) // it is passed over until it has noticed that there is space
 	empty = c.fill(node)
-	begin := time.Now()
 	write(c.others(node)[0])
-	t.Logf("60 writes while the leader's disk filled up: %v", time.Since(begin))
 	eventually(t, "another node leads than the one with the full disk", func() bool { return c.leader() != node })
 	empty()
 	c.awaitCaughtUp(node)

@@ -1,9 +1,10 @@
+//go:build integration
+
 package process
 
 import (
 	"context"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // TestEventsAfterAnInstalledSnapshot: a node that was away for so long that the leader no longer has the log for it, and one that is
@@ -20,7 +22,6 @@ import (
 func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	eventually(t, "the feature level is raised, so that events are recorded", func() bool { return c.joinToken(1).status == 200 })
 	c.script("down")
 	for node := range 3 {
 		c.configureStorage(node+1, "snapshot_interval = \"200ms\"\nsnapshot_threshold = 20\ntrailing_logs = 1\n")
@@ -51,6 +52,7 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 		eventually(t, "the entries that the node has missed are dropped", func() bool { return c.snapshotIndex(node) > missed+1 })
 	}
 	c.script("start", fmt.Sprint(away))
+	c.stabilizeFor("1s")
 	c.addNode(4)
 	c.script("start", "4")
 	eventually(t, "node 4 votes", func() bool { _, voter := c.membership("n4"); return voter })
@@ -105,7 +107,7 @@ func (c *cluster) snapshotIndex(node int) (index uint64) {
 // events returns the next events about slots/ that a node tells, and the ID of the last one.
 func (c *cluster) events(node int, filter client.EventFilter, count int) (events []string, last string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), waitLimit)
+	ctx, cancel := context.WithTimeout(c.t.Context(), harness.WaitLimit)
 	defer cancel()
 	at, err := client.New(client.Config{Address: c.Nodes[node-1], Token: c.Token})
 	if err != nil {
@@ -122,20 +124,4 @@ func (c *cluster) events(node int, filter client.EventFilter, count int) (events
 		}
 	}
 	return events, last
-}
-
-// configureStorage adds lines to the storage block of a node's configuration.
-func (c *cluster) configureStorage(node int, lines string) {
-	c.t.Helper()
-	const block = "storage \"raft\" {\n"
-	text, err := os.ReadFile(c.file(node, "config.hcl"))
-	if err == nil && !strings.Contains(string(text), block) {
-		err = fmt.Errorf("the configuration has no %q", block)
-	}
-	if err == nil {
-		err = os.WriteFile(c.file(node, "config.hcl"), []byte(strings.Replace(string(text), block, block+lines, 1)), 0o600)
-	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
 }

@@ -1,9 +1,10 @@
+//go:build integration
+
 package process
 
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -11,27 +12,6 @@ import (
 
 	"github.com/leasehold/leasehold/test/harness"
 )
-
-// cli runs the command line against a node.
-func (c *cluster) cli(node int, args ...string) (string, error) {
-	c.t.Helper()
-	cmd := exec.Command(c.Bin, args...)
-	cmd.Env = append(os.Environ(), "VAULT_ADDR="+c.Nodes[node-1], "VAULT_TOKEN="+c.Token)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
-}
-
-// configure adds lines at the beginning of a node's configuration file.
-func (c *cluster) configure(node int, lines string) {
-	c.t.Helper()
-	text, err := os.ReadFile(c.file(node, "config.hcl"))
-	if err == nil {
-		err = os.WriteFile(c.file(node, "config.hcl"), []byte(lines+string(text)), 0o600)
-	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
 
 // TestT9_JoinByTheCommandLine: if the cluster requires join tokens, a fourth node waits until its file contains one, and both
 // sides log the reason. The test uses only commands from the documentation. (T9)
@@ -43,7 +23,7 @@ func TestT9_JoinByTheCommandLine(t *testing.T) {
 		c.configure(node+1, "require_join_token = true\n")
 	}
 	c.script("up")
-	eventually(t, "a leader", func() bool { return c.leader() != 0 })
+	c.stabilizeFor("1s")
 	c.addNode(4)
 	token := c.file(4, "join-token")
 	c.configure(4, "join_token_file = \""+token+"\"\n")
@@ -51,9 +31,10 @@ func TestT9_JoinByTheCommandLine(t *testing.T) {
 	eventually(t, "node 4 to say why it is not let in", func() bool {
 		return strings.Contains(c.log(4), "the cluster does not let this node in") && strings.Contains(c.log(4), "presented no join token")
 	})
-	if log := c.log(c.leader()); !strings.Contains(log, "a node was not let in") || !strings.Contains(log, "id=n4") {
-		t.Error("the leader does not say that it refused node 4")
-	}
+	eventually(t, "the leader says that it refused node 4", func() bool {
+		log := c.log(c.leader())
+		return strings.Contains(log, "a node was not let in") && strings.Contains(log, "id=n4")
+	})
 	c.tryRaftJoin(4)
 	made, err := c.cli(2, "operator", "raft", "join-token", "-field=token", "n4")
 	if err != nil {
@@ -63,7 +44,11 @@ func TestT9_JoinByTheCommandLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "node 4 votes", func() bool { _, voter := c.membership("n4"); return voter })
-	members, err := c.cli(3, "operator", "members")
+	var members string
+	harness.Poll(func() bool { // a member that stalls does not answer in time
+		members, err = c.cli(3, "operator", "members")
+		return !strings.Contains(members, "no answer")
+	})
 	if err != nil || !strings.Contains(members, "n4") || strings.Contains(members, "no answer") || !strings.Contains(members, "leader") {
 		t.Errorf("members: %v: %s", err, members)
 	}
@@ -91,7 +76,7 @@ func (c *cluster) tryRaftJoin(node int) {
 		c.t.Fatal(err)
 	}
 	for addr, status := range map[string]int{
-		"http://" + harness.Refused(c.t): 503, c.Nodes[0] + "/v1/sys/mounts": 400, "file:///etc/passwd": 400, "": 400,
+		"http://" + harness.Refused(c.t): 503, c.Nodes[0] + "/v1/sys/mounts": 400, "file://" + c.file(node, "config.hcl"): 400, "": 400,
 	} {
 		_, err := client.Sys().RaftJoin(&vault.RaftJoinRequest{LeaderAPIAddr: addr, Retry: true})
 		var refused *vault.ResponseError

@@ -1,3 +1,5 @@
+//go:build system
+
 package process
 
 import (
@@ -12,14 +14,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // TestWithoutMajority stops two of three nodes. The last one still answers the metrics and the members, to tokens that are valid by
 // its own state, and refuses everything else. So a Prometheus with the documented configuration notices that there is no leader.
 func TestWithoutMajority(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startWithDefaults(t, 3)
 	for name, path := range map[string]string{"metrics": "sys/metrics", "members": "sys/ha-status"} {
 		c.must(204, 1, "PUT", "sys/policies/acl/"+name, fmt.Sprintf(`{"policy":"path \"%s\" { capabilities = [\"read\"] }"}`, path))
 	}
@@ -39,12 +42,11 @@ func TestWithoutMajority(t *testing.T) {
 
 	leader := c.leader()
 	last := c.others(leader)[0]
-	if r := c.send(last, "GET", "sys/metrics", "", as(revoked)); r.status != 403 { // it knows of the revocation
+	if r := c.call(last, "GET", "sys/metrics", "", as(revoked)); r.status != 403 { // it knows of the revocation
 		t.Fatalf("a revoked token: got %v, want 403", r)
 	}
 	prom := startPrometheus(t, c, scraper)
 	eventually(t, "Prometheus has scraped a leader", func() bool { return prom.value("sum(leasehold_is_leader)") == "1" })
-	time.Sleep(2500 * time.Millisecond) // the leader tells all members every two seconds what each of them said
 	for _, node := range c.others(last) {
 		c.script("kill", fmt.Sprint(node))
 	}
@@ -74,10 +76,8 @@ func TestWithoutMajority(t *testing.T) {
 	}
 	c.checkMembersWithoutLeader(last, leader)
 	eventually(t, "the short token has expired", func() bool { return c.send(last, "GET", "sys/metrics", "", as(short)).status == 503 })
-	for deadline := time.Now().Add(2 * waitLimit); !prom.fires("LeaseholdNoLeader"); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("LeaseholdNoLeader does not fire; the alerts are %s", prom.get("alerts"))
-		}
+	if !harness.Poll(func() bool { return prom.fires("LeaseholdNoLeader") }) {
+		t.Fatalf("LeaseholdNoLeader does not fire; the alerts are %s", prom.get("alerts"))
 	}
 
 	// After a restart the node lacks the end of its log, and so perhaps a revocation.

@@ -1,5 +1,8 @@
 // Package process tests clusters of real node processes with what happens to machines and with what attackers send: signals,
 // wiped and full disks, joins and removals, hostile requests. Each test starts its own cluster through scripts/cluster.sh.
+//
+// Most clusters are harness.Steady, so their leader changes only when the test changes it. Tests of what happens when a leader or a
+// majority is lost use the default timeouts, and must allow for an election at any moment.
 package process
 
 import (
@@ -7,14 +10,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -34,17 +36,20 @@ func takePorts(t testing.TB) string {
 	return own
 }
 
-// waitLimit is the limit of every wait. Normally the condition is met much earlier.
-const waitLimit = 30 * time.Second
-
 // cluster is a running cluster and its test. Its nodes are counted from 1.
 type cluster struct {
 	*harness.Cluster
 	t testing.TB
 }
 
-// start starts n nodes for one test.
+// start starts n nodes for one test, which elect no leader because of a stall.
 func start(t testing.TB, n int) *cluster {
+	t.Helper()
+	return started(t)(harness.StartSteady(n, takePorts(t)))
+}
+
+// startWithDefaults starts n nodes that elect leaders as in production.
+func startWithDefaults(t testing.TB, n int) *cluster {
 	t.Helper()
 	return started(t)(harness.Start(n, takePorts(t)))
 }
@@ -94,6 +99,8 @@ type reply struct {
 	header http.Header
 	body   string
 	err    error
+
+	repeated bool // an election has interrupted an earlier attempt
 }
 
 func (r reply) String() string { return fmt.Sprintf("%d %s (%v)", r.status, r.body, r.err) }
@@ -112,11 +119,8 @@ func (r reply) field(path string) string {
 	return text
 }
 
-// api sends requests without retries, and keeps no connections to nodes that may be gone.
-var api = &http.Client{
-	Timeout:   15 * time.Second,
-	Transport: &http.Transport{MaxIdleConnsPerHost: 32, DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext},
-}
+// api sends requests without retries.
+var api = &http.Client{Timeout: harness.WaitLimit, Transport: &http.Transport{MaxIdleConnsPerHost: 32}}
 
 // send sends a request to a node. Without edit functions it has the root token; they may change the request.
 func (c *cluster) send(node int, method, path, body string, edit ...func(*http.Request)) reply {
@@ -140,10 +144,22 @@ func (c *cluster) send(node int, method, path, body string, edit ...func(*http.R
 	return reply{status: resp.StatusCode, header: resp.Header, body: string(text)}
 }
 
-// must sends a request that must be answered with the given status.
+// call is send for a request that may take effect twice: it repeats it if an election interferes.
+func (c *cluster) call(node int, method, path, body string, edit ...func(*http.Request)) (r reply) {
+	attempts := 0
+	harness.AcrossElections(harness.EvenIfDone, func() string {
+		attempts++
+		r = c.send(node, method, path, body, edit...)
+		return r.body
+	})
+	r.repeated = attempts > 1
+	return r
+}
+
+// must is call for a request that must be answered with the given status.
 func (c *cluster) must(status, node int, method, path, body string) reply {
 	c.t.Helper()
-	r := c.send(node, method, path, body)
+	r := c.call(node, method, path, body)
 	if r.status != status {
 		c.t.Fatalf("node %d: %s %s: got %v, want %d", node, method, path, r, status)
 	}
@@ -153,7 +169,13 @@ func (c *cluster) must(status, node int, method, path, body string) reply {
 // mount enables a lease engine.
 func (c *cluster) mount(path string) {
 	c.t.Helper()
-	c.must(204, 1, "POST", "sys/mounts/"+path, `{"type":"lease"}`)
+	r := c.call(1, "POST", "sys/mounts/"+path, `{"type":"lease"}`)
+	if r.repeated && r.header.Get("X-Leasehold-Error-Code") == "path_in_use" {
+		return // by the earlier attempt
+	}
+	if r.status != 204 {
+		c.t.Fatalf("mount %s: got %v, want 204", path, r)
+	}
 }
 
 // issue creates a lease and returns its ID.
@@ -163,7 +185,7 @@ func (c *cluster) issue(node int, path, body string) string {
 }
 
 func (c *cluster) lookup(node int, id string) reply {
-	return c.send(node, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`)
+	return c.call(node, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`)
 }
 
 // leader returns the node that leads.
@@ -191,15 +213,7 @@ next:
 	return nodes
 }
 
-// eventually waits until holds returns true.
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(waitLimit); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", waitLimit, what)
-		}
-	}
-}
+var eventually = harness.Eventually
 
 // awaitSameState waits until all given nodes report the same state at the same index.
 func (c *cluster) awaitSameState(nodes ...int) {
@@ -221,10 +235,8 @@ func (c *cluster) awaitSameState(nodes ...int) {
 		}
 		return true
 	}
-	for deadline := time.Now().Add(waitLimit); !same(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("states of nodes %v: got %q, want them alike", nodes, states)
-		}
+	if !harness.Poll(same) {
+		c.t.Fatalf("states of nodes %v: got %q, want them alike", nodes, states)
 	}
 }
 
@@ -256,4 +268,33 @@ func (c *cluster) pid(node int) int {
 		return 0
 	}
 	return pid
+}
+
+func decode(t testing.TB, body string, into any) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(body), into); err != nil {
+		t.Fatalf("%v in %s", err, body)
+	}
+}
+
+// cli runs the command line against a node.
+func (c *cluster) cli(node int, args ...string) (string, error) {
+	c.t.Helper()
+	cmd := exec.Command(c.Bin, args...)
+	cmd.Env = append(os.Environ(), "VAULT_ADDR="+c.Nodes[node-1], "VAULT_TOKEN="+c.Token)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func header(name, value string) func(*http.Request) {
+	return func(r *http.Request) { r.Header[name] = []string{value} }
+}
+
+func object(t *testing.T, v any) string {
+	t.Helper()
+	text, err := json.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }

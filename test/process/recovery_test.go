@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -42,13 +44,12 @@ func (c *cluster) renewNode(node int, by int) {
 // survives the loss of one node again. (S1)
 func TestS1_LostMajorityIsRecovered(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startWithDefaults(t, 3)
 	c.script("down")
 	for node := range 3 {
 		c.configure(node+1, "require_join_token = true\n")
 	}
 	c.script("up")
-	eventually(t, "a leader", func() bool { return c.leader() != 0 })
 	c.mount("slots")
 	var ids, tokens []string
 	for i := range 30 {
@@ -102,7 +103,7 @@ func TestS1_LostMajorityIsRecovered(t *testing.T) {
 		}
 		for _, body := range tokens {
 			token := reply{body: body}.field("auth.client_token")
-			if r := c.send(node, "GET", "auth/token/lookup-self", "", header("X-Vault-Token", token)); r.status != 200 {
+			if r := c.call(node, "GET", "auth/token/lookup-self", "", header("X-Vault-Token", token)); r.status != 200 {
 				t.Errorf("node %d: a token is %v", node, r)
 			}
 		}
@@ -114,8 +115,7 @@ func TestS1_LostMajorityIsRecovered(t *testing.T) {
 	if members, err := c.cli(left, "operator", "members"); err != nil || strings.Count(members, "127.0.0.1:"+c.Ports) != 2 {
 		t.Errorf("members: %v: %s", err, members)
 	}
-	// The test need not wait for the default.
-	c.must(204, left, "POST", "sys/storage/raft/autopilot/configuration", `{"server_stabilization_time":"1s"}`)
+	c.stabilizeFor("1s")
 	for _, node := range lost {
 		c.renewNode(node, left)
 	}

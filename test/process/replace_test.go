@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -18,7 +20,7 @@ func TestReplaceDeadMachines(t *testing.T) {
 		c.configure(node+1, "require_join_token = true\n")
 	}
 	c.script("up")
-	eventually(t, "a leader", func() bool { return c.leader() != 0 })
+	c.stabilizeFor("1s")
 	c.mount("slots")
 	var ids []string
 	for i := range 30 {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -5,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestS23_ALostClusterComesBack saves a snapshot of a cluster that is then lost. A new cluster with the same seal key accepts the
@@ -42,16 +43,7 @@ func TestS23_ALostClusterComesBack(t *testing.T) {
 	if out := cli(2, "operator", "raft", "snapshot", "restore", file); !strings.Contains(out, "-force") {
 		t.Errorf("the snapshot of another cluster is refused with %q", out)
 	}
-	for deadline := time.Now().Add(waitLimit); ; time.Sleep(100 * time.Millisecond) {
-		_, stderr, code := c.CLI("operator", "raft", "snapshot", "restore", "-force", file)
-		if code == 0 {
-			break
-		}
-		// A new cluster first has to learn which feature level its members support.
-		if !strings.Contains(stderr, "feature level") || time.Now().After(deadline) {
-			t.Fatalf("restore -force: exit code %d: %s", code, stderr)
-		}
-	}
+	cli(0, "operator", "raft", "snapshot", "restore", "-force", file)
 	for i := range 3 {
 		status, body, err := c.Do(i, "GET", "/v1/sys/storage/raft/hold", "")
 		if err != nil || status != 200 || !strings.Contains(body, `"held":true`) {

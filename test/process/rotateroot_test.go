@@ -1,9 +1,10 @@
+//go:build integration
+
 package process
 
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -63,14 +64,7 @@ func TestRotateRootAndRestore(t *testing.T) {
 
 	c.script("down")
 	dir := filepath.Join(c.Dir, "backups")
-	text, err := os.ReadFile(c.file(1, "config.hcl"))
-	if err == nil {
-		with := strings.Replace(string(text), `storage "raft" {`, fmt.Sprintf("storage \"raft\" {\n  snapshot_dir = %q", dir), 1)
-		err = os.WriteFile(c.file(1, "config.hcl"), []byte(with), 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	c.configureStorage(1, fmt.Sprintf("snapshot_dir = %q\n", dir))
 	c.script("up")
 	got := c.must(204, 1, "POST", "reports/rotate-root/main", "").header.Get(client.WarningHeader)
 	if got != "" && !strings.Contains(got, "still being saved") {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -17,15 +19,7 @@ func TestScheduledSnapshots(t *testing.T) {
 	c.script("down")
 	dir := func(node int) string { return filepath.Join(c.Dir, fmt.Sprintf("backups-%d", node)) }
 	for _, node := range c.others() {
-		path := c.file(node, "config.hcl")
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		with := strings.Replace(string(text), "storage \"raft\" {", fmt.Sprintf("storage \"raft\" {\n  snapshot_dir = %q\n  snapshot_every = \"1s\"\n  snapshot_keep = 3", dir(node)), 1)
-		if err := os.WriteFile(path, []byte(with), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		c.configureStorage(node, fmt.Sprintf("snapshot_dir = %q\nsnapshot_every = \"1s\"\nsnapshot_keep = 3\n", dir(node)))
 	}
 	c.script("up")
 	saved := func(node int) []string {
@@ -85,15 +79,7 @@ func TestScheduledSnapshotsNeedADirectory(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
 	c.script("stop", "1")
-	path := c.file(1, "config.hcl")
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	with := strings.Replace(string(text), "storage \"raft\" {", "storage \"raft\" {\n  snapshot_dir = \"/proc/backups\"", 1)
-	if err := os.WriteFile(path, []byte(with), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	c.configureStorage(1, "snapshot_dir = \"/proc/backups\"\n")
 	if out, err := c.Script("start", "1"); err == nil {
 		t.Fatalf("the node starts: %s", out)
 	}

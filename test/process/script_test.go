@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -9,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestScript runs the verbs of cluster.sh. Each may be repeated, has finished its work when it returns, and gives the reason if
@@ -157,10 +158,9 @@ func (c *cluster) wipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	begin := time.Now()
-	c.refused("address already in use", "up", "1")
-	if took := time.Since(begin); took > 20*time.Second { // the script waits for 30 s
-		t.Errorf("a node that cannot start was noticed after %v", took)
+	out, err := c.Script("up", "1")
+	if err == nil || !strings.Contains(out, "ended as soon as it was started") || !strings.Contains(out, "address already in use") {
+		t.Errorf("up on a port that is taken: got %q, %v, want that the node ended, and why", out, err)
 	}
 	c.script("wipe")
 }

@@ -1,3 +1,5 @@
+//go:build system
+
 package process
 
 import (
@@ -30,11 +32,7 @@ func (b oldBinary) build(t *testing.T, dir string) string {
 	t.Helper()
 	if _, err := b.git("cat-file", "-e", b.commit+"^{commit}"); err != nil {
 		if _, err := b.git("fetch", "--quiet", "--depth=1", "origin", b.commit); err != nil {
-			shallow, _ := b.git("rev-parse", "--is-shallow-repository")
-			if strings.TrimSpace(string(shallow)) == "true" {
-				t.Skipf("this clone is shallow and has not %s, from which clusters are upgraded: fetch it, or clone in full", b.commit)
-			}
-			t.Fatalf("scripts/upgrade-from names %s, which is not in this repository", b.commit)
+			t.Fatalf("this clone lacks %s, from which clusters are upgraded (scripts/upgrade-from): fetch it, or clone in full", b.commit)
 		}
 	}
 	source, err := b.git("archive", b.commit)
@@ -120,7 +118,12 @@ func upgradeFrom(t *testing.T, commit string) {
 		current = filepath.Join(c.Root, "bin/leasehold")
 	}
 	l := c.startLoad(3)
-	known := c.joinToken(1).status == 200 // the earlier release has this command already
+	var first reply
+	eventually(t, "the earlier release has raised its feature level", func() bool {
+		first = c.joinToken(1)
+		return first.status != 503
+	})
+	known := first.status == 200 // the earlier release has this command already
 
 	t.Log("two of three are upgraded; each kind leads")
 	c.roll(l, current, 1, 2)
@@ -182,5 +185,5 @@ func (c *cluster) identified() bool {
 
 // joinToken asks a node for a join token, which the oldest releases do not know.
 func (c *cluster) joinToken(node int) reply {
-	return c.send(node, "POST", "sys/storage/raft/join-token", `{"node_id":"n9"}`)
+	return c.call(node, "POST", "sys/storage/raft/join-token", `{"node_id":"n9"}`)
 }
