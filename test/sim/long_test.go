@@ -1,3 +1,5 @@
+//go:build manual
+
 package sim
 
 import (
@@ -16,7 +18,7 @@ import (
 func TestLong(t *testing.T) {
 	text := os.Getenv("LEASEHOLD_SIM_FOR")
 	if text == "" {
-		t.Skip("LEASEHOLD_SIM_FOR is not set")
+		t.Fatal("set LEASEHOLD_SIM_FOR to a duration such as 1h")
 	}
 	length, err := time.ParseDuration(text)
 	if err != nil {

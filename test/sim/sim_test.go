@@ -2,10 +2,12 @@
 // in a synctest bubble. The network, the disks, the clocks and the target are simulated, and a seed chooses their faults. Clients
 // record what they see, and each run is checked by its history alone.
 //
-//	go test ./test/sim                                        150 runs
-//	LEASEHOLD_SIM_FOR=1h go test -v -timeout 0 -run TestLong ./test/sim
-//	LEASEHOLD_SIM_SEED=17 go test ./test/sim                  repeat the faults and calls of one seed
-//	LEASEHOLD_SIM_HISTORY=file go test ./test/sim             check a saved history again
+//	go test ./test/sim                                                    the first 50 seeds
+//	go test -tags system ./test/sim                                       and 100 more
+//	LEASEHOLD_SEED=random go test ./test/sim                              new seeds
+//	LEASEHOLD_SIM_SEED=17 go test -run TestSimulation ./test/sim          repeat the faults and calls of one seed
+//	LEASEHOLD_SIM_FOR=1h go test -tags manual -v -timeout 0 -run TestLong ./test/sim
+//	LEASEHOLD_SIM_HISTORY=file go test -tags manual -run TestKeptHistory ./test/sim
 //
 // A seed determines the faults and the calls, but not the order in which goroutines run. So the history of a failed run is saved
 // (below LEASEHOLD_SIM_DIR, or a directory for temporary files) and can be checked again. With LEASEHOLD_SIM_LOG=1, the nodes'
@@ -26,7 +28,7 @@ import (
 )
 
 const (
-	defaultRuns = 150
+	defaultRuns = 50
 	standstill  = 5 * time.Minute // limit of the real time of one run
 )
 
@@ -66,6 +68,15 @@ func optionsOf(seed uint64) options {
 
 func newSeed() uint64 { return uint64(time.Now().UnixNano()) % 1e12 }
 
+// firstSeed returns the seed in LEASEHOLD_SEED: a number, or "random" for a new one. The default is 1.
+func firstSeed(t *testing.T) uint64 {
+	t.Helper()
+	if os.Getenv("LEASEHOLD_SEED") == "random" {
+		return newSeed()
+	}
+	return number(t, "LEASEHOLD_SEED", 1)
+}
+
 // number reads an integer from the environment.
 func number(t *testing.T, name string, or uint64) uint64 {
 	t.Helper()
@@ -90,43 +101,33 @@ func historyDir() string {
 // TestSimulation runs clusters under random faults. They must keep their guarantees, and serve and clean up after the faults. (S1
 // to S3, S5 to S8, S10 to S15, S17, S18, S20, S22, S24, S27 to S29, S31, L1 to L3, L5, L6, L8, L9)
 func TestSimulation(t *testing.T) {
-	if path := os.Getenv("LEASEHOLD_SIM_HISTORY"); path != "" {
-		t.Skip("a kept history is judged instead")
+	first, runs := firstSeed(t), uint64(defaultRuns)
+	if seed := number(t, "LEASEHOLD_SIM_SEED", 0); seed != 0 {
+		first, runs = seed, 1
 	}
-	first := number(t, "LEASEHOLD_SIM_SEED", 0)
-	runs := uint64(defaultRuns)
-	if first != 0 {
-		runs = 1
-	} else {
-		first = newSeed()
-	}
-	runs = number(t, "LEASEHOLD_SIM_RUNS", runs)
-	fmt.Printf("seeds %d to %d\n", first, first+runs-1)
-	defer debug.SetGCPercent(debug.SetGCPercent(300)) // much is created and dropped
 	seen := newTally()
-	batch := func(from, count uint64) {
-		t.Run("runs", func(t *testing.T) {
-			for seed := from; seed < from+count; seed++ {
-				t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-					t.Parallel()
-					h := simulate(t, seed, optionsOf(seed))
-					wrong := h.check()
-					seen.add(h, len(wrong))
-					report(t, h, wrong)
-				})
-			}
-		})
-	}
-	batch(first, runs)
-	// Chance decides how often each fault strikes, so up to as many runs again may follow.
-	const more = 25
-	for ; runs >= 50 && !t.Failed() && seen.void() != "" && uint64(seen.extra) < runs; seen.extra += more {
-		batch(first+runs+uint64(seen.extra), more)
-	}
+	runSeeds(t, seen, first, number(t, "LEASEHOLD_SIM_RUNS", runs))
 	fmt.Print(seen)
-	if why := seen.void(); why != "" && runs >= 50 {
-		t.Errorf("the runs prove nothing:\n%s", why)
+	if why := seen.idle(); why != "" && seen.runs >= defaultRuns {
+		t.Errorf("too little happened in the runs:\n%s", why)
 	}
+}
+
+// runSeeds runs and checks count seeds, and adds what they saw to a tally.
+func runSeeds(t *testing.T, seen *tally, first, count uint64) {
+	fmt.Printf("seeds %d to %d\n", first, first+count-1)
+	defer debug.SetGCPercent(debug.SetGCPercent(300)) // much is created and dropped
+	t.Run("runs", func(t *testing.T) {
+		for seed := first; seed < first+count; seed++ {
+			t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+				t.Parallel()
+				h := simulate(t, seed, optionsOf(seed))
+				wrong := h.check()
+				seen.add(h, len(wrong))
+				report(t, h, wrong)
+			})
+		}
+	})
 }
 
 // report fails the test for each violation and saves the history.
@@ -147,20 +148,6 @@ func report(t *testing.T, h *history, wrong []violation) {
 		t.Errorf("the history is lost: %v", err)
 		return
 	}
-	t.Errorf("seed %d of %d nodes; the history is in %s; LEASEHOLD_SIM_HISTORY=%s judges it again", h.Seed, h.Nodes, path, path)
-}
-
-// TestKeptHistory checks the saved history that LEASEHOLD_SIM_HISTORY names.
-func TestKeptHistory(t *testing.T) {
-	path := os.Getenv("LEASEHOLD_SIM_HISTORY")
-	if path == "" {
-		t.Skip("LEASEHOLD_SIM_HISTORY is not set")
-	}
-	h, err := loadHistory(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, v := range h.check() {
-		t.Error(v)
-	}
+	t.Errorf("seed %d of %d nodes; the history is in %s; LEASEHOLD_SIM_HISTORY=%s go test -tags manual -run TestKeptHistory ./test/sim checks it again",
+		h.Seed, h.Nodes, path, path)
 }

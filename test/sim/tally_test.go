@@ -132,14 +132,31 @@ func (c *tally) countEnds(whole *history) {
 	}
 }
 
-// void returns the reasons why the batch proves nothing, or "".
-func (c *tally) void() string {
-	var why []string
-	need := func(what string, have, want int) {
-		if have < want {
-			why = append(why, fmt.Sprintf("%s: %d, want %d", what, have, want))
-		}
+// shortfalls lists what a batch saw too little of.
+type shortfalls []string
+
+func (s *shortfalls) need(what string, have, want int) {
+	if have < want {
+		*s = append(*s, fmt.Sprintf("%s: %d, want %d", what, have, want))
 	}
+}
+
+// void returns the reasons why the batch proves nothing, or "": those of idle, and the rare events that only a large batch has.
+func (c *tally) void() string {
+	var why shortfalls
+	for _, f := range faults {
+		why.need("faults of kind "+f.name, c.faults[f.name], max(1, (c.runs-c.extra)/len(faults)))
+	}
+	why.need("members removed", c.removed, max(1, c.runs/20))
+	why.need("failovers measured", len(c.gaps), max(1, c.runs/10))
+	why.need("locks granted behind a waiter that had lost a call", c.locks.Resumed, max(1, c.runs/10))
+	return strings.TrimSpace(strings.Join(append(why, c.idle()), "\n"))
+}
+
+// idle returns the common events of which the batch saw too few, or "".
+func (c *tally) idle() string {
+	var why shortfalls
+	need := why.need
 	for _, kind := range kinds {
 		need("acknowledged calls of kind "+kind, c.acked[kind], 10*c.runs)
 	}
@@ -147,23 +164,17 @@ func (c *tally) void() string {
 		need(variant, c.variants[variant], 2*c.runs)
 	}
 	need("issues that the quota refused", c.full, c.runs)
-	need("members removed", c.removed, max(1, c.runs/20))
-	for _, f := range faults {
-		need("faults of kind "+f.name, c.faults[f.name], max(1, (c.runs-c.extra)/len(faults)))
-	}
 	need("calls of unknown outcome", c.unknown, max(10, c.runs))
 	need("leases that ended by themselves", c.expired, 10*c.runs)
 	need("issues with a key", c.keyed, 10*c.runs)
 	need("leaderships, for the faults at the leader", c.leads, c.aimed)
 	need("crashes", c.crashes, c.runs)
 	need("snapshots installed", c.installs, max(1, c.runs/5))
-	need("failovers measured", len(c.gaps), max(1, c.runs/10))
 	need("expiries measured", len(c.delays), c.runs)
 	for _, ending := range []lockcheck.Ending{lockcheck.Released, lockcheck.RanOut, lockcheck.Evicted} {
 		need("locks with the ending "+string(ending), c.locks.Endings[ending], max(1, c.runs/2))
 	}
 	need("locks granted in a known order", c.locks.Ordered, 10*c.runs)
-	need("locks granted behind a waiter that had lost a call", c.locks.Resumed, max(1, c.runs/10))
 	need("calls a second before the first fault", int(float64(c.early)/max(c.beforeFaults, 1).Seconds()), 50)
 	return strings.Join(why, "\n")
 }
