@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -11,15 +12,17 @@ import (
 
 // TestTheFirstCheckDoesNotWaitForAFrozenMember: autopilot discards a first check that uses up its context.
 func TestTheFirstCheckDoesNotWaitForAFrozenMember(t *testing.T) {
-	frozen := func(ctx context.Context, _ []byte) ([]byte, error) {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	view := &autopilotView{duty: &autopilotDuty{peers: &peers{raft: new(raft.Raft)}, stats: frozen}}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	stats := view.FetchServerStats(ctx, map[raft.ServerID]*autopilot.Server{"n1": {ID: "n1", IsLeader: true}})
-	if ctx.Err() != nil || stats["n1"].LastContact != unreachable {
-		t.Errorf("the check ended with %v and %+v, want it to end by itself and find the member unreachable", ctx.Err(), stats["n1"])
-	}
+	synctest.Test(t, func(t *testing.T) {
+		frozen := func(ctx context.Context, _ []byte) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		view := &autopilotView{duty: &autopilotDuty{peers: &peers{raft: new(raft.Raft)}, stats: frozen}}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		stats := view.FetchServerStats(ctx, map[raft.ServerID]*autopilot.Server{"n1": {ID: "n1", IsLeader: true}})
+		if ctx.Err() != nil || stats["n1"].LastContact != unreachable {
+			t.Errorf("the check ended with %v and %+v, want it to end by itself and find the member unreachable", ctx.Err(), stats["n1"])
+		}
+	})
 }

@@ -20,7 +20,9 @@ type leaderFault func(t *testing.T, c *clustertest.Cluster, leader string, disk 
 func outages(t *testing.T, count int, fault leaderFault) []time.Duration {
 	var found []time.Duration
 	for i := range count {
-		clustertest.Bubble(t, func(t *testing.T) { found = append(found, outage(t, time.Duration(i)*37*time.Millisecond%time.Second, fault)) })
+		clustertest.Bubble(t, func(t *testing.T) {
+			found = append(found, outage(t, time.Duration(i)*37*time.Millisecond%time.Second, fault))
+		})
 	}
 	slices.Sort(found)
 	t.Logf("median %v, longest %v", found[count/2], found[count-1])

@@ -72,10 +72,8 @@ func TestS22_DamagedPages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const page, sector = 4096, 512
-	if os.Getpagesize() != page {
-		t.Skipf("pages have %d bytes here", os.Getpagesize())
-	}
+	const sector = 512
+	page := os.Getpagesize()
 	pages := len(whole) / page
 	flip := func(b []byte, rng *rand.Rand, at int) { b[at] ^= byte(1 + rng.IntN(255)) }
 	for name, damage := range map[string]func(b []byte, rng *rand.Rand){

@@ -5,9 +5,10 @@ import (
 	"net"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -21,31 +22,33 @@ func (earlier) Mismatch(Identity, error)   {}
 
 // TestTheNumberOfForwardingConnectionsIsBounded: a connection above the limit is closed, and the others are not affected.
 func TestTheNumberOfForwardingConnectionsIsBounded(t *testing.T) {
-	p, err := Listen(t.Context(), Config{NodeID: "n1", Bind: "127.0.0.1:0", Network: TCP{Dialer: dialtest.New(t)}, Data: earlier{}, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Close()
-	const room = 2
-	p.limits[forwarded] = room
-	p.Serve(nil)
-	dial := func() net.Conn {
-		conn, err := p.DialAt(t.Context(), Addr{ID: "n1", Addr: p.Addr()}, ProtoHTTP)
+	synctest.Test(t, func(t *testing.T) {
+		p, err := Listen(t.Context(), Config{NodeID: "n1", Bind: "127.0.0.1:0", Network: simnet.New(1).Host("n1"), Data: earlier{}, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { conn.Close() })
-		return conn
-	}
-	for range room {
-		dial()
-		if _, err := p.HTTP().Accept(); err != nil {
-			t.Fatal(err)
+		defer p.Close()
+		const room = 2
+		p.limits[forwarded] = room
+		p.Serve(nil)
+		dial := func() net.Conn {
+			conn, err := p.DialAt(t.Context(), Addr{ID: "n1", Addr: p.Addr()}, ProtoHTTP)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { conn.Close() })
+			return conn
 		}
-	}
-	conn := dial()
-	conn.SetReadDeadline(time.Now().Add(5 * time.Second))
-	if _, err := conn.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
-		t.Errorf("one more than there is room for: got %v, want it to be cut off", err)
-	}
+		for range room {
+			dial()
+			if _, err := p.HTTP().Accept(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		conn := dial()
+		conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+		if _, err := conn.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
+			t.Errorf("one more than there is room for: got %v, want it to be cut off", err)
+		}
+	})
 }
