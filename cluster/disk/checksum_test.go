@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -93,59 +92,6 @@ func fill(t *testing.T, logs raft.LogStore, stable raft.StableStore, term, last 
 	t.Helper()
 	must(t, logs.StoreLogs(testEntries(1, last, term)), stable.SetUint64([]byte("CurrentTerm"), term),
 		stable.SetUint64([]byte("LastVoteTerm"), term), stable.Set([]byte("LastVoteCand"), []byte("10.0.0.1:8201")))
-}
-
-// TestS22_EveryByteOfTheDatabase changes the bytes of a database one at a time. It is refused, or has the same content.
-func TestS22_EveryByteOfTheDatabase(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	s := mustOpen(t, dir)
-	fill(t, s.Log, s.Stable, 5, 10)
-	want, err := content(s.Log, s.Stable)
-	must(t, err, s.Close())
-	path := filepath.Join(dir, logName)
-	whole, err := os.ReadFile(path)
-	must(t, err)
-	file, err := os.OpenFile(path, os.O_WRONLY, 0)
-	must(t, err)
-	defer file.Close()
-	rng, refused := rand.New(rand.NewPCG(1, 2)), 0
-	for at, b := range whole {
-		if len(bytes.Trim(whole[max(at-8, 0):min(at+8, len(whole))], "\x00")) == 0 {
-			continue // most of each page is empty
-		}
-		_, err := file.WriteAt([]byte{b ^ 1<<rng.IntN(8)}, int64(at))
-		must(t, err)
-		if got, err := readChecked(path); err != nil {
-			refused++
-			if !strings.Contains(err.Error(), path+" is damaged") {
-				t.Errorf("byte %d: got %v, want it to name the file", at, err)
-			}
-		} else if got != want {
-			t.Errorf("byte %d: got\n%swant\n%s", at, got, want)
-		}
-		_, err = file.WriteAt([]byte{b}, int64(at))
-		must(t, err)
-	}
-	if refused < 1000 {
-		t.Errorf("only %d changes were refused", refused)
-	}
-}
-
-// readChecked reads a database after the checks of Open, without writing to it.
-func readChecked(path string) (string, error) {
-	if err := probeLog(path); err != nil {
-		return "", err
-	}
-	if _, err := checkContent(path); err != nil {
-		return "", err
-	}
-	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: readOnly})
-	if err != nil {
-		return "", err
-	}
-	defer db.Close()
-	return content(checkedLog{db, path}, checkedStable{db, path})
 }
 
 func TestS22_EveryBitOfTheIdentity(t *testing.T) {

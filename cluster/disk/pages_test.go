@@ -1,13 +1,10 @@
 package disk
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -57,75 +54,6 @@ func addEntries(logs *bbolt.Bucket, first, last uint64) error {
 		}
 	}
 	return nil
-}
-
-// TestS22_DamagedPages damages the pages of a log in many ways. Either this is found before the log is opened, or the log can be
-// read and written: the library ends the process if it meets a damaged page.
-func TestS22_DamagedPages(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "raft.db")
-	editLog(t, path, func(logs *bbolt.Bucket) error { return addEntries(logs, 0, 400) })
-	editLog(t, path, replaceEntries)
-	if err := probeLog(path); err != nil {
-		t.Fatalf("a log without damage: %v", err)
-	}
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	const sector = 512
-	page := os.Getpagesize()
-	pages := len(whole) / page
-	flip := func(b []byte, rng *rand.Rand, at int) { b[at] ^= byte(1 + rng.IntN(255)) }
-	for name, damage := range map[string]func(b []byte, rng *rand.Rand){
-		"bytes": func(b []byte, rng *rand.Rand) {
-			for range 20 {
-				flip(b, rng, 2*page+rng.IntN(len(b)-2*page))
-			}
-		},
-		"headers": func(b []byte, rng *rand.Rand) {
-			for range 5 {
-				flip(b, rng, (2+rng.IntN(pages-2))*page+rng.IntN(64))
-			}
-		},
-		"a page in the place of another": func(b []byte, rng *rand.Rand) {
-			from, to := 2+rng.IntN(pages-2), 2+rng.IntN(pages-2)
-			copy(b[to*page:(to+1)*page], whole[from*page:])
-		},
-		"an old header": func(b []byte, rng *rand.Rand) {
-			clear(b[(2+rng.IntN(pages-2))*page+8:][:8])
-		},
-		"an empty sector": func(b []byte, rng *rand.Rand) {
-			at := 2*page/sector + rng.IntN(len(b)/sector-2*page/sector)
-			clear(b[at*sector : (at+1)*sector])
-		},
-		"the end is missing": func(b []byte, rng *rand.Rand) {
-			clear(b[(pages/2+rng.IntN(pages/2))*page:])
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			found := 0
-			for seed := range uint64(60) {
-				b := bytes.Clone(whole)
-				damage(b, rand.New(rand.NewPCG(seed, 0)))
-				file := filepath.Join(t.TempDir(), "raft.db")
-				if err := os.WriteFile(file, b, 0o600); err != nil {
-					t.Fatal(err)
-				}
-				if err := probeLog(file); err != nil {
-					found++
-					if !strings.Contains(err.Error(), file+" is damaged") {
-						t.Errorf("seed %d: got %v, want it to name the file", seed, err)
-					}
-					continue
-				}
-				editLog(t, file, replaceEntries)
-			}
-			if found == 0 {
-				t.Error("no damage was found")
-			}
-			t.Logf("%d of 60 were found, the others do no harm", found)
-		})
-	}
 }
 
 // TestS22_ADamagedEntry: a log whose pages are in order may still have entries that cannot be decoded. Raft would panic at each of

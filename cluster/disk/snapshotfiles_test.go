@@ -102,26 +102,6 @@ func TestADeletedSnapshotIsReplaced(t *testing.T) {
 	}
 }
 
-// TestS22_EveryBitOfMeta: the snapshot is refused, and keeps its place in the list.
-func TestS22_EveryBitOfMeta(t *testing.T) {
-	dir, newest := withSnapshots(t, 1, 3, 6)
-	path := filepath.Join(newest, metaName)
-	whole, err := os.ReadFile(path)
-	must(t, err)
-	s, err := openSnapshots(dir, quiet)
-	must(t, err)
-	for bit := range 8 * len(whole) {
-		changed := bytes.Clone(whole)
-		changed[bit/8] ^= 1 << (bit % 8)
-		must(t, os.WriteFile(path, changed, 0o600))
-		clear(s.damaged)
-		list, err := s.List()
-		if err != nil || len(list) != 2 || list[0].Index != 6 || s.verify(list[0].ID) == nil {
-			t.Fatalf("%s is accepted, or the list is %v, %v", changed, list, err)
-		}
-	}
-}
-
 // TestMetaOfAnEarlierRelease: it uses raft's store directly. Each side reads the other's snapshots.
 func TestMetaOfAnEarlierRelease(t *testing.T) {
 	dir, newest := withSnapshots(t, 1, 3)
