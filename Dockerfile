@@ -1,9 +1,16 @@
-# The build context is the directory that scripts/image.sh prepares: a static binary and an empty
-# directory, for the data and for audit files. Nothing is pulled; the binary contains the certificates of public CAs.
+# Builds the image from the source. "make image" compiles with the host's Go instead, and uses packaging/prebuilt.Dockerfile.
+ARG GO_IMAGE=golang:1.26
+
+FROM ${GO_IMAGE} AS build
+WORKDIR /src
+COPY . .
+RUN mkdir -p /out/data && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /out/leasehold ./cmd/leasehold
+
+# A static binary, which contains the certificates of public CAs, and empty directories for the data and for audit files.
 FROM scratch
-COPY --chown=65532:65532 data /var/lib/leasehold
-COPY --chown=65532:65532 data /var/log/leasehold
-COPY leasehold /leasehold
+COPY --from=build --chown=65532:65532 /out/data /var/lib/leasehold
+COPY --from=build --chown=65532:65532 /out/data /var/log/leasehold
+COPY --from=build /out/leasehold /leasehold
 USER 65532:65532
 ENV VAULT_ADDR=http://127.0.0.1:8200
 EXPOSE 8200 8201 8301

@@ -3,7 +3,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 TOOL    := go tool -modfile=scripts/tools.mod
 
-.PHONY: help build demo test test-system check faults fuzz bench generate man image deb release cluster clean
+.PHONY: help build demo test test-system check faults fuzz bench generate man image compose deb release cluster clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 13
@@ -45,6 +45,9 @@ man: build ## write the manual pages to dist/man1
 
 image: ## build the container image and the secrets that docker-compose.yml mounts
 	scripts/image.sh
+
+compose: ## "make image", then start three nodes in containers, wait for a leader and print the exports
+	@scripts/compose/up.sh
 
 deb: ## build the Debian package, in dist/
 	scripts/deb.sh

@@ -100,7 +100,8 @@ var allowedImports = map[string][]string{
 
 	"cmd/leasehold/importer": {"lease", "client", "policy", "backend"},
 	"cmd/leasehold": {"lease", "lease/charset", "seal", "audit", "client", "fsm", "backend", "policy", "lessor", "expiration", "cluster", "cert",
-		"httpapi", "snapshot", "telemetry", "textfile", "health", "cmd/leasehold", "internal/dial"},
+		"httpapi", "snapshot", "telemetry", "textfile", "health", "cmd/leasehold", "internal/dial", "internal/composekeys"},
+	"internal/composekeys":   {"cert"},
 	"internal/dial":          {},
 	"internal/dial/dialtest": {"internal/dial", "internal/simnet"},
 	"internal/simnet":        {},

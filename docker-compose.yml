@@ -1,18 +1,33 @@
-# Three nodes, API on 8210, 8220 and 8230 of this host. "make image" builds the image and the secrets;
-# then "docker-compose up" needs nothing more. Nodes 4 and 5 need a join token each: docs/membership.md.
-# N1_PORT to N5_PORT, in the environment or in .env, publish other ports. Audit files belong in /var/log/leasehold.
-# A PostgreSQL to lease logins of: docker-compose --profile database up; see docs/database.md.
+# Three nodes, with their APIs on the ports 8210, 8220 and 8230 of this host. "docker-compose up" builds the image if there is none,
+# creates the keys in .compose, starts the nodes and prints how to connect. See docs/compose.md.
 #
-# Clients and nodes speak TLS. Each node has a certificate of its own, in .compose/n<i>, which all of them and the
-# clients hold against .compose/ca.pem; the key of that authority stays outside.
+# Variables, in the environment or in .env: N1_PORT to N5_PORT publish other ports; GO_IMAGE is the image that compiles.
+# Profiles: "extra" has nodes 4 and 5 (docs/membership.md), "database" a PostgreSQL to lease logins of (docs/database.md).
+#
+# Clients and nodes use TLS. Each node has its own certificate in .compose/n<i>, signed by .compose/ca.pem. No node gets the CA's key.
 
-x-node: &node
+x-container: &container
   image: leasehold:latest
-  restart: unless-stopped
-  stop_grace_period: 30s
+  pull_policy: never # the image is not published: one of this name in a registry is somebody else's
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+
+# Of the services that start together, only "keys" builds: parallel builds of one image name fail in compose v2.
+x-build: &build
+  context: .
+  args:
+    GO_IMAGE: ${GO_IMAGE:-golang:1.26}
+
+x-after-keys: &after-keys
+  keys:
+    condition: service_completed_successfully
+
+x-node: &node
+  <<: *container
+  depends_on: *after-keys
+  restart: unless-stopped
+  stop_grace_period: 30s
   networks: [cluster]
 
 x-environment: &environment
@@ -35,6 +50,25 @@ x-environment: &environment
   VAULT_CACERT: /run/leasehold/tls/ca.pem
 
 services:
+  # Creates the files that are missing in .compose, prints how to connect, and exits. A variable selects this instead of a command,
+  # so that an older image, which cannot create keys, prints its version and lets the nodes start with the keys that exist.
+  keys:
+    <<: *container
+    build: *build
+    container_name: leasehold-keys
+    command: [version]
+    environment:
+      LEASEHOLD_COMPOSE_KEYS: /clone
+      N1_PORT: ${N1_PORT:-8210}
+    # It writes as root, and gives the files to the owner of docker-compose.yml.
+    user: "0:0"
+    cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
+    network_mode: none
+    healthcheck: {disable: true}
+    tmpfs: [/var/lib/leasehold] # instead of the image's anonymous volume
+    volumes:
+      - ./.compose:/clone/.compose
+      - ./docker-compose.yml:/clone/docker-compose.yml:ro
   n1:
     <<: *node
     hostname: n1
@@ -131,6 +165,23 @@ services:
       - ./.compose/seal.key:/run/leasehold/seal.key:ro
       - ./.compose/gossip.key:/run/leasehold/gossip.key:ro
       - ./.compose/root-token:/run/leasehold/root-token:ro
+  # The command line, with the root token and the addresses of three nodes: docker-compose run --rm cli status
+  cli:
+    <<: *container
+    build: *build
+    profiles: [cli]
+    command: [status]
+    networks: [cluster]
+    environment:
+      HOME: /run/leasehold
+      VAULT_ADDR: https://n1:8200,https://n2:8200,https://n3:8200
+      VAULT_CACERT: /run/leasehold/ca.pem
+      VAULT_MAX_RETRIES: "10"
+    healthcheck: {disable: true}
+    tmpfs: [/var/lib/leasehold]
+    volumes:
+      - ./.compose/ca.pem:/run/leasehold/ca.pem:ro
+      - ./.compose/root-token:/run/leasehold/.vault-token:ro
   # Reached by the nodes as postgres:5432, and by nothing outside their network. It runs as the nodes do,
   # so that it can read its secrets.
   postgres:
@@ -138,6 +189,7 @@ services:
     image: postgres:15
     hostname: postgres
     container_name: leasehold-postgres
+    depends_on: *after-keys
     user: "65532:65532"
     restart: unless-stopped
     stop_grace_period: 30s

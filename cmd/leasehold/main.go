@@ -34,6 +34,9 @@ const signalInterval = time.Second
 // run executes one command line with a context that the first SIGINT or SIGTERM cancels. A second signal ends the
 // process at once.
 func run(args []string) int {
+	if clone := os.Getenv(composeKeysVariable); clone != "" {
+		return createComposeKeys(clone)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, func() { time.AfterFunc(signalInterval, stop) })

@@ -5,14 +5,16 @@
 #   scripts/compose/freeze.sh [pause | disconnect]    with "docker pause" (the default), or "docker network disconnect"
 #
 # The client issues leases of ten seconds in the mount freeze/, which exists only meanwhile. N1_PORT to N3_PORT are read from the
-# environment.
+# environment or from .env.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 fail() { echo "freeze.sh: $*" >&2; exit 1; }
 how=${1:-pause}
 [[ "$how" == pause || "$how" == disconnect ]] || fail "'$how' is neither pause nor disconnect"
-[[ -r .compose/root-token ]] || fail "cannot read .compose/root-token: run 'make image' and 'docker-compose up -d' first"
-ports=("" "${N1_PORT:-8210}" "${N2_PORT:-8220}" "${N3_PORT:-8230}")
+[[ -r .compose/root-token ]] || fail "cannot read .compose/root-token: run 'docker-compose up -d' first"
+source scripts/compose/ports.sh
+ports=()
+for i in 1 2 3; do ports[i]=$(port $i); done
 
 # call NODE PATH [CURL-FLAGS]: prints the status of each response, without buffering.
 call() {
@@ -35,6 +37,18 @@ await_all() {
   fail "the three nodes do not serve: see 'docker-compose ps'"
 }
 
+# enable_mount: enables freeze/. A request that an election interrupts is repeated, and may then find that it had succeeded.
+enable_mount() {
+  local status try
+  for try in {1..10}; do
+    status=$(call $leader sys/mounts/freeze -d '{"type":"lease"}')
+    [[ "$status" != 204 && ("$status" != 400 || $try == 1) ]] || return 0
+    [[ "$status" != 4* ]] || break
+    await_all
+  done
+  fail "cannot enable the mount freeze/ (status $status): if it is left over, 'leasehold secrets disable freeze'"
+}
+
 # longest_gap: reads statuses until a success comes a second or more after the fault. It prints the longest time between two successes.
 longest_gap() {
   local begin=${EPOCHREALTIME//[.,]/} last=0 gap=0 now status
@@ -51,14 +65,13 @@ longest_gap() {
 }
 
 await_all
+enable_mount
 container=leasehold-n$leader through=$((leader % 3 + 1))
 network=$(docker inspect -f '{{range $name, $_ := .NetworkSettings.Networks}}{{$name}}{{end}}' "$container")
 strike=(docker pause "$container") heal=(docker unpause "$container")
 if [[ "$how" == disconnect ]]; then
   strike=(docker network disconnect "$network" "$container") heal=(docker network connect --alias "n$leader" "$network" "$container")
 fi
-status=$(call $through sys/mounts/freeze -d '{"type":"lease"}')
-[[ "$status" == 204 ]] || fail "cannot enable the mount freeze/ (status $status): if it is left over, 'leasehold secrets disable freeze'"
 work=$(mktemp -d)
 struck=$work/struck
 trap '[[ ! -e "$struck" ]] || "${heal[@]}" >/dev/null; call $through sys/mounts/freeze -X DELETE >/dev/null; rm -r "$work"; await_all' EXIT

@@ -57,7 +57,7 @@ func buildImage(t *testing.T) (image, keys string) {
 		}
 	}
 	image = "leasehold-memory-" + strings.ToLower(rand.Text()[:8])
-	docker(t, "build", "-q", "-t", image, "-f", "../../Dockerfile", dir)
+	docker(t, "build", "-q", "-t", image, "-f", "../../packaging/prebuilt.Dockerfile", dir)
 	t.Cleanup(func() { docker(t, "rmi", image) })
 	return image, filepath.Join(dir, "keys")
 }

@@ -75,7 +75,7 @@ func (p *pods) build() {
 		p.t.Fatal(err)
 	}
 	command(p.t, nil, "cp", root+"/bin/leasehold", dir)
-	command(p.t, nil, "docker", "build", "-q", "-t", image, "-f", root+"/Dockerfile", dir)
+	command(p.t, nil, "docker", "build", "-q", "-t", image, "-f", root+"/packaging/prebuilt.Dockerfile", dir)
 }
 
 // makeSecret runs the commands of the page, and sets the owner and the mode that files have in a secret mounted by Kubernetes.

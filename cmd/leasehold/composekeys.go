@@ -1,0 +1,35 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/composekeys"
+)
+
+// composeKeysVariable names a clone of the repository. If it is set, the program creates the keys for the clone's docker-compose.yml
+// and ignores its arguments. Only that file and scripts/image.sh set it. It is not a subcommand, because the compose file must also
+// work with images that do not know it.
+const composeKeysVariable = "LEASEHOLD_COMPOSE_KEYS"
+
+// createComposeKeys creates the missing keys, prints how to connect, and returns the exit code.
+func createComposeKeys(clone string) int {
+	created, err := composekeys.Create(clone, time.Now())
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "Error creating the keys in .compose: %v\n", err)
+		if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+			fmt.Fprintln(os.Stderr, `If Docker has created .compose as root, "docker-compose up" repairs it and creates the keys.`)
+		}
+		return 1
+	}
+	if created > 0 {
+		fmt.Printf("Created %d files with keys and certificates in .compose.\n", created)
+	}
+	fmt.Println(`When the nodes are up, try "docker-compose run --rm cli status", or connect from this directory with:`)
+	composekeys.PrintExports(os.Stdout, cmp.Or(os.Getenv("N1_PORT"), "8210"))
+	return 0
+}
