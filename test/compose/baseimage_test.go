@@ -21,7 +21,7 @@ func (c *clone) importBaseImage() string {
 	c.t.Helper()
 	var env struct{ GOROOT, GOTOOLDIR, GOCACHE, GOMODCACHE string }
 	c.must(json.Unmarshal([]byte(c.run("go", "env", "-json")), &env))
-	files := slices.Concat(c.withLibraries("/bin/sh", "/bin/mkdir"), c.dependencyFiles(env.GOCACHE))
+	files := slices.Concat(c.withLibraries("/bin/sh", "/bin/mkdir"), c.dependencyFiles(env.GOCACHE, env.GOMODCACHE))
 	for _, name := range []string{"bin/go", "go.env", "VERSION", "pkg/include", "lib"} {
 		files = append(files, filepath.Join(env.GOROOT, name))
 	}
@@ -52,7 +52,7 @@ func (c *clone) withLibraries(programs ...string) []string {
 
 // dependencyFiles compiles the program's packages with the flags of the Dockerfile, and returns their sources outside of the
 // repository and their entries in the build cache.
-func (c *clone) dependencyFiles(buildCache string) (files []string) {
+func (c *clone) dependencyFiles(buildCache, moduleCache string) (files []string) {
 	c.t.Helper()
 	list := json.NewDecoder(strings.NewReader(c.run("env", "CGO_ENABLED=0", "go", "list", "-trimpath", "-deps", "-export",
 		"-json=Dir,Export,BuildID,Module,EmbedFiles", "./cmd/leasehold")))
@@ -60,7 +60,10 @@ func (c *clone) dependencyFiles(buildCache string) (files []string) {
 		var pkg struct {
 			Dir, Export, BuildID string
 			EmbedFiles           []string
-			Module               *module
+			Module               *struct {
+				Main bool
+				Dir  string
+			}
 		}
 		c.must(list.Decode(&pkg))
 		if pkg.Export != "" {
@@ -70,8 +73,7 @@ func (c *clone) dependencyFiles(buildCache string) (files []string) {
 			continue
 		}
 		if pkg.Module != nil {
-			files = append(files, pkg.Module.records()...)
-			files = append(files, c.sources(pkg.Module.Dir)...)
+			files = append(files, c.moduleFiles(moduleCache, pkg.Module.Dir)...)
 		}
 		files = append(files, c.sources(pkg.Dir)...)
 		for _, name := range pkg.EmbedFiles {
@@ -105,12 +107,17 @@ func (c *clone) actionEntries(buildCache, buildID string) []string {
 	return files
 }
 
-type module struct {
-	Main       bool
-	Dir, GoMod string
-}
-
-// records returns the files by which the go command knows that the module has been downloaded and verified.
-func (m *module) records() []string {
-	return []string{m.GoMod, strings.TrimSuffix(m.GoMod, ".mod") + ".ziphash"}
+// moduleFiles returns the files by which the go command knows that a module has been downloaded and verified. It also needs those
+// of modules whose path is a prefix of this one's, to rule out that they have the same packages.
+func (c *clone) moduleFiles(moduleCache, moduleDir string) (files []string) {
+	c.t.Helper()
+	path, _, _ := strings.Cut(strings.TrimPrefix(moduleDir, moduleCache+"/"), "@")
+	for ; path != "."; path = filepath.Dir(path) {
+		for _, pattern := range []string{"%s@*/go.mod", "cache/download/%s/@v/*.mod", "cache/download/%s/@v/*.ziphash"} {
+			found, err := filepath.Glob(filepath.Join(moduleCache, fmt.Sprintf(pattern, path)))
+			c.must(err)
+			files = append(files, found...)
+		}
+	}
+	return files
 }

@@ -80,9 +80,11 @@ func affectsTheStack(variable string) bool {
 
 // removeImages runs after all tests, because their builds share cached layers.
 func removeImages() error {
-	// The stages that compiled have no name. They inherit the label of the base image.
-	if _, err := run(root, "docker", "image", "prune", "--force", "--filter", "label="+runName); err != nil {
-		return err
+	// The stages that compiled, and the container of a failed build, have no name. They inherit the label of the base image.
+	for _, kind := range []string{"container", "image"} {
+		if _, err := run(root, "docker", kind, "prune", "--force", "--filter", "label="+runName); err != nil {
+			return err
+		}
 	}
 	names, err := run(root, "docker", "images", "--format", "{{.Repository}}:{{.Tag}}", repository)
 	if err != nil || names == "" {

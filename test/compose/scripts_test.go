@@ -48,7 +48,7 @@ func TestMakeImageAfterDockerHasCreatedDirectories(t *testing.T) {
 	if _, err := c.as(ownerID, imageScript); err == nil || !strings.Contains(err.Error(), `"docker-compose up" repairs it`) {
 		t.Errorf("as the owner, in root's directories: got %v, want a failure that names the remedy", err)
 	}
-	c.run("bash", "-euc", imageScript)
+	c.run("bash", "-euc", imageScript+"; rm -r dist")
 	c.wantSecretsOnlyForOwner()
 
 	c.asOwner("rm -rf .compose; " + directories + "; " + imageScript)
