@@ -32,13 +32,12 @@ func main() { os.Exit(run(os.Args[1:])) }
 const signalInterval = time.Second
 
 // run executes one command line with a context that the first SIGINT or SIGTERM cancels. A second signal ends the
-// process at once.
+// process at once. The handler stays when run returns, or a repeat of the first signal could replace the exit code.
 func run(args []string) int {
 	if clone := os.Getenv(composeKeysVariable); clone != "" {
 		return createComposeKeys(clone)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 	context.AfterFunc(ctx, func() { time.AfterFunc(signalInterval, stop) })
 	return cli.Run(ctx, args, cliOptions())
 }
