@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -39,7 +40,7 @@ type watchedServer struct {
 func watchServer(t *testing.T, w *seriesWatch, client *http.Client, args ...string) watchedServer {
 	t.Helper()
 	s := watchedServer{t, client, startServer(t, append(args, "-listener-telemetry-unauthenticated-metrics-access")...).awaitURL()}
-	clustertest.Wait(t, "the server to be initialized", func() bool {
+	harness.Eventually(t, "the server to be initialized", func() bool {
 		status, _ := s.try("GET", "auth/token/lookup-self", "")
 		return status == http.StatusOK
 	})
@@ -99,7 +100,10 @@ func failingTarget(t *testing.T, w *seriesWatch) {
 	s.must("POST", "sys/mounts/hooks", `{"type":"webhook"}`)
 	s.must("POST", "hooks/config", `{"allowed_hosts":["127.0.0.1"]}`)
 	s.must("POST", "hooks/roles/ci", fmt.Sprintf(`{"issue_url":%q,"revoke_url":%[1]q,"secret":"correct horse battery staple"}`, target.URL))
-	s.must("POST", "hooks/creds/ci", `{"ttl":"1s"}`)
+	harness.Eventually(t, "a lease of a second", func() bool { // it is refused if the call of the target takes three
+		status, _ := s.try("POST", "hooks/creds/ci", `{"ttl":"1s"}`)
+		return status == http.StatusOK
+	})
 	w.await("leasehold_expiry_ended_seconds_bucket", above(0))
 	w.await("leasehold_expiry_destroyed_seconds_bucket", above(0), mount)
 	w.await("leasehold_http_request_duration_seconds_count", above(0))
@@ -123,13 +127,14 @@ func failingTarget(t *testing.T, w *seriesWatch) {
 
 func snapshotsAndRestore(t *testing.T, w *seriesWatch) {
 	args, dir := single(t, key(1))
-	archives := filepath.Join(dir, "archives")
-	s := watchServer(t, w, http.DefaultClient, append(args, "-storage-snapshot-dir="+archives, "-storage-snapshot-every=1s")...)
-	w.await(`leasehold_scheduled_snapshots_total{result="ok"}`, above(0))
-	if err := os.Rename(archives, archives+".moved"); err != nil {
+	// The link is replaced by a file in one step. After two, the server might have made the directory again in between.
+	archives, file := filepath.Join(dir, "archives"), filepath.Join(dir, "file")
+	if err := errors.Join(os.Symlink(t.TempDir(), archives), os.WriteFile(file, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(archives, nil, 0o600); err != nil {
+	s := watchServer(t, w, http.DefaultClient, append(args, "-storage-snapshot-dir="+archives, "-storage-snapshot-every=1s")...)
+	w.await(`leasehold_scheduled_snapshots_total{result="ok"}`, above(0))
+	if err := os.Rename(file, archives); err != nil {
 		t.Fatal(err)
 	}
 	w.await(`leasehold_scheduled_snapshots_total{result="error"}`, above(0))
@@ -148,7 +153,8 @@ func scrapeRegistry(reg *telemetry.Registry) string {
 	return answer.Body.String()
 }
 
-// watchCluster starts three nodes in this process, and watches the series of the one that leads.
+// watchCluster starts three nodes in this process, and watches the series of the one that leads. They cannot run in a bubble, since
+// raft's metrics go to one sink for the whole process.
 func watchCluster(t *testing.T, w *seriesWatch, configure func(cfg *cluster.Config)) *clustertest.Cluster {
 	registries := map[string]*telemetry.Registry{}
 	c := clustertest.Start(t, 3, clustertest.Options{TCP: true, Disk: true, Configure: func(cfg *cluster.Config) {

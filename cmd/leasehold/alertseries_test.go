@@ -7,9 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // otherProblems selects the kinds of problems that have no alert of their own.
@@ -98,16 +97,15 @@ func offBy(bound float64) func(float64) bool {
 // await waits until a series that the selector selects has a wanted value. labels are further conditions, such as `mount="db/"`.
 func (w *seriesWatch) await(selector string, wanted func(float64) bool, labels ...string) {
 	w.t.Helper()
-	for deadline := time.Now().Add(clustertest.Patience); ; time.Sleep(100 * time.Millisecond) {
-		values := selectSeries(w.scrape(), selector, labels)
-		if slices.ContainsFunc(values, wanted) {
-			w.seen = append(w.seen, selector)
-			return
-		}
-		if time.Now().After(deadline) {
-			w.t.Fatalf("%s %s does not get the value that its alert is about: got %v", selector, labels, values)
-		}
+	var values []float64
+	moved := func() bool {
+		values = selectSeries(w.scrape(), selector, labels)
+		return slices.ContainsFunc(values, wanted)
 	}
+	if !harness.Poll(moved) {
+		w.t.Fatalf("%s %s does not get the value that its alert is about: got %v", selector, labels, values)
+	}
+	w.seen = append(w.seen, selector)
 }
 
 // selectSeries returns the values of the series in a scrape that a selector and further conditions on labels select.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cert"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // pki is a certificate authority with the certificates that it has issued, in a directory.
@@ -79,7 +80,7 @@ func (p pki) client(own string) *http.Client {
 		}
 		conf.Certificates = []tls.Certificate{pair}
 	}
-	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: conf, ForceAttemptHTTP2: true}}
+	return &http.Client{Timeout: harness.WaitLimit, Transport: &http.Transport{TLSClientConfig: conf, ForceAttemptHTTP2: true}}
 }
 
 // secured returns the flags of a node with TLS in a cluster of one.
@@ -136,7 +137,7 @@ func TestT7_TheAPIUnderTLS(t *testing.T) {
 	if _, _, err := askHealth(old, url); err == nil {
 		t.Error("TLS 1.2 was spoken")
 	}
-	if _, _, err := askHealth(&http.Client{Timeout: 10 * time.Second}, url); err == nil {
+	if _, _, err := askHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
 		t.Error("a client that does not know the authority was content")
 	}
 	if status, body := get("http"+strings.TrimPrefix(url, "https")+"/v1/sys/health", ""); status != 400 || strings.Contains(body, "initialized") {
@@ -156,22 +157,20 @@ func TestT7_TheAPIUnderTLS(t *testing.T) {
 // eventuallyServes waits until the node is the leader and initialized.
 func eventuallyServes(t *testing.T, c *http.Client, url string) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(20 * time.Millisecond) {
-		if resp, err := c.Get(url + "/v1/sys/health"); err == nil {
-			resp.Body.Close()
-			if resp.StatusCode == 200 {
-				return
-			}
+	harness.Eventually(t, "the node serves", func() bool {
+		resp, err := c.Get(url + "/v1/sys/health")
+		if err != nil {
+			return false
 		}
-		if time.Now().After(deadline) {
-			t.Fatal("the node does not serve")
-		}
-	}
+		resp.Body.Close()
+		return resp.StatusCode == http.StatusOK
+	})
 }
 
 // T7 (eavesdropping): a running node reads its certificates again when the files change, and at SIGHUP. Invalid files
 // are logged and have no other effect. Existing connections stay open.
 func TestT7_CertificatesAreReloaded(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	p.issue("n1", cert.Request{Node: "n1"})
 	s := startServer(t, append(p.secured(), "-log-format=json")...)
@@ -197,6 +196,7 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 
 	p.issue("n1", cert.Request{Node: "n1"})
 	s.hangUp()
+	s.awaitMatch(`"msg":"a certificate was replaced".*"setting":"listener.tls_cert_file"`)
 	s.awaitMatch(`"msg":"a certificate was replaced".*"setting":"cluster_tls.cert_file"`)
 	second := serial(p.client(""))
 	if second == first {
@@ -207,11 +207,7 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 	}
 
 	p.issue("n1", cert.Request{Node: "n1"})
-	for deadline := time.Now().Add(testTimeout); serial(p.client("")) == second; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("a changed file is not noticed without a signal")
-		}
-	}
+	harness.Eventually(t, "a changed file is noticed without a signal", func() bool { return serial(p.client("")) != second })
 }
 
 func (s *server) hangUp() {
@@ -238,11 +234,11 @@ func TestSIGHUPReadsTheLogLevelAgain(t *testing.T) {
 	write("log_level = \"loud\"\n")
 	s.hangUp()
 	s.awaitMatch(`level=ERROR msg="the settings were not read again".*loud`)
-	write("log_level = \"debug\"\nforward_hold = \"2s\"\nui = false\n")
+	write("log_level = \"debug\"\nmax_clock_skew = \"3s\"\nui = false\n")
 	s.hangUp()
 	s.awaitMatch(`msg=reloading.*log_level=debug was=INFO`)
-	s.awaitMatch(`level=WARN msg="some changed settings only take effect after a restart: restart this node to use them".* settings="forward_hold, ui"`)
-	if _, _, err := askHealth(&http.Client{Timeout: 10 * time.Second}, url); err == nil {
+	s.awaitMatch(`level=WARN msg="some changed settings only take effect after a restart: restart this node to use them".* settings="max_clock_skew, ui"`)
+	if _, _, err := askHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
 		t.Error("a client that does not know the authority was content")
 	}
 	s.awaitMatch(`level=DEBUG .*TLS handshake error`)

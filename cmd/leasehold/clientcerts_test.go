@@ -14,12 +14,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	vault "github.com/hashicorp/vault/api"
 
 	"github.com/leasehold/leasehold/cert"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // The header in which the tests' proxy forwards certificates, and the proxy's address.
@@ -46,7 +46,7 @@ func startTLSNodes(t *testing.T) *tlsNodes {
 		id := fmt.Sprintf("n%d", i+1)
 		c.issue(id, cert.Request{Node: id})
 		args, _ := single(t, key(1))
-		c.nodes = append(c.nodes, startServer(t, append(args, "-node-id="+id, "-bootstrap-expect=3", "-bootstrap-root-token=root-of-three",
+		c.nodes = append(c.nodes, startSteady(t, nil, append(args, "-node-id="+id, "-bootstrap-expect=3", "-bootstrap-root-token=root-of-three",
 			"-listener-tls-cert-file="+c.path(id+".pem"), "-listener-tls-key-file="+c.path(id+"-key.pem"),
 			"-listener-x-forwarded-for-client-cert-header="+proxyHeader, "-listener-x-forwarded-for-client-cert-header-decoders=URL",
 			"-listener-x-forwarded-for-authorized-addrs="+proxyAddr,
@@ -55,21 +55,12 @@ func startTLSNodes(t *testing.T) *tlsNodes {
 	}
 	for i, n := range c.nodes {
 		c.urls = append(c.urls, n.awaitURL())
-		c.eventually(fmt.Sprintf("node %d serves", i+1), func() bool {
+		harness.Eventually(t, fmt.Sprintf("node %d serves", i+1), func() bool {
 			_, err := c.vault(c.urls[i], "", "root-of-three").Auth().Token().LookupSelf()
 			return err == nil
 		})
 	}
 	return c
-}
-
-func (c *tlsNodes) eventually(what string, is func() bool) {
-	c.t.Helper()
-	for deadline := time.Now().Add(testTimeout); !is(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("%s: it never came to that", what)
-		}
-	}
 }
 
 // vault returns Vault's own client, with the certificate own unless that is "".
@@ -154,7 +145,7 @@ func TestLoginsByCertificate(t *testing.T) {
 	}
 	var tokens []string
 	for i, url := range c.urls {
-		c.eventually(fmt.Sprintf("node %d asks for certificates", i+1), func() bool {
+		harness.Eventually(t, fmt.Sprintf("node %d asks for certificates", i+1), func() bool {
 			asked, resumed := c.asked(url, sessions)
 			if resumed && asked {
 				t.Error("a session was resumed in which nobody proves to have a key")
@@ -183,7 +174,7 @@ func TestLoginsByCertificate(t *testing.T) {
 	if err := root.Sys().DisableAuth("cert"); err != nil {
 		t.Error(err)
 	}
-	c.eventually("nobody is asked any more", func() bool { asked, _ := c.asked(c.urls[2], nil); return !asked })
+	harness.Eventually(t, "nobody is asked any more", func() bool { asked, _ := c.asked(c.urls[2], nil); return !asked })
 }
 
 // logsIn logs in at a node with Vault's client, with and without a role name, and with the CLI. It returns the
@@ -288,7 +279,7 @@ proxy_set_header %[5]s $ssl_client_escaped_cert;
 		}
 	}()
 	at := "https://" + addr
-	c.eventually("nginx serves", func() bool {
+	harness.Eventually(t, "nginx serves", func() bool {
 		_, err := c.vault(at, "", "root-of-three").Auth().Token().LookupSelf()
 		return err == nil
 	})

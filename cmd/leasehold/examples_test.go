@@ -90,7 +90,7 @@ func runExamples(ts *testscript.TestScript, _ bool, _ []string) {
 	if len(calls) < 3 || !slices.Equal(calls[0], []string{"server", "-dev"}) {
 		ts.Fatalf("the examples are %q, want server -dev and what to do with it", calls)
 	}
-	startDev(ts, false, nil)
+	dev(ts, false, nil)
 	id := exampleID
 	for _, call := range calls[1:] {
 		for i := range call {

@@ -5,11 +5,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // TestAProblemIsShownWhileItLasts follows one problem through a real server. Callers without a token learn of it, but not its details.
@@ -25,15 +26,19 @@ func TestAProblemIsShownWhileItLasts(t *testing.T) {
 		}
 		return status.Nodes[0].Health
 	}
+	// The machine may give the node other problems, such as a disk that is slow or nearly full.
+	reloadProblems := func() []client.Problem {
+		return slices.DeleteFunc(member().Problems, func(p client.Problem) bool { return p.Kind != "reload_failed" })
+	}
 	reload := func(keys string, problems int) {
 		if err := os.WriteFile(filepath.Join(dir, "seal.key"), []byte(keys), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		s.hangUp()
-		clustertest.Wait(t, "the list of problems to follow", func() bool { return len(member().Problems) == problems })
+		harness.Eventually(t, "the list of problems to follow", func() bool { return len(reloadProblems()) == problems })
 	}
 	reload("garbage\n", 1)
-	if got := member().Problems[0]; got.Kind != "reload_failed" || !strings.Contains(got.Detail, dir) {
+	if got := reloadProblems()[0]; !strings.Contains(got.Detail, dir) {
 		t.Errorf("got %+v, want reload_failed with the name of the file", got)
 	}
 	for _, path := range []string{"sys/leader", "sys/health?voter=true"} {
@@ -47,7 +52,7 @@ func TestAProblemIsShownWhileItLasts(t *testing.T) {
 		t.Errorf("the last backup is %v before there was one", got)
 	}
 	api.must("GET", "sys/storage/raft/snapshot", "")
-	clustertest.Wait(t, "a healthy voter with a disk and a backup", func() bool {
+	harness.Eventually(t, "a healthy voter with a disk and a backup", func() bool {
 		got := member()
 		return got.Healthy && got.Votes && got.DiskFreeBytes > 0 && got.DiskSizeBytes > got.DiskFreeBytes && !got.LastBackup.IsZero()
 	})

@@ -12,12 +12,10 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
@@ -32,24 +30,8 @@ type side struct {
 
 func startSide(t testing.TB) *side {
 	t.Helper()
-	var shown screen
-	cmd := exec.Command(os.Args[0], "server", "-dev", "-dev-listen-address=127.0.0.1:0")
-	cmd.Env = append(os.Environ(), asLeasehold+"=1", "GORACE=atexit_sleep_ms=0")
-	cmd.Stdout, cmd.Stderr = &shown, &shown
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended
-		_ = cmd.Wait()         // it was killed
-	})
-	for deadline := time.Now().Add(4 * testTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if found := devLines.FindStringSubmatch(shown.String()); found != nil {
-			return &side{t, found[1], found[2]}
-		}
-	}
-	t.Fatalf("the server does not serve:\n%s", shown.String())
-	return nil
+	address, token := startDev(t)
+	return &side{t, address, token}
 }
 
 func (s *side) client() *client.Client {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 func TestMemoryLimitAsPeopleWriteIt(t *testing.T) {
@@ -80,7 +80,7 @@ func fullMemory(t *testing.T, w *seriesWatch) {
 		t.Errorf("a restore without room for a second state: got %d %s, want 413", status, text)
 	}
 	s.must("DELETE", "sys/mounts/kv", "")
-	clustertest.Wait(t, "growth to be taken again", func() bool {
+	harness.Eventually(t, "growth to be taken again", func() bool {
 		status, _ := s.try("POST", "auth/token/create", "")
 		return status == http.StatusOK
 	})

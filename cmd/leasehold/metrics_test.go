@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // scrape starts a node with all data on disk. It returns the address of its API, and the metrics that Prometheus
@@ -18,15 +19,14 @@ func scrape(t *testing.T) (addr, text string) {
 	args, _ := single(t, key(1))
 	s := startServer(t, append(args, "-listener-telemetry-unauthenticated-metrics-access", "-storage-snapshot-dir="+t.TempDir())...)
 	addr = "http://" + s.serves()
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(5 * time.Millisecond) {
+	leads := func() bool {
 		text = fetch(t, addr+"/v1/sys/metrics?format=prometheus")
-		if raftApplied.MatchString(text) && strings.Contains(text, "\nleasehold_is_leader 1\n") {
-			return addr, text
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the node does not lead, or raft does not tell:\n%s\n%s", text, s.output())
-		}
+		return raftApplied.MatchString(text) && strings.Contains(text, "\nleasehold_is_leader 1\n")
 	}
+	if !harness.Poll(leads) {
+		t.Fatalf("the node does not lead, or raft does not tell:\n%s\n%s", text, s.output())
+	}
+	return addr, text
 }
 
 // raftApplied matches once raft's metrics sink has counted entries.
@@ -58,6 +58,7 @@ func seriesOf(text string) map[string]string {
 // TestNodeTellsOfRaft: the metrics of raft, its store and the process are exported, although go-metrics has two
 // global sinks, and so are the metrics that Vault's dashboards use.
 func TestNodeTellsOfRaft(t *testing.T) {
+	t.Parallel()
 	addr, text := scrape(t)
 	has := seriesOf(text)
 	for _, name := range []string{
@@ -80,12 +81,13 @@ func TestNodeTellsOfRaft(t *testing.T) {
 	}
 	// The JSON form covers the last complete ten seconds, which may have ended before the node became the leader.
 	missing := []string{"vault.core.active", "vault.expire.num_leases", "vault.raft.apply", "vault.raft.commitTime", "leasehold_is_leader"}
-	for deadline := time.Now().Add(testTimeout); len(missing) > 0; time.Sleep(200 * time.Millisecond) {
+	harness.Poll(func() bool {
 		shown := shownNames(t, addr)
 		missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(shown, name) })
-		if len(missing) > 0 && time.Now().After(deadline) {
-			t.Fatalf("no series %q in the JSON form, which has %q", missing, shown)
-		}
+		return len(missing) == 0
+	})
+	if len(missing) > 0 {
+		t.Errorf("no series %q in the JSON form, which has %q", missing, shownNames(t, addr))
 	}
 }
 

@@ -45,7 +45,7 @@ func listenNotify(t *testing.T) *notifySocket {
 func (s *notifySocket) await(pattern string) []string {
 	s.t.Helper()
 	re, first := regexp.MustCompile(pattern), len(s.messages)
-	if err := s.conn.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
+	if err := s.conn.SetReadDeadline(time.Now().Add(harness.WaitLimit)); err != nil {
 		s.t.Fatal(err)
 	}
 	for buf := make([]byte, 4096); ; {

@@ -7,7 +7,12 @@ import (
 
 func TestAReleaseWaitsForAPausedCluster(t *testing.T) {
 	t.Parallel()
-	old, next := newSite(t), newSite(t)
+	args, _ := single(t, key(7))
+	// In a process group of its own, it stays stopped when the tests are stopped and continued.
+	node := leaseholdCommand(nil, append([]string{"server"}, args...)...)
+	node.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	old, next := &site{server: startProcess(t, node)}, newSite(t)
+	old.addr = old.serves()
 	next.says(0, "restored and held", snapshotCommand+"restore -force "+old.backUp())
 	if err := old.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)

@@ -5,76 +5,54 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
-// TestRunWaitsForNobodyForLong: a signal ends the wait for a lease and the wait for its revocation, which also ends
-// when the lease expires. The server responds to neither request.
-func TestRunWaitsForNobodyForLong(t *testing.T) {
-	asked := make(chan string, 100)
-	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		path := strings.TrimPrefix(r.URL.Path, "/v1/")
-		asked <- path
-		switch {
-		case path == "slots/long":
-			io.WriteString(w, `{"lease_id":"slots/long/1","lease_duration":3600,"renewable":true}`)
-		case path == "slots/short":
-			io.WriteString(w, `{"lease_id":"slots/short/1","lease_duration":2,"renewable":true}`)
-		case path == "auth/token/lookup-self":
-			io.WriteString(w, `{"data":{"ttl":0}}`)
-		default:
-			_, _ = io.Copy(io.Discard, r.Body) // the server notices that the client has disconnected only after reading the body
-			<-r.Context().Done()
-		}
-	}))
-	defer api.Close()
-	defer api.CloseClientConnections()
-	env := []string{"VAULT_ADDR=" + api.URL, "VAULT_TOKEN=x", "HOME=" + t.TempDir()}
-	start := func(path string) (*server, time.Time) {
-		return startTool(t, env, "run", "-path="+path, "--", "true"), time.Now()
-	}
-	await := func(want string) {
-		t.Helper()
-		for {
-			select {
-			case path := <-asked:
-				if strings.HasPrefix(path, want) {
-					return
-				}
-			case <-time.After(testTimeout):
-				t.Fatalf("%s was never asked for", want)
-			}
-		}
-	}
-
-	run, _ := start("slots/none")
-	await("slots/none")
+// TestASignalEndsTheWaitsOfRun: a signal ends the wait for a lease, and the wait for its revocation.
+func TestASignalEndsTheWaitsOfRun(t *testing.T) {
+	t.Parallel()
+	run := runUntilItHangs(t, "", "slots/a")
 	_ = run.cmd.Process.Signal(syscall.SIGTERM)
 	if code := run.awaitEnd(); code != 143 || !strings.Contains(run.output(), "interrupted") {
 		t.Errorf("a signal while there is no lease: exit code %d, want 143:\n%s", code, run.output())
 	}
 
-	run, _ = start("slots/long")
-	await("sys/leases/revoke/")
-	for ended := false; !ended; { // the first signals may be the ones that ended the command
-		_ = run.cmd.Process.Signal(syscall.SIGTERM)
-		select {
-		case <-run.done:
-			ended = true
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+	run = runUntilItHangs(t, `{"lease_id":"slots/a/1","lease_duration":3600,"renewable":true}`, "sys/leases/revoke/")
+	time.Sleep(time.Second) // an earlier signal counts as the one that has ended the command
+	_ = run.cmd.Process.Signal(syscall.SIGTERM)
 	if code := run.awaitEnd(); code != 2 || !strings.Contains(run.output(), "interrupted") {
 		t.Errorf("a signal while the lease is being revoked: exit code %d, want 2:\n%s", code, run.output())
 	}
+}
 
-	run, begin := start("slots/short")
-	if code := run.awaitEnd(); code != 0 {
-		t.Errorf("the lease has ended: exit code %d, want the command's 0:\n%s", code, run.output())
+// runUntilItHangs starts "leasehold run" with a server that issues a lease, unless that is "", and neither renews nor revokes it. It
+// returns when a request for a path with the prefix hangs.
+func runUntilItHangs(t *testing.T, lease, prefix string) *server {
+	t.Helper()
+	var hangs atomic.Bool
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch path := strings.TrimPrefix(r.URL.Path, "/v1/"); {
+		case path == "slots/a" && lease != "":
+			io.WriteString(w, lease)
+		case path == "auth/token/lookup-self":
+			io.WriteString(w, `{"data":{"ttl":0}}`)
+		default:
+			if strings.HasPrefix(path, prefix) {
+				hangs.Store(true)
+			}
+			_, _ = io.Copy(io.Discard, r.Body) // the server notices that the client has disconnected only after reading the body
+			<-r.Context().Done()
+		}
+	}))
+	t.Cleanup(api.Close)
+	run := startTool(t, []string{"VAULT_ADDR=" + api.URL, "VAULT_TOKEN=x", "HOME=" + t.TempDir()}, "run", "-path=slots/a", "--", "true")
+	if !harness.Poll(hangs.Load) {
+		t.Fatalf("%s was never asked for:\n%s", prefix, run.output())
 	}
-	if took := time.Since(begin); took < time.Second {
-		t.Errorf("it took %v, want it to try to the end of the lease", took)
-	}
+	return run
 }

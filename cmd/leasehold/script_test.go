@@ -2,18 +2,19 @@ package main
 
 import (
 	"bytes"
-	"os"
-	"os/exec"
 	"regexp"
-	"sync"
+	"strconv"
+	"strings"
+	"syscall"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/clitest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
+// TestScripts runs the scripts whose commands work in several goroutines.
 func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 
 // runScripts runs the scripts in a directory. In addition to testscript's own commands they have
@@ -22,66 +23,33 @@ func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 //	examples                run the examples of "leasehold -help"
 //	exits CODE CMD...       run CMD and check that it exits with exactly CODE
 //	keep NAME CMD...        run CMD and set the variable NAME to its output
-//	hurt SIGNAL FILE        wait for a process ID in FILE and send SIGNAL to that process
+//	await PATTERN CMD...    run CMD again and again until its output matches
+//	terminate FILE          wait for a process ID in FILE and send SIGTERM to that process
 func runScripts(t *testing.T, dir string) {
 	testscript.Run(t, testscript.Params{
 		Dir: dir,
 		Setup: func(env *testscript.Env) error {
-			env.Setenv("GORACE", "atexit_sleep_ms=0")
+			env.Setenv("GORACE", raceOptions)
 			env.Setenv("HOME", env.WorkDir)
+			env.Values[scriptTest{}] = env.T()
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"dev": startDev, "exits": clitest.Exits, "keep": keep, "hurt": hurt, "examples": runExamples,
+			"dev": dev, "examples": runExamples, "exits": clitest.Exits, "keep": keep, "await": await, "terminate": terminate,
 		},
 	})
 }
 
-type screen struct {
-	mu   sync.Mutex // guards text
-	text bytes.Buffer
-}
+// scriptTest is the key of a script's own test among its values.
+type scriptTest struct{}
 
-func (s *screen) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(p)
-}
-
-func (s *screen) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.String()
-}
-
-var devLines = regexp.MustCompile(`(?s)export VAULT_ADDR=(\S+)\n.*export VAULT_TOKEN=(\S+)\n`)
-
-func startDev(ts *testscript.TestScript, neg bool, args []string) {
+func dev(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 0 {
 		ts.Fatalf("usage: dev")
 	}
-	var shown screen
-	cmd := exec.Command(os.Args[0], "server", "-dev", "-dev-listen-address=127.0.0.1:0")
-	cmd.Env = append(os.Environ(), asLeasehold+"=1", "GORACE=atexit_sleep_ms=0")
-	cmd.Stdout, cmd.Stderr = &shown, &shown
-	ts.Check(cmd.Start())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_ = cmd.Wait() // it is killed below
-	}()
-	ts.Defer(func() {
-		_ = cmd.Process.Kill() // it may have ended
-		<-ended
-	})
-	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
-		if found := devLines.FindStringSubmatch(shown.String()); found != nil {
-			ts.Setenv("VAULT_ADDR", found[1])
-			ts.Setenv("VAULT_TOKEN", found[2])
-			return
-		}
-	}
-	ts.Fatalf("the server does not serve:\n%s", shown.String())
+	address, token := startDev(ts.Value(scriptTest{}).(testing.TB))
+	ts.Setenv("VAULT_ADDR", address)
+	ts.Setenv("VAULT_TOKEN", token)
 }
 
 func keep(ts *testscript.TestScript, neg bool, args []string) {
@@ -92,16 +60,23 @@ func keep(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Setenv(args[0], string(bytes.TrimSpace([]byte(ts.ReadFile("stdout")))))
 }
 
-func hurt(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 2 {
-		ts.Fatalf("usage: hurt SIGNAL FILE")
+func await(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) < 2 {
+		ts.Fatalf("usage: await PATTERN CMD...")
 	}
-	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
-		text, err := os.ReadFile(ts.MkAbs(args[1]))
-		if err == nil && len(bytes.TrimSpace(text)) > 0 {
-			ts.Check(exec.Command("kill", "-"+args[0], string(bytes.TrimSpace(text))).Run())
-			return
-		}
+	pattern, err := regexp.Compile("(?m)" + args[0])
+	ts.Check(err)
+	if !harness.Poll(func() bool { return ts.Exec(args[1], args[2:]...) == nil && pattern.MatchString(ts.ReadFile("stdout")) }) {
+		ts.Fatalf("the output never matched %s", args[0])
 	}
-	ts.Fatalf("%s was never written", args[1])
+}
+
+func terminate(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: terminate FILE")
+	}
+	await(ts, false, []string{`^\d+\n`, "cat", args[0]})
+	pid, err := strconv.Atoi(strings.TrimSpace(ts.ReadFile("stdout")))
+	ts.Check(err)
+	ts.Check(syscall.Kill(pid, syscall.SIGTERM))
 }

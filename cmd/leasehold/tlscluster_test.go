@@ -12,13 +12,19 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	vault "github.com/hashicorp/vault/api"
 
 	"github.com/leasehold/leasehold/cert"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/test/harness"
 )
+
+// startSteady starts a node of a cluster in which a stall causes no election.
+func startSteady(t *testing.T, env []string, args ...string) *server {
+	t.Helper()
+	return startTool(t, append(harness.Steady(), env...), append([]string{"server"}, args...)...)
+}
 
 // T7 (eavesdropping): three processes form a cluster with TLS. The unmodified Go client of Vault and the CLI work
 // with each of them; a follower forwards their requests over the peer port. A fourth node with a certificate of
@@ -38,7 +44,7 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 		of.issue(id, cert.Request{Node: id})
 		p.writeConfig(id+"-gossip.key", []byte(base64.StdEncoding.EncodeToString(gossipKey)))
 		args, _ := single(t, key(1))
-		return startServer(t, append(args, "-node-id="+id, fmt.Sprintf("-bootstrap-expect=%d", expect), "-bootstrap-root-token=root-of-three",
+		return startSteady(t, nil, append(args, "-node-id="+id, fmt.Sprintf("-bootstrap-expect=%d", expect), "-bootstrap-root-token=root-of-three",
 			"-listener-tls-cert-file="+of.path(id+".pem"), "-listener-tls-key-file="+of.path(id+"-key.pem"),
 			"-cluster-tls-ca-file="+of.path("ca.pem"), "-cluster-tls-cert-file="+of.path(id+".pem"), "-cluster-tls-key-file="+of.path(id+"-key.pem"),
 			"-gossip-address="+gossip[i-1], "-gossip-key-file="+p.path(id+"-gossip.key"), "-gossip-retry-join="+strings.Join(gossip, ","))...)
@@ -59,13 +65,12 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.SetToken("root-of-three")
-		for deadline := time.Now().Add(testTimeout); ; time.Sleep(50 * time.Millisecond) {
-			if _, err = c.Auth().Token().LookupSelf(); err == nil {
-				break
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("node %d does not serve: %v\n%s", i+1, err, n.output())
-			}
+		serves := func() bool {
+			_, err = c.Auth().Token().LookupSelf()
+			return err == nil
+		}
+		if !harness.Poll(serves) {
+			t.Fatalf("node %d does not serve: %v\n%s", i+1, err, n.output())
 		}
 		if i == 0 {
 			if err := c.Sys().Mount("slots", &vault.MountInput{Type: "lease"}); err != nil {

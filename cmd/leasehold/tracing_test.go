@@ -12,9 +12,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // collector receives traces in JSON, like OpenTelemetry's own collector.
@@ -117,7 +117,7 @@ func TestOneTraceSpansTwoNodes(t *testing.T) {
 		} else {
 			env = append(env, "OTEL_EXPORTER_OTLP_ENDPOINT="+c.URL)
 		}
-		s := startTool(t, env, append([]string{"server"}, args...)...)
+		s := startSteady(t, env, args...)
 		addrs = append(addrs, "http://"+s.awaitMatch(`listening on (127\.0\.0\.1:\d+)`)[1])
 	}
 	follower, leader := awaitFollower(t, addrs)
@@ -126,14 +126,13 @@ func TestOneTraceSpansTwoNodes(t *testing.T) {
 	call(t, "POST", follower+"/v1/kvcanary/pathcanary", `{"value":"secretcanary"}`, "00-"+trace+"-"+parent+"-01")
 
 	var parts []span
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(20 * time.Millisecond) {
+	whole := func() bool {
 		// A follower that has not applied the mount yet reads once more, which must not count for a part that is still missing.
-		if parts = slices.DeleteFunc(c.of(trace), func(s span) bool { return s.Name == "read index" }); len(parts) >= 8 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the trace has %d parts: %+v\nall that arrived: %s", len(parts), parts, c.text())
-		}
+		parts = slices.DeleteFunc(c.of(trace), func(s span) bool { return s.Name == "read index" })
+		return len(parts) >= 8
+	}
+	if !harness.Poll(whole) {
+		t.Fatalf("the trace has %d parts: %+v\nall that arrived: %s", len(parts), parts, c.text())
 	}
 	node := map[string]string{follower: "n1", leader: "n2"}
 	if follower == addrs[1] {
@@ -172,7 +171,7 @@ func TestOneTraceSpansTwoNodes(t *testing.T) {
 // awaitFollower waits until both nodes are ready and returns which of them is the follower.
 func awaitFollower(t *testing.T, addrs []string) (follower, leader string) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(20 * time.Millisecond) {
+	harness.Eventually(t, "the two nodes serve", func() bool {
 		follower, leader = "", ""
 		for _, a := range addrs {
 			status, _ := get(a+"/v1/sys/health", "")
@@ -184,13 +183,9 @@ func awaitFollower(t *testing.T, addrs []string) (follower, leader string) {
 				follower = a
 			}
 		}
-		if follower != "" && leader != "" {
-			return follower, leader
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the two nodes do not serve")
-		}
-	}
+		return follower != "" && leader != ""
+	})
+	return follower, leader
 }
 
 // call makes a request as root, in a trace if one is given, and fails the test unless it succeeds.

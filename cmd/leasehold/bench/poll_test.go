@@ -35,7 +35,7 @@ func TestLoadCountsAnswers(t *testing.T) {
 	defer server.Close()
 	const clients, each = 5, 40
 	bodies := []string{"", "nothing", "refuse", "hang up"}
-	s, err := load(context.Background(), target{addresses: []string{server.URL}, token: "t", timeout: 5 * time.Second}, clients, work{
+	s, err := load(context.Background(), target{addresses: []string{server.URL}, token: "t", timeout: time.Minute}, clients, work{
 		next: func(_, n int) (request, bool) {
 			return request{"PUT", "/v1/x", []byte(bodies[n%len(bodies)])}, n < each
 		},
@@ -60,11 +60,14 @@ func TestLoadCountsAnswers(t *testing.T) {
 func TestLoadEndsWithItsContext(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer server.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	s, err := load(ctx, target{addresses: []string{server.URL}, timeout: 5 * time.Second}, 3, work{
-		next:     func(int, int) (request, bool) { return request{"GET", "/", nil}, true },
-		answered: func(_, status int, body []byte) error { return want(status, body, nil, 200) },
+	s, err := load(ctx, target{addresses: []string{server.URL}, timeout: time.Minute}, 3, work{
+		next: func(int, int) (request, bool) { return request{"GET", "/", nil}, true },
+		answered: func(_, status int, body []byte) error {
+			cancel()
+			return want(status, body, nil, 200)
+		},
 	})
 	if err != nil || len(s.each) == 0 || s.failed > 0 {
 		t.Fatalf("got %d good, %d failed, %v", len(s.each), s.failed, err)

@@ -20,6 +20,7 @@ import (
 // context on an interrupt.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"leasehold": func() {
+		cli.WaitForExtras()
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 		defer stop()
 		os.Exit(cli.Run(ctx, os.Args[1:], cli.Options{

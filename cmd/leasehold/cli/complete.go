@@ -14,13 +14,12 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-const (
-	// completeTimeout is how long a person who pressed the tab key waits for names from the server. After it there
-	// are no completions.
-	completeTimeout = time.Second
-	// maxCompletions limits the number of completions.
-	maxCompletions = 100
-)
+// completeTimeout is how long a person who pressed the tab key waits for names from the server. After it there are no
+// completions. Only tests change it.
+var completeTimeout = time.Second
+
+// maxCompletions limits the number of completions.
+const maxCompletions = 100
 
 // names returns the possible values of an argument that begins with typed.
 type names func(ctx context.Context, c *client.Client, typed string) []string

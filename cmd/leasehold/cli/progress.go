@@ -18,9 +18,10 @@ const (
 	drawInterval = 100 * time.Millisecond
 	// jobInterval is how often a waiting command polls its job.
 	jobInterval = 500 * time.Millisecond
-	// lastLook is how long an interrupted command looks for its job.
-	lastLook = 2 * time.Second
 )
+
+// lastLook is how long an interrupted command looks for its job. Only tests change it.
+var lastLook = 2 * time.Second
 
 // progress is a line on the terminal that shows the progress of long work. If standard error is not a terminal,
 // nothing is printed. It is not safe for concurrent use.

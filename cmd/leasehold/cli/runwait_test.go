@@ -41,7 +41,7 @@ func TestRunWaitsForItsTurnThroughAFailover(t *testing.T) {
 	}
 	cmd := exec.Command(exe, "run", "-path=db/creds/m", "wait=10m", "--", "true")
 	cmd.Args[0] = "leasehold"
-	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "VAULT_TOKEN=hvs.test", "VAULT_ADDR="+server.URL)
+	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "VAULT_TOKEN=hvs.test", "VAULT_ADDR="+server.URL, "GORACE=atexit_sleep_ms=0")
 	if shown, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, shown)
 	}

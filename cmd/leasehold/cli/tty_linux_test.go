@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // terminal is a pseudo-terminal: the test types by writing to keyboard, and reads the screen from it.
@@ -94,7 +96,7 @@ func (term *terminal) runWith(t *testing.T, env []string, address, text string, 
 		t.Fatal(err)
 	}
 	var screen []byte
-	if err := term.keyboard.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := term.keyboard.SetReadDeadline(time.Now().Add(harness.WaitLimit)); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)

@@ -86,12 +86,14 @@ func TestRevokingAPrefixAsks(t *testing.T) {
 // job.
 func TestWaitingForAPrefixShowsItsJob(t *testing.T) {
 	seen := make(chan struct{})
-	var once sync.Once
+	var polls atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/jobs") {
 			io.WriteString(w, `{"data":{"jobs":[{"id":"9","selector":"prefix:other","state":"revoking","total":7,"done":1},
 				{"id":"8","selector":"prefix:hooks","state":"revoking","total":200,"done":50,"failed":3}]}}`)
-			once.Do(func() { time.AfterFunc(300*time.Millisecond, func() { close(seen) }) })
+			if polls.Add(1) == 2 { // so the first response has been shown
+				close(seen)
+			}
 			return
 		}
 		<-seen // the revocation lasts until its job has been polled
@@ -107,7 +109,7 @@ func TestWaitingForAPrefixShowsItsJob(t *testing.T) {
 
 // Colors and relative times appear only on a terminal, and only without options for plain output.
 func TestDressIsForTerminals(t *testing.T) {
-	end := time.Now().Add(5*time.Minute + 30*time.Second).UTC().Format(time.RFC3339)
+	end := time.Now().Add(5*time.Hour + 30*time.Minute).UTC().Format(time.RFC3339)
 	server := httptest.NewServer(&recorder{answers: map[string]string{
 		"PUT sys/leases/lookup":       `200 {"data":{"id":"a/b","ttl":-3,"status":"irrevocable","expire_time":"` + end + `"}}`,
 		"GET sys/leases/lookup/hooks": `200 {"data":{"keys":["a"]}}`,
@@ -127,7 +129,7 @@ func TestDressIsForTerminals(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			shown, code := openTerminal(t).runWith(t, test.env, server.URL, "", append([]string{"lease", "lookup", "a/b"}, test.args...)...)
-			if got := strings.Contains(shown, end+" (in 5m)"); code != 0 || got != test.dressed {
+			if got := strings.Contains(shown, end+" (in 5h)"); code != 0 || got != test.dressed {
 				t.Errorf("lookup: exit code %d, in words: got %t, want %t\n%s", code, got, test.dressed, shown)
 			}
 			shown, code = openTerminal(t).runWith(t, test.env, server.URL, "", append([]string{"lease", "list", "-detailed", "hooks"}, test.args...)...)
