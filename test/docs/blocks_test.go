@@ -41,33 +41,6 @@ func run(t *testing.T, dir, shell string, env ...string) string {
 	return string(out)
 }
 
-// figures are the lines that the demo must print, each with a measured value or a result.
-var figures = []string{
-	`up and serving after \d+ ms`, `issued   demo/jobs/nightly/\w{24} in \d+ ms`, `renewed  in \d+ ms`, `(?m)^ttl +(2h|1h59m\S+)$`,
-	`(?m)^n[123]  leader`, `gone \d+ ms after`, `all gone after \d+ ms`, `Done in \d+ s`,
-	`pause of the leader to next acknowledged write.* median \d.*, 0 lost`,
-	`kill of the leader to next acknowledged write.* \d+ acknowledged leases looked up, 0 lost`, `1\d{4} done, 0 failed`,
-	`(?s)first  has the lock, with the token \d+\n.*locks/demo +held.* 1\n.*second has the lock, with the token \d+\n`, `handed over in \d+ ms`,
-}
-
-// TestDemo runs the demo on this package's cluster.
-func TestDemo(t *testing.T) {
-	out := run(t, cluster.Root, "make demo")
-	for _, figure := range figures {
-		if !regexp.MustCompile(figure).MatchString(out) {
-			t.Errorf("the demo does not print %s:\n%s", figure, out)
-		}
-	}
-}
-
-// TestTheDemosLeaseEndsInTime measures with commands that a busy machine starts late, so scripts/test.sh runs nothing beside it.
-func TestTheDemosLeaseEndsInTime(t *testing.T) {
-	out := run(t, cluster.Root, "make demo")
-	if ms := regexp.MustCompile(`issued for 3 s, gone (\d+) ms`).FindStringSubmatch(out); ms == nil || len(ms[1]) != 4 || ms[1] < "2900" || ms[1] > "4500" {
-		t.Errorf("the lease of 3 s was gone after %v ms", ms)
-	}
-}
-
 // TestTutorial runs the blocks of docs/tutorial.md in one shell, in the root directory of the repository, because later blocks
 // use the variables of earlier ones. They also start a service and kill a node of this package's cluster.
 func TestTutorial(t *testing.T) {

@@ -16,7 +16,7 @@ const locksPage = "docs/locks.md"
 
 // TestLocksPage runs the page's commands, and its program with a token that has only the page's policy.
 func TestLocksPage(t *testing.T) {
-	script := prelude + "leasehold secrets disable locks\n" // the demo leaves its own behind
+	script := prelude
 	for _, b := range (document{locksPage, read(t, locksPage)}).blocks(t) {
 		script += b.text
 	}

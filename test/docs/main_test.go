@@ -14,7 +14,7 @@ var cluster *harness.Cluster
 
 func TestMain(m *testing.M) {
 	var err error
-	if cluster, err = harness.Start(3, "85"); err != nil {
+	if cluster, err = harness.StartSteady(3, "85"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

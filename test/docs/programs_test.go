@@ -19,10 +19,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/test/harness"
 )
-
-// patience is the limit of every wait for a program. Normally the condition is met much earlier.
-const patience = time.Minute
 
 // code returns the blocks of a page in a programming language.
 func code(t *testing.T, page, language string, want int) []string {
@@ -140,20 +138,18 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	before := d.created()
 	out, ended := d.start(t, cmd)
-	user := func(other string) string {
-		for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	user := func(other string) (name string) {
+		harness.Eventually(t, fmt.Sprintf("the service has another login than %q", other), func() bool {
 			answer, err := http.Get("http://127.0.0.1:8590/")
 			if err != nil {
-				continue
+				return false
 			}
+			defer answer.Body.Close()
 			text, err := io.ReadAll(answer.Body)
-			answer.Body.Close()
-			if err == nil && answer.StatusCode == http.StatusOK && string(text) != other {
-				return string(text)
-			}
-		}
-		t.Fatalf("the service never came to another login than %q", other)
-		return ""
+			name = string(text)
+			return err == nil && answer.StatusCode == http.StatusOK && name != other
+		})
+		return name
 	}
 	first := user("")
 	run(t, t.TempDir(), "leasehold lease revoke -prefix -sync database/creds/app")
@@ -172,7 +168,7 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 		if err != nil {
 			t.Errorf("the service ended with %v:\n%s", err, out)
 		}
-	case <-time.After(patience):
+	case <-time.After(harness.WaitLimit):
 		t.Fatal("the service does not end")
 	}
 	d.awaitNoLogins(t)
@@ -180,10 +176,8 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 
 func (d *database) awaitNoLogins(t *testing.T) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); len(d.logins(t)) > 0; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("the program has left %q", d.logins(t))
-		}
+	if !harness.Poll(func() bool { return len(d.logins(t)) == 0 }) {
+		t.Fatalf("the program has left %q", d.logins(t))
 	}
 }
 
