@@ -10,6 +10,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
+	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/leasehold/leasehold/internal/dial"
 )
@@ -49,6 +50,8 @@ func (n *node) connect(ctx context.Context, account Account) (*conn, *Error) {
 	c.client = goredis.NewClient(&goredis.Options{
 		Addr: addr, Protocol: 2, DisableIdentity: true, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, PipelinePoolSize: -1,
 		ReadTimeout: -1, WriteTimeout: -1, ConnMaxIdleTime: -1,
+		// Otherwise the library resolves the host's name itself, at every connection.
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer: func(context.Context, string, string) (net.Conn, error) {
 			if taken.Swap(true) {
 				return nil, net.ErrClosed
