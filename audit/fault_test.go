@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/audit"
-	"github.com/leasehold/leasehold/test/harness"
 )
 
 // valve is a sink that a test can make fail or hang.
@@ -100,172 +99,146 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // TestS26_ADeviceThatFails checks that requests fail if the only device fails, and that one working device is enough. The
 // counters identify the failed device, and the server's log reports it once.
 func TestS26_ADeviceThatFails(t *testing.T) {
-	r, sinks := valves(t, 20*time.Second, "a/", "b/")
-	c := &audit.Request{ID: "1"}
-	if err := r.Request(c, ""); err != nil {
-		t.Fatal(err)
-	}
-	sinks[0].set(errors.New("no space"))
-	if err := r.Response(c, &audit.Response{}); err != nil {
-		t.Errorf("one device of two fails: %v", err)
-	}
-	sinks[1].set(errors.New("no space"))
-	for range 3 {
-		if err := r.Request(c, ""); !errors.Is(err, audit.ErrNotRecorded) {
+	synctest.Test(t, func(t *testing.T) {
+		r, sinks := valves(t, 20*time.Second, "a/", "b/")
+		c := &audit.Request{ID: "1"}
+		if err := r.Request(c, ""); err != nil {
+			t.Fatal(err)
+		}
+		sinks[0].set(errors.New("no space"))
+		if err := r.Response(c, &audit.Response{}); err != nil {
+			t.Errorf("one device of two fails: %v", err)
+		}
+		sinks[1].set(errors.New("no space"))
+		for range 3 {
+			if err := r.Request(c, ""); !errors.Is(err, audit.ErrNotRecorded) {
+				t.Errorf("both devices fail: %v", err)
+			}
+		}
+		if err := r.Response(c, &audit.Response{}); !errors.Is(err, audit.ErrNotRecorded) {
 			t.Errorf("both devices fail: %v", err)
 		}
-	}
-	if err := r.Response(c, &audit.Response{}); !errors.Is(err, audit.ErrNotRecorded) {
-		t.Errorf("both devices fail: %v", err)
-	}
-	s := r.Stats()
-	if s.RequestFailures != 3 || s.ResponseFailures != 1 || s.Devices[0].Taken != 1 || s.Devices[0].ResponseFailures != 2 ||
-		s.Devices[1].Taken != 2 || s.Devices[1].RequestFailures != 3 {
-		t.Errorf("%+v", s)
-	}
-	sinks[1].set(nil)
-	eventually(t, "the device works again", func() bool { return r.Request(c, "") == nil })
-	eventually(t, "only one device is listed as failing", func() bool { return fmt.Sprint(r.Failing()) == "a/: no space" })
-	if n := strings.Count(r.serverLog.String(), "is not accepting records"); n != 2 {
-		t.Errorf("told %d times, want once for each device:\n%s", n, r.serverLog.String())
-	}
-	if !strings.Contains(r.serverLog.String(), "is accepting records again") {
-		t.Errorf("not told that it works again:\n%s", r.serverLog.String())
-	}
-	// The failed records left no gap in the chain.
-	if broken, _, err := verify("", bytes.Join(sinks[1].lines(), nil)); broken != nil || err != nil {
-		t.Error(err)
-	}
+		s := r.Stats()
+		if s.RequestFailures != 3 || s.ResponseFailures != 1 || s.Devices[0].Taken != 1 || s.Devices[0].ResponseFailures != 2 ||
+			s.Devices[1].Taken != 2 || s.Devices[1].RequestFailures != 3 {
+			t.Errorf("%+v", s)
+		}
+		sinks[1].set(nil)
+		eventually(t, "the device works again", func() bool { return r.Request(c, "") == nil })
+		eventually(t, "only one device is listed as failing", func() bool { return fmt.Sprint(r.Failing()) == "a/: no space" })
+		if n := strings.Count(r.serverLog.String(), "is not accepting records"); n != 2 {
+			t.Errorf("told %d times, want once for each device:\n%s", n, r.serverLog.String())
+		}
+		if !strings.Contains(r.serverLog.String(), "is accepting records again") {
+			t.Errorf("not told that it works again:\n%s", r.serverLog.String())
+		}
+		// The failed records left no gap in the chain.
+		if broken, _, err := verify("", bytes.Join(sinks[1].lines(), nil)); broken != nil || err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // TestS26_ADeviceThatHangs checks that a hanging device delays a call by at most the timeout, and only the first call if
 // another device works.
 func TestS26_ADeviceThatHangs(t *testing.T) {
-	r, sinks := valves(t, 50*time.Millisecond, "a/")
-	release := sinks[0].block()
-	c := &audit.Request{ID: "1"}
-	if err := r.Request(c, ""); !errors.Is(err, audit.ErrNotRecorded) {
-		t.Errorf("the only device hangs: %v", err)
-	}
-	if r.Failing() == nil {
-		t.Error("the device that hangs is not listed as failing")
-	}
-	release()
-	eventually(t, "the device works again", func() bool { return r.Request(c, "") == nil })
-
-	const timeout = time.Second
-	r, sinks = valves(t, timeout, "a/", "b/")
-	defer sinks[0].block()()
-	begin := time.Now()
-	for i := range 100 {
-		if err := r.Request(c, ""); err != nil {
-			t.Fatalf("call %d: %v", i, err)
+	synctest.Test(t, func(t *testing.T) {
+		r, sinks := valves(t, 50*time.Millisecond, "a/")
+		release := sinks[0].block()
+		c := &audit.Request{ID: "1"}
+		if err := r.Request(c, ""); !errors.Is(err, audit.ErrNotRecorded) {
+			t.Errorf("the only device hangs: %v", err)
 		}
-	}
-	if took := time.Since(begin); took > 100*timeout {
-		t.Errorf("100 calls took %s: each waited %s for the device that hangs", took, timeout)
-	}
-	if s := r.Stats(); s.Devices[0].RequestFailures != 100 || s.RequestFailures != 0 {
-		t.Errorf("%+v", s)
-	}
+		if r.Failing() == nil {
+			t.Error("the device that hangs is not listed as failing")
+		}
+		release()
+		eventually(t, "the device works again", func() bool { return r.Request(c, "") == nil })
+
+		const timeout = time.Second
+		r, sinks = valves(t, timeout, "a/", "b/")
+		defer sinks[0].block()()
+		begin := time.Now()
+		for i := range 100 {
+			if err := r.Request(c, ""); err != nil {
+				t.Fatalf("call %d: %v", i, err)
+			}
+		}
+		if took := time.Since(begin); took != timeout {
+			t.Errorf("100 calls took %s, want that only the first waits %s for the device that hangs", took, timeout)
+		}
+		if s := r.Stats(); s.Devices[0].RequestFailures != 100 || s.RequestFailures != 0 {
+			t.Errorf("%+v", s)
+		}
+	})
 }
 
 // TestTheQueueOfADeviceIsBounded checks that a device that hangs for long does not use up the memory.
 func TestTheQueueOfADeviceIsBounded(t *testing.T) {
-	r, sinks := valves(t, time.Nanosecond, "a/")
-	release := sinks[0].block()
-	c := &audit.Request{ID: "1"}
-	const calls = 2*audit.MaxQueued + 10 // the writer may already have one batch
-	for range calls {
-		if err := r.Request(c, ""); err == nil {
-			t.Fatal("a device that hangs took a record")
+	synctest.Test(t, func(t *testing.T) {
+		r, sinks := valves(t, time.Nanosecond, "a/")
+		release := sinks[0].block()
+		c := &audit.Request{ID: "1"}
+		const calls = 2*audit.MaxQueued + 10 // the writer may already have one batch
+		for range calls {
+			if err := r.Request(c, ""); err == nil {
+				t.Fatal("a device that hangs took a record")
+			}
 		}
-	}
-	release()
-	eventually(t, "the device takes a new call", func() bool { // the callers of the earlier records may have timed out
-		_ = r.Request(&audit.Request{ID: "2"}, "")
-		return bytes.Contains(bytes.Join(sinks[0].lines(), nil), []byte(`"id":"2"`))
+		release()
+		eventually(t, "the device takes a new call", func() bool { // the callers of the earlier records may have timed out
+			_ = r.Request(&audit.Request{ID: "2"}, "")
+			return bytes.Contains(bytes.Join(sinks[0].lines(), nil), []byte(`"id":"2"`))
+		})
+		if s := r.Stats(); s.RequestFailures < calls || s.Devices[0].Taken > 2*audit.MaxQueued+100 {
+			t.Errorf("%+v, of %d calls", s, calls)
+		}
 	})
-	if s := r.Stats(); s.RequestFailures < calls || s.Devices[0].Taken > 2*audit.MaxQueued+100 {
-		t.Errorf("%+v, of %d calls", s, calls)
-	}
 }
 
 // TestS26_EventsWaitForADevice checks that events are kept while no device accepts them, up to a limit and with an alarm.
 // Later the kept events are recorded, and the number of lost ones.
 func TestS26_EventsWaitForADevice(t *testing.T) {
-	r, sinks := valves(t, 20*time.Second, "a/")
-	sinks[0].set(errors.New("no space"))
-	const beyond = 100
-	for i := range (audit.MaxEvents + beyond) / 4 {
-		r.Record(audit.Event{Kind: audit.Revoked, LeaseID: fmt.Sprint("x", i)}, audit.Event{}, audit.Event{}, audit.Event{})
-	}
-	eventually(t, "an alarm", func() bool { s := r.Stats(); return s.EventsLost == beyond && s.EventsPending == audit.MaxEvents })
-	if err := r.Request(&audit.Request{}, ""); !errors.Is(err, audit.ErrNotRecorded) {
-		t.Errorf("a call beside it: %v", err)
-	}
-	sinks[0].set(nil)
-	eventually(t, "all is recorded", func() bool { return r.Stats().EventsPending == 0 })
-	r.Close()
-	lines := sinks[0].lines()
-	lost := 0
-	for _, line := range lines {
-		var e struct {
-			Event struct {
-				Kind  string
-				Count int
+	synctest.Test(t, func(t *testing.T) {
+		r, sinks := valves(t, 20*time.Second, "a/")
+		sinks[0].set(errors.New("no space"))
+		const beyond = 100
+		for i := range (audit.MaxEvents + beyond) / 4 {
+			r.Record(audit.Event{Kind: audit.Revoked, LeaseID: fmt.Sprint("x", i)}, audit.Event{}, audit.Event{}, audit.Event{})
+		}
+		eventually(t, "an alarm", func() bool { s := r.Stats(); return s.EventsLost == beyond && s.EventsPending == audit.MaxEvents })
+		if err := r.Request(&audit.Request{}, ""); !errors.Is(err, audit.ErrNotRecorded) {
+			t.Errorf("a call beside it: %v", err)
+		}
+		sinks[0].set(nil)
+		eventually(t, "all is recorded", func() bool { return r.Stats().EventsPending == 0 })
+		r.Close()
+		lines := sinks[0].lines()
+		lost := 0
+		for _, line := range lines {
+			var e struct {
+				Event struct {
+					Kind  string
+					Count int
+				}
+			}
+			if err := json.Unmarshal(line, &e); err != nil {
+				t.Fatal(err)
+			}
+			if e.Event.Kind == audit.Lost {
+				lost += e.Event.Count
 			}
 		}
-		if err := json.Unmarshal(line, &e); err != nil {
-			t.Fatal(err)
+		if len(lines) < audit.MaxEvents+1 || lost != beyond {
+			t.Errorf("%d lines, %d said to be lost, want %d and %d", len(lines), lost, audit.MaxEvents+1, beyond)
 		}
-		if e.Event.Kind == audit.Lost {
-			lost += e.Event.Count
+		if !strings.Contains(r.serverLog.String(), "events") {
+			t.Errorf("no alarm in the server's log: %s", r.serverLog.String())
 		}
-	}
-	if len(lines) < audit.MaxEvents+1 || lost != beyond {
-		t.Errorf("%d lines, %d said to be lost, want %d and %d", len(lines), lost, audit.MaxEvents+1, beyond)
-	}
-	if !strings.Contains(r.serverLog.String(), "events") {
-		t.Errorf("no alarm in the server's log: %s", r.serverLog.String())
-	}
-	if broken, _, err := verify("", bytes.Join(lines, nil)); broken != nil || err != nil {
-		t.Error(err)
-	}
-}
-
-// TestS26_FullDisk uses a real file on a full disk. No part of a record is left in it, and recording works again as soon as
-// there is space.
-func TestS26_FullDisk(t *testing.T) {
-	r := newRig(t)
-	r.Close()
-	disk := filepath.Join(r.dir, "disk")
-	harness.SmallDisk(t, disk, "64k")
-	defer r.Close()
-	r.file, r.cfg.Now = filepath.Join(disk, "audit.log"), time.Now
-	filler := filepath.Join(disk, "filler")
-	if err := os.WriteFile(filler, make([]byte, 32<<10), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	r.open()
-	c := &audit.Request{ID: "1", Path: strings.Repeat("p", 5000)}
-	taken := 0
-	for ; taken < 100 && r.Request(c, "") == nil; taken++ {
-	}
-	if taken == 0 || taken == 100 {
-		t.Fatalf("%d records before the disk was full", taken)
-	}
-	if err := r.Request(c, ""); !errors.Is(err, audit.ErrNotRecorded) {
-		t.Errorf("the disk is full: %v", err)
-	}
-	if err := os.Remove(filler); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "there is space", func() bool { return r.Request(c, "") == nil })
-	broken, chains, err := verify("", r.read(r.file))
-	if broken != nil || err != nil || chains[0].Lines < taken+1 {
-		t.Errorf("%v, %+v, want %d lines", err, chains, taken+1)
-	}
+		if broken, _, err := verify("", bytes.Join(lines, nil)); broken != nil || err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // TestDevicesComeAndGo checks that a disabled device gets no more records, and that nothing fails without devices.

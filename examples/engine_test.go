@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -76,6 +77,7 @@ func TestConformance(t *testing.T) {
 				Until:   func(name string) time.Time { return end(t, "http://"+address, name) },
 				Plant:   between.plant,
 				Heal:    between.heal,
+				Hangs:   func() int { return int(between.hangs.Load()) },
 				Forget:  func() { h.do(backend.Delete, "roles/ci", nil) },
 				Secrets: []string{secret},
 				Also:    []backendtest.Fault{backendtest.FailAfter, backendtest.Twice},
@@ -103,9 +105,10 @@ func end(t *testing.T, url, name string) time.Time {
 
 // wire is a proxy between the engine and a sample. It produces the faults that the suite requests.
 type wire struct {
-	t   *testing.T
-	url string
-	to  string
+	hangs atomic.Int64
+	t     *testing.T
+	url   string
+	to    string
 
 	mu     sync.Mutex // guards the fields below
 	fault  backendtest.Fault
@@ -168,7 +171,7 @@ func (w *wire) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 		out.WriteHeader(http.StatusServiceUnavailable)
 		return
 	case backendtest.HangBefore:
-		hang(r, healed)
+		w.hang(r, healed)
 	}
 	status, answer := w.forward(r, body)
 	switch fault {
@@ -179,7 +182,7 @@ func (w *wire) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 	case backendtest.LoseAnswer:
 		panic(http.ErrAbortHandler)
 	case backendtest.HangAfter:
-		hang(r, healed)
+		w.hang(r, healed)
 	}
 	out.WriteHeader(status)
 	_, _ = out.Write(answer)
@@ -206,7 +209,8 @@ func (w *wire) forward(r *http.Request, body []byte) (int, []byte) {
 }
 
 // hang sends no response until the caller disconnects or the fault is healed, and then closes the connection.
-func hang(r *http.Request, healed <-chan struct{}) {
+func (w *wire) hang(r *http.Request, healed <-chan struct{}) {
+	w.hangs.Add(1)
 	select {
 	case <-r.Context().Done():
 	case <-healed:

@@ -9,7 +9,7 @@ import (
 )
 
 func TestEachTypeIsListedOnce(t *testing.T) {
-	registry := backend.NewRegistry(all.List(dialtest.New(t))...)
+	registry := backend.NewRegistry(all.List(dialtest.InMemory())...)
 	taken := make(map[string]bool)
 	for _, engine := range all.Specs() {
 		names := append(engine.Aliases, engine.Type)

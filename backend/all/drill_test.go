@@ -13,9 +13,9 @@ import (
 
 // The requests have no store, so a call that reached an engine would panic.
 func TestNoEngineReachesItsTargetInADrill(t *testing.T) {
-	registry := backend.NewRegistry(all.List(dialtest.New(t))...).WithDrill(func() bool { return true })
+	registry := backend.NewRegistry(all.List(dialtest.InMemory())...).WithDrill(func() bool { return true })
 	braces, refused := regexp.MustCompile(`\{\w+\}`), 0
-	for _, b := range all.List(dialtest.New(t)) {
+	for _, b := range all.List(dialtest.InMemory()) {
 		if b.Spec().Target == nil {
 			continue
 		}

@@ -30,7 +30,7 @@ var commonWords = []string{"lease", "cert"}
 // The server learns everything about an engine from its Spec, so that a new engine changes nothing there.
 func TestNothingAboveBackendNamesAnEngine(t *testing.T) {
 	names := make(map[string]bool)
-	for _, b := range all.List(dialtest.New(t)) {
+	for _, b := range all.List(dialtest.InMemory()) {
 		names[reflect.TypeOf(b).Elem().PkgPath()] = true
 		engine := b.Spec()
 		if engine.Type == lease.LockType {

@@ -146,7 +146,7 @@ func objects(t *testing.T) (list []object, issuer string) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(server.Close)
 	var engines []*backend.Spec
-	for _, b := range all.List(dialtest.New(t)) {
+	for _, b := range all.List(dialtest.InMemory()) {
 		engine := b.Spec()
 		engines = append(append(engines, engine), engine.Variants...)
 	}

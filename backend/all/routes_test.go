@@ -6,6 +6,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 // fixtures are writes that prepare a mount of each type, so that requests are processed completely.
@@ -29,7 +30,8 @@ func TestEveryEngineServesItsTable(t *testing.T) {
 			warned += backendtest.Routes(t, engine, fixtures[engine.Type]...)
 		})
 	}
-	for _, engine := range all.Specs() {
+	for _, b := range all.List(dialtest.InMemory()) { // so that the fixtures reach no server of this machine
+		engine := b.Spec()
 		check(engine.Type, engine)
 		for _, v := range engine.Variants {
 			check(v.Aliases[0], v)

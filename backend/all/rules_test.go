@@ -129,7 +129,7 @@ func permits(table *field.Table, rule policy.Rule, params map[string]any) bool {
 // If an engine stores two values as the same, a rule that denies one also denies the other, whichever names of the field the rule
 // and the request use. A rule denies no value that is stored as something else.
 func TestARuleRefusesWhatWouldBeKeptAsADeniedValue(t *testing.T) {
-	registry := backend.NewRegistry(all.List(dialtest.New(t))...)
+	registry := backend.NewRegistry(all.List(dialtest.InMemory())...)
 	logSeed(t)
 	rapid.Check(t, func(t *rapid.T) {
 		at := rapid.SampledFrom(writablePaths).Draw(t, "path")
@@ -154,7 +154,7 @@ func TestARuleRefusesADeniedValue(t *testing.T) {
 			if at.engine != engine {
 				continue
 			}
-			c := comparison{engine: backend.NewRegistry(all.List(dialtest.New(t))...).OfType(engine), path: at.path, needs: at.needs}
+			c := comparison{engine: backend.NewRegistry(all.List(dialtest.InMemory())...).OfType(engine), path: at.path, needs: at.needs}
 			for _, c.field = range mustFields(c.engine, at.path) {
 				was := found
 				for _, text := range spellings[c.field.Kind] {
@@ -180,7 +180,7 @@ func TestARuleRefusesADeniedValue(t *testing.T) {
 
 // If a parameter sets the value of another field, rules for that field apply to it.
 func TestARuleRefusesWhatOtherParametersSay(t *testing.T) {
-	registry := backend.NewRegistry(all.List(dialtest.New(t))...)
+	registry := backend.NewRegistry(all.List(dialtest.InMemory())...)
 	type params = map[string]any
 	deny := func(name string, values ...any) policy.Rule {
 		return policy.Rule{Denied: map[string][]any{name: values}}
@@ -276,7 +276,7 @@ func keep(t reporter, engine *backend.Spec, path, needs, name string, value any,
 // Every engine describes the parameters of every write that it supports.
 func TestEveryEngineHasTables(t *testing.T) {
 	for _, at := range writablePaths {
-		engine := backend.NewRegistry(all.List(dialtest.New(t))...).OfType(at.engine)
+		engine := backend.NewRegistry(all.List(dialtest.InMemory())...).OfType(at.engine)
 		if table, _ := engine.Fields(backend.Write, at.path); len(table.Fields()) == 0 {
 			t.Errorf("%s %s: got no fields", at.engine, at.path)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -18,7 +19,7 @@ import (
 // TestConformance runs the suite for all targets. The clock advances by ten minutes at each reading, so that leases are never
 // recent; other tests cover recent ones.
 func TestConformance(t *testing.T) {
-	backendtest.Run(t, func(t *testing.T) *backendtest.Harness {
+	backendtest.RunVirtual(t, func(t *testing.T) *backendtest.Harness {
 		m := newMount(t)
 		m.clock.step.Store(int64(10 * time.Minute))
 		return &backendtest.Harness{
@@ -55,13 +56,15 @@ func TestConformance(t *testing.T) {
 }
 
 func TestRenewTouchesNothing(t *testing.T) {
-	m := newMount(t)
-	l, _ := m.issue("creds/full", nil)
-	m.server.Forget()
-	ttl, err := m.engine.Renew(t.Context(), &backend.Renewal{ExternalName: l.name, TTL: time.Hour, Internal: l.internal, Store: m.store})
-	if ttl != 0 || err != nil || len(m.server.Calls()) != 0 {
-		t.Errorf("renew: %v, %v, calls %v; want none", ttl, err, m.server.Calls())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := newMount(t)
+		l, _ := m.issue("creds/full", nil)
+		m.server.Forget()
+		ttl, err := m.engine.Renew(t.Context(), &backend.Renewal{ExternalName: l.name, TTL: time.Hour, Internal: l.internal, Store: m.store})
+		if ttl != 0 || err != nil || len(m.server.Calls()) != 0 {
+			t.Errorf("renew: %v, %v, calls %v; want none", ttl, err, m.server.Calls())
+		}
+	})
 }
 
 // stepFaults are the ways in which one step can fail.
@@ -82,25 +85,29 @@ func untilHang(m *mount) (context.Context, context.CancelFunc) {
 // data of the intent is enough to destroy the user, and a new attempt leaves one user with one key (S12, no credential is
 // forgotten).
 func TestS12_NoOrphanWhateverStepOfCreateFails(t *testing.T) {
-	clean := newMount(t)
-	clean.server.Forget()
-	clean.issue("creds/full", nil)
 	want := []string{"CreateUser", "AttachUserPolicy", "AttachUserPolicy", "PutUserPolicy", "AddUserToGroup", "CreateAccessKey"}
-	if steps := clean.server.Calls(); !slices.Equal(steps, want) {
-		t.Fatalf("steps of making a user: %v, want %v", steps, want)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		clean := newMount(t)
+		clean.server.Forget()
+		clean.issue("creds/full", nil)
+		if steps := clean.server.Calls(); !slices.Equal(steps, want) {
+			t.Fatalf("steps of making a user: %v, want %v", steps, want)
+		}
+	})
 	for name, kind := range stepFaults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := newMount(t)
-			m.clock.step.Store(int64(10 * time.Minute))
-			for step := range want {
-				for _, times := range []int{1, 0} { // only this step fails, or all steps from this one on
-					if again := m.failCreate(kind, step, times); again != nil {
-						m.mend(again)
+			synctest.Test(t, func(t *testing.T) {
+				m := newMount(t)
+				m.clock.step.Store(int64(10 * time.Minute))
+				for step := range want {
+					for _, times := range []int{1, 0} { // only this step fails, or all steps from this one on
+						if again := m.failCreate(kind, step, times); again != nil {
+							m.mend(again)
+						}
 					}
 				}
-			}
+			})
 		})
 	}
 }
@@ -161,93 +168,101 @@ func (m *mount) mend(l *testLease) {
 // TestS13_DestroyGoesOnWhereItStopped checks that a new attempt completes a destruction, whichever step failed (S13, revocation
 // may be repeated).
 func TestS13_DestroyGoesOnWhereItStopped(t *testing.T) {
-	clean := newMount(t)
-	l, _ := clean.issue("creds/full", nil)
-	clean.server.Forget()
-	clean.end(l)
 	want := []string{
 		"ListAccessKeys", "DeleteAccessKey", "ListAttachedUserPolicies", "DetachUserPolicy", "DetachUserPolicy",
 		"ListUserPolicies", "DeleteUserPolicy", "ListGroupsForUser", "RemoveUserFromGroup", "DeleteUser",
 	}
-	if steps := clean.server.Calls(); !slices.Equal(steps, want) {
-		t.Fatalf("steps of ending a user: %v, want %v", steps, want)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		clean := newMount(t)
+		l, _ := clean.issue("creds/full", nil)
+		clean.server.Forget()
+		clean.end(l)
+		if steps := clean.server.Calls(); !slices.Equal(steps, want) {
+			t.Fatalf("steps of ending a user: %v, want %v", steps, want)
+		}
+	})
 	for name, kind := range stepFaults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := newMount(t)
-			m.clock.step.Store(int64(10 * time.Minute))
-			for step := range want {
-				l, _ := m.issue("creds/full", nil)
-				m.server.Plant(awstest.Fault{Kind: kind, Skip: step, Times: 1})
-				ctx, cancel := untilHang(m)
-				err := m.destroy(ctx, m.engine, l)
-				cancel()
-				m.server.Heal()
-				if err == nil || backend.IsPermanent(err) {
-					t.Fatalf("step %d: got %v, want an error that is tried again", step, err)
+			synctest.Test(t, func(t *testing.T) {
+				m := newMount(t)
+				m.clock.step.Store(int64(10 * time.Minute))
+				for step := range want {
+					l, _ := m.issue("creds/full", nil)
+					m.server.Plant(awstest.Fault{Kind: kind, Skip: step, Times: 1})
+					ctx, cancel := untilHang(m)
+					err := m.destroy(ctx, m.engine, l)
+					cancel()
+					m.server.Heal()
+					if err == nil || backend.IsPermanent(err) {
+						t.Fatalf("step %d: got %v, want an error that is tried again", step, err)
+					}
+					m.end(l)
+					m.end(l) // a repeated destruction succeeds
 				}
-				m.end(l)
-				m.end(l) // a repeated destruction succeeds
-			}
+			})
 		})
 	}
 }
 
 // Two nodes may destroy the same users at once, and other users stay.
 func TestS13_RacingDestroys(t *testing.T) {
-	m := newMount(t)
-	m.clock.step.Store(int64(10 * time.Minute))
-	m.server.AddUser("someone-else")
-	stays, _ := m.issue("creds/full", nil)
-	other := m.node()
-	for range 10 {
-		l, data := m.issue("creds/full", nil)
-		first, second := *l, *l
-		var errs [2]error
-		var wg sync.WaitGroup
-		wg.Go(func() { errs[0] = m.destroy(t.Context(), m.engine, &first) })
-		wg.Go(func() { errs[1] = m.destroy(t.Context(), other, &second) })
-		wg.Wait()
-		if errs[0] != nil && errs[1] != nil {
-			t.Fatalf("both failed: %v", errors.Join(errs[:]...))
+	synctest.Test(t, func(t *testing.T) {
+		m := newMount(t)
+		m.clock.step.Store(int64(10 * time.Minute))
+		m.server.AddUser("someone-else")
+		stays, _ := m.issue("creds/full", nil)
+		other := m.node()
+		for range 10 {
+			l, data := m.issue("creds/full", nil)
+			first, second := *l, *l
+			var errs [2]error
+			var wg sync.WaitGroup
+			wg.Go(func() { errs[0] = m.destroy(t.Context(), m.engine, &first) })
+			wg.Go(func() { errs[1] = m.destroy(t.Context(), other, &second) })
+			wg.Wait()
+			if errs[0] != nil && errs[1] != nil {
+				t.Fatalf("both failed: %v", errors.Join(errs[:]...))
+			}
+			m.end(l)
+			if callerARN := m.callerARN(data); callerARN != "" {
+				t.Fatalf("the key of %s still works after the user's end", callerARN)
+			}
 		}
-		m.end(l)
-		if callerARN := m.callerARN(data); callerARN != "" {
-			t.Fatalf("the key of %s still works after the user's end", callerARN)
+		if got := m.names(); !slices.Equal(got, []string{"someone-else", stays.name}) {
+			t.Errorf("left are %v, want the two that nobody ended", got)
 		}
-	}
-	if got := m.names(); !slices.Equal(got, []string{"someone-else", stays.name}) {
-		t.Errorf("left are %v, want the two that nobody ended", got)
-	}
+	})
 }
 
 // Calls of an abandoned creation may still arrive; they must not undo the destruction.
 func TestS12_LateCallsOfACreationThatWasGivenUp(t *testing.T) {
 	for _, late := range []string{"AttachUserPolicy", "PutUserPolicy", "AddUserToGroup", "CreateAccessKey"} {
 		t.Run(late, func(t *testing.T) {
-			m := newMount(t)
-			m.clock.step.Store(int64(10 * time.Minute))
-			l := m.prepare("creds/full", nil)
-			m.server.Plant(awstest.Fault{Kind: awstest.FailBefore, Action: late})
-			if _, err := m.create(t.Context(), m.engine, l); err == nil {
-				t.Fatal("create: got no error")
-			}
-			m.server.Heal()
-			// The late call arrives after the user was emptied and before it is deleted.
-			once := sync.Once{}
-			m.server.Hook(func(action string) {
-				if action == "DeleteUser" {
-					once.Do(func() {
-						m.server.Hook(nil)
-						if _, err := m.create(t.Context(), m.node(), l); err != nil {
-							t.Errorf("late: %v", err)
-						}
-					})
+			synctest.Test(t, func(t *testing.T) {
+				m := newMount(t)
+				m.clock.step.Store(int64(10 * time.Minute))
+				l := m.prepare("creds/full", nil)
+				m.server.Plant(awstest.Fault{Kind: awstest.FailBefore, Action: late})
+				if _, err := m.create(t.Context(), m.engine, l); err == nil {
+					t.Fatal("create: got no error")
 				}
+				m.server.Heal()
+				// The late call arrives after the user was emptied and before it is deleted.
+				once := sync.Once{}
+				m.server.Hook(func(action string) {
+					if action == "DeleteUser" {
+						once.Do(func() {
+							m.server.Hook(nil)
+							if _, err := m.create(t.Context(), m.node(), l); err != nil {
+								t.Errorf("late: %v", err)
+							}
+						})
+					}
+				})
+				l.internal = l.plan.Internal
+				m.end(l)
 			})
-			l.internal = l.plan.Internal
-			m.end(l)
 		})
 	}
 }
@@ -255,15 +270,17 @@ func TestS12_LateCallsOfACreationThatWasGivenUp(t *testing.T) {
 // Policies, keys and the like that somebody added by hand do not prevent the deletion, and need additional permissions only if
 // they exist.
 func TestWhatSomebodyAddedGoesToo(t *testing.T) {
-	m := newMount(t)
-	m.server.PageSize(1)
-	l, _ := m.issue("creds/full", nil)
-	m.server.Clutter(l.name)
-	m.server.Plant(awstest.Fault{Kind: awstest.Deny, Action: "ListMFADevices"})
-	err := m.destroy(t.Context(), m.engine, l)
-	if backend.IsPermanent(err) || !strings.Contains(fmt.Sprint(err), "AccessDenied to iam:ListMFADevices") {
-		t.Errorf("got %v, want what is not allowed", err)
-	}
-	m.server.Heal()
-	m.end(l)
+	synctest.Test(t, func(t *testing.T) {
+		m := newMount(t)
+		m.server.PageSize(1)
+		l, _ := m.issue("creds/full", nil)
+		m.server.Clutter(l.name)
+		m.server.Plant(awstest.Fault{Kind: awstest.Deny, Action: "ListMFADevices"})
+		err := m.destroy(t.Context(), m.engine, l)
+		if backend.IsPermanent(err) || !strings.Contains(fmt.Sprint(err), "AccessDenied to iam:ListMFADevices") {
+			t.Errorf("got %v, want what is not allowed", err)
+		}
+		m.server.Heal()
+		m.end(l)
+	})
 }

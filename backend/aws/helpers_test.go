@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,7 +19,9 @@ import (
 	"github.com/leasehold/leasehold/backend/aws"
 	"github.com/leasehold/leasehold/backend/aws/awstest"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -44,11 +47,12 @@ type mount struct {
 	*testing.T
 	engine *aws.Backend
 	store  backend.Store
+	dialer *dialtest.Dialer
 	server *awstest.Server
 	clock  *clock
 }
 
-// clock is the real clock plus an offset that tests set.
+// clock is the bubble's clock plus an offset that tests set.
 type clock struct{ ahead, step atomic.Int64 }
 
 // now advances the clock by step at each call.
@@ -56,9 +60,14 @@ func (c *clock) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Ad
 
 func (c *clock) pass(d time.Duration) { c.ahead.Add(int64(d)) }
 
-// newMount returns a mount whose account has the group staff, with the roles full and deploy.
+// newMount returns a mount whose account has the group staff, with the roles full and deploy. It must be called inside a synctest
+// bubble.
 func newMount(t *testing.T) *mount {
-	m := &mount{T: t, store: backendtest.NewStore(), server: awstest.New(), clock: new(clock)}
+	network := simnet.New(1)
+	network.SetLatency(time.Millisecond)          // so that time passes in tests that call in a loop
+	t.Cleanup(func() { time.Sleep(time.Second) }) // lets the last messages arrive, which end their readers
+	m := &mount{T: t, store: backendtest.NewStore(), dialer: dialtest.Simulated(network, "node"), clock: new(clock)}
+	m.server = awstest.NewAccount(m.dialer.Listen(t), awstest.Account)
 	t.Cleanup(m.server.Close)
 	m.engine = m.node()
 	m.server.AddGroup("staff", map[string]string{"own": document}, billing)
@@ -71,7 +80,7 @@ func newMount(t *testing.T) *mount {
 
 // node returns another engine on the same mount, like another node.
 func (m *mount) node() *aws.Backend {
-	engine := aws.New(aws.Options{Dialer: dialtest.New(m), Now: m.clock.now})
+	engine := aws.New(aws.Options{Dialer: m.dialer, Now: m.clock.now})
 	engine.Hurry(60 * time.Millisecond)
 	m.Cleanup(func() { engine.Close() })
 	return engine
@@ -234,6 +243,7 @@ func (m *mount) callerARN(data map[string]any) string {
 	token, _ := data["security_token"].(string)
 	client := sts.New(sts.Options{
 		Region: "us-east-1", BaseEndpoint: &m.server.URL, RetryMaxAttempts: 1,
+		HTTPClient:  &http.Client{Transport: &http.Transport{DialContext: dial.Func(m.dialer, dial.Options{}), DisableKeepAlives: true}},
 		Credentials: credentials.NewStaticCredentialsProvider(data["access_key"].(string), data["secret_key"].(string), token),
 	})
 	out, err := client.GetCallerIdentity(m.Context(), &sts.GetCallerIdentityInput{})

@@ -1,6 +1,7 @@
 package backendtest
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -18,8 +19,8 @@ const (
 	maxAlive     = 6  // leases
 )
 
-// SeedVariable is the environment variable with the seed of a history, to repeat a failed run: every run logs its seed.
-const SeedVariable = "BACKENDTEST_SEED"
+// seedVariable is the environment variable with the seed of a history: a number, or "random" for a new one. The default is 1.
+const seedVariable = "LEASEHOLD_SEED"
 
 // history is a random sequence of the calls of lessors and revokers, with faults and crashes.
 type history struct {
@@ -35,14 +36,13 @@ type history struct {
 // active leases.
 func testHistory(r *rig) {
 	seed := rand.Uint64()
-	if text := os.Getenv(SeedVariable); text != "" {
-		given, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			r.Fatalf("%s: %q is no seed: write a whole number", SeedVariable, text)
+	if text := cmp.Or(os.Getenv(seedVariable), "1"); text != "random" {
+		var err error
+		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+			r.Fatalf("%s: %q is neither a whole number nor \"random\"", seedVariable, text)
 		}
-		seed = given
 	}
-	r.Logf("the seed is %d; %s repeats it", seed, SeedVariable)
+	r.Logf("%s=%d repeats this history", seedVariable, seed)
 	h := &history{rig: r, chance: rand.New(rand.NewPCG(seed, 0))}
 	for _, f := range append(slices.Clone(faults), r.Also...) {
 		if !f.hangs() { // hanging calls have their own tests, and take long

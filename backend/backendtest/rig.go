@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// hangDeadline is the deadline of calls that are meant to hang, callDeadline that of all others. A call that is still running
-	// graceAfter later ignores its context.
+	// hangDeadline is the deadline of calls that are meant to hang in virtual time, callDeadline that of all others.
 	hangDeadline = 150 * time.Millisecond
-	callDeadline = 20 * time.Second
-	graceAfter   = 2 * time.Second
+	callDeadline = time.Minute
+	// A call that is still running so long after the end of its context ignores it.
+	virtualGrace = time.Nanosecond
+	realGrace    = time.Minute
 )
 
 // rig acts as the lessor and the revoker for one test.
@@ -32,6 +33,7 @@ type rig struct {
 	cluster   string // short ID of the test's own cluster
 	mark      string // mark of that cluster; only objects of this test contain it
 	fence     atomic.Uint64
+	virtual   bool // the test runs in a synctest bubble
 	hanging   bool
 	cancelled bool
 }
@@ -107,27 +109,48 @@ func (r *rig) index(c *credential) uint64 {
 	return r.fence.Add(1)
 }
 
-// call runs fn with the deadline for the state of the test.
+// call runs fn with the context for the state of the test.
 func (r *rig) call(fn func(ctx context.Context) error) error {
-	deadline := callDeadline
-	if r.hanging {
-		deadline = hangDeadline
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), deadline)
+	ctx, cancel := r.callContext()
 	defer cancel()
-	if r.cancelled {
-		cancel()
-	}
 	done := make(chan error, 1)
-	go func() { done <- fn(ctx) }()
+	go func() {
+		done <- fn(ctx)
+		cancel()
+	}()
+	<-ctx.Done()
+	grace := realGrace
+	if r.virtual {
+		grace = virtualGrace
+	}
 	select {
 	case err := <-done:
 		r.checkSecrets(err)
 		return err
-	case <-time.After(deadline + graceAfter):
-		r.Errorf("the call ignores its context: deadline %v, still running %v later", deadline, graceAfter)
+	case <-time.After(grace):
+		r.Errorf("the call ignores its context: still running %v after its end", grace)
 		return errors.New("call ignores its context")
 	}
+}
+
+func (r *rig) callContext() (context.Context, context.CancelFunc) {
+	if r.hanging && r.virtual {
+		return context.WithTimeout(context.Background(), hangDeadline)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), callDeadline)
+	switch {
+	case r.cancelled:
+		cancel()
+	case r.hanging:
+		before := r.Hangs()
+		go func() {
+			for ctx.Err() == nil && r.Hangs() == before {
+				time.Sleep(time.Millisecond)
+			}
+			cancel()
+		}()
+	}
+	return ctx, cancel
 }
 
 func (r *rig) create(c *credential) error {

@@ -6,7 +6,7 @@
 // A backend's own test provides a harness that can list the objects at the target and make it fail:
 //
 //	func TestConformance(t *testing.T) {
-//		backendtest.Run(t, func(t *testing.T) *backendtest.Harness { … })
+//		backendtest.RunVirtual(t, func(t *testing.T) *backendtest.Harness { … })
 //	}
 package backendtest
 
@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -57,6 +58,9 @@ type Harness struct {
 	// Plant makes every call to the target fail until Heal is called.
 	Plant func(Fault)
 	Heal  func()
+	// Hangs returns how many requests have begun to hang at the target. Run needs it to cancel a call only then: a deadline could
+	// end it earlier, and its request would be carried out after the test has moved on.
+	Hangs func() int
 	// Forget removes everything from the mount's configuration that an operator can remove.
 	Forget func()
 	// Until returns the target's own expiry of an object. Nil: objects do not expire.
@@ -75,8 +79,30 @@ type Harness struct {
 	RenewsLocally bool
 }
 
-// Run runs the suite. open is called for each test with its own t.
+// Run runs the suite against a real server. open is called for each test with its own t.
 func Run(t *testing.T, open func(t *testing.T) *Harness) {
+	eachTest(t, func(t *testing.T, test func(*rig)) {
+		h := open(t)
+		if h.Hangs == nil {
+			t.Fatal("the harness of a real server needs Hangs")
+		}
+		test(newRig(t, h))
+	})
+}
+
+// RunVirtual runs the suite in virtual time, against a target in memory. open is called inside each test's synctest bubble. Calls
+// that hang must end exactly at their deadline.
+func RunVirtual(t *testing.T, open func(t *testing.T) *Harness) {
+	eachTest(t, func(t *testing.T, test func(*rig)) {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, open(t))
+			r.virtual = true
+			test(r)
+		})
+	})
+}
+
+func eachTest(t *testing.T, run func(*testing.T, func(*rig))) {
 	tests := []struct {
 		name string
 		run  func(*rig)
@@ -105,14 +131,14 @@ func Run(t *testing.T, open func(t *testing.T) *Harness) {
 		{"inventory/" + HangBefore.String(), listed(func(r *rig) { testInventoryFault(r, HangBefore) })},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) { test.run(newRig(t, open(t))) })
+		t.Run(test.name, func(t *testing.T) { run(t, test.run) })
 	}
 	for _, fault := range append(slices.Clone(faults), FailAfter) {
 		for name, test := range map[string]func(*rig, Fault){
 			"create": testCreateFault, "renew": testRenewFault, "destroy": testDestroyFault,
 		} {
 			t.Run(name+"/"+fault.String(), func(t *testing.T) {
-				offered(fault, func(r *rig) { test(r, fault) })(newRig(t, open(t)))
+				run(t, offered(fault, func(r *rig) { test(r, fault) }))
 			})
 		}
 	}

@@ -82,7 +82,7 @@ func TestTheSuiteFindsPlantedBugs(t *testing.T) {
 // TestPlanted runs the suite on the fake, with the bug that the variable names.
 func TestPlanted(t *testing.T) {
 	name := os.Getenv(bugVariable)
-	backendtest.Run(t, func(t *testing.T) *backendtest.Harness {
+	backendtest.RunVirtual(t, func(t *testing.T) *backendtest.Harness {
 		b := fake.New()
 		h := harness(b)
 		if name != "" {

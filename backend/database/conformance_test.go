@@ -1,3 +1,5 @@
+//go:build integration
+
 package database_test
 
 import (
@@ -62,6 +64,7 @@ func TestConformance(t *testing.T) {
 				Living:  func() []string { return living(t, kind, srv, "lh-suite-") },
 				Plant:   func(f backendtest.Fault) { faultSteps[kind].plant(proxy, f) },
 				Heal:    proxy.Heal,
+				Hangs:   proxy.Hangs,
 				Forget: func() {
 					if _, err := m.do(backend.Delete, "roles/app", nil); err != nil {
 						t.Fatal(err)

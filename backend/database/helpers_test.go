@@ -291,3 +291,9 @@ func bothKinds(t *testing.T, test func(t *testing.T, kind string)) {
 		t.Run(kind, func(t *testing.T) { test(t, kind) })
 	}
 }
+
+type passwordPolicies map[string]backend.PasswordPolicy
+
+func (p passwordPolicies) PasswordPolicy(_, name string) (backend.PasswordPolicy, error) {
+	return p[name], nil
+}

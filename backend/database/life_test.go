@@ -1,7 +1,8 @@
+//go:build integration
+
 package database_test
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"sync"
@@ -69,6 +70,7 @@ func TestT19_PostgresEndsLoginsByItself(t *testing.T) {
 		"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`,
 		"renew_statements":    `COMMENT ON ROLE "{{name}}" IS 'renewed until {{expiration}}'`,
 	})
+	m.issue("app").session() // before its end, such a login works
 	l, err := m.prepare("app")
 	must(t, err)
 	l.expire = time.Now().Add(time.Second)
@@ -77,7 +79,6 @@ func TestT19_PostgresEndsLoginsByItself(t *testing.T) {
 	if end := until(t, m.srv, l.name); end.Before(l.expire) || end.After(l.expire.Add(time.Second)) {
 		t.Errorf("the server ends the login at %v, want %v or up to a second later", end, l.expire)
 	}
-	l.session()
 	time.Sleep(time.Until(l.expire.Add(1100 * time.Millisecond)))
 	l.wantRefused()
 
@@ -169,9 +170,7 @@ func TestS12_DestructionWaitsForAnAbandonedCreation(t *testing.T) {
 		must(t, err)
 		second := faultSteps[kind].half
 		proxy.Plant(dbtest.Fault{At: second, Hang: true})
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // long enough to reach that step
-		defer cancel()
-		wantError(t, l.create(ctx), lease.Upstream, "did not answer in time")
+		wantError(t, abandon(t, proxy, l.create), lease.Upstream, "did not answer in time")
 		if proxy.Hits() == 0 {
 			t.Fatal("the creation did not come to the step that hangs")
 		}

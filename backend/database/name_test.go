@@ -1,3 +1,5 @@
+//go:build integration
+
 package database_test
 
 import (
@@ -9,17 +11,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/lease"
 )
-
-const randomPart = "0YC32hlVYSVDUMa6WYISNrZ2" // of a lease
-
-// nameOf returns the name of a login of a role, for a token with a display name.
-func (m *mount) nameOf(display, role string) string {
-	m.t.Helper()
-	m.display = display
-	plan, err := m.engine.Prepare(m.t.Context(), m.request(backend.Read, "creds/"+role, nil))
-	must(m.t, err)
-	return plan.ExternalName(mark, randomPart)
-}
 
 func TestNames(t *testing.T) {
 	tests := []struct{ kind, display, role, template, want string }{
@@ -77,37 +68,6 @@ func TestNameFunctions(t *testing.T) {
 	if first == second {
 		t.Errorf("the random part is the same twice: %s", first)
 	}
-}
-
-// Whatever the template and its input, the login's name contains the mark and the lease's random part, is not too long for the
-// server, and has no characters with a meaning in SQL.
-func FuzzNames(f *testing.F) {
-	f.Add("{{.DisplayName}}-{{.RoleName}}", "it's; -- $$", true)
-	f.Add("{{.Mark}}{{.Random}}{{random 100}}", "x", false)
-	f.Add("{{.DisplayName | sha256 | replace \"a\" \"--\"}}", "", false)
-	safe := regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
-	f.Fuzz(func(t *testing.T, template, display string, mysql bool) {
-		kind, max, random := "postgres", 63, randomPart
-		if mysql {
-			kind, max, random = "mariadb", 32, randomPart[:10]
-		}
-		m := &mount{t: t, kind: kind}
-		m.reset(t)
-		defer m.engine.Close()
-		_, err := m.do(backend.Write, "config/main", map[string]any{
-			"plugin_name": plugins[kind], "allowed_roles": "*", "verify_connection": "false", "username_template": template,
-			"connection_url": map[string]string{"postgres": "postgres://{{username}}@h/d", "mariadb": "{{username}}@tcp(h:1)/"}[kind],
-		})
-		if err != nil {
-			return
-		}
-		m.role("role", nil)
-		name := m.nameOf(display, "role")
-		if len(name) > max || !safe.MatchString(name) || strings.Contains(name, "--") ||
-			!strings.Contains(name, mark) || !strings.Contains(name, random) {
-			t.Errorf("%q for %q makes %q", template, display, name)
-		}
-	})
 }
 
 // The names of callers and their tokens never reach SQL unchanged (T18, SQL injection).

@@ -1,3 +1,5 @@
+//go:build integration
+
 package database_test
 
 import (
@@ -26,12 +28,6 @@ func (p *listedPasswords) Alphabet() string { return strings.Join(p.list, "") }
 func (p *listedPasswords) Draw(io.Reader) (string, error) {
 	p.next++
 	return p.list[(p.next-1)%len(p.list)], nil
-}
-
-type passwordPolicies map[string]backend.PasswordPolicy
-
-func (p passwordPolicies) PasswordPolicy(_, name string) (backend.PasswordPolicy, error) {
-	return p[name], nil
 }
 
 func (m *mount) policy(name string, passwords ...string) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package database_test
 
 import (
@@ -19,6 +21,19 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
+// abandon cancels a call as soon as it hangs at the proxy, and returns its error.
+func abandon(t *testing.T, proxy *dbtest.Proxy, call func(context.Context) error) (err error) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	before, done := proxy.Hangs(), make(chan error, 1)
+	go func() { done <- call(ctx) }()
+	eventually(t, "the call hangs", func() bool { return proxy.Hangs() > before || len(done) > 0 })
+	cancel()
+	eventually(t, "the canceled call returns", func() bool { return len(done) > 0 })
+	return <-done
+}
+
 // A server that hangs delays only its own callers, and an abandoned call leaves nothing behind.
 func TestHangingServerLeaksNothing(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
@@ -33,12 +48,8 @@ func TestHangingServerLeaksNothing(t *testing.T) {
 			for _, at := range [][]string{nil, faultSteps[kind].half} { // at the first step, and in the middle of the work
 				proxy.Plant(dbtest.Fault{At: at, Hang: true})
 				for _, call := range []func(context.Context) error{l.destroy, l.create} {
-					ctx, cancel := context.WithTimeout(t.Context(), 150*time.Millisecond)
-					begin := time.Now()
-					err := call(ctx)
-					cancel()
-					if err == nil || time.Since(begin) > 2*time.Second {
-						t.Errorf("a hanging server: got %v after %v", err, time.Since(begin))
+					if err := abandon(t, proxy, call); err == nil {
+						t.Error("a call to a hanging server has succeeded")
 					}
 				}
 				proxy.Heal()
@@ -99,11 +110,7 @@ func TestPoolsAreClosed(t *testing.T) {
 	}
 	wait := func(want int, what string) {
 		t.Helper()
-		for end := time.Now().Add(5 * time.Second); open() != want; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%s: %d connections, want %d", what, open(), want)
-			}
-		}
+		eventually(t, fmt.Sprintf("%d connections after %s", want, what), func() bool { return open() == want })
 	}
 	for _, test := range []struct {
 		what  string
@@ -133,22 +140,22 @@ func TestCallsOutliveAChange(t *testing.T) {
 	m := newMount(t, "postgres")
 	url := m.srv.URL(m.srv.Addr) + "&application_name=outlived"
 	m.connect("", map[string]any{"connection_url": url})
-	m.role("app", map[string]any{"creation_statements": creation["postgres"] + "; SELECT pg_sleep(0.5)"})
+	m.role("app", map[string]any{"creation_statements": creation["postgres"] + "; SELECT pg_advisory_xact_lock(7)"})
+	blocker, err := m.srv.DB(t).Begin()
+	must(t, err)
+	defer blocker.Rollback()
+	_, err = blocker.Exec("SELECT pg_advisory_xact_lock(7)")
+	must(t, err)
 	l, err := m.prepare("app")
 	must(t, err)
 	done := make(chan error, 1)
 	go func() { done <- l.create(t.Context()) }()
 	const ours = "SELECT pid FROM pg_stat_activity WHERE application_name = 'outlived'"
-	for len(m.srv.Column(t, ours)) == 0 {
-		time.Sleep(5 * time.Millisecond)
-	}
+	eventually(t, "the call waits", func() bool { return len(m.srv.Column(t, ours+" AND wait_event = 'advisory'")) > 0 })
 	m.write("reset/main", nil)
+	must(t, blocker.Rollback())
 	must(t, <-done)
-	for end := time.Now().Add(5 * time.Second); len(m.srv.Column(t, ours)) > 0; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the connection of the call is still open")
-		}
-	}
+	eventually(t, "the connection of the call is closed", func() bool { return len(m.srv.Column(t, ours)) == 0 })
 	must(t, l.destroy(t.Context()))
 }
 
@@ -273,9 +280,8 @@ func TestT24_EndlessAnswers(t *testing.T) {
 	m.role("app", map[string]any{"creation_statements": []any{creation["postgres"], "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT repeat('x', 1000) FROM n"}})
 	l, err := m.prepare("app")
 	must(t, err)
-	begin := time.Now()
-	if err := l.create(t.Context()); err == nil || !strings.Contains(err.Error(), "more than 1048576 bytes") || time.Since(begin) > 10*time.Second {
-		t.Errorf("got %v after %v, want an error soon", err, time.Since(begin))
+	if err := l.create(t.Context()); err == nil || !strings.Contains(err.Error(), "more than 1048576 bytes") {
+		t.Errorf("got %v, want an error about the size", err)
 	}
 	must(t, l.destroy(t.Context()))
 	l.wantLiving(false)

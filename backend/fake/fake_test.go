@@ -17,7 +17,7 @@ import (
 var mount = &lease.Mount{Path: "fake/", Type: "fake"}
 
 func TestConformance(t *testing.T) {
-	backendtest.Run(t, func(t *testing.T) *backendtest.Harness {
+	backendtest.RunVirtual(t, func(t *testing.T) *backendtest.Harness {
 		b := fake.New()
 		never := make(chan struct{})
 		return &backendtest.Harness{

@@ -1,3 +1,5 @@
+//go:build integration
+
 package rabbitmq_test
 
 import (
@@ -11,16 +13,23 @@ import (
 	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
 )
 
-var faults = map[backendtest.Fault]rabbittest.Fault{
-	backendtest.FailBefore: rabbittest.Status(http.StatusServiceUnavailable),
-	backendtest.FailHalf: rabbittest.When(func(r *http.Request) bool {
-		return r.Method != http.MethodPut || !strings.HasPrefix(r.URL.Path, "/api/users/")
-	}, rabbittest.Status(http.StatusInternalServerError)),
-	backendtest.LoseAnswer: rabbittest.After(rabbittest.Drop),
-	backendtest.HangBefore: rabbittest.Hang,
-	backendtest.HangAfter:  rabbittest.After(rabbittest.Hang),
-	backendtest.FailAfter:  rabbittest.After(rabbittest.Status(http.StatusBadGateway)),
-	backendtest.Twice:      rabbittest.After(rabbittest.Pass),
+// faultsCounting returns the proxy's fault for each fault of the suite. hangs counts the requests that begin to hang.
+func faultsCounting(hangs *atomic.Int64) map[backendtest.Fault]rabbittest.Fault {
+	hang := func(w http.ResponseWriter, r *http.Request, forward func(http.ResponseWriter)) {
+		hangs.Add(1)
+		rabbittest.Hang(w, r, forward)
+	}
+	return map[backendtest.Fault]rabbittest.Fault{
+		backendtest.FailBefore: rabbittest.Status(http.StatusServiceUnavailable),
+		backendtest.FailHalf: rabbittest.When(func(r *http.Request) bool {
+			return r.Method != http.MethodPut || !strings.HasPrefix(r.URL.Path, "/api/users/")
+		}, rabbittest.Status(http.StatusInternalServerError)),
+		backendtest.LoseAnswer: rabbittest.After(rabbittest.Drop),
+		backendtest.HangBefore: hang,
+		backendtest.HangAfter:  rabbittest.After(hang),
+		backendtest.FailAfter:  rabbittest.After(rabbittest.Status(http.StatusBadGateway)),
+		backendtest.Twice:      rabbittest.After(rabbittest.Pass),
+	}
 }
 
 // The suite for all targets, with faults between the engine and a real broker (S12, no credential is forgotten; S13, revocation
@@ -30,11 +39,14 @@ func TestConformance(t *testing.T) {
 	backendtest.Run(t, func(t *testing.T) *backendtest.Harness {
 		t.Parallel()
 		m := connected(t)
+		var hangs atomic.Int64
+		faults := faultsCounting(&hangs)
 		return &backendtest.Harness{
 			Backend: m.engine,
 			Request: func() *backend.Request { return m.request(backend.Read, "creds/app", nil) },
 			Living:  func() []string { return m.srv.Users(t, "lh-suite-") },
 			Plant:   func(f backendtest.Fault) { m.proxy.Plant(faults[f]) },
+			Hangs:   func() int { return int(hangs.Load()) },
 			Also:    []backendtest.Fault{backendtest.FailAfter, backendtest.Twice},
 			FailAt: func(step int) func() bool {
 				var calls atomic.Int64
@@ -43,7 +55,7 @@ func TestConformance(t *testing.T) {
 			},
 			Heal: func() {
 				m.proxy.Heal()
-				m.proxy.Wait() // on a busy machine, a call that was given up could otherwise arrive after the next one
+				m.proxy.Wait() // a call that was given up must not arrive after the next one
 			},
 			Forget: func() {
 				_, err := m.engine.Handle(t.Context(), m.request(backend.Delete, "roles/app", nil))

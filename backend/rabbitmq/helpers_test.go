@@ -5,61 +5,25 @@ import (
 	"crypto/rand"
 	"errors"
 	"net/http"
-	"os"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/rabbitmq"
 	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/policy"
 )
 
 type params = map[string]any
-
-// patience is the limit of every wait.
-const patience = time.Minute
-
-var (
-	started   *rabbittest.Server
-	startOnce = sync.OnceValue(func() (err error) {
-		started, err = rabbittest.Open()
-		return err
-	})
-)
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if started != nil {
-		started.Close()
-	}
-	os.Exit(code)
-}
-
-// broker returns the server of all tests, which keep apart by the names of their users.
-func broker(t *testing.T) *rabbittest.Server {
-	t.Helper()
-	must(t, startOnce())
-	return started
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", patience, what)
-		}
 	}
 }
 
@@ -93,29 +57,18 @@ type mount struct {
 	snapshots int
 }
 
-func newMount(t *testing.T) *mount {
+func newMount(t *testing.T) *mount { return newMountVia(t, dialtest.New(t)) }
+
+func newMountVia(t *testing.T, dialer dial.Dialer) *mount {
 	id := unique("m")
-	m := &mount{T: t, engine: rabbitmq.New(rabbitmq.Options{Dialer: dialtest.New(t)}).Spec(), mount: &lease.Mount{ID: id, Path: id + "/", Type: "rabbitmq"},
+	m := &mount{T: t, engine: rabbitmq.New(rabbitmq.Options{Dialer: dialer}).Spec(),
+		mount: &lease.Mount{ID: id, Path: id + "/", Type: "rabbitmq"},
 		store: backendtest.NewStore(), mark: backend.Mark(unique("c")), now: 1}
 	t.Cleanup(func() { must(t, m.engine.Close()) })
 	return m
 }
 
 const firstPassword = "the password at first"
-
-// connected returns a mount with its own account and proxy, and the role "app".
-func connected(t *testing.T) *mount {
-	t.Helper()
-	m := newMount(t)
-	m.srv, m.account = broker(t), unique("account-")
-	m.srv.PutUser(t, m.account, firstPassword, "administrator,monitoring")
-	m.proxy = rabbittest.NewProxy(t, m.srv)
-	m.proxy.Start()
-	m.write("config/connection", params{"connection_uri": m.proxy.URL, "username": m.account, "password": firstPassword})
-	m.write("roles/app", params{"vhosts": `{"/": {"configure": "^app\\.", "write": "^(app\\.|amq\\.topic$)", "read": "^app\\."}}`,
-		"vhost_topics": `{"/": {"amq.topic": {"write": "^orders\\.", "read": ".*"}}}`})
-	return m
-}
 
 func (m *mount) request(op backend.Operation, path string, p params) *backend.Request {
 	req := &backend.Request{Mount: m.mount, Operation: op, Path: path, Params: p, Store: m.store, Random: rand.Reader, Now: m.now,
@@ -205,4 +158,14 @@ func (m *mount) works() {
 
 func method(name string) func(*http.Request) bool {
 	return func(r *http.Request) bool { return r.Method == name }
+}
+
+// passwordPolicies has the texts of policies by name.
+type passwordPolicies map[string]string
+
+func (p passwordPolicies) PasswordPolicy(_, name string) (backend.PasswordPolicy, error) {
+	if p[name] == "" {
+		return nil, nil
+	}
+	return policy.ParsePassword(p[name])
 }

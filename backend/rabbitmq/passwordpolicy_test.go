@@ -1,3 +1,5 @@
+//go:build integration
+
 package rabbitmq_test
 
 import (
@@ -7,18 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/policy"
 )
-
-// passwordPolicies has the texts of policies by name.
-type passwordPolicies map[string]string
-
-func (p passwordPolicies) PasswordPolicy(_, name string) (backend.PasswordPolicy, error) {
-	if p[name] == "" {
-		return nil, nil
-	}
-	return policy.ParsePassword(p[name])
-}
 
 func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 	t.Parallel()

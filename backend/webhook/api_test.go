@@ -46,8 +46,7 @@ func TestRoutes(t *testing.T) {
 }
 
 func TestConfigIsMergedAndNeverShowsTheKey(t *testing.T) {
-	srv := startTLS(http.NotFoundHandler())
-	defer srv.Close()
+	srv := startTLS(t, dialtest.New(t), http.NotFoundHandler())
 	m := newMount(t, webhook.Options{})
 	cert := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw}))
 	show := func(want map[string]any) {
@@ -202,8 +201,7 @@ func TestPrepare(t *testing.T) {
 }
 
 func TestDevServerMayCallLoopbackWithoutAList(t *testing.T) {
-	srv := startPlain(http.NotFoundHandler())
-	defer srv.Close()
+	srv := startPlain(t, dialtest.New(t), http.NotFoundHandler())
 	m := newMount(t, webhook.Options{})
 	if _, err := m.handle(backend.Write, "roles/ci", roleAt(srv.URL)); err == nil {
 		t.Error("without -dev: got no error")
@@ -217,8 +215,7 @@ func TestDevServerMayCallLoopbackWithoutAList(t *testing.T) {
 }
 
 func TestAHostListedNoMoreIsNotCalled(t *testing.T) {
-	srv := startPlain(http.NotFoundHandler())
-	defer srv.Close()
+	srv := startPlain(t, dialtest.New(t), http.NotFoundHandler())
 	m := forService(t, srv)
 	plan := m.prepare("ci", nil)
 	m.write("config", map[string]any{"allowed_hosts": "a.test"})
@@ -257,8 +254,7 @@ func TestT16_RedirectsAreNotFollowed(t *testing.T) {
 // The name server first answers 127.0.0.1, and later a forbidden address. The error shows that the engine's check refused it, and
 // not the test's dialer.
 func TestT16_ANameThatChangesItsAnswer(t *testing.T) {
-	srv := startTLS(http.NotFoundHandler())
-	defer srv.Close()
+	srv := startTLS(t, dialtest.New(t), http.NotFoundHandler())
 	m := newMount(t, webhook.Options{})
 	m.dialer.SetHost("example.com", "127.0.0.1")
 	cert := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw}))

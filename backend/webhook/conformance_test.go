@@ -1,24 +1,24 @@
 package webhook_test
 
 import (
-	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 // The suite for all targets, with a service that fails as the suite requires (S12, no credential is forgotten; S13, revocation
 // may be repeated; S14, outdated calls change nothing).
 func TestConformance(t *testing.T) {
-	for name, start := range map[string]func(http.Handler) *httptest.Server{
+	for name, start := range map[string]starter{
 		"https": startTLS, "http on loopback": startPlain, "HTTP/2": startHTTP2,
 	} {
 		t.Run(name, func(t *testing.T) {
-			backendtest.Run(t, func(t *testing.T) *backendtest.Harness {
-				s := newService(t, start)
-				m := forService(t, s.srv)
+			backendtest.RunVirtual(t, func(t *testing.T) *backendtest.Harness {
+				dialer := dialtest.InMemory()
+				s := newService(t, dialer, start)
+				m := forServiceVia(t, dialer, s.srv)
 				return &backendtest.Harness{
 					Backend: m.engine,
 					Request: func() *backend.Request { return m.request(backend.Read, "creds/ci", nil) },

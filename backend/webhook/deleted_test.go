@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -41,7 +42,7 @@ func keyOf(t *testing.T, r *http.Request) string {
 // than both changes.
 func TestChangedAndDeletedRoles(t *testing.T) {
 	var called []string
-	srv := startPlain(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	srv := startPlain(t, dialtest.New(t), http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		called = append(called, r.URL.Path+" "+keyOf(t, r))
 	}))
 	defer srv.Close()
@@ -108,7 +109,7 @@ func TestDeletedRolesAreForgottenInTheEnd(t *testing.T) {
 
 // A change of revoke_url while leases exist causes a warning with their number; so does the new creation of a deleted role.
 func TestAChangedRevokeURLIsWarnedOfWhileLeasesLive(t *testing.T) {
-	m := forService(t, startPlain(http.NotFoundHandler()))
+	m := forService(t, startPlain(t, dialtest.New(t), http.NotFoundHandler()))
 	live := 0
 	write := func(url string) *backend.Response {
 		t.Helper()

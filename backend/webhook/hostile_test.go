@@ -10,14 +10,17 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
-// Services with endless answers, with a very large Content-Length, and with answers that break off (T24, malicious targets).
+// Services with endless answers, with a very large Content-Length, and with answers that break off (T24, malicious targets). They
+// are on real sockets, whose buffers slow an endless writer down.
 func TestT24_HostileAnswers(t *testing.T) {
 	chunk := []byte(strings.Repeat("a", 32<<10))
 	forever := func(w http.ResponseWriter, r *http.Request) {
@@ -100,39 +103,43 @@ func raw(speak func(net.Conn)) http.HandlerFunc {
 }
 
 func TestTheConfigsTimeoutHolds(t *testing.T) {
-	m := answering(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	m.write("config", map[string]any{"timeout": "1s"})
-	err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal))
-	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "did not respond in time") || backend.IsPermanent(err) {
-		t.Errorf("got %v, want a time-out that is tried again", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := answeringVia(t, dialtest.InMemory(), func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		m.write("config", map[string]any{"timeout": "1s"})
+		err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal))
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "did not respond in time") || backend.IsPermanent(err) {
+			t.Errorf("got %v, want a time-out that is tried again", err)
+		}
+	})
 }
 
 // Each part of an answer may be slow, but the time for the whole answer is limited (T24, malicious targets).
 func TestT24_AnAnswerThatTrickles(t *testing.T) {
-	m := answering(t, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Length", "1000")
-		for r.Context().Err() == nil {
-			if _, err := io.WriteString(w, " "); err != nil {
-				return
+	synctest.Test(t, func(t *testing.T) {
+		m := answeringVia(t, dialtest.InMemory(), func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Length", "1000")
+			for r.Context().Err() == nil {
+				if _, err := io.WriteString(w, " "); err != nil {
+					return
+				}
+				w.(http.Flusher).Flush()
+				select {
+				case <-r.Context().Done():
+				case <-time.After(20 * time.Millisecond):
+				}
 			}
-			w.(http.Flusher).Flush()
-			select {
-			case <-r.Context().Done():
-			case <-time.After(20 * time.Millisecond):
-			}
+		})
+		m.write("config", map[string]any{"timeout": "1s"})
+		begin := time.Now()
+		var e *lease.Error
+		_, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
+		if !errors.As(err, &e) || e.Code != lease.Upstream || !strings.Contains(err.Error(), "broke off") {
+			t.Errorf("got %v, want an upstream error", err)
+		}
+		if took := time.Since(begin); took != time.Second {
+			t.Errorf("took %v under a timeout of 1s", took)
 		}
 	})
-	m.write("config", map[string]any{"timeout": "1s"})
-	begin := time.Now()
-	var e *lease.Error
-	_, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
-	if !errors.As(err, &e) || e.Code != lease.Upstream || !strings.Contains(err.Error(), "broke off") {
-		t.Errorf("got %v, want an upstream error", err)
-	}
-	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("took %v under a timeout of 1s", took)
-	}
 }
 
 // An answer is limited to 64 KiB unless the mount's config has another limit (T16, calls to internal addresses).

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -35,7 +36,7 @@ func names(items []backend.Item) (names []string) {
 
 // listing returns a mount whose service answers inventory calls with the result of answer.
 func listing(t *testing.T, answer func(body string, r *http.Request) string) *mount {
-	srv := startPlain(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := startPlain(t, dialtest.New(t), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			t.Error(err)
@@ -240,7 +241,7 @@ func TestInventoryOverAStaleConnection(t *testing.T) {
 
 // An item of the inventory has enough data to destroy the object, and no other data of the role.
 func TestInventoryItemsLeadToTheService(t *testing.T) {
-	s := newService(t, startPlain)
+	s := newService(t, dialtest.New(t), startPlain)
 	m := forService(t, s.srv)
 	if _, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil))); err != nil {
 		t.Fatal(err)
@@ -264,7 +265,7 @@ func TestInventoryItemsLeadToTheService(t *testing.T) {
 }
 
 func TestInventoryKeepsToTheAllowedHosts(t *testing.T) {
-	s := newService(t, startPlain)
+	s := newService(t, dialtest.New(t), startPlain)
 	m := newMount(t, webhook.Options{})
 	m.dev = true
 	m.write("roles/ci", roleAt(s.srv.URL))

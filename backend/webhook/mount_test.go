@@ -23,7 +23,10 @@ type mount struct {
 }
 
 func newMount(t *testing.T, opts webhook.Options) *mount {
-	dialer := dialtest.New(t)
+	return newMountVia(t, dialtest.New(t), opts)
+}
+
+func newMountVia(t *testing.T, dialer *dialtest.Dialer, opts webhook.Options) *mount {
 	opts.Dialer = dialer
 	m := &mount{T: t, dialer: dialer, engine: webhook.New(opts), store: backendtest.NewStore()}
 	t.Cleanup(func() { m.engine.Close() })
@@ -88,7 +91,11 @@ func roleAt(url string) map[string]any {
 
 // forService returns a mount whose role "ci" uses the server.
 func forService(t *testing.T, srv *httptest.Server) *mount {
-	m := newMount(t, webhook.Options{})
+	return forServiceVia(t, dialtest.New(t), srv)
+}
+
+func forServiceVia(t *testing.T, dialer *dialtest.Dialer, srv *httptest.Server) *mount {
+	m := newMountVia(t, dialer, webhook.Options{})
 	config := map[string]any{"allowed_hosts": []any{"127.0.0.1"}}
 	if cert := srv.Certificate(); cert != nil {
 		config["ca_cert"] = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))

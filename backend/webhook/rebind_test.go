@@ -9,14 +9,14 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 // The address that is checked must be the one to which the socket connects. The name server alternates between an allowed address
 // and a forbidden one. A check with a separate query would always see the allowed address
 // and permit the call (T16, calls to internal addresses).
 func TestT16_TheAddressThatIsCheckedIsTheOneThatIsCalled(t *testing.T) {
-	srv := startTLS(http.NotFoundHandler())
-	defer srv.Close()
+	srv := startTLS(t, dialtest.New(t), http.NotFoundHandler())
 	m := newMount(t, webhook.Options{})
 	var queries atomic.Int64
 	m.dialer.SetHostFunc("example.com", func() []string {

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/backendtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 const (
@@ -50,14 +50,10 @@ type object struct {
 // servicePage is the service's maximum number of names per page, whatever the limit in the question.
 const servicePage = 2
 
-func newService(t *testing.T, start func(http.Handler) *httptest.Server) *service {
+func newService(t *testing.T, dialer *dialtest.Dialer, start starter) *service {
 	s := &service{t: t, objects: map[string]*object{}, fences: map[string]uint64{}, healed: make(chan struct{})}
-	s.srv = start(s)
-	t.Cleanup(func() {
-		s.heal()
-		s.srv.CloseClientConnections()
-		s.srv.Close()
-	})
+	s.srv = start(t, dialer, s)
+	t.Cleanup(s.heal)
 	return s
 }
 
@@ -251,29 +247,32 @@ func (s *service) until(name string) time.Time {
 	return time.Time{}
 }
 
-func startTLS(h http.Handler) *httptest.Server { return start(h, (*httptest.Server).StartTLS) }
+// starter starts a server that a dialer can reach, until the end of the test.
+type starter func(*testing.T, *dialtest.Dialer, http.Handler) *httptest.Server
+
+func startPlain(t *testing.T, dialer *dialtest.Dialer, h http.Handler) *httptest.Server {
+	srv := dialer.NewServer(t, h)
+	srv.Start()
+	return srv
+}
+
+func startTLS(t *testing.T, dialer *dialtest.Dialer, h http.Handler) *httptest.Server {
+	srv := dialer.NewServer(t, h)
+	srv.StartTLS()
+	return srv
+}
 
 // startHTTP2 starts a server that requires HTTP/2, in which many calls share one connection.
-func startHTTP2(h http.Handler) *httptest.Server {
-	checked := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+func startHTTP2(t *testing.T, dialer *dialtest.Dialer, h http.Handler) *httptest.Server {
+	srv := dialer.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor != 2 {
 			w.WriteHeader(http.StatusHTTPVersionNotSupported)
 			return
 		}
 		h.ServeHTTP(w, r)
-	})
-	return start(checked, func(srv *httptest.Server) {
-		srv.EnableHTTP2 = true
-		srv.StartTLS()
-	})
-}
-
-func startPlain(h http.Handler) *httptest.Server { return start(h, (*httptest.Server).Start) }
-
-func start(h http.Handler, how func(*httptest.Server)) *httptest.Server {
-	srv := httptest.NewUnstartedServer(h)
-	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
-	how(srv)
+	}))
+	srv.EnableHTTP2 = true
+	srv.StartTLS()
 	return srv
 }
 

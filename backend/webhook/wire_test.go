@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -22,7 +23,7 @@ import (
 func TestWhatIsSent(t *testing.T) {
 	var bodies []string
 	var headers []http.Header
-	srv := startPlain(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := startPlain(t, dialtest.New(t), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		bodies, headers = append(bodies, r.Method+" "+r.URL.RequestURI()+" "+string(body)), append(headers, r.Header)
 		if strings.HasSuffix(r.URL.Path, "/issue") {
@@ -85,15 +86,14 @@ func TestWhatIsSent(t *testing.T) {
 
 // answering returns a mount whose service gives the same answer to every call.
 func answering(t *testing.T, answer http.HandlerFunc) *mount {
-	srv := startPlain(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return answeringVia(t, dialtest.New(t), answer)
+}
+
+func answeringVia(t *testing.T, dialer *dialtest.Dialer, answer http.HandlerFunc) *mount {
+	return forServiceVia(t, dialer, startPlain(t, dialer, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body) // the server notices only then that the client is gone
 		answer(w, r)
-	}))
-	t.Cleanup(func() {
-		srv.CloseClientConnections()
-		srv.Close()
-	})
-	return forService(t, srv)
+	})))
 }
 
 // Every row of the table, and status codes that are not in it.
@@ -284,7 +284,7 @@ func TestT12_ErrorsAreScrubbedAndCut(t *testing.T) {
 
 // The URL's query may contain a key, and the errors of the client quote URLs (T12, no secrets in errors).
 func TestT12_ErrorsDoNotQuoteTheURL(t *testing.T) {
-	srv := startPlain(http.NotFoundHandler())
+	srv := startPlain(t, dialtest.New(t), http.NotFoundHandler())
 	m := forService(t, srv)
 	m.write("roles/ci", map[string]any{"revoke_url": srv.URL + "/revoke?key=canary-in-query"})
 	internal := m.prepare("ci", nil).Internal
@@ -351,29 +351,31 @@ func TestT24_WhatTheServiceSaysToCallers(t *testing.T) {
 
 // Slow, crashed and missing services get different errors, for callers and in the log.
 func TestHowACallWasNotAnswered(t *testing.T) {
-	slow := answering(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	slow.write("config", map[string]any{"timeout": "1s"})
-	gone := startPlain(http.NotFoundHandler())
-	gone.Close()
-	untrusted := startTLS(http.NotFoundHandler())
-	t.Cleanup(untrusted.Close)
-	stranger := newMount(t, webhook.Options{})
-	stranger.write("config", map[string]any{"allowed_hosts": "127.0.0.1"})
-	stranger.write("roles/ci", roleAt(untrusted.URL))
-	for _, test := range []struct {
-		m            *mount
-		caller, logs string
-	}{
-		{slow, "the service did not answer issue in time", "did not respond in time"},
-		{answering(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
-			"the service did not answer issue: it closed the connection, as a process that crashes does", "closed the connection without an answer"},
-		{forService(t, gone), "the service did not answer issue: nothing listens at its address", "connection refused"},
-		{stranger, "the service did not answer issue: its certificate is not trusted", "certificate"},
-	} {
-		_, err := test.m.engine.Create(t.Context(), test.m.intent(test.m.prepare("ci", nil)))
-		var e *lease.Error
-		if !errors.As(err, &e) || e.Message != test.caller || !strings.Contains(fmt.Sprint(e.Err), test.logs) {
-			t.Errorf("got %v, want %q and %q", err, test.caller, test.logs)
+	synctest.Test(t, func(t *testing.T) {
+		dialer := dialtest.InMemory()
+		slow := answeringVia(t, dialer, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		slow.write("config", map[string]any{"timeout": "1s"})
+		gone := startPlain(t, dialer, http.NotFoundHandler())
+		gone.Close()
+		untrusted := startTLS(t, dialer, http.NotFoundHandler())
+		stranger := newMountVia(t, dialer, webhook.Options{})
+		stranger.write("config", map[string]any{"allowed_hosts": "127.0.0.1"})
+		stranger.write("roles/ci", roleAt(untrusted.URL))
+		for _, test := range []struct {
+			m            *mount
+			caller, logs string
+		}{
+			{slow, "the service did not answer issue in time", "did not respond in time"},
+			{answeringVia(t, dialer, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
+				"the service did not answer issue: it closed the connection, as a process that crashes does", "closed the connection without an answer"},
+			{forServiceVia(t, dialer, gone), "the service did not answer issue: nothing listens at its address", "connection refused"},
+			{stranger, "the service did not answer issue: its certificate is not trusted", "certificate"},
+		} {
+			_, err := test.m.engine.Create(t.Context(), test.m.intent(test.m.prepare("ci", nil)))
+			var e *lease.Error
+			if !errors.As(err, &e) || e.Message != test.caller || !strings.Contains(fmt.Sprint(e.Err), test.logs) {
+				t.Errorf("got %v, want %q and %q", err, test.caller, test.logs)
+			}
 		}
-	}
+	})
 }

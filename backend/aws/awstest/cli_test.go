@@ -1,3 +1,5 @@
+//go:build integration
+
 package awstest_test
 
 import (

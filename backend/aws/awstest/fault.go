@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
+	"time"
 )
 
 // Kind is a way in which a call can fail.
@@ -118,9 +120,10 @@ func (s *Server) spoil(w http.ResponseWriter, r *http.Request, f met, healed <-c
 		io.WriteString(w, "<html>"+f.words+"</html")
 	case Flood:
 		for r.Context().Err() == nil {
-			if _, err := io.WriteString(w, "<Flood>flood</Flood>"); err != nil {
+			if _, err := io.WriteString(w, strings.Repeat("<Flood>flood</Flood>", 4096)); err != nil {
 				return
 			}
+			time.Sleep(time.Millisecond) // on a simulated network a write never blocks, and time would stand still
 		}
 	case Redirect:
 		http.Redirect(w, r, s.URL+"/elsewhere", http.StatusTemporaryRedirect)

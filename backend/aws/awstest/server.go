@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -73,10 +74,10 @@ type moment struct {
 }
 
 // New starts a server with the operator as its only user. Close stops it.
-func New() *Server { return NewAccount(Account) }
+func New() *Server { return NewAccount(httptest.NewUnstartedServer(nil).Listener, Account) }
 
-// NewAccount is New for an account of twelve digits.
-func NewAccount(id string) *Server {
+// NewAccount is New on a listener, for an account of twelve digits.
+func NewAccount(listener net.Listener, id string) *Server {
 	s := &Server{account: newAccount(id), healed: make(chan struct{}), pageSize: 100}
 	s.Key = s.newKey()
 	now := s.now()
@@ -84,7 +85,7 @@ func NewAccount(id string) *Server {
 		account: id, name: Operator, path: "/", id: "AIDAOPERATOR00000001", created: now,
 		keys: []accessKey{{Key: s.Key, created: now.Add(-24 * time.Hour)}},
 	})
-	s.srv = httptest.NewUnstartedServer(s)
+	s.srv = &httptest.Server{Listener: listener, Config: &http.Server{Handler: s}}
 	s.srv.Config.ErrorLog = log.New(io.Discard, "", 0) // faults close connections on purpose
 	s.srv.Start()
 	s.URL = s.srv.URL

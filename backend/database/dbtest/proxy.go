@@ -35,6 +35,7 @@ type Proxy struct {
 	discarded []byte
 	closed    bool
 	hits      int
+	hangs     int
 	peak      int // maximum number of concurrent clients so far
 }
 
@@ -72,6 +73,21 @@ func (p *Proxy) Hits() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.hits
+}
+
+// Hangs returns how many connections have begun to hang. Their requests have either been carried out or never will be.
+func (p *Proxy) Hangs() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hangs
+}
+
+// hang blocks until healed is closed.
+func (p *Proxy) hang(healed <-chan struct{}) {
+	p.mu.Lock()
+	p.hangs++
+	p.mu.Unlock()
+	<-healed
 }
 
 // Cut closes all connections.
@@ -229,7 +245,7 @@ func (p *Proxy) forward(client, server net.Conn, withhold chan<- Fault) {
 			default:
 			}
 		case met && f.Hang:
-			<-healed
+			p.hang(healed)
 			return
 		case met:
 			return
@@ -254,7 +270,7 @@ func (p *Proxy) back(server, client net.Conn, withhold <-chan Fault) {
 				p.mu.Lock()
 				healed := p.healed
 				p.mu.Unlock()
-				<-healed
+				p.hang(healed)
 			}
 			return
 		default:

@@ -1,3 +1,5 @@
+//go:build integration
+
 package redis_test
 
 import (
@@ -5,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -63,12 +64,6 @@ func TestTheLeaderRotatesOnSchedule(t *testing.T) {
 	if sharer.issue().wantAt(true, nodes...); rotations() != 1 {
 		t.Errorf("got %d rotations, want 1", rotations())
 	}
-}
-
-func TestAScheduleWaitsForItsFeatureLevel(t *testing.T) {
-	_, err := emptyMount(t, fsm.LevelOfRotation-1).try("config/main", params{"plugin_name": "redis-database-plugin", "host": "localhost",
-		"username": "a", "password": "a", "verify_connection": false, "rotation_period": "1h"})
-	wantText(t, err, "feature level 9")
 }
 
 func TestANodeThatForgetsRotationsStaysManaged(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package redis_test
 
 import (
@@ -28,6 +30,7 @@ func TestConformance(t *testing.T) {
 			Living:  func() []string { return srv.Users("lh-suite-") },
 			Plant:   func(f backendtest.Fault) { proxy.Plant(faults[f]) },
 			Heal:    proxy.Heal,
+			Hangs:   proxy.Hangs,
 			Forget: func() {
 				_, err := m.Router.Handle(t.Context(), m.Request(m.mount, backend.Delete, "roles/app"))
 				must(t, err)

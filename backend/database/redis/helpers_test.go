@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend/database"
 	"github.com/leasehold/leasehold/backend/database/dbtest"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -28,8 +29,10 @@ type mount struct {
 	mount  *lease.Mount
 }
 
-func emptyMount(t testing.TB, level uint32) *mount {
-	engine := database.New(database.Options{Dialer: dialtest.New(t)})
+func emptyMount(t testing.TB, level uint32) *mount { return emptyMountVia(t, dialtest.New(t), level) }
+
+func emptyMountVia(t testing.TB, dialer dial.Dialer, level uint32) *mount {
+	engine := database.New(database.Options{Dialer: dialer})
 	t.Cleanup(func() { engine.Close() })
 	w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{engine}, FeatureLevel: level})
 	return &mount{w, t, engine, w.Enable("redis", "database", lease.MountConfig{})}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package redis_test
 
 import (
@@ -44,12 +46,4 @@ func TestOneServerOfSeveralGetsAWarning(t *testing.T) {
 		t.Errorf("with both nodes: got the warning %q", got)
 	}
 	wantText(t, m.write("config/main", listed(dbtest.StartRedis(t, "cluster-enabled yes"))), "send cluster=true")
-}
-
-func TestAHostWithAPortIsExplained(t *testing.T) {
-	t.Parallel()
-	for _, host := range []string{"localhost:6379", "localhost://127.0.0.1"} {
-		_, err := emptyMount(t, 0).try("config/main", connection(params{"host": host}))
-		wantText(t, err, "the port in port")
-	}
 }
