@@ -8,20 +8,24 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
-// foreignNode is a node of another cluster, on this machine, that records its requests.
+// foreignNode is a node of another cluster, at a loopback address, that records its requests.
 type foreignNode struct {
 	*httptest.Server
 	asked  atomic.Int64
 	answer http.HandlerFunc
 }
 
-func newForeignNode(t *testing.T, answer http.HandlerFunc) *foreignNode {
+func (r *rig) newForeignNode(answer http.HandlerFunc) *foreignNode {
 	e := &foreignNode{answer: answer}
-	e.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	t := r.t
+	e.Server = r.dialer.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		e.asked.Add(1)
 		body, _ := io.ReadAll(r.Body)
 		if r.Method != "GET" || r.URL.String() != "/v1/sys/leader" || len(body) > 0 || r.Header.Get("X-Vault-Token") != "" {
@@ -29,7 +33,7 @@ func newForeignNode(t *testing.T, answer http.HandlerFunc) *foreignNode {
 		}
 		e.answer(w, r)
 	}))
-	t.Cleanup(e.Close)
+	e.Start()
 	return e
 }
 
@@ -57,8 +61,11 @@ func (r *rig) asks() (asks []string) {
 	return asks
 }
 
+// newLostRig returns a node without state, which connects to the rig's simulated network.
 func newLostRig(t *testing.T) *rig {
 	r := newRig(t)
+	r.dialer = dialtest.Simulated(r.network, "joining")
+	r.server = r.serverOf(r.node, r.Core)
 	r.node.change(func(n *node) { n.lost = true })
 	return r
 }
@@ -68,61 +75,92 @@ const noClusterFound = "leader_api_addr does not name a node of a cluster that h
 // TestT16_JoinReachesNodesOnly checks that a request to join, which anyone can make, cannot be used to reach other services
 // or to find out what exists.
 func TestT16_JoinReachesNodesOnly(t *testing.T) {
-	other := newForeignNode(t, leaderAt("10.0.0.1:8201"))
-	r := newRig(t)
-	if a := r.join(other.URL, fromHere); a.status != 200 || a.text != "{\"joined\":true}\n" || other.asked.Load() != 0 || len(r.asks()) != 0 {
-		t.Errorf("a node with state: %d %q, asked %d times, asks %v", a.status, a.text, other.asked.Load(), r.asks())
-	}
-	r = newLostRig(t)
-	want(t, "this machine's ports, for a caller on another", r.join(other.URL), 503, noClusterFound)
-	if other.asked.Load() != 0 {
-		t.Error("a caller on another machine had this machine's loopback address called")
-	}
-	if a := r.join(other.URL+"/", fromHere); a.status != 200 || a.text != "{\"joined\":false}\n" || fmt.Sprint(r.asks()) != "[10.0.0.1:8201]" {
-		t.Errorf("a good address: %d %q, asks %v", a.status, a.text, r.asks())
-	}
-	asked := other.asked.Load()
-	for _, addr := range []string{"", "n1:8200", "ftp://n1", "http://", "http://:8200", "http://u:p@n1:8200", "http://n1/other", "http://n1?a=b",
-		"http://n1#f", "http://n1:0", "http://n1:65536", strings.Replace(other.URL, "127", "u@127", 1), other.URL + "/v1/x", other.URL + "?x"} {
-		want(t, addr, r.join(addr, fromHere), 400, "leader_api_addr must be the URL of a node of the cluster and nothing more, such as \"http://10.0.0.1:8200\"")
-	}
-	if got := other.asked.Load(); got != asked {
-		t.Errorf("%d requests for addresses that are none", got-asked)
-	}
-	want(t, "a certificate that is none", r.call("POST", "sys/storage/raft/join", "", `{"leader_api_addr":"https://n1","leader_ca_cert":"x"}`), 400,
-		"leader_ca_cert contains no PEM certificate")
+	synctest.Test(t, func(t *testing.T) {
+		r := newLostRig(t)
+		other := r.newForeignNode(leaderAt("10.0.0.1:8201"))
+		r.node.change(func(n *node) { n.lost = false })
+		if a := r.join(other.URL, fromHere); a.status != 200 || a.text != "{\"joined\":true}\n" || other.asked.Load() != 0 || len(r.asks()) != 0 {
+			t.Errorf("a node with state: %d %q, asked %d times, asks %v", a.status, a.text, other.asked.Load(), r.asks())
+		}
+		r.node.change(func(n *node) { n.lost = true })
+		want(t, "this machine's ports, for a caller on another", r.join(other.URL), 503, noClusterFound)
+		if other.asked.Load() != 0 {
+			t.Error("a caller on another machine had this machine's loopback address called")
+		}
+		if a := r.join(other.URL+"/", fromHere); a.status != 200 || a.text != "{\"joined\":false}\n" || fmt.Sprint(r.asks()) != "[10.0.0.1:8201]" {
+			t.Errorf("a good address: %d %q, asks %v", a.status, a.text, r.asks())
+		}
+		asked := other.asked.Load()
+		for _, addr := range []string{"", "n1:8200", "ftp://n1", "http://", "http://:8200", "http://u:p@n1:8200", "http://n1/other", "http://n1?a=b",
+			"http://n1#f", "http://n1:0", "http://n1:65536", strings.Replace(other.URL, "127", "u@127", 1), other.URL + "/v1/x", other.URL + "?x"} {
+			want(t, addr, r.join(addr, fromHere), 400, "leader_api_addr must be the URL of a node of the cluster and nothing more, such as \"http://10.0.0.1:8200\"")
+		}
+		if got := other.asked.Load(); got != asked {
+			t.Errorf("%d requests for addresses that are none", got-asked)
+		}
+		want(t, "a certificate that is none", r.call("POST", "sys/storage/raft/join", "", `{"leader_api_addr":"https://n1","leader_ca_cert":"x"}`), 400,
+			"leader_ca_cert contains no PEM certificate")
+	})
 }
 
 // TestT16_JoinTellsNothing checks that the response reveals nothing about the other side, that redirects are not followed
 // and that invalid addresses are refused.
 func TestT16_JoinTellsNothing(t *testing.T) {
-	target := newForeignNode(t, leaderAt("10.0.0.1:8201"))
-	other := newForeignNode(t, nil)
-	r := newLostRig(t)
-	for what, answer := range map[string]http.HandlerFunc{
-		"a redirect": func(w http.ResponseWriter, q *http.Request) {
-			http.Redirect(w, q, target.URL+"/v1/sys/leader", http.StatusTemporaryRedirect)
-		},
-		"a text":           text(200, "HIDDEN"),
-		"an error":         text(500, `{"errors":["HIDDEN"],"leader_cluster_address":"10.0.0.1:8201"}`),
-		"no leader":        leaderAt(""),
-		"no port":          leaderAt("HIDDEN"),
-		"port 0":           leaderAt("HIDDEN:0"),
-		"no host":          leaderAt(":8201"),
-		"metadata":         leaderAt("169.254.169.254:80"),
-		"metadata, mapped": leaderAt("[::ffff:169.254.169.254]:80"),
-		"a long answer":    text(200, `{"cluster_name":"`+strings.Repeat("HIDDEN", 20000)+`","leader_cluster_address":"10.0.0.1:8201"}`),
-	} {
-		other.answer = answer
-		a := r.join(other.URL, fromHere)
-		want(t, what, a, 503, noClusterFound)
-		if strings.Contains(a.text, "HIDDEN") || len(a.errors()) != 1 {
-			t.Errorf("%s: the reply tells %q", what, a.text)
+	synctest.Test(t, func(t *testing.T) {
+		r := newLostRig(t)
+		target := r.newForeignNode(leaderAt("10.0.0.1:8201"))
+		other := r.newForeignNode(nil)
+		for what, answer := range map[string]http.HandlerFunc{
+			"a redirect": func(w http.ResponseWriter, q *http.Request) {
+				http.Redirect(w, q, target.URL+"/v1/sys/leader", http.StatusTemporaryRedirect)
+			},
+			"a text":           text(200, "HIDDEN"),
+			"an error":         text(500, `{"errors":["HIDDEN"],"leader_cluster_address":"10.0.0.1:8201"}`),
+			"no leader":        leaderAt(""),
+			"no port":          leaderAt("HIDDEN"),
+			"port 0":           leaderAt("HIDDEN:0"),
+			"no host":          leaderAt(":8201"),
+			"metadata":         leaderAt("169.254.169.254:80"),
+			"metadata, mapped": leaderAt("[::ffff:169.254.169.254]:80"),
+			"a long answer":    text(200, `{"cluster_name":"`+strings.Repeat("HIDDEN", 20000)+`","leader_cluster_address":"10.0.0.1:8201"}`),
+		} {
+			other.answer = answer
+			a := r.join(other.URL, fromHere)
+			want(t, what, a, 503, noClusterFound)
+			if strings.Contains(a.text, "HIDDEN") || len(a.errors()) != 1 {
+				t.Errorf("%s: the reply tells %q", what, a.text)
+			}
 		}
-	}
-	if target.asked.Load() != 0 || len(r.asks()) != 0 {
-		t.Errorf("a redirect was followed %d times; the node asks at %v", target.asked.Load(), r.asks())
-	}
+		if target.asked.Load() != 0 || len(r.asks()) != 0 {
+			t.Errorf("a redirect was followed %d times; the node asks at %v", target.asked.Load(), r.asks())
+		}
+	})
+}
+
+// TestT16_JoinChecksTheResolvedAddress: the service at the forbidden address is on the simulated network, and would respond.
+func TestT16_JoinChecksTheResolvedAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLostRig(t)
+		var asked atomic.Int64
+		for ip, status := range map[string]int{"10.9.9.9": 200, "169.254.169.254": 503} {
+			listener, err := r.network.Host("other").Listen(ip + ":80")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer listener.Close()
+			go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+				asked.Add(1)
+				leaderAt("10.0.0.1:8201")(w, q)
+			}))
+			r.dialer.SetHost("leader.test", ip)
+			if a := r.join("http://leader.test", fromHere); a.status != status {
+				t.Errorf("a name for %s: got %d %q, want %d", ip, a.status, a.text, status)
+			}
+		}
+		if asked.Load() != 1 {
+			t.Errorf("got %d requests, want only the one to the allowed address", asked.Load())
+		}
+	})
 }
 
 // TestT16_JoinAddresses checks that private addresses are accepted, since clusters use them, and that those of this machine
@@ -146,17 +184,22 @@ func TestT16_JoinAddresses(t *testing.T) {
 // TestT16_JoinIsOneAtATime checks that only one request is made at a time, and that it ends if the other side does not respond.
 func TestT16_JoinIsOneAtATime(t *testing.T) {
 	t.Parallel()
-	begun := make(chan struct{})
-	slow := newForeignNode(t, func(_ http.ResponseWriter, r *http.Request) {
-		close(begun)
-		<-r.Context().Done()
+	synctest.Test(t, func(t *testing.T) {
+		r := newLostRig(t)
+		begun, start := make(chan struct{}), time.Now()
+		slow := r.newForeignNode(func(_ http.ResponseWriter, r *http.Request) {
+			close(begun)
+			<-r.Context().Done()
+		})
+		first := make(chan reply)
+		go func() { first <- r.join(slow.URL, fromHere) }()
+		<-begun
+		other := r.newForeignNode(leaderAt("10.0.0.1:8201"))
+		want(t, "a second one", r.join(other.URL, fromHere), 429, "another join request is in progress on this node: try again in 5s")
+		want(t, "one that waits in vain", <-first, 503, noClusterFound)
+		if took := time.Since(start); took != 5*time.Second {
+			t.Errorf("the first request ended after %v, want 5s", took)
+		}
+		want(t, "the next", r.join(other.URL, fromHere), 200)
 	})
-	r := newLostRig(t)
-	first := make(chan reply)
-	go func() { first <- r.join(slow.URL, fromHere) }()
-	<-begun
-	other := newForeignNode(t, leaderAt("10.0.0.1:8201"))
-	want(t, "a second one", r.join(other.URL, fromHere), 429, "another join request is in progress on this node: try again in 5s")
-	want(t, "one that waits in vain", <-first, 503, noClusterFound)
-	want(t, "the next", r.join(other.URL, fromHere), 200)
 }

@@ -39,7 +39,7 @@ func runningSources(ctx context.Context, dialer dial.Dialer, state *fsm.State, h
 	var asking sync.WaitGroup
 	for i, n := range hold.SourceMembers {
 		asking.Go(func() {
-			switch health, signOfLife := askHealth(ctx, dialer, n.APIAddr, sourceTimeout); {
+			switch health, signOfLife := askHealth(ctx, dialer, n.APIAddr); {
 			case signOfLife != "" && !isAmong(ctx, dialer, n.APIAddr, own):
 				answers[i] = signOfLife
 			case health != nil && health.Initialized && !health.Drill && (health.StorageID == "" || health.StorageID != storage):
@@ -69,18 +69,11 @@ func sourcesRun(running []client.SourceMember) *lease.Error {
 // askHealth returns the answer of sys/health at an address. Without one, signOfLife says why a node may be there all the same; it is
 // "" if nothing suggests that. The two clusters need not share an authority, so the certificate is not verified. That is safe:
 // nothing secret is sent, and an answer can only prevent the release.
-func askHealth(ctx context.Context, dialer dial.Dialer, address string, timeout time.Duration) (health *client.Health, signOfLife string) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func askHealth(ctx context.Context, dialer dial.Dialer, address string) (health *client.Health, signOfLife string) {
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
 	var connected, wantsCertificate atomic.Bool
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{
-		InsecureSkipVerify: true,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			wantsCertificate.Store(true)
-			return new(tls.Certificate), nil
-		},
-	}}
-	transport.DialContext = func(_ context.Context, network, address string) (net.Conn, error) {
+	connect := func(_ context.Context, network, address string) (net.Conn, error) {
 		conn, err := dialer.Dial(ctx, network, address, dial.Options{})
 		if err == nil {
 			connected.Store(true)
@@ -88,6 +81,13 @@ func askHealth(ctx context.Context, dialer dial.Dialer, address string, timeout 
 		}
 		return conn, err
 	}
+	transport := &http.Transport{DialContext: connect, DisableKeepAlives: true, TLSClientConfig: &tls.Config{
+		InsecureSkipVerify: true,
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			wantsCertificate.Store(true)
+			return new(tls.Certificate), nil
+		},
+	}}
 	var answer struct {
 		client.Health
 		Errors []string `json:"errors"`
