@@ -188,6 +188,9 @@ func (c *cluster) scan(t *testing.T, secrets canaries) {
 			return err
 		}
 		data, err := os.ReadFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // a temporary file that a node has just renamed
+		}
 		if err != nil {
 			return err
 		}

@@ -21,11 +21,12 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-// ports holds the first two digits of the ports that no test uses now. So two clusters run at a time.
+// ports holds the first two digits of the ports that no test uses now. So three clusters run at a time.
 var ports = func() chan string {
-	free := make(chan string, 2)
+	free := make(chan string, 3)
 	free <- "86"
 	free <- "90"
+	free <- "94"
 	return free
 }()
 
