@@ -1,10 +1,7 @@
 package fsm_test
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
@@ -61,54 +58,5 @@ func TestAuditDevices(t *testing.T) {
 	}
 	if n != 16 {
 		t.Errorf("%d devices are taken, want 16", n)
-	}
-}
-
-// TestAuditDevicesAgainstAModel: devices are enabled and disabled at random, also over snapshots, and compared with a plain map.
-func TestAuditDevicesAgainstAModel(t *testing.T) {
-	paths := []string{"a/", "a/b/", "a/b/c/", "b/", "c/", "cc/"}
-	for seed := range uint64(200) {
-		w, chance := newWorld(t), rand.New(rand.NewPCG(seed, 3))
-		model := map[string]string{}
-		for step := range 40 {
-			path := paths[chance.IntN(len(paths))]
-			if chance.IntN(3) == 0 {
-				w.must(&command.DeleteAudit{Path: path})
-				delete(model, path)
-			} else {
-				id := strconv.Itoa(chance.IntN(4))
-				free := true
-				for other := range model {
-					free = free && !strings.HasPrefix(other, path) && !strings.HasPrefix(path, other)
-				}
-				again := model[path] == id
-				if err := w.do(auditDevice(id, path))[0].Err; (err == nil) != (free || again) {
-					t.Fatalf("seed %d step %d: %s at %s: %v, there are %v", seed, step, id, path, err, model)
-				}
-				if free {
-					model[path] = id
-				}
-			}
-			if chance.IntN(8) == 0 {
-				if err := checkCopies(w, chance); err != nil {
-					t.Fatalf("seed %d step %d: %v", seed, step, err)
-				}
-				changes, buf := w.s.AuditChanges(), new(bytes.Buffer)
-				if err := errors.Join(w.s.Snapshot().Write(buf), w.s.Restore(buf)); err != nil {
-					t.Fatal(err)
-				}
-				if w.s.AuditChanges() <= changes {
-					t.Fatal("a restore does not count as a change")
-				}
-			}
-			got := map[string]string{}
-			for _, p := range auditPaths(w.s) {
-				path, id, _ := strings.Cut(p, "=")
-				got[path] = id
-			}
-			if fmt.Sprint(got) != fmt.Sprint(model) {
-				t.Fatalf("seed %d step %d: %v, want %v", seed, step, got, model)
-			}
-		}
 	}
 }

@@ -1,3 +1,7 @@
+//go:build !race
+
+// One goroutine does everything here, so the race detector could find nothing, and would take ten times as long.
+
 package fsm_test
 
 import (

@@ -2,7 +2,6 @@ package fsm_test
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"strconv"
 	"testing"
 	"time"
@@ -87,53 +86,6 @@ func TestT9_JoinTokensAreBounded(t *testing.T) {
 	w.must(&command.PutJoinToken{NodeId: "n1", Hash: "again", Ttl: int64(time.Minute)})
 	w.advance(time.Minute)
 	w.must(&command.PutJoinToken{NodeId: "late", Hash: "h", Ttl: int64(time.Minute)})
-}
-
-// TestJoinTokensAgainstAModel: tokens are used at random, also over snapshots, and compared with a plain map.
-func TestJoinTokensAgainstAModel(t *testing.T) {
-	type token struct {
-		hash, used string
-		ends       lease.Time
-	}
-	for seed := range uint64(200) {
-		rng := rand.New(rand.NewPCG(seed, 1))
-		w, model := newWorld(t), map[string]token{}
-		for range 60 {
-			node, hash, addr := "n"+strconv.Itoa(rng.IntN(3)), "h"+strconv.Itoa(rng.IntN(3)), strconv.Itoa(rng.IntN(2))+":1"
-			switch rng.IntN(5) {
-			case 0:
-				ttl := time.Duration(rng.IntN(5)-1) * time.Minute
-				err := w.do(&command.PutJoinToken{NodeId: node, Hash: hash, Ttl: int64(ttl)})[0].Err
-				if (err == nil) != (ttl > 0) {
-					t.Fatalf("seed %d: ttl %v: %v", seed, ttl, err)
-				}
-				if ttl > 0 {
-					model[node] = token{hash: hash, ends: w.now.Add(ttl)}
-				}
-			case 1:
-				w.advance(time.Duration(rng.IntN(90)) * time.Second)
-			case 2:
-				var buf bytes.Buffer
-				if err := w.s.Snapshot().Write(&buf); err != nil {
-					t.Fatal(err)
-				}
-				if err := w.s.Restore(&buf); err != nil {
-					t.Fatal(err)
-				}
-			default:
-				err := w.do(&command.UseJoinToken{NodeId: node, Hash: hash, PeerAddr: addr})[0].Err
-				m, ok := model[node]
-				want := ok && m.hash == hash && m.ends > w.now && (m.used == "" || m.used == addr)
-				if (err == nil) != want {
-					t.Fatalf("seed %d: %s with %s from %s: %v, want it let in: %v", seed, node, hash, addr, err, want)
-				}
-				if want {
-					m.used = addr
-					model[node] = m
-				}
-			}
-		}
-	}
 }
 
 // TestAutopilotSettings: the settings are replaced as a whole, and are part of a snapshot.

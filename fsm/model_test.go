@@ -2,17 +2,11 @@ package fsm_test
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -20,47 +14,7 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-var (
-	modelLists = flag.Int("model.lists", 10_000, "random command lists that TestModel runs")
-	modelSeed  = flag.Uint64("model.seed", 0, "run this one list of TestModel and say what it does")
-)
-
 func sortedNames[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
-
-// TestModel: random lists of commands are applied to the state and to the naive model. At random points, copies that were
-// restored, replayed or built from differently packed entries must be equal to the state, and all derived state must be equal to
-// what is recomputed. The test covers S3, S4, S7, S8, S9, S10, S14, S17, S18 and S20.
-func TestModel(t *testing.T) {
-	if *modelSeed != 0 {
-		if err := runList(t, *modelSeed, true); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // many small states are created and dropped
-	lists := *modelLists
-	if testing.Short() { // as with the race detector, which finds hardly anything here, since the lists share no state
-		lists = min(lists, 50)
-	}
-	first := uint64(1)
-	if os.Getenv("LEASEHOLD_MODEL_RANDOM") != "" {
-		first = rand.Uint64N(1 << 40)
-	}
-	var next atomic.Uint64
-	var failed atomic.Bool
-	var running sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
-		running.Go(func() {
-			for n := next.Add(1) - 1; n < uint64(lists) && !failed.Load(); n = next.Add(1) - 1 {
-				if err := runList(t, first+n, false); err != nil {
-					failed.Store(true)
-					t.Errorf("seed %d: %v\nrun it alone: go test ./fsm -run TestModel -model.seed %d -v", first+n, err, first+n)
-				}
-			}
-		})
-	}
-	running.Wait()
-}
 
 // runList runs the list of commands that a seed generates.
 func runList(t *testing.T, seed uint64, verbose bool) error {

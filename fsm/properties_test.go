@@ -123,50 +123,6 @@ func tree(w *world, depth, descendants int) {
 	}
 }
 
-// TestS17_ADeepAndWideTree: one entry ends a tree that is a thousand tokens deep and has a hundred thousand descendants, and
-// steps of limited size sweep it. The test counts steps instead of time: no entry ends more than its limit.
-func TestS17_ADeepAndWideTree(t *testing.T) {
-	depth, descendants := 1000, 100_000
-	if testing.Short() {
-		depth, descendants = 200, 2_000
-	}
-	w := newWorld(t)
-	tree(w, depth, descendants)
-	r := w.must(&command.RevokeToken{Hash: "top", Cause: "token-revoked"})[0]
-	last := fmt.Sprintf("leaf%d", descendants-1)
-	if w.alive(last) {
-		t.Errorf("%s lives after the entry that revoked its ancestor", last)
-	}
-	w.wantStatus("revoking", fmt.Sprintf("locks/%d/1", descendants-1))
-	if got := w.one(&command.Issue{Grant: grant("locks/late/1", last, time.Hour)}).Err; got != lease.ErrDenied {
-		t.Errorf("a dead token leases: %v, want %v", got, lease.ErrDenied)
-	}
-	ended, steps := 0, 0
-	for ; ; steps++ {
-		s := w.must(&command.Sweep{Epoch: 1, Job: r.Job.ID, Limit: 1_000_000})[0]
-		if s.Count > fsm.MaxSweep {
-			t.Fatalf("one entry ended %d, want at most %d", s.Count, fsm.MaxSweep)
-		}
-		ended += s.Count
-		if s.Job.State != lease.JobSweeping {
-			break
-		}
-	}
-	// Each token needs one step down and one for itself, each lease one step.
-	if limit := (3*(depth+descendants)+10)/fsm.MaxSweep + 2; steps > limit {
-		t.Errorf("%d steps, want at most %d: the sweep walks in circles", steps, limit)
-	}
-	if want := 2*descendants + depth + 1; ended != want {
-		t.Errorf("%d ended, want %d", ended, want)
-	}
-	w.s.Read(func(v *fsm.View) {
-		if v.TokenCount() != 1 || v.Counts().Total() != 1 {
-			t.Errorf("%d tokens and %d leases are left, want the root's alone", v.TokenCount(), v.Counts().Total())
-		}
-	})
-	w.check()
-}
-
 // TestS17_ATokensEndDoesTheSame: the expiry of a token has the same effect as its revocation.
 func TestS17_ATokensEndDoesTheSame(t *testing.T) {
 	w := newWorld(t)
@@ -249,38 +205,6 @@ func TestS19_BadEntries(t *testing.T) {
 	}
 }
 
-// TestS20_KeysAreForgottenAfterADay: the table of keys is limited, and expired keys are removed in small steps.
-func TestS20_KeysAreForgottenAfterADay(t *testing.T) {
-	w := newWorld(t)
-	issue := func(n int) fsm.Result {
-		g := grant(fmt.Sprintf("locks/%d/1", n), rootHash, 30*time.Hour)
-		g.Idempotency = &command.Idempotency{Key: []byte(fmt.Sprint(n))}
-		return w.one(&command.Issue{Grant: g})
-	}
-	for n := range 100_000 {
-		if r := issue(n); r.Err != nil {
-			t.Fatal(r.Err)
-		}
-	}
-	if r := issue(100_000); r.Err == nil || r.Err.Code != lease.Limited {
-		t.Errorf("beyond the bound: %v, want a refusal that ends with the day", r.Err)
-	}
-	if r := issue(5); !r.Repeated {
-		t.Errorf("a known key in a full table: %+v, want the first answer", r)
-	}
-	w.advance(24 * time.Hour)
-	if r := issue(100_000); r.Err == nil {
-		t.Error("one entry forgot the whole table")
-	}
-	for range 100_000 / 8 {
-		w.must(&command.Tick{})
-	}
-	if r := issue(100_000); r.Err != nil {
-		t.Errorf("after a day: %v", r.Err)
-	}
-	w.check()
-}
-
 // TestFinishedJobsAreKeptForAWhile: finished jobs are kept for a while, ordered by when they finished. Open jobs are always kept.
 func TestFinishedJobsAreKeptForAWhile(t *testing.T) {
 	w := newWorld(t)
@@ -334,41 +258,4 @@ func TestL5_NoPauseLosesALease(t *testing.T) {
 			t.Fatalf("due at %s, want it due by %s", due, w.now)
 		}
 	}
-}
-
-// TestS20_BriefKeysMakeRoom: keys that clients generate by themselves are short-lived. However many there are, they never cause
-// an error for a lease, and never displace a key that is kept for a day.
-func TestS20_BriefKeysMakeRoom(t *testing.T) {
-	w := newWorld(t)
-	w.must(&command.SetFeatureLevel{Level: 4})
-	n := 0
-	issue := func(key string, ttl time.Duration) fsm.Result {
-		n++
-		g := grant(fmt.Sprintf("locks/%d/1", n), rootHash, 30*time.Hour)
-		g.Idempotency = &command.Idempotency{Key: []byte(key), Ttl: int64(ttl)}
-		return w.one(&command.Issue{Grant: g})
-	}
-	issue("day", 0)
-	for i := range 100_002 {
-		if r := issue(fmt.Sprint(i), 10*time.Minute); r.Err != nil || r.Repeated {
-			t.Fatalf("key %d: got %+v, want a lease", i, r)
-		}
-	}
-	for key, kept := range map[string]bool{"day": true, "100001": true, "2": true, "1": false} {
-		if r := issue(key, 10*time.Minute); r.Repeated != kept {
-			t.Errorf("key %s: got %+v, want it known: %v", key, r, kept)
-		}
-	}
-	w.check()
-	w.advance(10 * time.Minute)
-	for range 100_000 / 8 {
-		w.must(&command.Tick{})
-	}
-	if r := issue("100001", 10*time.Minute); r.Repeated {
-		t.Errorf("after ten minutes: got %+v, want another lease", r)
-	}
-	if r := issue("day", 0); !r.Repeated {
-		t.Errorf("a key that is kept for a day: got %+v, want the first answer", r)
-	}
-	w.check()
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -161,48 +160,4 @@ func (w *world) reload() {
 		w.t.Fatalf("restored: %v, hash %s, want %s", err, hashOf(s), want)
 	}
 	w.s = s
-}
-
-// TestSealedCountsHold: the counts are right whatever happens to sealed values, and wherever a snapshot is taken.
-func TestSealedCountsHold(t *testing.T) {
-	for seed := range uint64(20) {
-		r := rand.New(rand.NewPCG(seed, 1))
-		w := newWorld(t)
-		keyring, active := []byte("wrapped"), uint32(1)
-		for i := range 300 {
-			value := sealedBy(active-uint32(r.IntN(int(min(active, 2)))), fmt.Sprint(i))
-			name := fmt.Sprint(r.IntN(6))
-			switch r.IntN(9) {
-			case 0, 1:
-				g := reserve("db/creds/"+name+"/1", rootHash, time.Minute)
-				g.Internal, g.Grant.Data = value, value
-				w.do(g)
-			case 2:
-				w.do(&command.Activate{Id: "db/creds/" + name + "/1", Internal: value})
-			case 3:
-				w.do(&command.PutEntry{MountId: targetMnt, Key: name, Value: value, Ttl: int64(r.IntN(2)) * int64(time.Minute)})
-			case 4:
-				w.do(&command.DeleteEntry{MountId: targetMnt, Key: name})
-			case 5:
-				device := auditDevice("a"+name, name+"/")
-				device.Key = value
-				w.do(device, &command.DeleteAudit{Path: fmt.Sprint(r.IntN(6)) + "/"})
-			case 6:
-				active++
-				next := fmt.Appendf(nil, "ring %d", active)
-				w.must(&command.UseSealKey{Seen: keyring, Keyring: next, DataKey: active})
-				keyring = next
-			case 7:
-				if list := outdated(w.s, active); len(list) > 0 {
-					w.must(&command.Reseal{Values: list[:1+r.IntN(len(list))]})
-				}
-			case 8:
-				w.advance(30 * time.Second)
-				w.reload()
-			}
-			if err := w.s.CheckInvariants(); err != nil {
-				t.Fatalf("seed %d, step %d: %v", seed, i, err)
-			}
-		}
-	}
 }

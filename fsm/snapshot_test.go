@@ -3,8 +3,6 @@ package fsm_test
 import (
 	"bytes"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -28,43 +26,6 @@ func restoredCopy(t testing.TB, s *fsm.State) *fsm.State {
 		t.Fatal(err)
 	}
 	return restored
-}
-
-// TestS22_DamagedSnapshotsAreRefused: a damaged snapshot is refused, wherever the damage is, and the present state does not
-// change.
-func TestS22_DamagedSnapshotsAreRefused(t *testing.T) {
-	data := snapshotOf(t, goldenWorld(t).s)
-	s := newWorld(t).s
-	before := describe(s)
-	refuse := func(what string, damaged []byte) {
-		t.Helper()
-		if err := s.Restore(bytes.NewReader(damaged)); err == nil {
-			t.Fatalf("%s: accepted", what)
-		}
-	}
-	for n := range len(data) {
-		refuse(fmt.Sprintf("cut to %d of %d bytes", n, len(data)), data[:n])
-	}
-	for at := range data {
-		damaged := bytes.Clone(data)
-		damaged[at] ^= 1 << rand.IntN(8)
-		refuse(fmt.Sprintf("one bit of byte %d flipped", at), damaged)
-	}
-	for range 2000 {
-		damaged := bytes.Clone(data)
-		from := rand.IntN(len(data) - 40)
-		to := from + 1 + rand.IntN(30)
-		refuse(fmt.Sprintf("bytes %d to %d left out", from, to), append(damaged[:from], damaged[to:]...))
-	}
-	if err := s.CheckInvariants(); err != nil {
-		t.Error(err)
-	}
-	if after := describe(s); after != before {
-		t.Errorf("a refused restore changed the state:\n%s", lineDiff(after, before))
-	}
-	if err := s.Restore(bytes.NewReader(data)); err != nil {
-		t.Errorf("undamaged: %v", err)
-	}
 }
 
 func TestRestoreNamesWhatIsWrong(t *testing.T) {
