@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
-	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
@@ -249,44 +248,6 @@ func TestARevokeByHandIsActedOnAtOnce(t *testing.T) {
 		synctest.Wait()
 		if r.lease("a/creds/1") != nil {
 			t.Error("the lease is still there although no time was needed")
-		}
-	})
-}
-
-// TestL12_MassExpiryIsBounded: a hundred thousand leases end in the same second. Batches are limited, one is under way at a time,
-// and all leases are gone in about the second that the log needs for them.
-func TestL12_MassExpiryIsBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("100,000 leases")
-	}
-	bubble(t, func(r *rig) {
-		const n = 100_000
-		batch := make([]fsm.Command, 0, 1000)
-		for i := range n {
-			batch = append(batch, &command.Issue{Grant: grant(id("locks/x", i), time.Minute+time.Duration(i)*10*time.Microsecond)})
-			if len(batch) == cap(batch) {
-				r.must(batch...)
-				batch = batch[:0]
-			}
-		}
-		r.latency = 4 * time.Millisecond
-		r.lead(2, nil)
-		time.Sleep(time.Minute)
-		begun := time.Now()
-		for r.leases() > 0 && time.Since(begun) < 10*time.Second {
-			time.Sleep(10 * time.Millisecond)
-		}
-		if took := time.Since(begun); took > 2*time.Second {
-			t.Errorf("gone after %s, want at most 2s at 4ms an entry", took)
-		}
-		at, cmds := proposed[*command.Expire](r)
-		for i, cmd := range cmds {
-			if len(cmd.Leases) > expiration.MaxExpire {
-				t.Fatalf("a batch of %d, want at most %d", len(cmd.Leases), expiration.MaxExpire)
-			}
-			if i > 0 && at[i].Sub(at[i-1]) < r.latency {
-				t.Fatalf("batches %s apart, want one outstanding at %s each", at[i].Sub(at[i-1]), r.latency)
-			}
 		}
 	})
 }

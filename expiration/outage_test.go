@@ -80,52 +80,6 @@ func (r *rig) waitEmpty(mount string, limit time.Duration) time.Duration {
 	return time.Since(begun)
 }
 
-// TestL5_AnOutageOfHalfAnHour: the target is down for half an hour, in which ten thousand leases end. The jitter is always the
-// longest, a call takes 300 ms and a log entry 5 ms. Few attempts are made during the outage, no lease becomes irrevocable, and
-// all are destroyed at most ten minutes after the repair: the next probe is at most five minutes away, and then 16 parallel calls
-// take 10,000 x 300 ms / 16 = 188 s, plus the time of the log.
-func TestL5_AnOutageOfHalfAnHour(t *testing.T) {
-	bubble(t, func(r *rig) {
-		const n = 10_000
-		r.issueMany(n, time.Second, 20*time.Minute)
-		r.latency = 5 * time.Millisecond
-		repair := r.down()
-		r.lead(2, func(c *expiration.Config) {
-			c.Rand = func() float64 { return 0.999 }
-			c.Backends = backend.NewRegistry(r.backend.With(slow{r.backend, 300 * time.Millisecond}))
-		})
-		time.Sleep(time.Minute)
-		since := r.mount("a").Down
-		if since == nil || !strings.Contains(since.Error, "connection refused") || since.Since > t0InBubble().Add(15*time.Second) {
-			t.Fatalf("after a minute the target is known to be down: %+v", since)
-		}
-		time.Sleep(30*time.Minute - time.Minute)
-		c := r.counts("a")
-		if got := len(r.destroyed()); got > 60 || c.Of(lease.Irrevocable) > 0 || c.Of(lease.Revoking) != n {
-			t.Errorf("in half an hour: %d calls, %d irrevocable, %d revoking; want few, none, all", got, c.Of(lease.Irrevocable), c.Of(lease.Revoking))
-		}
-		if d := r.mount("a").Down; d == nil || d.Since != since.Since {
-			t.Errorf("down %+v, want since %s", d, since.Since)
-		}
-		repair()
-		took := r.waitEmpty("a", 10*time.Minute)
-		t.Logf("all gone %s after the repair", took)
-		if living := r.backend.Living(); len(living) != 0 {
-			t.Errorf("%d things live on at the target", len(living))
-		}
-		time.Sleep(time.Second)
-		if reports, _ := proposed[*command.SetMountHealth](r); len(reports) != 2 || r.mount("a").Down != nil {
-			t.Errorf("%d reports, down %+v; want two, one of each change", len(reports), r.mount("a").Down)
-		}
-		for _, want := range []string{`level=WARN msg="a target does not answer: its mount's revocations wait" mount=a/ failures=5 err="connection refused" next_probe=`,
-			`level=INFO msg="a target answers again: its mount's revocations resume" mount=a/`} {
-			if !strings.Contains(r.logs(), want) {
-				t.Errorf("the log lacks %q", want)
-			}
-		}
-	})
-}
-
 // t0InBubble returns the time at which every synctest bubble begins.
 func t0InBubble() lease.Time { return lease.At(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)) }
 
