@@ -1,11 +1,9 @@
 package httpapi_test
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -215,125 +213,49 @@ func TestForwardedCallsAreAuditedOnce(t *testing.T) {
 	})
 }
 
-// collector receives the records of a socket device until it is stopped. While it is deaf it reads nothing.
-type collector struct {
-	l     net.Listener
-	mu    sync.Mutex // guards the fields below
-	conns []net.Conn
-	lines []string
-	deaf  chan struct{} // nil while it reads
-	over  bool          // it was stopped
-	wg    sync.WaitGroup
-}
-
-func newCollector(t testing.TB, path string) *collector {
-	l, err := net.Listen("unix", path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &collector{l: l}
-	c.wg.Go(func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			c.mu.Lock()
-			c.conns = append(c.conns, conn)
-			if c.over { // the connection was accepted during the stop
-				conn.Close()
-			}
-			c.mu.Unlock()
-			c.wg.Go(func() {
-				for in := bufio.NewScanner(conn); in.Scan(); {
-					c.mu.Lock()
-					c.lines = append(c.lines, in.Text())
-					deaf := c.deaf
-					c.mu.Unlock()
-					if deaf != nil {
-						<-deaf
-					}
-				}
-			})
-		}
-	})
-	t.Cleanup(c.stop)
-	return c
-}
-
-// stopReading makes the collector stop reading until the returned function is called.
-func (c *collector) stopReading() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.deaf = make(chan struct{})
-}
-
-func (c *collector) resumeReading() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.deaf != nil {
-		close(c.deaf)
-		c.deaf = nil
-	}
-}
-
-func (c *collector) stop() {
-	c.resumeReading()
-	c.l.Close()
-	c.mu.Lock()
-	c.over = true
-	for _, conn := range c.conns {
-		conn.Close()
-	}
-	c.mu.Unlock()
-	c.wg.Wait()
-}
-
 // TestS26_NothingLeavesUnrecorded checks that no request is carried out while the only device is down. If the device fails
 // during a request, the response is not sent and what was created is destroyed. Health checks still work.
 func TestS26_NothingLeavesUnrecorded(t *testing.T) {
-	r := newRig(t)
-	r.Enable("locks/", "lease", lease.MountConfig{})
-	r.Enable("db/", "fake", lease.MountConfig{})
-	path := filepath.Join(t.TempDir(), "s")
-	enable := `{"type":"socket","options":{"socket_type":"unix","address":"` + path + `"}}`
-	if a := r.root("PUT", "sys/audit/s", enable); a.status != 400 || !strings.Contains(a.errors()[0], "sanity check failed") {
-		t.Fatalf("a device that nobody listens at: %d %s", a.status, a.text)
-	}
-	c := newCollector(t, path)
-	want(t, "enable", r.root("PUT", "sys/audit/s", enable), 204)
-	want(t, "issue", r.root("GET", "db/creds/app", ""), 200)
-
-	// The device fails while a credential is being created.
-	var once sync.Once
-	r.Fake.Observe(func(call fake.Call) { once.Do(c.stop) })
-	a := r.root("GET", "db/creds/app", "")
-	want(t, "the answer", a, 500, "1 error occurred:\n\t* internal error\n\n")
-	if strings.Contains(a.text, "password") || strings.Contains(a.text, "lease_id") {
-		t.Errorf("it says %s", a.text)
-	}
-	r.Settle()
-	if living := r.Fake.Living(); len(living) != 1 {
-		t.Errorf("%d credentials live, want the first alone: %v", len(living), living)
-	}
-	// The device is down.
-	r.Fake.Observe(func(call fake.Call) { t.Errorf("a target is called: %+v", call) })
-	for _, c := range [][2]string{{"GET", "db/creds/app"}, {"POST", "locks/a"}, {"GET", "sys/mounts"}, {"GET", "sys/nothing"}} {
-		want(t, c[1], r.root(c[0], c[1], ""), 500, "1 error occurred:\n\t* internal error\n\n")
-	}
-	want(t, "no token", r.call("GET", "sys/mounts", "", ""), 500)
-	want(t, "health", r.call("GET", "sys/health", "", ""), 200)
-	s := r.audits["n1"].Stats()
-	if s.RequestFailures < 5 || s.ResponseFailures != 1 {
-		t.Errorf("%+v", s)
-	}
-	// The device works again.
-	newCollector(t, path)
-	for end := time.Now().Add(20 * time.Second); r.root("GET", "sys/mounts", "").status != 200; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("it never comes back")
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Enable("locks/", "lease", lease.MountConfig{})
+		r.Enable("db/", "fake", lease.MountConfig{})
+		const enable = `{"type":"socket","options":{"address":"collector:9000"}}`
+		if a := r.root("PUT", "sys/audit/s", enable); a.status != 400 || !strings.Contains(a.errors()[0], "sanity check failed") {
+			t.Fatalf("a device that nobody listens at: %d %s", a.status, a.text)
 		}
-	}
+		r.collector.start()
+		want(t, "enable", r.root("PUT", "sys/audit/s", enable), 204)
+		want(t, "issue", r.root("GET", "db/creds/app", ""), 200)
+
+		// The device fails while a credential is being created.
+		var once sync.Once
+		r.Fake.Observe(func(call fake.Call) { once.Do(r.collector.stop) })
+		a := r.root("GET", "db/creds/app", "")
+		want(t, "the answer", a, 500, "1 error occurred:\n\t* internal error\n\n")
+		if strings.Contains(a.text, "password") || strings.Contains(a.text, "lease_id") {
+			t.Errorf("it says %s", a.text)
+		}
+		r.Settle()
+		if living := r.Fake.Living(); len(living) != 1 {
+			t.Errorf("%d credentials live, want the first alone: %v", len(living), living)
+		}
+		// The device is down.
+		r.Fake.Observe(func(call fake.Call) { t.Errorf("a target is called: %+v", call) })
+		for _, c := range [][2]string{{"GET", "db/creds/app"}, {"POST", "locks/a"}, {"GET", "sys/mounts"}, {"GET", "sys/nothing"}} {
+			want(t, c[1], r.root(c[0], c[1], ""), 500, "1 error occurred:\n\t* internal error\n\n")
+		}
+		want(t, "no token", r.call("GET", "sys/mounts", "", ""), 500)
+		want(t, "health", r.call("GET", "sys/health", "", ""), 200)
+		s := r.audits["n1"].Stats()
+		if s.RequestFailures < 5 || s.ResponseFailures != 1 {
+			t.Errorf("%+v", s)
+		}
+		// The device works again.
+		r.collector.start()
+		time.Sleep(time.Second) // longer than its pause after a failure
+		want(t, "when the device is back", r.root("GET", "sys/mounts", ""), 200)
+	})
 }
 
 // TestAuditPaths checks the API of the audit devices.

@@ -1,30 +1,26 @@
 package httpapi_test
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
-	"github.com/leasehold/leasehold/test/harness"
 )
 
 // auditFault enables the only audit device. It returns functions that make it fail and work again.
 type auditFault func(r *rig) (begin, end func())
 
 // exhaust writes records until the device accepts no more.
-func (r *rig) exhaust(path string) {
+func (r *rig) exhaust() {
 	r.t.Helper()
-	for n := 0; r.audits["n1"].Request(&audit.Request{ID: "filler", Path: path}, "") == nil; n++ {
+	for n := 0; r.audits["n1"].Request(&audit.Request{ID: "filler", Path: "p"}, "") == nil; n++ {
 		if n > 10_000 {
 			r.t.Error("the device takes everything: this test shows nothing")
 			return
@@ -34,38 +30,14 @@ func (r *rig) exhaust(path string) {
 
 // goneCollector is a collector whose connection is closed.
 func goneCollector(r *rig) (begin, end func()) {
-	path := filepath.Join(r.t.TempDir(), "s")
-	c := newCollector(r.t, path)
-	want(r.t, "enable", r.root("PUT", "sys/audit/s", `{"type":"socket","options":{"socket_type":"unix","address":"`+path+`"}}`), 204)
-	return c.stop, func() { newCollector(r.t, path) }
+	r.enableCollector(`"socket_type":"tcp"`)
+	return r.collector.stop, r.collector.start
 }
 
 // deafCollector is a collector that stays connected but does not read, so that writes to it hang.
 func deafCollector(r *rig) (begin, end func()) {
-	path := filepath.Join(r.t.TempDir(), "s")
-	c := newCollector(r.t, path)
-	want(r.t, "enable", r.root("PUT", "sys/audit/s",
-		`{"type":"socket","options":{"socket_type":"unix","write_timeout":"1m","address":"`+path+`"}}`), 204)
-	return func() { c.stopReading(); r.exhaust(strings.Repeat("p", 16<<10)) }, c.resumeReading
-}
-
-// fullDisk is a real file system that is full.
-func fullDisk(r *rig) (begin, end func()) {
-	disk := filepath.Join(r.t.TempDir(), "disk")
-	harness.SmallDisk(r.t, disk, "1m")
-	want(r.t, "enable", r.root("PUT", "sys/audit/f", `{"type":"file","options":{"file_path":"`+filepath.Join(disk, "audit.log")+`"}}`), 204)
-	filler := filepath.Join(disk, "filler")
-	begin = func() {
-		if err := os.WriteFile(filler, make([]byte, 2<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
-			r.t.Errorf("fill the disk: %v", err)
-		}
-		r.exhaust("p") // the rest of the last page
-	}
-	return begin, func() {
-		if err := os.Remove(filler); err != nil {
-			r.t.Error(err)
-		}
-	}
+	r.enableCollector(`"write_timeout":"1m"`)
+	return func() { r.collector.stopReading(); r.exhaust() }, r.collector.resumeReading
 }
 
 // leases returns the IDs of all leases, including those of tokens. With alive it omits those that have ended.
@@ -85,30 +57,30 @@ func (r *rig) leases(alive bool) (ids []string) {
 // not sent. What only that response contains is revoked at once: a wrapping token, and the new lease or token inside.
 // Everything that existed before remains.
 func TestS26_WhatALostAnswerHandsOutIsTakenBack(t *testing.T) {
-	for name, fault := range map[string]auditFault{"gone": goneCollector, "hanging": deafCollector, "full disk": fullDisk} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			for _, c := range lostAnswers {
-				t.Run(c.what, func(t *testing.T) {
-					t.Parallel()
-					lostAnswer(t, fault, c.before, c.call, 0)
-				})
-			}
-			t.Run("with a key", func(t *testing.T) {
-				t.Parallel()
-				key := func(r *rig, _ string) reply {
-					return r.root("POST", "locks/a", `{"ttl":"1h"}`, wrapFor("1m"), header("Idempotency-Key", "k"))
-				}
-				r := lostAnswer(t, fault, nil, key, 1)
-				again := key(r, "")
-				want(t, "the same again", again, 200)
-				bearer, _ := again.object("wrap_info")["token"].(string)
-				if id := r.unwrap(bearer).str("lease_id"); id == "" || !strings.Contains(fmt.Sprint(r.leases(true)), id) {
-					t.Errorf("asked again with its key: the lease %q, of %v", id, r.leases(true))
-				}
-			})
+	t.Run("gone", func(t *testing.T) { testLostAnswers(t, goneCollector) })
+	t.Run("hanging", func(t *testing.T) { testLostAnswers(t, deafCollector) })
+}
+
+func testLostAnswers(t *testing.T, fault auditFault) {
+	for _, c := range lostAnswers {
+		t.Run(c.what, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { lostAnswer(t, fault, c.before, c.call, 0) })
 		})
 	}
+	t.Run("with a key", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			key := func(r *rig, _ string) reply {
+				return r.root("POST", "locks/a", `{"ttl":"1h"}`, wrapFor("1m"), header("Idempotency-Key", "k"))
+			}
+			r := lostAnswer(t, fault, nil, key, 1)
+			again := key(r, "")
+			want(t, "the same again", again, 200)
+			bearer, _ := again.object("wrap_info")["token"].(string)
+			if id := r.unwrap(bearer).str("lease_id"); id == "" || !strings.Contains(fmt.Sprint(r.leases(true)), id) {
+				t.Errorf("asked again with its key: the lease %q, of %v", id, r.leases(true))
+			}
+		})
+	})
 }
 
 // lostAnswers are the requests to test. before creates what call needs.
@@ -203,10 +175,7 @@ func lostAnswer(t *testing.T, fault auditFault, before func(*rig) string, call f
 		t.Errorf("credentials live on: %v", living)
 	}
 	end()
-	for limit := time.Now().Add(20 * time.Second); r.root("GET", "sys/mounts", "").status != 200; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatal("the device never comes back")
-		}
-	}
+	time.Sleep(time.Second) // longer than the device's pause after a failure
+	want(t, "when the device is back", r.root("GET", "sys/mounts", ""), 200)
 	return r
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"reflect"
 	"strings"
@@ -144,27 +143,24 @@ func TestT13_EachItemOfABatchIsAudited(t *testing.T) {
 
 // TestS26_AnItemThatIsNotRecordedIsNotAnswered: the record of one answer is too large for a datagram. The device takes all others.
 func TestS26_AnItemThatIsNotRecordedIsNotAnswered(t *testing.T) {
-	r := newRig(t)
-	r.Enable("locks/", "lease", lease.MountConfig{})
-	var members []string
-	for i := range 490 {
-		members = append(members, fmt.Sprintf(`"%080d":"CANARY"`, i))
-	}
-	large := r.issue("locks/a", lessortest.RootToken, `{"keep_data":true,"data":{`+strings.Join(members, ",")+`}}`)
-	small := r.issue("locks/b", lessortest.RootToken, `{}`)
-	collector, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer collector.Close()
-	want(t, "enable", r.root("PUT", "sys/audit/s", `{"type":"socket","options":{"socket_type":"udp","address":"`+collector.LocalAddr().String()+`"}}`), 204)
-	r.auditStep.Store(int64(time.Second)) // the device's pause after a failure is over at once
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.Enable("locks/", "lease", lease.MountConfig{})
+		var members []string
+		for i := range 490 {
+			members = append(members, fmt.Sprintf(`"%080d":"CANARY"`, i))
+		}
+		large := r.issue("locks/a", lessortest.RootToken, `{"keep_data":true,"data":{`+strings.Join(members, ",")+`}}`)
+		small := r.issue("locks/b", lessortest.RootToken, `{}`)
+		r.enableCollector(`"socket_type":"udp"`)
+		r.auditStep.Store(int64(time.Second)) // the device's pause after a failure is over at once
 
-	a := r.root("POST", "sys/leases/batch", `{"items":[{"operation":"lookup","lease_id":"`+large+`"},{"operation":"lookup","lease_id":"`+small+`"}]}`)
-	want(t, "the batch", a, 200)
-	if !strings.Contains(a.text, `"results":[{"status":500,`) || !strings.Contains(a.text, `},{"status":200,`) || strings.Contains(a.text, "CANARY") {
-		t.Errorf("got %.300s, want 500 without the data, and 200", a.text)
-	}
+		a := r.root("POST", "sys/leases/batch", `{"items":[{"operation":"lookup","lease_id":"`+large+`"},{"operation":"lookup","lease_id":"`+small+`"}]}`)
+		want(t, "the batch", a, 200)
+		if !strings.Contains(a.text, `"results":[{"status":500,`) || !strings.Contains(a.text, `},{"status":200,`) || strings.Contains(a.text, "CANARY") {
+			t.Errorf("got %.300s, want 500 without the data, and 200", a.text)
+		}
+	})
 }
 
 // TestABatchTakesAUseForEachItem: a token with limited uses is good for as many items, and gone after the last.

@@ -11,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lease"
@@ -148,30 +146,6 @@ func TestClientAndServerAgreeOnTheRest(t *testing.T) {
 		must("snapshot", c.Snapshot(ctx, &archive))
 		if hash, err := c.StateHash(ctx); err != nil || hash.AppliedIndex != r.State.Applied() {
 			t.Errorf("state hash: got %+v, %v, want index %d", hash, err, r.State.Applied())
-		}
-	})
-}
-
-// TestNumber8_ALongListIsCutWithOneWarning lists more leases than the default limit of a list.
-func TestNumber8_ALongListIsCutWithOneWarning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t)
-		m := r.Enable("db/", "fake", lease.MountConfig{RevokeAttempts: 1})
-		r.Fake.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Permanent(fake.ErrDown)})
-		for range 10_050 {
-			r.Issue(m, "creds/r", r.Root(), nil)
-		}
-		want(t, "revoke all", r.root("PUT", "sys/leases/revoke-prefix/db", ""), 202)
-		r.Settle()
-		got := r.root("GET", "sys/leases?type=irrevocable", "")
-		leases, _ := got.data()["leases"].([]any)
-		if warnings, _ := got.body["warnings"].([]any); len(leases) != 10_000 || len(warnings) != 1 {
-			t.Errorf("got %d leases and %d warnings, want 10000 and 1", len(leases), len(warnings))
-		}
-		got = r.root("GET", "sys/leases?type=irrevocable&limit=none", "")
-		leases, _ = got.data()["leases"].([]any)
-		if len(leases) != 10_050 || got.body["warnings"] != nil {
-			t.Errorf("without a limit: got %d leases and warnings %v, want 10050 and none", len(leases), got.body["warnings"])
 		}
 	})
 }

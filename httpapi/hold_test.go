@@ -8,14 +8,15 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 )
 
 // The members of the old cluster have certificates of an authority that the new one does not know.
 func TestAReleaseAsksTheMembersOfTheSnapshotsCluster(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		name, health string
 		clientAuth   tls.ClientAuthType
@@ -33,29 +34,36 @@ func TestAReleaseAsksTheMembersOfTheSnapshotsCluster(t *testing.T) {
 		{name: "a stranger that requires a certificate", clientAuth: tls.RequireAnyClientCert, status: 409},
 		{name: "an own member that requires a certificate", clientAuth: tls.RequireAnyClientCert, own: true, status: 204},
 	} {
-		member := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != "/v1/sys/health" || r.Header.Get("X-Vault-Token") != "" {
-				t.Errorf("%s was asked for %s with %v", tt.name, r.URL, r.Header)
-			}
-			w.WriteHeader(http.StatusTooManyRequests) // a follower
-			io.WriteString(w, tt.health)
-		}))
-		member.TLS, member.Config.ErrorLog = &tls.Config{ClientAuth: tt.clientAuth}, log.New(io.Discard, "", 0)
-		member.StartTLS()
-		defer member.Close()
-		r := newRig(t)
-		propose := func(cmd fsm.Command) {
-			if _, err := r.Proposer.Propose(t.Context(), cmd); err != nil {
-				t.Fatal(err)
-			}
-		}
-		propose(&command.PutNode{Id: "old1", ApiAddr: member.URL})
-		r.RestoreElsewhere(t, false)
-		propose(&command.Identify{ClusterId: "new"})
-		if tt.own {
-			propose(&command.PutNode{Id: "n1", ApiAddr: strings.Replace(member.URL, "127.0.0.1", "localhost", 1)})
-		}
-		want(t, tt.name, r.root("DELETE", "sys/storage/raft/hold", ""), tt.status)
-		want(t, tt.name+", by force", r.root("DELETE", "sys/storage/raft/hold?force=true", ""), 204)
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t)
+				r.dialer = dialtest.Simulated(r.network, "n1")
+				r.server = r.serverOf(r.node, r.Core)
+				member := &httptest.Server{Listener: r.listen(), TLS: &tls.Config{ClientAuth: tt.clientAuth}}
+				member.Config = &http.Server{ErrorLog: log.New(io.Discard, "", 0)}
+				member.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					if r.URL.Path != "/v1/sys/health" || r.Header.Get("X-Vault-Token") != "" {
+						t.Errorf("%s was asked for %s with %v", tt.name, r.URL, r.Header)
+					}
+					w.WriteHeader(http.StatusTooManyRequests) // a follower
+					io.WriteString(w, tt.health)
+				})
+				member.StartTLS()
+				defer member.Close()
+				propose := func(cmd fsm.Command) {
+					if _, err := r.Proposer.Propose(t.Context(), cmd); err != nil {
+						t.Fatal(err)
+					}
+				}
+				propose(&command.PutNode{Id: "old1", ApiAddr: member.URL})
+				r.RestoreElsewhere(t, false)
+				propose(&command.Identify{ClusterId: "new"})
+				if tt.own {
+					propose(&command.PutNode{Id: "n1", ApiAddr: strings.Replace(member.URL, r.network.Host("server").IP().String(), "server", 1)})
+				}
+				want(t, "release", r.root("DELETE", "sys/storage/raft/hold", ""), tt.status)
+				want(t, "by force", r.root("DELETE", "sys/storage/raft/hold?force=true", ""), 204)
+			})
+		})
 	}
 }

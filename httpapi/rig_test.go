@@ -198,8 +198,9 @@ type rig struct {
 	server *httpapi.Server
 	audits map[string]*audit.Log // by node
 
-	network *simnet.Network
-	dialer  *dialtest.Dialer // of the servers that are made from now on
+	network   *simnet.Network
+	dialer    *dialtest.Dialer // of the servers that are made from now on
+	collector collector
 
 	auditStep, auditAhead atomic.Int64 // see auditNow
 }
@@ -222,9 +223,10 @@ func (r *rig) auditNow() time.Time {
 }
 
 func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
-	log := audit.New(audit.Config{Node: n.id, Dialer: r.dialer, Now: r.auditNow, Log: slog.New(slog.DiscardHandler)})
+	log := audit.New(audit.Config{Node: n.id, Dialer: &r.collector, Now: r.auditNow, Log: slog.New(slog.DiscardHandler)})
 	r.audits[n.id] = log
 	r.t.Cleanup(func() { log.Close() })
+	r.t.Cleanup(r.collector.stop) // first, or a write that hangs would delay Close
 	return httpapi.New(httpapi.Config{
 		Audit: log, Node: n, Operator: n, State: n.state, Core: l, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
 		Dialer: r.dialer,

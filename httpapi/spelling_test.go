@@ -1,3 +1,7 @@
+//go:build !race
+
+// Thousands of requests follow one another here, which takes too long with the race detector.
+
 package httpapi_test
 
 import (
