@@ -132,23 +132,10 @@ func TestSamplesInsistOnASecret(t *testing.T) {
 }
 
 // Users copy a sample, so it must have no dependencies.
-func TestSamplesNeedTheStandardLibraryAlone(t *testing.T) {
+func TestTheGoSampleNeedsTheStandardLibraryAlone(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", "./webhook-go").Output()
 	if got := strings.TrimSpace(string(out)); err != nil || got != "github.com/leasehold/leasehold/examples/webhook-go" {
 		t.Errorf("webhook-go needs %q, %v", got, err)
-	}
-	source, err := os.ReadFile("webhook-python/receiver.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	imports := regexp.MustCompile(`(?m)^(?:import|from) (\w+)`).FindAllStringSubmatch(string(source), -1)
-	if len(imports) < 8 {
-		t.Fatalf("%d imports were found: this test proves nothing", len(imports))
-	}
-	for _, m := range imports {
-		if err := exec.Command("python3", "-c", "import sys; sys.exit(sys.argv[1] not in sys.stdlib_module_names)", m[1]).Run(); err != nil {
-			t.Errorf("receiver.py imports %s, which is not of the standard library: %v", m[1], err)
-		}
 	}
 }
 

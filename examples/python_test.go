@@ -1,10 +1,20 @@
+//go:build integration
+
 package examples
 
 import (
 	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
+
+// The tests of all samples also run with this one.
+func init() { samples["python"] = []string{"python3", "webhook-python/receiver.py"} }
 
 // modifiedPython is the Python sample with work that fails for some names, and for others waits for a third call.
 const modifiedPython = `
@@ -45,5 +55,25 @@ func TestPythonCallsGoOnBesideOthers(t *testing.T) {
 		}
 	case <-time.After(time.Minute):
 		t.Error("the slow call is not answered")
+	}
+}
+
+func TestThePythonSampleNeedsTheStandardLibraryAlone(t *testing.T) {
+	source, err := os.ReadFile("webhook-python/receiver.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	imports := regexp.MustCompile(`(?m)^(?:import|from) (\w+)`).FindAllStringSubmatch(string(source), -1)
+	if len(imports) < 8 {
+		t.Fatalf("%d imports were found: this test proves nothing", len(imports))
+	}
+	known, err := exec.Command("python3", "-c", "import sys; print(*sys.stdlib_module_names)").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range imports {
+		if !slices.Contains(strings.Fields(string(known)), m[1]) {
+			t.Errorf("receiver.py imports %s, which is not of the standard library", m[1])
+		}
 	}
 }

@@ -21,11 +21,8 @@ import (
 
 const secret = "correct horse battery staple"
 
-// samples are the sample programs with their commands.
-var samples = map[string][]string{
-	"go":     {"the binary that TestMain builds"},
-	"python": {"python3", "webhook-python/receiver.py"},
-}
+// samples are the commands of the sample programs. TestMain adds the Go sample, and the tag integration the Python sample.
+var samples = map[string][]string{}
 
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "leasehold-examples-")
@@ -34,7 +31,9 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	program := filepath.Join(dir, "webhook-go")
-	if out, err := exec.Command("go", "build", "-o", program, "./webhook-go").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-buildvcs=false", "-o", program, "./webhook-go")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build webhook-go: %v\n%s", err, out)
 		os.Exit(1)
 	}
