@@ -85,9 +85,7 @@ func TestListOneLevel(t *testing.T) {
 
 // TestListPages compares pages of random trees, of every size and from every starting point, with a naive list of all IDs.
 func TestListPages(t *testing.T) {
-	seed := rand.Uint64()
-	r := rand.New(rand.NewPCG(seed, 1))
-	t.Logf("seed %d", seed)
+	r := rand.New(rand.NewPCG(1, 1))
 	for range 20 {
 		w := lessortest.New(t)
 		m := w.Enable("m", "lease", lease.MountConfig{})

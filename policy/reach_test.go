@@ -3,10 +3,10 @@ package policy_test
 import (
 	"cmp"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -116,18 +116,20 @@ func BenchmarkReaches(b *testing.B) {
 }
 
 // TestReachesIsBounded checks that the author of policies cannot make a check expensive, with a thousand overruled patterns
-// of a thousand segments.
+// of a thousand segments. Each path that is tried is built anew, so the allocated memory measures the work.
 func TestReachesIsBounded(t *testing.T) {
 	rules := []policy.Rule{{Path: "a/*", Capabilities: policy.Deny}, {Path: "a", Capabilities: policy.Deny}}
 	for i := range 1000 {
 		rules = append(rules, policy.Rule{Path: strings.Repeat("+/", 1000) + fmt.Sprint(i) + "*", Capabilities: policy.Read})
 	}
 	a := policy.NewACL(&policy.Policy{Rules: rules})
-	begin := time.Now()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
 	if a.Reaches("a") {
 		t.Error("got reached, want not: all of it is denied")
 	}
-	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("it took %v", took)
+	runtime.ReadMemStats(&after)
+	if mb := (after.TotalAlloc - before.TotalAlloc) >> 20; mb > 64 {
+		t.Errorf("it allocated %d MiB, want at most 64; trying all paths takes gigabytes", mb)
 	}
 }

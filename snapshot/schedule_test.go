@@ -284,22 +284,23 @@ func TestScheduleLeavesAHangingDisk(t *testing.T) {
 // TestScheduleRemovesLeftovers checks that unfinished files of an earlier process are removed, and that those of other
 // nodes stay.
 func TestScheduleRemovesLeftovers(t *testing.T) {
-	k := newKeeper(t, "n1", t.TempDir())
-	old := time.Now().Add(-25 * time.Hour)
-	for name, at := range map[string]time.Time{".prod-1~n1~1": time.Now(), ".prod-1~n2~1": time.Now(), ".prod-1~n2~2": old, ".other~n1~1": old} {
-		path := filepath.Join(k.Dir, name)
-		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, at, at)); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		k := newKeeper(t, "n1", t.TempDir())
+		old := time.Now().Add(-25 * time.Hour)
+		for name, at := range map[string]time.Time{".prod-1~n1~1": time.Now(), ".prod-1~n2~1": time.Now(), ".prod-1~n2~2": old, ".other~n1~1": old} {
+			path := filepath.Join(k.Dir, name)
+			if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, at, at)); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	s := k.schedule(t)
-	stop := lead(t, s)
-	for deadline := time.Now().Add(20 * time.Second); s.Stats().Taken == 0 && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-	}
-	stop()
-	if got := names(t, k.Dir); len(got) != 3 || got[0] != ".other~n1~1" || got[1] != ".prod-1~n2~1" || !strings.HasSuffix(got[2], ".snap") {
-		t.Errorf("the directory holds %q", got)
-	}
+		s := k.schedule(t)
+		stop := lead(t, s)
+		synctest.Wait()
+		stop()
+		if got := names(t, k.Dir); len(got) != 3 || got[0] != ".other~n1~1" || got[1] != ".prod-1~n2~1" || !strings.HasSuffix(got[2], ".snap") {
+			t.Errorf("the directory holds %q", got)
+		}
+	})
 }
 
 // TestScheduleNeedsItsDirectory checks that a directory that is not writable is reported at once.

@@ -162,10 +162,11 @@ func TestT11_WhatWasTamperedWithIsRefused(t *testing.T) {
 		refuse(fmt.Sprintf("cut to %d of %d bytes", n, len(data)), data[:n])
 	}
 	good, foreign := unpack(t, data), unpack(t, other.archive(t))
+	chance := mathrand.New(mathrand.NewPCG(1, 1))
 	for i, m := range good {
 		for range 50 {
 			flipped := []byte(m.text)
-			flipped[mathrand.IntN(len(flipped))] ^= 1 << mathrand.IntN(8)
+			flipped[chance.IntN(len(flipped))] ^= 1 << chance.IntN(8)
 			refuse("a flipped bit in "+m.name, pack(t, replace(good, i, member{m.name, string(flipped)})))
 		}
 		refuse("a shorter "+m.name, pack(t, replace(good, i, member{m.name, m.text[:len(m.text)-1]})))

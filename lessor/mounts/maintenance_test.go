@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -166,42 +167,44 @@ func TestS15_WaitingCallsDoNotWaitForAThaw(t *testing.T) {
 	} {
 		for _, late := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, frozen while it waits: %v", name, late), func(t *testing.T) {
-				w := lessortest.New(t)
-				l := w.Issue(w.Enable("db", "fake", lease.MountConfig{}), "creds/a", w.Root(), nil).Lease
-				freeze := func() {
-					if err := w.Mounts.Freeze(t.Context(), "", "db", "the disk is full", time.Hour); err != nil {
-						t.Error(err)
+				synctest.Test(t, func(t *testing.T) {
+					w := lessortest.New(t)
+					l := w.Issue(w.Enable("db", "fake", lease.MountConfig{}), "creds/a", w.Root(), nil).Lease
+					freeze := func() {
+						if err := w.Mounts.Freeze(t.Context(), "", "db", "the disk is full", time.Hour); err != nil {
+							t.Error(err)
+						}
 					}
-				}
-				answer := make(chan error, 1)
-				if late {
-					go func() { answer <- call(t, w, l.ID) }()
-					for w.Lease(l.ID).Ending == nil && jobs(w) == 0 {
-						time.Sleep(time.Millisecond)
+					answer := make(chan error, 1)
+					if late {
+						go func() { answer <- call(t, w, l.ID) }()
+						synctest.Wait()
+						if w.Lease(l.ID).Ending == nil && jobs(w) == 0 {
+							t.Fatal("the call has not begun to revoke")
+						}
+						freeze()
+						w.Lead()
+					} else {
+						freeze()
+						w.Lead()
+						answer <- call(t, w, l.ID)
 					}
-					freeze()
-					w.Lead()
-				} else {
-					freeze()
-					w.Lead()
-					answer <- call(t, w, l.ID)
-				}
-				err := <-answer
-				lessortest.WantError(t, err, lease.Conflict, "the disk is full")
-				if until := w.Clock.Now().Std().Year(); err != nil && !strings.Contains(err.Error(), fmt.Sprint("until ", until)) {
-					t.Errorf("got %v; want the end of the freeze in it", err)
-				}
-				if !w.Lives(l.ExternalName()) {
-					t.Error("it was destroyed all the same")
-				}
-				if err := w.Mounts.Thaw(t.Context(), "", "db"); err != nil {
-					t.Fatal(err)
-				}
-				for end := time.Now().Add(lessortest.Patience); w.Lease(l.ID) != nil || w.Lives(l.ExternalName()); time.Sleep(time.Millisecond) {
-					if time.Now().After(end) {
-						t.Fatal("after the thaw it is still there")
+					err := <-answer
+					lessortest.WantError(t, err, lease.Conflict, "the disk is full")
+					if until := w.Clock.Now().Std().Year(); err != nil && !strings.Contains(err.Error(), fmt.Sprint("until ", until)) {
+						t.Errorf("got %v; want the end of the freeze in it", err)
 					}
-				}
+					if !w.Lives(l.ExternalName()) {
+						t.Error("it was destroyed all the same")
+					}
+					if err := w.Mounts.Thaw(t.Context(), "", "db"); err != nil {
+						t.Fatal(err)
+					}
+					synctest.Wait()
+					if w.Lease(l.ID) != nil || w.Lives(l.ExternalName()) {
+						t.Error("after the thaw it is still there")
+					}
+				})
 			})
 		}
 	}
