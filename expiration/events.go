@@ -1,6 +1,9 @@
 package expiration
 
 import (
+	"context"
+	"slices"
+
 	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
@@ -21,6 +24,17 @@ func eventOf(kind string, l *lease.Lease, mount *lease.Mount) audit.Event {
 		e.Cause, e.Job = string(l.Ending.Cause), l.Ending.Job
 	}
 	return e
+}
+
+// expectEnds notes a proposal that may end leases. The state shows their ends before the proposal returns, so attempts can begin
+// before those ends are recorded. The events of such attempts wait until the loop calls recorded.
+func (r *run) expectEnds() (recorded func()) {
+	done := make(chan struct{})
+	r.unrecordedEnds = append(r.unrecordedEnds, done)
+	return func() {
+		close(done)
+		r.unrecordedEnds = slices.DeleteFunc(r.unrecordedEnds, func(c chan struct{}) bool { return c == done })
+	}
 }
 
 // recordEnded records the leases that a command has ended: those with a target are now being revoked, the others are gone. cause
@@ -46,9 +60,15 @@ func (r *run) recordEnded(res fsm.Result, cause lease.Cause, job uint64) {
 }
 
 // recordAttempt records the outcome of an attempt. now is the lease after it.
-func (a *attempt) recordAttempt(kind string, now *lease.Lease, failure string) {
+func (a *attempt) recordAttempt(ctx context.Context, kind string, now *lease.Lease, failure string) {
 	if a.Audit == nil {
 		return
+	}
+	for _, recorded := range a.earlierEnds {
+		select {
+		case <-recorded:
+		case <-ctx.Done():
+		}
 	}
 	e := eventOf(kind, a.lease, a.mount)
 	e.Attempt, e.Error = a.lease.Ending.Attempts+1, failure

@@ -1,6 +1,7 @@
 package expiration_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/expiration"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 )
 
@@ -168,4 +170,36 @@ func TestS26_ExpiryGoesOnUnrecorded(t *testing.T) {
 	if s := log.Stats(); s.EventsPending != 300 {
 		t.Errorf("%+v, want three events for two leases, a hundred times", s)
 	}
+}
+
+// slowEnds delays the responses to the commands that end leases, after they were applied.
+type slowEnds struct{ expiration.Proposer }
+
+func (p slowEnds) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
+	res, err := p.Proposer.Propose(ctx, cmd)
+	switch cmd.(type) {
+	case *command.Expire, *command.Sweep:
+		time.Sleep(time.Second)
+	}
+	return res, err
+}
+
+// The state shows that a lease has ended before the proposal returns, so its credential can be destroyed in the meantime.
+func TestS16_AnEndIsRecordedBeforeTheDestruction(t *testing.T) {
+	bubble(t, func(r *rig) {
+		j := new(journal)
+		r.lead(1, func(c *expiration.Config) { c.Audit, c.Proposer = j, slowEnds{c.Proposer} })
+		r.target("a/creds/expires/1", time.Second)
+		r.target("a/creds/swept/1", time.Hour)
+		time.Sleep(5 * time.Second)
+		r.must(&command.OpenJob{Selector: &command.Selector{Kind: 1, Value: "a/creds/swept"}, Cause: "revoke-prefix"})
+		time.Sleep(5 * time.Second)
+		for id, want := range map[string]string{
+			"a/creds/expires/1": "revoking/expired revoked/expired", "a/creds/swept/1": "revoking/revoke-prefix revoked/revoke-prefix",
+		} {
+			if got := j.of(id); got != want {
+				t.Errorf("%s: recorded %q, want %q", id, got, want)
+			}
+		}
+	})
 }

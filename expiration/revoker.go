@@ -20,9 +20,9 @@ import (
 const maxRequestedPause = lease.IrrevocableRetry
 
 // revoke makes one claimed attempt, records its outcome and returns it.
-func (r *run) revoke(ctx context.Context, l *lease.Lease, timeout time.Duration) (out outcome) {
+func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
+	l := a.lease
 	out = outcome{lease: l}
-	a := attempt{run: r, lease: l, timeout: timeout}
 	r.State.Read(func(v *fsm.View) {
 		out.mount = v.Mount(l.MountID)
 		a.mount, a.label = out.mount, r.metrics.label(v, out.mount)
@@ -100,6 +100,8 @@ type attempt struct {
 	label       string // the mount's label in metrics
 	timeout     time.Duration
 	retryAtOnce bool // try again at once, whatever the target answered
+
+	earlierEnds []chan struct{} // see expectEnds
 }
 
 // leap makes the fencing indexes leap ahead after a target has refused a claim's index that is still valid: the log must have
@@ -124,7 +126,7 @@ func (a *attempt) finish(ctx context.Context) {
 		return
 	}
 	a.metrics.settled(*a, resultDestroyed, a.Now())
-	a.recordAttempt(audit.Revoked, nil, "")
+	a.recordAttempt(ctx, audit.Revoked, nil, "")
 	a.Log.Info("lease revoked", a.facts()...)
 }
 
@@ -156,13 +158,13 @@ func (a *attempt) fail(ctx context.Context, cause error) {
 	facts := append(a.facts(), "err", lease.CauseText(cause))
 	switch now := res.Lease; {
 	case res.Count > 0:
-		a.recordAttempt(audit.Forgotten, nil, lease.CauseText(cause))
+		a.recordAttempt(ctx, audit.Forgotten, nil, lease.CauseText(cause))
 		a.Log.Warn("lease abandoned by force: its credential may still exist", append(facts, "external_name", a.lease.ExternalName())...)
 	case now.Status == lease.Irrevocable && a.lease.Status != lease.Irrevocable:
-		a.recordAttempt(audit.Irrevocable, now, lease.CauseText(cause))
+		a.recordAttempt(ctx, audit.Irrevocable, now, lease.CauseText(cause))
 		a.Log.Error("lease is irrevocable", append(facts, "next_attempt", now.Ending.NextAttempt.Std())...)
 	default:
-		a.recordAttempt(audit.RevokeFailed, now, lease.CauseText(cause))
+		a.recordAttempt(ctx, audit.RevokeFailed, now, lease.CauseText(cause))
 		a.Log.Warn("revocation failed", append(facts, "next_attempt", now.Ending.NextAttempt.Std())...)
 	}
 }

@@ -125,6 +125,8 @@ type run struct {
 	done    chan func()
 	quick   []call // calls that are not slow yet, the oldest first
 
+	unrecordedEnds []chan struct{} // see expectEnds
+
 	pause time.Duration // the current pause, 0 while proposals succeed
 	until lease.Time    // nothing new is proposed before this time
 }
@@ -224,8 +226,9 @@ func (r *run) pace(well bool) {
 
 func (r *run) expire(ctx context.Context, refs []*command.Ref) {
 	r.busy.Expiring = true
-	endings := r.metrics.endings(refs)
+	endings, recorded := r.metrics.endings(refs), r.expectEnds()
 	r.propose(ctx, &command.Expire{Epoch: r.Epoch(), Leases: refs}, func(res fsm.Result, err error) {
+		defer recorded()
 		r.busy.Expiring = false
 		if err == nil {
 			r.pace(res.Count > 0) // zero: all leases were renewed or ended in the meantime, or log time does not advance
@@ -239,7 +242,9 @@ func (r *run) expire(ctx context.Context, refs []*command.Ref) {
 func (r *run) sweep(ctx context.Context, sweep *command.Sweep) {
 	sweep.Epoch = r.Epoch()
 	r.busy.Sweeps[sweep.Job]++
+	recorded := r.expectEnds()
 	r.propose(ctx, sweep, func(res fsm.Result, err error) {
+		defer recorded()
 		if r.busy.Sweeps[sweep.Job]--; r.busy.Sweeps[sweep.Job] == 0 {
 			delete(r.busy.Sweeps, sweep.Job)
 		}
@@ -311,10 +316,11 @@ func (r *run) ended(id string) {
 // work starts a worker for a claimed lease.
 func (r *run) work(ctx context.Context, l *lease.Lease, timeout time.Duration) {
 	r.quick = append(r.quick, call{l.ID, r.Now()})
+	a := attempt{run: r, lease: l, timeout: timeout, earlierEnds: slices.Clone(r.unrecordedEnds)}
 	r.tasks.Add(1)
 	go func() {
 		defer r.tasks.Done()
-		out := r.revoke(ctx, l, timeout)
+		out := r.revoke(ctx, a)
 		r.done <- func() {
 			r.ended(l.ID)
 			r.release(l.ID, l.MountID)
