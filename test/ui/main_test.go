@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -32,7 +34,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	if os.Getenv(measureVar) == "" {
-		if cluster, err = harness.Start(3, "84"); err != nil {
+		if cluster, err = harness.StartPrepared(3, "84", steady); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
@@ -57,6 +59,12 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, cluster.Logs(15))
 	}
 	return code
+}
+
+// steady keeps a stall from causing an election, whose failed requests the tests would take for faults of the page. Requests wait for
+// a leader no longer than by default, since some tests look at the page of a cluster that has none.
+func steady(string) ([]string, error) {
+	return slices.DeleteFunc(harness.Steady(), func(v string) bool { return strings.Contains(v, "FORWARD_HOLD") }), nil
 }
 
 // chromium returns the path of the browser's own binary. Debian's command is a script that reads the current user's settings,

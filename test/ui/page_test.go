@@ -9,6 +9,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 func TestLogIn(t *testing.T) {
@@ -189,7 +191,7 @@ func TestIrrevocable(t *testing.T) {
 	three.refuses.Store(nil)
 	p.press(".head", "Try all again")
 	p.sees("5 leases are tried again now.", "Nothing is irrevocable")
-	eventually(t, "none is irrevocable", func() bool { return irrevocables(t) == 0 })
+	harness.Eventually(t, "none is irrevocable", func() bool { return irrevocables(t) == 0 })
 }
 
 // TestNoPermission: with a token of few rights, the page shows what the token may see and says what is missing.

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/network"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // TestTimeline: the page of a lease tells what happened to it, also after it is gone, and keeps up with it by itself.
@@ -28,7 +30,7 @@ func TestTimeline(t *testing.T) {
 
 	p.goTo("leases/told")
 	p.sees("No leases below this prefix")
-	eventually(t, "a stream of the events below the prefix", func() bool {
+	harness.Eventually(t, "a stream of the events below the prefix", func() bool {
 		return slices.ContainsFunc(p.requests(), func(r *network.Request) bool {
 			return strings.Contains(r.URL, "sys/leases/events?prefix=told%2F") && !strings.Contains(r.URL, "one")
 		})

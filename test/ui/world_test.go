@@ -11,7 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // ask sends a request with the root token to node 1 and fails the test unless it gets the given status.
@@ -136,11 +137,11 @@ func (s *target) irrevocable(t testing.TB, path, role string, n int, no refusal)
 	for _, id := range ids {
 		ask(t, 202, "PUT", "sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q}`, id))
 	}
-	eventually(t, "irrevocable leases", func() bool { return irrevocables(t) == before+n })
+	harness.Eventually(t, "irrevocable leases", func() bool { return irrevocables(t) == before+n })
 	t.Cleanup(func() { // other tests expect none
 		s.refuses.Store(nil)
 		ask(t, 202, "PUT", "sys/leases/retry", fmt.Sprintf(`{"mount":"%s/"}`, path))
-		eventually(t, "none of them irrevocable", func() bool { return irrevocables(t) <= before })
+		harness.Eventually(t, "none of them irrevocable", func() bool { return irrevocables(t) <= before })
 	})
 	return ids
 }
@@ -150,15 +151,6 @@ func irrevocables(t testing.TB) int {
 	data, _ := ask(t, 200, "GET", "sys/leases/count?type=irrevocable", "")["data"].(map[string]any)
 	n, _ := data["lease_count"].(float64)
 	return int(n)
-}
-
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !condition(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("after %s still not: %s", patience, what)
-		}
-	}
 }
 
 // sendMany sends n requests, a few at a time.
