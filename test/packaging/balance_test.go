@@ -20,6 +20,7 @@ import (
 	vault "github.com/hashicorp/vault/api"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // balancer is a running HAProxy or nginx.
@@ -182,7 +183,7 @@ func (tr *traffic) count() int {
 func (tr *traffic) awaitProgress(t *testing.T, when string) {
 	t.Helper()
 	before := tr.count()
-	await(t, "calls acknowledged "+when, func() bool { return tr.count() >= before+50 })
+	harness.Eventually(t, "calls acknowledged "+when, func() bool { return tr.count() >= before+50 })
 }
 
 // end stops the clients and checks that no call failed and that every acknowledged lease exists.
@@ -207,7 +208,7 @@ func TestBalancers(t *testing.T) {
 	t.Parallel() // most of its time is waiting
 	c := startCluster(t)
 	direct := c.client("https://"+c.nodes[0].addr, filepath.Join(c.dir, "ca.pem"))
-	await(t, "mount", func() bool { return direct.Sys().Mount("slots", &vault.MountInput{Type: "lease"}) == nil })
+	harness.Eventually(t, "mount", func() bool { return direct.Sys().Mount("slots", &vault.MountInput{Type: "lease"}) == nil })
 	for _, kind := range []struct {
 		name  string
 		start func() balancer
@@ -219,7 +220,7 @@ func TestBalancers(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) {
 			b := kind.start()
 			through := c.client(b.url, b.ca)
-			await(t, "answer", func() bool { _, err := through.Sys().Health(); return err == nil })
+			harness.Eventually(t, "answer", func() bool { _, err := through.Sys().Health(); return err == nil })
 			listThrough(t, b, through)
 			strike(t, c, b)
 		})
@@ -247,7 +248,7 @@ func strike(t *testing.T, c *cluster, b balancer) {
 		if b.admin != "" {
 			b.awaitStatus(t, "nodes", victim, "UP", 3)
 		}
-		await(t, "answer of the node that came back", func() bool {
+		harness.Eventually(t, "answer of the node that came back", func() bool {
 			_, err := c.client("https://"+c.nodes[victim].addr, filepath.Join(c.dir, "ca.pem")).Auth().Token().LookupSelf()
 			return err == nil
 		})
@@ -270,7 +271,7 @@ func (b balancer) awaitStatus(t *testing.T, backend string, place int, state str
 		}
 		return found[name] == state && (up < 0 || ups == up)
 	}
-	await(t, fmt.Sprintf("%s of %s %s", name, backend, state), holds)
+	harness.Eventually(t, fmt.Sprintf("%s of %s %s", name, backend, state), holds)
 }
 
 // listThrough checks that the LIST method and a lease ID with encoded slashes reach the nodes unchanged.

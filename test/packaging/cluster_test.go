@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -21,10 +22,8 @@ import (
 	vault "github.com/hashicorp/vault/api"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/test/harness"
 )
-
-// waitLimit is the limit of every wait. Normally the condition is met much earlier.
-const waitLimit = 30 * time.Second
 
 // rootToken is the root token of the test's cluster.
 const rootToken = "root-of-the-packages-cluster"
@@ -97,6 +96,7 @@ func (c *cluster) start(i int) {
 	c.t.Helper()
 	n := c.nodes[i]
 	n.cmd = exec.Command(binary(c.t), "server", "-config="+n.file)
+	n.cmd.Env = append(os.Environ(), harness.Steady()...) // so that the only elections are those that the test causes
 	n.cmd.Stdout, n.cmd.Stderr = &n.log, &n.log
 	if err := n.cmd.Start(); err != nil {
 		c.t.Fatal(err)
@@ -132,7 +132,7 @@ func (c *cluster) client(address, ca string) *vault.Client {
 func (c *cluster) leader() int {
 	c.t.Helper()
 	leader := -1
-	await(c.t, "a leader", func() bool {
+	harness.Eventually(c.t, "a leader", func() bool {
 		for i, n := range c.nodes {
 			if n.cmd == nil {
 				continue
@@ -146,16 +146,6 @@ func (c *cluster) leader() int {
 		return false
 	})
 	return leader
-}
-
-// await polls until holds returns true.
-func await(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(waitLimit); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("no %s after %v", what, waitLimit)
-		}
-	}
 }
 
 // publicCertificate writes a self-signed certificate, as a balancer shows it to clients, to cert, its key to key, and both to

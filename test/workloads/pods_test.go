@@ -19,18 +19,20 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	vault "github.com/hashicorp/vault/api"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 const (
-	image     = "leasehold-workloads-test"
-	network   = "leasehold-workloads-test"
-	waitLimit = 90 * time.Second
+	image   = "leasehold-workloads-test"
+	network = "leasehold-workloads-test"
 )
 
 var falseWarning = regexp.MustCompile(`chmod 600|environment variable is ignored`)
@@ -41,6 +43,8 @@ type pods struct {
 	set  *appsv1.StatefulSet
 	keys string     // the directory from which the secret was made
 	last netip.Addr // the address that was last given to a pod
+
+	written atomic.Int64 // acknowledged writes
 
 	mu    sync.Mutex        // guards ready
 	ready map[string]string // addresses of the ready pods, to which the service connects clients
@@ -124,7 +128,7 @@ func (p *pods) remove() {
 
 func volume(pod string) string { return network + "-" + pod }
 
-// run starts a pod as the manifest describes it.
+// run starts a pod as the manifest describes it, but so that a stall of this machine causes no election.
 func (p *pods) run(pod string) {
 	p.t.Helper()
 	spec, container := p.set.Spec.Template.Spec, p.set.Spec.Template.Spec.Containers[0]
@@ -140,7 +144,7 @@ func (p *pods) run(pod string) {
 		args = append(args, "--cap-drop", string(capability))
 	}
 	args = append(args, "--memory", strconv.FormatInt(container.Resources.Limits.Memory().Value(), 10))
-	for _, variable := range p.environment(pod, container.Env) {
+	for _, variable := range append(p.environment(pod, container.Env), harness.Steady()...) {
 		args = append(args, "--env", variable)
 	}
 	for _, mount := range container.VolumeMounts {
@@ -191,19 +195,20 @@ func (p *pods) await(pod string, probe *corev1.Probe) {
 	kubelet := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	defer kubelet.CloseIdleConnections()
 	said := ""
-	for end := time.Now().Add(waitLimit); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	passes := func() bool {
 		resp, err := kubelet.Get(strings.ToLower(string(probe.HTTPGet.Scheme)) + "://" + address + probe.HTTPGet.Path)
 		if err != nil {
 			said = err.Error()
-			continue
+			return false
 		}
 		resp.Body.Close()
-		if said = resp.Status; resp.StatusCode >= 200 && resp.StatusCode < 400 {
-			return
-		}
+		said = resp.Status
+		return resp.StatusCode >= 200 && resp.StatusCode < 400
 	}
-	logs, _ := exec.Command("docker", "logs", "--tail=20", pod).CombinedOutput()
-	p.t.Fatalf("%s: the probe %s: %s\n%s", pod, probe.HTTPGet.Path, said, logs)
+	if !harness.Poll(passes) {
+		logs, _ := exec.Command("docker", "logs", "--tail=20", pod).CombinedOutput()
+		p.t.Fatalf("%s: the probe %s: %s\n%s", pod, probe.HTTPGet.Path, said, logs)
+	}
 }
 
 // serve adds a pod to the service, or removes it if address is "".
@@ -278,20 +283,17 @@ func TestPods(t *testing.T) {
 		p.run(pod)
 		p.await(pod, probes.ReadinessProbe)
 		p.serve(pod, p.address(pod))
-		time.Sleep(time.Duration(p.set.Spec.MinReadySeconds) * time.Second)
+		before := p.written.Load()
+		time.Sleep(time.Duration(p.set.Spec.MinReadySeconds) * time.Second) // as Kubernetes does
+		harness.Eventually(t, "writes after "+pod+" was replaced", func() bool { return p.written.Load() >= before+50 })
 	}
 	close(done)
-	written := 0
 	for range 4 {
 		for _, id := range <-ids {
-			written++
 			if _, err := c.Sys().Lookup(id); err != nil {
 				t.Errorf("%s: %v", id, err)
 			}
 		}
-	}
-	if written < 100 {
-		t.Errorf("%d writes in all the time, want many more", written)
 	}
 }
 
@@ -311,5 +313,6 @@ func (p *pods) write(c *vault.Client, done <-chan struct{}, ids chan<- []string)
 			continue
 		}
 		list = append(list, lease.LeaseID)
+		p.written.Add(1)
 	}
 }

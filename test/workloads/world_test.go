@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
 	"github.com/leasehold/leasehold/test/harness"
@@ -65,10 +64,11 @@ func (w *world) shell(t *testing.T, dir, text string, args ...string) string {
 func (w *world) gone(t *testing.T) {
 	t.Helper()
 	var left []string
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if left = w.db.Column(t, `SELECT rolname FROM pg_roles WHERE rolname LIKE 'v-%'`); len(left) == 0 {
-			return
-		}
+	none := func() bool {
+		left = w.db.Column(t, `SELECT rolname FROM pg_roles WHERE rolname LIKE 'v-%'`)
+		return len(left) == 0
 	}
-	t.Errorf("its login lives on: %v", left)
+	if !harness.Poll(none) {
+		t.Errorf("its login lives on: %v", left)
+	}
 }
