@@ -19,9 +19,6 @@ import (
 // TestL12_MassExpiryIsBounded: a hundred thousand leases end in the same second. Batches are limited, one is under way at a time,
 // and all leases are gone in about the second that the log needs for them.
 func TestL12_MassExpiryIsBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("100,000 leases")
-	}
 	bubble(t, func(r *rig) {
 		const n = 100_000
 		batch := make([]fsm.Command, 0, 1000)
