@@ -13,7 +13,11 @@ func issue(name string) call {
 // A slow call does not delay others. One that panics gets a response, and leaves nothing locked.
 func TestCallsGoOnBesideOthers(t *testing.T) {
 	original := newPassword
-	t.Cleanup(func() { newPassword = original })
+	t.Cleanup(func() {
+		newPassword = original
+		clear(things)
+		clear(accounts)
+	})
 	begun, end := make(chan bool), make(chan bool)
 	newPassword = func() string {
 		begun <- true
