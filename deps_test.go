@@ -105,6 +105,8 @@ var allowedImports = map[string][]string{
 	"internal/dial":          {},
 	"internal/dial/dialtest": {"internal/dial", "internal/simnet"},
 	"internal/simnet":        {},
+	"internal/testseed":      {},
+	"backend/backendtest":    {"lease", "backend", "seal", "internal/dial", "internal/simnet", "internal/testseed"},
 
 	"scripts":  {},
 	"examples": {},

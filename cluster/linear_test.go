@@ -1,12 +1,9 @@
 package cluster_test
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -17,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -184,23 +182,9 @@ func prepare(t *testing.T, n *cluster.Node) {
 	}
 }
 
-// testSeed returns the seed in LEASEHOLD_SEED: a number, or "random" for a new one. The default is 1.
-func testSeed(t *testing.T) uint64 {
-	t.Helper()
-	text := cmp.Or(os.Getenv("LEASEHOLD_SEED"), "1")
-	seed, err := strconv.ParseUint(text, 10, 64)
-	if text == "random" {
-		seed = rand.Uint64()
-	} else if err != nil {
-		t.Fatalf("LEASEHOLD_SEED: got %q, want a number or random", text)
-	}
-	t.Logf("LEASEHOLD_SEED=%d", seed)
-	return seed
-}
-
 func TestS5_LeasesAreLinearizableUnderPartitions(t *testing.T) {
 	t.Parallel()
-	seed := testSeed(t)
+	seed := testseed.Get(t)
 	clustertest.Bubble(t, func(t *testing.T) {
 		const length, clients, leases = 6 * time.Second, 6, 4
 		c := clustertest.Start(t, 3, clustertest.Options{})

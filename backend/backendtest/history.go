@@ -1,15 +1,13 @@
 package backendtest
 
 import (
-	"cmp"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/testseed"
 )
 
 // Limits of a history.
@@ -18,9 +16,6 @@ const (
 	settleEvery  = 10 // steps
 	maxAlive     = 6  // leases
 )
-
-// seedVariable is the environment variable with the seed of a history: a number, or "random" for a new one. The default is 1.
-const seedVariable = "LEASEHOLD_SEED"
 
 // history is a random sequence of the calls of lessors and revokers, with faults and crashes.
 type history struct {
@@ -35,15 +30,7 @@ type history struct {
 // testHistory checks that after any sequence of faults and retries, the target and the inventory have exactly the objects of the
 // active leases.
 func testHistory(r *rig) {
-	seed := rand.Uint64()
-	if text := cmp.Or(os.Getenv(seedVariable), "1"); text != "random" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			r.Fatalf("%s: %q is neither a whole number nor \"random\"", seedVariable, text)
-		}
-	}
-	r.Logf("%s=%d repeats this history", seedVariable, seed)
-	h := &history{rig: r, chance: rand.New(rand.NewPCG(seed, 0))}
+	h := &history{rig: r, chance: rand.New(rand.NewPCG(testseed.Get(r.T), 0))}
 	for _, f := range append(slices.Clone(faults), r.Also...) {
 		if !f.hangs() { // hanging calls have their own tests, and take long
 			h.faults = append(h.faults, f)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -122,7 +123,7 @@ func (l *ledger) kill(chance *rand.Rand) {
 // should take some tens of milliseconds to create, or hardly any kill interrupts an issuance.
 func killLeaders(t *testing.T, e *engine) {
 	kills := envInt(t, "LEASEHOLD_KILLS", 20)
-	seed := harness.Seed(t)
+	seed := testseed.Get(t)
 	l := &ledger{engine: e, stop: make(chan struct{})}
 	l.role("long", time.Hour)
 	l.role("short", 3*time.Second)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -33,7 +34,7 @@ func TestRedisFailoverAndRestart(t *testing.T) {
 
 	var worst time.Duration
 	restarts := envInt(t, "LEASEHOLD_RESTARTS", 1)
-	chance := rand.New(rand.NewPCG(harness.Seed(t), 0))
+	chance := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for range restarts {
 		var revoked *credential
 		harness.Eventually(t, "a login is issued", func() bool { revoked, _ = e.ask(t.Context(), 1, "app", 0); return revoked != nil })

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -106,7 +107,7 @@ func TestStaticRolesAcrossLeaderKills(t *testing.T) {
 		rotations, period, overlap = full, 20*time.Second, 15*time.Second
 	}
 	kills, roles := max(1, rotations/10), min(max(2, rotations/9), 56)
-	chance := rand.New(rand.NewPCG(harness.Seed(t), 0))
+	chance := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	c, srv := startWith(t), dbtest.StartMariaDB(t)
 	e := &engine{cluster: c}
 	e.mount("db", map[string]any{"type": "database"})

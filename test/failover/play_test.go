@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/test/failover/faults"
-	"github.com/leasehold/leasehold/test/harness"
 )
 
 // envInt returns an integer from the environment, or otherwise if it is not set.
@@ -66,7 +66,7 @@ func play(t *testing.T, o Options, c Cluster, env faults.Environment) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.Dir, o.Seed, o.Log = dir, harness.Seed(t), t.Logf
+	o.Dir, o.Seed, o.Log = dir, testseed.Get(t), t.Logf
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	report, err := Play(ctx, o, c, env)

@@ -5,12 +5,14 @@ package sim
 import (
 	"fmt"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/testseed"
 )
 
 // TestEveryFault continues TestSimulation with the next seeds, enough of them for every kind of fault to strike.
 func TestEveryFault(t *testing.T) {
 	const runs, more = 100, 25
-	first, seen := firstSeed(t)+defaultRuns, newTally()
+	first, seen := testseed.Get(t)+defaultRuns, newTally()
 	runSeeds(t, seen, first, runs)
 	// A fault strikes only if the cluster is in the right state, so more runs may be needed.
 	for ; !t.Failed() && seen.void() != "" && seen.extra < 2*runs; seen.extra += more {

@@ -24,6 +24,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/test/lockcheck"
 )
 
@@ -68,15 +69,6 @@ func optionsOf(seed uint64) options {
 
 func newSeed() uint64 { return uint64(time.Now().UnixNano()) % 1e12 }
 
-// firstSeed returns the seed in LEASEHOLD_SEED: a number, or "random" for a new one. The default is 1.
-func firstSeed(t *testing.T) uint64 {
-	t.Helper()
-	if os.Getenv("LEASEHOLD_SEED") == "random" {
-		return newSeed()
-	}
-	return number(t, "LEASEHOLD_SEED", 1)
-}
-
 // number reads an integer from the environment.
 func number(t *testing.T, name string, or uint64) uint64 {
 	t.Helper()
@@ -101,7 +93,7 @@ func historyDir() string {
 // TestSimulation runs clusters under random faults. They must keep their guarantees, and serve and clean up after the faults. (S1
 // to S3, S5 to S8, S10 to S15, S17, S18, S20, S22, S24, S27 to S29, S31, L1 to L3, L5, L6, L8, L9)
 func TestSimulation(t *testing.T) {
-	first, runs := firstSeed(t), uint64(defaultRuns)
+	first, runs := testseed.Get(t), uint64(defaultRuns)
 	if seed := number(t, "LEASEHOLD_SIM_SEED", 0); seed != 0 {
 		first, runs = seed, 1
 	}

@@ -1,4 +1,5 @@
-package harness
+// Package testseed gives tests their seed: always the same one, unless a new one is asked for.
+package testseed
 
 import (
 	"math/rand/v2"
@@ -7,8 +8,8 @@ import (
 	"testing"
 )
 
-// Seed returns the seed for a test's random choices, and logs it. It is 1 unless LEASEHOLD_SEED is another number, or "random".
-func Seed(t testing.TB) uint64 {
+// Get returns the seed for a test's random choices, and logs it. It is 1 unless LEASEHOLD_SEED is another number, or "random".
+func Get(t testing.TB) uint64 {
 	t.Helper()
 	seed := uint64(1)
 	switch text := os.Getenv("LEASEHOLD_SEED"); text {
