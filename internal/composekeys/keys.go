@@ -89,12 +89,13 @@ func random(n int) []byte {
 
 func newCA(d *directory, now time.Time) (certPEM, keyPEM []byte, err error) {
 	for _, node := range nodes {
-		name := filepath.Join(node, "node.pem")
-		if found, err := d.has(name); err != nil {
-			return nil, nil, err
-		} else if found {
-			return nil, nil, fmt.Errorf("%s is missing, and a new CA would not match %s: restore it, or delete all .pem files in %s",
-				shown("ca.pem"), shown(name), dirName)
+		for _, name := range []string{filepath.Join(node, "node.pem"), filepath.Join(node, "ca.pem")} {
+			if found, err := d.has(name); err != nil {
+				return nil, nil, err
+			} else if found {
+				return nil, nil, fmt.Errorf("%s is missing, and a new CA would not match %s: restore it, or delete all .pem files in %s and below",
+					shown("ca.pem"), shown(name), dirName)
+			}
 		}
 	}
 	ca, err := cert.NewAuthority(cert.AuthorityRequest{Cluster: cluster, Lifetime: caLifetime, Allow: nodes, Now: now})
