@@ -42,13 +42,20 @@ vet() {
   for tags in "" ${all_tags//,/ } faultclock; do
     go vet -tags="$tags" ./... || return
   done
+  go vet -tags=race ./fsm
+}
+
+# Some files replace others: the clock for fault tests, and the checks of fsm that run with the race detector.
+staticcheck_all() {
+  staticcheck -tags="$all_tags" ./... &&
+    staticcheck -tags="$all_tags,faultclock" ./cmd/leasehold &&
+    staticcheck -tags="$all_tags,race" -checks=inherit,-U1000 ./fsm
 }
 
 lint() {
   step "gofmt" formatted
   step "go vet" vet
-  step "staticcheck" staticcheck -tags="$all_tags" ./...
-  step "staticcheck of the clock for fault tests" staticcheck -tags="$all_tags,faultclock" ./cmd/leasehold
+  step "staticcheck" staticcheck_all
 }
 
 # The comparisons with other systems are a module of their own, because they build etcd.
@@ -65,10 +72,13 @@ test_files() {
 {{end}}' ./... | while read -r file; do [[ -z "$file" ]] || echo ".${file#"$PWD"}"; done | sort
 }
 
-# tagged_files TAG: lists the test files that are built only with this tag.
-tagged_files() { comm -23 <(test_files "$1") <(test_files ""); }
+# all_files TAG: lists the test files that are built with this tag, with or without the race detector.
+all_files() { sort -u <(test_files "$1") <(test_files "$1,race"); }
 
-# run_files FLAG...: runs "go test" on the tests in the files that the standard input lists, and on no others.
+# tagged_files TAG: lists those that are built only with this tag.
+tagged_files() { comm -23 <(all_files "$1") <(all_files ""); }
+
+# run_files FLAG...: runs "go test" on the tests in the files that the standard input lists.
 run_files() {
   local files found names packages
   files=$(cat)
@@ -113,7 +123,7 @@ main() {
       fi
       lint
       step "build" make -s build
-      run_tests "$tag" "$(test_files "$tag")"
+      run_tests "$tag" "$(all_files "$tag")"
       ;;
     system)
       ((EUID == 0)) || { echo "These tests mount file systems and set firewall rules: run them as root."; return 1; }

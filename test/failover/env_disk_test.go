@@ -27,7 +27,7 @@ func TestL8_HangingDiskOfTheLeader(t *testing.T) {
 
 // TestL11_FullDisks fills the disk of a follower, then of the leader, then of all nodes. (L11, S1)
 func TestL11_FullDisks(t *testing.T) {
-	c := envStart(t, faults.Options{DiskSize: 64 << 20})
+	c := envStart(t, faults.Options{DiskSize: 64 << 20}, harness.Steady()...)
 	var ids []string
 	many := func(node int) {
 		t.Helper()
@@ -42,6 +42,9 @@ func TestL11_FullDisks(t *testing.T) {
 	follower := c.others(leader)[0]
 	heal := c.strike("full disk of a follower", follower)
 	many(leader)
+	if now := c.leader(); now != leader {
+		t.Errorf("node %d leads, want %d as before", now, leader)
+	}
 	c.eventually("the follower's log says what is wrong", func() bool {
 		return strings.Contains(c.log(follower), "no space left on device")
 	})

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -138,10 +139,13 @@ func repositoryRoot() (string, error) {
 	}
 }
 
+// foreign matches the variables with which whoever runs the tests may point nodes and clients at servers of their own.
+var foreign = regexp.MustCompile(`(?i)^((VAULT|BAO|OTEL|AWS)_\w*|\w+_PROXY)=`)
+
 // Env returns the environment with which commands reach this cluster through node 1.
 func (c *Cluster) Env() []string {
-	env := append(os.Environ(), "LEASEHOLD_CLUSTER_DIR="+c.Dir, "LEASEHOLD_CLUSTER_PORTS="+c.Ports,
-		"LEASEHOLD_BIN="+c.Bin)
+	env := slices.DeleteFunc(os.Environ(), foreign.MatchString)
+	env = append(env, "AWS_EC2_METADATA_DISABLED=true", "LEASEHOLD_CLUSTER_DIR="+c.Dir, "LEASEHOLD_CLUSTER_PORTS="+c.Ports, "LEASEHOLD_BIN="+c.Bin)
 	env = append(env, c.extra...)
 	if len(c.Nodes) > 0 {
 		env = append(env, "VAULT_ADDR="+c.Nodes[0], "VAULT_TOKEN="+c.Token)

@@ -1,0 +1,101 @@
+//go:build integration
+
+package leasehold
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// tinyTest returns a test file whose test records that it ran.
+func tinyTest(buildLine, name, more string) string {
+	return fmt.Sprintf(`%s
+
+package tiny
+
+import (
+	"os"
+	"testing"
+)
+
+func %[2]s(t *testing.T) {
+	os.WriteFile(os.Getenv("RAN")+"/%[2]s", nil, 0o600)
+	%[3]s
+}
+`, buildLine, name, more)
+}
+
+var tinyModule = map[string]string{
+	"go.mod":           "module tiny\n\ngo 1.26\n",
+	"Makefile":         "build:\n",
+	"scripts/deps.sh":  "#!/bin/sh\n",
+	"a/plain_test.go":  tinyTest("", "TestPlain", ""),
+	"a/race_test.go":   tinyTest("//go:build race", "TestRace", ""),
+	"a/norace_test.go": tinyTest("//go:build !race", "TestNoRace", ""),
+	"a/system_test.go": tinyTest("//go:build system", "TestSystem", ""),
+	"test/b/b_test.go": tinyTest("//go:build integration", "TestIntegration", ""),
+}
+
+// makeTest runs "scripts/test.sh test" without the linters, on tinyModule with some other files.
+func makeTest(t *testing.T, ci string, other map[string]string) (ran []string, output string, err error) {
+	t.Helper()
+	script, err := os.ReadFile("scripts/test.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := maps.Clone(tinyModule)
+	maps.Copy(files, other)
+	files["scripts/test.sh"] = strings.Replace(string(script), "\nlogs=", "\nlint() { :; }\nlogs=", 1)
+	dir, records := t.TempDir(), t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.Command("bash", filepath.Join(dir, "scripts/test.sh"), "test")
+	cmd.Env = append(os.Environ(), "RAN="+records, "TMPDIR="+t.TempDir(), "CI="+ci)
+	out, err := cmd.CombinedOutput()
+	entries, _ := os.ReadDir(records)
+	for _, entry := range entries {
+		ran = append(ran, entry.Name())
+	}
+	return ran, string(out), err
+}
+
+func TestMakeTestRunsTestsByTheirTags(t *testing.T) {
+	ran, out, err := makeTest(t, "true", nil)
+	if want := []string{"TestIntegration", "TestNoRace", "TestPlain", "TestRace"}; err != nil || !slices.Equal(ran, want) {
+		t.Errorf("got %v and the error %v, want %v:\n%s", ran, err, want, out)
+	}
+}
+
+// This test fails in the step that runs in the background.
+func TestMakeTestReportsAFailure(t *testing.T) {
+	_, out, err := makeTest(t, "", map[string]string{"test/b/b_test.go": tinyTest("", "TestBad", `t.Error("the reason")`)})
+	if _, summary, _ := strings.Cut(out, "== done"); err == nil || !strings.Contains(summary, "the reason") {
+		t.Errorf("got the error %v, want a failure with its reason at the end:\n%s", err, out)
+	}
+}
+
+func TestMakeTestSaysWhatItCouldNotRun(t *testing.T) {
+	cannotInstall := map[string]string{"scripts/deps.sh": "#!/bin/sh\n[ $1 = -missing ] && echo redis-server\n"}
+	for ci, fails := range map[string]bool{"": false, "true": true} {
+		ran, out, err := makeTest(t, ci, cannotInstall)
+		if want := []string{"TestNoRace", "TestPlain", "TestRace"}; !slices.Equal(ran, want) || (err != nil) != fails {
+			t.Errorf("CI=%s: got %v and the error %v, want %v and a failure: %t", ci, ran, err, want, fails)
+		}
+		if _, summary, _ := strings.Cut(out, "== done"); !strings.Contains(summary, "redis-server") || !strings.Contains(summary, "./test/b") {
+			t.Errorf("CI=%s: the end does not name the missing package and the tests that need it:\n%s", ci, out)
+		}
+	}
+}
