@@ -16,7 +16,6 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -38,12 +37,13 @@ type Server struct {
 	Database string
 	CA       string // CA certificate in PEM; the server's certificate is for 127.0.0.1 and database.test
 
-	kind       kind
-	dir        string
-	credential *syscall.Credential // nil: the user that runs the tests
-	cmd        *exec.Cmd
-	done       chan struct{} // closed after cmd has ended
-	db         *sql.DB
+	kind        kind
+	dir         string
+	credential  *syscall.Credential // nil: the user that runs the tests
+	cmd         *exec.Cmd
+	done        chan struct{} // closed after cmd has ended
+	db          *sql.DB
+	reservation *os.File // of the port
 
 	paused bool
 }
@@ -117,12 +117,10 @@ func (s *Server) setUp(unprivileged string) error {
 	if err := s.kind.prepare(s); err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
+	var err error
+	if s.Addr, s.reservation, err = reservePort(); err != nil {
 		return err
 	}
-	s.Addr = listener.Addr().String()
-	listener.Close()
 	return s.Start()
 }
 
@@ -264,6 +262,9 @@ func (s *Server) Close() {
 		}
 		syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL)
 		<-s.done
+	}
+	if s.reservation != nil {
+		s.reservation.Close()
 	}
 	os.RemoveAll(s.dir)
 }
