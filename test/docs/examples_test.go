@@ -19,6 +19,7 @@ var examples = []step{
 		with: []string{"db/creds/app", "postgresql/creds/readonly", "-h db app", "-Atc 'SELECT current_user'", "./server", "true"}},
 
 	{page: "aws.md", block: "secrets enable aws", refusals: []string{inUse},
+		with:  []string{"region=eu-central-1", "region=eu-central-1 iam_endpoint=$AWS sts_endpoint=$AWS"}, // so that nothing can call the real AWS
 		after: `leasehold write aws/config/root access_key=$KEY_ID secret_key=$KEY_SECRET iam_endpoint=$AWS sts_endpoint=$AWS`},
 	{page: "aws.md", block: "config/rotate-root"},
 	{page: "aws.md", block: "read aws/creds/deploy", prints: `access_key +AKIA`},
