@@ -9,51 +9,62 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/audit"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/simnet"
 )
 
 // TestSocket checks that records reach a collector, that a closed connection is a failure, and that a collector is used
 // again when it is back.
 func TestSocket(t *testing.T) {
-	for _, network := range []string{"tcp", "unix", "udp"} {
-		t.Run(network, func(t *testing.T) {
-			addr := "127.0.0.1:0"
-			if network == "unix" {
-				addr = filepath.Join(t.TempDir(), "s")
-			}
-			if network == "udp" {
-				testDatagrams(t)
-				return
-			}
-			l, err := net.Listen(network, addr)
-			if err != nil {
-				t.Fatal(err)
-			}
-			addr = l.Addr().String()
-			got := make(chan []byte, 16)
-			stop := collect(l, got)
-			r := newRig(t)
-			r.Close()
-			r.cfg.Now = time.Now
-			r.Log = audit.New(r.cfg)
-			r.Configure(1, []audit.Device{{ID: "u1", Path: "s/", Type: "socket", Options: map[string]string{"address": addr, "socket_type": network}}})
-			r.call("a")
-			first := append(<-got, <-got...)
-			if broken, _, err := verify("", first); broken != nil || err != nil {
-				t.Error(err)
-			}
-			stop()
-			eventually(t, "a failure", func() bool { return r.Request(&audit.Request{}, "") != nil })
-			if l, err = net.Listen(network, addr); err != nil {
-				t.Fatal(err)
-			}
-			defer collect(l, got)()
-			eventually(t, "the collector is used again", func() bool { return r.Request(&audit.Request{}, "") == nil })
-			<-got
+	t.Run("tcp", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			const addr = "collector.test:9090"
+			network := simnet.New(1)
+			testStream(t, dialtest.Simulated(network, "n1"), "tcp", addr, network.Host("collector").Listen)
 		})
+	})
+	t.Run("unix", func(t *testing.T) {
+		listen := func(addr string) (net.Listener, error) { return net.Listen("unix", addr) }
+		testStream(t, dialtest.New(t), "unix", filepath.Join(t.TempDir(), "s"), listen)
+	})
+	t.Run("udp", testDatagrams)
+}
+
+func socketDevice(network, addr string) []audit.Device {
+	options := map[string]string{"address": addr, "socket_type": network, "write_timeout": "1m"}
+	return []audit.Device{{ID: "u9", Path: "s/", Type: "socket", Options: options}}
+}
+
+func testStream(t *testing.T, dialer dial.Dialer, network, addr string, listen func(string) (net.Listener, error)) {
+	l, err := listen(addr)
+	if err != nil {
+		t.Fatal(err)
 	}
+	got := make(chan []byte, 16)
+	stop := collect(l, got)
+	r := newRig(t)
+	r.Close()
+	r.cfg.Now, r.cfg.Dialer = time.Now, dialer
+	r.Log = audit.New(r.cfg)
+	r.Configure(1, socketDevice(network, addr))
+	r.call("a")
+	first := append(<-got, <-got...)
+	if broken, _, err := verify("", first); broken != nil || err != nil {
+		t.Error(err)
+	}
+	stop()
+	eventually(t, "a failure", func() bool { return r.Request(&audit.Request{}, "") != nil })
+	if l, err = listen(addr); err != nil {
+		t.Fatal(err)
+	}
+	defer collect(l, got)()
+	eventually(t, "the collector is used again", func() bool { return r.Request(&audit.Request{}, "") == nil })
+	<-got
 }
 
 // collect sends each line of each connection to got until stop is called.
@@ -109,7 +120,7 @@ func testDatagrams(t *testing.T) {
 	}
 	defer conn.Close()
 	r := newRig(t)
-	r.Configure(2, []audit.Device{{ID: "u9", Path: "s/", Type: "socket", Options: map[string]string{"address": conn.LocalAddr().String(), "socket_type": "udp"}}})
+	r.Configure(2, socketDevice("udp", conn.LocalAddr().String()))
 	r.call("a")
 	for range 2 {
 		text := make([]byte, 64<<10)

@@ -1,3 +1,7 @@
+//go:build !race
+
+// These tests make tens of thousands of requests from one goroutine, so the race detector would only slow them down.
+
 package all_test
 
 import (

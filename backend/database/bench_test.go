@@ -10,7 +10,7 @@ import (
 
 // BenchmarkLogins measures the engine alone: four callers create b.N logins that own nothing, and then drop them.
 //
-//	go test -run=NONE -bench=Logins -benchtime=1000x ./backend/database
+//	go test -tags integration -run=NONE -bench=Logins -benchtime=1000x ./backend/database
 func BenchmarkLogins(b *testing.B) {
 	for _, kind := range []string{"postgres", "mariadb"} {
 		b.Run(kind, func(b *testing.B) {

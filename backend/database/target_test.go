@@ -47,11 +47,15 @@ func TestHangingServerLeaksNothing(t *testing.T) {
 			l := m.issue("app")
 			for _, at := range [][]string{nil, faultSteps[kind].half} { // at the first step, and in the middle of the work
 				proxy.Plant(dbtest.Fault{At: at, Hang: true})
-				for _, call := range []func(context.Context) error{l.destroy, l.create} {
-					if err := abandon(t, proxy, call); err == nil {
-						t.Error("a call to a hanging server has succeeded")
-					}
+				if abandon(t, proxy, l.destroy) == nil {
+					t.Error("a destruction at a hanging server has succeeded")
 				}
+				// This call may not get as far as the proxy's fault: it waits for the lock that the abandoned one holds.
+				ctx, cancel := context.WithTimeout(t.Context(), 150*time.Millisecond)
+				if l.create(ctx) == nil {
+					t.Error("a creation at a hanging server has succeeded")
+				}
+				cancel()
 				proxy.Heal()
 			}
 			must(t, l.destroy(t.Context()))

@@ -168,7 +168,7 @@ func TestAfterARestoreOrRecoveryOlderLeasesAreRepairedOnRequest(t *testing.T) {
 // BenchmarkRound measures a round with b.N users on three nodes: the first of a leader, one without differences,
 // and one after a node has lost them all.
 //
-//	go test -run=NONE -bench=Round -benchtime=10000x ./backend/database/redis
+//	go test -tags integration -run=NONE -bench=Round -benchtime=10000x ./backend/database/redis
 func BenchmarkRound(b *testing.B) {
 	nodes := startNodes(b, 3)
 	m := newMount(b, listed(nodes...))
