@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/composekeys"
@@ -26,8 +28,11 @@ func createComposeKeys(clone string) int {
 		}
 		return 1
 	}
-	if created > 0 {
-		fmt.Printf("Created %d files with keys and certificates in .compose.\n", created)
+	if len(created) > 0 {
+		fmt.Println("Created in .compose:", strings.Join(created, " "))
+	}
+	if slices.Contains(created, "seal.key") || slices.Contains(created, "root-token") {
+		fmt.Println(`Volumes of an earlier cluster need its seal.key and root-token: restore those, or start over with "docker-compose down -v".`)
 	}
 	fmt.Println(`When the nodes are up, try "docker-compose run --rm cli status", or connect from this directory with:`)
 	composekeys.PrintExports(os.Stdout, cmp.Or(os.Getenv("N1_PORT"), "8210"))

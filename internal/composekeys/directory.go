@@ -25,7 +25,7 @@ const (
 type directory struct {
 	root     *os.File
 	uid, gid int // of the clone's owner
-	created  int // files so far
+	created  []string
 }
 
 func openDirectory(clone string) (*directory, error) {
@@ -184,7 +184,7 @@ func (d *directory) publish(name string) error {
 	if err != nil {
 		return err
 	}
-	d.created++
+	d.created = append(d.created, name)
 	parent, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err

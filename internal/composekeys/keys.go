@@ -32,27 +32,27 @@ const (
 // nodes are the node services of docker-compose.yml.
 var nodes = []string{"n1", "n2", "n3", "n4", "n5"}
 
-// Create creates the files that are missing in the directory .compose of a clone, and returns how many there were.
-func Create(clone string, now time.Time) (int, error) {
+// Create creates the files that are missing in the directory .compose of a clone, and returns their names.
+func Create(clone string, now time.Time) ([]string, error) {
 	d, err := openDirectory(clone)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer d.close()
 	for _, name := range append([]string{"postgres"}, nodes...) {
 		if err := d.mkdir(name); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
 	if err := createSecrets(d); err != nil {
-		return 0, err
+		return nil, err
 	}
 	if err := d.createPair("ca", ownerOnly, func() ([]byte, []byte, error) { return newCA(d, now) }); err != nil {
-		return 0, err
+		return nil, err
 	}
 	for _, node := range nodes {
 		if err := createCertificate(d, node, now); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
 	return d.created, nil

@@ -45,7 +45,7 @@ func (c clone) create() int {
 	c.Helper()
 	created, err := composekeys.Create(c.dir, time.Now())
 	c.must(err)
-	return created
+	return len(created)
 }
 
 func (c clone) remove(names ...string) {
