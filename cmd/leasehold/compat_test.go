@@ -1,3 +1,5 @@
+//go:build !race
+
 package main
 
 import (
@@ -18,6 +20,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 )
+
+// These comparisons compute for long in one goroutine, so they run without the race detector.
 
 var recordInterface = flag.String("record-interface", "", "write this build's interface to a file: see scripts/record-interface.sh")
 

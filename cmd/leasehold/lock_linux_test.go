@@ -45,8 +45,11 @@ func TestTheCommandIsDeadBeforeTheNextHolderRuns(t *testing.T) {
 		test := func(t *testing.T) {
 			node := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0", "-dev-root-token-id=root")
 			env := []string{"VAULT_ADDR=" + node.awaitMatch(`export VAULT_ADDR=(\S+)\n`)[1], "VAULT_TOKEN=root", "HOME=" + t.TempDir()}
-			startTool(t, env, "secrets", "enable", "-path=locks", "lock").awaitEnd()
-			holder := startTool(t, env, "lock", "-ttl=4s", "locks/a", "--", "sh", "-c", stubborn)
+			if enable := startTool(t, env, "secrets", "enable", "-path=locks", "lock"); enable.awaitEnd() != 0 {
+				t.Fatal(enable.output())
+			}
+			// A holder gives up its lock if a renewal is late by about half of the TTL, so that must be longer than a stall.
+			holder := startTool(t, env, "lock", "-ttl=10s", "locks/a", "--", "sh", "-c", stubborn)
 			pids := holder.awaitMatch(`running (\d+) (\d+)\n`)[1:]
 			t.Cleanup(func() {
 				if group, _ := strconv.Atoi(pids[0]); t.Failed() {
