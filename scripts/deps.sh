@@ -21,6 +21,7 @@ need_module() { /usr/bin/python3 -c "import $1" 2>/dev/null || missing+=("$2"); 
 need gcc gcc libc6-dev # for the race detector
 need curl curl
 need git git
+need groff groff-base # renders the manual pages
 need pgrep procps
 need strace strace # shows that appends are synced, and makes syncs fail
 need '/usr/lib/postgresql/*/bin/initdb' postgresql-15

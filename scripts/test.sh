@@ -35,27 +35,32 @@ formatted() {
   [[ -z "$files" ]] || { echo "not formatted: $files"; return 1; }
 }
 
-# Each tag must also compile alone, because documented commands pass only one.
 all_tags=integration,system,faults,manual
-vet() {
-  local tags
-  for tags in "" ${all_tags//,/ } faultclock; do
-    go vet -tags="$tags" ./... || return
-  done
-  go vet -tags=race ./fsm
+
+# files_of TAG PACKAGE: lists the files that a package has with this tag, apart from tests.
+files_of() { go list -tags="$1" -f '{{range .GoFiles}}{{$.Dir}}/{{.}} {{end}}' "$2"; }
+
+# on_all_code LINTER...: some files replace others: the clock for fault tests, and the checks of fsm under the race detector. They are
+# passed by name, because other tags would have the linter analyze every dependency again.
+on_all_code() {
+  "$@" -tags="$all_tags" ./... &&
+    "$@" -tags="$all_tags" $(files_of faultclock ./cmd/leasehold) &&
+    "$@" -tags="$all_tags" $(files_of race ./fsm) "$PWD"/fsm/show_race_test.go
 }
 
-# Some files replace others: the clock for fault tests, and the checks of fsm that run with the race detector.
-staticcheck_all() {
-  staticcheck -tags="$all_tags" ./... &&
-    staticcheck -tags="$all_tags,faultclock" ./cmd/leasehold &&
-    staticcheck -tags="$all_tags,race" -checks=inherit,-U1000 ./fsm
+# Documented commands pass one tag or none.
+compiles_with_each_tag() {
+  local tag
+  for tag in "" ${all_tags//,/ }; do
+    go list -tags="$tag" -test -export ./... >/dev/null || return
+  done
 }
 
 lint() {
   step "gofmt" formatted
-  step "go vet" vet
-  step "staticcheck" staticcheck_all
+  step "go vet" on_all_code go vet
+  step "staticcheck" on_all_code staticcheck
+  step "each build tag by itself" compiles_with_each_tag
 }
 
 # The comparisons with other systems are a module of their own, because they build etcd.
