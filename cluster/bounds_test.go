@@ -1,3 +1,7 @@
+//go:build !race
+
+// These tests measure hundreds of clusters. Other tests take single clusters through the same faults with the race detector.
+
 package cluster_test
 
 import (

@@ -42,7 +42,7 @@ elif [[ -z "${LEASEHOLD_BIN:-}" ]]; then
   make -s build
 fi
 if ((quota)); then
-  LEASEHOLD_QUOTA_KILLS=$kills exec go test -tags=integration -count=1 -timeout=24h -run='^TestS27_AQuotaIsExact$' -v ./test/failover
+  LEASEHOLD_QUOTA_KILLS=$kills exec go test -tags=system -count=1 -timeout=24h -run='^TestS27_AQuotaIsExact$' -v ./test/failover
 fi
 export LEASEHOLD_COMPOSE=$compose LEASEHOLD_LONG=$long LEASEHOLD_KILLS=$kills LEASEHOLD_OTHERS=$others
 export LEASEHOLD_SIGNALS=$signals LEASEHOLD_ONLY=$only LEASEHOLD_SEED=$seed LEASEHOLD_RESULTS=$out LEASEHOLD_COMMAND=$command

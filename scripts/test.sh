@@ -10,6 +10,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # The settings of "make build", so that the steps share its build cache. Vet is a step of its own.
 export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w"
+export GORACE=atexit_sleep_ms=0 # or each test binary would wait for a second before it exits
 
 # bcrypt shares no data between goroutines, and takes thirty times as long with the race detector, so it is not instrumented. Do not
 # exclude packages that use generic types of the standard library: the linker may use their uninstrumented copy of that code

@@ -105,7 +105,7 @@ func (l *leaseholdNodes) leader(ctx context.Context) (leader int, err error) {
 			servers := slices.DeleteFunc(members.Data.Config.Servers, func(m member) bool { return !m.Voter })
 			at := slices.IndexFunc(servers, func(m member) bool { return m.Leader })
 			if at < 0 || len(servers) < len(l.urls) {
-				return fmt.Errorf("Leasehold's voters are %+v", servers)
+				return fmt.Errorf("the voters of Leasehold are %+v", servers)
 			}
 			if _, err := fmt.Sscanf(servers[at].NodeID, "n%d", &leader); err != nil {
 				return err

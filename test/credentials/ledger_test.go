@@ -1,4 +1,4 @@
-//go:build integration || faults
+//go:build system || faults
 
 package credentials
 

@@ -5,7 +5,7 @@
 //
 // For long runs:
 //
-//	LEASEHOLD_KILLS=500 go test -tags=integration -timeout=2h -run=TestNoOrphanAfterLeaderKills -v ./test/credentials
+//	LEASEHOLD_KILLS=500 go test -tags=system -timeout=2h -run=TestNoOrphanAfterLeaderKills -v ./test/credentials
 //	LEASEHOLD_OUTAGE=10m LEASEHOLD_LEASES=10000 go test -tags=system -timeout=1h -run=TestTargetDown -v ./test/credentials
 //
 // LEASEHOLD_SEED sets the seed, which repeats the random choices of an earlier run. scripts/bench.sh runs the benchmarks.
