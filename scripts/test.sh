@@ -91,20 +91,21 @@ run_files() {
   [[ -n "$files" ]] || return 0
   found=$(grep -HoP '^func \K(?!TestMain\()(Test|Fuzz|Example)\w*' $files) || return $(($? > 1)) # 1: these files have only helpers
   names=$(cut -d: -f2 <<<"$found" | sort -u | paste -sd'|')
-  packages=$(cut -d: -f1 <<<"$found" | xargs dirname | sort -u)
+  # Packages with many tests start first, so that none of them is left to run alone at the end.
+  packages=$(cut -d: -f1 <<<"$found" | xargs dirname | sort | uniq -c | sort -rn | awk '{print $2}')
   go test -count=1 -run="^($names)\$" "$@" $packages
 }
 
-# run_tests TAG FILES: runs the tests in FILES with the race detector, and beside them those in which it could find nothing: the
-# tests below test/, which drive other processes, and those in files marked !race.
+# run_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing: the
+# tests below test/, which drive other processes, and those in files marked !race. Of these, N packages run at a time.
 run_tests() {
-  local tag=$1 files=$2 raced=""
+  local tag=$1 files=$2 at_once=$3 raced=""
   if command -v "$(go env CC)" >/dev/null; then
     raced=$(comm -12 <(echo "$files") <(test_files "$tag,race") | sed '\,^\./test/,d')
   else
     not_run "the race detector, which needs a C compiler"
   fi
-  step "tests without the race detector" run_files -tags="$tag" -timeout=30m -p=2 -parallel=3 \
+  step "tests without the race detector" run_files -tags="$tag" -timeout=30m -p="$at_once" -parallel=3 \
     < <(comm -23 <(echo "$files") <(echo "$raced")) >"$logs/background" 2>&1 &
   CGO_ENABLED=1 step "tests with the race detector" run_files -tags="$tag" -timeout=30m -p=2 -parallel=3 "${detector[@]}" <<<"$raced"
   wait $!
@@ -129,7 +130,7 @@ main() {
       fi
       lint
       step "build" make -s build
-      run_tests "$tag" "$(all_files "$tag")"
+      run_tests "$tag" "$(all_files "$tag")" 2
       ;;
     system)
       ((EUID == 0)) || { echo "These tests mount file systems and set firewall rules: run them as root."; return 1; }
@@ -137,7 +138,7 @@ main() {
       scripts/deps.sh system
       step "scripts/peers" lint_peers
       step "build" make -s build
-      run_tests system "$(tagged_files system)"
+      run_tests system "$(tagged_files system)" 3
       step "fuzzing with a fixed seed" scripts/fuzz.sh 2s 1
       ;;
     faults)
