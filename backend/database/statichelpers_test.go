@@ -1,4 +1,4 @@
-//go:build integration || system
+//go:build integration
 
 package database_test
 
