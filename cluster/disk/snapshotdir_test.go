@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,8 +8,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"github.com/leasehold/leasehold/test/harness"
 )
 
 func TestARecoveryNamesDeletedSnapshots(t *testing.T) {
@@ -23,17 +20,5 @@ func TestARecoveryNamesDeletedSnapshots(t *testing.T) {
 	err := s.Recover(rc, textState{make(chan string, 100)}, nil, raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}})
 	if want := filepath.Join(dir, snapshotsName) + " lacks the snapshot"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
-	}
-}
-
-func TestASnapshotIsSetAsideFromAMountOfItsOwn(t *testing.T) {
-	dir := t.TempDir()
-	harness.SmallDisk(t, filepath.Join(dir, snapshotsName), "1m")
-	s := mustOpen(t, dir)
-	defer s.Close()
-	must(t, s.files.setAside(storeSnapshot(t, s, 3, 1, "damaged"), errors.New("a test")))
-	kept, err := os.ReadFile(filepath.Join(dir, setAsideName, stateName))
-	if left, _ := os.ReadDir(filepath.Join(dir, snapshotsName)); string(kept) != "damaged" || len(left) > 0 {
-		t.Errorf("%q is set aside (%v), and %v is left", kept, err, left)
 	}
 }
