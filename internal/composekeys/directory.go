@@ -172,8 +172,10 @@ func (d *directory) setAccess(f *os.File, mode fs.FileMode) error {
 // publish gives a staged file its name. Unlike a rename, a link fails if the name exists.
 func (d *directory) publish(name string) error {
 	staged, path := d.staged(name), d.path(name)
-	if _, err := d.has(name); err != nil { // Docker creates the directory again whenever it restarts a node that lacks the file
+	if found, err := d.has(name); err != nil { // Docker creates the directory again whenever it restarts a node that lacks the file
 		return err
+	} else if found {
+		return fmt.Errorf("%s: %w", shown(name), fs.ErrExist)
 	}
 	err := os.Link(staged, path)
 	if err == nil {
