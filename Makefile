@@ -24,7 +24,7 @@ check: ## linters and the short tests; installs nothing
 	scripts/test.sh check
 
 faults: export LEASEHOLD_SEED ?= random
-faults: build ## every kind of fault, long runs and new seeds; needs root
+faults: build ## every kind of fault, long runs and new seeds; needs root and Docker
 	LEASEHOLD_KILLS=100 scripts/test.sh faults
 	go test -tags=integration,system -count=1 -timeout=60m ./test/sim ./fsm ./cluster ./backend/...
 	LEASEHOLD_KILLS=100 LEASEHOLD_RESTARTS=20 LEASEHOLD_ROTATIONS=500 go test -tags=integration,system -count=1 -timeout=2h -v ./test/credentials

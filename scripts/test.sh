@@ -115,6 +115,12 @@ run_tests() {
 # packages_of TAG: names the packages that have tests with this tag.
 packages_of() { tagged_files "$1" | xargs dirname | sort -u | paste -sd' '; }
 
+prepare_system() {
+  ((EUID == 0)) || { echo "These tests mount file systems and set firewall rules: run them as root."; return 1; }
+  docker info >/dev/null || { echo "These tests need a running Docker daemon."; return 1; }
+  scripts/deps.sh system
+}
+
 main() {
   local tag=integration
   case "$1" in
@@ -133,16 +139,14 @@ main() {
       run_tests "$tag" "$(all_files "$tag")" 2
       ;;
     system)
-      ((EUID == 0)) || { echo "These tests mount file systems and set firewall rules: run them as root."; return 1; }
-      docker info >/dev/null || { echo "These tests need a running Docker daemon."; return 1; }
-      scripts/deps.sh system
+      prepare_system
       step "scripts/peers" lint_peers
       step "build" make -s build
       run_tests system "$(tagged_files system)" 3
       step "fuzzing with a fixed seed" scripts/fuzz.sh 2s 1
       ;;
     faults)
-      scripts/deps.sh system
+      prepare_system
       step "long tests" run_files -tags=faults -timeout=3h -p=1 < <(tagged_files faults)
       ;;
     *) echo "usage: scripts/test.sh check | test | system | faults"; return 1 ;;
