@@ -45,11 +45,15 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 	}
 
 	c.script("kill", fmt.Sprint(away))
+	// A request that the leader has prepared before it drops entries can wait for the node, and bring it that far without a
+	// snapshot. None can have the entries of the second round.
 	after := happens(2)
-	missed := c.appliedIndex(c.leader())
-	after = append(after, happens(38)...)
-	for _, node := range c.others(away) { // either may lead when the node returns
-		eventually(t, "the entries that the node has missed are dropped", func() bool { return c.snapshotIndex(node) > missed+1 })
+	for range 2 {
+		missed := c.appliedIndex(c.leader())
+		after = append(after, happens(19)...)
+		for _, node := range c.others(away) { // either may lead when the node returns
+			eventually(t, "the entries that the node has missed are dropped", func() bool { return c.snapshotIndex(node) > missed+1 })
+		}
 	}
 	c.script("start", fmt.Sprint(away))
 	c.stabilizeFor("1s")
