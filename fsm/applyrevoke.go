@@ -104,7 +104,7 @@ func (c *core) end(rec *leases.Record, cause lease.Cause, job uint64, force bool
 		return c.endToken(c.tokens.Get(l.Owner), cause, force, false)
 	case l.Kind == lease.Plain:
 		c.host.activity.countEnd(l, cause)
-		c.noteGone(l, cause, journal.Revoked)
+		c.noteGone(l, cause, journal.Revoked, "")
 		c.remove(rec)
 	case l.Ending != nil:
 		c.retryNow(rec, cause, job, force)
@@ -187,14 +187,15 @@ func (c *core) applyFinish(r *Result, m *command.Finish) {
 	if c.waitForCreators(rec) {
 		return
 	}
-	c.removeRevoked(rec, journal.Revoked)
+	c.host.warnings.add(rec.Lease, lease.Warning{Text: m.Warning, Minor: m.Minor})
+	c.removeRevoked(rec, journal.Revoked, m.Warning)
 	r.Count = 1
 }
 
 // removeRevoked removes a lease whose revocation is complete, and counts it in its jobs.
-func (c *core) removeRevoked(rec *leases.Record, kind journal.Kind) {
+func (c *core) removeRevoked(rec *leases.Record, kind journal.Kind, warning string) {
 	e := rec.Lease.Ending
-	c.noteGone(rec.Lease, e.Cause, kind)
+	c.noteGone(rec.Lease, e.Cause, kind, warning)
 	c.remove(rec)
 	c.keys.ForgetCreator(rec.Lease.ID)
 	c.jobs.CountRevoked(e, c.now)
@@ -214,7 +215,7 @@ func (c *core) applyFail(r *Result, m *command.Fail) {
 	}
 	r.Lease = rec.Lease
 	if rec.Lease.Ending.Force {
-		c.removeRevoked(rec, journal.Forgotten) // dropped by force: the proposer of this command records what was left behind
+		c.removeRevoked(rec, journal.Forgotten, "") // dropped by force: the proposer of this command records what was left behind
 		r.Count = 1
 		return
 	}

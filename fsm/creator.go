@@ -85,7 +85,7 @@ func (c *core) applyAbandon(r *Result, m *command.Abandon) {
 	r.Lease = rec.Lease
 	// Only the first creator has the lease's own number as its fence, so no other has been at the target.
 	if m.NothingCreated && c.level >= LevelOfNothingCreated && pending && !m.Open && m.Fence == rec.Lease.Seq {
-		c.removeRevoked(rec, journal.Revoked)
+		c.removeRevoked(rec, journal.Revoked, "")
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // FeatureLevel is the highest level of commands that this build understands. It grows by one with every release that adds
 // commands or changes what one does. The cluster's level is in the log. It is raised only when all members understand the new
 // level, and no command above it is proposed before (T30).
-const FeatureLevel = 9
+const FeatureLevel = 10
 
 // The feature levels, with what each brought. A rule that changed has a name here, because below its level a node must decide as
 // the older members do. The commands of each level are in commandTypes.
@@ -59,6 +59,10 @@ const (
 
 	LevelOfRotation  = 9 // engines store static roles and schedules, which an older leader would ignore
 	LevelOfTemplates = 9 // policies may have templates, and the tokens of logins keep the values for them
+
+	// Level 10: no commands.
+
+	levelOfWarnings = 10 // events and history have the warning of a revocation
 )
 
 // LevelOf returns the feature level that a cluster must have before cmd may be proposed.

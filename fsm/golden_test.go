@@ -22,12 +22,12 @@ import (
 // test no longer writes them. The last one grows until its level is released.
 const (
 	goldenOldest = "golden"
-	goldenNext   = "golden/level9"
+	goldenNext   = "golden/level10"
 )
 
 var goldenDirs = []string{
 	goldenOldest, "golden/level3", "golden/level4", "golden/level5", "golden/level6", "golden/level7", "golden/level8",
-	goldenNext,
+	"golden/level9", goldenNext,
 }
 
 // goldenLog returns the entries of the oldest golden log.
@@ -53,7 +53,7 @@ func readLog(t testing.TB, dir string) [][]byte {
 // TestS18_GoldenLog: logs that earlier versions wrote, with every type of command, are replayed.
 func TestS18_GoldenLog(t *testing.T) {
 	if *update {
-		writeGolden(t, goldenNext, levelNineWorld(t))
+		writeGolden(t, goldenNext, levelTenWorld(t))
 	}
 	for _, dir := range goldenDirs {
 		s := fsm.New()
@@ -162,18 +162,13 @@ func sameEntry(a, b []byte) bool {
 	})
 }
 
-// levelNineWorld applies every type of command that is new in feature level 9, and older ones that have new effects.
-func levelNineWorld(t testing.TB) *world {
+// levelTenWorld applies the commands that have new effects in feature level 10.
+func levelTenWorld(t testing.TB) *world {
 	w := newWorld(t)
-	w.must(&command.SetFeatureLevel{Level: 9})
-	w.must(&command.PutPasswordPolicy{Name: "p", Text: "length = 20"}, &command.PutPasswordPolicy{Name: "q", Text: "x"},
-		&command.DeletePasswordPolicy{Name: "q"},
-		&command.PutNamespace{Id: "pw", Path: "pw/"}, &command.PutPasswordPolicy{Namespace: "pw", Name: "p", Text: "x"},
-		&command.DeleteNamespace{Id: "pw"})
-	w.templatesAndLogins()
+	w.must(&command.SetFeatureLevel{Level: 10})
 	w.target("db/creds/app/1", rootHash, time.Hour)
-	w.must(&command.NoteRotation{MountId: targetMnt, Path: "static-roles/app", Role: "app", Cause: "scheduled"},
-		&command.NoteRotation{MountId: targetMnt, Path: "config/main", Cause: "requested", Failed: true, Error: "down"})
+	w.must(&command.Revoke{Ids: []string{"db/creds/app/1"}, Cause: "revoked"})
+	w.must(&command.Finish{Id: "db/creds/app/1", Claim: w.claimed("db/creds/app/1"), Warning: "a session is left"})
 	return w
 }
 

@@ -91,7 +91,7 @@ func (c *core) noteEvent(rec *journal.Record) {
 
 // noteGone records that a lease is gone, with everything that is known about it. Leases with a target have ended before; the
 // others end now, by cause.
-func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind) {
+func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind, warning string) {
 	if c.level < LevelOfRequesters {
 		return
 	}
@@ -99,6 +99,9 @@ func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind) {
 	rec.Kind = kind
 	if l.Ending == nil {
 		rec.Cause, rec.Ended = cause, c.now
+	}
+	if warning != "" && c.level >= levelOfWarnings {
+		rec.Error, rec.Warned = warning, true
 	}
 	c.noteEvent(&rec)
 	c.journals.history.Append(&rec)

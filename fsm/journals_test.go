@@ -131,3 +131,17 @@ func TestTheFailureThatMakesALeaseIrrevocableIsToldOnce(t *testing.T) {
 			"revoke_failed db/a revoked", event+" db/a revoked", "revoke_failed db/a revoked")
 	}
 }
+
+// Members of the level before do not know the warning of a Finish, and must reach the same state.
+func TestJournalsHaveWarningsFromTheirLevelOn(t *testing.T) {
+	for level, want := range map[uint32]string{9: "", 10: "a session is left"} {
+		w := newWorld(t)
+		w.must(&command.SetFeatureLevel{Level: level})
+		w.target("db/b", rootHash, time.Minute)
+		w.must(&command.Revoke{Ids: []string{"db/b"}, Cause: string(lease.CauseRevoked)})
+		w.must(&command.Finish{Id: "db/b", Claim: w.claimed("db/b"), Warning: "a session is left"})
+		if got := records(t, w.s, fsm.History)[0]; got.Error != want || got.Warned != (want != "") {
+			t.Errorf("level %d: got %+v, want the warning %q", level, got, want)
+		}
+	}
+}

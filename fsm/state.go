@@ -10,9 +10,10 @@ import (
 
 // State is the replicated state and everything derived from it. The package comment describes which calls may run concurrently.
 type State struct {
-	mu       sync.RWMutex // guards core and activity
+	mu       sync.RWMutex // guards core, activity and warnings
 	core     *core
 	activity activities
+	warnings recentWarnings
 
 	unpacked *unpacked // of the restore that is about to be applied; used by Apply only
 

@@ -199,7 +199,7 @@ func (c *core) markRevoked(t *lease.Token, j *lease.Job, orphanChildren bool) {
 // dropToken removes a token without dependants, and its lease. cause is why it ends, unless it has ended before.
 func (c *core) dropToken(t *lease.Token, cause lease.Cause) {
 	if rec := c.leases.Get(t.LeaseID); rec != nil {
-		c.noteGone(rec.Lease, cause, journal.Revoked)
+		c.noteGone(rec.Lease, cause, journal.Revoked, "")
 	}
 	c.tokens.Remove(t)
 	if rec := c.leases.Get(t.LeaseID); rec != nil {

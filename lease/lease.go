@@ -132,6 +132,13 @@ func (e *Ending) CountedBy(job uint64) bool {
 	return e.Job == job || slices.Contains(e.OtherJobs, job)
 }
 
+// Warning is what a target could not confirm about a credential that it has destroyed. The zero value is no warning.
+type Warning struct {
+	Text string
+	// Minor means that nothing points to a problem. Such a warning does not change the status of a response.
+	Minor bool
+}
+
 // MaxErrorText is the maximum length, in characters, of the error text that a lease keeps.
 const MaxErrorText = 240
 

@@ -2467,6 +2467,8 @@ type Finish struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Claim         uint64                 `protobuf:"varint,2,opt,name=claim,proto3" json:"claim,omitempty"`
+	Warning       string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"` // what the target could not confirm; from feature level 10 on it is in the journals
+	Minor         bool                   `protobuf:"varint,4,opt,name=minor,proto3" json:"minor,omitempty"`    // of the warning
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2513,6 +2515,20 @@ func (x *Finish) GetClaim() uint64 {
 		return x.Claim
 	}
 	return 0
+}
+
+func (x *Finish) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
+func (x *Finish) GetMinor() bool {
+	if x != nil {
+		return x.Minor
+	}
+	return false
 }
 
 // Fail records a failed attempt. Dropped unless claim is the current one.
@@ -8352,10 +8368,12 @@ const file_command_proto_rawDesc = "" +
 	"\x05Claim\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\x12\x18\n" +
-	"\atimeout\x18\x03 \x01(\x03R\atimeout\".\n" +
+	"\atimeout\x18\x03 \x01(\x03R\atimeout\"^\n" +
 	"\x06Finish\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05claim\x18\x02 \x01(\x04R\x05claim\"\x9b\x01\n" +
+	"\x05claim\x18\x02 \x01(\x04R\x05claim\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\x12\x14\n" +
+	"\x05minor\x18\x04 \x01(\bR\x05minor\"\x9b\x01\n" +
 	"\x04Fail\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05claim\x18\x02 \x01(\x04R\x05claim\x12\x14\n" +

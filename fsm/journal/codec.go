@@ -85,6 +85,9 @@ func (e *encoder) append(buf []byte, r *Record) []byte {
 	if r.Token {
 		flags |= 2
 	}
+	if r.Warned {
+		flags |= 4
+	}
 	buf = append(buf, byte(r.Kind), flags)
 	buf = binary.AppendUvarint(buf, r.Seq)
 	buf = binary.AppendUvarint(buf, uint64(r.Time))
@@ -170,7 +173,7 @@ func (d *decoder) record(number uint64) Record {
 	if d.err != nil {
 		return Record{}
 	}
-	r := Record{Number: number, Kind: Kind(head[0]), Plain: head[1]&1 != 0, Token: head[1]&2 != 0}
+	r := Record{Number: number, Kind: Kind(head[0]), Plain: head[1]&1 != 0, Token: head[1]&2 != 0, Warned: head[1]&4 != 0}
 	r.Seq, r.Time = d.number(), lease.Time(d.number())
 	directory := d.text()
 	r.Namespace, r.Mount, r.Role = d.text(), d.text(), d.text()

@@ -59,4 +59,5 @@ type Record struct {
 	Ended    lease.Time  // when it ended, which may be long before it was gone
 	Attempts uint32      // failed attempts to destroy its credential
 	Error    string      // of the last one
+	Warned   bool        // Error is the warning of the attempt that succeeded
 }
