@@ -45,9 +45,10 @@ type Semaphore struct {
 	limit  int
 	config LockConfig
 
-	mu         sync.Mutex  // guards unanswered and unreleased
+	releases releases
+
+	mu         sync.Mutex  // guards unanswered
 	unanswered []*leaseKey // of acquisitions that were given up and may have been granted; the next ones take them over
-	unreleased []string    // IDs of leases whose release has failed; the next acquisition repeats it
 }
 
 // Lock is a Semaphore with one place.
@@ -94,9 +95,14 @@ func (s *Semaphore) Do(ctx context.Context, work func(context.Context, *HeldLock
 
 // Resume takes back a place that an earlier process held and has saved, if its lease is still valid. Otherwise the error is
 // ErrLockLost. That process must have ended: the cluster cannot tell the two apart. Release needs the token that acquired the place.
+//
+// Delete the saved lease before calling Release. A release that got no response may still arrive, and would free a resumed place.
 func (s *Semaphore) Resume(ctx context.Context, saved LockLease) (*HeldLock, error) {
 	if !strings.HasSuffix("/"+s.path, "/"+path.Dir(saved.ID)) { // the path may begin with a namespace
 		return nil, fmt.Errorf("resume %s: the lease %q belongs to another name", s.path, saved.ID)
+	}
+	if s.releases.unconfirmed(saved.ID) {
+		return nil, fmt.Errorf("%w: its release was sent, and may still arrive", ErrLockLost)
 	}
 	for n := 0; ; n++ {
 		term, err := s.renew(ctx, saved.ID)
@@ -120,9 +126,10 @@ func (s *Semaphore) State(ctx context.Context) (*LockState, error) {
 	return &state.Data, nil
 }
 
-// revoke tries once to release a lease.
-func (s *Semaphore) revoke(ctx context.Context, leaseID string) error {
-	return s.c.forLease(s.path, leaseID).noRetries().RevokeLease(ctx, leaseID, Waiting)
+// revoke tries once to release a lease. If that fails, the next acquisition repeats it.
+func (s *Semaphore) revoke(ctx context.Context, leaseID string) {
+	s.releases.begin(leaseID)
+	s.releases.end(leaseID, s.c.forLease(s.path, leaseID).noRetries().RevokeLease(ctx, leaseID, Waiting))
 }
 
 // pause reports a failed attempt and waits before the next one: briefly, because a waiter keeps its place for only some seconds.

@@ -49,7 +49,9 @@ func (s *Semaphore) acquire(ctx context.Context, wait time.Duration) (*HeldLock,
 	}
 	a := s.newAcquisition()
 	for failures := 0; ; {
-		s.repeatReleases(ctx)
+		for _, id := range s.releases.takeFailed() { // so that the caller does not wait behind itself
+			s.revoke(ctx, id)
+		}
 		begun := time.Now()
 		held, err := a.attempt(ctx, spread(wait))
 		switch {
@@ -104,7 +106,7 @@ func (a *acquisition) attempt(ctx context.Context, wait time.Duration) (*HeldLoc
 	if replayed || term.left() < term.ttl/2 {
 		if term, err = a.renew(ctx, granted.LeaseID); leaseGone(err) {
 			a.key, a.pending = newLeaseKey(keyTTL), false
-			_ = a.revoke(ctx, granted.LeaseID) // frees its place if that is blocked; else it runs out
+			a.revoke(ctx, granted.LeaseID) // frees its place if that is blocked
 			return nil, fmt.Errorf("%w: %v", errRepeat, err)
 		} else if err != nil {
 			return nil, err
@@ -126,7 +128,7 @@ func (a *acquisition) ask(ctx context.Context, wait time.Duration) (*Envelope[Lo
 	switch code := CodeOf(err); {
 	case err == nil && (granted.LeaseID == "" || granted.Data.FencingToken == 0):
 		if granted.LeaseID != "" {
-			_ = a.revoke(ctx, granted.LeaseID) // it protects nothing, and expires if this fails
+			a.revoke(ctx, granted.LeaseID) // it protects nothing
 		}
 		a.pending = false
 		return nil, fmt.Errorf("acquire %s: %w", a.path, ErrNotALock)
@@ -146,7 +148,8 @@ func (a *acquisition) giveUp(ctx context.Context, cause error) error {
 		defer cancel()
 		switch granted, err := a.ask(leaving, 0); {
 		case err == nil:
-			a.pending = a.revoke(leaving, granted.LeaseID) != nil
+			a.pending = false // the key would return this lease, which even a release that fails here may free later
+			a.revoke(leaving, granted.LeaseID)
 		case errors.Is(err, ErrLockHeld) && ctx.Err() != nil:
 			cause = err // it says who holds the name
 		}
@@ -160,27 +163,6 @@ func (a *acquisition) giveUp(ctx context.Context, cause error) error {
 		return fmt.Errorf("%w (gave up: %w)", cause, ctx.Err())
 	}
 	return cause
-}
-
-// repeatReleases releases the places that Release could not, so that the caller does not wait behind them.
-func (s *Semaphore) repeatReleases(ctx context.Context) {
-	s.mu.Lock()
-	ids := s.unreleased
-	s.unreleased = nil
-	s.mu.Unlock()
-	for _, id := range ids {
-		s.noteRelease(id, s.revoke(ctx, id))
-	}
-}
-
-// noteRelease remembers a release that has failed and may succeed later.
-func (s *Semaphore) noteRelease(id string, err error) {
-	if err == nil || finalRefusal(err) {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unreleased = append(s.unreleased, id)
 }
 
 // keySpent reports whether the server refuses an idempotency key because its lease has ended.

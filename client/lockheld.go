@@ -84,11 +84,12 @@ func (h *HeldLock) Release() error { return h.release() }
 func (h *HeldLock) revoke() error {
 	h.checkDeadline()
 	h.cancel(ErrLockReleased)
+	h.s.releases.begin(h.lease.ID)
 	limit := min(max(h.currentTerm().left(), shortestRelease), h.s.c.timeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), limit)
 	defer cancel()
 	err := (&held{secret: &Secret{LeaseID: h.lease.ID}, c: h.s.c.forLease(h.s.path, h.lease.ID)}).revoke(ctx)
-	h.s.noteRelease(h.lease.ID, err)
+	h.s.releases.end(h.lease.ID, err)
 	return err
 }
 

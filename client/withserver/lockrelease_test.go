@@ -1,0 +1,96 @@
+package withserver_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// holdBackReleases makes releases time out, and applies other to all other requests. The function that it returns delivers the
+// releases.
+func (l *link) holdBackReleases(other fault) (deliver func()) {
+	var held []*http.Request
+	l.set(func(r *http.Request, pass http.RoundTripper) (*http.Response, error) {
+		if !strings.Contains(r.URL.Path, "sys/leases/revoke") {
+			return other(r, pass)
+		}
+		held = append(held, r.Clone(context.Background()))
+		return silent(r, pass)
+	})
+	return func() {
+		if len(held) == 0 {
+			l.c.t.Fatal("no release was sent")
+		}
+		for _, r := range held {
+			if _, err := l.c.RoundTrip(r); err != nil {
+				l.c.t.Fatal(err)
+			}
+		}
+		synctest.Wait()
+	}
+}
+
+func passing(r *http.Request, pass http.RoundTripper) (*http.Response, error) {
+	return pass.RoundTrip(r)
+}
+
+func TestADelayedReleaseDoesNotFreeTheNextAcquisition(t *testing.T) {
+	withLocks(t, func(t *testing.T, c *cluster) {
+		l := c.link()
+		lock := l.lock()
+		first := true
+		deliver := l.holdBackReleases(func(r *http.Request, pass http.RoundTripper) (*http.Response, error) {
+			if !first {
+				return pass.RoundTrip(r)
+			}
+			first = false
+			_, _ = pass.RoundTrip(r)
+			return silent(r, pass)
+		})
+		short, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := lock.Acquire(short); err == nil {
+			t.Fatal("got the lock without a response")
+		}
+
+		l.set(nil)
+		begin := time.Now()
+		held := mustHold(t, lock.Acquire)
+		if took := time.Since(begin); took > time.Second {
+			t.Errorf("waited for %v behind its own lease", took)
+		}
+		deliver()
+		if holders := c.lockState().Holders; len(holders) != 1 || holders[0].FencingToken != held.FencingToken() {
+			t.Errorf("the server has the holders %+v, want the token %d", holders, held.FencingToken())
+		}
+	})
+}
+
+func TestALeaseWhoseReleaseWasSentIsNotResumed(t *testing.T) {
+	withLocks(t, func(t *testing.T, c *cluster) {
+		l := c.link()
+		lock := l.Lock(lockName, client.LockConfig{TTL: time.Hour})
+		held := mustHold(t, lock.Acquire)
+		l.holdBackReleases(passing)
+		refused := func(when string) {
+			if resumed, err := lock.Resume(t.Context(), held.Lease()); !errors.Is(err, client.ErrLockLost) {
+				t.Errorf("%s: got %v, want ErrLockLost", when, err)
+				t.Cleanup(func() { _ = resumed.Release() })
+			}
+		}
+		released := make(chan error)
+		go func() { released <- held.Release() }()
+		synctest.Wait()
+		refused("during the release")
+		if <-released == nil {
+			t.Fatal("Release reports no error")
+		}
+		refused("after the release timed out")
+	})
+}
