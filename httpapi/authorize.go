@@ -60,6 +60,19 @@ func (a *authorizer) authorize(c *call) error {
 	return cmp.Or(err, c.pathErr)
 }
 
+// reauthorize checks a call again after it has waited: its token may have ended, or its policies may have changed.
+func (a *authorizer) reauthorize(c *call, now lease.Time) error {
+	alive := c.token.NumUses == lease.SpentUses // by this call, which may finish
+	a.state.Read(func(v *fsm.View) {
+		t := v.Token(c.token.Hash)
+		alive = alive || t != nil && v.TokenAlive(t, now)
+	})
+	if !alive {
+		return lease.ErrDenied
+	}
+	return a.authorize(c)
+}
+
 // isDeniedBy reports whether a decision refuses a route that needs no policy. Vault's clients call sys/internal on their way to
 // other paths, so a wide rule such as that for sys/* leaves it alone.
 func (r *route) isDeniedBy(d policy.Decision) bool {

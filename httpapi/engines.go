@@ -30,9 +30,9 @@ type mountRoutes struct {
 	scan    route
 }
 
-func newEngineHandlers(cfg *Config, failures *failureLimiter) *engineHandlers {
+func newEngineHandlers(cfg *Config, a *authorizer, failures *failureLimiter) *engineHandlers {
 	return &engineHandlers{engines: cfg.Core.Router, lessor: cfg.Core.Lessor, tokens: cfg.Core.Tokens, state: cfg.State, failures: failures, log: cfg.Log,
-		locks: newLockHandlers(cfg)}
+		locks: newLockHandlers(cfg, a)}
 }
 
 func (h *engineHandlers) routes() *mountRoutes {
@@ -100,6 +100,9 @@ func (h *engineHandlers) issue(c *call) (response, error) {
 	req := c.mountRequest()
 	if err := c.readKey(&req); err != nil {
 		return response{}, err
+	}
+	if c.waits {
+		req.Reauthorize = func() error { return h.locks.reauthorize(c) }
 	}
 	keyed := req.IdempotencyKey != ""
 	if together := c.together(); together != nil {

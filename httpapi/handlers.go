@@ -38,7 +38,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 	p.leases = leases
 	return &handlers{
 		leases:       leases,
-		locks:        newLockHandlers(cfg),
+		locks:        newLockHandlers(cfg, p.authorize),
 		events:       newEventHandlers(cfg, p),
 		batch:        &batchHandlers{pipeline: p, lessor: core.Lessor, partSize: partSizeFor(cfg.MemoryLimit)},
 		tokens:       &tokenHandlers{state: state, tokens: core.Tokens, roles: core.Roles, barrier: core.Barrier, leases: leases},

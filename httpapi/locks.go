@@ -24,14 +24,15 @@ const (
 
 // lockHandlers show and break locks. Taking, renewing and releasing one are calls about a lease.
 type lockHandlers struct {
-	lessor  *lessor.Lessor
-	barrier *barrier.Barrier
-	state   *fsm.State
-	now     func() lease.Time
+	lessor     *lessor.Lessor
+	authorizer *authorizer
+	barrier    *barrier.Barrier
+	state      *fsm.State
+	now        func() lease.Time
 }
 
-func newLockHandlers(cfg *Config) *lockHandlers {
-	return &lockHandlers{lessor: cfg.Core.Lessor, barrier: cfg.Core.Barrier, state: cfg.State, now: cfg.Node.Now}
+func newLockHandlers(cfg *Config, a *authorizer) *lockHandlers {
+	return &lockHandlers{lessor: cfg.Core.Lessor, authorizer: a, barrier: cfg.Core.Barrier, state: cfg.State, now: cfg.Node.Now}
 }
 
 func (h *lockHandlers) routes() []route {
@@ -106,18 +107,7 @@ func (h *lockHandlers) holders(c *call, asked *backend.Holders, warnings []strin
 	for now := c.now; ; now = max(now, h.now()) {
 		changed, stop := h.state.WatchLock(c.ns.id, path)
 		var l fsm.Lock
-		allowed := true
-		h.state.Read(func(v *fsm.View) {
-			l = v.Lock(c.ns.id, path, now, 0)
-			if now != c.now && c.token.NumUses == 0 { // a token with limited uses may have spent its last one on this call
-				t := v.Token(c.token.Hash)
-				allowed = t != nil && v.TokenAlive(t, now)
-			}
-		})
-		if !allowed {
-			stop()
-			return response{}, lease.ErrDenied
-		}
+		h.state.Read(func(v *fsm.View) { l = v.Lock(c.ns.id, path, now, 0) })
 		if l.Index != asked.Index || ctx.Err() != nil {
 			stop()
 			shown, err := h.describeLock(l)
@@ -128,7 +118,15 @@ func (h *lockHandlers) holders(c *call, asked *backend.Holders, warnings []strin
 		case <-ctx.Done():
 		}
 		stop()
+		if err := h.reauthorize(c); err != nil {
+			return response{}, err
+		}
 	}
+}
+
+// reauthorize checks a call again at the end of a wait.
+func (h *lockHandlers) reauthorize(c *call) error {
+	return h.authorizer.reauthorize(c, max(c.now, h.now()))
 }
 
 func (h *lockHandlers) describeLock(l fsm.Lock) (client.LockState, error) {

@@ -42,6 +42,36 @@ func TestAWaiterLearnsWhyItGetsNothing(t *testing.T) {
 	}
 }
 
+func TestAWaiterIsAuthorizedAgain(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]struct{ method, body string }{
+		"its policy is deleted": {"DELETE", ""},
+		"its policy denies":     {"PUT", `{"policy":"path \"*\" { capabilities = [\"deny\"] }"}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				r, follower := lockRig(t)
+				defer r.Lead()()
+				token := r.policyToken("waiter", `path "mutex/*" { capabilities = ["update", "read"] }`)
+				held := r.issue("mutex/a", lessortest.RootToken, "")
+				watch := fmt.Sprintf("mutex/a?wait=50s&index=%v", r.root("GET", "mutex/a", "").data()["index"])
+				watcher := later(func() reply { return ask(t, follower, "GET", watch, token, "") })
+				waiter := later(func() reply { return ask(t, follower, "POST", "mutex/a", token, `{"wait":"50s"}`) })
+				r.awaitWaiters(1)
+				next := later(func() reply { return r.root("POST", "mutex/a", `{"wait":"5s"}`) })
+				r.awaitWaiters(2)
+
+				want(t, "change", r.root(change.method, "sys/policies/acl/waiter", change.body), 204)
+				r.root("PUT", "sys/leases/revoke/"+held, "")
+				want(t, "the waiter", <-waiter, 403)
+				want(t, "the watcher", <-watcher, 403)
+				want(t, "the next waiter", <-next, 200)
+			})
+		})
+	}
+}
+
 func TestEverySpellingOfANameIsOneLock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -150,7 +150,7 @@ func New(cfg Config) *Server {
 		table = withOpenMetrics(table)
 	}
 	s.pipeline.locate.router = newRouter(table)
-	s.pipeline.locate.mounts = newEngineHandlers(&cfg, failures).routes()
+	s.pipeline.locate.mounts = newEngineHandlers(&cfg, s.pipeline.authorize, failures).routes()
 	s.clientHandler = cfg.ProxyCertificate.before(s.newEcho(false))
 	if cfg.Pprof {
 		s.clientHandler = withDebug(s.clientHandler)

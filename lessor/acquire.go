@@ -72,6 +72,12 @@ func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue
 		if err != nil {
 			return nil, err
 		}
+		if res.Waiting && r.Reauthorize != nil {
+			if err := r.Reauthorize(); err != nil {
+				l.leave(ctx, p.grant)
+				return nil, err
+			}
+		}
 		if got != nil {
 			got.plan = p
 			return got, nil

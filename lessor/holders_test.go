@@ -42,6 +42,8 @@ type turns struct {
 	target *fake.Backend
 	mount  *lease.Mount
 	limit  atomic.Int32
+
+	reauthorize func() error // of the next calls
 }
 
 func inTurns(t *testing.T, test func(*turns)) {
@@ -69,6 +71,7 @@ func (w *turns) ask(wait time.Duration, key string) *turn {
 	call := &turn{cancel: cancel}
 	r := w.Request(w.mount, backend.Read, "creds/migrate")
 	r.Params, r.IdempotencyKey = map[string]any{"wait": wait}, key
+	r.Reauthorize = w.reauthorize
 	go func() {
 		call.got, call.err = w.Lessor.Issue(ctx, r)
 		call.done.Store(true)
@@ -163,6 +166,22 @@ func TestAWaiterThatHasLeftGetsNoCredential(t *testing.T) {
 		synctest.Wait()
 		w.end(first)
 		w.holds(last)
+	})
+}
+
+func TestNoCredentialIsCreatedForAWaiterThatHasLostItsRights(t *testing.T) {
+	inTurns(t, func(w *turns) {
+		first := w.ask(0, "")
+		w.reauthorize = func() error { return lease.ErrDenied }
+		denied := w.ask(time.Minute, "key")
+		w.reauthorize = nil
+		last := w.ask(time.Minute, "")
+		w.end(first)
+		lessortest.WantError(w.t, denied.err, lease.Denied, "permission denied")
+		w.holds(last)
+		if calls := w.target.Calls(fake.Create); len(calls) != 2 {
+			w.t.Errorf("%d credentials were created, want 2", len(calls))
+		}
 	})
 }
 

@@ -50,6 +50,8 @@ type Request struct {
 	Attempt        uint32         // the client's number of this attempt with the key; 0 if it does not count them
 	ClientAddr     netip.Addr     // the client's address; invalid if unknown
 	Now            lease.Time     // log time of the request; 0 for the node's current log time
+	// Reauthorize is called at the end of a wait, and returns why the caller may no longer make the request. It may be nil.
+	Reauthorize func() error
 }
 
 // Route returns the class of a request to a path of mount. The error is NotFound for an unknown path, a type without a
