@@ -209,6 +209,7 @@ func TestBalancers(t *testing.T) {
 	c := startCluster(t)
 	direct := c.client("https://"+c.nodes[0].addr, filepath.Join(c.dir, "ca.pem"))
 	harness.Eventually(t, "mount", func() bool { return direct.Sys().Mount("slots", &vault.MountInput{Type: "lease"}) == nil })
+	harness.Eventually(t, "mount", func() bool { return direct.Sys().Mount("locks", &vault.MountInput{Type: "lock"}) == nil })
 	for _, kind := range []struct {
 		name  string
 		start func() balancer
@@ -222,6 +223,7 @@ func TestBalancers(t *testing.T) {
 			through := c.client(b.url, b.ca)
 			harness.Eventually(t, "answer", func() bool { _, err := through.Sys().Health(); return err == nil })
 			listThrough(t, b, through)
+			leaveThrough(t, b, through)
 			strike(t, c, b)
 		})
 	}
