@@ -61,7 +61,17 @@ lint() {
   step "gofmt" formatted
   step "go vet" on_all_code go vet
   step "staticcheck" on_all_code staticcheck
-  step "each build tag by itself" compiles_with_each_tag
+}
+
+# lint_other_systems lints the packages that have other files on other systems. The files are passed by name and checked against this
+# system's standard library, because GOOS would have every dependency compiled again.
+lint_other_systems() {
+  local format='{{range .GoFiles}}{{$.Dir}}/{{.}} {{end}}' system files
+  for system in darwin windows; do
+    while read -r files; do
+      go vet -tags="$all_tags" $files && staticcheck -tags="$all_tags" $files || return
+    done < <(comm -13 <(go list -f "$format" ./... | sort) <(GOOS=$system go list -e -f "$format" ./... | sort))
+  done
 }
 
 # The comparisons with other systems are a module of their own, because they build etcd.
@@ -140,6 +150,8 @@ main() {
       ;;
     system)
       prepare_system
+      step "each build tag by itself" compiles_with_each_tag
+      step "files for other systems" lint_other_systems
       step "scripts/peers" lint_peers
       step "build" make -s build
       run_tests system "$(tagged_files system)" 3
