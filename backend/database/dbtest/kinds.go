@@ -127,6 +127,7 @@ func (m mariadb) prepare(s *Server) error {
 func (mariadb) flags(s *Server) []string {
 	return []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--lc-messages-dir=" + share,
 		"--socket=" + filepath.Join(s.dir, "socket"), "--pid-file=" + filepath.Join(s.dir, "pid"), "--skip-name-resolve",
+		"--tmpdir=" + s.dir, // a server that starts deletes all temporary tables there, also those of other servers
 		"--innodb-flush-log-at-trx-commit=0", "--innodb-buffer-pool-size=32M", "--skip-log-bin",
 		"--innodb-fast-shutdown=1", "--aria-log-file-size=8M", "--innodb-log-file-size=8M"}
 }
