@@ -65,15 +65,14 @@ func (a *mysqlAccount) change(ctx context.Context, steps []string, password stri
 	if err := a.lock(ctx); err != nil {
 		return false, err
 	}
-	if len(steps) == 0 {
-		steps = []string{a.setPassword(password)}
+	if len(steps) > 0 { // there is no transaction, and even a statement that fails may change some of its accounts
+		return true, each(ctx, a.conn, steps)
 	}
-	for i, step := range steps { // there is no transaction
-		if _, err := a.conn.ExecContext(ctx, step); err != nil {
-			return i > 0 || mysqlDialect{}.classify(err).code == "", fmt.Errorf("statement %d: %w", i+1, err)
-		}
+	if err := each(ctx, a.conn, []string{a.setPassword(password)}); err != nil {
+		return mysqlDialect{}.classify(err).code == "", err
 	}
-	return true, nil
+	// An account that may change only its own password may not discard the second one.
+	return true, unlessNumbered(discardSecondPasswords(ctx, a.conn, a.id.name, []string{a.id.host}), errNoPrivilege)
 }
 
 // lock waits for the change of a lost session. The lock ends with the session.

@@ -1,10 +1,12 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,8 +22,12 @@ func (m *mysqlServer) inspect(ctx context.Context, username string) (twoPassword
 	if _, err := staticHosts(ctx, c, username); err != nil {
 		return false, err
 	}
+	return hasSecondPasswords(ctx, c)
+}
+
+func hasSecondPasswords(ctx context.Context, c *sql.Conn) (bool, error) {
 	var version string
-	err = c.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version)
+	err := c.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version)
 	return retainsPasswords(version), err
 }
 
@@ -32,38 +38,89 @@ func retainsPasswords(version string) bool {
 	return err == nil && !strings.Contains(version, "MariaDB") && slices.Compare([]int{major, minor, patch}, []int{8, 0, 14}) >= 0
 }
 
-// staticHosts returns the hosts of a user. If the connection's account may not read them, it assumes %, as Vault does.
-func staticHosts(ctx context.Context, c *sql.Conn, username string) ([]string, error) {
-	found, err := hosts(ctx, c, username)
-	switch {
-	case mysqlDialect{}.classify(err).permanent:
-		return []string{"%"}, nil
-	case err == nil && len(found) == 0:
-		return nil, errAbsent
-	}
-	return found, err
-}
+// retainClause matches rotation_statements that keep the old password on purpose.
+var retainClause = regexp.MustCompile(`(?i)\bRETAIN\s+CURRENT\s+PASSWORD\b`)
+
+// Error codes for a password that the server's rules do not allow.
+const (
+	errWeakPassword   = 1819
+	errReusedPassword = 3638
+)
 
 func (m *mysqlServer) setPassword(ctx context.Context, change *passwordChange) error {
-	return m.alterUser(ctx, change, func(alter string) []string {
-		identified := func(password string) string { return alter + " IDENTIFIED BY " + mysqlSyntax.QuoteText(password) }
+	return m.alterUser(ctx, change, func(c *sql.Conn, user *mysqlUser) error {
+		change.effect = unknownEffect
+		err := runChange(ctx, c, user, change)
+		changed, known := user.changedHosts(ctx, c, change.Password)
 		switch {
-		case !change.retain:
-			return []string{identified(change.secret)}
-		case change.current == "":
-			return []string{identified(change.secret) + " RETAIN CURRENT PASSWORD"}
+		case len(changed) > 0:
+			change.effect = passwordChanged
+		case err != nil && (known || len(change.steps) == 0): // the default statement changes one account, or none
+			change.effect = noEffect
 		}
-		// Retaining twice would push out the password that clients hold.
-		return []string{identified(change.current), identified(change.secret) + " RETAIN CURRENT PASSWORD"}
+		if len(change.steps) == 0 && err == nil || len(changed) == 0 {
+			changed = user.defaultHosts()
+		}
+		if err == nil || change.effect == passwordChanged {
+			change.advice = user.adviceBesides(changed)
+		}
+		if change.retain || err != nil && change.effect != passwordChanged {
+			return err
+		}
+		return cmp.Or(err, discardSecondPasswords(ctx, c, user.name, changed))
 	})
 }
 
-func (m *mysqlServer) discardOldPassword(ctx context.Context, change *passwordChange) error {
-	return m.alterUser(ctx, change, func(alter string) []string { return []string{alter + " DISCARD OLD PASSWORD"} })
+// runChange runs the role's statements, or else the default ones.
+func runChange(ctx context.Context, c *sql.Conn, user *mysqlUser, change *passwordChange) error {
+	if len(change.steps) > 0 {
+		return each(ctx, c, change.steps)
+	}
+	step := user.setPassword(change.secret)
+	if change.retain {
+		step += " RETAIN CURRENT PASSWORD"
+	}
+	if err := makePrimary(ctx, c, user, change.current); err != nil {
+		return err
+	}
+	return each(ctx, c, []string{step})
 }
 
-// alterUser runs the steps of a change, or else the statements that defaults makes from "ALTER USER <account>".
-func (m *mysqlServer) alterUser(ctx context.Context, change *passwordChange, defaults func(alter string) []string) error {
+// makePrimary sets a password again that may be the second one, as after a restore or a lost response: RETAIN and DISCARD both drop
+// the second. Rules against reuse must not stop every rotation, so their refusal is ignored.
+func makePrimary(ctx context.Context, c *sql.Conn, user *mysqlUser, password string) error {
+	if password == "" {
+		return nil
+	}
+	return each(ctx, c, []string{user.setPassword(password)}, errReusedPassword, errWeakPassword)
+}
+
+// discardSecondPasswords is needed after each change without RETAIN, which leaves a second password valid.
+func discardSecondPasswords(ctx context.Context, c *sql.Conn, username string, hosts []string) error {
+	if has, err := hasSecondPasswords(ctx, c); !has {
+		return err
+	}
+	for _, host := range hosts {
+		_, err := c.ExecContext(ctx, "ALTER USER "+account(username, host)+" DISCARD OLD PASSWORD")
+		// A proxy may report another version than the server's, and the host may only be assumed.
+		if err = unlessNumbered(err, errSyntax, errCannotUser); err != nil {
+			return fmt.Errorf("discard the second password: %w", err)
+		}
+	}
+	return nil
+}
+
+func (m *mysqlServer) discardOldPassword(ctx context.Context, change *passwordChange) error {
+	return m.alterUser(ctx, change, func(c *sql.Conn, user *mysqlUser) error {
+		if err := makePrimary(ctx, c, user, change.Password); err != nil {
+			return err
+		}
+		return discardSecondPasswords(ctx, c, user.name, user.defaultHosts())
+	})
+}
+
+// alterUser commits a change and calls alter, in a session that holds the account's lock.
+func (m *mysqlServer) alterUser(ctx context.Context, change *passwordChange, alter func(*sql.Conn, *mysqlUser) error) error {
 	take := func(c *sql.Conn) (string, error) {
 		if _, err := c.ExecContext(ctx, fmt.Sprintf("SET SESSION wait_timeout = %.0f", lockPatience.Seconds())); err != nil {
 			return "", err
@@ -71,26 +128,17 @@ func (m *mysqlServer) alterUser(ctx context.Context, change *passwordChange, def
 		return takeLock(ctx, c, accountLock(change.Username), lockWait)
 	}
 	err := m.sessionAfter(ctx, take, nil, func(c *sql.Conn) error {
-		found, err := staticHosts(ctx, c, change.Username)
-		steps := change.steps
-		switch {
-		case err != nil:
+		user, err := readMySQLUser(ctx, c, change.Username)
+		if err != nil {
 			return err
-		case len(steps) > 0:
-		case slices.Contains(found, "%"):
-			steps = defaults("ALTER USER " + account(change.Username, "%"))
-		case len(found) == 1:
-			steps = defaults("ALTER USER " + account(change.Username, found[0]))
-		default:
+		}
+		if len(change.steps) == 0 && len(user.defaultHosts()) == 0 {
 			return &operatorError{errors.New("the user has several hosts, and none is %: name them in rotation_statements")}
 		}
 		if err := change.commit(); err != nil {
 			return err
 		}
-		if err := each(ctx, c, steps); err != nil {
-			return err
-		}
-		return errDiscard // the session has other settings now
+		return cmp.Or(alter(c, user), errDiscard) // the session has other settings now
 	})
 	if errors.Is(err, errDiscard) {
 		return nil

@@ -223,6 +223,9 @@ func (b *Backend) checkAccounts(ctx context.Context, s *staticRotation, before *
 			case needsTwo && !two:
 				return errOnePassword
 			}
+			if m, ok := s.pool.server.(*mysqlServer); ok && blank(r.Statements) {
+				s.advise(m.otherHostsAdvice(ctx, username))
+			}
 		}
 		return nil
 	})
@@ -233,7 +236,7 @@ func (s *staticRotation) first(ctx context.Context) error {
 	if err := s.allowed(); err != nil {
 		return err
 	}
-	err := s.rotate(ctx, false)
+	err := s.rotate(ctx, s.role.idleUsername(), false)
 	switch r := s.role; {
 	case err == nil, r.Revision == "":
 		return err
@@ -329,8 +332,11 @@ func (s *staticRotation) onRequest(ctx context.Context, skipOverlap bool) error 
 			s.advice = append(s.advice, "sessions with the password before the last may still be open: "+messageOf(err))
 		}
 	}
-	before := s.role.Rotated
-	err := s.rotate(ctx, skipOverlap)
+	before, username := s.role.Rotated, s.role.idleUsername()
+	if r := s.role; r.Lineage != s.req.Lineage() && s.refuses(ctx, r.Current) { // see checkAfterRestore
+		username = r.Current.Username
+	}
+	err := s.rotate(ctx, username, skipOverlap)
 	if err != nil && s.role.Rotated != before {
 		return &lease.Error{Code: lease.Upstream, Err: err,
 			Message: "the new password is in force, but the old one may still be in use, and ending that is tried again: " + messageOf(err)}

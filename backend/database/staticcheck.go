@@ -6,45 +6,105 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-// check tries the current password. If that is refused, it is set again or replaced.
-func (s *staticRotation) check(ctx context.Context) error {
+// checkForFailover tries a password a while after its rotation. If the server has lost it, it is set again: clients hold it until
+// their ttl ends, and would not learn of another one before.
+func (s *staticRotation) checkForFailover(ctx context.Context) error {
 	r := s.role
-	enforced := r.enforced(s.req.Lineage())
-	var err error
-	if r.Current.Password != "" && !(enforced && s.pool.dialect == redisKind) { // checkStaticUsers looks after those
-		err = s.pool.accepts(ctx, s.pool.conn, r.Current)
+	if s.pool.dialect == redisKind { // checkStaticUsers looks after those
+		return s.confirm(ctx)
 	}
-	if s.pool.dialect.classify(err).login && enforced && r.Pending == nil {
-		if len(r.Usernames) > 1 && r.Former == nil { // what has lost the password may have lost the end of its overlap too
-			r.Former = &former{credential{Username: r.idleUsername()}, s.req.CurrentTime()}
-		}
-		// Clients hold it until their ttl ends, and would not learn of another one before.
-		unset := s.setCurrent(ctx)
-		if unset != nil && (!s.isRefusal(unset) || s.pool.dialect.classify(unset).login) {
-			return s.failure("set the password again", unset)
-		}
-		if err = s.pool.accepts(ctx, s.pool.conn, r.Current); err != nil && unset == nil && len(r.Usernames) == 1 {
-			return s.failure("log in with the password", err) // the account is refused, and would be with another password
-		}
+	refused, err := s.tryCurrent(ctx)
+	if err != nil {
+		return err
+	} else if !refused {
+		return s.confirm(ctx)
 	}
-	switch refused := s.pool.dialect.classify(err).login; {
-	case err != nil && !refused:
+	if len(r.Usernames) > 1 && r.Former == nil { // what has lost the password may have lost the end of its overlap too
+		r.Former = &former{credential{Username: r.idleUsername()}, s.req.CurrentTime()}
+	}
+	unset := s.setCurrent(ctx)
+	if unset != nil && (!s.isRefusal(unset) || s.pool.dialect.classify(unset).login) {
+		return s.failure("set the password again", unset)
+	}
+	switch err := s.pool.accepts(ctx, s.pool.conn, r.Current); {
+	case err == nil:
+		return s.confirm(ctx)
+	case unset == nil && len(r.Usernames) == 1: // the account is refused, and would be with another password
+		return s.failure("log in with the password", err)
+	case !s.pool.dialect.classify(err).login:
 		return s.failure("try the password", err)
+	}
+	return s.replaceRefused(ctx, r.idleUsername())
+}
+
+// checkAfterMove tries a password from the role's former connection. This server never gets it.
+func (s *staticRotation) checkAfterMove(ctx context.Context) error {
+	refused, err := s.tryCurrent(ctx)
+	if err != nil {
+		return err
+	} else if refused {
+		return s.replaceRefused(ctx, s.role.idleUsername())
+	}
+	return s.confirm(ctx)
+}
+
+// checkAfterRestore tries a password from a snapshot. Clients may hold a later one, which the restore has lost. That one gets an
+// overlap, whether or not the stored one works.
+func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
+	r := s.role
+	refused, err := s.tryCurrent(ctx)
+	switch {
+	case err != nil:
+		return err
 	case refused && r.Schedule.Paused && !r.unfinished():
 		return lease.Errorf(lease.Upstream, "the server refuses the password of the paused static role %q: write one, or rotate it", s.name)
-	case refused:
-		r.Former = nil // ending its overlap would put the refused password in force, or close the account that clients use
-		return s.rotate(ctx, false)
+	case refused: // a lost rotation has closed this account, and clients use the other one
+		return s.replaceRefused(ctx, r.Current.Username)
+	case s.mayHaveLostOverlap(ctx):
+		r.Pending, r.Former = nil, &former{credential{Username: r.idleUsername()}, s.req.CurrentTime().Add(r.Overlap)}
 	case r.unfinished():
-		return s.rotate(ctx, false)
+		return s.rotate(ctx, r.idleUsername(), false)
 	}
-	now := s.req.CurrentTime()
-	if r.Lineage != s.req.Lineage() && r.Overlap > 0 && r.Former == nil && !r.TakenOver && !r.Schedule.Paused && !r.Schedule.IsDue(now) {
-		// The lost history may have shown another password beside this one. A rotation that is due replaces that anyway.
-		r.Former = &former{credential{Username: r.idleUsername()}, now.Add(r.Overlap)}
+	return s.confirm(ctx)
+}
+
+// mayHaveLostOverlap reports whether clients may hold a password from after the snapshot beside the stored one, and the role would
+// either end it too early or leave it valid.
+func (s *staticRotation) mayHaveLostOverlap(ctx context.Context) bool {
+	r := s.role
+	switch {
+	case r.Overlap == 0, r.Rotated == 0, r.Current.Password == "", r.Pending != nil && r.Pending.SkipOverlap:
+		return false
+	case r.Former != nil:
+		return !s.works(ctx, r.Former.credential) // otherwise the snapshot's overlap has not ended, and no rotation has followed
+	case r.Schedule.Paused:
+		return false
 	}
-	r.Lineage, r.CheckAt, r.Moved = s.req.Lineage(), 0, false
+	return !r.TakenOver || r.Pending != nil || r.Schedule.IsDue(s.req.CurrentTime())
+}
+
+// tryCurrent logs in with the current password, if that is known.
+func (s *staticRotation) tryCurrent(ctx context.Context) (refused bool, err error) {
+	if s.role.Current.Password == "" {
+		return false, nil
+	}
+	err = s.pool.accepts(ctx, s.pool.conn, s.role.Current)
+	if refused = s.pool.dialect.classify(err).login; err != nil && !refused {
+		return false, s.failure("try the password", err)
+	}
+	return refused, nil
+}
+
+// confirm records that the current password is in force.
+func (s *staticRotation) confirm(ctx context.Context) error {
+	s.role.Lineage, s.role.CheckAt, s.role.Moved = s.req.Lineage(), 0, false
 	return s.save(ctx)
+}
+
+// replaceRefused gives an account a new password, since the server refuses the current one.
+func (s *staticRotation) replaceRefused(ctx context.Context, username string) error {
+	s.role.Former = nil // ending its overlap would put the refused password in force, or close the account that clients use
+	return s.rotate(ctx, username, false)
 }
 
 // setCurrent gives the server the current password again.
@@ -59,7 +119,7 @@ func (s *staticRotation) setCurrent(ctx context.Context) error {
 	}
 	change.retain = r.Former != nil && r.Former.Username == r.Current.Username
 	change.commit = func() error { return s.commit(ctx) }
-	return s.pool.setPassword(ctx, change)
+	return s.setPassword(ctx, change)
 }
 
 // enforced reports whether the server is brought in line with the role: not while somebody else may be setting the password, and not

@@ -3,13 +3,17 @@
 package database_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"database/sql"
 	"fmt"
 	"maps"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/go-sql-driver/mysql"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/database"
@@ -32,6 +36,7 @@ type statics struct {
 	kind   string
 	srv    *dbtest.Server
 	proxy  *dbtest.Proxy // in front of srv
+	mysql8 string        // the address of the stand-in for MySQL 8, between proxy and srv
 	nodes  []*dbtest.Redis
 	engine *database.Backend
 	mount  *lease.Mount
@@ -43,12 +48,17 @@ func newStatics(t *testing.T, kind string) *statics {
 	s := &statics{t: t, kind: kind, engine: newEngine(t)}
 	s.World = lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{s.engine}})
 	s.mount = s.Enable("db", "database", lease.MountConfig{})
-	if kind == "redis" {
+	switch kind {
+	case "redis":
 		s.nodes = []*dbtest.Redis{dbtest.StartRedis(t), dbtest.StartRedis(t)}
 		for _, n := range s.nodes {
 			n.Do("ACL", "SETUSER", dbtest.RedisUser, "+client|kill")
 		}
-	} else {
+	case "mysql8":
+		s.kind, s.srv = "mariadb", server(t, "mariadb")
+		s.mysql8 = dbtest.StartMySQL8(t, s.srv.Addr)
+		s.proxy = dbtest.StartProxy(t, s.mysql8)
+	default:
 		s.srv = server(t, kind)
 		s.proxy = dbtest.StartProxy(t, s.srv.Addr)
 	}
@@ -100,11 +110,24 @@ func (s *statics) setByHand(name, password string) {
 	case "postgres":
 		s.srv.Exec(s.t, "ALTER ROLE "+name+" PASSWORD '"+password+"'")
 	case "mariadb":
-		s.srv.Exec(s.t, "ALTER USER "+name+" IDENTIFIED BY '"+password+"'")
+		s.alterUser(name, "IDENTIFIED BY '"+password+"'")
 	}
 	for _, n := range s.nodes {
 		n.Do("ACL", "SETUSER", name, "resetpass", ">"+password)
 	}
+}
+
+// alterUser changes an account of MariaDB, or of the stand-in for MySQL 8.
+func (s *statics) alterUser(name, change string) {
+	s.t.Helper()
+	config := mysql.NewConfig()
+	config.Net, config.Addr, config.User, config.Passwd = "tcp", cmp.Or(s.mysql8, s.srv.Addr), s.srv.User, s.srv.Password
+	connector, err := mysql.NewConnector(config)
+	must(s.t, err)
+	db := sql.OpenDB(connector)
+	defer db.Close()
+	_, err = db.ExecContext(s.t.Context(), "ALTER USER '"+name+"'@'%' "+change)
+	must(s.t, err)
 }
 
 func (s *statics) do(op backend.Operation, path string, params fields) (*backend.Response, error) {

@@ -83,8 +83,11 @@ func (r *staticRole) save(ctx context.Context, req *backend.Request, name string
 }
 
 // idleUsername returns the account that gets the next password.
-func (r *staticRole) idleUsername() string {
-	if r.Current.Username == r.Usernames[0] {
+func (r *staticRole) idleUsername() string { return r.otherUsername(r.Current.Username) }
+
+// otherUsername returns the other one of two accounts, or the only one.
+func (r *staticRole) otherUsername(username string) string {
+	if username == r.Usernames[0] {
 		return r.Usernames[len(r.Usernames)-1]
 	}
 	return r.Usernames[0]

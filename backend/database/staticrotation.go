@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,7 @@ const (
 // staticRotation works on one static role, under its lock. Wherever a rotation stops, the next attempt or the next leader goes on:
 //
 //  1. The new password is committed as pending, while the account is locked at the server (see passwordChange).
-//  2. The server gets it. While the outcome is unknown, this is repeated with the same password. Only a refusal drops it.
+//  2. The server gets it. While the outcome is unknown, this is repeated with the same password. A refusal drops it (see refused).
 //  3. It is proved by a login, and becomes the current one. If the password before it still works, that becomes the former one.
 //  4. When the overlap ends, the former password is made invalid, and then forgotten.
 type staticRotation struct {
@@ -83,23 +84,24 @@ func (s *staticRotation) doWhatIsDue(ctx context.Context) error {
 	r, now := s.role, s.req.CurrentTime()
 	switch {
 	case r.Lineage != s.req.Lineage():
-		return s.check(ctx)
+		return s.checkAfterRestore(ctx)
 	case r.unfinished():
-		return s.rotate(ctx, false)
+		return s.rotate(ctx, r.idleUsername(), false)
 	case r.Former != nil && r.Former.Until <= now:
 		return s.retire(ctx)
 	case r.Former == nil && r.Schedule.IsDue(now):
-		return s.rotate(ctx, false)
-	case r.CheckAt != 0 && r.CheckAt <= now && !r.Schedule.Paused:
-		return s.check(ctx)
+		return s.rotate(ctx, r.idleUsername(), false)
+	case r.CheckAt == 0 || r.CheckAt > now || r.Schedule.Paused:
+		return nil
+	case r.enforced(s.req.Lineage()):
+		return s.checkForFailover(ctx)
 	}
-	return nil
+	return s.checkAfterMove(ctx)
 }
 
-// rotate begins a rotation or goes on with one, and reports its outcome.
-func (s *staticRotation) rotate(ctx context.Context, skipOverlap bool) error {
-	username := s.role.idleUsername()
-	err := s.replace(ctx, skipOverlap)
+// rotate gives an account a new password or goes on with the pending one, and reports the outcome.
+func (s *staticRotation) rotate(ctx context.Context, username string, skipOverlap bool) error {
+	err := s.replace(ctx, username, skipOverlap)
 	s.req.ReportRotation(ctx, backend.Rotation{Path: staticRoles.Prefix + s.name, Role: s.name, Account: username, Err: err,
 		Warnings: s.advice})
 	if f := s.role.Former; err == nil && f != nil && f.Until <= s.req.CurrentTime() {
@@ -108,13 +110,13 @@ func (s *staticRotation) rotate(ctx context.Context, skipOverlap bool) error {
 	return err
 }
 
-func (s *staticRotation) replace(ctx context.Context, skipOverlap bool) error {
+func (s *staticRotation) replace(ctx context.Context, username string, skipOverlap bool) error {
 	r := s.role
 	if !s.pool.conn.allows(s.name) {
 		return errNotAllowed(s.name)
 	}
 	repeated := r.Pending != nil
-	next, err := s.nextPassword(skipOverlap)
+	next, err := s.nextPassword(username, skipOverlap)
 	if err != nil {
 		return err
 	}
@@ -122,8 +124,15 @@ func (s *staticRotation) replace(ctx context.Context, skipOverlap bool) error {
 	if err != nil {
 		return err
 	}
-	if change.retain = next.Beside && next.Username == r.Current.Username; repeated {
+	change.retain = next.Beside && next.Username == r.Current.Username
+	switch {
+	case !change.retain:
+		change.retain = !next.SkipOverlap && slices.ContainsFunc(r.Statements, retainClause.MatchString)
+	case s.pool.dialect == redisKind:
+	case r.Current.Password != "" && !s.refuses(ctx, r.Current):
 		change.current = r.Current.Password
+	case repeated && s.works(ctx, next.credential): // retaining twice would push out the password that clients hold
+		return s.switchOver(ctx, true)
 	}
 	sent := false
 	change.commit = func() error {
@@ -136,24 +145,41 @@ func (s *staticRotation) replace(ctx context.Context, skipOverlap bool) error {
 		sent = true
 		return nil
 	}
-	switch err := s.pool.setPassword(ctx, change); {
-	case err == nil:
+	err = s.setPassword(ctx, change)
+	if err == nil {
 		return s.prove(ctx)
-	case sent && s.isRefusal(err):
-		return s.refused(ctx, err, repeated || len(change.steps) > 1)
-	default:
-		return s.failure("set the new password", err)
+	}
+	failure := s.failure("set the new password", err)
+	switch {
+	case !sent || !s.isRefusal(err):
+		return failure
+	case change.effect == noEffect && !repeated:
+		return s.abandon(ctx, failure)
+	}
+	return s.refused(ctx, failure, change.effect)
+}
+
+func (s *staticRotation) setPassword(ctx context.Context, change *passwordChange) error {
+	err := s.pool.setPassword(ctx, change)
+	s.advise(change.advice)
+	return err
+}
+
+// advise adds a warning, unless it is empty or has been given.
+func (s *staticRotation) advise(text string) {
+	if text != "" && !slices.Contains(s.advice, text) {
+		s.advice = append(s.advice, text)
 	}
 }
 
 // nextPassword returns the pending password, or a new one. One from before a restore may have been shown and replaced since,
 // one that does not fit the statements as they are now could never be sent, and after a leak none that is stored can be trusted.
-func (s *staticRotation) nextPassword(skipOverlap bool) (*pending, error) {
+func (s *staticRotation) nextPassword(username string, skipOverlap bool) (*pending, error) {
 	r := s.role
 	next := pending{
-		credential: credential{Username: r.idleUsername()}, Since: s.req.CurrentTime(), Lineage: s.req.Lineage(),
+		credential: credential{Username: username}, Since: s.req.CurrentTime(), Lineage: s.req.Lineage(),
 		// Redis always gets the password beside the old one: otherwise a node that fails would leave no password that works at all.
-		Beside: r.Overlap > 0 || s.pool.dialect == redisKind,
+		Beside: username != r.Current.Username || r.Overlap > 0 && len(r.Usernames) == 1 || s.pool.dialect == redisKind,
 	}
 	var err error
 	if p := r.Pending; p != nil && !skipOverlap && p.Lineage == next.Lineage && s.pool.conn.checkPassword(p.Password, s.statements()) == nil {
@@ -194,76 +220,17 @@ func (s *staticRotation) change(to credential) (*passwordChange, error) {
 	return change, nil
 }
 
-// isRefusal reports whether the server has answered that it does not make a change, and would answer so again.
-func (s *staticRotation) isRefusal(err error) bool {
-	return needsOperator(s.pool.dialect, err) || s.pool.dialect.classify(err).permanent
-}
-
-// refused drops the pending password after the server has refused it, unless an earlier attempt or statement has put it in force.
-func (s *staticRotation) refused(ctx context.Context, refusal error, mayBeInForce bool) error {
-	r, failure := s.role, s.failure("set the new password", refusal)
-	if mayBeInForce {
-		switch err := s.pool.accepts(ctx, s.pool.conn, r.Pending.credential); {
-		case err == nil:
-			s.advice = append(s.advice, "the new password is in force, but there was an error: "+failure.Message)
-			return s.switchOver(ctx, true)
-		case !s.pool.dialect.classify(err).login:
-			return failure
-		}
-		r.CheckAt = s.req.CurrentTime()
-	}
-	return s.abandon(ctx, failure)
-}
-
-// abandon drops the pending password, and returns failure.
-func (s *staticRotation) abandon(ctx context.Context, failure error) error {
-	kept := s.role.Pending
-	if s.role.Pending = nil; s.save(ctx) != nil {
-		s.role.Pending = kept
-	}
-	return failure
-}
-
-// prove logs in with the pending password, which the server has confirmed.
-func (s *staticRotation) prove(ctx context.Context) error {
-	r := s.role
-	err := s.pool.accepts(ctx, s.pool.conn, r.Pending.credential)
-	if err == nil {
-		return s.switchOver(ctx, true)
-	}
-	failure, refused := s.failure("log in with the new password", err), s.pool.dialect.classify(err).login
-	switch {
-	case r.Pending.Beside && refused && r.Pending.Username != r.Current.Username:
-		return s.abandon(ctx, failure)
-	case r.Pending.Beside:
-		return failure
-	case refused && r.Current.Password != "" && s.pool.accepts(ctx, s.pool.conn, r.Current) == nil:
-		return s.takeBack(ctx, failure)
-	}
-	// The old password is gone, and the account may just not be allowed to log in from here.
-	s.advice = append(s.advice, "the new password is set, but could not be proved: "+failure.Message)
-	return s.switchOver(ctx, !needsOperator(s.pool.dialect, err)) // a server that has just failed is the likeliest to lose it
-}
-
-// takeBack sets the current password again, after the change had no effect on logins. Behind a pooler, it had one on the server.
-func (s *staticRotation) takeBack(ctx context.Context, failure *lease.Error) error {
-	failure.Message += "; the old one still works: check rotation_statements, and that a pooler asks the server for passwords"
-	if s.setCurrent(ctx) != nil {
-		return failure
-	}
-	return s.abandon(ctx, failure)
-}
-
 // switchOver makes the pending password the current one. checkLater is false if it cannot be tried from here.
 func (s *staticRotation) switchOver(ctx context.Context, checkLater bool) error {
 	next, now := *s.role, s.req.CurrentTime()
-	if p := next.Pending; p.Beside {
-		next.Former = &former{next.Current, now}
+	if p := next.Pending; p.Beside || len(next.Usernames) > 1 {
+		next.Former = &former{credential{Username: next.otherUsername(p.Username)}, now}
 		if !p.SkipOverlap {
 			next.Former.Until = now.Add(next.Overlap)
 		}
-		if next.Lineage != p.Lineage || next.CheckAt != 0 && next.CheckAt <= now {
-			next.Former.Password = "" // it may not be the one in force
+		doubted := next.Lineage != p.Lineage || next.CheckAt != 0 && next.CheckAt <= now
+		if next.Former.Username == next.Current.Username && !doubted {
+			next.Former.Password = next.Current.Password
 		}
 	}
 	next.show(next.Pending.credential, s.req)
@@ -281,12 +248,20 @@ func (s *staticRotation) switchOver(ctx context.Context, checkLater bool) error 
 // retire ends the overlap. A former account gets a password that nobody is told.
 func (s *staticRotation) retire(ctx context.Context) error {
 	r, commit := s.role, func() error { return s.commit(ctx) }
-	if username := r.Former.Username; username == r.Current.Username {
+	oneAccount := r.Former.Username == r.Current.Username
+	if !oneAccount {
+		if err := s.closeAccount(ctx, r.Former.Username, commit); err != nil {
+			return err
+		}
+	}
+	// After a restore, the current one of two Redis users may have further passwords too.
+	if oneAccount || s.pool.dialect == redisKind && r.Former.Password == "" {
 		if err := s.pool.discardOldPassword(ctx, &passwordChange{credential: r.Current, commit: commit}); err != nil {
 			return s.failure("discard the old password", err)
 		}
-	} else if err := s.closeAccount(ctx, username, commit); err != nil {
-		return err
+	}
+	if oneAccount && s.pool.dialect != redisKind && r.Former.Password == "" && r.CheckAt == 0 {
+		r.CheckAt = s.req.CurrentTime() // MySQL may have refused to make the current password the primary one
 	}
 	r.Former = nil
 	return s.save(ctx)
@@ -307,7 +282,7 @@ func (s *staticRotation) closeAccount(ctx context.Context, username string, comm
 	if change.commit = commit; s.pool.dialect == redisKind {
 		return s.closeRedisUser(ctx, change)
 	}
-	if err := s.pool.setPassword(ctx, change); errors.Is(err, errAbsent) {
+	if err := s.setPassword(ctx, change); errors.Is(err, errAbsent) {
 		return nil
 	} else if err != nil {
 		return s.failure("replace the password of the former account", err)

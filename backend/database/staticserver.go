@@ -24,13 +24,26 @@ type passwordChange struct {
 	credential
 	secret string   // the password or its verifier, for statements
 	steps  []string // the role's statements; none: the default
-	// retain keeps the current password valid. Where an earlier attempt may have made that the second one, it is in current.
+	// retain keeps the current password valid. MySQL keeps only its primary password, so the one in current is made that first.
 	retain  bool
 	current string
 	// commit is called before anything is changed, in a session that holds the account's lock at the server until the change is
 	// done. It fails on a deposed leader, and the next leader needs the same lock. So no change can arrive after a later one.
 	commit func() error
+
+	// setPassword sets the following.
+	effect effect
+	advice string // about what keeps an old password
 }
+
+// effect is what a change that the server has refused did to the account. MySQL and MariaDB do not roll statements back.
+type effect int
+
+const (
+	noEffect effect = iota
+	unknownEffect
+	passwordChanged
+)
 
 // lockPatience is how long a server waits for a session that holds an account's lock and sends nothing, as that of a frozen leader.
 const lockPatience = 10 * time.Second

@@ -1,0 +1,111 @@
+package dbtest
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// mysql8 gives MariaDB the second password of MySQL 8, by the rules of MySQL's manual: RETAIN CURRENT PASSWORD makes the primary
+// password the second one, a change without it leaves the second one, and DISCARD OLD PASSWORD drops it. MariaDB checks logins against
+// both. Debian has no MySQL server.
+type mysql8 struct {
+	mu       sync.Mutex           // guards accounts
+	accounts map[string][2]string // the primary and the second password, as SQL
+}
+
+// StartMySQL8 returns the address of a proxy that makes the MariaDB server at target look like MySQL 8. It knows only the passwords
+// that were set through it, and no TLS.
+func StartMySQL8(t testing.TB, target string) (addr string) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &mysql8{accounts: map[string][2]string{}}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			wg.Go(func() { m.serve(t, client, target) })
+		}
+	})
+	t.Cleanup(func() {
+		listener.Close()
+		wg.Wait()
+	})
+	return listener.Addr().String()
+}
+
+func (m *mysql8) serve(t testing.TB, client net.Conn, target string) {
+	defer client.Close()
+	server, err := net.Dial("tcp", target)
+	if err != nil {
+		return
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer server.Close()
+	wg.Go(func() {
+		defer client.Close()
+		io.Copy(client, server)
+	})
+	defer context.AfterFunc(t.Context(), func() { server.Close() })()
+	for m.forward(client, server) == nil {
+	}
+}
+
+// forward passes one packet on. Its header has the length in three bytes, and a sequence number.
+func (m *mysql8) forward(client io.Reader, server io.Writer) error {
+	const query = "\x03"
+	var header uint32
+	if err := binary.Read(client, binary.LittleEndian, &header); err != nil {
+		return err
+	}
+	sequence, packet := header>>24, make([]byte, header&0xffffff)
+	if _, err := io.ReadFull(client, packet); err != nil {
+		return err
+	}
+	if text, ok := strings.CutPrefix(string(packet), query); ok && sequence == 0 {
+		packet = []byte(query + m.translate(text))
+	}
+	_, err := server.Write(append(binary.LittleEndian.AppendUint32(nil, sequence<<24|uint32(len(packet))), packet...))
+	return err
+}
+
+var alterPassword = regexp.MustCompile(`^ALTER USER (\S+) (?:IDENTIFIED BY ('.*')( RETAIN CURRENT PASSWORD)?|DISCARD OLD PASSWORD)$`)
+
+func (m *mysql8) translate(text string) string {
+	match := alterPassword.FindStringSubmatch(text)
+	if text == "SELECT VERSION()" {
+		return "SELECT '8.4.0'"
+	} else if match == nil {
+		return text
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	account, password, retain := match[1], match[2], match[3] != ""
+	primary, second := m.accounts[account][0], m.accounts[account][1]
+	switch {
+	case password == "":
+		second = ""
+	case retain:
+		primary, second = password, primary
+	default:
+		primary = password
+	}
+	m.accounts[account] = [2]string{primary, second}
+	text = "ALTER USER " + account + " IDENTIFIED VIA mysql_native_password USING PASSWORD(" + primary + ")"
+	if second != "" {
+		text += " OR mysql_native_password USING PASSWORD(" + second + ")"
+	}
+	return text
+}

@@ -1,0 +1,121 @@
+package database
+
+import (
+	"context"
+	"crypto/sha1"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+// mysqlUser is the user of a static role before a change. It has one account for each host, each with its own password.
+type mysqlUser struct {
+	name   string
+	hosts  []string
+	hashes map[string]string // of the passwords, by host; empty if the server does not show them
+}
+
+func readMySQLUser(ctx context.Context, c *sql.Conn, name string) (*mysqlUser, error) {
+	found, err := staticHosts(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	u := &mysqlUser{name: name, hosts: found}
+	u.hashes = u.readHashes(ctx, c)
+	return u, nil
+}
+
+// staticHosts returns the hosts of a user. If the connection's account may not read them, it assumes %, as Vault does.
+func staticHosts(ctx context.Context, c *sql.Conn, username string) ([]string, error) {
+	found, err := hosts(ctx, c, username)
+	switch {
+	case mysqlDialect{}.classify(err).permanent:
+		return []string{"%"}, nil
+	case err == nil && len(found) == 0:
+		return nil, errAbsent
+	}
+	return found, err
+}
+
+// readHashes returns nil after an error. Old servers keep the hashes in another column, so that none is found.
+func (u *mysqlUser) readHashes(ctx context.Context, c *sql.Conn) map[string]string {
+	hashes := map[string]string{}
+	for _, host := range u.hosts {
+		found, err := column(ctx, c, "SELECT authentication_string FROM mysql.user WHERE authentication_string <> '' AND User = "+
+			mysqlSyntax.QuoteText(u.name)+" AND Host = "+mysqlSyntax.QuoteText(host))
+		if err != nil {
+			return nil
+		}
+		if len(found) > 0 {
+			hashes[host] = found[0]
+		}
+	}
+	return hashes
+}
+
+// changedHosts returns the hosts whose accounts have got a password since u was read. known is false if the server does not show that.
+func (u *mysqlUser) changedHosts(ctx context.Context, c *sql.Conn, password string) (changed []string, known bool) {
+	now := u.readHashes(ctx, c)
+	for _, host := range u.hosts {
+		// A hash without salt stays the same when an earlier attempt has set the password.
+		if now[host] == nativeHash(password) || u.hashes != nil && now != nil && now[host] != u.hashes[host] {
+			changed = append(changed, host)
+		}
+	}
+	return changed, u.hashes != nil && len(now) > 0
+}
+
+// nativeHash returns what mysql_native_password stores.
+func nativeHash(password string) string {
+	once := sha1.Sum([]byte(password))
+	return fmt.Sprintf("*%X", sha1.Sum(once[:]))
+}
+
+// defaultHosts returns the host that the default statements change: %, or else the only one. It is empty if there is neither.
+func (u *mysqlUser) defaultHosts() []string {
+	switch {
+	case slices.Contains(u.hosts, "%"):
+		return []string{"%"}
+	case len(u.hosts) == 1:
+		return u.hosts
+	}
+	return nil
+}
+
+// setPassword returns the default statement. There must be a default host.
+func (u *mysqlUser) setPassword(password string) string {
+	return "ALTER USER " + account(u.name, u.defaultHosts()[0]) + " IDENTIFIED BY " + mysqlSyntax.QuoteText(password)
+}
+
+// adviceBesides warns of the accounts that keep a password when those of the hosts in changed get a new one. They are not changed
+// unasked: somebody else may use them.
+func (u *mysqlUser) adviceBesides(changed []string) string {
+	var kept []string
+	for _, host := range u.hosts {
+		if !slices.Contains(changed, host) && (len(u.hashes) == 0 || u.hashes[host] != "") {
+			kept = append(kept, field.CleanText(account(u.name, host)))
+		}
+	}
+	if len(kept) == 0 || len(changed) == 0 {
+		return ""
+	}
+	return "rotations do not change the password of " + strings.Join(kept, ", ") + ", so an old one may still work there: " +
+		"name every host in rotation_statements, or drop the accounts that are not needed"
+}
+
+// otherHostsAdvice warns of the accounts of a user that the default statements do not change.
+func (m *mysqlServer) otherHostsAdvice(ctx context.Context, username string) string {
+	c, err := m.db.Conn(ctx)
+	if err != nil {
+		return ""
+	}
+	defer c.Close()
+	user, err := readMySQLUser(ctx, c, username)
+	if err != nil {
+		return "" // each rotation looks again
+	}
+	return user.adviceBesides(user.defaultHosts())
+}

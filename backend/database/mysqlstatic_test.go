@@ -1,0 +1,169 @@
+//go:build integration
+
+package database_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/lease"
+)
+
+// setAt returns one statement that sets the password for several hosts.
+func setAt(hosts ...string) string {
+	for i, host := range hosts {
+		hosts[i] = "'{{name}}'@'" + host + "' IDENTIFIED BY '{{password}}'"
+	}
+	return "ALTER USER " + strings.Join(hosts, ", ")
+}
+
+// wantHosts checks at which hosts a user has a password.
+func (s *statics) wantHosts(c shown, want ...string) {
+	s.t.Helper()
+	got := s.srv.Column(s.t, "SELECT Host FROM mysql.user WHERE User = ? AND authentication_string = PASSWORD(?) ORDER BY Host",
+		c.username, c.password)
+	if !slices.Equal(got, want) {
+		s.t.Errorf("the hosts with the password: got %q, want %q", got, want)
+	}
+}
+
+func (s *statics) addHost(username, host string) {
+	s.srv.Exec(s.t, "CREATE USER "+username+"@'"+host+"' IDENTIFIED BY '"+firstPassword+"'")
+}
+
+func TestAStatementThatFailsForOneHostLosesNoPassword(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.create(nil)
+	s.write("static-roles/app", fields{"rotation_statements": setAt("%", "gone")})
+	wantPart(t, s.write("rotate-role/app", nil), "error 1396")
+	s.after(0)
+}
+
+func TestHalfAppliedStatementsLoseNoPasswordOfAUserThatCannotLogInFromHere(t *testing.T) {
+	for _, statements := range []string{setAt("localhost") + "; SELECT nothing()", setAt("localhost", "gone")} {
+		s := newStatics(t, "mariadb")
+		s.srv.Exec(t, "RENAME USER "+s.a+" TO "+s.a+"@localhost")
+		wantPart(t, s.write("static-roles/app", s.role(fields{"rotation_statements": statements})), "could not be proved")
+		s.wantHosts(s.creds(), "localhost")
+	}
+}
+
+func TestAPasswordThatOnlyAnotherHostHasGotIsTakenBack(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.addHost(s.a, "localhost")
+	held := s.create(fields{"rotation_statements": setAt("localhost", "%")})
+	s.write("static-roles/app", fields{"rotation_statements": setAt("localhost") + "; " + setAt("gone") + "; " + setAt("%")})
+	wantError(t, s.try("rotate-role/app", nil), lease.Upstream, "error 1396")
+	s.wantSame(s.after(0), held)
+	s.wantHosts(held, "%", "localhost")
+}
+
+func TestStatementsThatChangeNothingLeaveNoRole(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	wantError(t, s.try("static-roles/app", s.role(fields{"rotation_statements": setAt("gone")})), lease.Upstream, "error 1396")
+	if resp, err := s.do(backend.Read, "static-roles/app", nil); resp != nil || err != nil {
+		t.Errorf("got %v and %v, want no role", resp, err)
+	}
+}
+
+func TestAPendingPasswordIsKeptWhileNeitherCanBeProved(t *testing.T) {
+	s := newStatics(t, "postgres")
+	s.create(nil)
+	s.loseAnswer("rotate-role/app", nil)
+	s.srv.Exec(t, "ALTER ROLE "+s.a+" NOLOGIN")
+	s.write("static-roles/app", fields{"rotation_statements": "SELECT nothing('{{password}}')"})
+	wantError(t, s.work(), lease.Upstream)
+	wantPart(t, s.creds().warnings, "not complete")
+	s.srv.Exec(t, "ALTER ROLE "+s.a+" LOGIN")
+	s.after(0)
+}
+
+func TestAHostThatKeepsItsPasswordIsNamed(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.addHost(s.a, "localhost")
+	s.srv.Exec(t, "CREATE USER "+s.a+"@'::1' IDENTIFIED VIA unix_socket")
+	kept := "the password of '" + s.a + "'@'localhost', so"
+	wantPart(t, s.write("static-roles/app", s.role(fields{"skip_import_rotation": true})), kept)
+	wantPart(t, s.write("rotate-role/app", fields{"skip_overlap": true}), kept)
+	s.write("static-roles/app", fields{"rotation_statements": setAt("%")})
+	wantPart(t, s.write("rotate-role/app", nil), kept)
+
+	s.write("static-roles/app", fields{"rotation_statements": setAt("%", "localhost")})
+	s.loseAnswer("rotate-role/app", nil) // the next attempt changes no hash
+	if got := s.write("rotate-role/app", nil); got != "" {
+		t.Errorf("with every host in the statements: got the warning %q", got)
+	}
+	s.wantHosts(s.creds(), "%", "localhost")
+}
+
+func TestARotationDiscardsASecondPassword(t *testing.T) {
+	for name, more := range map[string]func(*statics) fields{
+		"the default statement": func(*statics) fields { return nil },
+		"the role's statements": func(*statics) fields { return fields{"rotation_statements": setAt("%")} },
+		"two accounts":          (*statics).pair,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStatics(t, "mysql8")
+			for _, username := range []string{s.a, s.b} {
+				s.alterUser(username, "IDENTIFIED BY 'primary' RETAIN CURRENT PASSWORD")
+			}
+			current := s.create(more(s))
+			s.wantWorks(shown{username: current.username, password: firstPassword}, false)
+			s.after(10 * time.Minute)
+			s.wantWorks(shown{username: s.a, password: firstPassword}, false)
+		})
+	}
+}
+
+func TestStatementsMayRetainAPasswordUnlessItHasLeaked(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	first := s.create(fields{"rotation_statements": setAt("%") + " RETAIN CURRENT PASSWORD"})
+	second := s.after(time.Hour)
+	s.wantWorks(first, true)
+	s.write("rotate-role/app", fields{"skip_overlap": true})
+	s.after(0)
+	s.wantWorks(second, false)
+}
+
+func TestTheShownPasswordGetsTheOverlapEvenIfItIsTheSecondOne(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.alterUser(s.a, "IDENTIFIED BY 'primary' RETAIN CURRENT PASSWORD")
+	held := s.create(fields{"overlap": "10m", "skip_import_rotation": true, "password": firstPassword})
+	s.write("rotate-role/app", nil)
+	s.wantOverlap(held)
+}
+
+func TestALostResponseDoesNotPushOutAPasswordThatIsNotStored(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.proxy.Plant(dbtest.Fault{At: []string{"RETAIN"}, After: true})
+	wantError(t, s.try("static-roles/app", s.role(fields{"overlap": "10m"})), lease.Upstream)
+	s.proxy.Heal()
+	s.wantOverlap(shown{username: s.a, password: firstPassword})
+}
+
+// connectAs makes an account the connection's own.
+func (s *statics) connectAs(username string, more fields) {
+	s.srv.Exec(s.t, "GRANT ALL ON *.* TO "+username)
+	s.write("config/main", fields{"username": username, "password": firstPassword})
+	s.write("config/main", more)
+}
+
+func TestRotateRootDiscardsASecondPassword(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.alterUser(s.a, "IDENTIFIED BY 'primary' RETAIN CURRENT PASSWORD")
+	s.connectAs(s.a, nil)
+	s.write("rotate-root/main", nil)
+	s.wantWorks(shown{username: s.a, password: firstPassword}, false)
+	s.write("reset/main", nil)
+}
+
+func TestRotateRootTakesBackAStatementThatFailsForOneHost(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.connectAs(s.a, fields{"root_rotation_statements": setAt("%", "gone")})
+	wantError(t, s.try("rotate-root/main", nil), lease.Upstream, "error 1396")
+	s.wantWorks(shown{username: s.a, password: firstPassword}, true)
+}

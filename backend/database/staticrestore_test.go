@@ -1,0 +1,128 @@
+//go:build integration
+
+package database_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/lease"
+)
+
+// snapshot returns a function that restores the role as it is now, and releases the hold.
+func (s *statics) snapshot() (restore func()) {
+	saved, _, err := s.round().Store.Get("static-roles/app")
+	must(s.t, err)
+	return func() {
+		must(s.t, s.round().Store.Put(s.t.Context(), "static-roles/app", saved))
+		s.RestoreElsewhere(s.t, false)
+		must(s.t, s.Lessor.ReleaseHold(s.t.Context(), ""))
+	}
+}
+
+// everyOverlap runs a test for each way in which the role app can have an overlap. Its first one has just begun.
+func everyOverlap(t *testing.T, test func(t *testing.T, s *statics)) {
+	for _, kind := range []string{"postgres", "mariadb", "redis"} {
+		t.Run("two accounts of "+kind, func(t *testing.T) {
+			s := newStatics(t, kind)
+			s.create(s.pair())
+			test(t, s)
+		})
+	}
+	for _, kind := range []string{"mysql8", "redis"} {
+		t.Run("one account of "+kind, func(t *testing.T) {
+			s := newStatics(t, kind)
+			s.create(fields{"overlap": "10m"})
+			test(t, s)
+		})
+	}
+}
+
+// wantOverlap checks that held works for one overlap from now and no longer, and that what is shown works beyond it.
+func (s *statics) wantOverlap(held shown) {
+	s.t.Helper()
+	first := s.after(0)
+	s.wantSame(s.after(10*time.Minute-time.Second), first)
+	s.wantWorks(held, true)
+	s.after(time.Second)
+	s.wantWorks(held, false)
+	s.wantWorks(first, true)
+}
+
+func TestThePasswordThatClientsHoldGetsAnOverlapAfterARestore(t *testing.T) {
+	everyOverlap(t, func(t *testing.T, s *statics) {
+		for _, test := range []struct {
+			name string
+			// The times from a rotation to the snapshot, and from the next rotation to the restore.
+			snapshot, restore time.Duration
+		}{
+			{"the snapshot's overlap is long over", 0, time.Minute},
+			{"the stored password works, and a rotation is due", 10 * time.Minute, time.Minute},
+			{"the stored password is refused", 10 * time.Minute, 10 * time.Minute},
+		} {
+			t.Log(test.name)
+			stored := s.after(test.snapshot)
+			restore := s.snapshot()
+			held := s.after(time.Hour)
+			s.after(test.restore)
+			restore()
+			s.after(0)
+			if test.restore < 10*time.Minute {
+				s.wantSame(s.creds(), stored)
+			}
+			s.wantOverlap(held)
+			if test.restore >= 10*time.Minute {
+				s.wantWorks(stored, false)
+			}
+		}
+
+		t.Log("the stored password works, and no rotation is due")
+		restore := s.snapshot()
+		s.write("rotate-role/app", nil)
+		held := s.creds()
+		restore()
+		s.wantOverlap(held)
+	})
+}
+
+func TestRotatingAPausedRoleAfterARestoreLeavesTheAccountOfClientsAlone(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.create(s.pair())
+	s.after(10 * time.Minute)
+	s.write("static-roles/app", fields{"paused": true})
+	restore := s.snapshot()
+	s.write("rotate-role/app", fields{"skip_overlap": true})
+	held := s.creds()
+	restore()
+	wantError(t, s.work(), lease.Upstream, "paused")
+	s.write("rotate-role/app", nil)
+	s.wantOverlap(held)
+}
+
+func TestARestoreDoesNotProlongAnOverlapThatNoRotationHasFollowed(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.create(s.pair())
+	former := s.after(10 * time.Minute)
+	s.after(time.Hour)
+	restore := s.snapshot()
+	s.Clock.Advance(10 * time.Minute)
+	restore()
+	s.after(0)
+	s.wantWorks(former, false)
+}
+
+func TestAnAccountThatMayNotLogInAfterARestoreClosesNoOther(t *testing.T) {
+	s := newStatics(t, "postgres")
+	s.create(s.pair())
+	stored := s.after(10 * time.Minute)
+	restore := s.snapshot()
+	held := s.after(time.Hour)
+	s.srv.Exec(t, "ALTER ROLE "+stored.username+" NOLOGIN")
+	restore()
+	for range 2 {
+		wantError(t, s.work(), lease.Upstream, "must be allowed to log in")
+		s.Clock.Advance(time.Hour)
+	}
+	s.srv.Exec(t, "ALTER ROLE "+stored.username+" LOGIN")
+	s.wantOverlap(held)
+}
