@@ -34,7 +34,10 @@ func (p *postgres) setPassword(ctx context.Context, change *passwordChange) erro
 			return err
 		}
 		results, err := run(ctx, conn, append(slices.Clone(steps), "COMMIT")...)
-		switch {
+		switch e, _ := errors.AsType[*pgconn.PgError](err); {
+		case e != nil && e.Code == "42501" && len(change.steps) == 0:
+			return &operatorError{errors.New("the connection's account may not change it (SQLSTATE 42501): it needs CREATEROLE, and " +
+				"from PostgreSQL 16 on the ADMIN OPTION for " + postgresSyntax.QuoteName(change.Username))}
 		case err != nil:
 			return stepError(err, results, len(steps))
 		case len(change.steps) > 0: // they may have changed the session
@@ -88,6 +91,9 @@ func (p *postgres) accepts(ctx context.Context, c *connection, login credential)
 		return &operatorError{fmt.Errorf("connection_url: %w", err)}
 	}
 	config.User, config.Password = loginName(d, c, login.Username), login.Password
+	if config.ValidateConnect != nil { // with target_session_attrs=read-write, the primary would be skipped for a read-only account
+		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
+	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
