@@ -62,7 +62,8 @@ const (
 
 	// Level 10: no commands.
 
-	levelOfWarnings = 10 // events and history have the warning of a revocation
+	LevelOfSkippedImport = 10 // a database connection has skip_static_role_import_rotation, which an older leader would ignore
+	levelOfWarnings      = 10 // events and history have the warning of a revocation
 )
 
 // LevelOf returns the feature level that a cluster must have before cmd may be proposed.

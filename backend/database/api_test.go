@@ -77,6 +77,7 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 		"plugin_name": "postgresql-database-plugin", "plugin_version": "", "allowed_roles": []string{"a", "b"}, "password_policy": "", "verify_connection": true,
 		"root_credentials_rotate_statements": []string{`ALTER ROLE "{{username}}" PASSWORD '{{password}}'`},
 		"disable_automated_rotation":         false,
+		"skip_static_role_import_rotation":   false,
 		"connection_details": map[string]any{
 			"connection_url": m.srv.URL(m.srv.Addr), "username": m.srv.User, "max_open_connections": 7,
 			"max_idle_connections": 7, "max_connection_lifetime": "5s",

@@ -27,6 +27,12 @@ const (
 	verifyTimeout   = 15 * time.Second
 )
 
+const (
+	skipImportField = "skip_static_role_import_rotation"
+	// levelOfSkippedImport is the feature level of that field. An older leader would drop it, and rotate an account that is in use.
+	levelOfSkippedImport = 10
+)
+
 // connections have the same path in a mount as in its store.
 var connections = stored.Collection[connection]{Prefix: "config/", Noun: "connection"}
 
@@ -61,6 +67,8 @@ type connection struct {
 	ServerName  string        `json:"server_name,omitempty"`
 	Redis       redisSettings `json:"redis,omitzero"`
 	Sent        asSent        `json:"sent,omitzero"`
+
+	SkipImportRotation bool `json:"skip_import_rotation,omitempty"` // the default for new static roles
 
 	PasswordPolicy string `json:"password_policy,omitempty"`
 	// Drawn has the digests of the passwords that rotations took from a policy: their form does not tell that nobody else knows them.
@@ -107,6 +115,14 @@ func updateConnection(ctx context.Context, store backend.Store, name string, cha
 		}
 		return nil
 	})
+}
+
+// level returns the feature level from which every leader obeys the connection's settings.
+func (c *connection) level(d dialect) uint32 {
+	if c.SkipImportRotation {
+		return max(d.level(), levelOfSkippedImport)
+	}
+	return d.level()
 }
 
 func (c *connection) maxOpen() int {
@@ -179,7 +195,7 @@ func readConnection(_ context.Context, req *backend.Request, name string) (*back
 	return &backend.Response{Data: c.Schedule.ShowRoot(map[string]any{
 		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": notNil(c.AllowedRoles),
 		"connection_details": details, "password_policy": c.PasswordPolicy, "verify_connection": !c.Sent.Unverified,
-		"root_credentials_rotate_statements": notNil(c.Rotation),
+		"root_credentials_rotate_statements": notNil(c.Rotation), skipImportField: c.SkipImportRotation,
 	})}, nil
 }
 
@@ -209,7 +225,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 		if d, err = c.check(in); err != nil {
 			return err
 		}
-		if err := req.RequireLevel(ctx, d.level()); err != nil {
+		if err := req.RequireLevel(ctx, c.level(d)); err != nil {
 			return err
 		}
 		if ofSchedule, err = c.readSchedule(ctx, req, in); err != nil {
@@ -272,6 +288,9 @@ func (c *connection) read(in *field.Reader) error {
 	}
 	if in.Has("plain_usernames") {
 		c.PlainNames = in.Bool("plain_usernames", false)
+	}
+	if in.Has(skipImportField) {
+		c.SkipImportRotation = in.Bool(skipImportField, false)
 	}
 	if in.Has("replicas") {
 		c.Replicas = in.Strings("replicas")

@@ -18,12 +18,17 @@ import (
 // documented returns the statements of the first SQL block below a heading of docs/database.md.
 func documented(t *testing.T, heading string, syntax statement.Syntax) []string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/database.md")
+	return documentedIn(t, "docs/database.md", heading, syntax)
+}
+
+func documentedIn(t *testing.T, file, heading string, syntax statement.Syntax) []string {
+	t.Helper()
+	page, err := os.ReadFile("../../" + file)
 	must(t, err)
 	_, after, ok := strings.Cut(string(page), "\n"+heading+"\n")
 	block := regexp.MustCompile("(?s)```sql\n(.*?)```").FindStringSubmatch(after)
 	if !ok || block == nil {
-		t.Fatalf("docs/database.md has no SQL below %q", heading)
+		t.Fatalf("%s has no SQL below %q", file, heading)
 	}
 	list, err := statement.Parse(syntax, block[1])
 	must(t, err)

@@ -28,6 +28,7 @@ var (
 		{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Stored and shown, without effect: the account needs no escaping."},
 		{Name: "password_policy", Kind: field.Text, Help: "The password policy for logins and for rotate-root."},
 		{Name: "root_rotation_statements", Aliases: []string{"root_credentials_rotate_statements"}, Kind: field.Texts, Help: "The statements that change the account's password."},
+		{Name: skipImportField, Kind: field.Bool, Help: "Whether new static roles keep the passwords of their accounts by default."},
 		{Name: "max_open_connections", Kind: field.Int, Help: "The maximum number of open connections."},
 		{Name: "max_idle_connections", Kind: field.Int, Help: "The maximum number of idle connections."},
 		{Name: "max_connection_idle_time", Optional: true, Kind: field.Duration, ShownAs: field.Text, Help: "How long an idle connection stays open."},
@@ -39,7 +40,7 @@ var (
 		{Name: "tls_certificate_key", OldFormOf: []string{"tls_certificate", "private_key"}, Kind: field.Text, Help: "The client certificate and its key in one text."},
 		{Name: "tls_server_name", Optional: true, Kind: field.Text, Help: "The name in the server's certificate, if it is not the host."},
 	}, redisFields...)...).With(rotation.Fields...).WithImplied(accountInURL).Named("DatabaseConnection")
-	shownConnection = field.NewTable(append(connectionFields.Pick("plugin_name", "allowed_roles", "password_policy", "verify_connection"),
+	shownConnection = field.NewTable(append(connectionFields.Pick("plugin_name", "allowed_roles", "password_policy", "verify_connection", skipImportField),
 		field.Field{Name: "plugin_version", Kind: field.Text, Help: "Always empty."},
 		field.Field{Name: "connection_details", Kind: field.Object, Help: "How to connect to the server.", Fields: field.NewTable(connectionFields.Pick(
 			"connection_url", "disable_escaping", "username", "max_open_connections", "max_idle_connections", "max_connection_lifetime", "max_connection_idle_time",

@@ -118,9 +118,14 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	before, in := *r, staticRoleFields.Read(req.Params)
-	password, keep := in.String("password"), in.Bool("skip_import_rotation", false)
+	params, ofPause := r.resolvePause(req.Params)
+	before, in := *r, staticRoleFields.Read(params)
+	password := in.String("password")
 	if err := r.read(in, req.Now); err != nil {
+		return nil, err
+	}
+	keep, err := r.skipsImportRotation(req.Store, in)
+	if err != nil {
 		return nil, err
 	}
 	if err := req.RequireLevel(ctx, rotation.Level); err != nil {
@@ -140,6 +145,8 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if r.Overlap > 0 && r.Overlap < advisedOverlap && r.Overlap != before.Overlap {
 		s.advice = append(s.advice, "an overlap of less than 2 minutes is too short for clients that pause between retries")
 	}
+	s.advise(ofPause)
+	s.advise(r.lockOutAdvice(&before, req.Now))
 	if before.Usernames == nil {
 		r.Current, r.Lineage = credential{r.Usernames[0], password}, req.Lineage()
 	}
@@ -155,6 +162,15 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 		return nil, err
 	}
 	return backend.Advised(in.Warnings(), s.advice), nil
+}
+
+// skipsImportRotation reports whether a new role keeps its account's password. The connection has the default.
+func (r *staticRole) skipsImportRotation(store backend.Store, in *field.Reader) (bool, error) {
+	c, _, err := usable(store, r.Connection)
+	if err != nil {
+		return false, err
+	}
+	return in.Bool("skip_import_rotation", c.SkipImportRotation), in.Err()
 }
 
 // checkSettings checks a role against its connection and the other roles.
@@ -313,7 +329,7 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 		return nil, lease.Errorf(lease.Conflict, "clients may still use the old password until %s: rotate afterwards, or send "+
 			"skip_overlap=true", r.Former.Until.Std().UTC().Format(time.RFC3339))
 	}
-	if r.Overlap > 0 && !skipOverlap && r.ttl(req.Now) >= r.Overlap {
+	if r.Overlap > 0 && !skipOverlap && r.longestTTL(req.Now) >= r.Overlap {
 		s.advice = append(s.advice, "clients that wait for the end of their ttl read again only after the overlap: make them read now")
 	}
 	if err := b.withServer(ctx, s, func(ctx context.Context) error { return s.onRequest(ctx, skipOverlap) }); err != nil {

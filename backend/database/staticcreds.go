@@ -88,6 +88,25 @@ func (r *staticRole) ttl(now lease.Time) time.Duration {
 	}
 }
 
+// longestTTL returns how long a client that has already read the password may keep it. A pause does not reach such a client.
+func (r *staticRole) longestTTL(now lease.Time) time.Duration {
+	unpaused := *r
+	unpaused.Schedule.Paused = false
+	return max(r.ttl(now), unpaused.ttl(now))
+}
+
+// lockOutAdvice warns if a role's new settings let an overlap end before clients that have read it earlier read again.
+func (r *staticRole) lockOutAdvice(before *staticRole, now lease.Time) string {
+	var untilRotation time.Duration // on request, it can begin at any time
+	if r.Schedule.IsSet() {
+		untilRotation = r.longestTTL(now)
+	}
+	if before.Rotated == 0 || r.Overlap == 0 || before.longestTTL(now) < untilRotation+r.Overlap {
+		return ""
+	}
+	return "clients that wait for the end of their ttl may read again only after the next overlap: make them read now"
+}
+
 // rereading is the ttl while no rotation is planned: a client that obeys it has the next password within the overlap.
 func (r *staticRole) rereading() time.Duration {
 	if r.Overlap > 0 {

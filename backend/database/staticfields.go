@@ -1,6 +1,8 @@
 package database
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -32,7 +34,8 @@ var (
 		field.Field{Name: "rotation_statements", Kind: field.Texts, Help: "The statements that change the password."},
 		field.Field{Name: "credential_type", Kind: field.Text, Help: "The type of credentials: password."},
 		field.Field{Name: "credential_config", Optional: true, Kind: field.Map, Help: "password_policy: the policy for new passwords."},
-		field.Field{Name: "skip_import_rotation", WriteOnly: true, Kind: field.Bool, Help: "Whether a new role keeps the account's password."},
+		field.Field{Name: "skip_import_rotation", WriteOnly: true, Null: field.Unchanged, Kind: field.Bool,
+			Help: "Whether a new role keeps the account's password. The default is the connection's skip_static_role_import_rotation."},
 		field.Field{Name: "password", WriteOnly: true, Kind: field.Text, Help: "The password of an account that is taken over."},
 	)...).Named("DatabaseStaticRole")
 	shownStaticRole = field.NewTable(append(staticRoleFields.Pick("db_name", "username", "overlap", "rotation_statements",
@@ -82,6 +85,22 @@ func (r *staticRole) data() map[string]any {
 		data["credential_config"] = map[string]string{"password_policy": r.Policy}
 	}
 	return data
+}
+
+// resolvePause returns the parameters of a write with one name for the pause. A role that was read and is written back has both, and
+// the one that was edited counts. A read never has paused=false; otherwise it is the one that differs from the role.
+func (r *staticRole) resolvePause(params map[string]any) (resolved map[string]any, advice string) {
+	paused, err1 := field.ParseBool(params["paused"])
+	disabled, err2 := field.ParseBool(params[pausedField])
+	if params["paused"] == nil || params[pausedField] == nil || err1 != nil || err2 != nil || paused == disabled {
+		return params, ""
+	}
+	resolved = maps.Clone(params)
+	resolved[pausedField] = paused && !r.Schedule.Paused
+	if paused { // the same write again would do the opposite
+		advice = fmt.Sprintf("paused and %s differ, and paused is now %t: send only one of them", pausedField, resolved[pausedField])
+	}
+	return resolved, advice
 }
 
 // read applies the settings that were sent. Errors that Vault has too have its texts.

@@ -19,10 +19,11 @@ func TestImportOfStaticRoles(t *testing.T) {
 	host, port, _ := net.SplitHostPort(redis.Addr)
 	old.write(fmt.Sprintf(`sys/mounts/db {"type":"database"}
 		db/config/cache {"plugin_name":"redis-database-plugin","host":%q,"port":%s,"username":%q,"password":%q,"allowed_roles":"*",`+
-		`"rotation_period":"720h"}`, host, port, dbtest.RedisUser, dbtest.RedisPassword))
+		`"rotation_period":"720h","skip_static_role_import_rotation":true}`, host, port, dbtest.RedisUser, dbtest.RedisPassword))
 	create := func(name string) {
 		redis.Do("ACL", "SETUSER", name, "on", ">first", "+@all")
-		old.write(fmt.Sprintf(`db/static-roles/%[1]s {"db_name":"cache","username":%[1]q,"rotation_period":"24h"}`, name))
+		old.write(fmt.Sprintf(`db/static-roles/%[1]s {"db_name":"cache","username":%[1]q,"rotation_period":"24h",`+
+			`"skip_import_rotation":false}`, name))
 	}
 	password := func(at *side, name string) string {
 		var creds struct{ Password string }
@@ -47,6 +48,7 @@ func TestImportOfStaticRoles(t *testing.T) {
 	check("read", true)
 	here.has("db/static-roles/read", `"disable_automated_rotation":true`)
 	here.has("db/config/cache", `"disable_automated_rotation":true`)
+	here.has("db/config/cache", `"skip_static_role_import_rotation":true`)
 	runImport(old, here.readOnly(), 0, "-apply", "-overwrite").settled()
 
 	old.write("db/rotate-role/read {}")

@@ -82,7 +82,7 @@ var harmless = map[string]string{
 	"next_rotation": "", "overlap_ends": "",
 	"token_reviewer_jwt_set": "", "verbose_oidc_logging": "", "callback_mode": "client", "ocsp_cache_size": "",
 	"ocsp_max_retries": "", "role_cache_size": "", "enable_identity_alias_metadata": "", "enable_metadata_on_failures": "",
-	"skip_static_role_import_rotation": "", "allowed_managed_keys": "", "identity_token_key": "",
+	"allowed_managed_keys": "", "identity_token_key": "",
 }
 
 // filledIn are fields for which this server shows a default where the old one shows nothing.
