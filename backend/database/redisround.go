@@ -95,7 +95,7 @@ func (c *comparison) run(ctx context.Context) error {
 		c.err = errors.Join(c.err, fmt.Errorf("the users of %s from before a restore or recovery are missing: revoke those that "+
 			"were revoked since, then write %srepair/%s", leases(c.withheld), c.Mount.Path, c.name))
 	}
-	if err := errors.Join(c.listing.Err, failed, c.err); err != nil {
+	if err := errors.Join(c.listing.Err, failed, c.err, c.server.nodes.Unusable()); err != nil {
 		return fmt.Errorf("connection %q: %w", c.name, err)
 	}
 	return nil

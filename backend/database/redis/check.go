@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
+	"strings"
 )
 
 // absentUser is a name that no user has: servers refuse names with a space.
@@ -24,6 +24,9 @@ func (d *Deployment) Check(ctx context.Context) (problems []string, err error) {
 		}
 		return nil
 	})
+	if err := d.Unusable(); err != nil {
+		problems = append(problems, err.Error())
+	}
 	for _, err := range slices.Concat(found...) {
 		problems = append(problems, fmt.Sprintf("users cannot be managed at %s", err))
 	}
@@ -58,7 +61,6 @@ func (n *node) checkInfo(ctx context.Context, known int) string {
 		return "" // check reports it
 	}
 	info, err := replies[0].Text()
-	replicas, _ := strconv.Atoi(infoField(info, "connected_slaves"))
 	switch {
 	case err != nil:
 		return n.addr + ": the account lacks the rule +info, so restarts are noticed only by missing users, and nodes that the " +
@@ -67,11 +69,21 @@ func (n *node) checkInfo(ctx context.Context, known int) string {
 		return ""
 	case known == 1 && infoField(info, "cluster_enabled") == "1":
 		return n.addr + " belongs to a Redis Cluster, whose other nodes get no users: send cluster=true and allowed_networks"
-	case known <= replicas, known == 1 && infoField(info, "role") == "slave":
+	case known <= countReplicas(info), known == 1 && infoField(info, "role") == "slave":
 		return n.addr + " replicates with nodes that get no users, so logins fail there and after a failover: name all in nodes, " +
 			"or use sentinels"
 	}
 	return ""
+}
+
+// countReplicas counts lines of the form "slave0:ip=10.0.0.2,port=6379,state=online".
+func countReplicas(info string) (n int) {
+	for line := range strings.Lines(info) {
+		if strings.HasPrefix(line, "slave") && strings.Contains(line, ",port=") && !strings.Contains(line, ",port="+noPort+",") {
+			n++
+		}
+	}
+	return n
 }
 
 // hasACLFile is false if the account may not ask.

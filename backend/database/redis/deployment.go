@@ -61,10 +61,11 @@ type Deployment struct {
 	seeds   []*node       // at config.Addrs
 	finding chan struct{} // has an element while the servers are asked for the nodes
 
-	mu      sync.Mutex // guards the fields below
-	members []member
-	found   time.Time // when the search began that gave members and doubt
-	doubt   error     // why members may be outdated
+	mu       sync.Mutex // guards the fields below
+	members  []member
+	found    time.Time // when the search began that gave members and doubt
+	doubt    error     // why members may be outdated
+	unusable error     // see Unusable
 }
 
 // member is a node as it was last announced.
@@ -88,9 +89,9 @@ func Open(config Config) *Deployment {
 		}
 	}
 	if config.Topology != Listed {
-		last := announcement{}
+		last := newAnnouncement()
 		for _, addr := range config.Announced {
-			last[addr] = false
+			last.nodes[addr] = false
 		}
 		d.members = d.adopt(nil, last)
 	}

@@ -66,12 +66,24 @@ func (d *Deployment) nodes(ctx context.Context, age time.Duration) (members []me
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.members, d.found, d.doubt = members, begun, doubt
+	d.members, d.found, d.doubt, d.unusable = members, begun, doubt, announced.unusable
 	return members, doubt
 }
 
-// announcement has the addresses of nodes, and whether each is a primary.
-type announcement map[string]bool
+// Unusable returns an error if the last announcement had an entry without a valid address. Nothing waits for such a node.
+func (d *Deployment) Unusable() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.unusable
+}
+
+// announcement is what servers say about the nodes.
+type announcement struct {
+	nodes    map[string]bool // by address: whether it is a primary
+	unusable error           // describes the first entry that was left out
+}
+
+func newAnnouncement() announcement { return announcement{nodes: map[string]bool{}} }
 
 // discover asks the configured servers, and if none of a cluster answers, the nodes that they have announced before.
 func (d *Deployment) discover(ctx context.Context, members []member) (announcement, error) {
@@ -98,50 +110,55 @@ func (d *Deployment) ask(ctx context.Context, servers []*node) (announcement, er
 		}
 		return err
 	})
-	all, informed := announcement{}, false
+	all, informed := newAnnouncement(), false
 	for _, answer := range answers {
-		for addr, primary := range answer {
-			agreed, seen := all[addr]
-			all[addr], informed = primary && (agreed || !seen), informed || primary
+		all.unusable = cmp.Or(all.unusable, answer.unusable)
+		for addr, primary := range answer.nodes {
+			agreed, seen := all.nodes[addr]
+			all.nodes[addr], informed = primary && (agreed || !seen), informed || primary
 		}
 	}
 	switch {
 	case !informed:
-		return nil, cmp.Or(cmp.Or(errs...), error(&Error{Addr: servers[0].addr, Kind: Unreachable,
+		return announcement{}, cmp.Or(all.unusable, cmp.Or(errs...), error(&Error{Addr: servers[0].addr, Kind: Unreachable,
 			Reason: "it knows no node with slots, so it has left its cluster or not joined it yet"}))
-	case len(all) > MaxNodes:
-		return nil, &Error{Addr: servers[0].addr, Kind: Refused,
-			Reason: fmt.Sprintf("%d nodes are announced, at most %d are allowed", len(all), MaxNodes)}
+	case len(all.nodes) > MaxNodes:
+		return announcement{}, &Error{Addr: servers[0].addr, Kind: Refused,
+			Reason: fmt.Sprintf("%d nodes are announced, at most %d are allowed", len(all.nodes), MaxNodes)}
 	}
 	return all, nil
 }
 
-// add checks an address that a server has announced, and adds it.
-func (a announcement) add(by *node, host, port string, primary bool) error {
+// add adds an address that a server has announced, or records that it is not valid.
+func (a *announcement) add(by *node, host, port string, primary bool) {
 	addr, err := Address(net.JoinHostPort(host, port))
-	if err != nil {
-		return &Error{Addr: by.addr, Kind: Refused, Reason: "it announces an address that " + err.Error()}
+	if err == nil {
+		a.nodes[addr] = a.nodes[addr] || primary
+	} else if a.unusable == nil {
+		a.unusable = &Error{Addr: by.addr, Kind: Refused,
+			Reason: fmt.Sprintf("it announces a node whose address %s: correct the address that the node announces", err)}
 	}
-	a[addr] = a[addr] || primary
-	return nil
 }
+
+// noPort is the port with which servers list a client that reads the replication stream but is no node, such as redis-cli --rdb.
+const noPort = "0"
 
 func askSentinel(ctx context.Context, n *node, name string) (announcement, error) {
 	// Both commands arrive together, so a failover does not come between them.
 	replies, err := n.do(ctx, command{"SENTINEL", "MASTER", name}, command{"SENTINEL", "REPLICAS", name})
 	if err != nil {
-		return nil, err
+		return announcement{}, err
 	}
 	replicas, _ := replies[1].Slice()
-	found := announcement{}
+	found := newAnnouncement()
 	for i, described := range append([]any{replies[0].Val()}, replicas...) {
 		fields := map[string]string{}
 		pairs, _ := described.([]any)
 		for at := 0; at+1 < len(pairs); at += 2 {
 			fields[fmt.Sprint(pairs[at])] = fmt.Sprint(pairs[at+1])
 		}
-		if err := found.add(n, fields["ip"], fields["port"], i == 0); err != nil {
-			return nil, err
+		if primary := i == 0; primary || fields["port"] != noPort {
+			found.add(n, fields["ip"], fields["port"], primary)
 		}
 	}
 	return found, nil
@@ -152,10 +169,10 @@ func askCluster(ctx context.Context, n *node) (announcement, error) {
 	const firstSlot = 8
 	replies, err := n.do(ctx, command{"CLUSTER", "NODES"})
 	if err != nil {
-		return nil, err
+		return announcement{}, err
 	}
 	text, _ := replies[0].Text()
-	found := announcement{}
+	found := newAnnouncement()
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
 		if len(fields) < firstSlot || strings.Contains(fields[2], "handshake") || strings.Contains(fields[2], "noaddr") {
@@ -169,28 +186,30 @@ func askCluster(ctx context.Context, n *node) (announcement, error) {
 		} else if host == "" { // a node that has met no other does not know its address
 			host, port, _ = net.SplitHostPort(n.addr)
 		}
-		if err := found.add(n, host, port, len(fields) > firstSlot); err != nil {
-			return nil, err
-		}
+		found.add(n, host, port, len(fields) > firstSlot)
 	}
 	return found, nil
 }
 
-// adopt returns the members for an announcement. Those that stay keep their connections.
+// adopt returns the members for an announcement. Those that stay keep their connections. An unusable entry may be a former member
+// that still has users, so while there is one, former members are tried like nodes that are gone.
 func (d *Deployment) adopt(former []member, announced announcement) (members []member) {
 	nodes := map[string]*node{}
 	for _, m := range former {
-		if _, stays := announced[m.addr]; stays {
+		if _, stays := announced.nodes[m.addr]; stays || announced.unusable != nil && len(former) <= MaxNodes {
 			nodes[m.addr] = m.node
 		} else {
 			m.close()
 		}
 	}
-	for _, addr := range slices.Sorted(maps.Keys(announced)) {
+	for addr := range announced.nodes {
 		if nodes[addr] == nil {
 			nodes[addr] = newNode(&d.config, addr, d.config.Account, d.checkFor(addr))
 		}
-		members = append(members, member{nodes[addr], announced[addr], slices.Contains(d.config.Gone, addr)})
+	}
+	for _, addr := range slices.Sorted(maps.Keys(nodes)) {
+		primary, listed := announced.nodes[addr]
+		members = append(members, member{nodes[addr], primary, !listed || slices.Contains(d.config.Gone, addr)})
 	}
 	return members
 }

@@ -110,6 +110,9 @@ func (d *Deployment) Create(ctx context.Context, u *User) (warnings []string, er
 	if doubt != nil {
 		warnings = append(warnings, fmt.Sprintf("only the nodes that were last announced have the user: %s", doubt))
 	}
+	if err := d.Unusable(); err != nil {
+		warnings = append(warnings, fmt.Sprintf("a node may not have the user: %s", err))
+	}
 	return warnings, nil
 }
 
