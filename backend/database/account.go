@@ -48,7 +48,7 @@ func (id identity) logsInAs(user string) bool {
 
 // logInWithAny opens a session with the first password of c that the server accepts.
 func logInWithAny(ctx context.Context, dialer dial.Dialer, d dialect, c *connection) (s accountSession, password string, err error) {
-	for _, password = range c.passwords() {
+	for _, password = range c.knownPasswords() {
 		if s, err = d.logIn(ctx, dialer, c, password); !d.classify(err).login {
 			break
 		}

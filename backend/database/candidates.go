@@ -97,7 +97,9 @@ func (c *connection) settlePasswords(ctx context.Context, dialer dial.Dialer, d 
 	if kept && !(written && verifying) {
 		sent := c.Password
 		c.Password, c.Candidates, c.SetAside = c.SetAside.Passwords[0], slices.Clone(c.SetAside.Passwords[1:]), nil
-		c.addCandidate(sent)
+		if sent != c.Redis.Written || len(c.Candidates) < MaxCandidates { // Redis tries it anyway, and may need each candidate
+			c.addCandidate(sent)
+		}
 	}
 	switch {
 	case verifying:

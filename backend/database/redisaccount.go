@@ -3,11 +3,13 @@ package database
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/database/redis"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/lease"
 )
 
 // redisSession stands for the account on all nodes. It connects anew for each step, with every password that a node may have.
@@ -63,11 +65,61 @@ func (s *redisSession) restore(ctx context.Context) error {
 
 func (*redisSession) close() {}
 
-// rotationAdvice warns if the nodes forget a rotation.
-func (c *connection) rotationAdvice() []string {
-	if p := redis.Persistence(c.Redis.Persistence); dialects[c.Plugin] != redisKind || p == redis.ACLFile || p == redis.Rewrite {
+// knownPasswords returns all passwords with which the account may log in. A node of Redis may still have the one that was written.
+func (c *connection) knownPasswords() []string {
+	if written := c.Redis.Written; written != "" && !slices.Contains(c.passwords(), written) {
+		return append(c.passwords(), written)
+	}
+	return c.passwords()
+}
+
+// savesUsers reports whether Leasehold makes the nodes save each change.
+func (s *redisSettings) savesUsers() bool {
+	p := redis.Persistence(s.Persistence)
+	return p == redis.ACLFile || p == redis.Rewrite
+}
+
+// behindSentinel reports whether a failover makes the nodes rewrite their configuration, with the users of that moment.
+func (c *connection) behindSentinel() bool {
+	return dialects[c.Plugin] == redisKind && len(c.Redis.Sentinels) > 0
+}
+
+const persistenceRemedy = "set persistence to rewrite or aclfile"
+
+// checkSavedPasswords refuses a rotation that no node saves, if a connection behind Sentinel would forget a password for it. Any
+// password that was once in force may be in a node's file, and be the only one that works there after a restart.
+func (r *rootRotation) checkSavedPasswords() error {
+	if r.own.conn.Redis.savesUsers() {
 		return nil
 	}
-	return []string{"the new password is not saved, so a node that restarts has the one from its configuration again. " +
-		"Leasehold keeps working with that; to retire it, set persistence and rotate again"}
+	for _, h := range r.holders() {
+		after := *h.conn
+		after.Candidates = slices.Clone(after.Candidates)
+		after.promote(r.old)
+		after.addCandidate(r.new)
+		forgotten := func(password string) bool { return !slices.Contains(after.knownPasswords(), password) }
+		if h.conn.behindSentinel() && slices.ContainsFunc(h.conn.passwords(), forgotten) {
+			return lease.Errorf(lease.Invalid, "another rotation would forget a password that Sentinel may have made a node save, "+
+				"and lock Leasehold out after that node's restart: %s in connection %q", persistenceRemedy, r.own.name)
+		}
+	}
+	return nil
+}
+
+// rotationAdvice warns if the nodes forget a rotation.
+func (c *connection) rotationAdvice() []string {
+	if dialects[c.Plugin] != redisKind || c.Redis.savesUsers() {
+		return nil
+	}
+	return append([]string{"the new password is not saved, so a node that restarts has the one from its configuration again. " +
+		"Leasehold keeps working with that; to retire it, set persistence and rotate again"}, c.sentinelAdvice()...)
+}
+
+// sentinelAdvice warns if checkSavedPasswords will end the rotations.
+func (c *connection) sentinelAdvice() []string {
+	if !c.behindSentinel() || c.Redis.savesUsers() {
+		return nil
+	}
+	return []string{fmt.Sprintf("behind Sentinel, at most %d rotations are possible without persistence: %s",
+		MaxCandidates+1, persistenceRemedy)}
 }

@@ -130,12 +130,9 @@ func redisAdvice(d dialect, in *field.Reader) []string {
 func (c *connection) redisConfig() (config redis.Config, err error) {
 	s := &c.Redis
 	config = redis.Config{
-		PrimaryName: s.PrimaryName, Account: redis.Account{Username: c.Username, Passwords: c.passwords()},
+		PrimaryName: s.PrimaryName, Account: redis.Account{Username: c.Username, Passwords: c.knownPasswords()},
 		Persistence: redis.Persistence(s.Persistence), Announced: s.Announced,
 		MaxOpen: c.maxOpen(), MaxIdle: c.maxIdle(), MaxIdleTime: c.idleTime(), MaxLifetime: c.MaxLifetime,
-	}
-	if s.Written != "" && !slices.Contains(config.Account.Passwords, s.Written) {
-		config.Account.Passwords = append(config.Account.Passwords, s.Written)
 	}
 	if s.SentinelPassword != "" {
 		config.SentinelAccount = redis.Account{Username: s.SentinelUsername, Passwords: []string{s.SentinelPassword}}

@@ -58,6 +58,9 @@ func (c *connection) readSchedule(ctx context.Context, req *backend.Request, in 
 	if advice, err = c.Schedule.ReadRoot(ctx, req, in); err == nil && c.Schedule.IsSet() && (c.Username == "" || c.Password == "") {
 		err = lease.Errorf(lease.Invalid, "a scheduled rotation needs a username and a password to start from: write them too")
 	}
+	if c.Schedule.IsSet() && !c.Schedule.Paused {
+		advice = append(advice, c.sentinelAdvice()...)
+	}
 	return advice, err
 }
 
@@ -141,6 +144,9 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 		return nil, false, r.failure("rotate the root password", err)
 	}
 	if advice, err = r.findSharers(ctx, req); err != nil {
+		return nil, false, err
+	}
+	if err := r.checkSavedPasswords(); err != nil {
 		return nil, false, err
 	}
 	if err := r.propose(ctx, ps); err != nil {

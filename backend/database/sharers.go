@@ -89,7 +89,7 @@ func (r *rootRotation) otherHolders(req *backend.Request) ([]*holder, error) {
 			case errors.As(err, new(*missingConnection)), mount.ID == req.Mount.ID && name == r.own.name:
 			case err != nil:
 				return nil, err
-			case dialects[c.Plugin] != r.dialect || !slices.Contains(c.passwords(), r.old):
+			case dialects[c.Plugin] != r.dialect || !slices.Contains(c.knownPasswords(), r.old):
 			case r.account.logsInAs(r.dialect.user(c)) || r.dialect.user(c) == r.dialect.user(r.own.conn):
 				found = append(found, &holder{mount: mount, store: store, name: name, conn: c})
 			}

@@ -3,11 +3,14 @@
 package redis_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -77,6 +80,57 @@ func TestANodeThatForgetsRotationsStaysManaged(t *testing.T) {
 	m.issue().wantAt(true, nodes...)
 	m.write("rotate-root/main", nil)
 	(&login{t: t, name: dbtest.RedisUser, password: dbtest.RedisPassword}).wantAt(false, nodes...)
+
+	for _, n := range nodes { // now no candidate works anywhere
+		n.Restart()
+	}
+	m.write("rotate-root/main", nil)
+	m.issue().wantAt(true, nodes...)
+}
+
+func TestBehindSentinelNoPasswordIsForgottenThatANodeMayHaveSaved(t *testing.T) {
+	t.Parallel()
+	sentinel, nodes := dbtest.StartSentinel(t, 0)
+	m := newMount(t, bySentinel(sentinel, "127.0.0.0/8"))
+	sharer := m.sibling(listed(nodes...))
+	wantText(t, m.write("rotate-root/main", nil), "at most 4 rotations")
+	nodes[0].Do("CONFIG", "REWRITE") // as at a failover
+	for range 3 {
+		m.write("rotate-root/main", nil)
+	}
+	for _, each := range []*mount{m, sharer} {
+		_, err := each.try("rotate-root/main", nil)
+		if wantText(t, err, "set persistence to rewrite or aclfile"); lease.CodeOf(err) != lease.Invalid {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	}
+	m.write("config/main", params{"password": dbtest.RedisPassword, "verify_connection": false}) // as Terraform does
+	nodes[0].Restart()
+	m.issue().wantAt(true, nodes...)
+
+	m.write("config/main", params{"persistence": "rewrite"})
+	for range 5 {
+		m.write("rotate-root/main", nil)
+	}
+	nodes[0].Restart()
+	m.issue().wantAt(true, nodes...)
+}
+
+func TestARefusedScheduledRotationIsAProblem(t *testing.T) {
+	t.Parallel()
+	sentinel, _ := dbtest.StartSentinel(t, 0)
+	m := newMount(t, bySentinel(sentinel, "127.0.0.0/8"))
+	for range 4 {
+		m.write("rotate-root/main", nil)
+	}
+	wantText(t, m.write("config/main", params{"rotation_period": "1h"}), "at most 4 rotations")
+	m.Clock.Advance(time.Hour)
+	done := make(chan error)
+	go func() { done <- m.Periodic.Run(t.Context()) }()
+	t.Cleanup(func() { <-done })
+	eventually(t, "the problem names the setting", func() bool {
+		return strings.Contains(fmt.Sprint(m.Periodic.Failing()), "set persistence to rewrite or aclfile")
+	})
 }
 
 func TestTheDefaultUserOfSeveralNodesIsNotRotated(t *testing.T) {
