@@ -49,6 +49,9 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	} else if err != nil {
 		return nil, lease.Errorf(lease.Invalid, "role %q: %s", name, err)
 	}
+	if err := r.checkQuotes(name, c); err != nil {
+		return nil, err
+	}
 	if r.PasswordPolicy != "" || c.PasswordPolicy != "" {
 		if err := c.checkPolicy(req, r.PasswordPolicy, r.passwordScripts(d)...); err != nil {
 			return nil, err

@@ -41,20 +41,6 @@ func (redisDialect) parse(p purpose, texts []string) (script, error) {
 	return ruleScript(rules), err
 }
 
-// rulesOf returns the rules that creation statements give a user. An empty list in JSON gives none.
-func rulesOf(statements []string) (redis.Rules, error) {
-	if blank(statements) {
-		return redis.DefaultRules, nil
-	}
-	return redis.ParseRules(statements)
-}
-
-// ruleWarnings warns of statements that are dangerous rules of Redis. Statements in SQL are never valid rules.
-func (r *role) ruleWarnings() []string {
-	rules, _ := redis.ParseRules(r.Creation)
-	return rules.Warnings()
-}
-
 func (redisDialect) adopt(c *connection) error {
 	if c.URL == "" {
 		return nil
@@ -117,7 +103,7 @@ func (s *redisServer) create(ctx context.Context, l *login) ([]string, error) {
 	if errors.As(err, new(*redis.Unsent)) {
 		return nil, unsent{err}
 	}
-	return append(warnings, redis.Rules(rules).Warnings()...), err
+	return warnings, err
 }
 
 // renew calls no node: users do not expire, one that is missing is about to be repaired, and leases must survive an outage.

@@ -35,6 +35,7 @@ type leasedUser struct {
 	sealed  []byte
 	lineage string
 	user    *redis.User // nil if it belongs to another connection
+	quoted  bool        // one of its rules has a quote
 }
 
 // compareNodes is the task that keeps the users of all Redis nodes of a mount in line with the leases.
@@ -54,8 +55,8 @@ func (b *Backend) compareNodes(ctx context.Context, r *backend.Round) (next leas
 		wg.Go(func() {
 			errs[i] = b.pools.use(ctx, r.Store, poolKey{r.Mount.ID, name}, func(p *pool) error {
 				if s, ok := p.server.(*redisServer); ok {
-					c := &comparison{Round: r, server: s, name: name, repaired: p.conn.Redis.Repaired}
-					return errors.Join(c.run(ctx), c.storeAnnounced(ctx, p.conn))
+					c := &comparison{Round: r, server: s, name: name, conn: p.conn}
+					return errors.Join(c.run(ctx), c.storeAnnounced(ctx))
 				}
 				return nil
 			})
@@ -69,8 +70,8 @@ func (b *Backend) compareNodes(ctx context.Context, r *backend.Round) (next leas
 type comparison struct {
 	*backend.Round
 	server   *redisServer
-	name     string // of the connection
-	repaired string // see redisSettings
+	name     string      // of the connection
+	conn     *connection // with which server was opened
 	listing  *redis.Listing
 	withheld int // users that are missing, and wait for an operator
 	err      error
@@ -101,14 +102,14 @@ func (c *comparison) run(ctx context.Context) error {
 	return nil
 }
 
-// storeAnnounced stores the announced nodes if they differ from those in opened, the connection with which they were found.
-func (c *comparison) storeAnnounced(ctx context.Context, opened *connection) error {
+// storeAnnounced stores the announced nodes if they differ from those of the connection.
+func (c *comparison) storeAnnounced(ctx context.Context) error {
 	found := c.server.nodes.Announced()
-	if slices.Equal(found, opened.Redis.Announced) || c.Allowed() != nil {
+	if slices.Equal(found, c.conn.Redis.Announced) || c.Allowed() != nil {
 		return nil
 	}
 	return updateConnection(ctx, c.Store, c.name, func(now *connection, exists bool) error {
-		if !exists || now.place() != opened.place() {
+		if !exists || now.place() != c.conn.place() {
 			return stored.ErrKeep
 		}
 		now.Redis.Announced = found
@@ -138,9 +139,12 @@ func (c *comparison) goal() *redis.Goal {
 			c.err = err
 			continue
 		}
+		if u.quoted && c.err == nil && c.conn.rewritesFile() {
+			c.err = fmt.Errorf("a rule %s: revoke %s, then let the nodes rewrite their files", redis.QuoteHarm, le.ID)
+		}
 		switch leased[name] = u; {
 		case u.user == nil:
-		case u.lineage == lineage || c.repaired == lineage:
+		case u.lineage == lineage || c.conn.Redis.Repaired == lineage:
 			goal.Present[name] = u.user
 		case c.listing.Lacks(name):
 			c.withheld++
@@ -175,7 +179,7 @@ func (c *comparison) decrypt(le *lease.Lease) (*leasedUser, error) {
 		return u, nil
 	}
 	rules, err := rulesOf(k.Creation)
-	u.lineage = k.Repair.Lineage
+	u.lineage, u.quoted = k.Repair.Lineage, slices.ContainsFunc(rules, redis.HasQuote)
 	u.user = &redis.User{Name: le.ExternalName(), Hash: k.Repair.Hash, Rules: rules, Replaced: k.Repair.Replaced}
 	return u, err
 }

@@ -97,7 +97,11 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		if err != nil {
 			return err
 		}
-		if resp = backend.Advised(in.Warnings(), slices.Concat(advice, ofPolicy, r.ruleWarnings())); was == r.Connection {
+		ofRules, err := r.admitRules(in, req.Store)
+		if err != nil {
+			return err
+		}
+		if resp = backend.Advised(in.Warnings(), slices.Concat(advice, ofPolicy, ofRules)); was == r.Connection {
 			was = ""
 		}
 		return recordFormer(ctx, req, name, was)

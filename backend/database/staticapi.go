@@ -194,6 +194,9 @@ func (s *staticRotation) checkSettings(ctx context.Context, before *staticRole, 
 	if !moved {
 		return nil
 	}
+	if err := s.admitRedisUsers(c); err != nil {
+		return err
+	}
 	if before.Usernames != nil {
 		r.CheckAt, r.Moved = s.req.Now, true
 	}

@@ -36,6 +36,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	}
 	if dialects[k.Plugin] == redisKind {
 		k.Repair = &repairable{Hash: redis.Hash(password), Lineage: in.Request.Lineage(), Replaced: in.Living}
+		warnings = append(warnings, ruleWarnings(k.Creation)...)
 	} else {
 		k.Creation, k.Rollback = nil, nil
 	}

@@ -36,7 +36,7 @@ const (
 )
 
 // Redis is a process of redis-server or redis-sentinel. It has a loopback address of its own, so nothing takes its port while it
-// is stopped. Its default user has all rights and no password.
+// is stopped. Its default user has all rights, and no password until CloseDefault.
 type Redis struct {
 	Host, Addr string
 	CA         string // in PEM, if it speaks TLS
@@ -44,6 +44,7 @@ type Redis struct {
 	t            testing.TB
 	program, dir string
 	cmd          *exec.Cmd
+	password     string // of the default user
 }
 
 func newRedis(t testing.TB, program string) *Redis {
@@ -155,7 +156,7 @@ func (r *Redis) Kill() {
 	if r.cmd != nil {
 		_ = r.cmd.Process.Kill()
 		_ = r.cmd.Wait()
-		r.cmd = nil
+		r.cmd, r.password = nil, ""
 	}
 }
 
@@ -173,8 +174,20 @@ func (r *Redis) Pause() (resume func()) {
 	return func() { _ = process.Signal(syscall.SIGCONT) }
 }
 
+// CloseDefault gives the default user a password until the server stops. Replicas and Sentinels do not know it, but stay connected.
+func (r *Redis) CloseDefault() *Redis {
+	r.t.Helper()
+	const password = "only-for-the-test"
+	r.Do("ACL", "SETUSER", "default", ">"+password)
+	r.password = password
+	return r
+}
+
 // Client returns a client that logs in as a user, "" for the default one. The caller closes it.
 func (r *Redis) Client(user, password string) *redis.Client {
+	if user == "" && password == "" {
+		password = r.password
+	}
 	options := &redis.Options{Addr: r.Addr, Username: user, Password: password, Protocol: 2, DisableIdentity: true,
 		MaxRetries: -1, DialerRetries: 1, ReadTimeout: redisPatience, PoolSize: 32}
 	if r.CA != "" {

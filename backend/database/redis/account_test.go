@@ -143,7 +143,7 @@ func TestTheDefaultUserOfSeveralNodesIsNotRotated(t *testing.T) {
 
 func TestTheCheckNamesWhatANodeLacks(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2)
+	nodes := []*dbtest.Redis{dbtest.StartRedis(t).CloseDefault(), dbtest.StartRedis(t).CloseDefault()}
 	m := newMount(t, listed(nodes...))
 	if got := m.write("check/main", nil); got != "" || len(nodes[0].Users("")) != 2 {
 		t.Errorf("the check says %q, and leaves the users %q", got, nodes[0].Users(""))

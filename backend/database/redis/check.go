@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,60 +10,113 @@ import (
 // absentUser is a name that no user has: servers refuse names with a space.
 const absentUser = "leasehold check"
 
-// Check returns what keeps the account from managing users, for each node. It changes no user.
+// Check returns what keeps the account from managing users, or makes that pointless, for each node. It changes no user.
 func (d *Deployment) Check(ctx context.Context) (problems []string, err error) {
 	members, doubt := d.nodes(ctx, 0)
 	if doubt != nil {
 		return nil, doubt
 	}
-	found, remarks := make([][]error, len(members)), make([]string, len(members))
+	found := make([][]string, len(members))
 	each(members, func(i int, m member) error {
 		if !m.gone {
-			found[i], remarks[i] = m.check(ctx), m.checkInfo(ctx, len(members))
+			found[i] = m.check(ctx, len(members))
 		}
 		return nil
 	})
 	if err := d.Unusable(); err != nil {
 		problems = append(problems, err.Error())
 	}
-	for _, err := range slices.Concat(found...) {
-		problems = append(problems, fmt.Sprintf("users cannot be managed at %s", err))
-	}
-	return append(problems, slices.DeleteFunc(remarks, func(text string) bool { return text == "" })...), ctx.Err()
+	return append(problems, slices.Concat(found...)...), ctx.Err()
 }
 
-func (n *node) check(ctx context.Context) (problems []error) {
+// check checks one of so many known nodes.
+func (n *node) check(ctx context.Context, known int) (problems []string) {
+	const unmanaged = "users cannot be managed at "
 	cmds := []command{{"ACL", "USERS"}, {"ACL", "DELUSER", absentUser}, {"ACL", "SETUSER", absentUser}}
 	if save := n.config.Persistence.command(); save != nil {
 		cmds = append(cmds, save)
 	}
 	replies, err := n.do(ctx, cmds...)
 	if replies == nil {
-		return []error{err}
+		return []string{unmanaged + err.Error()}
 	}
 	for i, reply := range replies {
 		// The name is refused only after the right was checked.
 		if err := reply.Err(); err != nil && (cmds[i][1] != "SETUSER" || isForbidden(err)) {
-			problems = append(problems, replyError(n.addr, cmds[i], err))
+			problems = append(problems, unmanaged+replyError(n.addr, cmds[i], err).Error())
 		}
 	}
-	if n.config.Persistence == Rewrite && n.hasACLFile(ctx) {
-		problems = append(problems, errors.New(n.addr+": it has an aclfile, so CONFIG REWRITE saves no users: set persistence to aclfile"))
-	}
-	return problems
+	names, _ := replies[0].StringSlice()
+	remarks := []string{n.checkRewrite(ctx), n.checkNames(names), n.checkInfo(ctx, known), n.checkDefaultUser(ctx)}
+	return append(problems, slices.DeleteFunc(remarks, func(text string) bool { return text == "" })...)
 }
 
-// checkInfo returns a warning if the account may not ask for INFO, or if that shows more nodes than a fixed list has; otherwise "".
+// checkRewrite returns a warning unless CONFIG REWRITE is known to save the users, if it has to; otherwise "".
+func (n *node) checkRewrite(ctx context.Context) string {
+	if n.config.Persistence != Rewrite {
+		return ""
+	}
+	switch has, err := n.hasACLFile(ctx); {
+	case err != nil:
+		return fmt.Sprintf("%s, so it is not known whether it has an aclfile, with which CONFIG REWRITE saves no users", err)
+	case has:
+		return n.addr + ": it has an aclfile, so CONFIG REWRITE saves no users: set persistence to aclfile"
+	}
+	return ""
+}
+
+// hasACLFile tries to save the file if the account may not read the setting.
+func (n *node) hasACLFile(ctx context.Context) (bool, error) {
+	if replies, err := n.do(ctx, command{"CONFIG", "GET", "aclfile"}); err == nil {
+		setting, _ := replies[0].StringSlice()
+		return len(setting) == 2 && setting[1] != "", nil
+	}
+	replies, err := n.do(ctx, ACLFile.command())
+	if replies != nil && lacksACLFile(replies[0].Err()) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// checkNames returns a warning if the name of any user would spoil a file that is rewritten; otherwise "".
+func (n *node) checkNames(names []string) string {
+	if (n.config.Persistence == Rewrite || n.config.Topology == Sentinel) && slices.ContainsFunc(names, HasQuote) {
+		return n.addr + ": the name of a user " + QuoteHarm + ": find it with ACL USERS, and replace it"
+	}
+	return ""
+}
+
+// checkDefaultUser returns a warning if a client that does not log in can read or write keys, or manage users; otherwise "".
+func (n *node) checkDefaultUser(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	c, failure := n.connect(ctx, Account{})
+	if failure != nil {
+		return "" // check reports it
+	}
+	defer c.close()
+	// Nothing changes: options that contradict each other, and the name, are refused after the right was checked.
+	replies, _ := c.send(ctx, []command{{"GET", absentUser}, {"SET", absentUser, "", "NX", "XX"}, {"ACL", "SETUSER", absentUser}})
+	for _, reply := range replies {
+		if !deniesCommand(reply.Err()) {
+			return n.addr + ": its user default needs no password, so a revoked client keeps its access by not logging in: " +
+				"give default a password, or turn it off"
+		}
+	}
+	return ""
+}
+
+// checkInfo returns a warning if INFO fails, or if it shows more nodes than a fixed list has; otherwise "".
 func (n *node) checkInfo(ctx context.Context, known int) string {
-	replies, err := n.do(ctx, command{"INFO", "default"})
-	if err != nil {
+	cmd := command{"INFO", "default"}
+	replies, _ := n.do(ctx, cmd)
+	if replies == nil {
 		return "" // check reports it
 	}
 	info, err := replies[0].Text()
 	switch {
 	case err != nil:
-		return n.addr + ": the account lacks the rule +info, so restarts are noticed only by missing users, and nodes that the " +
-			"connection does not name are not noticed"
+		return replyError(n.addr, cmd, err).Error() + ", so a restart can go unnoticed, and so do nodes that the connection does not name"
 	case n.config.Topology != Listed:
 		return ""
 	case known == 1 && infoField(info, "cluster_enabled") == "1":
@@ -84,14 +136,4 @@ func countReplicas(info string) (n int) {
 		}
 	}
 	return n
-}
-
-// hasACLFile is false if the account may not ask.
-func (n *node) hasACLFile(ctx context.Context) bool {
-	replies, err := n.do(ctx, command{"CONFIG", "GET", "aclfile"})
-	if err != nil {
-		return false
-	}
-	setting, _ := replies[0].StringSlice()
-	return len(setting) == 2 && setting[1] != ""
 }

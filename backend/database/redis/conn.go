@@ -112,7 +112,7 @@ func (c *conn) send(ctx context.Context, cmds []command) ([]*goredis.Cmd, *Error
 		case err == nil:
 		case !isReply(err):
 			return nil, transportError(c.addr, err)
-		case cmds[i].isOptional() && isForbidden(err):
+		case cmds[i].excuses(err):
 			excused = true
 		case failure == nil:
 			failure = replyError(c.addr, cmds[i], err)

@@ -67,6 +67,21 @@ func isReply(err error) bool {
 
 func isForbidden(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "NOPERM") }
 
+func isUnknown(err error) bool { return err != nil && strings.Contains(err.Error(), "unknown command") }
+
+func lacksACLFile(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "not configured to use an ACL file")
+}
+
+// deniesCommand reports whether a client may not run a command at all, as opposed to not with these arguments.
+func deniesCommand(err error) bool {
+	if err == nil {
+		return false
+	}
+	code, reason, _ := strings.Cut(err.Error(), " ")
+	return code == "NOAUTH" || code == "DENIED" || isUnknown(err) || isForbidden(err) && strings.Contains(reason, "to run")
+}
+
 // transportError describes a failure below the commands.
 func transportError(addr string, err error) *Error {
 	e := &Error{Addr: addr, Kind: Unreachable}
@@ -110,7 +125,7 @@ func replyError(addr string, cmd command, err error) *Error {
 		e.Reason = "it is in protected mode"
 	case strings.Contains(text, "ACL SETUSER modifier"):
 		e.Reason = "it does not accept " + cmd.quotedRule(text)
-	case strings.Contains(text, "not configured to use an ACL file"):
+	case lacksACLFile(err):
 		e.Reason = "it has no aclfile: give it one, or change persistence"
 	case strings.Contains(text, "without a config file"):
 		e.Reason = "it has no configuration file: give it one, or change persistence"
@@ -118,7 +133,7 @@ func replyError(addr string, cmd command, err error) *Error {
 		e.Reason = "it is not part of a Redis Cluster"
 	case strings.Contains(text, "No such master"):
 		e.Reason = "it monitors no primary of that name: check sentinel_master_name"
-	case strings.Contains(text, "unknown command"):
+	case isUnknown(err):
 		e.Reason = fmt.Sprintf("it does not have the command %s", cmd[0])
 	default:
 		e.Reason = fmt.Sprintf("it answers %s with an error: see its log", cmd.name())
@@ -137,8 +152,17 @@ func (c command) name() string {
 	return fmt.Sprint(c[0], " ", c[1])
 }
 
-// isOptional reports whether the account may lack the right to a command. Accounts that were made for Vault have only +@admin.
-func (c command) isOptional() bool { return c.name() == serverInfo.name() || c.name() == whoAmI.name() }
+// excuses reports whether work goes on after an error for a command. Accounts that were made for Vault have only +@admin, and
+// hardened servers have renamed INFO.
+func (c command) excuses(err error) bool {
+	switch c.name() {
+	case serverInfo.name():
+		return isForbidden(err) || isUnknown(err)
+	case whoAmI.name():
+		return isForbidden(err)
+	}
+	return false
+}
 
 // right returns the name of the command in ACL rules.
 func (c command) right() string { return strings.ToLower(strings.ReplaceAll(c.name(), " ", "|")) }

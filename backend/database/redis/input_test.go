@@ -58,3 +58,22 @@ func TestAnIssueThatReachedNoNodeLeavesNoLease(t *testing.T) {
 	wantText(t, err, "refuses the account")
 	m.write("config/main", connection(listed(dbtest.StartRedis(t))))
 }
+
+func TestNoRoleGetsTheDefaultRulesUnnoticed(t *testing.T) {
+	t.Parallel()
+	const readsAll = "may read all keys"
+	m := newMount(t, listed(dbtest.StartRedis(t)))
+	for _, text := range []string{"[]", " [ ]\n", `[""]`} {
+		_, err := m.try("roles/app", params{"creation_statements": text})
+		wantRefusal(t, err, "the list has no rules")
+	}
+	wantText(t, m.write("roles/new", params{"db_name": "main"}), readsAll)
+	for _, none := range []any{"", []any{}, []any{" "}} {
+		wantText(t, m.write("roles/app", params{"creation_statements": none}), readsAll)
+	}
+	wantText(t, m.write("roles/app", params{"default_ttl": "2h"}), readsAll)
+	wantText(t, m.issue().warnings, readsAll)
+	if got := m.write("roles/app", params{"creation_statements": `["-@all"]`}) + m.issue().warnings; got != "" {
+		t.Errorf("a role without rights has the warning %q", got)
+	}
+}

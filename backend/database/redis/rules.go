@@ -79,14 +79,23 @@ func checkRule(rule string) error {
 // escapes are the commands with which a user can keep its access after it was deleted, or delete the account that would delete it.
 var escapes = []string{"acl|setuser", "acl|deluser", "config|set", "module|load"}
 
-// Warnings returns a warning if the rules let a user outlive its lease.
-func (r Rules) Warnings() []string {
-	allowed := slices.DeleteFunc(slices.Clone(escapes), func(command string) bool { return !r.allow(command) })
-	if len(allowed) == 0 {
-		return nil
+// QuoteHarm explains what is wrong with a rule or a name for which HasQuote is true.
+const QuoteHarm = "has a quote, which can keep Redis from starting after CONFIG REWRITE"
+
+// HasQuote reports whether a rule or a name has a quote. CONFIG REWRITE does not escape it, so the server cannot read its file
+// again, or reads a pair of quotes as a different pattern.
+func HasQuote(text string) bool { return strings.ContainsAny(text, `'"`) }
+
+// Warnings returns a warning if the rules let a user outlive its lease, and one if they have a quote.
+func (r Rules) Warnings() (warnings []string) {
+	if allowed := slices.DeleteFunc(slices.Clone(escapes), func(command string) bool { return !r.allow(command) }); len(allowed) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the rules allow %s, with which a user can keep its access after its lease has ended: "+
+			"add -@admin at their end", strings.Join(allowed, ", ")))
 	}
-	return []string{fmt.Sprintf("the rules allow %s, with which a user can keep its access after its lease has ended: "+
-		"add -@admin at their end", strings.Join(allowed, ", "))}
+	if slices.ContainsFunc(r, HasQuote) {
+		warnings = append(warnings, "a rule "+QuoteHarm+", so no user is issued with Sentinel or persistence=rewrite: match it with ?")
+	}
+	return warnings
 }
 
 // allow reports whether the rules, or one of their selectors, allow one of the escapes. All of these are in the same categories.

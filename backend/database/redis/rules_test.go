@@ -22,6 +22,8 @@ func TestRules(t *testing.T) {
 		`["+@slow"]`:                  "allow acl|setuser",
 		`["(+acl|setuser)", "-@all"]`: "allow acl|setuser",
 		`["+@admin", "(-@all ~a)"]`:   "allow acl|setuser",
+		`["~men's:*"]`:                "has a quote",
+		`["(+get &\"a\")"]`:           "has a quote",
 		`["~a", "NoPass"]`:            "rule 2 (nopass) changes how the user logs in",
 		`["~a reset"]`:                "(reset) changes",
 		`["nopass\u0000x"]`:           "control character",

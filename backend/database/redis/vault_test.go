@@ -4,6 +4,7 @@ package redis_test
 
 import (
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
@@ -38,8 +39,9 @@ func TestOneServerOfSeveralGetsAWarning(t *testing.T) {
 	primary := dbtest.StartRedis(t)
 	host, port, _ := net.SplitHostPort(primary.Addr)
 	replica := dbtest.StartRedis(t, "replicaof "+host+" "+port)
-	m := newMount(t, listed(primary))
-	eventually(t, "the primary has its replica", func() bool { return m.write("check/main", nil) != "" })
+	eventually(t, "the primary has its replica", func() bool { return strings.Contains(primary.Do("INFO", "replication"), "state=online") })
+	replica.CloseDefault()
+	m := newMount(t, listed(primary.CloseDefault()))
 	wantText(t, m.write("check/main", nil), primary.Addr+" replicates with nodes that get no users")
 	wantText(t, m.write("config/main", listed(replica)), replica.Addr+" replicates with")
 	if got := m.write("config/main", listed(primary, replica)); got != "" {
