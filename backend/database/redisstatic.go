@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,9 +16,14 @@ import (
 
 // Redis has no lock for an account, and a node that restarts or is new has the passwords of its own file. So a task tries the current
 // passwords at all nodes every second, and sets them again where they are refused. That also mends a late call of a deposed leader.
+// A file that was saved during an overlap has the old password beside the current one, so the task also sets them after each restart.
 
-// mendPause is the pause of the task after a password could not be set again, for example because its user is off.
-const mendPause = 5 * time.Second
+const (
+	// mendPause is the pause of the task after a password could not be set again, for example because its user is off.
+	mendPause = 5 * time.Second
+	// maxPrecautions limits the roles of a round whose passwords are set although they work: they must not delay the next round.
+	maxPrecautions = 64
+)
 
 func (s *redisServer) inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
 	err = s.nodes.HasUser(ctx, username)
@@ -88,10 +94,16 @@ func (r *staticRole) passwordsOf(username string, now lease.Time) redis.Password
 	return p
 }
 
+// exclusiveUsers returns the role's accounts of which all valid passwords are known.
+func (r *staticRole) exclusiveUsers(now lease.Time) []string {
+	return slices.DeleteFunc(slices.Clone(r.Usernames), func(username string) bool { return !r.passwordsOf(username, now).Only })
+}
+
 // staticUsers are the static roles of one connection to Redis.
 type staticUsers struct {
-	names  []string
-	logins []redis.Credential
+	names     []string
+	logins    []redis.Credential
+	exclusive [][]string // see exclusiveUsers
 }
 
 // checkStaticUsers is the task.
@@ -139,6 +151,7 @@ func staticUsersOf(req *backend.Request) (map[string]*staticUsers, error) {
 		users := cmp.Or(found[r.Connection], new(staticUsers))
 		if found[r.Connection] = users; r.enforced(lineage) {
 			users.names, users.logins = append(users.names, name), append(users.logins, redis.Credential(r.Current))
+			users.exclusive = append(users.exclusive, r.exclusiveUsers(req.Now))
 		}
 		return nil
 	})
@@ -159,9 +172,13 @@ func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, 
 		return nil, nil
 	}
 	refusals, err := s.nodes.Refusals(ctx, users.logins)
+	unsettled, precautions := s.nodes.Unsettled(ctx, slices.Concat(users.exclusive...)), 0
 	for i, role := range users.names {
 		if refusals[i] == nil {
-			continue
+			if precautions == maxPrecautions || !slices.ContainsFunc(users.exclusive[i], func(name string) bool { return unsettled[name] }) {
+				continue
+			}
+			precautions++
 		}
 		if err := b.mend(ctx, round, s, role, credential(users.logins[i])); err != nil && unmended == nil {
 			unmended = fmt.Errorf("static role %q: %w", role, err)
@@ -173,8 +190,8 @@ func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, 
 	return unmended, err
 }
 
-// mend gives the accounts of a role their passwords again, if the refused one is still the current one.
-func (b *Backend) mend(ctx context.Context, round *backend.Round, s *redisServer, name string, refused credential) error {
+// mend gives the accounts of a role their passwords again, if the one that was tried is still the current one.
+func (b *Backend) mend(ctx context.Context, round *backend.Round, s *redisServer, name string, tried credential) error {
 	done, err := b.statics.Lock(ctx, round.Mount.ID, name)
 	if err != nil {
 		return err
@@ -184,14 +201,21 @@ func (b *Backend) mend(ctx context.Context, round *backend.Round, s *redisServer
 		return err
 	}
 	r, err := staticRoles.Get(round.Store, name)
-	if r == nil || r.Current != refused || !r.enforced(round.Lineage()) {
+	if r == nil || r.Current != tried || !r.enforced(round.Lineage()) {
 		return err
 	}
+	now := round.CurrentTime()
 	for _, username := range r.Usernames {
-		err = cmp.Or(err, s.nodes.SetPasswords(ctx, r.passwordsOf(username, round.CurrentTime())))
+		p := r.passwordsOf(username, now)
+		if err = cmp.Or(err, s.nodes.SetPasswords(ctx, p)); p.Only && len(p.List) == 0 { // a former account, which may have been open
+			err = cmp.Or(err, s.nodes.EndSessions(ctx, username))
+		}
 	}
-	if refusals, _ := s.nodes.Refusals(ctx, []redis.Credential{redis.Credential(refused)}); refusals[0] != nil {
+	if refusals, _ := s.nodes.Refusals(ctx, []redis.Credential{redis.Credential(tried)}); refusals[0] != nil {
 		return cmp.Or(err, fmt.Errorf("its password was set again, and its user may be off: %w", refusals[0]))
+	}
+	if err != nil && len(s.nodes.Unsettled(ctx, r.exclusiveUsers(now))) > 0 { // not only a node that is down
+		return err
 	}
 	return nil
 }

@@ -86,6 +86,7 @@ func (u *users) running(id string) {
 	defer u.mu.Unlock()
 	if u.runID != "" && u.runID != id {
 		clear(u.written)
+		u.loads++
 	}
 	u.runID = id
 }

@@ -53,6 +53,9 @@ func (n *node) do(ctx context.Context, cmds ...command) ([]*goredis.Cmd, error) 
 	limited, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	replies, failure := n.send(limited, cmds)
+	if replies == nil && ctx.Err() == nil {
+		n.users.mayHaveLoaded()
+	}
 	switch {
 	case failure == nil:
 		return replies, nil
@@ -81,6 +84,7 @@ func (n *node) send(ctx context.Context, cmds []command) ([]*goredis.Cmd, *Error
 			return replies, failure
 		}
 		n.closeIdle() // the node may have restarted since they were used
+		n.users.mayHaveLoaded()
 	}
 	fresh, failure := n.connect(ctx, n.account)
 	if failure != nil {

@@ -44,14 +44,68 @@ func (d *Deployment) SetPasswords(ctx context.Context, p Passwords) error {
 	}
 	members, doubt := d.nodes(ctx, maxAge)
 	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error {
-		if err := m.hasUser(ctx, p.Username); err != nil { // SETUSER would create it, without rules
-			return err
+		loads := m.users.loadCount()
+		err := m.hasUser(ctx, p.Username) // SETUSER would create it, without rules
+		if err == nil {
+			_, err = m.do(ctx, cmd)
 		}
-		if _, err := m.do(ctx, cmd); err != nil {
+		if p.Only && (err == nil || KindOf(err) == Absent) {
+			m.users.noteExclusive(p.Username, loads)
+		}
+		if err != nil {
 			return err
 		}
 		return m.changed(ctx)
 	})))
+}
+
+// Unsettled returns those of the users that may have further passwords at a node that answers. No login shows that, so it is assumed
+// unless this Deployment has set their passwords with Only since the node may have read its file.
+func (d *Deployment) Unsettled(ctx context.Context, usernames []string) map[string]bool {
+	members, _ := d.nodes(ctx, maxAge)
+	errs := each(members, func(_ int, m member) error {
+		replies, err := m.do(ctx, serverInfo)
+		if err == nil {
+			info, _ := replies[0].Text()
+			m.users.running(runID(info))
+		}
+		return err
+	})
+	found := map[string]bool{}
+	for i, m := range members {
+		for _, name := range usernames {
+			if errs[i] == nil && !m.users.isExclusive(name) {
+				found[name] = true
+			}
+		}
+	}
+	return found
+}
+
+// mayHaveLoaded notes a lost connection. That is the only sign of ACL LOAD, and of a restart if INFO is not available.
+func (u *users) mayHaveLoaded() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.loads++
+}
+
+func (u *users) loadCount() uint64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.loads
+}
+
+func (u *users) noteExclusive(name string, loads uint64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.exclusive[name] = loads
+}
+
+func (u *users) isExclusive(name string) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	loads, ok := u.exclusive[name]
+	return ok && loads == u.loads
 }
 
 // EndSessions closes a user's connections at all nodes.

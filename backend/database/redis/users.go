@@ -52,6 +52,10 @@ type users struct {
 	mu      sync.Mutex // guards the fields below
 	runID   string     // changes when the node restarts
 	written map[string]write
+	// loads counts the times that the node may have read its file. exclusive has its value at the time when a user that has no
+	// lease was last left with only the passwords that it must have.
+	loads     uint64
+	exclusive map[string]uint64
 }
 
 // alone is the weight that excludes all others from users.order.
@@ -66,7 +70,8 @@ type write struct {
 }
 
 func newUsers() *users {
-	return &users{order: semaphore.NewWeighted(alone), saving: make(chan struct{}, 1), written: map[string]write{}}
+	return &users{order: semaphore.NewWeighted(alone), saving: make(chan struct{}, 1), written: map[string]write{},
+		exclusive: map[string]uint64{}}
 }
 
 func (u *users) note(name string, w write) {

@@ -1,0 +1,66 @@
+//go:build integration
+
+package database_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/database/dbtest"
+)
+
+// The node accepts the current password all along, so trying that shows nothing.
+func TestAnOldPasswordDoesNotReturnWithAFileFromItsOverlap(t *testing.T) {
+	restart := func(s *statics) { s.nodes[1].Restart() }
+	for name, tc := range map[string]struct {
+		pair, aclFile bool
+		rule          string // for Leasehold's account
+		load          func(*statics)
+	}{
+		"one account":  {rule: "+info", load: restart},
+		"two accounts": {rule: "+info", load: restart, pair: true},
+		"without INFO": {rule: "-info", load: restart},
+		"ACL LOAD":     {rule: "+info", aclFile: true, load: func(s *statics) { _, _ = s.nodes[1].Try("", "", "ACL", "LOAD") }},
+		"a new leader": {rule: "+info", load: func(s *statics) { restart(s); s.write("reset/main", nil) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, save := newStatics(t, "redis"), []any{"CONFIG", "REWRITE"}
+			if tc.aclFile {
+				s.nodes[1], save = dbtest.StartRedisWithACLFile(t), []any{"ACL", "SAVE"}
+				s.a = s.newAccount()
+				s.write("config/main", s.connection(nil))
+			}
+			s.nodes[1].Do("ACL", "SETUSER", dbtest.RedisUser, tc.rule)
+			role := fields{"overlap": "10m"}
+			if tc.pair {
+				role = s.pair()
+			}
+			s.create(role)
+			old := s.after(10 * time.Minute)
+			current := s.after(time.Hour)
+			s.write("reset/main", nil)
+			must(t, s.checkNodes())
+			s.wantWorks(old, true)
+			s.nodes[1].Do(save...)
+			s.after(10 * time.Minute)
+			must(t, s.checkNodes())
+
+			tc.load(s)
+			session := s.open(old)
+			must(t, s.checkNodes())
+			s.wantWorks(old, false)
+			s.wantWorks(current, true)
+			if session() == tc.pair {
+				t.Errorf("the session with the old password is open: %v, want %v", tc.pair, !tc.pair)
+			}
+
+			s.nodes[1].Do("CONFIG", "RESETSTAT")
+			s.nodes[0].Kill()
+			_ = s.checkNodes() // fails for the node that is down
+			if stats := s.nodes[1].Do("INFO", "commandstats"); strings.Contains(stats, "setuser") {
+				t.Errorf("a round without a restart has changed something:\n%s", stats)
+			}
+		})
+	}
+}
