@@ -61,19 +61,21 @@ func (b *Backend) check(ctx context.Context, req *backend.Request, _ string) (*b
 	}
 	if err != nil {
 		problems = []string{string(explain(err))}
-	} else if problems, err = missingVhosts(req.Store, vhosts); err != nil {
+	} else if problems, err = s.checkVhosts(ctx, req.Store, vhosts); err != nil {
 		return nil, err
 	}
 	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems}, nil
 }
 
-// missingVhosts returns a warning for each virtual host that a role needs and that is not among existing.
-func missingVhosts(store backend.Store, existing []string) (problems []string, err error) {
+// checkVhosts returns a warning for each virtual host that a role needs and that is not among existing, and one if those with a slash
+// cannot be reached.
+func (s *session) checkVhosts(ctx context.Context, store backend.Store, existing []string) (problems []string, err error) {
 	names, err := roles.Names(store)
 	if err != nil {
 		return nil, err
 	}
 	slices.Sort(existing)
+	slashed := ""
 	for _, name := range names {
 		r, err := roles.GetOrDefault(store, name)
 		if err != nil {
@@ -83,6 +85,9 @@ func missingVhosts(store backend.Store, existing []string) (problems []string, e
 		slices.Sort(needed)
 		for _, vhost := range slices.Compact(needed) {
 			if _, found := slices.BinarySearch(existing, vhost); found {
+				if strings.Contains(vhost, "/") {
+					slashed = vhost
+				}
 				continue
 			}
 			if len(problems) == maxProblems {
@@ -92,7 +97,23 @@ func missingVhosts(store backend.Store, existing []string) (problems []string, e
 				"create it, or correct the role", name, vhost))
 		}
 	}
+	if slashed == "" {
+		return problems, nil
+	}
+	if err := s.reach(ctx, slashed); err != nil {
+		problems = append(problems, fmt.Sprintf("the virtual host %q cannot be reached: %s", slashed, explain(err)))
+	}
 	return problems, nil
+}
+
+// reach reads a virtual host that exists.
+func (s *session) reach(ctx context.Context, vhost string) error {
+	var shown struct{ Name string }
+	err := s.get(ctx, path("vhosts", vhost)+"?columns=name", maxAnswer, &shown)
+	if err == nil && shown.Name != vhost {
+		err = notTheAPI
+	}
+	return blameProxy(vhost, err)
 }
 
 // Connections returns the path of the mount's connection, if it has one.

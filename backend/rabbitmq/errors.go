@@ -22,6 +22,8 @@ const (
 	notTheAPI        explained = "this is not the management API of RabbitMQ: check the port and the path of connection_uri"
 	notAdministrator explained = `the connection's account lacks the tag administrator: add it with "rabbitmqctl set_user_tags"`
 	loginRefused     explained = "the broker refuses the connection's username or password"
+	slashDecoded     explained = "a proxy in front of the broker decodes or refuses %2F: let it pass paths unchanged " +
+		"(nginx: proxy_pass without a path)"
 )
 
 // answer is a response of the management API. As an error, it is one that was not expected.
@@ -89,6 +91,15 @@ func (a *answer) explain() explained {
 		return notTheAPI
 	}
 	return explained(fmt.Sprintf("the broker responded with status %d", a.status))
+}
+
+// blameProxy explains the error of a call with a virtual host in its path, made after another call has worked. If a proxy decodes the
+// slash in the name, the broker sees another path, and may redirect to its normal form.
+func blameProxy(vhost string, err error) error {
+	if err != nil && strings.Contains(vhost, "/") && (explain(err) == notTheAPI || statusOf(err)/100 == 3) {
+		return slashDecoded
+	}
+	return err
 }
 
 // failure returns the error for a caller of the API. What the broker said is only for the log.

@@ -93,14 +93,14 @@ func (s *session) createUser(ctx context.Context, name, hash string, g *grant) e
 	}
 	for _, vhost := range slices.Sorted(maps.Keys(g.Vhosts)) {
 		if err := s.change(ctx, http.MethodPut, path("permissions", vhost, name), g.Vhosts[vhost]); err != nil {
-			return s.failure(fmt.Sprintf("set the permissions for %q", vhost), err)
+			return s.failure(fmt.Sprintf("set the permissions for %q", vhost), blameProxy(vhost, err))
 		}
 	}
 	for _, vhost := range slices.Sorted(maps.Keys(g.Topics)) {
 		for exchange, p := range g.Topics[vhost] {
 			body := map[string]string{"exchange": exchange, "write": p["write"], "read": p["read"]}
 			if err := s.change(ctx, http.MethodPut, path("topic-permissions", vhost, name), body); err != nil {
-				return s.failure(fmt.Sprintf("set the topic permissions for %q in %q", exchange, vhost), err)
+				return s.failure(fmt.Sprintf("set the topic permissions for %q in %q", exchange, vhost), blameProxy(vhost, err))
 			}
 		}
 	}

@@ -151,6 +151,33 @@ func TestAWrongRoleIsExplained(t *testing.T) {
 	}
 }
 
+func TestAProxyThatDecodesSlashesIsNamed(t *testing.T) {
+	t.Parallel()
+	m := connected(t)
+	for name, change := range map[string]*strings.Replacer{
+		"decodes":       strings.NewReplacer("%2F", "/"),
+		"nginx":         strings.NewReplacer("/%2F/", "/", "/%2F", "/"), // it also merges slashes
+		"encodes twice": strings.NewReplacer("%2F", "%252F"),
+	} {
+		m.proxy.Plant(func(w http.ResponseWriter, r *http.Request, forward func(http.ResponseWriter)) {
+			r.RequestURI = change.Replace(r.RequestURI)
+			forward(w)
+		})
+		if got := m.write("config/check", nil); !strings.Contains(got, "decodes or refuses %2F") {
+			t.Errorf("%s: the check says %q", name, got)
+		}
+		l := m.intend("app")
+		if err := l.create(); name == "nginx" {
+			wantError(t, err, lease.Upstream, "decodes or refuses %2F")
+		}
+		must(t, l.destroy())
+	}
+	m.write("roles/app", params{"tags": "management", "vhosts": "", "vhost_topics": ""})
+	if got := m.write("config/check", nil); got != "" {
+		t.Errorf("no role needs a slash, and the check says %q", got)
+	}
+}
+
 func TestOnlyTheBrokerCanSayThatAUserIsGone(t *testing.T) {
 	t.Parallel()
 	m := connected(t)
