@@ -18,11 +18,14 @@ func TestRedisPage(t *testing.T) {
 		t.Errorf("the page's account does not have the rights with which the engine is tested: %s", dbtest.RedisRights)
 	}
 	sentinel, nodes := dbtest.StartSentinel(t, 1)
+	for _, node := range nodes {
+		node.CloseDefault()
+	}
 	free := dbtest.StartRedis(t)
 	free.Kill()
 	host, port, _ := net.SplitHostPort(free.Addr)
 	here := strings.NewReplacer("10.0.1.1:6379", nodes[0].Addr, "10.0.1.2:6379", nodes[1].Addr, "10.0.2.1:26379", sentinel.Addr,
-		"10.0.3.1:6379", dbtest.StartRedisCluster(t, 1)[0].Addr, "10.0.0.0/16", "127.0.0.0/8", "127.0.0.1", host, "6379", port)
+		"10.0.3.1:6379", dbtest.StartRedisCluster(t, 1)[0].CloseDefault().Addr, "10.0.0.0/16", "127.0.0.0/8", "127.0.0.1", host, "6379", port)
 	script := prelude + "trap 'kill $(jobs -p)' EXIT\n"
 	for _, b := range page.blocks(t) {
 		script += here.Replace(b.text)
