@@ -22,7 +22,7 @@ func (b *Backend) checkConnection(ctx context.Context, req *backend.Request, nam
 		return nil, err
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
-	problems := append(examine(ctx, b.dialer, d, c), c.quotedRoles(req.Store, name)...)
+	problems := append(examine(ctx, b.dialer, d, c), c.unsafeRoles(req.Store, name)...)
 	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems}, nil
 }
 

@@ -260,7 +260,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 	if in.Bool("verify_connection", true) {
 		advice = append(advice, examine(ctx, b.dialer, d, written)...)
 	}
-	advice = append(advice, written.quotedRoles(req.Store, name)...)
+	advice = append(advice, written.unsafeRoles(req.Store, name)...)
 	warnings = append(warnings, redisAdvice(d, in)...)
 	return backend.Advised(append(warnings, in.Warnings()...), append(advice, ofSchedule...)), b.clearDeletedServer(ctx, req.Store, name)
 }

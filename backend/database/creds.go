@@ -49,7 +49,7 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	} else if err != nil {
 		return nil, lease.Errorf(lease.Invalid, "role %q: %s", name, err)
 	}
-	if err := r.checkQuotes(name, c); err != nil {
+	if err := r.checkRewrite(name, c); err != nil {
 		return nil, err
 	}
 	if r.PasswordPolicy != "" || c.PasswordPolicy != "" {

@@ -35,7 +35,7 @@ type leasedUser struct {
 	sealed  []byte
 	lineage string
 	user    *redis.User // nil if it belongs to another connection
-	quoted  bool        // one of its rules has a quote
+	harm    string      // see redis.Rules.RewriteHarm
 }
 
 // compareNodes is the task that keeps the users of all Redis nodes of a mount in line with the leases.
@@ -139,8 +139,8 @@ func (c *comparison) goal() *redis.Goal {
 			c.err = err
 			continue
 		}
-		if u.quoted && c.err == nil && c.conn.rewritesFile() {
-			c.err = fmt.Errorf("a rule %s: revoke %s, then let the nodes rewrite their files", redis.QuoteHarm, le.ID)
+		if u.harm != "" && c.err == nil && c.conn.rewritesFile() {
+			c.err = fmt.Errorf("a rule %s: revoke %s, then let the nodes rewrite their files", u.harm, le.ID)
 		}
 		switch leased[name] = u; {
 		case u.user == nil:
@@ -179,7 +179,7 @@ func (c *comparison) decrypt(le *lease.Lease) (*leasedUser, error) {
 		return u, nil
 	}
 	rules, err := rulesOf(k.Creation)
-	u.lineage, u.quoted = k.Repair.Lineage, slices.ContainsFunc(rules, redis.HasQuote)
+	u.lineage, u.harm = k.Repair.Lineage, rules.RewriteHarm()
 	u.user = &redis.User{Name: le.ExternalName(), Hash: k.Repair.Hash, Rules: rules, Replaced: k.Repair.Replaced}
 	return u, err
 }

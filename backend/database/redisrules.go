@@ -49,27 +49,27 @@ func (c *connection) rewritesFile() bool {
 	return c.behindSentinel() || dialects[c.Plugin] == redisKind && redis.Persistence(c.Redis.Persistence) == redis.Rewrite
 }
 
-// checkQuotes returns an error if a user of the role would spoil the configuration of the nodes.
-func (r *role) checkQuotes(name string, c *connection) error {
+// checkRewrite returns an error if a user of the role would spoil the configuration of the nodes.
+func (r *role) checkRewrite(name string, c *connection) error {
 	if !c.rewritesFile() {
 		return nil
 	}
-	if rules, _ := rulesOf(r.Creation); slices.ContainsFunc(rules, redis.HasQuote) {
+	if rules, _ := rulesOf(r.Creation); rules.RewriteHarm() != "" {
 		return lease.Errorf(lease.Invalid, "role %q issues no users with Sentinel or persistence=rewrite: a rule %s: match it with ?",
-			name, redis.QuoteHarm)
+			name, rules.RewriteHarm())
 	}
 	return nil
 }
 
-// quotedRoles returns a warning for each role of a connection that checkQuotes refuses.
-func (c *connection) quotedRoles(store backend.Store, name string) (warnings []string) {
+// unsafeRoles returns a warning for each role of a connection that checkRewrite refuses.
+func (c *connection) unsafeRoles(store backend.Store, name string) (warnings []string) {
 	if !c.rewritesFile() {
 		return nil
 	}
 	names, _ := roles.Names(store) // a role that cannot be read issues nothing
 	for _, role := range names {
 		if r, _ := roles.Get(store, role); r != nil && r.Connection == name {
-			if err := r.checkQuotes(role, c); err != nil {
+			if err := r.checkRewrite(role, c); err != nil {
 				warnings = append(warnings, messageOf(err))
 			}
 		}

@@ -30,7 +30,13 @@ func TestNoQuoteIsIssuedIntoAFileThatIsRewritten(t *testing.T) {
 			_, err := m.tryIssue("")
 			wantRefusal(t, err, hasQuote)
 		}
-		_, err := m.try("static-roles/shop", params{"db_name": "main", "username": "men's", "rotation_period": "1h"})
+		wantText(t, m.write("roles/app", params{"creation_statements": "(+get ~smile:))"}), "ends in )")
+		_, err := m.tryIssue("")
+		wantRefusal(t, err, "ends in )")
+		m.write("roles/app", params{"creation_statements": "(+get ~a) ~smile:)) +@read"})
+		m.issue()
+
+		_, err = m.try("static-roles/shop", params{"db_name": "main", "username": "men's", "rotation_period": "1h"})
 		wantRefusal(t, err, hasQuote)
 	}
 	nodes[0].Restart()

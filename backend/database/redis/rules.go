@@ -86,14 +86,30 @@ const QuoteHarm = "has a quote, which can keep Redis from starting after CONFIG 
 // again, or reads a pair of quotes as a different pattern.
 func HasQuote(text string) bool { return strings.ContainsAny(text, `'"`) }
 
-// Warnings returns a warning if the rules let a user outlive its lease, and one if they have a quote.
+// RewriteHarm says what is wrong with a rule that the server could not read again after CONFIG REWRITE, or returns "".
+func (r Rules) RewriteHarm() string {
+	inSelector := false
+	for _, rule := range r {
+		inSelector = inSelector || strings.HasPrefix(rule, "(")
+		switch {
+		case HasQuote(rule):
+			return QuoteHarm
+		case inSelector && strings.HasSuffix(rule, "))"): // the file has patterns first, where this one would close its selector
+			return "has a pattern that ends in ) within a selector, which can keep Redis from starting after CONFIG REWRITE"
+		}
+		inSelector = inSelector && !strings.HasSuffix(rule, ")")
+	}
+	return ""
+}
+
+// Warnings returns a warning if the rules let a user outlive its lease, and one if they would spoil a rewritten configuration.
 func (r Rules) Warnings() (warnings []string) {
 	if allowed := slices.DeleteFunc(slices.Clone(escapes), func(command string) bool { return !r.allow(command) }); len(allowed) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the rules allow %s, with which a user can keep its access after its lease has ended: "+
 			"add -@admin at their end", strings.Join(allowed, ", ")))
 	}
-	if slices.ContainsFunc(r, HasQuote) {
-		warnings = append(warnings, "a rule "+QuoteHarm+", so no user is issued with Sentinel or persistence=rewrite: match it with ?")
+	if harm := r.RewriteHarm(); harm != "" {
+		warnings = append(warnings, "a rule "+harm+", so no user is issued with Sentinel or persistence=rewrite: match it with ?")
 	}
 	return warnings
 }
