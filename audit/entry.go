@@ -118,7 +118,7 @@ type Event struct {
 	ExternalName string // name of the credential in the target system
 	Job          uint64 // the revocation job that includes the lease; 0 if there is none
 	Attempt      int    // number of the attempt; 0 if there was none
-	Error        string // the error of the attempt
+	Error        string // the error of the attempt; for Revoked, its warning
 	Next         time.Time
 	Count        int // only for Lost
 

@@ -143,12 +143,13 @@ type Request struct {
 	Origin interface{ Lineage() string }
 	// Passwords is used through PasswordPolicy and DrawPassword. May be nil in tests.
 	Passwords PasswordPolicies
-	// These are used through MountsOfType, RootRotated, RequireLevel and ReportRotation. They are set only for a Write or Patch
-	// that Handle serves and for a Round, and may be nil in tests.
+	// These are used through MountsOfType, RootRotated, RequireLevel, ReportRotation and LogWarning. They are set only for a
+	// Write or Patch that Handle serves and for a Round, and may be nil in tests.
 	Siblings   iter.Seq2[*lease.Mount, Store]
 	Snapshot   func(context.Context) error
 	AwaitLevel func(ctx context.Context, level uint32) error
 	Report     func(context.Context, Rotation)
+	Warn       func(path, text string)
 	// NoSnapshots means that no snapshots are scheduled. It is set together with Snapshot.
 	NoSnapshots bool
 	// Clock is used through CurrentTime. May be nil in tests.
@@ -275,6 +276,8 @@ type Destruction struct {
 	ExpireTime   time.Time
 	Internal     []byte
 	Store        Store
+	// Warning is set by a Destroy that succeeds, but could not confirm everything.
+	Warning lease.Warning
 }
 
 // ConfigOption is the prefix of options that are settings of the mount and not of its engine: they are never shown as options.

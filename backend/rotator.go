@@ -53,3 +53,10 @@ func (r *Request) ReportRotation(ctx context.Context, outcome Rotation) {
 		r.Report(ctx, outcome)
 	}
 }
+
+// LogWarning writes a warning about the account at a path of the mount to the server's log. The text must contain no secret.
+func (r *Request) LogWarning(path, text string) {
+	if r.Warn != nil {
+		r.Warn(path, text)
+	}
+}

@@ -107,7 +107,8 @@ type RevokeOptions struct {
 type Revoked struct {
 	Job    string // the ID of the job that continues the revocation, "" if there is none
 	Leases int    // number of leases that were there; -1 if the server does not say
-	// Warning says that a paused job keeps some of the credentials from being destroyed, "" if there is none.
+	// Warning says that a paused job keeps some of the credentials from being destroyed, or what a target could not confirm. It is ""
+	// if there is none.
 	Warning string
 }
 

@@ -40,7 +40,7 @@ type LeaseEvent struct {
 	EndTime     *time.Time `json:"end_time,omitempty"`     // when it ended, which may be long before it was gone
 	Attempts    int        `json:"attempts,omitempty"`     // failed attempts to destroy its credential
 	RevokeError string     `json:"revoke_error,omitempty"` // of the last one
-	Reason      string     `json:"reason,omitempty"`       // of a freeze, a quota, a failed rotation or a gap
+	Reason      string     `json:"reason,omitempty"`       // of a freeze, a quota, a failed rotation or a gap; a revocation's warning
 	Missing     uint64     `json:"missing,omitempty"`      // of a gap: number of events, 0 if it is not known
 }
 

@@ -34,7 +34,7 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 		span.Set("leasehold.mount_type", out.mount.Type)
 	}
 	ended := r.metrics.began(a, r.Now())
-	reached, err := r.destroy(ctx, l, out.mount)
+	reached, err := a.destroy(ctx)
 	ended(r.Now())
 	if ctx.Err() != nil {
 		return out // leadership is lost, so nothing more may be proposed; the next leader claims the lease again
@@ -57,7 +57,8 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 
 // destroy calls the lease's backend with the mount's deadline. reached reports whether the backend was called. If a backend
 // panics, only this attempt fails; the node keeps running.
-func (r *run) destroy(ctx context.Context, l *lease.Lease, mount *lease.Mount) (reached bool, err error) {
+func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
+	r, l, mount := a.run, a.lease, a.mount
 	defer func() {
 		if p := recover(); p != nil {
 			r.Log.Error("a backend panicked", "lease_id", l.ID, "panic", backend.DescribePanic(p), "stack", string(debug.Stack()))
@@ -81,11 +82,14 @@ func (r *run) destroy(ctx context.Context, l *lease.Lease, mount *lease.Mount) (
 	reached = true
 	ctx, span := telemetry.Begin(ctx, "backend destroy")
 	defer func() { span.End(err != nil) }()
-	err = target.Destroy(ctx, &backend.Destruction{
+	d := &backend.Destruction{
 		LeaseID: l.ID, ExternalName: l.ExternalName(), Role: l.Role, Mount: mount,
 		Generation: uint64(l.Generation), Fence: l.Ending.Claim, Attempt: l.Ending.Attempts + 1, ExpireTime: l.ExpireTime.Std(),
 		Internal: internal, Store: r.Secrets.Store(mount.ID),
-	})
+	}
+	if err = target.Destroy(ctx, d); err == nil {
+		a.warning = d.Warning
+	}
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
@@ -99,7 +103,8 @@ type attempt struct {
 	mount       *lease.Mount
 	label       string // the mount's label in metrics
 	timeout     time.Duration
-	retryAtOnce bool // try again at once, whatever the target answered
+	retryAtOnce bool          // try again at once, whatever the target answered
+	warning     lease.Warning // of a call that succeeded
 
 	earlierEnds []chan struct{} // see expectEnds
 }
@@ -120,13 +125,18 @@ func (a *attempt) leap(ctx context.Context) bool {
 }
 
 func (a *attempt) finish(ctx context.Context) {
-	e := a.lease.Ending
-	if _, err := a.record(ctx, &command.Finish{Id: a.lease.ID, Claim: e.Claim}); err != nil {
+	warning := lease.Printable(a.warning.Text)
+	cmd := &command.Finish{Id: a.lease.ID, Claim: a.lease.Ending.Claim, Warning: warning, Minor: a.warning.Minor}
+	if _, err := a.record(ctx, cmd); err != nil {
 		a.unrecorded(err)
 		return
 	}
 	a.metrics.settled(*a, resultDestroyed, a.Now())
-	a.recordAttempt(ctx, audit.Revoked, nil, "")
+	a.recordAttempt(ctx, audit.Revoked, nil, warning)
+	if warning != "" {
+		a.Log.Warn("lease revoked with a warning", append(a.facts(), "external_name", a.lease.ExternalName(), "warning", warning)...)
+		return
+	}
 	a.Log.Info("lease revoked", a.facts()...)
 }
 

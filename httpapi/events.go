@@ -228,6 +228,9 @@ func describeRecord(r *journal.Record, kind string) client.LeaseEvent {
 	e.LeaseID, e.Requester, e.IssueTime, e.ExpireTime = r.ID, describeRequester(r.From), timeOrNil(r.Issued), timeOrNil(r.Expires)
 	e.LastRenewal, e.Renewals = timeOrNil(r.LastRenewal), int(r.Renewals)
 	e.Cause, e.EndTime, e.Attempts, e.RevokeError = string(r.Cause), timeOrNil(r.Ended), int(r.Attempts), r.Error
+	if r.Warned {
+		e.Reason, e.RevokeError = r.Error, ""
+	}
 	return e
 }
 

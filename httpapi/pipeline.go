@@ -259,7 +259,10 @@ func (p *pipeline) conclude(c *call, a response, err error) (response, error) {
 	}
 	if err == nil {
 		p.leases.warnOfPause(c, &a)
-		a = c.warnAboutUnread(a)
+		waited := a.status == http.StatusNoContent
+		if a = c.warnAboutUnread(a); waited {
+			p.leases.warnOfTarget(c, &a)
+		}
 	}
 	if c.wrapTTL != 0 && (c.op == opList || c.op == opScan) && errors.Is(err, errNoData) {
 		a, err = response{enveloped: true}, nil // a wrapped list is never "not found"

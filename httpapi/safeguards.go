@@ -57,6 +57,23 @@ func (h *leaseHandlers) warnOfPause(c *call, a *response) {
 	}
 }
 
+// warnOfTarget adds to the response to a finished revocation what the target could not confirm. A minor warning is only in the
+// header, because some of Vault's clients rely on the 204.
+func (h *leaseHandlers) warnOfTarget(c *call, a *response) {
+	if a.job == 0 && c.leaseID == "" {
+		return
+	}
+	id, w := h.lessor.RevocationWarning(c.ns.id, a.job, c.leaseID)
+	if id == "" {
+		return
+	}
+	text := "lease " + id + " is revoked, but " + w.Text
+	c.advise(text)
+	if a.warnings = append(a.warnings, text); !w.Minor {
+		a.status, a.enveloped, a.mountType = 0, true, c.auditMount().Type
+	}
+}
+
 // refuseIdleSafeguards refuses a change with a parameter that is meant to hold it back and would have no effect. Many routes revoke
 // indirectly, such as a remount, a thaw or a restore, so this holds for all of them, except where parameters are the client's own.
 func (c *call) refuseIdleSafeguards() error {

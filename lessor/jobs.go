@@ -75,6 +75,12 @@ func (l *Lessor) PauseWarning(ns string, jobID uint64, leaseID string) (text str
 	return text
 }
 
+// RevocationWarning is that of fsm.View.
+func (l *Lessor) RevocationWarning(ns string, jobID uint64, leaseID string) (id string, w lease.Warning) {
+	l.replica.Read(func(v *fsm.View) { id, w = v.RevocationWarning(ns, jobID, leaseID) })
+	return id, w
+}
+
 // maxLookForAny limits how long FoundNothing holds up the answer to a revocation.
 const maxLookForAny = 2 * time.Second
 

@@ -40,6 +40,7 @@ type Backend struct {
 	running      map[string]int
 	peak         map[string]int
 	limit        time.Duration
+	warning      lease.Warning
 	observe      func(Call)
 }
 
@@ -210,8 +211,16 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 			return nil
 		}
 		delete(b.objects, d.ExternalName)
+		d.Warning = b.warning
 		return nil
 	})
+}
+
+// Warn gives every destruction a warning from now on; the zero value ends that.
+func (b *Backend) Warn(w lease.Warning) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.warning = w
 }
 
 // Living returns the external names of the objects at the target, sorted.

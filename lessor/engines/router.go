@@ -135,6 +135,9 @@ func (r *Router) sharesAccounts() (shares bool) {
 func (r *Router) equipForChange(req *backend.Request) {
 	req.Siblings, req.Snapshot, req.AwaitLevel = r.siblings(req.Mount), r.saveSnapshot, r.replica.AwaitLevel
 	req.Report, req.NoSnapshots = r.reporter(req.Mount, 0), r.snapshot == nil
+	req.Warn = func(path, text string) {
+		r.rotations.log.Warn("a rotation has a warning", "mount", req.Mount.Path, "path", path, "warning", text)
+	}
 }
 
 // Backend returns the backend that serves a path of mount. The error is NotFound.

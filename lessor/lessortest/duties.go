@@ -111,31 +111,33 @@ func (w *World) attempt(ctx context.Context, term uint64, ids []string) error {
 
 // outcome makes one attempt and returns the command that records it.
 func (w *World) outcome(ctx context.Context, le *lease.Lease) fsm.Command {
-	err := w.destroy(ctx, le)
+	warning, err := w.destroy(ctx, le)
 	if err == nil {
-		return &command.Finish{Id: le.ID, Claim: le.Ending.Claim}
+		return &command.Finish{Id: le.ID, Claim: le.Ending.Claim, Warning: warning.Text, Minor: warning.Minor}
 	}
 	return &command.Fail{Id: le.ID, Claim: le.Ending.Claim, Error: err.Error(), RetryAfter: int64(retryAfter),
 		Permanent: backend.IsPermanent(err)}
 }
 
-func (w *World) destroy(ctx context.Context, le *lease.Lease) error {
+func (w *World) destroy(ctx context.Context, le *lease.Lease) (lease.Warning, error) {
 	var m *lease.Mount
 	w.State.Read(func(v *fsm.View) { m = v.Mount(le.MountID) })
 	if m == nil {
-		return errors.New("the lease has no mount")
+		return lease.Warning{}, errors.New("the lease has no mount")
 	}
 	target, ok := w.Backends.Target(m.Type)
 	if !ok {
-		return errors.New("the mount has no target")
+		return lease.Warning{}, errors.New("the mount has no target")
 	}
 	internal, err := w.Barrier.OpenInternal(le)
 	if err != nil {
-		return err
+		return lease.Warning{}, err
 	}
-	return target.Destroy(ctx, &backend.Destruction{
+	d := &backend.Destruction{
 		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: m, Generation: uint64(le.Generation),
 		Fence: le.Ending.Claim, Attempt: le.Ending.Attempts + 1, ExpireTime: le.ExpireTime.Std(),
 		Internal: internal, Store: w.Barrier.Store(m.ID),
-	})
+	}
+	err = target.Destroy(ctx, d)
+	return d.Warning, err
 }

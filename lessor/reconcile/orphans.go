@@ -62,6 +62,9 @@ func (r *Reconciler) destroyOrphan(ctx context.Context, report *Report, it backe
 				err = target.Destroy(ctx, orphan)
 			}
 		}
+		if text := orphan.Warning.Text; err == nil && text != "" {
+			r.log.Warn("the destruction of an orphan has a warning", "mount", report.Mount.Path, "name", it.ExternalName, "warning", text)
+		}
 	}
 	if err == nil {
 		report.Destroyed++
