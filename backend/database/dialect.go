@@ -75,6 +75,7 @@ type server interface {
 	// renew moves the expiry of a login; errAbsent if it does not exist.
 	renew(ctx context.Context, l *login) error
 	// drop locks a login, ends its sessions and drops it, with the statements of l if there are any. An absent login is success.
+	// The error may be *unattributed.
 	drop(ctx context.Context, l *login) error
 	// names returns the names of logins that contain mark, sorted: at most limit of them, beginning after the name after. A
 	// server without pages returns all of them at once.

@@ -160,6 +160,8 @@ type login struct {
 	internal []byte
 	expire   time.Time
 	warnings []string // of the last creation
+
+	dropWarning lease.Warning // of the last drop
 }
 
 // prepare plans a login for a role.
@@ -214,10 +216,13 @@ func (l *login) renew(ctx context.Context) error {
 }
 
 func (l *login) destroy(ctx context.Context) error {
-	return l.engine.Destroy(ctx, &backend.Destruction{
+	d := &backend.Destruction{
 		LeaseID: l.intent.LeaseID, ExternalName: l.name, Role: l.role, Mount: l.intent.Request.Mount, Generation: 2,
 		Fence: 9, Attempt: 1, ExpireTime: l.expire, Internal: l.internal, Store: l.store,
-	})
+	}
+	err := l.engine.Destroy(ctx, d)
+	l.dropWarning = d.Warning
+	return err
 }
 
 // session logs in with the login's password.

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -140,6 +139,9 @@ func (d mysqlDialect) open(dialer dial.Dialer, c *connection) (server, error) {
 		m.close()
 		return nil, err
 	}
+	for _, r := range m.replicas {
+		m.replicaHosts = append(m.replicaHosts, &mysqlHost{db: r.db})
+	}
 	return m, nil
 }
 
@@ -161,10 +163,10 @@ func (d mysqlDialect) connect(c *connection, config *mysql.Config) (*sql.DB, err
 // mysqlServer is a MySQL or MariaDB server. It has no transactions for users and grants, so the next attempt completes unfinished
 // changes.
 type mysqlServer struct {
-	dialer   dial.Dialer // for logins outside the pool
-	db       *sql.DB
-	replicas replicas
-	definers atomic.Pointer[definerScan] // the last one that can be used again
+	mysqlHost                // the primary
+	dialer       dial.Dialer // for logins outside the pool
+	replicas     replicas
+	replicaHosts []*mysqlHost // one for each of replicas
 }
 
 func (m *mysqlServer) ping(ctx context.Context) error { return m.db.PingContext(ctx) }
@@ -236,23 +238,40 @@ func hosts(ctx context.Context, c *sql.Conn, name string) ([]string, error) {
 	return column(ctx, c, "SELECT Host FROM mysql.user WHERE User = "+mysqlSyntax.QuoteText(name))
 }
 
-// column returns the first column of a query.
-func column(ctx context.Context, c *sql.Conn, query string) ([]string, error) {
+// column returns the only column of a query.
+func column(ctx context.Context, c *sql.Conn, query string) (out []string, err error) {
+	rows, err := table(ctx, c, query, 1)
+	for _, row := range rows {
+		out = append(out, row[0])
+	}
+	return out, err
+}
+
+// table returns the rows of a query with a number of columns, with "" for NULL.
+func table(ctx context.Context, c *sql.Conn, query string, columns int) ([][]string, error) {
 	rows, err := c.QueryContext(ctx, query)
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
-	var out []string
-	for size := 0; rows.Next(); size += len(out[len(out)-1]) + 1 {
+	values, targets := make([]sql.NullString, columns), make([]any, columns)
+	for i := range values {
+		targets[i] = &values[i]
+	}
+	var out [][]string
+	for size := 0; rows.Next(); {
 		if size > maxAnswer {
 			return nil, fmt.Errorf("the database answered with more than %d bytes", maxAnswer)
 		}
-		var text string
-		if err := rows.Scan(&text); err != nil {
+		if err := rows.Scan(targets...); err != nil {
 			return nil, err
 		}
-		out = append(out, text)
+		row := make([]string, columns)
+		for i, v := range values {
+			row[i] = v.String
+			size += len(v.String) + 1
+		}
+		out = append(out, row)
 	}
 	return out, rows.Err()
 }

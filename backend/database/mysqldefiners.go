@@ -6,22 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
 
 const (
-	// definersQuery selects, for each user that has defined something which the account can see, its name, how many objects there
-	// are, and one of them. The server opens the definition of every table for it.
-	definersQuery = `SELECT CONCAT(name, '@', COUNT(*), '@', MIN(what)) FROM (
-			SELECT CAST(SUBSTRING_INDEX(DEFINER, '@', 1) AS BINARY) AS name, what FROM (
-				SELECT DEFINER, CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME) AS what FROM information_schema.VIEWS
-					WHERE TABLE_SCHEMA NOT IN ` + systemSchemas + `
-				UNION ALL SELECT DEFINER, CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME) FROM information_schema.TRIGGERS
-					WHERE EVENT_OBJECT_SCHEMA NOT IN ` + systemSchemas + `
-				UNION ALL SELECT DEFINER, CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME) FROM information_schema.ROUTINES
-				UNION ALL SELECT DEFINER, CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME) FROM information_schema.EVENTS
-			) objects WHERE DEFINER IS NOT NULL) named GROUP BY name`
+	// definersQuery selects each definer of something that the account can see, how many objects it has, and one of them. The
+	// server opens the definition of every table for it.
+	definersQuery = `SELECT CAST(DEFINER AS BINARY) AS account, COUNT(*), MIN(what) FROM (
+			SELECT DEFINER, CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME) AS what FROM information_schema.VIEWS
+				WHERE TABLE_SCHEMA NOT IN ` + systemSchemas + `
+			UNION ALL SELECT DEFINER, CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME) FROM information_schema.TRIGGERS
+				WHERE EVENT_OBJECT_SCHEMA NOT IN ` + systemSchemas + `
+			UNION ALL SELECT DEFINER, CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME) FROM information_schema.ROUTINES
+			UNION ALL SELECT DEFINER, CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME) FROM information_schema.EVENTS
+		) objects WHERE DEFINER IS NOT NULL GROUP BY account`
 	systemSchemas = "('information_schema', 'performance_schema', 'sys')"
 
 	// definitionsQuery selects how many statements that set a definer have begun. ALTER VIEW counts as CREATE VIEW.
@@ -30,51 +30,99 @@ const (
 	// definingQuery selects a session that may be running such a statement. The brackets keep it from finding itself.
 	definingQuery = "SELECT ID FROM information_schema.PROCESSLIST WHERE UPPER(INFO) REGEXP '[C]REATE|[A]LTER' AND " +
 		"UPPER(INFO) REGEXP '[V]IEW|[T]RIGGER|[P]ROCEDURE|[F]UNCTION|[E]VENT|[P]ACKAGE' AND INFO NOT LIKE 'SHOW %' LIMIT 1"
+
+	// inHurry precedes definersQuery, so that MariaDB skips tables that are locked exclusively, and gives up after some seconds. A
+	// session that is to be killed may hold such a lock.
+	inHurry = "/*M!100102 SET STATEMENT lock_wait_timeout = 0, max_statement_time = 2 FOR */ "
 )
 
 // definerScan is an answer to definersQuery. It is too slow for every drop, so it serves again while no statement has set a definer.
 type definerScan struct {
 	defined     map[string]string // by user: what it has defined
+	accounts    map[string]bool   // the definers, as user@host with the host in lower case
+	seesAll     bool              // the account may see all objects, and the query has finished
+	hurried     bool              // it may have skipped tables, whose triggers could not run at that time
 	definitions string            // the answer to definitionsQuery before the scan
 	until       time.Time         // the counters know nothing of restarts, or of privileges that the account gains
 }
 
-// definedBy describes what a user without sessions has defined; "" for nothing.
-func (m *mysqlServer) definedBy(ctx context.Context, c *sql.Conn, name string) (string, error) {
+// shownBy reports whether a process shows the user and host of a definer.
+func (s *definerScan) shownBy(p process) bool {
+	return p.showsDefiner() || s.accounts[p.user+"@"+strings.ToLower(p.host)]
+}
+
+// attribute reports whether a busy process is that of the user name, as far as the process list tells. own is the caller's session.
+func (s *definerScan) attribute(p, own process, name string) (isUser, known bool) {
+	switch named := p.user == name; {
+	case named && s.seesAll && s.defined[name] == "": // even inside a program, which has been dropped since
+		return true, true
+	case s.shownBy(p):
+		return false, false
+	case named:
+		return true, true
+	}
+	return false, s.seesAll || p.user == own.user && p.host == own.host
+}
+
+// scanInHurry returns the definers for attributing the sessions of a user.
+func (h *mysqlHost) scanInHurry(ctx context.Context, c *sql.Conn, name string) (*definerScan, error) {
+	return h.scanDefiners(ctx, c, name, inHurry)
+}
+
+// scanDefiners returns the last scan if it is still valid and has nothing of the user, or else a new one. prefix is inHurry or "".
+func (h *mysqlHost) scanDefiners(ctx context.Context, c *sql.Conn, name, prefix string) (*definerScan, error) {
 	definitions, err := statusValues(ctx, c, definitionsQuery)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	last := m.definers.Load()
-	if last != nil && last.definitions == definitions && time.Now().Before(last.until) && last.defined[name] == "" {
-		return "", nil
+	hurried, last := prefix == inHurry, h.definers.Load()
+	if last != nil && last.definitions == definitions && time.Now().Before(last.until) && last.defined[name] == "" && (hurried || !last.hurried) {
+		return last, nil
 	}
 	// A statement is counted when it begins, so one that is still running would be neither in this scan nor change the counters.
 	sees, err := seesSessions(ctx, c)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	running, err := column(ctx, c, definingQuery)
 	if err != nil {
-		return "", err
+		return nil, err
+	}
+	rights, err := ownRights(ctx, c)
+	if err != nil {
+		return nil, err
 	}
 	begun := time.Now()
-	rows, err := column(ctx, c, definersQuery)
-	if err != nil {
-		return "", err
+	rows, err := table(ctx, c, prefix+definersQuery, 3)
+	if err != nil && !(hurried && numbered(err, errTimeLimit, errLockWait)) {
+		return nil, err
 	}
-	scan := &definerScan{defined: map[string]string{}, definitions: definitions, until: time.Now().Add(max(time.Second, 20*time.Since(begun)))}
+	scan := newDefinerScan(rows)
+	scan.seesAll, scan.hurried = err == nil && len(rights.forDefiners(rights.mariadb)) == 0, hurried
+	scan.definitions, scan.until = definitions, time.Now().Add(max(time.Second, 20*time.Since(begun)))
+	if sees && len(running) == 0 && definitions != "" {
+		h.definers.Store(scan)
+	}
+	return scan, nil
+}
+
+// newDefinerScan reads the rows of definersQuery.
+func newDefinerScan(rows [][]string) *definerScan {
+	scan := &definerScan{defined: map[string]string{}, accounts: map[string]bool{}}
+	counts := map[string]int{}
 	for _, row := range rows {
-		user, rest, _ := strings.Cut(row, "@")
-		n, what, _ := strings.Cut(rest, "@")
-		if scan.defined[user] = brief(what, 70); n != "1" {
-			scan.defined[user] = n + " objects, such as " + scan.defined[user]
+		user, host := row[0], "" // a role has no host
+		if i := strings.LastIndexByte(user, '@'); i >= 0 {
+			user, host = user[:i], user[i+1:]
+		}
+		scan.accounts[user+"@"+strings.ToLower(host)] = true
+		n, _ := strconv.Atoi(row[1])
+		counts[user] += n
+		if scan.defined[user] = brief(row[2], 70); counts[user] != 1 {
+			scan.defined[user] = fmt.Sprintf("%d objects, such as %s", counts[user], scan.defined[user])
 		}
 	}
-	if sees && len(running) == 0 && definitions != "" {
-		m.definers.Store(scan)
-	}
-	return scan.defined[name], nil
+	return scan
 }
 
 // statusValues returns the values of a SHOW STATUS as one text.
@@ -97,10 +145,11 @@ func statusValues(ctx context.Context, c *sql.Conn, query string) (string, error
 // keepDefiner returns an error if a locked login has to stay: without their definer, triggers, views, routines and events fail. It
 // also expires the login's password. Unlike the lock, that shows in mysql.user, so accounts that cannot see the objects know of them.
 func (m *mysqlServer) keepDefiner(ctx context.Context, c *sql.Conn, l *login, hosts []string) error {
-	what, err := m.definedBy(ctx, c, l.name)
+	scan, err := m.scanDefiners(ctx, c, l.name, "")
 	if err != nil {
 		return err
 	}
+	what := scan.defined[l.name]
 	if what == "" {
 		if l.orphan {
 			return keepMarkedOrphan(ctx, c, l.name)

@@ -11,10 +11,11 @@ import (
 )
 
 // drop drops a login. Before the role's statements, it locks the accounts and ends the sessions, because sessions survive their
-// user. An absent login is success once it has no session left.
+// user. An absent login is success once it has no session left. Unattributed sessions are watched last, so that they delay nothing
+// but the result.
 func (m *mysqlServer) drop(ctx context.Context, l *login) error {
-	closed := false
-	take := func(c *sql.Conn) (string, error) { return takeLockForDrop(ctx, c, l.name) }
+	var sessions *sessionEnd // nil until the login is closed
+	take := func(c *sql.Conn) (string, error) { return m.takeLockForDrop(ctx, c, l.name) }
 	err := m.sessionAfter(ctx, take, l.statements(), func(c *sql.Conn) error {
 		found, err := hosts(ctx, c, l.name)
 		if err != nil {
@@ -22,12 +23,12 @@ func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 		}
 		locked, err := lockAccounts(ctx, c, l.name, found)
 		if numbered(err, errLockWait, errTimeLimit) { // a dump keeps all accounts from being changed, but not sessions from being ended
-			return errors.Join(err, endUserSessions(ctx, c, l.name))
+			return errors.Join(err, m.endSessions(l.name, loginTimeout).sweep(ctx, c))
 		} else if err != nil {
 			return err
 		}
-		closed = true
-		alive := endUserSessions(ctx, c, l.name)
+		sessions = m.endSessions(l.name, loginTimeout)
+		alive := sessions.sweep(ctx, c)
 		if alive != nil && !needsOperator(mysqlDialect{}, alive) {
 			return alive
 		}
@@ -35,25 +36,31 @@ func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 			return errors.Join(err, alive)
 		}
 		if !locked && alive == nil { // somebody may have logged in meanwhile
-			return endUserSessions(ctx, c, l.name)
+			sessions = m.endSessions(l.name, loginTimeout)
+			return sessions.sweep(ctx, c)
 		}
 		return alive
 	})
-	if !closed || len(m.replicas) == 0 {
+	if sessions == nil {
 		return err
 	}
-	return errors.Join(m.endReplicaSessions(ctx, l.name), err)
+	atReplica, replicaErr := m.endReplicaSessions(ctx, l.name)
+	atPrimary, watchErr := sessions.watch(ctx)
+	if err := errors.Join(replicaErr, err, watchErr); err != nil {
+		return err
+	}
+	return gravest(atPrimary, atReplica).asError()
 }
 
 // takeLockForDrop waits for the lock of a login's name. The login itself can hold that, so it is closed first if the lock is not
 // free soon. The drop repeats these steps and reports their failures.
-func takeLockForDrop(ctx context.Context, c *sql.Conn, name string) (string, error) {
+func (m *mysqlServer) takeLockForDrop(ctx context.Context, c *sql.Conn, name string) (string, error) {
 	if lock, err := takeLock(ctx, c, name, 1); !errors.Is(err, errLockTaken) {
 		return lock, err
 	}
 	if found, err := hosts(ctx, c, name); err == nil {
 		_, _ = lockAccounts(ctx, c, name, found)
-		_ = endUserSessions(ctx, c, name)
+		_ = m.endSessions(name, loginTimeout).sweep(ctx, c)
 	}
 	return takeLock(ctx, c, name, lockWait)
 }

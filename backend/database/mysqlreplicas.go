@@ -26,7 +26,7 @@ func (d mysqlDialect) openReplicas(c *connection, config *mysql.Config) (replica
 }
 
 // endReplicaSessions ends the sessions of a locked or dropped user at the replicas.
-func (m *mysqlServer) endReplicaSessions(ctx context.Context, name string) error {
+func (m *mysqlServer) endReplicaSessions(ctx context.Context, name string) (*unattributed, error) {
 	return m.endSessionsAtReplicas(ctx, name, func(ctx context.Context, c *sql.Conn, name string) (bool, error) {
 		marks, err := expiredPasswords(ctx, c, name) // the user must be gone there, or marked by keepDefiner
 		return !slices.Contains(marks, "N"), err
@@ -36,27 +36,40 @@ func (m *mysqlServer) endReplicaSessions(ctx context.Context, name string) error
 // closedCheck reports whether a replica that has no positions has learned that a user is closed.
 type closedCheck func(ctx context.Context, c *sql.Conn, name string) (bool, error)
 
-func (m *mysqlServer) endSessionsAtReplicas(ctx context.Context, name string, otherwise closedCheck) error {
+func (m *mysqlServer) endSessionsAtReplicas(ctx context.Context, name string, otherwise closedCheck) (*unattributed, error) {
+	if len(m.replicas) == 0 {
+		return nil, nil
+	}
 	var primary, position string
 	err := m.db.QueryRowContext(ctx, "SELECT @@server_id, @@gtid_binlog_pos").Scan(&primary, &position)
 	if err := unlessNumbered(err, errNoVariable); err != nil { // MySQL has no such position
-		return err
+		return nil, err
 	}
-	return m.replicas.endSessions(ctx, mysqlDialect{}, func(ctx context.Context, r *replica) (bool, error) {
+	left := make([]*unattributed, len(m.replicas))
+	err = m.replicas.endSessions(ctx, mysqlDialect{}, func(ctx context.Context, r *replica) (bool, error) {
 		c, err := r.db.Conn(ctx)
 		if err != nil {
 			return false, err
 		}
+		i := slices.Index(m.replicas, r)
+		sessions := m.replicaHosts[i].endSessions(name, loginTimeout)
 		closed, err := closedAt(ctx, c, name, primary, position, otherwise)
 		if err == nil {
-			err = endUserSessions(ctx, c, name)
+			err = sessions.sweep(ctx, c)
 		}
 		if err != nil {
 			discard(c) // the next connection has the privileges that were granted meanwhile
 			return false, err
 		}
-		return closed, c.Close()
+		if err := c.Close(); err != nil || !closed {
+			return false, err
+		}
+		if left[i], err = sessions.watch(ctx); left[i] != nil {
+			left[i].replica = r.addr
+		}
+		return true, err
 	})
+	return gravest(left...), err
 }
 
 // closedAt reports whether a replica has learned that a user is closed. That is so if it has reached the primary's position.

@@ -5,8 +5,8 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
+	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,7 +14,8 @@ import (
 var killProcedures = []string{"mysql.rds_kill", "mysql.az_kill"}
 
 // kill ends a session. A session that has already ended is success.
-func kill(ctx context.Context, c *sql.Conn, id string) error {
+func kill(ctx context.Context, c *sql.Conn, session uint64) error {
+	id := strconv.FormatUint(session, 10)
 	_, err := c.ExecContext(ctx, "KILL "+id)
 	if !numbered(err, errKillDenied, errNoPrivilege) {
 		return unlessNumbered(err, errNoSuchThread)
@@ -47,57 +48,175 @@ func seesSessions(ctx context.Context, c *sql.Conn) (bool, error) {
 var errBlind = &operatorError{errors.New("its sessions may still be open, because the connection's account cannot see them: " +
 	"grant it PROCESS ON *.*, then run leasehold database check")}
 
-// endUserSessions waits until a locked or dropped user has no sessions and can get no new ones. The server decides with the data
-// that it read when the client sent the name, and MySQL shows the name only after the password was checked. So connections that
-// were open at the first query and have not logged in after loginTimeout are killed too.
-func endUserSessions(ctx context.Context, c *sql.Conn, name string) error {
-	return endUserSessionsAfter(ctx, c, name, loginTimeout)
+func (m *mysqlServer) endAccountSessions(ctx context.Context, username string) error {
+	// A connection that has not logged in yet may be a slow client of the current account, so it gets as long as servers give it.
+	sessions := m.endSessions(username, connectTimeout)
+	if err := sessions.connectAndSweep(ctx); err != nil {
+		return err
+	}
+	// Without positions, a replica does not show whether it has the change.
+	atReplica, replicaErr := m.endSessionsAtReplicas(ctx, username, func(context.Context, *sql.Conn, string) (bool, error) { return true, nil })
+	atPrimary, err := sessions.watch(ctx)
+	if err := errors.Join(replicaErr, err); err != nil {
+		return err
+	}
+	return gravest(atPrimary, atReplica).asError()
 }
 
-func endUserSessionsAfter(ctx context.Context, c *sql.Conn, name string, patience time.Duration) error {
+// mysqlHost is the primary or a replica, with what the drops there have learned.
+type mysqlHost struct {
+	db       *sql.DB
+	definers atomic.Pointer[definerScan] // the last one that can be used again
+	watched  watchlist
+}
+
+// sessionEnd ends the sessions of a user that can no longer log in, at one server: first sweep, then watch.
+//
+// The process list shows the definer for a session inside a stored program, and KILL USER goes by that too. Only performance_schema
+// has the user who logged in. Without it, a busy session that may be showing a definer is unattributed: it is neither killed nor
+// ruled out until it shows its own user.
+type sessionEnd struct {
+	host *mysqlHost
+	name string
+	// patience is how long connections that were open at the first look get to log in before they are killed. The server decides
+	// with the data that it read when the client sent the name, and MySQL shows the name only after the password was checked.
+	patience time.Duration
+
+	begun time.Time // of the first look
+	// candidates have been logging in or unattributed at every look. Sessions that began later have found the user closed.
+	candidates map[uint64]bool
+	killed     map[uint64]bool
+	definers   *definerScan  // nil until it is needed
+	left       *unattributed // after the last look; nil: every session is attributed
+}
+
+func (h *mysqlHost) endSessions(name string, patience time.Duration) *sessionEnd {
+	return &sessionEnd{host: h, name: name, patience: patience, killed: map[uint64]bool{}}
+}
+
+// sweep waits until no session is known to be the user's, and none can become it by logging in.
+func (e *sessionEnd) sweep(ctx context.Context, c *sql.Conn) error {
+	e.left = nil
 	if sees, err := seesSessions(ctx, c); err != nil {
 		return err
 	} else if !sees {
 		// MariaDB kills by name. That proves nothing: without the right to kill, it skips the sessions silently.
-		c.ExecContext(ctx, "KILL USER "+mysqlSyntax.QuoteText(name))
+		if scan, err := e.host.scanInHurry(ctx, c, e.name); err == nil && scan.defined[e.name] == "" {
+			c.ExecContext(ctx, "KILL USER "+mysqlSyntax.QuoteText(e.name))
+		}
 		return errBlind
 	}
-	const entering = "new "
-	query := "SELECT CONCAT(IF(USER = 'unauthenticated user', '" + entering + "', ''), ID) FROM information_schema.PROCESSLIST " +
-		"WHERE CAST(USER AS BINARY) IN ('unauthenticated user', " + mysqlSyntax.QuoteText(name) + ")"
-	var first []string
-	begun := time.Now()
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
-		found, err := column(ctx, c, query)
-		if err != nil {
+		if wait, err := e.look(ctx, c); err != nil || !wait {
 			return err
 		}
-		if first == nil {
-			first = append([]string{}, found...)
+		if err := pauseForSessions(ctx, pause); err != nil {
+			return err
 		}
-		wait := false
-		for _, row := range found {
-			id, unnamed := strings.CutPrefix(row, entering)
-			switch {
-			case !unnamed:
-				if err := kill(ctx, c, id); err != nil {
-					return err
-				}
-				wait = true
-			case !slices.Contains(first, row): // it will find the user locked
-			case time.Since(begun) > patience:
-				kill(ctx, c, id) // without the right to KILL, nothing more can be done
-			default:
-				wait = true
+	}
+}
+
+// connectAndSweep is sweep on a connection of its own.
+func (e *sessionEnd) connectAndSweep(ctx context.Context) error {
+	c, err := e.host.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	if err := e.sweep(ctx, c); err != nil {
+		discard(c) // the next connection has the privileges that were granted meanwhile
+		return err
+	}
+	return c.Close()
+}
+
+// look reads the process list once and kills the user's sessions. It reports whether to wait for their end, or for a login.
+func (e *sessionEnd) look(ctx context.Context, c *sql.Conn) (wait bool, err error) {
+	e.left = nil
+	own, list, err := listProcesses(ctx, c, e.name)
+	if err != nil {
+		return false, err
+	}
+	before := e.candidates
+	if e.candidates = map[uint64]bool{}; before == nil {
+		e.begun = time.Now()
+	}
+	var busy []process
+	for _, p := range list {
+		candidate := before == nil || before[p.id]
+		switch {
+		case e.killed[p.id], p.user == e.name && p.idle():
+			if err := e.kill(ctx, c, p); err != nil {
+				return false, err
+			}
+			wait = true
+		case p.idle(), !candidate && p.user != e.name: // another user's
+		case p.user != notLoggedIn:
+			busy = append(busy, p)
+		case time.Since(e.begun) > e.patience:
+			kill(ctx, c, p.id) // without the right to KILL, nothing more can be done
+		default:
+			e.candidates[p.id], wait = true, true
+		}
+	}
+	users, unknown, err := e.attribute(ctx, c, own, busy)
+	if err != nil {
+		return false, err
+	}
+	for _, p := range users {
+		if err := e.kill(ctx, c, p); err != nil {
+			return false, err
+		}
+	}
+	e.host.watched.note(time.Now(), list, unknown)
+	for _, p := range unknown {
+		if before != nil && !before[p.id] {
+			continue
+		}
+		if e.candidates[p.id] = true; e.left == nil || !e.left.inProgram {
+			e.left = &unattributed{id: p.id, inProgram: e.definers.shownBy(p)}
+		}
+	}
+	return wait || len(users) > 0, nil
+}
+
+// attribute returns the busy processes that are the user's, and the sessions that may be.
+func (e *sessionEnd) attribute(ctx context.Context, c *sql.Conn, own process, busy []process) (users, unknown []process, err error) {
+	if len(busy) == 0 {
+		return nil, nil, nil
+	}
+	loggedIn, err := loggedInAs(ctx, c, e.name, busy)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, p := range busy {
+		isUser, known := loggedIn[p.id]
+		if !known && e.definers == nil {
+			if e.definers, err = e.host.scanInHurry(ctx, c, e.name); err != nil {
+				return nil, nil, err
 			}
 		}
-		if !wait {
-			return nil
+		if !known {
+			isUser, known = e.definers.attribute(p, own, e.name)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return fmt.Errorf("the login's sessions could not be ended: %w", ctx.Err())
+		if isUser {
+			users = append(users, p)
+		} else if !known && !p.event() {
+			unknown = append(unknown, p)
 		}
+	}
+	return users, unknown, nil
+}
+
+func (e *sessionEnd) kill(ctx context.Context, c *sql.Conn, p process) error {
+	e.killed[p.id] = true
+	return kill(ctx, c, p.id)
+}
+
+func pauseForSessions(ctx context.Context, pause time.Duration) error {
+	select {
+	case <-time.After(pause):
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the login's sessions could not be ended: %w", ctx.Err())
 	}
 }

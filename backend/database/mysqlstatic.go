@@ -146,24 +146,6 @@ func (m *mysqlServer) alterUser(ctx context.Context, change *passwordChange, alt
 	return err
 }
 
-func (m *mysqlServer) endAccountSessions(ctx context.Context, username string) error {
-	c, err := m.db.Conn(ctx)
-	if err != nil {
-		return err
-	}
-	// A connection that has not logged in yet may be a slow client of the current account, so it gets as long as servers give it.
-	if err := endUserSessionsAfter(ctx, c, username, connectTimeout); err != nil {
-		discard(c) // the next connection has the privileges that were granted meanwhile
-		return err
-	}
-	c.Close()
-	if len(m.replicas) == 0 {
-		return nil
-	}
-	// Without positions, a replica does not show whether it has the change.
-	return m.endSessionsAtReplicas(ctx, username, func(context.Context, *sql.Conn, string) (bool, error) { return true, nil })
-}
-
 func (m *mysqlServer) accepts(ctx context.Context, c *connection, login credential) error {
 	d := mysqlDialect{}
 	config, err := d.dialConfig(m.dialer, c)

@@ -161,7 +161,7 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	return backend.Advised(in.Warnings(), s.advice), nil
+	return backend.Advised(append(in.Warnings(), s.warnings...), s.advice), nil
 }
 
 // skipsImportRotation reports whether a new role keeps its account's password. The connection has the default.
@@ -338,7 +338,7 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 	if err := b.withServer(ctx, s, func(ctx context.Context) error { return s.onRequest(ctx, skipOverlap) }); err != nil {
 		return nil, err
 	}
-	return backend.Advised(in.Warnings(), s.advice), nil
+	return backend.Advised(append(in.Warnings(), s.warnings...), s.advice), nil
 }
 
 // onRequest ends an overlap first. After a leak, nothing that fails there holds up the rotation.

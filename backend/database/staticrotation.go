@@ -32,6 +32,8 @@ type staticRotation struct {
 	pool   *pool
 	drawn  []string // further texts that no error may contain
 	advice []string
+	// warnings change the status of the response, unlike advice.
+	warnings []string
 	// allowed returns an error if the server must not be changed now.
 	allowed func() error
 }
@@ -287,10 +289,24 @@ func (s *staticRotation) closeAccount(ctx context.Context, username string, comm
 	} else if err != nil {
 		return s.failure("replace the password of the former account", err)
 	}
-	if err := s.pool.endAccountSessions(ctx, username); err != nil {
+	err = s.pool.endAccountSessions(ctx, username)
+	if left, ok := errors.AsType[*unattributed](err); ok {
+		s.warnOfSession(username, left)
+	} else if err != nil {
 		return s.failure("end the sessions of the former account", err)
 	}
 	return nil
+}
+
+// warnOfSession tells the log and the caller that a former account may have a session left.
+func (s *staticRotation) warnOfSession(username string, left *unattributed) {
+	text := "the former account " + username + " is closed, but " + left.Error()
+	s.req.LogWarning(staticRoles.Prefix+s.name, text)
+	if left.inProgram {
+		s.warnings = append(s.warnings, text)
+	} else {
+		s.advice = append(s.advice, text)
+	}
 }
 
 // commit comes before each change at the server.

@@ -13,7 +13,7 @@ type staticServer interface {
 	setPassword(ctx context.Context, change *passwordChange) error
 	// discardOldPassword leaves an account that has two passwords with only the one in change.
 	discardOldPassword(ctx context.Context, change *passwordChange) error
-	// endAccountSessions ends the sessions of an account whose password has been changed.
+	// endAccountSessions ends the sessions of an account whose password has been changed. The error may be *unattributed.
 	endAccountSessions(ctx context.Context, username string) error
 	// accepts logs in with a new connection. If the server refuses the password, the error is of the class login.
 	accepts(ctx context.Context, c *connection, login credential) error

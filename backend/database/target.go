@@ -66,10 +66,14 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 	if password, l.secret, err = p.conn.drawPassword(in.Request, k.Policy, nil, l.script, l.undo); err != nil {
 		return "", nil, unsent{err}
 	}
+	ofHolders, err := p.recheckHolders(ctx, in.Request.Store, in.Role)
+	if err != nil {
+		return "", nil, unsent{err}
+	}
 	if warnings, err = p.create(ctx, l); err != nil {
 		return "", nil, p.failure("make the login", err, password, l.secret)
 	}
-	return password, warnings, nil
+	return password, append(warnings, ofHolders...), nil
 }
 
 // Renew moves the login's expiry, if the server has one. It fails if the role was deleted or the login does not exist.
@@ -135,7 +139,11 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		if l.script, err = p.dialect.parse(forRevocation, k.Revocation); err != nil {
 			l.faulty = &operatorError{err} // the login is disabled all the same
 		}
-		if err := p.drop(ctx, l); err != nil {
+		err := p.drop(ctx, l)
+		if left, ok := errors.AsType[*unattributed](err); ok {
+			d.Warning = left.warning()
+			return rememberHolder(ctx, d, k.Connection, left.Error())
+		} else if err != nil {
 			return p.destroyError(err)
 		}
 		return nil

@@ -86,7 +86,8 @@ func (postgres) url(addr, database string) string {
 // stopSignal requests a fast shutdown, which ends the sessions.
 func (postgres) stopSignal() syscall.Signal { return syscall.SIGINT }
 
-type mariadb struct{}
+// mariadb has additional options, such as "--performance-schema=ON".
+type mariadb struct{ options []string }
 
 func (mariadb) program() (string, error) {
 	for _, name := range []string{"mariadbd", "/usr/sbin/mariadbd", "mysqld", "/usr/sbin/mysqld"} {
@@ -141,7 +142,7 @@ func (m mariadb) command(s *Server) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	return exec.Command(program, append(m.flags(s), "--bind-address=127.0.0.1", "--port="+port,
+	return exec.Command(program, append(slices.Concat(m.flags(s), m.options), "--bind-address=127.0.0.1", "--port="+port,
 		"--ssl-cert="+filepath.Join(s.dir, "cert.pem"), "--ssl-key="+filepath.Join(s.dir, "key.pem"))...), nil
 }
 

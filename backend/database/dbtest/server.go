@@ -72,6 +72,11 @@ func StartPostgresWith(t testing.TB, settings ...string) *Server {
 // StartMariaDB starts a MariaDB server that stops at the end of the test.
 func StartMariaDB(t testing.TB) *Server { return start(t, OpenMariaDB) }
 
+// StartMariaDBWith starts a MariaDB server with additional options. It stops at the end of the test.
+func StartMariaDBWith(t testing.TB, options ...string) *Server {
+	return start(t, func() (*Server, error) { return open(mariadb{options}, "test", "nobody") })
+}
+
 func start(t testing.TB, open func() (*Server, error)) *Server {
 	t.Helper()
 	s, err := open()

@@ -1,0 +1,97 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/lease"
+)
+
+const (
+	// maxFormerHolders is the number of logins that are remembered for a role.
+	maxFormerHolders = 8
+	// recheckTimeout limits how long a creation looks for their sessions.
+	recheckTimeout = 2 * time.Second
+)
+
+// formerHolder is a dropped login of a role with max_holders that may have a session left.
+type formerHolder struct {
+	Login   string `json:"login"`
+	Warning string `json:"warning"`
+}
+
+type formerHolderList struct {
+	Logins []formerHolder `json:"logins"`
+}
+
+// formerHolders has such logins by role. They are stored, because another leader may serve the next holder.
+var formerHolders = stored.Collection[formerHolderList]{Prefix: "former-holders/", Noun: "former holders of role", TTL: 30 * 24 * time.Hour}
+
+// rememberHolder records the warning of a drop for the next holders of its role, before the place is freed. An orphan may have
+// belonged to any role of its connection.
+func rememberHolder(ctx context.Context, d *backend.Destruction, connection, warning string) error {
+	if d.Mount.Tainted != 0 {
+		return nil // the store of a mount that is being disabled or moved takes no writes
+	}
+	names := []string{d.Role}
+	if d.Role == "" {
+		var err error
+		if names, err = roles.Names(d.Store); err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		r, err := roles.Get(d.Store, name)
+		if err != nil {
+			return err
+		}
+		if r == nil || r.MaxHolders == 0 || r.Connection != connection {
+			continue
+		}
+		err = formerHolders.Update(ctx, d.Store, name, func(list *formerHolderList, _ bool) error {
+			list.Logins = slices.DeleteFunc(list.Logins, func(h formerHolder) bool { return h.Login == d.ExternalName })
+			list.Logins = slices.Insert(list.Logins, 0, formerHolder{d.ExternalName, warning})
+			list.Logins = list.Logins[:min(len(list.Logins), maxFormerHolders)]
+			return nil
+		})
+		if err != nil && lease.CodeOf(err) != lease.NotFound { // its namespace is being deleted
+			return backend.Waiting(fmt.Errorf("record a warning for the next holder: %w", err))
+		}
+	}
+	return nil
+}
+
+// recheckHolders ends the sessions that former holders of a role turn out to have, and returns a warning for each of them that may
+// still have one.
+func (p *pool) recheckHolders(ctx context.Context, store backend.Store, role string) (warnings []string, err error) {
+	list, err := formerHolders.Get(store, role)
+	if list == nil {
+		return nil, err
+	}
+	limited, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	var gone []formerHolder
+	for _, h := range list.Logins {
+		err := p.endAccountSessions(limited, h.Login)
+		if err == nil {
+			gone = append(gone, h)
+			continue
+		}
+		if left, ok := errors.AsType[*unattributed](err); ok {
+			h.Warning = left.Error()
+		}
+		warnings = append(warnings, fmt.Sprintf("the former holder %s was revoked, but %s", h.Login, h.Warning))
+	}
+	if len(gone) > 0 { // if this fails, the next creation looks again
+		_ = formerHolders.Update(ctx, store, role, func(list *formerHolderList, _ bool) error {
+			list.Logins = slices.DeleteFunc(list.Logins, func(h formerHolder) bool { return slices.Contains(gone, h) })
+			return nil
+		})
+	}
+	return warnings, nil
+}

@@ -1,0 +1,93 @@
+package database
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// notLoggedIn is the user of a connection whose login is not complete.
+const notLoggedIn = "unauthenticated user"
+
+// process is a row of the server's process list. Inside a stored procedure, function or trigger, its user and host are those of the
+// program's definer, not of the client.
+type process struct {
+	id      uint64
+	user    string
+	host    string // without the port
+	command string
+	age     time.Duration // of its statement, in whole seconds
+	running bool          // it has a statement
+}
+
+// idle reports whether a client's session cannot be inside a stored program.
+func (p process) idle() bool {
+	return p.command == "Sleep" || strings.HasPrefix(p.command, "Binlog Dump")
+}
+
+// internal reports whether it is one of the server's own threads, which run triggers too.
+func (p process) internal() bool {
+	return p.user == "system user" || p.command == "Daemon" || strings.HasPrefix(p.command, "Slave") || strings.HasPrefix(p.command, "Delayed")
+}
+
+// event reports whether it runs an event. A client has this command only while it logs in.
+func (p process) event() bool { return p.command == "Connect" && p.running }
+
+// showsDefiner reports whether the host is one that no client can have: a pattern, a network, or the empty one of a role.
+func (p process) showsDefiner() bool { return p.host == "" || strings.ContainsAny(p.host, "%/") }
+
+// listProcesses returns the caller's own session, and the others that are busy, are logging in or show the name.
+func listProcesses(ctx context.Context, c *sql.Conn, name string) (own process, others []process, err error) {
+	rows, err := table(ctx, c, "SELECT ID, USER, HOST, COMMAND, TIME, INFO IS NOT NULL, ID = CONNECTION_ID() "+
+		"FROM information_schema.PROCESSLIST WHERE COMMAND <> 'Sleep' OR CAST(USER AS BINARY) IN ('"+notLoggedIn+"', "+
+		mysqlSyntax.QuoteText(name)+")", 7)
+	if err != nil {
+		return own, nil, err
+	}
+	for _, row := range rows {
+		id, err := strconv.ParseUint(row[0], 10, 64)
+		if err != nil {
+			return own, nil, errors.New("the process list has an ID that is not a number")
+		}
+		seconds, _ := strconv.ParseUint(row[4], 10, 31) // a session that has set its own clock may have a negative time
+		p := process{id: id, user: row[1], host: row[2], command: row[3], age: time.Duration(seconds) * time.Second, running: row[5] == "1"}
+		if i := strings.LastIndexByte(p.host, ':'); i >= 0 {
+			p.host = p.host[:i]
+		}
+		if row[6] == "1" {
+			own = p
+		} else if !p.internal() {
+			others = append(others, p)
+		}
+	}
+	return own, others, nil
+}
+
+// shortestCutUser is the length to which the oldest servers cut the users in performance_schema.
+const shortestCutUser = 16
+
+// loggedInAs reports for each process that performance_schema knows whether its client has logged in with the name. It knows none if
+// it is off or the account may not read it, and not all if it has run out of room for threads.
+func loggedInAs(ctx context.Context, c *sql.Conn, name string, list []process) (map[uint64]bool, error) {
+	ids := make([]string, len(list))
+	for i, p := range list {
+		ids[i] = strconv.FormatUint(p.id, 10)
+	}
+	rows, err := table(ctx, c, "SELECT PROCESSLIST_ID, PROCESSLIST_USER FROM performance_schema.threads "+
+		"WHERE PROCESSLIST_USER IS NOT NULL AND NAME NOT LIKE '%/event%' AND PROCESSLIST_ID IN ("+strings.Join(ids, ", ")+")", 2)
+	if err != nil && !needsOperator(mysqlDialect{}, err) {
+		return nil, err
+	}
+	known := map[uint64]bool{}
+	for _, row := range rows {
+		user := row[1]
+		cut := user != name && len(user) >= shortestCutUser && strings.HasPrefix(name, user)
+		if id, err := strconv.ParseUint(row[0], 10, 64); err == nil && !cut {
+			known[id] = user == name
+		}
+	}
+	return known, nil
+}

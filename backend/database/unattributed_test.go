@@ -1,0 +1,198 @@
+//go:build system
+
+package database_test
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/database/dbtest"
+)
+
+func (l *login) wantWarnedDrop(t *testing.T, minor bool, texts ...string) {
+	t.Helper()
+	must(t, l.destroy(t.Context()))
+	for _, text := range append(texts, "performance_schema=ON", "SELECT ON performance_schema.threads") {
+		wantPart(t, l.dropWarning.Text, text)
+	}
+	if l.dropWarning.Minor != minor {
+		t.Errorf("the warning is minor: %v, want %v", l.dropWarning.Minor, minor)
+	}
+}
+
+func TestSessionsWithoutPerformanceSchema(t *testing.T) {
+	srv := dbtest.StartMariaDB(t)
+	newPrograms(t, srv)
+	for name, test := range map[string]func(*testing.T, *programs){
+		"plain queries are attributed at once":       plainQueriesAreAttributed,
+		"a session that comes out is ended":          sessionThatComesOutIsEnded,
+		"a long call is watched once":                longCallIsWatchedOnce,
+		"other users in a login's program go on":     othersInALoginsProgramGoOn,
+		"a dropped program does not hide its caller": droppedProgramHidesNothing,
+		"the next holder is warned":                  nextHolderIsWarned,
+		"without seeing definers, busy is unknown":   busyIsUnknownWithoutDefiners,
+		"a static role warns":                        staticRoleWarns,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
+	}
+}
+
+func plainQueriesAreAttributed(t *testing.T, p *programs) {
+	l := p.issue("app")
+	other := p.call(t, "dba", "p", "DO "+atGate)
+	// The new table is locked, which must not hold up the search for definers before the kill.
+	calls := []*call{p.call(t, l.name, l.password, "CALL invoker()"), p.call(t, l.name, l.password, "CREATE TABLE made AS SELECT "+atGate+" AS n")}
+	l.wantCleanDrop(t)
+	p.openGate(t)
+	other.wantEnded(t, false)
+	for _, c := range calls {
+		c.wantEnded(t, true)
+	}
+}
+
+func sessionThatComesOutIsEnded(t *testing.T, p *programs) {
+	l := p.issue("app")
+	other := p.call(t, "visitor", "p", "CALL plain()")
+	var calls []*call
+	for _, statement := range hiddenCalls {
+		calls = append(calls, p.call(t, l.name, l.password, statement))
+	}
+	dropped := make(chan error)
+	go func() { dropped <- l.destroy(t.Context()) }()
+	eventually(t, "the drop of the user", func() bool { return len(living(t, p.kind, p.srv, l.name)) == 0 })
+	p.openGate(t)
+	must(t, <-dropped)
+	if l.dropWarning.Text != "" {
+		t.Errorf("got the warning %q, want none", l.dropWarning.Text)
+	}
+	for _, c := range calls {
+		c.wantEnded(t, true)
+	}
+	other.wantEnded(t, false)
+}
+
+func longCallIsWatchedOnce(t *testing.T, p *programs) {
+	other := p.call(t, "visitor", "p", "CALL plain()")
+	p.issue("app").wantWarnedDrop(t, false, "session "+other.id)
+	sweeps := func() int { // each begins with this statement
+		n, err := strconv.Atoi(p.srv.Column(t, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS "+
+			"WHERE VARIABLE_NAME = 'COM_SHOW_ENGINE_MUTEX'")[0])
+		must(t, err)
+		return n
+	}
+	const drops = 10
+	before := sweeps()
+	for range drops {
+		p.issue("app").wantWarnedDrop(t, false, "session "+other.id)
+	}
+	if n := sweeps() - before; n < drops || n > 4*drops {
+		t.Errorf("%d drops made %d sweeps, want at most 4 each", drops, n)
+	}
+	p.openGate(t)
+	other.wantEnded(t, false)
+}
+
+func othersInALoginsProgramGoOn(t *testing.T, p *programs) {
+	l := p.issue("app")
+	l.run("CREATE PROCEDURE own() DO " + atGate)
+	other, busy, idle := p.call(t, "visitor", "p", "CALL own()"), p.call(t, l.name, l.password, "DO "+atGate), l.session()
+	l.wantKept("DEFINER of procedure test.own")
+	p.openGate(t)
+	wantEnded(t, idle, true)
+	busy.wantEnded(t, true)
+	other.wantEnded(t, false)
+}
+
+func droppedProgramHidesNothing(t *testing.T, p *programs) {
+	l := p.issue("app")
+	l.run("CREATE PROCEDURE gone() DO " + atGate)
+	own := p.call(t, l.name, l.password, "CALL gone()")
+	l.run("DROP PROCEDURE gone")
+	l.wantCleanDrop(t)
+	p.openGate(t)
+	own.wantEnded(t, true)
+}
+
+func nextHolderIsWarned(t *testing.T, p *programs) {
+	p.write("roles/app", map[string]any{"max_holders": "1"})
+	former := p.issue("app")
+	c := p.call(t, former.name, former.password, "CALL plain()")
+	former.wantWarnedDrop(t, false, "session "+c.id)
+
+	p.engine = newEngine(t) // another leader
+	next := p.issue("app")
+	wantPart(t, strings.Join(next.warnings, "\n"), "the former holder "+former.name+" was revoked, but a session may still be open")
+	p.openGate(t)
+	c.done <- <-c.done // wait for the call's end
+	next.wantCleanDrop(t)
+	eventually(t, "a holder without a warning", func() bool { return len(p.issue("app").warnings) == 0 })
+	c.wantEnded(t, true)
+}
+
+func busyIsUnknownWithoutDefiners(t *testing.T, p *programs) {
+	p.srv.Exec(t, "CREATE USER earlier IDENTIFIED BY 'p'", "GRANT CREATE USER, PROCESS, CONNECTION ADMIN ON *.* TO earlier",
+		"GRANT SELECT ON mysql.user TO earlier")
+	l := p.issue("app")
+	p.connect(p.srv.Addr, map[string]any{"username": "earlier", "password": "p"})
+	hidden, busy := p.call(t, l.name, l.password, "CALL of_no_account()"), p.call(t, l.name, l.password, "DO "+atGate)
+	l.wantWarnedDrop(t, true, "session "+hidden.id)
+	p.openGate(t)
+	busy.wantEnded(t, true)
+	<-hidden.done
+}
+
+func staticRoleWarns(t *testing.T, p *programs) {
+	p.srv.Exec(t, "CREATE USER shop_a, shop_b", "GRANT ALL ON test.* TO shop_a, shop_b",
+		"CREATE DEFINER = shop_a PROCEDURE test.of_shop_a() DO "+atGate, "CREATE DEFINER = shop_b PROCEDURE test.of_shop_b() DO "+atGate)
+	p.write("static-roles/shop", map[string]any{"db_name": "main", "usernames": "shop_a,shop_b", "rotation_period": "1h", "overlap": "10m"})
+	creds, err := p.do(backend.Read, "static-creds/shop", nil)
+	must(t, err)
+	user, password := creds.Data["username"].(string), creds.Data["password"].(string)
+	other, own := p.call(t, "visitor", "p", "CALL of_"+user+"()"), p.call(t, user, password, "DO "+atGate)
+	resp, err := p.do(backend.Write, "rotate-role/shop", map[string]any{"skip_overlap": true})
+	must(t, err)
+	if resp == nil {
+		t.Fatal("the rotation has no warning")
+	}
+	wantPart(t, strings.Join(resp.Warnings, "\n"), "the former account "+user+" is closed, but a session may still be open")
+	p.openGate(t)
+	own.wantEnded(t, true)
+	other.wantEnded(t, false)
+}
+
+func TestPerformanceSchemaThatTellsNothing(t *testing.T) {
+	for name, c := range map[string]struct{ option, statement string }{
+		"without the grant":        {"--performance-schema=ON", "REVOKE SELECT ON performance_schema.threads FROM leasehold"},
+		"without room for threads": {"--performance-schema-max-thread-instances=0", "DO 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPrograms(t, dbtest.StartMariaDBWith(t, "--performance-schema=ON", c.option))
+			p.srv.Exec(t, c.statement)
+			l := p.issue("app")
+			hidden, busy := p.call(t, l.name, l.password, "CALL plain()"), p.call(t, l.name, l.password, "DO "+atGate)
+			l.wantWarnedDrop(t, false, "session "+hidden.id)
+			p.openGate(t)
+			busy.wantEnded(t, true)
+		})
+	}
+}
+
+func TestAnUnattributedSessionAtAReplica(t *testing.T) {
+	primary, replica := dbtest.StartMariaDBPair(t)
+	p := newPrograms(t, primary)
+	p.write("config/main", map[string]any{"replicas": replica.Addr})
+	l := p.issue("app")
+	eventually(t, "the login's grant at the replica", func() bool {
+		return len(replica.Column(t, "SELECT Db FROM mysql.db WHERE User = ?", l.name)) > 0
+	})
+	there := &programs{mount: mountBefore(t, "mariadb", replica)}
+	c := there.call(t, l.name, l.password, "CALL plain()")
+	must(t, l.destroyPatiently(t))
+	wantPart(t, l.dropWarning.Text, "session "+c.id+" at replica "+replica.Addr)
+	there.openGate(t)
+	<-c.done
+	must(t, l.destroyPatiently(t))
+	wantEnded(t, c.session, true)
+}
