@@ -15,6 +15,7 @@
 //     injection). No input of an API caller reaches SQL.
 //   - The end of a lease gives no object more rights than its login had, and waits only briefly for locks. A login whose drop would
 //     do harm stays, closed and without sessions.
+//   - A session that cannot be attributed to a user is not killed, and is reported (see mysqlsessions.go).
 //   - A server that hangs or is down delays only its own callers: connections are limited per target, and every step ends with
 //     its context.
 //   - No error contains a password or a connection string, and none is longer than 256 bytes (T12, no secrets in errors).

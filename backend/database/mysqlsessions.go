@@ -68,6 +68,15 @@ type mysqlHost struct {
 	db       *sql.DB
 	definers atomic.Pointer[definerScan] // the last one that can be used again
 	watched  watchlist
+	// pooled has IDs of the pool's connections, each at its remainder. They keep each other busy, and need no attribution.
+	pooled [256]atomic.Uint64
+}
+
+func (h *mysqlHost) pooledSlot(id uint64) *atomic.Uint64 { return &h.pooled[id%uint64(len(h.pooled))] }
+
+// isPooled reports whether a process is another connection of the pool to which own belongs.
+func (h *mysqlHost) isPooled(p, own process) bool {
+	return h.pooledSlot(p.id).Load() == p.id && p.user == own.user && p.host == own.host
 }
 
 // sessionEnd ends the sessions of a user that can no longer log in, at one server: first sweep, then watch.
@@ -136,6 +145,7 @@ func (e *sessionEnd) look(ctx context.Context, c *sql.Conn) (wait bool, err erro
 	if err != nil {
 		return false, err
 	}
+	e.host.pooledSlot(own.id).Store(own.id)
 	before := e.candidates
 	if e.candidates = map[uint64]bool{}; before == nil {
 		e.begun = time.Now()
@@ -149,7 +159,7 @@ func (e *sessionEnd) look(ctx context.Context, c *sql.Conn) (wait bool, err erro
 				return false, err
 			}
 			wait = true
-		case p.idle(), !candidate && p.user != e.name: // another user's
+		case p.idle(), e.host.isPooled(p, own), !candidate && p.user != e.name: // another user's
 		case p.user != notLoggedIn:
 			busy = append(busy, p)
 		case time.Since(e.begun) > e.patience:

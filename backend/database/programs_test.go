@@ -3,6 +3,7 @@
 package database_test
 
 import (
+	"context"
 	"database/sql"
 	"slices"
 	"strconv"
@@ -69,6 +70,7 @@ func (p *programs) call(t *testing.T, user, password, statement string) *call {
 		_, err = gate.ExecContext(t.Context(), "DO GET_LOCK('gate', 600)")
 		must(t, err)
 		p.gate = gate
+		t.Cleanup(func() { gate.ExecContext(context.Background(), "DO RELEASE_LOCK('gate')") }) // after a failure
 	}
 	s, err := p.srv.Login(t.Context(), user, password)
 	must(t, err)
