@@ -158,7 +158,7 @@ func addCommands(root *cobra.Command, options Options, conn *connection, out *ou
 		loginCommand(conn, out, auth),
 		unwrapCommand(conn, out, in),
 		statusCommand(conn, out, rep),
-		runCommand(conn, out, in, rep, auth),
+		runCommand(rep, auth),
 		lockCommand(conn, out, in, rep, auth, confirm))
 	add("other",
 		leaseCommand(conn, out, in, confirm),

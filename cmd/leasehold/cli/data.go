@@ -138,6 +138,10 @@ func (in *input) parseQuery(args []string) (url.Values, error) {
 	if err != nil {
 		return nil, err
 	}
+	return queryOf(data), nil
+}
+
+func queryOf(data map[string]any) url.Values {
 	query := url.Values{}
 	for key, value := range data {
 		values, ok := value.([]any)
@@ -148,7 +152,7 @@ func (in *input) parseQuery(args []string) (url.Values, error) {
 			query.Add(key, fmt.Sprint(v))
 		}
 	}
-	return query, nil
+	return query
 }
 
 // cleanPath removes surrounding spaces and slashes from a path.

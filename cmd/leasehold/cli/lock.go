@@ -1,9 +1,6 @@
 package cli
 
 import (
-	"errors"
-	"io/fs"
-	"os/exec"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,20 +13,17 @@ const (
 	defaultLockKillAfter = 2 * time.Second
 	// killMargin is how long before the deadline SIGKILL is sent, so that the processes are gone by then.
 	killMargin = 200 * time.Millisecond
+	// forever is the wait without -wait.
+	forever = seconds(100 * 365 * 24 * time.Hour)
 )
 
 // lockFlags are the flags and arguments of "lock".
 type lockFlags struct {
-	ttl, wait, killAfter seconds
-	waitLimited          bool // -wait was given
-	limit, heldCode      int
-	labels               map[string]string
-	method               string
-	login                []string
-	name                 string
-	data                 map[string]any
-	program              string   // the path of the executable
-	command              []string // as it was typed
+	holderFlags
+	ttl, killAfter  seconds
+	limit, heldCode int
+	labels          map[string]string
+	name            string
 }
 
 const lockHelp = `Waits for the lock NAME, a path below a mount of type lock, runs a command while it renews the lock
@@ -51,7 +45,7 @@ func lockCommand(conn *connection, out *output, in *input, rep *reporter, auth *
 		Long:  lockHelp,
 		Example: `  leasehold secrets enable -path=locks lock
   leasehold lock locks/jobs/nightly -- ./nightly.sh
-  leasehold lock -wait=0 -held-exit-code=0 locks/jobs/hourly -- ./hourly.sh
+  leasehold lock -wait=0 -held-exit-code=0 locks/jobs/sync -- ./sync.sh
   leasehold lock -limit=4 -ttl=30s locks/builders -- make
   leasehold lock locks/scheduler address=10.0.0.7:9000 -- ./scheduler`,
 		Args: cobra.ArbitraryArgs,
@@ -66,32 +60,20 @@ func lockCommand(conn *connection, out *output, in *input, rep *reporter, auth *
 	set.IntVar(&flags.heldCode, "held-exit-code", exitServer, "exit code if others still hold the name after -wait")
 	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL; cut to what the TTL leaves")
 	set.StringToStringVar(&flags.labels, "label", nil, "KEY=VALUE: label of the lease; may be repeated")
-	set.StringVar(&flags.method, "method", "", "log in by this method instead of using a token that there is: see \"login\"")
-	set.StringArrayVar(&flags.login, "login", nil, "KEY=VALUE: parameter of -method, such as role=shop or mount=PATH; may be repeated")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+	flags.register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := flags.read(cmd, in, args); err != nil {
 			return err
 		}
-		if flags.program, err = exec.LookPath(flags.command[0]); err != nil {
-			code := exitNotRunnable
-			if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-				code = exitNotFound
-			}
-			return rep.withCode(code, localf(err, "finding the command", "its path, or the name of one in PATH. No lock was taken."))
-		}
-		login, err := loginOf(out, auth, &runFlags{method: flags.method, login: flags.login})
-		if err != nil {
-			return err
-		}
-		c, err := conn.connect()
+		h, err := newHolder(auth, rep, &flags.holderFlags, "lock")
 		if err != nil {
 			return err
 		}
 		if conn.isDryRun() {
-			_, err := c.Semaphore(flags.name, flags.limit, flags.config()).TryAcquire(cmd.Context())
+			_, err := h.c.Semaphore(flags.name, flags.limit, flags.config()).TryAcquire(cmd.Context())
 			return err
 		}
-		return runWithLock(cmd.Context(), c.WithWrapTTL(0), login, newRunner(out, in, rep, nil), &flags)
+		return (&locker{holder: h, flags: &flags}).run(cmd.Context())
 	}
 	return cmd
 }
@@ -109,10 +91,11 @@ func (f *lockFlags) read(cmd *cobra.Command, in *input, args []string) (err erro
 		return usagef("Invalid -limit: %d. It is at least 1.", f.limit)
 	case f.heldCode < 0 || f.heldCode > 255:
 		return usagef("Invalid -held-exit-code: %d. It is from 0 to 255.", f.heldCode)
-	case f.method == "" && len(f.login) > 0:
-		return usagef("Missing -method: the parameters of -login are for a login method, such as kubernetes.")
 	}
-	f.name, f.command, f.waitLimited = cleanPath(args[0]), args[dash:], cmd.Flags().Changed("wait")
+	f.name, f.command = cleanPath(args[0]), args[dash:]
+	if !cmd.Flags().Changed("wait") {
+		f.wait = forever
+	}
 	if f.data, err = in.parseData(args[1:dash]); err != nil {
 		return err
 	}

@@ -1,19 +1,11 @@
 package cli
 
 import (
-	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"net/url"
-	"os/exec"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/leasehold/leasehold/client"
 )
 
 // Exit codes of "run" for a command that could not be started, as in shells.
@@ -36,8 +28,23 @@ const (
 	defaultKillAfter = 10 * time.Second
 )
 
+// holderFlags are the flags and arguments that "lock" and "run" share.
+type holderFlags struct {
+	method  string   // login method; "": use the current token
+	login   []string // KEY=VALUE for the login
+	wait    seconds
+	data    map[string]any // from KEY=VALUE
+	command []string
+}
+
+func (f *holderFlags) register(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.method, "method", "", "log in by this method instead of using an existing token: see \"login\"")
+	cmd.Flags().StringArrayVar(&f.login, "login", nil, "KEY=VALUE: parameter of -method, such as role=shop or mount=PATH; may be repeated")
+}
+
 // runFlags are the flags and arguments of "run".
 type runFlags struct {
+	holderFlags
 	path, lease  string
 	prefix       string
 	env          []string // NAME=FIELD
@@ -45,14 +52,10 @@ type runFlags struct {
 	onLost       string
 	restart      bool
 	killAfter    seconds
-	method       string   // login method; "": use the current token
-	login        []string // KEY=VALUE for the login
-	command      []string // the path of the executable, then arguments
-	parameters   []string // KEY=VALUE
-	doing, where string   // for messages
+	doing, where string // for messages
 }
 
-func runCommand(conn *connection, out *output, in *input, rep *reporter, auth *authenticator) *cobra.Command {
+func runCommand(rep *reporter, auth *authenticator) *cobra.Command {
 	flags := runFlags{killAfter: seconds(defaultKillAfter)}
 	cmd := &cobra.Command{
 		Use:   "run -path=PATH | -lease=PATH [KEY=VALUE...] -- COMMAND [ARGUMENT...]",
@@ -61,7 +64,8 @@ func runCommand(conn *connection, out *output, in *input, rep *reporter, auth *a
 your token while the command runs. When the command ends, the lease is revoked and what it stands
 for is destroyed before "run" returns; that is tried until the lease ends by itself, for a minute at
 most. -path reads a path, such as the creds of a database role; -lease writes to one, such as a path
-of the lease engine. KEY=VALUE arguments go with either.
+of the lease engine. KEY=VALUE arguments go with either. With wait=DURATION, "run" waits that long
+for a place of a role with max_holders, or for the cluster, and renews your token meanwhile.
 
 With -method, "run" logs in by itself, as "login" does, with a -login=KEY=VALUE for each parameter.
 It logs in anew when the token ends, reads files given as KEY=@FILE again, and revokes the token in
@@ -89,8 +93,7 @@ succeeded but the lease could not be revoked, the exit code is 2; the lease then
 	set := cmd.Flags()
 	set.StringVar(&flags.path, "path", "", "path to read a lease from, such as the creds of a role")
 	set.StringVar(&flags.lease, "lease", "", "path to write to for a lease, such as one of the lease engine")
-	set.StringVar(&flags.method, "method", "", "log in by this method instead of using an existing token: see \"login\"")
-	set.StringArrayVar(&flags.login, "login", nil, "KEY=VALUE: parameter of -method, such as role=shop or mount=PATH; may be repeated")
+	flags.register(cmd)
 	set.StringVar(&flags.prefix, "prefix", runPrefix, "prefix of the variable names")
 	set.StringArrayVar(&flags.env, "env", nil, "NAME=FIELD: also set this variable to a field; may be repeated")
 	set.StringVar(&flags.onLost, "on-lost", lostKill, "what to do with the command if its lease cannot be renewed: kill or ignore")
@@ -98,22 +101,26 @@ succeeded but the lease could not be revoked, the exit code is 2; the lease then
 	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL when the lease is lost or replaced")
 	incrementFlag(cmd, &flags.increment)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := flags.read(cmd, args); err != nil {
+		if err := flags.read(cmd, auth.in, args); err != nil {
 			return err
 		}
-		if err := flags.find(); err != nil {
-			code := exitNotRunnable
-			if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-				code = exitNotFound
-			}
-			return rep.withCode(code, localf(err, "finding the command", "its path, or the name of one in PATH. No lease was taken."))
+		if auth.conn.isDryRun() {
+			flags.wait = 0 // the first request is the result
 		}
-		return runWithLease(cmd.Context(), conn, out, in, rep, auth, &flags)
+		h, err := newHolder(auth, rep, &flags.holderFlags, "lease")
+		if err != nil {
+			return err
+		}
+		h.noWait = flags.wait == 0
+		if err = h.hold(cmd.Context(), &runner{holder: h, flags: &flags}, flags.doing); absent(err) {
+			return auth.out.nothing(flags.where)
+		}
+		return err
 	}
 	return cmd
 }
 
-func (f *runFlags) read(cmd *cobra.Command, args []string) error {
+func (f *runFlags) read(cmd *cobra.Command, in *input, args []string) (err error) {
 	dash := cmd.ArgsLenAtDash()
 	switch {
 	case dash < 0 || dash == len(args):
@@ -122,130 +129,20 @@ func (f *runFlags) read(cmd *cobra.Command, args []string) error {
 		return usagef("Which lease? Give -path to read what is leased, or -lease to write for it: one of them.")
 	case f.onLost != lostKill && f.onLost != lostIgnore:
 		return usagef("Invalid -on-lost: %s. It is kill or ignore.", quote(f.onLost))
-	case f.method == "" && len(f.login) > 0:
-		return usagef("Missing -method: the parameters of -login are for a login method, such as kubernetes.")
 	}
-	f.parameters, f.command = args[:dash], args[dash:]
-	f.where, f.doing = cleanPath(f.path), "reading"
+	f.command, f.where = args[dash:], cleanPath(f.path+f.lease)
+	f.doing = "reading " + f.where
 	if f.lease != "" {
-		f.where, f.doing = cleanPath(f.lease), "taking a lease at"
+		f.doing = "taking a lease at " + f.where
 	}
 	for _, pair := range f.env {
 		if name, field, ok := strings.Cut(pair, "="); !ok || name == "" || field == "" {
 			return usagef("The -env %s is not of the form NAME=FIELD.", quote(pair))
 		}
 	}
+	if f.data, err = in.parseData(args[:dash]); err != nil {
+		return err
+	}
+	_ = f.wait.Set(fmt.Sprint(f.data["wait"])) // the server explains what is wrong with a value
 	return nil
-}
-
-// find looks for the executable before a lease is created.
-func (f *runFlags) find() error {
-	found, err := exec.LookPath(f.command[0])
-	if err != nil {
-		return err
-	}
-	f.command[0] = found
-	return nil
-}
-
-// runWithLease creates the lease, runs the command, and revokes the lease in any case.
-func runWithLease(ctx context.Context, conn *connection, out *output, in *input, rep *reporter, auth *authenticator, flags *runFlags) error {
-	config, err := conn.config()
-	if err != nil {
-		return err
-	}
-	c, err := conn.clientOf(config)
-	if err != nil {
-		return err
-	}
-	fetch, err := fetchOf(out, in, flags)
-	if err != nil {
-		return err
-	}
-	login, err := loginOf(out, auth, flags)
-	if err != nil {
-		return err
-	}
-	r := newRunner(out, in, rep, flags)
-	defer r.close()
-	if err := r.take(ctx, c, login, fetch); err != nil {
-		return err
-	}
-	environment, err := environmentOf(r.secret, flags)
-	if err != nil {
-		_ = r.giveBack() // it has printed its own error; return the first one
-		return err
-	}
-	code := r.run(environment)
-	if err := r.giveBack(); err != nil && code == exitDone {
-		code = exitServer
-	}
-	if code != exitDone {
-		return exitCode(code)
-	}
-	return nil
-}
-
-// loginOf returns the function that logs in with -method, or nil without one. It reads files in the parameters again
-// at each login, because platforms replace the tokens in them.
-func loginOf(out *output, auth *authenticator, flags *runFlags) (fetch, error) {
-	if flags.method == "" {
-		return nil, nil
-	}
-	name, method, err := loginMethodOf(flags.method)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := auth.loginArgs(name, method, flags.login); err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context, c *client.Client) (*client.Secret, error) {
-		given, err := auth.loginArgs(name, method, flags.login)
-		if err != nil {
-			return nil, err
-		}
-		given["mount"] = cleanPath(cmp.Or(given["mount"], name))
-		secret, err := method.login(auth, ctx, c, given)
-		if err != nil {
-			return nil, refusedLogin(err, method)
-		}
-		out.warn(secret.Warnings)
-		return secret, nil
-	}, nil
-}
-
-// fetchOf returns the function that creates the lease. It reads the parameters only once, now.
-func fetchOf(out *output, in *input, flags *runFlags) (fetch, error) {
-	var body any
-	if len(flags.parameters) > 0 && flags.lease != "" {
-		data, err := in.parseData(flags.parameters)
-		if err != nil {
-			return nil, err
-		}
-		body = data
-	}
-	query, err := url.Values{}, error(nil)
-	if flags.lease == "" {
-		if query, err = in.parseQuery(flags.parameters); err != nil {
-			return nil, err
-		}
-	}
-	return func(ctx context.Context, c *client.Client) (*client.Secret, error) {
-		var secret *client.Secret
-		var err error
-		if flags.lease != "" {
-			secret, err = c.Write(ctx, flags.where, body)
-		} else {
-			secret, err = readInTurn(ctx, c, flags.where, query)
-		}
-		if err != nil {
-			return nil, err
-		}
-		out.warn(secret.Warnings)
-		if secret.LeaseID == "" && (secret.Auth == nil || secret.Auth.ClientToken == "") {
-			return nil, localf(fmt.Errorf("the response has neither a lease nor a token"), flags.doing+" "+flags.where,
-				"a path that leases something: the creds of a role, a path of the lease engine (with -lease), auth/token/create.")
-		}
-		return secret, nil
-	}, nil
 }

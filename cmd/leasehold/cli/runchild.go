@@ -4,64 +4,50 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"os"
 	"os/exec"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
 )
 
-type child struct {
-	process *os.Process
-	ended   chan error
-}
-
-func (r *runner) start(environment []string) (*child, error) {
-	cmd := exec.Command(r.flags.command[0], r.flags.command[1:]...)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = environment, r.in.stdin, unwrapped(r.out.stdout).(io.Writer), r.out.stderr
-	if err := cmd.Start(); err != nil {
-		return nil, localf(err, "starting the command", "")
-	}
-	c := &child{process: cmd.Process, ended: make(chan error, 1)}
-	go func() { c.ended <- cmd.Wait() }()
-	return c, nil
-}
-
-// run runs the command until it ends, and restarts it if it was stopped to get a new lease. It returns the exit code.
-func (r *runner) run(environment []string) int {
-	for {
-		c, err := r.start(environment)
-		if err != nil {
-			r.rep.report(nil, err)
-			return exitNotRunnable
-		}
-		next, code := r.attend(c)
-		if next == nil {
-			return code
-		}
+// execute runs the command until it ends, and restarts it if it was stopped to get a new lease.
+func (r *runner) execute() (code int, gone bool) {
+	r.dropToken() // the Keeper renews it from now on
+	for next := r.secret; next != nil; {
 		r.secret = next
-		if environment, err = environmentOf(next, r.flags); err != nil {
-			return r.rep.report(nil, err)
+		environment, err := environmentOf(next, r.flags)
+		if err != nil {
+			return r.rep.report(nil, err), true
 		}
+		cmd := exec.Command(r.program, r.flags.command[1:]...)
+		cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = environment, r.in.stdin, unwrapped(r.out.stdout).(io.Writer), r.out.stderr
+		if err := cmd.Start(); err != nil {
+			r.rep.report(nil, localf(err, "starting the command", ""))
+			return exitNotRunnable, true
+		}
+		next, code = r.attend(cmd)
 	}
+	return code, true
 }
 
 // attend forwards signals to the command until it ends, and stops it when its lease is lost. It returns the lease
 // with which to restart the command, or else the exit code.
-func (r *runner) attend(c *child) (next *client.Secret, code int) {
+func (r *runner) attend(cmd *exec.Cmd) (next *client.Secret, code int) {
 	var (
 		leaving bool // it was asked to end for good
 		kill    <-chan time.Time
+		ended   = make(chan error, 1)
 		lost    = r.keeper.Done()
 		changes = r.keeper.Changes()
 	)
+	go func() { ended <- cmd.Wait() }()
 	stop := func() bool {
 		kill = time.After(r.flags.killAfter.duration())
-		return c.process.Signal(terminate) == nil // false if it has ended by itself
+		return cmd.Process.Signal(terminate) == nil // false if it has ended by itself
 	}
 	for {
 		select {
-		case err := <-c.ended:
+		case err := <-ended:
 			if next != nil {
 				return next, exitDone
 			}
@@ -71,7 +57,7 @@ func (r *runner) attend(c *child) (next *client.Secret, code int) {
 				leaving, next = leaving || s == terminate, nil
 			}
 			if !fromKeyboard(s, terminal(r.in.stdin)) {
-				_ = c.process.Signal(s) // it may have ended just now
+				_ = cmd.Process.Signal(s) // it may have ended just now
 			}
 		case secret, more := <-changes:
 			if !more {
@@ -87,7 +73,7 @@ func (r *runner) attend(c *child) (next *client.Secret, code int) {
 				stop()
 			}
 		case <-kill:
-			_ = c.process.Kill() // it may have ended just now
+			_ = cmd.Process.Kill() // it may have ended just now
 		}
 	}
 }

@@ -4,10 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/signal"
-	"sync"
-	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -18,97 +14,77 @@ const (
 	giveBackTimeout = time.Minute
 	// replaceEarly is added to the time before expiry at which a new lease is created, because that takes a while.
 	replaceEarly = 5 * time.Second
-	// sameSignal is the time after the command's end in which a signal may be the one that has ended the command.
-	sameSignal = time.Second
+	// longestCall is how long one call waits at the server. Proxies often close a silent connection after 30 s.
+	longestCall = 25 * time.Second
 )
-
-// fetch logs in or creates the lease to run with.
-type fetch = func(context.Context, *client.Client) (*client.Secret, error)
 
 // runner runs a command with a lease, or a token, that a Keeper holds.
 type runner struct {
-	out     *output
-	in      *input
-	rep     *reporter
-	flags   *runFlags
-	signals chan os.Signal
-	keeper  *client.Keeper
-	secret  *client.Secret
-
-	mu       sync.Mutex // guards reported
-	reported string     // the last reason that was printed
+	*holder
+	flags  *runFlags
+	keeper *client.Keeper
+	secret *client.Secret
 }
 
-func newRunner(out *output, in *input, rep *reporter, flags *runFlags) *runner {
-	r := &runner{out: out, in: in, rep: rep, flags: flags, signals: make(chan os.Signal, 16)}
-	for _, s := range forwardedSignals {
-		if s != syscall.SIGHUP || !signal.Ignored(s) { // under nohup it stays ignored, and the command inherits that
-			signal.Notify(r.signals, s)
-		}
-	}
-	return r
-}
-
-func (r *runner) close() { signal.Stop(r.signals) }
-
-// take creates the lease, with the token from login unless that is nil. A signal cancels it.
-func (r *runner) take(ctx context.Context, c *client.Client, login, fetch fetch) error {
+// take creates the lease with a Keeper, which takes over the holder's token.
+func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 	config := client.KeeperConfig{
-		Login: login, Fetch: fetch, NoReplace: !r.flags.restart, Increment: r.flags.increment.duration(), StopTimeout: giveBackTimeout,
-		OnError: r.reportFailure,
+		NoReplace: !r.flags.restart, Increment: r.flags.increment.duration(), StopTimeout: giveBackTimeout, OnError: r.reportFailure,
 	}
 	if r.flags.restart {
 		config.Overlap = r.flags.killAfter.duration() + replaceEarly
 	}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // also canceled by some of the signals
-	defer cancel()
-	taken := make(chan error, 1)
-	go func() {
-		var err error
-		if r.keeper, err = c.Keep(ctx, config); err == nil {
-			r.secret, err = r.keeper.Secret(ctx)
-		}
-		taken <- err
-	}()
-	var interrupted os.Signal
-	for {
-		select {
-		case err := <-taken:
-			switch {
-			case interrupted != nil:
-				if err == nil {
-					_ = r.giveBack() // it has printed its own error
-				}
-				return r.rep.withCode(signalCode(interrupted), failed(context.Canceled, "%s %s", r.flags.doing, r.flags.where))
-			case absent(err):
-				return r.out.nothing(r.flags.where)
+	if r.flags.method != "" {
+		config.Login = func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+			if token := r.loggedIn; token != nil {
+				r.loggedIn = nil
+				return token, nil
 			}
-			return failed(err, "%s %s", r.flags.doing, r.flags.where)
-		case s := <-r.signals:
-			switch {
-			case ignorable(s):
-			case interrupted == nil:
-				interrupted = s
-				cancel()
-			default: // a second signal: do not wait for the revocation
-				return exitCode(signalCode(s))
-			}
+			return r.logIn(ctx, ctx, c)
 		}
 	}
+	// The calls of one Fetch have one Idempotency-Key: a repeat keeps its place in the queue, or gets what was granted meanwhile.
+	end, replacing := r.end, false
+	config.Fetch = func(ctx context.Context, c *client.Client) (secret *client.Secret, err error) {
+		if replacing {
+			end = time.Now().Add(r.flags.wait.duration())
+		}
+		replacing = true
+		err = r.retry(ctx, end, func() (err error) {
+			secret, err = r.fetch(ctx, c, time.Until(end))
+			return err
+		})
+		return secret, err
+	}
+	if r.keeper, err = c.Keep(ctx, config); err == nil {
+		r.secret, err = r.keeper.Secret(ctx)
+	}
+	return err
 }
 
-// reportFailure prints the error of a failed attempt, once for each reason.
-func (r *runner) reportFailure(err error) {
-	reason := err.Error()
-	if refused, ok := errors.AsType[*client.Error](err); ok { // the rest of the error names the request and differs each time
-		reason = refused.Reason()
+// fetch makes one call for the lease, which waits at the server for at most left.
+func (r *runner) fetch(ctx context.Context, c *client.Client, left time.Duration) (secret *client.Secret, err error) {
+	f := r.flags
+	if f.wait > 0 {
+		f.data["wait"] = min(max(left.Round(time.Second), 0), longestCall).String()
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if reason != r.reported {
-		r.reported = reason
-		fmt.Fprintf(r.out.stderr, "Note: %v\n", err)
+	switch {
+	case f.lease == "":
+		secret, err = c.Read(ctx, f.where, queryOf(f.data))
+	case len(f.data) == 0:
+		secret, err = c.Write(ctx, f.where, nil)
+	default:
+		secret, err = c.Write(ctx, f.where, f.data)
 	}
+	if err != nil {
+		return nil, err
+	}
+	r.out.warn(secret.Warnings)
+	if secret.LeaseID == "" && (secret.Auth == nil || secret.Auth.ClientToken == "") {
+		return nil, localf(errors.New("the response has neither a lease nor a token"), f.doing,
+			"a path that leases something: the creds of a role, a path of the lease engine (with -lease), auth/token/create.")
+	}
+	return secret, nil
 }
 
 // name identifies the lease in messages, without the token itself.
@@ -132,26 +108,8 @@ func (r *runner) lost(err error) {
 	fmt.Fprintf(r.out.stderr, "%s Lost: %s, %s; %s\n", r.out.paint(r.out.stderr, yellow, "WARNING!"), r.name(), why, what)
 }
 
-// giveBack revokes the lease, and waits until the leased secret is destroyed or a signal arrives. It prints its own
-// errors.
-func (r *runner) giveBack() error {
-	begin, stopped := time.Now(), make(chan error, 1)
-	go func() { stopped <- r.keeper.Stop() }()
-	for {
-		var err error
-		select {
-		case err = <-stopped:
-		case s := <-r.signals:
-			if ignorable(s) || time.Since(begin) < sameSignal {
-				continue
-			}
-			err = errors.New("it was interrupted")
-		}
-		if err == nil {
-			return nil
-		}
-		r.rep.report(nil, &failure{doing: "revoking " + r.name(), err: err,
-			try: "\"leasehold lease lookup\" with its ID. If it is revoked, destruction is retried automatically; otherwise it ends when it expires."})
-		return err
-	}
+// giveBack revokes the lease, and reports whether the leased secret is destroyed.
+func (r *runner) giveBack() bool {
+	return r.revoke(r.keeper.Stop, failure{doing: "revoking " + r.name(),
+		try: "\"leasehold lease lookup\" with its ID. If it is revoked, destruction is retried automatically; otherwise it ends when it expires."})
 }

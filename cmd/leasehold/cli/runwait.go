@@ -1,44 +1,149 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"maps"
-	"net/url"
+	"fmt"
+	"net/http"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
 )
 
 const (
-	// longestTurnCall is how long one call waits at the server. Proxies often close a silent connection after 30 s.
-	longestTurnCall = 25 * time.Second
-	// turnPause is the least time from one call to the next. A waiter keeps its place for only some seconds.
-	turnPause = 250 * time.Millisecond
+	// shortestCall is the time that a call has even if the wait ends sooner, so that -wait=0 gets a response.
+	shortestCall = 5 * time.Second
+	// retryPause is the least time from one call to the next. A waiter keeps its place for only some seconds.
+	retryPause = 250 * time.Millisecond
+	// refusalGap separates two refused tokens: if the second comes sooner, logging in again does not help.
+	refusalGap = 10 * time.Second
 )
 
-// readInTurn reads a credential, and repeats the call until the parameter "wait" is used up, also through a failover. c must send one
-// Idempotency-Key, so that a repeat keeps its place in the queue and takes over a place that was granted to the call before it.
-func readInTurn(ctx context.Context, c *client.Client, path string, query url.Values) (*client.Secret, error) {
-	var wait seconds
-	if wait.Set(query.Get("wait")) != nil || wait.duration() <= 0 {
-		return c.Read(ctx, path, query)
-	}
-	query = maps.Clone(query)
-	for end := time.Now().Add(wait.duration()); ; {
-		left := max(time.Until(end).Round(time.Second), 0)
-		query.Set("wait", min(left, longestTurnCall).String())
-		next := time.After(turnPause)
-		secret, err := c.Read(ctx, path, query)
-		code := client.CodeOf(err)
-		again := errors.Is(err, client.ErrLockHeld) || code == client.Uncertain || code == client.Unavailable
-		if !again || !time.Now().Before(end) {
-			return secret, err
+var errTokenEnded = errors.New("the token has ended")
+
+// retry repeats a call until it succeeds, it fails for good, or end has passed.
+func (h *holder) retry(ctx context.Context, end time.Time, call func() error) error {
+	for {
+		next := time.After(retryPause)
+		err := call()
+		if ctx.Err() != nil || err != errTokenEnded && !(temporary(err) && time.Now().Before(end)) {
+			return err
+		}
+		if err != errTokenEnded && !errors.Is(err, client.ErrLockHeld) {
+			h.reportFailure(err)
+		}
+		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == client.Limited {
+			next = time.After(max(min(refused.RetryAfter, time.Until(end)), retryPause))
 		}
 		select {
 		case <-ctx.Done():
-			return nil, err
+			return err
 		case <-next:
 		}
+	}
+}
+
+// attempt waits with the current token. It returns errTokenEnded if the wait should go on with another.
+func (h *holder) attempt(ctx context.Context, it holding) error {
+	if err := h.keepToken(ctx); err != nil {
+		return err
+	}
+	if h.shared.method == "" || !time.Now().Before(h.end) {
+		return it.take(ctx, h.c)
+	}
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func(ended <-chan struct{}) { // a grant would end with the token
+		<-ended
+		cancel()
+	}(h.renewer.Done())
+	err := it.take(waiting, h.c)
+	if client.CodeOf(err) == client.Denied && time.Since(h.refused) > refusalGap {
+		h.refused = time.Now()
+		h.reportFailure(err)
+	} else if err == nil || waiting.Err() == nil {
+		return err
+	}
+	h.dropToken()
+	return errTokenEnded
+}
+
+// keepToken logs in if that is needed, and starts to renew the token.
+func (h *holder) keepToken(ctx context.Context) (err error) {
+	config := client.RenewerConfig{OnError: h.reportFailure}
+	limited, cancel := h.limit(ctx)
+	defer cancel()
+	switch {
+	case h.shared.method == "" && h.renewer == nil && !h.noWait: // a look-up costs a token one of its uses
+		if h.renewer, err = h.c.KeepTokenRenewed(limited, config); client.CodeOf(err) == client.Denied {
+			return nil // a token may lack the policy "default"; an invalid one is refused later
+		}
+	case h.shared.method != "" && h.loggedIn == nil:
+		if h.loggedIn, err = h.logIn(ctx, limited, h.c.WithToken("")); err == nil {
+			h.c = h.c.WithToken(h.loggedIn.Auth.ClientToken)
+			h.renewer, err = h.c.KeepRenewed(context.WithoutCancel(ctx), h.loggedIn, config)
+		}
+	}
+	return err
+}
+
+// logIn logs in by -method. It reads files in the parameters each time, because platforms replace the tokens in them.
+func (h *holder) logIn(ctx, limited context.Context, c *client.Client) (*client.Secret, error) {
+	name, method, err := loginMethodOf(h.shared.method)
+	if err != nil {
+		return nil, err
+	}
+	given, err := h.loginArgs(name, method, h.shared.login)
+	if err != nil {
+		return nil, err
+	}
+	given["mount"] = cleanPath(cmp.Or(given["mount"], name))
+	if h.noWait || name == "oidc" || method.secret != "" && given[method.secret] == "" {
+		limited = ctx // the wait does not limit a person at a browser or a prompt
+	}
+	secret, err := method.login(h.authenticator, limited, c, given)
+	if err == nil && secret.Auth == nil {
+		err = errors.New("the response contains no token")
+	}
+	if err != nil {
+		return nil, refusedLogin(err, method)
+	}
+	h.out.warn(secret.Warnings)
+	return secret, nil
+}
+
+// dropToken stops the token's renewals, and revokes a token from the login.
+func (h *holder) dropToken() {
+	if h.renewer != nil {
+		h.renewer.Stop()
+	}
+	if h.loggedIn == nil {
+		return
+	}
+	h.loggedIn = nil
+	ctx, cancel := context.WithTimeout(context.Background(), client.DefaultStopTimeout)
+	defer cancel()
+	if err := h.c.RevokeSelf(ctx); err != nil && client.CodeOf(err) != client.Denied { // denied: it is gone already
+		h.reportFailure(fmt.Errorf("the token was not revoked, and expires by itself: %w", err))
+	}
+}
+
+// limit returns the context for a call that does not wait at the server.
+func (h *holder) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, max(time.Until(h.end), shortestCall))
+}
+
+// temporary reports whether a call may succeed later: others have the place, or the cluster does not serve at the moment.
+func temporary(err error) bool {
+	refused, responded := errors.AsType[*client.Error](err)
+	switch code := client.CodeOf(err); {
+	case !responded:
+		return code != 0 && !errors.Is(err, http.ErrSchemeMismatch) && !strings.Contains(err.Error(), "tls: ")
+	case code == client.Upstream:
+		return refused.Errors == nil // from a proxy whose nodes are down
+	default:
+		return code == client.Unavailable || code == client.Uncertain || code == client.Limited || errors.Is(err, client.ErrLockHeld)
 	}
 }

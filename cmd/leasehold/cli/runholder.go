@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"os/signal"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// sameSignal is the time after the command's end in which a signal may be the one that has ended the command.
+const sameSignal = time.Second
+
+// holding is the lock of "lock" or the lease of "run".
+type holding interface {
+	take(context.Context, *client.Client) error
+	execute() (code int, gone bool) // runs the command; gone is false if processes of it may be left
+	giveBack() bool                 // prints its own error
+}
+
+// holder waits for a holding, runs a command with it, and gives it back. All that time it handles signals and keeps its token valid.
+type holder struct {
+	*authenticator
+	rep      *reporter
+	shared   *holderFlags
+	program  string    // the path of the command's executable
+	end      time.Time // of the wait
+	noWait   bool      // "run" without wait: it makes each call once, and leaves the token to its Keeper
+	signals  chan os.Signal
+	reported atomic.Value // the last reason that was printed
+
+	c        *client.Client // has the current token
+	loggedIn *client.Secret // the token from -method; nil if there is none to revoke
+	renewer  *client.Renewer
+	refused  time.Time // when a token was last refused
+}
+
+// newHolder finds the command before anything is taken. what is "lock" or "lease".
+func newHolder(auth *authenticator, rep *reporter, flags *holderFlags, what string) (h *holder, err error) {
+	h = &holder{authenticator: auth, rep: rep, shared: flags, end: time.Now().Add(flags.wait.duration()), signals: make(chan os.Signal, 16)}
+	if h.program, err = exec.LookPath(flags.command[0]); err != nil {
+		code := exitNotRunnable
+		if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+			code = exitNotFound
+		}
+		return nil, rep.withCode(code, localf(err, "finding the command", "its path, or the name of one in PATH. No "+what+" was taken."))
+	}
+	if flags.method == "" && len(flags.login) > 0 {
+		return nil, usagef("Missing -method: the parameters of -login are for a login method, such as kubernetes.")
+	}
+	for _, s := range forwardedSignals {
+		if s != syscall.SIGHUP || !signal.Ignored(s) { // under nohup it stays ignored, and the command inherits that
+			signal.Notify(h.signals, s)
+		}
+	}
+	if h.c, err = auth.conn.connect(); err == nil {
+		h.c = h.c.WithWrapTTL(0)
+	}
+	return h, err
+}
+
+// hold returns the command's exit code, or the error that kept it from running.
+func (h *holder) hold(ctx context.Context, it holding, doing string) (err error) {
+	defer signal.Stop(h.signals)
+	if err := h.await(ctx, it, doing); err != nil {
+		return err
+	}
+	defer h.dropToken()
+	code, gone := it.execute()
+	if !gone || !it.giveBack() {
+		code = cmp.Or(code, exitServer)
+	}
+	return exitCode(code)
+}
+
+// await takes the holding, unless a signal ends the wait. After a second signal it does not wait for any revocation.
+func (h *holder) await(ctx context.Context, it holding, doing string) error {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // also canceled by some of the signals
+	defer cancel()
+	done := make(chan error, 1)
+	go func() {
+		err := h.retry(ctx, h.end, func() error { return h.attempt(ctx, it) })
+		if err != nil {
+			h.dropToken()
+		}
+		done <- err
+	}()
+	interrupted, err := h.resultOrSignal(done, time.Time{})
+	if interrupted == nil {
+		return failed(err, "%s", doing)
+	}
+	cancel()
+	if second, err := h.resultOrSignal(done, time.Time{}); second != nil {
+		return exitCode(signalCode(second))
+	} else if err == nil {
+		it.giveBack()
+		h.dropToken()
+	}
+	return h.rep.withCode(signalCode(interrupted), failed(context.Canceled, "%s", doing))
+}
+
+// revoke waits for a revocation until a signal arrives, and reports whether it has succeeded. If not, it prints f with the error.
+func (h *holder) revoke(revoke func() error, f failure) bool {
+	done := make(chan error, 1)
+	go func() { done <- revoke() }()
+	if _, f.err = h.resultOrSignal(done, time.Now().Add(sameSignal)); f.err != nil {
+		h.rep.report(nil, &f)
+	}
+	return f.err == nil
+}
+
+// resultOrSignal waits for a result, or for a signal that arrives after from.
+func (h *holder) resultOrSignal(done <-chan error, from time.Time) (os.Signal, error) {
+	for {
+		select {
+		case err := <-done:
+			return nil, err
+		case s := <-h.signals:
+			if !ignorable(s) && time.Now().After(from) {
+				return s, context.Canceled
+			}
+		}
+	}
+}
+
+// reportFailure prints the error of a failed attempt, once for each reason.
+func (h *holder) reportFailure(err error) {
+	reason := err.Error()
+	if refused, ok := errors.AsType[*client.Error](err); ok { // the rest of the error names the request and differs each time
+		reason = refused.Reason()
+	}
+	if h.reported.Swap(reason) != reason {
+		fmt.Fprintf(h.out.stderr, "Note: %v\n", err)
+	}
+}

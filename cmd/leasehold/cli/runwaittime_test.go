@@ -1,0 +1,177 @@
+package cli
+
+// These tests are inside the package because they need virtual time, in which a command can neither start processes nor handle signals.
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// queue is a cluster with one place, which is free from a certain time. Its tokens last a minute from their login or renewal.
+type queue struct {
+	free      time.Time
+	renewable bool
+	fault     func(*http.Request) error // may fail a request, or let it hang
+	denied    bool                      // no token may take the place
+
+	mu     sync.Mutex // guards the fields below
+	tokens map[string]time.Time
+	logins int
+}
+
+func (q *queue) RoundTrip(r *http.Request) (*http.Response, error) {
+	if q.fault != nil {
+		if err := q.fault(r); err != nil {
+			return nil, err
+		}
+	}
+	if r.URL.Path == "/v1/locks/a" && r.Body != nil && !q.denied {
+		var asked struct{ Wait string }
+		body, _ := io.ReadAll(r.Body)
+		_ = decode(body, &asked)
+		wait, _ := time.ParseDuration(asked.Wait)
+		select {
+		case <-time.After(min(wait, time.Until(q.free))):
+		case <-r.Context().Done():
+			return nil, r.Context().Err()
+		}
+	}
+	status, body := q.respond(r.URL.Path, r.Header.Get("X-Vault-Token"))
+	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+func (q *queue) respond(path, token string) (int, string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if path == "/v1/auth/approle/login" {
+		q.logins++
+		token = fmt.Sprint("login-", q.logins)
+	} else if time.Now().After(q.tokens[token]) || path == "/v1/locks/a" && q.denied {
+		return http.StatusForbidden, `{"errors":["permission denied"]}`
+	}
+	switch {
+	case path == "/v1/auth/approle/login", path == "/v1/auth/token/renew-self":
+		q.tokens[token] = time.Now().Add(time.Minute)
+		return http.StatusOK, fmt.Sprintf(`{"auth":{"client_token":%q,"lease_duration":60,"renewable":%t}}`, token, q.renewable)
+	case path == "/v1/auth/token/revoke-self":
+		delete(q.tokens, token)
+	case path == "/v1/locks/a" && time.Now().Before(q.free):
+		return http.StatusConflict, `{"errors":["lock is held"]}`
+	}
+	return http.StatusOK, fmt.Sprintf(`{"lease_id":"locks/a/1","lease_duration":60,"data":{"type":"lock","fencing_token":7,"ttl_ms":60000,`+
+		`"waited_ms":1,"ttl":%d,"renewable":%t}}`, int(time.Until(q.tokens[token]).Seconds()), q.renewable)
+}
+
+// waitIn waits as a command does, gives back what it got, and returns how long the wait took.
+func waitIn(t *testing.T, q *queue, command, method string, wait seconds) (time.Duration, error) {
+	begin := time.Now()
+	q.tokens = map[string]time.Time{"own": begin.Add(time.Minute)}
+	c, err := client.New(client.Config{Address: "http://cluster", Token: "own", Transport: q, MaxRetries: client.NoRetries})
+	if err != nil {
+		t.Fatal(err)
+	}
+	flags := holderFlags{method: method, login: []string{"role_id=r"}, wait: wait, data: map[string]any{}}
+	out := &output{stdout: io.Discard, stderr: io.Discard}
+	h := &holder{authenticator: &authenticator{out: out, in: &input{}}, rep: &reporter{out: out}, shared: &flags, c: c, end: begin.Add(wait.duration())}
+	var it holding = &runner{holder: h, flags: &runFlags{holderFlags: flags, lease: "locks/a", where: "locks/a"}}
+	if command == "lock" {
+		it = &locker{holder: h, flags: &lockFlags{holderFlags: flags, name: "locks/a", limit: 1}, watchdog: &watchdog{}}
+	}
+	err = h.await(t.Context(), it, "waiting")
+	took := time.Since(begin)
+	if err == nil {
+		it.giveBack()
+		h.dropToken()
+	}
+	return took, err
+}
+
+func forBothCommands(t *testing.T, name string, test func(t *testing.T, command string)) {
+	for _, command := range []string{"lock", "run"} {
+		t.Run(command+" "+name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, command) }) })
+	}
+}
+
+func TestAWaitOutlastsItsToken(t *testing.T) {
+	for _, test := range []struct {
+		name, method string
+		renewable    bool
+		logins       int
+	}{
+		{"renews the caller's token", "", true, 0},
+		{"renews the token of its login", "approle", true, 1},
+		{"logs in again before the token ends", "approle", false, 6},
+	} {
+		forBothCommands(t, test.name, func(t *testing.T, command string) {
+			q := &queue{free: time.Now().Add(5 * time.Minute), renewable: test.renewable}
+			took, err := waitIn(t, q, command, test.method, seconds(time.Hour))
+			if err != nil || took != 5*time.Minute || q.logins != test.logins {
+				t.Errorf("got %v after %v and %d logins, want the place after 5m and %d", err, took, q.logins, test.logins)
+			}
+			if delete(q.tokens, "own"); len(q.tokens) > 0 {
+				t.Errorf("tokens were not revoked: %v", q.tokens)
+			}
+		})
+	}
+	forBothCommands(t, "does not begin anew with each login", func(t *testing.T, command string) {
+		took, err := waitIn(t, &queue{free: time.Now().Add(time.Hour)}, command, "approle", seconds(5*time.Minute))
+		if !errors.Is(err, client.ErrLockHeld) || took.Round(2*time.Second) != 5*time.Minute {
+			t.Errorf("got %v after %v, want \"lock is held\" after 5m", err, took)
+		}
+	})
+}
+
+func TestAWaitCoversItsFirstCalls(t *testing.T) {
+	for _, method := range []string{"", "approle"} {
+		forBothCommands(t, "gives up on a silent node "+method, func(t *testing.T, command string) {
+			q := &queue{fault: func(r *http.Request) error {
+				<-r.Context().Done()
+				return r.Context().Err()
+			}}
+			if took, err := waitIn(t, q, command, method, seconds(8*time.Second)); !errors.Is(err, context.DeadlineExceeded) || took != 8*time.Second {
+				t.Errorf("got %v after %v, want a timeout after 8s", err, took)
+			}
+		})
+		forBothCommands(t, "repeats each call that fails "+method, func(t *testing.T, command string) {
+			var seen sync.Map
+			q := &queue{fault: func(r *http.Request) error {
+				if _, before := seen.LoadOrStore(r.URL.Path, true); before || strings.Contains(r.URL.Path, "revoke") {
+					return nil
+				}
+				return syscall.ECONNREFUSED
+			}}
+			if _, err := waitIn(t, q, command, method, forever); err != nil || q.logins > 1 {
+				t.Errorf("got %v and %d logins, want the place and at most one", err, q.logins)
+			}
+		})
+	}
+}
+
+func TestAWaitEndsWhereWaitingCannotHelp(t *testing.T) {
+	forBothCommands(t, "with a certificate that is not trusted", func(t *testing.T, command string) {
+		q := &queue{fault: func(*http.Request) error {
+			return &tls.CertificateVerificationError{Err: errors.New("unknown authority")}
+		}}
+		if took, err := waitIn(t, q, command, "", seconds(time.Hour)); err == nil || took != 0 {
+			t.Errorf("got %v after %v, want an error at once", err, took)
+		}
+	})
+	forBothCommands(t, "with a policy that denies", func(t *testing.T, command string) {
+		q := &queue{denied: true}
+		if _, err := waitIn(t, q, command, "approle", seconds(time.Hour)); !errors.Is(err, client.ErrDenied) || q.logins != 2 {
+			t.Errorf("got %v after %d logins, want a denial after 2", err, q.logins)
+		}
+	})
+}
