@@ -13,8 +13,9 @@ import (
 	"testing"
 )
 
-// stubborn is a command of two processes that ignore SIGTERM. It prints their IDs.
-const stubborn = `trap "" TERM; sleep 600 & echo "running $$ $!"; wait`
+// stubborn is a command whose processes ignore SIGTERM: two in its group, and the child of an orphan that has left the group and
+// dropped its environment. It prints their IDs.
+const stubborn = `trap "" TERM; sleep 600 & (env -i timeout 600 sh -c 'trap "" TERM; echo "running $0 $1 $$"; exec sleep 600' $$ $! &); wait`
 
 // successor fails if one of the processes in its arguments can still act.
 const successor = `for p; do grep -s '^State:.[^ZX]' /proc/$p/status && exit 9; done; echo "alone"`
@@ -50,13 +51,17 @@ func TestTheCommandIsDeadBeforeTheNextHolderRuns(t *testing.T) {
 			}
 			// A holder gives up its lock if a renewal is late by about half of the TTL, so that must be longer than a stall.
 			holder := startTool(t, env, "lock", "-ttl=10s", "locks/a", "--", "sh", "-c", stubborn)
-			pids := holder.awaitMatch(`running (\d+) (\d+)\n`)[1:]
+			pids := holder.awaitMatch(`running (\d+) (\d+) (\d+)\n`)[1:]
+			if name == "leasehold and its watchdog are killed" { // the kernel ends only the group
+				defer killAll(pids[2:])
+				pids = pids[:2]
+			}
 			t.Cleanup(func() {
-				if group, _ := strconv.Atoi(pids[0]); t.Failed() {
-					_ = syscall.Kill(-group, syscall.SIGKILL)
+				if t.Failed() {
+					killAll(pids)
 				}
 			})
-			next := startTool(t, env, "lock", "locks/a", "--", "sh", "-c", successor, "sh", pids[0], pids[1])
+			next := startTool(t, env, append([]string{"lock", "locks/a", "--", "sh", "-c", successor, "sh"}, pids...)...)
 			hurt(t, holder, node, env)
 			if code := next.awaitEnd(); code != 0 || !strings.Contains(next.output(), "alone") {
 				t.Errorf("the next holder exits with %d:\n%s", code, next.output())
@@ -67,6 +72,35 @@ func TestTheCommandIsDeadBeforeTheNextHolderRuns(t *testing.T) {
 			}
 		}
 		cases.Go(func() { t.Run(name, test) })
+	}
+}
+
+// Without CAP_KILL, root cannot signal another user's process, as a user cannot signal what sudo has started.
+func TestProcessesOfOtherUsersDoNotDelayTheRelease(t *testing.T) {
+	t.Parallel()
+	address, token := startDev(t)
+	env := []string{"VAULT_ADDR=" + address, "VAULT_TOKEN=" + token, "HOME=" + t.TempDir()}
+	if enable := startTool(t, env, "secrets", "enable", "-path=locks", "lock"); enable.awaitEnd() != 0 {
+		t.Fatal(enable.output())
+	}
+	const leavesOne = `echo "left $(setpriv --reuid=65534 sh -c 'sleep 600 >/dev/null 2>&1 & echo $!')"`
+	cmd := leaseholdCommand(env, "lock", "locks/a", "--", "sh", "-c", leavesOne)
+	cmd.Path, cmd.Args = "/usr/bin/setpriv", append([]string{"setpriv", "--bounding-set=-kill", "--inh-caps=-kill"}, cmd.Args...)
+	holder := startProcess(t, cmd)
+	defer killAll(holder.awaitMatch(`left (\d+)\n`)[1:])
+	if code := holder.awaitEnd(); code != 0 {
+		t.Errorf("exit code %d, want 0:\n%s", code, holder.output())
+	}
+	if next := startTool(t, env, "lock", "-wait=0", "locks/a", "--", "true"); next.awaitEnd() != 0 {
+		t.Errorf("the lock was not released:\n%s", next.output())
+	}
+}
+
+func killAll(pids []string) {
+	for _, text := range pids {
+		if pid, err := strconv.Atoi(text); err == nil {
+			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+		}
 	}
 }
 

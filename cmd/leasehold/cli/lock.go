@@ -27,13 +27,14 @@ type lockFlags struct {
 }
 
 const lockHelp = `Waits for the lock NAME, a path below a mount of type lock, runs a command while it renews the lock
-and your token, and releases the lock when the command's whole process group has ended. KEY=VALUE
-arguments are shown to all who read the name. With -limit the name is a semaphore.
+and your token, and releases the lock when all processes of the command have ended: its process
+group and, on Linux, its other descendants except daemons. KEY=VALUE arguments are shown to all who
+read the name. With -limit the name is a semaphore.
 
 The command gets LOCK_NAME, LOCK_FENCING_TOKEN, LOCK_SLOT and LOCK_LEASE_ID in its environment.
 Signals are passed on to its process group. The exit code is the command's, as with "run".
 
-If the lock is lost or cannot be renewed in time, the group gets SIGTERM, and SIGKILL after
+If the lock is lost or cannot be renewed in time, the processes get SIGTERM, and SIGKILL after
 -kill-after but always before the lock can go to another; the exit code is 2. A watchdog process
 sends that SIGKILL also if "lock" itself is stopped or killed.`
 

@@ -12,10 +12,17 @@ import (
 	"syscall"
 )
 
+// processTree identifies the processes of a command: its group and, on Linux, the descendants that have left the group but not the
+// session, as timeout(1) and shells with job control do. It has no state, so that the watchdog finds the same processes.
+type processTree struct {
+	group, session int
+	started        uint64 // when the first process was started; 0 if that is not known
+}
+
 // processGroup is a command in a process group of its own. Its first process is this program, which waits at a gate and only then
 // becomes the command: so no instruction of the command runs before the watchdog knows the group.
 type processGroup struct {
-	id       int
+	tree     processTree
 	ended    chan error // the end of the first process
 	gate     *os.File
 	terminal *terminalLoan
@@ -29,18 +36,19 @@ func startGroup(program string, command, environment []string, in *input, out *o
 	}
 	// The other end is inherited under its own number, which leaves the descriptors that the user passes on as they are.
 	syscall.CloseOnExec(ends[0])
-	defer syscall.Close(ends[1])
 	g := &processGroup{ended: make(chan error, 1), gate: os.NewFile(uintptr(ends[0]), "gate")}
 	cmd := helperCommand(append([]string{gateHelper, strconv.Itoa(ends[1]), program}, command...)...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = environment, in.stdin, unwrapped(out.stdout).(io.Writer), out.stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
+	err = cmd.Start()
+	syscall.Close(ends[1]) // before another child can inherit it
+	if err != nil {
 		g.gate.Close()
 		return nil, err
 	}
-	g.id = cmd.Process.Pid
-	g.terminal = lendTerminal(g.id, cmd.Stdin, cmd.Stdout)
-	g.untie = tieToThisProcess(g.id)
+	g.tree = newProcessTree(cmd.Process.Pid)
+	g.terminal = lendTerminal(g.tree.group, cmd.Stdin, cmd.Stdout)
+	g.untie = tieToThisProcess(g.tree.group)
 	go func() { g.ended <- cmd.Wait() }()
 	return g, nil
 }
@@ -54,21 +62,20 @@ func (g *processGroup) proceed(start bool) {
 	}
 }
 
-func (g *processGroup) signal(s os.Signal) {
-	_ = syscall.Kill(-g.id, s.(syscall.Signal)) // it may have ended just now
-}
+// signal sends a signal to all processes of the command.
+func (g *processGroup) signal(s os.Signal) { g.tree.signal(s.(syscall.Signal)) }
 
-// forward passes on a signal. A stopped process acts on one that asks it to end only when it is continued.
+// forward passes on a signal to the group. A stopped process acts on one that asks it to end only when it is continued.
 func (g *processGroup) forward(s os.Signal) {
-	if g.signal(s); ends(s) {
-		g.signal(syscall.SIGCONT)
+	if g.tree.signalGroup(s.(syscall.Signal)); ends(s) {
+		g.tree.signalGroup(syscall.SIGCONT)
 	}
 }
 
-// alive reports whether the group has a process that can still act.
-func (g *processGroup) alive() bool {
-	return syscall.Kill(-g.id, 0) != syscall.ESRCH && !onlyZombies(g.id)
-}
+func (g *processGroup) alive() bool { return g.tree.alive() }
+
+// interrupted reports whether the group got a SIGINT while it had the terminal. It must be called when the first process has ended.
+func (g *processGroup) interrupted() bool { return g.terminal.interrupted() }
 
 func (g *processGroup) close() {
 	g.untie()

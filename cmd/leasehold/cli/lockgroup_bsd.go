@@ -13,8 +13,17 @@ func sharedClock() time.Duration { return time.Duration(time.Now().UnixNano()) }
 // tieToThisProcess does nothing: on this system only the watchdog ends the group of a process that was killed.
 func tieToThisProcess(int) (untie func()) { return func() {} }
 
-// onlyZombies is false, because on this system init reaps every orphan.
-func onlyZombies(int) bool { return false }
+// newProcessTree returns a tree that is only the group: on this system its other descendants are out of reach.
+func newProcessTree(first int) processTree { return processTree{group: first} }
+
+func (t processTree) signal(s syscall.Signal)           { t.signalGroup(s) }
+func (t processTree) signalGroup(s syscall.Signal) bool { return syscall.Kill(-t.group, s) == nil }
+func (t processTree) alive() bool                       { return t.signalGroup(0) }
+
+func sessionOf(pid int) int {
+	session, _ := syscall.Getsid(pid) // -1 if the process is gone
+	return session
+}
 
 // seesStops says whether nextStop works on this system.
 const seesStops = false

@@ -1,10 +1,6 @@
 package cli
 
 import (
-	"bytes"
-	"os"
-	"path/filepath"
-	"strconv"
 	"syscall"
 	"time"
 	"unsafe"
@@ -34,26 +30,6 @@ func tieToThisProcess(group int) (untie func()) {
 		syscall.Close(pipe[0])
 		syscall.Close(pipe[1])
 	}
-}
-
-// onlyZombies reports whether all processes of a group have ended and are only waiting to be reaped. In a container without an init
-// process they wait for ever.
-func onlyZombies(group int) bool {
-	const state, pgrp, threads = 0, 2, 17 // the fields of proc_pid_stat(5) after the name
-	found := false
-	files, _ := filepath.Glob("/proc/[0-9]*/stat")
-	for _, file := range files {
-		stat, _ := os.ReadFile(file) // empty if the process is gone
-		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-		if len(fields) <= threads || string(fields[pgrp]) != strconv.Itoa(group) {
-			continue
-		}
-		if string(fields[state]) != "Z" || string(fields[threads]) != "1" {
-			return false
-		}
-		found = true
-	}
-	return found
 }
 
 // seesStops says whether nextStop works on this system.

@@ -13,13 +13,15 @@ var errNoGroups = errors.New("running a command under a lock needs Linux, macOS 
 
 type watchdog struct{ stop func() }
 
-func startWatchdog() (*watchdog, error)      { return nil, errNoGroups }
-func (*watchdog) guard(int, time.Time) error { return errNoGroups }
-func (*watchdog) extend(time.Time)           {}
-func runHelper([]string) (int, bool)         { return 0, false }
+func startWatchdog() (*watchdog, error)              { return nil, errNoGroups }
+func (*watchdog) guard(processTree, time.Time) error { return errNoGroups }
+func (*watchdog) extend(time.Time)                   {}
+func runHelper([]string) (int, bool)                 { return 0, false }
+
+type processTree struct{}
 
 type processGroup struct {
-	id    int
+	tree  processTree
 	ended chan error
 }
 
@@ -31,4 +33,7 @@ func (*processGroup) proceed(bool)      {}
 func (*processGroup) signal(os.Signal)  {}
 func (*processGroup) forward(os.Signal) {}
 func (*processGroup) alive() bool       { return false }
+func (*processGroup) interrupted() bool { return false }
 func (*processGroup) close()            {}
+
+func noteInterrupts() func(bool, error) { return func(bool, error) {} }

@@ -15,6 +15,9 @@ import (
 // groupPoll is how often "lock" looks whether processes of the command are left, since only its own child reports its end.
 const groupPoll = 20 * time.Millisecond
 
+// exitTimedOut is the exit code of timeout(1), unless it ends by its own SIGKILL. "timeout -s INT" signals its whole group as Ctrl-C does.
+const exitTimedOut = 124
+
 // locker runs a command under a lock.
 type locker struct {
 	*holder
@@ -90,7 +93,7 @@ func (l *locker) execute() (code int, gone bool) {
 		return exitNotRunnable, true
 	}
 	defer g.close()
-	err = l.watchdog.guard(g.id, l.held.Deadline())
+	err = l.watchdog.guard(g.tree, l.held.Deadline())
 	if err != nil {
 		l.rep.report(nil, localf(err, "starting the watchdog", ""))
 	}
@@ -98,7 +101,7 @@ func (l *locker) execute() (code int, gone bool) {
 	return l.supervise(g)
 }
 
-// supervise forwards signals to the group, and ends it when the lock is lost or the command's own process has ended.
+// supervise forwards signals to the group, and ends all processes when the lock is lost or the command's own process has ended.
 func (l *locker) supervise(g *processGroup) (code int, gone bool) {
 	var (
 		ended, lost = g.ended, l.held.Context().Done()
@@ -115,6 +118,7 @@ func (l *locker) supervise(g *processGroup) (code int, gone bool) {
 		select {
 		case err := <-ended:
 			ended, code = nil, childCode(err)
+			l.missed = g.interrupted() && code != exitTimedOut && code != signalCode(os.Kill)
 		case s := <-l.signals:
 			if g.forward(s); killed && ended == nil && ends(s) {
 				return l.abandon(code), false
@@ -122,8 +126,10 @@ func (l *locker) supervise(g *processGroup) (code int, gone bool) {
 		case <-lost:
 		case <-kill:
 			killed = true
-			g.signal(os.Kill)
 		case <-poll:
+		}
+		if killed { // each time, since a process outside the group may fork between the search and the signal
+			g.signal(os.Kill)
 		}
 		if err := l.held.Err(); err != nil && lost != nil { // the watchdog may have been first
 			lost = nil
@@ -147,7 +153,7 @@ func (l *locker) supervise(g *processGroup) (code int, gone bool) {
 	}
 }
 
-// abandon reports processes that SIGKILL has not ended, such as those of another user, or those that wait for a disk.
+// abandon reports processes that SIGKILL has not ended, such as those that wait for a disk.
 func (l *locker) abandon(code int) int {
 	fmt.Fprintf(l.out.stderr, "%s Processes of the command are left after SIGKILL. The lock %s is not released and runs out.\n",
 		l.out.paint(l.out.stderr, yellow, "WARNING!"), l.flags.name)

@@ -21,9 +21,10 @@ const foregroundPoll = 100 * time.Millisecond
 type terminalLoan struct {
 	group int
 
-	mu   sync.Mutex // guards the fields below
-	tty  *os.File   // nil if there is none, and after the end
-	lent bool
+	mu    sync.Mutex // guards the fields below
+	tty   *os.File   // nil if there is none, and after the end
+	lent  bool
+	watch func() bool // see watchInterrupt; nil before the group first gets the terminal
 }
 
 // lendTerminal gives a group the foreground at once if the terminal is its input, unless it writes to a pipe, whose reader may be a
@@ -69,10 +70,22 @@ func (l *terminalLoan) lend() bool {
 		return false
 	}
 	signal.Ignore(syscall.SIGTTOU, syscall.SIGTTIN) // in the background this process must go on renewing, and still writes
+	if l.watch == nil {
+		l.watch = watchInterrupt(l.group)
+	}
 	group := int32(l.group)
 	l.lent = terminalGroup(l.tty, syscall.TIOCSPGRP, &group) == nil
 	_ = syscall.Kill(-l.group, syscall.SIGCONT) // it may have ended just now
 	return l.lent
+}
+
+// interrupted stops watching for Ctrl-C, and reports whether there was one.
+func (l *terminalLoan) interrupted() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	watch := l.watch
+	l.watch = func() bool { return false }
+	return watch != nil && watch()
 }
 
 // end takes the foreground back.

@@ -22,6 +22,9 @@ const (
 // watchdogCheck is how often the watchdog reads the clock, because timers stand still while the machine is suspended.
 const watchdogCheck = 100 * time.Millisecond
 
+// watchdogKills limits how often the watchdog sends SIGKILL. A process outside the group may fork between the search and the signal.
+const watchdogKills = 50
+
 // runHelper runs the helper process that args name, if they name one.
 func runHelper(args []string) (code int, ran bool) {
 	switch {
@@ -33,14 +36,14 @@ func runHelper(args []string) (code int, ran bool) {
 	return 0, false
 }
 
-// watchdog is a process that kills the command's group at the deadline, or when this process is gone. It has a session of its own, so
-// that what stops or kills this process and its group does not reach it. It reads lines of a group's ID and a time of sharedClock.
+// watchdog is a process that kills the command's processes at the deadline, or when this process is gone. It has a session of its own, so
+// that what stops or kills this process and its group does not reach it. It reads lines of a processTree and a time of sharedClock.
 type watchdog struct {
 	stop func()
 
 	mu     sync.Mutex // guards the fields below
 	orders io.Writer
-	group  int
+	tree   processTree
 	killAt time.Duration
 }
 
@@ -69,11 +72,11 @@ func startWatchdog() (*watchdog, error) {
 	return w, nil
 }
 
-// guard tells the watchdog which group to kill before deadline.
-func (w *watchdog) guard(group int, deadline time.Time) error {
+// guard tells the watchdog which processes to kill before deadline.
+func (w *watchdog) guard(tree processTree, deadline time.Time) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.group = group
+	w.tree = tree
 	return w.send(deadline)
 }
 
@@ -87,10 +90,10 @@ func (w *watchdog) extend(deadline time.Time) {
 func (w *watchdog) send(deadline time.Time) error {
 	now := sharedClock() // first, so that a pause between the two readings makes the time earlier
 	w.killAt = max(w.killAt, now+time.Until(deadline)-killMargin)
-	if w.group == 0 {
+	if w.tree.group == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintln(w.orders, w.group, int64(w.killAt))
+	_, err := fmt.Fprintln(w.orders, w.tree.group, w.tree.session, w.tree.started, int64(w.killAt))
 	return err
 }
 
@@ -99,7 +102,7 @@ func runWatchdog() int {
 	signal.Ignore(forwardedSignals...) // a service manager sends SIGTERM to all processes, and the command may take its time
 	fmt.Println("ready")
 	type order struct {
-		group  int
+		tree   processTree
 		killAt time.Duration
 	}
 	orders := make(chan order)
@@ -107,7 +110,7 @@ func runWatchdog() int {
 		defer close(orders)
 		for lines := bufio.NewReader(os.Stdin); ; {
 			var o order
-			if _, err := fmt.Fscanln(lines, &o.group, &o.killAt); err != nil || o.group <= 1 {
+			if _, err := fmt.Fscanln(lines, &o.tree.group, &o.tree.session, &o.tree.started, &o.killAt); err != nil || o.tree.group <= 1 {
 				return
 			}
 			orders <- o
@@ -126,6 +129,11 @@ func runWatchdog() int {
 		case <-time.After(min(current.killAt-sharedClock(), watchdogCheck)):
 		}
 	}
-	_ = syscall.Kill(-current.group, syscall.SIGKILL) // it may have ended by itself
+	for range watchdogKills {
+		if current.tree.signal(syscall.SIGKILL); !current.tree.alive() {
+			break
+		}
+		time.Sleep(groupPoll)
+	}
 	return exitDone
 }

@@ -35,7 +35,9 @@ type holder struct {
 	end      time.Time // of the wait
 	noWait   bool      // "run" without wait: it makes each call once, and leaves the token to its Keeper
 	signals  chan os.Signal
-	reported atomic.Value // the last reason that was printed
+	passOn   func(missed bool, result error) // see noteInterrupts
+	missed   bool                            // the command's group got a SIGINT while it had the terminal
+	reported atomic.Value                    // the last reason that was printed
 
 	c        *client.Client // has the current token
 	loggedIn *client.Secret // the token from -method; nil if there is none to revoke
@@ -61,6 +63,7 @@ func newHolder(auth *authenticator, rep *reporter, flags *holderFlags, what stri
 			signal.Notify(h.signals, s)
 		}
 	}
+	h.passOn = noteInterrupts()
 	if h.c, err = auth.conn.connect(); err == nil {
 		h.c = h.c.WithWrapTTL(0)
 	}
@@ -70,6 +73,7 @@ func newHolder(auth *authenticator, rep *reporter, flags *holderFlags, what stri
 // hold returns the command's exit code, or the error that kept it from running.
 func (h *holder) hold(ctx context.Context, it holding, doing string) (err error) {
 	defer signal.Stop(h.signals)
+	defer func() { h.passOn(h.missed, err) }()
 	if err := h.await(ctx, it, doing); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ type terminal struct {
 	keyboard, device *os.File
 	stdin            *os.File // is the command's standard input, if not nil
 	stdout           *os.File // receives the command's standard output, if not nil
+	shell            string   // if set, it is run with the arguments instead of leasehold
 }
 
 func openTerminal(t *testing.T) *terminal {
@@ -85,6 +86,10 @@ func (term *terminal) runWith(t *testing.T, env []string, address, text string, 
 			"PATH="+os.Getenv("PATH")),
 		Stdin: term.device, Stdout: term.device, Stderr: term.device,
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true, Setctty: true},
+	}
+	if term.shell != "" {
+		shell := exec.Command(term.shell, args...)
+		cmd.Path, cmd.Args = shell.Path, shell.Args
 	}
 	if term.stdin != nil {
 		cmd.Stdin, cmd.SysProcAttr.Ctty = term.stdin, 2

@@ -10,9 +10,12 @@ import (
 	"testing"
 )
 
+// grant serves as the response to every call of "lock".
+const grant = `{"lease_id":"locks/a/1","data":{"type":"lock","fencing_token":7,"ttl_ms":60000}}`
+
 func grantingServer(t *testing.T) *httptest.Server {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"lease_id":"locks/a/1","data":{"type":"lock","fencing_token":7,"ttl_ms":60000}}`)
+		io.WriteString(w, grant)
 	}))
 	t.Cleanup(server.Close)
 	return server

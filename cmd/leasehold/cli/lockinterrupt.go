@@ -1,0 +1,27 @@
+//go:build linux || darwin || freebsd
+
+package cli
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// watchInterrupt puts a process into a group that only SIGINT ends, to learn of a Ctrl-C that the terminal sends to that group alone.
+// The command's exit code does not tell: it may handle the signal, or exit with 130 for its own reasons. The function that it returns
+// ends the process, and reports whether there was a SIGINT.
+//
+// The process is a shell, which has one thread and so cannot exit past a pending signal. Where there is none, no script is to be stopped.
+func watchInterrupt(group int) (interrupted func() bool) {
+	cmd := exec.Command("/bin/sh", "-c", `trap "" HUP QUIT TERM USR1 USR2 TSTP TTIN TTOU; read _`)
+	cmd.Env, cmd.SysProcAttr = []string{}, &syscall.SysProcAttr{Setpgid: true, Pgid: group}
+	input, err := cmd.StdinPipe()
+	if err != nil || cmd.Start() != nil {
+		return func() bool { return false }
+	}
+	return func() bool {
+		input.Close()
+		_ = cmd.Process.Signal(syscall.SIGCONT) // in case the group was stopped
+		return childCode(cmd.Wait()) == signalCode(syscall.SIGINT)
+	}
+}

@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"syscall"
+	"unsafe"
+)
+
+// maxListings limits how often one search lists /proc, to find processes that were forked while it read the others.
+const maxListings = 5
+
+// process is what /proc says about one process.
+type process struct {
+	pid, parent, group int
+	started            uint64 // with pid it identifies a process, since IDs are reused
+	zombie             bool   // in a container without an init process it stays one for ever
+}
+
+// newProcessTree marks the first process of a command, which must not have started another yet.
+//
+// A process whose parent has ended shows no ancestry, least of all to the watchdog after this process was killed. So the mark is
+// something that every descendant inherits, whatever it does to its environment and descriptors: the soft limit RLIMIT_LOCKS, which
+// Linux has not enforced since 2.4.25. If it cannot be set, such orphans are found only in the group.
+func newProcessTree(first int) processTree {
+	const rlimitLocks = 10
+	t := processTree{group: first, session: sessionOf(0)}
+	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
+		return t // there is no /proc, or it is that of another PID namespace
+	}
+	t.started = readProcess(first).started
+	var limit syscall.Rlimit
+	_, _, _ = syscall.RawSyscall6(syscall.SYS_PRLIMIT64, uintptr(first), rlimitLocks, 0, uintptr(unsafe.Pointer(&limit)), 0, 0)
+	limit.Cur = t.mark()
+	_, _, _ = syscall.RawSyscall6(syscall.SYS_PRLIMIT64, uintptr(first), rlimitLocks, uintptr(unsafe.Pointer(&limit)), 0, 0, 0)
+	return t
+}
+
+// mark differs for any two commands since the machine's start. Process IDs have at most 22 bits.
+func (t processTree) mark() uint64 { return 1<<62 | t.started<<22 | uint64(t.group) }
+
+// signal sends a signal to the group, and to the descendants that have left it.
+func (t processTree) signal(s syscall.Signal) {
+	members := t.members() // first, while the parents are alive
+	t.signalGroup(s)
+	for _, p := range members {
+		if p.group != t.group {
+			p.signal(s)
+		}
+	}
+}
+
+// signalGroup sends a signal to the group, and reports whether a process has got it.
+func (t processTree) signalGroup(s syscall.Signal) bool {
+	return !t.groupReused() && syscall.Kill(-t.group, s) == nil
+}
+
+// alive reports whether a process is left that can still act, and that this process may signal.
+func (t processTree) alive() bool {
+	listed := false
+	for _, p := range t.members() {
+		if !p.zombie && syscall.Kill(p.pid, 0) == nil {
+			return true
+		}
+		listed = listed || p.group == t.group
+	}
+	return !listed && t.signalGroup(0) // /proc may hide processes
+}
+
+// groupReused reports whether the group has ended and another process has got its ID.
+func (t processTree) groupReused() bool {
+	leader := readProcess(t.group)
+	return t.started != 0 && leader.pid != 0 && leader.started != t.started
+}
+
+// members returns the processes of the session that are in the group, have the mark, or descend from one of those. The last finds the
+// command of a nested "lock", which has another mark.
+func (t processTree) members() (members []process) {
+	if t.started == 0 {
+		return nil
+	}
+	others, reused := processesOf(t.session), t.groupReused()
+	take := func(belongs func(process) bool) {
+		others = slices.DeleteFunc(others, func(p process) bool {
+			if !belongs(p) {
+				return false
+			}
+			members = append(members, p)
+			return true
+		})
+	}
+	take(func(p process) bool { return p.group == t.group && !reused || p.hasMark(t.mark()) })
+	for i := 0; i < len(members); i++ {
+		take(func(p process) bool { return p.parent == members[i].pid })
+	}
+	return members
+}
+
+// processesOf returns the processes of a session.
+func processesOf(session int) (found []process) {
+	seen := map[int]bool{}
+	for range maxListings {
+		before := len(seen)
+		entries, _ := os.ReadDir("/proc") // without it only the group is known
+		for _, entry := range entries {
+			pid, err := strconv.Atoi(entry.Name())
+			if err != nil || seen[pid] {
+				continue
+			}
+			if seen[pid] = true; sessionOf(pid) != session {
+				continue
+			}
+			if p := readProcess(pid); p.pid != 0 {
+				found = append(found, p)
+			}
+		}
+		if len(seen) == before {
+			break
+		}
+	}
+	return found
+}
+
+// readProcess returns the zero value if the process is gone.
+func readProcess(pid int) process {
+	const state, parent, group, threads, started = 0, 1, 2, 17, 19 // the fields of proc_pid_stat(5) after the name
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+	if len(fields) <= started {
+		return process{}
+	}
+	number := func(field int) uint64 {
+		n, _ := strconv.ParseUint(string(fields[field]), 10, 64)
+		return n
+	}
+	return process{
+		pid: pid, parent: int(number(parent)), group: int(number(group)), started: number(started),
+		zombie: string(fields[state]) == "Z" && number(threads) == 1,
+	}
+}
+
+func (p process) hasMark(mark uint64) bool {
+	limits, _ := os.ReadFile(fmt.Sprintf("/proc/%d/limits", p.pid)) // empty if the process is gone
+	_, locks, _ := bytes.Cut(limits, []byte("Max file locks"))
+	return bytes.HasPrefix(bytes.TrimSpace(locks), fmt.Appendf(nil, "%d ", mark))
+}
+
+// signal sends a signal through a pidfd, which never refers to a later process with the same ID.
+func (p process) signal(s syscall.Signal) {
+	handle, err := os.FindProcess(p.pid)
+	if err != nil {
+		return
+	}
+	defer handle.Release()
+	if readProcess(p.pid).started == p.started {
+		_ = handle.Signal(s) // it may have ended just now, or be another user's
+	}
+}
+
+// sessionOf returns the session of a process, or of this one for 0. It is -1 if the process is gone.
+func sessionOf(pid int) int {
+	session, _, _ := syscall.RawSyscall(syscall.SYS_GETSID, uintptr(pid), 0, 0)
+	return int(session)
+}

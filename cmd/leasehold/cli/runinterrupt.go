@@ -1,0 +1,42 @@
+//go:build linux || darwin || freebsd
+
+package cli
+
+import (
+	"errors"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// interruptIgnored says that this process was started with SIGINT ignored, as in the background of a script.
+var interruptIgnored = signal.Ignored(os.Interrupt)
+
+// noteInterrupts starts to watch for SIGINT. passOn, called when everything is given back, lets it stop the calling script.
+// missed says that the terminal has sent it only to the command's group.
+func noteInterrupts() (passOn func(missed bool, result error)) {
+	received := make(chan os.Signal, 1)
+	signal.Notify(received, os.Interrupt)
+	return func(missed bool, result error) {
+		if missed && len(received) == 0 && syscall.Kill(0, syscall.SIGINT) == nil { // to the group that has lent the terminal
+			<-received
+		}
+		signal.Stop(received)
+		if code, _ := errors.AsType[exitCode](result); (missed || len(received) > 0) && int(code) == signalCode(os.Interrupt) {
+			endByInterrupt()
+		}
+	}
+}
+
+// endByInterrupt ends this process by SIGINT, because bash continues a script whose command has exited after Ctrl-C, even with 130.
+// It returns in a session leader, which no shell waits for, so that a service manager or a container gets the exit code.
+func endByInterrupt() {
+	if interruptIgnored || sessionOf(0) == os.Getpid() {
+		return
+	}
+	signal.Reset(os.Interrupt)
+	if syscall.Kill(os.Getpid(), syscall.SIGINT) == nil {
+		time.Sleep(time.Second) // another thread may get the signal
+	}
+}
