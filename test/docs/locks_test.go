@@ -3,6 +3,7 @@
 package docs
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,7 +19,7 @@ const locksPage = "docs/locks.md"
 func TestLocksPage(t *testing.T) {
 	script := prelude
 	for _, b := range (document{locksPage, read(t, locksPage)}).blocks(t) {
-		script += b.text
+		script += strings.ReplaceAll(b.text, "sleep 60", "true") // TestCronRecipe covers it
 	}
 	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable locks") })
 	wantInOrder(t, run(t, t.TempDir(), script), `working with the token \d{16}\n`, `this machine runs the job`, `building in slot 0`,
@@ -28,6 +29,29 @@ func TestLocksPage(t *testing.T) {
 VAULT_TOKEN=$(leasehold token create -policy=holder -field=token) "$PROGRAM"`,
 		"POLICY="+code(t, locksPage, "hcl", 1)[0], "PROGRAM="+program(t, code(t, locksPage, "go", 1)[0]).Path)
 	wantInOrder(t, out, `writing the report with the token \d{16}\n`, `the leader is at 10.0.0.7:9000\n`, `nobody leads\n`)
+}
+
+// TestCronRecipe starts the page's line on three machines, of which two come when the job has ended. The minute lasts until they are done.
+func TestCronRecipe(t *testing.T) {
+	line := regexp.MustCompile(`(?m)^# From cron.*\n(.*)$`).FindStringSubmatch(read(t, locksPage))
+	if line == nil {
+		t.Fatal("the page has no line for cron")
+	}
+	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable cron") })
+	const machines = `leasehold secrets enable -path=cron lock
+printf '#!/bin/sh\ntouch sleeping; until test -e over; do /bin/sleep 0.05; done' > sleep; chmod +x sleep
+trap 'touch over' EXIT
+PATH=$PWD:$PATH sh -c "$LINE" & first=$!
+until test -e sleeping || ! kill -0 $first; do sleep 0.05; done
+sh -c "$LINE"; sh -c "$LINE"
+touch over; wait $first
+echo "the next hour"
+PATH=$PWD:$PATH sh -c "${LINE/runs the job\"/runs the job\"; exit 7}" || echo "failed with $?"`
+	out := run(t, t.TempDir(), prelude+machines, "LINE="+strings.ReplaceAll(line[1], "locks/", "cron/"))
+	wantInOrder(t, out, `runs the job\n`, `was not run`, `was not run`, `the next hour\n`, `runs the job\n`, `failed with 7\n`)
+	if strings.Count(out, "runs the job") != 2 {
+		t.Errorf("got:\n%s\nwant one run in each hour", out)
+	}
 }
 
 // depositor adds 1 to the account of the page with a read and a write.
