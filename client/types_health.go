@@ -2,11 +2,14 @@ package client
 
 import "time"
 
-// NodeHealth is a node's condition. Routes that need no token leave out the problems' details and everything after Problems.
+// NodeHealth is a node's condition. Routes that need no token leave out the problems' details and everything from DiskFreeBytes on.
 type NodeHealth struct {
 	Healthy  bool      `json:"healthy"` // it stores and applies log entries
 	Votes    bool      `json:"votes"`   // it is a voter and has caught up
 	Problems []Problem `json:"problems"`
+
+	FeatureLevel       uint32   `json:"feature_level,omitempty"`         // of the cluster; 0: unknown
+	FeatureLevelHeldBy []string `json:"feature_level_held_by,omitempty"` // the members whose hold_feature_level keeps it from rising
 
 	DiskFreeBytes    uint64    `json:"disk_free_bytes,omitempty"`
 	DiskSizeBytes    uint64    `json:"disk_size_bytes,omitempty"` // 0: unknown

@@ -87,6 +87,8 @@ type Config struct {
 	Version string // of this binary
 	// FeatureLevel is the highest level of commands that this binary supports.
 	FeatureLevel uint32
+	// HoldFeatureLevel keeps every leader from raising the cluster's level while this node is a member, unless the cluster is new.
+	HoldFeatureLevel bool
 
 	HeartbeatTimeout, ElectionTimeout, LeaderLeaseTimeout, CommitTimeout time.Duration
 	// FixedTimeouts leaves it to these time-outs alone when a silent leader is replaced. A heartbeat time-out other than the default

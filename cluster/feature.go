@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +16,12 @@ import (
 
 // levelPause is the time between two checks while the cluster's level is below this build's.
 const levelPause = 100 * time.Millisecond
+
+// heldPause replaces levelPause while the level is held, which may last for days.
+const heldPause = time.Second
+
+// errLevelHeld is wrapped by the reasons why the level stays although the records of all members allow a higher one.
+var errLevelHeld = errors.New("the feature level stays")
 
 // levelWait is how long a command waits for the level that it needs. The level follows shortly after the last member's upgrade.
 const levelWait = 1500 * time.Millisecond
@@ -86,18 +94,25 @@ func (f *featureLevels) recordMembers(ctx context.Context) (answered bool, err e
 // level is proposed only when no member is too old for it (T30). The level never decreases. A member without a record prevents a
 // higher level.
 func (f *featureLevels) raise(ctx context.Context) error {
+	var held string // the reason that was logged last
 	for {
-		pause := f.interval
-		if raised, err := f.step(ctx); err != nil {
+		pause, retry := f.interval, levelPause
+		switch raised, err := f.step(ctx); {
+		case errors.Is(err, errLevelHeld):
+			if retry = heldPause; held != err.Error() && ctx.Err() == nil {
+				held = err.Error()
+				f.log.Info("feature level not raised", "reason", held)
+			}
+		case err != nil:
 			f.log.Debug("feature level not raised", "err", err)
-		} else if raised {
+		case raised:
 			if err := f.raised(ctx, f.raft.CurrentTerm()); err != nil { // a lower level did not allow it
 				f.log.Debug("leadership not recorded", "err", err)
 			}
 		}
 		f.origin.identify(ctx)
 		if featureLevelOf(f.state) < f.understood {
-			pause = min(pause, levelPause) // more members may be joining
+			pause = min(pause, retry) // more members may be joining
 		}
 		select {
 		case <-ctx.Done():
@@ -107,17 +122,49 @@ func (f *featureLevels) raise(ctx context.Context) error {
 	}
 }
 
-// step raises the level if every member supports a higher one.
+// step raises the level if every member supports a higher one, and none holds it.
 func (f *featureLevels) step(ctx context.Context) (raised bool, err error) {
 	level, higher := f.common()
 	if !higher {
 		return false, nil
+	}
+	if featureLevelOf(f.state) != 0 { // a new cluster has nothing to roll back to, and needs a level to be of use
+		if err := f.confirm(ctx, level); err != nil {
+			return false, err
+		}
 	}
 	if _, err := f.proposer.propose(ctx, &command.SetFeatureLevel{Level: level}); err != nil {
 		return false, fmt.Errorf("raise the feature level to %d: %w", level, err)
 	}
 	f.log.Info("feature level raised", "level", level)
 	return true, nil
+}
+
+// confirm asks every member whether the cluster may go to a level. Its record cannot tell: an older leader would not have stored a
+// hold, and a member that is down may be in the middle of a rollback.
+func (f *featureLevels) confirm(ctx context.Context, level uint32) error {
+	servers := f.servers()
+	reports := f.status.askEach(ctx, servers)
+	for _, s := range servers {
+		i := slices.IndexFunc(reports, func(r memberReport) bool { return r.ID == string(s.ID) })
+		switch {
+		case i < 0:
+			return fmt.Errorf("%w until node %s responds", errLevelHeld, s.ID)
+		case reports[i].HoldsLevel:
+			return fmt.Errorf("%w while node %s has hold_feature_level", errLevelHeld, s.ID)
+		case !supports(reports[i], recordOf(f.state, string(s.ID)), level):
+			return fmt.Errorf("%w while node %s runs an earlier release", errLevelHeld, s.ID)
+		}
+	}
+	return nil
+}
+
+// supports reports whether the build that sent a report supports a level that the member's record allows.
+func supports(report memberReport, record fsm.Node, level uint32) bool {
+	if report.FeatureLevel == 0 { // earlier releases do not report it
+		return report.Version == record.Version
+	}
+	return report.FeatureLevel >= level
 }
 
 // common returns the highest level that every member supports, and whether it is above the cluster's.

@@ -1,8 +1,10 @@
 package cluster_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
@@ -74,6 +76,58 @@ func TestT30_ATooOldNodeStops(t *testing.T) {
 		c.Wait("n3 stops", func() bool { return c.Fatal("n3") != nil })
 		if got, want := c.Fatal("n3").Error(), "feature level 2 and this build understands up to 1: run a newer leasehold"; !strings.Contains(got, want) {
 			t.Errorf("n3 stops with %q, want %q in it", got, want)
+		}
+	})
+}
+
+// TestAMemberHoldsTheFeatureLevel: the hold of one follower keeps a rollback possible after all nodes were upgraded.
+func TestAMemberHoldsTheFeatureLevel(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		const old = fsm.FeatureLevel - 1
+		level, hold := uint32(old), true
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.FeatureLevel, cfg.HoldFeatureLevel = level, hold && cfg.NodeID == "n1" && level > old
+		}})
+		install := func(release uint32, ids ...string) {
+			level = release
+			for _, id := range ids {
+				c.Stop(id)
+				c.Restart(id)
+				time.Sleep(10 * time.Second)
+			}
+		}
+		want := func(when string, level uint32, holders ...string) {
+			t.Helper()
+			time.Sleep(30 * time.Second)
+			for _, n := range c.Nodes() {
+				if h := n.Health(); h.FeatureLevel != level || !slices.Equal(h.LevelHeldBy, holders) {
+					t.Fatalf("%s: %s has level %d, held by %v, want %d, held by %v", when, n.ID(), h.FeatureLevel, h.LevelHeldBy, level, holders)
+				}
+			}
+		}
+		want("at first", old)
+		install(old+1, "n1", "n2", "n3")
+		want("after the upgrade", old, "n1")
+		c.Stop("n1")
+		want("while the holder is down", old, "n1")
+		level = old
+		c.Restart("n1")
+		want("after the holder was rolled back", old)
+		install(old+1, "n1")
+		want("after its second upgrade", old, "n1")
+		hold = false
+		install(old+1, "n1")
+		want("without the hold", old+1)
+	})
+}
+
+func TestANewClusterGetsItsLevelDespiteAHold(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.HoldFeatureLevel = true }})
+		if h := c.WaitLeader().Health(); h.FeatureLevel != fsm.FeatureLevel || len(h.LevelHeldBy) > 0 {
+			t.Errorf("got level %d, held by %v, want %d and no hold", h.FeatureLevel, h.LevelHeldBy, fsm.FeatureLevel)
 		}
 	})
 }

@@ -25,6 +25,9 @@ type Health struct {
 	DiskSize        uint64    `json:"disk_size,omitempty"` // bytes; 0: unknown
 	CertificateEnds time.Time `json:"certificate_ends,omitzero"`
 	LastBackup      time.Time `json:"last_backup,omitzero"`
+
+	FeatureLevel uint32   `json:"feature_level,omitempty"` // of the cluster
+	LevelHeldBy  []string `json:"level_held_by,omitempty"` // the members that keep it below the level of this build
 }
 
 // Health returns this node's condition. It does not wait for the disk or for other nodes.
@@ -32,6 +35,9 @@ func (n *Node) Health() Health {
 	self, member := n.server(n.self)
 	h := Health{Healthy: n.healthy(), Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
 	h.DiskFree, h.DiskSize = n.stores.Space()
+	if h.FeatureLevel = featureLevelOf(n.cfg.State); h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
+		h.LevelHeldBy = n.survey.levelHolders()
+	}
 	if n.cfg.CertificateEnds != nil {
 		h.CertificateEnds = n.cfg.CertificateEnds()
 	}
@@ -54,6 +60,7 @@ func (n *Node) watchProblems() {
 	n.cfg.Problems.Watch(health.MemoryLow, n.checkMemory)
 	n.cfg.Problems.Watch(health.NoVote, n.checkVote)
 	n.cfg.Problems.Watch(health.StateDiffers, n.checkStates)
+	n.cfg.Problems.Watch(health.TwoClusters, n.split.check)
 }
 
 func (n *Node) checkStoring() error {

@@ -66,6 +66,9 @@ type memberReport struct {
 	APIAddr      string `json:"api_addr,omitempty"`
 	FeatureLevel uint32 `json:"feature_level,omitempty"`
 
+	HoldsLevel bool     `json:"holds_level,omitempty"` // see Config.HoldFeatureLevel
+	OtherSide  []string `json:"other_side,omitempty"`  // see split.met
+
 	Disk disk.Report            `json:"disk"`
 	Seen map[string]disk.Report `json:"seen,omitempty"` // what it knows about the members' disks
 
@@ -102,6 +105,9 @@ type memberStatus struct {
 	pilot     *atomic.Pointer[autopilotView]
 	ready     func() bool
 	last      lastReports
+
+	holdsLevel bool
+	split      *split
 }
 
 // serve answers VerbMember. Earlier builds neither send nor expect reports about disks.
@@ -120,6 +126,7 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 		Contact: last, Wall: s.wall().UnixNano(), SealKeys: keys, Cleared: s.cleared.Load(), Disk: s.disks.report(), Seen: s.disks.seen.all(), State: s.states.own.Load(),
 	}
 	report.APIAddr, report.FeatureLevel = s.record.APIAddr, s.record.FeatureLevel
+	report.HoldsLevel, report.OtherSide = s.holdsLevel, s.split.met()
 	report.Health, report.Memory = new(s.health()), s.memory()
 	if question.Leaderships && s.ready() {
 		s.state.Read(func(v *fsm.View) { report.Leaderships = v.Leaderships() })

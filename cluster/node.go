@@ -59,6 +59,8 @@ type Node struct {
 	keyrings   *gossip.Rotation
 	autopilot  *autopilotDuty
 	levels     *featureLevels
+	survey     *survey
+	split      *split
 	compaction *compaction
 	restore    *restore
 	leading    *leading
@@ -111,6 +113,7 @@ func Open(cfg Config) (*Node, error) {
 	n.start(n.joining.run)
 	n.start(n.joining.catchUp)
 	n.start(n.origin.learn)
+	n.start(n.survey.run)
 	n.start(n.compaction.run)
 	n.start(func(ctx context.Context) {
 		n.stores.KeepBallast(ctx, n.cfg.Now, func() bool { return n.handOver(ctx) })
@@ -147,10 +150,11 @@ func (n *Node) openPeerPort() (err error) {
 	n.origin = &dataOrigin{nodeID: n.cfg.NodeID, dir: n.cfg.DataDir, state: n.cfg.State, admission: n.admission, log: n.log,
 		servers: n.servers, fatal: n.fatal,
 		propose: func(ctx context.Context, cmd fsm.Command) (fsm.Result, error) { return n.proposer.propose(ctx, cmd) }}
+	n.split = &split{own: n.origin.Identity, now: n.cfg.Now, lastMet: make(map[string]time.Time)}
 	n.port, err = peer.Listen(n.ctx, peer.Config{
 		NodeID: n.cfg.NodeID, ClusterName: n.cfg.ClusterName, Bind: n.cfg.PeerBind, Advertise: n.cfg.PeerAdvertise, Network: n.cfg.Network,
 		Credentials: n.cfg.Credentials, Keys: n.cfg.PeerKeys, IsMember: n.isMember, MovedTo: n.gossipedAddr, Data: n.origin,
-		Now: n.cfg.Now, Wall: n.cfg.Wall, Log: n.log,
+		Introduced: n.split.introduced, Now: n.cfg.Now, Wall: n.cfg.Wall, Log: n.log,
 	})
 	if err != nil {
 		return err

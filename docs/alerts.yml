@@ -17,6 +17,13 @@ groups:
         annotations:
           summary: "{{ $value }} nodes claim to be the leader"
           description: One of them is cut off and will notice, or the job scrapes two clusters.
+      - alert: LeaseholdTwoClusters
+        expr: leasehold_problem{kind="two_clusters"} == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} belongs to one of two clusters after a recovery"
+          description: Both sides may accept writes, which cannot be merged. Stop the nodes of one side; see docs/recovery.md.
       - alert: LeaseholdNodeDown
         expr: up{job="leasehold"} == 0
         for: 1m
@@ -39,7 +46,7 @@ groups:
           summary: "{{ $labels.peer }} does not store and apply the log"
           description: Do not stop another node. "leasehold operator members" shows what is wrong.
       - alert: LeaseholdProblem # the kinds that are left out have alerts of their own
-        expr: leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|memory_low|rotation_overdue"} == 1
+        expr: leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|memory_low|rotation_overdue|two_clusters"} == 1
         for: 2m
         labels: {severity: warning}
         annotations:

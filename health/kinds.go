@@ -7,6 +7,7 @@ type Kind string
 
 // The kinds of problems.
 const (
+	TwoClusters       Kind = "two_clusters"
 	DiskFull          Kind = "disk_full"
 	NotStoring        Kind = "not_storing"
 	NotApplying       Kind = "not_applying"
@@ -41,6 +42,7 @@ type description struct {
 
 // kinds describes every kind, the gravest first.
 var kinds = []description{
+	{TwoClusters, "there are two clusters after a recovery: stop the nodes of one side, see docs/recovery.md"},
 	{DiskFull, "the disk is full: free up space in storage.path"},
 	{NotStoring, "log entries cannot be stored: check the disk"},
 	{NotApplying, "log entries are not being applied: check the node's CPU and memory"},

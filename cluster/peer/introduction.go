@@ -70,6 +70,11 @@ type Data interface {
 	Mismatch(other Identity, why error)
 }
 
+// RecoveredApartFrom reports whether both nodes have data of one cluster, but have not gone through the same recoveries.
+func (c Identity) RecoveredApartFrom(other Identity) bool {
+	return c.Cluster != "" && c.Cluster == other.Cluster && c.Recovery != other.Recovery
+}
+
 // mismatch returns why a node with claim c must not communicate with one that claims other, nil if it may.
 func (c Identity) mismatch(other Identity) error {
 	switch {
@@ -83,11 +88,11 @@ func (c Identity) mismatch(other Identity) error {
 		if len(unknown.KnownAs) == 0 || slices.Contains(unknown.KnownAs, known.Cluster) {
 			return nil
 		}
-	case c.Cluster == other.Cluster && c.Recovery == other.Recovery:
-		return nil
-	case c.Cluster == other.Cluster:
+	case c.RecoveredApartFrom(other):
 		return &mismatchError{fmt.Sprintf("node %s and this one (%s) have gone on from different recoveries by peers.json (%s here, %s there), so they "+
 			"are two clusters now: see \"Two clusters after a recovery\" in docs/recovery.md", other.Node, c.Node, orNone(c.Recovery), orNone(other.Recovery))}
+	case c.Cluster == other.Cluster:
+		return nil
 	}
 	return &mismatchError{fmt.Sprintf("node %s has the data of cluster %s, and this one (%s) that of cluster %s: see \"Data of another cluster\" in "+
 		"docs/recovery.md", other.Node, other.dataOf(), c.Node, c.dataOf())}
@@ -177,6 +182,7 @@ func (p *Port) introduce(ctx context.Context, conn net.Conn, to Addr, proto byte
 	if err := p.proven(answer.Codes, answering, nonce, answer.Nonce, answer.Claim); err != nil {
 		return nil, err
 	}
+	p.cfg.Introduced(other)
 	own := p.cfg.Data.Identity()
 	own.Counts, own.Proto = proto == ProtoRaft, proto
 	refusal := own.mismatch(other)
@@ -253,6 +259,7 @@ func (p *Port) acceptIntroduction(conn net.Conn, proto byte) (net.Conn, byte, er
 	if err != nil {
 		return nil, 0, err
 	}
+	p.cfg.Introduced(other)
 	if err := p.cfg.Data.Identity().mismatch(other); err != nil {
 		p.cfg.Data.Mismatch(other, err)
 		return nil, 0, err

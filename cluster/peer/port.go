@@ -36,6 +36,9 @@ type Config struct {
 	// MovedTo returns another address at which a node may answer; "": none is known.
 	MovedTo func(to Addr) string
 	Data    Data
+	// Introduced is called with the identity that another node has proven, in either direction, even if it is then refused. It may
+	// be nil.
+	Introduced func(other Identity)
 
 	Now, Wall func() time.Time
 	Log       *slog.Logger
@@ -81,6 +84,9 @@ func Listen(ctx context.Context, cfg Config) (*Port, error) {
 			l.Close()
 			return nil, fmt.Errorf("peer address %q cannot be advertised to others: set one", addr)
 		}
+	}
+	if cfg.Introduced == nil {
+		cfg.Introduced = func(Identity) {}
 	}
 	p := &Port{cfg: cfg, ctx: ctx, addr: addr, listener: l, refused: newRefusals(cfg.Log, cfg.Now),
 		done: make(chan struct{}), limits: maxConns, conns: make(map[*trackedConn]use)}

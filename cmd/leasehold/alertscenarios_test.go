@@ -238,6 +238,29 @@ func differingState(t *testing.T, w *seriesWatch) {
 	w.await("leasehold_peer_state_differs", equal(1), `peer="n3"`)
 }
 
+func twoClusters(t *testing.T, w *seriesWatch) {
+	var first cluster.Config
+	c := watchCluster(t, w, func(cfg *cluster.Config) {
+		if cfg.NodeID == "n1" {
+			first = *cfg
+		}
+	})
+	writeToCluster(t, c)
+	c.Wait("n1 to know its cluster", func() bool {
+		identity, _ := os.ReadFile(filepath.Join(first.DataDir, "identity.json"))
+		return strings.Contains(string(identity), "cluster_id")
+	})
+	c.Stop("n1")
+	peers := filepath.Join(first.DataDir, "raft", "peers.json")
+	list := fmt.Sprintf(`[{"id": "n1", "address": %q}]`, first.PeerBind)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(peers), 0o700), os.WriteFile(peers, []byte(list), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	c.Restart("n1")
+	w.scrape = func() string { return scrapeRegistry(first.Metrics) }
+	w.await(`leasehold_problem{kind="two_clusters"}`, equal(1))
+}
+
 func longOutage(t *testing.T, w *seriesWatch) {
 	var outage atomic.Int64
 	c := watchCluster(t, w, func(cfg *cluster.Config) {

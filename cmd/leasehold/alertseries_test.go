@@ -12,7 +12,7 @@ import (
 )
 
 // otherProblems selects the kinds of problems that have no alert of their own.
-const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|memory_low|rotation_overdue"}`
+const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|memory_low|rotation_overdue|two_clusters"}`
 
 // alertScenario causes what some alerts are about.
 type alertScenario struct {
@@ -48,6 +48,7 @@ var alertScenarios = []alertScenario{
 		`vault_raft_leader_dispatchLog{quantile="0.99"}`, `vault_raft_rpc_appendEntries_storeLogs{quantile="0.99"}`}},
 	{"full memory", fullMemory, []string{"leasehold_memory_used_bytes", "leasehold_memory_limit_bytes", "leasehold_memory_full"}},
 	{"a state that differs", differingState, []string{"leasehold_peer_state_differs"}},
+	{"two clusters", twoClusters, []string{`leasehold_problem{kind="two_clusters"}`}},
 	{"a long outage", longOutage, []string{"leasehold_log_time_offset_seconds", "leasehold_log_time_unconfirmed_seconds"}},
 	{"a rotation that fails", overdueRotation, []string{"leasehold_rotations_overdue"}},
 	{"a malformed entry", malformedEntry, []string{"leasehold_malformed_commands"}},

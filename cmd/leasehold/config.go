@@ -28,6 +28,7 @@ type Config struct {
 	ForwardHold            time.Duration
 	IntentDeadline         time.Duration
 	MemoryLimit            string // a size; "": that of the cgroup or the machine
+	HoldFeatureLevel       bool
 	LogLevel               string
 	LogFormat              string
 	UI                     bool
@@ -89,6 +90,7 @@ var settings = []setting{
 	{"forward_hold", func(c *Config) any { return &c.ForwardHold }, "how long a request waits for a leader"},
 	{"intent_deadline", func(c *Config) any { return &c.IntentDeadline }, "age at which the leader cleans up after an issue that was never completed"},
 	{"memory_limit", func(c *Config) any { return &c.MemoryLimit }, "memory that the node may use, such as 2GiB; empty: all that its cgroup or its machine allows"},
+	{"hold_feature_level", func(c *Config) any { return &c.HoldFeatureLevel }, "true: the cluster's feature level is not raised while this node is a member, so an upgrade can be rolled back"},
 	{"log_level", func(c *Config) any { return &c.LogLevel }, "debug, info, warn or error"},
 	{"log_format", func(c *Config) any { return &c.LogFormat }, "text or json"},
 	{"ui", func(c *Config) any { return &c.UI }, "true: serve the web UI at /ui/"},

@@ -27,6 +27,7 @@ log_format = "json"
 ui = false
 enable_pprof = true
 memory_limit = "2GiB"
+hold_feature_level = true
 listener "tcp" {
   address = "0.0.0.0:1"
   cluster_address = "0.0.0.0:2"
@@ -78,7 +79,7 @@ const everyJSON = `{
   "node_id": "h1", "cluster_name": "blue", "api_addr": "https://n1.test:443", "cluster_addr": "n1.test:8201",
   "bootstrap_expect": 3, "bootstrap_root_token": "t", "join_token": "j", "require_join_token": false, "max_clock_skew": "3s",
   "forward_hold": 2, "intent_deadline": "90s", "log_level": "warn", "log_format": "json", "ui": false, "enable_pprof": true,
-  "memory_limit": "2GiB",
+  "memory_limit": "2GiB", "hold_feature_level": true,
   "listener": {"tcp": {"address": "0.0.0.0:1", "cluster_address": "0.0.0.0:2", "tls_cert_file": "/t/api.pem",
     "tls_key_file": "/t/api-key.pem", "tls_client_ca_file": "/t/clients.pem",
     "x_forwarded_for_client_cert_header": "X-Client-Cert", "x_forwarded_for_client_cert_header_decoders": "URL",

@@ -264,7 +264,7 @@ func clusterConfig(c Config, log *slog.Logger, state *fsm.State, fail func(error
 		LeaderLeaseTimeout: c.Storage.LeaderLeaseTimeout, CommitTimeout: c.Storage.CommitTimeout,
 		SnapshotInterval: c.Storage.SnapshotInterval, SnapshotThreshold: uint64(c.Storage.SnapshotThreshold),
 		TrailingLogs: uint64(c.Storage.TrailingLogs), MaxClockSkew: c.MaxClockSkew, ForwardHold: c.ForwardHold,
-		RequireJoinToken: c.joinTokenRequired(), JoinToken: joinToken(c),
+		RequireJoinToken: c.joinTokenRequired(), JoinToken: joinToken(c), HoldFeatureLevel: c.HoldFeatureLevel,
 		Fatal: fail, Now: time.Now, Wall: wall, Log: log, State: state,
 	}
 	if !c.Dev {

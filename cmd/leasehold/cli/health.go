@@ -16,6 +16,11 @@ func healthRows(h *client.NodeHealth, add func(string, any)) {
 	}
 	add("Healthy", h.Healthy)
 	add("Votes", h.Votes)
+	if len(h.FeatureLevelHeldBy) > 0 {
+		add("Feature Level", fmt.Sprintf("%d, held by %s", h.FeatureLevel, strings.Join(h.FeatureLevelHeldBy, ", ")))
+	} else if h.FeatureLevel != 0 {
+		add("Feature Level", h.FeatureLevel)
+	}
 	for _, p := range h.Problems {
 		add("Problem", p.Summary)
 	}
@@ -45,6 +50,25 @@ func printHealth(out *output, nodes []client.HANode) {
 		for _, p := range n.Health.Problems {
 			fmt.Fprintf(out.stderr, "\nProblem on %s: %s.\n  %s\n", n.NodeID, p.Summary, p.Detail)
 		}
+	}
+}
+
+// printLevelHold says which members hold the feature level. Each member is believed about itself, since its knowledge of the others
+// is a few seconds old; one that does not respond is taken to hold it if another says so.
+func printLevelHold(out *output, nodes []client.HANode) {
+	var holders []string
+	var level uint32
+	for _, n := range nodes {
+		for _, witness := range nodes {
+			if h := witness.Health; h != nil && (n.Health == nil || witness.NodeID == n.NodeID) && slices.Contains(h.FeatureLevelHeldBy, n.NodeID) {
+				holders, level = append(holders, n.NodeID), h.FeatureLevel
+				break
+			}
+		}
+	}
+	if len(holders) > 0 {
+		fmt.Fprintf(out.stderr, "\nFeature level %d is held by %s. To finish the upgrade, restart without hold_feature_level: see docs/upgrade.md.\n",
+			level, strings.Join(holders, ", "))
 	}
 }
 

@@ -369,6 +369,24 @@ tests:
             exp_annotations:
               summary: "n1 has the problem audit_fails"
               description: 'Run "leasehold operator members" for the details; docs/health.md says what to do.'
+  - name: "TwoClusters: the lost nodes return, and are stopped again"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="two_clusters"}', values: "1x5 0x5"}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: LeaseholdTwoClusters
+        exp_alerts:
+          - exp_labels: {instance: "n1", job: "leasehold", kind: "two_clusters", severity: "page"}
+            exp_annotations:
+              summary: "n1 belongs to one of two clusters after a recovery"
+              description: "Both sides may accept writes, which cannot be merged. Stop the nodes of one side; see docs/recovery.md."
+      - eval_time: 4m
+        alertname: LeaseholdProblem
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: LeaseholdTwoClusters
+        exp_alerts: []
   - name: "DiskFull: a disk is full"
     interval: 1m
     input_series:

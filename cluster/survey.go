@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/gossip"
+	"github.com/leasehold/leasehold/cluster/peer"
+)
+
+// surveyInterval is the time between two rounds of the survey.
+const surveyInterval = 3 * time.Second
+
+// survey asks the other nodes what concerns the whole cluster, so that the status of every node shows it: who holds the feature
+// level, and who has met a second cluster. Unlike raft, it also connects followers with each other.
+type survey struct {
+	*peers
+	holds  bool // this node holds the feature level
+	split  *split
+	origin *dataOrigin
+	gossip func() *gossip.Discovery
+
+	mu      sync.Mutex // guards holders
+	holders map[string]bool
+}
+
+// run asks until ctx ends.
+func (s *survey) run(ctx context.Context) {
+	var asked []peer.Addr
+	for sleep(ctx, surveyInterval) {
+		asked = s.targets(asked)
+		var reports []memberReport
+		for _, report := range s.askAll(ctx, asked) {
+			if s.isMember(report.ID) {
+				reports = append(reports, report)
+			}
+		}
+		s.noteHolders(reports)
+		s.split.noteReports(reports)
+	}
+}
+
+// targets returns the members, and the nodes that may belong to a second cluster. Neither side has to list the other as members, and
+// then only this call brings them together.
+func (s *survey) targets(before []peer.Addr) []peer.Addr {
+	targets := s.addrs()
+	add := func(to peer.Addr) {
+		if !slices.ContainsFunc(targets, func(a peer.Addr) bool { return a.ID == to.ID }) {
+			targets = append(targets, to)
+		}
+	}
+	if s.origin.Identity().Recovery != "" {
+		for _, node := range s.gossip().Nodes() {
+			if node.HasState {
+				add(peer.Addr{ID: node.ID, Addr: node.PeerAddr})
+			}
+		}
+	}
+	met := s.split.met()
+	for _, to := range before {
+		if slices.Contains(met, to.ID) {
+			add(to)
+		}
+	}
+	return slices.DeleteFunc(targets, func(a peer.Addr) bool { return a.ID == s.self })
+}
+
+// askAll returns a report for each target, which is empty if the target did not respond.
+func (s *survey) askAll(ctx context.Context, targets []peer.Addr) []memberReport {
+	ctx, cancel := context.WithTimeout(ctx, memberLimit)
+	defer cancel()
+	reports := make([]memberReport, len(targets))
+	var wg sync.WaitGroup
+	for i, to := range targets {
+		wg.Go(func() {
+			var report memberReport
+			body, err := s.calls.Call(ctx, to, peer.VerbMember, nil)
+			if err == nil && json.Unmarshal(body, &report) == nil && report.ID == to.ID {
+				reports[i] = report
+			}
+		})
+	}
+	wg.Wait()
+	return reports
+}
+
+// noteHolders records which of the members that responded hold the feature level. For the others, their last report stays valid.
+func (s *survey) noteHolders(reports []memberReport) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range reports {
+		if r.HoldsLevel {
+			s.holders[r.ID] = true
+		} else {
+			delete(s.holders, r.ID)
+		}
+	}
+}
+
+// levelHolders returns the members that hold the feature level, sorted.
+func (s *survey) levelHolders() []string {
+	s.mu.Lock()
+	holders := maps.Clone(s.holders)
+	s.mu.Unlock()
+	holders[s.self] = s.holds
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(holders)), func(id string) bool { return !holders[id] || !s.isMember(id) })
+}
