@@ -120,6 +120,9 @@ func (r *staticRole) doubts(req *backend.Request) []string {
 	switch {
 	case r.Current.Password == "":
 		return []string{"the account was taken over without its password: there is none to show until the first rotation"}
+	case r.Lineage != req.Lineage() && r.Schedule.Paused:
+		return []string{"this password is from before a restore or recovery, and may be outdated: the role is paused, so if it fails, " +
+			"write the right one or rotate the role"}
 	case r.Lineage != req.Lineage():
 		return []string{"this password is from before a restore or recovery, and may be outdated: it is tried once no hold is active, " +
 			"and replaced if it fails"}

@@ -88,16 +88,30 @@ func (r *staticRole) data() map[string]any {
 }
 
 // resolvePause returns the parameters of a write with one name for the pause. A role that was read and is written back has both, and
-// the one that was edited counts. A read never has paused=false; otherwise it is the one that differs from the role.
+// the one that was edited counts. A read never has paused=false. With paused=true, a paused role was read and the other name edited,
+// unless this write repeats the one that paused the role.
 func (r *staticRole) resolvePause(params map[string]any) (resolved map[string]any, advice string) {
+	if params["paused"] == nil && params[pausedField] == nil {
+		return params, ""
+	}
 	paused, err1 := field.ParseBool(params["paused"])
 	disabled, err2 := field.ParseBool(params[pausedField])
 	if params["paused"] == nil || params[pausedField] == nil || err1 != nil || err2 != nil || paused == disabled {
+		r.PauseEdit = ""
 		return params, ""
 	}
+	switch {
+	case !paused:
+		r.PauseEdit = ""
+	case r.PauseEdit != "": // a repeat
+	case r.Schedule.Paused:
+		r.PauseEdit = pausedField
+	default:
+		r.PauseEdit = "paused"
+	}
 	resolved = maps.Clone(params)
-	resolved[pausedField] = paused && !r.Schedule.Paused
-	if paused { // the same write again would do the opposite
+	resolved[pausedField] = r.PauseEdit == "paused"
+	if paused {
 		advice = fmt.Sprintf("paused and %s differ, and paused is now %t: send only one of them", pausedField, resolved[pausedField])
 	}
 	return resolved, advice

@@ -62,15 +62,13 @@ func TestARoleThatIsReadAndWrittenBackTakesTheEditedPause(t *testing.T) {
 		for _, want := range []bool{true, false} {
 			role := s.read("static-roles/app")
 			maps.Copy(role, fields{name: want})
-			s.write("static-roles/app", role)
-			if got := s.read("static-roles/app")[long]; got != want {
-				t.Errorf("written back with %s=%v: paused is %v", name, want, got)
+			for times := 1; times <= 3; times++ { // a retry changes nothing
+				s.write("static-roles/app", role)
+				if got := s.read("static-roles/app")[long]; got != want {
+					t.Errorf("written back %d times with %s=%v: paused is %v", times, name, want, got)
+				}
 			}
 		}
-	}
-	s.write("static-roles/app", fields{"paused": false, long: true}) // a retry of the write that resumed it
-	if s.read("static-roles/app")[long] != false {
-		t.Error("the retry has paused the role")
 	}
 }
 
