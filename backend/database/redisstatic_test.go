@@ -13,16 +13,21 @@ import (
 // The node accepts the current password all along, so trying that shows nothing.
 func TestAnOldPasswordDoesNotReturnWithAFileFromItsOverlap(t *testing.T) {
 	restart := func(s *statics) { s.nodes[1].Restart() }
+	aclLoad := func(s *statics) { _, _ = s.nodes[1].Try("", "", "ACL", "LOAD") }
 	for name, tc := range map[string]struct {
 		pair, aclFile bool
+		noIdle        bool
 		rule          string // for Leasehold's account
 		load          func(*statics)
 	}{
 		"one account":  {rule: "+info", load: restart},
 		"two accounts": {rule: "+info", load: restart, pair: true},
 		"without INFO": {rule: "-info", load: restart},
-		"ACL LOAD":     {rule: "+info", aclFile: true, load: func(s *statics) { _, _ = s.nodes[1].Try("", "", "ACL", "LOAD") }},
+		"ACL LOAD":     {rule: "+info", aclFile: true, load: aclLoad},
 		"a new leader": {rule: "+info", load: func(s *statics) { restart(s); s.write("reset/main", nil) }},
+
+		"ACL LOAD without idle connections": {rule: "+info", aclFile: true, noIdle: true, load: aclLoad},
+		"without INFO and idle connections": {rule: "-info", noIdle: true, load: restart},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, save := newStatics(t, "redis"), []any{"CONFIG", "REWRITE"}
@@ -32,6 +37,9 @@ func TestAnOldPasswordDoesNotReturnWithAFileFromItsOverlap(t *testing.T) {
 				s.write("config/main", s.connection(nil))
 			}
 			s.nodes[1].Do("ACL", "SETUSER", dbtest.RedisUser, tc.rule)
+			if tc.noIdle {
+				s.write("config/main", fields{"max_idle_connections": "-1"})
+			}
 			role := fields{"overlap": "10m"}
 			if tc.pair {
 				role = s.pair()

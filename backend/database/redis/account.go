@@ -63,10 +63,6 @@ func (d *Deployment) SetPassword(ctx context.Context, user, password string) (ch
 			if _, err := m.do(ctx, cmd); err != nil {
 				return err
 			}
-			if d.config.Persistence == Rewrite {
-				// Most nodes refuse this. One that has an aclfile, which Check may have saved, must not keep a password that is forgotten.
-				_, _ = m.do(ctx, ACLFile.command())
-			}
 			return m.changed(ctx)
 		})
 		if err := awaited(members, errs); err != nil {

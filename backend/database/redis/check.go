@@ -51,31 +51,24 @@ func (n *node) check(ctx context.Context, known int) (problems []string) {
 	return append(problems, slices.DeleteFunc(remarks, func(text string) bool { return text == "" })...)
 }
 
-// checkRewrite returns a warning unless CONFIG REWRITE is known to save the users, if it has to; otherwise "".
+// checkRewrite returns a warning unless CONFIG REWRITE is known to save the users, if it has to; otherwise "". ACL SAVE would tell
+// too, but would write users into a file from which no revocation removes them.
 func (n *node) checkRewrite(ctx context.Context) string {
 	if n.config.Persistence != Rewrite {
 		return ""
 	}
-	switch has, err := n.hasACLFile(ctx); {
-	case err != nil:
-		return fmt.Sprintf("%s, so it is not known whether it has an aclfile, with which CONFIG REWRITE saves no users", err)
-	case has:
+	replies, err := n.do(ctx, command{"CONFIG", "GET", "aclfile"})
+	if err != nil {
+		unknown := fmt.Sprintf("%s, so it is not known whether it has an aclfile, with which CONFIG REWRITE saves no users", err)
+		if replies != nil && isForbidden(replies[0].Err()) {
+			unknown += ": add the rule"
+		}
+		return unknown
+	}
+	if setting, _ := replies[0].StringSlice(); len(setting) == 2 && setting[1] != "" {
 		return n.addr + ": it has an aclfile, so CONFIG REWRITE saves no users: set persistence to aclfile"
 	}
 	return ""
-}
-
-// hasACLFile tries to save the file if the account may not read the setting.
-func (n *node) hasACLFile(ctx context.Context) (bool, error) {
-	if replies, err := n.do(ctx, command{"CONFIG", "GET", "aclfile"}); err == nil {
-		setting, _ := replies[0].StringSlice()
-		return len(setting) == 2 && setting[1] != "", nil
-	}
-	replies, err := n.do(ctx, ACLFile.command())
-	if replies != nil && lacksACLFile(replies[0].Err()) {
-		return false, nil
-	}
-	return err == nil, err
 }
 
 // checkNames returns a warning if the name of any user would spoil a file that is rewritten; otherwise "".
@@ -86,7 +79,22 @@ func (n *node) checkNames(names []string) string {
 	return ""
 }
 
-// checkDefaultUser returns a warning if a client that does not log in can read or write keys, or manage users; otherwise "".
+// accessProbes have a read and a write of each kind of data, since the account may not read the rules of default. They change nothing:
+// each write has an argument that is refused after the right was checked. The number of arguments is checked before, and must be valid.
+var accessProbes = []command{
+	{"GET", absentUser}, {"SET", absentUser, "", "NX", "XX"}, {"INCRBY", absentUser, "x"},
+	{"HGET", absentUser, "f"}, {"HGETALL", absentUser}, {"HSET", absentUser, "f", "v", "odd"},
+	{"LRANGE", absentUser, "0", "0"}, {"BRPOP", absentUser, "x"},
+	{"SMEMBERS", absentUser}, {"SPOP", absentUser, "x"},
+	{"ZRANGE", absentUser, "0", "0"}, {"ZADD", absentUser, "x", "m"},
+	{"XRANGE", absentUser, "-", "+"}, {"XADD", absentUser, "x", "f", "v"},
+	{"GETBIT", absentUser, "0"}, {"PFCOUNT", absentUser}, {"GEOPOS", absentUser, "m"}, {"JSON.GET", absentUser},
+	{"SCAN", "x"}, {"EXPIRE", absentUser, "x"}, {"EVALSHA", "x", "0"},
+	{"ACL", "SETUSER", absentUser},
+	{"SUBSCRIBE", absentUser}, // last, since it changes the mode of the connection
+}
+
+// checkDefaultUser returns a warning if a client that does not log in can use keys or channels, or manage users; otherwise "".
 func (n *node) checkDefaultUser(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
@@ -95,8 +103,7 @@ func (n *node) checkDefaultUser(ctx context.Context) string {
 		return "" // check reports it
 	}
 	defer c.close()
-	// Nothing changes: options that contradict each other, and the name, are refused after the right was checked.
-	replies, _ := c.send(ctx, []command{{"GET", absentUser}, {"SET", absentUser, "", "NX", "XX"}, {"ACL", "SETUSER", absentUser}})
+	replies, _ := c.send(ctx, accessProbes)
 	for _, reply := range replies {
 		if !deniesCommand(reply.Err()) {
 			return n.addr + ": its user default needs no password, so a revoked client keeps its access by not logging in: " +

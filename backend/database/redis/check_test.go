@@ -20,22 +20,30 @@ func (m *mount) wantCheck(want string) {
 func TestTheCheckFindsAnACLFileThatARewriteDoesNotSave(t *testing.T) {
 	t.Parallel()
 	const notSaved = "it has an aclfile, so CONFIG REWRITE saves no users"
-	newMount(t, params{"nodes": dbtest.StartRedis(t).CloseDefault().Addr, "persistence": "rewrite"}).wantCheck("")
+	for want, srv := range map[string]*dbtest.Redis{"": dbtest.StartRedis(t).CloseDefault(), notSaved: dbtest.StartRedisWithACLFile(t)} {
+		m := newMount(t, params{"nodes": srv.Addr, "persistence": "rewrite"})
+		m.wantCheck("lacks the rule +config|get, so it is not known whether it has an aclfile")
+		_, err := srv.Try(dbtest.RedisUser, dbtest.RedisPassword, "ACL", "SETUSER", dbtest.RedisUser, "+config|get")
+		must(t, err)
+		m.wantCheck(want)
+	}
+}
 
+func TestNoUserIsSavedInAnACLFileThatRevocationsDoNotUpdate(t *testing.T) {
+	t.Parallel()
 	srv := dbtest.StartRedisWithACLFile(t)
 	m := newMount(t, params{"nodes": srv.Addr, "persistence": "rewrite"})
-	m.write("rotate-root/main", nil)
-	m.wantCheck(notSaved)
-	for range 4 { // the check has saved a password that these forget
+	l := m.issue()
+	m.write("check/main", nil)
+	for range 5 { // more than the connection keeps passwords
 		m.write("rotate-root/main", nil)
 	}
+	if err := m.revoke(l); err != "" {
+		t.Fatal(err)
+	}
 	srv.Restart()
+	l.wantAt(false, srv)
 	m.issue().wantAt(true, srv)
-
-	srv.Do("ACL", "SETUSER", dbtest.RedisUser, "-acl|save")
-	m.wantCheck("lacks the rule +acl|save, so it is not known whether it has an aclfile")
-	srv.Do("ACL", "SETUSER", dbtest.RedisUser, "+config|get")
-	m.wantCheck(notSaved)
 }
 
 func TestAServerWithoutINFOGetsAWarningAndIsRepaired(t *testing.T) {
@@ -55,7 +63,7 @@ func TestTheCheckFindsAnOpenDefaultUser(t *testing.T) {
 	const open = "its user default needs no password"
 	srv := dbtest.StartRedis(t, "user operator on >a +@all ~*")
 	m := newMount(t, listed(srv))
-	for rules, want := range map[string]string{
+	cases := map[string]string{
 		"on nopass ~* +@all":      open,
 		"on nopass ~app:* +@read": open,
 		"on nopass ~* +@write":    open,
@@ -63,7 +71,14 @@ func TestTheCheckFindsAnOpenDefaultUser(t *testing.T) {
 		"on nopass +ping":         "",
 		"off nopass ~* +@all":     "",
 		"on >a ~* +@all":          "",
-	} {
+	}
+	for kind := range strings.FieldsSeq("string hash list set sortedset stream bitmap hyperloglog geo keyspace pubsub scripting") {
+		cases["on nopass ~* &* +@"+kind] = open
+	}
+	for kind := range strings.FieldsSeq("hash list set sortedset stream") {
+		cases["on nopass ~* +@"+kind+" -@read"] = open
+	}
+	for rules, want := range cases {
 		cmd := []any{"ACL", "SETUSER", "default", "reset"}
 		for rule := range strings.FieldsSeq(rules) {
 			cmd = append(cmd, rule)

@@ -30,7 +30,8 @@ type node struct {
 
 	mu      sync.Mutex // guards the fields below
 	idle    []*conn
-	open    bool // the breaker
+	watcher *conn // see watch
+	open    bool  // the breaker
 	probing bool
 }
 
@@ -53,9 +54,6 @@ func (n *node) do(ctx context.Context, cmds ...command) ([]*goredis.Cmd, error) 
 	limited, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	replies, failure := n.send(limited, cmds)
-	if replies == nil && ctx.Err() == nil {
-		n.users.mayHaveLoaded()
-	}
 	switch {
 	case failure == nil:
 		return replies, nil
@@ -84,7 +82,6 @@ func (n *node) send(ctx context.Context, cmds []command) ([]*goredis.Cmd, *Error
 			return replies, failure
 		}
 		n.closeIdle() // the node may have restarted since they were used
-		n.users.mayHaveLoaded()
 	}
 	fresh, failure := n.connect(ctx, n.account)
 	if failure != nil {
@@ -164,11 +161,49 @@ func (n *node) closeIdle() {
 	}
 }
 
+// watch notes whether the node may have read its file since the last call. A lost connection is the only sign of ACL LOAD, and of a
+// restart if INFO is not available. So one stays open outside the pool, whose limits would close it.
+func (n *node) watch(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	n.mu.Lock()
+	c := n.watcher
+	n.watcher = nil
+	n.mu.Unlock()
+	if c != nil {
+		if _, failure := c.send(ctx, []command{whoAmI}); failure == nil {
+			n.keepWatcher(c)
+			return nil
+		}
+		c.close()
+	}
+	c, failure := n.connect(ctx, n.account)
+	n.users.mayHaveLoaded()
+	if failure != nil {
+		return failure
+	}
+	n.keepWatcher(c)
+	return nil
+}
+
+// keepWatcher stores the connection of watch, and closes one that it replaces or that comes after the node was closed.
+func (n *node) keepWatcher(c *conn) {
+	n.mu.Lock()
+	if c == nil || n.life.Err() == nil {
+		n.watcher, c = c, n.watcher
+	}
+	n.mu.Unlock()
+	if c != nil {
+		c.close()
+	}
+}
+
 // close ends the probe and closes the idle connections. Calls in progress close theirs.
 func (n *node) close() {
 	n.mu.Lock()
 	n.end()
 	n.mu.Unlock()
+	n.keepWatcher(nil)
 	n.probes.Wait()
 	n.closeIdle()
 }

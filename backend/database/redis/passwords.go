@@ -65,11 +65,12 @@ func (d *Deployment) Unsettled(ctx context.Context, usernames []string) map[stri
 	members, _ := d.nodes(ctx, maxAge)
 	errs := each(members, func(_ int, m member) error {
 		replies, err := m.do(ctx, serverInfo)
-		if err == nil {
-			info, _ := replies[0].Text()
-			m.users.running(runID(info))
+		if err != nil {
+			return err
 		}
-		return err
+		info, _ := replies[0].Text()
+		m.users.running(runID(info))
+		return m.watch(ctx)
 	})
 	found := map[string]bool{}
 	for i, m := range members {
@@ -82,7 +83,6 @@ func (d *Deployment) Unsettled(ctx context.Context, usernames []string) map[stri
 	return found
 }
 
-// mayHaveLoaded notes a lost connection. That is the only sign of ACL LOAD, and of a restart if INFO is not available.
 func (u *users) mayHaveLoaded() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
