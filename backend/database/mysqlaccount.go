@@ -16,6 +16,7 @@ type mysqlAccount struct {
 	conn     *sql.Conn
 	password string // of the login
 	id       identity
+	advice   []string // about what has kept an old password after change
 }
 
 func (d mysqlDialect) logIn(ctx context.Context, dialer dial.Dialer, c *connection, password string) (accountSession, error) {
@@ -65,14 +66,21 @@ func (a *mysqlAccount) change(ctx context.Context, steps []string, password stri
 	if err := a.lock(ctx); err != nil {
 		return false, err
 	}
+	user, own := &mysqlUser{name: a.id.name}, []string{a.id.host}
+	user.hosts, _ = hosts(ctx, a.conn, user.name) // only for a warning, and the account may not be allowed to read them
+	user.hashes = user.readHashes(ctx, a.conn)
 	if len(steps) > 0 { // there is no transaction, and even a statement that fails may change some of its accounts
-		return true, each(ctx, a.conn, steps)
+		err := each(ctx, a.conn, steps)
+		changed, _ := user.changedHosts(ctx, a.conn, password)
+		a.advice = user.adviceBesides(append(changed, own...), forRotation)
+		return true, err
 	}
 	if err := each(ctx, a.conn, []string{a.setPassword(password)}); err != nil {
 		return mysqlDialect{}.classify(err).code == "", err
 	}
-	// An account that may change only its own password may not discard the second one.
-	return true, unlessNumbered(discardSecondPasswords(ctx, a.conn, a.id.name, []string{a.id.host}), errNoPrivilege)
+	advice, err := discardIfAllowed(ctx, a.conn, user.name, own)
+	a.advice = append(user.adviceBesides(own, forRotation), advice...)
+	return true, err
 }
 
 // lock waits for the change of a lost session. The lock ends with the session.

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 )
 
-// mysqlUser is the user of a static role before a change. It has one account for each host, each with its own password.
+// mysqlUser is the user of a static role or a connection before a change. It has one account for each host, each with its own password.
 type mysqlUser struct {
 	name   string
 	hosts  []string
@@ -90,20 +90,24 @@ func (u *mysqlUser) setPassword(password string) string {
 	return "ALTER USER " + account(u.name, u.defaultHosts()[0]) + " IDENTIFIED BY " + mysqlSyntax.QuoteText(password)
 }
 
-// adviceBesides warns of the accounts that keep a password when those of the hosts in changed get a new one. They are not changed
-// unasked: somebody else may use them.
-func (u *mysqlUser) adviceBesides(changed []string) string {
-	var kept []string
+// keptBesides returns the accounts that keep a password when those of the hosts in changed get a new one.
+func (u *mysqlUser) keptBesides(changed []string) (kept []string) {
 	for _, host := range u.hosts {
 		if !slices.Contains(changed, host) && (len(u.hashes) == 0 || u.hashes[host] != "") {
 			kept = append(kept, field.CleanText(account(u.name, host)))
 		}
 	}
+	return kept
+}
+
+// adviceBesides warns of the accounts of keptBesides. They are not changed unasked: somebody else may use them.
+func (u *mysqlUser) adviceBesides(changed []string, statements purpose) []string {
+	kept := u.keptBesides(changed)
 	if len(kept) == 0 || len(changed) == 0 {
-		return ""
+		return nil
 	}
-	return "rotations do not change the password of " + strings.Join(kept, ", ") + ", so an old one may still work there: " +
-		"name every host in rotation_statements, or drop the accounts that are not needed"
+	return []string{"rotations do not change the password of " + strings.Join(kept, ", ") + ", so an old one may still work there: " +
+		"name every host in " + statements.field() + ", or drop the accounts that are not needed"}
 }
 
 // otherHostsAdvice warns of the accounts of a user that the default statements do not change.
@@ -117,5 +121,5 @@ func (m *mysqlServer) otherHostsAdvice(ctx context.Context, username string) str
 	if err != nil {
 		return "" // each rotation looks again
 	}
-	return user.adviceBesides(user.defaultHosts())
+	return strings.Join(user.adviceBesides(user.defaultHosts(), forStatic), "")
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/leasehold/leasehold/backend/field"
 )
 
 func (m *mysqlServer) inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
@@ -53,6 +55,8 @@ func (m *mysqlServer) setPassword(ctx context.Context, change *passwordChange) e
 		err := runChange(ctx, c, user, change)
 		changed, known := user.changedHosts(ctx, c, change.Password)
 		switch {
+		case len(changed) > 0 && len(user.keptBesides(changed)) > 0:
+			change.effect = partlyChanged
 		case len(changed) > 0:
 			change.effect = passwordChanged
 		case err != nil && (known || len(change.steps) == 0): // the default statement changes one account, or none
@@ -61,13 +65,16 @@ func (m *mysqlServer) setPassword(ctx context.Context, change *passwordChange) e
 		if len(change.steps) == 0 && err == nil || len(changed) == 0 {
 			changed = user.defaultHosts()
 		}
-		if err == nil || change.effect == passwordChanged {
-			change.advice = user.adviceBesides(changed)
-		}
-		if change.retain || err != nil && change.effect != passwordChanged {
+		if err != nil && !change.effect.changed() {
 			return err
 		}
-		return cmp.Or(err, discardSecondPasswords(ctx, c, user.name, changed))
+		change.advice = user.adviceBesides(changed, forStatic)
+		if change.retain {
+			return err
+		}
+		advice, undiscarded := discardIfAllowed(ctx, c, user.name, changed)
+		change.advice = append(change.advice, advice...)
+		return cmp.Or(err, undiscarded)
 	})
 }
 
@@ -108,6 +115,21 @@ func discardSecondPasswords(ctx context.Context, c *sql.Conn, username string, h
 		}
 	}
 	return nil
+}
+
+// discardIfAllowed discards second passwords that Leasehold has not made. An account that changes passwords through a procedure, or only
+// its own, may not do that: it gets a warning, unless the server shows that there is none.
+func discardIfAllowed(ctx context.Context, c *sql.Conn, username string, hosts []string) (advice []string, err error) {
+	if err := discardSecondPasswords(ctx, c, username, hosts); !numbered(err, errNoPrivilege) {
+		return nil, err
+	}
+	found, err := column(ctx, c, "SELECT Host FROM mysql.user WHERE User_attributes LIKE '%additional_password%' AND User = "+
+		mysqlSyntax.QuoteText(username))
+	if err == nil && len(found) == 0 {
+		return nil, nil
+	}
+	return []string{"if " + field.CleanText(username) + " has a second password, it still works, because the connection's account may " +
+		"not discard it: grant it CREATE USER, or run ALTER USER with DISCARD OLD PASSWORD yourself"}, nil
 }
 
 func (m *mysqlServer) discardOldPassword(ctx context.Context, change *passwordChange) error {

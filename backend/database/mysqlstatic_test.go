@@ -62,6 +62,52 @@ func TestAPasswordThatOnlyAnotherHostHasGotIsTakenBack(t *testing.T) {
 	s.wantHosts(held, "%", "localhost")
 }
 
+func TestABusyAccountDoesNotShowThatItsPasswordIsGone(t *testing.T) {
+	for name, statements := range map[string]string{
+		"the statements fail halfway":        setAt("localhost") + "; " + setAt("gone") + "; " + setAt("%"),
+		"the statements change another host": setAt("localhost"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStatics(t, "mariadb")
+			s.addHost(s.a, "localhost")
+			held := s.create(fields{"rotation_statements": setAt("localhost", "%")})
+			s.write("static-roles/app", fields{"rotation_statements": statements})
+			s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS 1")
+			s.open(held)
+			wantError(t, s.try("rotate-role/app", nil), lease.Upstream)
+			s.wantSame(s.creds(), held)
+
+			s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS 0")
+			wantError(t, s.work(), lease.Upstream)
+			s.wantSame(s.after(0), held)
+			s.wantHosts(held, "%", "localhost")
+		})
+	}
+}
+
+func TestHalfAppliedStatementsEndTheSessionsOfTheFormerAccount(t *testing.T) {
+	for name, otherHost := range map[string]bool{"the account is closed": false, "a host keeps its password": true} {
+		t.Run(name, func(t *testing.T) {
+			s := newStatics(t, "mariadb")
+			if otherHost {
+				s.addHost(s.a, "localhost")
+			}
+			role, former := s.pair(), shown{username: s.a, password: firstPassword}
+			role["rotation_statements"] = setAt("%", "gone")
+			session := s.open(former)
+			s.create(role)
+			s.Clock.Advance(10 * time.Minute)
+			if err := s.work(); (err != nil) != otherHost {
+				t.Errorf("the end of the overlap: got %v, want an error: %v", err, otherHost)
+			}
+			s.wantWorks(former, false)
+			if session() {
+				t.Error("the former account's session is open after the overlap")
+			}
+		})
+	}
+}
+
 func TestStatementsThatChangeNothingLeaveNoRole(t *testing.T) {
 	s := newStatics(t, "mariadb")
 	wantError(t, s.try("static-roles/app", s.role(fields{"rotation_statements": setAt("gone")})), lease.Upstream, "error 1396")
@@ -119,6 +165,26 @@ func TestARotationDiscardsASecondPassword(t *testing.T) {
 	}
 }
 
+func TestAnAccountThatMayNotDiscardASecondPasswordRotatesWithAWarning(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	own := "own_" + s.a
+	procedure := s.srv.Database + ".set_" + s.a
+	s.srv.Exec(t, "CREATE USER "+own+" IDENTIFIED BY 'own-secret'", "GRANT PROCESS, CONNECTION ADMIN ON *.* TO "+own,
+		"GRANT SELECT ON mysql.user TO "+own, "GRANT EXECUTE ON "+s.srv.Database+".* TO "+own,
+		"CREATE PROCEDURE "+procedure+"(u text, p text) EXECUTE IMMEDIATE CONCAT('ALTER USER ', u, ' IDENTIFIED BY ', QUOTE(p))")
+	defer s.srv.Exec(t, "DROP PROCEDURE "+procedure)
+	s.write("config/main", fields{"username": own, "password": "own-secret"})
+	role := s.pair()
+	role["rotation_statements"] = "CALL " + procedure + "('{{name}}', '{{password}}')"
+	session := s.open(shown{username: s.a, password: firstPassword})
+	wantPart(t, s.write("static-roles/app", s.role(role)), "has a second password, it still works")
+	first := s.after(10 * time.Minute)
+	if session() {
+		t.Error("the former account's session is open after the overlap")
+	}
+	s.wantReplaced(s.after(time.Hour), first)
+}
+
 func TestStatementsMayRetainAPasswordUnlessItHasLeaked(t *testing.T) {
 	s := newStatics(t, "mysql8")
 	first := s.create(fields{"rotation_statements": setAt("%") + " RETAIN CURRENT PASSWORD"})
@@ -159,6 +225,20 @@ func TestRotateRootDiscardsASecondPassword(t *testing.T) {
 	s.write("rotate-root/main", nil)
 	s.wantWorks(shown{username: s.a, password: firstPassword}, false)
 	s.write("reset/main", nil)
+}
+
+func TestRotateRootNamesAHostThatKeepsItsPassword(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.addHost(s.a, "localhost")
+	s.connectAs(s.a, nil)
+	kept := "'" + s.a + "'@'localhost', so an old one may still work there: name every host in root_rotation_statements"
+	wantPart(t, s.write("rotate-root/main", nil), kept)
+	s.write("config/main", fields{"root_rotation_statements": setAt("%")})
+	wantPart(t, s.write("rotate-root/main", nil), kept)
+	s.write("config/main", fields{"root_rotation_statements": setAt("%", "localhost")})
+	if got := s.write("rotate-root/main", nil); strings.Contains(got, "localhost") {
+		t.Errorf("with every host in the statements: got the warning %q", got)
+	}
 }
 
 func TestRotateRootTakesBackAStatementThatFailsForOneHost(t *testing.T) {

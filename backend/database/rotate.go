@@ -164,6 +164,9 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	} else if err != nil {
 		return nil, true, err
 	}
+	if a, ok := r.session.(*mysqlAccount); ok {
+		advice = append(advice, a.advice...)
+	}
 	return append(advice, r.confirmSharers(ctx)...), true, nil
 }
 

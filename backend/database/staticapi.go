@@ -352,8 +352,11 @@ func (s *staticRotation) onRequest(ctx context.Context, skipOverlap bool) error 
 		}
 	}
 	before, username := s.role.Rotated, s.role.idleUsername()
-	if r := s.role; r.Lineage != s.req.Lineage() && s.refuses(ctx, r.Current) { // see checkAfterRestore
-		username = r.Current.Username
+	if r := s.role; r.Lineage != s.req.Lineage() && len(r.Usernames) > 1 { // see checkAfterRestore
+		var err error
+		if username, err = s.usernameAfterRestore(ctx); err != nil && !skipOverlap {
+			return err
+		}
 	}
 	err := s.rotate(ctx, username, skipOverlap)
 	if err != nil && s.role.Rotated != before {

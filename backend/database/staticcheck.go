@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"time"
 
 	"github.com/leasehold/leasehold/lease"
 )
@@ -53,9 +54,16 @@ func (s *staticRotation) checkAfterMove(ctx context.Context) error {
 func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
 	r := s.role
 	refused, err := s.tryCurrent(ctx)
-	switch {
+	switch closing := s.firstOverlapEnd(); {
 	case err != nil:
 		return err
+	case r.Current.Password == "" && r.Pending != nil && r.Pending.Lineage == s.req.Lineage(): // it has begun since the restore
+		return s.rotate(ctx, r.Pending.Username, false)
+	case closing > s.req.CurrentTime():
+		return lease.Errorf(lease.Upstream, "clients may use either account of the restored static role %q, which knows no password: "+
+			"its rotation waits until %s", s.name, closing.Std().UTC().Format(time.RFC3339))
+	case closing != 0:
+		return s.replaceRefused(ctx, r.Current.Username)
 	case refused && r.Schedule.Paused && !r.unfinished():
 		return lease.Errorf(lease.Upstream, "the server refuses the password of the paused static role %q: write one, or rotate it", s.name)
 	case refused: // a lost rotation has closed this account, and clients use the other one
@@ -66,6 +74,37 @@ func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
 		return s.rotate(ctx, r.idleUsername(), false)
 	}
 	return s.confirm(ctx)
+}
+
+// firstOverlapEnd is for a restored role of two accounts that knows no password, and whose first rotation has begun or is due; for
+// others it returns 0. No login shows whether that rotation took place, so clients may use either account. It returns from when the
+// first account may get a new password: when the rotation would have closed it, or now on Redis, where it keeps the old ones.
+func (s *staticRotation) firstOverlapEnd() lease.Time {
+	r, now := s.role, s.req.CurrentTime()
+	var begun lease.Time
+	switch {
+	case len(r.Usernames) == 1, r.Current.Password != "", r.Schedule.Paused, r.Pending != nil && r.Pending.SkipOverlap:
+		return 0
+	case r.Pending != nil:
+		begun = r.Pending.Since
+	case r.Rotated != 0 && r.Schedule.IsDue(now):
+		begun = r.Schedule.Due(now).Date
+	default:
+		return 0
+	}
+	if s.pool.dialect == redisKind {
+		return now
+	}
+	return begun.Add(r.Overlap)
+}
+
+// usernameAfterRestore returns the account for a requested rotation: the one that clients are least likely to use.
+func (s *staticRotation) usernameAfterRestore(ctx context.Context) (string, error) {
+	refused, err := s.tryCurrent(ctx)
+	if closing := s.firstOverlapEnd(); refused || closing != 0 && closing <= s.req.CurrentTime() {
+		return s.role.Current.Username, nil
+	}
+	return s.role.idleUsername(), err
 }
 
 // mayHaveLostOverlap reports whether clients may hold a password from after the snapshot beside the stored one, and the role would

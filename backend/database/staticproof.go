@@ -23,7 +23,8 @@ func (s *staticRotation) isRefusal(err error) bool {
 
 // refused decides about a pending password that may be in force although the server has refused the change: from an earlier attempt,
 // or from statements that were not rolled back. A refused login does not show that it is not, since the account may not be allowed to
-// log in from here. So it is dropped only if the current password works, or belongs to another account.
+// log in from here. So it is dropped only if the current password works, or belongs to another account. A login that fails for
+// another reason, such as a limit of connections, proves nothing: both passwords are kept.
 func (s *staticRotation) refused(ctx context.Context, failure *lease.Error, effect effect) error {
 	r := s.role
 	switch err := s.pool.accepts(ctx, s.pool.conn, r.Pending.credential); {
@@ -34,14 +35,19 @@ func (s *staticRotation) refused(ctx context.Context, failure *lease.Error, effe
 		return failure
 	case r.Pending.Username != r.Current.Username:
 		return s.abandon(ctx, failure)
-	case s.works(ctx, r.Current):
-		if effect == passwordChanged { // at another host of the user; the same statements get as far again
+	}
+	refused, err := s.tryCurrent(ctx)
+	switch {
+	case r.Current.Password != "" && !refused && err == nil:
+		if effect.changed() { // at another host of the user; the same statements get as far again
 			if err := s.setCurrent(ctx); err != nil && !s.isRefusal(err) {
 				return failure
 			}
 		}
 		return s.abandon(ctx, failure)
-	case effect == passwordChanged && !r.Pending.Beside && len(r.Usernames) == 1:
+	case r.Pending.Beside, len(r.Usernames) > 1: // clients have a password that works, which an overlap would end
+		return failure
+	case effect == passwordChanged, effect == partlyChanged && refused:
 		s.advise("the new password is set, but could not be proved, and there was an error: " + failure.Message)
 		return s.switchOver(ctx, false)
 	}
@@ -70,8 +76,12 @@ func (s *staticRotation) prove(ctx context.Context) error {
 		return s.abandon(ctx, failure)
 	case r.Pending.Beside, len(r.Usernames) > 1: // clients have a password that works, which an overlap would end
 		return failure
-	case refused && s.works(ctx, r.Current):
-		return s.takeBack(ctx, failure)
+	case refused && r.Current.Password != "":
+		if gone, err := s.tryCurrent(ctx); err != nil { // it may still be the one in force
+			return failure
+		} else if !gone {
+			return s.takeBack(ctx, failure)
+		}
 	}
 	// The old password is gone, and the account may just not be allowed to log in from here.
 	s.advise("the new password is set, but could not be proved: " + failure.Message)

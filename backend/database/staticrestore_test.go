@@ -85,6 +85,42 @@ func TestThePasswordThatClientsHoldGetsAnOverlapAfterARestore(t *testing.T) {
 	})
 }
 
+// takeOverPair creates the role app with two accounts, and no password that it knows.
+func (s *statics) takeOverPair() {
+	role := s.pair()
+	role["skip_import_rotation"] = true
+	s.create(role)
+}
+
+func TestClientsGetAnOverlapAfterARestoreOfARoleWithoutPassword(t *testing.T) {
+	everyKind(t, func(t *testing.T, s *statics) {
+		s.takeOverPair()
+		restore := s.snapshot()
+		held := s.after(time.Hour)
+		s.after(10 * time.Minute)
+		restore()
+		s.wantOverlap(held)
+	})
+}
+
+func TestARestoredRoleWithoutPasswordKeepsBothAccountsDuringItsFirstOverlap(t *testing.T) {
+	everyKind(t, func(t *testing.T, s *statics) {
+		s.takeOverPair()
+		restore := s.snapshot()
+		held, first := s.after(time.Hour), shown{username: s.a, password: firstPassword}
+		restore()
+		if s.kind != "redis" { // Redis adds the new password to the old ones
+			wantError(t, s.work(), lease.Upstream, "waits until")
+			s.wantWorks(first, true)
+			s.Clock.Advance(10 * time.Minute)
+		}
+		s.after(0)
+		s.wantWorks(first, s.kind == "redis")
+		s.wantOverlap(held)
+		s.wantWorks(first, false)
+	})
+}
+
 func TestRotatingAPausedRoleAfterARestoreLeavesTheAccountOfClientsAlone(t *testing.T) {
 	s := newStatics(t, "mariadb")
 	s.create(s.pair())

@@ -163,7 +163,9 @@ func (s *staticRotation) replace(ctx context.Context, username string, skipOverl
 
 func (s *staticRotation) setPassword(ctx context.Context, change *passwordChange) error {
 	err := s.pool.setPassword(ctx, change)
-	s.advise(change.advice)
+	for _, text := range change.advice {
+		s.advise(text)
+	}
 	return err
 }
 
@@ -284,18 +286,39 @@ func (s *staticRotation) closeAccount(ctx context.Context, username string, comm
 	if change.commit = commit; s.pool.dialect == redisKind {
 		return s.closeRedisUser(ctx, change)
 	}
-	if err := s.setPassword(ctx, change); errors.Is(err, errAbsent) {
+	return s.closeSQLAccount(ctx, change)
+}
+
+// closeSQLAccount ends the sessions also after statements that have failed, if they may have changed the password.
+func (s *staticRotation) closeSQLAccount(ctx context.Context, change *passwordChange) error {
+	err := s.setPassword(ctx, change)
+	if errors.Is(err, errAbsent) {
 		return nil
-	} else if err != nil {
-		return s.failure("replace the password of the former account", err)
 	}
-	err = s.pool.endAccountSessions(ctx, username)
+	var failure error
+	if err != nil {
+		failure = s.failure("replace the password of the former account", err)
+	}
+	switch {
+	case err == nil:
+	case change.effect == noEffect:
+		return failure
+	case change.effect == passwordChanged && s.isRefusal(err): // a retry would get no further
+		text := "the former account " + change.Username + " has lost its password, but there was an error: " + messageOf(failure)
+		s.req.LogWarning(staticRoles.Prefix+s.name, text)
+		s.advise(text)
+		failure = nil
+	}
+	for _, text := range change.advice {
+		s.req.LogWarning(staticRoles.Prefix+s.name, text)
+	}
+	err = s.pool.endAccountSessions(ctx, change.Username)
 	if left, ok := errors.AsType[*unattributed](err); ok {
-		s.warnOfSession(username, left)
-	} else if err != nil {
+		s.warnOfSession(change.Username, left)
+	} else if err != nil && failure == nil {
 		return s.failure("end the sessions of the former account", err)
 	}
-	return nil
+	return failure
 }
 
 // warnOfSession tells the log and the caller that a former account may have a session left.

@@ -33,7 +33,7 @@ type passwordChange struct {
 
 	// setPassword sets the following.
 	effect effect
-	advice string // about what keeps an old password
+	advice []string // about what keeps an old password
 }
 
 // effect is what a change that the server has refused did to the account. MySQL and MariaDB do not roll statements back.
@@ -42,8 +42,11 @@ type effect int
 const (
 	noEffect effect = iota
 	unknownEffect
-	passwordChanged
+	partlyChanged   // some hosts of the user have the new password, and others an old one
+	passwordChanged // no host has the old one
 )
+
+func (e effect) changed() bool { return e == partlyChanged || e == passwordChanged }
 
 // lockPatience is how long a server waits for a session that holds an account's lock and sends nothing, as that of a frozen leader.
 const lockPatience = 10 * time.Second
