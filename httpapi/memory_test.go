@@ -22,10 +22,15 @@ import (
 
 const lowOnMemory = `node "n3" is low on memory`
 
-// switchedMemory refuses growth while full is set.
-type switchedMemory struct{ full atomic.Bool }
+// switchedMemory refuses growth while full is set, and the use of the reserve while exhausted is.
+type switchedMemory struct{ full, exhausted atomic.Bool }
 
-func (*switchedMemory) AdmitFromReserve(int) error { return nil }
+func (m *switchedMemory) AdmitFromReserve(int) error {
+	if m.exhausted.Load() {
+		return lease.Errorf(lease.Unavailable, lowOnMemory)
+	}
+	return nil
+}
 
 func (m *switchedMemory) AdmitGrowth(int) error {
 	if m.full.Load() {
@@ -98,6 +103,75 @@ func TestLowMemoryRefusesOnlyGrowth(t *testing.T) {
 		}
 		if got := fmt.Sprint(statuses); got != "[503 200 503 202]" && got != "[503 200 503 204]" {
 			t.Errorf("a batch: got %s, want only its issues refused", a.text)
+		}
+	})
+}
+
+func TestWhatFreesMemoryIsServedWithoutAReserve(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, memory := newMemoryRig(t)
+		must := func(method, path, body string) map[string]any {
+			t.Helper()
+			a := r.root(method, path, body)
+			if a.status/100 != 2 {
+				t.Errorf("%s %s: got %d %s", method, path, a.status, a.text)
+			}
+			if a.status != http.StatusOK {
+				return nil
+			}
+			return a.data()
+		}
+		large := fmt.Sprintf(`{"data":{"k":%q}}`, strings.Repeat("x", 1000))
+		must("POST", "sys/mounts/plain", `{"type":"kv"}`)
+		must("POST", "sys/mounts/upgraded", `{"type":"kv"}`)
+		for _, path := range []string{"kv/data/b", "kv/data/b", "kv/data/b", "kv/data/c", "kv/data/c", "plain/a", "upgraded/a"} {
+			must("POST", path, large)
+		}
+		must("POST", "sys/mounts/upgraded/tune", `{"options":{"version":"2"}}`)
+		must("POST", "auth/token/roles/ci", `{}`)
+		must("POST", "auth/approle/role/ci", `{}`)
+		first, second := must("POST", "auth/approle/role/ci/secret-id", ""), must("POST", "auth/approle/role/ci/secret-id", "")
+		must("POST", "auth/approle/role/ci/secret-id", "")
+		must("GET", "db/creds/ci", "")
+		memory.full.Store(true)
+		memory.exhausted.Store(true)
+
+		for _, step := range [][3]string{
+			{"DELETE", "kv/data/b"},
+			{"PUT", "kv/delete/b", `{"versions":[2]}`},
+			{"PUT", "kv/destroy/b", `{"versions":[1]}`},
+			{"PUT", "kv/destroy/b", `{"versions":[1]}`},
+			{"DELETE", "kv/metadata/b"},
+			{"POST", "kv/config", `{"max_versions":5}`},
+			{"POST", "kv/metadata/c", `{"max_versions":1}`},
+			{"POST", "kv/data/c", large},
+			{"POST", "plain/a", `{"k":"v"}`},
+			{"DELETE", "plain/a"},
+			{"DELETE", "upgraded/data/a"},
+			{"PUT", "upgraded/destroy/a", `{"versions":[1]}`},
+			{"POST", "sys/policies/acl/p", `{"policy":"#"}`},
+			{"DELETE", "sys/policies/acl/p"},
+			{"DELETE", "auth/token/roles/ci"},
+			{"POST", "auth/approle/role/ci/secret-id/destroy", fmt.Sprintf(`{"secret_id":%q}`, first["secret_id"])},
+			{"POST", "auth/approle/role/ci/secret-id-accessor/destroy", fmt.Sprintf(`{"secret_id_accessor":%q}`, second["secret_id_accessor"])},
+			{"DELETE", "auth/approle/role/ci"},
+			{"POST", "auth/approle/tidy/secret-id"},
+			{"POST", "sys/leases/tidy"},
+			{"PUT", "sys/leases/revoke-prefix/db", `{"sync":false}`},
+			{"DELETE", "sys/mounts/plain"},
+		} {
+			must(step[0], step[1], step[2])
+		}
+		for _, step := range [][2]string{
+			{"kv/data/c", large},
+			{"kv/data/a", `{"data":{}}`},
+			{"kv/metadata/new", `{"max_versions":1}`},
+			{"kv/metadata/a", `{"max_versions":1,"custom_metadata":{"k":"v"}}`},
+		} {
+			if a := r.root("POST", step[0], step[1]); a.status != http.StatusServiceUnavailable {
+				t.Errorf("POST %s, which frees nothing: got %d %s, want 503", step[0], a.status, a.text)
+			}
 		}
 	})
 }

@@ -51,11 +51,16 @@ func (v *Versioned) change(ctx context.Context, r *request, f func(*metadata) er
 		if m == nil {
 			m = new(metadata)
 		}
+		before := m.clone()
 		switch err := f(m); {
 		case errors.Is(err, errUnchanged):
 			return m, nil
 		case err != nil:
 			return nil, err
+		}
+		ctx := ctx
+		if makesRoom(r, before, m) {
+			ctx = backend.ForRemoval(ctx)
 		}
 		if err := storeValues(ctx, r, m); err != nil {
 			return nil, err

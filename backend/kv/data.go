@@ -265,7 +265,7 @@ func (v *Versioned) changeVersions(ctx context.Context, r *request, f func(*meta
 }
 
 func (v *Versioned) deleteVersions(ctx context.Context, r *request) (*backend.Response, error) {
-	return written(nil, v.changeVersions(ctx, r, func(_ *metadata, one *version) {
+	return written(nil, v.changeVersions(backend.ForRemoval(ctx), r, func(_ *metadata, one *version) {
 		if !one.gone(r.Now) {
 			one.Deleted = r.Now
 		}
@@ -287,5 +287,6 @@ func (v *Versioned) undeleteVersions(ctx context.Context, r *request) (*backend.
 
 // destroyVersions removes values for good. If that fails, the request can be repeated.
 func (v *Versioned) destroyVersions(ctx context.Context, r *request) (*backend.Response, error) {
-	return removed(v.changeVersions(ctx, r, func(_ *metadata, one *version) { one.Destroyed, one.Entry, one.value = true, "", nil }))
+	destroy := func(_ *metadata, one *version) { one.Destroyed, one.Entry, one.value = true, "", nil }
+	return removed(v.changeVersions(backend.ForRemoval(ctx), r, destroy))
 }

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -65,6 +66,9 @@ func (v *Versioned) writeConfig(ctx context.Context, r *request) (*backend.Respo
 			return nil, err
 		}
 		if r.in.Has("max_versions") {
+			if cmp.Or(versions, defaultVersions) < cmp.Or(s.MaxVersions, defaultVersions) {
+				ctx = backend.ForRemoval(ctx)
+			}
 			s.MaxVersions = versions
 		}
 		if r.in.Has("cas_required") {

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/seal"
 )
 
@@ -76,8 +77,7 @@ func (s *store) CompareAndSwap(ctx context.Context, key string, seen backend.Ver
 		}
 		cmd.Value = blob
 	}
-	_, err := s.barrier.replica.Propose(ctx, cmd)
-	return err
+	return s.write(ctx, cmd)
 }
 
 // Put seals value and returns when the change is committed.
@@ -86,7 +86,14 @@ func (s *store) Put(ctx context.Context, key string, value []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.barrier.replica.Propose(ctx, &command.PutEntry{MountId: s.mountID, Key: key, Value: blob})
+	return s.write(ctx, &command.PutEntry{MountId: s.mountID, Key: key, Value: blob})
+}
+
+func (s *store) write(ctx context.Context, cmd fsm.Command) error {
+	if backend.IsForRemoval(ctx) {
+		ctx = replica.ForRemoval(ctx)
+	}
+	_, err := s.barrier.replica.Propose(ctx, cmd)
 	return err
 }
 

@@ -109,6 +109,9 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 	}
 	ctx, span := telemetry.BeginBackend(ctx, "handle", req.Mount.Type)
 	call := r.BackendRequest(req)
+	if req.Operation == backend.Delete {
+		ctx = backend.ForRemoval(ctx)
+	}
 	if req.Operation == backend.Write || req.Operation == backend.Patch {
 		r.equipForChange(call)
 	}

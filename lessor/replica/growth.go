@@ -18,8 +18,8 @@ type Memory interface {
 const (
 	// recordBytes is a generous guess at the memory of a lease or token and its indexes, without what its command contains.
 	recordBytes = 768
-	// smallChange is by how many bytes a stored value may grow and still count as changed and not as new. Deleting a version of a
-	// secret and counting a use are such changes.
+	// smallChange is by how many bytes a stored value may grow and still count as changed and not as new. Counting a use is
+	// such a change.
 	smallChange = 256
 )
 
@@ -28,6 +28,13 @@ type reserveKey struct{}
 // WithReserve returns a context whose commands may use the memory that is kept in reserve.
 func WithReserve(ctx context.Context) context.Context {
 	return context.WithValue(ctx, reserveKey{}, true)
+}
+
+type removalKey struct{}
+
+// ForRemoval returns a context whose commands are never refused, because they are steps of a request that frees memory.
+func ForRemoval(ctx context.Context) context.Context {
+	return context.WithValue(ctx, removalKey{}, true)
 }
 
 // CheckMemory returns the error that a new lease would get now for want of memory.
@@ -41,12 +48,18 @@ func (r *Replica) CheckMemory() error {
 // admit returns an error if there is no memory for what cmd adds to the state. Every write of a request passes here.
 // witness is that of the request, nil if there is none: a request that has written something is not left half done.
 func (r *Replica) admit(ctx context.Context, cmd fsm.Command, witness *Witness) error {
-	if r.Memory == nil || needsNoMemory(cmd) {
+	if r.Memory == nil || needsNoMemory(cmd) || ctx.Value(removalKey{}) != nil {
 		return nil
 	}
 	bytes := recordBytes + fsm.SizeOf(cmd)
 	err := r.Memory.AdmitGrowth(bytes)
-	if err != nil && (ctx.Value(reserveKey{}) != nil || witness != nil && witness.Proposed() || r.addsLittle(cmd)) {
+	if err == nil {
+		return nil
+	}
+	switch growth, replaces := r.growthOf(cmd); {
+	case replaces && growth < 0:
+		return nil
+	case replaces && growth <= smallChange, ctx.Value(reserveKey{}) != nil, witness != nil && witness.Proposed(), r.mayUseReserve(cmd):
 		return r.Memory.AdmitFromReserve(bytes)
 	}
 	return err
@@ -60,7 +73,7 @@ func needsNoMemory(cmd fsm.Command) bool {
 	case *command.Revoke, *command.RevokeToken, *command.RevokeFound, *command.OpenJob, *command.OpenTidy, *command.PaceJob,
 		*command.RetryRevocations, *command.ReleaseHold, *command.LeapFences, *command.FreezeMount, *command.ThawMount:
 	case *command.DeleteEntry, *command.DeletePolicy, *command.DeleteQuota, *command.DeleteAudit, *command.DisableMount,
-		*command.CloseNamespace, *command.DeleteNamespace, *command.KeepHistory:
+		*command.MoveMount, *command.CloseNamespace, *command.DeleteNamespace, *command.KeepHistory:
 	case *command.ResumeReconcile, *command.TargetClean, *command.UseSealKey, *command.Reseal, *command.FinishSealKey:
 	case *command.Leave, *command.BreakLock, *command.DeletePasswordPolicy:
 	case *command.NoteRotation: // the journal has a limit of its own
@@ -72,30 +85,38 @@ func needsNoMemory(cmd fsm.Command) bool {
 	return true
 }
 
-// addsLittle reports whether a command may use the reserve: it is a means against growth, changes what exists, or repeats a
-// request whose lease exists.
-func (r *Replica) addsLittle(cmd fsm.Command) (little bool) {
+// growthOf returns by how many bytes a command enlarges the value or policy that it replaces, and whether it replaces one.
+func (r *Replica) growthOf(cmd fsm.Command) (growth int, replaces bool) {
 	r.Read(func(v *fsm.View) {
-		replaces := func(mountID, key string, value []byte) bool {
+		entry := func(mountID, key string, value []byte) {
 			old, exists := v.Entry(mountID, key)
-			return exists && len(value) <= len(old)+smallChange
+			growth, replaces = len(value)-len(old), exists
 		}
 		switch m := cmd.(type) {
-		case *command.PutQuota, *command.SetQuotaConfig, *command.TuneMount:
-			little = true
 		case *command.PutEntry:
-			little = replaces(m.MountId, m.Key, m.Value)
+			entry(m.MountId, m.Key, m.Value)
 		case *command.SwapEntry:
-			little = replaces(m.MountId, m.Key, m.Value)
+			entry(m.MountId, m.Key, m.Value)
 		case *command.PutPolicy:
-			old := v.Policy(m.Namespace, m.Name)
-			little = old != nil && len(m.Text) <= len(old.Text)+smallChange
+			if old := v.Policy(m.Namespace, m.Name); old != nil {
+				growth, replaces = len(m.Text)-len(old.Text), true
+			}
 		case *command.PutPasswordPolicy:
-			old := v.PasswordPolicy(m.Namespace, m.Name)
-			little = old != nil && len(m.Text) <= len(old.Text)+smallChange
-		case interface{ GetGrant() *command.Grant }:
-			little = v.RemembersKey(m.GetGrant().GetIdempotency())
+			if old := v.PasswordPolicy(m.Namespace, m.Name); old != nil {
+				growth, replaces = len(m.Text)-len(old.Text), true
+			}
 		}
 	})
-	return little
+	return growth, replaces
+}
+
+// mayUseReserve reports whether a command is a means against growth, or repeats a request whose lease exists.
+func (r *Replica) mayUseReserve(cmd fsm.Command) (may bool) {
+	switch m := cmd.(type) {
+	case *command.PutQuota, *command.SetQuotaConfig, *command.TuneMount:
+		may = true
+	case interface{ GetGrant() *command.Grant }:
+		r.Read(func(v *fsm.View) { may = v.RemembersKey(m.GetGrant().GetIdempotency()) })
+	}
+	return may
 }
