@@ -75,7 +75,8 @@ type LoginRenewal struct {
 	Store Store
 }
 
-// Target manages the objects that leases have in an external system, such as credentials.
+// Target manages the objects that leases have in an external system, such as credentials. Its methods, like Inventory, call
+// NoteContact before they contact it.
 type Target interface {
 	// Create makes the object under exactly intent.ExternalName. If that exists, an earlier attempt for the same intent made it:
 	// its secret is then replaced, and the new one returned. After an error, Destroy is called, unless it is marked by

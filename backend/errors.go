@@ -32,6 +32,18 @@ func Waiting(err error) error { return waitingError{err} }
 // IsWaiting reports whether err is marked by Waiting.
 func IsWaiting(err error) bool { return errors.As(err, new(waitingError)) }
 
+type refusalError struct{ err error }
+
+func (e refusalError) Error() string { return e.err.Error() }
+func (e refusalError) Unwrap() error { return e.err }
+
+// Refusal marks the error of a target that works, but rejects this call, for example because a role's statement is wrong. It
+// does not count against the target in the mount's status.
+func Refusal(err error) error { return refusalError{err} }
+
+// IsRefusal reports whether err is marked by Refusal.
+func IsRefusal(err error) bool { return errors.As(err, new(refusalError)) }
+
 type nothingCreatedError struct{ err error }
 
 func (e nothingCreatedError) Error() string { return e.err.Error() }

@@ -13,6 +13,7 @@ import (
 type Registry struct {
 	byType  map[string]*Spec
 	isDrill func() bool // nil: never
+	calls   *CallLog    // may be nil
 }
 
 // NewRegistry makes a Registry of list.
@@ -36,6 +37,15 @@ func (r Registry) WithDrill(isDrill func() bool) Registry {
 	return r
 }
 
+// WithCalls returns a Registry whose targets record their calls in a log.
+func (r Registry) WithCalls(calls *CallLog) Registry {
+	r.calls = calls
+	return r
+}
+
+// Calls returns the log of WithCalls, nil if there is none.
+func (r Registry) Calls() *CallLog { return r.calls }
+
 // OfType returns the backend of a mount type, nil if there is none.
 func (r Registry) OfType(mountType string) *Spec { return r.gate(r.byType[mountType]) }
 
@@ -49,10 +59,20 @@ func (r Registry) Of(m *lease.Mount) *Spec {
 
 // Target returns the target side of a mount type, and whether it has one.
 func (r Registry) Target(mountType string) (Target, bool) {
-	if s := r.OfType(mountType); s != nil {
-		return s.Target, s.Target != nil
+	s := r.OfType(mountType)
+	if s == nil || s.Target == nil {
+		return nil, false
 	}
-	return nil, false
+	if r.calls == nil {
+		return s.Target, true
+	}
+	return observedTarget{s.Target, r.calls}, true
+}
+
+// HasTarget reports whether a mount type has a target. It does not read the state, so it may be called inside a view.
+func (r Registry) HasTarget(mountType string) bool {
+	s := r.byType[mountType]
+	return s != nil && s.Target != nil
 }
 
 // MayShareTarget returns those of all mounts that may have objects at the target of m: first m itself, as it is in all, then those of

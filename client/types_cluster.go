@@ -56,6 +56,20 @@ type Mount struct {
 	Frozen                *Frozen           `json:"frozen,omitempty"`      // no leased secret is destroyed
 	TargetDown            *TargetDown       `json:"target_down,omitempty"` // its target does not respond
 	MovingTo              string            `json:"moving_to,omitempty"`   // the path to which it moves when it has no leases left
+	Target                *TargetStatus     `json:"target,omitempty"`      // nil if it has none
+}
+
+// TargetStatus is what is known about the target of a mount.
+type TargetStatus struct {
+	LastCall *TargetCall `json:"last_call"` // nil: the running nodes know of none
+}
+
+// TargetCall is a call to a target. Followers learn of it within a few seconds.
+type TargetCall struct {
+	Kind   string    `json:"kind"`   // "issue", "renew", "revoke", "rotate" or "list"
+	Result string    `json:"result"` // "ok", "failed", or "refused" if the target works but rejected this call
+	Time   time.Time `json:"time"`
+	Error  string    `json:"error,omitempty"`
 }
 
 // Frozen says why, and until when, no leased secret of a mount is destroyed. Without Until the freeze lasts until the

@@ -35,6 +35,7 @@ type MountStats struct {
 	RevokeRate int           `json:"revoke_rate,omitempty"` // the most revocations that start per second; 0: no limit
 	Frozen     *Frozen       `json:"frozen,omitempty"`
 	TargetDown *TargetDown   `json:"target_down,omitempty"`
+	Target     *TargetStatus `json:"target,omitempty"` // nil if it has none
 }
 
 // PathStats counts the leases of one path by status.

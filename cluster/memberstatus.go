@@ -69,6 +69,8 @@ type memberReport struct {
 	HoldsLevel bool     `json:"holds_level,omitempty"` // see Config.HoldFeatureLevel
 	OtherSide  []string `json:"other_side,omitempty"`  // see split.met
 
+	TargetCalls json.RawMessage `json:"target_calls,omitempty"` // if asked
+
 	Disk disk.Report            `json:"disk"`
 	Seen map[string]disk.Report `json:"seen,omitempty"` // what it knows about the members' disks
 
@@ -86,6 +88,8 @@ type memberQuestion struct {
 	State *stateReport `json:"state,omitempty"`
 	// Leaderships asks the leader for those in its state.
 	Leaderships bool `json:"leaderships,omitempty"`
+	// CallsAfter asks for the calls to targets that ended after this time.
+	CallsAfter *lease.Time `json:"calls_after,omitempty"`
 }
 
 // memberStatus reports this node's status, and asks the other members for theirs.
@@ -106,8 +110,9 @@ type memberStatus struct {
 	ready     func() bool
 	last      lastReports
 
-	holdsLevel bool
-	split      *split
+	holdsLevel  bool
+	split       *split
+	targetCalls TargetCalls // may be nil
 }
 
 // serve answers VerbMember. Earlier builds neither send nor expect reports about disks.
@@ -128,6 +133,9 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 	report.APIAddr, report.FeatureLevel = s.record.APIAddr, s.record.FeatureLevel
 	report.HoldsLevel, report.OtherSide = s.holdsLevel, s.split.met()
 	report.Health, report.Memory = new(s.health()), s.memory()
+	if question.CallsAfter != nil && s.targetCalls != nil {
+		report.TargetCalls = s.targetCalls.Share(*question.CallsAfter)
+	}
 	if question.Leaderships && s.ready() {
 		s.state.Read(func(v *fsm.View) { report.Leaderships = v.Leaderships() })
 	}

@@ -34,9 +34,9 @@ func (n *Node) makeParts() error {
 
 	n.status = &memberStatus{peers: n.peers, state: cfg.State, clock: n.clock, now: cfg.Now, wall: cfg.Wall,
 		sealKeys: cfg.SealKeys, memory: n.memory, health: n.Health, healthy: n.healthy, record: record, ready: n.Ready}
-	n.status.holdsLevel, n.status.split = cfg.HoldFeatureLevel, n.split
+	n.status.holdsLevel, n.status.split, n.status.targetCalls = cfg.HoldFeatureLevel, n.split, cfg.TargetCalls
 	n.survey = &survey{peers: n.peers, holds: cfg.HoldFeatureLevel, split: n.split, origin: n.origin, gossip: ownGossip,
-		holders: make(map[string]bool)}
+		holders: make(map[string]bool), targetCalls: cfg.TargetCalls, callsUntil: make(map[string]lease.Time)}
 	n.states = &stateCheck{peers: n.peers, state: cfg.State, status: n.status, proposer: n.proposer, interval: cfg.CompareInterval,
 		now: cfg.Now, stop: n.stopForGood, log: n.log}
 	n.disks = &diskCheck{peers: n.peers, admission: n.admission, stores: n.stores, status: n.status, fatal: n.fatal, log: n.log}

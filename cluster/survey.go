@@ -10,19 +10,31 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cluster/peer"
+	"github.com/leasehold/leasehold/lease"
 )
 
 // surveyInterval is the time between two rounds of the survey.
 const surveyInterval = 3 * time.Second
 
+// TargetCalls is what a node knows about the last calls to targets. It is safe for concurrent use.
+type TargetCalls interface {
+	// Share returns the first of the calls that ended after a time.
+	Share(after lease.Time) json.RawMessage
+	// Merge adds what another node has shared, and returns the time of the last call in it; 0 if there is none.
+	Merge(shared json.RawMessage) lease.Time
+}
+
 // survey asks the other nodes what concerns the whole cluster, so that the status of every node shows it: who holds the feature
-// level, and who has met a second cluster. Unlike raft, it also connects followers with each other.
+// level, who has met a second cluster, and how the last calls to targets ended. Unlike raft, it also connects followers with each other.
 type survey struct {
 	*peers
 	holds  bool // this node holds the feature level
 	split  *split
 	origin *dataOrigin
 	gossip func() *gossip.Discovery
+
+	targetCalls TargetCalls           // may be nil
+	callsUntil  map[string]lease.Time // up to when each member has shared them; used by run only
 
 	mu      sync.Mutex // guards holders
 	holders map[string]bool
@@ -41,6 +53,7 @@ func (s *survey) run(ctx context.Context) {
 		}
 		s.noteHolders(reports)
 		s.split.noteReports(reports)
+		s.mergeCalls(reports)
 	}
 }
 
@@ -76,9 +89,10 @@ func (s *survey) askAll(ctx context.Context, targets []peer.Addr) []memberReport
 	reports := make([]memberReport, len(targets))
 	var wg sync.WaitGroup
 	for i, to := range targets {
+		question, _ := json.Marshal(memberQuestion{CallsAfter: new(s.callsUntil[to.ID])}) // a number always encodes
 		wg.Go(func() {
 			var report memberReport
-			body, err := s.calls.Call(ctx, to, peer.VerbMember, nil)
+			body, err := s.calls.Call(ctx, to, peer.VerbMember, question)
 			if err == nil && json.Unmarshal(body, &report) == nil && report.ID == to.ID {
 				reports[i] = report
 			}
@@ -86,6 +100,15 @@ func (s *survey) askAll(ctx context.Context, targets []peer.Addr) []memberReport
 	}
 	wg.Wait()
 	return reports
+}
+
+func (s *survey) mergeCalls(reports []memberReport) {
+	if s.targetCalls == nil {
+		return
+	}
+	for _, r := range reports {
+		s.callsUntil[r.ID] = max(s.callsUntil[r.ID], s.targetCalls.Merge(r.TargetCalls))
+	}
 }
 
 // noteHolders records which of the members that responded hold the feature level. For the others, their last report stays valid.

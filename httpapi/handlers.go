@@ -34,7 +34,8 @@ type handlers struct {
 
 func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *leadingSince) *handlers {
 	core, node, state := cfg.Core, cfg.Node, cfg.State
-	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID()}
+	targets := targetStatus{core.Router, core.Calls}
+	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets}
 	p.leases = leases
 	return &handlers{
 		leases:       leases,
@@ -45,7 +46,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 		policies:     &policyHandlers{state: state, policies: core.Policies},
 		passwords:    &passwordPolicyHandlers{state: state, policies: core.Policies, engines: core.Router},
 		capabilities: &capabilityHandlers{state: state, barrier: core.Barrier, acls: &p.authorize.acls, locate: p.locate},
-		mounts:       &mountHandlers{state: state, mounts: core.Mounts},
+		mounts:       &mountHandlers{state: state, mounts: core.Mounts, targets: targets},
 		namespaces:   &namespaceHandlers{state: state, namespaces: core.Namespaces},
 		wrapping:     &wrappingHandlers{wrapping: core.Wrapping, failures: failures},
 		maintenance:  &maintenanceHandlers{state: state, lessor: core.Lessor, mounts: core.Mounts, reconciler: core.Reconciler},

@@ -32,6 +32,7 @@ type leaseHandlers struct {
 	barrier *barrier.Barrier
 	state   *fsm.State
 	nodeID  string
+	targets targetStatus
 }
 
 func (h *leaseHandlers) routes() []route {

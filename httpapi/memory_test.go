@@ -159,10 +159,12 @@ func TestWhatFreesMemoryIsServedWithoutAReserve(t *testing.T) {
 			{"POST", "auth/approle/tidy/secret-id"},
 			{"POST", "sys/leases/tidy"},
 			{"PUT", "sys/leases/revoke-prefix/db", `{"sync":false}`},
-			{"DELETE", "sys/mounts/plain"},
 		} {
 			must(step[0], step[1], step[2])
 		}
+		stop := r.Lead()
+		must("DELETE", "sys/mounts/plain", "")
+		stop()
 		for _, step := range [][2]string{
 			{"kv/data/c", large},
 			{"kv/data/a", `{"data":{}}`},

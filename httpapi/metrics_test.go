@@ -79,7 +79,7 @@ func TestMetricsFollowTheState(t *testing.T) {
 		r := measured(t, true)
 		text := func() string { return r.call("GET", "sys/metrics?format=prometheus", "", "").text }
 		wantLines(t, text(), `leasehold_leases{mount="locks/",status="active"} 0`, `leasehold_leases{mount="locks/",status="irrevocable"} 0`,
-			"vault_expire_num_irrevocable_leases 0", `leasehold_jobs{state="revoking"} 0`, `leasehold_backend_up{mount="locks/"} 1`,
+			"vault_expire_num_irrevocable_leases 0", `leasehold_jobs{state="revoking"} 0`, `leasehold_mount_frozen{mount="locks/"} 0`,
 			"leasehold_restore_held 0", "vault_expire_register_count 0", "leasehold_forwarded_total 0")
 		before := gaugeOf(t, r, "vault.expire.num_leases", nil)
 		for i := range 3 {
@@ -177,7 +177,7 @@ func TestMetricsOfManyMounts(t *testing.T) {
 		r.issue("m299/x", "root", `{"ttl":"1h"}`)
 		for range 2 {
 			text := r.call("GET", "sys/metrics?format=prometheus", "", "").text
-			if n := strings.Count(text, "\nleasehold_backend_up{"); n > 201 {
+			if n := strings.Count(text, "\nleasehold_mount_frozen{"); n > 201 {
 				t.Errorf("%d series of one family", n)
 			}
 			// The random UUIDs decide which mounts have their own series, so the root token's mount may be counted under the

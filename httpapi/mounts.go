@@ -16,8 +16,9 @@ import (
 
 // mountHandlers serve the paths about mounts.
 type mountHandlers struct {
-	state  *fsm.State
-	mounts *mounts.Table
+	state   *fsm.State
+	mounts  *mounts.Table
+	targets targetStatus
 }
 
 func (h *mountHandlers) routes() []route {
@@ -69,7 +70,7 @@ func (h *mountHandlers) listMounts(c *call) (response, error) {
 	list := make(map[string]client.Mount)
 	for _, m := range h.mountsOf(c) {
 		if !isAuth(m) {
-			list[m.Path] = describeMount(m, c.now)
+			list[m.Path] = h.targets.describeMount(m, c.now)
 		}
 	}
 	return response{data: list, topLevel: true, mountType: systemType}, nil
@@ -133,7 +134,7 @@ func (h *mountHandlers) readMount(c *call) (response, error) {
 	if m == nil {
 		return response{}, c.mountNotFound()
 	}
-	return response{data: describeMount(m, c.now), topLevel: true, mountType: systemType}, nil
+	return response{data: h.targets.describeMount(m, c.now), topLevel: true, mountType: systemType}, nil
 }
 
 // enableMount serves sys/mounts/:path with POST.

@@ -78,8 +78,8 @@ func (x *seamTrial) staysInside() (got, want string) {
 	if x.way.ns == "" {
 		return inside, inside
 	}
-	if x.untouched == nil {
-		x.untouched = x.shown()
+	if calls := x.lastCalls(); x.untouched == nil || calls != x.untouchedCalls {
+		x.untouched, x.untouchedCalls = x.shown(), calls
 	}
 	a := x.send(x.home.admin)
 	for _, ns := range seamOthers {
@@ -112,6 +112,18 @@ func (x *seamTrial) staysInside() (got, want string) {
 		}
 	}
 	return inside, inside
+}
+
+// lastCalls returns the last calls to the targets of the other namespaces. They are not in the state, so reset does not undo them.
+func (w *seamWorld) lastCalls() (calls string) {
+	w.State.Read(func(v *fsm.View) {
+		for _, ns := range seamOthers {
+			for _, m := range v.Mounts(w.tenants[ns].id) {
+				calls += fmt.Sprint(w.Core.Calls.Last(m.ID))
+			}
+		}
+	})
+	return calls
 }
 
 // rule returns a rule for the route's path.

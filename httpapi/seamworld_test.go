@@ -54,6 +54,7 @@ type seamWorld struct {
 	auditPath      string
 	reads          []*seamRoute      // whose answers only change with their namespace
 	untouched      map[string]string // what the other namespaces show at first
+	untouchedCalls string            // their lastCalls at that time
 }
 
 type seamNodes struct{ leader, follower http.Handler }

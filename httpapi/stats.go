@@ -113,9 +113,10 @@ func describeActivity(a fsm.Activity) client.LeaseCounters {
 func (h *leaseHandlers) mountStats(c *call) []client.MountStats {
 	list := []client.MountStats{}
 	for _, m := range h.lessor.MountStats(c.ns.id, c.now) {
+		target, down := h.targets.of(m.Mount)
 		list = append(list, client.MountStats{
 			Path: m.Mount.Path, Type: m.Mount.Type, PathStats: describeStats(m.Leases), Counters: describeActivity(m.Activity),
-			RevokeRate: m.Mount.Config.RevokeRate, Frozen: describeFrozen(m.Mount, c.now), TargetDown: describeDown(m.Mount),
+			RevokeRate: m.Mount.Config.RevokeRate, Frozen: describeFrozen(m.Mount, c.now), TargetDown: down, Target: target,
 		})
 	}
 	return list

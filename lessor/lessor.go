@@ -61,7 +61,7 @@ type Lessor struct {
 func New(c Config) *Lessor {
 	return &Lessor{
 		replica: c.Replica, barrier: c.Barrier, router: c.Router, backends: c.Backends, locks: c.Locks, quotas: c.Quotas, wall: c.Wall, log: c.Log,
-		metrics: newMetrics(c.Metrics, c.Replica), intentDeadline: c.IntentDeadline,
+		metrics: newMetrics(c.Metrics, c.Replica, c.Backends), intentDeadline: c.IntentDeadline,
 		createTimeout: min(targetTimeout, c.IntentDeadline/2),
 		labelCounts:   make(chan struct{}, maxLabelCounts),
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -18,8 +19,8 @@ type metrics struct {
 	lockWait prometheus.Histogram
 }
 
-func newMetrics(reg *telemetry.Registry, r *replica.Replica) *metrics {
-	s := &stateMetrics{replica: r}
+func newMetrics(reg *telemetry.Registry, r *replica.Replica, backends backend.Registry) *metrics {
+	s := &stateMetrics{replica: r, backends: backends}
 	reg.Vault().MustRegister(vaultGauges{s})
 	reg.MustRegister(ownGauges{s})
 	lockWait := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_lock_wait_seconds",
@@ -44,7 +45,8 @@ var (
 
 	descByStatus  = prometheus.NewDesc("leasehold_leases", "Leases by mount and stored status.", []string{"mount", "status"}, nil)
 	descOldest    = prometheus.NewDesc("leasehold_oldest_lease_seconds", "Age of a mount's oldest lease, to the minute; 0 without leases.", []string{"mount"}, nil)
-	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a mount's target does not answer and its circuit breaker is open, else 1.", []string{"mount"}, nil)
+	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a mount's circuit breaker is open or the last five calls to its target have failed, else 1. Mounts without a target have no series.", []string{"mount"}, nil)
+	descLastCall  = prometheus.NewDesc("leasehold_backend_last_call_timestamp_seconds", "When the last call to a mount's target ended, in seconds since 1970, with its result: ok, refused or failed. No series if no call is known.", []string{"mount", "result"}, nil)
 	descFrozen    = prometheus.NewDesc("leasehold_mount_frozen", "1 while a mount is frozen, so that none of its credentials is destroyed.", []string{"mount"}, nil)
 	descJobs      = prometheus.NewDesc("leasehold_jobs", "Revocation jobs by state; finished ones are kept for a while.", []string{"state"}, nil)
 	descHeld      = prometheus.NewDesc("leasehold_restore_held", "1 while a restored state is held and nothing ends.", nil, nil)
@@ -62,8 +64,9 @@ const expiryHorizon = 7 * 24 * time.Hour
 
 // stateMetrics reads the state's own counters when it is scraped, so its cost does not depend on the number of leases.
 type stateMetrics struct {
-	replica *replica.Replica
-	mounts  telemetry.Values
+	replica  *replica.Replica
+	backends backend.Registry
+	mounts   telemetry.Values
 }
 
 // mountMetrics are the metrics for one value of the label mount.
@@ -72,6 +75,8 @@ type mountMetrics struct {
 	oldest       lease.Time // 0 if there is none
 	down, frozen bool
 	overdue      bool
+	hasTarget    bool
+	lastCall     backend.Call // zero if none is known
 }
 
 // byMount collects the metrics that have the label mount. It must be called inside a view.
@@ -96,7 +101,11 @@ func (s *stateMetrics) byMount(v *fsm.View, now lease.Time) map[string]*mountMet
 		if oldest := v.OldestIssue(m.ID); oldest != 0 && (mm.oldest == 0 || oldest < mm.oldest) {
 			mm.oldest = oldest
 		}
-		mm.down, mm.frozen = mm.down || m.Down != nil, mm.frozen || m.IsFrozen(now)
+		mm.down, mm.frozen = mm.down || s.backends.Calls().Down(m) != nil, mm.frozen || m.IsFrozen(now)
+		mm.hasTarget = mm.hasTarget || s.backends.HasTarget(m.Type)
+		if call, _ := s.backends.Calls().Last(m.ID); call.Time > mm.lastCall.Time {
+			mm.lastCall = call
+		}
 	})
 	for _, id := range v.EndedMounts(now) {
 		if mm := mounts[labels[id]]; mm != nil {
@@ -145,7 +154,7 @@ type ownGauges struct{ *stateMetrics }
 // Describe implements prometheus.Collector.
 func (s ownGauges) Describe(c chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descByStatus, descOldest, descBackendUp, descFrozen, descJobs, descHeld, descDrill, descMalformed, descOverdue,
-		descLockHolders, descLockBlocked, descLockWaiters} {
+		descLastCall, descLockHolders, descLockBlocked, descLockWaiters} {
 		c <- d
 	}
 }
@@ -172,7 +181,12 @@ func (s ownGauges) Collect(c chan<- prometheus.Metric) {
 			age = max(now.Sub(m.oldest).Seconds(), 0)
 		}
 		c <- prometheus.MustNewConstMetric(descOldest, prometheus.GaugeValue, age, label)
-		c <- gauge(descBackendUp, boolValue(!m.down), label)
+		if m.hasTarget {
+			c <- gauge(descBackendUp, boolValue(!m.down), label)
+		}
+		if call := m.lastCall; call.Time != 0 {
+			c <- gauge(descLastCall, int(call.Time.Second()), label, call.Result)
+		}
 		c <- gauge(descFrozen, boolValue(m.frozen), label)
 		c <- gauge(descOverdue, boolValue(m.overdue), label)
 	}

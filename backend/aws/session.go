@@ -72,6 +72,7 @@ func call[T any](ctx context.Context, s *session, action string, do func(ctx con
 		if ctx.Err() != nil {
 			return none, newFailure(action, fmt.Errorf("%w: %w", errNotSent, ctx.Err()), nil)
 		}
+		backend.NoteContact(ctx)
 		out, err := do(ctx, s.client)
 		if err == nil {
 			return out, nil

@@ -36,6 +36,7 @@ type rig struct {
 	virtual   bool // the test runs in a synctest bubble
 	hanging   bool
 	cancelled bool
+	calls     *backend.CallLog // may be nil
 }
 
 func newRig(t *testing.T, h *Harness) *rig {
@@ -115,7 +116,7 @@ func (r *rig) call(fn func(ctx context.Context) error) error {
 	defer cancel()
 	done := make(chan error, 1)
 	go func() {
-		done <- fn(ctx)
+		done <- r.calls.Observe(ctx, observedMount, "call", fn)
 		cancel()
 	}()
 	<-ctx.Done()

@@ -118,6 +118,7 @@ func eachTest(t *testing.T, run func(*testing.T, func(*rig))) {
 		{"many at once", testMany},
 		{"a cancelled call does nothing", testCancelled},
 		{"names", testNames},
+		{"the last call is recorded", testLastCall},
 		{"faults and retries in any order", testHistory},
 		{"everything arrives twice", offered(Twice, testArrivesTwice)},
 		{"a stale call does nothing", testStale},

@@ -54,6 +54,9 @@ func (p *pool) failure(doing string, err error, made ...string) error {
 	e := &lease.Error{Code: lease.Upstream, Err: p.scrub(doing, err, made...)}
 	v := p.dialect.classify(err)
 	var unfit *operatorError
+	if errors.As(err, &unfit) || !v.login && (v.permanent || v.locked || v.busy) {
+		e.Err = backend.Refusal(e.Err)
+	}
 	switch {
 	case errors.As(err, &unfit):
 		e.Message = fmt.Sprintf("%s: %s", doing, backend.Scrub(unfit.Error(), p.conn.secrets()))

@@ -70,6 +70,7 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 	if err != nil {
 		return "", nil, unsent{err}
 	}
+	backend.NoteContact(ctx)
 	if warnings, err = p.create(ctx, l); err != nil {
 		return "", nil, p.failure("make the login", err, password, l.secret)
 	}
@@ -101,6 +102,9 @@ func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration,
 			if l.script, err = p.dialect.parse(forRenewal, current.Renewal); err != nil {
 				return fmt.Errorf("renew_statements: %w", err)
 			}
+		}
+		if p.dialect != redisKind { // its renewals call no node
+			backend.NoteContact(ctx)
 		}
 		err := p.renew(ctx, l)
 		switch {
@@ -139,6 +143,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		if l.script, err = p.dialect.parse(forRevocation, k.Revocation); err != nil {
 			l.faulty = &operatorError{err} // the login is disabled all the same
 		}
+		backend.NoteContact(ctx)
 		err := p.drop(ctx, l)
 		if left, ok := errors.AsType[*unattributed](err); ok {
 			d.Warning = left.warning()
@@ -203,6 +208,7 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 	if err != nil {
 		return err
 	}
+	backend.NoteContact(ctx)
 	for after := ""; ; {
 		page, err := p.names(ctx, mark, after, inventoryPage)
 		if err != nil {

@@ -154,6 +154,7 @@ func (b *Backend) do(ctx context.Context, call Call, work func(half bool) error)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	backend.NoteContact(ctx)
 	if fault != nil && fault.Stage == Before {
 		if err := fault.apply(ctx); err != nil {
 			return err

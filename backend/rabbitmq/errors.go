@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -107,6 +108,9 @@ func (s *session) failure(doing string, err error) *lease.Error {
 	e := &lease.Error{Code: lease.Upstream, Message: fmt.Sprintf("%s: %s", doing, explain(err))}
 	if !errors.As(err, new(explained)) {
 		e.Err = errors.New(s.scrub(err.Error()))
+		if statusOf(err) == http.StatusBadRequest {
+			e.Err = backend.Refusal(e.Err)
+		}
 	}
 	return e
 }

@@ -130,6 +130,7 @@ func (s *session) send(ctx context.Context, method, path string, body []byte, li
 	// The broker closes idle connections after a few seconds. This header is not sent, but lets net/http repeat a request that
 	// meets such a connection.
 	req.Header["Idempotency-Key"] = nil
+	backend.NoteContact(ctx)
 	resp, err := s.http.Do(req)
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return nil, e.Err

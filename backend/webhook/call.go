@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 )
 
@@ -124,6 +125,9 @@ func (b *Backend) send(
 		req.Header.Set(name, value)
 	}
 	resp, err := client.Do(req)
+	if !errors.As(err, new(*addressError)) {
+		backend.NoteContact(ctx)
+	}
 	if err != nil {
 		return nil, newNoResponse(u.Host, err)
 	}

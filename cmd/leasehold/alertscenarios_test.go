@@ -105,6 +105,9 @@ func failingTarget(t *testing.T, w *seriesWatch) {
 		return status == http.StatusOK
 	})
 	w.await("leasehold_expiry_ended_seconds_bucket", above(0))
+	harness.Eventually(t, "the revocation to be the last call", func() bool {
+		return strings.Contains(s.must("GET", "sys/mounts/hooks", ""), `"kind":"revoke","result":"ok"`)
+	})
 	w.await("leasehold_expiry_destroyed_seconds_bucket", above(0), mount)
 	w.await("leasehold_http_request_duration_seconds_count", above(0))
 	s.must("POST", "sys/mounts/hooks/freeze", `{"reason":"backup"}`)

@@ -54,6 +54,7 @@ type node struct {
 	api          *httpapi.Server
 	listener     net.Listener
 	backends     backend.Registry
+	calls        *backend.CallLog
 	audit        *audit.Log
 	certs        certificates
 	problems     health.Problems
@@ -104,18 +105,19 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 		n.listener.Close()
 		return nil, err
 	}
+	n.calls = core.NewCallLog(n.state, func() lease.Time { return n.cluster.Now() })
 	n.connect(&clusterConfig, keys)
 	if n.cluster, err = cluster.Open(clusterConfig); err != nil {
 		n.listener.Close()
 		return nil, openError(c, err)
 	}
 	n.audit = audit.New(audit.Config{Node: c.NodeID, Dir: auditDir(c), Dialer: n.dialer, Now: time.Now, Log: log.With("component", "audit")})
-	n.backends = backend.NewRegistry(all.List(n.dialer)...)
+	n.backends = backend.NewRegistry(all.List(n.dialer)...).WithCalls(n.calls)
 	n.core = core.New(core.Config{
 		State: n.state, Proposer: n.cluster, Memory: n.cluster, Now: n.cluster.Now, Wall: wall, Backends: n.backends,
 		SealKey: keys[0], Log: log.With("component", "lessor"), DevMode: c.Dev, ClusterName: c.ClusterName,
 		IntentDeadline: c.IntentDeadline, Metrics: n.metrics, ClusterID: n.cluster.ClusterID, Snapshot: n.extraSnapshot(),
-		Audit: n.audit.Record,
+		Audit: n.audit.Record, Calls: n.calls,
 	})
 	n.barrier.Store(n.core.Barrier)
 	if err := n.useKeys(keys); err != nil {
@@ -137,7 +139,7 @@ func (n *node) connect(conf *cluster.Config, keys seal.StaticKeys) {
 	if n.certs.peers != nil {
 		conf.Credentials = n.certs.peers
 	}
-	conf.Dialer = n.dialer
+	conf.Dialer, conf.TargetCalls = n.dialer, n.calls
 	conf.HashJoinToken, conf.Metrics, conf.SealKeys = n.hashJoinToken, n.metrics, n.sealKeyIDs
 	conf.PeerKeys, conf.Memory, conf.ProbeAudit = n.peerKeys(keys), n.memory.read, n.probeAudit
 	conf.Problems, conf.CertificateEnds, conf.LastBackup = &n.problems, n.certs.firstEnd, n.lastBackup

@@ -52,6 +52,8 @@ type Config struct {
 	Snapshot func(context.Context) error
 	// Audit writes events to the audit log without waiting. It may be nil.
 	Audit func(...audit.Event)
+	// Calls records the last call to each target. Nil: a new log.
+	Calls *backend.CallLog
 }
 
 // Core carries out requests. Its parts are safe for concurrent use.
@@ -72,6 +74,7 @@ type Core struct {
 	Barrier       *barrier.Barrier
 	Resealer      *barrier.Resealer
 	SealKeyChange *barrier.SealKeyChange
+	Calls         *backend.CallLog
 
 	replica     *replica.Replica
 	clusterID   func() string // the ID in the members' data; may be nil
@@ -92,7 +95,10 @@ func New(c Config) *Core {
 	if c.Metrics == nil {
 		c.Metrics = telemetry.New("")
 	}
-	c.Backends = c.Backends.WithDrill(c.State.IsDrill)
+	if c.Calls == nil {
+		c.Calls = NewCallLog(c.State, c.Now)
+	}
+	c.Backends = c.Backends.WithDrill(c.State.IsDrill).WithCalls(c.Calls)
 	r := &replica.Replica{State: c.State, Proposer: c.Proposer, Now: c.Now, Rand: c.Rand, Memory: c.Memory}
 	b := barrier.New(r, c.SealKey)
 	locks := keylock.New(maxLockCallers)
@@ -114,8 +120,16 @@ func New(c Config) *Core {
 		Tokens: store, Roles: tokens.NewRoles(r, b), Wrapping: tokens.NewWrapping(r, b, store, c.Log),
 		Mounts: mounts.NewTable(r, c.Backends, locks), Namespaces: mounts.NewNamespaces(r, locks), Policies: mounts.NewPolicies(r),
 		AuditDevices: mounts.NewAuditDevices(r, b), Quotas: quotas.NewRules(r), QuotaKeeper: keeper,
-		Reconciler: reconciler, Periodic: loop,
+		Reconciler: reconciler, Periodic: loop, Calls: c.Calls,
 		Barrier: b, Resealer: barrier.NewResealer(r, b, c.Log), SealKeyChange: barrier.NewSealKeyChange(r, b, c.Log),
 		replica: r, clusterID: c.ClusterID, clusterName: c.ClusterName,
 	}
+}
+
+// NewCallLog returns a log for the calls to the targets of a state's mounts.
+func NewCallLog(state *fsm.State, now replica.Clock) *backend.CallLog {
+	return backend.NewCallLog(now, func(id string) (exists bool) {
+		state.Read(func(v *fsm.View) { exists = v.Mount(id) != nil })
+		return exists
+	})
 }

@@ -53,6 +53,7 @@ func NewRotationLog(r *replica.Replica, record func(...audit.Event), log *slog.L
 // reporter returns a Request.Report. attempt counts the leader's tries at a scheduled rotation, and is 0 for a request.
 func (r *Router) reporter(m *lease.Mount, attempt int) func(context.Context, backend.Rotation) {
 	return func(ctx context.Context, outcome backend.Rotation) {
+		r.backends.Calls().NoteRotation(ctx, m.ID, outcome.Err)
 		r.rotations.record(ctx, m, outcome, attempt)
 		if outcome.Role == "" {
 			r.changed(m.ID) // the mount's tasks work with that account

@@ -75,8 +75,7 @@ func (r *Router) NormalizePath(mount *lease.Mount, path string) string {
 
 // HasTarget reports whether the leases of mount have credentials in an external system.
 func (r *Router) HasTarget(mount *lease.Mount) bool {
-	_, ok := r.backends.Target(mount.Type)
-	return ok
+	return r.backends.HasTarget(mount.Type)
 }
 
 // Waits reports whether a call of an operation on a path within mount can ask to wait.

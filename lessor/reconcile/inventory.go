@@ -40,7 +40,7 @@ func (r *Reconciler) inventory(
 ) (map[string]backend.Item, error) {
 	items := make(map[string]backend.Item)
 	req := &backend.InventoryRequest{Mount: m, Store: r.barrier.Store(m.ID), Mark: backend.Mark(r.replica.ShortClusterID())}
-	err := inv.Inventory(ctx, req, func(it backend.Item) error {
+	add := func(it backend.Item) error {
 		if len(items) >= maxInventory {
 			return lease.Errorf(lease.TooLarge, "the target holds more than %d credentials of this cluster", maxInventory)
 		}
@@ -51,6 +51,7 @@ func (r *Reconciler) inventory(
 		}
 		items[it.ExternalName] = it
 		return nil
-	})
+	}
+	err := r.backends.Calls().Observe(ctx, m.ID, backend.CallList, func(ctx context.Context) error { return inv.Inventory(ctx, req, add) })
 	return items, err
 }

@@ -119,7 +119,7 @@ func TestAccessibilityTree(t *testing.T) {
 	p.sees("Members")
 	check("the cluster", append(frame, "heading Cluster", "region Members", "table Members of the cluster", "columnheader Last contact", "rowheader n1 *")...)
 	p.goTo("engines")
-	p.sees("target answers")
+	p.sees("Last call: ")
 	check("the engines", append(frame, "heading Engines", "region accesshooks/", "button Freeze …", "button Rate …")...)
 }
 

@@ -68,7 +68,7 @@ func TestTargetDown(t *testing.T) {
 	s.refuses.Store(nil)
 	p.press(within, "Try again")
 	figure("Waiting", "0")
-	p.until("an answer of the target", engine+`.innerText.includes("target answers")`)
+	p.until("an answer of the target", engine+`.innerText.includes("last call succeeded")`)
 	p.goTo("overview")
 	p.until("an overview without the notice", `document.querySelector(".figures") && !document.querySelector("[data-down]")`)
 }

@@ -83,5 +83,20 @@ func formatTargetDown(d *client.TargetDown) string {
 	return "since " + formatTime(d.Since) + ": " + d.Error
 }
 
+// formatLastCall describes the last call to a target for a table cell; "" if there is no target.
+func formatLastCall(t *client.TargetStatus) string {
+	switch {
+	case t == nil:
+		return ""
+	case t.LastCall == nil:
+		return "none"
+	}
+	text := t.LastCall.Kind + " " + t.LastCall.Result + " at " + formatTime(t.LastCall.Time)
+	if t.LastCall.Error != "" {
+		text += ": " + t.LastCall.Error
+	}
+	return text
+}
+
 // formatTime formats a time to the second, in its own time zone.
 func formatTime(t time.Time) string { return t.Format(time.RFC3339) }

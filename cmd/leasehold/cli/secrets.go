@@ -161,7 +161,7 @@ func briefMounts(mounts map[string]client.Mount) [][]string {
 func detailedMounts(mounts map[string]client.Mount) [][]string {
 	rows := [][]string{strings.Split("Path,Plugin,Accessor,Default TTL,Max TTL,Force No Cache,Replication,"+
 		"Seal Wrap,External Entropy Access,Options,Description,UUID,Version,Running Version,"+
-		"Running SHA256,Deprecation Status,Revocation,Frozen,Target Down,Moving To", ",")}
+		"Running SHA256,Deprecation Status,Revocation,Frozen,Target Down,Moving To,Last Call", ",")}
 	for _, path := range slices.Sorted(maps.Keys(mounts)) {
 		m := mounts[path]
 		rows = append(rows, []string{
@@ -169,7 +169,7 @@ func detailedMounts(mounts map[string]client.Mount) [][]string {
 			fmt.Sprint(m.Config.ForceNoCache), replication(m), fmt.Sprint(m.SealWrap),
 			fmt.Sprint(m.ExternalEntropyAccess), fmt.Sprint(m.Options), m.Description, m.UUID,
 			m.PluginVersion, m.RunningPluginVersion, m.RunningSHA256, m.DeprecationStatus,
-			formatRevocation(m.Config), formatFrozen(m.Frozen), formatTargetDown(m.TargetDown), m.MovingTo,
+			formatRevocation(m.Config), formatFrozen(m.Frozen), formatTargetDown(m.TargetDown), m.MovingTo, formatLastCall(m.Target),
 		})
 	}
 	return hideDefaults(rows)

@@ -31,7 +31,7 @@ export async function load(place, signal) {
 export const engines = (stats) => (stats.mounts ?? []).filter((m) => !m.path.startsWith("auth/") && m.type !== "system");
 
 // Engines that need somebody come first, the others follow by name.
-const trouble = (m) => (m.target_down ? 3 : m.frozen ? 2 : m.irrevocable ? 1 : 0);
+const trouble = (m) => (m.target_down ? 3 : m.frozen ? 2 : m.irrevocable || m.target?.last_call?.result === "failed" ? 1 : 0);
 const byTrouble = (a, b) => trouble(b) - trouble(a) || (a.path < b.path ? -1 : 1);
 
 // waiting is the number of leases whose credentials are still to be destroyed.
@@ -55,13 +55,25 @@ function content({ mounts, more, may, changes }) {
     more ? h("p", { class: "hint" }, `and ${plural(more, "more engine")} without trouble`) : null);
 }
 
-const plain = new Set(["lease", "kv"]); // types whose leases stand for nothing outside
+const byResult = {
+  ok: ["last call succeeded", "good", "active"],
+  refused: ["last call was refused", "warn", "pending"],
+  failed: ["last call failed", "bad", "irrevocable"],
+};
 
 // engineStatus returns a word, a tone and a picture for the state of an engine.
 function engineStatus(m) {
   if (m.target_down) return ["target does not answer", "bad", "irrevocable"];
   if (m.frozen) return ["frozen", "warn", "pending"];
-  return plain.has(m.type) ? ["has no target", "quiet", "active"] : ["target answers", "good", "active"];
+  if (!m.target) return ["has no target", "quiet", "active"];
+  return byResult[m.target.last_call?.result] ?? ["no call yet", "quiet", "pending"];
+}
+
+function lastCall(m) {
+  const last = m.target?.last_call;
+  if (!last) return null;
+  return h("p", { class: "hint", "data-last-call": last.result }, `Last call: ${last.kind}, ${last.result} `, when(parseTime(last.time), { alone: true }),
+    last.error && !m.target_down ? [": ", h("span", { class: "mono breaks" }, last.error)] : ".");
 }
 
 function engine(m, may, changes) {
@@ -72,7 +84,7 @@ function engine(m, may, changes) {
   return h("section", { class: "panel engine", key: m.path, "data-engine": m.path, "aria-label": m.path },
     h("header", { class: "group-head" },
       h("div", null, h("h2", null, h("a", { class: "mono", href: href("leases", m.path.replace(/\/$/, "")) }, m.path), " ", h("span", { class: "quiet" }, m.type), " ",
-        h("span", { class: `badge ${tone}` }, icon(picture), word)), down(m), frozen(m)),
+        h("span", { class: `badge ${tone}` }, icon(picture), word)), down(m), lastCall(m), frozen(m)),
       actions(m, may, changes)),
     h("dl", { class: "facts inline" }, figure("Active", count(m.active)),
       figure("Waiting", waits ? h("a", { href: waitingAt(m), "aria-label": `${plural(waits, "lease")} to be destroyed` }, count(waits)) : "0", m.irrevocable || m.target_down && waits ? "bad-text" : ""),

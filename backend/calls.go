@@ -1,0 +1,94 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/lease"
+)
+
+// The kinds of calls to a target.
+const (
+	CallIssue  = "issue"
+	CallRenew  = "renew"
+	CallRevoke = "revoke"
+	CallRotate = "rotate"
+	CallList   = "list"
+)
+
+// The results of calls to a target.
+const (
+	CallOK      = "ok"
+	CallRefused = "refused" // the target works, but did not do what this call asked for
+	CallFailed  = "failed"
+)
+
+type contactKey struct{}
+
+// NoteContact is called by an engine when it is about to contact its target. Work without it says nothing about the target, such as
+// a renewal that needs no call, or a request for a deleted role.
+func NoteContact(ctx context.Context) {
+	if contacted, ok := ctx.Value(contactKey{}).(*atomic.Bool); ok {
+		contacted.Store(true)
+	}
+}
+
+// Observe runs work, and records its result as a mount's last call if it contacted the target.
+func (l *CallLog) Observe(ctx context.Context, mountID, kind string, work func(context.Context) error) error {
+	contacted := new(atomic.Bool)
+	err := work(context.WithValue(ctx, contactKey{}, contacted))
+	if contacted.Load() && !errors.Is(ctx.Err(), context.Canceled) { // a caller that has left is no fault of the target
+		l.record(mountID, kind, resultOf(err), err)
+	}
+	return err
+}
+
+// NoteRotation records the outcome of a rotation, unless it was stopped by something other than the target.
+func (l *CallLog) NoteRotation(ctx context.Context, mountID string, err error) {
+	if own, ok := errors.AsType[*lease.Error](err); ok && own.Code != lease.Upstream || errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	l.record(mountID, CallRotate, resultOf(err), err)
+}
+
+// resultOf returns what an error says about a target that was contacted; "" if nothing.
+func resultOf(err error) string {
+	own, isOwn := errors.AsType[*lease.Error](err)
+	switch {
+	case err == nil:
+		return CallOK
+	case IsRefusal(err), IsPermanent(err), IsWaiting(err), IsStale(err), errors.Is(err, ErrRefused), isOwn && own.Code == lease.Invalid:
+		return CallRefused
+	case isOwn && own.Code != lease.Upstream:
+		return ""
+	}
+	return CallFailed
+}
+
+// observedTarget is a Target whose calls are recorded.
+type observedTarget struct {
+	target Target
+	calls  *CallLog
+}
+
+func (o observedTarget) Create(ctx context.Context, in *Intent) (made *Created, err error) {
+	err = o.calls.Observe(ctx, in.Request.Mount.ID, CallIssue, func(ctx context.Context) error {
+		made, err = o.target.Create(ctx, in)
+		return err
+	})
+	return made, err
+}
+
+func (o observedTarget) Renew(ctx context.Context, r *Renewal) (allowed time.Duration, err error) {
+	err = o.calls.Observe(ctx, r.Mount.ID, CallRenew, func(ctx context.Context) error {
+		allowed, err = o.target.Renew(ctx, r)
+		return err
+	})
+	return allowed, err
+}
+
+func (o observedTarget) Destroy(ctx context.Context, d *Destruction) error {
+	return o.calls.Observe(ctx, d.Mount.ID, CallRevoke, func(ctx context.Context) error { return o.target.Destroy(ctx, d) })
+}

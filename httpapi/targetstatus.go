@@ -1,0 +1,36 @@
+package httpapi
+
+import (
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/engines"
+)
+
+// targetStatus describes what this node knows about the targets of mounts.
+type targetStatus struct {
+	engines *engines.Router
+	calls   *backend.CallLog
+}
+
+// of returns the status of a mount's target, nil if it has none, and why the target is down, nil unless it is.
+func (t targetStatus) of(m *lease.Mount) (status *client.TargetStatus, down *client.TargetDown) {
+	if !t.engines.HasTarget(m) {
+		return nil, describeDown(m)
+	}
+	status = new(client.TargetStatus)
+	if call, known := t.calls.Last(m.ID); known {
+		status.LastCall = &client.TargetCall{Kind: call.Kind, Result: call.Result, Time: call.Time.Std(), Error: call.Error}
+	}
+	if d := t.calls.Down(m); d != nil {
+		down = &client.TargetDown{Since: d.Since.Std(), Error: d.Error}
+	}
+	return status, down
+}
+
+// describeMount describes a mount with the status of its target.
+func (t targetStatus) describeMount(m *lease.Mount, now lease.Time) client.Mount {
+	shown := describeMount(m, now)
+	shown.Target, shown.TargetDown = t.of(m)
+	return shown
+}

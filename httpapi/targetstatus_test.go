@@ -1,0 +1,68 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/lease"
+)
+
+func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, true)
+		r.Enable("target/", "fake", lease.MountConfig{})
+		metrics := func() string { return r.call("GET", "sys/metrics?format=prometheus", "", "").text }
+		wantStatus := func(call string, down bool) {
+			t.Helper()
+			shown := []map[string]any{r.root("GET", "sys/mounts/target", "").data(), r.root("GET", "sys/mounts", "").data()["target/"].(map[string]any)}
+			for _, m := range r.root("GET", "sys/leases/stats?mounts=true", "").data()["mounts"].([]any) {
+				if m := m.(map[string]any); m["path"] == "target/" {
+					shown = append(shown, m)
+				}
+			}
+			for _, m := range shown {
+				got := "none"
+				if last, ok := m["target"].(map[string]any)["last_call"].(map[string]any); ok {
+					got = fmt.Sprint(last["kind"], " ", last["result"])
+				}
+				if got != call || (m["target_down"] != nil) != down {
+					t.Errorf("got %v and target_down %v, want the last call %q and down: %v", m["target"], m["target_down"], call, down)
+				}
+			}
+			wantLines(t, metrics(), `leasehold_backend_up{mount="target/"} `+map[bool]string{true: "0", false: "1"}[down])
+			_, result, known := strings.Cut(call, " ")
+			if series := `leasehold_backend_last_call_timestamp_seconds{mount="target/",result="` + result; strings.Contains(metrics(), series) != known {
+				t.Errorf("after the call %q, the series %s exists: %v", call, series, !known)
+			}
+		}
+		wantStatus("none", false)
+		id := fmt.Sprintf(`{"lease_id":%q,"increment":7200}`, r.root("GET", "target/creds/ci", "").str("lease_id"))
+		wantStatus("issue ok", false)
+
+		r.Fake.Inject(fake.Fault{Action: fake.Renew, Times: 1})
+		r.root("PUT", "sys/leases/renew", id)
+		wantStatus("renew failed", false)
+		r.Fake.Inject(fake.Fault{Action: fake.Create, Err: backend.NothingCreated(fake.ErrDown)})
+		for range 4 {
+			r.root("GET", "target/creds/ci", "")
+		}
+		wantStatus("issue failed", true)
+		r.root("GET", "target/no/such/path", "")
+		wantStatus("issue failed", true)
+
+		r.Fake.Heal()
+		r.Fake.Inject(fake.Fault{Action: fake.Create, Err: backend.NothingCreated(lease.Errorf(lease.Invalid, "no such group"))})
+		for range 10 {
+			r.root("GET", "target/creds/ci", "")
+		}
+		wantStatus("issue refused", false)
+
+		if m := r.root("GET", "sys/mounts/locks", "").data(); m["target"] != nil || strings.Contains(metrics(), `leasehold_backend_up{mount="locks/"}`) {
+			t.Errorf("a mount without a target has the status %v, or a series of leasehold_backend_up", m["target"])
+		}
+	})
+}
