@@ -103,7 +103,7 @@ func every() Config {
 		IntentDeadline: 90 * time.Second,
 		LogLevel:       "warn", LogFormat: "json",
 	}
-	c.EnablePprof, c.MemoryLimit = true, "2GiB"
+	c.EnablePprof, c.MemoryLimit, c.HoldFeatureLevel = true, "2GiB", true
 	tlsOn(&c)
 	c.Listener.Address, c.Listener.ClusterAddress = "0.0.0.0:1", "0.0.0.0:2"
 	c.Listener.ClientCertHeader, c.Listener.ClientCertDecoders, c.Listener.AuthorizedAddrs = "X-Client-Cert", "URL", []string{"10.0.0.9"}
@@ -128,7 +128,7 @@ func TestSourcesSayTheSame(t *testing.T) {
 		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER=X-Client-Cert", "LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER_DECODERS=URL",
 		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_AUTHORIZED_ADDRS=10.0.0.9",
 		"LEASEHOLD_MAX_CLOCK_SKEW=3s", "LEASEHOLD_FORWARD_HOLD=2", "LEASEHOLD_INTENT_DEADLINE=90",
-		"LEASEHOLD_MEMORY_LIMIT=2GiB", "LEASEHOLD_JOIN_TOKEN=j", "LEASEHOLD_REQUIRE_JOIN_TOKEN=false",
+		"LEASEHOLD_MEMORY_LIMIT=2GiB", "LEASEHOLD_HOLD_FEATURE_LEVEL=true", "LEASEHOLD_JOIN_TOKEN=j", "LEASEHOLD_REQUIRE_JOIN_TOKEN=false",
 		"LEASEHOLD_LOG_LEVEL=warn", "LEASEHOLD_LOG_FORMAT=json", "LEASEHOLD_UI=false", "LEASEHOLD_ENABLE_PPROF=true", "LEASEHOLD_LISTENER__ADDRESS=0.0.0.0:1",
 		"LEASEHOLD_LISTENER__CLUSTER_ADDRESS=0.0.0.0:2", "LEASEHOLD_STORAGE__PATH=/data",
 		"LEASEHOLD_STORAGE__HEARTBEAT_TIMEOUT=600ms", "LEASEHOLD_STORAGE__ELECTION_TIMEOUT=700ms",

@@ -2,17 +2,23 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // TestSeriesThatAreNamedExist: a node exports every series in the page, the dashboard and the alert rules from its
 // start, and the page lists all series that it exports.
 func TestSeriesThatAreNamedExist(t *testing.T) {
-	_, text := scrape(t)
+	addr, _ := scrape(t)
+	callATarget(watchedServer{t, http.DefaultClient, addr})
+	text := fetch(t, addr+"/v1/sys/metrics?format=prometheus")
 	families := seriesOf(text)
 	samples := make(map[string]bool)
 	for _, m := range regexp.MustCompile(`(?m)^([a-zA-Z_]\w*)[{ ]`).FindAllStringSubmatch(text, -1) {
@@ -35,6 +41,18 @@ func TestSeriesThatAreNamedExist(t *testing.T) {
 		}
 	}
 	compareMetricsPage(t, families)
+}
+
+// callATarget makes a call that fails, since only mounts with a target have the series about it.
+func callATarget(s watchedServer) {
+	harness.Eventually(s.t, "a mount to be enabled", func() bool {
+		status, _ := s.try("POST", "sys/mounts/hooks", `{"type":"webhook"}`)
+		return status/100 == 2
+	})
+	s.must("POST", "hooks/config", `{"allowed_hosts":["127.0.0.1"]}`)
+	url := "http://" + harness.Refused(s.t)
+	s.must("POST", "hooks/roles/ci", fmt.Sprintf(`{"issue_url":%q,"revoke_url":%[1]q,"secret":"correct horse battery staple"}`, url))
+	s.try("POST", "hooks/creds/ci", "")
 }
 
 var (
