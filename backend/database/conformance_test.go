@@ -24,7 +24,7 @@ var faultSteps = map[string]steps{
 	},
 	"mariadb": {
 		last: []string{"GRANT ", "DROP USER", "MAX_USER_CONNECTIONS"},
-		half: []string{"GRANT ", "PROCESSLIST", "MAX_USER_CONNECTIONS"},
+		half: []string{"GRANT ", "PROCESSLIST WHERE", "MAX_USER_CONNECTIONS"},
 	},
 }
 

@@ -21,6 +21,9 @@ type leaseData struct {
 	Owner      string      `json:"owner,omitempty"`
 	Repair     *repairable `json:"repair,omitempty"`          // of a user of Redis
 	Policy     string      `json:"password_policy,omitempty"` // the role's
+	// These help to find sessions on MySQL and MariaDB. A revocation works without them.
+	Mark  string        `json:"mark,omitempty"` // the cluster's
+	Older olderSessions `json:"older_sessions,omitzero"`
 }
 
 func (k *leaseData) encode() ([]byte, error) { return stored.FormatLease(k) }

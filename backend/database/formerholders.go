@@ -21,12 +21,13 @@ const (
 
 // formerHolder is a dropped login of a role with max_holders that may have a session left.
 type formerHolder struct {
-	Login   string `json:"login"`
-	Warning string `json:"warning"`
+	Login   string        `json:"login"`
+	Warning string        `json:"warning"`
+	Older   olderSessions `json:"older_sessions,omitzero"`
 }
 
 type formerHolderList struct {
-	Logins []formerHolder `json:"logins"`
+	Logins []formerHolder `json:"logins"` // the oldest first
 }
 
 // formerHolders has such logins by role. They are stored, because another leader may serve the next holder.
@@ -34,7 +35,7 @@ var formerHolders = stored.Collection[formerHolderList]{Prefix: "former-holders/
 
 // rememberHolder records the warning of a drop for the next holders of its role, before the place is freed. An orphan may have
 // belonged to any role of its connection.
-func rememberHolder(ctx context.Context, d *backend.Destruction, connection, warning string) error {
+func rememberHolder(ctx context.Context, d *backend.Destruction, connection string, holder formerHolder) error {
 	if d.Mount.Tainted != 0 {
 		return nil // the store of a mount that is being disabled or moved takes no writes
 	}
@@ -54,9 +55,10 @@ func rememberHolder(ctx context.Context, d *backend.Destruction, connection, war
 			continue
 		}
 		err = formerHolders.Update(ctx, d.Store, name, func(list *formerHolderList, _ bool) error {
-			list.Logins = slices.DeleteFunc(list.Logins, func(h formerHolder) bool { return h.Login == d.ExternalName })
-			list.Logins = slices.Insert(list.Logins, 0, formerHolder{d.ExternalName, warning})
-			list.Logins = list.Logins[:min(len(list.Logins), maxFormerHolders)]
+			if !slices.ContainsFunc(list.Logins, func(h formerHolder) bool { return h.Login == holder.Login }) {
+				// A full list gives up its newest: a hidden session of that login also keeps the older ones in doubt.
+				list.Logins = append(list.Logins[:min(len(list.Logins), maxFormerHolders-1)], holder)
+			}
 			return nil
 		})
 		if err != nil && lease.CodeOf(err) != lease.NotFound { // its namespace is being deleted
@@ -66,10 +68,14 @@ func rememberHolder(ctx context.Context, d *backend.Destruction, connection, war
 	return nil
 }
 
-// recheckHolders ends the sessions that former holders of a role turn out to have, and returns a warning for each of them that may
-// still have one.
-func (p *pool) recheckHolders(ctx context.Context, store backend.Store, role string) (warnings []string, err error) {
-	list, err := formerHolders.Get(store, role)
+// recheckHolders ends the sessions that former holders of a role turn out to have, and returns one warning if some may still have
+// one. It names the oldest of them.
+func (p *pool) recheckHolders(ctx context.Context, req *backend.Request, role string) (warnings []string, err error) {
+	m, ok := p.server.(*mysqlServer)
+	if !ok {
+		return nil, nil
+	}
+	list, err := formerHolders.Get(req.Store, role)
 	if list == nil {
 		return nil, err
 	}
@@ -77,7 +83,7 @@ func (p *pool) recheckHolders(ctx context.Context, store backend.Store, role str
 	defer cancel()
 	var gone []formerHolder
 	for _, h := range list.Logins {
-		err := p.endAccountSessions(limited, h.Login)
+		err := m.endSessionsOf(limited, &login{name: h.Login, mark: backend.Mark(req.Cluster), older: h.Older})
 		if err == nil {
 			gone = append(gone, h)
 			continue
@@ -85,10 +91,11 @@ func (p *pool) recheckHolders(ctx context.Context, store backend.Store, role str
 		if left, ok := errors.AsType[*unattributed](err); ok {
 			h.Warning = left.Error()
 		}
-		warnings = append(warnings, fmt.Sprintf("the former holder %s was revoked, but %s", h.Login, h.Warning))
+		warnings = []string{fmt.Sprintf("the former holder %s was revoked, but %s", h.Login, h.Warning)}
+		break // the others are looked at when this one is settled
 	}
 	if len(gone) > 0 { // if this fails, the next creation looks again
-		_ = formerHolders.Update(ctx, store, role, func(list *formerHolderList, _ bool) error {
+		_ = formerHolders.Update(ctx, req.Store, role, func(list *formerHolderList, _ bool) error {
 			list.Logins = slices.DeleteFunc(list.Logins, func(h formerHolder) bool { return slices.Contains(gone, h) })
 			return nil
 		})

@@ -12,21 +12,26 @@ import (
 )
 
 const (
-	// definersQuery selects each definer of something that the account can see, how many objects it has, and one of them. The
-	// server opens the definition of every table for it.
-	definersQuery = `SELECT CAST(DEFINER AS BINARY) AS account, COUNT(*), MIN(what) FROM (
-			SELECT DEFINER, CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME) AS what FROM information_schema.VIEWS
-				WHERE TABLE_SCHEMA NOT IN ` + systemSchemas + `
-			UNION ALL SELECT DEFINER, CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME) FROM information_schema.TRIGGERS
+	// definersQuery selects each definer of something that the account can see, how many objects it has, one of them, and
+	// whether the process list can show it. The server opens the definition of every table for it.
+	//
+	// The definer of a view shows only while the view calls a function with SQL SECURITY INVOKER. Few accounts may read a view's text,
+	// and it may call through other views, so any such function counts. Those of sys are everywhere, and count only by name.
+	definersQuery = `SELECT CAST(DEFINER AS BINARY) AS account, COUNT(*), MIN(what), MAX(shown) FROM (
+			SELECT DEFINER, CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME) AS what,
+				SECURITY_TYPE = 'DEFINER' AND (VIEW_DEFINITION LIKE '%` + "`sys`." + `%' OR EXISTS (SELECT 1 FROM information_schema.ROUTINES
+					WHERE ROUTINE_TYPE <> 'PROCEDURE' AND SECURITY_TYPE = 'INVOKER' AND ROUTINE_SCHEMA <> 'sys')) AS shown
+				FROM information_schema.VIEWS WHERE TABLE_SCHEMA NOT IN ` + systemSchemas + `
+			UNION ALL SELECT DEFINER, CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME), 1 FROM information_schema.TRIGGERS
 				WHERE EVENT_OBJECT_SCHEMA NOT IN ` + systemSchemas + `
-			UNION ALL SELECT DEFINER, CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME) FROM information_schema.ROUTINES
-			UNION ALL SELECT DEFINER, CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME) FROM information_schema.EVENTS
+			UNION ALL SELECT DEFINER, CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME), 1 FROM information_schema.ROUTINES
+			UNION ALL SELECT DEFINER, CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME), 1 FROM information_schema.EVENTS
 		) objects WHERE DEFINER IS NOT NULL GROUP BY account`
 	systemSchemas = "('information_schema', 'performance_schema', 'sys')"
 
 	// definitionsQuery selects how many statements that set a definer have begun. ALTER VIEW counts as CREATE VIEW.
 	definitionsQuery = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Com_create_view', 'Com_create_trigger', 'Com_create_procedure', " +
-		"'Com_create_function', 'Com_create_event', 'Com_alter_event', 'Com_create_package', 'Com_create_package_body')"
+		"'Com_create_function', 'Com_alter_function', 'Com_create_event', 'Com_alter_event', 'Com_create_package', 'Com_create_package_body')"
 	// definingQuery selects a session that may be running such a statement. The brackets keep it from finding itself.
 	definingQuery = "SELECT ID FROM information_schema.PROCESSLIST WHERE UPPER(INFO) REGEXP '[C]REATE|[A]LTER' AND " +
 		"UPPER(INFO) REGEXP '[V]IEW|[T]RIGGER|[P]ROCEDURE|[F]UNCTION|[E]VENT|[P]ACKAGE' AND INFO NOT LIKE 'SHOW %' LIMIT 1"
@@ -39,7 +44,8 @@ const (
 // definerScan is an answer to definersQuery. It is too slow for every drop, so it serves again while no statement has set a definer.
 type definerScan struct {
 	defined     map[string]string // by user: what it has defined
-	accounts    map[string]bool   // the definers, as user@host with the host in lower case
+	programs    map[string]bool   // the users that the process list can show as a definer
+	accounts    map[string]bool   // the same, as user@host with the host in lower case
 	seesAll     bool              // the account may see all objects, and the query has finished
 	hurried     bool              // it may have skipped tables, whose triggers could not run at that time
 	definitions string            // the answer to definitionsQuery before the scan
@@ -54,7 +60,7 @@ func (s *definerScan) shownBy(p process) bool {
 // attribute reports whether a busy process is that of the user name, as far as the process list tells. own is the caller's session.
 func (s *definerScan) attribute(p, own process, name string) (isUser, known bool) {
 	switch named := p.user == name; {
-	case named && s.seesAll && s.defined[name] == "": // even inside a program, which has been dropped since
+	case named && s.seesAll && !s.programs[name]: // even inside a program, which has been dropped since
 		return true, true
 	case s.shownBy(p):
 		return false, false
@@ -93,7 +99,7 @@ func (h *mysqlHost) scanDefiners(ctx context.Context, c *sql.Conn, name, prefix 
 		return nil, err
 	}
 	begun := time.Now()
-	rows, err := table(ctx, c, prefix+definersQuery, 3)
+	rows, err := table(ctx, c, prefix+definersQuery, 4)
 	if err != nil && !(hurried && numbered(err, errTimeLimit, errLockWait)) {
 		return nil, err
 	}
@@ -108,14 +114,16 @@ func (h *mysqlHost) scanDefiners(ctx context.Context, c *sql.Conn, name, prefix 
 
 // newDefinerScan reads the rows of definersQuery.
 func newDefinerScan(rows [][]string) *definerScan {
-	scan := &definerScan{defined: map[string]string{}, accounts: map[string]bool{}}
+	scan := &definerScan{defined: map[string]string{}, programs: map[string]bool{}, accounts: map[string]bool{}}
 	counts := map[string]int{}
 	for _, row := range rows {
 		user, host := row[0], "" // a role has no host
 		if i := strings.LastIndexByte(user, '@'); i >= 0 {
 			user, host = user[:i], user[i+1:]
 		}
-		scan.accounts[user+"@"+strings.ToLower(host)] = true
+		if row[3] != "0" {
+			scan.programs[user], scan.accounts[user+"@"+strings.ToLower(host)] = true, true
+		}
 		n, _ := strconv.Atoi(row[1])
 		counts[user] += n
 		if scan.defined[user] = brief(row[2], 70); counts[user] != 1 {

@@ -23,11 +23,11 @@ func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 		}
 		locked, err := lockAccounts(ctx, c, l.name, found)
 		if numbered(err, errLockWait, errTimeLimit) { // a dump keeps all accounts from being changed, but not sessions from being ended
-			return errors.Join(err, m.endSessions(l.name, loginTimeout).sweep(ctx, c))
+			return errors.Join(err, m.endSessions(l, loginTimeout).sweep(ctx, c))
 		} else if err != nil {
 			return err
 		}
-		sessions = m.endSessions(l.name, loginTimeout)
+		sessions = m.endSessions(l, loginTimeout)
 		alive := sessions.sweep(ctx, c)
 		if alive != nil && !needsOperator(mysqlDialect{}, alive) {
 			return alive
@@ -36,7 +36,7 @@ func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 			return errors.Join(err, alive)
 		}
 		if !locked && alive == nil { // somebody may have logged in meanwhile
-			sessions = m.endSessions(l.name, loginTimeout)
+			sessions = m.endSessions(l, loginTimeout)
 			return sessions.sweep(ctx, c)
 		}
 		return alive
@@ -44,7 +44,7 @@ func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 	if sessions == nil {
 		return err
 	}
-	atReplica, replicaErr := m.endReplicaSessions(ctx, l.name)
+	atReplica, replicaErr := m.endReplicaSessions(ctx, l)
 	atPrimary, watchErr := sessions.watch(ctx)
 	if err := errors.Join(replicaErr, err, watchErr); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (m *mysqlServer) takeLockForDrop(ctx context.Context, c *sql.Conn, name str
 	}
 	if found, err := hosts(ctx, c, name); err == nil {
 		_, _ = lockAccounts(ctx, c, name, found)
-		_ = m.endSessions(name, loginTimeout).sweep(ctx, c)
+		_ = m.endSessions(&login{name: name}, loginTimeout).sweep(ctx, c)
 	}
 	return takeLock(ctx, c, name, lockWait)
 }

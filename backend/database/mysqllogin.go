@@ -54,6 +54,11 @@ func (m *mysqlServer) create(ctx context.Context, l *login) (warnings []string, 
 		}
 		switch {
 		case len(before) == 0:
+			if !l.living { // otherwise it has existed before, and may have sessions
+				if l.older, err = sessionsSoFar(ctx, c); err != nil {
+					return err
+				}
+			}
 			if err = each(ctx, c, steps); err != nil {
 				return m.undo(ctx, c, l, err)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -64,6 +65,37 @@ func listProcesses(ctx context.Context, c *sql.Conn, name string) (own process, 
 		}
 	}
 	return own, others, nil
+}
+
+// olderSessions are the sessions that a server had before a login was created there. The zero value has none.
+type olderSessions struct {
+	Server string `json:"server"` // the value of serverRun
+	LastID uint64 `json:"last_id"`
+}
+
+// serverRun identifies a server until it restarts, and numbers its sessions from 1 again. UUID_SHORT begins with the time of its start.
+const serverRun = "CONCAT_WS(' ', @@hostname, @@port, UUID_SHORT() >> 24)"
+
+// sessionsSoFar returns the server's sessions up to now, or none if it refuses the query.
+func sessionsSoFar(ctx context.Context, c *sql.Conn) (o olderSessions, err error) {
+	err = c.QueryRowContext(ctx, "SELECT "+serverRun+", COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST").Scan(&o.Server, &o.LastID)
+	if (mysqlDialect{}).classify(err).code != "" {
+		return olderSessions{}, nil
+	}
+	return o, err
+}
+
+// without removes the older sessions from a list of the server's processes.
+func (o olderSessions) without(ctx context.Context, c *sql.Conn, list []process) ([]process, error) {
+	older := func(p process) bool { return o.LastID-p.id < 1<<31 } // IDs wrap around at 32 bits
+	if !slices.ContainsFunc(list, older) {
+		return list, nil
+	}
+	server, err := column(ctx, c, "SELECT "+serverRun)
+	if !slices.Contains(server, o.Server) {
+		return list, err
+	}
+	return slices.DeleteFunc(list, older), nil
 }
 
 // shortestCutUser is the length to which the oldest servers cut the users in performance_schema.

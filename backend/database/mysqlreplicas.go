@@ -26,8 +26,8 @@ func (d mysqlDialect) openReplicas(c *connection, config *mysql.Config) (replica
 }
 
 // endReplicaSessions ends the sessions of a locked or dropped user at the replicas.
-func (m *mysqlServer) endReplicaSessions(ctx context.Context, name string) (*unattributed, error) {
-	return m.endSessionsAtReplicas(ctx, name, func(ctx context.Context, c *sql.Conn, name string) (bool, error) {
+func (m *mysqlServer) endReplicaSessions(ctx context.Context, l *login) (*unattributed, error) {
+	return m.endSessionsAtReplicas(ctx, l, func(ctx context.Context, c *sql.Conn, name string) (bool, error) {
 		marks, err := expiredPasswords(ctx, c, name) // the user must be gone there, or marked by keepDefiner
 		return !slices.Contains(marks, "N"), err
 	})
@@ -36,7 +36,7 @@ func (m *mysqlServer) endReplicaSessions(ctx context.Context, name string) (*una
 // closedCheck reports whether a replica that has no positions has learned that a user is closed.
 type closedCheck func(ctx context.Context, c *sql.Conn, name string) (bool, error)
 
-func (m *mysqlServer) endSessionsAtReplicas(ctx context.Context, name string, otherwise closedCheck) (*unattributed, error) {
+func (m *mysqlServer) endSessionsAtReplicas(ctx context.Context, l *login, otherwise closedCheck) (*unattributed, error) {
 	if len(m.replicas) == 0 {
 		return nil, nil
 	}
@@ -52,8 +52,8 @@ func (m *mysqlServer) endSessionsAtReplicas(ctx context.Context, name string, ot
 			return false, err
 		}
 		i := slices.Index(m.replicas, r)
-		sessions := m.replicaHosts[i].endSessions(name, loginTimeout)
-		closed, err := closedAt(ctx, c, name, primary, position, otherwise)
+		sessions := m.replicaHosts[i].endSessions(l, loginTimeout)
+		closed, err := closedAt(ctx, c, l.name, primary, position, otherwise)
 		if err == nil {
 			err = sessions.sweep(ctx, c)
 		}

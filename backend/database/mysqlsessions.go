@@ -49,13 +49,18 @@ var errBlind = &operatorError{errors.New("its sessions may still be open, becaus
 	"grant it PROCESS ON *.*, then run leasehold database check")}
 
 func (m *mysqlServer) endAccountSessions(ctx context.Context, username string) error {
+	return m.endSessionsOf(ctx, &login{name: username})
+}
+
+// endSessionsOf ends the sessions of a user that is closed already.
+func (m *mysqlServer) endSessionsOf(ctx context.Context, l *login) error {
 	// A connection that has not logged in yet may be a slow client of the current account, so it gets as long as servers give it.
-	sessions := m.endSessions(username, connectTimeout)
+	sessions := m.endSessions(l, connectTimeout)
 	if err := sessions.connectAndSweep(ctx); err != nil {
 		return err
 	}
 	// Without positions, a replica does not show whether it has the change.
-	atReplica, replicaErr := m.endSessionsAtReplicas(ctx, username, func(context.Context, *sql.Conn, string) (bool, error) { return true, nil })
+	atReplica, replicaErr := m.endSessionsAtReplicas(ctx, l, func(context.Context, *sql.Conn, string) (bool, error) { return true, nil })
 	atPrimary, err := sessions.watch(ctx)
 	if err := errors.Join(replicaErr, err); err != nil {
 		return err
@@ -85,8 +90,10 @@ func (h *mysqlHost) isPooled(p, own process) bool {
 // has the user who logged in. Without it, a busy session that may be showing a definer is unattributed: it is neither killed nor
 // ruled out until it shows its own user.
 type sessionEnd struct {
-	host *mysqlHost
-	name string
+	host  *mysqlHost
+	name  string
+	mark  string // for endLeftovers, until that has run
+	older olderSessions
 	// patience is how long connections that were open at the first look get to log in before they are killed. The server decides
 	// with the data that it read when the client sent the name, and MySQL shows the name only after the password was checked.
 	patience time.Duration
@@ -99,8 +106,8 @@ type sessionEnd struct {
 	left       *unattributed // after the last look; nil: every session is attributed
 }
 
-func (h *mysqlHost) endSessions(name string, patience time.Duration) *sessionEnd {
-	return &sessionEnd{host: h, name: name, patience: patience, killed: map[uint64]bool{}}
+func (h *mysqlHost) endSessions(l *login, patience time.Duration) *sessionEnd {
+	return &sessionEnd{host: h, name: l.name, mark: l.mark, older: l.older, patience: patience, killed: map[uint64]bool{}}
 }
 
 // sweep waits until no session is known to be the user's, and none can become it by logging in.
@@ -110,17 +117,41 @@ func (e *sessionEnd) sweep(ctx context.Context, c *sql.Conn) error {
 		return err
 	} else if !sees {
 		// MariaDB kills by name. That proves nothing: without the right to kill, it skips the sessions silently.
-		if scan, err := e.host.scanInHurry(ctx, c, e.name); err == nil && scan.defined[e.name] == "" {
+		if scan, err := e.host.scanInHurry(ctx, c, e.name); err == nil && !scan.programs[e.name] {
 			c.ExecContext(ctx, "KILL USER "+mysqlSyntax.QuoteText(e.name))
 		}
 		return errBlind
 	}
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
-		if wait, err := e.look(ctx, c); err != nil || !wait {
+		if wait, err := e.look(ctx, c); err != nil {
 			return err
+		} else if !wait {
+			e.endLeftovers(ctx, c)
+			return nil
 		}
 		if err := pauseForSessions(ctx, pause); err != nil {
 			return err
+		}
+	}
+}
+
+// endLeftovers kills the sessions of the cluster's dropped logins, which were inside a stored program during their revocation. They
+// are not this user's, so a failure is left to the next revocation.
+func (e *sessionEnd) endLeftovers(ctx context.Context, c *sql.Conn) {
+	if e.mark == "" {
+		return
+	}
+	marks := mysqlSyntax.QuoteText(e.mark + "|" + plainName(e.mark))
+	e.mark = ""
+	rows, _ := table(ctx, c, briefly+"SELECT ID, USER, HOST FROM information_schema.PROCESSLIST WHERE USER REGEXP "+marks+
+		" AND CAST(USER AS BINARY) NOT IN (SELECT CAST(User AS BINARY) FROM mysql.user)", 3)
+	for _, row := range rows {
+		id, err := strconv.ParseUint(row[0], 10, 64)
+		if p := (process{id: id, user: row[1], host: row[2]}); err == nil && p.user != e.name && !p.showsDefiner() {
+			// The query may have read the users first, and missed a new one.
+			if found, err := hosts(ctx, c, p.user); err == nil && len(found) == 0 {
+				_ = kill(ctx, c, p.id)
+			}
 		}
 	}
 }
@@ -214,7 +245,8 @@ func (e *sessionEnd) attribute(ctx context.Context, c *sql.Conn, own process, bu
 			unknown = append(unknown, p)
 		}
 	}
-	return users, unknown, nil
+	unknown, err = e.older.without(ctx, c, unknown)
+	return users, unknown, err
 }
 
 func (e *sessionEnd) kill(ctx context.Context, c *sql.Conn, p process) error {

@@ -40,7 +40,8 @@ func (u *unattributed) Error() string {
 		at = " at replica " + u.replica
 	}
 	return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it may be inside a stored program. "+
-		"Set performance_schema=ON, and grant the connection's account SELECT ON performance_schema.threads", u.id, at)
+		"If it is the revoked user's, run KILL %[1]d. To avoid this, set performance_schema=ON, "+
+		"and grant the connection's account SELECT ON performance_schema.threads", u.id, at)
 }
 
 func (u *unattributed) warning() lease.Warning {

@@ -66,13 +66,16 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 	if password, l.secret, err = p.conn.drawPassword(in.Request, k.Policy, nil, l.script, l.undo); err != nil {
 		return "", nil, unsent{err}
 	}
-	ofHolders, err := p.recheckHolders(ctx, in.Request.Store, in.Role)
+	ofHolders, err := p.recheckHolders(ctx, in.Request, in.Role)
 	if err != nil {
 		return "", nil, unsent{err}
 	}
 	backend.NoteContact(ctx)
 	if warnings, err = p.create(ctx, l); err != nil {
 		return "", nil, p.failure("make the login", err, password, l.secret)
+	}
+	if _, ok := p.server.(*mysqlServer); ok {
+		k.Mark, k.Older = backend.Mark(in.Request.Cluster), l.older
 	}
 	return password, append(warnings, ofHolders...), nil
 }
@@ -139,7 +142,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		if err := k.fits(p); err != nil {
 			return backend.Permanent(err)
 		}
-		l := &login{name: d.ExternalName, until: d.ExpireTime, owner: k.Owner, orphan: d.LeaseID == ""}
+		l := &login{name: d.ExternalName, until: d.ExpireTime, owner: k.Owner, orphan: d.LeaseID == "", mark: k.Mark, older: k.Older}
 		if l.script, err = p.dialect.parse(forRevocation, k.Revocation); err != nil {
 			l.faulty = &operatorError{err} // the login is disabled all the same
 		}
@@ -147,7 +150,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		err := p.drop(ctx, l)
 		if left, ok := errors.AsType[*unattributed](err); ok {
 			d.Warning = left.warning()
-			return rememberHolder(ctx, d, k.Connection, left.Error())
+			return rememberHolder(ctx, d, k.Connection, formerHolder{l.name, left.Error(), l.older})
 		} else if err != nil {
 			return p.destroyError(err)
 		}
@@ -204,7 +207,7 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 		return err
 	}
 	defer b.pools.put(key, p)
-	internal, err := (&leaseData{Connection: name, Plugin: p.conn.Plugin}).encode()
+	internal, err := (&leaseData{Connection: name, Plugin: p.conn.Plugin, Mark: r.Mark}).encode()
 	if err != nil {
 		return err
 	}

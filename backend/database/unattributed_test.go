@@ -3,6 +3,7 @@
 package database_test
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 	"testing"
@@ -26,14 +27,18 @@ func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 	srv := dbtest.StartMariaDB(t)
 	newPrograms(t, srv)
 	for name, test := range map[string]func(*testing.T, *programs){
-		"plain queries are attributed at once":       plainQueriesAreAttributed,
-		"a session that comes out is ended":          sessionThatComesOutIsEnded,
-		"a long call is watched once":                longCallIsWatchedOnce,
-		"other users in a login's program go on":     othersInALoginsProgramGoOn,
-		"a dropped program does not hide its caller": droppedProgramHidesNothing,
-		"the next holder is warned":                  nextHolderIsWarned,
-		"without seeing definers, busy is unknown":   busyIsUnknownWithoutDefiners,
-		"a static role warns":                        staticRoleWarns,
+		"plain queries are attributed at once":        plainQueriesAreAttributed,
+		"a session that comes out is ended":           sessionThatComesOutIsEnded,
+		"a long call is watched once":                 longCallIsWatchedOnce,
+		"other users in a login's program go on":      othersInALoginsProgramGoOn,
+		"a dropped program does not hide its caller":  droppedProgramHidesNothing,
+		"the next holder is warned":                   nextHolderIsWarned,
+		"without seeing definers, busy is unknown":    busyIsUnknownWithoutDefiners,
+		"the oldest former holder is not forgotten":   oldestHolderIsNotForgotten,
+		"a session older than the login is not its":   olderSessionIsNotTheLogins,
+		"a later revocation ends what has come out":   laterRevocationEndsLeftovers,
+		"a view shows its definer only in a function": viewShowsItsDefinerOnlyInAFunction,
+		"a static role warns":                         staticRoleWarns,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
 	}
@@ -74,18 +79,22 @@ func sessionThatComesOutIsEnded(t *testing.T, p *programs) {
 }
 
 func longCallIsWatchedOnce(t *testing.T, p *programs) {
+	const drops = 10
+	var logins []*login
+	for range 1 + drops {
+		logins = append(logins, p.issue("app"))
+	}
 	other := p.call(t, "visitor", "p", "CALL plain()")
-	p.issue("app").wantWarnedDrop(t, false, "session "+other.id)
+	logins[0].wantWarnedDrop(t, false, "session "+other.id, "KILL "+other.id)
 	sweeps := func() int { // each begins with this statement
 		n, err := strconv.Atoi(p.srv.Column(t, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS "+
 			"WHERE VARIABLE_NAME = 'COM_SHOW_ENGINE_MUTEX'")[0])
 		must(t, err)
 		return n
 	}
-	const drops = 10
 	before := sweeps()
-	for range drops {
-		p.issue("app").wantWarnedDrop(t, false, "session "+other.id)
+	for _, l := range logins[1:] {
+		l.wantWarnedDrop(t, false, "session "+other.id)
 	}
 	if n := sweeps() - before; n < drops || n > 4*drops {
 		t.Errorf("%d drops made %d sweeps, want at most 4 each", drops, n)
@@ -125,10 +134,97 @@ func nextHolderIsWarned(t *testing.T, p *programs) {
 	next := p.issue("app")
 	wantPart(t, strings.Join(next.warnings, "\n"), "the former holder "+former.name+" was revoked, but a session may still be open")
 	p.openGate(t)
-	c.done <- <-c.done // wait for the call's end
+	c.wait()
 	next.wantCleanDrop(t)
 	eventually(t, "a holder without a warning", func() bool { return len(p.issue("app").warnings) == 0 })
 	c.wantEnded(t, true)
+}
+
+func oldestHolderIsNotForgotten(t *testing.T, p *programs) {
+	p.write("roles/app", map[string]any{"max_holders": "1"})
+	var holders []*login
+	for range 10 { // more than are remembered; the engine does not count the places
+		holders = append(holders, p.issue("app"))
+	}
+	first, unlisted := holders[0], holders[8]
+	calls := []*call{p.call(t, first.name, first.password, "CALL plain()"), p.call(t, unlisted.name, unlisted.password, "CALL plain()")}
+	for _, l := range holders {
+		l.wantWarnedDrop(t, false)
+	}
+	if got := p.issue("app").warnings; len(got) != 1 || !strings.Contains(got[0], first.name) {
+		t.Errorf("got the warnings %q, want one about %s", got, first.name)
+	}
+	p.openGate(t)
+	for _, c := range calls {
+		c.wait()
+	}
+	eventually(t, "a holder without a warning", func() bool { return len(p.issue("app").warnings) == 0 })
+	for _, c := range calls {
+		p.wantGone(t, c)
+	}
+}
+
+// wait waits for the end of the statement, and leaves its result for wantEnded.
+func (c *call) wait() { c.done <- <-c.done }
+
+// wantGone waits for the end of a session whose KILL nobody has waited for.
+func (p *programs) wantGone(t *testing.T, c *call) {
+	t.Helper()
+	eventually(t, "the end of the session of "+c.statement, func() bool {
+		return len(p.srv.Column(t, "SELECT ID FROM information_schema.PROCESSLIST WHERE ID = "+c.id)) == 0
+	})
+}
+
+func olderSessionIsNotTheLogins(t *testing.T, p *programs) {
+	other := p.call(t, "visitor", "p", "CALL plain()")
+	l, moved := p.issue("app"), p.issue("app")
+	p.engine = newEngine(t) // another leader
+	l.wantCleanDrop(t)
+
+	// The IDs of another server, or of this one before a restart, say nothing.
+	moved.internal = bytes.Replace(moved.internal, []byte(`"server":"`), []byte(`"server":"another `), 1)
+	moved.wantWarnedDrop(t, false, "session "+other.id)
+	p.openGate(t)
+	other.wantEnded(t, false)
+}
+
+// Nothing tells that the first session is inside a program, because the procedure has another definer by now.
+func laterRevocationEndsLeftovers(t *testing.T, p *programs) {
+	p.srv.Exec(t, "CREATE USER once@'127.0.0.1', `v-lh-ffffffff-x` IDENTIFIED BY 'p'", "GRANT ALL ON test.* TO once@'127.0.0.1', `v-lh-ffffffff-x`",
+		"CREATE DEFINER = once@'127.0.0.1' PROCEDURE test.replaced() DO "+atGate)
+	l, live := p.issue("app"), p.issue("app")
+	left := p.call(t, l.name, l.password, "CALL replaced()")
+	ofLive, ofOtherCluster := p.call(t, live.name, live.password, "DO "+atGate), p.call(t, "v-lh-ffffffff-x", "p", "DO "+atGate)
+	p.srv.Exec(t, "CREATE OR REPLACE DEFINER = dba PROCEDURE test.replaced() DO 1", "DROP USER `v-lh-ffffffff-x`")
+	must(t, l.destroy(t.Context()))
+	p.openGate(t)
+	left.wait()
+
+	p.engine = newEngine(t) // another leader
+	p.issue("app").wantCleanDrop(t)
+	p.wantGone(t, left)
+	ofLive.wantEnded(t, false)
+	ofOtherCluster.wantEnded(t, false)
+}
+
+func viewShowsItsDefinerOnlyInAFunction(t *testing.T, p *programs) {
+	p.role("near", map[string]any{"creation_statements": strings.ReplaceAll(createCaller, "'%'", "'127.0.0.1'")})
+	l := p.issue("near")
+	l.run("CREATE VIEW gated AS SELECT " + atGate + " AS n")
+	own, other := p.call(t, l.name, l.password, "DO "+atGate), p.call(t, "visitor", "p", "SELECT * FROM gated")
+	l.wantKept("DEFINER of view test.gated")
+	p.openGate(t)
+	own.wantEnded(t, true)
+	other.wantEnded(t, false)
+
+	p.srv.Exec(t, "CREATE FUNCTION test.of_invoker() RETURNS int NO SQL SQL SECURITY INVOKER RETURN "+atGate)
+	defer p.srv.Exec(t, "DROP FUNCTION test.of_invoker")
+	l = p.issue("near")
+	l.run("CREATE VIEW calling AS SELECT of_invoker() AS n")
+	other = p.call(t, "visitor", "p", "SELECT * FROM calling")
+	l.wantKept("DEFINER of view test.calling")
+	p.openGate(t)
+	other.wantEnded(t, false)
 }
 
 func busyIsUnknownWithoutDefiners(t *testing.T, p *programs) {
