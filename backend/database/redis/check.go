@@ -51,24 +51,27 @@ func (n *node) check(ctx context.Context, known int) (problems []string) {
 	return append(problems, slices.DeleteFunc(remarks, func(text string) bool { return text == "" })...)
 }
 
-// checkRewrite returns a warning unless CONFIG REWRITE is known to save the users, if it has to; otherwise "". ACL SAVE would tell
-// too, but would write users into a file from which no revocation removes them.
+// checkRewrite returns a warning unless CONFIG REWRITE is known to save the users, if it has to; otherwise "".
 func (n *node) checkRewrite(ctx context.Context) string {
 	if n.config.Persistence != Rewrite {
 		return ""
 	}
-	replies, err := n.do(ctx, command{"CONFIG", "GET", "aclfile"})
-	if err != nil {
-		unknown := fmt.Sprintf("%s, so it is not known whether it has an aclfile, with which CONFIG REWRITE saves no users", err)
-		if replies != nil && isForbidden(replies[0].Err()) {
-			unknown += ": add the rule"
-		}
-		return unknown
-	}
-	if setting, _ := replies[0].StringSlice(); len(setting) == 2 && setting[1] != "" {
+	switch has, err := n.hasACLFile(ctx); {
+	case err != nil:
+		return fmt.Sprintf("%s, so it is not known whether it has an aclfile, with which CONFIG REWRITE saves no users", err)
+	case has:
 		return n.addr + ": it has an aclfile, so CONFIG REWRITE saves no users: set persistence to aclfile"
 	}
 	return ""
+}
+
+// hasACLFile tries to save the file if the account may not read the setting.
+func (n *node) hasACLFile(ctx context.Context) (bool, error) {
+	if replies, err := n.do(ctx, command{"CONFIG", "GET", "aclfile"}); err == nil {
+		setting, _ := replies[0].StringSlice()
+		return len(setting) == 2 && setting[1] != "", nil
+	}
+	return n.tryACLFile(ctx)
 }
 
 // checkNames returns a warning if the name of any user would spoil a file that is rewritten; otherwise "".

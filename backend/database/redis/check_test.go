@@ -22,14 +22,19 @@ func TestTheCheckFindsAnACLFileThatARewriteDoesNotSave(t *testing.T) {
 	const notSaved = "it has an aclfile, so CONFIG REWRITE saves no users"
 	for want, srv := range map[string]*dbtest.Redis{"": dbtest.StartRedis(t).CloseDefault(), notSaved: dbtest.StartRedisWithACLFile(t)} {
 		m := newMount(t, params{"nodes": srv.Addr, "persistence": "rewrite"})
-		m.wantCheck("lacks the rule +config|get, so it is not known whether it has an aclfile")
-		_, err := srv.Try(dbtest.RedisUser, dbtest.RedisPassword, "ACL", "SETUSER", dbtest.RedisUser, "+config|get")
-		must(t, err)
+		change := func(rule string) {
+			_, err := srv.Try(dbtest.RedisUser, dbtest.RedisPassword, "ACL", "SETUSER", dbtest.RedisUser, rule)
+			must(t, err)
+		}
+		m.wantCheck(want)
+		change("-acl|save")
+		m.wantCheck("lacks the rule +acl|save, so it is not known whether it has an aclfile")
+		change("+config|get")
 		m.wantCheck(want)
 	}
 }
 
-func TestNoUserIsSavedInAnACLFileThatRevocationsDoNotUpdate(t *testing.T) {
+func TestAnACLFileThatTheCheckHasSavedKeepsNoRevokedUser(t *testing.T) {
 	t.Parallel()
 	srv := dbtest.StartRedisWithACLFile(t)
 	m := newMount(t, params{"nodes": srv.Addr, "persistence": "rewrite"})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -27,6 +28,7 @@ type node struct {
 	end       context.CancelFunc
 	probes    sync.WaitGroup
 	users     *users
+	noACLFile atomic.Bool // it has refused ACL SAVE; see tryACLFile
 
 	mu      sync.Mutex // guards the fields below
 	idle    []*conn

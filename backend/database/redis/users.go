@@ -204,8 +204,26 @@ func (n *node) save(ctx context.Context, changes uint64) error {
 	if _, err := n.do(ctx, cmd); err != nil {
 		return err
 	}
+	if n.config.Persistence == Rewrite && !n.noACLFile.Load() {
+		// The check may have saved an aclfile, which must not keep a user that is deleted. It also reports what fails here.
+		_, _ = n.tryACLFile(ctx)
+	}
 	n.users.saved = included
 	return nil
+}
+
+// tryACLFile saves the aclfile of a node that is not expected to have one, and reports whether it has.
+func (n *node) tryACLFile(ctx context.Context) (bool, error) {
+	replies, err := n.do(ctx, ACLFile.command())
+	if replies == nil {
+		return false, err
+	}
+	lacks := lacksACLFile(replies[0].Err())
+	n.noACLFile.Store(lacks || isForbidden(replies[0].Err()))
+	if lacks {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 func (p Persistence) command() command {
