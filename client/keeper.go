@@ -33,6 +33,10 @@ type KeeperConfig struct {
 	// possible, and then the Keeper ends.
 	NoReplace bool
 
+	// FetchWaits is for a Fetch that may wait in a queue: the Client's own token is looked up before it instead of
+	// after it, and renewed meanwhile unless its uses are limited.
+	FetchWaits bool
+
 	Increment time.Duration // what each renewal of the credential requests; 0 requests the TTL that was granted at first
 	// Overlap is the least time for which an old credential stays valid beside the new one. If a tenth of its TTL
 	// is more, that is used.
@@ -97,6 +101,9 @@ func (c *Client) Keep(ctx context.Context, config KeeperConfig) (*Keeper, error)
 	k.life, k.end = context.WithCancel(context.WithoutCancel(ctx))
 	if err := k.begin(ctx); err != nil {
 		close(k.done)
+		if k.credential == nil { // only a token is left, and the caller still waits for the error
+			k.config.StopTimeout = min(k.config.StopTimeout, DefaultStopTimeout)
+		}
 		_ = k.Stop() // the first error is the one to return
 		return nil, err
 	}

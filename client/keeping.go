@@ -23,21 +23,35 @@ func (f final) Unwrap() error { return f.error }
 // begin gets a token, if there is a Login, and the first credential.
 func (k *Keeper) begin(ctx context.Context) error {
 	k.token = &held{c: k.c, secret: onlyToken(k.c.token)}
-	if k.config.Login != nil {
-		if err := k.login(ctx); err != nil {
-			return err
+	var err error
+	switch {
+	case k.config.Login != nil:
+		if err = k.login(ctx); err == nil {
+			err = k.fetch(ctx)
+		}
+	case k.config.FetchWaits && k.c.token != "":
+		err = k.fetchWhileRenewing(ctx)
+	default:
+		if err = k.fetch(ctx); err == nil && k.c.token != "" {
+			err = k.keepToken(ctx, k.token)
 		}
 	}
-	if err := k.fetch(ctx); err != nil {
+	if err == nil {
+		k.watch(k.credential)
+	}
+	return err
+}
+
+// fetchWhileRenewing gets the first credential while the Client's own token is renewed.
+func (k *Keeper) fetchWhileRenewing(ctx context.Context) error {
+	if err := k.keepToken(ctx, k.token); err != nil {
 		return err
 	}
-	if k.config.Login == nil && k.c.token != "" {
-		if err := k.keepToken(ctx, k.token); err != nil {
-			return err
-		}
+	if k.token.limitedUses { // renewals in the queue would spend the uses that the credential needs
+		k.token.stop()
+		defer k.token.renewer.start(k.life)
 	}
-	k.watch(k.credential)
-	return nil
+	return k.fetch(ctx)
 }
 
 // run keeps a valid credential until Stop, or until it can be neither renewed nor replaced.
