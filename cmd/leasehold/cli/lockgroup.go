@@ -67,6 +67,9 @@ func (g *processGroup) signal(s os.Signal) { g.tree.signal(s.(syscall.Signal)) }
 
 // forward passes on a signal to the group. A stopped process acts on one that asks it to end only when it is continued.
 func (g *processGroup) forward(s os.Signal) {
+	if s == os.Interrupt {
+		g.terminal.pauseWatch()
+	}
 	if g.tree.signalGroup(s.(syscall.Signal)); ends(s) {
 		g.tree.signalGroup(syscall.SIGCONT)
 	}
@@ -74,8 +77,12 @@ func (g *processGroup) forward(s os.Signal) {
 
 func (g *processGroup) alive() bool { return g.tree.alive() }
 
-// interrupted reports whether the group got a SIGINT while it had the terminal. It must be called when the first process has ended.
-func (g *processGroup) interrupted() bool { return g.terminal.interrupted() }
+// interrupted takes the terminal back, so that a later Ctrl-C reaches this process and its caller, and reports whether there was one
+// while the group had it. It must be called when the first process has ended.
+func (g *processGroup) interrupted() bool {
+	g.terminal.end()
+	return g.terminal.stopWatch()
+}
 
 func (g *processGroup) close() {
 	g.untie()

@@ -3,11 +3,12 @@
 package cli
 
 import (
+	"os"
 	"os/exec"
 	"syscall"
 )
 
-// watchInterrupt puts a process into a group that only SIGINT ends, to learn of a Ctrl-C that the terminal sends to that group alone.
+// watchInterrupt puts a process into a group that only SIGINT ends, to learn of a Ctrl-C, which the terminal sends to a whole group.
 // The command's exit code does not tell: it may handle the signal, or exit with 130 for its own reasons. The function that it returns
 // ends the process, and reports whether there was a SIGINT.
 //
@@ -23,5 +24,18 @@ func watchInterrupt(group int) (interrupted func() bool) {
 		input.Close()
 		_ = cmd.Process.Signal(syscall.SIGCONT) // in case the group was stopped
 		return childCode(cmd.Wait()) == signalCode(syscall.SIGINT)
+	}
+}
+
+// watchOwnGroup is watchInterrupt for the group of this process. It tells Ctrl-C from a SIGINT that was sent to this process alone.
+func watchOwnGroup() (typed func() bool) {
+	tty, err := os.Open("/dev/tty")
+	if err != nil {
+		return func() bool { return false }
+	}
+	interrupted := watchInterrupt(syscall.Getpgrp())
+	return func() bool {
+		defer tty.Close()
+		return interrupted() && inForeground(tty)
 	}
 }

@@ -24,7 +24,8 @@ type terminalLoan struct {
 	mu    sync.Mutex // guards the fields below
 	tty   *os.File   // nil if there is none, and after the end
 	lent  bool
-	watch func() bool // see watchInterrupt; nil before the group first gets the terminal
+	watch func() bool // see watchInterrupt; nil while nothing watches
+	typed bool        // a watch has seen a Ctrl-C
 }
 
 // lendTerminal gives a group the foreground at once if the terminal is its input, unless it writes to a pipe, whose reader may be a
@@ -79,13 +80,27 @@ func (l *terminalLoan) lend() bool {
 	return l.lent
 }
 
-// interrupted stops watching for Ctrl-C, and reports whether there was one.
-func (l *terminalLoan) interrupted() bool {
+// pauseWatch keeps a SIGINT that is about to be forwarded from counting as Ctrl-C, also if the command sends it on, as timeout(1) does.
+func (l *terminalLoan) pauseWatch() {
+	l.stopWatch()
+	time.AfterFunc(sameSignal, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.lent && l.watch == nil {
+			l.watch = watchInterrupt(l.group)
+		}
+	})
+}
+
+// stopWatch reports whether there was a Ctrl-C while the group had the foreground.
+func (l *terminalLoan) stopWatch() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	watch := l.watch
-	l.watch = func() bool { return false }
-	return watch != nil && watch()
+	if l.watch != nil && l.watch() {
+		l.typed = true
+	}
+	l.watch = nil
+	return l.typed
 }
 
 // end takes the foreground back.

@@ -14,16 +14,25 @@ import (
 var interruptIgnored = signal.Ignored(os.Interrupt)
 
 // noteInterrupts starts to watch for SIGINT. passOn, called when everything is given back, lets it stop the calling script.
-// missed says that the terminal has sent it only to the command's group.
+// Ctrl-C always does; a SIGINT from elsewhere only if it has ended the command or the wait. missed says that the terminal has sent it
+// only to the command's group.
 func noteInterrupts() (passOn func(missed bool, result error)) {
 	received := make(chan os.Signal, 1)
 	signal.Notify(received, os.Interrupt)
+	watch := watchOwnGroup()
 	return func(missed bool, result error) {
-		if missed && len(received) == 0 && syscall.Kill(0, syscall.SIGINT) == nil { // to the group that has lent the terminal
-			<-received
+		code, _ := errors.AsType[exitCode](result)
+		typed, killed := watch(), len(received) > 0 && int(code) == signalCode(os.Interrupt)
+		if missed && !typed {
+			sent := make(chan os.Signal, 1)
+			signal.Notify(sent, os.Interrupt)
+			if syscall.Kill(0, syscall.SIGINT) == nil { // to the group that has lent the terminal
+				<-sent
+			}
+			signal.Stop(sent)
 		}
 		signal.Stop(received)
-		if code, _ := errors.AsType[exitCode](result); (missed || len(received) > 0) && int(code) == signalCode(os.Interrupt) {
+		if missed || typed || killed {
 			endByInterrupt()
 		}
 	}

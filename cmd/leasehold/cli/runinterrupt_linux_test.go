@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 )
 
 const (
@@ -21,7 +22,9 @@ const (
 	underRun  = "leasehold run -lease=locks/a -- "
 	idle      = `while :; do sleep 0.05; done` // a shell may miss a signal that arrives just before it blocks
 	prompting = `printf "(yes/no): "; ` + idle
-	nextStep  = `; echo "next step after $?"`
+	// leftover leaves a process behind that prompts when it is asked to end, and that only SIGINT ends.
+	leftover = `trap exit USR1; env --default-signal=INT sh -c "trap \"printf \\\"(yes/no): \\\"\" TERM; kill -USR1 $$; ` + idle + `" 2>&- & ` + idle
+	nextStep = `; echo "next step after $?"`
 )
 
 // interruptibleChildren undoes an inherited SIG_IGN, with which no shell could be interrupted.
@@ -37,6 +40,9 @@ func TestCtrlCStopsTheCallingScript(t *testing.T) {
 	for name, step := range map[string]string{
 		"the command has the terminal":    underLock + `sh -c '` + prompting + `'`,
 		"the command handles the signal":  underLock + `sh -c 'trap "exit 130" INT; ` + prompting + `'`,
+		"the command exits with 1":        underLock + `sh -c 'trap "exit 1" INT; ` + prompting + `'`,
+		"a leased command exits with 0":   underRun + `sh -c 'trap "exit 0" INT; ` + prompting + `'`,
+		"a leftover is being ended":       `leasehold lock -kill-after=50s locks/a -- sh -c '` + leftover + `'`,
 		"the command has other input":     underLock + `sh -c '` + prompting + `' </dev/null`,
 		"the command is under two locks":  underLock + underLock + `sh -c '` + prompting + `'`,
 		"the command has a lease instead": underRun + `sh -c '` + prompting + `'`,
@@ -61,6 +67,43 @@ func TestCtrlCStopsTheCallingScript(t *testing.T) {
 					t.Error("the script has ended before the release")
 				}
 			})
+		}
+	}
+}
+
+func TestCtrlCDuringTheReleaseStopsTheCallingScript(t *testing.T) {
+	interruptibleChildren(t)
+	for _, step := range []string{underLock, underRun} {
+		term := openTerminal(t)
+		term.shell = "bash"
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			if !strings.Contains(r.URL.Path, "/revoke/") {
+				io.WriteString(w, grant)
+				return
+			}
+			for r.Context().Err() == nil { // the first ones do not end the release
+				io.WriteString(term.keyboard, "\x03")
+				time.Sleep(100 * time.Millisecond)
+			}
+		}))
+		// The trap makes the test see how the command has ended, since a later Ctrl-C would end the script in any case.
+		if shown, _ := term.run(t, server.URL, "", "-c", `trap : INT; stty noflsh; `+step+"true"+nextStep); !strings.Contains(shown, "after 130") {
+			t.Errorf("%s: got\n%s\nwant the end by SIGINT", step, shown)
+		}
+		server.Close()
+	}
+}
+
+func TestASIGINTFromKillKeepsTheCodeOfTheCommand(t *testing.T) {
+	interruptibleChildren(t)
+	server := grantingServer(t)
+	const command = `sh -c 'trap "exit 7" INT; kill -INT $PPID; ` + idle + `'`
+	for _, step := range []string{underLock + command, underLock + command + " </dev/null", underRun + command + " </dev/null"} {
+		term := openTerminal(t)
+		term.shell = "bash"
+		if shown, _ := term.run(t, server.URL, "", "-c", step+nextStep); !strings.Contains(shown, "next step after 7") {
+			t.Errorf("%s: got\n%s\nwant the next step after 7", step, shown)
 		}
 	}
 }
