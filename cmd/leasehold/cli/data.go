@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"net/url"
+	"os"
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
@@ -18,7 +19,17 @@ import (
 const maxInput = 32 << 20
 
 // input reads the arguments of a command, and what they refer to: standard input and files.
-type input struct{ stdin io.Reader }
+type input struct {
+	stdin io.Reader
+	kept  map[string]string // what streams have yielded, by argument; nil before keepStreams
+}
+
+// keepStreams makes standard input and pipes yield the same text each time, for arguments that are read again.
+func (in *input) keepStreams() {
+	if in.kept == nil {
+		in.kept = map[string]string{}
+	}
+}
 
 // parseData reads arguments of the forms key=value, key=@file, key=- (standard input), @file and - (a JSON object). A
 // repeated key becomes a list; "\@" escapes a leading "@" in a value.
@@ -62,16 +73,10 @@ func merge(data map[string]any, key string, value any) {
 
 // object reads an argument that contains a whole JSON object.
 func (in *input) object(arg string) (map[string]any, error) {
-	var text string
-	var err error
-	switch {
-	case arg == "-":
-		text, err = in.readStdin()
-	case strings.HasPrefix(arg, "@"):
-		text, err = readFile(arg[1:])
-	default:
+	if arg != "-" && !strings.HasPrefix(arg, "@") {
 		return nil, usagef("Invalid key/value pair %s: format must be key=value.", quote(arg))
 	}
+	text, err := in.source(arg)
 	if err != nil {
 		return nil, err
 	}
@@ -85,14 +90,30 @@ func (in *input) object(arg string) (map[string]any, error) {
 // text resolves a value: standard input, a file, or the value itself.
 func (in *input) text(value string) (string, error) {
 	switch {
-	case value == "-":
-		return in.readStdin()
-	case strings.HasPrefix(value, "@"):
-		return readFile(value[1:])
+	case value == "-", strings.HasPrefix(value, "@"):
+		return in.source(value)
 	case strings.HasPrefix(value, `\@`):
 		return value[1:], nil
 	}
 	return value, nil
+}
+
+// source reads "-" or "@file".
+func (in *input) source(arg string) (text string, err error) {
+	if text, ok := in.kept[arg]; ok {
+		return text, nil
+	}
+	stream := arg == "-"
+	if stream {
+		text, err = in.readStdin()
+	} else if text, err = readFile(arg[1:]); err == nil {
+		info, _ := os.Stat(arg[1:]) // nil if it is being replaced
+		stream = info != nil && !info.Mode().IsRegular()
+	}
+	if stream && err == nil && in.kept != nil {
+		in.kept[arg] = text
+	}
+	return text, err
 }
 
 // readStdin reads text from standard input.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +41,9 @@ func (l *locker) run(ctx context.Context) (err error) {
 	return err
 }
 
-// take waits for the lock. It first asks without waiting, so that however short -wait is, the result is the lock or who holds it.
+// take waits for the lock. With -wait it first asks without waiting, so that however short that is, the result is the lock or who holds it.
 func (l *locker) take(ctx context.Context, c *client.Client) (err error) {
+	defer func() { l.checkDenial(err) }()
 	limited, cancel := l.limit(ctx)
 	defer cancel()
 	if err := checkLockMount(limited, c, l.flags.name); err != nil {
@@ -50,8 +52,10 @@ func (l *locker) take(ctx context.Context, c *client.Client) (err error) {
 	config := l.flags.config()
 	config.OnError, config.OnRenew = l.reportFailure, l.watchdog.extend
 	lock := c.Semaphore(l.flags.name, l.flags.limit, config)
-	if l.held, err = lock.TryAcquire(limited); err == nil {
-		return nil
+	if l.flags.wait != forever { // each call spends a use of the token
+		if l.held, err = lock.TryAcquire(limited); err == nil {
+			return nil
+		}
 	}
 	if terminal(l.out.stderr) {
 		note := time.AfterFunc(time.Second, func() { fmt.Fprintf(l.out.stderr, "Waiting for the lock %s...\n", l.flags.name) })
@@ -61,7 +65,7 @@ func (l *locker) take(ctx context.Context, c *client.Client) (err error) {
 	defer cancel()
 	var last error
 	if l.held, last = lock.Acquire(waiting); errors.Is(last, context.DeadlineExceeded) && !errors.Is(last, client.ErrLockHeld) {
-		return err
+		return cmp.Or(err, last)
 	}
 	return last
 }

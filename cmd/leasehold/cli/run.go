@@ -111,7 +111,7 @@ succeeded but the lease could not be revoked, the exit code is 2; the lease then
 		if err != nil {
 			return err
 		}
-		h.noWait = flags.wait == 0
+		h.noWait, h.keeperRenews = flags.wait == 0, true
 		if err = h.hold(cmd.Context(), &runner{holder: h, flags: &flags}, flags.doing); absent(err) {
 			return auth.out.nothing(flags.where)
 		}

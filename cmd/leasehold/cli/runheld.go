@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -24,17 +26,23 @@ type runner struct {
 	flags  *runFlags
 	keeper *client.Keeper
 	secret *client.Secret
+
+	unanswered []string // the values of "wait" in calls that may have created the lease
 }
 
 // take creates the lease with a Keeper, which takes over the holder's token.
 func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 	config := client.KeeperConfig{
 		NoReplace: !r.flags.restart, Increment: r.flags.increment.duration(), StopTimeout: giveBackTimeout, OnError: r.reportFailure,
+		FetchWaits: !r.noWait,
 	}
 	if r.flags.restart {
 		config.Overlap = r.flags.killAfter.duration() + replaceEarly
 	}
 	if r.flags.method != "" {
+		if r.loggedIn.Auth.NumUses > 0 {
+			r.renewer.Stop() // the Keeper renews it as well, and each renewal spends a use
+		}
 		config.Login = func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 			if token := r.loggedIn; token != nil {
 				r.loggedIn = nil
@@ -49,25 +57,55 @@ func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 		if replacing {
 			end = time.Now().Add(r.flags.wait.duration())
 		}
-		replacing = true
 		err = r.retry(ctx, end, func() (err error) {
-			secret, err = r.fetch(ctx, c, time.Until(end))
+			secret, err = r.fetchWithin(ctx, c, time.Until(end))
 			return err
 		})
+		if !replacing && !r.noWait {
+			r.checkDenial(err) // before the Keeper revokes the token
+		}
+		replacing = true
 		return secret, err
 	}
-	if r.keeper, err = c.Keep(ctx, config); err == nil {
-		r.secret, err = r.keeper.Secret(ctx)
+	keep := func(ctx context.Context) (err error) {
+		if r.keeper, err = c.Keep(ctx, config); err == nil {
+			r.secret, err = r.keeper.Secret(ctx)
+		}
+		return err
 	}
-	return err
+	if r.noWait {
+		return keep(ctx)
+	}
+	return r.whileResponding(ctx, keep)
 }
 
-// fetch makes one call for the lease, which waits at the server for at most left.
-func (r *runner) fetch(ctx context.Context, c *client.Client, left time.Duration) (secret *client.Secret, err error) {
-	f := r.flags
-	if f.wait > 0 {
-		f.data["wait"] = min(max(left.Round(time.Second), 0), longestCall).String()
+// fetchWithin asks for the lease, and waits at the server for at most left.
+//
+// Where there is no queue, "wait" has no effect, but the server binds the Idempotency-Key to it like any parameter. So a lease whose
+// response was lost is found only with the value of that call.
+func (r *runner) fetchWithin(ctx context.Context, c *client.Client, left time.Duration) (*client.Secret, error) {
+	if r.noWait {
+		return r.fetch(ctx, c)
 	}
+	wait := min(max(left.Round(time.Second), 0), longestCall).String()
+	for earlier := r.unanswered; ; wait, earlier = earlier[0], earlier[1:] {
+		r.flags.data["wait"] = wait
+		secret, err := r.fetch(ctx, c)
+		switch {
+		case client.CodeOf(err) == client.Conflict && strings.Contains(err.Error(), "used for another request") && len(earlier) > 0:
+			continue
+		case !temporary(err):
+			r.unanswered = nil
+		case !slices.Contains(r.unanswered, wait):
+			r.unanswered = append(r.unanswered, wait)
+		}
+		return secret, err
+	}
+}
+
+// fetch makes one call for the lease.
+func (r *runner) fetch(ctx context.Context, c *client.Client) (secret *client.Secret, err error) {
+	f := r.flags
 	switch {
 	case f.lease == "":
 		secret, err = c.Read(ctx, f.where, queryOf(f.data))

@@ -33,16 +33,19 @@ type holder struct {
 	shared   *holderFlags
 	program  string    // the path of the command's executable
 	end      time.Time // of the wait
-	noWait   bool      // "run" without wait: it makes each call once, and leaves the token to its Keeper
+	noWait   bool      // "run" without wait: it makes each call once
 	signals  chan os.Signal
 	passOn   func(missed bool, result error) // see noteInterrupts
 	missed   bool                            // the command's group got a SIGINT while it had the terminal
 	reported atomic.Value                    // the last reason that was printed
 
+	keeperRenews bool // "run" leaves the caller's own token to its Keeper: a second look-up would spend one of its uses
+
 	c        *client.Client // has the current token
 	loggedIn *client.Secret // the token from -method; nil if there is none to revoke
 	renewer  *client.Renewer
 	refused  time.Time // when a token was last refused
+	denial   error     // that refusal, until a login has succeeded
 }
 
 // newHolder finds the command before anything is taken. what is "lock" or "lease".

@@ -17,6 +17,8 @@ const (
 	shortestCall = 5 * time.Second
 	// retryPause is the least time from one call to the next. A waiter keeps its place for only some seconds.
 	retryPause = 250 * time.Millisecond
+	// healthPause is the time between two health checks of a node whose response is overdue.
+	healthPause = time.Second
 	// refusalGap separates two refused tokens: if the second comes sooner, logging in again does not help.
 	refusalGap = 10 * time.Second
 )
@@ -48,19 +50,25 @@ func (h *holder) retry(ctx context.Context, end time.Time, call func() error) er
 // attempt waits with the current token. It returns errTokenEnded if the wait should go on with another.
 func (h *holder) attempt(ctx context.Context, it holding) error {
 	if err := h.keepToken(ctx); err != nil {
+		if h.denial != nil && !temporary(err) {
+			h.reportFailure(err)
+			return h.denial
+		}
 		return err
 	}
+	h.denial = nil
 	if h.shared.method == "" || !time.Now().Before(h.end) {
 		return it.take(ctx, h.c)
 	}
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func(ended <-chan struct{}) { // a grant would end with the token
-		<-ended
-		cancel()
-	}(h.renewer.Done())
+	go func(renewer *client.Renewer) { // a grant would end with the token
+		if <-renewer.Done(); renewer.Err() != nil {
+			cancel()
+		}
+	}(h.renewer)
 	err := it.take(waiting, h.c)
-	if client.CodeOf(err) == client.Denied && time.Since(h.refused) > refusalGap {
+	if h.denial != nil && time.Since(h.refused) > refusalGap {
 		h.refused = time.Now()
 		h.reportFailure(err)
 	} else if err == nil || waiting.Err() == nil {
@@ -70,13 +78,21 @@ func (h *holder) attempt(ctx context.Context, it holding) error {
 	return errTokenEnded
 }
 
+// checkDenial sets h.denial if err refuses a token from -method that may have ended. The server refuses that as it does what a policy
+// forbids. The token is of no use either way, and only a valid one can revoke itself.
+func (h *holder) checkDenial(err error) {
+	if h.shared.method != "" && client.CodeOf(err) == client.Denied && h.revokeToken() == client.Denied {
+		h.denial = err
+	}
+}
+
 // keepToken logs in if that is needed, and starts to renew the token.
 func (h *holder) keepToken(ctx context.Context) (err error) {
 	config := client.RenewerConfig{OnError: h.reportFailure}
 	limited, cancel := h.limit(ctx)
 	defer cancel()
 	switch {
-	case h.shared.method == "" && h.renewer == nil && !h.noWait: // a look-up costs a token one of its uses
+	case h.shared.method == "" && h.renewer == nil && !h.keeperRenews:
 		if h.renewer, err = h.c.KeepTokenRenewed(limited, config); client.CodeOf(err) == client.Denied {
 			return nil // a token may lack the policy "default"; an invalid one is refused later
 		}
@@ -95,6 +111,7 @@ func (h *holder) logIn(ctx, limited context.Context, c *client.Client) (*client.
 	if err != nil {
 		return nil, err
 	}
+	h.in.keepStreams()
 	given, err := h.loginArgs(name, method, h.shared.login)
 	if err != nil {
 		return nil, err
@@ -119,20 +136,52 @@ func (h *holder) dropToken() {
 	if h.renewer != nil {
 		h.renewer.Stop()
 	}
-	if h.loggedIn == nil {
-		return
+	if h.loggedIn != nil {
+		h.revokeToken()
 	}
+}
+
+// revokeToken returns the code of the error, if there is one.
+func (h *holder) revokeToken() client.Code {
 	h.loggedIn = nil
 	ctx, cancel := context.WithTimeout(context.Background(), client.DefaultStopTimeout)
 	defer cancel()
-	if err := h.c.RevokeSelf(ctx); err != nil && client.CodeOf(err) != client.Denied { // denied: it is gone already
+	err := h.c.RevokeSelf(ctx)
+	if err != nil && client.CodeOf(err) != client.Denied { // denied: it is gone already
 		h.reportFailure(fmt.Errorf("the token was not revoked, and expires by itself: %w", err))
 	}
+	return client.CodeOf(err)
 }
 
 // limit returns the context for a call that does not wait at the server.
 func (h *holder) limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, max(time.Until(h.end), shortestCall))
+}
+
+// whileResponding cancels a call once the wait is over and the node fails a health check. A slow response alone may be a target that
+// is still creating the credential.
+func (h *holder) whileResponding(ctx context.Context, call func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func(c *client.Client) {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(max(time.Until(h.end)-shortestCall, healthPause)):
+			}
+			limited, stop := h.limit(ctx)
+			if _, _, err := c.Health(limited); err != nil && limited.Err() != nil {
+				cancel(fmt.Errorf("the wait is over, and the node does not respond: %w", err))
+			}
+			stop()
+		}
+	}(h.c.WithToken(""))
+	err := call(ctx)
+	if cause := context.Cause(ctx); err != nil && cause != nil {
+		return cause
+	}
+	return err
 }
 
 // temporary reports whether a call may succeed later: others have the place, or the cluster does not serve at the moment.

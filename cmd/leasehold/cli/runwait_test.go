@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -49,5 +50,33 @@ func TestRunWaitsForItsTurnThroughAFailover(t *testing.T) {
 	defer mu.Unlock()
 	if len(keys) != 3 || keys[0] == "" || len(slices.Compact(slices.Clone(keys))) != 1 {
 		t.Errorf("the calls have the keys %q, want the same three times", keys)
+	}
+}
+
+func TestASecondLoginRemembersStandardInput(t *testing.T) {
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, source := range []string{"-", "@/dev/stdin"} {
+		logins := make(chan string, 2)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !strings.HasSuffix(r.URL.Path, "/login") {
+				http.Error(w, `{"errors":["permission denied"]}`, http.StatusForbidden)
+				return
+			}
+			body, _ := io.ReadAll(r.Body)
+			logins <- string(body)
+			io.WriteString(w, `{"auth":{"client_token":"hvs.test","lease_duration":3600}}`)
+		}))
+		cmd := exec.Command(exe, "run", "-method=approle", "-login=role_id=r", "-login=secret_id="+source, "-path=db/creds/m", "wait=10m", "--", "true")
+		cmd.Args[0], cmd.Stdin = "leasehold", strings.NewReader("piped\n")
+		cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "VAULT_ADDR="+server.URL, "GORACE=atexit_sleep_ms=0")
+		shown, _ := cmd.CombinedOutput()
+		server.Close()
+		close(logins)
+		if first, second := <-logins, <-logins; !strings.Contains(first, `"piped"`) || second != first {
+			t.Errorf("%s: got the logins %s and %s, want the same twice:\n%s", source, first, second, shown)
+		}
 	}
 }
