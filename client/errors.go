@@ -43,7 +43,7 @@ type Error struct {
 	StatusCode int
 	Code       Code
 	Method     string
-	URL        string
+	URL        string        // without the query, which may hold a secret, except for list and version
 	Errors     []string      // the server's messages; empty if it sent none
 	RetryAfter time.Duration // how long the server asks the client to wait; 0 if it does not say
 	Body       string        // the start of the body, if that is not in the server's usual form
@@ -167,7 +167,7 @@ func errorOf(method, url string, status int, header http.Header, body []byte) *E
 	} else if left := deletedSecret(status, body); left != nil {
 		e.Left, e.Errors = left, left.Warnings
 	} else {
-		e.Body = strings.TrimSpace(string(body[:min(len(body), maxShownBody)]))
+		e.Body = withoutQueries(strings.TrimSpace(string(body[:min(len(body), maxShownBody)])))
 	}
 	return e
 }

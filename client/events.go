@@ -145,7 +145,7 @@ func (s *eventStream) follow(ctx context.Context, base *url.URL) (answered bool,
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(response.Body, maxShownBody))
-		return false, errorOf(r.method, target.String(), response.StatusCode, response.Header, body)
+		return false, errorOf(r.method, shown(target), response.StatusCode, response.Header, body)
 	}
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, 1<<20)
@@ -167,7 +167,7 @@ func (s *eventStream) follow(ctx context.Context, base *url.URL) (answered bool,
 			}
 			e := LeaseEvent{ID: id}
 			if err := json.Unmarshal([]byte(data), &e); err != nil {
-				return true, fmt.Errorf("%s %s: decode event: %w", r.method, target, err)
+				return true, fmt.Errorf("%s %s: decode event: %w", r.method, shown(target), err)
 			}
 			data = ""
 			silence.Stop() // the caller may take its time
@@ -184,7 +184,7 @@ func (s *eventStream) follow(ctx context.Context, base *url.URL) (answered bool,
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
 	}
-	return true, &noResponse{is: Unavailable, err: fmt.Errorf("%s %s: %w", r.method, target, err)}
+	return true, &noResponse{is: Unavailable, err: fmt.Errorf("%s %s: %w", r.method, shown(target), err)}
 }
 
 // History returns leases that are gone, the latest first: who had requested them, why they ended and when they were gone. It covers

@@ -70,7 +70,7 @@ func parseAddress(text string) (*url.URL, error) {
 	case schemed && err != nil:
 		why = ": " + cmp.Or(errors.Unwrap(err), err).Error()
 	}
-	return nil, fmt.Errorf("address %q: want http://host:port or https://host:port%s", text, why)
+	return nil, fmt.Errorf("address %q: want http://host:port or https://host:port%s", withoutQueries(text), why)
 }
 
 // now is the node that is tried first.

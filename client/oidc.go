@@ -44,7 +44,7 @@ func (c *Client) BeginBrowserLogin(ctx context.Context, mount, role, redirectURI
 	}
 	u, err := url.Parse(answer.Data.URL)
 	if err != nil {
-		return nil, err
+		return nil, redact(err)
 	}
 	l.URL, l.State = answer.Data.URL, u.Query().Get("state")
 	return l, nil

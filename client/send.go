@@ -53,7 +53,7 @@ func (r request) once() bool {
 
 // response is a complete response.
 type response struct {
-	method, url string
+	method, url string // url is for errors: see shown
 	status      int
 	header      http.Header
 	body        []byte
@@ -110,7 +110,7 @@ func (c *Client) round(ctx context.Context, r request, try func(context.Context,
 		attempt, done := c.watch(ctx, base)
 		err := try(attempt, base)
 		if cause := context.Cause(attempt); err != nil && cause != nil && ctx.Err() == nil {
-			err = canceledAttempt(err, fmt.Errorf("%s %s: %w", r.method, locate(base, r.path, r.query), cause))
+			err = canceledAttempt(err, fmt.Errorf("%s %s: %w", r.method, shown(locate(base, r.path, r.query)), cause))
 		}
 		done()
 		if err == nil {
@@ -161,16 +161,16 @@ func (c *Client) attempt(ctx context.Context, r request, base *url.URL, body []b
 	defer got.Body.Close()
 	read, err := io.ReadAll(io.LimitReader(got.Body, maxAnswer+1))
 	if err != nil {
-		return nil, &noResponse{is: Uncertain, err: fmt.Errorf("%s %s: read response: %w", r.method, target, err)}
+		return nil, &noResponse{is: Uncertain, err: fmt.Errorf("%s %s: read response: %w", r.method, shown(target), err)}
 	}
 	if len(read) > maxAnswer {
-		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: ask for pages of it", r.method, target, maxAnswer)
+		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: ask for pages of it", r.method, shown(target), maxAnswer)
 	}
 	if isError(r, got.StatusCode, read) {
-		return nil, errorOf(r.method, target.String(), got.StatusCode, got.Header, read)
+		return nil, errorOf(r.method, shown(target), got.StatusCode, got.Header, read)
 	}
 	return &response{
-		method: r.method, url: target.String(),
+		method: r.method, url: shown(target),
 		status: got.StatusCode, header: got.Header, body: read,
 	}, nil
 }
@@ -209,16 +209,16 @@ func (c *Client) send(ctx context.Context, r request, target *url.URL, body []by
 	response.Body.Close()
 	next, err := response.Location()
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: redirected nowhere: %w", r.method, target, err)
+		return nil, fmt.Errorf("%s %s: redirected nowhere: %w", r.method, shown(target), redact(err))
 	}
 	if target.Scheme == "https" && next.Scheme != "https" {
-		return nil, fmt.Errorf("%s %s: redirected from https to %s, which would show the token: refused", r.method, target, next)
+		return nil, fmt.Errorf("%s %s: redirected from https to %s, which would show the token: refused", r.method, shown(target), shown(next))
 	}
 	if c.onlyKnown && !c.nodes.serve(next, r.path) {
-		return nil, fmt.Errorf("%s %s: redirected to %s, which is not among the server's addresses: refused", r.method, target, next)
+		return nil, fmt.Errorf("%s %s: redirected to %s, which is not among the server's addresses: refused", r.method, shown(target), shown(next))
 	}
 	if r.stream != nil {
-		return nil, fmt.Errorf("%s %s: redirected to %s, and what was sent cannot be sent again: ask there", r.method, target, next)
+		return nil, fmt.Errorf("%s %s: redirected to %s, and what was sent cannot be sent again: ask there", r.method, shown(target), shown(next))
 	}
 	return c.once(ctx, r, next, body)
 }
@@ -231,7 +231,7 @@ func (c *Client) once(ctx context.Context, r request, target *url.URL, body []by
 	}
 	outgoing, err := http.NewRequestWithContext(ctx, r.method, target.String(), content)
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: %w", r.method, target, err)
+		return nil, fmt.Errorf("%s %s: %w", r.method, shown(target), redact(err))
 	}
 	for _, header := range [...]http.Header{c.header, r.header} {
 		for name, values := range header {
@@ -268,7 +268,7 @@ func (c *Client) exchange(r *http.Request) (*http.Response, error) {
 	if connected.Load() || c.foreign && !asked.Load() && !errors.Is(err, syscall.ECONNREFUSED) {
 		code = Uncertain
 	}
-	return nil, &noResponse{is: code, err: err}
+	return nil, &noResponse{is: code, err: redact(err)}
 }
 
 var errNoContext = errors.New("the context is nil: use context.Background() where there is none")

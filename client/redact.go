@@ -1,0 +1,58 @@
+package client
+
+import (
+	"errors"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+// A query may hold a secret: that of a browser login has all that is needed to get the token, and Read sends any parameters. People
+// share errors, so every URL in an error passes through this file.
+
+var (
+	queryInText = regexp.MustCompile(`\?[^\s"<>=]+=(?:[^\s"<>]*[^\s"<>:,.;)'\\])?`)
+	// harmlessParameter matches the parameters that are needed to tell what a call did.
+	harmlessParameter = regexp.MustCompile(`^(?:list=true|version=\d{1,9})$`)
+)
+
+// shown returns a URL for an error: without its password, and with only the harmless part of its query.
+func shown(u *url.URL) string {
+	safe := *u
+	safe.RawQuery, safe.Fragment = harmless(u.RawQuery), ""
+	return safe.Redacted()
+}
+
+func harmless(query string) string {
+	var kept []string
+	for parameter := range strings.SplitSeq(query, "&") {
+		if harmlessParameter.MatchString(parameter) {
+			kept = append(kept, parameter)
+		}
+	}
+	return strings.Join(kept, "&")
+}
+
+// withoutQueries is shown for a text of somebody else that may quote URLs, such as the error page of a proxy.
+func withoutQueries(text string) string {
+	return queryInText.ReplaceAllStringFunc(text, func(query string) string {
+		if kept := harmless(query[1:]); kept != "" {
+			return "?" + kept
+		}
+		return ""
+	})
+}
+
+// redact returns an error of net/http or net/url without the queries that it quotes. errors.As still finds the causes.
+func redact(err error) error {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		e.URL = withoutQueries(e.URL)
+	}
+	return redacted{err}
+}
+
+// redacted covers what the cause of a *url.Error quotes: an invalid Location, or the URL again in a transport's own error.
+type redacted struct{ err error }
+
+func (r redacted) Error() string { return withoutQueries(r.err.Error()) }
+func (r redacted) Unwrap() error { return r.err }
