@@ -156,6 +156,9 @@ func (c *Client) Do(req *http.Request, limit int) (*Response, error) {
 		if errors.As(err, &e) {
 			err = e.Err
 		}
+		if strings.Contains(err.Error(), "Location header") { // net/http quotes the header, which may repeat the query
+			err = errors.New("it redirects to an invalid URL")
+		}
 		if errors.Is(err, context.DeadlineExceeded) {
 			return nil, fmt.Errorf("%s did not respond in time: %w", req.URL.Host, context.DeadlineExceeded)
 		}

@@ -65,3 +65,29 @@ func TestAnswersAreBounded(t *testing.T) {
 		t.Errorf("over the limit: got %v", err)
 	}
 }
+
+func TestErrorsShowNoQuery(t *testing.T) {
+	dialer := dialtest.New(t)
+	server := dialer.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/moved":
+			w.Header().Set("Location", "https://keys.test:port"+r.URL.RequestURI())
+			w.WriteHeader(http.StatusFound)
+		case "/crash":
+			panic(http.ErrAbortHandler)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	server.Start()
+	c, err := outgoing.NewClient(dialer, server.URL, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, path := range []string{"/moved", "/crash", "/absent"} {
+		if _, err := c.Get(t.Context(), server.URL+path+"?key=s3cret", 100); err == nil || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("%s: got %v, want an error without the query", path, err)
+		}
+	}
+}

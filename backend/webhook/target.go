@@ -236,7 +236,7 @@ func (a *response) userMessage(k *leaseData) string {
 		return ""
 	}
 	words, _ := said["user_message"].(string)
-	return backend.Scrub(words, secretsOf(k))
+	return backend.ScrubUserMessage(words, secretsOf(k))
 }
 
 // remedy returns a hint for the author of the service if the status is a likely mistake.
