@@ -16,6 +16,7 @@ import (
 // which is replaced by one on this machine.
 func TestOIDCPage(t *testing.T) {
 	provider := jwttest.NewProvider(t)
+	provider.Change(func(w *jwttest.World) { w.Scoped = true })
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "client-secret"), []byte(provider.ClientSecret), 0o600); err != nil {
 		t.Fatal(err)

@@ -34,6 +34,7 @@ type World struct {
 	InBody   bool   // the client's secret must be in the body, whatever the document lists
 	Refusal  string // error of /authorize; "": it returns a code
 	NoPeople bool   // /userinfo fails
+	Scoped   bool   // as at Dex, the claim groups needs the scope groups
 	Asks     bool   // a person has to press a button
 }
 
@@ -180,5 +181,8 @@ func (p *Provider) userInfo(w http.ResponseWriter, r *http.Request) {
 	}
 	said := Claims{"sub": p.world.Person["sub"]}
 	maps.Copy(said, p.world.Besides)
+	if p.world.Scoped && !slices.Contains(strings.Fields(p.codes[name].asked.Get("scope")), "groups") {
+		delete(said, "groups")
+	}
 	reply(w, http.StatusOK, said)
 }
