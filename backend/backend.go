@@ -142,6 +142,8 @@ type Request struct {
 	Live func(role string) int
 	// Origin is used through Lineage. May be nil in tests.
 	Origin interface{ Lineage() string }
+	// Features is used through HasLevel. May be nil in tests.
+	Features interface{ FeatureLevel() uint32 }
 	// Passwords is used through PasswordPolicy and DrawPassword. May be nil in tests.
 	Passwords PasswordPolicies
 	// These are used through MountsOfType, RootRotated, RequireLevel, ReportRotation and LogWarning. They are set only for a
@@ -158,6 +160,9 @@ type Request struct {
 	// CheckLogin returns an error if the token of a plan would be refused. An auth method calls it before it uses up a credential. It
 	// is set only for a Login, and may be nil in tests.
 	CheckLogin func(*LoginPlan) error
+	// CacheStore is Store for copies of outside data. A write to it uses nothing up, so a login that fails afterwards can still be
+	// retried. It is set only for a Login, and may be nil in tests.
+	CacheStore Store
 }
 
 // Lineage returns a text that changes with each restore and recovery, and is never empty. What was stored under another one may
@@ -175,6 +180,11 @@ func (r *Request) CurrentTime() lease.Time {
 		return r.Now
 	}
 	return max(r.Now, r.Clock())
+}
+
+// HasLevel reports whether the cluster has a feature level now. It is for what an engine stores without being asked to.
+func (r *Request) HasLevel(level uint32) bool {
+	return r.Features == nil || r.Features.FeatureLevel() >= level
 }
 
 // RequireLevel returns an error unless the cluster has a feature level. An engine calls it before it stores a setting that

@@ -63,6 +63,7 @@ const (
 	// Level 10: no commands.
 
 	LevelOfSkippedImport = 10 // a database connection has skip_static_role_import_rotation, which an older leader would ignore
+	LevelOfSavedKeys     = 10 // the leader stores the keys of JWT issuers, in which an older leader would leave a withdrawn key
 	levelOfWarnings      = 10 // events and history have the warning of a revocation
 )
 

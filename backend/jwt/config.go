@@ -102,7 +102,7 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 		return nil, err
 	}
 	warnings := in.Warnings()
-	i, err := b.newIssuer(c)
+	i, err := b.newIssuer(req, c)
 	if err != nil {
 		return nil, err
 	}

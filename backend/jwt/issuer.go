@@ -32,7 +32,8 @@ const (
 // issuer is the issuer whose tokens a mount accepts, with the current config and keys.
 type issuer struct {
 	*config
-	version    backend.Version // of the config
+	owner      string           // see ownerOf; "" while the config is being written, and then set under mu
+	mount      *backend.Request // see mountOf
 	algorithms []jose.SignatureAlgorithm
 	backend    *Backend
 	client     *outgoing.Client                       // nil if the config contains the keys
@@ -40,17 +41,24 @@ type issuer struct {
 	fetch      func(context.Context) (*keySet, error) // nil if the config contains the keys
 
 	mu       sync.Mutex // guards the fields below
-	set      *keySet    // result of the last successful fetch; nil: none yet
+	set      *keySet    // result of the last successful fetch, by this node or a leader; nil: none yet
+	failing  bool       // the last fetch has failed
 	asked    time.Time  // start of the last fetch, successful or not
 	keyFetch *keyFetch  // the current or next fetch
 	waiting  int
+
+	saved        *keySet // the copy in the store; nil: none for this owner
+	savedVersion backend.Version
+	saveTried    time.Time // by saveIfDue
 }
 
 // keySet is the result of a fetch.
 type keySet struct {
 	keys     keyring
-	provider provider  // settings for logins through a browser from the issuer's document; empty without discovery
-	asked    time.Time // start of the fetch
+	provider provider   // settings for logins through a browser from the issuer's document; empty without discovery
+	asked    time.Time  // start of the fetch
+	at       lease.Time // the same in log time, which orders the fetches of all nodes
+	copied   bool       // it was read from the store
 }
 
 // keyFetch is a fetch for which logins wait.
@@ -60,8 +68,8 @@ type keyFetch struct {
 	err  error
 }
 
-// issuer returns the issuer of a mount. After a change of the config, on any node, it returns a new issuer without keys. The
-// error is for the caller.
+// issuer returns the issuer of a mount. After a change of the config, on any node, and after a restore, it returns a new issuer
+// without keys. The error is for the caller.
 func (b *Backend) issuer(req *backend.Request) (*issuer, error) {
 	_, version, err := req.Store.GetVersioned(configKey)
 	if err != nil {
@@ -70,7 +78,7 @@ func (b *Backend) issuer(req *backend.Request) (*issuer, error) {
 	b.mu.Lock()
 	i := b.issuers[req.Mount.ID]
 	b.mu.Unlock()
-	if i != nil && version != "" && i.version == version {
+	if i != nil && version != "" && i.owner == ownerOf(req, version) {
 		return i, nil
 	}
 	c, version, err := loadConfig(req.Store)
@@ -80,10 +88,10 @@ func (b *Backend) issuer(req *backend.Request) (*issuer, error) {
 	if c == nil {
 		return nil, lease.Errorf(lease.Invalid, "could not load configuration")
 	}
-	if i, err = b.newIssuer(c); err != nil {
+	if i, err = b.newIssuer(req, c); err != nil {
 		return nil, err
 	}
-	i.version = version
+	i.owner = ownerOf(req, version)
 	return b.remember(req.Mount.ID, i), nil
 }
 
@@ -92,7 +100,7 @@ func (b *Backend) remember(mountID string, i *issuer) *issuer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	old := b.issuers[mountID]
-	if old != nil && old.version == i.version {
+	if old != nil && old.owner == i.owner {
 		return old
 	}
 	if old == nil && len(b.issuers) >= maxIssuers { // mostly of deleted mounts
@@ -108,18 +116,21 @@ func (b *Backend) remember(mountID string, i *issuer) *issuer {
 	return i
 }
 
-// keep caches the issuer after its config was written, so that the next login need not fetch the keys again.
+// keep caches the issuer after its config was written, so that the next login need not fetch the keys again, and saves them.
 func (b *Backend) keep(req *backend.Request, i *issuer, written []byte) {
 	stored, version, err := req.Store.GetVersioned(configKey)
 	if err != nil || !bytes.Equal(stored, written) {
 		return // the config was changed meanwhile
 	}
-	i.version = version
-	b.remember(req.Mount.ID, i)
+	i.mu.Lock()
+	i.owner = ownerOf(req, version)
+	i.mu.Unlock()
+	b.remember(req.Mount.ID, i).save()
 }
 
-func (b *Backend) newIssuer(c *config) (*issuer, error) {
-	i := &issuer{config: c, algorithms: c.algorithms(), backend: b, limit: rate.NewLimiter(rate.Every(fetchPause), fetchBurst)}
+func (b *Backend) newIssuer(req *backend.Request, c *config) (*issuer, error) {
+	i := &issuer{config: c, algorithms: c.algorithms(), backend: b, mount: mountOf(req),
+		limit: rate.NewLimiter(rate.Every(fetchPause), fetchBurst)}
 	var err error
 	switch {
 	case c.DiscoveryURL != "":
@@ -148,28 +159,50 @@ func (i *issuer) close() {
 	}
 }
 
-// current returns the valid keys. If they are older than refreshAfter, it fetches them first; if that fails or takes too long,
-// the known keys are used. An error means that there are no valid keys.
+// current returns the valid keys. Unless this node has fetched them within refreshAfter, it fetches them first; if that fails or
+// takes too long, the known keys are used. An error means that there are no valid keys.
 func (i *issuer) current(ctx context.Context) (*keySet, error) {
 	if i.fetch == nil {
 		return i.set, nil
 	}
-	now := time.Now()
+	set := i.known()
 	i.mu.Lock()
-	set, sinceAsked, fetching := i.set, now.Sub(i.asked), i.keyFetch != nil
+	sinceAsked, fetching := time.Since(i.asked), i.keyFetch != nil
 	i.mu.Unlock()
 	switch {
-	case set == nil || now.Sub(set.asked) >= maxKeyAge:
+	case set == nil:
 		return i.await(ctx)
-	case now.Sub(set.asked) < refreshAfter, fetching && sinceAsked >= refreshTimeout, !fetching && sinceAsked < refreshPause:
+	case !set.copied && time.Since(set.asked) < refreshAfter,
+		fetching && sinceAsked >= refreshTimeout, !fetching && sinceAsked < refreshPause:
+		i.saveIfDue()
 		return set, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	if newer, err := i.await(ctx); err == nil {
+	newer, err := i.await(ctx)
+	if err == nil {
 		return newer, nil
 	}
+	if set = i.known(); set == nil { // the issuer has withdrawn them all, or they have expired meanwhile
+		return nil, err
+	}
 	return set, nil
+}
+
+// known returns the valid keys without a fetch, nil if there are none.
+func (i *issuer) known() *keySet {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.load()
+	if i.set == nil || len(i.set.keys) == 0 || i.expired(i.set) {
+		return nil
+	}
+	return i.set
+}
+
+// expired asks two clocks: log time may leave out an outage of all nodes, and the wall clocks of two nodes may differ.
+func (i *issuer) expired(set *keySet) bool {
+	return max(time.Since(set.asked), i.mount.CurrentTime().Sub(set.at)) >= maxKeyAge
 }
 
 // await waits for the current fetch, or starts one as soon as the limit allows.
@@ -183,7 +216,7 @@ func (i *issuer) await(ctx context.Context) (*keySet, error) {
 	f := i.keyFetch
 	if f == nil {
 		f = &keyFetch{done: make(chan struct{})}
-		i.keyFetch = f
+		i.keyFetch, i.asked = f, time.Now() // so that other logins wait for it too
 		i.backend.work.Go(func() { i.runFetch(f) })
 	}
 	i.mu.Unlock()
@@ -211,7 +244,7 @@ func (i *issuer) runFetch(f *keyFetch) {
 	case <-pause.C:
 	case <-ctx.Done():
 	}
-	asked := time.Now()
+	asked, at := time.Now(), i.mount.CurrentTime()
 	i.mu.Lock()
 	i.asked = asked
 	i.mu.Unlock()
@@ -220,14 +253,31 @@ func (i *issuer) runFetch(f *keyFetch) {
 	defer cancel()
 	set, err := i.fetch(ctx)
 
+	f.set, f.err = i.record(set, err, asked, at), err
+	i.save() // before the logins go on, so that the next leader refuses a key that this one has refused
+
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if f.err = err; err == nil {
-		set.asked = asked
-		f.set, i.set = set, set
-	}
 	i.keyFetch = nil
 	close(f.done)
+}
+
+// record takes note of the result of a fetch, and returns the new keys, nil if it has brought none.
+func (i *issuer) record(set *keySet, err error, asked time.Time, at lease.Time) *keySet {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if errors.Is(err, errAllWithdrawn) {
+		set, err = new(keySet), nil
+	}
+	if i.failing = err != nil; i.failing {
+		return nil
+	}
+	set.asked, set.at = asked, at
+	if i.set != nil {
+		set.at = max(at, i.set.at+1) // log time on a follower may be behind
+	}
+	i.set = set
+	return set
 }
 
 // verify returns the payload of a token that the issuer has signed. If no known key matches, the issuer may have new keys: they
@@ -239,7 +289,7 @@ func (i *issuer) verify(ctx context.Context, token *jose.JSONWebSignature) ([]by
 		if payload, ok := set.keys.verify(token); ok {
 			return payload, nil
 		}
-		if i.fetch == nil || !set.asked.Before(arrived) || !i.namesIssuer(token) {
+		if i.fetch == nil || !set.copied && !set.asked.Before(arrived) || !i.namesIssuer(token) {
 			return nil, unsigned(token)
 		}
 		set, err = i.await(ctx)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -28,7 +30,8 @@ type source struct {
 func newSource(t *testing.T) (*issuer, *source) {
 	b := New(Options{})
 	t.Cleanup(func() { b.Close() })
-	i, err := b.newIssuer(&config{KeysURL: "https://issuer.test/keys", BoundIssuer: "https://issuer.test"})
+	i, err := b.newIssuer(&backend.Request{Store: backendtest.NewStore()},
+		&config{KeysURL: "https://issuer.test/keys", BoundIssuer: "https://issuer.test"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@
 //     whether a role exists or what it requires (T29, answers that reveal what exists). The reason is in the server's log, and in
 //     the answer of "explain".
 //   - The issuer's keys are fetched rarely and by one call at a time, however many forged tokens arrive. While the issuer is
-//     unavailable, the known keys stay valid for a day.
+//     unavailable, the known keys stay valid for a day, also on the next leader (savedkeys.go).
 //   - The keys are fetched over https, from the host that an operator has configured or that the issuer's own document names, and
 //     never from a cloud's metadata service (T16, calls to internal addresses).
 package jwt

@@ -2,6 +2,7 @@ package jwt
 
 import (
 	"context"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/rsa"
@@ -10,6 +11,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
@@ -37,6 +39,21 @@ func (k keyring) verify(token *jose.JSONWebSignature) ([]byte, bool) {
 	}
 	return nil, false
 }
+
+// includes reports whether k has all keys of other.
+func (k keyring) includes(other keyring) bool {
+	for _, wanted := range other {
+		public, ok := wanted.Key.(interface{ Equal(crypto.PublicKey) bool })
+		same := func(key jose.JSONWebKey) bool { return key.KeyID == wanted.KeyID && public.Equal(key.Key) }
+		if !ok || !slices.ContainsFunc(k, same) {
+			return false
+		}
+	}
+	return true
+}
+
+// errAllWithdrawn is the error for a valid key set without a usable key. Unlike other errors of a fetch, it ends the known keys.
+var errAllWithdrawn = errors.New("the issuer publishes no public signing key")
 
 // discover fetches the issuer's document and the keys at the address in it.
 func (i *issuer) discover(ctx context.Context) (*keySet, error) {
@@ -80,12 +97,14 @@ func (i *issuer) fetchKeys(ctx context.Context, address string) (keyring, error)
 	for _, raw := range document.Keys {
 		var key jose.JSONWebKey
 		if key.UnmarshalJSON(raw) == nil && key.Use != "enc" && usable(key.Key) {
-			keys = append(keys, key)
+			keys = append(keys, jose.JSONWebKey{Key: key.Key, KeyID: key.KeyID})
 		}
 	}
 	switch {
+	case document.Keys == nil: // may be an error page, which withdraws nothing
+		return nil, errors.New("the issuer publishes no public signing key: its response has no list of keys")
 	case len(keys) == 0:
-		return nil, errors.New("the issuer publishes no public signing key")
+		return nil, errAllWithdrawn
 	case len(keys) > maxKeys:
 		return nil, fmt.Errorf("the issuer publishes %d keys, at most %d are allowed", len(keys), maxKeys)
 	}

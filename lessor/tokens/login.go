@@ -36,7 +36,7 @@ func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) 
 	}
 	req := s.router.BackendRequest(r)
 	written := &recordingStore{Store: req.Store}
-	req.Store = written
+	req.Store, req.CacheStore = written, req.Store
 	req.CheckLogin = func(plan *backend.LoginPlan) error {
 		_, err := s.admitLogin(r, plan)
 		return err
