@@ -171,6 +171,15 @@ func (q *request) bodyParams() error {
 	return nil
 }
 
+// CheckBody returns why a JSON body exceeds the limits of a request. The error contains none of its values.
+func CheckBody(body []byte) error {
+	if len(body) > maxBody {
+		return lease.Errorf(lease.TooLarge, "%d bytes as a request, at most %d are allowed", len(body), maxBody)
+	}
+	_, err := jsoncodec.DecodeObject(body)
+	return err
+}
+
 // isForm distinguishes a form from JSON as Vault does, because curl's -d announces a form for all data.
 func isForm(contentType string, body []byte) bool {
 	if contentType == "" {

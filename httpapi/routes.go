@@ -160,3 +160,9 @@ func WriteFields(path string) (fields *field.Table, exists bool) {
 	}
 	return ep.rows[opWrite].input, true
 }
+
+// Lists reports whether a path outside of mounts can be listed.
+func Lists(path string) bool {
+	ep, _ := routesByPath().find(strings.Trim(path, "/"))
+	return ep != nil && ep.rows[opList] != nil
+}

@@ -1,0 +1,13 @@
+package kv
+
+import "github.com/leasehold/leasehold/backend"
+
+// Check returns the error that a write of a value would get because of its path, size or content. The error does not contain the
+// value. path is relative to the mount, and in version 2 to data/.
+func Check(path string, value map[string]any) error {
+	if err := checkPath(&backend.Request{Operation: backend.Write, Path: path}); err != nil {
+		return err
+	}
+	_, err := encodeValue(value)
+	return err
+}
