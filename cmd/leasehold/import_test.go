@@ -98,11 +98,11 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 		names = append(names, `"`+name+`"`)
 		old.set(fmt.Sprintf(`GET auth/approle/role/%[1]s {"bind_secret_id":true,"token_policies":%[2]s}
 			GET auth/approle/role/%[1]s/role-id {"role_id":"id-%[1]s"}
-			GET identity/entity/name/%[1]s {"id":"%[1]s","name":"%[1]s","disabled":%[3]t,`+
+			GET identity/entity/id/%[1]s {"id":"%[1]s","name":"%[1]s","disabled":%[3]t,`+
 			`"aliases":[{"name":"id-%[1]s","mount_accessor":"auth_approle_87e25bcc"}]}`, name, policies, name == "disabled"))
 	}
 	old.set(`LIST auth/approle/role {"keys":[` + strings.Join(names, ",") + `]}
-		LIST identity/entity/name {"keys":[` + strings.Join(names, ",") + `]}
+		LIST identity/entity/id {"keys":[` + strings.Join(names, ",") + `]}
 		LIST sys/policies/acl {"keys":["billing","default","guarded","expiring","wide","deny","narrow","more"]}
 		GET sys/policies/acl/default ` + policyBody(`path "identity/entity/id/{{identity.entity.id}}" { capabilities = ["read"] }`) + `
 		GET sys/policies/acl/guarded ` + policyBody("path \"a\" { capabilities = [\"read\"]\n mfa_methods = [\"otp\"] }") + `
@@ -111,13 +111,13 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 		GET sys/policies/acl/deny ` + policyBody(`path "kv1/pay" { capabilities = ["deny"] }`) + `
 		GET sys/policies/acl/narrow ` + policyBody(`path "kv1/pay/*" { capabilities = ["read"] }`) + `
 		GET sys/policies/acl/more ` + policyBody(`path "secret/*" { capabilities = ["read"] }`) + `
-		GET identity/entity/name/outer {"id":"outer","group_ids":["above"],` +
+		GET identity/entity/id/outer {"id":"outer","group_ids":["above"],` +
 		`"aliases":[{"name":"id-outer","mount_accessor":"auth_approle_87e25bcc"}]}
-		LIST identity/group/name {"keys":["all","interns","readers","helpers"]}
-		GET identity/group/name/all {"id":"all","name":"all","policies":["deny"],"member_group_ids":["interns"]}
-		GET identity/group/name/interns {"id":"interns","name":"interns","parent_group_ids":["all"],"member_entity_ids":["denied"]}
-		GET identity/group/name/readers {"id":"readers","name":"readers","policies":["narrow"],"member_entity_ids":["narrowed"]}
-		GET identity/group/name/helpers {"id":"helpers","name":"helpers","policies":["more"],"member_entity_ids":["loser"]}
+		LIST identity/group/id {"keys":["all","interns","readers","helpers"]}
+		GET identity/group/id/all {"id":"all","name":"all","policies":["deny"],"member_group_ids":["interns"]}
+		GET identity/group/id/interns {"id":"interns","name":"interns","parent_group_ids":["all"],"member_entity_ids":["denied"]}
+		GET identity/group/id/readers {"id":"readers","name":"readers","policies":["narrow"],"member_entity_ids":["narrowed"]}
+		GET identity/group/id/helpers {"id":"helpers","name":"helpers","policies":["more"],"member_entity_ids":["loser"]}
 		GET auth/token/roles/nomad {"allowed_policies_glob":["gu*"]}
 		GET auth/cert/certs/web {"certificate":"x","ocsp_enabled":true}
 		GET auth/jwt/role/ci {"role_type":"jwt","user_claim":"sub","bound_audiences":["vault"]}

@@ -96,9 +96,10 @@ func TestImportHeedsRulesBesideTheRolesOwn(t *testing.T) {
 	old.set(`GET sys/policies/acl/default ` + policyBody(`path "kv1/shop/keys/*" { capabilities = ["list"] }`) + `
 		GET sys/policies/acl/pods ` +
 		policyBody(`path "kv1/{{identity.entity.aliases.auth_kubernetes_a5ef32da.name}}/*" { capabilities = ["read"] }`) + `
-		GET identity/entity/name/operator {"id":"o","name":"operator","aliases":[{"name":"operator","mount_accessor":"auth_userpass_72b61a6a"}]}
-		LIST team/identity/group/name {"keys":["guests"]}
-		GET team/identity/group/name/guests {"id":"guests","name":"guests","policies":["limits"],"member_entity_ids":["o"]}`)
+		LIST identity/entity/id {"keys":["o"]}
+		GET identity/entity/id/o {"id":"o","name":"operator","aliases":[{"name":"operator","mount_accessor":"auth_userpass_72b61a6a"}]}
+		LIST team/identity/group/id {"keys":["guests"]}
+		GET team/identity/group/id/guests {"id":"guests","name":"guests","policies":["limits"],"member_entity_ids":["o"]}`)
 	closed := old.behind(func(w http.ResponseWriter, r *http.Request) bool {
 		return refuse(w, r, "team/sys/policies/acl", http.StatusForbidden)
 	})

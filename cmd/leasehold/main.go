@@ -100,7 +100,8 @@ func checkPolicy(text string) ([]string, error) {
 }
 
 func importAPI() importer.API {
-	return importer.API{Engines: all.Specs(), Route: httpapi.WriteFields, Plugins: all.Plugins()}
+	return importer.API{Engines: all.Specs(), Route: httpapi.WriteFields, Lists: httpapi.Lists, CheckBody: httpapi.CheckBody,
+		Plugins: all.Plugins()}
 }
 
 // commands are the subcommands that need more packages of this module than the client.

@@ -59,7 +59,7 @@ could not be read or written.`,
 	flags.StringVar(&f.from.TLS.ClientCert, "from-client-cert", "", "PEM file of the client certificate for the old server")
 	flags.StringVar(&f.from.TLS.ClientKey, "from-client-key", "", "PEM file of that certificate's key")
 	flags.StringVar(&f.from.TLS.ServerName, "from-tls-server-name", "", "name to expect in the old server's certificate")
-	flags.StringVar(&f.secrets, "secrets", "", "JSON file with the missing secrets; a plan writes its skeleton if it does not exist")
+	flags.StringVar(&f.secrets, "secrets", "", "JSON file with the missing secrets; a plan creates or extends it")
 	flags.BoolVar(&f.apply, "apply", false, "write to the new server")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace what differs, except the policy default")
 	flags.BoolVar(&f.drain, "drain", false, "count the leases that are left at the old server")
@@ -109,12 +109,9 @@ func (f *importFlags) options(conn *connection, out *output) (options importer.O
 	if _, err := conn.clientOf(options.To); err != nil || f.secrets == "" {
 		return options, err
 	}
-	text, err := textfile.Read(f.secrets, maxSecretsFile)
+	options.Secrets, err = readSecrets(f.secrets)
 	if errors.Is(err, fs.ErrNotExist) && !f.apply {
 		return options, nil
-	}
-	if err == nil {
-		options.Secrets, err = importer.ParseSecrets(text)
 	}
 	if err != nil {
 		return options, localf(err, "reading "+f.secrets, "a plan with -secrets writes the skeleton of a file that does not exist.")
@@ -139,8 +136,8 @@ func (f *importFlags) run(ctx context.Context, out *output, bar *progress, optio
 		return importFailed(ctx, out, err, "comparing the servers")
 	}
 	report := plan.Report()
-	if skeleton := report.Skeleton(); skeleton != nil && !f.apply {
-		if err := f.writeSkeleton(out, skeleton); err != nil {
+	if report.NeedsSecrets() {
+		if err := f.askForSecrets(out, report); err != nil {
 			return err
 		}
 	}
@@ -166,18 +163,48 @@ func importFailed(ctx context.Context, out *output, err error, doing string) err
 	return exitCode(exitServer)
 }
 
-func (f *importFlags) writeSkeleton(out *output, skeleton []byte) error {
+// askForSecrets creates the file of secrets, or adds to it what has become necessary since.
+func (f *importFlags) askForSecrets(out *output, report *importer.Report) error {
 	if f.secrets == "" {
-		fmt.Fprintln(out.stderr, "Some secrets are missing. With -secrets=FILE, the plan writes a file to fill in.")
+		if !f.apply {
+			fmt.Fprintln(out.stderr, "Some secrets are missing. With -secrets=FILE, the plan writes a file to fill in.")
+		}
 		return nil
 	}
-	switch err := textfile.Create(f.secrets, skeleton); {
-	case err == nil:
-		fmt.Fprintf(out.stderr, "Fill in the missing secrets in %s, then add -apply.\n", f.secrets)
-	case !errors.Is(err, fs.ErrExist):
-		return localf(err, "writing "+f.secrets, "")
+	info, err := os.Stat(f.secrets)
+	if err != nil {
+		if err := textfile.Create(f.secrets, report.Skeleton(nil)); err != nil {
+			return localf(err, "writing "+f.secrets, "")
+		}
+	} else if err := extendSecrets(f.secrets, info, report); err != nil {
+		fmt.Fprintf(out.stderr, "%s The missing secrets were not added to %s: %v\n", out.paint(out.stderr, yellow, "Warning!"), f.secrets, err)
+		return nil
+	}
+	fmt.Fprintf(out.stderr, "Fill in the missing secrets in %s, then run the import with -apply.\n", f.secrets)
+	return nil
+}
+
+// extendSecrets reads the file again, because it may have been edited during the import.
+func extendSecrets(path string, info fs.FileInfo, report *importer.Report) error {
+	if !info.Mode().IsRegular() || info.Mode().Perm()&0o200 == 0 {
+		return errors.New("it is not a writable file")
+	}
+	given, err := readSecrets(path)
+	if err != nil {
+		return err
+	}
+	if text := report.Skeleton(given); text != nil {
+		return textfile.Update(path, text)
 	}
 	return nil
+}
+
+func readSecrets(path string) (importer.Secrets, error) {
+	text, err := textfile.Read(path, maxSecretsFile)
+	if err != nil {
+		return nil, err
+	}
+	return importer.ParseSecrets(text)
 }
 
 var importColours = map[string]colour{

@@ -29,8 +29,12 @@ func (p *Plan) settle() {
 		}
 	}
 	holders := p.identities.holders()
+	p.linked, p.listings = p.identities.linked(), map[string][]string{}
 	for _, ns := range p.namespaces {
 		p.findGaps(ns)
+		if !p.from.leasehold {
+			p.warnOfWiderRules(ns)
+		}
 		var logins []*login
 		for _, m := range ns.mounts {
 			for _, item := range m.logins {

@@ -103,14 +103,16 @@ func (d *drain) fail(path string, err error) {
 
 func (d *drain) countNamespace(ctx context.Context, ns string) {
 	var mounts []string
+	complete := true
 	for _, table := range mountTables {
-		entries, _ := d.from.read(ctx, ns+table.path) // without them, mountOfLease guesses
+		entries, err := d.from.read(ctx, ns+table.path) // without them, mountOfLease guesses
+		complete = complete && err == nil
 		for _, path := range entries.names() {
 			mounts = append(mounts, table.prefix+path)
 		}
 	}
 	lookup := ns + "sys/leases/lookup/"
-	ids := d.from.walk(ctx, &d.progress, lookup, func(folder string, err error) { d.fail(lookup+folder, err) })
+	ids := d.listLeases(ctx, lookup, mounts, complete)
 	notFound := make([]bool, len(ids))
 	d.progress.each(ctx, len(ids), func(i int) {
 		mount := ns + mountOfLease(mounts, ids[i])
@@ -149,6 +151,31 @@ func (d *drain) countNamespace(ctx context.Context, ns string) {
 			}
 		}
 	}
+}
+
+// listLeases returns the IDs of a namespace's leases. Vault decides a LIST of the top folder by the rule for sys/leases/lookup, which
+// even the policy default has, and not by one for sys/leases/lookup/*. If it refuses, a complete list of mounts has the same folders.
+func (d *drain) listLeases(ctx context.Context, lookup string, mounts []string, complete bool) []string {
+	var refused error
+	ids := d.from.walk(ctx, &d.progress, lookup, func(folder string, err error) {
+		if folder == "" && client.CodeOf(err) == client.Denied {
+			refused = err
+		} else {
+			d.fail(lookup+folder, err)
+		}
+	})
+	if refused == nil {
+		return ids
+	}
+	if !complete {
+		d.fail(lookup, fmt.Errorf("%w: the token needs list and sudo on exactly this path, with its slash", refused))
+	}
+	for _, mount := range mounts {
+		for _, id := range d.from.walk(ctx, &d.progress, lookup+mount, func(folder string, err error) { d.fail(lookup+mount+folder, err) }) {
+			ids = append(ids, mount+id)
+		}
+	}
+	return ids
 }
 
 var errHidden = errors.New("leases are listed, but their look-up does not find them: the token needs update on sys/leases/lookup")

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/client"
 )
 
 // identities is the identity store of the old server, in all namespaces, by ID. Leasehold has none, so the policies of groups and
@@ -63,8 +65,14 @@ func (p *Plan) readIdentities(ctx context.Context, ns *namespace) {
 
 // readStore reads the groups or the entities of a namespace. What it cannot read may hide a deny, and becomes a guard.
 func (p *Plan) readStore(ctx context.Context, ns *namespace, kind string, into map[string]*identity) {
-	path := "identity/" + kind + "/name/"
+	path := "identity/" + kind + "/id/" // a name such as /developers cannot be part of a path
 	names, _, err := p.from.list(ctx, ns.path+path)
+	if len(names) == 0 && (err == nil || client.CodeOf(err) == client.Denied) { // the token may have rights only for the names
+		byName := "identity/" + kind + "/name/"
+		if listed, _, failed := p.from.list(ctx, ns.path+byName); failed == nil {
+			path, names, err = byName, listed, nil
+		}
+	}
 	found, errs := make([]values, len(names)), make([]error, len(names))
 	p.progress.each(ctx, len(names), func(i int) { found[i], errs[i] = p.from.read(ctx, ns.path+path+names[i]) })
 	if err = cmp.Or(err, cmp.Or(errs...)); err != nil {
@@ -121,13 +129,25 @@ func (s identities) holders() map[string][]holder {
 		if slices.ContainsFunc(e.texts("group_ids"), func(id string) bool { return s.groups[id] == nil }) { // above the import's namespace
 			grants = append(grants, grant{"a group that was not read", "(unknown)", &aclPolicy{item: &Item{Status: Failed}}})
 		}
-		aliases, _ := e.values["aliases"].([]any)
-		for _, alias := range aliases {
-			alias, _ := alias.(map[string]any)
+		for _, alias := range e.objects("aliases") {
 			add(holder{name: e.text("name"), alias: alias, disabled: e.has("disabled"), grants: grants})
 		}
 	}
 	return all
+}
+
+// linked returns the pairs of auth methods, by accessor, at both of which some entity has an alias.
+func (s identities) linked() map[[2]string]bool {
+	pairs := map[[2]string]bool{}
+	for _, e := range s.entities {
+		aliases := e.objects("aliases")
+		for _, a := range aliases {
+			for _, b := range aliases {
+				pairs[[2]string{a.text("mount_accessor"), b.text("mount_accessor")}] = true
+			}
+		}
+	}
+	return pairs
 }
 
 // reportIdentities adds the groups and entities with policies to the plan, with who loses them.

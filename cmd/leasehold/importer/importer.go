@@ -9,6 +9,8 @@
 //
 //   - It reads only the paths in the table of kinds and those of kv engines, so it never creates a credential.
 //   - Nobody gains rights. An object with a setting that this server does not know is withheld, and so is what depends on it.
+//     Where this server reads a policy more widely than Vault does, the policy gets a warning.
+//   - What it cannot copy or compare, it names.
 //   - A report has the names of fields, never their values.
 //   - An error is reported for the object that it hit, and the rest goes on.
 //
@@ -34,6 +36,10 @@ type API struct {
 	Engines []*backend.Spec
 	// Route reports whether a path outside of mounts exists, and returns the parameters of a write to it.
 	Route func(path string) (fields *field.Table, exists bool)
+	// Lists reports whether a path outside of mounts can be listed.
+	Lists func(path string) bool
+	// CheckBody returns why a JSON body exceeds the limits of a request.
+	CheckBody func(body []byte) error
 	// Plugins are the values that plugin_name of a database connection can have.
 	Plugins []string
 }
@@ -64,6 +70,8 @@ type Plan struct {
 	namespaces []*namespace
 	byAccessor map[string]*mount // by the accessor at the old server
 	identities identities
+	linked     map[[2]string]bool  // see identities.linked
+	listings   map[string][]string // the results of compareListing, since many roles have the same policies
 
 	mu    sync.Mutex // guards items
 	items []*Item

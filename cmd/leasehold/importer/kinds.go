@@ -1,8 +1,6 @@
 package importer
 
 import (
-	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -112,47 +110,10 @@ func with(shown, secret string) func(values) []string {
 	}
 }
 
-// These split a connection's URL into its scheme, the user, the password and the rest, as the drivers do. In the form of MySQL, which
-// has no scheme, the account ends at the last @ before the last slash, so a password can have both.
-var (
-	accountInURL = regexp.MustCompile(`^(\w+://)([^:/]+):([^/?]*)(@.*)$`)
-	accountInDSN = regexp.MustCompile(`^()([^:/= ]+):(.*)(@[^@]*/[^/]*)$`)
-)
-
-// flattenConnection moves the details of a database connection up. A password in its URL, which is usually masked, makes way for
-// the placeholder.
-func flattenConnection(v values) {
-	v.merge(v.object("connection_details"))
-	delete(v, "connection_details")
-	address := v.text("connection_url")
-	m := accountInURL.FindStringSubmatch(address)
-	if _, rest, _ := strings.Cut(address, ":"); !strings.HasPrefix(rest, "//") {
-		m = accountInDSN.FindStringSubmatch(address)
-	}
-	if m == nil || m[3] == "{{password}}" {
-		return
-	}
-	scheme, user, rest := m[1], m[2], m[4]
-	if plain, err := url.PathUnescape(user); err == nil && scheme != "" {
-		user = plain
-	}
-	v["connection_url"] = scheme + "{{username}}:{{password}}" + rest
-	if !strings.Contains(user, "{{") {
-		v["username"] = user
-	}
-}
-
 // sortAccounts hides which of a static role's two accounts was the first.
 func sortAccounts(v values) {
 	if names := v.texts("usernames"); len(names) > 0 {
 		slices.Sort(names)
 		v["username"], v["usernames"] = names[0], names
 	}
-}
-
-func connectionSecrets(v values) (secrets []string) {
-	if strings.Contains(v.text("connection_url"), "{{password}}") || v.has("username") && !v.has("tls_certificate") {
-		secrets = append(secrets, "password")
-	}
-	return slices.Concat(secrets, with("tls_certificate", "private_key")(v), with("sentinel_username", "sentinel_password")(v))
 }

@@ -1,13 +1,18 @@
 package importer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/backend/kv"
 )
 
 // tree is the content of a kv engine. A plan keeps only the names: values are read again when they are written.
@@ -17,47 +22,75 @@ type tree struct {
 	item  *Item
 	// deleteAfter is the engine's delete_version_after at the old server.
 	deleteAfter time.Duration
+	// keeps is the number of versions that the engine keeps here, of a secret without a limit of its own.
+	keeps int
 
 	mu                  sync.Mutex // guards the fields below, and item
 	due, differ, failed []string
-	ending              map[string]bool // the secrets that have no end at the old server, and would get one here
+	remarks             map[string]map[string]bool // the secrets that a warning is about, by its text
 }
 
-// copier compares one value of a tree, and returns how to write it.
+// copier compares one value of a tree, and returns how to write it: nil if no write can remove the difference.
 type copier func(ctx context.Context, key string) (Status, func() error, error)
 
 func (p *Plan) readTree(ctx context.Context, m *mount, configs []*Item) {
-	t := &tree{Plan: p, mount: m, item: p.newItem(&m.place, "kv tree", "", valueStage), ending: map[string]bool{}}
+	t := &tree{Plan: p, mount: m, item: p.newItem(&m.place, "kv tree", "", valueStage), remarks: map[string]map[string]bool{}}
 	t.item.Values = &Values{}
 	for _, config := range configs { // it says how many versions are kept
 		t.item.needs = append(t.item.needs, need{on: config})
 		t.deleteAfter = config.old.duration("delete_version_after")
+		t.keeps = config.applies.number("max_versions")
 	}
 	root, compare := m.path, copier(t.compareValue)
 	if m.mountType == "kv-v2" {
 		root, compare = m.path+"metadata/", t.compareSecret
+		if m.here && configs == nil {
+			here, _ := p.to.read(ctx, m.path+"config") // settingsOnlyHere has reported an error
+			t.keeps = here.number("max_versions")
+		}
+		t.keeps = cmp.Or(t.keeps, defaultVersions)
 	}
 	keys := p.from.walk(ctx, &p.progress, root, t.fail)
 	p.progress.each(ctx, len(keys), func(i int) {
-		status, _, err := compare(ctx, keys[i])
-		t.count(keys[i], status, err)
+		status, write, err := compare(ctx, keys[i])
+		t.count(keys[i], status, write != nil, err)
 	})
 	t.describe()
-	if len(t.ending) > 0 {
-		t.item.warn("these secrets are older than their delete_version_after, so it deletes them only here; to keep them, clear it "+
-			"at the old server before they are copied: %s", some(slices.Sorted(maps.Keys(t.ending))))
-	}
+	t.warnOfRemarks()
 	if len(t.due) > 0 {
 		t.item.write = func(ctx context.Context) error { return t.write(ctx, compare) }
 	}
 }
 
+// remark notes a secret for a warning that names all secrets to which it applies.
+func (t *tree) remark(key, text string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.remarks[text] == nil {
+		t.remarks[text] = map[string]bool{}
+	}
+	t.remarks[text][key] = true
+}
+
+// warnOfRemarks names every secret, because each may need the operator's attention.
+func (t *tree) warnOfRemarks() {
+	for _, text := range slices.Sorted(maps.Keys(t.remarks)) {
+		t.item.Warnings = slices.DeleteFunc(t.item.Warnings, func(earlier string) bool { return strings.HasPrefix(earlier, text) })
+		t.item.warn("%s: %s", text, strings.Join(slices.Sorted(maps.Keys(t.remarks[text])), ", "))
+	}
+}
+
 func (t *tree) fail(key string, err error) {
+	if t.mount.mountType == "kv-v2" {
+		t.item.missing = append(t.item.missing, t.mount.path+"data/"+key)
+	} else {
+		t.item.missing = append(t.item.missing, t.mount.path+key)
+	}
 	t.item.Values.Failed++
 	t.failed = append(t.failed, fmt.Sprintf("%s%s (%v)", t.mount.path, key, err))
 }
 
-func (t *tree) count(key string, status Status, err error) {
+func (t *tree) count(key string, status Status, writable bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch n := t.item.Values; {
@@ -70,7 +103,7 @@ func (t *tree) count(key string, status Status, err error) {
 		t.due = append(t.due, key)
 	case status == Differs:
 		n.Differ++
-		if t.differ = append(t.differ, key); t.options.Overwrite {
+		if t.differ = append(t.differ, key); t.options.Overwrite && writable {
 			t.due = append(t.due, key)
 		}
 	}
@@ -119,19 +152,28 @@ func (t *tree) write(ctx context.Context, compare copier) error {
 			t.item.Values.Written++
 		}
 	})
+	t.warnOfRemarks()
 	if slices.Sort(t.failed); len(t.failed) > 0 {
 		return fmt.Errorf("%d values written; failed: %s", t.item.Values.Written, some(t.failed))
 	}
 	return ctx.Err()
 }
 
-// copy writes a value if that is still due.
+// copy writes a value if that is still due, and reads it back.
 func (t *tree) copy(ctx context.Context, compare copier, key string) (tried bool, err error) {
-	status, write, err := compare(ctx, key)
-	if err == nil && (status == New || status == Differs && t.options.Overwrite) {
-		return true, write()
+	before, write, err := compare(ctx, key)
+	if due := before == New || before == Differs && t.options.Overwrite; err != nil || !due || write == nil {
+		return false, err
 	}
-	return false, err
+	if err := write(); err != nil {
+		return true, err
+	}
+	after, write, err := compare(ctx, key)
+	ownHistory := before == Differs && write == nil // an overwrite keeps the earlier versions here, and a warning says so
+	if err == nil && after != Same && !ownHistory {
+		err = errors.New("it was written, but differs when it is read back")
+	}
+	return true, err
 }
 
 // both reads a path below the mount at the two servers.
@@ -147,17 +189,22 @@ func (t *tree) put(ctx context.Context, path string, body values) error {
 	return err
 }
 
+// check returns why a value does not fit here. body is the request that writes it.
+func (t *tree) check(key string, value, body values) error {
+	return cmp.Or(kv.Check(key, value), t.options.API.checkRequest(body))
+}
+
 // compareValue is the copier of version 1.
 func (t *tree) compareValue(ctx context.Context, key string) (Status, func() error, error) {
 	old, here, err := t.both(ctx, key)
 	write := func() error { return t.put(ctx, key, old) }
 	switch {
-	case old == nil:
+	case old == nil || err != nil:
 		return "", nil, err
 	case here == nil:
-		return New, write, err
+		return New, write, t.check(key, old, old)
 	case reflect.DeepEqual(old, here):
 		return Same, nil, nil
 	}
-	return Differs, write, nil
+	return Differs, write, t.check(key, old, old)
 }

@@ -5,8 +5,14 @@ import (
 	"fmt"
 	"net/url"
 	"reflect"
+	"slices"
 	"strconv"
+	"strings"
 )
+
+// secretState are the fields of a secret's metadata that are not settings.
+var secretState = []string{"versions", "current_version", "oldest_version", "created_time", "updated_time", "current_metadata_version",
+	"created_by", "last_updated_by"}
 
 // maxFilled is the number of dropped versions up to which a secret keeps the numbers of its versions. Each takes a write.
 const maxFilled = 1000
@@ -29,29 +35,59 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	s := &secret{tree: t, key: key, old: old, here: here}
 	if oldest := old.number("oldest_version"); oldest > maxFilled {
 		s.offset = oldest - 1
-		s.note("the versions of secrets with more than %d dropped ones get new numbers", maxFilled)
+		s.remark(key, fmt.Sprintf("the versions of secrets with more than %d dropped ones get new numbers", maxFilled))
 	}
 	table := t.mount.fields("metadata/" + key)
-	want, _ := known(table, old)
+	want, unknown := known(table, old)
 	have, _ := known(table, here)
-	changed := len(differences(table, want, have, nil)) > 0
+	s.remarkOnSettings(unknown)
+	unfinished := s.unfinished()
+	changed := differences(table, want, have, nil)
 	status, versions, err := s.compareVersions(ctx)
-	if changed && here != nil {
+	switch {
+	case err != nil:
+		return "", nil, err
+	case unfinished:
+		if status == Same {
+			status = New
+		}
+	case changed != nil && here != nil:
 		status = Differs
+	case versions == nil:
+		return status, nil, nil
 	}
 	if status == New && s.wouldGetAnEnd() {
-		t.mu.Lock()
-		t.ending[key] = true
-		t.mu.Unlock()
+		s.remark(key, "these secrets are older than their delete_version_after, so it deletes them only here; to keep them, clear it "+
+			"at the old server before they are copied")
+	}
+	if !t.applied { // the write has the same checks
+		err = s.checkLimits(ctx)
 	}
 	return status, func() error {
-		if changed || here == nil && !old.has("current_version") {
-			if err := t.put(ctx, "metadata/"+key, request(table, want, have)); err != nil {
+		settings := request(table, want, have)
+		if unfinished || versions != nil && s.exceedsLimit() {
+			return s.withRaisedLimit(ctx, settings, versions)
+		}
+		if changed != nil || here == nil && !old.has("current_version") {
+			if err := t.put(ctx, "metadata/"+key, settings); err != nil {
 				return err
 			}
 		}
+		if versions == nil {
+			return nil
+		}
 		return versions(ctx)
 	}, err
+}
+
+func (s *secret) remarkOnSettings(unknown []string) {
+	if unknown = slices.DeleteFunc(unknown, func(name string) bool { return slices.Contains(secretState, name) }); len(unknown) > 0 {
+		s.remark(s.key, strings.Join(unknown, ", ")+" does not exist here, and is neither copied nor compared for")
+	}
+	if s.exceedsLimit() {
+		s.remark(s.key, "these secrets have more versions than max_versions allows here; all are copied, but the next write drops the "+
+			"oldest, unless you raise it")
+	}
 }
 
 // wouldGetAnEnd reports whether the latest version was written before delete_version_after was set. The setting applies to the copy.
@@ -61,18 +97,12 @@ func (s *secret) wouldGetAnEnd() bool {
 	return limited && latest != nil && !latest.has("deletion_time") && !latest.has("destroyed")
 }
 
-func (s *secret) note(format string, args ...any) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.item.warn(format, args...)
-}
-
+// compareVersions also returns how to write the versions; nil if there is nothing to write.
 func (s *secret) compareVersions(ctx context.Context) (Status, func(context.Context) error, error) {
 	last, reached := s.old.number("current_version"), s.here.number("current_version")
-	nothing := func(context.Context) error { return nil }
 	switch {
 	case s.here != nil && reached == 0 && last == 0:
-		return Same, nothing, nil
+		return Same, nil, nil
 	case reached == 0:
 		return New, s.copyVersions, nil
 	}
@@ -89,15 +119,20 @@ func (s *secret) compareVersions(ctx context.Context) (Status, func(context.Cont
 		next := s.old.object("versions").object(strconv.Itoa(reached + s.offset + 1))
 		switch {
 		case reached+s.offset == last && !filler:
-			return Same, nothing, nil
+			status, err := s.compareHistory(ctx, last-1)
+			return status, nil, err
 		case next.time("created_time").After(s.here.time("updated_time")): // it has changed there since it was copied
 			return Differs, s.copyVersions, nil
 		}
 		return New, s.copyVersions, nil
 	}
 	latest, err := s.version(ctx, s.from, s.old, last)
-	if err != nil || reflect.DeepEqual(latest, latestHere) {
-		return Same, nothing, err
+	if err != nil {
+		return "", nil, err
+	}
+	if reflect.DeepEqual(latest, latestHere) {
+		status, err := s.compareHistory(ctx, last)
+		return status, nil, err
 	}
 	return Differs, func(ctx context.Context) error {
 		if latest == nil {
@@ -105,6 +140,29 @@ func (s *secret) compareVersions(ctx context.Context) (Status, func(context.Cont
 		}
 		return s.putVersion(ctx, reached+1, latest)
 	}, nil
+}
+
+// compareHistory compares the versions up to a number with those of the same numbers here.
+func (s *secret) compareHistory(ctx context.Context, upTo int) (Status, error) {
+	for _, n := range s.numbers() {
+		if n > upTo {
+			break
+		}
+		old, err := s.version(ctx, s.from, s.old, n)
+		if err != nil {
+			return "", err
+		}
+		here, err := s.version(ctx, s.to, s.here, n-s.offset)
+		if err != nil {
+			return "", err
+		}
+		if !reflect.DeepEqual(old, here) {
+			s.remark(s.key, "earlier versions of these secrets are missing or differ here, which -overwrite does not change; to copy "+
+				`one again, remove it here with "kv metadata delete"`)
+			return Differs, nil
+		}
+	}
+	return Same, nil
 }
 
 // version returns the value of a version; nil if it is deleted, destroyed or dropped.
@@ -122,7 +180,11 @@ func (s *secret) version(ctx context.Context, at *server, metadata values, n int
 }
 
 func (s *secret) putVersion(ctx context.Context, n int, value values) error {
-	return s.put(ctx, "data/"+s.key, values{"data": value, "options": values{"cas": n - 1}})
+	return s.put(ctx, "data/"+s.key, versionBody(n, value))
+}
+
+func versionBody(n int, value values) values {
+	return values{"data": value, "options": values{"cas": n - 1}}
 }
 
 // copyVersions writes the versions that are not here yet.
@@ -147,7 +209,7 @@ func (s *secret) copyVersions(ctx context.Context) error {
 // fill puts a destroyed version in the place of one that cannot be read.
 func (s *secret) fill(ctx context.Context, n int, missing bool) error {
 	if about := s.old.object("versions").object(strconv.Itoa(n + s.offset)); about != nil && !about.has("destroyed") {
-		s.note("deleted versions cannot be read, and arrive as destroyed")
+		s.remark(s.key, "deleted versions cannot be read, and arrive as destroyed")
 	}
 	if missing {
 		if err := s.putVersion(ctx, n, values{}); err != nil {

@@ -16,6 +16,7 @@ type login struct {
 	mount    *mount
 	policies []*aclPolicy
 	gains    []string              // how its tokens could have more rights here
+	losses   []string              // what its tokens would lose, apart from the policies of groups and paths that do not exist
 	limits   map[*aclPolicy]string // the results of restriction, since many callers have the same groups
 }
 
@@ -26,6 +27,10 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 	l.gains = l.findPolicies()
 	if path := p.uncoveredByDefault(l); path != "" {
 		l.gains = append(l.gains, "the policy default here lacks the old one's rule for "+path+", which limits a wider one of the role")
+	}
+	l.losses = l.lostWithDefault()
+	if !p.from.leasehold {
+		l.losses = slices.Concat(l.losses, p.lostValues(l), p.compareListing(l.policies))
 	}
 	for _, guard := range m.namespace.guards {
 		if l.guardedBy(guard) {
@@ -65,6 +70,33 @@ func (p *Plan) uncoveredByDefault(l *login) string {
 		}
 	}
 	return ""
+}
+
+// literalAlias matches the start of a template for an alias after parseLiterally, up to its accessor.
+var literalAlias = regexp.MustCompile(`<identity\.entity\.aliases\.([^.<>]+)`)
+
+// lostValues returns the rules whose templates take a value from another auth method. Vault finds it through the caller's entity;
+// here a token has only the values of its own login.
+func (p *Plan) lostValues(l *login) (lost []string) {
+	if l.mount.mountType == "token" { // its tokens inherit the values of their parent
+		return nil
+	}
+	rules := l.rulesWithout(nil)
+	for _, r := range rules {
+		for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
+			other := p.byAccessor[match[1]]
+			if other == nil || other == l.mount {
+				continue
+			}
+			// A policy for several auth methods has the same rule for each. Nobody loses by that, unless an entity uses both.
+			twin := strings.ReplaceAll(r.Path, other.accessor, l.mount.accessor)
+			shared := slices.ContainsFunc(rules, func(o placedRule) bool { return o.Path == twin })
+			if !shared || restricts(r.Rule) || p.linked[[2]string{l.mount.accessor, other.accessor}] {
+				lost = append(lost, fmt.Sprintf("the rule for %s gets no value from %s here", asWritten(r.Path), other.path))
+			}
+		}
+	}
+	return slices.Compact(lost)
 }
 
 // rulesWithout returns the rules of the role's policies, except those of one, which may be nil.
@@ -210,6 +242,7 @@ func (l *login) judgeCallers(blocked Status) {
 	if slices.Sort(lacks); len(lacks) > 0 {
 		notes = append(notes, "not here: "+some(slices.Compact(lacks)))
 	}
+	notes = append(notes, l.losses...)
 	if len(losers) > 0 {
 		notes = append(notes, some(losers))
 	}

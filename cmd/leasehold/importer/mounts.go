@@ -22,6 +22,7 @@ type namespace struct {
 	unreadPolicies   *aclPolicy            // stands for each policy if their list could not be read; otherwise nil
 	defaultLacks     string                // why tokens must not get this server's policy default; "" if they can
 	defaultHere      *policy.Policy        // nil if it is the same as the old one, or not known
+	defaultLoses     []policy.Rule         // what the old one grants and the one here does not
 	residents        []*resident
 	guards           []*Item // restrictions of logins that do not exist here, and lists that could hide some
 }
@@ -29,9 +30,10 @@ type namespace struct {
 type mount struct {
 	place
 	namespace    *namespace
-	accessor     string // at the old server
-	accessorHere string // "" until the mount exists
-	longerTTLs   bool   // than at the old server
+	spec         *backend.Spec // nil for the token store, and if the mount cannot exist here
+	accessor     string        // at the old server
+	accessorHere string        // "" until the mount exists
+	longerTTLs   bool          // than at the old server
 	logins       []*Item
 }
 
@@ -156,7 +158,7 @@ func (p *Plan) resolve(m *mount, auth bool, here values) bool {
 		m.item.set(Withheld, "the path is in use here, by the type %s instead of %s", other, name)
 		return false
 	}
-	m.mountType, m.here = name, here != nil
+	m.spec, m.mountType, m.here = spec, name, here != nil
 	m.fields = func(path string) *field.Table {
 		fields, _ := spec.Fields(backend.Write, path)
 		return fields
@@ -168,6 +170,7 @@ func (p *Plan) resolve(m *mount, auth bool, here values) bool {
 func settingsOf(entry values) values {
 	settings := values{"description": entry["description"]}
 	settings.merge(entry.object("config"))
+	delete(settings, lockoutField) // see optionsOf
 	return settings
 }
 
@@ -178,48 +181,60 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 	if err := p.addSystemTTLs(ctx, path, settings); err != nil {
 		item.warn("the old server's own default TTLs are not known: %v", err)
 	}
-	if m.mountType == "token" {
+	settingsHere := settingsOf(here)
+	if m.mountType == "token" { // each server has its own text
 		delete(settings, "description")
+		delete(settingsHere, "description")
 	}
 	want := p.translate(item, &m.place, table, settings)
 	if want == nil {
 		return
 	}
-	have, _ := known(table, settingsOf(here))
+	options := optionsOf(m)
+	if m.spec != nil && m.spec.CheckOptions != nil {
+		if err := m.spec.CheckOptions(options); err != nil {
+			item.set(Unsupported, "%v", err)
+			return
+		}
+	}
+	have, _ := known(table, settingsHere)
+	item.warnOfUncompared(table, want, have)
+	warnOfFixedFlags(item, here)
 	changed := differences(table, want, have, nil)
 	oldDefault, oldMax := ttlsOf(want)
 	defaultHere, maxHere := ttlsOf(have)
 	m.longerTTLs = here != nil && (defaultHere > oldDefault || maxHere > oldMax)
-	options := item.old.object("options")
-	for _, name := range options.names() {
-		if name != "version" && options[name] != here.object("options")[name] {
-			changed = append(changed, "options."+name)
-			want["options"] = options
-		}
+	if names := changedOptions(options, here.object("options")); names != nil {
+		changed, want["options"] = append(changed, names...), options
 	}
 	untuned := m.mountType == "token" && changed != nil && !slices.ContainsFunc(changed, have.has) // it always exists
 	item.setCompared(here != nil && !untuned, changed)
 	body := request(table, want, have)
 	item.write = func(ctx context.Context) error {
-		var err error
-		switch {
-		case here != nil:
+		if here != nil {
 			return p.send(ctx, item, path+"/tune", body)
-		case m.mountType == "token": // it came with its namespace
-			err = p.send(ctx, item, path+"/tune", body)
-		default:
-			delete(body, "description")
-			delete(body, "options")
-			err = p.send(ctx, item, path, values{"type": typeOf(item.old), "description": want["description"], "options": options,
-				"config": body, "local": item.old.has("local"), "seal_wrap": item.old.has("seal_wrap")})
 		}
-		if err != nil {
-			return err
+		return p.enable(ctx, m, path, body, options)
+	}
+}
+
+// enable creates a mount with its settings, and notes its accessor.
+func (p *Plan) enable(ctx context.Context, m *mount, path string, settings values, options map[string]string) error {
+	route, body := path+"/tune", settings
+	if m.mountType != "token" { // that came with its namespace
+		route, body = path, values{"type": typeOf(m.item.old), "description": settings["description"], "options": options, "config": settings}
+		delete(settings, "description")
+		delete(settings, "options")
+		for _, name := range fixedFlags {
+			body[name] = m.item.old.has(name)
 		}
-		created, err := p.to.read(ctx, path)
-		m.accessorHere = created.text("accessor")
+	}
+	if err := p.send(ctx, m.item, route, body); err != nil {
 		return err
 	}
+	created, err := p.to.read(ctx, path)
+	m.accessorHere = created.text("accessor")
+	return err
 }
 
 // ttlsOf returns the TTLs that a mount with these settings has here, in seconds.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/kv"
 	"github.com/leasehold/leasehold/client"
 )
 
@@ -113,12 +114,17 @@ func (p *Plan) readObject(ctx context.Context, at *place, k *kind, name string) 
 }
 
 // settingsOnlyHere returns an item if an auth method is set up here but not at the old server: others could log in with its roles.
+// An engine gets a warning.
 func (p *Plan) settingsOnlyHere(ctx context.Context, at *place, k *kind) *Item {
-	if k.listed() || !at.here || at.item.Kind != authMethod {
+	if k.listed() || !at.here {
 		return nil
 	}
 	here, err := k.read(ctx, p.to, at.path+k.path)
 	if here == nil && err == nil {
+		return nil
+	}
+	if at.item.Kind != authMethod && err == nil {
+		at.item.warn("only the new server has settings at %s, and an import does not remove them", k.path)
 		return nil
 	}
 	item := p.newItem(at, k.name, k.path, k.stage)
@@ -144,6 +150,7 @@ func (p *Plan) translate(item *Item, at *place, table *field.Table, answer value
 		item.set(Withheld, "%s would not be honored here", strings.Join(unknown, ", "))
 		return nil
 	}
+	item.warnOfLeftBehind(table, answer)
 	return want
 }
 
@@ -160,14 +167,25 @@ func (p *Plan) compare(item *Item, k *kind, table *field.Table, want, answer val
 			return
 		}
 	}
+	if given.has("username") && given["username"] != want["username"] {
+		delete(want, "password") // it came with the old server's connection string
+	}
 	want.merge(given)
+	if want.number("max_versions") > kv.MaxVersions {
+		item.set(Unsupported, "max_versions can be at most %d here: give a lower one in the file of secrets", kv.MaxVersions)
+		return
+	}
 	have, _ := known(table, answer)
 	addOmitted(table, want, have)
+	item.warnOfUncompared(table, want, have)
 	changed := differences(table, want, have, secrets)
 	if answer != nil && !alike(item.old["serials"], answer["serials"]) { // all that a revocation list shows
 		changed = append(changed, "serials")
 	}
 	item.setCompared(answer != nil, changed)
+	if item.applies = have; item.Status == New || p.options.Overwrite {
+		item.applies = want
+	}
 	warnOfSharedAccount(item, k, want, have, p.options.Overwrite)
 	switch replaced := item.Status == Differs && p.options.Overwrite; {
 	case answer == nil, replaced && (k.whole || slices.Contains(changed, k.account) || leadsElsewhere(item)):
@@ -178,6 +196,11 @@ func (p *Plan) compare(item *Item, k *kind, table *field.Table, want, answer val
 		}
 	}
 	body := request(table, want, have)
+	if err := p.options.API.checkRequest(body); err != nil && item.Status != Same {
+		item.Secrets = nil
+		item.set(Unsupported, "it is too large: %v", err)
+		return
+	}
 	item.write = func(ctx context.Context) error { return p.send(ctx, item, item.Path, body) }
 	p.arrivePaused(item, body, have)
 }

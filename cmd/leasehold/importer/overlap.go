@@ -28,6 +28,11 @@ const unusual = '~'
 // literalTemplate matches a template after parseLiterally.
 var literalTemplate = regexp.MustCompile(`<identity\.[^<>]*>`)
 
+// asWritten undoes parseLiterally in a pattern.
+func asWritten(pattern string) string {
+	return literalTemplate.ReplaceAllStringFunc(pattern, func(t string) string { return "{{" + t[1:len(t)-1] + "}}" })
+}
+
 func placeRules(namespace string, p *policy.Policy, slashes bool) (rules []placedRule) {
 	if p == nil {
 		return nil
@@ -154,11 +159,27 @@ func (r placedRule) meetings(others []placedRule) (all []meeting) {
 	return all
 }
 
+// pattern returns the path of a rule with the values of the meeting.
+func (m meeting) pattern(r placedRule) string { return cmp.Or(m.filled[r.Path], r.Path) }
+
+// capabilities returns what the rules with a pattern grant together.
+func (m meeting) capabilities(rules []placedRule, pattern string) (all policy.Capability) {
+	for _, r := range rules {
+		if m.pattern(r) == pattern {
+			all |= r.Capabilities
+		}
+	}
+	if all.Has(policy.Deny) {
+		return policy.Deny
+	}
+	return all
+}
+
 // acl returns what rules allow to a login with the values of the meeting.
 func (m meeting) acl(rules ...[]placedRule) *policy.ACL {
 	p := &policy.Policy{}
 	for _, r := range slices.Concat(rules...) {
-		r.Path = cmp.Or(m.filled[r.Path], r.Path)
+		r.Path = m.pattern(r)
 		p.Rules = append(p.Rules, r.Rule)
 	}
 	return policy.NewACL(p)

@@ -2,7 +2,6 @@ package importer
 
 import (
 	"context"
-	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
@@ -73,7 +72,7 @@ func (p *Plan) readPolicy(ctx context.Context, ns *namespace, acl *aclPolicy) {
 	}
 	switch {
 	case acl.name == policy.DefaultName:
-		compareDefault(ns, acl, here)
+		p.compareDefault(ns, acl, here)
 	case err == nil:
 		p.comparePolicy(ns, item, path, here)
 	}
@@ -108,6 +107,7 @@ func (p *Plan) comparePolicy(ns *namespace, item *Item, path string, here values
 	want["policy"] = p.rewriteAccessors(text)
 	have, _ := known(table, here)
 	addOmitted(table, want, have)
+	item.warnOfUncompared(table, want, have)
 	item.setCompared(here != nil, differences(table, want, have, nil))
 	item.write = func(ctx context.Context) error {
 		want["policy"] = p.rewriteAccessors(text) // the mounts exist by now
@@ -155,8 +155,10 @@ func restricts(r policy.Rule) bool {
 		r.MinWrap+r.MaxWrap > 0 || r.Own
 }
 
-// sample returns a path that a rule matches.
-func sample(r policy.Rule) string { return strings.NewReplacer("*", "x", "+", "x").Replace(r.Path) }
+// sample returns a path that a rule matches, and narrower rules hardly do.
+func sample(r policy.Rule) string {
+	return strings.NewReplacer("*", string(unusual), "+", string(unusual)).Replace(r.Path)
+}
 
 // grantsMore reports whether a has a capability at a path that b does not have.
 func grantsMore(a, b *policy.ACL, path string) bool {
@@ -171,57 +173,6 @@ func hasRule(p *policy.Policy, rule policy.Rule) bool {
 	})
 }
 
-// compareDefault compares the policy that nearly every token has. It is never written: here it limits tokens to their own leases.
-func compareDefault(ns *namespace, acl *aclPolicy, answer values) {
-	item, text := acl.item, policy.Default
-	if answer != nil {
-		text = answer.text("policy")
-	}
-	here, err := parseLiterally(text)
-	switch {
-	case item.Status == Failed:
-		ns.defaultLacks = "the policy default could not be read"
-		return
-	case text == item.old.text("policy"):
-		item.Status = Same
-		return
-	case acl.rules == nil || err != nil:
-		ns.defaultLacks = "the old policy default has rules that are not possible here"
-	default:
-		var initial []string
-		ns.defaultHere = here
-		if ns.defaultLacks, initial = widerDefault(acl.rules, here); initial != nil {
-			item.warn("here it also lets a token use %s", some(initial))
-		}
-	}
-	item.set(Differs, "it is never overwritten: add rules of your own to it by hand")
-	if ns.defaultLacks != "" {
-		item.warn("%s", ns.defaultLacks)
-	}
-}
-
-// widerDefault returns how a policy default here allows more than the old one; "" if it does not. The initial rules, which concern
-// only a token itself, are no reason to withhold roles: the paths of those that the old policy lacks are returned separately.
-func widerDefault(old, here *policy.Policy) (how string, initialPaths []string) {
-	initial, _ := policy.Parse("", policy.Default) // it is valid
-	for _, r := range old.Rules {
-		if restricts(r) && !hasRule(here, r) {
-			return fmt.Sprintf("the policy default here lacks the old one's restriction of %s", r.Path), nil
-		}
-	}
-	oldACL, hereACL := policy.NewACL(old), policy.NewACL(here)
-	for _, r := range here.Rules {
-		switch {
-		case !grantsMore(hereACL, oldACL, sample(r)):
-		case hasRule(initial, r):
-			initialPaths = append(initialPaths, r.Path)
-		default:
-			return fmt.Sprintf("the policy default here grants more than the old one at %s", r.Path), nil
-		}
-	}
-	return "", initialPaths
-}
-
 // findGaps notes for each policy of a namespace what it grants that will not be here.
 func (p *Plan) findGaps(ns *namespace) {
 	gaps := []string{"identity/", "cubbyhole/"}
@@ -229,19 +180,28 @@ func (p *Plan) findGaps(ns *namespace) {
 		if rest, below := strings.CutPrefix(item.serves, ns.path); below && rest != "" && !item.works() {
 			gaps = append(gaps, rest)
 		}
+		for _, path := range item.missing {
+			if rest, below := strings.CutPrefix(path, ns.path); below {
+				gaps = append(gaps, rest)
+			}
+		}
 	}
 	for _, acl := range ns.policies {
-		if acl.rules == nil || acl.name == policy.DefaultName {
+		if acl.rules == nil {
 			continue
 		}
-		grants := policy.NewACL(acl.rules)
+		rules := acl.rules.Rules
+		if acl.name == policy.DefaultName {
+			rules = slices.DeleteFunc(slices.Clone(rules), p.isInitial)
+		}
+		granted := policy.NewACL(&policy.Policy{Rules: rules})
 		for i, gap := range gaps {
 			named := func(r policy.Rule) bool { return strings.HasPrefix(r.Path, gap) }
-			if grants.Reaches(gap) && (i > 1 || slices.ContainsFunc(acl.rules.Rules, named)) { // "*" does not ask for the first two
+			if granted.Reaches(gap) && (i > 1 || slices.ContainsFunc(rules, named)) { // "*" does not ask for the first two
 				acl.lacks = append(acl.lacks, gap)
 			}
 		}
-		for _, r := range acl.rules.Rules {
+		for _, r := range rules {
 			if !strings.HasPrefix(r.Path, "sys/") || strings.ContainsAny(r.Path, "*+") || r.Capabilities.Has(policy.Deny) {
 				continue
 			}

@@ -20,7 +20,7 @@ const (
 	Paused      Status = "paused" // its rotation waits for the old server to stop
 	Unsupported Status = "unsupported"
 	Withheld    Status = "withheld" // it could allow more here than at the old server
-	Failed      Status = "failed"   // it could not be read
+	Failed      Status = "failed"   // it could not be read, or has a value that does not fit
 )
 
 // Result is what Apply did with an object.
@@ -51,8 +51,10 @@ type Item struct {
 	name    string
 	serves  string // the path at or below which callers use it
 	stage   stage
-	depth   int    // orders namespaces
-	old     values // as the old server shows it
+	depth   int      // orders namespaces
+	old     values   // as the old server shows it
+	applies values   // the fields that it has here after Apply
+	missing []string // the paths of values that cannot be copied
 	needs   []need
 	changed []string                    // the fields that differ here
 	write   func(context.Context) error // nil: it is never written

@@ -1,10 +1,12 @@
 package importer
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -69,23 +71,38 @@ func (s Secrets) unused(items []*Item) []string {
 	return slices.Sorted(maps.Keys(rest))
 }
 
-// Skeleton returns the file of secrets that a report asks for, with empty values; nil if it asks for none.
-func (r *Report) Skeleton() []byte {
-	missing := map[string]map[string]string{}
+// NeedsSecrets reports whether an object lacks a secret.
+func (r *Report) NeedsSecrets() bool {
+	return slices.ContainsFunc(r.Items, func(item *Item) bool { return len(item.Secrets) > 0 })
+}
+
+// Skeleton returns a file of secrets with all that is given, and an empty value for each further secret that the report asks for;
+// nil if there is none to add.
+func (r *Report) Skeleton(given Secrets) []byte {
+	all, added := Secrets{}, false
+	maps.Copy(all, given)
 	for _, item := range r.Items {
 		for _, name := range item.Secrets {
-			if missing[item.Path] == nil {
-				missing[item.Path] = map[string]string{}
+			if _, listed := all[item.Path][name]; !listed {
+				fields := values{name: ""}
+				fields.merge(all[item.Path])
+				all[item.Path], added = fields, true
 			}
-			missing[item.Path][name] = ""
 		}
 	}
-	if len(missing) == 0 {
+	if !added {
 		return nil
 	}
-	text, _ := json.MarshalIndent(missing, "", "  ") // maps of texts can always be written
-	return append(text, '\n')
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", "  ")
+	_ = encoder.Encode(all) // it was read as JSON
+	return text.Bytes()
 }
+
+// passwordSetting matches a password in a connection string, also in one that is percent-encoded.
+var passwordSetting = regexp.MustCompile(`(?i)(password(?:=|%3D))(?:'(?:\\.|[^'\\])*'|\S+)`)
 
 // scrub removes secrets from a server's message.
 func scrub(message string, secrets values) string {
@@ -94,5 +111,5 @@ func scrub(message string, secrets values) string {
 			message = strings.ReplaceAll(message, secret, "<"+name+">")
 		}
 	}
-	return message
+	return passwordSetting.ReplaceAllString(message, "$1<password>")
 }

@@ -51,6 +51,15 @@ func (v values) object(name string) values {
 	return object
 }
 
+func (v values) objects(name string) (objects []values) {
+	list, _ := v[name].([]any)
+	for _, entry := range list {
+		object, _ := entry.(map[string]any)
+		objects = append(objects, object)
+	}
+	return objects
+}
+
 func (v values) has(name string) bool { return !empty(v[name]) }
 
 func (v values) merge(other values) { maps.Copy(v, other) }
@@ -74,23 +83,28 @@ func empty(value any) bool {
 	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
 }
 
-// harmless are fields that may be left behind if this server does not know them, because they restrict nobody: they describe the
-// old server's state, or tune its work. If a value is given, only that one is harmless.
-var harmless = map[string]string{
-	"name": "", "type": "", "id": "", "uuid": "", "path": "", "status": "", "version": "", "modified": "", "rules": "", "serials": "",
-	"cas_required": "", "plugin_version": "", "backend": "", "last_vault_rotation": "", "next_vault_rotation": "", "last_rotation": "",
-	"next_rotation": "", "overlap_ends": "",
-	"token_reviewer_jwt_set": "", "verbose_oidc_logging": "", "callback_mode": "client", "ocsp_cache_size": "",
-	"ocsp_max_retries": "", "role_cache_size": "", "enable_identity_alias_metadata": "", "enable_metadata_on_failures": "",
-	"allowed_managed_keys": "", "identity_token_key": "",
+// descriptive are fields that describe an object or its state at the old server. They are not settings.
+var descriptive = []string{"name", "type", "id", "uuid", "path", "status", "version", "modified", "rules", "serials", "backend",
+	"last_vault_rotation", "next_vault_rotation", "last_rotation", "next_rotation", "overlap_ends", "token_reviewer_jwt_set"}
+
+// harmless are settings that may be left behind, with a warning, if this server does not know them: they restrict no caller.
+var harmless = []string{"cas_required", "plugin_version", "verbose_oidc_logging", "ocsp_cache_size", "ocsp_max_retries", "role_cache_size",
+	"enable_identity_alias_metadata", "enable_metadata_on_failures", "allowed_managed_keys", "identity_token_key"}
+
+// filledIn are fields for which this server shows a default where the old one shows nothing. The value is that default; "" if it
+// depends on other fields.
+var filledIn = map[string]string{"max_open_connections": "4", "max_idle_connections": "4", "user_path": "/", "region": "us-east-1",
+	"display_name": "", "bound_claims_type": "string", "group_by": "ip", "secondary_rate": "", "interval": "1",
+	"alias_name_source": "serviceaccount_uid", "credential_type": "password", "lease": "", "lease_max": "",
+	"password_authentication": "scram-sha-256"}
+
+func isFilledIn(name string) bool {
+	_, ok := filledIn[name]
+	return ok
 }
 
-// filledIn are fields for which this server shows a default where the old one shows nothing.
-var filledIn = []string{"max_open_connections", "max_idle_connections", "user_path", "region", "display_name", "bound_claims_type",
-	"group_by", "secondary_rate", "interval", "alias_name_source", "credential_type", "lease", "lease_max", "password_authentication"}
-
 // uncompared are fields that steer a write, count something, or that the import itself sets.
-var uncompared = []string{"verify_connection", "skip_import_rotation", "counter", "type", "user_lockout_config", pausedField, originField}
+var uncompared = []string{"verify_connection", "skip_import_rotation", "counter", "type", pausedField, originField}
 
 // known returns the fields of an answer that are parameters of a table, under their main names, and the names of those that have
 // a value which this server would not honor.
@@ -101,7 +115,8 @@ func known(table *field.Table, answer values) (fields values, unknown []string) 
 		switch {
 		case f != nil && f.InPath:
 		case f == nil:
-			if only, ok := harmless[name]; !empty(value) && (!ok || only != "" && value != only) {
+			asHere := name == "callback_mode" && value == "client" // the only mode
+			if !empty(value) && !asHere && !slices.Contains(descriptive, name) && !slices.Contains(harmless, name) {
 				unknown = append(unknown, name)
 			}
 		case strings.Contains(strings.ToLower(f.Help), "not supported"):
@@ -133,12 +148,21 @@ func (api API) refusal(mountType string, fields values) string {
 	return ""
 }
 
+// checkRequest returns why this server would refuse a body because of its size.
+func (api API) checkRequest(body values) error {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return api.CheckBody(text)
+}
+
 // addOmitted adds the fields to want that are set here, and that the old server leaves out of its answer when they are empty.
 func addOmitted(table *field.Table, want, have values) {
 	for name := range have {
 		f := table.Find(name)
 		omitted := f.Optional || name == "token_bound_cidrs" || strings.HasSuffix(name, "_in_identity_templates")
-		if _, shown := want[name]; omitted && !shown && !slices.Contains(filledIn, name) {
+		if _, shown := want[name]; omitted && !shown && !isFilledIn(name) {
 			want[name] = nil
 		}
 	}
@@ -150,12 +174,40 @@ func differences(table *field.Table, want, have values, secrets []string) (names
 		f := table.Find(name)
 		switch _, shown := have[name]; {
 		case slices.Contains(uncompared, name), !shown && (f.WriteOnly || slices.Contains(secrets, name)):
-		case !want.has(name) && slices.Contains(filledIn, name):
+		case !want.has(name) && isFilledIn(name):
 		case !alike(table.Value(name, want[name]), table.Value(name, have[name])):
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// warnOfLeftBehind names the harmless settings in a response that this server does not know.
+func (item *Item) warnOfLeftBehind(table *field.Table, answer values) {
+	names := slices.DeleteFunc(slices.Clone(harmless), func(name string) bool { return !answer.has(name) || table.Find(name) != nil })
+	if len(names) > 0 {
+		item.warn("neither copied nor compared, because they do not exist here: %s", strings.Join(names, ", "))
+	}
+}
+
+// warnOfUncompared names the settings that differences leaves out, although they may not have their default here.
+func (item *Item) warnOfUncompared(table *field.Table, want, have values) {
+	var names []string
+	for _, name := range have.names() {
+		_, shown := want[name]
+		compared := shown && (want.has(name) || !isFilledIn(name))
+		text := fmt.Sprint(have[name])
+		byDefault := alike(have[name], nil) || text == fmt.Sprint(table.Find(name).Null) || text == filledIn[name]
+		if !compared && !byDefault && !slices.Contains(uncompared, name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) > 0 {
+		item.warn("not compared, because only the new server shows a value: %s", strings.Join(names, ", "))
+	}
+	if want.has(pausedField) && len(have) > 0 && !have.has(pausedField) {
+		item.warn("its rotation is paused at the old server, but not here")
+	}
 }
 
 // alike compares two values as this server would store them.

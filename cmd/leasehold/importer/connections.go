@@ -1,0 +1,121 @@
+package importer
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// These split a connection's URL into its scheme, the user, the password and the rest, as the drivers do. In the form of MySQL, which
+// has no scheme, the account ends at the last @ before the last slash, so a password can have both.
+var (
+	accountInURL = regexp.MustCompile(`^(\w+://)([^:/]+):([^/?]*)(@.*)$`)
+	accountInDSN = regexp.MustCompile(`^()([^:/= ]+):(.*)(@[^@]*/[^/]*)$`)
+)
+
+// flattenConnection moves the details of a database connection up, and its account out of its URL.
+func flattenConnection(v values) {
+	v.merge(v.object("connection_details"))
+	delete(v, "connection_details")
+	address := undoEncoding(v.text("connection_url"))
+	if address == "" {
+		return
+	}
+	v["connection_url"] = address
+	if keywordForm.MatchString(address) {
+		liftAccount(v, keywordSetting, unquoteKeyword)
+		return
+	}
+	if strings.HasPrefix(address, "postgres") {
+		liftAccount(v, querySetting, unescapeQuery)
+	}
+	liftAccountBeforeHost(v)
+}
+
+// liftAccountBeforeHost replaces the account in a URL by placeholders. Its password is usually masked.
+func liftAccountBeforeHost(v values) {
+	address := v.text("connection_url")
+	m := accountInURL.FindStringSubmatch(address)
+	if _, rest, _ := strings.Cut(address, ":"); !strings.HasPrefix(rest, "//") {
+		m = accountInDSN.FindStringSubmatch(address)
+	}
+	if m == nil || m[3] == "{{password}}" {
+		return
+	}
+	scheme, user, rest := m[1], m[2], m[4]
+	if plain, err := url.PathUnescape(user); err == nil && scheme != "" {
+		user = plain
+	}
+	v["connection_url"] = scheme + "{{username}}:{{password}}" + rest
+	if !strings.Contains(user, "{{") {
+		v["username"] = user
+	}
+}
+
+// undoEncoding returns a connection string as it was written. To mask a password, Vault parses each one as a URL and prints it again,
+// which percent-encodes one without a scheme as if it were a path.
+func undoEncoding(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "" || u.Host != "" || u.String() != address {
+		return address
+	}
+	plain := u.Path
+	if u.RawQuery != "" || u.ForceQuery {
+		plain += "?" + u.RawQuery
+	}
+	if u.Fragment != "" {
+		plain += "#" + u.Fragment
+	}
+	return plain
+}
+
+// These read PostgreSQL's settings, as in "host=db user=app password='a b'" and after the ? of a URL. The groups of a setting are
+// what precedes its name, the name and the value.
+var (
+	keywordForm    = regexp.MustCompile(`^\s*\w+\s*=`)
+	keywordSetting = regexp.MustCompile(`(\s*)(\w+)\s*=\s*('(?:\\.|[^'\\])*'|(?:\{\{[^}]*\}\}|\\.|\S)*)`)
+	keywordEscape  = regexp.MustCompile(`\\(.)`)
+	querySetting   = regexp.MustCompile(`([?&])(\w+)=([^&]*)`)
+	placeholder    = regexp.MustCompile(`\{\{\s*(username|password)\s*\}\}`)
+)
+
+func unquoteKeyword(value string) string {
+	if len(value) > 1 && value[0] == '\'' {
+		value = value[1 : len(value)-1]
+	}
+	return keywordEscape.ReplaceAllString(value, "$1")
+}
+
+func unescapeQuery(value string) string {
+	if plain, err := url.PathUnescape(value); err == nil {
+		return plain
+	}
+	return value
+}
+
+// liftAccount moves the settings user and password, which Vault does not mask, to their fields. This server takes a password only
+// there, and the file of secrets can replace them.
+func liftAccount(v values, setting *regexp.Regexp, decode func(string) string) {
+	account, fields := values{}, map[string]string{"user": "username", "password": "password"}
+	address := setting.ReplaceAllStringFunc(v.text("connection_url"), func(text string) string {
+		m := setting.FindStringSubmatch(text)
+		name, value := fields[m[2]], decode(m[3])
+		if name == "" || value == "" || placeholder.MatchString(value) {
+			return text
+		}
+		account[name] = value
+		return m[1] + m[2] + "={{" + name + "}}"
+	})
+	if strings.Contains(address, "{{password}}") { // an account without a password needs no secret
+		v["connection_url"] = address
+		v.merge(account)
+	}
+}
+
+func connectionSecrets(v values) (secrets []string) {
+	if strings.Contains(v.text("connection_url"), "{{password}}") || v.has("username") && !v.has("tls_certificate") {
+		secrets = append(secrets, "password")
+	}
+	return slices.Concat(secrets, with("tls_certificate", "private_key")(v), with("sentinel_username", "sentinel_password")(v))
+}

@@ -1,0 +1,155 @@
+package importer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/leasehold/leasehold/policy"
+)
+
+var initialDefault = sync.OnceValue(func() *policy.Policy {
+	initial, _ := policy.Parse("", policy.Default) // it is valid
+	return initial
+})
+
+// foreignInitial are the initial rules of the policy default in Vault and OpenBao that the one here does not have: the paths do not
+// exist, or are limited to a token's own leases.
+var foreignInitial = map[string]policy.Capability{
+	"identity/entity/id/<identity.entity.id>":     policy.Read,
+	"identity/entity/name/<identity.entity.name>": policy.Read,
+	"identity/oidc/provider/+/authorize":          policy.Read | policy.Update,
+	"cubbyhole/*":                                 policy.Create | policy.Read | policy.Update | policy.Delete | policy.List,
+	"sys/tools/hash":                              policy.Update,
+	"sys/tools/hash/*":                            policy.Update,
+	"sys/tools/random":                            policy.Update,
+	"sys/tools/random/*":                          policy.Update,
+	"sys/control-group/request":                   policy.Update,
+	"sys/leases/lookup":                           policy.Update,
+	"sys/leases/renew":                            policy.Update,
+	"sys/renew":                                   policy.Update,
+}
+
+// isInitial reports whether the old server's policy default came with a rule.
+func (p *Plan) isInitial(r policy.Rule) bool {
+	return hasRule(initialDefault(), r) || !p.from.leasehold && !restricts(r) && foreignInitial[r.Path] == r.Capabilities
+}
+
+// compareDefault compares the policy that nearly every token has. It is never written: here it limits tokens to their own leases.
+// Only what an operator has changed at either server counts as a difference.
+func (p *Plan) compareDefault(ns *namespace, acl *aclPolicy, answer values) {
+	item, text := acl.item, policy.Default
+	if answer != nil {
+		text = answer.text("policy")
+	}
+	oldText := p.rewriteAccessors(item.old.text("policy"))
+	old, oldErr := parseLiterally(oldText)
+	here, err := parseLiterally(text)
+	switch {
+	case item.Status == Failed:
+		ns.defaultLacks = "the policy default could not be read"
+		return
+	case text == oldText:
+		item.Status = Same
+		return
+	case oldErr != nil || err != nil:
+		ns.defaultLacks = "the old policy default has rules that are not possible here"
+	default:
+		if p.compareDefaultRules(ns, item, old, here) {
+			item.Status = Same
+			return
+		}
+	}
+	item.set(Differs, "it is never overwritten: add rules of your own to it by hand")
+	if ns.defaultLacks != "" {
+		item.warn("%s", ns.defaultLacks)
+	}
+}
+
+// compareDefaultRules notes what tokens would gain and lose by the policy default here, and reports whether that is nothing.
+func (p *Plan) compareDefaultRules(ns *namespace, item *Item, old, here *policy.Policy) (same bool) {
+	var initial, lost []string
+	ns.defaultHere = here
+	if ns.defaultLacks, initial = widerDefault(old, here); initial != nil {
+		item.warn("here it also lets a token use %s", some(initial))
+	}
+	for _, r := range old.Rules {
+		switch {
+		case hasRule(here, r), r.Capabilities.Has(policy.Deny):
+		case !p.isInitial(r), slices.ContainsFunc(initialDefault().Rules, samePath(r)) && !slices.ContainsFunc(here.Rules, samePath(r)):
+			ns.defaultLoses, lost = append(ns.defaultLoses, r), append(lost, asWritten(r.Path))
+		}
+	}
+	if lost != nil {
+		item.warn("here it lacks the rules for %s", strings.Join(lost, ", "))
+	}
+	added := slices.ContainsFunc(here.Rules, func(r policy.Rule) bool { return !hasRule(old, r) && !hasRule(initialDefault(), r) })
+	return ns.defaultLacks == "" && initial == nil && lost == nil && !added
+}
+
+func samePath(a policy.Rule) func(policy.Rule) bool {
+	return func(b policy.Rule) bool { return a.Path == b.Path }
+}
+
+// widerDefault returns how a policy default here allows more than the old one; "" if it does not. The initial rules, which concern
+// only a token itself, are no reason to withhold roles: the paths of those that the old policy lacks are returned separately.
+func widerDefault(old, here *policy.Policy) (how string, initialPaths []string) {
+	initial := initialDefault()
+	for _, r := range old.Rules {
+		if restricts(r) && !hasRule(here, r) {
+			return fmt.Sprintf("the policy default here lacks the old one's restriction of %s", r.Path), nil
+		}
+	}
+	oldACL, hereACL := policy.NewACL(old), policy.NewACL(here)
+	for _, r := range here.Rules {
+		switch {
+		case !grantsMore(hereACL, oldACL, sample(r)):
+		case hasRule(initial, r) && r.Path == "sys/renew" && grants(oldACL, "sys/leases/renew", policy.Update): // the same call
+		case hasRule(initial, r):
+			initialPaths = append(initialPaths, r.Path)
+		default:
+			return fmt.Sprintf("the policy default here grants more than the old one at %s", r.Path), nil
+		}
+	}
+	return "", initialPaths
+}
+
+// lostWithDefault returns what the callers of a role lose because the policy default here is not the old one.
+func (l *login) lostWithDefault() (lost []string) {
+	ns := l.mount.namespace
+	old := ns.policies[policy.DefaultName]
+	if ns.defaultHere == nil || !slices.Contains(l.policies, old) {
+		return nil
+	}
+	before, here := l.rulesWithout(nil), placeRules(ns.path, ns.defaultHere, false)
+	after := meeting{}.acl(l.rulesWithout(old), here)
+	for _, r := range ns.defaultLoses {
+		if !grants(after, ns.path+sample(r), r.Capabilities) {
+			lost = append(lost, "they lose the rule for "+asWritten(r.Path)+" of the policy default")
+		}
+	}
+	for i, r := range here {
+		if own := ns.defaultHere.Rules[i]; hasRule(old.rules, own) || hasRule(initialDefault(), own) {
+			continue
+		}
+		limits := func(at meeting) bool { return grantsMore(at.acl(before), at.acl(l.rulesWithout(old), here), at.path) }
+		if slices.ContainsFunc(r.meetings(before), limits) {
+			lost = append(lost, "the policy default here restricts "+asWritten(r.Path))
+		}
+	}
+	return lost
+}
+
+// grants reports whether an ACL allows all of some capabilities at a path, without conditions.
+func grants(acl *policy.ACL, path string, all policy.Capability) bool {
+	for c := policy.Capability(1); c != 0 && c <= all; c <<= 1 {
+		if !all.Has(c) {
+			continue
+		}
+		if d := acl.Check(policy.Request{Path: path, Capability: c}); !d.Allowed || d.OwnOnly {
+			return false
+		}
+	}
+	return true
+}

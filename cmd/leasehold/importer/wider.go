@@ -1,0 +1,194 @@
+package importer
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/policy"
+)
+
+// warnOfWiderRules warns on each policy of a namespace that allows more here than in Vault, although its text is the same.
+func (p *Plan) warnOfWiderRules(ns *namespace) {
+	for _, name := range slices.Sorted(maps.Keys(ns.policies)) {
+		acl := ns.policies[name]
+		if acl.rules == nil || !acl.item.works() {
+			continue
+		}
+		p.compareListing([]*aclPolicy{acl})
+		if byDefault := ns.policies[policy.DefaultName]; byDefault != nil && byDefault != acl {
+			p.compareListing([]*aclPolicy{acl, byDefault})
+		}
+		for _, below := range p.namespaces {
+			for _, m := range below.mounts {
+				if strings.HasPrefix(m.path, ns.path) && m.item.works() {
+					compareWriting(acl, m)
+				}
+			}
+		}
+	}
+}
+
+var routeParameter = regexp.MustCompile(`\{\w+\}`)
+
+// looseWrites returns the paths of a mount at which one of create and update, by itself, allows a write that Vault refuses. exact
+// means that the other one, by itself, no longer creates an object.
+func looseWrites(m *mount) (patterns []string, gains, other string, exact bool) {
+	switch m.mountType {
+	case "aws", "rabbitmq": // Vault needs update for every write; here either is enough
+		for _, route := range m.spec.Routes() {
+			if route.Operation == backend.Write {
+				patterns = append(patterns, routeParameter.ReplaceAllString(route.Path, "+"))
+			}
+		}
+		return patterns, "create", "update", false
+	case "cert": // Vault needs update for every write; here a new object needs create
+		return []string{"certs/+", "crls/+"}, "create", "update", true
+	case "token": // Vault needs create for a new role; here every write needs update
+		return []string{"roles/+"}, "update", "create", true
+	}
+	return nil, "", "", false
+}
+
+// compareWriting finds the rules that have only one of create and update where the two servers tell these apart differently.
+func compareWriting(acl *aclPolicy, m *mount) {
+	patterns, gains, other, exact := looseWrites(m)
+	if patterns == nil {
+		return
+	}
+	rules := acl.placed()
+	var wider []string
+	for _, pattern := range patterns {
+		pattern = m.path + pattern
+		route := placedRule{Rule: policy.Rule{Path: pattern}, steps: stepsOf(pattern, false)}
+		for _, at := range route.meetings(rules) {
+			granted := at.acl(rules).Capabilities(at.path)
+			shown := strings.ReplaceAll(at.path, string(unusual), "*")
+			switch a, b := slices.Contains(granted, gains), slices.Contains(granted, other); {
+			case a && !b && !slices.Contains(wider, shown):
+				wider = append(wider, shown)
+			case b && !a && exact:
+				acl.lacks = append(acl.lacks, "creating "+shown+" without "+gains)
+			}
+		}
+	}
+	if wider != nil {
+		acl.item.warn("it grants more here: %s without %s allows writes to %s that the old server refuses", gains, other, some(wider))
+	}
+}
+
+// compareListing warns on those of a token's policies that allow a LIST which Vault refuses, and returns the LISTs that the token
+// loses. The servers differ where one rule matches a folder only without its slash, and another one matches it too.
+func (p *Plan) compareListing(set []*aclPolicy) (lost []string) {
+	var key string
+	var rules []placedRule
+	var owners []*aclPolicy
+	for _, acl := range set {
+		key += acl.namespace + "\x00" + acl.name + "\x00"
+		for _, r := range acl.placed() {
+			rules, owners = append(rules, r), append(owners, acl)
+		}
+	}
+	if known, ok := p.listings[key]; ok {
+		return known
+	}
+	ownerOf := func(at meeting, pattern string) *aclPolicy {
+		return owners[slices.IndexFunc(rules, func(r placedRule) bool { return at.pattern(r) == pattern })]
+	}
+	for _, at := range folders(rules) {
+		if !p.listable(at.path) {
+			continue
+		}
+		acl := at.acl(rules)
+		here, oldRule := acl.Check(policy.Request{Path: at.path, Capability: policy.List}), listRuleOfVault(acl, at.path)
+		shown := strings.ReplaceAll(at.path, string(unusual), "*")
+		switch allowed := at.capabilities(rules, oldRule).Has(policy.List); {
+		case allowed && !here.Allowed && here.Rule != oldRule:
+			lost = append(lost, "they can no longer list "+shown)
+		case !allowed && here.Allowed:
+			for i, r := range rules {
+				if at.pattern(r) == here.Rule && r.Capabilities.Has(policy.List) {
+					warnOfListing(owners[i], ownerOf(at, oldRule), shown)
+				}
+			}
+		}
+	}
+	slices.Sort(lost)
+	p.listings[key] = slices.Compact(lost)
+	return p.listings[key]
+}
+
+func warnOfListing(granting, limiting *aclPolicy, folder string) {
+	if granting == limiting {
+		granting.item.warn("it grants more here: it allows a LIST of %s that the old server refuses", folder)
+		return
+	}
+	granting.item.warn("it grants more here: together with the policy %s, it allows a LIST of %s that the old server refuses",
+		limiting.name, folder)
+	if limiting.name != policy.DefaultName {
+		limiting.item.warn("it restricts less here: it does not prevent the LIST of %s that the policy %s allows", folder, granting.name)
+	}
+}
+
+// folders returns paths with a slash at their end that one rule matches only without it, and another one in either form.
+func folders(rules []placedRule) (all []meeting) {
+	for _, r := range rules {
+		if strings.HasSuffix(r.Path, "*") || strings.HasSuffix(r.Path, "/") {
+			continue
+		}
+		folder := r
+		folder.steps = append(slices.Clone(r.steps), step{char: '/'})
+		for _, other := range rules {
+			if other.Path == r.Path || !(r.Capabilities | other.Capabilities).Has(policy.List) {
+				continue
+			}
+			path, exists := commonPath(folder, other)
+			if !exists {
+				path, exists = commonPath(r, other)
+			}
+			if exists {
+				bare := strings.TrimSuffix(path, "/")
+				filled := map[string]string{other.Path: other.filledFor(path, false), r.Path: r.filledFor(bare, true)}
+				all = append(all, meeting{bare + "/", filled})
+			}
+		}
+	}
+	return all
+}
+
+// listRuleOfVault returns the pattern by which Vault decides a LIST. It takes the first match, whatever that grants: the exact path
+// with its slash, then without it, then a wildcard for the path with its slash, then without it.
+func listRuleOfVault(acl *policy.ACL, folder string) string {
+	bare := strings.TrimSuffix(folder, "/")
+	with := acl.Check(policy.Request{Path: folder, Capability: policy.Read}).Rule
+	without := acl.Check(policy.Request{Path: bare, Capability: policy.Read}).Rule
+	if with == "" || with != folder && without == bare {
+		return without
+	}
+	return with
+}
+
+// listable reports whether a folder may have a list here. In doubt it may.
+func (p *Plan) listable(folder string) bool {
+	ns := p.namespaces[0]
+	for _, other := range p.namespaces {
+		if strings.HasPrefix(folder, other.path) && len(other.path) > len(ns.path) {
+			ns = other
+		}
+	}
+	path, m := strings.TrimPrefix(folder, ns.path), ns.mountOf(folder)
+	switch {
+	case strings.HasPrefix(path, "identity/"), strings.HasPrefix(path, "cubbyhole/"), m != nil && !m.item.works():
+		return false
+	case strings.ContainsRune(path, unusual):
+		return true
+	case m != nil && m.spec != nil:
+		_, _, err := m.spec.Find(backend.List, strings.TrimSuffix(strings.TrimPrefix(folder, m.path), "/"))
+		return err == nil
+	case m != nil, strings.HasPrefix(path, "sys/"):
+		return p.options.API.Lists(path)
+	}
+	return true
+}

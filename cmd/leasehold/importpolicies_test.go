@@ -1,0 +1,167 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/policy"
+)
+
+// rules returns the text of a policy. Each argument is a path and its capabilities, separated by spaces.
+func rules(lines ...string) (text string) {
+	for _, line := range lines {
+		words := strings.Fields(line)
+		text += fmt.Sprintf("path %q { capabilities = [\"%s\"] }\n", words[0], strings.Join(words[1:], `", "`))
+	}
+	return text
+}
+
+// openBaoDefault has the rules of OpenBao's initial policy default.
+var openBaoDefault = rules("auth/token/lookup-self read", "auth/token/renew-self update", "auth/token/revoke-self update",
+	"sys/capabilities-self update", "identity/entity/id/{{identity.entity.id}} read", "identity/entity/name/{{identity.entity.name}} read",
+	"sys/internal/ui/resultant-acl read", "sys/leases/renew update", "sys/leases/lookup update", "cubbyhole/* create read update delete list",
+	"sys/wrapping/wrap update", "sys/wrapping/lookup update", "sys/wrapping/unwrap update", "sys/tools/hash update",
+	"sys/tools/hash/* update", "identity/oidc/provider/+/authorize read update")
+
+// setPolicies gives the server these policies, and for each an AppRole of the same name.
+func (b *openBao) setPolicies(texts map[string]string) {
+	var names []string
+	for name, text := range texts {
+		names = append(names, `"`+name+`"`)
+		b.set(fmt.Sprintf("GET sys/policies/acl/%[1]s %[2]s\nGET auth/approle/role/%[1]s {\"token_policies\":[%[1]q]}", name, policyBody(text)))
+	}
+	b.set(fmt.Sprintf("LIST sys/policies/acl {\"keys\":[%[1]s]}\nLIST auth/approle/role {\"keys\":[%[1]s]}", strings.Join(names, ",")))
+}
+
+func (r *imported) warnsNotOf(policies ...string) {
+	r.t.Helper()
+	for _, item := range r.Items {
+		for _, name := range policies {
+			if item.Path == "sys/policies/acl/"+name && item.Warnings != nil {
+				r.t.Errorf("%s: got the warnings %q", name, item.Warnings)
+			}
+		}
+	}
+}
+
+// documentedDrainPolicy returns the rights that the manual gives for -drain.
+func documentedDrainPolicy(t *testing.T) string {
+	page, err := os.ReadFile("../../docs/moving.md")
+	block := regexp.MustCompile("(?s)```hcl\n(.*?)```").FindSubmatch(page)
+	if err != nil || block == nil {
+		t.Fatalf("got no policy from the manual: %v", err)
+	}
+	return string(block[1])
+}
+
+func TestPlanWarnsOfPoliciesThatGrantMoreHere(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.set(`GET team/sys/mounts {"cloud/":{"type":"aws"}}`)
+	old.setPolicies(map[string]string{
+		"default": openBaoDefault,
+		"folder":  rules("kv1/* read list", "kv1/shop read"),
+		"lists":   rules("kv1/* list"),
+		"reads":   rules("kv1/pay read"),
+		"leases":  rules("sys/leases/lookup/* list sudo"),
+		"drain":   documentedDrainPolicy(t),
+		"queues":  rules("rabbitmq/roles/* create"),
+		"cloud":   rules("team/+/sts/deploy create"),
+		"certs":   rules("auth/cert/certs/* create"),
+		"tokens":  rules("auth/token/roles/* update"),
+		"makers":  rules("auth/token/roles/* create"),
+		"merged":  rules("rabbitmq/* create", "rabbitmq/* update", "database/roles/* create"),
+		"no-list": rules("secret/* read list", "secret/data/shop read", "auth/* list"),
+	})
+	old.set(`GET auth/approle/role/reads {"token_policies":["reads","lists"]}`)
+	plan := runImport(old.side, here, 0, "-apply")
+	plan.says(`sys/policies/acl/folder | (created) | LIST of kv1/shop/
+		sys/policies/acl/lists | together with the policy reads | LIST of kv1/pay/
+		sys/policies/acl/reads | LIST of kv1/pay/
+		sys/policies/acl/leases | together with the policy default | LIST of sys/leases/lookup/
+		sys/policies/acl/queues | create without update | rabbitmq/roles/*
+		sys/policies/acl/cloud | create without update | team/cloud/sts/deploy
+		sys/policies/acl/certs | create without update | auth/cert/certs/*
+		sys/policies/acl/tokens | update without create | auth/token/roles/*
+		auth/approle/role/makers | partly | creating auth/token/roles/* without update`)
+	plan.warnsNotOf("default", "drain", "makers", "merged", "no-list")
+
+	// The warnings are true of this server.
+	token := here.write(`auth/token/create {"policies":["queues","tokens"]}`).Auth.ClientToken
+	(&side{t, here.address, token}).write(`rabbitmq/roles/app {"tags":"management"}
+		auth/token/roles/new {"orphan":true}`)
+	runImport(here, startSide(t), 0).warnsNotOf("folder", "queues", "tokens")
+}
+
+func TestDrainWithTheDocumentedRights(t *testing.T) {
+	old := startSide(t)
+	token := old.write("demo/x {}\nsys/policies/acl/drain " + policyBody(documentedDrainPolicy(t)) + `
+		auth/token/create {"policies":["drain"]}`).Auth.ClientToken
+	if got := runImport(&side{t, old.address, token}, old, 0, "-drain").stdout; !strings.Contains(got, `"demo/"`) {
+		t.Errorf("got %s, want a lease of demo/", got)
+	}
+}
+
+func TestPlanSaysWhatIsLostWithDefault(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	policies := map[string]string{"default": openBaoDefault, "app": rules("kv1/app read"), "wide": rules("kv1/* read")}
+	old.setPolicies(policies)
+	plan := runImport(old.side, here.readOnly(), 0)
+	plan.says("sys/policies/acl/default | same\nauth/approle/role/app | {yes")
+	plan.warnsNotOf("default")
+
+	added := rules("kv1/common/* read", "transit/encrypt/all update")
+	policies["default"] += added
+	old.setPolicies(policies)
+	old.set(`GET auth/approle/role/default {"token_no_default_policy":true}`)
+	plan = runImport(old.side, here.readOnly(), 0)
+	plan.says(`sys/policies/acl/default | differs | kv1/common/*
+		auth/approle/role/app | {partly | lose the rule for kv1/common/*
+		auth/approle/role/default | {yes`)
+	for _, item := range plan.Items {
+		if item.Path == "auth/approle/role/wide" && strings.Contains(item.Callers.Reason, "kv1/common") {
+			t.Errorf("a role that grants the path itself: got %q", item.Callers.Reason)
+		}
+	}
+
+	byHand := policy.Default + added
+	here.write("sys/policies/acl/default " + policyBody(byHand))
+	runImport(old.side, here.readOnly(), 0).says("sys/policies/acl/default | same\nauth/approle/role/app | {partly not here: transit/ [")
+	here.write("sys/policies/acl/default " + policyBody(byHand+rules("kv1/app deny")))
+	runImport(old.side, here.readOnly(), 0).says("sys/policies/acl/default | differs\nauth/approle/role/app | here restricts kv1/app")
+}
+
+func TestPlanSaysWhichTemplatesLoseTheirValue(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	const own, other = "auth_approle_87e25bcc", "auth_userpass_72b61a6a"
+	home := func(accessor string) string { return "kv1/{{identity.entity.aliases." + accessor + ".name}}/* read" }
+	old.setPolicies(map[string]string{"own": rules(home(own)), "other": rules(home(other)), "both": rules(home(own), home(other))})
+	runImport(old.side, here.readOnly(), 0).says(`auth/approle/role/own | {yes
+		auth/approle/role/other | {partly | kv1/{{identity.entity.aliases.` + other + `.name}}/* gets no value from auth/userpass/
+		auth/approle/role/both | {yes`)
+	old.set(`LIST identity/entity/id {"keys":["e"]}
+		GET identity/entity/id/e {"id":"e","aliases":[{"mount_accessor":"` + own + `"},{"mount_accessor":"` + other + `"}]}`)
+	runImport(old.side, here.readOnly(), 0).says("auth/approle/role/both | {partly")
+}
+
+func TestImportReadsIdentitiesByID(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.set(`LIST identity/group/name {"keys":["/staff"]}
+		LIST identity/group/id {"keys":["g"]}
+		GET identity/group/id/g {"id":"g","name":"/staff","policies":["pods"],"member_entity_ids":["e"]}
+		LIST identity/entity/name {"keys":["/ann"]}
+		LIST identity/entity/id {"keys":["e"]}
+		GET identity/entity/id/e {"id":"e","name":"/ann","aliases":[{"name":"operator","mount_accessor":"auth_userpass_72b61a6a"}]}`)
+	cleaning := old.behind(func(w http.ResponseWriter, r *http.Request) bool {
+		clean := strings.ReplaceAll(r.URL.Path, "//", "/")
+		if clean != r.URL.Path {
+			http.Redirect(w, r, clean, http.StatusTemporaryRedirect)
+		}
+		return clean != r.URL.Path
+	})
+	runImport(cleaning, here.readOnly(), 0).says(`auth/kubernetes/role/pods | login role: new
+		auth/userpass/users/operator | /ann would lose pods of group /staff`)
+}
