@@ -173,15 +173,12 @@ func (l *Log) deliverEvents(devices []*device, batch []Event) bool {
 	}
 	timer := time.NewTimer(l.cfg.Timeout)
 	defer timer.Stop()
-	timeout, whole := timer.C, false
+	timeout, whole := &writeTimeout{cfg: &l.cfg, timer: timer, begun: l.cfg.Now()}, false
 	for i, d := range devices {
 		taken := 0
 		for _, r := range sent[i] {
-			switch err := d.await(r, timeout); err {
-			case nil:
+			if d.await(r, timeout) == nil {
 				taken++
-			case errTimeout:
-				timeout = elapsed
 			}
 		}
 		if taken < len(batch) {

@@ -182,7 +182,7 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 	timer.Reset(l.cfg.Timeout)
 	defer l.timers.Put(timer)
 	defer timer.Stop()
-	timeout, taken := timer.C, false
+	timeout, taken := &writeTimeout{cfg: &l.cfg, timer: timer, begun: l.cfg.Now()}, false
 	for _, hanging := range [...]bool{false, true} {
 		for _, to := range sent {
 			if to.hanging != hanging {
@@ -195,9 +195,6 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 			if taken = taken || err == nil; err != nil {
 				failed(to.device)
 			}
-			if errors.Is(err, errTimeout) && !hanging {
-				timeout = elapsed
-			}
 		}
 	}
 	if !taken {
@@ -206,35 +203,15 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 	return nil
 }
 
-// elapsed is the channel of a timer that has already fired.
-var elapsed = func() <-chan time.Time {
-	ch := make(chan time.Time)
-	close(ch)
-	return ch
-}()
-
 // await returns the result for a record.
-func (d *device) await(r *record, timeout <-chan time.Time) error {
-	select {
-	case err := <-r.done:
-		r.free()
-		return err
-	default:
-	}
-	select {
-	case err := <-r.done:
-		r.free()
-		return err
-	case <-timeout:
-	}
-	select {
-	case err := <-r.done: // the result came at the last moment
-		r.free()
-		return err
-	default:
+func (d *device) await(r *record, timeout *writeTimeout) error {
+	ok, err := timeout.wait(r.done)
+	if !ok {
 		d.stalled.Store(true)
 		return errTimeout // the writer still uses the record
 	}
+	r.free()
+	return err
 }
 
 // Hash returns the hash of text in the lines of the device at path. The error is ErrNoDevice.
