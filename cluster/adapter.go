@@ -20,6 +20,7 @@ import (
 type adapter struct {
 	state   *fsm.State
 	clock   *logClock
+	awake   func() time.Time // see awakeClock
 	fatal   func(error)
 	closing <-chan struct{} // closed when the node stops
 	// applied is Config.Applied.
@@ -77,8 +78,8 @@ func (a *adapter) Apply(entry *raft.Log) any {
 	if err := a.stopped(); err != nil {
 		return fmt.Errorf("%w: %w", errStopped, err)
 	}
-	begun := a.clock.mono()
-	a.busySince.Store(&begun)
+	begun, busy := a.clock.mono(), a.awake()
+	a.busySince.Store(&busy)
 	defer a.busySince.Store(nil)
 	results, err := a.state.Apply(entry.Index, entry.Data)
 	a.noteTime(entry.Index, begun)
@@ -131,7 +132,7 @@ func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM. Raft calls it at the start, and whenever a leader sends a snapshot.
 func (a *adapter) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	begun := a.clock.mono()
+	begun := a.awake()
 	a.busySince.Store(&begun)
 	defer a.busySince.Store(nil)
 	dropped := a.makeRoom()
@@ -155,7 +156,7 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 // outstanding returns how long the current entry or snapshot has taken so far, 0 if there is none.
 func (a *adapter) outstanding() time.Duration {
 	if begun := a.busySince.Load(); begun != nil {
-		return a.clock.mono().Sub(*begun)
+		return a.awake().Sub(*begun)
 	}
 	return 0
 }

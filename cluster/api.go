@@ -38,6 +38,13 @@ func (n *Node) LastContact() (time.Duration, bool) {
 	return n.lastContact(n.cfg.Now())
 }
 
+// StateAge returns the time since the leader had a commit index that this node has now applied, UnknownAge if there was none since
+// the start. It is up to a second on a node that keeps up. It does not wait for other nodes.
+func (n *Node) StateAge() time.Duration { return n.age.age() }
+
+// AwakeTime returns a monotonic time that stands still while the process is paused.
+func (n *Node) AwakeTime() time.Time { return n.awake.Now() }
+
 // CommitIndex returns the last raft index that this node knows to be committed.
 func (n *Node) CommitIndex() uint64 { return n.raft.CommitIndex() }
 
@@ -127,8 +134,10 @@ func (n *Node) AskMembersWithoutLeader(ctx context.Context) ([]Member, error) {
 }
 
 // UpToLog reports whether this node's state shows everything that the node knows to be committed. After a restart it lacks what
-// was written since the last snapshot, until there is a leader.
-func (n *Node) UpToLog() bool { return n.raft.AppliedIndex() >= n.history.committed() }
+// was written since the last snapshot, until there is a leader. So does a node that was far behind its last leader.
+func (n *Node) UpToLog() bool {
+	return n.raft.AppliedIndex() >= n.history.committed() && !n.age.wasBehind()
+}
 
 // RemovePeer removes a member from the cluster. The member stops.
 func (n *Node) RemovePeer(ctx context.Context, id string) error {

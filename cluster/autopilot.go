@@ -34,8 +34,9 @@ type autopilotDuty struct {
 	stabilization time.Duration // how long a new node must be healthy before it votes
 	stallLimit    time.Duration // how long a healthy member may lack entries without storing any
 	now           func() time.Time
-	ready         func() bool // reports whether this node serves as the leader
-	change        *serial     // serializes changes of the membership
+	awake         func() time.Time // see awakeClock
+	ready         func() bool      // reports whether this node serves as the leader
+	change        *serial          // serializes changes of the membership
 	remove        func(ctx context.Context, id string, check func() error) error
 	stats         func(context.Context, []byte) ([]byte, error) // of this node
 	log           *slog.Logger
@@ -49,7 +50,7 @@ type autopilotDuty struct {
 func (a *autopilotDuty) run(ctx context.Context) error {
 	pace := min(a.stabilization/5, 2*time.Second)
 	ctx, cancel := context.WithCancel(ctx)
-	view := &autopilotView{duty: a, ctx: ctx, contacts: newContacts(a.now)}
+	view := &autopilotView{duty: a, ctx: ctx, contacts: newContacts(a.awake)}
 	defer view.removals.Wait()
 	defer cancel()
 	pilot := autopilot.New(autopilotRaft{a.raft, a}, view,

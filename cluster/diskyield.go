@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -64,7 +63,7 @@ func newDiskYield(n *Node) *diskYield {
 
 // run watches the appends while this node leads.
 func (y *diskYield) run(ctx context.Context) {
-	for sleep(ctx, y.step-min(y.stores.Outstanding(), y.step/2)) {
+	for y.awaitLeadership(ctx) && sleep(ctx, y.step-min(y.stores.Outstanding(), y.step/2)) {
 		if y.stores.Outstanding() < y.step || !y.IsLeader() || len(y.otherVoters()) < 2 { // one other voter is no majority
 			continue
 		}
@@ -72,6 +71,21 @@ func (y *diskYield) run(ctx context.Context) {
 		hangs := func() bool { return !ended() && len(probed) == 0 }
 		if successor, ok := y.handOver(ctx, term, hangs); ok {
 			y.standAside(ctx, term, successor, ended)
+		}
+	}
+}
+
+// awaitLeadership waits until raft leads, and reports whether ctx is still running.
+func (y *diskYield) awaitLeadership(ctx context.Context) bool {
+	for {
+		changed := y.leaderChanges.next()
+		if y.raft.State() == raft.Leader {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-changed:
 		}
 	}
 }
@@ -180,17 +194,3 @@ func (y *diskYield) serve(ctx context.Context, _ []byte) ([]byte, error) {
 	}
 	return nil, errDiskUnfit
 }
-
-// watchDisk ends the node when it leads and its disk does not finish an append, whether it has yielded or not.
-func (n *Node) watchDisk(ctx context.Context) {
-	stalled := n.stores.AwaitStall(ctx, n.cfg.StallLimit, func() bool { return n.raft.State() == raft.Leader })
-	if stalled == 0 {
-		return
-	}
-	n.log.Error("the disk does not finish an append: giving up leadership", "outstanding", stalled)
-	time.Sleep(n.cfg.StallLimit / 5) // the node now reports that it is unhealthy, and load balancers need a moment to see that
-	n.fatal(fmt.Errorf("%w for %v: leaving, so that another node can lead", disk.ErrStalled, stalled.Round(time.Millisecond)))
-}
-
-// diskHangs reports whether an append has been outstanding for so long that raft's main loop will probably not answer.
-func (n *Node) diskHangs() bool { return n.stores.Outstanding() > min(n.cfg.StallLimit, time.Second) }

@@ -68,6 +68,7 @@ type leading struct {
 	transfer   *transfer
 	restore    *restore
 	membership *membership
+	age        *stateAge
 	history    *history
 	origin     *dataOrigin
 	levels     *featureLevels
@@ -98,6 +99,7 @@ func (l *leading) monitor(ctx context.Context) {
 		case <-l.changed:
 			leads = l.IsLeader()
 		}
+		l.leaderChanges.notify() // leaderWatch does so too, but may be held up by the log's output
 		stop()
 		stop = func() {}
 		if leads {
@@ -166,8 +168,10 @@ func (l *leading) serve(leading context.Context) error {
 		defer proposing.Done()
 		l.proposer.run(ctx)
 	}()
+	begun := l.age.now()
 	err := l.takeOver(ctx, term)
 	if err == nil {
+		l.age.record(l.state.Applied(), begun) // a majority has accepted entries of this term since
 		l.term.Store(&leadership{term: term})
 		l.leaderChanges.notify()
 		l.log.Info("leading", "term", term)

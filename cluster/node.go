@@ -37,6 +37,8 @@ type Node struct {
 	admission *admission
 	adapter   *adapter
 	clock     *logClock
+	awake     *awakeClock
+	age       *stateAge
 	history   *history
 	transport transport.Transport
 	proposer  *proposer
@@ -81,6 +83,8 @@ func Open(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("cluster configuration: %w", err)
 	}
 	n := &Node{cfg: cfg, log: cfg.Log.With("component", "cluster"), clock: newLogClock(cfg.Now), admission: newAdmission(), peers: &peers{self: cfg.NodeID}}
+	n.awake = newAwakeClock(cfg.Now, cfg.StallLimit/watchdogChecks)
+	n.age = &stateAge{now: cfg.Now, applied: cfg.State.Applied}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	for _, open := range []func() error{n.openStores, n.openPeerPort, n.makeParts, n.openRaft, func() error { return n.bootstrap.atStart() }, n.openGossip} {
 		if err := open(); err != nil {
@@ -98,6 +102,7 @@ func Open(cfg Config) (*Node, error) {
 	n.start(n.silence.run)
 	n.start(n.watchDisk)
 	n.start(n.yield.run)
+	n.start(n.reads.refreshAge)
 	n.start(n.watchMemory)
 	n.start(n.disks.ask)
 	n.start(newFirstElection(n).run)
@@ -135,13 +140,13 @@ func (n *Node) start(work func(context.Context)) {
 
 func (n *Node) openStores() error {
 	var err error
-	n.stores, err = disk.Prepare(disk.Config{Dir: n.cfg.DataDir, Stores: n.cfg.Stores, WrapLog: n.cfg.WrapLogStore, Now: n.cfg.Now,
+	n.stores, err = disk.Prepare(disk.Config{Dir: n.cfg.DataDir, Stores: n.cfg.Stores, WrapLog: n.cfg.WrapLogStore, Now: n.awake.Now,
 		Log: n.cfg.Log, Problems: n.cfg.Problems})
 	if err != nil {
 		return err
 	}
 	n.adapter = &adapter{state: n.cfg.State, clock: n.clock, fatal: n.fatal, closing: n.ctx.Done(), understood: n.cfg.FeatureLevel,
-		memory: n.cfg.Memory}
+		memory: n.cfg.Memory, awake: n.awake.Now}
 	n.peers.index, n.adapter.applied = &n.adapter.membership, n.cfg.Applied
 	return nil
 }

@@ -57,7 +57,7 @@ func (n *Node) makeParts() error {
 	n.keyrings = &gossip.Rotation{Self: cfg.NodeID, Keyring: func() *gossip.Keyring { return n.gossip.Keyring() }, Members: n.addrs, Calls: n.calls,
 		Leader: n.LeaderID, Leads: n.Ready, Change: &n.change, Log: n.log, Problems: cfg.Problems}
 	n.autopilot = &autopilotDuty{peers: n.peers, state: cfg.State, stabilization: cfg.Stabilization, stallLimit: cfg.StallLimit,
-		now: cfg.Now, ready: n.Ready,
+		now: cfg.Now, awake: n.awake.Now, ready: n.Ready,
 		change: &n.change, remove: n.membership.remove, stats: n.status.serveStats, log: n.log, autopilotLog: hclogger.New(cfg.Log, "autopilot")}
 	n.levels = &featureLevels{peers: n.peers, state: cfg.State, understood: cfg.FeatureLevel, proposer: n.proposer, origin: n.origin,
 		status: n.status, membership: n.membership, interval: cfg.ReconcileInterval, raised: n.leading.recordLeadership, log: n.log}
@@ -66,6 +66,7 @@ func (n *Node) makeParts() error {
 
 	n.leading.clocks, n.leading.proposer, n.leading.transfer, n.leading.levels = n.clocks, n.proposer, n.transfer, n.levels
 	n.leading.restore, n.leading.membership, n.leading.origin = n.restore, n.membership, n.origin
+	n.leading.age = n.age
 	n.leading.problems, n.clocks.problems = cfg.Problems, cfg.Problems
 	n.compaction.problems, n.joining.problems = cfg.Problems, cfg.Problems
 	n.leading.duties.init(cfg.Duties)

@@ -279,7 +279,7 @@ func TestProposalErrors(t *testing.T) {
 func TestS19_UnknownEntryStopsTheNode(t *testing.T) {
 	fatal := make(chan error, 1)
 	state := fsm.New()
-	a := &adapter{state: state, clock: newLogClock(time.Now), fatal: func(err error) { fatal <- err }}
+	a := &adapter{state: state, clock: newLogClock(time.Now), awake: time.Now, fatal: func(err error) { fatal <- err }}
 	good := func(i int) []byte {
 		framed, err := fsm.EncodeCommand(policy(i, 1))
 		if err != nil {

@@ -53,7 +53,8 @@ func (n *Node) recoverPeers(rc *raft.Config) (recovered bool, err error) {
 	var broken error
 	// Raft applies the log to this temporary state and takes a snapshot of it. The node's own state is loaded from that snapshot
 	// later.
-	scratch := &adapter{state: fsm.New(), clock: newLogClock(n.cfg.Now), fatal: func(err error) { broken = err }, understood: n.cfg.FeatureLevel}
+	scratch := &adapter{state: fsm.New(), clock: newLogClock(n.cfg.Now), awake: n.awake.Now, fatal: func(err error) { broken = err },
+		understood: n.cfg.FeatureLevel}
 	err = n.stores.Recover(rc, scratch, n.transport, configuration)
 	if err = errors.Join(err, broken); err != nil {
 		return false, fmt.Errorf("recover the cluster by %s: %w", path, err)

@@ -23,6 +23,8 @@ const (
 	clockTolerance = time.Second
 	// writeLimit is how long a node waits until a reading is written, including the last one when it stops.
 	writeLimit = time.Second
+	// writeSteps divides that wait, so that a pause of the process uses up only one step.
+	writeSteps = 4
 )
 
 // ClockReading records what a node's wall clock showed at a log time. After all nodes were down, the next reading of the same

@@ -95,13 +95,15 @@ func (w *boundedWrite) do(write func() error) error {
 		go func() { done <- write() }()
 		w.writing = done
 	}
-	select {
-	case err := <-w.writing:
-		w.writing = nil
-		return err
-	case <-time.After(writeLimit):
-		return errors.New("the disk does not finish the write")
+	for range writeSteps {
+		select {
+		case err := <-w.writing:
+			w.writing = nil
+			return err
+		case <-time.After(writeLimit / writeSteps):
+		}
 	}
+	return errors.New("the disk does not finish the write")
 }
 
 // Report describes the state of a member's disk. None of its values ever goes back.

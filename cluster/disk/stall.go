@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"context"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -67,23 +66,6 @@ func (w *stallWatch) outstanding() time.Duration {
 		return 0
 	}
 	return w.now().Sub(*start)
-}
-
-// AwaitStall waits until an append has been outstanding for at least limit while count returns true, and returns its duration. It
-// returns 0 when ctx ends.
-func (s *Stores) AwaitStall(ctx context.Context, limit time.Duration, count func() bool) time.Duration {
-	tick := time.NewTicker(max(limit/10, time.Millisecond))
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return 0
-		case <-tick.C:
-		}
-		if stalled := s.stall.outstanding(); stalled >= limit && count() {
-			return stalled
-		}
-	}
 }
 
 // Outstanding returns how long the current append to the log has taken so far, 0 if there is none.

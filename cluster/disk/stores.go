@@ -60,8 +60,9 @@ type Config struct {
 	Stores *Stores
 	// WrapLog, if set, returns a log store in front of the real one.
 	WrapLog func(raft.LogStore) raft.LogStore
-	Now     func() time.Time
-	Log     *slog.Logger
+	// Now measures how long appends take. It should stand still while the process is paused.
+	Now func() time.Time
+	Log *slog.Logger
 	// Problems lists lasting failures of the disk. May be nil.
 	Problems *health.Problems
 }

@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/disk"
+)
+
+// watchdogChecks is how often the watchdog looks at an append within Config.StallLimit.
+const watchdogChecks = 10
+
+// watchDisk ends the node when it leads and its disk does not finish an append, whether it has yielded or not. It also keeps the
+// awake clock running, which so needs no timer of its own.
+func (n *Node) watchDisk(ctx context.Context) {
+	stalled := make(chan struct{}, 1)
+	n.start(func(ctx context.Context) {
+		n.awake.run(ctx, func() {
+			if n.leaderStalls() {
+				signal(stalled)
+			}
+		})
+	})
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-stalled:
+		}
+		ended := n.stores.AppendEnded()
+		if !n.leaderStalls() {
+			continue
+		}
+		n.log.Error("the disk does not finish an append: giving up leadership", "outstanding", n.stores.Outstanding())
+		// The node now reports that it is unhealthy, and load balancers need a moment to see that.
+		if !sleep(ctx, n.cfg.StallLimit/5) {
+			return
+		}
+		if outstanding := n.stores.Outstanding(); !ended() {
+			n.fatal(fmt.Errorf("%w for %v: leaving, so that another node can lead", disk.ErrStalled, outstanding.Round(time.Millisecond)))
+			return
+		}
+		n.log.Warn("the disk has finished the append after all: the node keeps running")
+	}
+}
+
+// leaderStalls reports whether raft leads, and has waited for an append for longer than it may.
+func (n *Node) leaderStalls() bool {
+	return n.stores.Outstanding() >= n.cfg.StallLimit && n.raft.State() == raft.Leader
+}
+
+// diskHangs reports whether an append has been outstanding for so long that raft's main loop will probably not answer.
+func (n *Node) diskHangs() bool { return n.stores.Outstanding() > min(n.cfg.StallLimit, time.Second) }
