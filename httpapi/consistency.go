@@ -6,14 +6,22 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/telemetry"
 )
 
-const (
-	maxStaleness = 10 * time.Second // maximum age of a response with consistency=stale
-	indexWait    = time.Second      // for the state that X-Vault-Index requires
-)
+const indexWait = time.Second // for the state that X-Vault-Index requires
+
+// agingNode knows the age of its state.
+type agingNode interface {
+	// StateAge returns the time since the leader had a commit index that this node has now applied. After a start it is the
+	// longest duration.
+	StateAge() time.Duration
+}
+
+// tooOld reports whether a node's state is too old for stale reads, event streams and readiness (S32).
+func tooOld(n agingNode) bool { return n.StateAge() > health.MaxStateAge }
 
 // consistentNode provides what is needed to determine the age of this node's state.
 type consistentNode interface {
@@ -22,8 +30,7 @@ type consistentNode interface {
 	Now() lease.Time
 	// UpToLog reports whether this node's state shows everything that the node knows to be committed.
 	UpToLog() bool
-	// LastContact returns how long ago this node heard from the leader, and whether it ever did.
-	LastContact() (time.Duration, bool)
+	agingNode
 	// ReadIndex returns once this node's state includes every write acknowledged before the call, with the leader's log
 	// time. The error is Unavailable.
 	ReadIndex(ctx context.Context) (lease.Time, error)
@@ -108,14 +115,14 @@ func (c *call) reads() bool {
 	return c.route.where != onLeader || c.mount == nil && c.op != opWrite && c.op != opDelete
 }
 
-// refresh makes a read linearizable, or records the age of a stale one.
+// refresh makes a read linearizable, or checks that the state is new enough for a stale one.
 func (cs *consistency) refresh(c *call) error {
 	stale, err := c.wantsStale()
 	if err != nil {
 		return err
 	}
 	if stale {
-		if since, ever := cs.node.LastContact(); !ever || since > maxStaleness {
+		if tooOld(cs.node) {
 			return errTooStale
 		}
 		c.now = cs.node.Now()

@@ -36,7 +36,7 @@ var (
 	errStarting = &lease.Error{Code: lease.Unavailable,
 		Message: "this node is still starting and does not have the cluster's state yet: try again in a few seconds"}
 	errTooStale = &lease.Error{Code: lease.Unavailable,
-		Message: "this node has not heard from a leader for more than 10s: its state is too old even for consistency=stale"}
+		Message: "this node has not been up to date with a leader in the last 10s: its state is too old even for consistency=stale"}
 	errLostLeadership = &lease.Error{Code: lease.Unavailable,
 		Message: "this node stopped leading while it served the request: nothing was done, try again"}
 	errInternal = &lease.Error{Code: lease.Internal, Message: "internal error"}

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/journal"
+	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -19,9 +20,9 @@ import (
 const (
 	// defaultAhead is how long before their end leases are told as expiring.
 	defaultAhead = 10 * time.Minute
-	// freshContact is how recently a node must have heard from the leader to rely on its estimate of log time, and how far it stays
-	// behind that estimate, since entries that are under way have earlier times.
-	freshContact = time.Second
+	// logTimeMargin is how far a node stays behind its estimate of log time at least, since entries that are under way have earlier
+	// times.
+	logTimeMargin = time.Second
 )
 
 var errLastUse = lease.Errorf(lease.Invalid, "the token had one use left, and a stream ends with its token: take a token with more uses")
@@ -30,7 +31,7 @@ var errLastUse = lease.Errorf(lease.Invalid, "the token had one use left, and a 
 type eventHandlers struct {
 	node interface {
 		Now() lease.Time
-		LastContact() (time.Duration, bool)
+		agingNode
 	}
 	state      *fsm.State
 	lessor     *lessor.Lessor
@@ -80,8 +81,8 @@ var (
 // logTime returns a log time that no later entry falls below, as far as this node can tell.
 func (h *eventHandlers) logTime() (now lease.Time) {
 	h.state.Read(func(v *fsm.View) { now = v.Now() })
-	if since, ever := h.node.LastContact(); ever && since < freshContact {
-		now = max(now, h.node.Now().Add(-freshContact))
+	if age := h.node.StateAge(); age <= health.MaxStateAge {
+		now = max(now, h.node.Now().Add(-max(age, logTimeMargin)))
 	}
 	return now
 }
@@ -163,13 +164,6 @@ func (h *eventHandlers) holderOf(t *lease.Token) string {
 		}
 	})
 	return t.Hash
-}
-
-// lostCluster reports whether this node has not heard from a leader for so long that its state is too old even for stale reads. An
-// election takes much less time.
-func (h *eventHandlers) lostCluster() bool {
-	since, ever := h.node.LastContact()
-	return !ever || since > maxStaleness
 }
 
 // readTypes reads which events are wanted: all but renewals, unless types are named.

@@ -37,7 +37,7 @@ type eventStream struct {
 	wrote time.Time // the last time
 }
 
-// run sends events until the client leaves, its request is no longer allowed, or the node loses its cluster or shuts down.
+// run sends events until the client leaves, its request is no longer allowed, the state is too old, or the node shuts down.
 func (s *eventStream) run(w http.ResponseWriter) error {
 	c := s.viewer.call
 	var stop func() bool
@@ -47,7 +47,7 @@ func (s *eventStream) run(w http.ResponseWriter) error {
 	s.wrote = c.answered
 	s.buf = append(s.buf, "retry: 1000\n"...)
 	s.place()
-	for s.viewer.refresh() && !s.h.lostCluster() {
+	for s.viewer.refresh() && !tooOld(s.h.node) {
 		looked, happened := s.h.now(), s.h.state.WatchEvents()
 		var renewed <-chan struct{}
 		if s.options.Renewals {

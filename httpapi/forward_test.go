@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -303,10 +304,10 @@ func TestStaleReads(t *testing.T) {
 		want(t, "the header", p.via("GET", "sys/mounts", "root", "", stale), 200)
 		want(t, "another word", p.via("GET", "sys/mounts?consistency=strong", "root", ""), 400)
 		want(t, "a POST that reads", p.via("POST", "sys/leases/lookup?consistency=stale", "root", `{"lease_id":"x"}`), 400, "invalid lease")
-		p.follower.change(func(n *node) { n.contact = 11 * time.Second })
-		want(t, "too long without a leader", p.via("GET", "sys/mounts", "root", "", stale), 503)
-		p.follower.change(func(n *node) { n.contact = -1 })
-		want(t, "never heard one", p.via("GET", "sys/mounts", "root", "", stale), 503)
+		p.follower.change(func(n *node) { n.age = 11 * time.Second })
+		want(t, "a state that is too old", p.via("GET", "sys/mounts", "root", "", stale), 503)
+		p.follower.change(func(n *node) { n.age = math.MaxInt64 })
+		want(t, "after a start", p.via("GET", "sys/mounts", "root", "", stale), 503)
 	})
 }
 

@@ -30,6 +30,7 @@ type statusNode interface {
 	LeaderAPIAddr() string
 	CommitIndex() uint64
 	AppliedIndex() uint64
+	agingNode
 }
 
 // statusHandlers report the status of this node. They only use local memory.
@@ -75,6 +76,7 @@ func (h *statusHandlers) health(c *call) (response, error) {
 	case !cluster.Initialized && h.behind(): // the node cannot know whether the cluster is initialized
 	case !cluster.Initialized:
 		status = codes.uninit
+	case tooOld(h.node):
 	case leads:
 		status = codes.active
 	case h.node.LeaderID() != "" && !h.node.IsLeader():
@@ -96,8 +98,7 @@ func (h *statusHandlers) behind() bool {
 	if h.node.Term() == 0 || h.node.Ready() {
 		return false
 	}
-	committed := h.node.CommitIndex() // 0 until a leader has reported it
-	return h.node.LeaderID() == "" || h.node.IsLeader() || committed == 0 || h.node.AppliedIndex() < committed
+	return h.node.LeaderID() == "" || h.node.IsLeader() || tooOld(h.node)
 }
 
 // healthCodes are the statuses that the caller has chosen.

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"log/slog"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,37 +13,31 @@ import (
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
-// restarted is a node whose own state is empty.
-type restarted struct {
-	*node
-	commit uint64
-}
-
-func (n restarted) CommitIndex() uint64  { return n.commit }
-func (n restarted) AppliedIndex() uint64 { return 0 }
-
 // TestHealthOfARestartedNode checks that a node that has not replayed its log does not report the cluster as uninitialized,
 // because someone might then initialize it again.
 func TestHealthOfARestartedNode(t *testing.T) {
+	const unknown = math.MaxInt64
 	for _, tt := range []struct {
 		name         string
-		term, commit uint64
+		term         uint64
+		age          time.Duration
 		leader       string
 		ready        bool
 		health, init int
 	}{
-		{"never in a cluster", 0, 0, "", false, 501, 200},
-		{"restarted, no leader heard", 3, 0, "", false, 503, 503},
-		{"restarted, leader heard, nothing committed that it knows of", 3, 0, "n2", false, 503, 503},
-		{"restarted, log not replayed", 3, 9, "n2", false, 503, 503},
-		{"leads, log not replayed", 3, 9, "n1", false, 503, 503},
-		{"leads, nothing there", 3, 9, "n1", true, 501, 200},
+		{"never in a cluster", 0, unknown, "", false, 501, 200},
+		{"restarted, no leader heard", 3, unknown, "", false, 503, 503},
+		{"restarted, log not replayed", 3, unknown, "n2", false, 503, 503},
+		{"has stored nothing for a while", 3, time.Minute, "n2", false, 503, 503},
+		{"follows, nothing there", 3, time.Second, "n2", false, 501, 200},
+		{"leads, log not replayed", 3, unknown, "n1", false, 503, 503},
+		{"leads, nothing there", 3, 0, "n1", true, 501, 200},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := lessortest.New(t)
-			n := &node{id: "n1", world: w, state: fsm.New(), term: tt.term, leader: tt.leader, ready: tt.ready}
+			n := &node{id: "n1", world: w, state: fsm.New(), term: tt.term, leader: tt.leader, ready: tt.ready, age: tt.age}
 			server := httpapi.New(httpapi.Config{
-				Node: restarted{n, tt.commit}, State: n.state, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
+				Node: n, State: n.state, Core: w.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
 			})
 			if got := ask(t, server.Handler(), "GET", "sys/health", "", ""); got.status != tt.health {
 				t.Errorf("sys/health: got %d, want %d", got.status, tt.health)
@@ -86,15 +81,18 @@ func TestHealthAndReadiness(t *testing.T) {
 		for _, tt := range []struct {
 			name                  string
 			leads, healthy, votes bool
+			age                   time.Duration
 			plain, ready          int
 		}{
-			{"a healthy voter", false, true, true, 200, 200},
-			{"a non-voter", false, true, false, 200, 503},
-			{"a follower with a full disk", false, false, true, 503, 503},
-			{"a leader with a full disk", true, false, true, 200, 503},
+			{"a healthy voter", false, true, true, 10 * time.Second, 200, 200},
+			{"a follower that is behind", false, true, true, 11 * time.Second, 503, 503},
+			{"a leader that wakes from a long pause", true, true, true, time.Minute, 503, 503},
+			{"a non-voter", false, true, false, 0, 200, 503},
+			{"a follower with a full disk", false, false, true, 0, 503, 503},
+			{"a leader with a full disk", true, false, true, 0, 200, 503},
 		} {
 			w := lessortest.New(t)
-			n := &node{id: "n1", world: w, state: w.State, term: 3, leader: "n2"}
+			n := &node{id: "n1", world: w, state: w.State, term: 3, leader: "n2", age: tt.age}
 			if tt.leads {
 				n.leader, n.ready = "n1", true
 			}

@@ -12,8 +12,8 @@ import (
 var valueStale = []string{"stale"}
 
 // servesAlone reports whether this node answers a request from its own state, because it has known no leader for as long as
-// requests wait for one. A node that was restarted without a majority lacks the end of its log, in which a token may have been
-// revoked, so it refuses like before.
+// requests wait for one. A node that was restarted without a majority, or was far behind its last leader, lacks entries in
+// which a token may have been revoked, so it refuses.
 func (cs *consistency) servesAlone(c *call) bool {
 	if c.route == nil || !c.route.leaderless || c.fromPeer || c.wrapTTL != 0 || !cs.forward.leaderless() || !cs.node.UpToLog() {
 		return false

@@ -41,7 +41,7 @@ type node struct {
 	leader    string
 	ready     bool
 	term      uint64
-	contact   time.Duration
+	age       time.Duration
 	alone     bool   // there is no majority
 	silent    string // the leader that does not answer
 	apiAddr   string
@@ -72,11 +72,7 @@ func (n *node) LeaderID() string               { n.mu.Lock(); defer n.mu.Unlock(
 func (n *node) LeaderAPIAddr() string          { n.mu.Lock(); defer n.mu.Unlock(); return n.apiAddr }
 func (n *node) IsSilent(id string) bool        { n.mu.Lock(); defer n.mu.Unlock(); return n.silent == id }
 func (n *node) LeaderChanged() <-chan struct{} { return nil }
-func (n *node) LastContact() (time.Duration, bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.contact, n.contact >= 0
-}
+func (n *node) StateAge() time.Duration        { n.mu.Lock(); defer n.mu.Unlock(); return n.age }
 
 func (n *node) ReadIndex(ctx context.Context) (lease.Time, error) {
 	n.mu.Lock()

@@ -53,15 +53,15 @@ func TestAStreamIsAuthorizedLikeARequest(t *testing.T) {
 	})
 }
 
-// TestAStreamEndsWithoutACluster, but not during an election.
-func TestAStreamEndsWithoutACluster(t *testing.T) {
+// TestS32_AStreamEndsWhenTheStateIsTooOld, but not during an election.
+func TestS32_AStreamEndsWhenTheStateIsTooOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, at := eventRig(t)
 		s := follow(t, at, lessortest.RootToken, "", "")
-		r.node.change(func(n *node) { n.contact = 3 * time.Second })
+		r.node.change(func(n *node) { n.age = 3 * time.Second })
 		s.wants("issued " + r.issue("locks/a", lessortest.RootToken, ""))
-		r.node.change(func(n *node) { n.contact = time.Minute })
-		s.ends("its node has lost the cluster")
+		r.node.change(func(n *node) { n.age = time.Minute })
+		s.ends("its node's state is too old")
 	})
 }
 

@@ -56,7 +56,7 @@ func (n lead) LeaderID() string                                  { return "n1" }
 func (n lead) LeaderAPIAddr() string                             { return "http://n1:8200" }
 func (n lead) IsSilent(string) bool                              { return false }
 func (n lead) LeaderChanged() <-chan struct{}                    { return nil }
-func (n lead) LastContact() (time.Duration, bool)                { return 0, true }
+func (n lead) StateAge() time.Duration                           { return 0 }
 func (n lead) CommitIndex() uint64                               { return n.c.State.Applied() }
 func (n lead) AppliedIndex() uint64                              { return n.c.State.Applied() }
 

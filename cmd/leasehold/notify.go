@@ -10,6 +10,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/health"
 )
 
 const (
@@ -126,12 +127,12 @@ func (m *manager) watch(ctx context.Context, n *node) {
 	}
 }
 
-// currentStatus returns a short status, and whether the node is ready: it is the leader, or has applied everything that the
-// leader has committed. It reads the state, so it blocks while the state is locked.
+// currentStatus returns a short status, and whether the node is ready: it is the leader, or has caught up with the
+// leader. It reads the state, so it blocks while the state is locked.
 func (n *node) currentStatus() (status string, serves bool) {
 	initialized := false
 	n.state.Read(func(v *fsm.View) { initialized = v.Cluster().Initialized })
-	leader, committed := n.cluster.LeaderID(), n.cluster.CommitIndex()
+	leader := n.cluster.LeaderID()
 	switch {
 	case n.cluster.Ready() && !initialized:
 		return "leads a cluster that is not initialized: leasehold operator init", true
@@ -141,7 +142,7 @@ func (n *node) currentStatus() (status string, serves bool) {
 		return "takes the lead", false
 	case leader == "":
 		return "waits for a leader", false
-	case committed == 0 || n.cluster.AppliedIndex() < committed:
+	case n.cluster.StateAge() > health.MaxStateAge:
 		return "follows " + leader + ", catching up", false
 	default:
 		return "follows " + leader, true
