@@ -36,4 +36,4 @@ func (*processGroup) alive() bool       { return false }
 func (*processGroup) interrupted() bool { return false }
 func (*processGroup) close()            {}
 
-func noteInterrupts() func(bool, error) { return func(bool, error) {} }
+func noteInterrupts(bool) func(bool, error) { return func(bool, error) {} }

@@ -66,7 +66,7 @@ func newHolder(auth *authenticator, rep *reporter, flags *holderFlags, what stri
 			signal.Notify(h.signals, s)
 		}
 	}
-	h.passOn = noteInterrupts()
+	h.passOn = noteInterrupts(what == "lease")
 	if h.c, err = auth.conn.connect(); err == nil {
 		h.c = h.c.WithWrapTTL(0)
 	}

@@ -15,14 +15,15 @@ var interruptIgnored = signal.Ignored(os.Interrupt)
 
 // noteInterrupts starts to watch for SIGINT. passOn, called when everything is given back, lets it stop the calling script.
 // Ctrl-C always does; a SIGINT from elsewhere only if it has ended the command or the wait. missed says that the terminal has sent it
-// only to the command's group.
-func noteInterrupts() (passOn func(missed bool, result error)) {
+// only to the command's group. With keepSuccess, a result of 0 stands: programs such as psql use Ctrl-C to cancel one step.
+func noteInterrupts(keepSuccess bool) (passOn func(missed bool, result error)) {
 	received := make(chan os.Signal, 1)
 	signal.Notify(received, os.Interrupt)
 	watch := watchOwnGroup()
 	return func(missed bool, result error) {
 		code, _ := errors.AsType[exitCode](result)
-		typed, killed := watch(), len(received) > 0 && int(code) == signalCode(os.Interrupt)
+		typed := watch() && !(keepSuccess && result == exitCode(0))
+		killed := len(received) > 0 && int(code) == signalCode(os.Interrupt)
 		if missed && !typed {
 			sent := make(chan os.Signal, 1)
 			signal.Notify(sent, os.Interrupt)

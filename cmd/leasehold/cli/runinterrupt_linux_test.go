@@ -41,7 +41,8 @@ func TestCtrlCStopsTheCallingScript(t *testing.T) {
 		"the command has the terminal":    underLock + `sh -c '` + prompting + `'`,
 		"the command handles the signal":  underLock + `sh -c 'trap "exit 130" INT; ` + prompting + `'`,
 		"the command exits with 1":        underLock + `sh -c 'trap "exit 1" INT; ` + prompting + `'`,
-		"a leased command exits with 0":   underRun + `sh -c 'trap "exit 0" INT; ` + prompting + `'`,
+		"the command exits with 0":        underLock + `sh -c 'trap "exit 0" INT; ` + prompting + `'`,
+		"a leased command exits with 1":   underRun + `sh -c 'trap "exit 1" INT; ` + prompting + `'`,
 		"a leftover is being ended":       `leasehold lock -kill-after=50s locks/a -- sh -c '` + leftover + `'`,
 		"the command has other input":     underLock + `sh -c '` + prompting + `' </dev/null`,
 		"the command is under two locks":  underLock + underLock + `sh -c '` + prompting + `'`,
@@ -92,6 +93,16 @@ func TestCtrlCDuringTheReleaseStopsTheCallingScript(t *testing.T) {
 			t.Errorf("%s: got\n%s\nwant the end by SIGINT", step, shown)
 		}
 		server.Close()
+	}
+}
+
+func TestALeasedCommandThatSucceedsAfterCtrlCKeepsItsCode(t *testing.T) {
+	interruptibleChildren(t)
+	term := openTerminal(t)
+	term.shell = "bash"
+	step := underRun + `sh -c 'trap "exit 0" INT; ` + prompting + `'`
+	if shown, _ := term.run(t, grantingServer(t).URL, "\x03", "-c", step+nextStep); !strings.Contains(shown, "next step after 0") {
+		t.Errorf("got\n%s\nwant the next step after 0", shown)
 	}
 }
 
