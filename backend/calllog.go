@@ -14,8 +14,8 @@ const (
 	// downAfter is the number of failed calls in a row from which a target counts as down. A single failure must not raise an alert
 	// that lasts until the next call.
 	downAfter = 5
-	// maxShared limits the calls in one message to another node.
-	maxShared = 256
+	// maxShared limits the calls in one message to another node, so that with the longest errors they fill less than half a frame.
+	maxShared = 200
 	// minPrune is the size below which a CallLog does not look for mounts that are gone.
 	minPrune = 64
 )
@@ -89,7 +89,7 @@ func (l *CallLog) record(mountID, kind, result string, err error) {
 }
 
 // Share returns the oldest calls that ended after a time, for Merge at another node.
-func (l *CallLog) Share(after lease.Time) json.RawMessage {
+func (l *CallLog) Share(after lease.Time) []byte {
 	var calls []Call
 	l.mu.Lock()
 	for _, call := range l.last {
@@ -104,7 +104,7 @@ func (l *CallLog) Share(after lease.Time) json.RawMessage {
 }
 
 // Merge adds the calls that another node has shared, unless later ones are known. It returns the time of the newest; 0 if there are none.
-func (l *CallLog) Merge(shared json.RawMessage) (newest lease.Time) {
+func (l *CallLog) Merge(shared []byte) (newest lease.Time) {
 	var calls []Call
 	if json.Unmarshal(shared, &calls) != nil {
 		return 0

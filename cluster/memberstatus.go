@@ -69,7 +69,7 @@ type memberReport struct {
 	HoldsLevel bool     `json:"holds_level,omitempty"` // see Config.HoldFeatureLevel
 	OtherSide  []string `json:"other_side,omitempty"`  // see split.met
 
-	TargetCalls json.RawMessage `json:"target_calls,omitempty"` // if asked
+	TargetCalls []byte `json:"target_calls,omitempty"` // if asked
 
 	Disk disk.Report            `json:"disk"`
 	Seen map[string]disk.Report `json:"seen,omitempty"` // what it knows about the members' disks

@@ -19,9 +19,9 @@ const surveyInterval = 3 * time.Second
 // TargetCalls is what a node knows about the last calls to targets. It is safe for concurrent use.
 type TargetCalls interface {
 	// Share returns the first of the calls that ended after a time.
-	Share(after lease.Time) json.RawMessage
+	Share(after lease.Time) []byte
 	// Merge adds what another node has shared, and returns the time of the last call in it; 0 if there is none.
-	Merge(shared json.RawMessage) lease.Time
+	Merge(shared []byte) lease.Time
 }
 
 // survey asks the other nodes what concerns the whole cluster, so that the status of every node shows it: who holds the feature
