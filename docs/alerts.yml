@@ -160,6 +160,15 @@ groups:
         annotations:
           summary: Scheduled snapshots are not saved
           description: The leader tries again each minute, and its log has the error. Is there space in storage.snapshot_dir, and may the node write there?
+      # Two periods of the schedule, or a day if no node has one. A node forgets at a restart what it has sent to clients, hence
+      # max_over_time. Nodes of an earlier release export only the time of their scheduled snapshots.
+      - alert: LeaseholdBackupOld
+        expr: time() - max by (job) (max_over_time(leasehold_last_backup_timestamp_seconds[26h]) or leasehold_scheduled_snapshot_last_timestamp_seconds) > (2 * max by (job) (leasehold_scheduled_snapshot_period_seconds) + 300 or 26 * 3600 * group by (job) (leasehold_last_backup_timestamp_seconds)) unless max by (job) (leasehold_drill) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has no recent backup
+          description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
       - alert: LeaseholdClockOff
         expr: abs(leasehold_log_time_offset_seconds) > 2
         for: 5m

@@ -1,9 +1,11 @@
 package snapshot
 
 import (
+	"context"
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -12,7 +14,6 @@ const hangsAfter = 30 * time.Minute
 
 // condition is how a schedule is doing.
 type condition struct {
-	newest    lease.Time // of the archives that this node found at its start or saved since
 	busySince lease.Time // 0: no attempt is under way
 	failure   error      // of the last attempt in this leadership
 }
@@ -23,12 +24,18 @@ func (s *Schedule) note(change func(*condition)) {
 	change(&s.condition)
 }
 
-// Newest returns the log time of the newest archive that this node knows of, 0 if there is none.
-func (s *Schedule) Newest() lease.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.condition.newest
+// Survey keeps Newest up to date on a node that does not lead, until ctx ends. It only reads.
+func (s *Schedule) Survey(ctx context.Context) {
+	for ctx.Err() == nil {
+		present := s.cfg.Origin()
+		_, _, _ = s.findNewest(ctx, present) // the leader reports a directory that cannot be read
+		s.pause(ctx, surveyEvery, present, nil)
+	}
 }
+
+// Newest returns the log time of the newest archive of the present cluster that this node knows of, 0 if there is none. It waits
+// for neither the disk nor the state.
+func (s *Schedule) Newest(present fsm.Origin) lease.Time { return s.catalog.newest(present) }
 
 // Failing returns an error while this node should save archives and cannot.
 func (s *Schedule) Failing() error {

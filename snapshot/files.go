@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -49,22 +51,39 @@ func (s *Schedule) parse(name string) (scheduled, bool) {
 	return file, err == nil && file.name == name
 }
 
-// list returns the archives in the directory, oldest first.
+// list returns the archives in the directory, of any cluster ID, oldest first. Log time never runs backwards, so a file from the
+// future does not belong to this cluster's history and is left out.
 func (s *Schedule) list() ([]scheduled, error) {
 	entries, err := os.ReadDir(s.cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
 	var files []scheduled
+	now := s.cfg.Now()
 	for _, e := range entries {
-		if file, ok := s.parse(e.Name()); ok && e.Type().IsRegular() {
+		if file, ok := s.parse(e.Name()); ok && e.Type().IsRegular() && file.taken <= now {
 			files = append(files, file)
 		}
 	}
 	slices.SortFunc(files, func(a, b scheduled) int {
 		return cmp.Or(cmp.Compare(a.taken, b.taken), cmp.Compare(a.index, b.index))
 	})
+	s.catalog.forgetRemoved(files)
 	return files, nil
+}
+
+// findNewest returns the newest archive of the present cluster and its origin, which is zero if there is none.
+func (s *Schedule) findNewest(ctx context.Context, present fsm.Origin) (scheduled, fsm.Origin, error) {
+	if present.ClusterID == "" || present.Drill {
+		return scheduled{}, fsm.Origin{}, nil
+	}
+	files, err := s.list()
+	for _, file := range slices.Backward(files) {
+		if origin := s.catalog.origin(ctx, file); sameCluster(origin, present) {
+			return file, origin, nil
+		}
+	}
+	return scheduled{}, fsm.Origin{}, cmp.Or(err, ctx.Err())
 }
 
 // partialPrefix begins the names of this node's unfinished files, which are hidden. No node's name contains "~".

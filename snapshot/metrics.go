@@ -2,7 +2,7 @@ package snapshot
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Register registers the counters of Stats on r.
+// Register registers the counters of Stats and the period on r.
 func (s *Schedule) Register(r prometheus.Registerer) error {
 	count := func(result string, of func(ScheduleStats) uint64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{
@@ -17,6 +17,9 @@ func (s *Schedule) Register(r prometheus.Registerer) error {
 			Name: "leasehold_scheduled_snapshot_last_timestamp_seconds",
 			Help: "Log time of the newest scheduled snapshot that this node saved since it started, 0 if it saved none.",
 		}, func() float64 { return float64(s.Stats().Last) / 1e9 }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "leasehold_scheduled_snapshot_period_seconds", Help: "This node's storage.snapshot_every.",
+		}, s.cfg.Every.Seconds),
 	} {
 		if err := r.Register(c); err != nil {
 			return err

@@ -8,45 +8,48 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
 )
 
 const (
-	scheduleRetry  = time.Minute     // after a failure, or the schedule's period if that is shorter
-	initCheckPause = 5 * time.Second // between checks whether there is anything to save
-	abandonAfter   = 2 * time.Second // how long the end of a leadership waits for a write that hangs
-	leftoverAge    = 24 * time.Hour  // age at which another node's unfinished file is removed
-	dirMode        = 0o700
+	scheduleRetry = time.Minute     // after a failure, or the schedule's period if that is shorter
+	originCheck   = time.Second     // between checks whether the cluster was initialized, restored or released
+	surveyEvery   = time.Minute     // between two listings of the directory for Newest
+	abandonAfter  = 2 * time.Second // how long the end of a leadership waits for a write that hangs
+	leftoverAge   = 24 * time.Hour  // age at which another node's unfinished file is removed
+	dirMode       = 0o700
 )
 
 // ScheduleConfig configures a Schedule. All fields must be set.
 type ScheduleConfig struct {
-	Dir   string        // used by this cluster alone, or shared with clusters that have other names
+	Dir   string        // may be shared with other nodes and other clusters
 	Every time.Duration // interval between two archives, in log time
-	Keep  int           // number of archives to keep; older ones are removed
+	Keep  int           // number of this cluster's archives to keep; older ones are removed
 	// Cluster begins the names of the files. Node separates the unfinished files of several nodes.
 	Cluster, Node string
-	// Take writes one archive of the current state and returns the raft index of that state. lease.ErrNotInitialized means
-	// that there is nothing to save yet.
-	Take func(w io.Writer) (index uint64, err error)
-	Now  func() lease.Time // log time
-	Log  *slog.Logger
+	// Take writes one archive of the current state and returns the raft index of that state.
+	Take   func(w io.Writer) (index uint64, err error)
+	Origin func() fsm.Origin // of the current state
+	Now    func() lease.Time // log time
+	Log    *slog.Logger
 }
 
 // Schedule periodically saves archives to a directory. Its Run is a duty of the leader, so only one node does it at a time.
-// The next leader continues from the newest file that it finds in its own directory, which may or may not be shared.
+// The next leader continues from the newest file that it finds in its own directory, which may or may not be shared. Only
+// archives with the cluster's present ID are counted and removed.
 //
-// A file gets its final name only when it is complete and synced to disk. Nothing else waits for the schedule: a failure is
+// A file gets its final name only when it is synced to disk and was read back. Nothing else waits for the schedule: a failure is
 // logged, counted in Stats and retried within a minute, and a write that hangs is abandoned when the leadership ends. Safe
 // for concurrent use.
 type Schedule struct {
-	cfg  ScheduleConfig
-	busy chan struct{} // holds a token while a worker runs; the worker may outlast the leadership that started it
-	wake chan struct{} // tells the worker that an archive was requested
+	cfg     ScheduleConfig
+	catalog catalog
+	busy    chan struct{} // holds a token while a worker runs; the worker may outlast the leadership that started it
+	wake    chan struct{} // tells the worker that an archive was requested
 
 	mu        sync.Mutex // guards the fields below
 	stats     ScheduleStats
@@ -69,23 +72,27 @@ type ScheduleStats struct {
 	LastError string
 }
 
-// NewSchedule creates the directory if necessary, and returns an error if archives cannot be written to it.
-func NewSchedule(cfg ScheduleConfig) (*Schedule, error) {
-	s := &Schedule{cfg: cfg, busy: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
-	if err := os.MkdirAll(cfg.Dir, dirMode); err != nil {
-		return nil, err
+// NewSchedule returns a schedule. It does not touch the directory.
+func NewSchedule(cfg ScheduleConfig) *Schedule {
+	return &Schedule{
+		cfg: cfg, catalog: catalog{dir: cfg.Dir, entries: make(map[string]catalogEntry)},
+		busy: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+	}
+}
+
+// Prepare creates the directory if necessary, and returns an error if archives cannot be written to it.
+func (s *Schedule) Prepare() error {
+	if err := os.MkdirAll(s.cfg.Dir, dirMode); err != nil {
+		return err
 	}
 	name, err := s.writeFile(func(w io.Writer) error {
 		_, err := io.WriteString(w, "probe")
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if files, err := s.list(); err == nil && len(files) > 0 {
-		s.condition.newest = files[len(files)-1].taken
-	}
-	return s, os.Remove(name)
+	return os.Remove(name)
 }
 
 // Stats returns the counters.
@@ -122,7 +129,7 @@ func (s *Schedule) request() *request {
 }
 
 // saveIfDue saves an archive if one is requested or due, and otherwise returns the time until the next.
-func (s *Schedule) saveIfDue(ctx context.Context) (wait time.Duration, err error) {
+func (s *Schedule) saveIfDue(ctx context.Context, present fsm.Origin) (wait time.Duration, err error) {
 	s.mu.Lock()
 	r := s.requested
 	s.requested = nil // a later caller needs a later state
@@ -132,7 +139,7 @@ func (s *Schedule) saveIfDue(ctx context.Context) (wait time.Duration, err error
 	}
 	s.mu.Unlock()
 	if r == nil {
-		if wait, err = s.untilDue(); err != nil || wait > 0 {
+		if wait, err = s.untilDue(ctx, present); err != nil || wait > 0 {
 			return wait, err
 		}
 		return 0, s.save(ctx)
@@ -172,42 +179,55 @@ func (s *Schedule) Run(ctx context.Context) error {
 func (s *Schedule) work(ctx context.Context) {
 	s.removeLeftovers()
 	for ctx.Err() == nil {
+		present := s.cfg.Origin()
+		if present.ClusterID == "" { // there is nothing to save yet
+			s.pause(ctx, s.cfg.Every, present, nil)
+			continue
+		}
 		begun := s.cfg.Now()
 		s.note(func(c *condition) { c.busySince = begun })
-		wait, err := s.saveIfDue(ctx)
+		wait, err := s.saveIfDue(ctx, present)
 		s.note(func(c *condition) {
-			if c.busySince, c.failure = 0, nil; ctx.Err() == nil && !errors.Is(err, lease.ErrNotInitialized) {
+			if c.busySince, c.failure = 0, nil; ctx.Err() == nil {
 				c.failure = err
 			}
 		})
 		switch {
 		case ctx.Err() != nil:
 			return
-		case errors.Is(err, lease.ErrNotInitialized):
-			wait = initCheckPause
 		case err != nil:
 			s.failed(err)
 			wait = min(scheduleRetry, s.cfg.Every)
 		}
+		s.pause(ctx, wait, present, s.wake)
+	}
+}
+
+// pause returns after wait, or earlier if ctx ends, wake receives or the state's origin is no longer the given one.
+func (s *Schedule) pause(ctx context.Context, wait time.Duration, origin fsm.Origin, wake <-chan struct{}) {
+	over, check := time.After(wait), time.NewTicker(originCheck)
+	defer check.Stop()
+	for s.cfg.Origin() == origin {
 		select {
+		case <-check.C:
+		case <-over:
+			return
+		case <-wake:
+			return
 		case <-ctx.Done():
-		case <-s.wake:
-		case <-time.After(wait):
+			return
 		}
 	}
 }
 
-// untilDue returns how long to wait before the next archive. Log time never runs backwards, so a file from the future does
-// not belong to this cluster's history and is ignored.
-func (s *Schedule) untilDue() (time.Duration, error) {
-	files, err := s.list()
-	now := s.cfg.Now()
-	for _, file := range slices.Backward(files) {
-		if since := now.Sub(file.taken); since >= 0 {
-			return s.cfg.Every - since, nil
-		}
+// untilDue returns how long to wait before the next archive. One is due at once if the newest is from before the release of a
+// restore. The file itself tells that, so it also holds for the next leader and after a restart.
+func (s *Schedule) untilDue(ctx context.Context, present fsm.Origin) (time.Duration, error) {
+	file, origin, err := s.findNewest(ctx, present)
+	if !sameCluster(origin, present) || !present.Held && origin != present {
+		return 0, err
 	}
-	return 0, err
+	return s.cfg.Every - s.cfg.Now().Sub(file.taken), nil
 }
 
 func (s *Schedule) failed(err error) {
@@ -230,6 +250,10 @@ func (s *Schedule) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	entry, err := inspectFile(ctx, partial)
+	if err != nil {
+		return errors.Join(fmt.Errorf("read the snapshot back: %w", err), os.Remove(partial))
+	}
 	file := s.fileOf(taken, index)
 	if err := os.Rename(partial, filepath.Join(s.cfg.Dir, file.name)); err != nil {
 		return errors.Join(err, os.Remove(partial))
@@ -237,41 +261,13 @@ func (s *Schedule) save(ctx context.Context) error {
 	if err := syncDir(s.cfg.Dir); err != nil {
 		return err
 	}
+	s.catalog.add(file, entry)
 	s.mu.Lock()
 	s.stats.Taken++
-	s.condition.newest = taken
 	s.stats.Last, s.stats.LastError = taken, ""
 	s.mu.Unlock()
 	s.cfg.Log.Info("scheduled snapshot saved", "file", filepath.Join(s.cfg.Dir, file.name), "index", index)
-	return s.prune()
-}
-
-// prune removes the archives beyond Keep.
-func (s *Schedule) prune() error {
-	files, err := s.list()
-	if err != nil {
-		return err
-	}
-	var failures []error
-	for len(files) > s.cfg.Keep {
-		i := s.leastNeeded(files)
-		if err := os.Remove(filepath.Join(s.cfg.Dir, files[i].name)); err != nil {
-			failures = append(failures, fmt.Errorf("remove an old snapshot: %w", err))
-		}
-		files = slices.Delete(files, i, i+1)
-	}
-	return errors.Join(failures...)
-}
-
-// leastNeeded returns the index of the first archive whose neighbours are less than a period apart, else that of the oldest. So a
-// series of requested archives does not displace those of earlier periods.
-func (s *Schedule) leastNeeded(files []scheduled) int {
-	for i := 1; i < len(files)-1; i++ {
-		if files[i+1].taken.Sub(files[i-1].taken) < s.cfg.Every {
-			return i
-		}
-	}
-	return 0
+	return s.prune(ctx)
 }
 
 // writeFile writes an unfinished file, syncs it and returns its path. After an error no file is left.

@@ -18,34 +18,41 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/snapshot"
 )
 
-// keeper is a schedule under test. Its archives contain one word.
+// keeper is a schedule under test.
 type keeper struct {
 	snapshot.ScheduleConfig
+	of    atomic.Pointer[cluster]
 	index atomic.Uint64
 	take  atomic.Pointer[func(w io.Writer) error] // nil if every write succeeds
 }
 
 func newKeeper(t *testing.T, node, dir string) *keeper {
 	k := &keeper{}
+	k.of.Store(newCluster(t, "prod"))
 	k.ScheduleConfig = snapshot.ScheduleConfig{Dir: dir, Every: time.Hour, Keep: 3, Cluster: "prod-1", Node: node,
 		Now: func() lease.Time { return lease.At(time.Now()) }, Log: slog.New(slog.DiscardHandler),
+		Origin: func() (origin fsm.Origin) {
+			k.of.Load().state.Read(func(v *fsm.View) { origin = v.Origin() })
+			return origin
+		},
 		Take: func(w io.Writer) (uint64, error) {
 			if take := k.take.Load(); take != nil {
 				if err := (*take)(w); err != nil {
 					return 0, err
 				}
 			}
-			_, err := io.WriteString(w, "whole")
+			_, err := w.Write(k.of.Load().archive(t))
 			return k.index.Add(10), err
 		}}
 	return k
 }
 
-// taking sets a function that runs before the word of an archive is written.
+// taking sets a function that runs before an archive is written.
 func (k *keeper) taking(take func(w io.Writer) error) {
 	if take == nil {
 		k.take.Store(nil)
@@ -56,8 +63,8 @@ func (k *keeper) taking(take func(w io.Writer) error) {
 
 func (k *keeper) schedule(t *testing.T) *snapshot.Schedule {
 	t.Helper()
-	s, err := snapshot.NewSchedule(k.ScheduleConfig)
-	if err != nil {
+	s := snapshot.NewSchedule(k.ScheduleConfig)
+	if err := s.Prepare(); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -128,8 +135,8 @@ func TestScheduleKeepsTheNewest(t *testing.T) {
 		slices.Sort(want)
 		wantNames(t, k.Dir, want...)
 		text, err := os.ReadFile(filepath.Join(k.Dir, at4))
-		if err != nil || string(text) != "whole" {
-			t.Errorf("the newest holds %q (%v)", text, err)
+		if _, invalid := k.of.Load().check(text); err != nil || invalid != nil {
+			t.Errorf("the newest is not a valid archive: %v", errors.Join(err, invalid))
 		}
 		if info, err := os.Stat(filepath.Join(k.Dir, at4)); err != nil || info.Mode() != 0o600 {
 			t.Errorf("its mode is %v (%v)", info.Mode(), err)
@@ -166,7 +173,7 @@ func TestScheduleSurvivesFailover(t *testing.T) {
 		wantNames(t, own.Dir, "prod-1-20000101T010100.000Z-10.snap")
 
 		future := newKeeper(t, "n4", t.TempDir())
-		if err := os.WriteFile(filepath.Join(future.Dir, "prod-1-20300101T000000.000Z-1.snap"), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(future.Dir, "prod-1-20300101T000000.000Z-1.snap"), future.of.Load().archive(t), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		stop = lead(t, future.schedule(t))
@@ -218,7 +225,7 @@ func TestScheduleFailsAndGoesOn(t *testing.T) {
 				lines = append(lines, fmt.Sprint(family.GetName(), m.GetCounter().GetValue(), m.GetGauge().GetValue()))
 			}
 		}
-		if len(lines) != 3 || !slices.Contains(lines, "leasehold_scheduled_snapshots_total4 0") || !slices.Contains(lines, "leasehold_scheduled_snapshots_total2 0") {
+		if len(lines) != 4 || !slices.Contains(lines, "leasehold_scheduled_snapshots_total4 0") || !slices.Contains(lines, "leasehold_scheduled_snapshots_total2 0") {
 			t.Errorf("shown are %q, want 2 that went well and 4 that did not", lines)
 		}
 	})
@@ -228,17 +235,11 @@ func TestScheduleFailsAndGoesOn(t *testing.T) {
 func TestScheduleWaitsForTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newKeeper(t, "n1", t.TempDir())
-		var there atomic.Bool
-		k.taking(func(io.Writer) error {
-			if !there.Load() {
-				return lease.ErrNotInitialized
-			}
-			return nil
-		})
+		initialized := k.of.Swap(&cluster{state: fsm.New()})
 		s := k.schedule(t)
 		stop := lead(t, s)
 		time.Sleep(time.Minute)
-		there.Store(true)
+		k.of.Store(initialized)
 		time.Sleep(6 * time.Second)
 		stop()
 		if got := s.Stats(); got.Failed != 0 || got.Taken != 1 || len(names(t, k.Dir)) != 1 {
@@ -310,7 +311,7 @@ func TestScheduleNeedsItsDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{file, filepath.Join(file, "below"), "/proc/leasehold"} {
-		_, err := snapshot.NewSchedule(newKeeper(t, "n1", dir).ScheduleConfig)
+		err := snapshot.NewSchedule(newKeeper(t, "n1", dir).ScheduleConfig).Prepare()
 		if path := (*fs.PathError)(nil); !errors.As(err, &path) {
 			t.Errorf("%s: got %v, want what is wrong with the path", dir, err)
 		}

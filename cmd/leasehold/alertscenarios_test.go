@@ -137,6 +137,9 @@ func snapshotsAndRestore(t *testing.T, w *seriesWatch) {
 	}
 	s := watchServer(t, w, http.DefaultClient, append(args, "-storage-snapshot-dir="+archives, "-storage-snapshot-every=1s")...)
 	w.await(`leasehold_scheduled_snapshots_total{result="ok"}`, above(0))
+	w.await("leasehold_last_backup_timestamp_seconds", above(0))
+	w.await("leasehold_scheduled_snapshot_last_timestamp_seconds", above(0))
+	w.await("leasehold_scheduled_snapshot_period_seconds", equal(1))
 	if err := os.Rename(file, archives); err != nil {
 		t.Fatal(err)
 	}
@@ -148,6 +151,21 @@ func snapshotsAndRestore(t *testing.T, w *seriesWatch) {
 	w.await("leasehold_restore_held", equal(1))
 	s.must("POST", "locks/a", `{"ttl":"1s"}`) // the hold keeps the leader from ending it
 	w.await("leasehold_mount_overdue", equal(1), `mount="locks/"`)
+}
+
+func restoredAsDrill(t *testing.T, w *seriesWatch) {
+	production := newSite(t)
+	args, _ := single(t, key(7))
+	s := watchServer(t, w, http.DefaultClient, args...)
+	s.must("GET", "sys/storage/raft/snapshot", "")
+	w.await("leasehold_last_backup_timestamp_seconds", above(0))
+	backup, err := os.ReadFile(production.backUp())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.must("POST", "sys/storage/raft/snapshot-drill", string(backup))
+	w.await("leasehold_drill", equal(1))
+	w.await("leasehold_last_backup_timestamp_seconds", equal(0)) // that backup was of another cluster
 }
 
 func scrapeRegistry(reg *telemetry.Registry) string {

@@ -75,19 +75,3 @@ func (w *watchedCert) checkEnd() error {
 	}
 	return fmt.Errorf("%s is valid until %s", w.setting, leaf.NotAfter.UTC().Format(time.RFC3339))
 }
-
-func (n *node) noteSnapshotSent() { n.snapshotSent.Store(time.Now().Unix()) }
-
-// lastBackup returns the time of the newest snapshot that this node has saved on schedule or sent to a client; zero for none.
-func (n *node) lastBackup() (last time.Time) {
-	if sent := n.snapshotSent.Load(); sent != 0 {
-		last = time.Unix(sent, 0)
-	}
-	if n.schedule == nil {
-		return last
-	}
-	if saved := n.schedule.Newest(); saved != 0 && saved.Std().After(last) {
-		return saved.Std()
-	}
-	return last
-}

@@ -13,6 +13,9 @@ import (
 	"github.com/leasehold/leasehold/snapshot"
 )
 
+// packageSnapshotDir is the directory that the Debian package and the image provide for scheduled snapshots.
+const packageSnapshotDir = "/var/backups/leasehold"
+
 // openSchedule prepares the scheduled snapshots of the settings; nil: none. It runs before the cluster is opened, so
 // that an unusable directory stops the node at once.
 func (n *node) openSchedule(log *slog.Logger) (*snapshot.Schedule, error) {
@@ -20,16 +23,25 @@ func (n *node) openSchedule(log *slog.Logger) (*snapshot.Schedule, error) {
 	if s.SnapshotDir == "" {
 		return nil, nil
 	}
-	schedule, err := snapshot.NewSchedule(snapshot.ScheduleConfig{
+	schedule := snapshot.NewSchedule(snapshot.ScheduleConfig{
 		Dir: s.SnapshotDir, Every: s.SnapshotEvery, Keep: s.SnapshotKeep,
-		Cluster: n.config.ClusterName, Node: n.config.NodeID,
+		Cluster: n.config.ClusterName, Node: n.config.NodeID, Origin: n.origin,
 		Take: n.writeSnapshot, Now: func() lease.Time { return n.cluster.Now() }, Log: log.With("component", "snapshot"),
 	})
-	if err != nil {
+	switch err := schedule.Prepare(); {
+	case err != nil && s.SnapshotDir == packageSnapshotDir:
+		// "cluster create" sets it unasked, also for a machine without the package, which must still start.
+		log.Error("storage.snapshot_dir is not writable: no snapshots are saved while this node leads, until it may write there", "err", err)
+	case err != nil:
 		return nil, fmt.Errorf("storage.snapshot_dir: %w: scheduled snapshots are written there; name a directory that this node may write to, "+
 			"or leave it empty", err)
 	}
 	return schedule, schedule.Register(n.metrics)
+}
+
+func (n *node) origin() (origin fsm.Origin) {
+	n.state.Read(func(v *fsm.View) { origin = v.Origin() })
+	return origin
 }
 
 // extraSnapshot returns the function that saves a scheduled snapshot at once; nil: there is no schedule.

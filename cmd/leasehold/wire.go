@@ -43,26 +43,26 @@ const (
 
 // node has the components of a running server.
 type node struct {
-	config       Config
-	log          *slog.Logger
-	dialer       dial.Dialer // every connection that the node opens, and every name that it resolves
-	rootToken    string
-	state        *fsm.State
-	cluster      *cluster.Node
-	core         *core.Core
-	barrier      atomic.Pointer[barrier.Barrier] // belongs to core; for the cluster, which is opened earlier
-	api          *httpapi.Server
-	listener     net.Listener
-	backends     backend.Registry
-	calls        *backend.CallLog
-	audit        *audit.Log
-	certs        certificates
-	problems     health.Problems
-	snapshotSent atomic.Int64 // when a client was last sent a snapshot, in seconds since 1970
-	metrics      *telemetry.Registry
-	memory       *memoryMeter
-	tracer       *telemetry.Tracer  // nil: tracing is off
-	schedule     *snapshot.Schedule // nil: none
+	config    Config
+	log       *slog.Logger
+	dialer    dial.Dialer // every connection that the node opens, and every name that it resolves
+	rootToken string
+	state     *fsm.State
+	cluster   *cluster.Node
+	core      *core.Core
+	barrier   atomic.Pointer[barrier.Barrier] // belongs to core; for the cluster, which is opened earlier
+	api       *httpapi.Server
+	listener  net.Listener
+	backends  backend.Registry
+	calls     *backend.CallLog
+	audit     *audit.Log
+	certs     certificates
+	problems  health.Problems
+	backups   backupStatus
+	metrics   *telemetry.Registry
+	memory    *memoryMeter
+	tracer    *telemetry.Tracer  // nil: tracing is off
+	schedule  *snapshot.Schedule // nil: none
 }
 
 // openNode makes all components, each after those that it needs, and starts them. fail ends the process with a reason
@@ -126,6 +126,7 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 	}
 	go n.watchKey(ctx, fail)
 	go n.announceDrill(ctx)
+	n.watchBackups(ctx)
 	n.registerDuties(fail)
 	n.api = n.newAPI()
 	n.profile()

@@ -627,6 +627,72 @@ tests:
       - eval_time: 2h
         alertname: LeaseholdCertificateEnds
         exp_alerts: []
+  - name: "BackupOld: the leader has no schedule"
+    interval: 5m
+    input_series:
+      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x60"}
+      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n2"}', values: "0+300x12 3600x47"}
+      - {series: 'leasehold_scheduled_snapshot_period_seconds{job="leasehold", instance="n2"}', values: "3600x60"}
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: LeaseholdBackupOld
+        exp_alerts: []
+      - eval_time: 4h
+        alertname: LeaseholdBackupOld
+        exp_alerts:
+          - exp_labels: {job: "leasehold", severity: "warning"}
+            exp_annotations:
+              summary: "The cluster has no recent backup"
+              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
+  - name: "BackupOld: no schedule, and nothing was ever saved (the clock of the test starts at 0)"
+    interval: 5m
+    input_series:
+      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x340"}
+      - {series: 'leasehold_drill{job="leasehold", instance="n1"}', values: "0x340"}
+    alert_rule_test:
+      - eval_time: 27h
+        alertname: LeaseholdBackupOld
+        exp_alerts:
+          - exp_labels: {job: "leasehold", severity: "warning"}
+            exp_annotations:
+              summary: "The cluster has no recent backup"
+              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
+  - name: "BackupOld: a client saves one daily, and the node restarts"
+    interval: 5m
+    input_series:
+      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x240 72000x11 0x400"}
+    alert_rule_test:
+      - eval_time: 44h
+        alertname: LeaseholdBackupOld
+        exp_alerts: []
+      - eval_time: 47h
+        alertname: LeaseholdBackupOld
+        exp_alerts:
+          - exp_labels: {job: "leasehold", severity: "warning"}
+            exp_annotations:
+              summary: "The cluster has no recent backup"
+              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
+  - name: "BackupOld: a leader of an earlier release saves them"
+    interval: 5m
+    input_series:
+      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x60"}
+      - {series: 'leasehold_scheduled_snapshot_period_seconds{job="leasehold", instance="n1"}', values: "3600x60"}
+      - {series: 'leasehold_scheduled_snapshot_last_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x60"}
+      - {series: 'leasehold_scheduled_snapshot_last_timestamp_seconds{job="leasehold", instance="n2"}', values: "0+300x60"}
+    alert_rule_test:
+      - eval_time: 4h
+        alertname: LeaseholdBackupOld
+        exp_alerts: []
+  - name: "BackupOld: a drill"
+    interval: 5m
+    input_series:
+      - {series: 'leasehold_last_backup_timestamp_seconds{job="leasehold", instance="n1"}', values: "0x60"}
+      - {series: 'leasehold_scheduled_snapshot_period_seconds{job="leasehold", instance="n1"}', values: "3600x60"}
+      - {series: 'leasehold_drill{job="leasehold", instance="n1"}', values: "1x60"}
+    alert_rule_test:
+      - eval_time: 4h
+        alertname: LeaseholdBackupOld
+        exp_alerts: []
   - name: "SnapshotsFail: each attempt fails"
     interval: 1m
     input_series:

@@ -1,0 +1,46 @@
+package fsm
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/leasehold/leasehold/fsm/command"
+)
+
+// Origin says which cluster and which restore a state comes from.
+type Origin struct {
+	ClusterID string // "" before the cluster is initialized; a restore replaces it by the snapshot's
+	Lineage   string // ID of the last restore, "" if there was none
+	Held      bool   // that restore is not released yet
+	Drill     bool
+}
+
+// Origin returns the origin of the state.
+func (v *View) Origin() Origin {
+	c := v.c
+	return Origin{ClusterID: c.cluster.ID, Lineage: c.lineage, Held: c.restoreHold != nil, Drill: c.provenance.drill}
+}
+
+// ReadOrigin returns the origin of the state in a snapshot. It reads little more than the header, and verifies nothing.
+func ReadOrigin(snapshot io.Reader) (origin Origin, err error) {
+	r := bufio.NewReader(snapshot)
+	start := make([]byte, len(snapshotMagic)+1)
+	if _, err := io.ReadFull(r, start); err != nil || string(start) != snapshotMagic+string(recHeader) {
+		return origin, errors.New("this is not a Leasehold snapshot")
+	}
+	size, err := binary.ReadUvarint(r)
+	if err != nil || size > maxRecordLength {
+		return origin, errors.New("the length of the header is damaged")
+	}
+	body := make([]byte, size)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return origin, fmt.Errorf("read header: %w", noEOF(err))
+	}
+	err = decode(func(h *command.Header) {
+		origin = Origin{ClusterID: h.ClusterId, Lineage: h.Lineage, Held: h.RestoreHold != nil, Drill: h.Provenance.GetDrill()}
+	})(body)
+	return origin, err
+}
