@@ -31,10 +31,11 @@ func clusterAddCommand() *cobra.Command {
 		Use:   "add NODE=HOST",
 		Short: "Create the folder of a node that joins an existing cluster",
 		Long: `Creates the folder of one more node beside those of "cluster create": a configuration with which it
-joins, a certificate, and copies of the other nodes' keys. It does not call the cluster. The node
-also needs a join token, in the file join-token of its folder.
+joins, a certificate, and copies of the other nodes' keys and of the settings that nodes share, such
+as the snapshot schedule. It does not call the cluster. The node also needs a join token, in the
+file join-token of its folder.
 
-If you have replaced keys or the CA since, the folder must have the current ones.`,
+If you have changed settings, keys or the CA since, the folder must have the current ones.`,
 		Example: `  leasehold cluster add n4=n4.example.com
   leasehold cluster add n3=10.0.0.9 -dir=production -out=production/n3-new`,
 		Args: exactArgs(1, `Name one node, as in "n4=n4.example.com"`),
@@ -42,7 +43,7 @@ If you have replaced keys or the CA since, the folder must have the current ones
 	}
 	f := cmd.Flags()
 	f.StringVar(&n.dir, "dir", "cluster", `folder that "cluster create" made`)
-	f.StringVar(&n.from, "from", "", "node whose keys are copied (default: any, if all have the same)")
+	f.StringVar(&n.from, "from", "", "node whose keys and settings are copied (default: all, if they have the same keys)")
 	f.StringVar(&n.out, "out", "", "folder to create (default NODE in -dir)")
 	f.StringVar(&n.ca, "ca", "", "certificate of the CA (default ca.pem in -dir)")
 	f.StringVar(&n.caKey, "ca-key", "", "key of the CA (default ca-key.pem in -dir)")
@@ -81,16 +82,54 @@ func (n newNode) add(cmd *cobra.Command, arg string) error {
 	if len(c.Members) == 0 {
 		return fmt.Errorf("%s has no other node through which %s could join", n.dir, arg)
 	}
-	files, err := c.nodeFiles(m)
+	warnings, err := n.write(c, m, out, folders)
 	if err != nil {
 		return err
 	}
-	if err := writeFolder(out, files); err != nil {
-		return err
+	for _, warning := range warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+warning)
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%-30s becomes %s on %s\n\nJust before you copy it, add a join token:\n"+
-		"  leasehold operator raft join-token -field=token %s > %s\n", out, c.Dir, m.Host, m.ID, filepath.Join(out, "join-token"))
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%-30s becomes %s on %s\n\n%sJust before you copy the folder, add a join token:\n"+
+		"  leasehold operator raft join-token -field=token %s > %s\n",
+		out, c.Dir, m.Host, c.describeSchedule(), m.ID, filepath.Join(out, "join-token"))
 	return err
+}
+
+// write creates the folder of the node, with the settings that it shares with the others.
+func (n newNode) write(c *newCluster, m member, out string, folders []nodeFolder) (warnings []string, err error) {
+	sources := folders
+	if n.from != "" {
+		model, err := n.model(folders)
+		if err != nil {
+			return nil, err
+		}
+		sources = []nodeFolder{model}
+	}
+	c.Shared, warnings = settingsOf(sources, folders)
+	files, err := c.nodeFiles(m)
+	if err != nil {
+		return nil, err
+	}
+	const clientCA = "listener.tls_client_ca_file"
+	if path, _ := c.Shared[clientCA].(string); path != "" && !c.copyFile(path, sources, files) {
+		warnings = append(warnings, fmt.Sprintf("%s is %s, which is in no folder: put it on the new node, which does not start without it",
+			clientCA, path))
+	}
+	return warnings, writeFolder(out, files)
+}
+
+// copyFile adds to files what the nodes have at path, and reports whether one of their folders has it.
+func (c *newCluster) copyFile(path string, sources []nodeFolder, files map[string][]byte) bool {
+	name, err := filepath.Rel(c.Dir, path)
+	if err != nil || !filepath.IsLocal(name) {
+		return false
+	}
+	for _, f := range sources {
+		if text, err := os.ReadFile(filepath.Join(f.path, name)); err == nil && files[name] == nil {
+			files[name] = text
+		}
+	}
+	return files[name] != nil
 }
 
 // clusterOf returns what a new node has in common with the existing ones.
@@ -139,8 +178,14 @@ type nodeFolder struct {
 	member
 	path         string
 	config       Config
-	seal, gossip []byte   // the text of the key files
-	names        []string // in its certificate
+	origins      map[string]origin // of the settings in its file
+	seal, gossip []byte            // the text of the key files
+	names        []string          // in its certificate
+}
+
+func (f nodeFolder) sets(key string) bool {
+	_, given := f.origins[key]
+	return given
 }
 
 // readNodeFolders returns at least one folder.
@@ -172,7 +217,7 @@ func readNodeFolder(path string) (f nodeFolder, err error) {
 		return f, err
 	}
 	host, _ := splitAddr(l.config.ClusterAddr)
-	f = nodeFolder{member: member{ID: l.config.NodeID, Host: host}, path: path, config: l.config}
+	f = nodeFolder{member: member{ID: l.config.NodeID, Host: host}, path: path, config: l.config, origins: l.origins}
 	sealKeys, _, err := seal.LoadKeyFile(filepath.Join(path, "seal.key"))
 	if err != nil {
 		return f, err

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"text/template"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,6 +47,7 @@ type newCluster struct {
 	out        string
 	Dir        string // the folder's path on the node
 	Data       string // storage.path
+	Shared     sharedSettings
 	caLife     time.Duration
 	certLife   time.Duration
 	seal       []byte // the content of the key files
@@ -59,6 +59,7 @@ type newCluster struct {
 func clusterCreateCommand() *cobra.Command {
 	var c newCluster
 	var days int
+	var snapshotDir string
 	cmd := &cobra.Command{
 		Use:   "create NODE=HOST...",
 		Short: "Create a folder with certificates, keys and configuration for each node",
@@ -66,6 +67,9 @@ func clusterCreateCommand() *cobra.Command {
 the seal key. Copy each to its node as /etc/leasehold and start the nodes; nothing has to be edited.
 NODE is the node's name, which never changes, and HOST the DNS name or IP address at which the other
 nodes and clients reach it.
+
+The leader saves a snapshot every hour in -snapshot-dir. Its default is the directory of the Debian
+package, and applies only if -config-dir and -data-dir have their defaults too.
 
 Keep the whole folder in a safe place off the nodes: it also holds the key of the certificate
 authority, and a copy of the seal key, without which no backup can be restored.`,
@@ -82,10 +86,11 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 				return err
 			}
 			c.caLife = max(authorityDays*day, c.certLife)
-			for _, dir := range []string{c.Dir, c.Data} {
-				if !filepath.IsAbs(dir) || strings.ContainsAny(dir, "\"\\$%\n") {
-					return fmt.Errorf("%q cannot be a folder on the nodes: give an absolute path without quotes, backslashes, $ and %%", dir)
-				}
+			if !cmd.Flags().Changed("snapshot-dir") && !c.hasPackagePaths() {
+				snapshotDir = ""
+			}
+			if err := errors.Join(checkNodeDir(c.Dir), checkNodeDir(c.Data), c.scheduleSnapshots(snapshotDir)); err != nil {
+				return err
 			}
 			if c.Members, err = parseMembers(args, c.Name); err != nil {
 				return err
@@ -101,9 +106,50 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 	f.StringVar(&c.Name, "cluster-name", defaultConfig().ClusterName, "cluster_name of the nodes")
 	f.StringArrayVar(&c.names, "name", nil, "further DNS name or IP address of the API, such as that of a load balancer; may be repeated")
 	f.IntVar(&days, "days", certDays, "validity of the nodes' certificates in days")
-	f.StringVar(&c.Dir, "config-dir", "/etc/leasehold", "where the folder will be on the node")
+	f.StringVar(&c.Dir, "config-dir", packageConfigDir, "where the folder will be on the node")
 	f.StringVar(&c.Data, "data-dir", defaultConfig().Storage.Path, "where the node keeps its data")
+	f.StringVar(&snapshotDir, "snapshot-dir", packageSnapshotDir, "where the leader saves scheduled snapshots; empty: none")
 	return cmd
+}
+
+// packageConfigDir is where the Debian package expects a node's folder.
+const packageConfigDir = "/etc/leasehold"
+
+// hasPackagePaths reports whether the nodes are laid out as by the Debian package, which also makes packageSnapshotDir.
+func (c *newCluster) hasPackagePaths() bool {
+	return filepath.Clean(c.Dir) == packageConfigDir && filepath.Clean(c.Data) == defaultConfig().Storage.Path
+}
+
+func checkNodeDir(dir string) error {
+	if !filepath.IsAbs(dir) || strings.ContainsAny(dir, "\"\\$%\n") {
+		return fmt.Errorf("%q cannot be a folder on the nodes: give an absolute path without quotes, backslashes, $ and %%", dir)
+	}
+	return nil
+}
+
+// scheduleSnapshots sets storage.snapshot_dir, unless dir is empty.
+func (c *newCluster) scheduleSnapshots(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	switch err := checkNodeDir(dir); {
+	case err != nil:
+		return fmt.Errorf("-snapshot-dir: %w, or an empty value for no scheduled snapshots", err)
+	case inside(c.Data, dir):
+		return fmt.Errorf("-snapshot-dir %q is inside -data-dir, and would be lost together with it: name a directory elsewhere", dir)
+	case inside(dir, c.Dir):
+		return fmt.Errorf("-snapshot-dir %q would contain the seal key, which is in -config-dir: name a directory elsewhere", dir)
+	}
+	c.Shared = sharedSettings{"storage.snapshot_dir": dir}
+	return nil
+}
+
+// describeSchedule returns a line that says whether the nodes save snapshots.
+func (c *newCluster) describeSchedule() string {
+	if dir, _ := c.Shared["storage.snapshot_dir"].(string); dir != "" {
+		return fmt.Sprintf("The leader saves snapshots in %s.\n", dir)
+	}
+	return "No snapshots are scheduled: to have backups, set storage.snapshot_dir on every node.\n"
 }
 
 func parseMembers(args []string, clusterName string) ([]member, error) {
@@ -195,10 +241,7 @@ func (c *newCluster) nodeFiles(m member) (map[string][]byte, error) {
 		return nil, err
 	}
 	var config bytes.Buffer
-	if err := nodeConfig.Execute(&config, struct {
-		*newCluster
-		Node member
-	}{c, m}); err != nil {
+	if err := c.writeConfig(&config, m); err != nil {
 		return nil, err
 	}
 	return map[string][]byte{
@@ -214,7 +257,8 @@ func (c *newCluster) printSummary(cmd *cobra.Command) error {
 		fmt.Fprintf(&text, "%-30s becomes %s on %s\n", filepath.Join(c.out, m.ID), c.Dir, m.Host)
 	}
 	fmt.Fprintf(&text, "%-30s goes to every client\n", filepath.Join(c.out, "ca.pem"))
-	fmt.Fprintf(&text, "\nKeep %s in a safe place off the nodes: backups cannot be restored without the seal key in it.\n", c.out)
+	fmt.Fprintf(&text, "\n%sKeep %s in a safe place off the nodes: backups cannot be restored without the seal key in it.\n",
+		c.describeSchedule(), c.out)
 	_, err := fmt.Fprint(cmd.OutOrStdout(), text.String())
 	return err
 }
@@ -224,74 +268,4 @@ func newKeyLine(size int) []byte {
 	key := make([]byte, size)
 	rand.Read(key) // never fails
 	return []byte(base64.StdEncoding.EncodeToString(key) + "\n")
-}
-
-// Listen returns the address to listen on. It is all interfaces, because the address at which others reach a machine
-// is not always its own. On loopback it is the host itself, because several nodes share one machine.
-func (m member) Listen() string {
-	if ip := net.ParseIP(m.Host); ip != nil && ip.IsLoopback() {
-		return m.Host
-	}
-	return "0.0.0.0"
-}
-
-// Others returns the hosts of the other members.
-func (c *newCluster) Others(m member) []string {
-	var hosts []string
-	for _, other := range c.Members {
-		if other != m {
-			hosts = append(hosts, other.Host)
-		}
-	}
-	return hosts
-}
-
-var nodeConfig = template.Must(template.New("leasehold.hcl").Funcs(template.FuncMap{
-	"at": func(host, port string) string { return fmt.Sprintf("%q", net.JoinHostPort(host, port)) },
-}).Parse(`# Node {{.Node.ID}} of the cluster {{.Name}}. "leasehold validate {{.Dir}}/leasehold.hcl" checks this file.
-node_id          = "{{.Node.ID}}"
-cluster_name     = "{{.Name}}"
-{{if .Joins}}join_token_file  = "{{.Dir}}/join-token"{{else}}bootstrap_expect = {{len .Members}}{{end}}
-
-api_addr     = "https://{{.Node.URLHost}}:8200"
-cluster_addr = {{at .Node.Host "8201"}}
-
-listener "tcp" {
-  address         = {{at .Node.Listen "8200"}}
-  cluster_address = {{at .Node.Listen "8201"}}
-  tls_cert_file   = "{{.Dir}}/tls/node.pem"
-  tls_key_file    = "{{.Dir}}/tls/node-key.pem"
-}
-
-cluster_tls {
-  ca_file   = "{{.Dir}}/tls/ca.pem"
-  cert_file = "{{.Dir}}/tls/node.pem"
-  key_file  = "{{.Dir}}/tls/node-key.pem"
-}
-
-storage "raft" {
-  path = "{{.Data}}"
-
-  # The leader saves snapshots here: see "Back up" in the documents.
-  #snapshot_dir = "/var/backups/leasehold"
-}
-
-gossip {
-  address        = {{at .Node.Listen "8301"}}
-  advertise_addr = {{at .Node.Host "8301"}}
-  key_file       = "{{.Dir}}/gossip/gossip.key"
-  retry_join     = [{{range $i, $host := .Others .Node}}{{if $i}}, {{end}}{{at $host "8301"}}{{end}}]
-}
-
-seal "static" {
-  key_file = "{{.Dir}}/seal.key"
-}
-`))
-
-// URLHost returns the host in the format for a URL.
-func (m member) URLHost() string {
-	if strings.Contains(m.Host, ":") {
-		return "[" + m.Host + "]"
-	}
-	return m.Host
 }

@@ -60,7 +60,8 @@ func TestConfigurationExample(t *testing.T) {
 	dir := t.TempDir()
 	run(t, dir, "head -c 32 /dev/urandom | base64 > seal.key && chmod 600 seal.key && leasehold operator gossip generate > gossip.key && "+
 		"leasehold tls ca create -out=tls/ca && leasehold tls cert create -ca=tls/ca.pem -ca-key=tls/ca-key.pem -node=n1 -out=tls/n1")
-	text := strings.NewReplacer("/etc/leasehold", dir, "/var/lib/leasehold", filepath.Join(dir, "data")).Replace(m[1])
+	text := strings.NewReplacer("/etc/leasehold", dir, "/var/lib/leasehold", filepath.Join(dir, "data"),
+		"/var/backups/leasehold", filepath.Join(dir, "backups")).Replace(m[1])
 	file := filepath.Join(dir, "leasehold.hcl")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

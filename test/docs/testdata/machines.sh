@@ -65,7 +65,7 @@ systemctl() {
       ! running || return 0
       local ready=(responds)
       [[ -e $ROOT/var/lib/leasehold/raft.db ]] || ready=(listens) # a new node waits for the others
-      sed -E "s#\"/(etc|var/lib)/leasehold#\"$ROOT/\1/leasehold#" "$ROOT/etc/leasehold/leasehold.hcl" >"$ROOT/run.hcl"
+      sed -E "s#\"/(etc|var/lib|var/backups)/leasehold#\"$ROOT/\1/leasehold#" "$ROOT/etc/leasehold/leasehold.hcl" >"$ROOT/run.hcl"
       leasehold validate "$ROOT/run.hcl" || return
       LEASEHOLD_REQUIRE_JOIN_TOKEN=true LEASEHOLD_ENABLE_PPROF=true GOMAXPROCS=1 \
         setsid leasehold server -config="$ROOT/run.hcl" >/dev/null 2>>"$ROOT/log" </dev/null &

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"text/template"
+)
+
+// writeConfig writes the leasehold.hcl of a node's folder.
+func (c *newCluster) writeConfig(w io.Writer, m member) error {
+	return nodeConfig.Execute(w, struct {
+		*newCluster
+		Node member
+	}{c, m})
+}
+
+// Listen returns the address to listen on. It is all interfaces, because the address at which others reach a machine
+// is not always its own. On loopback it is the host itself, because several nodes share one machine.
+func (m member) Listen() string {
+	if ip := net.ParseIP(m.Host); ip != nil && ip.IsLoopback() {
+		return m.Host
+	}
+	return "0.0.0.0"
+}
+
+// Others returns the hosts of the other members.
+func (c *newCluster) Others(m member) []string {
+	var hosts []string
+	for _, other := range c.Members {
+		if other != m {
+			hosts = append(hosts, other.Host)
+		}
+	}
+	return hosts
+}
+
+var nodeConfig = template.Must(template.New("leasehold.hcl").Funcs(template.FuncMap{
+	"at": func(host, port string) string { return fmt.Sprintf("%q", net.JoinHostPort(host, port)) },
+}).Parse(`# Node {{.Node.ID}} of the cluster {{.Name}}. "leasehold validate {{.Dir}}/leasehold.hcl" checks this file.
+node_id          = "{{.Node.ID}}"
+cluster_name     = "{{.Name}}"
+{{if .Joins}}join_token_file  = "{{.Dir}}/join-token"{{else}}bootstrap_expect = {{len .Members}}{{end}}
+
+api_addr     = "https://{{.Node.URLHost}}:8200"
+cluster_addr = {{at .Node.Host "8201"}}
+{{- with .Shared.In ""}}
+{{.}}{{end}}
+
+listener "tcp" {
+  address         = {{at .Node.Listen "8200"}}
+  cluster_address = {{at .Node.Listen "8201"}}
+  tls_cert_file   = "{{.Dir}}/tls/node.pem"
+  tls_key_file    = "{{.Dir}}/tls/node-key.pem"
+{{- with .Shared.In "listener"}}
+{{.}}{{end}}
+{{- with .Shared.In "listener.telemetry"}}
+
+  telemetry { {{- .}}
+  }
+{{- end}}
+}
+
+cluster_tls {
+  ca_file   = "{{.Dir}}/tls/ca.pem"
+  cert_file = "{{.Dir}}/tls/node.pem"
+  key_file  = "{{.Dir}}/tls/node-key.pem"
+}
+
+storage "raft" {
+  path = "{{.Data}}"
+
+  # The leader saves snapshots in snapshot_dir: see "Back up" in the documents.
+{{- if eq nil (index .Shared "storage.snapshot_dir")}}
+  #snapshot_dir = "/var/backups/leasehold"
+{{- end}}
+{{- .Shared.In "storage"}}
+}
+
+gossip {
+  address        = {{at .Node.Listen "8301"}}
+  advertise_addr = {{at .Node.Host "8301"}}
+  key_file       = "{{.Dir}}/gossip/gossip.key"
+  retry_join     = [{{range $i, $host := .Others .Node}}{{if $i}}, {{end}}{{at $host "8301"}}{{end}}]
+}
+
+seal "static" {
+  key_file = "{{.Dir}}/seal.key"
+}
+{{- with .Shared.In "telemetry"}}
+
+telemetry { {{- .}}
+}
+{{- end}}
+`))
+
+// URLHost returns the host in the format for a URL.
+func (m member) URLHost() string {
+	if strings.Contains(m.Host, ":") {
+		return "[" + m.Host + "]"
+	}
+	return m.Host
+}

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// sharing says whether "cluster add" gives a new node a setting of the existing ones.
+type sharing int
+
+const (
+	shared    sharing = iota // copied if any node has it: without it, the cluster would behave differently while the new node serves
+	ifAllSame                // copied only if all nodes have the same value, since one node may differ on purpose
+	notCopied                // the new node gets its own from nodeConfig, or needs none
+)
+
+// sharingOf has a row for every setting, which a test checks.
+var sharingOf = map[string]sharing{
+	"node_id":                   notCopied,
+	"cluster_name":              notCopied,
+	"api_addr":                  notCopied,
+	"cluster_addr":              notCopied,
+	"bootstrap_expect":          notCopied,
+	"bootstrap_root_token":      notCopied,
+	"bootstrap_root_token_file": notCopied,
+	"join_token":                notCopied,
+	"join_token_file":           notCopied,
+	"require_join_token":        shared,
+	"max_clock_skew":            shared,
+	"forward_hold":              shared,
+	"intent_deadline":           shared,
+	"memory_limit":              ifAllSame,
+	"log_level":                 ifAllSame,
+	"log_format":                shared,
+	"ui":                        shared,
+	"enable_pprof":              ifAllSame,
+
+	"listener.address":                                     notCopied,
+	"listener.cluster_address":                             notCopied,
+	"listener.tls_cert_file":                               notCopied,
+	"listener.tls_key_file":                                notCopied,
+	"listener.tls_client_ca_file":                          shared,
+	"listener.x_forwarded_for_client_cert_header":          shared,
+	"listener.x_forwarded_for_client_cert_header_decoders": shared,
+	"listener.x_forwarded_for_authorized_addrs":            shared,
+	"listener.telemetry.unauthenticated_metrics_access":    ifAllSame,
+
+	"cluster_tls.ca_file":   notCopied,
+	"cluster_tls.cert_file": notCopied,
+	"cluster_tls.key_file":  notCopied,
+
+	"storage.path":                 notCopied,
+	"storage.heartbeat_timeout":    shared,
+	"storage.election_timeout":     shared,
+	"storage.leader_lease_timeout": shared,
+	"storage.commit_timeout":       shared,
+	"storage.snapshot_interval":    shared,
+	"storage.snapshot_threshold":   shared,
+	"storage.snapshot_max_size":    shared,
+	"storage.snapshot_dir":         shared,
+	"storage.snapshot_every":       shared,
+	"storage.snapshot_keep":        shared,
+	"storage.trailing_logs":        shared,
+
+	"gossip.address":        notCopied,
+	"gossip.advertise_addr": notCopied,
+	"gossip.key_file":       notCopied,
+	"gossip.retry_join":     notCopied,
+
+	"seal.key_file": notCopied,
+
+	"telemetry.metrics_prefix": shared,
+	"telemetry.otlp_endpoint":  shared,
+}
+
+// sharedSettings are the values that a node's file has beyond those of nodeConfig, by key.
+type sharedSettings map[string]any
+
+// settingsOf returns the settings that a new node copies from the folders sources, and a warning for each that is not the same in
+// all folders.
+func settingsOf(sources, all []nodeFolder) (copied sharedSettings, warnings []string) {
+	copied = sharedSettings{}
+	standard := defaultConfig()
+	for _, s := range settings {
+		if sharingOf[s.key] == notCopied {
+			continue
+		}
+		differsFrom := func(value any) func(nodeFolder) bool {
+			return func(f nodeFolder) bool { return !reflect.DeepEqual(plainValue(&f.config, s), value) }
+		}
+		value := plainValue(&standard, s)
+		i := slices.IndexFunc(sources, differsFrom(value))
+		if i < 0 { // naming a default can matter: see Config.Storage.FixedTimeouts
+			i = slices.IndexFunc(sources, func(f nodeFolder) bool { return f.sets(s.key) })
+		}
+		if i >= 0 {
+			if theirs := plainValue(&sources[i].config, s); sharingOf[s.key] == shared || !slices.ContainsFunc(sources, differsFrom(theirs)) {
+				value, copied[s.key] = theirs, theirs
+			}
+		}
+		if i := slices.IndexFunc(all, differsFrom(value)); i >= 0 {
+			warnings = append(warnings, fmt.Sprintf("the nodes differ in %s: the new one gets %s, and %s has %s",
+				s.key, hclValue(value), all[i].path, hclValue(plainValue(&all[i].config, s))))
+		}
+	}
+	return copied, warnings
+}
+
+// In returns the lines of the settings that are directly in a block, "" for the file itself. Each begins with a line break.
+func (values sharedSettings) In(block string) string {
+	indent := ""
+	if block != "" {
+		indent = strings.Repeat("  ", 1+strings.Count(block, "."))
+	}
+	var text strings.Builder
+	for _, s := range settings {
+		value, set := values[s.key]
+		if in, name := splitKey(s.key); set && in == block {
+			fmt.Fprintf(&text, "\n%s%s = %s", indent, name, hclValue(value))
+		}
+	}
+	return text.String()
+}
+
+// hclValue writes a result of plainValue in HCL, which reads JSON's values, but takes ${ and %{ for templates.
+func hclValue(value any) string {
+	text, _ := json.Marshal(value) // never fails for these types
+	return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(string(text))
+}
