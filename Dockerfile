@@ -6,10 +6,11 @@ WORKDIR /src
 COPY . .
 RUN mkdir -p /out/data && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /out/leasehold ./cmd/leasehold
 
-# A static binary, which contains the certificates of public CAs, and empty directories for the data and for audit files.
+# A static binary, which contains the certificates of public CAs, and empty directories for the data, audit files and snapshots.
 FROM scratch
 COPY --from=build --chown=65532:65532 /out/data /var/lib/leasehold
 COPY --from=build --chown=65532:65532 /out/data /var/log/leasehold
+COPY --from=build --chown=65532:65532 /out/data /var/backups/leasehold
 COPY --from=build /out/leasehold /leasehold
 USER 65532:65532
 ENV VAULT_ADDR=http://127.0.0.1:8200

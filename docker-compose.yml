@@ -45,6 +45,7 @@ x-environment: &environment
   LEASEHOLD_GOSSIP__RETRY_JOIN: n1:8301,n2:8301,n3:8301
   LEASEHOLD_SEAL__KEY_FILE: /run/leasehold/seal.key
   LEASEHOLD_STORAGE__PATH: /var/lib/leasehold
+  LEASEHOLD_STORAGE__SNAPSHOT_DIR: /var/backups/leasehold
   # For the health check, which is "leasehold status".
   VAULT_ADDR: https://127.0.0.1:8200
   VAULT_CACERT: /run/leasehold/tls/ca.pem
@@ -69,6 +70,9 @@ services:
     volumes:
       - ./.compose:/clone/.compose
       - ./docker-compose.yml:/clone/docker-compose.yml:ro
+      # A new volume gets the owner of the image's directory at which it is mounted. An older image has no /var/backups/leasehold,
+      # and its nodes would not start with a volume that belongs to root. Every image has this directory.
+      - backups:/var/log/leasehold
   n1:
     <<: *node
     hostname: n1
@@ -83,6 +87,7 @@ services:
     volumes:
       - n1:/var/lib/leasehold
       - n1-audit:/var/log/leasehold
+      - backups:/var/backups/leasehold
       - ./.compose/n1:/run/leasehold/tls:ro
       - ./.compose/seal.key:/run/leasehold/seal.key:ro
       - ./.compose/gossip.key:/run/leasehold/gossip.key:ro
@@ -101,6 +106,7 @@ services:
     volumes:
       - n2:/var/lib/leasehold
       - n2-audit:/var/log/leasehold
+      - backups:/var/backups/leasehold
       - ./.compose/n2:/run/leasehold/tls:ro
       - ./.compose/seal.key:/run/leasehold/seal.key:ro
       - ./.compose/gossip.key:/run/leasehold/gossip.key:ro
@@ -119,6 +125,7 @@ services:
     volumes:
       - n3:/var/lib/leasehold
       - n3-audit:/var/log/leasehold
+      - backups:/var/backups/leasehold
       - ./.compose/n3:/run/leasehold/tls:ro
       - ./.compose/seal.key:/run/leasehold/seal.key:ro
       - ./.compose/gossip.key:/run/leasehold/gossip.key:ro
@@ -140,6 +147,7 @@ services:
     volumes:
       - n4:/var/lib/leasehold
       - n4-audit:/var/log/leasehold
+      - backups:/var/backups/leasehold
       - ./.compose/n4:/run/leasehold/tls:ro
       - ./.compose/seal.key:/run/leasehold/seal.key:ro
       - ./.compose/gossip.key:/run/leasehold/gossip.key:ro
@@ -161,6 +169,7 @@ services:
     volumes:
       - n5:/var/lib/leasehold
       - n5-audit:/var/log/leasehold
+      - backups:/var/backups/leasehold
       - ./.compose/n5:/run/leasehold/tls:ro
       - ./.compose/seal.key:/run/leasehold/seal.key:ro
       - ./.compose/gossip.key:/run/leasehold/gossip.key:ro
@@ -228,4 +237,5 @@ volumes:
   n4-audit: {}
   n5: {}
   n5-audit: {}
+  backups: {}
   postgres: {}

@@ -3,6 +3,7 @@
 FROM scratch
 COPY --chown=65532:65532 data /var/lib/leasehold
 COPY --chown=65532:65532 data /var/log/leasehold
+COPY --chown=65532:65532 data /var/backups/leasehold
 COPY leasehold /leasehold
 USER 65532:65532
 ENV VAULT_ADDR=http://127.0.0.1:8200

@@ -40,6 +40,7 @@ fi
 install -m 0755 "$binary" "$root/usr/bin/leasehold"
 install -m 0644 packaging/leasehold.service "$root/lib/systemd/system/leasehold.service"
 install -m 0644 packaging/leasehold.hcl "$root/usr/share/leasehold/leasehold.hcl"
+sed -i 's/^  #snapshot_/  snapshot_/' "$root/usr/share/leasehold/leasehold.hcl" # unlike the archive, the package makes that directory
 install -m 0644 packaging/debian/default "$root/etc/default/leasehold"
 install -m 0644 packaging/debian/logrotate "$root/etc/logrotate.d/leasehold"
 

@@ -31,6 +31,7 @@ func TestThreeContainers(t *testing.T) {
 	// A node that cannot write the audit file serves nothing.
 	s.enable("sys/audit/file", map[string]any{"type": "file", "options": map[string]any{"file_path": "/var/log/leasehold/audit.log"}})
 	s.issue(0, 1, 2)
+	s.awaitSnapshot()
 
 	t.Log("the leader's container is killed")
 	leader := s.leader()

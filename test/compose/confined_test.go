@@ -36,12 +36,12 @@ func TestContainersAreConfined(t *testing.T) {
 	t.Parallel()
 	c := newClone(t)
 	mounts := map[string][]string{
-		"keys": {"./.compose", "./docker-compose.yml:ro"},
+		"keys": {"./.compose", "./docker-compose.yml:ro", "backups"},
 		"cli":  {"./.compose/ca.pem:ro", "./.compose/root-token:ro"},
 	}
 	for node := range 5 {
 		n := service(node)
-		mounts[n] = []string{n, n + "-audit", "./.compose/" + n + ":ro", "./.compose/seal.key:ro", "./.compose/gossip.key:ro",
+		mounts[n] = []string{n, n + "-audit", "backups", "./.compose/" + n + ":ro", "./.compose/seal.key:ro", "./.compose/gossip.key:ro",
 			"./.compose/root-token:ro"}
 	}
 	config := c.compose("--profile", "extra", "--profile", "cli", "config")

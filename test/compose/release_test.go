@@ -31,6 +31,7 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 		s.awaitServing(0, 1, 2)
 		s.issue(1)
 		s.check(0, 1, 2)
+		s.awaitSnapshot()
 		c.wantKeyFiles(keys)
 		if out := c.compose("run", "--rm", "-T", "cli", "status"); !strings.Contains(out, " "+version+"\n") {
 			t.Errorf("got the status\n%s\nwant the version %s", out, version)

@@ -148,6 +148,14 @@ func (s *stack) check(through ...int) {
 	}
 }
 
+// awaitSnapshot waits until a scheduled snapshot is in the volume that the nodes share.
+func (s *stack) awaitSnapshot() {
+	s.t.Helper()
+	s.eventually("a snapshot is saved", func() bool {
+		return strings.Contains(s.run("bash", "-c", `docker cp "$0":/var/backups/leasehold - | tar -t`, s.container(0)), ".snap")
+	})
+}
+
 // voters returns the number of voters as a node sees it.
 func (s *stack) voters(node int) int {
 	s.t.Helper()

@@ -24,6 +24,7 @@ const (
 var kinds = map[string]func() any{
 	"v1 ServiceAccount":                                          func() any { return new(corev1.ServiceAccount) },
 	"v1 Service":                                                 func() any { return new(corev1.Service) },
+	"v1 PersistentVolumeClaim":                                   func() any { return new(corev1.PersistentVolumeClaim) },
 	"v1 ConfigMap":                                               func() any { return new(corev1.ConfigMap) },
 	"apps/v1 Deployment":                                         func() any { return new(appsv1.Deployment) },
 	"apps/v1 StatefulSet":                                        func() any { return new(appsv1.StatefulSet) },

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -66,6 +67,27 @@ func TestManifests(t *testing.T) {
 		if !bytes.Contains(text, []byte("https://leasehold.leasehold.svc:8200")) {
 			t.Errorf("%s does not speak to the service", file)
 		}
+	}
+}
+
+// TestBackupOverlay: the overlay adds a volume and the setting that names it, and nothing that a running stateful set would refuse.
+func TestBackupOverlay(t *testing.T) {
+	objects := decode(t, "the overlay", command(t, nil, "kubectl", "kustomize", manifests+"-backups"))
+	got, claim := find[appsv1.StatefulSet](t, objects), find[corev1.PersistentVolumeClaim](t, objects)
+	if claim.Namespace != got.Namespace {
+		t.Errorf("the claim is in the namespace %q, want %q", claim.Namespace, got.Namespace)
+	}
+	const dir = "/var/backups/leasehold"
+	want := find[appsv1.StatefulSet](t, rendered(t))
+	pod := &want.Spec.Template.Spec
+	node := &pod.Containers[0]
+	node.Env = append(node.Env, corev1.EnvVar{Name: "LEASEHOLD_STORAGE__SNAPSHOT_DIR", Value: dir})
+	node.VolumeMounts = append(node.VolumeMounts, corev1.VolumeMount{Name: "backups", MountPath: dir})
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "backups", VolumeSource: corev1.VolumeSource{
+		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name},
+	}})
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

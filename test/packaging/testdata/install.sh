@@ -83,7 +83,7 @@ serve() { # MACHINE
   command=$(sed -n 's/^ExecStart=//p' "$unit")
   machine=$1 unshare --mount bash -c '
     if [[ -n "$machine" ]]; then
-      for dir in /etc/leasehold /var/lib/leasehold /var/log/leasehold; do mount --bind "$machine$dir" "$dir"; done
+      for dir in /etc/leasehold /var/{lib,log,backups}/leasehold; do mount --bind "$machine$dir" "$dir"; done
     fi
     mount --rbind / /mnt; mount -o remount,bind,ro /mnt
     for dir in /var/lib/leasehold /var/backups/leasehold /var/log/leasehold /etc/leasehold/gossip /proc /dev /tmp; do
@@ -107,9 +107,14 @@ stop() {
   kill -TERM "$node"
   wait "$node" || die "the node ended with $?: $(cat /tmp/log)"
 }
+await_snapshot() { # DIR...
+  for ((i = 0; i < 300; i++)); do
+    [[ -z "$(find "$@" -name '*.snap')" ]] || return 0
+    sleep 0.1
+  done
+  die "no snapshot was saved in $*"
+}
 sed -i 's/^#bootstrap_expect/bootstrap_expect/' /etc/leasehold/leasehold.hcl
-# As commented in the file, snapshots are saved where the node may write; in another place it would not start.
-sed -i 's/^  #snapshot_/  snapshot_/' /etc/leasehold/leasehold.hcl
 start 501
 [[ "$(ps -o user= -p "$(pgrep -f 'leasehold server')" | sort -u)" == leaseho* ]] || die "it runs as $(ps -eo user,args)"
 export VAULT_ADDR=http://127.0.0.1:8200
@@ -119,14 +124,21 @@ leasehold secrets enable -path=demo lease
 leasehold audit enable file file_path=/var/log/leasehold/audit.log
 id=$(leasehold write -field=lease_id demo/first ttl=10m)
 echo "first lease $id"
+await_snapshot /var/backups/leasehold
 stop
 grep -q "$id" /var/log/leasehold/audit.log || die "the audit log does not know the lease"
 start 200
 leasehold lease lookup "$id"
 stop
 
-find /var/backups/leasehold -name '*.snap' | grep -q . || die "no snapshot was saved"
 rm /var/backups/leasehold/*.snap
+
+# A configuration from "cluster create" also starts on a machine that has no such directory for the node.
+chown root: /var/backups/leasehold
+start 200
+grep -q 'storage.snapshot_dir is not writable' /tmp/log || die "the node does not say that it cannot save snapshots: $(cat /tmp/log)"
+stop
+chown leasehold: /var/backups/leasehold
 
 rm /var/log/leasehold/audit.log
 
@@ -135,9 +147,9 @@ say three nodes
 (cd /opt/try && leasehold cluster create n1=127.0.0.1 n2=127.0.0.2 n3=127.0.0.3)
 nodes=()
 for n in n1 n2 n3; do
-  mkdir -p "/opt/$n"/{etc,var/lib,var/log}/leasehold
+  mkdir -p "/opt/$n"/{etc,var/lib,var/log,var/backups}/leasehold
   tar -C "/opt/try/cluster/$n" -cz . | tar -xz -C "/opt/$n/etc/leasehold"
-  chown -R leasehold: "/opt/$n"/{etc,var/lib,var/log}/leasehold
+  chown -R leasehold: "/opt/$n"/{etc,var/lib,var/log,var/backups}/leasehold
   serve "/opt/$n"
   nodes+=("$node")
 done
@@ -152,6 +164,7 @@ leasehold secrets enable -path=demo lease
 id=$(VAULT_ADDR=https://127.0.0.3:8200 leasehold write -field=lease_id demo/first ttl=10m)
 echo "first lease of three nodes $id"
 [[ "$(leasehold operator members | grep -cE 'leader|voter')" == 3 ]] || die "members: $(leasehold operator members)"
+await_snapshot /opt/n?/var/backups/leasehold
 kill -TERM "${nodes[@]}"
 wait "${nodes[@]}" || die "a node ended with an error: $(tail -n 5 /tmp/log-opt-n*)"
 rm -r /opt/n1 /opt/n2 /opt/n3
