@@ -33,6 +33,7 @@ var sharingOf = map[string]sharing{
 	"forward_hold":              shared,
 	"intent_deadline":           shared,
 	"memory_limit":              ifAllSame,
+	"hold_feature_level":        shared,
 	"log_level":                 ifAllSame,
 	"log_format":                shared,
 	"ui":                        shared,
