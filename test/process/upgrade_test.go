@@ -131,6 +131,8 @@ func upgradeFrom(t *testing.T, commit string) {
 		c.moveLeadership(node + 1)
 		l.awaitMore(t)
 	}
+	c.roll(l, current, 1) // now only the earlier release, which leads, can tell it the age of its state (S32)
+	eventually(t, "node 1 serves stale reads", func() bool { return c.call(1, "GET", "sys/mounts?consistency=stale", "").status == 200 })
 	c.moveLeadership(1)
 	if r := c.joinToken(2); !known && (r.status != 503 || !strings.Contains(r.body, "upgrade them all")) {
 		t.Errorf("what node 3 would not understand: got %v, want 503 and what to do", r)
