@@ -88,31 +88,20 @@ func (r *staticRole) data() map[string]any {
 }
 
 // resolvePause returns the parameters of a write with one name for the pause. A role that was read and is written back has both, and
-// the one that was edited counts. A read never has paused=false. With paused=true, a paused role was read and the other name edited,
-// unless this write repeats the one that paused the role.
+// the one that was edited counts. A read never has paused=false, so that resumes. With paused=true, either may have been edited: the
+// write pauses a running role, and resumes a paused one unless it repeats the write that paused it.
 func (r *staticRole) resolvePause(params map[string]any) (resolved map[string]any, advice string) {
-	if params["paused"] == nil && params[pausedField] == nil {
-		return params, ""
-	}
+	r.PauseEdit = r.PauseEdit && r.Schedule.Paused
 	paused, err1 := field.ParseBool(params["paused"])
 	disabled, err2 := field.ParseBool(params[pausedField])
 	if params["paused"] == nil || params[pausedField] == nil || err1 != nil || err2 != nil || paused == disabled {
-		r.PauseEdit = ""
 		return params, ""
 	}
-	switch {
-	case !paused:
-		r.PauseEdit = ""
-	case r.PauseEdit != "": // a repeat
-	case r.Schedule.Paused:
-		r.PauseEdit = pausedField
-	default:
-		r.PauseEdit = "paused"
-	}
+	r.PauseEdit = paused && (r.PauseEdit || !r.Schedule.Paused)
 	resolved = maps.Clone(params)
-	resolved[pausedField] = r.PauseEdit == "paused"
+	resolved[pausedField] = r.PauseEdit
 	if paused {
-		advice = fmt.Sprintf("paused and %s differ, and paused is now %t: send only one of them", pausedField, resolved[pausedField])
+		advice = fmt.Sprintf("paused and %s differ, and paused is now %t: send only one of them", pausedField, r.PauseEdit)
 	}
 	return resolved, advice
 }

@@ -25,9 +25,9 @@ type staticRole struct {
 	Policy     string            `json:"policy,omitempty"` // for passwords; "": the connection's
 	Schedule   rotation.Schedule `json:"schedule,omitzero"`
 	Overlap    time.Duration     `json:"overlap,omitempty"`
-	// PauseEdit is the name that counted in the last write of the pause, if that was ambiguous: see resolvePause. A leader of an
-	// earlier release drops it, which does no harm.
-	PauseEdit string `json:"pause_edit,omitempty"`
+	// PauseEdit means that an ambiguous write has paused the role: see resolvePause. A leader of an earlier release drops it, which
+	// does no harm.
+	PauseEdit bool `json:"paused_by_edit,omitempty"`
 
 	Current   credential `json:"current"`              // what static-creds shows; the password is "" if it is not known
 	Rotated   lease.Time `json:"rotated,omitempty"`    // since when it does

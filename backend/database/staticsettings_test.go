@@ -4,7 +4,6 @@ package database_test
 
 import (
 	"encoding/json"
-	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -58,15 +57,28 @@ func TestARoleThatIsReadAndWrittenBackTakesTheEditedPause(t *testing.T) {
 	const long = "disable_automated_rotation"
 	s := newStatics(t, "mariadb")
 	s.create(nil)
-	for _, name := range []string{"paused", long} {
-		for _, want := range []bool{true, false} {
-			role := s.read("static-roles/app")
-			maps.Copy(role, fields{name: want})
-			for times := 1; times <= 3; times++ { // a retry changes nothing
-				s.write("static-roles/app", role)
-				if got := s.read("static-roles/app")[long]; got != want {
-					t.Errorf("written back %d times with %s=%v: paused is %v", times, name, want, got)
-				}
+	for i, step := range []struct {
+		name          string
+		value, warned bool
+		writes        []bool // whether the role is paused after each write of the same body
+	}{
+		{"paused", true, true, []bool{true, true, true}},
+		{"paused", false, false, []bool{false, false}},
+		{long, true, false, []bool{true, true}},
+		{long, false, true, []bool{false}},
+		{"paused", true, true, []bool{true}},
+		{"paused", false, false, []bool{false}},
+		{long, true, false, []bool{true}},
+		{long, false, true, []bool{false, true, true}}, // on a running role, this body pauses
+	} {
+		role := s.read("static-roles/app")
+		role[step.name] = step.value
+		for n, want := range step.writes {
+			warnings := s.write("static-roles/app", role)
+			got, warned := s.read("static-roles/app")[long], strings.Contains(warnings, "send only one of them")
+			if got != want || warned != step.warned {
+				t.Errorf("step %d, write %d with %s=%v: got paused=%v and the warnings %q, want %v and a warning: %v",
+					i+1, n+1, step.name, step.value, got, warnings, want, step.warned)
 			}
 		}
 	}
