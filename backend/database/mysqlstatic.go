@@ -134,7 +134,7 @@ func discardIfAllowed(ctx context.Context, c *sql.Conn, username string, hosts [
 
 func (m *mysqlServer) discardOldPassword(ctx context.Context, change *passwordChange) error {
 	return m.alterUser(ctx, change, func(c *sql.Conn, user *mysqlUser) error {
-		if err := makePrimary(ctx, c, user, change.Password); err != nil {
+		if err := makePrimary(ctx, c, user, change.current); err != nil {
 			return err
 		}
 		return discardSecondPasswords(ctx, c, user.name, user.defaultHosts())

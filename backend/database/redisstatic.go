@@ -17,6 +17,7 @@ import (
 // Redis has no lock for an account, and a node that restarts or is new has the passwords of its own file. So a task tries the current
 // passwords at all nodes every second, and sets them again where they are refused. That also mends a late call of a deposed leader.
 // A file that was saved during an overlap has the old password beside the current one, so the task also sets them after each restart.
+// During an overlap, clients may hold passwords that are not stored, so a node that accepts the current one loses none.
 
 const (
 	// mendPause is the pause of the task after a password could not be set again, for example because its user is off.
@@ -72,6 +73,23 @@ func (s *staticRotation) closeRedisUser(ctx context.Context, change *passwordCha
 	return nil
 }
 
+// discardAtRedis leaves the current account with one password. While the role is not enforced, a node that refuses that one does not
+// get it back, since somebody may have replaced it: it only loses the former one.
+func (s *staticRotation) discardAtRedis(ctx context.Context, server *redisServer, change *passwordChange) error {
+	r := s.role
+	if r.enforced(s.req.Lineage()) {
+		return server.discardOldPassword(ctx, change)
+	}
+	if err := change.commit(); err != nil {
+		return err
+	}
+	return server.nodes.SetPasswordsByLogin(ctx, redis.Credential(r.Current),
+		redis.Passwords{Username: change.Username, List: []string{change.Password}, Only: true},
+		redis.Passwords{Username: change.Username, Without: r.Former.Password})
+}
+
+func (r *staticRole) inOverlap(now lease.Time) bool { return r.Former != nil && now < r.Former.Until }
+
 // passwordsOf returns the passwords that one of the role's accounts must have.
 func (r *staticRole) passwordsOf(username string, now lease.Time) redis.Passwords {
 	p := redis.Passwords{Username: username, Only: true}
@@ -79,24 +97,27 @@ func (r *staticRole) passwordsOf(username string, now lease.Time) redis.Password
 	if r.Pending != nil {
 		valid = append(valid, r.Pending.credential)
 	}
-	if r.Former != nil && now < r.Former.Until {
+	if r.inOverlap(now) {
 		valid = append(valid, r.Former.credential)
 	}
 	for _, c := range valid {
 		switch {
-		case c.Username != username:
-		case c.Password == "": // it is not known, and must stay until the overlap ends
+		case c.Password == "": // it is not known, may be of either account, and must stay until the overlap ends
 			p.Only = false
-		default:
+		case c.Username == username:
 			p.List = append(p.List, c.Password)
 		}
 	}
 	return p
 }
 
-// exclusiveUsers returns the role's accounts of which all valid passwords are known.
+// exclusiveUsers returns the role's accounts, unless they may have valid passwords that are not stored. An overlap needs no
+// precaution: a file that has the current password is from that overlap.
 func (r *staticRole) exclusiveUsers(now lease.Time) []string {
-	return slices.DeleteFunc(slices.Clone(r.Usernames), func(username string) bool { return !r.passwordsOf(username, now).Only })
+	if r.inOverlap(now) {
+		return nil
+	}
+	return r.Usernames
 }
 
 // staticUsers are the static roles of one connection to Redis.
@@ -205,11 +226,9 @@ func (b *Backend) mend(ctx context.Context, round *backend.Round, s *redisServer
 		return err
 	}
 	now := round.CurrentTime()
-	for _, username := range r.Usernames {
-		p := r.passwordsOf(username, now)
-		if err = cmp.Or(err, s.nodes.SetPasswords(ctx, p)); p.Only && len(p.List) == 0 { // a former account, which may have been open
-			err = cmp.Or(err, s.nodes.EndSessions(ctx, username))
-		}
+	// The current account comes last: until then, its password shows which nodes need the repair.
+	for _, username := range slices.Compact([]string{r.idleUsername(), r.Current.Username}) {
+		err = cmp.Or(err, s.mendUser(ctx, r, username, now))
 	}
 	if refusals, _ := s.nodes.Refusals(ctx, []redis.Credential{redis.Credential(tried)}); refusals[0] != nil {
 		return cmp.Or(err, fmt.Errorf("its password was set again, and its user may be off: %w", refusals[0]))
@@ -218,6 +237,18 @@ func (b *Backend) mend(ctx context.Context, round *backend.Round, s *redisServer
 		return err
 	}
 	return nil
+}
+
+func (s *redisServer) mendUser(ctx context.Context, r *staticRole, username string, now lease.Time) error {
+	p := r.passwordsOf(username, now)
+	if r.inOverlap(now) {
+		return s.nodes.SetPasswordsByLogin(ctx, redis.Credential(r.Current), redis.Passwords{Username: username, List: p.List}, p)
+	}
+	err := s.nodes.SetPasswords(ctx, p)
+	if len(p.List) == 0 { // a former account, which may have been open
+		err = cmp.Or(err, s.nodes.EndSessions(ctx, username))
+	}
+	return err
 }
 
 func (c *connection) hasSeveralNodes() bool {

@@ -72,3 +72,36 @@ func TestAnOldPasswordDoesNotReturnWithAFileFromItsOverlap(t *testing.T) {
 		})
 	}
 }
+
+func TestTheOtherPasswordsOfAUserThatWasTakenOverLastForTheFirstOverlap(t *testing.T) {
+	s := newStatics(t, "redis")
+	other := shown{username: s.a, password: "of-other-clients"}
+	for _, n := range s.nodes {
+		n.Do("ACL", "SETUSER", s.a, ">"+other.password)
+	}
+	s.create(fields{"overlap": "10m", "skip_import_rotation": true, "password": firstPassword})
+	current := s.after(time.Hour)
+	must(t, s.checkNodes())
+	s.wantWorks(other, true)
+
+	s.nodes[1].Do("ACL", "SETUSER", s.a, "resetpass")
+	must(t, s.checkNodes())
+	s.wantWorks(current, true)
+	if !s.nodes[0].Accepts(other.username, other.password) {
+		t.Error("the repair of one node has removed a password from the other")
+	}
+	s.after(10 * time.Minute)
+	s.wantWorks(other, false)
+}
+
+func TestTheOverlapOfAPausedRoleEndsAtANodeThatRefusesTheCurrentPassword(t *testing.T) {
+	s := newStatics(t, "redis")
+	s.create(fields{"overlap": "10m"})
+	old := s.after(10 * time.Minute)
+	s.after(time.Hour)
+	s.write("static-roles/app", fields{"paused": true})
+	s.nodes[1].Do("ACL", "SETUSER", s.a, "resetpass", ">"+old.password)
+	s.Clock.Advance(10 * time.Minute)
+	must(t, s.work())
+	s.wantWorks(old, false)
+}

@@ -70,3 +70,39 @@ func TestDeletingARoleInARotationWarns(t *testing.T) {
 	}
 	wantPart(t, strings.Join(append(resp.Warnings, resp.Advice...), "\n"), "a password that nobody knows")
 }
+
+// After a leak, the operator changes the password by hand. On Redis, only a pause keeps Leasehold from setting it again.
+func TestTheEndOfAnOverlapDoesNotBringBackAReplacedPassword(t *testing.T) {
+	for name, tc := range map[string]struct {
+		kind   string
+		paused bool
+	}{
+		"MySQL 8":         {"mysql8", false},
+		"MySQL 8, paused": {"mysql8", true},
+		"Redis, paused":   {"redis", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStatics(t, tc.kind)
+			s.create(fields{"overlap": "10m"})
+			leaked, byHand := s.after(time.Minute), shown{username: s.a, password: "set-after-the-leak"}
+			s.write("static-roles/app", fields{"paused": tc.paused})
+			s.setByHand(s.a, byHand.password)
+			s.Clock.Advance(10 * time.Minute)
+			must(t, s.work())
+			s.wantWorks(leaked, false)
+			s.wantWorks(shown{username: s.a, password: firstPassword}, false)
+			s.wantWorks(byHand, true)
+		})
+	}
+}
+
+func TestAnOverlapEndsAlthoughAFailoverHasMadeTheOldPasswordThePrimaryOne(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.create(fields{"overlap": "10m"})
+	old := s.after(10 * time.Minute)
+	s.after(time.Hour)
+	held := s.after(time.Minute)
+	s.setByHand(s.a, old.password)
+	s.wantSame(s.after(10*time.Minute), held)
+	s.wantWorks(old, false)
+}

@@ -42,7 +42,9 @@ func everyOverlap(t *testing.T, test func(t *testing.T, s *statics)) {
 func (s *statics) wantOverlap(held shown) {
 	s.t.Helper()
 	first := s.after(0)
+	must(s.t, s.checkNodes())
 	s.wantSame(s.after(10*time.Minute-time.Second), first)
+	must(s.t, s.checkNodes())
 	s.wantWorks(held, true)
 	s.after(time.Second)
 	s.wantWorks(held, false)
@@ -115,6 +117,7 @@ func TestARestoredRoleWithoutPasswordKeepsBothAccountsDuringItsFirstOverlap(t *t
 			s.Clock.Advance(10 * time.Minute)
 		}
 		s.after(0)
+		must(t, s.checkNodes())
 		s.wantWorks(first, s.kind == "redis")
 		s.wantOverlap(held)
 		s.wantWorks(first, false)
@@ -161,4 +164,44 @@ func TestAnAccountThatMayNotLogInAfterARestoreClosesNoOther(t *testing.T) {
 	}
 	s.srv.Exec(t, "ALTER ROLE "+stored.username+" LOGIN")
 	s.wantOverlap(held)
+}
+
+// No rotation is lost, but one node refuses the stored password, so its account gets a new one.
+func TestARedisNodeThatRestartsAroundARestoreDoesNotEndTheOverlap(t *testing.T) {
+	s := newStatics(t, "redis")
+	s.nodes[1].Do("CONFIG", "REWRITE")
+	s.create(s.pair())
+	held := s.after(10 * time.Minute)
+	restore := s.snapshot()
+	s.nodes[1].Restart()
+	restore()
+	current := s.after(0)
+	for restarts := 1; restarts <= 2; restarts++ {
+		must(t, s.checkNodes())
+		s.wantWorks(current, true)
+		if !s.nodes[0].Accepts(held.username, held.password) {
+			t.Errorf("after %d restarts of the other node, the password that clients hold is refused", restarts)
+		}
+		s.nodes[1].Restart()
+	}
+	must(t, s.checkNodes())
+	s.after(10 * time.Minute)
+	s.wantWorks(held, false)
+}
+
+// Nothing tells a lost rotate-role from none, and without one the other account is not Leasehold's to close yet.
+func TestARestoreChangesNoAccountOfARoleThatWasOnlyTakenOver(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	role := s.pair()
+	role["skip_import_rotation"], role["password"] = true, firstPassword
+	stored := s.create(role)
+	restore := s.snapshot()
+	s.write("rotate-role/app", nil)
+	lost := s.creds()
+	restore()
+	s.after(0)
+	s.wantSame(s.after(10*time.Minute), stored)
+	s.wantWorks(lost, true)
+	s.write("rotate-role/app", nil)
+	s.wantWorks(lost, false)
 }

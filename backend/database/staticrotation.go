@@ -258,17 +258,42 @@ func (s *staticRotation) retire(ctx context.Context) error {
 			return err
 		}
 	}
-	// After a restore, the current one of two Redis users may have further passwords too.
-	if oneAccount || s.pool.dialect == redisKind && r.Former.Password == "" {
-		if err := s.pool.discardOldPassword(ctx, &passwordChange{credential: r.Current, commit: commit}); err != nil {
+	change := &passwordChange{credential: r.Current, commit: commit}
+	switch server, isRedis := s.pool.server.(*redisServer); {
+	case isRedis && (oneAccount || r.Former.Password == ""): // after a restore, the current one of two users may have further passwords
+		if err := s.discardAtRedis(ctx, server, change); err != nil {
 			return s.failure("discard the old password", err)
 		}
-	}
-	if oneAccount && s.pool.dialect != redisKind && r.Former.Password == "" && r.CheckAt == 0 {
-		r.CheckAt = s.req.CurrentTime() // MySQL may have refused to make the current password the primary one
+	case oneAccount:
+		if err := s.discardSecond(ctx, change); err != nil {
+			return err
+		}
 	}
 	r.Former = nil
 	return s.save(ctx)
+}
+
+// discardSecond ends the overlap of one MySQL account. The current password is made the primary one only if it works: otherwise
+// somebody may have replaced it.
+func (s *staticRotation) discardSecond(ctx context.Context, change *passwordChange) error {
+	r := s.role
+	mayBeSecond := r.Former.Password == "" // as after a restore
+	refused, err := s.tryCurrent(ctx)
+	if err != nil && mayBeSecond {
+		return err
+	}
+	works := err == nil && !refused
+	if works {
+		change.current = r.Current.Password
+	}
+	if err := s.pool.discardOldPassword(ctx, change); err != nil {
+		return s.failure("discard the old password", err)
+	}
+	// MySQL may have refused to make the current password the primary one, or a failover may have lost the rotation.
+	if r.CheckAt == 0 && (works && mayBeSecond || !works && s.works(ctx, r.Former.credential)) {
+		r.CheckAt = s.req.CurrentTime()
+	}
+	return nil
 }
 
 func (s *staticRotation) closeAccount(ctx context.Context, username string, commit func() error) error {

@@ -11,7 +11,8 @@ type staticServer interface {
 	inspect(ctx context.Context, username string) (twoPasswords bool, err error)
 	// setPassword gives an account a password. It can be repeated.
 	setPassword(ctx context.Context, change *passwordChange) error
-	// discardOldPassword leaves an account that has two passwords with only the one in change.
+	// discardOldPassword leaves an account that has two passwords with only the one in change. MySQL keeps its primary password,
+	// so the one in change.current is made that first.
 	discardOldPassword(ctx context.Context, change *passwordChange) error
 	// endAccountSessions ends the sessions of an account whose password has been changed. The error may be *unattributed.
 	endAccountSessions(ctx context.Context, username string) error

@@ -14,7 +14,8 @@ type Credential struct{ Username, Password string }
 type Passwords struct {
 	Username string
 	List     []string
-	Only     bool // it loses all others
+	Only     bool   // it loses all others
+	Without  string // a password that it loses, if it has it
 }
 
 // HasUser returns an error unless all nodes have a user.
@@ -35,28 +36,48 @@ func (n *node) hasUser(ctx context.Context, username string) error {
 
 // SetPasswords changes a user on all nodes that answer and have it, and fails unless that is all.
 func (d *Deployment) SetPasswords(ctx context.Context, p Passwords) error {
+	members, doubt := d.nodes(ctx, maxAge)
+	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error { return m.setPasswords(ctx, p) })))
+}
+
+// SetPasswordsByLogin is SetPasswords with one change for the nodes that accept a login, and another for those that refuse it.
+func (d *Deployment) SetPasswordsByLogin(ctx context.Context, login Credential, accepted, refused Passwords) error {
+	members, doubt := d.nodes(ctx, maxAge)
+	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error {
+		refusals, err := m.refusals(ctx, []Credential{login})
+		if err != nil {
+			return err
+		}
+		if refusals[0] != nil {
+			return m.setPasswords(ctx, refused)
+		}
+		return m.setPasswords(ctx, accepted)
+	})))
+}
+
+func (m member) setPasswords(ctx context.Context, p Passwords) error {
 	cmd := command{"ACL", "SETUSER", p.Username}
 	if p.Only {
 		cmd = append(cmd, "resetpass")
 	}
+	if p.Without != "" { // Redis refuses to remove a password that the user lacks
+		cmd = append(cmd, "#"+Hash(p.Without), "!"+Hash(p.Without))
+	}
 	for _, password := range p.List {
 		cmd = append(cmd, "#"+Hash(password))
 	}
-	members, doubt := d.nodes(ctx, maxAge)
-	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error {
-		loads := m.users.loadCount()
-		err := m.hasUser(ctx, p.Username) // SETUSER would create it, without rules
-		if err == nil {
-			_, err = m.do(ctx, cmd)
-		}
-		if p.Only && (err == nil || KindOf(err) == Absent) {
-			m.users.noteExclusive(p.Username, loads)
-		}
-		if err != nil {
-			return err
-		}
-		return m.changed(ctx)
-	})))
+	loads := m.users.loadCount()
+	err := m.hasUser(ctx, p.Username) // SETUSER would create it, without rules
+	if err == nil {
+		_, err = m.do(ctx, cmd)
+	}
+	if p.Only && (err == nil || KindOf(err) == Absent) {
+		m.users.noteExclusive(p.Username, loads)
+	}
+	if err != nil {
+		return err
+	}
+	return m.changed(ctx)
 }
 
 // Unsettled returns those of the users that may have further passwords at a node that answers. No login shows that, so it is assumed
