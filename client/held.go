@@ -85,28 +85,41 @@ func (h *held) giveBack(ctx context.Context) error {
 		return nil
 	}
 	if h.renewer == nil || h.renewer.ends().IsZero() {
-		return h.revoke(ctx)
+		return h.revoke(ctx, revokeTimeout)
 	}
 	living, cancel := context.WithDeadline(ctx, h.renewer.ends())
 	defer cancel()
 	if living.Err() != nil {
 		return ctx.Err()
 	}
-	err := h.revoke(living)
+	err := h.revoke(living, revokeTimeout)
 	if living.Err() != nil && ctx.Err() == nil {
 		return nil
 	}
 	return err
 }
 
-func (h *held) revoke(ctx context.Context) error {
+// revokeTimeout limits the first attempt to revoke a credential or a token. It allows for a slow target.
+const revokeTimeout = 10 * time.Second
+
+// revoke retries until ctx ends. An attempt without a response is repeated after timeout, which then doubles: behind a balancer,
+// the client cannot see that it has reached a node that hangs.
+func (h *held) revoke(ctx context.Context, timeout time.Duration) error {
+	if h.limitedUses || h.token != nil && h.token.limitedUses { // a repeat may have no use left
+		timeout = h.c.timeout
+	}
 	for wait := firstWait; ; wait = min(2*wait, longestWait) {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
 		var err error
 		if h.isToken() {
-			err = h.c.WithToken(h.secret.Auth.ClientToken).RevokeSelf(ctx)
+			err = h.c.WithToken(h.secret.Auth.ClientToken).RevokeSelf(attempt)
 		} else {
-			err = h.c.RevokeLease(ctx, h.secret.LeaseID, Waiting)
+			err = h.c.RevokeLease(attempt, h.secret.LeaseID, Waiting)
 		}
+		if attempt.Err() != nil {
+			timeout = min(2*timeout, h.c.timeout)
+		}
+		cancel()
 		denied := CodeOf(err) == Denied
 		switch {
 		case err == nil, denied && h.isToken(): // it is gone already

@@ -94,3 +94,16 @@ func TestALeaseWhoseReleaseWasSentIsNotResumed(t *testing.T) {
 		refused("after the release timed out")
 	})
 }
+
+// With one address, such as a balancer's, the client cannot move on to another node.
+func TestAReleaseThatReachesAHungNodeIsRepeated(t *testing.T) {
+	withLocks(t, func(t *testing.T, c *cluster) {
+		l := c.link()
+		held := mustHold(t, l.lock().Acquire)
+		l.once(silent)
+		begin := time.Now()
+		if err, took := held.Release(), time.Since(begin); err != nil || took > lockTTL/3 || len(c.lockState().Holders) > 0 {
+			t.Errorf("got %v after %v and %+v, want the lock free within %v", err, took, c.lockState(), lockTTL/3)
+		}
+	})
+}
