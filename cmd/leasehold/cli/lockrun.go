@@ -16,6 +16,9 @@ import (
 // groupPoll is how often "lock" looks whether processes of the command are left, since only its own child reports its end.
 const groupPoll = 20 * time.Millisecond
 
+// recentRefusal is how long a refusal still counts as the result of a wait.
+const recentRefusal = time.Second
+
 // exitTimedOut is the exit code of timeout(1), unless it ends by its own SIGKILL. "timeout -s INT" signals its whole group as Ctrl-C does.
 const exitTimedOut = 124
 
@@ -64,10 +67,19 @@ func (l *locker) take(ctx context.Context, c *client.Client) (err error) {
 	waiting, cancel := context.WithDeadline(ctx, l.end)
 	defer cancel()
 	var last error
-	if l.held, last = lock.Acquire(waiting); errors.Is(last, context.DeadlineExceeded) && !errors.Is(last, client.ErrLockHeld) {
+	begin := time.Now()
+	l.held, last = lock.Acquire(waiting)
+	switch {
+	case !errors.Is(last, context.DeadlineExceeded), errors.Is(last, client.ErrLockHeld):
+		return last
+	case !errors.Is(err, client.ErrLockHeld), time.Since(begin) < recentRefusal:
 		return cmp.Or(err, last)
 	}
-	return last
+	// Only a current refusal earns -held-exit-code: the cluster may have failed since the first.
+	limited, cancel = l.limit(ctx)
+	defer cancel()
+	l.held, err = lock.TryAcquire(limited)
+	return err
 }
 
 // checkLockMount refuses a name in another kind of mount, where the request for a lock could overwrite a secret.

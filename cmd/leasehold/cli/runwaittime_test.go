@@ -289,3 +289,40 @@ func TestRunTellsAFrozenNodeFromASlowTarget(t *testing.T) {
 		}
 	}
 }
+
+func TestAWaitThatEndsInAnOutageDoesNotSayThatTheLockIsHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		down := time.Now().Add(time.Second)
+		q := &queue{free: time.Now().Add(time.Hour), renewable: true}
+		q.place = func(_ *http.Request, wait string) (*http.Response, error) {
+			if wait != "" {
+				time.Sleep(time.Until(down))
+			}
+			if time.Now().Before(down) {
+				return response(http.StatusConflict, `{"errors":["lock is held"]}`)
+			}
+			return nil, syscall.ECONNREFUSED
+		}
+		if _, err := waitIn(t, q, "lock", "", seconds(12*time.Second)); err == nil || errors.Is(err, client.ErrLockHeld) {
+			t.Errorf("got %v, want the failure of the cluster", err)
+		}
+	})
+}
+
+func TestARevocationThatReachesAHungNodeIsRepeated(t *testing.T) {
+	forBothCommands(t, "", func(t *testing.T, command string) {
+		revocations := 0
+		q := &queue{renewable: true, fault: func(r *http.Request) error {
+			if strings.Contains(r.URL.Path, "/sys/leases/revoke/") {
+				if revocations++; revocations == 1 {
+					<-r.Context().Done()
+				}
+			}
+			return r.Context().Err()
+		}}
+		begin := time.Now()
+		if _, err := waitIn(t, q, command, "", seconds(time.Hour)); err != nil || revocations != 2 || time.Since(begin) > 15*time.Second {
+			t.Errorf("got %v and %d revocations after %v, want 2 within 15s", err, revocations, time.Since(begin))
+		}
+	})
+}
