@@ -98,8 +98,9 @@ type login struct {
 	living bool   // its lease is active, so it only needs a new password
 	faulty error  // why the role's statements cannot be used; nil: they are valid
 
-	mark  string        // the cluster's, for a drop; may be ""
-	older olderSessions // a creation may set it, for the drop
+	mark   string        // the cluster's, for a drop; may be ""
+	older  olderSessions // a creation may set it, for the drop
+	atDrop olderSessions // set for a login that was dropped earlier
 }
 
 // custom reports whether the role has its own revocation statements.

@@ -24,6 +24,7 @@ type formerHolder struct {
 	Login   string        `json:"login"`
 	Warning string        `json:"warning"`
 	Older   olderSessions `json:"older_sessions,omitzero"`
+	AtDrop  olderSessions `json:"sessions_at_drop,omitzero"`
 }
 
 type formerHolderList struct {
@@ -83,7 +84,7 @@ func (p *pool) recheckHolders(ctx context.Context, req *backend.Request, role st
 	defer cancel()
 	var gone []formerHolder
 	for _, h := range list.Logins {
-		err := m.endSessionsOf(limited, &login{name: h.Login, mark: backend.Mark(req.Cluster), older: h.Older})
+		err := m.endSessionsOf(limited, &login{name: h.Login, mark: backend.Mark(req.Cluster), older: h.Older, atDrop: h.AtDrop})
 		if err == nil {
 			gone = append(gone, h)
 			continue

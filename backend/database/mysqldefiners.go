@@ -45,7 +45,7 @@ const (
 type definerScan struct {
 	defined     map[string]string // by user: what it has defined
 	programs    map[string]bool   // the users that the process list can show as a definer
-	accounts    map[string]bool   // the same, as user@host with the host in lower case
+	accounts    map[string]bool   // the same, by accountKey
 	seesAll     bool              // the account may see all objects, and the query has finished
 	hurried     bool              // it may have skipped tables, whose triggers could not run at that time
 	definitions string            // the answer to definitionsQuery before the scan
@@ -54,17 +54,22 @@ type definerScan struct {
 
 // shownBy reports whether a process shows the user and host of a definer.
 func (s *definerScan) shownBy(p process) bool {
-	return p.showsDefiner() || s.accounts[p.user+"@"+strings.ToLower(p.host)]
+	return p.showsDefiner() || s.accounts[accountKey(p.user, p.host)]
+}
+
+// accountKey is the same for an account and for what the process list shows of it.
+func accountKey(user, host string) string {
+	return user + "@" + strings.ToLower(host[:min(len(host), uncutHost)])
 }
 
 // attribute reports whether a busy process is that of the user name, as far as the process list tells. own is the caller's session.
 func (s *definerScan) attribute(p, own process, name string) (isUser, known bool) {
 	switch named := p.user == name; {
-	case named && s.seesAll && !s.programs[name]: // even inside a program, which has been dropped since
+	case named && p.event() && s.seesAll && !s.programs[name]: // it has been dropped since, and has no client that could come out
 		return true, true
 	case s.shownBy(p):
 		return false, false
-	case named:
+	case named: // or a visitor of a program that the scan lacks: with a host that a client can have, the two look the same
 		return true, true
 	}
 	return false, s.seesAll || p.user == own.user && p.host == own.host
@@ -122,7 +127,7 @@ func newDefinerScan(rows [][]string) *definerScan {
 			user, host = user[:i], user[i+1:]
 		}
 		if row[3] != "0" {
-			scan.programs[user], scan.accounts[user+"@"+strings.ToLower(host)] = true, true
+			scan.programs[user], scan.accounts[accountKey(user, host)] = true, true
 		}
 		n, _ := strconv.Atoi(row[1])
 		counts[user] += n

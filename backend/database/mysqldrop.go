@@ -49,7 +49,11 @@ func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 	if err := errors.Join(replicaErr, err, watchErr); err != nil {
 		return err
 	}
-	return gravest(atPrimary, atReplica).asError()
+	left := gravest(atPrimary, atReplica)
+	if left != nil {
+		left.atDrop = sessions.soFar(ctx)
+	}
+	return left.asError()
 }
 
 // takeLockForDrop waits for the lock of a login's name. The login itself can hold that, so it is closed first if the lock is not

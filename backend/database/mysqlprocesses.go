@@ -13,12 +13,16 @@ import (
 // notLoggedIn is the user of a connection whose login is not complete.
 const notLoggedIn = "unauthenticated user"
 
+// uncutHost is how much of a host the process list always shows. MariaDB cuts host and port together after 63 characters.
+const uncutHost = 60
+
 // process is a row of the server's process list. Inside a stored procedure, function or trigger, its user and host are those of the
 // program's definer, not of the client.
 type process struct {
 	id      uint64
 	user    string
 	host    string // without the port
+	noPort  bool   // its client uses the socket, or the host is cut
 	command string
 	age     time.Duration // of its statement, in whole seconds
 	running bool          // it has a statement
@@ -37,8 +41,11 @@ func (p process) internal() bool {
 // event reports whether it runs an event. A client has this command only while it logs in.
 func (p process) event() bool { return p.command == "Connect" && p.running }
 
-// showsDefiner reports whether the host is one that no client can have: a pattern, a network, or the empty one of a role.
-func (p process) showsDefiner() bool { return p.host == "" || strings.ContainsAny(p.host, "%/") }
+// showsDefiner reports whether the host is one that no client can have: a pattern, a network, the empty one of a role, or a remote
+// one without a port.
+func (p process) showsDefiner() bool {
+	return p.host == "" || strings.ContainsAny(p.host, "%/") || p.noPort && p.host != "localhost" && len(p.host) < uncutHost
+}
 
 // listProcesses returns the caller's own session, and the others that are busy, are logging in or show the name.
 func listProcesses(ctx context.Context, c *sql.Conn, name string) (own process, others []process, err error) {
@@ -57,6 +64,8 @@ func listProcesses(ctx context.Context, c *sql.Conn, name string) (own process, 
 		p := process{id: id, user: row[1], host: row[2], command: row[3], age: time.Duration(seconds) * time.Second, running: row[5] == "1"}
 		if i := strings.LastIndexByte(p.host, ':'); i >= 0 {
 			p.host = p.host[:i]
+		} else {
+			p.noPort = true
 		}
 		if row[6] == "1" {
 			own = p
@@ -67,7 +76,7 @@ func listProcesses(ctx context.Context, c *sql.Conn, name string) (own process, 
 	return own, others, nil
 }
 
-// olderSessions are the sessions that a server had before a login was created there. The zero value has none.
+// olderSessions are the sessions that a server had before a login was created or dropped there. The zero value rules out none.
 type olderSessions struct {
 	Server string `json:"server"` // the value of serverRun
 	LastID uint64 `json:"last_id"`
@@ -87,15 +96,24 @@ func sessionsSoFar(ctx context.Context, c *sql.Conn) (o olderSessions, err error
 
 // without removes the older sessions from a list of the server's processes.
 func (o olderSessions) without(ctx context.Context, c *sql.Conn, list []process) ([]process, error) {
-	older := func(p process) bool { return o.LastID-p.id < 1<<31 } // IDs wrap around at 32 bits
-	if !slices.ContainsFunc(list, older) {
+	return o.remove(ctx, c, list, func(p process) bool { return o.LastID-p.id < 1<<31 }) // IDs wrap around at 32 bits
+}
+
+// withoutNewer removes the sessions that began later from a list of the server's processes.
+func (o olderSessions) withoutNewer(ctx context.Context, c *sql.Conn, list []process) ([]process, error) {
+	return o.remove(ctx, c, list, func(p process) bool { return p.id-o.LastID-1 < 1<<31 })
+}
+
+// remove returns the list without the processes that match, or all of it if the IDs are those of another server.
+func (o olderSessions) remove(ctx context.Context, c *sql.Conn, list []process, match func(process) bool) ([]process, error) {
+	if o.Server == "" || !slices.ContainsFunc(list, match) {
 		return list, nil
 	}
 	server, err := column(ctx, c, "SELECT "+serverRun)
 	if !slices.Contains(server, o.Server) {
 		return list, err
 	}
-	return slices.DeleteFunc(list, older), nil
+	return slices.DeleteFunc(slices.Clone(list), match), nil
 }
 
 // shortestCutUser is the length to which the oldest servers cut the users in performance_schema.

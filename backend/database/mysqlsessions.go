@@ -94,6 +94,8 @@ type sessionEnd struct {
 	name  string
 	mark  string // for endLeftovers, until that has run
 	older olderSessions
+	// atDrop is set if the user was dropped earlier. Only these sessions can be its own.
+	atDrop olderSessions
 	// patience is how long connections that were open at the first look get to log in before they are killed. The server decides
 	// with the data that it read when the client sent the name, and MySQL shows the name only after the password was checked.
 	patience time.Duration
@@ -107,7 +109,7 @@ type sessionEnd struct {
 }
 
 func (h *mysqlHost) endSessions(l *login, patience time.Duration) *sessionEnd {
-	return &sessionEnd{host: h, name: l.name, mark: l.mark, older: l.older, patience: patience, killed: map[uint64]bool{}}
+	return &sessionEnd{host: h, name: l.name, mark: l.mark, older: l.older, atDrop: l.atDrop, patience: patience, killed: map[uint64]bool{}}
 }
 
 // sweep waits until no session is known to be the user's, and none can become it by logging in.
@@ -177,12 +179,16 @@ func (e *sessionEnd) look(ctx context.Context, c *sql.Conn) (wait bool, err erro
 		return false, err
 	}
 	e.host.pooledSlot(own.id).Store(own.id)
+	suspects, err := e.atDrop.withoutNewer(ctx, c, list)
+	if err != nil {
+		return false, err
+	}
 	before := e.candidates
 	if e.candidates = map[uint64]bool{}; before == nil {
 		e.begun = time.Now()
 	}
 	var busy []process
-	for _, p := range list {
+	for _, p := range suspects {
 		candidate := before == nil || before[p.id]
 		switch {
 		case e.killed[p.id], p.user == e.name && p.idle():

@@ -32,6 +32,7 @@ type unattributed struct {
 	replica string // its address; "" at the primary
 	// inProgram means that the session shows a known definer. Otherwise it is only busy, and the account cannot see all definers.
 	inProgram bool
+	atDrop    olderSessions // of the primary
 }
 
 func (u *unattributed) Error() string {
@@ -86,6 +87,23 @@ func (e *sessionEnd) watch(ctx context.Context) (*unattributed, error) {
 		}
 	}
 	return e.left, nil
+}
+
+// soFar returns the server's sessions up to now, or the zero value after a failure.
+func (e *sessionEnd) soFar(ctx context.Context) olderSessions {
+	c, err := e.host.db.Conn(ctx)
+	if err != nil {
+		return olderSessions{}
+	}
+	defer c.Close()
+	o, err := sessionsSoFar(ctx, c)
+	if err != nil {
+		return olderSessions{}
+	}
+	for id := range e.candidates { // this connection may be older than the grant of PROCESS
+		o.LastID = max(o.LastID, id)
+	}
+	return o
 }
 
 // watchlist has the unattributed sessions of a server, so that one long call delays the revocations once, and not once each.

@@ -150,7 +150,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		err := p.drop(ctx, l)
 		if left, ok := errors.AsType[*unattributed](err); ok {
 			d.Warning = left.warning()
-			return rememberHolder(ctx, d, k.Connection, formerHolder{l.name, left.Error(), l.older})
+			return rememberHolder(ctx, d, k.Connection, formerHolder{l.name, left.Error(), l.older, left.atDrop})
 		} else if err != nil {
 			return p.destroyError(err)
 		}

@@ -4,6 +4,7 @@ package database_test
 
 import (
 	"bytes"
+	"database/sql"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,18 +28,22 @@ func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 	srv := dbtest.StartMariaDB(t)
 	newPrograms(t, srv)
 	for name, test := range map[string]func(*testing.T, *programs){
-		"plain queries are attributed at once":        plainQueriesAreAttributed,
-		"a session that comes out is ended":           sessionThatComesOutIsEnded,
-		"a long call is watched once":                 longCallIsWatchedOnce,
-		"other users in a login's program go on":      othersInALoginsProgramGoOn,
-		"a dropped program does not hide its caller":  droppedProgramHidesNothing,
-		"the next holder is warned":                   nextHolderIsWarned,
-		"without seeing definers, busy is unknown":    busyIsUnknownWithoutDefiners,
-		"the oldest former holder is not forgotten":   oldestHolderIsNotForgotten,
-		"a session older than the login is not its":   olderSessionIsNotTheLogins,
-		"a later revocation ends what has come out":   laterRevocationEndsLeftovers,
-		"a view shows its definer only in a function": viewShowsItsDefinerOnlyInAFunction,
-		"a static role warns":                         staticRoleWarns,
+		"plain queries are attributed at once":         plainQueriesAreAttributed,
+		"a session that comes out is ended":            sessionThatComesOutIsEnded,
+		"a long call is watched once":                  longCallIsWatchedOnce,
+		"other users in a login's program go on":       othersInALoginsProgramGoOn,
+		"callers of a replaced program are watched":    callersOfAReplacedProgramAreWatched,
+		"a dropped event is ended":                     droppedEventIsEnded,
+		"a definer's long host hides nothing":          longHostHidesNothing,
+		"a login with a plain host":                    loginWithAPlainHost,
+		"a session after the drop is not the holder's": laterSessionIsNotTheHolders,
+		"the next holder is warned":                    nextHolderIsWarned,
+		"without seeing definers, busy is unknown":     busyIsUnknownWithoutDefiners,
+		"the oldest former holder is not forgotten":    oldestHolderIsNotForgotten,
+		"a session older than the login is not its":    olderSessionIsNotTheLogins,
+		"a later revocation ends what has come out":    laterRevocationEndsLeftovers,
+		"a view shows its definer only in a function":  viewShowsItsDefinerOnlyInAFunction,
+		"a static role warns":                          staticRoleWarns,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
 	}
@@ -114,14 +119,90 @@ func othersInALoginsProgramGoOn(t *testing.T, p *programs) {
 	other.wantEnded(t, false)
 }
 
-func droppedProgramHidesNothing(t *testing.T, p *programs) {
+// Both sessions show the first login with its host pattern, although it no longer defines anything.
+func callersOfAReplacedProgramAreWatched(t *testing.T, p *programs) {
+	l, live := p.issue("app"), p.issue("app")
+	l.run("CREATE PROCEDURE job() DO " + atGate)
+	own, other := p.call(t, l.name, l.password, "CALL job()"), p.call(t, live.name, live.password, "CALL job()")
+	p.srv.Exec(t, "CREATE OR REPLACE DEFINER = dba PROCEDURE test.job() DO 1")
+	l.wantWarnedDrop(t, false)
+	p.openGate(t)
+	own.wait()
+	other.wantEnded(t, false)
+	live.wantCleanDrop(t)
+	p.wantGone(t, own)
+}
+
+func droppedEventIsEnded(t *testing.T, p *programs) {
+	p.srv.Exec(t, "SET GLOBAL event_scheduler = ON")
+	defer p.srv.Exec(t, "SET GLOBAL event_scheduler = OFF")
 	l := p.issue("app")
-	l.run("CREATE PROCEDURE gone() DO " + atGate)
-	own := p.call(t, l.name, l.password, "CALL gone()")
-	l.run("DROP PROCEDURE gone")
+	other := p.call(t, "visitor", "p", "DO "+atGate)
+	l.run("CREATE EVENT gone ON SCHEDULE EVERY 1 DAY DO DO " + atGate)
+	eventually(t, "the event at the gate", func() bool { return len(p.waiting(t)) == 2 })
+	l.run("DROP EVENT gone")
 	l.wantCleanDrop(t)
+	if waiting := p.waiting(t); len(waiting) != 1 {
+		t.Errorf("the sessions %v are left, want only %s", waiting, other.id)
+	}
+	p.openGate(t)
+	other.wantEnded(t, false)
+}
+
+func longHostHidesNothing(t *testing.T, p *programs) {
+	const definer = "migrator@'migrations-0.migrations.payments-production.svc.eu-central-1.cluster.local'"
+	p.srv.Exec(t, "CREATE USER "+definer, "GRANT ALL ON test.* TO "+definer, "CREATE DEFINER = "+definer+" PROCEDURE test.of_long() DO "+atGate)
+	l := p.issue("app")
+	c := p.call(t, l.name, l.password, "CALL of_long()")
+	l.wantWarnedDrop(t, false, "session "+c.id)
+	p.openGate(t)
+	c.wait()
+}
+
+// Over TCP, a visitor of such a login's procedure looks like the login's plain query. Only the definers tell that it may be one.
+func loginWithAPlainHost(t *testing.T, p *programs) {
+	p.role("near", map[string]any{"creation_statements": strings.ReplaceAll(createCaller, "'%'", "'127.0.0.1'")})
+	seen, unseen := p.issue("near"), p.issue("near")
+	seen.run("CREATE PROCEDURE of_seen() DO " + atGate)
+	unseen.run("CREATE PROCEDURE of_unseen() DO " + atGate)
+	other := p.call(t, "visitor", "p", "CALL of_seen()")
+	seen.wantKept("DEFINER of procedure test.of_seen")
+	p.openGate(t)
+	other.wantEnded(t, false)
+
+	// Without them the plain query is ended all the same. A visitor at the socket has no port, and goes on.
+	p.connectWithoutDefiners(t)
+	own := p.call(t, unseen.name, unseen.password, "DO "+atGate)
+	socket, err := sql.Open("mysql", "visitor:p@unix("+p.srv.Column(t, "SELECT @@socket")[0]+")/test")
+	must(t, err)
+	t.Cleanup(func() { socket.Close() })
+	done := make(chan error, 1)
+	go func() {
+		_, err := socket.ExecContext(t.Context(), "CALL of_unseen()")
+		done <- err
+	}()
+	eventually(t, "the visitor at the gate", func() bool { return len(p.waiting(t)) == 2 })
+	unseen.wantWarnedDrop(t, false)
 	p.openGate(t)
 	own.wantEnded(t, true)
+	must(t, <-done)
+}
+
+func laterSessionIsNotTheHolders(t *testing.T, p *programs) {
+	p.write("roles/app", map[string]any{"max_holders": "1"})
+	former := p.issue("app")
+	doubted := p.call(t, "visitor", "p", "CALL plain()")
+	former.wantWarnedDrop(t, false, "session "+doubted.id)
+	p.openGate(t)
+	doubted.wait()
+
+	later := p.call(t, "visitor", "p", "CALL plain()")
+	p.engine = newEngine(t) // another leader
+	if got := p.issue("app").warnings; len(got) > 0 {
+		t.Errorf("session %s began after the drop, but got the warnings %q", later.id, got)
+	}
+	p.openGate(t)
+	later.wantEnded(t, false)
 }
 
 func nextHolderIsWarned(t *testing.T, p *programs) {
@@ -227,11 +308,16 @@ func viewShowsItsDefinerOnlyInAFunction(t *testing.T, p *programs) {
 	other.wantEnded(t, false)
 }
 
-func busyIsUnknownWithoutDefiners(t *testing.T, p *programs) {
-	p.srv.Exec(t, "CREATE USER earlier IDENTIFIED BY 'p'", "GRANT CREATE USER, PROCESS, CONNECTION ADMIN ON *.* TO earlier",
+// connectWithoutDefiners changes to an account that has only the grants that are required.
+func (p *programs) connectWithoutDefiners(t *testing.T) {
+	p.srv.Exec(t, "CREATE USER IF NOT EXISTS earlier IDENTIFIED BY 'p'", "GRANT CREATE USER, PROCESS, CONNECTION ADMIN ON *.* TO earlier",
 		"GRANT SELECT ON mysql.user TO earlier")
-	l := p.issue("app")
 	p.connect(p.srv.Addr, map[string]any{"username": "earlier", "password": "p"})
+}
+
+func busyIsUnknownWithoutDefiners(t *testing.T, p *programs) {
+	l := p.issue("app")
+	p.connectWithoutDefiners(t)
 	hidden, busy := p.call(t, l.name, l.password, "CALL of_no_account()"), p.call(t, l.name, l.password, "DO "+atGate)
 	l.wantWarnedDrop(t, true, "session "+hidden.id)
 	p.openGate(t)
