@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 )
 
@@ -85,41 +86,24 @@ func (h *held) giveBack(ctx context.Context) error {
 		return nil
 	}
 	if h.renewer == nil || h.renewer.ends().IsZero() {
-		return h.revoke(ctx, revokeTimeout)
+		return h.revoke(ctx)
 	}
 	living, cancel := context.WithDeadline(ctx, h.renewer.ends())
 	defer cancel()
 	if living.Err() != nil {
 		return ctx.Err()
 	}
-	err := h.revoke(living, revokeTimeout)
+	err := h.revoke(living)
 	if living.Err() != nil && ctx.Err() == nil {
 		return nil
 	}
 	return err
 }
 
-// revokeTimeout limits the first attempt to revoke a credential or a token. It allows for a slow target.
-const revokeTimeout = 10 * time.Second
-
-// revoke retries until ctx ends. An attempt without a response is repeated after timeout, which then doubles: behind a balancer,
-// the client cannot see that it has reached a node that hangs.
-func (h *held) revoke(ctx context.Context, timeout time.Duration) error {
-	if h.limitedUses || h.token != nil && h.token.limitedUses { // a repeat may have no use left
-		timeout = h.c.timeout
-	}
+// revoke retries until ctx ends.
+func (h *held) revoke(ctx context.Context) error {
 	for wait := firstWait; ; wait = min(2*wait, longestWait) {
-		attempt, cancel := context.WithTimeout(ctx, timeout)
-		var err error
-		if h.isToken() {
-			err = h.c.WithToken(h.secret.Auth.ClientToken).RevokeSelf(attempt)
-		} else {
-			err = h.c.RevokeLease(attempt, h.secret.LeaseID, Waiting)
-		}
-		if attempt.Err() != nil {
-			timeout = min(2*timeout, h.c.timeout)
-		}
-		cancel()
+		err := h.revokeHedged(ctx)
 		denied := CodeOf(err) == Denied
 		switch {
 		case err == nil, denied && h.isToken(): // it is gone already
@@ -130,6 +114,49 @@ func (h *held) revoke(ctx context.Context, timeout time.Duration) error {
 			return fmt.Errorf("give back %s: %w", h.name(), err)
 		}
 	}
+}
+
+// hedgeDelay is how long a revocation waits for its response before it is sent once more.
+const hedgeDelay = 3 * time.Second
+
+// revokeHedged sends further requests, at growing intervals, while the earlier ones stay open: behind a balancer, the client cannot
+// tell a node that hangs from a slow target. It returns the first final result, or the last failure.
+func (h *held) revokeHedged(ctx context.Context) error {
+	if h.limitedUses || h.token != nil && h.token.limitedUses { // each request spends a use
+		return h.revokeOnce(ctx)
+	}
+	var attempts sync.WaitGroup
+	defer attempts.Wait()
+	returned := make(chan struct{})
+	defer close(returned)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan error)
+	send := func() {
+		select {
+		case results <- h.revokeOnce(ctx):
+		case <-returned:
+		}
+	}
+	attempts.Go(send)
+	for open, delay := 1, hedgeDelay; ; {
+		select {
+		case err := <-results:
+			if open--; err == nil || finalRefusal(err) || open == 0 {
+				return err
+			}
+		case <-time.After(delay):
+			open, delay = open+1, 2*delay
+			attempts.Go(send)
+		}
+	}
+}
+
+func (h *held) revokeOnce(ctx context.Context) error {
+	if h.isToken() {
+		return h.c.WithToken(h.secret.Auth.ClientToken).RevokeSelf(ctx)
+	}
+	return h.c.RevokeLease(ctx, h.secret.LeaseID, Waiting)
 }
 
 // name identifies it in messages, without the token itself.

@@ -88,8 +88,7 @@ func (h *HeldLock) revoke() error {
 	limit := min(max(h.currentTerm().left(), shortestRelease), h.s.c.timeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), limit)
 	defer cancel()
-	lease := &held{secret: &Secret{LeaseID: h.lease.ID}, c: h.s.c.forLease(h.s.path, h.lease.ID)}
-	err := lease.revoke(ctx, min(max(limit/4, shortestRelease), revokeTimeout))
+	err := (&held{secret: &Secret{LeaseID: h.lease.ID}, c: h.s.c.forLease(h.s.path, h.lease.ID)}).revoke(ctx)
 	h.s.releases.end(h.lease.ID, err)
 	return err
 }

@@ -5,22 +5,27 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 // holdBackReleases makes releases time out, and applies other to all other requests. The function that it returns delivers the
 // releases.
 func (l *link) holdBackReleases(other fault) (deliver func()) {
+	var mu sync.Mutex
 	var held []*http.Request
 	l.set(func(r *http.Request, pass http.RoundTripper) (*http.Response, error) {
 		if !strings.Contains(r.URL.Path, "sys/leases/revoke") {
 			return other(r, pass)
 		}
+		mu.Lock()
 		held = append(held, r.Clone(context.Background()))
+		mu.Unlock()
 		return silent(r, pass)
 	})
 	return func() {
@@ -104,6 +109,70 @@ func TestAReleaseThatReachesAHungNodeIsRepeated(t *testing.T) {
 		begin := time.Now()
 		if err, took := held.Release(), time.Since(begin); err != nil || took > lockTTL/3 || len(c.lockState().Holders) > 0 {
 			t.Errorf("got %v after %v and %+v, want the lock free within %v", err, took, c.lockState(), lockTTL/3)
+		}
+	})
+}
+
+// A node answers health checks, but its writes hang. AttemptTimeout is the setting for that.
+func TestAReleaseMovesOnAfterAttemptTimeout(t *testing.T) {
+	withLocks(t, func(t *testing.T, c *cluster) {
+		l := c.link()
+		cl, err := client.New(client.Config{
+			Address: "http://n1:1,http://n2:2", Transport: l, Token: lessortest.RootToken, AttemptTimeout: 6 * time.Second,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		held := mustHold(t, cl.Lock(lockName, client.LockConfig{}).Acquire)
+		time.Sleep(4 * time.Second)
+		l.set(func(r *http.Request, pass http.RoundTripper) (*http.Response, error) {
+			if strings.Contains(r.URL.Path, "sys/health") {
+				return responding(200, "{}")(r, pass)
+			}
+			if strings.Contains(r.URL.Path, "revoke") && r.URL.Port() == "1" {
+				return silent(r, pass)
+			}
+			return pass.RoundTrip(r)
+		})
+		if err := held.Release(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAReleaseWaitsForASlowResponse(t *testing.T) {
+	withLocks(t, func(t *testing.T, c *cluster) {
+		l := c.link()
+		held := mustHold(t, l.lock().Acquire)
+		time.Sleep(4 * time.Second)
+		l.set(func(r *http.Request, pass http.RoundTripper) (*http.Response, error) {
+			resp, err := pass.RoundTrip(r)
+			select {
+			case <-time.After(6 * time.Second):
+				return resp, err
+			case <-r.Context().Done():
+				return nil, r.Context().Err()
+			}
+		})
+		if err := held.Release(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAKeeperRepeatsARevocationAtAHungNode(t *testing.T) {
+	withLocks(t, func(t *testing.T, c *cluster) {
+		l := c.link()
+		k, err := l.Keep(t.Context(), client.KeeperConfig{Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+			return c.Write(ctx, lockName, map[string]any{"ttl": "5m"})
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		l.once(silent)
+		if err := k.Stop(); err != nil || len(c.lockState().Holders) > 0 {
+			t.Errorf("Stop: %v; holders: %d", err, len(c.lockState().Holders))
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -311,18 +312,18 @@ func TestAWaitThatEndsInAnOutageDoesNotSayThatTheLockIsHeld(t *testing.T) {
 
 func TestARevocationThatReachesAHungNodeIsRepeated(t *testing.T) {
 	forBothCommands(t, "", func(t *testing.T, command string) {
-		revocations := 0
+		var revocations atomic.Int32
 		q := &queue{renewable: true, fault: func(r *http.Request) error {
 			if strings.Contains(r.URL.Path, "/sys/leases/revoke/") {
-				if revocations++; revocations == 1 {
+				if revocations.Add(1) == 1 {
 					<-r.Context().Done()
 				}
 			}
 			return r.Context().Err()
 		}}
 		begin := time.Now()
-		if _, err := waitIn(t, q, command, "", seconds(time.Hour)); err != nil || revocations != 2 || time.Since(begin) > 15*time.Second {
-			t.Errorf("got %v and %d revocations after %v, want 2 within 15s", err, revocations, time.Since(begin))
+		if _, err := waitIn(t, q, command, "", seconds(time.Hour)); err != nil || revocations.Load() != 2 || time.Since(begin) > 5*time.Second {
+			t.Errorf("got %v and %d revocations after %v, want 2 within 5s", err, revocations.Load(), time.Since(begin))
 		}
 	})
 }
