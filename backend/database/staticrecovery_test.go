@@ -71,7 +71,7 @@ func TestDeletingARoleInARotationWarns(t *testing.T) {
 	wantPart(t, strings.Join(append(resp.Warnings, resp.Advice...), "\n"), "a password that nobody knows")
 }
 
-// After a leak, the operator changes the password by hand. On Redis, only a pause keeps Leasehold from setting it again.
+// After a leak, the operator changes the password by hand. Only a pause keeps that one in force.
 func TestTheEndOfAnOverlapDoesNotBringBackAReplacedPassword(t *testing.T) {
 	for name, tc := range map[string]struct {
 		kind   string
@@ -91,7 +91,8 @@ func TestTheEndOfAnOverlapDoesNotBringBackAReplacedPassword(t *testing.T) {
 			must(t, s.work())
 			s.wantWorks(leaked, false)
 			s.wantWorks(shown{username: s.a, password: firstPassword}, false)
-			s.wantWorks(byHand, true)
+			s.wantWorks(byHand, tc.paused)
+			s.wantWorks(s.creds(), !tc.paused)
 		})
 	}
 }
@@ -105,4 +106,38 @@ func TestAnOverlapEndsAlthoughAFailoverHasMadeTheOldPasswordThePrimaryOne(t *tes
 	s.setByHand(s.a, old.password)
 	s.wantSame(s.after(10*time.Minute), held)
 	s.wantWorks(old, false)
+}
+
+func TestAFailoverDoesNotKeepTheOldPasswordOfAPausedRole(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.create(fields{"overlap": "10m"})
+	old := s.after(10 * time.Minute)
+	s.write("static-roles/app", fields{"paused": true})
+	s.write("rotate-role/app", nil)
+	s.setByHand(s.a, old.password)
+	s.wantWorks(s.after(11*time.Minute), true)
+	s.wantWorks(old, false)
+}
+
+func TestAFailoverDoesNotKeepThePasswordFromBeforeTheFirstRotation(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.create(fields{"overlap": "10m", "rotation_period": "24h"})
+	s.after(time.Minute)
+	s.setByHand(s.a, firstPassword)
+	s.after(10 * time.Minute)
+	s.wantWorks(s.after(time.Second), true)
+	s.wantWorks(shown{username: s.a, password: firstPassword}, false)
+}
+
+func TestTheFirstOverlapEndsWhileTheAccountIsAtItsConnectionLimit(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.create(fields{"overlap": "10m"})
+	current := s.after(time.Minute)
+	s.open(current)
+	s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS -1") // refuses each further login, as a full pool does
+	s.Clock.Advance(10 * time.Minute)
+	_ = s.work() // the check that follows cannot log in
+	s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS 0")
+	s.wantWorks(current, true)
+	s.wantWorks(shown{username: s.a, password: firstPassword}, false)
 }

@@ -273,25 +273,44 @@ func (s *staticRotation) retire(ctx context.Context) error {
 	return s.save(ctx)
 }
 
-// discardSecond ends the overlap of one MySQL account. The current password is made the primary one only if it works: otherwise
-// somebody may have replaced it.
+// discardSecond ends the overlap of one MySQL account. A current password that is refused is not made the primary one: somebody
+// may have replaced it.
 func (s *staticRotation) discardSecond(ctx context.Context, change *passwordChange) error {
 	r := s.role
 	mayBeSecond := r.Former.Password == "" // as after a restore
 	refused, err := s.tryCurrent(ctx)
-	if err != nil && mayBeSecond {
+	if err != nil && mayBeSecond && r.Schedule.Paused {
 		return err
 	}
 	works := err == nil && !refused
-	if works {
+	if works || err != nil && mayBeSecond { // a connection limit must not prolong the overlap
 		change.current = r.Current.Password
 	}
 	if err := s.pool.discardOldPassword(ctx, change); err != nil {
 		return s.failure("discard the old password", err)
 	}
-	// MySQL may have refused to make the current password the primary one, or a failover may have lost the rotation.
-	if r.CheckAt == 0 && (works && mayBeSecond || !works && s.works(ctx, r.Former.credential)) {
+	if !works && s.works(ctx, r.Former.credential) { // it is the primary one, so a failover has lost the rotation
+		return s.replaceFormer(ctx)
+	}
+	if refused && mayBeSecond && !r.Schedule.Paused { // a failover or a change after a leak: only a new password is right for both
+		r.Former = nil
+		return s.rotate(ctx, r.Current.Username, true)
+	}
+	if mayBeSecond && !refused && r.CheckAt == 0 { // MySQL may have refused to make the current password the primary one
 		r.CheckAt = s.req.CurrentTime()
+	}
+	return nil
+}
+
+// replaceFormer sets the current password in place of the former one.
+func (s *staticRotation) replaceFormer(ctx context.Context) error {
+	change, err := s.change(s.role.Current)
+	if err != nil {
+		return err
+	}
+	change.commit = func() error { return s.commit(ctx) }
+	if err := s.setPassword(ctx, change); err != nil {
+		return s.failure("set the password again", err)
 	}
 	return nil
 }
