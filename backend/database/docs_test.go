@@ -7,37 +7,12 @@ import (
 	"os"
 	osexec "os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/database/dbtest"
 	"github.com/leasehold/leasehold/backend/database/statement"
 )
-
-// documented returns the statements of the first SQL block below a heading of docs/database.md.
-func documented(t *testing.T, heading string, syntax statement.Syntax) []string {
-	t.Helper()
-	return documentedIn(t, "docs/database.md", heading, syntax)
-}
-
-func documentedIn(t *testing.T, file, heading string, syntax statement.Syntax) []string {
-	t.Helper()
-	page, err := os.ReadFile("../../" + file)
-	must(t, err)
-	_, after, ok := strings.Cut(string(page), "\n"+heading+"\n")
-	block := regexp.MustCompile("(?s)```sql\n(.*?)```").FindStringSubmatch(after)
-	if !ok || block == nil {
-		t.Fatalf("%s has no SQL below %q", file, heading)
-	}
-	list, err := statement.Parse(syntax, block[1])
-	must(t, err)
-	var out []string
-	for _, s := range list {
-		out = append(out, s.String())
-	}
-	return out
-}
 
 // The account that docs/database.md describes is no superuser, and is enough for the whole life of a login that has objects and
 // sessions (T19, accounts with too many rights).

@@ -10,40 +10,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/lease"
 )
 
 const createLogin = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' `
-
-// run runs statements in a session of the login.
-func (l *login) run(statements ...string) {
-	l.t.Helper()
-	s := l.session()
-	for _, statement := range statements {
-		if _, err := s.ExecContext(l.t.Context(), statement); err != nil {
-			l.t.Fatalf("%s: %v", statement, err)
-		}
-	}
-}
-
-// wantKept checks that the login stays, closed, and that its lease has room for an error with the texts.
-func (l *login) wantKept(texts ...string) {
-	l.t.Helper()
-	err := l.destroy(l.t.Context())
-	if !backend.IsPermanent(err) {
-		l.t.Fatalf("got %v, want a permanent error", err)
-	}
-	for _, text := range texts {
-		if kept := lease.CutError(err.Error()); !strings.Contains(kept, text) {
-			l.t.Errorf("the lease says %q (%d characters), want %q in it", kept, utf8.RuneCountInString(err.Error()), text)
-		}
-	}
-	l.wantRefused()
-	l.wantLiving(true)
-}
 
 // database returns a pool of root's connections to a database.
 func (m *mount) database(name string) *sql.DB {

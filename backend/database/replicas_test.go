@@ -3,7 +3,6 @@
 package database_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 
@@ -23,16 +22,6 @@ func (l *login) sessionAt(t *testing.T, replica *dbtest.Server) (s *dbtest.Sessi
 	})
 	t.Cleanup(func() { s.Close() })
 	return s
-}
-
-// destroyPatiently repeats a drop that waits, as the leader does: on a busy machine, a replica may lag.
-func (l *login) destroyPatiently(t *testing.T) (err error) {
-	t.Helper()
-	eventually(t, "a drop that does not wait", func() bool {
-		err = l.destroy(context.Background())
-		return !backend.IsWaiting(err)
-	})
-	return err
 }
 
 // replicated is a primary and its replica, with the account and the role that docs/database.md describes.

@@ -18,7 +18,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/database"
 	"github.com/leasehold/leasehold/backend/database/dbtest"
-	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -65,12 +64,6 @@ func newStatics(t *testing.T, kind string) *statics {
 	s.a, s.b = s.newAccount(), s.newAccount()
 	s.write("config/main", s.connection(nil))
 	return s
-}
-
-func newEngine(t *testing.T) *database.Backend {
-	engine := database.New(database.Options{Dialer: dialtest.New(t)})
-	t.Cleanup(func() { engine.Close() })
-	return engine
 }
 
 func everyKind(t *testing.T, test func(t *testing.T, s *statics)) {
@@ -279,12 +272,5 @@ func (s *statics) wantReplaced(got, old shown) {
 	s.t.Helper()
 	if got.password == old.password {
 		s.t.Errorf("the password of %s has not been replaced", old.username)
-	}
-}
-
-func wantPart(t *testing.T, got, want string) {
-	t.Helper()
-	if !strings.Contains(got, want) {
-		t.Errorf("got %q, want %q in it", got, want)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/database/dbtest"
 )
 
 // wantWaiting checks that a drop gives up by itself, with an error after which it is tried again without limit.
@@ -22,22 +21,6 @@ func (l *login) wantWaiting(text string) {
 	defer cancel()
 	if err := l.destroy(ctx); !backend.IsWaiting(err) || backend.IsPermanent(err) || !strings.Contains(err.Error(), text) {
 		l.t.Errorf("got %v, want an error that waits, with %q in it", err, text)
-	}
-}
-
-func wantEnded(t *testing.T, s *dbtest.Session, want bool) {
-	t.Helper()
-	if _, err := s.ExecContext(t.Context(), "SELECT 1"); (err != nil) != want {
-		t.Errorf("a query of the session: got %v, want it ended: %v", err, want)
-	}
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("in vain: %s", what)
-		}
 	}
 }
 
