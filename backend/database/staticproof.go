@@ -75,6 +75,10 @@ func (s *staticRotation) prove(ctx context.Context) error {
 	case refused && r.Pending.Username != r.Current.Username:
 		return s.abandon(ctx, failure)
 	case r.Pending.Beside, len(r.Usernames) > 1: // clients have a password that works, which an overlap would end
+		if refused && !r.Pending.Confirmed {
+			r.Pending.Confirmed = true
+			_ = s.save(ctx) // the failure is reported in any case
+		}
 		return failure
 	case refused && r.Current.Password != "":
 		if gone, err := s.tryCurrent(ctx); err != nil { // it may still be the one in force

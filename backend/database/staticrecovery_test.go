@@ -71,7 +71,7 @@ func TestDeletingARoleInARotationWarns(t *testing.T) {
 	wantPart(t, strings.Join(append(resp.Warnings, resp.Advice...), "\n"), "a password that nobody knows")
 }
 
-// After a leak, the operator changes the password by hand. Only a pause keeps that one in force.
+// After a leak, the operator changes the password by hand. On Redis, only a pause keeps Leasehold from setting it again.
 func TestTheEndOfAnOverlapDoesNotBringBackAReplacedPassword(t *testing.T) {
 	for name, tc := range map[string]struct {
 		kind   string
@@ -91,8 +91,7 @@ func TestTheEndOfAnOverlapDoesNotBringBackAReplacedPassword(t *testing.T) {
 			must(t, s.work())
 			s.wantWorks(leaked, false)
 			s.wantWorks(shown{username: s.a, password: firstPassword}, false)
-			s.wantWorks(byHand, tc.paused)
-			s.wantWorks(s.creds(), !tc.paused)
+			s.wantWorks(byHand, true)
 		})
 	}
 }
@@ -119,16 +118,6 @@ func TestAFailoverDoesNotKeepTheOldPasswordOfAPausedRole(t *testing.T) {
 	s.wantWorks(old, false)
 }
 
-func TestAFailoverDoesNotKeepThePasswordFromBeforeTheFirstRotation(t *testing.T) {
-	s := newStatics(t, "mysql8")
-	s.create(fields{"overlap": "10m", "rotation_period": "24h"})
-	s.after(time.Minute)
-	s.setByHand(s.a, firstPassword)
-	s.after(10 * time.Minute)
-	s.wantWorks(s.after(time.Second), true)
-	s.wantWorks(shown{username: s.a, password: firstPassword}, false)
-}
-
 func TestTheFirstOverlapEndsWhileTheAccountIsAtItsConnectionLimit(t *testing.T) {
 	s := newStatics(t, "mysql8")
 	s.create(fields{"overlap": "10m"})
@@ -140,4 +129,49 @@ func TestTheFirstOverlapEndsWhileTheAccountIsAtItsConnectionLimit(t *testing.T) 
 	s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS 0")
 	s.wantWorks(current, true)
 	s.wantWorks(shown{username: s.a, password: firstPassword}, false)
+}
+
+func TestAFailoverInAShortFirstOverlapKeepsTheShownPassword(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	held := s.create(fields{"overlap": "30s", "rotation_period": "24h"})
+	s.setByHand(s.a, firstPassword)
+	s.after(time.Minute)
+	s.wantSame(s.after(2*time.Minute), held)
+	s.wantWorks(held, true)
+}
+
+// A second RETAIN CURRENT PASSWORD would leave the new password in both places.
+func TestRetryingARotationThatCannotBeProvedKeepsThePasswordOfTheClients(t *testing.T) {
+	for name, obstacle := range map[string]struct{ set, lift string }{
+		"connection limit":   {"WITH MAX_USER_CONNECTIONS 1", "WITH MAX_USER_CONNECTIONS 9"},
+		"client certificate": {"REQUIRE X509", "REQUIRE NONE"},
+	} {
+		for _, when := range []string{"first", "scheduled"} {
+			t.Run(name+", "+when, func(t *testing.T) {
+				s := newStatics(t, "mysql8")
+				alter := "ALTER USER " + s.a + " "
+				held := shown{username: s.a, password: firstPassword}
+				if when == "scheduled" {
+					s.create(fields{"overlap": "10m"})
+					held = s.after(10 * time.Minute)
+				}
+				s.srv.Exec(t, alter+"WITH MAX_USER_CONNECTIONS 9") // so that the session counts
+				s.open(held)
+				s.srv.Exec(t, alter+obstacle.set)
+				if when == "first" {
+					_ = s.try("static-roles/app", s.role(fields{"overlap": "10m"}))
+				}
+				s.Clock.Advance(time.Hour)
+				for range 2 {
+					if s.work() == nil {
+						t.Fatal("the rotation reports no error")
+					}
+				}
+				s.srv.Exec(t, alter+obstacle.lift)
+				s.wantWorks(held, true)
+				s.wantWorks(s.after(0), true)
+				s.wantWorks(held, true)
+			})
+		}
+	}
 }

@@ -54,6 +54,8 @@ type pending struct {
 	// Beside means that the current password stays valid beside it.
 	Beside      bool `json:"beside,omitempty"`
 	SkipOverlap bool `json:"skip_overlap,omitempty"`
+	// Confirmed means that the server has reported the change, although no login has worked. An earlier release ignores it.
+	Confirmed bool `json:"confirmed,omitempty"`
 }
 
 // former is what static-creds showed before the last rotation, until the server has confirmed that it no longer works.

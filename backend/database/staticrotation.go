@@ -133,8 +133,13 @@ func (s *staticRotation) replace(ctx context.Context, username string, skipOverl
 	case s.pool.dialect == redisKind:
 	case r.Current.Password != "" && !s.refuses(ctx, r.Current):
 		change.current = r.Current.Password
-	case repeated && s.works(ctx, next.credential): // retaining twice would push out the password that clients hold
-		return s.switchOver(ctx, true)
+	case repeated && next.Password == r.Pending.Password: // retaining twice would push out the password that clients hold
+		err := s.pool.accepts(ctx, s.pool.conn, next.credential)
+		if err == nil {
+			return s.switchOver(ctx, true)
+		} else if next.Confirmed || !s.pool.dialect.classify(err).login {
+			return s.failure("log in with the new password", err)
+		}
 	}
 	sent := false
 	change.commit = func() error {
@@ -291,10 +296,6 @@ func (s *staticRotation) discardSecond(ctx context.Context, change *passwordChan
 	}
 	if !works && s.works(ctx, r.Former.credential) { // it is the primary one, so a failover has lost the rotation
 		return s.replaceFormer(ctx)
-	}
-	if refused && mayBeSecond && !r.Schedule.Paused { // a failover or a change after a leak: only a new password is right for both
-		r.Former = nil
-		return s.rotate(ctx, r.Current.Username, true)
 	}
 	if mayBeSecond && !refused && r.CheckAt == 0 { // MySQL may have refused to make the current password the primary one
 		r.CheckAt = s.req.CurrentTime()
