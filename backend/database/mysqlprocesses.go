@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,11 +63,7 @@ func listProcesses(ctx context.Context, c *sql.Conn, name string) (own process, 
 		}
 		seconds, _ := strconv.ParseUint(row[4], 10, 31) // a session that has set its own clock may have a negative time
 		p := process{id: id, user: row[1], host: row[2], command: row[3], age: time.Duration(seconds) * time.Second, running: row[5] == "1"}
-		if i := strings.LastIndexByte(p.host, ':'); i >= 0 {
-			p.host = p.host[:i]
-		} else {
-			p.noPort = true
-		}
+		p.host, p.noPort = withoutPort(p.host)
 		if row[6] == "1" {
 			own = p
 		} else if !p.internal() {
@@ -74,6 +71,20 @@ func listProcesses(ctx context.Context, c *sql.Conn, name string) (own process, 
 		}
 	}
 	return own, others, nil
+}
+
+// withoutPort removes the port from a host of the process list, where IPv6 addresses and patterns have no brackets.
+func withoutPort(shown string) (host string, noPort bool) {
+	i := strings.LastIndexByte(shown, ':')
+	if i < 0 || strings.Trim(shown[i+1:], "0123456789") != "" {
+		return shown, true
+	}
+	host = shown[:i]
+	_, err := netip.ParseAddr(host)
+	if strings.Contains(host, ":") && !strings.ContainsAny(host, "%_/") && err != nil && len(shown) < uncutHost {
+		return shown, true // the digits are the last group of an address
+	}
+	return host, false
 }
 
 // olderSessions are the sessions that a server had before a login was created or dropped there. The zero value rules out none.

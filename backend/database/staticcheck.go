@@ -156,7 +156,9 @@ func (s *staticRotation) setCurrent(ctx context.Context) error {
 	if err != nil {
 		return &operatorError{err}
 	}
-	change.retain = r.Former != nil && r.Former.Username == r.Current.Username
+	if change.retain = r.Former != nil && r.Former.Username == r.Current.Username; change.retain {
+		change.current = r.Former.Password // the server may not have lost anything, and would then retain the current one
+	}
 	change.commit = func() error { return s.commit(ctx) }
 	return s.setPassword(ctx, change)
 }

@@ -175,3 +175,30 @@ func TestRetryingARotationThatCannotBeProvedKeepsThePasswordOfTheClients(t *test
 		}
 	}
 }
+
+func TestSkippingTheOverlapEndsALeakedPasswordAtTheConnectionLimit(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.create(fields{"overlap": "10m"})
+	leaked := s.after(10 * time.Minute)
+	s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS 1")
+	s.open(leaked)
+	wantPart(t, s.write("rotate-role/app", fields{"skip_overlap": true}), "could not be proved")
+	s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS 0")
+	s.wantWorks(leaked, false)
+	s.wantWorks(s.creds(), true)
+}
+
+func TestARefusalAtTheCheckAfterARotationDoesNotEndTheOverlap(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.create(fields{"overlap": "10m"})
+	old := s.after(10 * time.Minute)
+	current := s.after(time.Hour)
+	s.srv.Exec(t, "ALTER USER "+s.a+" REQUIRE X509")
+	s.Clock.Advance(time.Minute)
+	if s.work() == nil {
+		t.Fatal("the check reports no error")
+	}
+	s.srv.Exec(t, "ALTER USER "+s.a+" REQUIRE NONE")
+	s.wantWorks(old, true)
+	s.wantWorks(current, true)
+}

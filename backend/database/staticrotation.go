@@ -185,10 +185,11 @@ func (s *staticRotation) advise(text string) {
 // one that does not fit the statements as they are now could never be sent, and after a leak none that is stored can be trusted.
 func (s *staticRotation) nextPassword(username string, skipOverlap bool) (*pending, error) {
 	r := s.role
+	skips := skipOverlap || r.Pending != nil && r.Pending.SkipOverlap
 	next := pending{
 		credential: credential{Username: username}, Since: s.req.CurrentTime(), Lineage: s.req.Lineage(),
 		// Redis always gets the password beside the old one: otherwise a node that fails would leave no password that works at all.
-		Beside: username != r.Current.Username || r.Overlap > 0 && len(r.Usernames) == 1 || s.pool.dialect == redisKind,
+		Beside: username != r.Current.Username || r.Overlap > 0 && len(r.Usernames) == 1 && !skips || s.pool.dialect == redisKind,
 	}
 	var err error
 	if p := r.Pending; p != nil && !skipOverlap && p.Lineage == next.Lineage && s.pool.conn.checkPassword(p.Password, s.statements()) == nil {
@@ -196,7 +197,7 @@ func (s *staticRotation) nextPassword(username string, skipOverlap bool) (*pendi
 	} else {
 		next.Password, err = s.draw()
 	}
-	next.SkipOverlap = skipOverlap || r.Pending != nil && r.Pending.SkipOverlap
+	next.SkipOverlap = skips
 	return &next, err
 }
 
