@@ -121,3 +121,9 @@ func helperCommand(args ...string) *exec.Cmd {
 	cmd.Args[0] = os.Args[0]
 	return cmd
 }
+
+// sessionOf returns the session of a process, or of this one for 0. It is -1 if the process is gone.
+func sessionOf(pid int) int {
+	session, _, _ := syscall.RawSyscall(syscall.SYS_GETSID, uintptr(pid), 0, 0)
+	return int(session)
+}

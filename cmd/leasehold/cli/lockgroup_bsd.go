@@ -20,11 +20,6 @@ func (t processTree) signal(s syscall.Signal)           { t.signalGroup(s) }
 func (t processTree) signalGroup(s syscall.Signal) bool { return syscall.Kill(-t.group, s) == nil }
 func (t processTree) alive() bool                       { return t.signalGroup(0) }
 
-func sessionOf(pid int) int {
-	session, _ := syscall.Getsid(pid) // -1 if the process is gone
-	return session
-}
-
 // seesStops says whether nextStop works on this system.
 const seesStops = false
 

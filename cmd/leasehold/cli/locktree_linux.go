@@ -159,9 +159,3 @@ func (p process) signal(s syscall.Signal) {
 		_ = handle.Signal(s) // it may have ended just now, or be another user's
 	}
 }
-
-// sessionOf returns the session of a process, or of this one for 0. It is -1 if the process is gone.
-func sessionOf(pid int) int {
-	session, _, _ := syscall.RawSyscall(syscall.SYS_GETSID, uintptr(pid), 0, 0)
-	return int(session)
-}
