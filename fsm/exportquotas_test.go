@@ -35,7 +35,8 @@ func (c *core) naiveUse(q *Quota, now lease.Time) (n int) {
 		l := r.Lease
 		in := c.naivelyIn(q, l.Namespace)
 		// Only logins with a role are followed into other namespaces. The API refuses such a quota without one.
-		if t := c.tokens.Get(l.Owner); t != nil && ofLogins && role != "" && c.level >= levelOfNames {
+		// The root namespace is below none, although histories also give its leases to tokens of other namespaces.
+		if t := c.tokens.Get(l.Owner); t != nil && ofLogins && role != "" && c.level >= levelOfNames && l.Namespace != "" {
 			in = c.mounts.LoginNamespace(t) == q.Namespace
 		}
 		byStatus := l.Ending == nil
