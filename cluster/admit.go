@@ -123,7 +123,7 @@ func (m *membership) admit(ctx context.Context, req joinRequest) error {
 	m.log.Info("member joins or moves", "id", req.ID, "peer_addr", req.PeerAddr, "known", current != nil)
 	// For a voter, this changes only the address.
 	change := m.raft.AddNonvoter(raft.ServerID(req.ID), raft.ServerAddress(req.PeerAddr), members.Index, changeLimit)
-	if err := change.Error(); err != nil {
+	if err := m.await(change); err != nil {
 		return proposalError(err)
 	}
 	if current == nil {
@@ -187,7 +187,7 @@ func (m *membership) membershipCommitted() bool {
 func (m *membership) removeVote(ctx context.Context, id string) (uint64, error) {
 	if s, ok := m.server(id); ok && s.Suffrage == raft.Voter {
 		m.log.Warn("a member's disk is empty or was set back: its vote is taken away until it has caught up", "id", id)
-		if err := m.raft.DemoteVoter(s.ID, 0, changeLimit).Error(); err != nil {
+		if err := m.await(m.raft.DemoteVoter(s.ID, 0, changeLimit)); err != nil {
 			return 0, proposalError(err)
 		}
 	}

@@ -149,7 +149,7 @@ func (r autopilotRaft) AddVoter(id raft.ServerID, addr raft.ServerAddress, _ uin
 	for _, s := range members.Servers {
 		if s.ID == string(id) && s.Address == string(addr) {
 			change := r.Raft.AddVoter(id, addr, members.Index, timeout)
-			_ = change.Error() // autopilot does so too, and the next change is based on the membership after this one
+			_ = r.duty.await(change) // autopilot does so too, and the next change is based on the membership after this one
 			return change
 		}
 	}

@@ -194,7 +194,7 @@ func (l *leading) serve(leading context.Context) error {
 // barrier waits until the state contains all entries of earlier terms.
 func (l *leading) barrier(ctx context.Context) error {
 	done := make(chan error, 1)
-	go func() { done <- l.raft.Barrier(barrierLimit).Error() }()
+	go func() { done <- l.await(l.raft.Barrier(barrierLimit)) }()
 	select {
 	case err := <-done:
 		if err != nil {

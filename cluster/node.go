@@ -82,7 +82,8 @@ func Open(cfg Config) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, fmt.Errorf("cluster configuration: %w", err)
 	}
-	n := &Node{cfg: cfg, log: cfg.Log.With("component", "cluster"), clock: newLogClock(cfg.Now), admission: newAdmission(), peers: &peers{self: cfg.NodeID}}
+	n := &Node{cfg: cfg, log: cfg.Log.With("component", "cluster"), clock: newLogClock(cfg.Now), admission: newAdmission()}
+	n.peers = &peers{self: cfg.NodeID, stopped: make(chan struct{})}
 	n.awake = newAwakeClock(cfg.Now, cfg.StallLimit/watchdogChecks)
 	n.age = &stateAge{now: cfg.Now, applied: cfg.State.Applied}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -287,6 +288,7 @@ func (n *Node) stopRaft() error {
 	n.awaitDrained()
 	stopped := make(chan error, 1)
 	future := n.raft.Shutdown()
+	close(n.stopped)
 	n.transport.Close()
 	n.port.Close() // otherwise raft would wait for the rest of a snapshot
 	go func() { stopped <- future.Error() }()

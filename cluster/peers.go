@@ -15,6 +15,7 @@ type peers struct {
 	self     string // this node's ID
 	peerAddr string // the address that others use for it
 	raft     *raft.Raft
+	stopped  chan struct{} // closed when raft is shut down
 	calls    *peer.Client
 	index    *membershipIndex
 	yielded  atomic.Pointer[succession] // see diskYield

@@ -337,7 +337,7 @@ func (p *proposer) dequeued(prop *proposal) *proposal {
 // deliver waits for raft's answer and gives each command its own result.
 func (p *proposer) deliver(batch []*proposal, future raft.ApplyFuture, handed time.Time) {
 	answered := make(chan error, 1)
-	go func() { answered <- future.Error() }()
+	go func() { answered <- awaitFuture(future, p.gone) }()
 	var err error
 	select {
 	case err = <-answered:

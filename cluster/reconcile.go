@@ -58,7 +58,7 @@ func (m *membership) correctAddress(ctx context.Context) error {
 	if err := m.reached(ctx); err != nil {
 		return err
 	}
-	return m.raft.AddNonvoter(self.ID, raft.ServerAddress(m.peerAddr), 0, changeLimit).Error()
+	return m.await(m.raft.AddNonvoter(self.ID, raft.ServerAddress(m.peerAddr), 0, changeLimit))
 }
 
 // record stores a member's addresses in the state if they differ.

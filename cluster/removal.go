@@ -51,7 +51,7 @@ func (m *membership) remove(ctx context.Context, id string, check func() error) 
 		}
 	}
 	m.log.Info("removing member", "id", id)
-	if err := m.raft.RemoveServer(raft.ServerID(id), members.Index, changeLimit).Error(); err != nil {
+	if err := m.await(m.raft.RemoveServer(raft.ServerID(id), members.Index, changeLimit)); err != nil {
 		return proposalError(err)
 	}
 	if id == m.self {

@@ -46,7 +46,7 @@ func (t *transfer) try(ctx context.Context) error {
 		return errors.New("no other voter answers")
 	}
 	done := make(chan error, 1)
-	go func() { done <- t.raft.LeadershipTransferToServer(target.ID, target.Address).Error() }()
+	go func() { done <- t.await(t.raft.LeadershipTransferToServer(target.ID, target.Address)) }()
 	select {
 	case err := <-done:
 		return err
