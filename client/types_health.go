@@ -4,7 +4,7 @@ import "time"
 
 // NodeHealth is a node's condition. Routes that need no token leave out the problems' details and everything from DiskFreeBytes on.
 type NodeHealth struct {
-	Healthy  bool      `json:"healthy"` // it stores and applies log entries
+	Healthy  bool      `json:"healthy"` // it stores and applies log entries, and its state is not too old
 	Votes    bool      `json:"votes"`   // it is a voter and has caught up
 	Problems []Problem `json:"problems"`
 

@@ -15,7 +15,7 @@ import (
 
 // Health is what a node knows about its own condition.
 type Health struct {
-	// Healthy means that the node stores and applies log entries.
+	// Healthy means that the node stores and applies log entries, and that its state is not too old.
 	Healthy bool `json:"healthy"`
 	// Votes means that it is a voter, and has caught up since its disk was last empty or rolled back.
 	Votes    bool             `json:"votes"`
@@ -33,7 +33,8 @@ type Health struct {
 // Health returns this node's condition. It does not wait for the disk or for other nodes.
 func (n *Node) Health() Health {
 	self, member := n.server(n.self)
-	h := Health{Healthy: n.healthy(), Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
+	h := Health{Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
+	h.Healthy = n.healthy() && n.checkAge() == nil
 	h.DiskFree, h.DiskSize = n.stores.Space()
 	if h.FeatureLevel = featureLevelOf(n.cfg.State); h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
 		h.LevelHeldBy = n.survey.levelHolders()
@@ -48,6 +49,7 @@ func (n *Node) Health() Health {
 }
 
 // healthy reports whether this node stores and applies log entries. Every other verdict on its health builds on this one.
+// The age of the state is left out: a node with an old state still counts for the majority, and after an outage every node has one.
 func (n *Node) healthy() bool {
 	return !n.stores.Full() && n.checkStoring() == nil && n.checkApplying() == nil
 }
@@ -57,6 +59,7 @@ func (n *Node) watchProblems() {
 	n.stores.WatchProblems()
 	n.cfg.Problems.Watch(health.NotStoring, n.checkStoring)
 	n.cfg.Problems.Watch(health.NotApplying, n.checkApplying)
+	n.cfg.Problems.Watch(health.StateTooOld, n.checkAge)
 	n.cfg.Problems.Watch(health.MemoryLow, n.checkMemory)
 	n.cfg.Problems.Watch(health.NoVote, n.checkVote)
 	n.cfg.Problems.Watch(health.StateDiffers, n.checkStates)
@@ -75,6 +78,17 @@ func (n *Node) checkApplying() error {
 		return fmt.Errorf("one entry or snapshot has taken %v so far", waited.Round(time.Second))
 	}
 	return n.adapter.stopped()
+}
+
+func (n *Node) checkAge() error {
+	switch age := n.StateAge(); {
+	case age <= health.MaxStateAge, n.Term() == 0: // in term 0, the node was never in a cluster
+		return nil
+	case age == UnknownAge:
+		return errors.New("it has not caught up with a leader yet")
+	default:
+		return fmt.Errorf("it was last up to date %v ago", age.Round(time.Second))
+	}
 }
 
 func (n *Node) checkVote() error {

@@ -28,6 +28,7 @@ var (
 	descCommitted = prometheus.NewDesc("leasehold_raft_commit_index", "Last raft index that this node knows to be committed.", nil, nil)
 	descLast      = prometheus.NewDesc("leasehold_raft_last_index", "Last raft index in this node's log.", nil, nil)
 	descContact   = prometheus.NewDesc("leasehold_leader_contact_seconds", "Time since this node heard from the leader; 0 on the leader, -1 before the first time.", nil, nil)
+	descAge       = prometheus.NewDesc("leasehold_state_age_seconds", "Time since this node's state was last known to be current; -1 until it has caught up.", nil, nil)
 	descPatience  = prometheus.NewDesc("leasehold_leader_patience_seconds", "How long the leader may be silent before this node wants another.", nil, nil)
 	descLogTime   = prometheus.NewDesc("leasehold_log_time_seconds", "Log time, which decides when leases end, in seconds since 1970.", nil, nil)
 	descOffset    = prometheus.NewDesc("leasehold_log_time_offset_seconds", "Log time minus this node's wall clock; 0 before log time is known.", nil, nil)
@@ -67,7 +68,7 @@ type nodeMetrics struct{ *Node }
 // Describe implements prometheus.Collector.
 func (n nodeMetrics) Describe(c chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descLeads, descHasLeader, descTerm, descApplied, descCommitted, descLast, descContact,
-		descPatience,
+		descPatience, descAge,
 		descLogTime, descOffset, descConfirm, descQueue, descDiskFull, descProblem, descGossip, descTolerance, descPeerLag, descDiffers, descPeerWell} {
 		c <- d
 	}
@@ -87,6 +88,11 @@ func (n nodeMetrics) Collect(c chan<- prometheus.Metric) {
 		contact = last.Seconds()
 	}
 	c <- gauge(descContact, contact)
+	age := -1.0
+	if known := n.StateAge(); known != UnknownAge {
+		age = known.Seconds()
+	}
+	c <- gauge(descAge, age)
 	now, offset := n.Now(), 0.0
 	if now != 0 {
 		offset = now.Std().Sub(n.cfg.Wall()).Seconds()

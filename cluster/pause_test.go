@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/health"
 )
 
 // pausable is a monotonic clock that can jump, which is all that a process sees of a pause.
@@ -30,8 +31,8 @@ func TestL16_APauseDuringAnAppendIsNotTheDisksFault(t *testing.T) {
 		before := leader.Now()
 
 		clock.pause(time.Minute)
-		if h := leader.Health(); !h.Healthy {
-			t.Errorf("after the pause: got %+v, want a healthy node", h)
+		if h := leader.Health(); hasProblem(h, health.NotStoring) {
+			t.Errorf("after the pause: got %+v, want that the disk is not blamed", h)
 		}
 		if passed := leader.Now().Sub(before); passed < time.Minute {
 			t.Errorf("log time advanced by %v, want the whole pause", passed)
@@ -83,12 +84,12 @@ func TestL16_APauseDuringAnEntryIsNoProblem(t *testing.T) {
 		hangWrite(t, leader)
 		time.Sleep(10 * time.Millisecond)
 		clock.pause(time.Minute)
-		if h := leader.Health(); !h.Healthy {
-			t.Errorf("after the pause: got %+v, want a healthy node", h)
+		if h := leader.Health(); hasProblem(h, health.NotApplying) {
+			t.Errorf("after the pause: got %+v, want that the entry is not blamed", h)
 		}
 		time.Sleep(cluster.DefaultStallLimit)
-		if leader.Health().Healthy {
-			t.Error("the node is healthy although the entry hangs")
+		if h := leader.Health(); h.Healthy || !hasProblem(h, health.NotApplying) {
+			t.Errorf("when the entry hangs: got %+v, want the problem %s", h, health.NotApplying)
 		}
 	})
 }

@@ -220,3 +220,30 @@ func TestS32_ADeposedLeaderRefreshesNobody(t *testing.T) {
 		}
 	})
 }
+
+// TestS32_AnOldStateIsAProblem: the node's disk works and it applies all that it gets, so only the age shows that it cannot serve.
+func TestS32_AnOldStateIsAProblem(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Start(t, 3, clustertest.Options{})
+		n := c.Node(others(c, c.WaitLeader().ID())[0])
+		want := func(when string, old bool) {
+			t.Helper()
+			if h := n.Health(); h.Healthy == old || hasProblem(h, health.StateTooOld) != old {
+				t.Errorf("%s: got %+v, want a state that is too old: %v", when, h, old)
+			}
+		}
+		awaitFresh(c, n)
+		c.Isolate(n.ID())
+		time.Sleep(health.MaxStateAge / 2)
+		want("shortly after it was cut off", false)
+		time.Sleep(health.MaxStateAge)
+		want("long after it was cut off", true)
+		c.Stop(n.ID())
+		n = c.Restart(n.ID())
+		want("after a start", true)
+		c.Heal()
+		awaitFresh(c, n)
+		want("when it has caught up", false)
+	})
+}

@@ -11,6 +11,7 @@ const (
 	DiskFull          Kind = "disk_full"
 	NotStoring        Kind = "not_storing"
 	NotApplying       Kind = "not_applying"
+	StateTooOld       Kind = "state_too_old"
 	StateDiffers      Kind = "state_differs"
 	NoVote            Kind = "no_vote"
 	JoinRefused       Kind = "join_refused"
@@ -46,6 +47,7 @@ var kinds = []description{
 	{DiskFull, "the disk is full: free up space in storage.path"},
 	{NotStoring, "log entries cannot be stored: check the disk"},
 	{NotApplying, "log entries are not being applied: check the node's CPU and memory"},
+	{StateTooOld, "the node's state is too old to serve: it is catching up or cut off, or there is no leader"},
 	{StateDiffers, "a member's state differs from that of the others: see docs/recovery.md"},
 	{NoVote, "the node does not vote until it has caught up: do not stop another node"},
 	{JoinRefused, "the cluster refuses to let the node join"},
