@@ -17,10 +17,17 @@ export async function members(signal) {
   return { health, ...found };
 }
 
+// hasNoLeader reports whether the node knows of no leader. The health check alone cannot tell: it also fails on a follower that is behind.
+export async function hasNoLeader(signal) {
+  const health = await call("GET", "sys/health", { query: { standbyok: true, uninitcode: 200 }, accept: [503], signal, root: true, as: null });
+  if (health.status !== 503) return false;
+  const leader = await call("GET", "sys/leader", { signal, root: true, as: null });
+  return !leader.body.leader_address;
+}
+
 // leaderless returns what the node knows of the members while the cluster has no leader, null if there is one.
 export async function leaderless(signal) {
-  const health = await call("GET", "sys/health", { query: { standbyok: true, uninitcode: 200 }, accept: [503], signal, root: true, as: null });
-  if (health.status !== 503) return null;
+  if (!(await hasNoLeader(signal))) return null;
   return data("GET", "sys/ha-status", { signal, root: true }).then((ha) => ({ nodes: sorted(ha?.nodes ?? []) }), (fault) => ({ nodes: null, denied: fault.status === 403 }));
 }
 

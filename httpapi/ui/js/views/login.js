@@ -4,6 +4,7 @@ import { begin, call, Failure } from "../api.js";
 import { h, show } from "../dom.js";
 import { byPassword, finish, habit, leave, listed, remember } from "../identity.js";
 import { button, logo, sentence } from "../parts.js";
+import { hasNoLeader } from "./cluster.js";
 
 const general = [
   { kind: "token", mount: "", words: "Token" },
@@ -186,8 +187,7 @@ async function knownWithoutLeader(session) {
 
 // warnOfOutage calls say if the cluster has no leader.
 async function warnOfOutage(say) {
-  const answer = await call("GET", "sys/health", { query: { standbyok: true, uninitcode: 200 }, accept: [503], as: null }).catch(() => null);
-  if (answer?.status === 503) say("The cluster has no leader, so nobody can log in by name. With a token that this node knows, you see the members and what to do.");
+  if (await hasNoLeader().catch(() => false)) say("The cluster has no leader, so nobody can log in by name. With a token that this node knows, you see the members and what to do.");
 }
 
 function explain(fault, kind) {
