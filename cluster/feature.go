@@ -30,6 +30,9 @@ const levelWait = 1500 * time.Millisecond
 // count and not a duration, so that a pause of the leader's process cannot use it up.
 const foundingRounds = 3
 
+// lastUnreportedLevel is the highest level of the builds that do not have their level in a memberReport.
+const lastUnreportedLevel = 9
+
 // featureLevels raises the cluster's feature level.
 type featureLevels struct {
 	*peers
@@ -161,8 +164,8 @@ func (f *featureLevels) confirm(ctx context.Context, level uint32) error {
 
 // supports reports whether the build that sent a report supports a level that the member's record allows.
 func supports(report memberReport, record fsm.Node, level uint32) bool {
-	if report.FeatureLevel == 0 { // earlier releases do not report it
-		return report.Version == record.Version
+	if report.FeatureLevel == 0 { // the version alone is no proof: builds without their commit all have the same one
+		return level <= lastUnreportedLevel && report.Version == record.Version
 	}
 	return report.FeatureLevel >= level
 }
