@@ -28,6 +28,7 @@ type adapter struct {
 	memory  func() Memory // may be nil
 	// understood is the highest feature level that this build supports.
 	understood uint32
+	level      atomic.Uint32 // the cluster's, for readers that must not wait while the state is locked
 	membership membershipIndex
 	busySince  atomic.Pointer[time.Time] // nil: no entry or snapshot is being applied
 
@@ -101,11 +102,12 @@ func (a *adapter) Apply(entry *raft.Log) any {
 	return results
 }
 
-// checkLevel returns an error if the other members may propose commands that this build does not understand. The node should stop
-// before such a command is in the log, not when it reaches it.
+// checkLevel notes the cluster's level, and returns an error if the other members may propose commands that this build does not
+// understand. The node should stop before such a command is in the log, not when it reaches it.
 func (a *adapter) checkLevel() error {
 	var level uint32
 	a.state.Read(func(v *fsm.View) { level = v.FeatureLevel() })
+	a.level.Store(level)
 	if level > a.understood {
 		return tooOld(level, a.understood)
 	}

@@ -30,13 +30,13 @@ type Health struct {
 	LevelHeldBy  []string `json:"level_held_by,omitempty"` // the members that keep it below the level of this build
 }
 
-// Health returns this node's condition. It does not wait for the disk or for other nodes.
+// Health returns this node's condition. It does not wait for the disk, for other nodes, or for an entry that is being applied.
 func (n *Node) Health() Health {
 	self, member := n.server(n.self)
 	h := Health{Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
 	h.Healthy = n.healthy() && n.checkAge() == nil
 	h.DiskFree, h.DiskSize = n.stores.Space()
-	if h.FeatureLevel = featureLevelOf(n.cfg.State); h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
+	if h.FeatureLevel = n.adapter.level.Load(); h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
 		h.LevelHeldBy = n.survey.levelHolders()
 	}
 	if n.cfg.CertificateEnds != nil {

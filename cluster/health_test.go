@@ -144,3 +144,24 @@ func TestAReplacedDiskVotesOnlyWhenItCounts(t *testing.T) {
 		})
 	})
 }
+
+// TestHealthDoesNotWaitForTheState: otherwise a node could not report that an entry takes too long. The test uses real time, since
+// virtual time stands still while a goroutine waits for a mutex.
+func TestHealthDoesNotWaitForTheState(t *testing.T) {
+	t.Parallel()
+	n := clustertest.Start(t, 1, clustertest.Options{TCP: true}).WaitLeader()
+	reported := make(chan cluster.Health, 1)
+	n.State().Read(func(*fsm.View) {
+		go n.State().Advance(0) // a writer that waits keeps further readers out
+		time.Sleep(50 * time.Millisecond)
+		go func() { reported <- n.Health() }()
+		select {
+		case h := <-reported:
+			if h.FeatureLevel != fsm.FeatureLevel {
+				t.Errorf("got level %d, want %d", h.FeatureLevel, fsm.FeatureLevel)
+			}
+		case <-time.After(clustertest.Patience):
+			t.Error("Health waits for the state")
+		}
+	})
+}
