@@ -131,3 +131,40 @@ func TestANewClusterGetsItsLevelDespiteAHold(t *testing.T) {
 		}
 	})
 }
+
+// TestTheFeatureLevelWaitsForAMemberThatIsDown: n1 is lost after its upgrade. All nodes name it, and its removal is the way out.
+func TestTheFeatureLevelWaitsForAMemberThatIsDown(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		const old = fsm.FeatureLevel - 1
+		level := uint32(old)
+		c := clustertest.Start(t, 5, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FeatureLevel = level }})
+		upgrade := func(ids ...string) {
+			level = old + 1
+			for _, id := range ids {
+				c.Stop(id)
+				c.Restart(id)
+				time.Sleep(10 * time.Second)
+			}
+		}
+		want := func(when string, nodes []*cluster.Node, level uint32, awaited ...string) {
+			t.Helper()
+			time.Sleep(10 * time.Second)
+			for _, n := range nodes {
+				if h := n.Health(); h.FeatureLevel != level || !slices.Equal(h.LevelWaitsFor, awaited) {
+					t.Fatalf("%s: %s has level %d, waiting for %v, want %d and %v", when, n.ID(), h.FeatureLevel, h.LevelWaitsFor, level, awaited)
+				}
+			}
+		}
+		want("at first", c.Nodes(), old)
+		upgrade("n1", "n2", "n3")
+		want("during the upgrade", []*cluster.Node{c.Node("n1")}, old, "n4", "n5")
+		c.Stop("n1")
+		upgrade("n4", "n5")
+		want("after the upgrade", c.Nodes(), old, "n1")
+		if err := c.WaitLeader().RemovePeer(t.Context(), "n1"); err != nil {
+			t.Fatal(err)
+		}
+		want("after the removal", c.Nodes(), old+1)
+	})
+}

@@ -26,8 +26,9 @@ type Health struct {
 	CertificateEnds time.Time `json:"certificate_ends,omitzero"`
 	LastBackup      time.Time `json:"last_backup,omitzero"`
 
-	FeatureLevel uint32   `json:"feature_level,omitempty"` // of the cluster
-	LevelHeldBy  []string `json:"level_held_by,omitempty"` // the members that keep it below the level of this build
+	FeatureLevel  uint32   `json:"feature_level,omitempty"`   // of the cluster
+	LevelHeldBy   []string `json:"level_held_by,omitempty"`   // the members that keep it below the level of this build
+	LevelWaitsFor []string `json:"level_waits_for,omitempty"` // those that do so by being down or of an earlier release
 }
 
 // Health returns this node's condition. It does not wait for the disk, for other nodes, or for an entry that is being applied.
@@ -37,7 +38,7 @@ func (n *Node) Health() Health {
 	h.Healthy = n.healthy() && n.checkAge() == nil
 	h.DiskFree, h.DiskSize = n.stores.Space()
 	if h.FeatureLevel = n.adapter.level.Load(); h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
-		h.LevelHeldBy = n.survey.levelHolders()
+		h.LevelHeldBy, h.LevelWaitsFor = n.survey.levelHolders(), n.survey.awaitedAbove(h.FeatureLevel)
 	}
 	if n.cfg.CertificateEnds != nil {
 		h.CertificateEnds = n.cfg.CertificateEnds()

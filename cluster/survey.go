@@ -36,8 +36,9 @@ type survey struct {
 	targetCalls TargetCalls           // may be nil
 	callsUntil  map[string]lease.Time // up to when each member has shared them; used by run only
 
-	mu      sync.Mutex // guards holders
+	mu      sync.Mutex // guards the fields below
 	holders map[string]bool
+	levels  map[string]uint32 // what the members that responded to the last round support; nil before the first round
 }
 
 // run asks until ctx ends.
@@ -51,7 +52,7 @@ func (s *survey) run(ctx context.Context) {
 				reports = append(reports, report)
 			}
 		}
-		s.noteHolders(reports)
+		s.noteLevels(reports)
 		s.split.noteReports(reports)
 		s.mergeCalls(reports)
 	}
@@ -111,11 +112,13 @@ func (s *survey) mergeCalls(reports []memberReport) {
 	}
 }
 
-// noteHolders records which of the members that responded hold the feature level. For the others, their last report stays valid.
-func (s *survey) noteHolders(reports []memberReport) {
+// noteLevels records which level the members that responded support, and whether they hold it. A hold of the others stays valid.
+func (s *survey) noteLevels(reports []memberReport) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.levels = make(map[string]uint32, len(reports))
 	for _, r := range reports {
+		s.levels[r.ID] = r.FeatureLevel
 		if r.HoldsLevel {
 			s.holders[r.ID] = true
 		} else {
@@ -131,4 +134,18 @@ func (s *survey) levelHolders() []string {
 	s.mu.Unlock()
 	holders[s.self] = s.holds
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(holders)), func(id string) bool { return !holders[id] || !s.isMember(id) })
+}
+
+// awaitedAbove returns the other members that did not respond, or support nothing above a level, sorted.
+func (s *survey) awaitedAbove(level uint32) (awaited []string) {
+	members := s.addrs()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, m := range members {
+		if s.levels != nil && m.ID != s.self && s.levels[m.ID] <= level {
+			awaited = append(awaited, m.ID)
+		}
+	}
+	slices.Sort(awaited)
+	return awaited
 }

@@ -90,5 +90,5 @@ func LevelOf(cmd Command) uint32 {
 // FeatureLevelTooLow returns the error for a command that some member would not understand, and at which it would stop.
 func FeatureLevelTooLow(needs uint32) *lease.Error {
 	return lease.Errorf(lease.Unavailable, "not every member of the cluster understands this yet (it needs feature level %d): "+
-		"upgrade them all, remove hold_feature_level where it is set, then try again", needs)
+		"upgrade them all, start or remove those that are down, remove hold_feature_level where it is set, then try again", needs)
 }

@@ -30,7 +30,7 @@ func (n *node) watchProblems() {
 func (n *node) publicHealth() *client.NodeHealth {
 	own := n.cluster.Health()
 	shown := &client.NodeHealth{Healthy: own.Healthy, Votes: own.Votes, Problems: []client.Problem{},
-		FeatureLevel: own.FeatureLevel, FeatureLevelHeldBy: own.LevelHeldBy}
+		FeatureLevel: own.FeatureLevel, FeatureLevelHeldBy: own.LevelHeldBy, FeatureLevelWaitsFor: own.LevelWaitsFor}
 	for i, p := range own.Problems {
 		if i == 0 || own.Problems[i-1].Kind != p.Kind {
 			shown.Problems = append(shown.Problems, client.Problem{Kind: string(p.Kind), Summary: p.Summary})
@@ -46,7 +46,8 @@ func memberHealth(m cluster.Member) *client.NodeHealth {
 	}
 	h := m.Health
 	shown := &client.NodeHealth{
-		Healthy: h.Healthy, Votes: h.Votes, Problems: []client.Problem{}, FeatureLevel: h.FeatureLevel, FeatureLevelHeldBy: h.LevelHeldBy,
+		Healthy: h.Healthy, Votes: h.Votes, Problems: []client.Problem{},
+		FeatureLevel: h.FeatureLevel, FeatureLevelHeldBy: h.LevelHeldBy, FeatureLevelWaitsFor: h.LevelWaitsFor,
 		DiskFreeBytes: h.DiskFree, DiskSizeBytes: h.DiskSize, MemoryUsedBytes: m.Memory.Used, MemoryLimitBytes: m.Memory.Limit,
 		CertificateEnds: h.CertificateEnds.UTC(), LastBackup: h.LastBackup.UTC(),
 	}

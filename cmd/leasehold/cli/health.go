@@ -16,10 +16,15 @@ func healthRows(h *client.NodeHealth, add func(string, any)) {
 	}
 	add("Healthy", h.Healthy)
 	add("Votes", h.Votes)
-	if len(h.FeatureLevelHeldBy) > 0 {
-		add("Feature Level", fmt.Sprintf("%d, held by %s", h.FeatureLevel, strings.Join(h.FeatureLevelHeldBy, ", ")))
-	} else if h.FeatureLevel != 0 {
-		add("Feature Level", h.FeatureLevel)
+	if h.FeatureLevel != 0 {
+		level := fmt.Sprint(h.FeatureLevel)
+		if len(h.FeatureLevelHeldBy) > 0 {
+			level += ", held by " + strings.Join(h.FeatureLevelHeldBy, ", ")
+		}
+		if len(h.FeatureLevelWaitsFor) > 0 {
+			level += ", waits for " + strings.Join(h.FeatureLevelWaitsFor, ", ")
+		}
+		add("Feature Level", level)
 	}
 	for _, p := range h.Problems {
 		add("Problem", p.Summary)
@@ -69,6 +74,17 @@ func printLevelHold(out *output, nodes []client.HANode) {
 	if len(holders) > 0 {
 		fmt.Fprintf(out.stderr, "\nFeature level %d is held by %s. To finish the upgrade, restart without hold_feature_level: see docs/upgrade.md.\n",
 			level, strings.Join(holders, ", "))
+	}
+}
+
+// printLevelWait says for which members the feature level waits, according to the first member that knows of any.
+func printLevelWait(out *output, nodes []client.HANode) {
+	for _, n := range nodes {
+		if h := n.Health; h != nil && len(h.FeatureLevelWaitsFor) > 0 {
+			fmt.Fprintf(out.stderr, "\nFeature level %d waits for %s. It rises when every member runs the new release and responds: "+
+				"upgrade, start or remove the others.\n", h.FeatureLevel, strings.Join(h.FeatureLevelWaitsFor, ", "))
+			return
+		}
 	}
 }
 

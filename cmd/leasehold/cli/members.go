@@ -46,6 +46,7 @@ members' current problems follow.`,
 		out.table(rows)
 		printHealth(out, found.Data.Nodes)
 		printLevelHold(out, found.Data.Nodes)
+		printLevelWait(out, found.Data.Nodes)
 		explainMissing(out, found.Data)
 		for _, n := range found.Data.Nodes {
 			if n.StateDiffers {

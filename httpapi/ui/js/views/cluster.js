@@ -102,14 +102,15 @@ function summary({ nodes, pilot, leader, health }) {
   const silent = nodes?.filter((n) => !n.answered).length ?? 0;
   const fact = (name, value, note = "", kind = "") => h("div", { class: `figure ${kind}`, key: name }, h("dt", null, name),
     h("dd", { class: "figure-text" }, value), h("dd", { class: "quiet note" }, note));
-  const holders = health?.health?.feature_level_held_by;
+  const { feature_level: level, feature_level_held_by: holders, feature_level_waits_for: awaited } = health?.health ?? {};
+  const levelNote = [holders && `held by ${holders.join(", ")}`, awaited && `waits for ${awaited.join(", ")}`].filter(Boolean).join(", ");
   const tolerates = pilot ? pilot.failure_tolerance : null;
   return h("dl", { class: "figures" },
     fact("Leader", lead?.node_id ?? (leader.leader_address ? hostOf(leader.leader_address) : "none"), lead ? `term ${count(lead.term)}` : leader.is_self ? "this node" : "", lead || leader.leader_address ? "" : "bad"),
     fact("Members", nodes ? `${count(nodes.length - silent)} of ${count(nodes.length)}` : "unknown", silent ? `${count(silent)} not answering` : "all answer", silent ? "bad" : ""),
     fact("May still fail", tolerates === null ? "unknown" : count(tolerates), tolerates === 0 ? "one more failure stops the cluster" : "without loss of service", tolerates === 0 && nodes?.length > 1 ? "warn" : ""),
     fact("Version here", health?.leasehold_version ?? "unknown", `entry ${count(leader.raft_applied_index)} of ${count(leader.raft_committed_index)}`),
-    holders ? fact("Feature level", count(health.health.feature_level), `held by ${holders.join(", ")}`, "warn") : null);
+    levelNote ? fact("Feature level", count(level), levelNote, "warn") : null);
 }
 
 function hostOf(address) {
