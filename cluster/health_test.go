@@ -105,7 +105,10 @@ func TestAFollowerThatMakesNoProgressIsUnhealthy(t *testing.T) {
 					_, err := c.WaitLeader().Propose(t.Context(), &command.PutPolicy{Name: "p", Text: "x"})
 					return err == nil
 				})
-				c.Wait("the node's own verdict", func() bool { return !c.Node(id).Health().Healthy })
+				c.Wait("the node's own verdict", func() bool {
+					h := c.Node(id).Health()
+					return !h.Healthy && hasProblem(h, fault.kind)
+				})
 				if found := awaitVerdict(t, c, id, false, 0); !hasProblem(found, fault.kind) {
 					t.Errorf("the leader shows %+v, want the problem %s", found, fault.kind)
 				}
