@@ -52,6 +52,13 @@ func namespaceName(name string) (string, error) {
 	return name, nil
 }
 
+func checkNamespacePath(path string) error {
+	if len(path) > maxNamespacePath {
+		return lease.Invalidf("namespace path is %d bytes long, at most %d are allowed", len(path), maxNamespacePath)
+	}
+	return nil
+}
+
 // Put creates the namespace name below the namespace with the ID parent. If it exists, Put replaces its metadata.
 func (n *Namespaces) Put(ctx context.Context, parent, name string, metadata map[string]string) (*fsm.Namespace, error) {
 	name, err := namespaceName(name)
@@ -66,8 +73,8 @@ func (n *Namespaces) Put(ctx context.Context, parent, name string, metadata map[
 		return nil, err
 	}
 	path := above.Path + name + "/"
-	if len(path) > maxNamespacePath {
-		return nil, lease.Invalidf("namespace path is %d bytes long, at most %d are allowed", len(path), maxNamespacePath)
+	if err := checkNamespacePath(path); err != nil {
+		return nil, err
 	}
 	if old != nil {
 		_, err := n.replica.Propose(ctx, &command.PutNamespace{Id: old.ID, Path: old.Path, Metadata: metadata})

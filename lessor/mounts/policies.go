@@ -61,14 +61,8 @@ func (p *Policies) Delete(ctx context.Context, ns, name string) error {
 
 // PutPassword stores a password policy, if passwords can be drawn from it. As in Vault, its name keeps its case.
 func (p *Policies) PutPassword(ctx context.Context, ns, name, text string) error {
-	if _, err := policyName(name); err != nil {
+	if err := CheckPasswordPolicy(name, text); err != nil {
 		return err
-	}
-	if strings.TrimSpace(text) == "" {
-		return lease.Invalidf("missing policy")
-	}
-	if _, err := policy.ParsePassword(text); err != nil {
-		return lease.Invalidf("invalid password policy: %s", err)
 	}
 	_, err := p.replica.Propose(ctx, &command.PutPasswordPolicy{Namespace: ns, Name: name, Text: text})
 	return err

@@ -49,10 +49,18 @@ func (s *Rules) Write(ctx context.Context, kind fsm.QuotaKind, name string, chan
 	return s.put(ctx, q, path)
 }
 
+// CheckName returns why a quota cannot have a name.
+func CheckName(name string) error {
+	if name == "" || len(name) > maxName || field.CheckText(name) != nil {
+		return lease.Invalidf("invalid quota name %q: use plain text of at most %d bytes", lease.Printable(name), maxName)
+	}
+	return nil
+}
+
 // put stores a quota. It sets its Namespace, MountID and Path.
 func (s *Rules) put(ctx context.Context, q fsm.Quota, path string) error {
-	if q.Name == "" || len(q.Name) > maxName || field.CheckText(q.Name) != nil {
-		return lease.Invalidf("invalid quota name %q: use plain text of at most %d bytes", lease.Printable(q.Name), maxName)
+	if err := CheckName(q.Name); err != nil {
+		return err
 	}
 	if err := field.CheckText(path); err != nil {
 		return lease.Invalidf("the path %s: use plain text", err)

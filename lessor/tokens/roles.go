@@ -56,6 +56,21 @@ var roleName = regexp.MustCompile(`^\w([\w.-]*\w)?$`)
 // ValidRoleName reports whether name is valid for a token role.
 func ValidRoleName(name string) bool { return len(name) <= maxRoleName && roleName.MatchString(name) }
 
+func checkRoleName(name string) error {
+	if !ValidRoleName(name) {
+		return lease.Invalidf("role name %q is invalid: give at most %d letters, digits, '_', '-' and '.'", lease.Printable(name), maxRoleName)
+	}
+	return nil
+}
+
+// CheckRole returns why Put would refuse a role. It normalizes the role.
+func CheckRole(r *Role) error {
+	if err := checkRoleName(r.Name); err != nil {
+		return err
+	}
+	return r.check()
+}
+
 // Roles manages the token roles of all namespaces. It is safe for concurrent use.
 type Roles struct {
 	replica *replica.Replica
@@ -85,8 +100,8 @@ func (r *Roles) Get(ns, name string) (*Role, error) {
 // Put creates or changes a token role. change gets the existing role or a new one, and may return an error. It is called
 // again after a conflicting change.
 func (r *Roles) Put(ctx context.Context, ns, name string, change func(*Role) error) error {
-	if !ValidRoleName(name) {
-		return lease.Invalidf("role name %q is invalid: give at most %d letters, digits, '_', '-' and '.'", lease.Printable(name), maxRoleName)
+	if err := checkRoleName(name); err != nil {
+		return err
 	}
 	mount, prefix := r.store(ns)
 	kept := r.barrier.Store(mount)

@@ -1,0 +1,45 @@
+package mounts
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/policy"
+)
+
+// CheckNamespace returns why a namespace cannot have a name or metadata. parent is a path with its final slash, or empty.
+func CheckNamespace(parent, name string, metadata map[string]string) error {
+	name, err := namespaceName(name)
+	return cmp.Or(err, lease.CheckMeta(metadata), checkNamespacePath(parent+name+"/"))
+}
+
+// CheckMount returns why a mount of any type cannot have a path, a description or options. An auth method is given without "auth/".
+func CheckMount(path string, auth bool, description string, options map[string]string) error {
+	if !auth || AuthPrefix+path+"/" != TokenPath { // that one always exists
+		if _, err := mountPath(path, auth); err != nil {
+			return err
+		}
+	}
+	return checkMountTexts(description, options)
+}
+
+// CheckPolicyName returns why a policy cannot have a name.
+func CheckPolicyName(name string) error {
+	_, err := policyName(name)
+	return err
+}
+
+// CheckPasswordPolicy returns why a password policy cannot be stored.
+func CheckPasswordPolicy(name, text string) error {
+	if err := CheckPolicyName(name); err != nil {
+		return err
+	}
+	if strings.TrimSpace(text) == "" {
+		return lease.Invalidf("missing policy")
+	}
+	if _, err := policy.ParsePassword(text); err != nil {
+		return lease.Invalidf("invalid password policy: %s", err)
+	}
+	return nil
+}
