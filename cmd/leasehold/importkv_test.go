@@ -80,7 +80,7 @@ func TestPlanNamesValuesThatDoNotFit(t *testing.T) {
 		GET kv1/large ` + large)
 	plan := runImport(old.side, here.readOnly(), 2)
 	plan.says(`kv1/ | kv tree: failed | kv1/large (value: 300010 bytes | kv1/long (more than 1000 strings
-		auth/cert/certs/web | unsupported | too large
+		auth/cert/certs/web | unsupported | more than 1000 strings
 		secret/ | billing/api (version 1: value: 300010 bytes | many (it keeps 5000 versions | metadata_cas_required
 		auth/approle/role/billing | partly not here: secret/data/billing/api`)
 	plan.hides("s3cret")

@@ -69,6 +69,7 @@ func TestPlanWarnsOfPoliciesThatGrantMoreHere(t *testing.T) {
 		"leases":  rules("sys/leases/lookup/* list sudo"),
 		"drain":   documentedDrainPolicy(t),
 		"queues":  rules("rabbitmq/roles/* create"),
+		"queues2": rules("rabbitmq/roles/* create"),
 		"cloud":   rules("team/+/sts/deploy create"),
 		"certs":   rules("auth/cert/certs/* create"),
 		"tokens":  rules("auth/token/roles/* update"),
@@ -88,6 +89,9 @@ func TestPlanWarnsOfPoliciesThatGrantMoreHere(t *testing.T) {
 		sys/policies/acl/tokens | update without create | auth/token/roles/*
 		auth/approle/role/makers | partly | creating auth/token/roles/* without update`)
 	plan.warnsNotOf("default", "drain", "makers", "merged", "no-list")
+	if table := runImport(old.side, here.readOnly(), 0, "-format=table").stderr; !strings.Contains(table, "acl/queues2: it grants more") {
+		t.Errorf("two policies with the same warning: got\n%s\nwant both named", table)
+	}
 
 	// The warnings are true of this server.
 	token := here.write(`auth/token/create {"policies":["queues","tokens"]}`).Auth.ClientToken
@@ -164,4 +168,12 @@ func TestImportReadsIdentitiesByID(t *testing.T) {
 	})
 	runImport(cleaning, here.readOnly(), 0).says(`auth/kubernetes/role/pods | login role: new
 		auth/userpass/users/operator | /ann would lose pods of group /staff`)
+
+	// A token that may read only names cannot reach this group, which may have a deny.
+	old.set(`LIST identity/group/name {"keys":["staff/"]}`)
+	byName := old.behind(func(w http.ResponseWriter, r *http.Request) bool {
+		return refuse(w, r, "identity/group/id", http.StatusForbidden)
+	})
+	runImport(byName, here.readOnly(), 2).says(`identity/group/name/ | failed | staff/ can be read only by its ID
+		auth/kubernetes/role/pods | withheld`)
 }

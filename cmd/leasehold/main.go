@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/backend/all"
+	"github.com/leasehold/leasehold/backend/dryrun"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
@@ -101,7 +102,7 @@ func checkPolicy(text string) ([]string, error) {
 
 func importAPI() importer.API {
 	return importer.API{Engines: all.Specs(), Route: httpapi.WriteFields, Lists: httpapi.Lists, CheckBody: httpapi.CheckBody,
-		Plugins: all.Plugins()}
+		CheckWrite: httpapi.CheckWrite, DryRun: dryrun.Check, Plugins: all.Plugins()}
 }
 
 // commands are the subcommands that need more packages of this module than the client.

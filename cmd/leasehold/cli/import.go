@@ -219,14 +219,19 @@ func printImport(out *output, report *importer.Report, applied bool) error {
 		return out.marshalled(report)
 	}
 	objects, callers := [][]string{{"Kind", "Path", "Status", "Detail"}}, [][]string{{"Login role", "Callers can move", "Detail"}}
-	var warnings []string
-	warned := map[string][]string{} // the paths, by warning
+	type topic struct{ policy, text string } // each policy is named, because each needs its own correction
+	var warnings []topic
+	warned := map[topic][]string{} // the paths, by warning
 	for _, item := range report.Items {
 		objects = append(objects, []string{item.Kind, item.Path, cmp.Or(string(item.Result), string(item.Status)), item.Reason})
 		if item.Callers != nil && !applied {
 			callers = append(callers, []string{item.Path, item.Callers.CanMove, item.Callers.Reason})
 		}
-		for _, warning := range item.Warnings {
+		for _, text := range item.Warnings {
+			warning := topic{text: text}
+			if item.Kind == importer.PolicyKind {
+				warning.policy = item.Path
+			}
 			if warned[warning] = append(warned[warning], item.Path); len(warned[warning]) == 1 {
 				warnings = append(warnings, warning)
 			}
@@ -243,7 +248,7 @@ func printImport(out *output, report *importer.Report, applied bool) error {
 		if more := len(warned[warning]) - 1; more > 0 {
 			where += " and " + thousands(more) + " more"
 		}
-		fmt.Fprintf(out.stderr, "%s %s\n", out.paint(out.stderr, yellow, "Warning!"), charset.Escape(where+": "+warning))
+		fmt.Fprintf(out.stderr, "%s %s\n", out.paint(out.stderr, yellow, "Warning!"), charset.Escape(where+": "+warning.text))
 	}
 	for _, warning := range report.Warnings {
 		fmt.Fprintf(out.stderr, "%s %s\n", out.paint(out.stderr, yellow, "Warning!"), charset.Escape(warning))

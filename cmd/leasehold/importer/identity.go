@@ -3,6 +3,7 @@ package importer
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -74,7 +75,12 @@ func (p *Plan) readStore(ctx context.Context, ns *namespace, kind string, into m
 		}
 	}
 	found, errs := make([]values, len(names)), make([]error, len(names))
-	p.progress.each(ctx, len(names), func(i int) { found[i], errs[i] = p.from.read(ctx, ns.path+path+names[i]) })
+	p.progress.each(ctx, len(names), func(i int) {
+		found[i], errs[i] = p.from.read(ctx, ns.path+path+names[i])
+		if strings.Trim(names[i], "/") != names[i] { // the path leads to another name, or to none
+			found[i], errs[i] = nil, fmt.Errorf("%s can be read only by its ID: the token needs rights on identity/%s/id", names[i], kind)
+		}
+	})
 	if err = cmp.Or(err, cmp.Or(errs...)); err != nil {
 		ns.guards = append(ns.guards, p.newItem(&ns.place, kind, path, policyStage).fail(err))
 	}

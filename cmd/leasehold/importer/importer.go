@@ -29,6 +29,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lease"
 )
 
 // API says what a Leasehold server accepts.
@@ -40,6 +41,10 @@ type API struct {
 	Lists func(path string) bool
 	// CheckBody returns why a JSON body exceeds the limits of a request.
 	CheckBody func(body []byte) error
+	// CheckWrite returns why a write outside of mounts would be refused. namespace is a path with its final slash, or empty.
+	CheckWrite func(namespace, path string, params map[string]any) error
+	// DryRun makes writes to an empty mount in memory, and returns why the last one would be refused.
+	DryRun func(ctx context.Context, mount lease.Mount, writes ...backend.Request) error
 	// Plugins are the values that plugin_name of a database connection can have.
 	Plugins []string
 }

@@ -96,6 +96,13 @@ func (k *kind) belongsTo(mountType string) bool {
 
 func (k *kind) listed() bool { return strings.HasSuffix(k.path, "/") }
 
+func (k *kind) secretsOf(v values) []string {
+	if k.secrets == nil {
+		return nil
+	}
+	return k.secrets(v)
+}
+
 func always(secrets ...string) func(values) []string {
 	return func(values) []string { return secrets }
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/kv"
 )
 
@@ -69,6 +70,10 @@ func (s *secret) withRaisedLimit(ctx context.Context, settings values, versions 
 func (s *secret) checkLimits(ctx context.Context) error {
 	if n := max(s.span(), s.old.number("max_versions")); n > kv.MaxVersions {
 		return fmt.Errorf("it keeps %d versions, at most %d are allowed", n, kv.MaxVersions)
+	}
+	custom, _ := field.ParseStringMap(s.old["custom_metadata"]) // servers show only texts
+	if err := kv.CheckMetadata(s.key, custom); err != nil {
+		return err
 	}
 	for _, n := range s.numbers() {
 		value, err := s.version(ctx, s.from, s.old, n)

@@ -86,10 +86,11 @@ func (p *Plan) readChildren(ctx context.Context, parent *namespace) {
 			item.fail(err)
 		default:
 			if want := p.translate(item, &parent.place, table, about.object(key)); want != nil {
-				p.compare(item, &namespaces, table, want, have)
+				p.compare(item, &parent.place, &namespaces, table, want, have)
 			}
 		}
-		p.readNamespace(ctx, &namespace{place: place{path: parent.path + name + "/", item: item, here: have != nil, fields: parent.fields}})
+		path := parent.path + name + "/"
+		p.readNamespace(ctx, &namespace{place: place{path: path, within: path, item: item, here: have != nil, fields: parent.fields}})
 	}
 }
 
@@ -111,7 +112,7 @@ func (p *Plan) readMounts(ctx context.Context, ns *namespace) {
 			}
 			item := p.newItem(&ns.place, table.kind, table.prefix+path, mountStage)
 			item.old, item.serves = entry, item.Path
-			m := &mount{place: place{path: item.Path, item: item}, namespace: ns, accessor: entry.text("accessor")}
+			m := &mount{place: place{path: item.Path, within: ns.path, item: item}, namespace: ns, accessor: entry.text("accessor")}
 			ns.mounts, p.byAccessor[m.accessor] = append(ns.mounts, m), m
 			if p.resolve(m, table.prefix != "", here.object(path)) {
 				p.compareMount(ctx, m, table.path+"/"+strings.TrimSuffix(path, "/"), here.object(path))
@@ -216,6 +217,7 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 		}
 		return p.enable(ctx, m, path, body, options)
 	}
+	p.checkWrite(item, &m.place, path+"/tune", body)
 }
 
 // enable creates a mount with its settings, and notes its accessor.

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/backend/kv"
 	"github.com/leasehold/leasehold/client"
 )
 
 // place is a namespace or a mount.
 type place struct {
 	path      string // from the top of the import, with a slash at its end; "" for the top
+	within    string // the path of its namespace; for a namespace, its own
 	mountType string
 	item      *Item // nil for the top
 	// here means that the new server has the place, and of the same type. Nothing is read there otherwise: in another engine, the
@@ -91,7 +91,7 @@ func (p *Plan) readObject(ctx context.Context, at *place, k *kind, name string) 
 		return p.settingsOnlyHere(ctx, at, k)
 	}
 	item := p.newItem(at, k.name, k.path+name, k.stage)
-	item.name, item.old = name, answer
+	item.kind, item.name, item.old = k, name, answer
 	if k.serves != "" {
 		item.serves = at.path + k.serves + name
 	}
@@ -109,7 +109,7 @@ func (p *Plan) readObject(ctx context.Context, at *place, k *kind, name string) 
 			return item.fail(err)
 		}
 	}
-	p.compare(item, k, table, want, have)
+	p.compare(item, at, k, table, want, have)
 	return item
 }
 
@@ -155,12 +155,8 @@ func (p *Plan) translate(item *Item, at *place, table *field.Table, answer value
 }
 
 // compare sets the status of an object, and how it is written. answer is what the new server has; nil if it has nothing.
-func (p *Plan) compare(item *Item, k *kind, table *field.Table, want, answer values) {
-	var secrets []string
-	if k.secrets != nil {
-		secrets = k.secrets(item.old)
-	}
-	given := p.options.Secrets.of(item.Path)
+func (p *Plan) compare(item *Item, at *place, k *kind, table *field.Table, want, answer values) {
+	secrets, given := k.secretsOf(item.old), p.options.Secrets.of(item.Path)
 	for _, name := range given.names() {
 		if table.Find(name) == nil {
 			item.set(Failed, "the file of secrets has a field that does not exist: %s", name)
@@ -171,10 +167,6 @@ func (p *Plan) compare(item *Item, k *kind, table *field.Table, want, answer val
 		delete(want, "password") // it came with the old server's connection string
 	}
 	want.merge(given)
-	if want.number("max_versions") > kv.MaxVersions {
-		item.set(Unsupported, "max_versions can be at most %d here: give a lower one in the file of secrets", kv.MaxVersions)
-		return
-	}
 	have, _ := known(table, answer)
 	addOmitted(table, want, have)
 	item.warnOfUncompared(table, want, have)
@@ -196,9 +188,7 @@ func (p *Plan) compare(item *Item, k *kind, table *field.Table, want, answer val
 		}
 	}
 	body := request(table, want, have)
-	if err := p.options.API.checkRequest(body); err != nil && item.Status != Same {
-		item.Secrets = nil
-		item.set(Unsupported, "it is too large: %v", err)
+	if p.checkWrite(item, at, item.Path, body); !item.works() {
 		return
 	}
 	item.write = func(ctx context.Context) error { return p.send(ctx, item, item.Path, body) }
@@ -227,8 +217,7 @@ func warnOfSharedAccount(item *Item, k *kind, want, have values, overwrite bool)
 // send writes to the new server, and keeps its warnings.
 func (p *Plan) send(ctx context.Context, item *Item, path string, body values) error {
 	answer, err := p.to.write(ctx, path, body)
-	secrets := p.options.Secrets.of(item.Path)
-	secrets["password"] = body["password"]
+	secrets := p.secretsIn(item, body)
 	if err != nil {
 		return errors.New(scrub(err.Error(), secrets))
 	}
@@ -248,6 +237,7 @@ func (p *Plan) readObjects(ctx context.Context, m *mount) {
 		}
 		items := p.readKind(ctx, &m.place, k)
 		for _, item := range items {
+			p.checkInEngine(ctx, m, item, configs)
 			item.needs = append(item.needs, m.needsOf(item, configs)...)
 		}
 		if m.here && (k.stage == roleStage || k.stage == loginStage) {

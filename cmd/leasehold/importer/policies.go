@@ -25,7 +25,10 @@ type aclPolicy struct {
 	lacks []string // what it grants that will not be here
 }
 
-var policies = kind{name: "policy", path: aclPath, stage: policyStage}
+// PolicyKind is the Kind of an ACL policy.
+const PolicyKind = "policy"
+
+var policies = kind{name: PolicyKind, path: aclPath, stage: policyStage}
 
 // builtInPolicies cannot be written.
 var builtInPolicies = []string{policy.RootName, policy.WrappingName, "control-group"}
@@ -113,6 +116,7 @@ func (p *Plan) comparePolicy(ns *namespace, item *Item, path string, here values
 		want["policy"] = p.rewriteAccessors(text) // the mounts exist by now
 		return p.send(ctx, item, item.Path, request(table, want, have))
 	}
+	p.checkWrite(item, &ns.place, item.Path, request(table, want, have))
 }
 
 // checkForeignTemplates reports whether the templates in a policy of Vault or OpenBao grant no more here than there.

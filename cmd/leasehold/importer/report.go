@@ -48,6 +48,7 @@ type Item struct {
 	Values   *Values  `json:"values,omitempty"`  // of a kv tree
 	Warnings []string `json:"warnings,omitempty"`
 
+	kind    *kind // nil unless readObject has read it
 	name    string
 	serves  string // the path at or below which callers use it
 	stage   stage

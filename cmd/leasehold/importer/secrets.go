@@ -104,6 +104,15 @@ func (r *Report) Skeleton(given Secrets) []byte {
 // passwordSetting matches a password in a connection string, also in one that is percent-encoded.
 var passwordSetting = regexp.MustCompile(`(?i)(password(?:=|%3D))(?:'(?:\\.|[^'\\])*'|\S+)`)
 
+// secretsIn returns the fields of an object's write that no message may show.
+func (p *Plan) secretsIn(item *Item, body values) values {
+	secrets := p.options.Secrets.of(item.Path)
+	if body.has("password") {
+		secrets["password"] = body["password"]
+	}
+	return secrets
+}
+
 // scrub removes secrets from a server's message.
 func scrub(message string, secrets values) string {
 	for _, name := range secrets.names() {

@@ -148,15 +148,6 @@ func (api API) refusal(mountType string, fields values) string {
 	return ""
 }
 
-// checkRequest returns why this server would refuse a body because of its size.
-func (api API) checkRequest(body values) error {
-	text, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	return api.CheckBody(text)
-}
-
 // addOmitted adds the fields to want that are set here, and that the old server leaves out of its answer when they are empty.
 func addOmitted(table *field.Table, want, have values) {
 	for name := range have {

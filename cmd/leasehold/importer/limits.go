@@ -1,0 +1,137 @@
+package importer
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/userpass"
+	"github.com/leasehold/leasehold/lease"
+)
+
+// checkRequest returns why this server would refuse a body because of its size.
+func (api API) checkRequest(body values) error {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return api.CheckBody(text)
+}
+
+// received returns a body in the form in which the server decodes it.
+func received(body values) (map[string]any, error) {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
+	}
+	return field.ParseObject(text)
+}
+
+// wouldWrite reports whether Apply writes an object, once it has its secrets.
+func (p *Plan) wouldWrite(item *Item) bool {
+	return item.Status == New || item.Status == NeedsSecret || item.Status == Differs && p.options.Overwrite
+}
+
+// refuse gives an object the reason why this server would refuse its write.
+func (p *Plan) refuse(item *Item, err error) {
+	item.Secrets, item.write = nil, nil
+	item.set(Unsupported, "it would be refused: %s", scrub(err.Error(), p.secretsIn(item, item.applies)))
+}
+
+// checkWrite applies the limits of requests, and those of the routes outside of mounts. path includes the namespace of at.
+func (p *Plan) checkWrite(item *Item, at *place, path string, body values) {
+	if !p.wouldWrite(item) {
+		return
+	}
+	if err := p.options.API.checkRequest(body); err != nil {
+		p.refuse(item, err)
+		return
+	}
+	params, err := received(body)
+	if err == nil {
+		namespace := strings.TrimPrefix(strings.Trim(p.options.To.Namespace, "/")+"/"+at.within, "/")
+		err = p.options.API.CheckWrite(namespace, strings.TrimPrefix(path, at.within), params)
+	}
+	if err != nil {
+		p.refuse(item, err)
+	}
+}
+
+// checkInEngine applies the limits of a mount's engine to an object, by a dry run. configs are the settings and connections of m.
+func (p *Plan) checkInEngine(ctx context.Context, m *mount, item *Item, configs []*Item) {
+	if m.spec == nil || p.from.leasehold || !p.wouldWrite(item) { // the objects of a Leasehold have passed these checks
+		return
+	}
+	objects := []*Item{item}
+	if m.mountType == "database" && item.stage == roleStage { // the connection says in which language the statements are
+		i := slices.IndexFunc(configs, func(c *Item) bool { return c.name == item.old.text("db_name") })
+		if i < 0 {
+			return
+		}
+		objects = []*Item{configs[i], item}
+	}
+	var writes []backend.Request
+	for _, object := range objects {
+		path := strings.TrimPrefix(object.Path, m.path)
+		body := p.dryRunBody(object, m.fields(path))
+		if body == nil {
+			return
+		}
+		if object != item { // the role may exist here already
+			body["allowed_roles"] = "*"
+		}
+		params, err := received(body)
+		if err != nil {
+			return
+		}
+		writes = append(writes, backend.Request{Path: path, Params: params})
+	}
+	options, _ := field.ParseStringMap(m.item.old["options"]) // servers show only texts
+	mount := lease.Mount{Path: strings.TrimPrefix(m.path, m.within), Type: typeOf(m.item.old), Options: options}
+	if err := p.options.API.DryRun(ctx, mount, writes...); err != nil {
+		p.refuse(item, err)
+	}
+}
+
+// standIns take the place of missing secrets in a dry run. There is none for a private key or a revocation list.
+var standIns = values{"username": "stand-in", "password": "stand-in", "secret_key": "stand-in", "sentinel_password": "stand-in",
+	"oidc_client_secret": "stand-in", "connection_uri": "https://stand-in.invalid"}
+
+// standInHash saves a dry run the time to hash a user's password.
+var standInHash = "$2a$" + strconv.Itoa(userpass.MaxCost) + "$" + strings.Repeat(".", 53)
+
+// offlineFields make a write leave its target alone.
+var offlineFields = values{"verify_connection": false, "skip_jwks_validation": true, "skip_import_rotation": true}
+
+// dryRunBody returns a write that creates an object as it is after Apply; nil if a field is not known.
+func (p *Plan) dryRunBody(item *Item, table *field.Table) values {
+	if item.applies == nil {
+		return nil
+	}
+	body := p.options.Secrets.of(item.Path)
+	body.merge(request(table, item.applies, nil))
+	for _, name := range item.kind.secretsOf(item.applies) {
+		if !body.has(name) && !body.has(name+"_hash") {
+			if body[name] = standIns[name]; body[name] == nil {
+				return nil
+			}
+		}
+	}
+	if password := body.text("password"); table.Find("password_hash") != nil && password != "" && len(password) <= userpass.MaxPassword {
+		delete(body, "password")
+		body["password_hash"] = standInHash
+	}
+	for name, value := range offlineFields {
+		if table.Find(name) != nil {
+			body[name] = value
+		}
+	}
+	if item.Kind == staticKind && !scheduled(body) { // as in takeOver
+		body["rotation_period"], body[pausedField] = 0, true
+	}
+	return body
+}
