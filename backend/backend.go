@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"log/slog"
 	"net/netip"
 	"time"
 
@@ -144,6 +145,8 @@ type Request struct {
 	Origin interface{ Lineage() string }
 	// Features is used through HasLevel. May be nil in tests.
 	Features interface{ FeatureLevel() uint32 }
+	// Log is the server's log, for failures that no caller is told of. May be nil in tests.
+	Log *slog.Logger
 	// Passwords is used through PasswordPolicy and DrawPassword. May be nil in tests.
 	Passwords PasswordPolicies
 	// These are used through MountsOfType, RootRotated, RequireLevel, ReportRotation and LogWarning. They are set only for a

@@ -50,6 +50,7 @@ type issuer struct {
 	saved        *keySet // the copy in the store; nil: none for this owner
 	savedVersion backend.Version
 	saveTried    time.Time // by saveIfDue
+	saveFails    bool      // the last save has failed, which was logged
 }
 
 // keySet is the result of a fetch.

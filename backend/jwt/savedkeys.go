@@ -43,10 +43,10 @@ func ownerOf(req *backend.Request, config backend.Version) string {
 	return hex.EncodeToString([]byte(mark)) + " " + req.Lineage()
 }
 
-// mountOf returns the part of a request that an issuer may keep: the mount's store and the cluster's time, history and level.
+// mountOf returns the part of a request that an issuer may keep: the mount, its store, the log, and the cluster's time, history and level.
 func mountOf(req *backend.Request) *backend.Request {
 	return &backend.Request{Store: cmp.Or(req.CacheStore, req.Store), Now: req.Now, Clock: req.Clock, Origin: req.Origin,
-		Features: req.Features}
+		Features: req.Features, Mount: req.Mount, Log: req.Log}
 }
 
 // load reads the copy if it has changed, and uses it if it is newer than this node's keys. The caller holds i.mu.
@@ -99,10 +99,26 @@ func (i *issuer) save() {
 	if i.fetch == nil || !i.mount.HasLevel(levelOfSavedKeys) {
 		return
 	}
+	var err error
 	for range saveTries {
-		if err := i.trySave(); !errors.Is(err, lease.ErrChanged) {
-			return
+		if err = i.trySave(); !errors.Is(err, lease.ErrChanged) {
+			break
 		}
+	}
+	if !errors.Is(err, lease.ErrNotLeader) && i.backend.ctx.Err() == nil {
+		i.logSave(err)
+	}
+}
+
+// logSave logs only the first of a series of failures, because anybody can cause another attempt.
+func (i *issuer) logSave(err error) {
+	i.mu.Lock()
+	first := err != nil && !i.saveFails
+	i.saveFails = err != nil
+	i.mu.Unlock()
+	if first && i.mount.Log != nil {
+		i.mount.Log.Warn("the issuer's keys were not saved: the next leader may have older ones or none while the issuer is down",
+			"namespace", i.mount.Mount.Namespace, "mount", i.mount.Mount.Path, "err", err)
 	}
 }
 
@@ -121,7 +137,7 @@ func (i *issuer) trySave() error {
 	err := i.write(seen, savedKeys{Owner: owner, At: set.at, Asked: set.asked, Keys: set.keys, Provider: set.provider})
 	if err != nil && !errors.Is(err, lease.ErrChanged) && saved != nil && !set.keys.includes(saved.keys) {
 		// If there is no room for the new keys, the withdrawn ones must still go. The earlier time lets a later save replace this.
-		return i.write(seen, savedKeys{Owner: owner, At: set.at - 1, Asked: set.asked})
+		return errors.Join(err, i.write(seen, savedKeys{Owner: owner, At: set.at - 1, Asked: set.asked}))
 	}
 	return err
 }

@@ -1,12 +1,15 @@
 package jwt_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -43,6 +46,7 @@ type cluster struct {
 	mount  *lease.Mount
 	url    string
 	a, b   jose.JSONWebKey // at first, the issuer publishes a
+	log    bytes.Buffer    // of all nodes
 
 	mu        sync.Mutex // guards the fields below
 	published []jose.JSONWebKey
@@ -109,7 +113,7 @@ func (c *cluster) failOver() (former *core.Core) {
 	method := jwt.New(jwt.Options{Dialer: c.dialer})
 	c.t.Cleanup(func() { method.Close() })
 	c.Backends = backend.NewRegistry(method)
-	former, c.Core = c.Core, c.NewCore(nil)
+	former, c.Core = c.Core, c.NewCore(slog.New(slog.NewTextHandler(&c.log, nil)))
 	return former
 }
 
@@ -362,6 +366,54 @@ func TestForgedTokensDoNotFillTheLog(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAFailedSaveIsLoggedOnce(t *testing.T) {
+	inCluster(t, 0, func(c *cluster) {
+		rotate := func(wantWarnings int) {
+			c.t.Helper()
+			key := signingKey("next")
+			c.publish(key)
+			for range 3 {
+				c.pass(time.Minute)
+				c.login(key, accepted)
+			}
+			if got := strings.Count(c.log.String(), "keys were not saved"); got != wantWarnings {
+				c.t.Fatalf("got %d warnings, want %d:\n%s", got, wantWarnings, &c.log)
+			}
+		}
+		c.Proposer.FailOn(&command.SwapEntry{}, lessortest.Refuse) // as on a follower
+		rotate(0)
+		c.Proposer.FailOn(&command.SwapEntry{}, lessortest.LoseBefore)
+		rotate(1)
+		c.Proposer.Fault(nil)
+		rotate(1)
+
+		// Only the removal of the withdrawn key succeeds.
+		swaps := 0
+		c.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
+			if _, ok := cmd.(*command.SwapEntry); ok {
+				if swaps++; swaps == 1 {
+					return lessortest.LoseBefore
+				}
+			}
+			return lessortest.Commit
+		})
+		rotate(2)
+		if !strings.Contains(c.log.String(), "mount="+c.mount.Path) {
+			c.t.Errorf("the warning does not name the mount:\n%s", &c.log)
+		}
+	})
+}
+
+func TestKeysAreSavedAgainAfterTheCopyHasExpired(t *testing.T) {
+	inCluster(t, 0, func(c *cluster) {
+		c.pass(25 * time.Hour)
+		c.login(c.a, accepted)
+		c.stopIssuer()
+		c.failOver()
+		c.login(c.a, accepted)
+	})
 }
 
 func TestSavedKeysWaitForTheirFeatureLevel(t *testing.T) {

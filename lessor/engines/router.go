@@ -170,7 +170,7 @@ func (r *Router) BackendRequest(req Request) *backend.Request {
 		Mount: req.Mount, Operation: req.Operation, Path: req.Path, Params: req.Params, Store: r.barrier.Store(req.Mount.ID),
 		Token: req.Token, Cluster: r.replica.ShortClusterID(), DevMode: r.devMode, Now: now, ClientAddr: req.ClientAddr,
 		Random: r.replica.Rand, Origin: r.replica, Features: r.replica, Passwords: r, Clock: r.replica.Now,
-		Live: func(role string) int { return r.countLeases(req.Mount.ID, role) },
+		Log: r.rotations.log, Live: func(role string) int { return r.countLeases(req.Mount.ID, role) },
 	}
 }
 
