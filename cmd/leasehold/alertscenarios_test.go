@@ -140,6 +140,7 @@ func snapshotsAndRestore(t *testing.T, w *seriesWatch) {
 	w.await("leasehold_last_backup_timestamp_seconds", above(0))
 	w.await("leasehold_scheduled_snapshot_last_timestamp_seconds", above(0))
 	w.await("leasehold_scheduled_snapshot_period_seconds", equal(1))
+	w.await("leasehold_log_time_seconds", above(0))
 	if err := os.Rename(file, archives); err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ var alertScenarios = []alertScenario{
 	{"snapshots and a restore", snapshotsAndRestore, []string{`leasehold_scheduled_snapshots_total{result="ok"}`,
 		`leasehold_scheduled_snapshots_total{result="error"}`, "leasehold_restore_held", otherProblems, "leasehold_mount_overdue",
 		"leasehold_last_backup_timestamp_seconds", "leasehold_scheduled_snapshot_last_timestamp_seconds",
-		"leasehold_scheduled_snapshot_period_seconds"}},
+		"leasehold_scheduled_snapshot_period_seconds", "leasehold_log_time_seconds"}},
 	{"a drill", restoredAsDrill, []string{"leasehold_drill"}},
 	{"a slow disk and a lost member", slowDiskAndLostMember, []string{"vault_raft_peers", "leasehold_failure_tolerance",
 		"leasehold_peer_lag_entries", "leasehold_peer_healthy",

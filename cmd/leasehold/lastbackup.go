@@ -23,17 +23,17 @@ type backupStatus struct {
 // sentSnapshot is a snapshot that a client has received.
 type sentSnapshot struct {
 	clusterID string
-	at        time.Time
+	at        time.Time // log time, like that of scheduled snapshots
 }
 
 func (n *node) noteSnapshotSent() {
 	origin := n.origin()
 	n.backups.origin.Store(&origin)
-	n.backups.sent.Store(&sentSnapshot{origin.ClusterID, time.Now().Truncate(time.Second)})
+	n.backups.sent.Store(&sentSnapshot{origin.ClusterID, n.cluster.Now().Std().Truncate(time.Second)})
 }
 
-// lastBackup returns the time of this cluster's newest snapshot that this node has in its directory or has sent to a client; zero
-// for none.
+// lastBackup returns the log time of this cluster's newest snapshot that this node has in its directory or has sent to a client;
+// zero for none.
 func (n *node) lastBackup() (last time.Time) {
 	present := n.backups.origin.Load()
 	if present == nil {
@@ -60,7 +60,7 @@ func (n *node) watchBackups(ctx context.Context) {
 	}
 	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "leasehold_last_backup_timestamp_seconds",
-		Help: "Time of this cluster's newest snapshot that this node has in its directory or has sent to a client, 0 if there is none.",
+		Help: "Log time of this cluster's newest snapshot that this node has in its directory or has sent to a client, 0 if there is none.",
 	}, func() float64 { return float64(max(n.lastBackup().Unix(), 0)) }))
 }
 
