@@ -60,7 +60,7 @@ var kinds = []description{
 	{SnapshotDamaged, "a damaged snapshot was set aside: test the disk, then delete it"},
 	{AuditFails, "an audit device is not accepting records"},
 	{AuditAltered, "an audit log was altered or truncated: verify it, then restart the node"},
-	{BackupFails, "scheduled snapshots are not being saved: check storage.snapshot_dir"},
+	{BackupFails, "this node cannot save scheduled snapshots: check storage.snapshot_dir"},
 	{CertificateEnds, "a certificate has expired or expires soon: replace its files"},
 	{ReloadFailed, "a file could not be reloaded, and the next start may fail: fix it and reload"},
 	{GossipKeysUnsaved, "the gossip keys were not saved, so a restart would bring back the old ones"},

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -16,6 +17,8 @@ const hangsAfter = 30 * time.Minute
 type condition struct {
 	busySince lease.Time // 0: no attempt is under way
 	failure   error      // of the last attempt in this leadership
+
+	unwritable error // of the last Prepare
 }
 
 func (s *Schedule) note(change func(*condition)) {
@@ -24,9 +27,13 @@ func (s *Schedule) note(change func(*condition)) {
 	change(&s.condition)
 }
 
-// Survey keeps Newest up to date on a node that does not lead, until ctx ends. It only reads.
+// Survey keeps Newest up to date on a node that does not lead, until ctx ends. It only reads, except to repeat a Prepare that has failed.
 func (s *Schedule) Survey(ctx context.Context) {
-	for ctx.Err() == nil {
+	for prepared := false; ctx.Err() == nil; {
+		s.note(func(c *condition) { prepared = c.unwritable == nil })
+		if !prepared {
+			_ = s.Prepare() // Failing has the result
+		}
 		present := s.cfg.Origin()
 		_, _, _ = s.findNewest(ctx, present) // the leader reports a directory that cannot be read
 		s.pause(ctx, surveyEvery, present, nil)
@@ -37,7 +44,7 @@ func (s *Schedule) Survey(ctx context.Context) {
 // for neither the disk nor the state.
 func (s *Schedule) Newest(present fsm.Origin) lease.Time { return s.catalog.newest(present) }
 
-// Failing returns an error while this node should save archives and cannot.
+// Failing returns an error while this node should save archives and cannot, or has not been able to write since its start.
 func (s *Schedule) Failing() error {
 	s.mu.Lock()
 	c := s.condition
@@ -45,5 +52,5 @@ func (s *Schedule) Failing() error {
 	if c.busySince != 0 && s.cfg.Now().Sub(c.busySince) > hangsAfter {
 		return fmt.Errorf("a write to %s has not finished in %v", s.cfg.Dir, hangsAfter)
 	}
-	return c.failure
+	return cmp.Or(c.failure, c.unwritable)
 }

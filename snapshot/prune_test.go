@@ -133,6 +133,21 @@ func TestScheduleKeepsWhatIsNotItsBackup(t *testing.T) {
 	})
 }
 
+// The schedule may notice a restore before its duty is ended.
+func TestADrillSavesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newKeeper(t, "n1", t.TempDir())
+		defer lead(t, k.schedule(t))()
+		time.Sleep(time.Minute)
+		k.taking(func(io.Writer) error {
+			t.Error("the drill saves an archive")
+			return errors.New("refused")
+		})
+		k.of.Load().restore(t, newCluster(t, "other"), &command.CommitRestore{Restore: "r1", Drill: true})
+		time.Sleep(time.Minute)
+	})
+}
+
 func TestAnArchiveThatCannotBeReadBackReplacesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newKeeper(t, "n1", t.TempDir())

@@ -80,8 +80,15 @@ func NewSchedule(cfg ScheduleConfig) *Schedule {
 	}
 }
 
-// Prepare creates the directory if necessary, and returns an error if archives cannot be written to it.
+// Prepare creates the directory if necessary, and returns an error if archives cannot be written to it. Failing then returns
+// that error too, until Survey finds the directory writable.
 func (s *Schedule) Prepare() error {
+	err := s.probe()
+	s.note(func(c *condition) { c.unwritable = err })
+	return err
+}
+
+func (s *Schedule) probe() error {
 	if err := os.MkdirAll(s.cfg.Dir, dirMode); err != nil {
 		return err
 	}
@@ -180,7 +187,7 @@ func (s *Schedule) work(ctx context.Context) {
 	s.removeLeftovers()
 	for ctx.Err() == nil {
 		present := s.cfg.Origin()
-		if present.ClusterID == "" { // there is nothing to save yet
+		if present.ClusterID == "" || present.Drill { // a drill's archives never count, so one would always be due
 			s.pause(ctx, s.cfg.Every, present, nil)
 			continue
 		}
@@ -203,11 +210,12 @@ func (s *Schedule) work(ctx context.Context) {
 	}
 }
 
-// pause returns after wait, or earlier if ctx ends, wake receives or the state's origin is no longer the given one.
+// pause returns after wait, or earlier if ctx ends, wake receives or the state's origin is no longer the given one. It also watches log
+// time, which jumps when an operator confirms an outage.
 func (s *Schedule) pause(ctx context.Context, wait time.Duration, origin fsm.Origin, wake <-chan struct{}) {
 	over, check := time.After(wait), time.NewTicker(originCheck)
 	defer check.Stop()
-	for s.cfg.Origin() == origin {
+	for begun := s.cfg.Now(); s.cfg.Origin() == origin && s.cfg.Now().Sub(begun) < wait; {
 		select {
 		case <-check.C:
 		case <-over:

@@ -318,6 +318,49 @@ func TestScheduleNeedsItsDirectory(t *testing.T) {
 	}
 }
 
+// A node that has started without a usable directory says so before it has to lead.
+func TestAFollowerReportsAnUnwritableDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		parent := t.TempDir()
+		put(t, parent, "file", nil)
+		k := newKeeper(t, "n2", filepath.Join(parent, "file", "backups"))
+		s := snapshot.NewSchedule(k.ScheduleConfig)
+		if s.Prepare() == nil {
+			t.Fatal("a directory was made below a file")
+		}
+		go s.Survey(t.Context())
+		time.Sleep(90 * time.Second)
+		if s.Failing() == nil {
+			t.Error("no problem is reported")
+		}
+		if err := os.Remove(filepath.Join(parent, "file")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if err := s.Failing(); err != nil {
+			t.Errorf("after the repair: %v", err)
+		}
+		wantNames(t, k.Dir)
+	})
+}
+
+// After a confirmed outage the newest archive is old at once, and its alert would fire before the period is over.
+func TestScheduleFollowsAJumpOfLogTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newKeeper(t, "n1", t.TempDir())
+		var jump atomic.Int64
+		k.Now = func() lease.Time { return lease.At(time.Now().Add(time.Duration(jump.Load()))) }
+		s := k.schedule(t)
+		defer lead(t, s)()
+		time.Sleep(time.Minute)
+		jump.Store(int64(72 * time.Hour))
+		time.Sleep(time.Minute)
+		if got := s.Stats().Taken; got != 2 {
+			t.Errorf("%d archives were saved, want 2", got)
+		}
+	})
+}
+
 // Requested archives are saved at once, again after a failure, and do not displace those of earlier periods.
 func TestScheduleSavesOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
