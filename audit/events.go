@@ -173,7 +173,7 @@ func (l *Log) deliverEvents(devices []*device, batch []Event) bool {
 	}
 	timer := time.NewTimer(l.cfg.Timeout)
 	defer timer.Stop()
-	timeout, whole := &writeTimeout{cfg: &l.cfg, timer: timer, begun: l.cfg.Now()}, false
+	timeout, whole := &writeTimeout{cfg: &l.cfg, timer: timer, watch: l.cfg.Awake.Start()}, false
 	for i, d := range devices {
 		taken := 0
 		for _, r := range sent[i] {

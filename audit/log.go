@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
@@ -21,6 +22,7 @@ type Config struct {
 	Dir     string      // directory for the heads of the chains; "" to keep none
 	Dialer  dial.Dialer // for socket devices
 	Now     func() time.Time
+	Awake   *awake.Clock // nil: pauses of the process are not noticed
 	Log     *slog.Logger
 	Timeout time.Duration // how long a device may take to write a record; 0 means two seconds
 }
@@ -182,7 +184,7 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 	timer.Reset(l.cfg.Timeout)
 	defer l.timers.Put(timer)
 	defer timer.Stop()
-	timeout, taken := &writeTimeout{cfg: &l.cfg, timer: timer, begun: l.cfg.Now()}, false
+	timeout, taken := &writeTimeout{cfg: &l.cfg, timer: timer, watch: l.cfg.Awake.Start()}, false
 	for _, hanging := range [...]bool{false, true} {
 		for _, to := range sent {
 			if to.hanging != hanging {

@@ -1,37 +1,75 @@
 package audit_test
 
 import (
+	"context"
 	"log/slog"
-	"sync/atomic"
+	"net"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/audit"
+	"github.com/leasehold/leasehold/internal/awake/awaketest"
+	"github.com/leasehold/leasehold/internal/dial"
 )
 
-// pausedSink is a device during whose writes the process is paused for a minute. The timeout wakes before the write does.
-type pausedSink struct{ paused *atomic.Int64 }
-
-func (pausedSink) Open() ([]byte, error) { return nil, nil }
-
-func (s pausedSink) Write([]byte) error {
-	time.Sleep(time.Millisecond)
-	s.paused.Add(int64(time.Minute))
-	time.Sleep(time.Second)
-	return nil
+// lateCollector is a dialer and its connection. The first call of one kind times out, just after the caller's wait for the device.
+type lateCollector struct {
+	dial.Dialer
+	net.Conn
+	late     string // "dial" or "write"
+	received []byte
 }
 
+func (c *lateCollector) timesOut(call string) bool {
+	if c.late != call {
+		return false
+	}
+	c.late = ""
+	time.Sleep(2*time.Second + time.Millisecond)
+	return true
+}
+
+func (c *lateCollector) Dial(context.Context, string, string, dial.Options) (net.Conn, error) {
+	if c.timesOut("dial") {
+		return nil, os.ErrDeadlineExceeded
+	}
+	return c, nil
+}
+
+func (c *lateCollector) Write(p []byte) (n int, err error) {
+	if c.timesOut("write") {
+		p, err = p[:len(p)/2], os.ErrDeadlineExceeded
+	}
+	c.received = append(c.received, p...)
+	return len(p), err
+}
+
+func (*lateCollector) SetWriteDeadline(time.Time) error { return nil }
+func (*lateCollector) Close() error                     { return nil }
+
 func TestL16_APauseIsNotTheDevicesFault(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var paused atomic.Int64
-		l := audit.New(audit.Config{Node: "n1", Log: slog.New(slog.DiscardHandler), Timeout: time.Second,
-			Now: func() time.Time { return time.Now().Add(time.Duration(paused.Load())) }})
-		defer l.Close()
-		l.Configure(1, []audit.Device{{ID: "a", Path: "a/", Type: "file", Key: []byte("a"), Options: map[string]string{"file_path": "discard"}}})
-		l.SetSink("a/", pausedSink{&paused})
-		if err := l.Request(&audit.Request{ID: "1"}, ""); err != nil {
-			t.Errorf("a record during a pause: %v", err)
+	for _, late := range []string{"dial", "write"} {
+		for _, paused := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				collector := &lateCollector{late: late}
+				l := audit.New(audit.Config{Node: "n1", Log: slog.New(slog.DiscardHandler), Dialer: collector, Now: time.Now,
+					Awake: awaketest.Clock(paused)})
+				defer l.Close()
+				l.Configure(1, socketDevice("tcp", "collector.test:9090"))
+				err := l.Request(&audit.Request{ID: "1"}, "")
+				time.Sleep(time.Second)
+				if problem := l.Failing(); (err == nil) != paused || (problem == nil) != paused {
+					t.Fatalf("%s, paused %v: got the error %v and the problem %v", late, paused, err, problem)
+				}
+				if !paused {
+					return
+				}
+				if broken, _, err := verify("", collector.received); broken != nil || err != nil {
+					t.Errorf("%s: the collector got %q: %v, %v", late, collector.received, broken, err)
+				}
+			})
 		}
-	})
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
@@ -33,7 +34,7 @@ type sink interface {
 func (s settings) sink(cfg Config) sink {
 	switch {
 	case s.address != "":
-		return &socketSink{dialer: cfg.Dialer, network: s.network, address: s.address, timeout: s.timeout}
+		return &socketSink{dialer: cfg.Dialer, network: s.network, address: s.address, timeout: s.timeout, awake: cfg.Awake}
 	case s.path == toStdout:
 		return &streamSink{os.Stdout}
 	case s.path == toDiscard:
@@ -163,26 +164,45 @@ type socketSink struct {
 	dialer           dial.Dialer
 	network, address string
 	timeout          time.Duration
+	awake            *awake.Clock
 	conn             net.Conn
 }
 
 func (s *socketSink) open() ([]byte, error) {
 	_ = s.close()
-	conn, err := s.dialer.Dial(context.Background(), s.network, s.address, dial.Options{Timeout: s.timeout})
-	if err != nil {
-		return nil, err
+	return nil, s.repeatAfterPause(func() error {
+		conn, err := s.dialer.Dial(context.Background(), s.network, s.address, dial.Options{Timeout: s.timeout})
+		if err == nil {
+			s.conn = conn
+		}
+		return err
+	})
+}
+
+// repeatAfterPause tries once more if the first attempt has failed while the process was paused.
+func (s *socketSink) repeatAfterPause(attempt func() error) error {
+	watch := s.awake.Start()
+	if err := attempt(); err == nil || !watch.MostlyPaused() {
+		return err
 	}
-	s.conn = conn
-	return nil, nil
+	return attempt()
+}
+
+// send writes data within the timeout. After a pause it continues with the rest, so that no line is cut or sent twice.
+func (s *socketSink) send(data []byte) error {
+	return s.repeatAfterPause(func() error {
+		if err := s.conn.SetWriteDeadline(time.Now().Add(s.timeout)); err != nil {
+			return err
+		}
+		n, err := s.conn.Write(data)
+		data = data[n:]
+		return err
+	})
 }
 
 func (s *socketSink) write(lines []byte) error {
-	if err := s.conn.SetWriteDeadline(time.Now().Add(s.timeout)); err != nil {
-		return err
-	}
 	if s.network != "udp" {
-		_, err := s.conn.Write(lines)
-		return err
+		return s.send(lines)
 	}
 	for len(lines) > 0 { // one datagram per line
 		n := 1
@@ -192,7 +212,7 @@ func (s *socketSink) write(lines []byte) error {
 		if n > maxDatagram {
 			return fmt.Errorf("a record of %d bytes does not fit in a datagram of %d: use tcp", n, maxDatagram)
 		}
-		if _, err := s.conn.Write(lines[:n]); err != nil {
+		if err := s.send(lines[:n]); err != nil {
 			return err
 		}
 		lines = lines[n:]

@@ -1,12 +1,16 @@
 package audit
 
-import "time"
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/internal/awake"
+)
 
 // writeTimeout is the time that the devices have together to write what was sent to them.
 type writeTimeout struct {
 	cfg            *Config
-	timer          *time.Timer // set to cfg.Timeout at begun
-	begun          time.Time
+	timer          *time.Timer // set to cfg.Timeout when watch was started
+	watch          awake.Stopwatch
 	extended, over bool
 }
 
@@ -18,8 +22,7 @@ func (t *writeTimeout) wait(done <-chan error) (ok bool, result error) {
 			return true, result
 		case <-t.timer.C:
 		}
-		// A timer that fires late shows that the process was paused, and the device's writer with it.
-		if late := t.cfg.Now().Sub(t.begun) - t.cfg.Timeout; late > t.cfg.Timeout/20 && !t.extended {
+		if !t.extended && t.watch.MostlyPaused() { // and so was the device's writer
 			t.extended = true
 			t.timer.Reset(t.cfg.Timeout)
 		} else {

@@ -290,6 +290,8 @@ type Destruction struct {
 	ExpireTime   time.Time
 	Internal     []byte
 	Store        Store
+	// Rollback means that the issuance did not complete. Only the log of last calls needs to know.
+	Rollback bool
 	// Warning is set by a Destroy that succeeds, but could not confirm everything.
 	Warning lease.Warning
 }

@@ -81,8 +81,16 @@ func (l *CallLog) record(mountID, kind, result string, err error) {
 	defer l.prune()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	before := l.last[mountID]
+	if kind == callRollback {
+		// A rollback follows each failed issuance, so its success would hide a target that fails all of them.
+		if result != CallFailed && before.Kind == CallIssue && before.Result != CallOK {
+			return
+		}
+		call.Kind = CallRevoke
+	}
 	call.Time = max(call.Time, l.newest+1) // Share relies on distinct times
-	if before := l.last[mountID]; result == CallFailed {
+	if result == CallFailed {
 		call.Failures, call.FailingSince = before.Failures+1, cmp.Or(before.FailingSince, call.Time)
 	}
 	l.last[mountID], l.newest = call, call.Time

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -16,6 +17,8 @@ const (
 	CallRevoke = "revoke"
 	CallRotate = "rotate"
 	CallList   = "list"
+
+	callRollback = "rollback" // of an issuance; it is shown as CallRevoke
 )
 
 // The results of calls to a target.
@@ -37,20 +40,26 @@ func NoteContact(ctx context.Context) {
 
 // Observe runs work, and records its result as a mount's last call if it contacted the target.
 func (l *CallLog) Observe(ctx context.Context, mountID, kind string, work func(context.Context) error) error {
-	contacted := new(atomic.Bool)
+	contacted, watch := new(atomic.Bool), awake.Start(ctx)
 	err := work(context.WithValue(ctx, contactKey{}, contacted))
-	if contacted.Load() && !errors.Is(ctx.Err(), context.Canceled) { // a caller that has left is no fault of the target
+	if contacted.Load() && !interrupted(ctx, watch, err) {
 		l.record(mountID, kind, resultOf(err), err)
 	}
 	return err
 }
 
-// NoteRotation records the outcome of a rotation, unless it was stopped by something other than the target.
-func (l *CallLog) NoteRotation(ctx context.Context, mountID string, err error) {
-	if own, ok := errors.AsType[*lease.Error](err); ok && own.Code != lease.Upstream || errors.Is(ctx.Err(), context.Canceled) {
+// NoteRotation records the outcome of a rotation, unless it was stopped by something other than the target. watch was started
+// with the rotation.
+func (l *CallLog) NoteRotation(ctx context.Context, watch awake.Stopwatch, mountID string, err error) {
+	if own, ok := errors.AsType[*lease.Error](err); ok && own.Code != lease.Upstream || interrupted(ctx, watch, err) {
 		return
 	}
 	l.record(mountID, CallRotate, resultOf(err), err)
+}
+
+// interrupted reports whether a call's caller has left, or it failed while this process was paused. Neither is the target's fault.
+func interrupted(ctx context.Context, watch awake.Stopwatch, err error) bool {
+	return errors.Is(ctx.Err(), context.Canceled) || err != nil && watch.MostlyPaused()
 }
 
 // resultOf returns what an error says about a target that was contacted; "" if nothing.
@@ -90,5 +99,9 @@ func (o observedTarget) Renew(ctx context.Context, r *Renewal) (allowed time.Dur
 }
 
 func (o observedTarget) Destroy(ctx context.Context, d *Destruction) error {
-	return o.calls.Observe(ctx, d.Mount.ID, CallRevoke, func(ctx context.Context) error { return o.target.Destroy(ctx, d) })
+	kind := CallRevoke
+	if d.Rollback {
+		kind = callRollback
+	}
+	return o.calls.Observe(ctx, d.Mount.ID, kind, func(ctx context.Context) error { return o.target.Destroy(ctx, d) })
 }

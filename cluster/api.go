@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/snapshot"
 )
@@ -42,8 +43,8 @@ func (n *Node) LastContact() (time.Duration, bool) {
 // the start. It is up to a second on a node that keeps up. It does not wait for other nodes.
 func (n *Node) StateAge() time.Duration { return n.age.age() }
 
-// AwakeTime returns a monotonic time that stands still while the process is paused.
-func (n *Node) AwakeTime() time.Time { return n.awake.Now() }
+// Awake returns the clock that stands still while the process is paused. The contexts of duties carry it.
+func (n *Node) Awake() *awake.Clock { return n.awake }
 
 // CommitIndex returns the last raft index that this node knows to be committed.
 func (n *Node) CommitIndex() uint64 { return n.raft.CommitIndex() }

@@ -34,7 +34,7 @@ type autopilotDuty struct {
 	stabilization time.Duration // how long a new node must be healthy before it votes
 	stallLimit    time.Duration // how long a healthy member may lack entries without storing any
 	now           func() time.Time
-	awake         func() time.Time // see awakeClock
+	awake         func() time.Time // see awake.Clock
 	ready         func() bool      // reports whether this node serves as the leader
 	change        *serial          // serializes changes of the membership
 	remove        func(ctx context.Context, id string, check func() error) error

@@ -18,7 +18,7 @@ const watchdogChecks = 10
 func (n *Node) watchDisk(ctx context.Context) {
 	stalled := make(chan struct{}, 1)
 	n.start(func(ctx context.Context) {
-		n.awake.run(ctx, func() {
+		n.awake.Run(ctx, func() {
 			if n.leaderStalls() {
 				signal(stalled)
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -37,7 +38,7 @@ type Node struct {
 	admission *admission
 	adapter   *adapter
 	clock     *logClock
-	awake     *awakeClock
+	awake     *awake.Clock
 	age       *stateAge
 	history   *history
 	transport transport.Transport
@@ -84,9 +85,9 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, log: cfg.Log.With("component", "cluster"), clock: newLogClock(cfg.Now), admission: newAdmission()}
 	n.peers = &peers{self: cfg.NodeID, stopped: make(chan struct{})}
-	n.awake = newAwakeClock(cfg.Now, cfg.StallLimit/watchdogChecks)
+	n.awake = awake.NewClock(cfg.Now, cfg.StallLimit/watchdogChecks)
 	n.age = &stateAge{now: cfg.Now, applied: cfg.State.Applied}
-	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.ctx, n.cancel = context.WithCancel(awake.NewContext(context.Background(), n.awake))
 	for _, open := range []func() error{n.openStores, n.openPeerPort, n.makeParts, n.openRaft, func() error { return n.bootstrap.atStart() }, n.openGossip} {
 		if err := open(); err != nil {
 			n.Close()

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/awake"
 )
 
 // pausable is a monotonic clock that can jump, which is all that a process sees of a pause.
@@ -113,5 +115,22 @@ func TestL16_APauseMakesNoMemberDead(t *testing.T) {
 			t.Fatal("a member was removed for the time in which the leader did not run")
 		}
 		c.Wait("the dead member to be removed", func() bool { _, member := voter(t, leader, away); return !member })
+	})
+}
+
+func TestL16_DutiesCanNoticeAPause(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		var clock pausable
+		var noticed atomic.Bool
+		c := clustertest.Start(t, 1, clustertest.Options{Configure: clock.configure})
+		c.WaitLeader().Register(func(ctx context.Context) error {
+			watch := awake.Start(ctx)
+			clock.pause(time.Minute)
+			noticed.Store(watch.MostlyPaused())
+			<-ctx.Done()
+			return nil
+		})
+		c.Wait("the duty to notice the pause", noticed.Load)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -24,7 +25,7 @@ func TestEveryNodeLearnsTheLastCalls(t *testing.T) {
 		}})
 		callAll := func(node string, err error) {
 			for i := range mounts {
-				logs[node].NoteRotation(t.Context(), fmt.Sprint(i), err)
+				logs[node].NoteRotation(t.Context(), awake.Start(t.Context()), fmt.Sprint(i), err)
 			}
 		}
 		want := func(when, result string) {

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/telemetry"
 )
@@ -33,8 +34,8 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	if out.mount != nil {
 		span.Set("leasehold.mount_type", out.mount.Type)
 	}
-	begun, awake := r.Now(), r.Awake()
-	ended := r.metrics.began(a, begun)
+	watch := awake.Start(ctx)
+	ended := r.metrics.began(a, r.Now())
 	reached, err := a.destroy(ctx)
 	ended(r.Now())
 	if ctx.Err() != nil {
@@ -51,21 +52,14 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 	case reached && !backend.IsPermanent(err) && !backend.IsStale(err):
 		out.verdict = fails
 	}
-	if out.verdict == fails && timedOutInPause(out.mount, r.Now().Sub(begun), r.Awake().Sub(awake)) {
-		r.Log.Info("an attempt timed out while this node was paused: it does not count", a.facts()...)
+	if out.verdict == fails && watch.MostlyPaused() {
+		r.Log.Info("an attempt failed while this node was paused: it does not count", a.facts()...)
 		out.verdict = inconclusive
 		return out // the lease is claimed again when this claim has timed out
 	}
 	a.retryAtOnce = backend.IsStale(err) && a.leap(ctx)
 	a.fail(ctx, err)
 	return out
-}
-
-// timedOutInPause reports whether a call has used up its time although the process ran for less than half of it. Shorter pauses
-// are no excuse, or a target that hangs would never be noticed on a machine that stalls often.
-func timedOutInPause(mount *lease.Mount, took, awake time.Duration) bool {
-	limit := mount.Config.WithDefaults().RevokeTimeout
-	return took >= limit && awake < limit/2
 }
 
 // destroy calls the lease's backend with the mount's deadline. reached reports whether the backend was called. If a backend
@@ -98,7 +92,7 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 	d := &backend.Destruction{
 		LeaseID: l.ID, ExternalName: l.ExternalName(), Role: l.Role, Mount: mount,
 		Generation: uint64(l.Generation), Fence: l.Ending.Claim, Attempt: l.Ending.Attempts + 1, ExpireTime: l.ExpireTime.Std(),
-		Internal: internal, Store: r.Secrets.Store(mount.ID),
+		Internal: internal, Store: r.Secrets.Store(mount.ID), Rollback: l.Ending.Cause == lease.CauseAbandoned,
 	}
 	if err = target.Destroy(ctx, d); err == nil {
 		a.warning = d.Warning

@@ -180,11 +180,15 @@ func (r *rig) scheduler(term uint64, change func(*expiration.Config)) *expiratio
 
 // lead opens term and runs a scheduler until the returned function is called, which waits for it.
 func (r *rig) lead(term uint64, change func(*expiration.Config)) (stop func()) {
+	return r.leadIn(context.Background(), term, change)
+}
+
+func (r *rig) leadIn(ctx context.Context, term uint64, change func(*expiration.Config)) (stop func()) {
 	r.mu.Lock()
 	r.term = term
 	r.applyLocked(&command.Epoch{Term: term})
 	r.mu.Unlock()
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- r.scheduler(term, change).Run(ctx) }()
 	var once sync.Once

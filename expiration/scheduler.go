@@ -53,8 +53,6 @@ type Config struct {
 	Log     *slog.Logger   // nil: slog.Default
 	Rand    func() float64 // in [0, 1), for jitter; nil: math/rand
 	Workers int            // 0: DefaultWorkers
-	// Awake returns a time that stands still while the process is paused. If it is nil, pauses are not noticed.
-	Awake func() time.Time
 	// RecoveredMounts returns the UUIDs of mounts that were reported as down but whose targets have created credentials since the
 	// last call. It may be nil.
 	RecoveredMounts func() []string
@@ -75,9 +73,6 @@ func New(cfg Config) *Scheduler {
 	}
 	if cfg.Rand == nil {
 		cfg.Rand = rand.Float64
-	}
-	if cfg.Awake == nil {
-		cfg.Awake = func() time.Time { return cfg.Now().Std() }
 	}
 	if cfg.Workers <= 0 {
 		cfg.Workers = DefaultWorkers

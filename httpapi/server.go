@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
 	"github.com/leasehold/leasehold/httpapi/ui"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/core"
@@ -87,6 +88,8 @@ type Config struct {
 	Health func() *client.NodeHealth
 	// Problems is the node's list of problems, to which the server adds its own. It may be nil.
 	Problems *health.Problems
+	// Awake is passed on in the contexts of requests; nil means that pauses of the process are not noticed.
+	Awake *awake.Clock
 	// SnapshotSent, if set, is called whenever a client has been sent a whole snapshot.
 	SnapshotSent func()
 	// Tracer traces requests; nil disables tracing.
@@ -104,6 +107,7 @@ type Server struct {
 	log           *slog.Logger
 	tls           *tls.Config // nil for plain text
 	problems      *health.Problems
+	awake         *awake.Clock
 	pipeline      *pipeline
 	handlers      *handlers
 	leading       leadingSince
@@ -138,7 +142,7 @@ func New(cfg Config) *Server {
 	if cfg.Audit != nil {
 		registerAuditMetrics(cfg.Metrics, cfg.Audit)
 	}
-	s := &Server{node: cfg.Node, now: cfg.Now, log: cfg.Log, tls: cfg.TLS, problems: cfg.Problems}
+	s := &Server{node: cfg.Node, now: cfg.Now, log: cfg.Log, tls: cfg.TLS, problems: cfg.Problems, awake: cfg.Awake}
 	failures := &failureLimiter{now: cfg.Now}
 	s.pipeline = newPipeline(&cfg, newMetrics(cfg.Metrics), failures)
 	s.handlers = newHandlers(&cfg, s.pipeline, failures, &s.leading)
@@ -238,6 +242,7 @@ func (s *Server) start(work func()) {
 func (s *Server) listen(l net.Listener, h http.Handler) {
 	server := &http.Server{
 		Handler:           h,
+		BaseContext:       func(net.Listener) context.Context { return awake.NewContext(context.Background(), s.awake) },
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,

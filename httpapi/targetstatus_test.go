@@ -66,3 +66,29 @@ func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
 		}
 	})
 }
+
+func TestARollbackDoesNotHideFailedIssuances(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, true)
+		r.Enable("target/", "fake", lease.MountConfig{})
+		wantStatus := func(call string, down bool) {
+			t.Helper()
+			m := r.root("GET", "sys/mounts/target", "").data()
+			last := m["target"].(map[string]any)["last_call"].(map[string]any)
+			if fmt.Sprint(last["kind"], " ", last["result"]) != call || (m["target_down"] != nil) != down {
+				t.Errorf("got %v and target_down %v, want the last call %q and down: %v", last, m["target_down"], call, down)
+			}
+		}
+		r.root("GET", "target/creds/ci", "")
+		r.Fake.Inject(fake.Fault{Action: fake.Create, Stage: fake.Half})
+		for range 5 {
+			r.root("GET", "target/creds/ci", "")
+			r.Settle()
+		}
+		wantStatus("issue failed", true)
+
+		r.root("PUT", "sys/leases/revoke-prefix/target", `{"sync":false}`)
+		r.Settle()
+		wantStatus("revoke ok", false)
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -15,8 +16,8 @@ const hangsAfter = 30 * time.Minute
 
 // condition is how a schedule is doing.
 type condition struct {
-	busySince lease.Time // 0: no attempt is under way
-	failure   error      // of the last attempt in this leadership
+	attempt *awake.Stopwatch // nil: none is under way
+	failure error            // of the last attempt in this leadership
 
 	unwritable error // of the last Prepare
 }
@@ -49,7 +50,7 @@ func (s *Schedule) Failing() error {
 	s.mu.Lock()
 	c := s.condition
 	s.mu.Unlock()
-	if c.busySince != 0 && s.cfg.Now().Sub(c.busySince) > hangsAfter {
+	if c.attempt != nil && c.attempt.Elapsed() > hangsAfter {
 		return fmt.Errorf("a write to %s has not finished in %v", s.cfg.Dir, hangsAfter)
 	}
 	return cmp.Or(c.failure, c.unwritable)

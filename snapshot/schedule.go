@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 )
 
@@ -191,11 +192,10 @@ func (s *Schedule) work(ctx context.Context) {
 			s.pause(ctx, s.cfg.Every, present, nil)
 			continue
 		}
-		begun := s.cfg.Now()
-		s.note(func(c *condition) { c.busySince = begun })
+		s.note(func(c *condition) { c.attempt = new(awake.Start(ctx)) })
 		wait, err := s.saveIfDue(ctx, present)
 		s.note(func(c *condition) {
-			if c.busySince, c.failure = 0, nil; ctx.Err() == nil {
+			if c.attempt, c.failure = nil, nil; ctx.Err() == nil {
 				c.failure = err
 			}
 		})

@@ -111,7 +111,8 @@ func openNode(ctx context.Context, c Config, log *slog.Logger, fail func(error))
 		n.listener.Close()
 		return nil, openError(c, err)
 	}
-	n.audit = audit.New(audit.Config{Node: c.NodeID, Dir: auditDir(c), Dialer: n.dialer, Now: time.Now, Log: log.With("component", "audit")})
+	n.audit = audit.New(audit.Config{Node: c.NodeID, Dir: auditDir(c), Dialer: n.dialer, Now: time.Now, Awake: n.cluster.Awake(),
+		Log: log.With("component", "audit")})
 	n.backends = backend.NewRegistry(all.List(n.dialer)...).WithCalls(n.calls)
 	n.core = core.New(core.Config{
 		State: n.state, Proposer: n.cluster, Memory: n.cluster, Now: n.cluster.Now, Wall: wall, Backends: n.backends,
@@ -155,7 +156,7 @@ func (n *node) newAPI() *httpapi.Server {
 		MaxSnapshot: int64(c.Storage.SnapshotMaxSize) << 20, MemoryLimit: n.memory.read().Limit, Metrics: n.metrics,
 		PreviousDir:      previousDir(n.config),
 		ProxyCertificate: c.proxyCertificate(), Health: n.publicHealth, Problems: &n.problems, SnapshotSent: n.noteSnapshotSent,
-		InitializesItself: n.rootToken != "", CheckMemory: n.cluster.CheckMemory,
+		InitializesItself: n.rootToken != "", CheckMemory: n.cluster.CheckMemory, Awake: n.cluster.Awake(),
 		OpenMetrics: c.Listener.Telemetry.UnauthenticatedMetricsAccess, UI: c.UI, Pprof: c.EnablePprof, Tracer: n.tracer,
 	})
 }
@@ -173,7 +174,7 @@ func (n *node) registerDuties(fail func(error)) {
 	scheduler := expiration.New(expiration.Config{
 		State: n.state, Proposer: n.cluster, Now: n.cluster.Now, Epoch: n.cluster.Term, Backends: n.backends,
 		Secrets: n.core.Barrier, Audit: n.audit, Log: n.log.With("component", "expiration"), Metrics: n.metrics, Tracer: n.tracer,
-		RecoveredMounts: n.core.Lessor.RecoveredMounts, Awake: n.cluster.AwakeTime,
+		RecoveredMounts: n.core.Lessor.RecoveredMounts,
 	})
 	n.cluster.Register(scheduler.Run)
 	n.cluster.Register(n.core.Periodic.Run)

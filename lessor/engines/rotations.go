@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/periodic"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -51,9 +52,10 @@ func NewRotationLog(r *replica.Replica, record func(...audit.Event), log *slog.L
 }
 
 // reporter returns a Request.Report. attempt counts the leader's tries at a scheduled rotation, and is 0 for a request.
-func (r *Router) reporter(m *lease.Mount, attempt int) func(context.Context, backend.Rotation) {
+func (r *Router) reporter(ctx context.Context, m *lease.Mount, attempt int) func(context.Context, backend.Rotation) {
+	watch := awake.Start(ctx)
 	return func(ctx context.Context, outcome backend.Rotation) {
-		r.backends.Calls().NoteRotation(ctx, m.ID, outcome.Err)
+		r.backends.Calls().NoteRotation(ctx, watch, m.ID, outcome.Err)
 		r.rotations.record(ctx, m, outcome, attempt)
 		if outcome.Role == "" {
 			r.changed(m.ID) // the mount's tasks work with that account
@@ -103,8 +105,8 @@ func (r *Router) Rotators() (all []*periodic.Rotator) {
 					return rotator.Due(r.BackendRequest(Request{Mount: m}), path)
 				},
 				Run: func(ctx context.Context, a periodic.Attempt) error {
-					round := r.round(a.Mount, a.Allowed)
-					round.Report = r.reporter(a.Mount, a.Number)
+					round := r.round(ctx, a.Mount, a.Allowed)
+					round.Report = r.reporter(ctx, a.Mount, a.Number)
 					if a.Number == 1 && a.Due.Date != 0 && a.Due.Date <= round.Now {
 						r.rotations.delay.Observe(round.Now.Sub(a.Due.Date).Seconds())
 					}

@@ -112,7 +112,7 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 		ctx = backend.ForRemoval(ctx)
 	}
 	if req.Operation == backend.Write || req.Operation == backend.Patch {
-		r.equipForChange(call)
+		r.equipForChange(ctx, call)
 	}
 	if len(b.Tasks)+len(b.Rotators) > 0 && req.Operation != backend.Read && req.Operation != backend.List {
 		defer r.changed(req.Mount.ID) // also after an error, which may leave a part of the change
@@ -134,9 +134,9 @@ func (r *Router) sharesAccounts() (shares bool) {
 	return shares && !r.replica.State.IsDrill()
 }
 
-func (r *Router) equipForChange(req *backend.Request) {
+func (r *Router) equipForChange(ctx context.Context, req *backend.Request) {
 	req.Siblings, req.Snapshot, req.AwaitLevel = r.siblings(req.Mount), r.saveSnapshot, r.replica.AwaitLevel
-	req.Report, req.NoSnapshots = r.reporter(req.Mount, 0), r.snapshot == nil
+	req.Report, req.NoSnapshots = r.reporter(ctx, req.Mount, 0), r.snapshot == nil
 	req.Warn = func(path, text string) {
 		r.rotations.log.Warn("a rotation has a warning", "mount", req.Mount.Path, "path", path, "warning", text)
 	}

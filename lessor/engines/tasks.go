@@ -19,7 +19,7 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 				Applies: func(m *lease.Mount) bool { return m.Type == mountType },
 				First:   func(*lease.Mount, bool) lease.Time { return r.replica.Now() },
 				Run: func(ctx context.Context, m *lease.Mount, allowed func() error) (lease.Time, error) {
-					return task.Run(ctx, r.round(m, allowed))
+					return task.Run(ctx, r.round(ctx, m, allowed))
 				},
 			})
 		}
@@ -31,10 +31,10 @@ func (r *Router) Jobs() (jobs []*periodic.Job) {
 // any request.
 func (r *Router) OnChange(changed func(mountID string)) { r.changed = changed }
 
-func (r *Router) round(m *lease.Mount, allowed func() error) *backend.Round {
+func (r *Router) round(ctx context.Context, m *lease.Mount, allowed func() error) *backend.Round {
 	req := r.BackendRequest(Request{Mount: m})
-	r.equipForChange(req)
-	req.Report = r.reporter(m, 1)
+	r.equipForChange(ctx, req)
+	req.Report = r.reporter(ctx, m, 1)
 	round := &backend.Round{Request: req, Allowed: allowed, Active: r.activeLease, Internal: r.barrier.OpenInternal}
 	round.Barrier = func(ctx context.Context) error {
 		_, err := r.replica.Propose(ctx, &command.Tick{})

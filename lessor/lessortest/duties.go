@@ -125,7 +125,7 @@ func (w *World) destroy(ctx context.Context, le *lease.Lease) (lease.Warning, er
 	if m == nil {
 		return lease.Warning{}, errors.New("the lease has no mount")
 	}
-	target, ok := w.Backends.Target(m.Type)
+	target, ok := w.Backends.WithCalls(w.Calls).Target(m.Type)
 	if !ok {
 		return lease.Warning{}, errors.New("the mount has no target")
 	}
@@ -136,7 +136,7 @@ func (w *World) destroy(ctx context.Context, le *lease.Lease) (lease.Warning, er
 	d := &backend.Destruction{
 		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: m, Generation: uint64(le.Generation),
 		Fence: le.Ending.Claim, Attempt: le.Ending.Attempts + 1, ExpireTime: le.ExpireTime.Std(),
-		Internal: internal, Store: w.Barrier.Store(m.ID),
+		Internal: internal, Store: w.Barrier.Store(m.ID), Rollback: le.Ending.Cause == lease.CauseAbandoned,
 	}
 	err = target.Destroy(ctx, d)
 	return d.Warning, err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -150,11 +151,22 @@ var (
 func (l *Loop) run(ctx context.Context, j *Job, m *lease.Mount, lineage string) (next lease.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
 	defer cancel()
+	watch := awake.Start(ctx)
 	err = l.guard(j.Name, m, func() (err error) {
 		next, err = j.Run(ctx, m, l.allowed(ctx, j, m.ID, lineage))
 		return err
 	})
-	return next, err
+	return next, excusePause(watch, err)
+}
+
+// errPaused is the outcome of a run that is repeated, and counts as neither a failure nor a success.
+var errPaused = errors.New("the run failed while this node was paused")
+
+func excusePause(watch awake.Stopwatch, err error) error {
+	if err != nil && watch.MostlyPaused() {
+		return errPaused
+	}
+	return err
 }
 
 // allowed returns the function that tells a run when it must stop.

@@ -45,9 +45,11 @@ func newRig(t *testing.T, despiteBreaker bool, run work) *rig {
 	return r
 }
 
-func (r *rig) lead() {
+func (r *rig) lead() { r.leadIn(r.t.Context()) }
+
+func (r *rig) leadIn(ctx context.Context) {
 	done := make(chan error)
-	go func() { done <- r.Periodic.Run(r.t.Context()) }()
+	go func() { done <- r.Periodic.Run(ctx) }()
 	r.t.Cleanup(func() { r.must(<-done) })
 	synctest.Wait()
 }

@@ -3,6 +3,7 @@ package periodic
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -193,6 +194,9 @@ func (s *schedule) finish(r result) {
 	}
 	r.running, r.next = false, earlier(r.next, r.wish)
 	switch {
+	case errors.Is(r.err, errPaused):
+		r.next = earlier(r.next, s.replica.Now().Add(retryAfter))
+		return
 	case r.err != nil:
 		if r.next = earlier(r.next, s.replica.Now().Add(retryAfter)); !r.failing {
 			s.log.Warn("periodic work failed", "work", r.job.Name, "mount", r.path, "err", lease.CauseText(r.err))

@@ -3,12 +3,14 @@ package periodic
 import (
 	"cmp"
 	"context"
+	"errors"
 	"hash/crc32"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -216,9 +218,10 @@ func (t *timers) start(ctx context.Context, a *account, now lease.Time) {
 		limited, cancel := context.WithTimeout(replica.WithReserve(ctx), t.rotator.Timeout)
 		defer cancel()
 		attempt.Allowed = t.allowed(limited, rotationRules, attempt.Mount.ID, lineage)
+		watch := awake.Start(ctx)
 		err := t.guard("rotation", attempt.Mount, func() error { return t.rotator.Run(limited, attempt) })
 		select {
-		case t.done <- outcome{a, err}:
+		case t.done <- outcome{a, excusePause(watch, err)}:
 		case <-ctx.Done():
 		}
 	})
@@ -227,6 +230,11 @@ func (t *timers) start(ctx context.Context, a *account, now lease.Time) {
 // finish records the end of a run. Only the first of a series of failures is logged.
 func (t *timers) finish(o outcome) {
 	a := o.account
+	if errors.Is(o.err, errPaused) {
+		a.running, a.notBefore = false, t.replica.Now().Add(firstRetryPause)
+		t.read(a)
+		return
+	}
 	if o.err == nil && a.failures > 0 {
 		t.log.Info("a rotation succeeded again", "mount", t.mount.Path, "path", a.path)
 	} else if o.err != nil && a.failures == 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/keylock"
@@ -162,11 +163,14 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, fix boo
 		}
 		maps.DeleteFunc(items, func(name string, _ backend.Item) bool { _, there := again[name]; return !there })
 	}
+	watch := awake.Start(ctx)
 	r.handleOrphans(ctx, report, items, fix, func() bool {
 		now, held := r.replica.Restored()
 		return now == lineage && !held
 	})
-	r.recordFailures(report, fix)
+	if report.Failed == 0 || !watch.MostlyPaused() {
+		r.recordFailures(report, fix)
+	}
 	if !held && report.Destroyed == report.Orphaned {
 		return report, r.recordClean(ctx, m, seq)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/awake/awaketest"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -220,4 +222,21 @@ func TestAnOrphanThatRemainsIsAProblemUntilItIsDestroyed(t *testing.T) {
 	compare(true, true)
 	compare(false, true)
 	compare(true, false)
+}
+
+func TestL16_AnOrphanThatRemainsAfterAPauseIsNoProblem(t *testing.T) {
+	for _, paused := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := lessortest.New(t)
+			name := orphanAt(t, w, w.Enable("db", "fake", lease.MountConfig{}))
+			w.Clock.Advance(10 * time.Minute)
+			w.Fake.Inject(fake.Fault{Action: fake.Destroy, Name: name, Until: make(chan struct{})})
+			if _, err := w.Reconciler.Reconcile(awake.NewContext(t.Context(), awaketest.Clock(paused)), "", "db", true); err != nil {
+				t.Fatal(err)
+			}
+			if err := w.Reconciler.Undestroyed(); (err == nil) != paused {
+				t.Errorf("paused %v: got the problem %v", paused, err)
+			}
+		})
+	}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/leasehold/leasehold/internal/awake"
 )
 
 const (
@@ -53,6 +55,7 @@ func (n *node) do(ctx context.Context, cmds ...command) ([]*goredis.Cmd, error) 
 	if n.tripped() {
 		return nil, &Error{Addr: n.addr, Kind: Hanging, Reason: "it does not answer in time", unsent: true}
 	}
+	watch := awake.Start(ctx)
 	limited, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	replies, failure := n.send(limited, cmds)
@@ -61,7 +64,7 @@ func (n *node) do(ctx context.Context, cmds ...command) ([]*goredis.Cmd, error) 
 		return replies, nil
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
-	case failure.Kind == Hanging:
+	case failure.Kind == Hanging && !watch.MostlyPaused():
 		n.mu.Lock()
 		n.open = true
 		n.mu.Unlock()

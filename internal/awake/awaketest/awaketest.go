@@ -1,0 +1,16 @@
+// Package awaketest simulates pauses of the process for tests in virtual time.
+package awaketest
+
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/internal/awake"
+)
+
+// Clock returns a clock for which, if paused is set, every wait of more than a second is a pause. Otherwise there are none.
+func Clock(paused bool) *awake.Clock {
+	if !paused {
+		return awake.NewClock(time.Now, 1000*time.Hour)
+	}
+	return awake.NewClock(time.Now, 500*time.Millisecond) // nothing reads it at its ticks
+}
