@@ -46,6 +46,7 @@ const (
 	errSyntax         = 1064
 	errDefiner        = 4006 // DROP USER of the definer of an object, since MySQL 8.0.22
 	errBadAccountName = 1470
+	errNoEvents       = 1577 // event_scheduler=DISABLED
 )
 
 // permanentNumbers are error codes for permissions, syntax and other things that an operator must fix.

@@ -17,16 +17,20 @@ const (
 	//
 	// The definer of a view shows only while the view calls a function with SQL SECURITY INVOKER. Few accounts may read a view's text,
 	// and it may call through other views, so any such function counts. Those of sys are everywhere, and count only by name.
-	definersQuery = `SELECT CAST(DEFINER AS BINARY) AS account, COUNT(*), MIN(what), MAX(shown) FROM (
+	definersQuery = definersSelect + eventDefiners + definersGroup
+	// definersWithoutEvents is for a server that refuses to list events, and runs none.
+	definersWithoutEvents = definersSelect + definersGroup
+
+	definersSelect = `SELECT CAST(DEFINER AS BINARY) AS account, COUNT(*), MIN(what), MAX(shown) FROM (
 			SELECT DEFINER, CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME) AS what,
 				SECURITY_TYPE = 'DEFINER' AND (VIEW_DEFINITION LIKE '%` + "`sys`." + `%' OR EXISTS (SELECT 1 FROM information_schema.ROUTINES
 					WHERE ROUTINE_TYPE <> 'PROCEDURE' AND SECURITY_TYPE = 'INVOKER' AND ROUTINE_SCHEMA <> 'sys')) AS shown
 				FROM information_schema.VIEWS WHERE TABLE_SCHEMA NOT IN ` + systemSchemas + `
 			UNION ALL SELECT DEFINER, CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME), 1 FROM information_schema.TRIGGERS
 				WHERE EVENT_OBJECT_SCHEMA NOT IN ` + systemSchemas + `
-			UNION ALL SELECT DEFINER, CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME), 1 FROM information_schema.ROUTINES
-			UNION ALL SELECT DEFINER, CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME), 1 FROM information_schema.EVENTS
-		) objects WHERE DEFINER IS NOT NULL GROUP BY account`
+			UNION ALL SELECT DEFINER, CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME), 1 FROM information_schema.ROUTINES`
+	eventDefiners = " UNION ALL SELECT DEFINER, CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME), 1 FROM information_schema.EVENTS"
+	definersGroup = ") objects WHERE DEFINER IS NOT NULL GROUP BY account"
 	systemSchemas = "('information_schema', 'performance_schema', 'sys')"
 
 	// definitionsQuery selects how many statements that set a definer have begun. ALTER VIEW counts as CREATE VIEW.
@@ -75,9 +79,14 @@ func (s *definerScan) attribute(p, own process, name string) (isUser, known bool
 	return false, s.seesAll || p.user == own.user && p.host == own.host
 }
 
-// scanInHurry returns the definers for attributing the sessions of a user.
+// scanInHurry returns the definers for attributing the sessions of a user. An error of the server must not keep them from being
+// killed, so the result is then that of an account that sees no definers.
 func (h *mysqlHost) scanInHurry(ctx context.Context, c *sql.Conn, name string) (*definerScan, error) {
-	return h.scanDefiners(ctx, c, name, inHurry)
+	scan, err := h.scanDefiners(ctx, c, name, inHurry)
+	if fromServer(err) {
+		return newDefinerScan(nil), nil
+	}
+	return scan, err
 }
 
 // scanDefiners returns the last scan if it is still valid and has nothing of the user, or else a new one. prefix is inHurry or "".
@@ -105,6 +114,9 @@ func (h *mysqlHost) scanDefiners(ctx context.Context, c *sql.Conn, name, prefix 
 	}
 	begun := time.Now()
 	rows, err := table(ctx, c, prefix+definersQuery, 4)
+	if numbered(err, errNoEvents) {
+		rows, err = table(ctx, c, prefix+definersWithoutEvents, 4)
+	}
 	if err != nil && !(hurried && numbered(err, errTimeLimit, errLockWait)) {
 		return nil, err
 	}

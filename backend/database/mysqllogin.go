@@ -17,6 +17,9 @@ func numbered(err error, numbers ...uint16) bool {
 	return errors.As(err, &e) && slices.Contains(numbers, e.Number)
 }
 
+// fromServer reports whether err is a server's error, and not one of the connection.
+func fromServer(err error) bool { return errors.As(err, new(*mysql.MySQLError)) }
+
 // unlessNumbered returns err, or nil if it is a server's error with one of the codes.
 func unlessNumbered(err error, numbers ...uint16) error {
 	if numbered(err, numbers...) {

@@ -99,7 +99,7 @@ const serverRun = "CONCAT_WS(' ', @@hostname, @@port, UUID_SHORT() >> 24)"
 // sessionsSoFar returns the server's sessions up to now, or none if it refuses the query.
 func sessionsSoFar(ctx context.Context, c *sql.Conn) (o olderSessions, err error) {
 	err = c.QueryRowContext(ctx, "SELECT "+serverRun+", COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST").Scan(&o.Server, &o.LastID)
-	if (mysqlDialect{}).classify(err).code != "" {
+	if fromServer(err) {
 		return olderSessions{}, nil
 	}
 	return o, err
@@ -115,14 +115,17 @@ func (o olderSessions) withoutNewer(ctx context.Context, c *sql.Conn, list []pro
 	return o.remove(ctx, c, list, func(p process) bool { return p.id-o.LastID-1 < 1<<31 })
 }
 
-// remove returns the list without the processes that match, or all of it if the IDs are those of another server.
+// remove returns the list without the processes that match, or all of it if the IDs may be those of another server.
 func (o olderSessions) remove(ctx context.Context, c *sql.Conn, list []process, match func(process) bool) ([]process, error) {
 	if o.Server == "" || !slices.ContainsFunc(list, match) {
 		return list, nil
 	}
 	server, err := column(ctx, c, "SELECT "+serverRun)
+	if err != nil && !fromServer(err) {
+		return nil, err
+	}
 	if !slices.Contains(server, o.Server) {
-		return list, err
+		return list, nil
 	}
 	return slices.DeleteFunc(slices.Clone(list), match), nil
 }
