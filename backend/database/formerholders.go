@@ -21,10 +21,11 @@ const (
 
 // formerHolder is a dropped login of a role with max_holders that may have a session left.
 type formerHolder struct {
-	Login   string        `json:"login"`
-	Warning string        `json:"warning"`
-	Older   olderSessions `json:"older_sessions,omitzero"`
-	AtDrop  olderSessions `json:"sessions_at_drop,omitzero"`
+	Connection string        `json:"connection"` // the role may have another by now
+	Login      string        `json:"login"`
+	Warning    string        `json:"warning"`
+	Older      olderSessions `json:"older_sessions,omitzero"`
+	AtDrop     olderSessions `json:"sessions_at_drop,omitzero"`
 }
 
 type formerHolderList struct {
@@ -36,7 +37,7 @@ var formerHolders = stored.Collection[formerHolderList]{Prefix: "former-holders/
 
 // rememberHolder records the warning of a drop for the next holders of its role, before the place is freed. An orphan may have
 // belonged to any role of its connection.
-func rememberHolder(ctx context.Context, d *backend.Destruction, connection string, holder formerHolder) error {
+func rememberHolder(ctx context.Context, d *backend.Destruction, holder formerHolder) error {
 	if d.Mount.Tainted != 0 {
 		return nil // the store of a mount that is being disabled or moved takes no writes
 	}
@@ -52,10 +53,10 @@ func rememberHolder(ctx context.Context, d *backend.Destruction, connection stri
 		if err != nil {
 			return err
 		}
-		if r == nil || r.MaxHolders == 0 || r.Connection != connection {
+		if r == nil || r.MaxHolders == 0 || d.Role == "" && r.Connection != holder.Connection {
 			continue
 		}
-		err = formerHolders.Update(ctx, d.Store, name, func(list *formerHolderList, _ bool) error {
+		err = formerHolders.Update(backend.ForRemoval(ctx), d.Store, name, func(list *formerHolderList, _ bool) error {
 			if !slices.ContainsFunc(list.Logins, func(h formerHolder) bool { return h.Login == holder.Login }) {
 				// A full list gives up its newest: a hidden session of that login also keeps the older ones in doubt.
 				list.Logins = append(list.Logins[:min(len(list.Logins), maxFormerHolders-1)], holder)
@@ -71,11 +72,7 @@ func rememberHolder(ctx context.Context, d *backend.Destruction, connection stri
 
 // recheckHolders ends the sessions that former holders of a role turn out to have, and returns one warning if some may still have
 // one. It names the oldest of them.
-func (p *pool) recheckHolders(ctx context.Context, req *backend.Request, role string) (warnings []string, err error) {
-	m, ok := p.server.(*mysqlServer)
-	if !ok {
-		return nil, nil
-	}
+func (ps *pools) recheckHolders(ctx context.Context, req *backend.Request, role string) (warnings []string, err error) {
 	list, err := formerHolders.Get(req.Store, role)
 	if list == nil {
 		return nil, err
@@ -84,9 +81,11 @@ func (p *pool) recheckHolders(ctx context.Context, req *backend.Request, role st
 	defer cancel()
 	var gone []formerHolder
 	for _, h := range list.Logins {
-		err := m.endSessionsOf(limited, &login{name: h.Login, mark: backend.Mark(req.Cluster), older: h.Older, atDrop: h.AtDrop})
-		if err == nil {
+		err := ps.endHolderSessions(limited, req, h)
+		if err == nil || errors.Is(err, errServerGone) {
 			gone = append(gone, h)
+		}
+		if err == nil {
 			continue
 		}
 		if left, ok := errors.AsType[*unattributed](err); ok {
@@ -102,4 +101,22 @@ func (p *pool) recheckHolders(ctx context.Context, req *backend.Request, role st
 		})
 	}
 	return warnings, nil
+}
+
+// errServerGone means that nobody can look for a former holder's sessions again, so its warning is given for the last time.
+var errServerGone = errors.New("the connection was deleted, or leads to another kind of server")
+
+// endHolderSessions ends the sessions of a former holder at the server that had its login.
+func (ps *pools) endHolderSessions(ctx context.Context, req *backend.Request, h formerHolder) error {
+	err := ps.use(ctx, req.Store, poolKey{req.Mount.ID, h.Connection}, func(p *pool) error {
+		m, ok := p.server.(*mysqlServer)
+		if !ok {
+			return errServerGone
+		}
+		return m.endSessionsOf(ctx, &login{name: h.Login, mark: backend.Mark(req.Cluster), older: h.Older, atDrop: h.AtDrop})
+	})
+	if errors.As(err, new(*missingConnection)) {
+		return errServerGone
+	}
+	return err
 }

@@ -20,6 +20,10 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	ofHolders, err := b.pools.recheckHolders(ctx, in.Request, in.Role)
+	if err != nil {
+		return nil, backend.NothingCreated(err)
+	}
 	var password string
 	var warnings []string
 	sent := false
@@ -47,7 +51,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	return &backend.Created{
 		Data:     map[string]any{"username": in.ExternalName, "password": password},
 		Internal: internal,
-		Warnings: warnings,
+		Warnings: append(warnings, ofHolders...),
 	}, nil
 }
 
@@ -66,10 +70,6 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 	if password, l.secret, err = p.conn.drawPassword(in.Request, k.Policy, nil, l.script, l.undo); err != nil {
 		return "", nil, unsent{err}
 	}
-	ofHolders, err := p.recheckHolders(ctx, in.Request, in.Role)
-	if err != nil {
-		return "", nil, unsent{err}
-	}
 	backend.NoteContact(ctx)
 	if warnings, err = p.create(ctx, l); err != nil {
 		return "", nil, p.failure("make the login", err, password, l.secret)
@@ -77,7 +77,7 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 	if _, ok := p.server.(*mysqlServer); ok {
 		k.Mark, k.Older = backend.Mark(in.Request.Cluster), l.older
 	}
-	return password, append(warnings, ofHolders...), nil
+	return password, warnings, nil
 }
 
 // Renew moves the login's expiry, if the server has one. It fails if the role was deleted or the login does not exist.
@@ -150,7 +150,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		err := p.drop(ctx, l)
 		if left, ok := errors.AsType[*unattributed](err); ok {
 			d.Warning = left.warning()
-			return rememberHolder(ctx, d, k.Connection, formerHolder{l.name, left.Error(), l.older, left.atDrop})
+			return rememberHolder(ctx, d, formerHolder{k.Connection, l.name, left.Error(), l.older, left.atDrop})
 		} else if err != nil {
 			return p.destroyError(err)
 		}

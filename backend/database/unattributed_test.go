@@ -209,6 +209,11 @@ func nextHolderIsWarned(t *testing.T, p *programs) {
 	p.write("roles/app", map[string]any{"max_holders": "1"})
 	former := p.issue("app")
 	c := p.call(t, former.name, former.password, "CALL plain()")
+	// The role moves during the lease, to a server that knows nothing of the session.
+	moved := server(t, "mariadb")
+	p.write("config/moved", map[string]any{"plugin_name": plugins["mariadb"], "connection_url": moved.URL(moved.Addr),
+		"username": moved.User, "password": moved.Password, "allowed_roles": "*"})
+	p.write("roles/app", map[string]any{"db_name": "moved"})
 	former.wantWarnedDrop(t, false, "session "+c.id)
 
 	p.engine = newEngine(t) // another leader
@@ -217,7 +222,11 @@ func nextHolderIsWarned(t *testing.T, p *programs) {
 	p.openGate(t)
 	c.wait()
 	next.wantCleanDrop(t)
-	eventually(t, "a holder without a warning", func() bool { return len(p.issue("app").warnings) == 0 })
+	eventually(t, "a holder without a warning", func() bool {
+		l := p.issue("app")
+		l.wantCleanDrop(t) // other tests share that server
+		return len(l.warnings) == 0
+	})
 	c.wantEnded(t, true)
 }
 
@@ -344,21 +353,54 @@ func staticRoleWarns(t *testing.T, p *programs) {
 	other.wantEnded(t, false)
 }
 
-func TestPerformanceSchemaThatTellsNothing(t *testing.T) {
-	for name, c := range map[string]struct{ option, statement string }{
-		"without the grant":        {"--performance-schema=ON", "REVOKE SELECT ON performance_schema.threads FROM leasehold"},
-		"without room for threads": {"--performance-schema-max-thread-instances=0", "DO 1"},
+func TestPerformanceSchemaWithoutRoomForThreads(t *testing.T) {
+	srv := dbtest.StartMariaDBWith(t, "--performance-schema=ON", "--performance-schema-max-thread-instances=0")
+	hiddenSessionIsReported(t, newPrograms(t, srv))
+}
+
+// The account may not read performance_schema, and information_schema.EVENTS fails.
+func TestSessionsAtAServerThatRefusesQueries(t *testing.T) {
+	srv := dbtest.StartMariaDBWith(t, "--performance-schema=ON", "--event-scheduler=DISABLED")
+	newPrograms(t, srv)
+	srv.Exec(t, "REVOKE SELECT ON performance_schema.threads FROM leasehold")
+	for name, test := range map[string]func(*testing.T, *programs){
+		"a hidden session is reported":           hiddenSessionIsReported,
+		"plain queries are attributed at once":   plainQueriesAreAttributed,
+		"other users in a login's program go on": othersInALoginsProgramGoOn,
+		"a failed scan prevents no kill":         failedScanPreventsNoKill,
 	} {
-		t.Run(name, func(t *testing.T) {
-			p := newPrograms(t, dbtest.StartMariaDBWith(t, "--performance-schema=ON", c.option))
-			p.srv.Exec(t, c.statement)
-			l := p.issue("app")
-			hidden, busy := p.call(t, l.name, l.password, "CALL plain()"), p.call(t, l.name, l.password, "DO "+atGate)
-			l.wantWarnedDrop(t, false, "session "+hidden.id)
-			p.openGate(t)
-			busy.wantEnded(t, true)
-		})
+		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
 	}
+}
+
+func hiddenSessionIsReported(t *testing.T, p *programs) {
+	l := p.issue("app")
+	hidden, busy := p.call(t, l.name, l.password, "CALL plain()"), p.call(t, l.name, l.password, "DO "+atGate)
+	l.wantWarnedDrop(t, false, "session "+hidden.id)
+	p.openGate(t)
+	busy.wantEnded(t, true)
+	hidden.wait()
+}
+
+func failedScanPreventsNoKill(t *testing.T, p *programs) {
+	p.srv.Exec(t, "CREATE USER shop_a, shop_b", "GRANT ALL ON test.* TO shop_a, shop_b")
+	p.write("static-roles/shop", map[string]any{"db_name": "main", "usernames": "shop_a,shop_b", "rotation_period": "1h", "overlap": "10m"})
+	creds, err := p.do(backend.Read, "static-creds/shop", nil)
+	must(t, err)
+	l := p.issue("app")
+	leased := p.call(t, l.name, l.password, "DO "+atGate)
+
+	p.srv.Exec(t, "RENAME TABLE mysql.proc TO mysql.lost")
+	defer p.srv.Exec(t, "RENAME TABLE mysql.lost TO mysql.proc")
+	if err := l.destroy(t.Context()); err == nil {
+		t.Error("the login was dropped, although it may be a definer")
+	}
+	p.wantGone(t, leased)
+
+	leaked := p.call(t, creds.Data["username"].(string), creds.Data["password"].(string), "DO "+atGate)
+	p.write("rotate-role/shop", map[string]any{"skip_overlap": true})
+	p.openGate(t)
+	leaked.wantEnded(t, true)
 }
 
 func TestAnUnattributedSessionAtAReplica(t *testing.T) {
