@@ -13,31 +13,26 @@ import (
 
 // mysqlUser is the user of a static role or a connection before a change. It has one account for each host, each with its own password.
 type mysqlUser struct {
-	name   string
-	hosts  []string
-	hashes map[string]string // of the passwords, by host; empty if the server does not show them
+	name    string
+	hosts   []string
+	hashes  map[string]string // of the passwords, by host; empty if the server does not show them
+	assumed bool              // hosts is a guess
 }
 
+// readMySQLUser assumes the host %, as Vault does, if the connection's account may not read the hosts.
 func readMySQLUser(ctx context.Context, c *sql.Conn, name string) (*mysqlUser, error) {
-	found, err := staticHosts(ctx, c, name)
-	if err != nil {
+	found, err := hosts(ctx, c, name)
+	switch {
+	case mysqlDialect{}.classify(err).permanent:
+		return &mysqlUser{name: name, hosts: []string{"%"}, assumed: true}, nil
+	case err != nil:
 		return nil, err
+	case len(found) == 0:
+		return nil, errAbsent
 	}
 	u := &mysqlUser{name: name, hosts: found}
 	u.hashes = u.readHashes(ctx, c)
 	return u, nil
-}
-
-// staticHosts returns the hosts of a user. If the connection's account may not read them, it assumes %, as Vault does.
-func staticHosts(ctx context.Context, c *sql.Conn, username string) ([]string, error) {
-	found, err := hosts(ctx, c, username)
-	switch {
-	case mysqlDialect{}.classify(err).permanent:
-		return []string{"%"}, nil
-	case err == nil && len(found) == 0:
-		return nil, errAbsent
-	}
-	return found, err
 }
 
 // readHashes returns nil after an error. Old servers keep the hashes in another column, so that none is found.
@@ -102,6 +97,10 @@ func (u *mysqlUser) keptBesides(changed []string) (kept []string) {
 
 // adviceBesides warns of the accounts of keptBesides. They are not changed unasked: somebody else may use them.
 func (u *mysqlUser) adviceBesides(changed []string, statements purpose) []string {
+	if u.assumed {
+		return []string{"an old password of " + field.CleanText(u.name) + " may still work for another host, which the connection's " +
+			"account cannot check: grant it SELECT ON mysql.user"}
+	}
 	kept := u.keptBesides(changed)
 	if len(kept) == 0 || len(changed) == 0 {
 		return nil

@@ -21,7 +21,7 @@ func (m *mysqlServer) inspect(ctx context.Context, username string) (twoPassword
 		return false, err
 	}
 	defer c.Close()
-	if _, err := staticHosts(ctx, c, username); err != nil {
+	if _, err := readMySQLUser(ctx, c, username); err != nil {
 		return false, err
 	}
 	return hasSecondPasswords(ctx, c)

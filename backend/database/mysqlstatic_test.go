@@ -146,6 +146,20 @@ func TestAHostThatKeepsItsPasswordIsNamed(t *testing.T) {
 	s.wantHosts(s.creds(), "%", "localhost")
 }
 
+func TestAnAccountThatCannotSeeOtherHostsRotatesWithAWarning(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.srv.Exec(t, "GRANT CREATE USER ON *.* TO "+s.b)
+	s.write("config/main", fields{"username": s.b, "password": firstPassword})
+	wantPart(t, s.write("static-roles/app", s.role(fields{"skip_import_rotation": true})), "SELECT ON mysql.user")
+	wantPart(t, s.write("rotate-role/app", nil), "SELECT ON mysql.user")
+	s.after(0)
+
+	s.srv.Exec(t, "GRANT SELECT ON mysql.user TO "+s.b)
+	if got := s.write("rotate-role/app", nil); got != "" {
+		t.Errorf("with the grant: got the warning %q", got)
+	}
+}
+
 func TestARotationDiscardsASecondPassword(t *testing.T) {
 	for name, more := range map[string]func(*statics) fields{
 		"the default statement": func(*statics) fields { return nil },

@@ -87,6 +87,39 @@ func TestThePasswordThatClientsHoldGetsAnOverlapAfterARestore(t *testing.T) {
 	})
 }
 
+func TestASecondRestoreGivesAnotherOverlap(t *testing.T) {
+	everyOverlap(t, func(t *testing.T, s *statics) {
+		for _, newer := range []bool{false, true} {
+			t.Logf("the second snapshot is from the overlap after the first restore: %v", newer)
+			stored := s.after(10 * time.Minute)
+			restore := s.snapshot()
+			s.write("rotate-role/app", nil)
+			held := s.creds()
+			restore()
+			s.after(0)
+			if s.after(5 * time.Minute); newer {
+				restore = s.snapshot()
+			}
+			restore()
+			s.wantSame(s.after(0), stored)
+			s.wantOverlap(held)
+		}
+
+		t.Log("the stored password is refused, and the second restore loses its replacement")
+		restore := s.snapshot()
+		held := s.after(time.Hour)
+		s.after(10 * time.Minute)
+		restore()
+		lost := s.after(0)
+		restore()
+		s.wantReplaced(s.after(0), lost)
+		must(t, s.checkNodes())
+		s.after(10 * time.Minute)
+		s.wantWorks(held, false)
+		s.wantWorks(lost, false)
+	})
+}
+
 // takeOverPair creates the role app with two accounts, and no password that it knows.
 func (s *statics) takeOverPair() {
 	role := s.pair()
