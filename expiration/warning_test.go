@@ -6,19 +6,25 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/audit"
+	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lease"
 )
 
 func TestTheWarningOfADestructionIsRecorded(t *testing.T) {
 	bubble(t, func(r *rig) {
-		defer r.lead(1, nil)()
+		j := new(journal)
+		defer r.lead(1, func(c *expiration.Config) { c.Audit = j })()
 		r.backend.Warn(lease.Warning{Text: "a session\nis left", Minor: true})
 		r.target("a/creds/1", time.Second)
 		r.waitGone("a/creds/1", time.Minute)
 		synctest.Wait()
 		if _, cmds := proposed[*command.Finish](r); len(cmds) != 1 || cmds[0].Warning != "a session is left" || !cmds[0].Minor {
 			t.Errorf("got the commands %v, want one with the warning", cmds)
+		}
+		if e := j.last("a/creds/1"); e.Kind != audit.Revoked || e.Error != "a session is left" {
+			t.Errorf("the audit log has %+v, want the revocation with its warning", e)
 		}
 		if want := `warning="a session is left"`; !strings.Contains(r.logs(), want) {
 			t.Errorf("the log says %q, want %s in it", r.logs(), want)

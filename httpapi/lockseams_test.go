@@ -72,6 +72,60 @@ func TestAWaiterIsAuthorizedAgain(t *testing.T) {
 	}
 }
 
+func TestAWaiterInANamespaceIsAuthorizedAgainWithItsParameters(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, follower := lockRig(t)
+		defer r.Lead()()
+		file := r.auditFile()
+		r.namespace("ns1", "team/")
+		team := inNamespace("team")
+		want(t, "mount", r.root("POST", "sys/mounts/mutex", `{"type":"lock"}`, team), 204)
+		allow := func(ttls string) {
+			text := `path "mutex/*" {
+				capabilities        = ["update"]
+				required_parameters = ["ttl", "wait"]
+				allowed_parameters  = { "ttl" = [` + ttls + `], "wait" = [] }
+			}`
+			want(t, "policy", r.root("PUT", "sys/policies/acl/waiter", policyBody(text), team), 204)
+		}
+		allow(`"30s", "60s"`)
+		token := r.root("POST", "auth/token/create", `{"policies":["waiter"]}`, team).object("auth")["client_token"].(string)
+		held := r.root("POST", "mutex/a", "", team).str("lease_id")
+		wait := func(ttl string) <-chan reply {
+			return later(func() reply {
+				return ask(t, follower, "POST", "mutex/a", token, `{"wait":"50s","ttl":"`+ttl+`"}`, team)
+			})
+		}
+		long := wait("60s")
+		r.awaitWaiters(1)
+		short := wait("30s")
+		r.awaitWaiters(2)
+
+		allow(`"30s"`)
+		r.root("PUT", "sys/leases/revoke/"+held, "", team)
+		want(t, "the waiter whose ttl is no longer allowed", <-long, 403)
+		want(t, "the waiter whose ttl is still allowed", <-short, 200)
+
+		lines, text := auditLines(t, file)
+		requests, refusals := map[string]int{}, 0
+		for _, l := range lines {
+			switch {
+			case l.Type == "request":
+				requests[l.Request.ID]++
+			case l.Leasehold.Status == 403:
+				refusals++
+				if requests[l.Request.ID] != 1 || l.Error == "" || l.Request.Namespace.Path != "team/" || l.Response.Secret.Lease_ID != "" {
+					t.Errorf("got %+v after %d requests, want a refusal in team/ after one", l, requests[l.Request.ID])
+				}
+			}
+		}
+		if refusals != 1 {
+			t.Errorf("the audit log has %d refusals, want 1:\n%s", refusals, text)
+		}
+	})
+}
+
 func TestEverySpellingOfANameIsOneLock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

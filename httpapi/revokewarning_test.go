@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
 func TestARevocationTellsWhatTheTargetCouldNotConfirm(t *testing.T) {
@@ -34,6 +36,56 @@ func TestARevocationTellsWhatTheTargetCouldNotConfirm(t *testing.T) {
 				history := ask(t, r.server.Handler(), "GET", "sys/leases/history/"+id, "root", "")
 				if strings.Contains(history.text, `"reason":"a session is left"`) != (text != "") || strings.Contains(history.text, "revoke_error") {
 					t.Errorf("%s: the history is %s", what, history.text)
+				}
+			}
+		}
+	})
+}
+
+func TestTheWarningOfARevocationInANamespaceReachesEveryCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, follower := lockRig(t)
+		defer r.Lead()()
+		at := r.serve(r.server.Handler())
+		t.Cleanup(func() { _ = r.server.Close(context.Background()) })
+		r.namespace("ns1", "team/")
+		team := inNamespace("team")
+		want(t, "mount", r.root("POST", "sys/mounts/db", `{"type":"fake"}`, team), 204)
+		events := follow(t, at, lessortest.RootToken, "?types=revoked", "", team)
+
+		for _, minor := range []bool{false, true} {
+			r.Fake.Warn(lease.Warning{Text: "a session is left", Minor: minor})
+			issue := func() (id, warning string) {
+				id = r.root("GET", "db/creds/a", "", team).str("lease_id")
+				return id, "lease " + id + " is revoked, but a session is left"
+			}
+			status := 200
+			if minor {
+				status = 204
+			}
+
+			for _, route := range []string{"revoke", "revoke-prefix"} {
+				id, warning := issue()
+				got := ask(t, follower, "PUT", "sys/leases/"+route+"/"+id, lessortest.RootToken, `{"sync":true}`, team)
+				want(t, route+" at a follower", got, status)
+				if header := got.header.Get(client.WarningHeader); header != warning || !minor && !strings.Contains(got.text, warning) {
+					t.Errorf("%s at a follower: got the header %q and the body %s, want %q", route, header, got.text, warning)
+				}
+			}
+
+			first, ofFirst := issue()
+			second, ofSecond := issue()
+			const item = `{"operation":"revoke","sync":true,"lease_id":%q}`
+			results := r.results(lessortest.RootToken, fmt.Sprintf(item+","+item, first, second), team)
+			for i, warning := range []string{ofFirst, ofSecond} {
+				if got, want := fmt.Sprint(results[i]["status"], results[i]["warnings"]), fmt.Sprintf("%d[%s]", status, warning); got != want {
+					t.Errorf("item %d of a batch: got %s, want %s", i, got, want)
+				}
+			}
+
+			for range 4 {
+				if e := events.next(); e == nil || e.Reason != "a session is left" || e.RevokeError != "" {
+					t.Fatalf("got the event %+v, want the warning as its reason", e)
 				}
 			}
 		}
