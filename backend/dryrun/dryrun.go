@@ -1,5 +1,5 @@
-// Package dryrun finds out whether an engine would refuse a write, without a server. It runs the engine's own code, so it has all of
-// its limits, on an empty store in memory and without a network.
+// Package dryrun finds out whether a write exceeds an engine's size limits, without a server. It runs the engine's own code, so it has
+// all of its limits, on an empty store in memory and without a network.
 package dryrun
 
 import (
@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
+	"regexp"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -16,16 +17,21 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-// Check makes writes to a new mount, and returns why the last one is invalid. The others create what it depends on: if one of them
-// fails, nothing is known, and the result is nil. Of each request it uses Path and Params. No target can be reached, so the writes
-// must not ask to verify one.
+// sizeLimit matches the engines' messages about a size or a count, which have the same code as any other invalid input.
+var sizeLimit = regexp.MustCompile(`at most \d|more than the \d|longer than \d+ bytes|only uses the first \d`)
+
+// Check makes writes to a new mount, and returns an error if the last one exceeds a size limit. Other refusals are ignored: they may
+// depend on this machine's files and environment, or on objects that only a server has.
+//
+// The earlier writes create what the last one depends on: if one of them fails, nothing is known, and the result is nil. Of each
+// request it uses Path and Params. No target can be reached, so the writes must not ask to verify one.
 func Check(ctx context.Context, mount lease.Mount, writes ...backend.Request) error {
 	engines := backend.NewRegistry(all.List(offline{})...)
 	defer engines.Close()
 	mount.Type, mount.Options = engines.Resolve(mount.Type, mount.Options)
 	spec, store := engines.Of(&mount), memstore.New()
 	if spec == nil {
-		return lease.Invalidf("there is no engine of the type %s", lease.Printable(mount.Type))
+		return nil
 	}
 	for i, w := range writes {
 		if spec.NormalizePath != nil {
@@ -37,12 +43,16 @@ func Check(ctx context.Context, mount lease.Mount, writes ...backend.Request) er
 		if err == nil {
 			continue
 		}
-		if own, ok := errors.AsType[*lease.Error](err); ok && i == len(writes)-1 && (own.Code == lease.Invalid || own.Code == lease.TooLarge) {
+		if own, ok := errors.AsType[*lease.Error](err); ok && i == len(writes)-1 && isAboutSize(own) {
 			return own
 		}
 		break
 	}
 	return nil
+}
+
+func isAboutSize(err *lease.Error) bool {
+	return err.Code == lease.TooLarge || err.Code == lease.Invalid && sizeLimit.MatchString(err.Error())
 }
 
 // offline is a dial.Dialer that reaches nothing.

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"encoding/pem"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -75,8 +78,8 @@ func TestPlanNamesObjectsThatDoNotFit(t *testing.T) {
 
 	applied := runImport(old.side, here, 2, "-apply", secretsFlag(t, openBaoSecrets))
 	for _, item := range applied.Items {
-		if item.Result == "failed" || item.Result == "skipped" {
-			t.Errorf("%.60s: got %s (%s), which the plan did not say", item.Path, item.Result, item.Reason)
+		if foreseen := strings.Contains(item.Reason, "would be refused"); foreseen != (item.Result == "failed") || item.Result == "skipped" {
+			t.Errorf("%.60s: got %q (%s), want exactly those to fail that the plan has named", item.Path, item.Result, item.Reason)
 		}
 	}
 }
@@ -114,6 +117,10 @@ func TestPlanRefusesNothingThatFits(t *testing.T) {
 		LIST database/roles {"keys":["reader","early"]}
 		GET database/roles/reader {"db_name":"cache","creation_statements":["[\"~*\",\"+@read\"]"]}
 		GET database/roles/early {"db_name":"later"}
+		GET auth/jwt/config {"jwks_url":"https://127.0.0.1:1/keys","bound_issuer":"x"}
+		GET auth/approle/role/billing {"bind_secret_id":true,"token_ttl":31536000,"token_max_ttl":31536000,"secret_id_ttl":31536000}
+		GET auth/userpass/users/operator {"token_period":31536000}
+		GET auth/token/roles/nomad {"token_period":31536000,"token_explicit_max_ttl":63072000}
 		LIST database/static-roles {"keys":["manual"]}
 		GET database/static-roles/manual {"db_name":"shop","username":"app"}`)
 	for _, item := range runImport(old.side, here.readOnly(), 0).Items {
@@ -121,4 +128,43 @@ func TestPlanRefusesNothingThatFits(t *testing.T) {
 			t.Errorf("%s: got %q, want no refusal", item.Path, item.Reason)
 		}
 	}
+}
+
+func TestApplyFailsForAnObjectThatIsTooLarge(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.set(`GET auth/approle/role/billing {"bind_secret_id":true,"token_policies":` + numbered(300) + `}`)
+	runImport(old.side, here.readOnly(), 0).says("auth/approle/role/billing | unsupported () | 300 policies")
+	runImport(old.side, here, 2, "-apply").says("auth/approle/role/billing | (failed) | 300 policies\nkv1/ | kv tree: new (created)")
+}
+
+// The files are on the nodes, and not on the machine that runs the import: here they exist only once the plan has been made.
+func TestImportOfConnectionsWithFilesOfTheNodes(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	issuer := httptest.NewTLSServer(http.NotFoundHandler())
+	issuer.Close()
+	ca, services := filepath.Join(t.TempDir(), "ca.pem"), filepath.Join(t.TempDir(), "services")
+	files := map[string][]byte{
+		ca:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}),
+		services: []byte("[shop]\ndbname=shop\n"),
+	}
+	const connection = `{"plugin_name":"postgresql-database-plugin","allowed_roles":["*"],"connection_details":` +
+		`{"username":"boss","connection_url":"postgresql://{{username}}:{{password}}@127.0.0.1:1/shop?`
+	old.set(`LIST database/config {"keys":["main","named"]}
+		GET database/config/main ` + connection + `sslmode=verify-full&sslrootcert=` + ca + `"}}
+		GET database/config/named ` + connection + `service=shop&servicefile=` + services + `"}}`)
+	nodes := here.behind(func(_ http.ResponseWriter, r *http.Request) bool {
+		if !reads(r) && r.URL.Path == "/v1/sys/mounts/database" {
+			for name, text := range files {
+				if err := os.WriteFile(name, text, 0o600); err != nil {
+					t.Error(err)
+				}
+			}
+		}
+		return false
+	})
+	const secret = `{"password":"p4ss","verify_connection":false}`
+	runImport(old.side, nodes, 0, "-apply", secretsFlag(t, `{"database/config/main":`+secret+`,"database/config/named":`+secret+`}`)).
+		says(`database/config/main | (created)
+		database/config/named | (created)
+		database/roles/app-shop | (created)`)
 }

@@ -94,6 +94,8 @@ func (p *Plan) Apply(ctx context.Context) {
 	var due []*Item
 	for _, item := range p.items {
 		switch {
+		case item.refused: // as if the server had refused it, so that the import fails
+			item.Result = Refused
 		case item.Values != nil && item.write != nil: // a tree has a status for each value
 			due = append(due, item)
 		case item.Status == Differs && (!p.options.Overwrite || item.write == nil):

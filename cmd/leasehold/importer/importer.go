@@ -43,7 +43,7 @@ type API struct {
 	CheckBody func(body []byte) error
 	// CheckWrite returns why a write outside of mounts would be refused. namespace is a path with its final slash, or empty.
 	CheckWrite func(namespace, path string, params map[string]any) error
-	// DryRun makes writes to an empty mount in memory, and returns why the last one would be refused.
+	// DryRun makes writes to an empty mount in memory, and returns an error if the last one exceeds a size limit.
 	DryRun func(ctx context.Context, mount lease.Mount, writes ...backend.Request) error
 	// Plugins are the values that plugin_name of a database connection can have.
 	Plugins []string

@@ -38,7 +38,7 @@ func (p *Plan) wouldWrite(item *Item) bool {
 
 // refuse gives an object the reason why this server would refuse its write.
 func (p *Plan) refuse(item *Item, err error) {
-	item.Secrets, item.write = nil, nil
+	item.Secrets, item.write, item.refused = nil, nil, true
 	item.set(Unsupported, "it would be refused: %s", scrub(err.Error(), p.secretsIn(item, item.applies)))
 }
 
@@ -61,7 +61,7 @@ func (p *Plan) checkWrite(item *Item, at *place, path string, body values) {
 	}
 }
 
-// checkInEngine applies the limits of a mount's engine to an object, by a dry run. configs are the settings and connections of m.
+// checkInEngine applies the size limits of a mount's engine to an object, by a dry run. configs are the settings and connections of m.
 func (p *Plan) checkInEngine(ctx context.Context, m *mount, item *Item, configs []*Item) {
 	if m.spec == nil || p.from.leasehold || !p.wouldWrite(item) { // the objects of a Leasehold have passed these checks
 		return

@@ -195,6 +195,7 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 	if m.spec != nil && m.spec.CheckOptions != nil {
 		if err := m.spec.CheckOptions(options); err != nil {
 			item.set(Unsupported, "%v", err)
+			item.refused = here == nil || p.options.Overwrite
 			return
 		}
 	}

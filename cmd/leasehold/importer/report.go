@@ -56,6 +56,7 @@ type Item struct {
 	old     values   // as the old server shows it
 	applies values   // the fields that it has here after Apply
 	missing []string // the paths of values that cannot be copied
+	refused bool     // its write is due, and the plan has found that it would fail
 	needs   []need
 	changed []string                    // the fields that differ here
 	write   func(context.Context) error // nil: it is never written
