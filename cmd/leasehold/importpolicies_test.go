@@ -64,6 +64,7 @@ func TestPlanWarnsOfPoliciesThatGrantMoreHere(t *testing.T) {
 	old.setPolicies(map[string]string{
 		"default": openBaoDefault,
 		"folder":  rules("kv1/* read list", "kv1/shop read"),
+		"plus":    rules("kv1/shop read", "kv1/shop/+ read list"),
 		"lists":   rules("kv1/* list"),
 		"reads":   rules("kv1/pay read"),
 		"leases":  rules("sys/leases/lookup/* list sudo"),
@@ -80,6 +81,7 @@ func TestPlanWarnsOfPoliciesThatGrantMoreHere(t *testing.T) {
 	old.set(`GET auth/approle/role/reads {"token_policies":["reads","lists"]}`)
 	plan := runImport(old.side, here, 0, "-apply")
 	plan.says(`sys/policies/acl/folder | (created) | LIST of kv1/shop/
+		sys/policies/acl/plus | LIST of kv1/shop/
 		sys/policies/acl/lists | together with the policy reads | LIST of kv1/pay/
 		sys/policies/acl/reads | LIST of kv1/pay/
 		sys/policies/acl/leases | together with the policy default | LIST of sys/leases/lookup/
@@ -136,6 +138,45 @@ func TestPlanSaysWhatIsLostWithDefault(t *testing.T) {
 	runImport(old.side, here.readOnly(), 0).says("sys/policies/acl/default | same\nauth/approle/role/app | {partly not here: transit/ [")
 	here.write("sys/policies/acl/default " + policyBody(byHand+rules("kv1/app deny")))
 	runImport(old.side, here.readOnly(), 0).says("sys/policies/acl/default | differs\nauth/approle/role/app | here restricts kv1/app")
+}
+
+func TestRolesThatCoverARuleOfDefaultOnlyInPart(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.setPolicies(map[string]string{
+		"default": openBaoDefault + rules("kv1/common/* read"),
+		"shallow": rules("kv1/+/+ read"),
+		"gap":     rules("kv1/+/+ read", "kv1/+/+/+/* read"),
+		"hole":    rules("kv1/+/+ read", "kv1/+/+/* read", "kv1/+/tls/* deny"),
+		"bounded": `path "kv1/*" { capabilities = ["read"]` + "\n" + `denied_parameters = { "version" = [] } }`,
+		"whole":   rules("kv1/+/+ read", "kv1/+/+/* read"),
+		"denied":  rules("kv1/* read", "kv1/common/root deny"),
+	})
+	runImport(old.side, here.readOnly(), 0).says(`auth/approle/role/shallow | {partly | lose the rule for kv1/common/*
+		auth/approle/role/gap | {partly
+		auth/approle/role/bounded | {partly
+		auth/approle/role/hole | {partly
+		auth/approle/role/whole | {yes
+		auth/approle/role/denied | {yes`)
+
+	old.setPolicies(map[string]string{"default": openBaoDefault + rules("kv1/+/+ read"), "app": rules("kv1/app read")})
+	here.write("sys/policies/acl/default " + policyBody(policy.Default+rules("kv1/common/* read")))
+	runImport(old.side, here.readOnly(), 0).says("auth/approle/role/app | withheld | grants more than the old one at kv1/common/*")
+}
+
+func TestTemplatesWithoutAValueLimitWiderRules(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	home := func(accessor string) string {
+		return "kv1/{{identity.entity.aliases." + accessor + ".name}}/* read update"
+	}
+	homes := rules(home("auth_approle_87e25bcc"), home("auth_userpass_72b61a6a"))
+	old.setPolicies(map[string]string{
+		"lists": rules("kv1/* read list") + homes,
+		"reads": rules("kv1/* read") + homes,
+		"stale": rules("kv1/* read list", home("auth_jwt_00000000")),
+	})
+	runImport(old.side, here.readOnly(), 0).says(`auth/approle/role/lists | {partly | limits the rule for kv1/*
+		auth/approle/role/stale | {partly | limits the rule for kv1/*
+		auth/approle/role/reads | {yes`)
 }
 
 func TestPlanSaysWhichTemplatesLoseTheirValue(t *testing.T) {

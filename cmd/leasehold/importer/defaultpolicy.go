@@ -102,9 +102,14 @@ func widerDefault(old, here *policy.Policy) (how string, initialPaths []string) 
 		}
 	}
 	oldACL, hereACL := policy.NewACL(old), policy.NewACL(here)
+	both := slices.Concat(placeRules("", old, false), placeRules("", here, false))
 	for _, r := range here.Rules {
+		paths := []string{sample(r)}
+		if strings.HasSuffix(r.Path, "*") {
+			paths = append(paths, deeper(sample(r), both)...)
+		}
 		switch {
-		case !grantsMore(hereACL, oldACL, sample(r)):
+		case !slices.ContainsFunc(paths, func(path string) bool { return grantsMore(hereACL, oldACL, path) }):
 		case hasRule(initial, r) && r.Path == "sys/renew" && grants(oldACL, "sys/leases/renew", policy.Update): // the same call
 		case hasRule(initial, r):
 			initialPaths = append(initialPaths, r.Path)
@@ -123,22 +128,35 @@ func (l *login) lostWithDefault() (lost []string) {
 		return nil
 	}
 	before, here := l.rulesWithout(nil), placeRules(ns.path, ns.defaultHere, false)
-	after := meeting{}.acl(l.rulesWithout(old), here)
-	for _, r := range ns.defaultLoses {
-		if !grants(after, ns.path+sample(r), r.Capabilities) {
-			lost = append(lost, "they lose the rule for "+asWritten(r.Path)+" of the policy default")
+	after := slices.Concat(l.rulesWithout(old), here)
+	for i, r := range placeRules(ns.path, &policy.Policy{Rules: ns.defaultLoses}, old.allowsSlashes()) {
+		if !dispensable(r, before, after) {
+			lost = append(lost, "they lose the rule for "+asWritten(ns.defaultLoses[i].Path)+" of the policy default")
 		}
 	}
 	for i, r := range here {
 		if own := ns.defaultHere.Rules[i]; hasRule(old.rules, own) || hasRule(initialDefault(), own) {
 			continue
 		}
-		limits := func(at meeting) bool { return grantsMore(at.acl(before), at.acl(l.rulesWithout(old), here), at.path) }
+		limits := func(at meeting) bool { return grantsMore(at.acl(before), at.acl(after), at.path) }
 		if slices.ContainsFunc(r.meetings(before), limits) {
 			lost = append(lost, "the policy default here restricts "+asWritten(r.Path))
 		}
 	}
 	return lost
+}
+
+// dispensable reports whether the rules after allow all that the rules before allowed wherever r matches. In doubt they do not.
+func dispensable(r placedRule, before, after []placedRule) bool {
+	if !grants(meeting{}.acl(after), sample(r.Rule), r.Capabilities) || r.slashes && literalTemplate.MatchString(r.Path) {
+		return false
+	}
+	return !slices.ContainsFunc(r.meetings(slices.Concat(after, []placedRule{r})), func(at meeting) bool {
+		old, here, read := at.acl(before), at.acl(after), policy.Request{Path: at.path, Capability: policy.Read}
+		applies := here.Check(read).Rule
+		conditional := slices.ContainsFunc(after, func(o placedRule) bool { return at.pattern(o) == applies && restricts(o.Rule) })
+		return grantsMore(old, here, at.path) || conditional && applies != old.Check(read).Rule
+	})
 }
 
 // grants reports whether an ACL allows all of some capabilities at a path, without conditions.

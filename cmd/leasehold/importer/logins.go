@@ -85,10 +85,16 @@ func (p *Plan) lostValues(l *login) (lost []string) {
 	for _, r := range rules {
 		for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
 			other := p.byAccessor[match[1]]
-			if other == nil || other == l.mount {
+			if other == l.mount {
 				continue
 			}
-			// A policy for several auth methods has the same rule for each. Nobody loses by that, unless an entity uses both.
+			if limited := l.limitedBy(r, rules); limited != "" {
+				lost = append(lost, fmt.Sprintf("the rule for %s gets no value here, so it limits the rule for %s", asWritten(r.Path), limited))
+			}
+			if other == nil {
+				continue
+			}
+			// A policy for several auth methods has the same rule for each. Its value is not missed, unless an entity uses both.
 			twin := strings.ReplaceAll(r.Path, other.accessor, l.mount.accessor)
 			shared := slices.ContainsFunc(rules, func(o placedRule) bool { return o.Path == twin })
 			if !shared || restricts(r.Rule) || p.linked[[2]string{l.mount.accessor, other.accessor}] {
@@ -97,6 +103,21 @@ func (p *Plan) lostValues(l *login) (lost []string) {
 		}
 	}
 	return slices.Compact(lost)
+}
+
+// limitedBy returns a rule that may grant less because r has no value; "" if there is none. Vault ignores a rule without a value.
+// Here it limits the rules that it could take the place of.
+func (l *login) limitedBy(r placedRule, rules []placedRule) string {
+	foreign := func(match []string) bool { return match[1] != l.mount.accessor }
+	for _, o := range rules {
+		if o.Capabilities.Has(policy.Deny) || slices.ContainsFunc(literalAlias.FindAllStringSubmatch(o.Path, -1), foreign) {
+			continue
+		}
+		if (restricts(r.Rule) || o.Capabilities&^r.Capabilities != 0) && commonPaths(r, o) != nil {
+			return asWritten(o.Path)
+		}
+	}
+	return ""
 }
 
 // rulesWithout returns the rules of the role's policies, except those of one, which may be nil.

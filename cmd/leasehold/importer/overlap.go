@@ -45,8 +45,10 @@ func placeRules(namespace string, p *policy.Policy, slashes bool) (rules []place
 }
 
 func (acl *aclPolicy) placed() []placedRule {
-	return placeRules(acl.namespace, acl.rules, acl.item != nil && acl.item.old.has(slashesField))
+	return placeRules(acl.namespace, acl.rules, acl.allowsSlashes())
 }
+
+func (acl *aclPolicy) allowsSlashes() bool { return acl.item != nil && acl.item.old.has(slashesField) }
 
 func stepsOf(pattern string, slashes bool) (steps []step) {
 	body, glob := strings.CutSuffix(literalTemplate.ReplaceAllString(pattern, "\x00"), "*")
@@ -98,11 +100,48 @@ func commonPath(a, b placedRule) (path string, exists bool) {
 	if !follow(0, 0, nil) {
 		return "", false
 	}
-	if strings.HasSuffix(a.Path, "*") && strings.HasSuffix(b.Path, "*") {
+	if a.isGlob() && b.isGlob() {
 		path += string(unusual)
 	}
 	return path, true
 }
+
+// forms returns the rule, and if it ends in a +, the rule with an empty last segment: such a + also matches the folder itself.
+func (r placedRule) forms() []placedRule {
+	if !strings.HasSuffix(r.Path, "/+") {
+		return []placedRule{r}
+	}
+	folder := r
+	folder.steps = r.steps[:len(r.steps)-2]
+	return []placedRule{r, folder}
+}
+
+// commonPaths returns a common path for each form of two rules.
+func commonPaths(a, b placedRule) (paths []string) {
+	for _, a := range a.forms() {
+		for _, b := range b.forms() {
+			if path, exists := commonPath(a, b); exists {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}
+
+// deeper returns paths below one that a glob matches, down to where the + of no rule can hide the glob.
+func deeper(path string, rules []placedRule) (paths []string) {
+	depth := 0
+	for _, r := range rules {
+		depth = max(depth, strings.Count(r.Path, "+"))
+	}
+	for range depth {
+		path += "/" + string(unusual)
+		paths = append(paths, path)
+	}
+	return paths
+}
+
+func (r placedRule) isGlob() bool { return strings.HasSuffix(r.Path, "*") }
 
 // filledFor returns the rule's pattern with values in its templates that make it match a path. Longer values rank higher.
 func (r placedRule) filledFor(path string, longest bool) string {
@@ -119,7 +158,7 @@ func (r placedRule) filledFor(path string, longest bool) string {
 	body, glob := strings.CutSuffix(literalTemplate.ReplaceAllString(r.Path, "\x00"), "*")
 	segments := strings.Split(body, "/")
 	for i, segment := range segments {
-		if segments[i] = "[^/]+"; segment != "+" {
+		if segments[i] = "[^/]*"; segment != "+" {
 			segments[i] = strings.ReplaceAll(regexp.QuoteMeta(segment), "\x00", "("+value+")")
 		}
 	}
@@ -150,7 +189,11 @@ type meeting struct {
 // meetings returns where a rule meets others, for some values of their templates.
 func (r placedRule) meetings(others []placedRule) (all []meeting) {
 	for _, other := range others {
-		if path, exists := commonPath(r, other); exists {
+		paths := commonPaths(r, other)
+		if paths != nil && r.isGlob() && other.isGlob() {
+			paths = append(paths, deeper(paths[0], others)...)
+		}
+		for _, path := range paths {
 			m := meeting{path, map[string]string{other.Path: other.filledFor(path, false)}}
 			m.filled[r.Path] = r.filledFor(path, true)
 			all = append(all, m)

@@ -46,6 +46,15 @@ func TestNarrowRulesOfGroups(t *testing.T) {
 		}
 	}
 
+	lists := &login{policies: []*aclPolicy{policyIn(t, "", "kv/shop/+", `capabilities = ["list"]`)}}
+	if lists.restriction(policyIn(t, "", "kv/shop/", read)) == "" {
+		t.Error("a folder that a final + matches: got no restriction")
+	}
+	hidden := &login{policies: []*aclPolicy{policyIn(t, "", "kv/*", write), policyIn(t, "", "kv/pay/+", write)}}
+	if hidden.restriction(policyIn(t, "", "kv/pay/*", read)) == "" {
+		t.Error("a glob that applies only below a +: got no restriction")
+	}
+
 	role := policyIn(t, "", "kv/"+name+"/a/*", write)
 	role.item.old = values{slashesField: true}
 	if l := (&login{policies: []*aclPolicy{role}}); l.restriction(policyIn(t, "", "kv/ann/b/a/locked", read)) == "" {

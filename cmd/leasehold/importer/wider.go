@@ -64,6 +64,9 @@ func compareWriting(acl *aclPolicy, m *mount) {
 		pattern = m.path + pattern
 		route := placedRule{Rule: policy.Rule{Path: pattern}, steps: stepsOf(pattern, false)}
 		for _, at := range route.meetings(rules) {
+			if strings.HasSuffix(at.path, "/") { // no object has an empty name
+				continue
+			}
 			granted := at.acl(rules).Capabilities(at.path)
 			shown := strings.ReplaceAll(at.path, string(unusual), "*")
 			switch a, b := slices.Contains(granted, gains), slices.Contains(granted, other); {
@@ -135,20 +138,14 @@ func warnOfListing(granting, limiting *aclPolicy, folder string) {
 // folders returns paths with a slash at their end that one rule matches only without it, and another one in either form.
 func folders(rules []placedRule) (all []meeting) {
 	for _, r := range rules {
-		if strings.HasSuffix(r.Path, "*") || strings.HasSuffix(r.Path, "/") {
+		if r.isGlob() || strings.HasSuffix(r.Path, "/") {
 			continue
 		}
-		folder := r
-		folder.steps = append(slices.Clone(r.steps), step{char: '/'})
 		for _, other := range rules {
 			if other.Path == r.Path || !(r.Capabilities | other.Capabilities).Has(policy.List) {
 				continue
 			}
-			path, exists := commonPath(folder, other)
-			if !exists {
-				path, exists = commonPath(r, other)
-			}
-			if exists {
+			for _, path := range folderPaths(r, other) {
 				bare := strings.TrimSuffix(path, "/")
 				filled := map[string]string{other.Path: other.filledFor(path, false), r.Path: r.filledFor(bare, true)}
 				all = append(all, meeting{bare + "/", filled})
@@ -156,6 +153,21 @@ func folders(rules []placedRule) (all []meeting) {
 		}
 	}
 	return all
+}
+
+// folderPaths returns paths that r matches and other does too, with or without a further slash.
+func folderPaths(r, other placedRule) (paths []string) {
+	folder := r
+	folder.steps = append(slices.Clone(r.steps), step{char: '/'})
+	for _, form := range other.forms() {
+		if path, exists := commonPath(folder, form); exists {
+			paths = append(paths, path)
+		}
+	}
+	if path, exists := commonPath(r, other); exists {
+		paths = append(paths, path)
+	}
+	return paths
 }
 
 // listRuleOfVault returns the pattern by which Vault decides a LIST. It takes the first match, whatever that grants: the exact path
