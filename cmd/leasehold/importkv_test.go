@@ -91,3 +91,45 @@ func TestPlanNamesValuesThatDoNotFit(t *testing.T) {
 	old.set(`GET secret/config {"max_versions":5000}`)
 	runImport(old.side, here.readOnly(), 2).says("secret/config | unsupported | at most 1000")
 }
+
+func TestVersionsOnlyHereAreNotSame(t *testing.T) {
+	old, here := startSide(t), startSide(t)
+	old.write(`sys/mounts/a {"type":"kv-v2"}
+		` + versions("a/data/key", 1))
+	runImport(old, here, 0, "-apply")
+	here.write(`a/data/key {"data":{"n":2}}
+		a/data/key {"data":{"n":1}}`)
+	runImport(old, here.readOnly(), 0, "-apply", "-overwrite").says("a/ | kv tree: differs (kept) | versions that only the new server has")
+}
+
+func TestPlanNamesWhatWasRemovedAtTheOldServer(t *testing.T) {
+	old, here := startSide(t), startSide(t)
+	old.write(`sys/mounts/a {"type":"kv-v2"}
+		` + versions("a/data/destroyed", 1) + versions("a/data/moved", 1) + versions("a/data/dir/gone", 1) + `sys/mounts/b {"type":"kv"}
+		b/gone {"n":1}
+		b/dir/kept {"n":1}`)
+	runImport(old, here, 0, "-apply")
+	here.write(`a/data/moved {"data":{"only":"here"}}`)
+	old.write(`a/destroy/destroyed {"versions":[1]}`)
+	for _, path := range []string{"a/data/moved", "a/metadata/dir/gone", "b/gone"} {
+		if _, err := old.client().Delete(t.Context(), path, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const gone = `a/ | does not remove them: dir/gone
+		b/ | does not remove them: gone]`
+	const destroyed = "a/ | kv tree: differs | does not destroy them: destroyed (version 1)"
+	const deleted = "a/ | -overwrite deletes | restores it: destroyed (version 1), moved (version 2)"
+	runImport(old, here.readOnly(), 0).says(gone + "\n" + destroyed + "\n" + deleted)
+	runImport(old, here, 0, "-apply", "-overwrite").says(deleted)
+	here.has("a/data/moved", "null")
+	runImport(old, here.readOnly(), 0).says(gone + "\n" + destroyed + " | different: destroyed")
+
+	here.write(`a/undelete/moved {"versions":[2]}
+		a/destroy/destroyed {"versions":[1]}`)
+	here.has("a/data/moved", `"only":"here"`)
+	closed := old.behind(func(w http.ResponseWriter, r *http.Request) bool { return refuse(w, r, "b/dir", http.StatusForbidden) })
+	plan := runImport(closed, here.readOnly(), 2)
+	plan.says(gone)
+	plan.hides("does not destroy")
+}

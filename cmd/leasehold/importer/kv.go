@@ -50,7 +50,14 @@ func (p *Plan) readTree(ctx context.Context, m *mount, configs []*Item) {
 		}
 		t.keeps = cmp.Or(t.keeps, defaultVersions)
 	}
-	keys := p.from.walk(ctx, &p.progress, root, t.fail)
+	var unread []string
+	keys := p.from.walk(ctx, &p.progress, root, func(folder string, err error) {
+		unread = append(unread, folder)
+		t.fail(folder, err)
+	})
+	if m.here {
+		t.remarkOnSecretsOnlyHere(ctx, root, keys, unread)
+	}
 	p.progress.each(ctx, len(keys), func(i int) {
 		status, write, err := compare(ctx, keys[i])
 		t.count(keys[i], status, write != nil, err)
@@ -59,6 +66,21 @@ func (p *Plan) readTree(ctx context.Context, m *mount, configs []*Item) {
 	t.warnOfRemarks()
 	if len(t.due) > 0 {
 		t.item.write = func(ctx context.Context) error { return t.write(ctx, compare) }
+	}
+}
+
+// remarkOnSecretsOnlyHere names the secrets that the old server does not have, such as one that was removed after an earlier import.
+// Nothing is known about those in the folders that it could not list.
+func (t *tree) remarkOnSecretsOnlyHere(ctx context.Context, root string, old, unread []string) {
+	known := map[string]bool{}
+	for _, key := range old {
+		known[key] = true
+	}
+	failed := func(folder string, err error) { t.item.warn("%s could not be compared: %v", root+folder, err) }
+	for _, key := range t.to.walk(ctx, &t.progress, root, failed) {
+		if !known[key] && !slices.ContainsFunc(unread, func(folder string) bool { return strings.HasPrefix(key, folder) }) {
+			t.remark(key, "only the new server has these secrets, and an import does not remove them")
+		}
 	}
 }
 

@@ -18,9 +18,9 @@ const defaultVersions = 10
 // a setting of the operator.
 const unfinishedMark = "leasehold_import_unfinished"
 
-// numbers returns the numbers of the versions that the old server lists, in ascending order.
-func (s *secret) numbers() (numbers []int) {
-	for name := range s.old.object("versions") {
+// versionNumbers returns the numbers of the versions that a secret's metadata lists, in ascending order.
+func versionNumbers(metadata values) (numbers []int) {
+	for name := range metadata.object("versions") {
 		if n, err := strconv.Atoi(name); err == nil {
 			numbers = append(numbers, n)
 		}
@@ -31,7 +31,7 @@ func (s *secret) numbers() (numbers []int) {
 
 // span counts the versions from the oldest one that is not destroyed to the latest.
 func (s *secret) span() int {
-	for _, n := range s.numbers() {
+	for _, n := range versionNumbers(s.old) {
 		if !s.old.object("versions").object(strconv.Itoa(n)).has("destroyed") {
 			return s.old.number("current_version") - n + 1
 		}
@@ -75,7 +75,7 @@ func (s *secret) checkLimits(ctx context.Context) error {
 	if err := kv.CheckMetadata(s.key, custom); err != nil {
 		return err
 	}
-	for _, n := range s.numbers() {
+	for _, n := range versionNumbers(s.old) {
 		value, err := s.version(ctx, s.from, s.old, n)
 		if err != nil {
 			return err

@@ -44,6 +44,9 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	unfinished := s.unfinished()
 	changed := differences(table, want, have, nil)
 	status, versions, err := s.compareVersions(ctx)
+	if err == nil && status != New && s.remarkOnDestroyed() {
+		status = Differs
+	}
 	switch {
 	case err != nil:
 		return "", nil, err
@@ -134,17 +137,34 @@ func (s *secret) compareVersions(ctx context.Context) (Status, func(context.Cont
 		status, err := s.compareHistory(ctx, last)
 		return status, nil, err
 	}
+	if latest != nil {
+		return Differs, func(ctx context.Context) error { return s.putVersion(ctx, reached+1, latest) }, nil
+	}
+	s.remark(s.versionName(reached), "the latest version of these secrets is deleted at the old server, so -overwrite deletes the latest "+
+		`one here, even if it was written only here; "kv undelete" restores it`)
 	return Differs, func(ctx context.Context) error {
-		if latest == nil {
-			return s.put(ctx, "delete/"+s.key, values{"versions": []int{reached}})
-		}
-		return s.putVersion(ctx, reached+1, latest)
+		return s.put(ctx, "delete/"+s.key, values{"versions": []int{reached}})
 	}, nil
 }
 
-// compareHistory compares the versions up to a number with those of the same numbers here.
+func (s *secret) versionName(n int) string { return fmt.Sprintf("%s (version %d)", s.key, n) }
+
+// remarkOnDestroyed names the versions that are destroyed only at the old server, and reports whether there are any.
+func (s *secret) remarkOnDestroyed() (found bool) {
+	for _, n := range versionNumbers(s.here) {
+		old, here := s.old.object("versions").object(strconv.Itoa(n+s.offset)), s.here.object("versions").object(strconv.Itoa(n))
+		if old.has("destroyed") && !here.has("destroyed") {
+			s.remark(s.versionName(n), "these versions are destroyed at the old server, but can still be read or undeleted here, and an "+
+				"import does not destroy them")
+			found = true
+		}
+	}
+	return found
+}
+
+// compareHistory compares the versions up to a number with those of the same numbers here, and looks for further ones.
 func (s *secret) compareHistory(ctx context.Context, upTo int) (Status, error) {
-	for _, n := range s.numbers() {
+	for _, n := range versionNumbers(s.old) {
 		if n > upTo {
 			break
 		}
@@ -159,6 +179,24 @@ func (s *secret) compareHistory(ctx context.Context, upTo int) (Status, error) {
 		if !reflect.DeepEqual(old, here) {
 			s.remark(s.key, "earlier versions of these secrets are missing or differ here, which -overwrite does not change; to copy "+
 				`one again, remove it here with "kv metadata delete"`)
+			return Differs, nil
+		}
+	}
+	return s.compareUnlisted(ctx)
+}
+
+// compareUnlisted looks for readable versions here that the old server does not list: it has dropped them, or never had them.
+func (s *secret) compareUnlisted(ctx context.Context) (Status, error) {
+	for _, n := range versionNumbers(s.here) {
+		if s.old.object("versions").object(strconv.Itoa(n+s.offset)) != nil {
+			continue
+		}
+		here, err := s.version(ctx, s.to, s.here, n)
+		if err != nil {
+			return "", err
+		}
+		if here != nil {
+			s.remark(s.key, "these secrets have versions that only the new server has, and an import does not remove them")
 			return Differs, nil
 		}
 	}
