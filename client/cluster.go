@@ -16,7 +16,7 @@ func (c *Client) Health(ctx context.Context) (health *Health, status int, err er
 	}
 	var shape map[string]json.RawMessage
 	if json.Unmarshal(answer.body, &shape) != nil || shape["initialized"] == nil {
-		return nil, answer.status, errorOf(answer.method, answer.url, answer.status, answer.header, answer.body)
+		return nil, answer.status, errorOf(answer.method, answer.url, nil, answer.status, answer.header, answer.body)
 	}
 	health = new(Health)
 	return health, answer.status, answer.decode(health)

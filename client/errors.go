@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 )
@@ -150,13 +151,13 @@ var ErrPath = errors.New("path not allowed")
 // maxShownBody limits, in bytes, how much of an unexpected body an Error keeps.
 const maxShownBody = 512
 
-// errorOf turns a response of status 400 and above into an Error.
-func errorOf(method, url string, status int, header http.Header, body []byte) *Error {
+// errorOf turns a response of status 400 and above into an Error. query is that of the request.
+func errorOf(method, address string, query url.Values, status int, header http.Header, body []byte) *Error {
 	e := &Error{
 		StatusCode: status,
 		Code:       codeOfStatus(status),
 		Method:     method,
-		URL:        url,
+		URL:        address,
 		RetryAfter: retryAfter(header),
 		RequestID:  header.Get(RequestIDHeader),
 		ErrorCode:  ErrorCode(header.Get(ErrorCodeHeader)),
@@ -164,6 +165,9 @@ func errorOf(method, url string, status int, header http.Header, body []byte) *E
 	var decoded ErrorBody
 	if err := json.Unmarshal(body, &decoded); err == nil && decoded.Errors != nil {
 		e.Errors = decoded.Errors
+		for i, text := range e.Errors {
+			e.Errors[i] = withoutOwnQuery(text, query)
+		}
 	} else if left := deletedSecret(status, body); left != nil {
 		e.Left, e.Errors = left, left.Warnings
 	} else {

@@ -145,7 +145,7 @@ func (s *eventStream) follow(ctx context.Context, base *url.URL) (answered bool,
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(response.Body, maxShownBody))
-		return false, errorOf(r.method, shown(target), response.StatusCode, response.Header, body)
+		return false, errorOf(r.method, shown(target), target.Query(), response.StatusCode, response.Header, body)
 	}
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, 1<<20)

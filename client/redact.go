@@ -43,6 +43,21 @@ func withoutQueries(text string) string {
 	})
 }
 
+// withoutOwnQuery is withoutQueries for a message that may be a gateway's or the server's. It removes only a query that repeats a
+// parameter of the request, because the server's own messages have examples of URLs.
+func withoutOwnQuery(text string, sent url.Values) string {
+	return queryInText.ReplaceAllStringFunc(text, func(query string) string {
+		for name, values := range sent {
+			for _, value := range values {
+				if strings.Contains(query, name+"="+url.QueryEscape(value)) || strings.Contains(query, name+"="+value) {
+					return withoutQueries(query)
+				}
+			}
+		}
+		return query
+	})
+}
+
 // redact returns an error of net/http or net/url without the queries that it quotes. errors.As still finds the causes.
 func redact(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {

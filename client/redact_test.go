@@ -44,6 +44,9 @@ func TestErrorsShowNoQuery(t *testing.T) {
 		"a proxy quotes the URL": func(r *http.Request) (*http.Response, error) {
 			return respond(502, "<p>Cannot retrieve "+r.URL.String()+"</p>"), nil
 		},
+		"a gateway quotes the URL in JSON": func(r *http.Request) (*http.Response, error) {
+			return respond(400, `{"errors":["no upstream for `+strings.ReplaceAll(r.URL.RequestURI(), "&", `\u0026`)+`"]}`), nil
+		},
 		"a redirect to http":       redirect("http://b.test"),
 		"a second redirect":        redirect("https://b.test"),
 		"a redirect to no address": redirect("https://b.test:port"),
@@ -85,5 +88,15 @@ func TestErrorsKeepHarmlessParameters(t *testing.T) {
 	const want = "permission denied (GET https://ann:xxxxx@a.test/v1/kv/a?list=true&version=3: status 403)"
 	if fmt.Sprint(err) != want {
 		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
+func TestErrorsKeepTheServersExamples(t *testing.T) {
+	const message = "write it as postgresql://host/database?sslmode=verify-full, or ask with ?limit=100"
+	c := newClient(t, client.Config{Address: "https://a.test", Transport: wire(func(*http.Request) (*http.Response, error) {
+		return respond(400, `{"errors":["`+message+`"]}`), nil
+	})})
+	if _, err := c.Read(t.Context(), "a", url.Values{"limit": {"5000"}}); !strings.HasPrefix(fmt.Sprint(err), message) {
+		t.Errorf("got %v, want %s", err, message)
 	}
 }

@@ -167,7 +167,7 @@ func (c *Client) attempt(ctx context.Context, r request, base *url.URL, body []b
 		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: ask for pages of it", r.method, shown(target), maxAnswer)
 	}
 	if isError(r, got.StatusCode, read) {
-		return nil, errorOf(r.method, shown(target), got.StatusCode, got.Header, read)
+		return nil, errorOf(r.method, shown(target), target.Query(), got.StatusCode, got.Header, read)
 	}
 	return &response{
 		method: r.method, url: shown(target),
