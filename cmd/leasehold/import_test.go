@@ -35,7 +35,7 @@ func TestImportFromOpenBao(t *testing.T) {
 		secret/ | kv tree: new | new 1
 		database/config/main | needs a secret | password | both servers would use one account
 		rabbitmq/config/connection | needs a secret | connection_uri, username, password
-		auth/approle/role/billing | new | partly not here: transit/; they need new secret IDs
+		auth/approle/role/billing | new | partly not available here: transit/; they need new secret IDs
 		auth/kubernetes/role/pods | new | {yes
 		sys/quotas/rate-limit/logins | new
 		identity/group/name/admins | operator would lose billing`)
@@ -73,7 +73,7 @@ func TestImportFromOpenBao(t *testing.T) {
 	user.has("secret/data/billing/api", "two")
 
 	drain := runImport(old.side, here.readOnly(), 0, "-drain", "-format=table")
-	if !strings.Contains(drain.stdout, "database/    1 ") || !strings.Contains(drain.stdout, "last one ends at 2026-12-25T23:40:32Z") {
+	if !strings.Contains(drain.stdout, "database/    1 ") || !strings.Contains(drain.stdout, "last one expires at 2026-12-25T23:40:32Z") {
 		t.Errorf("got\n%s\nwant one lease of database/, and its end", drain.stdout)
 	}
 }
@@ -131,13 +131,13 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 		auth/approle/role/expiring | withheld
 		auth/approle/role/ghost | withheld | exists only here
 		auth/approle/role/other | withheld | acl/billing, which differs
-		auth/approle/role/denied | withheld | the deny of kv1/pay | group all
-		auth/approle/role/narrowed | withheld | the restriction of kv1/pay/*
+		auth/approle/role/denied | withheld | the deny rule for kv1/pay | group all
+		auth/approle/role/narrowed | withheld | the restriction on kv1/pay/*
 		auth/approle/role/disabled | withheld | is disabled
 		auth/approle/role/outer | withheld | a group that was not read
 		auth/approle/role/bound | withheld | token_strictly_bind_ip
 		auth/approle/role/batch | unsupported
-		auth/approle/role/loser | (created) | loser would lose more of group helpers
+		auth/approle/role/loser | (created) | loser would lose the policy more from group helpers
 		auth/token/roles/nomad | withheld
 		auth/cert/certs/web | withheld | ocsp_enabled
 		auth/jwt/role/ci | withheld | auth/jwt/config, which differs`)
@@ -148,7 +148,7 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 		auth/jwt/config | (overwritten)`)
 	here.has("auth/approle/role?list=true", `["loser","other","plain"]`)
 	if after := here.read("sys/policies/acl/default"); after != before {
-		t.Errorf("the policy default: got %s, want %s", after, before)
+		t.Errorf("the default policy: got %s, want %s", after, before)
 	}
 
 	old.set(`LIST auth/approle/role {"keys":["billing"]}`)
@@ -157,7 +157,7 @@ func TestImportGivesNobodyMoreRights(t *testing.T) {
 	})
 	runImport(closed, here, 2).says(`auth/approle/role/billing | withheld | could not be read`)
 	old.set(`GET sys/policies/acl/default ` + policyBody(`path "secret/*" { capabilities = ["deny"] }`))
-	runImport(old.side, here, 0).says(`auth/approle/role/billing | withheld | restriction of secret/*`)
+	runImport(old.side, here, 0).says(`auth/approle/role/billing | withheld | restriction on secret/*`)
 }
 
 // refuse answers requests below a path with an error.

@@ -82,7 +82,7 @@ func TestPlanNamesValuesThatDoNotFit(t *testing.T) {
 	plan.says(`kv1/ | kv tree: failed | kv1/large (value: 300010 bytes | kv1/long (more than 1000 strings
 		auth/cert/certs/web | unsupported | more than 1000 strings
 		secret/ | billing/api (version 1: value: 300010 bytes | many (it keeps 5000 versions | metadata_cas_required
-		auth/approle/role/billing | partly not here: secret/data/billing/api`)
+		auth/approle/role/billing | partly not available here: secret/data/billing/api`)
 	plan.hides("s3cret")
 	runImport(old.side, here, 2, "-apply")
 	here.has("kv1/app", "blue")

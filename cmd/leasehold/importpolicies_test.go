@@ -20,7 +20,7 @@ func rules(lines ...string) (text string) {
 	return text
 }
 
-// openBaoDefault has the rules of OpenBao's initial policy default.
+// openBaoDefault has the rules of OpenBao's initial default policy.
 var openBaoDefault = rules("auth/token/lookup-self read", "auth/token/renew-self update", "auth/token/revoke-self update",
 	"sys/capabilities-self update", "identity/entity/id/{{identity.entity.id}} read", "identity/entity/name/{{identity.entity.name}} read",
 	"sys/internal/ui/resultant-acl read", "sys/leases/renew update", "sys/leases/lookup update", "cubbyhole/* create read update delete list",
@@ -82,9 +82,9 @@ func TestPlanWarnsOfPoliciesThatGrantMoreHere(t *testing.T) {
 	plan := runImport(old.side, here, 0, "-apply")
 	plan.says(`sys/policies/acl/folder | (created) | LIST of kv1/shop/
 		sys/policies/acl/plus | LIST of kv1/shop/
-		sys/policies/acl/lists | together with the policy reads | LIST of kv1/pay/
+		sys/policies/acl/lists | together with the reads policy | LIST of kv1/pay/
 		sys/policies/acl/reads | LIST of kv1/pay/
-		sys/policies/acl/leases | together with the policy default | LIST of sys/leases/lookup/
+		sys/policies/acl/leases | together with the default policy | LIST of sys/leases/lookup/
 		sys/policies/acl/queues | create without update | rabbitmq/roles/*
 		sys/policies/acl/cloud | create without update | team/cloud/sts/deploy
 		sys/policies/acl/certs | create without update | auth/cert/certs/*
@@ -135,7 +135,8 @@ func TestPlanSaysWhatIsLostWithDefault(t *testing.T) {
 
 	byHand := policy.Default + added
 	here.write("sys/policies/acl/default " + policyBody(byHand))
-	runImport(old.side, here.readOnly(), 0).says("sys/policies/acl/default | same\nauth/approle/role/app | {partly not here: transit/ [")
+	runImport(old.side, here.readOnly(), 0).
+		says("sys/policies/acl/default | same\nauth/approle/role/app | {partly not available here: transit/ [")
 	here.write("sys/policies/acl/default " + policyBody(byHand+rules("kv1/app deny")))
 	runImport(old.side, here.readOnly(), 0).says("sys/policies/acl/default | differs\nauth/approle/role/app | here restricts kv1/app")
 }
@@ -208,7 +209,7 @@ func TestImportReadsIdentitiesByID(t *testing.T) {
 		return clean != r.URL.Path
 	})
 	runImport(cleaning, here.readOnly(), 0).says(`auth/kubernetes/role/pods | login role: new
-		auth/userpass/users/operator | /ann would lose pods of group /staff`)
+		auth/userpass/users/operator | /ann would lose the policy pods from group /staff`)
 
 	// A token that may read only names cannot reach this group, which may have a deny.
 	old.set(`LIST identity/group/name {"keys":["staff/"]}`)

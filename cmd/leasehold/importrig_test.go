@@ -255,7 +255,7 @@ func (r *imported) hides(secrets ...string) {
 	}
 }
 
-// secretsFlag writes a file of secrets, as an editor on Windows would.
+// secretsFlag writes a secrets file, as an editor on Windows would.
 func secretsFlag(t testing.TB, text string) string {
 	name := filepath.Join(t.TempDir(), "secrets.json")
 	if err := os.WriteFile(name, []byte("\ufeff"+strings.ReplaceAll(text, "\n", "\r\n")), 0o600); err != nil {

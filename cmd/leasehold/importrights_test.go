@@ -65,7 +65,7 @@ func TestImportWithholdsWhatMeansMoreHere(t *testing.T) {
 	}
 }
 
-// With the policy default alone, the look-up of another token's lease answers as if it had ended.
+// With the default policy alone, the look-up of another token's lease answers as if it had ended.
 func TestDrainCountsLeasesThatItCannotLookUp(t *testing.T) {
 	old := startSide(t)
 	token := old.write("demo/x {}\nsys/policies/acl/lists " + policyBody(`path "sys/*" { capabilities = ["read", "list", "sudo"] }`) + `
@@ -104,7 +104,7 @@ func TestImportHeedsRulesBesideTheRolesOwn(t *testing.T) {
 		return refuse(w, r, "team/sys/policies/acl", http.StatusForbidden)
 	})
 	runImport(closed, here.readOnly(), 2).says(`auth/kubernetes/role/pods | withheld | rule for kv1/shop/keys/*
-		auth/userpass/users/operator | withheld | rules that are not known in the policy limits`)
+		auth/userpass/users/operator | withheld | unknown rules in the policy limits`)
 }
 
 func TestImportRedirectsNoRoleThatIsOnlyHere(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 // fromTokenVariable has the token for the old server. No other token is ever sent there.
 const fromTokenVariable = "LEASEHOLD_FROM_TOKEN"
 
-// maxSecretsFile limits the file of secrets, in bytes.
+// maxSecretsFile limits the secrets file, in bytes.
 const maxSecretsFile = 64 << 20
 
 type importFlags struct {
@@ -41,8 +41,8 @@ quotas and kv values. Without -apply it changes nothing. The token for the old s
 ` + fromTokenVariable + `; the global flags and VAULT_* apply only to the new server.
 
 -apply writes what is new, and can be interrupted and repeated. What could give someone more rights
-here is withheld. Passwords that the old server does not show come from the file -secrets, whose
-skeleton a plan writes. Static roles and scheduled rotations stay paused until -old-server-stopped.
+here is withheld. Passwords that the old server does not show come from the -secrets file, which
+a plan creates. Static roles and scheduled rotations stay paused until -old-server-stopped.
 
 Leases and tokens do not move: -drain counts those that are left. The exit code is 2 if something
 could not be read or written.`,
@@ -54,17 +54,17 @@ could not be read or written.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.from.Address, "from", "", "address of the old server, or of its nodes, separated by commas")
-	flags.StringVar(&f.from.Namespace, "from-namespace", "", "namespace of the old server to begin at")
+	flags.StringVar(&f.from.Namespace, "from-namespace", "", "namespace of the old server to import from")
 	flags.StringVar(&f.from.TLS.CACert, "from-ca-cert", "", "PEM file of the CA to trust for the old server")
 	flags.StringVar(&f.from.TLS.ClientCert, "from-client-cert", "", "PEM file of the client certificate for the old server")
 	flags.StringVar(&f.from.TLS.ClientKey, "from-client-key", "", "PEM file of that certificate's key")
 	flags.StringVar(&f.from.TLS.ServerName, "from-tls-server-name", "", "name to expect in the old server's certificate")
 	flags.StringVar(&f.secrets, "secrets", "", "JSON file with the missing secrets; a plan creates or extends it")
 	flags.BoolVar(&f.apply, "apply", false, "write to the new server")
-	flags.BoolVar(&f.overwrite, "overwrite", false, "replace what differs, except the policy default")
+	flags.BoolVar(&f.overwrite, "overwrite", false, "replace what differs, except the default policy")
 	flags.BoolVar(&f.drain, "drain", false, "count the leases that are left at the old server")
-	flags.BoolVar(&f.stopped, "old-server-stopped", false, "the old server rotates no more passwords: resume the paused rotations here")
-	flags.Var(&f.patience, "retry-for", "how long to go on while a rate limit refuses every call")
+	flags.BoolVar(&f.stopped, "old-server-stopped", false, "the old server no longer rotates passwords: resume the paused rotations here")
+	flags.Var(&f.patience, "retry-for", "how long to keep retrying while a rate limit refuses every call")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		options, err := f.options(conn, out)
 		if err != nil {
@@ -114,7 +114,7 @@ func (f *importFlags) options(conn *connection, out *output) (options importer.O
 		return options, nil
 	}
 	if err != nil {
-		return options, localf(err, "reading "+f.secrets, "a plan with -secrets writes the skeleton of a file that does not exist.")
+		return options, localf(err, "reading "+f.secrets, "a plan with -secrets creates the file if it does not exist.")
 	}
 	return options, nil
 }
@@ -163,7 +163,7 @@ func importFailed(ctx context.Context, out *output, err error, doing string) err
 	return exitCode(exitServer)
 }
 
-// askForSecrets creates the file of secrets, or adds to it what has become necessary since.
+// askForSecrets creates the secrets file, or adds to it what has become necessary since.
 func (f *importFlags) askForSecrets(out *output, report *importer.Report) error {
 	if f.secrets == "" {
 		if !f.apply {

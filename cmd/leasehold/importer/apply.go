@@ -65,7 +65,7 @@ func (p *Plan) blocker(item *Item) (status Status, why string) {
 		case on.Status == Differs && n.exactly && !p.options.Overwrite:
 			return Withheld, fmt.Sprintf("it depends on %s, which differs here", on.Path)
 		case on.Status == NeedsSecret:
-			status, why = NeedsSecret, "that of "+on.Path
+			status, why = NeedsSecret, "it needs the secret of "+on.Path
 		}
 	}
 	return status, why
@@ -77,7 +77,7 @@ func (item *Item) block(status Status, why string) {
 	case status == "" || !item.works() && item.Values == nil:
 	case item.Status == Same:
 		if status != NeedsSecret {
-			item.warn("it exists here already, although %s", why)
+			item.warn("it already exists here, although %s", why)
 		}
 	case status != NeedsSecret:
 		item.Secrets = nil

@@ -95,7 +95,7 @@ func unescapeQuery(value string) string {
 }
 
 // liftAccount moves the settings user and password, which Vault does not mask, to their fields. This server takes a password only
-// there, and the file of secrets can replace them.
+// there, and the secrets file can replace them.
 func liftAccount(v values, setting *regexp.Regexp, decode func(string) string) {
 	account, fields := values{}, map[string]string{"user": "username", "password": "password"}
 	address := setting.ReplaceAllStringFunc(v.text("connection_url"), func(text string) string {

@@ -14,7 +14,7 @@ var initialDefault = sync.OnceValue(func() *policy.Policy {
 	return initial
 })
 
-// foreignInitial are the initial rules of the policy default in Vault and OpenBao that the one here does not have: the paths do not
+// foreignInitial are the initial rules of the default policy in Vault and OpenBao that the one here does not have: the paths do not
 // exist, or are limited to a token's own leases.
 var foreignInitial = map[string]policy.Capability{
 	"identity/entity/id/<identity.entity.id>":     policy.Read,
@@ -31,7 +31,7 @@ var foreignInitial = map[string]policy.Capability{
 	"sys/renew":                                   policy.Update,
 }
 
-// isInitial reports whether the old server's policy default came with a rule.
+// isInitial reports whether the old server's default policy came with a rule.
 func (p *Plan) isInitial(r policy.Rule) bool {
 	return hasRule(initialDefault(), r) || !p.from.leasehold && !restricts(r) && foreignInitial[r.Path] == r.Capabilities
 }
@@ -48,31 +48,31 @@ func (p *Plan) compareDefault(ns *namespace, acl *aclPolicy, answer values) {
 	here, err := parseLiterally(text)
 	switch {
 	case item.Status == Failed:
-		ns.defaultLacks = "the policy default could not be read"
+		ns.defaultLacks = "the default policy could not be read"
 		return
 	case text == oldText:
 		item.Status = Same
 		return
 	case oldErr != nil || err != nil:
-		ns.defaultLacks = "the old policy default has rules that are not possible here"
+		ns.defaultLacks = "the old default policy has rules that are not supported here"
 	default:
 		if p.compareDefaultRules(ns, item, old, here) {
 			item.Status = Same
 			return
 		}
 	}
-	item.set(Differs, "it is never overwritten: add rules of your own to it by hand")
+	item.set(Differs, "it is never overwritten: add your own rules to it by hand")
 	if ns.defaultLacks != "" {
 		item.warn("%s", ns.defaultLacks)
 	}
 }
 
-// compareDefaultRules notes what tokens would gain and lose by the policy default here, and reports whether that is nothing.
+// compareDefaultRules notes what tokens would gain and lose by the default policy here, and reports whether that is nothing.
 func (p *Plan) compareDefaultRules(ns *namespace, item *Item, old, here *policy.Policy) (same bool) {
 	var initial, lost []string
 	ns.defaultHere = here
 	if ns.defaultLacks, initial = widerDefault(old, here); initial != nil {
-		item.warn("here it also lets a token use %s", some(initial))
+		item.warn("here it also lets tokens use %s", some(initial))
 	}
 	for _, r := range old.Rules {
 		switch {
@@ -92,13 +92,13 @@ func samePath(a policy.Rule) func(policy.Rule) bool {
 	return func(b policy.Rule) bool { return a.Path == b.Path }
 }
 
-// widerDefault returns how a policy default here allows more than the old one; "" if it does not. The initial rules, which concern
+// widerDefault returns how the default policy here allows more than the old one; "" if it does not. The initial rules, which concern
 // only a token itself, are no reason to withhold roles: the paths of those that the old policy lacks are returned separately.
 func widerDefault(old, here *policy.Policy) (how string, initialPaths []string) {
 	initial := initialDefault()
 	for _, r := range old.Rules {
 		if restricts(r) && !hasRule(here, r) {
-			return fmt.Sprintf("the policy default here lacks the old one's restriction of %s", r.Path), nil
+			return fmt.Sprintf("the default policy here lacks the old one's restriction on %s", r.Path), nil
 		}
 	}
 	oldACL, hereACL := policy.NewACL(old), policy.NewACL(here)
@@ -114,13 +114,13 @@ func widerDefault(old, here *policy.Policy) (how string, initialPaths []string) 
 		case hasRule(initial, r):
 			initialPaths = append(initialPaths, r.Path)
 		default:
-			return fmt.Sprintf("the policy default here grants more than the old one at %s", r.Path), nil
+			return fmt.Sprintf("the default policy here grants more than the old one at %s", r.Path), nil
 		}
 	}
 	return "", initialPaths
 }
 
-// lostWithDefault returns what the callers of a role lose because the policy default here is not the old one.
+// lostWithDefault returns what the callers of a role lose because the default policy here is not the old one.
 func (l *login) lostWithDefault() (lost []string) {
 	ns := l.mount.namespace
 	old := ns.policies[policy.DefaultName]
@@ -131,7 +131,7 @@ func (l *login) lostWithDefault() (lost []string) {
 	after := slices.Concat(l.rulesWithout(old), here)
 	for i, r := range placeRules(ns.path, &policy.Policy{Rules: ns.defaultLoses}, old.allowsSlashes()) {
 		if !dispensable(r, before, after) {
-			lost = append(lost, "they lose the rule for "+asWritten(ns.defaultLoses[i].Path)+" of the policy default")
+			lost = append(lost, "they lose the rule for "+asWritten(ns.defaultLoses[i].Path)+" in the default policy")
 		}
 	}
 	for i, r := range here {
@@ -140,7 +140,7 @@ func (l *login) lostWithDefault() (lost []string) {
 		}
 		limits := func(at meeting) bool { return grantsMore(at.acl(before), at.acl(after), at.path) }
 		if slices.ContainsFunc(r.meetings(before), limits) {
-			lost = append(lost, "the policy default here restricts "+asWritten(r.Path))
+			lost = append(lost, "the default policy here restricts "+asWritten(r.Path))
 		}
 	}
 	return lost

@@ -154,7 +154,7 @@ func (d *drain) countNamespace(ctx context.Context, ns string) {
 }
 
 // listLeases returns the IDs of a namespace's leases. Vault decides a LIST of the top folder by the rule for sys/leases/lookup, which
-// even the policy default has, and not by one for sys/leases/lookup/*. If it refuses, a complete list of mounts has the same folders.
+// even the default policy has, and not by one for sys/leases/lookup/*. If it refuses, a complete list of mounts has the same folders.
 func (d *drain) listLeases(ctx context.Context, lookup string, mounts []string, complete bool) []string {
 	var refused error
 	ids := d.from.walk(ctx, &d.progress, lookup, func(folder string, err error) {
@@ -178,7 +178,7 @@ func (d *drain) listLeases(ctx context.Context, lookup string, mounts []string, 
 	return ids
 }
 
-var errHidden = errors.New("leases are listed, but their look-up does not find them: the token needs update on sys/leases/lookup")
+var errHidden = errors.New("leases are listed, but looking them up fails: the token needs update on sys/leases/lookup")
 
 func (d *drain) add(mount string, lease values) {
 	d.mu.Lock()
@@ -210,13 +210,13 @@ func (r *Remaining) summarize() string {
 		text += " or more, since not all could be read"
 	}
 	if !r.LastEnd.IsZero() {
-		text += ". The last one ends at " + r.LastEnd.Format(time.RFC3339)
+		text += ". The last one expires at " + r.LastEnd.Format(time.RFC3339)
 	}
 	if r.Renewable > 0 {
 		text += fmt.Sprintf(", unless it or another is renewed (renewable: %d)", r.Renewable)
 	}
 	if r.Endless > 0 {
-		text += fmt.Sprintf(". Without an end: %d", r.Endless)
+		text += fmt.Sprintf(". Never expiring: %d", r.Endless)
 	}
 	return text + "."
 }

@@ -97,7 +97,7 @@ func Read(ctx context.Context, options Options) (*Plan, error) {
 	p.readNamespace(ctx, &namespace{place: place{here: true, fields: p.routeFields}})
 	p.settle()
 	if unused := options.Secrets.unused(p.items); len(unused) > 0 {
-		p.warnings = append(p.warnings, "the file of secrets has paths that are not in the plan: "+some(unused))
+		p.warnings = append(p.warnings, "the secrets file has paths that are not in the plan: "+some(unused))
 	}
 	return p, ctx.Err()
 }

@@ -35,7 +35,7 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	s := &secret{tree: t, key: key, old: old, here: here}
 	if oldest := old.number("oldest_version"); oldest > maxFilled {
 		s.offset = oldest - 1
-		s.remark(key, fmt.Sprintf("the versions of secrets with more than %d dropped ones get new numbers", maxFilled))
+		s.remark(key, fmt.Sprintf("these secrets have more than %d dropped versions, so their versions are renumbered", maxFilled))
 	}
 	table := t.mount.fields("metadata/" + key)
 	want, unknown := known(table, old)
@@ -85,7 +85,7 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 
 func (s *secret) remarkOnSettings(unknown []string) {
 	if unknown = slices.DeleteFunc(unknown, func(name string) bool { return slices.Contains(secretState, name) }); len(unknown) > 0 {
-		s.remark(s.key, strings.Join(unknown, ", ")+" does not exist here, and is neither copied nor compared for")
+		s.remark(s.key, strings.Join(unknown, ", ")+" does not exist here, and is neither copied nor compared for these secrets")
 	}
 	if s.exceedsLimit() {
 		s.remark(s.key, "these secrets have more versions than max_versions allows here; all are copied, but the next write drops the "+
@@ -247,7 +247,7 @@ func (s *secret) copyVersions(ctx context.Context) error {
 // fill puts a destroyed version in the place of one that cannot be read.
 func (s *secret) fill(ctx context.Context, n int, missing bool) error {
 	if about := s.old.object("versions").object(strconv.Itoa(n + s.offset)); about != nil && !about.has("destroyed") {
-		s.remark(s.key, "deleted versions cannot be read, and arrive as destroyed")
+		s.remark(s.key, "deleted versions cannot be read, and are imported as destroyed")
 	}
 	if missing {
 		if err := s.putVersion(ctx, n, values{}); err != nil {

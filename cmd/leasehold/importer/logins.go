@@ -26,7 +26,7 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 	item.Callers = &Callers{}
 	l.gains = l.findPolicies()
 	if path := p.uncoveredByDefault(l); path != "" {
-		l.gains = append(l.gains, "the policy default here lacks the old one's rule for "+path+", which limits a wider one of the role")
+		l.gains = append(l.gains, "the default policy here lacks the old one's rule for "+path+", which limits one of the role's wider rules")
 	}
 	l.losses = l.lostWithDefault()
 	if !p.from.leasehold {
@@ -53,7 +53,7 @@ func (p *Plan) verdict(l *login) (status Status, why string) {
 	return p.blocker(l.Item)
 }
 
-// uncoveredByDefault returns a rule of the old policy default without which the role's other policies grant more; "" if there is none.
+// uncoveredByDefault returns a rule of the old default policy without which the role's other policies grant more; "" if there is none.
 func (p *Plan) uncoveredByDefault(l *login) string {
 	ns := l.mount.namespace
 	old := ns.policies[policy.DefaultName]
@@ -221,7 +221,7 @@ func (l *login) lose(h holder) (why []string) {
 			l.limits[g.policy] = what
 		}
 		if what != "" {
-			why = append(why, fmt.Sprintf("%s would lose %s in the policy %s of %s", h.name, what, g.name, g.through))
+			why = append(why, fmt.Sprintf("%s would lose %s in the policy %s from %s", h.name, what, g.name, g.through))
 		}
 	}
 	return why
@@ -231,12 +231,12 @@ func (l *login) lose(h holder) (why []string) {
 // takes the place of a wider one.
 func (l *login) restriction(further *aclPolicy) string {
 	if further.rules == nil {
-		return "rules that are not known"
+		return "unknown rules"
 	}
 	own, more := l.rulesWithout(nil), further.placed()
 	for _, r := range more {
 		if r.Capabilities.Has(policy.Deny) {
-			return "the deny of " + r.Path
+			return "the deny rule for " + r.Path
 		}
 		with := more
 		if restricts(r.Rule) { // wherever it applies, it counts as a deny
@@ -244,7 +244,7 @@ func (l *login) restriction(further *aclPolicy) string {
 		}
 		for _, at := range r.meetings(own) {
 			if grantsMore(at.acl(own), at.acl(own, with), at.path) {
-				return "the restriction of " + r.Path
+				return "the restriction on " + r.Path
 			}
 		}
 	}
@@ -258,10 +258,10 @@ func (l *login) judgeCallers(blocked Status) {
 		lacks = append(lacks, acl.lacks...)
 	}
 	for _, loss := range l.Callers.Losses {
-		losers = append(losers, fmt.Sprintf("%s would lose %s of %s", loss.Who, loss.Policy, loss.Through))
+		losers = append(losers, fmt.Sprintf("%s would lose the policy %s from %s", loss.Who, loss.Policy, loss.Through))
 	}
 	if slices.Sort(lacks); len(lacks) > 0 {
-		notes = append(notes, "not here: "+some(slices.Compact(lacks)))
+		notes = append(notes, "not available here: "+some(slices.Compact(lacks)))
 	}
 	notes = append(notes, l.losses...)
 	if len(losers) > 0 {

@@ -20,7 +20,7 @@ type namespace struct {
 	passwordPolicies map[string]*Item
 	policies         map[string]*aclPolicy // of both servers, by name
 	unreadPolicies   *aclPolicy            // stands for each policy if their list could not be read; otherwise nil
-	defaultLacks     string                // why tokens must not get this server's policy default; "" if they can
+	defaultLacks     string                // why tokens must not get this server's default policy; "" if they can
 	defaultHere      *policy.Policy        // nil if it is the same as the old one, or not known
 	defaultLoses     []policy.Rule         // what the old one grants and the one here does not
 	residents        []*resident
@@ -151,12 +151,12 @@ func (p *Plan) resolve(m *mount, auth bool, here values) bool {
 	spec, name := p.options.API.engine(m.item.old, auth)
 	if spec == nil {
 		m.accessorHere = ""
-		m.item.set(Unsupported, "there is no %s of the type %s here", m.item.Kind, typeOf(m.item.old))
+		m.item.set(Unsupported, "there is no %s of type %s here", m.item.Kind, typeOf(m.item.old))
 		return false
 	}
 	if _, other := p.options.API.engine(here, auth); here != nil && other != name {
 		m.accessorHere = ""
-		m.item.set(Withheld, "the path is in use here, by the type %s instead of %s", other, name)
+		m.item.set(Withheld, "the path is in use here by a mount of type %s, not %s", other, name)
 		return false
 	}
 	m.spec, m.mountType, m.here = spec, name, here != nil
@@ -180,7 +180,7 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 	item, path, table := m.item, m.namespace.path+route, p.routeFields(route+"/tune")
 	settings := settingsOf(item.old)
 	if err := p.addSystemTTLs(ctx, path, settings); err != nil {
-		item.warn("the old server's own default TTLs are not known: %v", err)
+		item.warn("the old server's default TTLs could not be read: %v", err)
 	}
 	settingsHere := settingsOf(here)
 	if m.mountType == "token" { // each server has its own text

@@ -131,7 +131,7 @@ func (p *Plan) settingsOnlyHere(ctx context.Context, at *place, k *kind) *Item {
 	if err != nil {
 		return item.fail(err)
 	}
-	item.set(Withheld, "only the new server has them")
+	item.set(Withheld, "only the new server has these settings")
 	return item
 }
 
@@ -159,7 +159,7 @@ func (p *Plan) compare(item *Item, at *place, k *kind, table *field.Table, want,
 	secrets, given := k.secretsOf(item.old), p.options.Secrets.of(item.Path)
 	for _, name := range given.names() {
 		if table.Find(name) == nil {
-			item.set(Failed, "the file of secrets has a field that does not exist: %s", name)
+			item.set(Failed, "the secrets file has a field that does not exist: %s", name)
 			return
 		}
 	}
@@ -202,11 +202,11 @@ func warnOfSharedAccount(item *Item, k *kind, want, have values, overwrite bool)
 	}
 	switch {
 	case old == "" && k.unreadable:
-		item.warn("the old server does not show its account: give Leasehold another one")
+		item.warn("the old server does not show its account: give Leasehold a different account")
 	case old == "" || old != used:
 	case k.name != staticKind:
-		item.warn("both servers would use one account, and a rotation by one locks the other out: give Leasehold its own, as %s "+
-			"in the file of secrets", k.account)
+		item.warn("both servers would use one account, and a rotation by one locks the other out: give Leasehold its own by "+
+			"setting %s in the secrets file", k.account)
 	case item.Status == New || have.has(pausedField):
 		item.warn("both servers would use one account: it is paused here, and its password is outdated once the old server rotates it")
 	default:

@@ -104,7 +104,7 @@ func (p *Plan) comparePolicy(ns *namespace, item *Item, path string, here values
 		case ns.unreadMounts != nil:
 			item.needs = append(item.needs, need{on: ns.unreadMounts})
 		case strings.HasPrefix(match[2], "auth_"):
-			item.warn("its templates name the accessor %s, whose auth method is not known", match[2])
+			item.warn("its templates name the accessor %s, which belongs to no known auth method", match[2])
 		}
 	}
 	want["policy"] = p.rewriteAccessors(text)
@@ -128,7 +128,7 @@ func checkForeignTemplates(ns *namespace, item *Item, parsed *policy.Policy) boo
 		}
 	}
 	if _, asks := item.old[slashesField]; parsed.Templated() && !asks {
-		item.warn("here a value with a / counts as missing in its templates, unless the policy has %s", slashesField)
+		item.warn("here its templates treat a value that contains a / as missing, unless the policy sets %s", slashesField)
 	}
 	return true
 }

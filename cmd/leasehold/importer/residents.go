@@ -116,7 +116,7 @@ func (p *Plan) protectResidents(ns *namespace, logins []*login) {
 				}
 			}
 			if gainers != nil {
-				acl.item.block(Withheld, "it would give its rights to "+some(gainers)+" here: if that is meant, write it by hand")
+				acl.item.block(Withheld, "it would grant its rights to "+some(gainers)+" here: if that is intended, write it by hand")
 				again = true
 			}
 		}
@@ -157,7 +157,7 @@ func (p *Plan) protectTargets(ctx context.Context, m *mount, k *kind, configs, i
 		if err := cmp.Or(err, cmp.Or(errs...)); err != nil {
 			config.fail(err)
 		} else if gainers != nil {
-			config.block(Withheld, "it would also apply to "+some(gainers)+" here: if that is meant, write it by hand")
+			config.block(Withheld, "it would also apply to "+some(gainers)+" here: if that is intended, write it by hand")
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (p *Plan) arrivePaused(item *Item, body, have values) {
 	switch {
 	case item.Kind == connectionKind && scheduled(body) && !scheduled(have):
 		p.pause(item, body)
-		item.warn("its scheduled rotation arrives paused")
+		item.warn("its scheduled rotation is imported paused")
 	case item.Kind == staticKind && item.Status == New:
 		p.pause(item, body)
 		item.write = func(ctx context.Context) error { return p.takeOver(ctx, item, body) }
@@ -67,7 +67,7 @@ func (p *Plan) takeOver(ctx context.Context, item *Item, body values) error {
 	if body.text("username") == creds.text("username") {
 		body["password"] = creds["password"]
 	} else if !body.has("password") {
-		return errors.New("the file of secrets names another account, but not its password")
+		return errors.New("the secrets file names another account, but not its password")
 	}
 	body["skip_import_rotation"] = true
 	return p.send(ctx, item, item.Path, body)
@@ -139,7 +139,7 @@ func (p *Plan) planResume(ctx context.Context, item *Item, mount string, k *kind
 	case err != nil && !gone:
 		item.fail(err)
 	case gone && !p.isOldServer(origin):
-		item.set(Withheld, "it waits for %s, which -from does not name", origin)
+		item.set(Withheld, "it was imported from %s, which is not in -from", origin)
 	case !gone && (old == nil || k.name == staticKind && old.text("username") != here.text("username")):
 		item.set(Withheld, "the old server does not have it")
 	case k.name == connectionKind:

@@ -15,7 +15,7 @@ import (
 // old server, such as the name of an account. An empty text counts as missing.
 type Secrets map[string]map[string]any
 
-// ParseSecrets reads a file of secrets. Its errors do not quote the text.
+// ParseSecrets reads a secrets file. Its errors do not quote the text.
 func ParseSecrets(text []byte) (Secrets, error) {
 	const form = `write it as {"database/config/main": {"password": "..."}}`
 	decoder := json.NewDecoder(strings.NewReader(string(text)))
@@ -76,7 +76,7 @@ func (r *Report) NeedsSecrets() bool {
 	return slices.ContainsFunc(r.Items, func(item *Item) bool { return len(item.Secrets) > 0 })
 }
 
-// Skeleton returns a file of secrets with all that is given, and an empty value for each further secret that the report asks for;
+// Skeleton returns a secrets file with all that is given, and an empty value for each further secret that the report asks for;
 // nil if there is none to add.
 func (r *Report) Skeleton(given Secrets) []byte {
 	all, added := Secrets{}, false

@@ -86,7 +86,7 @@ func (s *server) identify(ctx context.Context) error {
 func (s *server) checkAccess(ctx context.Context) error {
 	mounts, err := s.read(ctx, "sys/mounts")
 	if mounts == nil && err == nil {
-		err = &callError{s.name, errors.New("there is no such namespace")}
+		err = &callError{s.name, errors.New("the namespace does not exist")}
 	}
 	if err != nil {
 		return fmt.Errorf("read sys/mounts: %w", err)
@@ -199,7 +199,7 @@ func (s *server) list(ctx context.Context, path string) (keys []string, about va
 		case "":
 			return keys, about, nil
 		case query.Get("after"):
-			return keys, about, &callError{s.name, errors.New("it repeats a page of the list")}
+			return keys, about, &callError{s.name, errors.New("it returned the same page of a list twice")}
 		default:
 			query.Set("after", next)
 		}

@@ -137,13 +137,13 @@ func (api API) refusal(mountType string, fields values) string {
 	plugin, credential := fields.text("plugin_name"), fields.text("credential_type")
 	switch {
 	case strings.HasSuffix(fields.text("token_type"), "batch"):
-		return "there are no batch tokens here"
+		return "batch tokens are not supported"
 	case plugin != "" && !slices.Contains(api.Plugins, plugin):
-		return "there is no " + plugin + " here"
+		return "the plugin " + plugin + " is not supported"
 	case mountType == "database" && credential != "" && credential != "password":
-		return "there are no credentials of the type " + credential + " here"
+		return "the credential type " + credential + " is not supported"
 	case fields.text("oidc_response_mode") == "form_post":
-		return "there is no response mode form_post here"
+		return "the response mode form_post is not supported"
 	}
 	return ""
 }

@@ -128,10 +128,10 @@ func warnOfListing(granting, limiting *aclPolicy, folder string) {
 		granting.item.warn("it grants more here: it allows a LIST of %s that the old server refuses", folder)
 		return
 	}
-	granting.item.warn("it grants more here: together with the policy %s, it allows a LIST of %s that the old server refuses",
+	granting.item.warn("it grants more here: together with the %s policy, it allows a LIST of %s that the old server refuses",
 		limiting.name, folder)
 	if limiting.name != policy.DefaultName {
-		limiting.item.warn("it restricts less here: it does not prevent the LIST of %s that the policy %s allows", folder, granting.name)
+		limiting.item.warn("it restricts less here: it does not prevent the LIST of %s that the %s policy allows", folder, granting.name)
 	}
 }
 
