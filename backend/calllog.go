@@ -3,6 +3,7 @@ package backend
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -30,6 +31,7 @@ type Call struct {
 
 	Failures     int        `json:"failures,omitempty"` // in a row, including this call
 	FailingSince lease.Time `json:"failing_since,omitempty"`
+	CallerLeft   bool       `json:"caller_left,omitempty"` // before the target responded
 }
 
 // CallLog has the last call to each mount's target. It is kept in memory and not in the replicated log, where every failed request
@@ -75,6 +77,7 @@ func (l *CallLog) record(mountID, kind, result string, err error) {
 		return
 	}
 	call := Call{MountID: mountID, Kind: kind, Result: result, Time: l.now()}
+	call.CallerLeft = result == CallCanceled || errors.Is(err, errUnanswered)
 	if err != nil {
 		call.Error = lease.ErrorText(err)
 	}
@@ -82,9 +85,13 @@ func (l *CallLog) record(mountID, kind, result string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := l.last[mountID]
+	if result == CallCanceled && before.Result == CallFailed {
+		return // it neither continues nor ends a series of failures
+	}
 	if kind == callRollback {
-		// A rollback follows each failed issuance, so its success would hide a target that fails all of them.
-		if result != CallFailed && before.Kind == CallIssue && before.Result != CallOK {
+		// A rollback follows each failed issuance, so its success would hide a target that fails all of them. But if the caller
+		// left, it shows that the target was only slow.
+		if result != CallFailed && before.Kind == CallIssue && before.Result != CallOK && !before.CallerLeft {
 			return
 		}
 		call.Kind = CallRevoke

@@ -26,7 +26,16 @@ const (
 	CallOK      = "ok"
 	CallRefused = "refused" // the target works, but did not do what this call asked for
 	CallFailed  = "failed"
+	// CallCanceled says nothing about the target. It is recorded so that an earlier success does not pass for the last call.
+	CallCanceled = "canceled"
 )
+
+// longWait is the time without a response after which an issuance has failed, even if its caller then leaves. Many callers give up
+// before the engine does.
+const longWait = 3 * time.Second
+
+// errUnanswered is the error of such an issuance.
+var errUnanswered = errors.New("the target had not responded when the caller gave up")
 
 type contactKey struct{}
 
@@ -42,8 +51,8 @@ func NoteContact(ctx context.Context) {
 func (l *CallLog) Observe(ctx context.Context, mountID, kind string, work func(context.Context) error) error {
 	contacted, watch := new(atomic.Bool), awake.Start(ctx)
 	err := work(context.WithValue(ctx, contactKey{}, contacted))
-	if contacted.Load() && !interrupted(ctx, watch, err) {
-		l.record(mountID, kind, resultOf(err), err)
+	if contacted.Load() {
+		l.note(ctx, watch, mountID, kind, err)
 	}
 	return err
 }
@@ -51,15 +60,24 @@ func (l *CallLog) Observe(ctx context.Context, mountID, kind string, work func(c
 // NoteRotation records the outcome of a rotation, unless it was stopped by something other than the target. watch was started
 // with the rotation.
 func (l *CallLog) NoteRotation(ctx context.Context, watch awake.Stopwatch, mountID string, err error) {
-	if own, ok := errors.AsType[*lease.Error](err); ok && own.Code != lease.Upstream || interrupted(ctx, watch, err) {
+	if own, ok := errors.AsType[*lease.Error](err); ok && own.Code != lease.Upstream {
 		return
 	}
-	l.record(mountID, CallRotate, resultOf(err), err)
+	l.note(ctx, watch, mountID, CallRotate, err)
 }
 
-// interrupted reports whether a call's caller has left, or it failed while this process was paused. Neither is the target's fault.
-func interrupted(ctx context.Context, watch awake.Stopwatch, err error) bool {
-	return errors.Is(ctx.Err(), context.Canceled) || err != nil && watch.MostlyPaused()
+// note records a call that has ended with err. Of canceled calls only an issuance can count as failed, since only there a rollback
+// follows that clears a target which is merely slow.
+func (l *CallLog) note(ctx context.Context, watch awake.Stopwatch, mountID, kind string, err error) {
+	switch {
+	case err != nil && watch.MostlyPaused(): // not the target's fault
+	case err == nil || !errors.Is(ctx.Err(), context.Canceled):
+		l.record(mountID, kind, resultOf(err), err)
+	case kind == CallIssue && watch.Elapsed() >= longWait:
+		l.record(mountID, kind, CallFailed, errUnanswered)
+	default:
+		l.record(mountID, kind, CallCanceled, nil)
+	}
 }
 
 // resultOf returns what an error says about a target that was contacted; "" if nothing.

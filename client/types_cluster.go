@@ -67,7 +67,7 @@ type TargetStatus struct {
 // TargetCall is a call to a target. Followers learn of it within a few seconds.
 type TargetCall struct {
 	Kind   string    `json:"kind"`   // "issue", "renew", "revoke", "rotate" or "list"
-	Result string    `json:"result"` // "ok", "failed", or "refused" if the target works but rejected this call
+	Result string    `json:"result"` // "ok", "failed", "canceled" before a response, or "refused" if the target works but rejected this call
 	Time   time.Time `json:"time"`
 	Error  string    `json:"error,omitempty"`
 }

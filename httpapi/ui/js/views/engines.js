@@ -59,6 +59,7 @@ const byResult = {
   ok: ["last call succeeded", "good", "active"],
   refused: ["last call was refused", "warn", "pending"],
   failed: ["last call failed", "bad", "irrevocable"],
+  canceled: ["last call was canceled", "warn", "pending"],
 };
 
 // engineStatus returns a word, a tone and a picture for the state of an engine.
