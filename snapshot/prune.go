@@ -24,7 +24,7 @@ func (s *Schedule) prune(ctx context.Context) error {
 	files = slices.DeleteFunc(files, func(file scheduled) bool { return !sameCluster(s.catalog.origin(ctx, file), present) })
 	var failures []error
 	for len(files) > s.cfg.Keep && ctx.Err() == nil && s.cfg.Origin() == present { // a slow disk may outlast a restore
-		i := s.leastNeeded(files)
+		i := s.leastNeeded(ctx, files)
 		if err := os.Remove(filepath.Join(s.cfg.Dir, files[i].name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			failures = append(failures, fmt.Errorf("remove an old snapshot: %w", err))
 		}
@@ -33,9 +33,14 @@ func (s *Schedule) prune(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// leastNeeded returns the index of the first archive whose neighbours are less than a period apart, else that of the oldest. So a
-// series of requested archives does not displace those of earlier periods.
-func (s *Schedule) leastNeeded(files []scheduled) int {
+// leastNeeded returns the index of the first archive that was saved during a hold, else of the first whose neighbours are less than a
+// period apart, else of the oldest. So neither a long hold nor a series of requested archives displaces those of earlier periods.
+func (s *Schedule) leastNeeded(ctx context.Context, files []scheduled) int {
+	for i, file := range files[:len(files)-1] {
+		if s.catalog.origin(ctx, file).Held {
+			return i
+		}
+	}
 	for i := 1; i < len(files)-1; i++ {
 		if files[i+1].taken.Sub(files[i-1].taken) < s.cfg.Every {
 			return i

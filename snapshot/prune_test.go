@@ -71,15 +71,15 @@ func TestARebuiltClusterKeepsTheBackupsOfTheLostOne(t *testing.T) {
 		t.Log("during the hold, snapshots are saved and none is removed")
 		k.of.Load().restore(t, lost.of.Load(), &command.CommitRestore{Restore: "r1"})
 		defer lead(t, k.schedule(t))()
-		time.Sleep(10 * time.Minute)
-		want = append(want, "prod-1-20000101T062000.000Z-60.snap")
-		wantNames(t, k.Dir, want...)
+		time.Sleep(2*time.Hour + 10*time.Minute)
+		held := []string{"prod-1-20000101T062000.000Z-60.snap", "prod-1-20000101T072000.000Z-70.snap", "prod-1-20000101T082000.000Z-80.snap"}
+		wantNames(t, k.Dir, slices.Concat(want, held)...)
 
-		t.Log("the release saves one, and the lost cluster's are now its own")
+		t.Log("the release saves one; the lost cluster's are now its own, and those of the hold go first")
 		time.Sleep(time.Second / 2)
 		k.of.Load().apply(t, &command.ReleaseHold{})
 		time.Sleep(10 * time.Minute)
-		wantNames(t, k.Dir, append(want[2:], "prod-1-20000101T063001.000Z-70.snap")...)
+		wantNames(t, k.Dir, append(want[1:], "prod-1-20000101T083001.000Z-90.snap")...)
 	})
 }
 
