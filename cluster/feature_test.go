@@ -126,8 +126,9 @@ func TestANewClusterGetsItsLevelDespiteAHold(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.HoldFeatureLevel = true }})
-		if h := c.WaitLeader().Health(); h.FeatureLevel != fsm.FeatureLevel || len(h.LevelHeldBy) > 0 {
-			t.Errorf("got level %d, held by %v, want %d and no hold", h.FeatureLevel, h.LevelHeldBy, fsm.FeatureLevel)
+		leader := c.WaitLeader()
+		if h := leader.Health(); h.FeatureLevel != fsm.FeatureLevel || !slices.Contains(h.LevelHeldBy, leader.ID()) {
+			t.Errorf("got level %d, held by %v, want %d and that the hold is shown", h.FeatureLevel, h.LevelHeldBy, fsm.FeatureLevel)
 		}
 	})
 }

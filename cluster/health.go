@@ -27,8 +27,8 @@ type Health struct {
 	LastBackup      time.Time `json:"last_backup,omitzero"`
 
 	FeatureLevel  uint32   `json:"feature_level,omitempty"`   // of the cluster
-	LevelHeldBy   []string `json:"level_held_by,omitempty"`   // the members that keep it below the level of this build
-	LevelWaitsFor []string `json:"level_waits_for,omitempty"` // those that do so by being down or of an earlier release
+	LevelHeldBy   []string `json:"level_held_by,omitempty"`   // the members with Config.HoldFeatureLevel
+	LevelWaitsFor []string `json:"level_waits_for,omitempty"` // those that keep it below this build's by being down or older
 }
 
 // Health returns this node's condition. It does not wait for the disk, for other nodes, or for an entry that is being applied.
@@ -37,8 +37,9 @@ func (n *Node) Health() Health {
 	h := Health{Votes: member && self.Suffrage == raft.Voter && n.admission.votes(), Problems: n.cfg.Problems.List()}
 	h.Healthy = n.healthy() && n.checkAge() == nil
 	h.DiskFree, h.DiskSize = n.stores.Space()
-	if h.FeatureLevel = n.adapter.level.Load(); h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
-		h.LevelHeldBy, h.LevelWaitsFor = n.survey.levelHolders(), n.survey.awaitedAbove(h.FeatureLevel)
+	h.FeatureLevel, h.LevelHeldBy = n.adapter.level.Load(), n.survey.levelHolders()
+	if h.FeatureLevel != 0 && h.FeatureLevel < n.cfg.FeatureLevel {
+		h.LevelWaitsFor = n.survey.awaitedAbove(h.FeatureLevel)
 	}
 	if n.cfg.CertificateEnds != nil {
 		h.CertificateEnds = n.cfg.CertificateEnds()

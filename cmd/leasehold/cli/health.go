@@ -72,7 +72,7 @@ func printLevelHold(out *output, nodes []client.HANode) {
 		}
 	}
 	if len(holders) > 0 {
-		fmt.Fprintf(out.stderr, "\nFeature level %d is held by %s. To finish the upgrade, restart without hold_feature_level: see docs/upgrade.md.\n",
+		fmt.Fprintf(out.stderr, "\nFeature level %d is held by %s. To let it rise, restart without hold_feature_level: see docs/upgrade.md.\n",
 			level, strings.Join(holders, ", "))
 	}
 }
