@@ -33,7 +33,7 @@ var sharingOf = map[string]sharing{
 	"forward_hold":              shared,
 	"intent_deadline":           shared,
 	"memory_limit":              ifAllSame,
-	"hold_feature_level":        shared,
+	"hold_feature_level":        notCopied, // temporary, and one node is enough
 	"log_level":                 ifAllSame,
 	"log_format":                shared,
 	"ui":                        shared,

@@ -63,3 +63,12 @@ func TestEverySharedSettingReachesTheNewNodesFile(t *testing.T) {
 		}
 	}
 }
+
+// A forgotten copy would go on holding the level after the operator has let it go.
+func TestClusterAddDoesNotCopyAHoldOfTheFeatureLevel(t *testing.T) {
+	holder := nodeFolder{config: defaultConfig()}
+	holder.config.HoldFeatureLevel = true
+	if copied, _ := settingsOf([]nodeFolder{holder}, nil); copied["hold_feature_level"] != nil {
+		t.Errorf("got %v", copied)
+	}
+}
