@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/telemetry"
 )
 
 // freshAge is the most that the state of a node that keeps up may be old.
@@ -245,5 +246,41 @@ func TestS32_AnOldStateIsAProblem(t *testing.T) {
 		c.Heal()
 		awaitFresh(c, n)
 		want("when it has caught up", false)
+	})
+}
+
+func TestTheMetricShowsTheAgeOfTheState(t *testing.T) {
+	t.Parallel()
+	clustertest.Bubble(t, func(t *testing.T) {
+		metrics := map[string]*telemetry.Registry{}
+		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.Metrics = telemetry.New("")
+			metrics[cfg.NodeID] = cfg.Metrics
+		}})
+		id := others(c, c.WaitLeader().ID())[0]
+		want := func(when string, least, most float64) {
+			t.Helper()
+			families, err := metrics[id].Gather()
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, family := range families {
+				if family.GetName() == "leasehold_state_age_seconds" {
+					if got := family.GetMetric()[0].GetGauge().GetValue(); got < least || got > most {
+						t.Errorf("%s: got %v, want %v to %v", when, got, least, most)
+					}
+					return
+				}
+			}
+			t.Errorf("%s: the metric is missing", when)
+		}
+		awaitFresh(c, c.Node(id))
+		want("while it keeps up", 0, freshAge.Seconds())
+		c.Isolate(id)
+		time.Sleep(30 * time.Second)
+		want("30 s after it was cut off", 29, 30+freshAge.Seconds())
+		c.Stop(id)
+		c.Restart(id)
+		want("after a start", -1, -1)
 	})
 }
