@@ -72,7 +72,7 @@ func TestT13_AlterationsAreFound(t *testing.T) {
 		{"two lines swapped", swapped, two, "file1", 5, "1 missing"},
 		{"a line twice", slices.Insert(slices.Clone(one), 3, one[2]), two, "file1", 4, "duplicated"},
 		{"files in the wrong order", two, one, "file2", 1, "out of order"},
-		{"a torn line", append(slices.Clone(one[:19]), one[19][:40]), nil, "file1", 20, "cut off"},
+		{"a torn line", append(slices.Clone(one[:19]), one[19][:40]), nil, "file1", 20, "truncated"},
 		{"another line put in", slices.Insert(slices.Clone(one), 3, []byte("{}\n")), two, "file1", 4, "not part of a chain"},
 		{"a line of something else", slices.Insert(slices.Clone(one), 3, []byte("hello\n")), two, "file1", 4, "not a JSON"},
 		{"a beginning that was made up", edit(one, 1, strings.Repeat("0", 64), strings.Repeat("1", 64)), two, "file1", 1, "altered"},

@@ -253,7 +253,7 @@ func (l *Log) Close() error {
 		select {
 		case <-d.ended:
 		case <-timer.C:
-			errs = append(errs, fmt.Errorf("audit device %s hangs: what it had to write is lost", d.Path))
+			errs = append(errs, fmt.Errorf("audit device %s hangs: its pending records are lost", d.Path))
 		}
 		timer.Stop()
 	}

@@ -74,7 +74,7 @@ func (v *verifier) file(f Source) error {
 		}
 		why := ""
 		if err != nil {
-			why = "the line is cut off: it does not end"
+			why = "the last line is truncated"
 		} else {
 			why = v.line(bytes.TrimSuffix(text, []byte{'\n'}))
 		}
@@ -94,7 +94,7 @@ func (v *verifier) line(text []byte) string {
 	c := v.chains[p.Node]
 	if c == nil {
 		if p.Seq == 1 && p.Prev != (digest{}) {
-			return "it is numbered as the first record and names one before it: it was altered"
+			return "it is numbered as the first record, but refers to an earlier one: it was altered"
 		}
 		c = &Chain{Node: p.Node, First: p.Seq, end: head{p.Seq - 1, p.Prev}}
 		v.chains[p.Node] = c
@@ -124,7 +124,7 @@ func (v *verifier) checkEnd(file string) error {
 		return fmt.Errorf("read %s: %w", file, err)
 	}
 	if len(v.list) != 1 {
-		return fmt.Errorf("the files hold the records of %d nodes: a head is that of one", len(v.list))
+		return fmt.Errorf("the files contain the records of %d nodes, but a head file belongs to a single node", len(v.list))
 	}
 	c := v.list[0]
 	switch {

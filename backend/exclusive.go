@@ -40,7 +40,7 @@ var (
 	MaxHoldersField = field.Field{Name: "max_holders", Optional: true, Kind: field.Int,
 		Help: "How many credentials of the role can exist at a time, including those that are being destroyed; 0: no limit."}
 	WaitField = field.Field{Name: WaitParam, Kind: field.Duration,
-		Help: "How long to wait for a place if the role has max_holders, at most 50 seconds."}
+		Help: "How long to wait for a slot if the role has max_holders, at most 50 seconds."}
 )
 
 // ReadMaxHolders returns the max_holders of a role after a write. It is old if the field was not sent.

@@ -57,7 +57,8 @@ func (r *Request) AdmitPasswordPolicy(ctx context.Context, name string) (advice 
 		return nil, err
 	}
 	if _, err = r.PasswordPolicy(name); errors.Is(err, ErrNoPasswordPolicy) {
-		return []string{fmt.Sprintf("password policy %q does not exist: no password is made until it is written to sys/policies/password",
+		return []string{fmt.Sprintf("password policy %q does not exist: "+
+			"no password is generated until it is written to sys/policies/password",
 			name)}, nil
 	}
 	return nil, err

@@ -141,7 +141,8 @@ func (a *Authority) Issue(req Request) (certPEM, keyPEM []byte, err error) {
 		}
 	}
 	if end := a.cert.NotAfter; template.NotAfter.After(end) {
-		return nil, nil, fmt.Errorf("the certificate would end on %s, after its authority, which ends on %s: ask for fewer days, or make another authority",
+		return nil, nil, fmt.Errorf("the certificate would expire on %s, after its authority, which expires on %s: "+
+			"ask for fewer days, or create another authority",
 			template.NotAfter.Format(time.DateOnly), end.Format(time.DateOnly))
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -170,7 +171,7 @@ func addName(template *x509.Certificate, name string, req Request) error {
 		return fmt.Errorf("%q is neither a DNS name nor an IP address", name)
 	}
 	if strings.HasSuffix(name, "."+req.Cluster+"."+nodeDomain) {
-		return fmt.Errorf("%q is a name of a node: a certificate has one such name, that of its own node", name)
+		return fmt.Errorf("%q is a node name: a certificate can contain only the name of its own node", name)
 	}
 	template.DNSNames = append(template.DNSNames, name)
 	return nil

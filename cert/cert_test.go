@@ -155,7 +155,7 @@ func TestIssueRefuses(t *testing.T) {
 		{"beyond its end", "fewer days", open, with(func(r *cert.Request) { r.Lifetime = 101 * day })},
 		{"a long name", "cannot be used in a certificate", open, with(func(r *cert.Request) { r.Node = strings.Repeat("n", 64) })},
 		{"two dots", "cannot be used in a certificate", open, with(func(r *cert.Request) { r.Node = "a..b" })},
-		{"two nodes", "is a name of a node", open, with(func(r *cert.Request) { r.Names = []string{"n2.blue.leasehold"} })},
+		{"two nodes", "is a node name", open, with(func(r *cert.Request) { r.Names = []string{"n2.blue.leasehold"} })},
 		{"no name", "neither a DNS name nor an IP address", open, with(func(r *cert.Request) { r.Names = []string{"n 1"} })},
 	}
 	for _, tt := range tests {
@@ -198,7 +198,7 @@ func TestStoreReloads(t *testing.T) {
 		{"no PEM", "failed to find any PEM data", []byte("x"), key, authorities},
 		{"empty", "failed to find any PEM data", nil, key, authorities},
 		{"no authorities", "contains no PEM certificate", good, key, []byte("x")},
-		{"another node's", "is of node n2, not of n1", read(t, n2.Cert), read(t, n2.Key), authorities},
+		{"another node's", "belongs to node n2, not to n1", read(t, n2.Cert), read(t, n2.Key), authorities},
 		{"another authority's", "not signed by an authority of the CA file", read(t, other.Cert), read(t, other.Key), authorities},
 		{"ended", "is valid from", read(t, ended.Cert), read(t, ended.Key), authorities},
 		{"a client's", "not valid for a node", read(t, client.Cert), read(t, client.Key), authorities},

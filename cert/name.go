@@ -21,7 +21,7 @@ func NodeName(node, cluster string) string { return node + "." + cluster + "." +
 func CheckNodeName(node, cluster string) error {
 	name := NodeName(node, cluster)
 	if len(name) > maxDNS {
-		return fmt.Errorf("%q has %d bytes, and a name in a certificate at most %d: use shorter names", name, len(name), maxDNS)
+		return fmt.Errorf("%q has %d bytes, but a name in a certificate can have at most %d: use shorter names", name, len(name), maxDNS)
 	}
 	for label := range strings.SplitSeq(name, ".") {
 		if label == "" || len(label) > maxLabel {
@@ -47,7 +47,7 @@ func (e *NameError) Error() string {
 	case len(e.Got) > 1:
 		return fmt.Sprintf("the certificate names several nodes (%s): each needs one of its own", strings.Join(e.Got, ", "))
 	}
-	return fmt.Sprintf("the certificate is of node %s, not of %s", e.Got[0], e.Want)
+	return fmt.Sprintf("the certificate belongs to node %s, not to %s", e.Got[0], e.Want)
 }
 
 func oneOf(node string) string {

@@ -16,7 +16,7 @@ func CheckSuccessor(current, next *x509.Certificate, host string) error {
 	was, is := nodeNames(current), nodeNames(next)
 	switch {
 	case len(was) > 0 && len(is) > 0 && !slices.Equal(was, is):
-		return fmt.Errorf("the certificate is of node %s, not of %s", strings.Join(is, ", "), strings.Join(was, ", "))
+		return fmt.Errorf("the certificate belongs to node %s, not to %s", strings.Join(is, ", "), strings.Join(was, ", "))
 	case forServers(current) && !forServers(next):
 		return errors.New("the certificate is for a client, not for a server")
 	case host != "" && current.VerifyHostname(host) == nil && next.VerifyHostname(host) != nil:

@@ -123,7 +123,7 @@ func (s *Store) parse(certPEM, keyPEM, caPEM []byte) (*Material, error) {
 		return nil, fmt.Errorf("%s with key %s: %w", s.files.Cert, s.files.Key, err)
 	}
 	if now := s.now(); now.After(pair.Leaf.NotAfter) || now.Before(pair.Leaf.NotBefore) {
-		return nil, fmt.Errorf("%s is valid from %s to %s, and now it is %s: make another certificate, or set the clock",
+		return nil, fmt.Errorf("%s is valid from %s to %s, but it is now %s: create another certificate, or correct the clock",
 			s.files.Cert, pair.Leaf.NotBefore.Format(time.RFC3339), pair.Leaf.NotAfter.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	m := &Material{Certificate: &pair}

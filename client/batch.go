@@ -107,7 +107,7 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 	}
 	results := answer.Data.Results
 	if len(results) != len(items) {
-		return nil, fmt.Errorf("the server answered %d items of %d", len(results), len(items))
+		return nil, fmt.Errorf("the server responded to %d items of %d", len(results), len(items))
 	}
 	for i := range results {
 		// The lease exists, but the response with its secret was lost.

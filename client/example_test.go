@@ -167,7 +167,7 @@ func ExampleCodeOf() {
 	case client.Unavailable:
 		fmt.Println("nothing happened: try again")
 	case client.Uncertain:
-		fmt.Println("it may have happened: look first")
+		fmt.Println("it may have happened: check before you retry")
 	case client.Invalid:
 		refused, _ := errors.AsType[*client.Error](err)
 		fmt.Println("wrong request:", refused.Reason())

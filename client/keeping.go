@@ -243,7 +243,7 @@ func (k *Keeper) keepToken(ctx context.Context, token *held) error {
 	if !token.own {
 		found, err := token.c.LookupSelf(ctx)
 		if CodeOf(err) == Denied {
-			k.report(fmt.Errorf("the token is not kept renewed, since it may not be looked up: %w", err))
+			k.report(fmt.Errorf("the token is not renewed, because it is not allowed to look itself up: %w", err))
 			return nil
 		}
 		if err != nil {

@@ -76,7 +76,7 @@ func TestReconcileDecodes(t *testing.T) {
 
 	c = newServer(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusMethodNotAllowed)
-		io.WriteString(w, `{"errors":["the engine of this mount cannot list what is at its target"]}`)
+		io.WriteString(w, `{"errors":["the engine of this mount cannot list the credentials at its target"]}`)
 	})
 	_, err = c.Reconcile(context.Background(), client.ReconcileRequest{Mount: "slots"})
 	if refused, ok := errors.AsType[*client.Error](err); !ok || refused.Code != client.Unsupported {

@@ -164,7 +164,7 @@ func (c *Client) attempt(ctx context.Context, r request, base *url.URL, body []b
 		return nil, &noResponse{is: Uncertain, err: fmt.Errorf("%s %s: read response: %w", r.method, shown(target), err)}
 	}
 	if len(read) > maxAnswer {
-		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: ask for pages of it", r.method, shown(target), maxAnswer)
+		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: request it in pages", r.method, shown(target), maxAnswer)
 	}
 	if isError(r, got.StatusCode, read) {
 		return nil, errorOf(r.method, shown(target), target.Query(), got.StatusCode, got.Header, read)
@@ -218,7 +218,8 @@ func (c *Client) send(ctx context.Context, r request, target *url.URL, body []by
 		return nil, fmt.Errorf("%s %s: redirected to %s, which is not among the server's addresses: refused", r.method, shown(target), shown(next))
 	}
 	if r.stream != nil {
-		return nil, fmt.Errorf("%s %s: redirected to %s, and what was sent cannot be sent again: ask there", r.method, shown(target), shown(next))
+		return nil, fmt.Errorf("%s %s: redirected to %s, but the request body cannot be sent again: "+
+			"send the request there", r.method, shown(target), shown(next))
 	}
 	return c.once(ctx, r, next, body)
 }

@@ -29,7 +29,7 @@ func (m *membership) reach(ctx context.Context, to peer.Addr) error {
 		return &lease.Error{Code: lease.Invalid, Err: err,
 			Message: "node " + to.ID + " cannot be reached at " + to.Addr + ", its cluster_addr: correct the address, or allow the connection"}
 	case report.ID != to.ID:
-		return lease.Errorf(lease.Invalid, "at %s, the cluster_addr of node %s, node %s answers: correct it", to.Addr, to.ID, report.ID)
+		return lease.Errorf(lease.Invalid, "at %s, the cluster_addr of node %s, node %s responds: correct it", to.Addr, to.ID, report.ID)
 	}
 	return nil
 }
@@ -38,7 +38,7 @@ func (m *membership) reach(ctx context.Context, to peer.Addr) error {
 func (m *membership) serveReach(ctx context.Context, body []byte) ([]byte, error) {
 	var to struct{ ID, Addr string }
 	if err := json.Unmarshal(body, &to); err != nil || to.ID == "" || to.Addr == "" {
-		return nil, lease.Errorf(lease.Invalid, "a node asks whether it is reached with its id and an address")
+		return nil, lease.Errorf(lease.Invalid, "a reachability check needs the node's id and address")
 	}
 	if err := peer.CheckCaller(ctx, to.ID); err != nil {
 		return nil, err

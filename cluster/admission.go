@@ -18,13 +18,13 @@ import (
 // catches up, and gets its vote back like any new member. The bootstrap servers of a new cluster are exempt.
 
 var (
-	errEmptied = errors.New("the disk of that node is empty or was set back: it votes for nobody and takes no entries until a leader, elected by the others, has let it in again")
+	errEmptied = errors.New("that node's disk is empty or was rolled back: it does not vote or accept entries until a leader, elected by the others, has readmitted it")
 	// errStarting is the error for requests that arrive before the node knows whether its disk was set back.
-	errStarting = errors.New("that node has just started, and no other member has told it yet how far it was")
+	errStarting = errors.New("that node has just started, and no other member has reported its last log index yet")
 	// errNoOwnVote prevents raft from voting for this node.
 	errNoOwnVote = errors.New("this node has not caught up since its disk was empty, so it does not vote")
 	// errNoOwnVoteYet does so while nothing is known against the disk.
-	errNoOwnVoteYet = errors.New("this node has just started, and votes when the other members have told it how far it was")
+	errNoOwnVoteYet = errors.New("this node has just started, and votes once the other members have reported its last log index")
 )
 
 // admission decides from the state of the disk whether this node may vote and acknowledge entries. It is safe for concurrent use.

@@ -96,7 +96,7 @@ func (m *membership) admit(ctx context.Context, req joinRequest) error {
 		if _, err := m.reads.leaderReads.join(ctx); err != nil {
 			return err
 		}
-		m.log.Warn("a removed node asks to be let in again", "id", req.ID, "peer_addr", req.PeerAddr)
+		m.log.Warn("a removed node asks to rejoin", "id", req.ID, "peer_addr", req.PeerAddr)
 		return &lease.Error{Code: lease.Denied, Message: errRemoved.Error()}
 	}
 	if current == nil {
@@ -152,7 +152,7 @@ func (m *membership) refuseDuplicate(ctx context.Context, member raft.Server, re
 	if runsAt == req.PeerAddr {
 		return nil
 	}
-	m.log.Error("two nodes have one ID: the second is not let in", "id", req.ID, "first", runsAt, "second", req.PeerAddr)
+	m.log.Error("two nodes have the same ID: the second is refused", "id", req.ID, "first", runsAt, "second", req.PeerAddr)
 	return lease.Errorf(lease.Denied, "node_id %q belongs to the node that runs at %s: give each node an ID of its own", req.ID, runsAt)
 }
 
@@ -186,7 +186,7 @@ func (m *membership) membershipCommitted() bool {
 // the lock on changes.
 func (m *membership) removeVote(ctx context.Context, id string) (uint64, error) {
 	if s, ok := m.server(id); ok && s.Suffrage == raft.Voter {
-		m.log.Warn("a member's disk is empty or was set back: its vote is taken away until it has caught up", "id", id)
+		m.log.Warn("a member's disk is empty or was rolled back: it loses its vote until it has caught up", "id", id)
 		if err := m.await(m.raft.DemoteVoter(s.ID, 0, changeLimit)); err != nil {
 			return 0, proposalError(err)
 		}

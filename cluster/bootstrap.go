@@ -75,8 +75,8 @@ func (b *bootstrap) checkNotAlone() error {
 	if done, _ := filepath.Glob(filepath.Join(b.dir, peersFile+".*.done")); len(done) > 0 { // by an earlier release
 		return nil
 	}
-	return fmt.Errorf("bootstrap_expect is %d, and the data in %s is of a cluster that this node founded alone: use an empty directory for a new "+
-		"cluster, or bootstrap_expect = 1 to go on with this one and let others join it", b.expect, b.dir)
+	return fmt.Errorf("bootstrap_expect is %d, but the data in %s belongs to a cluster that this node formed alone: "+
+		"use an empty directory for a new cluster, or bootstrap_expect = 1 to keep this one and let others join it", b.expect, b.dir)
 }
 
 // neverChanged reports whether the membership has never changed. Then it has the index 1, which is also its index after a
@@ -151,7 +151,7 @@ func (b *bootstrap) try(ctx context.Context) error {
 	if !ok {
 		if why != b.waitsFor { // log each reason once
 			b.waitsFor = why
-			b.log.Info("no cluster founded yet", "reason", why)
+			b.log.Info("no cluster formed yet", "reason", why)
 		}
 		return nil
 	}
@@ -162,7 +162,7 @@ func (b *bootstrap) try(ctx context.Context) error {
 			continue
 		}
 		if _, err := b.calls.Call(ctx, peer.Addr{ID: s.ID, Addr: s.Address}, peer.VerbBootstrap, []byte(listOf(servers))); err != nil {
-			return fmt.Errorf("ask node %s to found a cluster: %w", s.ID, err)
+			return fmt.Errorf("ask node %s to form a cluster: %w", s.ID, err)
 		}
 	}
 	return b.create(servers)
@@ -212,7 +212,7 @@ func bootstrapServers(seen []gossip.Node, expect int) (servers []members.Member,
 		servers = append(servers, members.Member{ID: m.ID, Address: m.PeerAddr, Voter: true})
 	}
 	if len(servers) != expect {
-		return nil, false, fmt.Sprintf("%d of %d nodes are there", len(servers), expect)
+		return nil, false, fmt.Sprintf("%d of %d nodes were found", len(servers), expect)
 	}
 	return servers, true, ""
 }

@@ -80,13 +80,14 @@ func (s *clockSync) confirm(ctx context.Context, from lease.Time, by time.Durati
 	case by <= 0:
 		return lease.Errorf(lease.Invalid, "log time can only move forward: give a duration above 0, got %s", by)
 	case since < -confirmLife:
-		return lease.Errorf(lease.Conflict, "the request is not of this cluster: it was made when log time was %s, and that is %s now", from, state.LogTime)
+		return lease.Errorf(lease.Conflict, "the request is not for this cluster: "+
+			"it was made when log time was %s, but log time is now %s", from, state.LogTime)
 	case since >= by:
 		return nil // it was already executed
 	case since > confirmLife:
-		return lease.Errorf(lease.Conflict, "the request is older than 5 minutes: look at the clocks again, and make another one")
+		return lease.Errorf(lease.Conflict, "the request is older than 5 minutes: check the clocks again, and send a new one")
 	case !state.Agreed:
-		return lease.Errorf(lease.Conflict, "the clocks of a majority of the voters do not agree: set them first")
+		return lease.Errorf(lease.Conflict, "no majority of the voters' clocks agree: synchronize them first")
 	case state.Unconfirmed == 0:
 		return lease.Errorf(lease.Conflict, "log time is not behind the clocks of a majority of the voters: there is nothing to confirm")
 	case by-since > state.Unconfirmed+s.skew:

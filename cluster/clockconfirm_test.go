@@ -75,7 +75,7 @@ func TestS2_AnOperatorConfirmsALongOutage(t *testing.T) {
 		refusedConfirm(t, leader, state.LogTime, outage+time.Hour, "a majority of the voters' clocks is only")
 		refusedConfirm(t, leader, state.LogTime, -time.Hour, "only move forward")
 		refusedConfirm(t, leader, state.LogTime.Add(-10*time.Minute), outage, "older than 5 minutes")
-		refusedConfirm(t, leader, state.LogTime.Add(time.Hour), outage, "not of this cluster")
+		refusedConfirm(t, leader, state.LogTime.Add(time.Hour), outage, "not for this cluster")
 
 		if err := leader.ConfirmClock(within(t, 5*time.Second), state.LogTime, 24*time.Hour); err != nil {
 			t.Fatal(err)
@@ -117,7 +117,7 @@ func TestS2_ClocksThatDisagreeConfirmNothing(t *testing.T) {
 		leader := c.WaitLeader()
 		w.set(10*time.Hour, "n1")
 		w.set(20*time.Hour, "n2")
-		refusedConfirm(t, leader, leader.Now(), 10*time.Hour, "do not agree")
+		refusedConfirm(t, leader, leader.Now(), 10*time.Hour, "no majority of the voters' clocks agree")
 		w.set(0, "n1")
 		refusedConfirm(t, leader, leader.Now(), 20*time.Hour, "nothing to confirm")
 		w.set(20*time.Hour, "n1")

@@ -87,7 +87,7 @@ func (s *clockSync) logOffset(ahead time.Duration, warned time.Time) time.Time {
 	if ahead > 0 {
 		facts = append(facts, "if_the_clocks_are_right", confirmCommand)
 	}
-	s.log.Warn("log time is far from the voters' clocks, and follows them by one part in a hundred: leases end by log time", facts...)
+	s.log.Warn("log time, which expires leases, is far from the voters' clocks, and is being corrected by one part in a hundred", facts...)
 	return now
 }
 

@@ -63,7 +63,7 @@ func (c clockRound) judge(logged lease.Time, skew time.Duration) downtime {
 	}
 	switch {
 	case !fresh:
-		return downtime{doubt: max(c.ahead, 0), reason: "no node noted what its clock showed before it stopped"}
+		return downtime{doubt: max(c.ahead, 0), reason: "no node recorded its clock before it stopped"}
 	case len(ahead) <= c.voters/2:
 		return downtime{doubt: max(c.ahead, 0), reason: "too few voters have a usable clock reading"}
 	}

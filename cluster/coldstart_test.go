@@ -226,7 +226,7 @@ func TestLogTimeFarOffIsTold(t *testing.T) {
 			cfg.Log = slog.New(slog.NewTextHandler(&said, nil))
 		}})
 		leader := c.WaitLeader()
-		const far = "log time is far from the voters' clocks"
+		const far = "log time, which expires leases, is far from the voters' clocks"
 		if strings.Contains(said.String(), far) {
 			t.Fatal("a new cluster says that log time is far off")
 		}

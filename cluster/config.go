@@ -207,7 +207,7 @@ func (c Config) check() error {
 	add(c.GossipBind == "" && len(c.RetryJoin) > 0, "retry_join needs a gossip address")
 	add(c.GossipBind == "" && c.BootstrapExpect > 1, "bootstrap_expect of %d needs a gossip address", c.BootstrapExpect)
 	add(c.LeaderLeaseTimeout > c.HeartbeatTimeout && c.HeartbeatTimeout > 0,
-		"leader lease time-out %v is longer than the heartbeat time-out %v", c.LeaderLeaseTimeout, c.HeartbeatTimeout)
+		"leader lease timeout %v is longer than the heartbeat timeout %v", c.LeaderLeaseTimeout, c.HeartbeatTimeout)
 	return errors.Join(faults...)
 }
 

@@ -143,7 +143,7 @@ func TestDataOfAClusterOfOneIsNotThatOfThree(t *testing.T) {
 			n.Close()
 			t.Fatal("it started as one of three")
 		}
-		if want := "founded alone: use an empty directory"; !strings.Contains(err.Error(), want) {
+		if want := "formed alone: use an empty directory"; !strings.Contains(err.Error(), want) {
 			t.Errorf("got %q, want %q in it", err, want)
 		}
 		if n, err = open(1); err != nil {

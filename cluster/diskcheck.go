@@ -205,7 +205,7 @@ func (d *diskCheck) judge() {
 	seen := d.seen.of(d.self)
 	back := d.started.Behind(seen)
 	if back {
-		d.log.Error("this node's disk is older than what the others saw of it: it does not vote until it has caught up",
+		d.log.Error("this node's disk is behind what the other members saw it store: it does not vote until it has caught up",
 			"index", d.started.Index, "seen_index", seen.Index, "term", d.started.Term, "seen_term", seen.Term,
 			"start", d.started.Starts, "seen_start", seen.Starts)
 	}

@@ -46,7 +46,7 @@ func TestS1_ADiskThatWasSetBackDoesNotVote(t *testing.T) {
 				t.Fatalf("%s leads by the vote of a disk that was set back", l.ID())
 			}
 		}
-		if !log.has("older than what the others saw of it") {
+		if !log.has("behind what the other members saw it store") {
 			t.Error("the log does not say that the disk was set back")
 		}
 		c.Restart(leader.ID())
@@ -109,7 +109,7 @@ func TestS1_ADiskMayLoseWhatWasNeverCommitted(t *testing.T) {
 		c.Kill(id)
 		c.Restart(id)
 		c.Wait("the others to know of its third start", func() bool { return leader.SeenStarts(id) == 3 })
-		if log.has("older than what the others saw of it") {
+		if log.has("behind what the other members saw it store") {
 			t.Error("a disk that has all that was committed is taken for one that was set back")
 		}
 	})
@@ -150,7 +150,7 @@ func TestARollBackIsNoDiskThatWasSetBack(t *testing.T) {
 		c.Restart(id)
 		mustPut(t, c.WaitLeader(), "p", "text")
 		c.WaitApplied()
-		if v, _ := voter(t, c.WaitLeader(), id); !v || log.has("older than what the others saw of it") {
+		if v, _ := voter(t, c.WaitLeader(), id); !v || log.has("behind what the other members saw it store") {
 			t.Error("its disk is taken for one that was set back")
 		}
 	})
@@ -256,7 +256,7 @@ func TestS1_AnImageOfAJoiningNodeIsAdmittedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Wait("the node to vote", c.Restart(id).Votes)
-		if !log.has("its vote is taken away", id) {
+		if !log.has("it loses its vote", id) {
 			t.Error("it votes, and no leader has admitted it")
 		}
 	})

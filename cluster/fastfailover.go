@@ -80,9 +80,9 @@ func (f *fastFailover) replaceCrashed(ctx context.Context) (again bool) {
 		if i%turns != turn || !silent || !f.refuses(ctx, suspect) {
 			continue
 		}
-		f.log.Info("the leader's process has ended: standing for election", "leader", suspect.ID)
+		f.log.Info("the leader's process has exited: starting an election", "leader", suspect.ID)
 		if err := f.stand(); err != nil {
-			f.log.Warn("could not stand for election", "err", err)
+			f.log.Warn("could not start an election", "err", err)
 		}
 		return false
 	}

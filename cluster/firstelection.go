@@ -60,7 +60,7 @@ func (e *firstElection) run(ctx context.Context) {
 		}
 		if sleep(ctx, time.Duration(turn)*e.heartbeat/firstTurnShare) && e.waits() {
 			if err := e.endWait(); err != nil {
-				e.log.Warn("could not stand for election", "err", err)
+				e.log.Warn("could not start an election", "err", err)
 			}
 		}
 		return

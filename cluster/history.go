@@ -24,7 +24,7 @@ import (
 
 // errDiverged is the reason why a node stops that has committed entries which the cluster lacks.
 var errDiverged = errors.New("the cluster has lost what this node had applied: nothing was deleted here. " +
-	"Read \"When history went back\" in docs/recovery.md, and choose which copy is to go on")
+	"Read \"When history went back\" in docs/recovery.md, and choose which copy to keep")
 
 // entryID identifies an entry, even among those of two histories.
 type entryID struct {
@@ -105,7 +105,7 @@ func (h *history) entry(index uint64) (id entryID, found bool) {
 
 // diverged stops the node and returns the reason.
 func (h *history) diverged(at uint64) error {
-	err := fmt.Errorf("%w (the logs part at entry %d at the latest, and this node knows them to be committed up to entry %d)",
+	err := fmt.Errorf("%w (the logs diverge at entry %d at the latest, and this node knows them to be committed up to entry %d)",
 		errDiverged, at, h.committed())
 	h.stop(err)
 	return err
@@ -184,7 +184,7 @@ func (h *history) cut(first, last uint64) error {
 // openHistory starts to protect what the disk knows to be committed. It returns an error if the node has stopped for good before.
 func (n *Node) openHistory(recovered bool) error {
 	if why := n.admission.now().Stopped; why != "" {
-		return fmt.Errorf("this node stopped itself earlier and must not go on with its data: %s", why)
+		return fmt.Errorf("this node stopped itself earlier and must not continue with its data: %s", why)
 	}
 	n.history = &history{state: n.cfg.State, logs: n.stores.Log, stop: n.stopForGood}
 	n.disks.history, n.leading.history, n.membership.history = n.history, n.history, n.history
@@ -198,7 +198,7 @@ func (n *Node) openHistory(recovered bool) error {
 	if err != nil || !lost || recovered {
 		return err
 	}
-	n.log.Error("the end of this node's log is missing, which was committed: it does not vote until it has caught up",
+	n.log.Error("committed entries are missing from the end of this node's log: it does not vote until it has caught up",
 		"committed", noted.Committed, "last", n.disks.started.Index)
 	return n.admission.judge(false)
 }

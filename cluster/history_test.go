@@ -229,7 +229,7 @@ func checkStopped(t *testing.T, c *clustertest.Cluster, id string) {
 		n.Close()
 		t.Fatal("the node starts again, as if nothing had happened")
 	}
-	if want := "must not go on with its data"; !strings.Contains(err.Error(), want) {
+	if want := "must not continue with its data"; !strings.Contains(err.Error(), want) {
 		t.Errorf("got %q, want %q in it", err, want)
 	}
 }

@@ -125,7 +125,7 @@ func TestALostLogIsAnEmptiedDisk(t *testing.T) {
 		c.Restart(id)
 		mustGet(t, c.Node(id), "p", "text")
 		c.Wait("it to vote again", func() bool { v, _ := voter(t, c.WaitLeader(), id); return v })
-		if !log.has("its vote is taken away", id) {
+		if !log.has("it loses its vote", id) {
 			t.Error("its vote counted all the time")
 		}
 		if !log.has("this node has caught up") {

@@ -33,7 +33,7 @@ func TestT7_TheSealKeyProvesWithoutCertificates(t *testing.T) {
 		keys[id] = [][]byte{wrong}
 		n := c.Restart(id)
 		mustPut(t, c.WaitLeader(), "p", "after")
-		c.Wait("the reason", func() bool { return log.has("it has another seal key than this node") })
+		c.Wait("the reason", func() bool { return log.has("its seal key is missing or differs from this node's") })
 		if _, err := get(within(t, time.Second), n, "p"); err == nil {
 			t.Error("a node with another key reads")
 		}

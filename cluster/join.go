@@ -97,7 +97,7 @@ func (j *joining) run(ctx context.Context) {
 		switch {
 		case !logged.isNew(err, time.Now()):
 		case refusal != nil:
-			j.log.Warn("the cluster does not let this node in", "reason", refusal.Error())
+			j.log.Warn("the cluster refuses to admit this node", "reason", refusal.Error())
 		default:
 			j.log.Info("waiting for the cluster", "reason", err)
 		}

@@ -55,7 +55,8 @@ func (j *joining) ask(ctx context.Context) (bool, error) {
 		empty = []string{j.self}
 	}
 	if len(empty) > 0 {
-		last = errors.Join(fmt.Errorf("the disk of node %s is empty or was set back, so it votes only after a majority without it has elected a leader: "+
+		last = errors.Join(fmt.Errorf("the disk of node %s is empty or was rolled back, "+
+			"so it votes only after a majority without it has elected a leader: "+
 			"start the members that are down", strings.Join(empty, " and that of node ")), last)
 	}
 	return false, last
@@ -134,8 +135,9 @@ func (j *joining) addTarget(peerAddr string) error {
 		return lease.Errorf(lease.Invalid, "the cluster's peer address %q is not host:port", peerAddr)
 	}
 	if ip := net.ParseIP(host); !j.secure && host != "localhost" && !ip.IsLoopback() {
-		return lease.Errorf(lease.Invalid, "this node is told of a cluster on another machine, and without cluster_tls it cannot "+
-			"know whom it would show its join token: set cluster_tls, or name the others in gossip.retry_join")
+		return lease.Errorf(lease.Invalid, "this node was asked to join a cluster on another machine, "+
+			"but without cluster_tls it cannot verify who would receive its join token: "+
+			"set cluster_tls, or name the others in gossip.retry_join")
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

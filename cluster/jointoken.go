@@ -56,7 +56,7 @@ func (j *joinTokens) create(ctx context.Context, nodeID string, ttl time.Duratio
 	if err != nil {
 		return members.JoinToken{}, err
 	}
-	j.log.Info("a join token was made", "id", nodeID, "ttl", ttl)
+	j.log.Info("a join token was created", "id", nodeID, "ttl", ttl)
 	return members.JoinToken{NodeID: nodeID, Token: token, Expires: res.Now.Add(ttl)}, nil
 }
 
@@ -81,14 +81,15 @@ func (j *joinTokens) spend(ctx context.Context, req joinRequest) error {
 	if !errors.As(err, &e) {
 		e = &lease.Error{Code: lease.Unavailable, Message: err.Error()}
 	}
-	j.log.Warn("a node was not let in", "id", req.ID, "peer_addr", req.PeerAddr, "reason", e.Message, "cause", e.Err)
+	j.log.Warn("a node was not admitted", "id", req.ID, "peer_addr", req.PeerAddr, "reason", e.Message, "cause", e.Err)
 	return &lease.Error{Code: e.Code, Message: e.Message} // the cause is not for the asking node
 }
 
 func (j *joinTokens) use(ctx context.Context, req joinRequest) error {
 	if req.JoinToken == "" {
-		return lease.Errorf(lease.Invalid, "node %[1]q is not a member and presented no join token: make one with "+
-			"'leasehold operator raft join-token %[1]s' and give it to the node as join_token or in join_token_file", req.ID)
+		return lease.Errorf(lease.Invalid, "node %[1]q is not a member and presented no join token: "+
+			"create one with 'leasehold operator raft join-token %[1]s' and give it to the node as join_token "+
+			"or in join_token_file", req.ID)
 	}
 	hash, err := j.hash(req.JoinToken)
 	if err != nil {

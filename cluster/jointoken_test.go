@@ -107,12 +107,12 @@ func TestT9_JoinNeedsAToken(t *testing.T) {
 		d := newTokenCluster(t, true)
 		n4 := d.Join()
 		d.Wait("both sides to say so", func() bool {
-			return d.log.has("a node was not let in", "id=n4", "presented no join token") &&
-				d.log.has("the cluster does not let this node in", "join-token n4")
+			return d.log.has("a node was not admitted", "id=n4", "presented no join token") &&
+				d.log.has("the cluster refuses to admit this node", "join-token n4")
 		})
 		d.refused(t, "no token", "n4", 500*time.Millisecond)
 		d.give("n4", "join.guessed")
-		d.Wait("the leader to say so", func() bool { return d.log.has("a node was not let in", "id=n4", "not the newest token") })
+		d.Wait("the leader to say so", func() bool { return d.log.has("a node was not admitted", "id=n4", "not the newest token") })
 		d.give("n4", d.make(t, "n5", 0))
 		d.refused(t, "another node's token", "n4", time.Second)
 		old := d.make(t, "n4", 0)
@@ -173,7 +173,7 @@ func TestT9_AnExpiredToken(t *testing.T) {
 		time.Sleep(200 * time.Millisecond)
 		mustPut(t, d.WaitLeader(), "p", "text") // a new entry, which advances log time
 		d.Join()
-		d.Wait("the leader to say so", func() bool { return d.log.has("a node was not let in", "it has expired") })
+		d.Wait("the leader to say so", func() bool { return d.log.has("a node was not admitted", "it has expired") })
 		d.refused(t, "an expired token", "n4", 500*time.Millisecond)
 	})
 }

@@ -56,12 +56,12 @@ func (w *leaderWatch) run(ctx context.Context) {
 			case raft.FailedHeartbeatObservation:
 				if !silent[about.PeerID] {
 					silent[about.PeerID] = true
-					w.log.Warn("a member does not answer", "id", about.PeerID)
+					w.log.Warn("a member does not respond", "id", about.PeerID)
 				}
 			case raft.ResumedHeartbeatObservation:
 				if silent[about.PeerID] {
 					delete(silent, about.PeerID)
-					w.log.Info("the member answers again", "id", about.PeerID)
+					w.log.Info("the member responds again", "id", about.PeerID)
 				}
 			}
 		}
@@ -106,9 +106,9 @@ func (w *leaderWatch) logNoLeader(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil || w.LeaderID() != "":
 	case answer > voters/2:
-		w.log.Warn("no leader, although a majority of the members answers", "silent", silent)
+		w.log.Warn("no leader, although a majority of the members responds", "silent", silent)
 	default:
-		w.log.Error("no leader, and no majority of the members answers: nothing can be written until one does", "silent", silent,
+		w.log.Error("no leader, and no majority of the members responds: nothing can be written until one does", "silent", silent,
 			"voters", voters, "help", "docs/recovery.md")
 	}
 }

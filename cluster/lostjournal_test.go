@@ -53,7 +53,7 @@ func TestS22_ANodeWithoutItsJournalIsSetBack(t *testing.T) {
 				t.Fatal("the node trusts a disk without its journal")
 			}
 		}
-		if !log.has("a file is missing", journal) {
+		if !log.has("a file that may have contained acknowledged writes is missing", journal) {
 			t.Error("the log does not name the file")
 		}
 		c.Heal()

@@ -236,7 +236,7 @@ func TestBootstrapWaitsForTheLast(t *testing.T) {
 				t.Fatalf("two of three founded a cluster: %+v, %v", cfg, err)
 			}
 		}
-		if !log.has("no cluster founded yet", "2 of 3 nodes are there") {
+		if !log.has("no cluster formed yet", "2 of 3 nodes were found") {
 			t.Error("nothing in the log says what the two wait for")
 		}
 		g.start(2, 3)

@@ -279,7 +279,7 @@ func (s *memberStatus) ask(ctx context.Context, server raft.Server, question []b
 		err = json.Unmarshal(body, &report)
 	}
 	if err == nil && report.ID != string(server.ID) {
-		err = errors.New("another node answers there")
+		err = errors.New("another node responds there")
 	}
 	if err == nil {
 		s.last.add(report, s.now())

@@ -83,7 +83,7 @@ func (n *Node) watchMemory(ctx context.Context) {
 
 var (
 	descMemoryUsed = prometheus.NewDesc("leasehold_memory_used_bytes",
-		"Memory that this node needs: what it has without garbage and without files that the system can drop.", nil, nil)
+		"Memory that this node needs, excluding garbage and file pages that the system can drop.", nil, nil)
 	descMemoryLimit = prometheus.NewDesc("leasehold_memory_limit_bytes",
 		"Memory that this node may use, by its setting, its cgroup or its machine; 0 if unknown.", nil, nil)
 	descMemoryFull = prometheus.NewDesc("leasehold_memory_full",

@@ -217,7 +217,7 @@ func (n *Node) openRaft() error {
 // fatal reports, once, why the node must not continue.
 func (n *Node) fatal(err error) {
 	n.fatalOnce.Do(func() {
-		n.log.Error("the node cannot go on", "err", err)
+		n.log.Error("the node cannot continue", "err", err)
 		if n.cfg.Fatal != nil {
 			go n.cfg.Fatal(err)
 		}

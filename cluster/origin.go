@@ -84,7 +84,7 @@ func (d *dataOrigin) Mismatch(other peer.Identity, why error) {
 	if !other.Counts || d.admission.now().Cluster == other.Cluster || len(d.servers()) != 1 {
 		return
 	}
-	d.fatal(fmt.Errorf("%w. Node %s counts on this one as a member, and nobody else belongs to the cluster of the data in %s: "+
+	d.fatal(fmt.Errorf("%w. Node %s expects this one as a member, and the cluster whose data is in %s has no other members: "+
 		"keep that data, and start this node with an empty storage.path; it gets everything from the others", why, other.Node, d.dir))
 }
 

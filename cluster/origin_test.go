@@ -146,16 +146,16 @@ func TestTwoClustersAfterARecovery(t *testing.T) {
 			t.Errorf("the recovered data is of cluster %q, recovery %q, want %q and an ID", now, recovery, whole)
 		}
 		mustPut(t, recovered, "p", "recovered")
-		mustPut(t, leader, "p", "gone on")
+		mustPut(t, leader, "p", "have continued from")
 		c.Heal()
 		c.Wait("both to say so", func() bool {
-			return log.has("node "+id+" and this one ("+leader.ID()+") have gone on from different recoveries") &&
-				log.has("have gone on from different recoveries", "("+id+")")
+			return log.has("node "+id+" and this one ("+leader.ID()+") have continued from different recoveries") &&
+				log.has("have continued from different recoveries", "("+id+")")
 		})
 		for range 20 { // longer than an election takes
 			time.Sleep(100 * time.Millisecond)
 			mustGet(t, recovered, "p", "recovered")
-			mustGet(t, leader, "p", "gone on")
+			mustGet(t, leader, "p", "have continued from")
 		}
 		for _, n := range c.Nodes() {
 			if err := c.Fatal(n.ID()); err != nil {
@@ -165,7 +165,7 @@ func TestTwoClustersAfterARecovery(t *testing.T) {
 		// The solution is to give up the recovered data.
 		c.Stop(id)
 		c.Wipe(id)
-		mustGet(t, c.Restart(id), "p", "gone on")
+		mustGet(t, c.Restart(id), "p", "have continued from")
 		if _, recovery := c.Node(id).Origin(); recovery != "" {
 			t.Errorf("the new data is of recovery %q, want none", recovery)
 		}

@@ -50,8 +50,9 @@ func (n *Node) checkLostFiles() error {
 		return err
 	}
 	if !n.admission.isJudged() {
-		n.log.Error("a file is missing in which this node may have had acknowledged writes: it does not vote until the other members "+
-			"have admitted it again. If there are none, read \"Damaged data\" in docs/recovery.md", "path", path)
+		n.log.Error("a file that may have contained acknowledged writes is missing: "+
+			"this node does not vote until the other members have readmitted it. "+
+			"If there are none, read \"Damaged data\" in docs/recovery.md", "path", path)
 	}
 	if err := n.admission.judge(false); err != nil {
 		return err

@@ -82,7 +82,7 @@ func (n *Node) recoverPeers(rc *raft.Config) (recovered bool, err error) {
 	}
 	done := path + "." + n.cfg.Wall().UTC().Format("20060102T150405.000") + ".done"
 	if err := errors.Join(os.Rename(path, done), disk.SyncDir(filepath.Dir(path))); err != nil { // else it may reappear
-		return false, fmt.Errorf("the cluster is recovered, but the file that asked for it cannot be moved away: %w", err)
+		return false, fmt.Errorf("the cluster is recovered, but the recovery file cannot be renamed: %w", err)
 	}
 	if err := n.beginLineage(id); err != nil {
 		return false, err

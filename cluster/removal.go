@@ -73,13 +73,14 @@ func (m *membership) mayRemove(ctx context.Context, id string) error {
 		}
 	}
 	if len(left) == 0 {
-		return lease.Errorf(lease.Conflict, "%s is the last voter, and there is no cluster without one: "+
-			"add another node first, or stop this one for good if the cluster is to end", id)
+		return lease.Errorf(lease.Conflict, "%s is the last voter, and a cluster needs at least one: "+
+			"add another node first, or simply stop this one to shut the cluster down", id)
 	}
 	silent := m.silentOf(ctx, left)
 	if answering := len(left) - len(silent); answering <= len(left)/2 {
-		return lease.Errorf(lease.Conflict, "%s cannot be removed now: of the %s, %d would answer, which is not a majority, and the cluster would stop. "+
-			"Start %s again, or remove what is lost for good first", id, voters(len(left)), answering, strings.Join(silent, " and "))
+		return lease.Errorf(lease.Conflict, "%s cannot be removed now: of the %s, %d would respond, which is not a majority, "+
+			"and the cluster would stop. Start %s again, "+
+			"or first remove the members that are permanently lost", id, voters(len(left)), answering, strings.Join(silent, " and "))
 	}
 	return nil
 }

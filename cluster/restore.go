@@ -59,7 +59,8 @@ func (r *restore) run(ctx context.Context, state *fsm.State, plan snapshot.Resto
 	var level uint32
 	state.Read(func(v *fsm.View) { level = v.FeatureLevel() })
 	if level > r.understood {
-		return lease.Errorf(lease.Invalid, "the snapshot is of feature level %d and this node knows %d: run a newer leasehold", level, r.understood)
+		return lease.Errorf(lease.Invalid, "the snapshot has feature level %d, but this node supports only up to %d: "+
+			"run a newer leasehold", level, r.understood)
 	}
 	if err := r.awaitLevel(ctx, max(level, fsm.LevelOf(&command.CommitRestore{Drill: plan.Drill}))); err != nil {
 		return err // otherwise some members would have to stop

@@ -173,7 +173,7 @@ func TestARestoreIsRefused(t *testing.T) {
 				refuse("on a follower", n, state(), lease.Unavailable, "")
 			}
 		}
-		refuse("of nothing", leader, fsm.New(), lease.Invalid, "not initialized")
+		refuse("of nothing", leader, fsm.New(), lease.Invalid, "uninitialized")
 		newer := state()
 		if err := applyAll(newer, &command.SetFeatureLevel{Level: 99}); err != nil {
 			t.Fatal(err)

@@ -316,11 +316,11 @@ func TestT7_TheAnsweringNodeMustBeTheOneThatWasMeant(t *testing.T) {
 		s.Stop("n2")
 		s.held["n2"].set(s.node("n3"), s.pool())
 		n2 := s.Restart("n2")
-		s.Wait("the reason", func() bool { return s.log.count("the certificate is of node n3, not of n2") > 0 })
+		s.Wait("the reason", func() bool { return s.log.count("the certificate belongs to node n3, not to n2") > 0 })
 		leader := s.WaitLeader()
 		mustPut(t, leader, "p", "meanwhile")
 		index := leader.AppliedIndex()
-		if _, err := leader.DialPeer(within(t, 2*time.Second), "n2"); err == nil || !strings.Contains(err.Error(), "of node n3, not of n2") {
+		if _, err := leader.DialPeer(within(t, 2*time.Second), "n2"); err == nil || !strings.Contains(err.Error(), "belongs to node n3, not to n2") {
 			t.Errorf("dial n2: got %v, want the other certificate to be named", err)
 		}
 		if n2.AppliedIndex() >= index {

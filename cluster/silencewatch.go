@@ -150,10 +150,10 @@ func (w *silenceWatch) standIfAgreed(ctx context.Context, before silence.Sample)
 	if verdict != silence.Silent || !after.Contact.Equal(before.Contact) {
 		return
 	}
-	w.log.Warn("a majority finds the leader silent: standing for election", "leader", after.Leader,
+	w.log.Warn("a majority finds the leader silent: starting an election", "leader", after.Leader,
 		"silence", after.At.Sub(after.Contact).Round(time.Millisecond))
 	if err := w.stand(); err != nil {
-		w.log.Warn("could not stand for election", "err", err)
+		w.log.Warn("could not start an election", "err", err)
 	}
 }
 

@@ -43,7 +43,7 @@ func (t *transfer) run(ctx context.Context) error {
 func (t *transfer) try(ctx context.Context) error {
 	target, ok := t.target(ctx)
 	if !ok {
-		return errors.New("no other voter answers")
+		return errors.New("no other voter responds")
 	}
 	done := make(chan error, 1)
 	go func() { done <- t.await(t.raft.LeadershipTransferToServer(target.ID, target.Address)) }()
@@ -51,7 +51,7 @@ func (t *transfer) try(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-time.After(2 * t.electionTimeout):
-		return errors.New("no answer from raft")
+		return errors.New("no response from raft")
 	}
 }
 

@@ -45,7 +45,7 @@ func newMetrics(reg *telemetry.Registry, state *fsm.State) *metrics {
 	m := &metrics{
 		state: state,
 		logged: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_expiry_ended_seconds", Buckets: lagBuckets,
-			Help: "From the expiry of a lease to the log entry that ends it, which no target can delay."}),
+			Help: "Time from the expiry of a lease to the log entry that ends it, which no target can delay."}),
 		lag: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_expiry_lag_seconds", Buckets: lagBuckets,
 			Help: "Time from the end of a lease to the first call to its target; without a target, to its removal."}),
 		calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "leasehold_revoke_duration_seconds", Buckets: callBuckets,
@@ -56,7 +56,7 @@ func newMetrics(reg *telemetry.Registry, state *fsm.State) *metrics {
 			Help: "Attempts to destroy credentials, and expiries of leases without a target, by cause and result."},
 			[]string{"mount", "cause", "result"}),
 		running: prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_revocations_running",
-			Help: "Calls to targets that run now."}),
+			Help: "Calls to targets that are in progress."}),
 		expired: reg.NewCounter("Leases that this node has expired.", "expire", "lease_expiration"),
 		failed:  reg.NewCounter("Failed attempts to destroy credentials.", "expire", "lease_expiration", "error"),
 	}

@@ -81,10 +81,10 @@ func (a *attempt) destroy(ctx context.Context) (reached bool, err error) {
 	}
 	internal, err := r.Secrets.OpenInternal(l)
 	if err != nil {
-		return false, fmt.Errorf("open what the lease keeps: %w", err)
+		return false, fmt.Errorf("decrypt the lease's stored data: %w", err)
 	}
 	limit := mount.Config.WithDefaults().RevokeTimeout
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the target did not answer within %s", limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the target did not respond within %s", limit))
 	defer cancel()
 	reached = true
 	ctx, span := telemetry.Begin(ctx, "backend destroy")
@@ -125,7 +125,8 @@ func (a *attempt) leap(ctx context.Context) bool {
 		return false
 	}
 	if res.Count > 0 {
-		a.Log.Error("a target has seen a higher fencing index than the log has given: history went back, and fencing indexes leap ahead",
+		a.Log.Error("a target has seen a higher fencing index than the log has issued: "+
+			"the cluster's state was rolled back, so fencing indexes skip ahead",
 			append(a.facts(), "fencing_index", a.lease.Ending.Claim)...)
 	}
 	return true

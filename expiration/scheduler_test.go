@@ -201,7 +201,7 @@ func TestL7_AHangingMountDelaysOnlyItsOwn(t *testing.T) {
 		for i := range 200 {
 			if l := r.lease(id("a/creds", i)); l.Ending.Attempts > 0 {
 				failed++
-				if want := "the target did not answer within 30s"; l.Ending.Error != want {
+				if want := "the target did not respond within 30s"; l.Ending.Error != want {
 					t.Fatalf("got %q, want %q", l.Ending.Error, want)
 				}
 			}
@@ -227,7 +227,7 @@ func TestWhatIsNotTheTargetsFaultIsAnErrorOfTheAttempt(t *testing.T) {
 		for id, want := range map[string]string{
 			"old/creds/1":     `this build has no backend of type "retired" that destroys leases`,
 			"bad/creds/1":     "the backend panicked: a value of type string",
-			"a/creds/foreign": "open what the lease keeps: the key version 7 is not known",
+			"a/creds/foreign": "decrypt the lease's stored data: the key version 7 is not known",
 		} {
 			if l := r.lease(id); l.Ending == nil || l.Ending.Attempts != 1 || l.Ending.Error != want {
 				t.Errorf("%s: %+v, want one attempt and %q", id, l.Ending, want)

@@ -83,10 +83,10 @@ func (r *run) noteOutcome(out outcome) {
 	t := r.target(out.mount.ID)
 	switch t.noteOutcome(r.Now(), out, r.Rand()) {
 	case opened:
-		r.Log.Warn("a target does not answer: its mount's revocations wait", "mount", out.mount.Path, "failures", t.failures,
+		r.Log.Warn("a target does not respond: revocations of its mount are paused", "mount", out.mount.Path, "failures", t.failures,
 			"err", t.err, "next_probe", t.ProbeAt.Std())
 	case closed:
-		r.Log.Info("a target answers again: its mount's revocations resume", "mount", out.mount.Path)
+		r.Log.Info("a target responds again: revocations of its mount resume", "mount", out.mount.Path)
 	}
 }
 

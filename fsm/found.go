@@ -20,7 +20,7 @@ func (c *core) applyRevokeFound(r *Result, m *command.RevokeFound) {
 	case criteria == (lease.Criteria{}) || criteria.Value != "" && criteria.Label == "":
 		r.Err = lease.Errorf(lease.Invalid, "a search without criteria would revoke everything")
 	case c.jobs.Searches() >= maxFoundJobs:
-		r.Err = lease.Errorf(lease.Limited, "%d revocations of searches are still marking their leases: wait until one is done",
+		r.Err = lease.Errorf(lease.Limited, "%d search revocations are still marking their leases: wait until one has finished",
 			maxFoundJobs)
 	case m.Force && !onlyPrefix(criteria):
 		r.Err = lease.Errorf(lease.Invalid, "only a prefix can be revoked by force")

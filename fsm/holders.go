@@ -58,7 +58,7 @@ func (c *core) roleRefusal(m *command.Acquire) *lease.Error {
 		case mount.IsFrozen(c.now):
 			why += ". The mount is frozen"
 		case mount.Down != nil:
-			why += ". The target does not answer"
+			why += ". The target does not respond"
 		case n.Of(lease.Irrevocable) > 0:
 			why += ". Destruction keeps failing: see 'leasehold lease list -irrevocable'"
 		}

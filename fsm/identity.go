@@ -29,7 +29,7 @@ func (id *Identity) set(m *command.Identify) *lease.Error {
 	case m.ClusterId == "":
 		return lease.Errorf(lease.Invalid, "a cluster needs an ID")
 	case id.Cluster != "" && id.Cluster != m.ClusterId:
-		return lease.Errorf(lease.Conflict, "the cluster's ID is %s, for good", id.Cluster)
+		return lease.Errorf(lease.Conflict, "the cluster's ID is %s, and cannot be changed", id.Cluster)
 	}
 	*id = identityFromRecord(m)
 	return nil

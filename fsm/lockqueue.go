@@ -78,7 +78,7 @@ func (c *core) checkAcquire(l locks.Lock, w, earlier *locks.Waiter) *lease.Error
 	}
 	switch {
 	case l.Limit != 0 && l.Limit != int(m.Limit) && !forCredential(m):
-		return lease.Errorf(lease.Invalid, "limit: %q is in use with a limit of %d, not %d: all who take a name need the same",
+		return lease.Errorf(lease.Invalid, "limit: %q is in use with a limit of %d, not %d: all holders of a lock must use the same limit",
 			m.Grant.Path, l.Limit, m.Limit).WithCode(lease.CodeLockLimitMismatch)
 	case w.Until <= c.now, earlier != nil && !earlier.Away, c.hasRoom(locks.Lock{Limit: int(m.Limit), Places: l.Places}, m):
 	case c.locks.Queued(l.Name) >= maxWaitersOfName:
@@ -152,7 +152,7 @@ func (c *core) refusal(l locks.Lock, m *command.Acquire) *lease.Error {
 	if forCredential(m) {
 		return c.roleRefusal(m)
 	}
-	why := fmt.Sprintf("after a restore or a recovery no lock is granted until those that were forgotten have run out, at %s",
+	why := fmt.Sprintf("after a restore or a recovery, no lock is granted until any that the cluster has forgotten have expired, at %s",
 		c.grantsFrom(m))
 	if len(l.Places) >= max(l.Limit, 1) && c.grantsFrom(m) <= c.now {
 		first := l.Places[0]
@@ -161,14 +161,14 @@ func (c *core) refusal(l locks.Lock, m *command.Acquire) *lease.Error {
 				first = p
 			}
 		}
-		why = fmt.Sprintf("%q is blocked until %s: the lease with fencing token %d has ended without a release, and its holder "+
-			"may still be at work", m.Grant.Path, first.Until, first.FencingToken)
+		why = fmt.Sprintf("%q is blocked until %s: the lease with fencing token %d has ended without a release, "+
+			"and its holder may still be running", m.Grant.Path, first.Until, first.FencingToken)
 		if held := c.holder(first, c.now); held != nil {
 			why = fmt.Sprintf("%q is held by %q with fencing token %d until %s, unless that is renewed", m.Grant.Path,
 				c.requester(held).DisplayName, first.FencingToken, held.ExpireTime)
 		}
 		if l.Limit > 1 {
-			why += fmt.Sprintf("; none of its %d places ends earlier", l.Limit)
+			why += fmt.Sprintf("; none of its %d slots is free earlier", l.Limit)
 		}
 	}
 	return &lease.Error{Code: lease.Conflict, ErrorCode: lease.CodeLockHeld, Message: "lock is held", Details: []string{why}}

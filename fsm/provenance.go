@@ -39,7 +39,7 @@ func (c *core) checkDrill(old *core, drill bool) *lease.Error {
 	switch {
 	case old.provenance.drill:
 	case !drill && c.provenance.drill:
-		return lease.Errorf(lease.Invalid, "the snapshot is of a drill, whose leases say nothing about the targets: "+
+		return lease.Errorf(lease.Invalid, "the snapshot is from a drill, whose leases say nothing about the targets: "+
 			"restore a snapshot of the real cluster, or this one with -drill")
 	case !drill:
 	case c.cluster.ID == old.cluster.ID || !c.isForeign(old):

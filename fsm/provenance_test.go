@@ -75,7 +75,7 @@ func TestADrillTakesThePlaceOfNoRealCluster(t *testing.T) {
 		{successor.drill(backup, "r2"), "own cluster"},
 		{successor.drill(early, "r3"), "own cluster"},
 		{busy.drill(backup, "r2"), "leases at targets"},
-		{production.restore(snapshotOf(t, drill.s), "r3"), "is of a drill"},
+		{production.restore(snapshotOf(t, drill.s), "r3"), "is from a drill"},
 	} {
 		if tt.err == nil || !strings.Contains(tt.err.Error(), tt.want) {
 			t.Errorf("got %v, want %q", tt.err, tt.want)

@@ -70,7 +70,7 @@ func (c *core) baseline() baseline {
 func (c *core) checkReplace(g baseline) *lease.Error {
 	switch {
 	case !c.cluster.Initialized:
-		return lease.Errorf(lease.Invalid, "the snapshot is of a cluster that was not initialized: there is nothing in it to restore")
+		return lease.Errorf(lease.Invalid, "the snapshot is from an uninitialized cluster: there is nothing to restore")
 	case max(c.seq, g.seq) > 1<<63:
 		return lease.Errorf(lease.Invalid, "the snapshot's count of commands, %d, leaves no room", c.seq)
 	}

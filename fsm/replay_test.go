@@ -143,10 +143,10 @@ func (o outcomes) check(t *testing.T) {
 		}
 	}
 	all := strings.Join(slices.Collect(maps.Keys(o.refusals)), "\n")
-	for _, refusal := range []string{"would have to be scanned", "this would revoke more than", "searches are still marking",
+	for _, refusal := range []string{"would have to be scanned", "this would revoke more than", "search revocations are still marking",
 		"cannot be retried at once", "too many Idempotency-Keys", "quotas: delete some first", "lease count quota exceeded",
 		"too many waiters: this name", "too many waiters: the cluster", "lock is held",
-		"join tokens are open", "audit devices are enabled", "the audit device is described with"} {
+		"join tokens are unused", "audit devices are enabled", "the audit device's settings have"} {
 		if !strings.Contains(all, refusal) {
 			t.Errorf("no command was refused with %q", refusal)
 		}

@@ -69,7 +69,7 @@ func (c *core) applyReleaseHold(r *Result, m *command.ReleaseHold) {
 		return
 	}
 	if m.Restore != "" && m.Restore != c.restoreHold.Restore {
-		r.Err = lease.Errorf(lease.Conflict, "the hold is of another restore, %s: look at it again", c.restoreHold.Restore)
+		r.Err = lease.Errorf(lease.Conflict, "the hold belongs to another restore, %s: check it again", c.restoreHold.Restore)
 		return
 	}
 	c.restoreHold = nil

@@ -65,7 +65,7 @@ func (m *model) mayNotEnd(epoch uint64) string {
 
 func (m *model) release(c *command.ReleaseHold) string {
 	if m.held != "" && c.Restore != "" && c.Restore != m.held {
-		return "of another restore"
+		return "belongs to another restore"
 	}
 	m.held = ""
 	return ""
@@ -175,7 +175,7 @@ func TestS14_ARestoreFromAnotherClusterLeapsAhead(t *testing.T) {
 	if err := fsm.New().Snapshot().Write(&empty); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.restore(empty.Bytes(), "r2"); err == nil || !strings.Contains(err.Error(), "not initialized") {
+	if err := w.restore(empty.Bytes(), "r2"); err == nil || !strings.Contains(err.Error(), "uninitialized") {
 		t.Errorf("the snapshot of nothing: %v", err)
 	}
 }

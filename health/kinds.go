@@ -67,9 +67,9 @@ var kinds = []description{
 	{OldSealKey, "a replaced seal key can still decrypt some data"},
 	{PolicyUnreadable, "a stored policy cannot be parsed, so its tokens are denied everything: write it again"},
 	{OrphansRemain, "a target has credentials without a lease that could not be destroyed"},
-	{TargetWorkFails, "periodic work at a target fails, as it does while a node of Redis is down"},
+	{TargetWorkFails, "periodic work at a target is failing, as it does while a Redis node is down"},
 	{RotationOverdue, "a scheduled rotation is overdue, so a password stays in use for longer than it should"},
-	{LogTimeOff, "log time, by which leases end, is far from the clocks: see leasehold operator clock"},
+	{LogTimeOff, "log time, which expires leases, is far from the clocks: see leasehold operator clock"},
 }
 
 // Kinds returns all kinds, the gravest first.

@@ -152,7 +152,7 @@ func (a *aclCache) compileTexts(namespace string, names []string, texts []*fsm.P
 	for i, name := range names {
 		p, err := a.parse(name, texts[i])
 		if err != nil {
-			a.log.Error("a stored policy cannot be read: tokens that carry it may do nothing", "policy", name, "err", err)
+			a.log.Error("a stored policy cannot be read: tokens that have it are denied everything", "policy", name, "err", err)
 			if texts[i] != nil {
 				a.unreadable.Store(storedPolicy{namespace, name}, texts[i].Text)
 			}

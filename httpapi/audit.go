@@ -140,7 +140,7 @@ func (a *auditor) recordRefusal(c *call, f failure) failure {
 // changed. That node has recorded the request and response, and the response is already being sent.
 func (a *auditor) recordHandOver(c *call) {
 	if c.requestRecorded && !c.responseRecorded {
-		_ = a.devices.Response(a.entry(c, true), &audit.Response{Error: "handed on to the new leader, which has answered it"})
+		_ = a.devices.Response(a.entry(c, true), &audit.Response{Error: "forwarded to the new leader, which has responded"})
 	}
 }
 

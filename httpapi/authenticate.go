@@ -75,7 +75,7 @@ func (a *authenticator) authenticate(c *call) error {
 	case c.token.Wrapping():
 		// The only use of a wrapping token is for unwrapping; other requests must not consume it.
 		if c.route == nil || !c.route.unwraps {
-			return denied("a wrapping token opens what it wraps, with sys/wrapping/unwrap, and nothing else")
+			return denied("a wrapping token can only be used to unwrap its response, with sys/wrapping/unwrap")
 		}
 		return nil
 	case c.token.NumUses == 0, c.useTaken:

@@ -56,7 +56,7 @@ func (c *call) readBody() error {
 	}
 	var err error
 	if c.body, err = readAtMost(c.r.Body, c.r.ContentLength, limit+1); err != nil {
-		return lease.Errorf(lease.Invalid, "the body could not be read to its end")
+		return lease.Errorf(lease.Invalid, "the body could not be read completely")
 	}
 	if int64(len(c.body)) > limit {
 		return errBodySize(limit)

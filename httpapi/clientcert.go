@@ -49,8 +49,8 @@ func (q *request) presented() *backend.ClientChain {
 	case q.r.TLS == nil:
 		return &backend.ClientChain{Why: "the request came without TLS: log in over https"}
 	case len(q.r.TLS.PeerCertificates) == 0:
-		return &backend.ClientChain{Why: "the client presented none in the handshake: give it a certificate and its key, " +
-			"and a new connection if this one is older than the auth method"}
+		return &backend.ClientChain{Why: "the client presented none in the handshake: " +
+			"give it a certificate and its key, and reconnect if this connection is older than the auth method"}
 	}
 	return &backend.ClientChain{Chain: q.r.TLS.PeerCertificates}
 }
@@ -72,7 +72,7 @@ func (q *request) forwardCertificates(h http.Header) {
 	case len(chain) > 0:
 		h[headerClientCert] = []string{strings.Join(chain, ",")}
 	case len(p.Chain) > 0:
-		h[headerClientCert] = []string{noCertificate + "it is too large to be passed on: log in at the node that leads"}
+		h[headerClientCert] = []string{noCertificate + "it is too large to be forwarded: log in at the leader"}
 	default:
 		h[headerClientCert] = []string{noCertificate + p.Why}
 	}
@@ -85,8 +85,8 @@ func (q *request) forwardedCertificates() *backend.ClientChain {
 		return &backend.ClientChain{Why: why}
 	}
 	if text == "" {
-		return &backend.ClientChain{Why: "the node " + q.entryNode + ", which the client reached, is of an older version and does not pass certificates on: " +
-			"log in through another node until it is updated"}
+		return &backend.ClientChain{Why: "the node " + q.entryNode + ", which the client reached, " +
+			"runs an older version that does not forward certificates: log in through another node until it is upgraded"}
 	}
 	chain, err := decodeChain(strings.Split(text, ","))
 	if err != nil {

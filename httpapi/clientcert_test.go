@@ -64,7 +64,7 @@ func TestACertificateThatWasNotPassedOn(t *testing.T) {
 		}
 		want(t, "a certificate", by(base64.StdEncoding.EncodeToString(der)), 200)
 		want(t, "an older node", by(""), 400, "no client certificate found",
-			"the node n3, which the client reached, is of an older version and does not pass certificates on: log in through another node until it is updated")
+			"the node n3, which the client reached, runs an older version that does not forward certificates: log in through another node until it is upgraded")
 		want(t, "no certificate", by("none: because"), 400, "no client certificate found", "because")
 		want(t, "nonsense", by("nonsense"), 400, "no client certificate found", "what the node n3 has forwarded is not a certificate")
 	})
@@ -86,7 +86,7 @@ func TestCertificatesOfProxies(t *testing.T) {
 			want(t, encoding, login("10.1.2.3:4", values[encoding]), 200)
 			want(t, encoding+" from elsewhere", login("192.0.2.1:4", values[encoding]), 400, "no client certificate found", "the request came without TLS: log in over https")
 			want(t, encoding+" twice", login("10.1.2.3:4", values[encoding], values[encoding]), 400, "no client certificate found",
-				"the header client-cert came 2 times: have the proxy replace what clients send")
+				"the header client-cert was sent 2 times: configure the proxy to replace what clients send")
 			want(t, encoding+" empty", login("10.1.2.3:4", ""), 400, "no client certificate found")
 			want(t, encoding+" nonsense", login("10.1.2.3:4", "x%zz"), 400, "no client certificate found",
 				"the value that the proxy forwarded in the header client-cert is not a certificate in the encoding "+encoding)

@@ -34,7 +34,7 @@ type clockHandlers struct {
 func (h *clockHandlers) routes() []route {
 	return []route{
 		{path: "sys/storage/raft/clock", operation: read, where: onLeader, access: sudo, input: clockFields, query: []string{}, output: client.ClockStatus{}, serve: h.clock,
-			help: "Compares log time with the members' clocks, and counts the leases that end if it advances: by."},
+			help: "Compares log time with the members' clocks, and counts the leases that would expire if it advanced: by."},
 		{path: "sys/storage/raft/clock", operation: write, where: onLeader, access: open,
 			input: clockChangeFields, body: client.ClockRequest{}, output: client.ClockStatus{}, serve: h.confirmClock,
 			help: "Advances log time after an outage, for a holder of the seal key: log_time_ms, by_ms, proof."},
@@ -43,7 +43,8 @@ func (h *clockHandlers) routes() []route {
 
 var (
 	// clockFields are not in the OpenAPI document.
-	clockFields       = field.NewTable(durationField("by", "Count what ends if log time goes on by this; if left out, by what is to be confirmed."))
+	clockFields = field.NewTable(durationField("by", "Count the leases that would expire if log time advanced by this much; default: "+
+		"the time that is waiting for confirmation."))
 	clockChangeFields = field.NewTable(numberField("log_time_ms", "Log time when the request was made, in milliseconds since 1970."),
 		numberField("by_ms", "By how many milliseconds to advance log time from there."), textField("proof", "A proof that the caller has the seal key, in base64."))
 )
@@ -78,7 +79,7 @@ func (h *clockHandlers) confirmClock(c *call) (response, error) {
 	var err error
 	if r.Proof, err = base64.StdEncoding.DecodeString(in.String("proof")); err != nil || len(r.Proof) == 0 ||
 		r.LogTime <= 0 || r.LogTime > most || r.By <= 0 || r.By > most {
-		in.Failf("log_time_ms and by_ms must be above 0, and proof must be base64: \"leasehold operator clock confirm\" makes the request")
+		in.Failf("log_time_ms and by_ms must be above 0, and proof must be base64: \"leasehold operator clock confirm\" builds the request")
 	}
 	if err := in.Err(); err != nil {
 		return response{}, err

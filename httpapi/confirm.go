@@ -53,7 +53,7 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 	switch outdated, lost := p.consistency.recheck(c, err); {
 	case lost == errLostLeadership && !c.nothingProposed:
 		return response{}, &lease.Error{Code: lease.Uncertain, Err: err,
-			Message: "this node stopped leading while it served the request: it may have happened, look first"}
+			Message: "this node stopped leading while it served the request: it may have happened, check before you retry"}
 	case lost != nil:
 		return response{}, lost
 	case outdated && (err != nil || c.nothingProposed) && c.repeatable(err):

@@ -89,8 +89,8 @@ func (h *engineHandlers) handleMount(c *call) (response, error) {
 }
 
 // errTokenUsedUp begins with Vault's text.
-var errTokenUsedUp = lease.Errorf(lease.Invalid, "Secret cannot be returned; token had one use left, and what it leases ends with it: "+
-	"take a token with more uses")
+var errTokenUsedUp = lease.Errorf(lease.Invalid, "Secret cannot be returned; token had one use left, and its leases end with it: "+
+	"use a token with more uses")
 
 // issue serves paths of a mount that create a lease.
 func (h *engineHandlers) issue(c *call) (response, error) {

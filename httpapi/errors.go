@@ -62,7 +62,7 @@ var (
 	errNoVerb    = &statusError{http.StatusMethodNotAllowed, ""}
 	errPatchType = &statusError{http.StatusUnsupportedMediaType, ""}
 	errTooNew    = &statusError{http.StatusPreconditionFailed,
-		"the state asked for in X-Vault-Index is not here yet: try again"}
+		"this node has not reached the index in X-Vault-Index yet: try again"}
 )
 
 // failure is an error in the form in which it is sent.
@@ -87,7 +87,7 @@ func describeError(err error) failure {
 	switch {
 	case errors.As(err, &e):
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		e = &lease.Error{Code: lease.Uncertain, Message: "the request took too long: it may have happened, look first"}
+		e = &lease.Error{Code: lease.Uncertain, Message: "the request took too long: it may have happened, check before you retry"}
 	default:
 		e = errInternal
 	}

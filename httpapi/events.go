@@ -25,7 +25,7 @@ const (
 	logTimeMargin = time.Second
 )
 
-var errLastUse = lease.Errorf(lease.Invalid, "the token had one use left, and a stream ends with its token: take a token with more uses")
+var errLastUse = lease.Errorf(lease.Invalid, "the token had one use left, and a stream ends with its token: use a token with more uses")
 
 // eventHandlers serve events and the history of leases.
 type eventHandlers struct {

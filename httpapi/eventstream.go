@@ -55,7 +55,7 @@ func (s *eventStream) run(w http.ResponseWriter) error {
 		}
 		batch, err := s.h.feed.Next(s.at, s.options, eventBatch)
 		if err != nil {
-			s.h.log.Error("a stream of events ended", "request_id", c.id, "err", err)
+			s.h.log.Error("an event stream ended", "request_id", c.id, "err", err)
 			return err
 		}
 		s.add(&batch)
@@ -109,7 +109,7 @@ func (s *eventStream) add(b *events.Batch) {
 		e := client.LeaseEvent{Type: client.EventGap, Time: s.h.logTime().Std(), Missing: g.Missing,
 			Reason: "events were dropped since they were too old or too many"}
 		if g.Replaced {
-			e.Reason = "a snapshot was restored, or the last event is of another cluster: list the leases again"
+			e.Reason = "a snapshot was restored, or the last event is from another cluster: list the leases again"
 		}
 		s.event(e, b.Begin)
 	}

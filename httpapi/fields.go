@@ -51,5 +51,5 @@ var (
 	pageAfter   = *field.Paging.Find("after")
 	pageLimit   = *field.Paging.Find("limit")
 
-	previewField = flagField("preview", "Whether to tell what would end, and revoke nothing.")
+	previewField = flagField("preview", "Whether to only report what would be revoked.")
 )

@@ -266,7 +266,7 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 			return gone
 		}
 		return &lease.Error{Code: lease.Uncertain, Err: err,
-			Message: "the leader was lost while it served the request: it may have happened, look first"}
+			Message: "the leader was lost while it served the request: it may have happened, check before you retry"}
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusServiceUnavailable && resp.Header.Get(headerNotLeader) != "" {

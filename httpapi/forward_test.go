@@ -121,7 +121,7 @@ func TestACallerThatGoesAway(t *testing.T) {
 			})
 			got := ask("PUT", "sys/leases/renew", "root", `{"lease_id":"none"}`, func(r *http.Request) { *r = *r.WithContext(ctx) })
 			close(answered)
-			want(t, what, got, 504, "the request took too long: it may have happened, look first")
+			want(t, what, got, 504, "the request took too long: it may have happened, check before you retry")
 		}
 	})
 }
@@ -401,7 +401,7 @@ func TestAHangingLeaderIsGivenUp(t *testing.T) {
 			p.follower.change(func(n *node) { n.leader = next })
 			select {
 			case got := <-answered:
-				want(t, what, got, 504, "the leader was lost while it served the request: it may have happened, look first")
+				want(t, what, got, 504, "the leader was lost while it served the request: it may have happened, check before you retry")
 			case <-time.After(2 * time.Second):
 				t.Fatalf("%s: no answer after 2 s", what)
 			}

@@ -68,8 +68,8 @@ func TestVersionIsThatOfTheAPI(t *testing.T) {
 func TestWhoIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		r.node.change(func(n *node) { n.leader, n.ready, n.waiting = "", false, "1 of 3 nodes are there" })
-		want(t, "init", r.call("PUT", "sys/init", "", "{}"), 503, "no cluster is founded yet, 1 of 3 nodes are there: nothing was done")
+		r.node.change(func(n *node) { n.leader, n.ready, n.waiting = "", false, "1 of 3 nodes were found" })
+		want(t, "init", r.call("PUT", "sys/init", "", "{}"), 503, "no cluster has been formed yet, 1 of 3 nodes were found: nothing was done")
 		r.node.change(func(n *node) { n.waiting = "" })
 		want(t, "without a leader", r.call("PUT", "sys/init", "", "{}"), 503, "the cluster has no leader: nothing was done, try again")
 	})

@@ -18,13 +18,13 @@ const (
 	defaultHistory = 100
 )
 
-var errNoHistory = &lease.Error{Code: lease.NotFound, Message: "nothing is known of this lease: it never existed, it ended before the history begins, or it belongs to others"}
+var errNoHistory = &lease.Error{Code: lease.NotFound, Message: "this lease is unknown: it never existed, it ended before the history begins, or it belongs to someone else"}
 
 func (h *eventHandlers) historyRoutes() []route {
 	return []route{
 		{path: "sys/leases/history", operation: read, access: unlessDenied, large: true,
 			input: field.NewTable(append([]field.Field{pageAfter, pageLimit}, recordFilter...)...), output: client.HistoryPage{}, serve: h.listHistory,
-			help: "Lists leases that have ended, the latest first."},
+			help: "Lists leases that have ended, newest first."},
 		{path: "sys/leases/history/config", operation: read, access: sudo, rootOnly: true,
 			output: client.HistoryConfig{}, serve: h.readHistoryConfig,
 			help: "Reads how long the history of leases is kept, and its maximum size."},

@@ -23,16 +23,17 @@ type holdHandlers struct {
 }
 
 func (h *holdHandlers) routes() []route {
-	restore := textField("restore", "The ID of the restore whose hold is meant.")
-	force := flagField("force", "Whether to release the hold although the cluster that the snapshot came from still answers.")
+	restore := textField("restore", "The ID of the restore that the hold belongs to.")
+	force := flagField("force", "Whether to release the hold even if the cluster that the snapshot came from still responds.")
 	return []route{
 		{path: "sys/storage/raft/hold", operation: read, access: sudo, output: client.HoldStatus{}, serve: h.read,
-			help: "Returns whether revocations are held after a restore, and which connections of engines do not work then."},
+			help: "Returns whether revocations are held after a restore, " +
+				"and which connections of engines do not work in the restored state."},
 		{path: "sys/storage/raft/hold", operation: remove, where: onLeader, access: sudo, input: field.NewTable(restore, force),
 			query: []string{"restore string", "force boolean"}, serve: h.releaseHold, bodyOnRead: true,
 			help: "Releases the hold, so that credentials of ended leases are destroyed."},
 		{path: "sys/storage/raft/hold/preview", operation: read, access: sudo, output: client.ReleasePreview{}, serve: h.preview, slow: true,
-			help: "Returns what the release of the hold would end, and whether the cluster that the snapshot came from still answers."},
+			help: "Returns what the release of the hold would end, and whether the cluster that the snapshot came from still responds."},
 		{path: "sys/storage/raft/hold/extend", operation: write, where: onLeader, access: sudo, input: field.NewTable(restore),
 			output: client.LeaseExtension{}, serve: h.extend, slow: true,
 			help: "Extends the leases of a held state by the time since its snapshot, within their maximum TTLs."},
@@ -99,7 +100,8 @@ func (h *holdHandlers) releaseHold(c *call) (response, error) {
 		if !force {
 			return response{}, sourcesRun(running)
 		}
-		h.log.Warn("the hold is released by force although the cluster that the snapshot came from may run", "request_id", c.id,
+		h.log.Warn("the hold is released by force although the cluster that the snapshot came from "+
+			"may still be running", "request_id", c.id,
 			"address", running[0].Address)
 	}
 	return noContent, h.lessor.ReleaseHold(c.ctx, cmp.Or(restore, hold.Restore)) // not that of a later restore, which nobody has checked

@@ -21,8 +21,8 @@ func (h *leaseHandlers) jobRoutes() []route {
 }
 
 var paceFields = field.NewTable(inPath("id", "The ID of the job."),
-	flagField("paused", "Whether to stop destroying the credentials of its leases, which have ended in any case."),
-	numberField("rate", "How many credentials to destroy in a second at most; 0: no limit."))
+	flagField("paused", "Whether to stop destroying the credentials of its leases. The leases stay revoked."),
+	numberField("rate", "The maximum number of credentials to destroy per second; 0: no limit."))
 
 // listJobs serves sys/leases/jobs.
 func (h *leaseHandlers) listJobs(c *call) (response, error) {

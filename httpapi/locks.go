@@ -41,14 +41,14 @@ func (h *lockHandlers) routes() []route {
 			help: "Lists the locks that are in use, with their holders and waiters: prefix, after, limit."},
 		{path: "sys/locks/break/{path}", operation: write, where: onLeader, access: sudo, input: breakFields, output: client.LocksBroken{},
 			queryOnWrite: true, serve: h.breakLock,
-			help: "Frees a lock at once, although its holders may still be at work: fencing_token (only that place)."},
+			help: "Frees a lock immediately, even if its holders may still be running: fencing_token (only that slot)."},
 	}
 }
 
 var (
-	lockListFields = field.NewTable(textField("prefix", "The beginning of the paths, with that of the mount."), pageAfter, pageLimit)
-	breakFields    = field.NewTable(inPath("path", "The mount and the name."),
-		numberField("fencing_token", "That of the one place to free; if left out, all are.")).Named("BreakLock")
+	lockListFields = field.NewTable(textField("prefix", "The prefix of the locks' paths, including the mount."), pageAfter, pageLimit)
+	breakFields    = field.NewTable(inPath("path", "The path of the lock: the mount and the name."),
+		numberField("fencing_token", "The fencing token of the slot to free; default: all slots.")).Named("BreakLock")
 )
 
 // listLocks serves sys/locks.
@@ -87,7 +87,7 @@ func (h *lockHandlers) breakLock(c *call) (response, error) {
 	in := c.reader()
 	token := in.Int("fencing_token", 0)
 	if token <= 0 && in.Sent("fencing_token") {
-		in.Failf("fencing_token: send that of a holder or a blocked place, or leave it out to free all")
+		in.Failf("fencing_token: send the token of a holder or a blocked slot, or leave it out to free all slots")
 	}
 	if err := in.Err(); err != nil {
 		return response{}, err

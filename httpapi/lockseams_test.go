@@ -221,7 +221,7 @@ func TestWaitersDoNotHoldUpANodeThatStops(t *testing.T) {
 		if err := r.server.Close(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if got := <-answer; got.status < 500 || !strings.Contains(got.text, "cut off") {
+		if got := <-answer; got.status < 500 || !strings.Contains(got.text, "interrupted") {
 			t.Errorf("got %d %s, want to be told to repeat the call", got.status, got.text)
 		}
 		r.awaitWaiters(0)

@@ -27,7 +27,7 @@ func (c *call) advise(text string) {
 // adviseOnMount warns if the leases of a mount that was just written live for the system's TTL. Only roles of its own could prevent it.
 func (h *mountHandlers) adviseOnMount(c *call, m *lease.Mount) {
 	if m != nil && h.mounts.IssuesLeases(m) && m.Config.WithDefaults().DefaultTTL >= systemTTL {
-		c.advise(fmt.Sprintf("leases of %s live for %d days unless a role or a caller says otherwise: set default_lease_ttl",
+		c.advise(fmt.Sprintf("leases from %s last %d days unless a role or a caller sets a TTL: set default_lease_ttl",
 			m.Path, systemTTL/(24*time.Hour)))
 	}
 }
@@ -35,7 +35,7 @@ func (h *mountHandlers) adviseOnMount(c *call, m *lease.Mount) {
 // adviseOnRole warns if the leases of a role that was just written live for the system's TTL.
 func (h *engineHandlers) adviseOnRole(c *call) {
 	if c.op == opWrite && c.mount.Config.WithDefaults().DefaultTTL >= systemTTL && h.engines.RoleLacksTTL(c.ctx, c.mountRequest()) {
-		c.advise(fmt.Sprintf("what %s leases lives for %d days: set a TTL as long as it is used", c.path, systemTTL/(24*time.Hour)))
+		c.advise(fmt.Sprintf("leases from %s last %d days by default: set a shorter TTL", c.path, systemTTL/(24*time.Hour)))
 	}
 }
 
@@ -48,7 +48,7 @@ func (h *tokenHandlers) adviseOnRole(c *call, r *tokens.Role) {
 		}
 	})
 	if long {
-		c.advise(fmt.Sprintf("tokens of %s live for %d days unless a caller says otherwise: set token_explicit_max_ttl",
+		c.advise(fmt.Sprintf("tokens from %s last %d days unless a caller sets a TTL: set token_explicit_max_ttl",
 			c.path, systemTTL/(24*time.Hour)))
 	}
 }

@@ -73,7 +73,8 @@ func (h *maintenanceHandlers) reconcile(c *call) (response, error) {
 		warnings = append(warnings, "only the first "+strconv.Itoa(reconcile.MaxReported)+" names of each kind are listed")
 	}
 	if fix && r.Young > 0 {
-		warnings = append(warnings, strconv.Itoa(r.Young)+" of the orphans may belong to an issue that is under way: call again in two minutes")
+		warnings = append(warnings, strconv.Itoa(r.Young)+" of the orphans may belong to an issuance that is in progress: "+
+			"call again in two minutes")
 	}
 	return response{data: data, warnings: warnings, mountType: systemType}, nil
 }

@@ -124,7 +124,7 @@ func (h *memberHandlers) writeAutopilot(c *call) (response, error) {
 	switch {
 	case in.Err() != nil:
 	case a.CleanupDeadServers && a.MinQuorum < leastQuorum:
-		in.Failf("min_quorum must be at least %d when cleanup_dead_servers is set, got %d: make it the number of voters that the cluster is to have",
+		in.Failf("min_quorum must be at least %d when cleanup_dead_servers is set, got %d: set it to the intended number of voters",
 			leastQuorum, a.MinQuorum)
 	case a.DeadServerLastContact < leastDeadContact:
 		in.Failf("dead_server_last_contact_threshold should not be less than %s, got %s: a node that restarts is not dead",

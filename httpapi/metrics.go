@@ -48,15 +48,16 @@ func newMetrics(reg *telemetry.Registry) *metrics {
 		registry: reg,
 		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "leasehold_http_request_duration_seconds",
-			Help: "Requests of clients to this node, by route, method and status, including forwarded ones.", Buckets: requestBuckets,
+			Help: "Client requests to this node, by route, method and status, including forwarded ones.", Buckets: requestBuckets,
 		}, []string{"route", "method", "code"}),
 		forwarded: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "leasehold_forwarded_total", Help: "Requests that this node forwarded to the leader.",
 		}),
-		handled: reg.NewSample("Requests that this node answered itself, including those that others forwarded.", "core", "handle_request"),
+		handled: reg.NewSample("Requests that this node served itself, including those that others forwarded.", "core", "handle_request"),
 	}
 	m.requestsUnrecorded = reg.NewCounter("Requests that no audit device recorded, and that were not carried out.", "audit", "log_request_failure")
-	m.answersUnrecorded = reg.NewCounter("Answers that no audit device recorded, and that were not sent.", "audit", "log_response_failure")
+	m.answersUnrecorded = reg.NewCounter("Responses that no audit device recorded, "+
+		"and that were not sent.", "audit", "log_response_failure")
 	m.durations.WithLabelValues(metricsPath, http.MethodGet, "200")
 	reg.MustRegister(m.durations, m.forwarded)
 	return m
@@ -75,7 +76,7 @@ func registerAuditMetrics(reg *telemetry.Registry, log *audit.Log) {
 // registerStreamMetrics registers the number of streams of events.
 func registerStreamMetrics(reg *telemetry.Registry, open func() int) {
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "leasehold_event_streams",
-		Help: "Streams of events about leases that this node serves, at most 1000."}, func() float64 { return float64(open()) }))
+		Help: "Lease event streams that this node serves, at most 1000."}, func() float64 { return float64(open()) }))
 }
 
 // observe records a finished request.

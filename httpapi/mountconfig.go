@@ -56,7 +56,7 @@ func readKept(in *field.Reader, set map[string]string) []string {
 	if len(idle) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("kept and shown, but without effect here: %s", strings.Join(idle, ", "))}
+	return []string{fmt.Sprintf("accepted and returned, but without effect here: %s", strings.Join(idle, ", "))}
 }
 
 func readFlag(in *field.Reader, set map[string]string, name string) {

@@ -24,8 +24,8 @@ var configFields = slices.Concat(settingFields(), []field.Field{
 	{Name: "user_lockout_config", Kind: field.Object, Help: "After how many failed logins a user is locked out, and for how long.",
 		Fields: field.NewTable(textField("lockout_threshold", "How many failures lock a user out."),
 			lockoutDuration("lockout_duration", "For how long."),
-			lockoutDuration("lockout_counter_reset_duration", "After how long without a failure they are forgotten."),
-			field.Field{Name: "lockout_disable", Kind: field.Text, Canonical: canonicalBool, Help: "Whether nobody is locked out."})},
+			lockoutDuration("lockout_counter_reset_duration", "The time without a failure after which the count is reset."),
+			field.Field{Name: "lockout_disable", Kind: field.Text, Canonical: canonicalBool, Help: "Whether to disable lockouts."})},
 })
 
 // settingFields returns the fields of lease.MountConfig.
@@ -40,7 +40,7 @@ func settingFields() (fields []field.Field) {
 }
 
 // mountFields are the fields of a new mount.
-var mountFields = field.NewTable(inPath("path", "Where the mount is to be."),
+var mountFields = field.NewTable(inPath("path", "The path at which to mount it."),
 	field.Field{Name: "type", Kind: field.Text, Canonical: all.CanonicalType, Help: "The type of the engine or auth method."},
 	textField("description", "A description."),
 	textsField("options", "Options of the type, by name."),

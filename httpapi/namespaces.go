@@ -51,7 +51,7 @@ var (
 	namespacePath        = inPath("path", "The path of the namespace.")
 	namespaceFields      = field.NewTable(namespacePath, textsField("custom_metadata", "Metadata, by key."))
 	namespacePatchFields = field.NewTable(namespacePath,
-		field.Field{Name: "custom_metadata", Kind: field.Object, Help: "What is changed of what is told of it, by key; null takes an entry away."})
+		field.Field{Name: "custom_metadata", Kind: field.Object, Help: "Custom metadata to set, by key; null removes an entry."})
 )
 
 type namespaceInput struct {

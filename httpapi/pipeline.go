@@ -387,7 +387,7 @@ func (p *pipeline) withoutCluster(err error) error {
 		return err
 	}
 	return &lease.Error{Code: lease.Unavailable, ErrorCode: lease.CodeNoCluster,
-		Message: "no cluster is founded yet, " + why + ": nothing was done"}
+		Message: "no cluster has been formed yet, " + why + ": nothing was done"}
 }
 
 // setIndex adds the index of the state that the response is based on.

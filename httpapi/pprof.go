@@ -78,7 +78,7 @@ func (h *profileHandlers) profile(c *call) (response, error) {
 		return response{}, errPprofOff
 	}
 	if !slices.Contains(profileNames(), c.captured) {
-		return response{}, lease.Errorf(lease.NotFound, "there is no profile %q: there are %s", c.captured, strings.Join(profileNames(), ", "))
+		return response{}, lease.Errorf(lease.NotFound, "there is no profile %q: the profiles are %s", c.captured, strings.Join(profileNames(), ", "))
 	}
 	in := c.reader()
 	seconds, debug := in.Int("seconds", 0), in.Int("debug", 0)

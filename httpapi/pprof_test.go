@@ -78,7 +78,7 @@ func TestProfiles(t *testing.T) {
 	if a := r.root("GET", "sys/pprof/goroutine?debug=2", ""); a.status != 200 || !strings.Contains(a.text, "TestProfiles") {
 		t.Errorf("goroutines as text: got %d %.200s", a.status, a.text)
 	}
-	if a := r.root("GET", "sys/pprof/nothing", ""); a.status != 404 || !strings.Contains(a.text, "there are allocs, ") {
+	if a := r.root("GET", "sys/pprof/nothing", ""); a.status != 404 || !strings.Contains(a.text, "the profiles are allocs, ") {
 		t.Errorf("no such profile: got %d %s", a.status, a.text)
 	}
 	want(t, "the command line, which may hold secrets", r.root("GET", "sys/pprof/cmdline", ""), 404)

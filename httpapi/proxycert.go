@@ -100,7 +100,8 @@ func (p ProxyCertificate) trusts(remote string) bool {
 func (p ProxyCertificate) read(values, rest []string) *backend.ClientChain {
 	switch {
 	case len(values) > 1:
-		return &backend.ClientChain{Why: fmt.Sprintf("the header %s came %d times: have the proxy replace what clients send", p.Header, len(values))}
+		return &backend.ClientChain{Why: fmt.Sprintf("the header %s was sent %d times: "+
+			"configure the proxy to replace what clients send", p.Header, len(values))}
 	case len(values) == 0 || strings.TrimSpace(values[0]) == "":
 		return &backend.ClientChain{Why: "the proxy forwarded none in the header " + p.Header + ": the client presented none, or the proxy did not ask for one"}
 	}

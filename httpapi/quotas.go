@@ -31,14 +31,14 @@ func (h *quotaHandlers) routes() []route {
 		{path: "sys/quotas/config", operation: write, where: onLeader, input: quotaConfigFields, body: client.QuotaConfigInput{}, serve: h.writeConfig,
 			help: "Changes the settings of all quotas. Omitted settings stay the same."},
 		{path: "sys/quotas/usage", operation: read, input: field.NewTable(pageLimit), output: client.QuotaUsage{}, serve: h.usage,
-			help: "Lists the quotas of leases with their use and their largest users, the fullest first."},
-		{path: leaseQuotaPath, operation: list, input: field.Paging, output: client.KeyList{}, serve: h.listQuotas(fsm.LeaseCount), help: "Lists the names of the quotas of leases."},
+			help: "Lists the lease quotas with their usage and their largest users, fullest first."},
+		{path: leaseQuotaPath, operation: list, input: field.Paging, output: client.KeyList{}, serve: h.listQuotas(fsm.LeaseCount), help: "Lists the names of the lease quotas."},
 		{path: leaseQuotaPath + "/{path}", operation: read, input: field.NewTable(quotaName), output: client.LeaseQuota{}, serve: h.readLeaseQuota,
 			help: "Reads a lease quota with the current number of leases."},
 		{path: leaseQuotaPath + "/{path}", operation: write, where: onLeader, input: leaseQuotaFields, body: client.LeaseQuota{}, serve: h.writeLeaseQuota,
-			help: "Writes a quota of leases: max_leases, path, role, inheritable, include_secrets. Omitted fields stay the same."},
+			help: "Writes a lease quota: max_leases, path, role, inheritable, include_secrets. Omitted fields stay the same."},
 		{path: leaseQuotaPath + "/{path}", operation: remove, where: onLeader, input: field.NewTable(quotaName), serve: h.removeQuota(fsm.LeaseCount),
-			help: "Deletes a quota of leases."},
+			help: "Deletes a lease quota."},
 	}
 }
 
@@ -58,7 +58,7 @@ var (
 		flagField("enable_rate_limit_response_headers", "Whether responses contain the number of remaining requests."),
 		field.Field{Name: "rate_limit_exempt_paths", Kind: field.Strings, Help: "Paths without a rate limit, in any namespace."},
 		field.Field{Name: "absolute_rate_limit_exempt_paths", Kind: field.Strings, Help: "The same paths, including the path of the namespace."},
-		numberField("warn_at", "The use in percent from which a lease quota warns."))
+		numberField("warn_at", "The usage, in percent, at which a lease quota starts to warn."))
 )
 
 // mayChangeQuota reports whether a token may change a quota of leases.

@@ -310,7 +310,7 @@ func (l *rateLimiter) send(ctx context.Context, leader string, report []ratelimi
 	}
 	var sums []ratelimit.Shared
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxExchange)).Decode(&sums); err != nil {
-		return errors.Join(errors.New("the answer cannot be read"), err)
+		return errors.Join(errors.New("the response cannot be read"), err)
 	}
 	l.counts.Learn(sums, report, l.now())
 	return nil

@@ -146,7 +146,7 @@ func (a *response) encode() (err error) {
 		return nil
 	}
 	if a.encoded, err = json.Marshal(a.data); err != nil {
-		return fmt.Errorf("encode answer: %w", err)
+		return fmt.Errorf("encode response: %w", err)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (a *response) append(b []byte, id string) ([]byte, error) {
 	} else {
 		info, err := json.Marshal(a.wrap)
 		if err != nil {
-			return b, fmt.Errorf("encode answer: %w", err)
+			return b, fmt.Errorf("encode response: %w", err)
 		}
 		b = append(b, info...)
 	}
@@ -212,7 +212,7 @@ func (a *response) append(b []byte, id string) ([]byte, error) {
 	} else {
 		auth, err := json.Marshal(a.auth)
 		if err != nil {
-			return b, fmt.Errorf("encode answer: %w", err)
+			return b, fmt.Errorf("encode response: %w", err)
 		}
 		b = append(b, auth...)
 	}

@@ -116,8 +116,8 @@ func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive,
 		return nil, err
 	}
 	if here, there := clusterIn(h.state).ID, archive.Manifest.ClusterID; here != there && kind == restoreOwn {
-		return nil, lease.Errorf(lease.Invalid, "the snapshot is of the cluster %s and this is %s: "+
-			"restore it with -force if all that this cluster holds is to be replaced by it, or with -drill for a trial", there, here)
+		return nil, lease.Errorf(lease.Invalid, "the snapshot is from the cluster %s, but this is %s: "+
+			"restore it with -force to replace all of this cluster's data, or with -drill for a trial", there, here)
 	}
 	if err := h.sealKey.AdoptSnapshot(archive.State); err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (h *snapshotHandlers) savePrevious() (string, error) {
 	})
 	if err != nil {
 		return "", &lease.Error{Code: lease.Unavailable, Err: err,
-			Message: fmt.Sprintf("the present state must be saved first, and %s cannot do that: %v", h.nodeID, err)}
+			Message: fmt.Sprintf("the current state must be saved first, and %s cannot do that: %v", h.nodeID, err)}
 	}
 	return file, nil
 }

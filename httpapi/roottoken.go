@@ -37,7 +37,7 @@ func (h *rootTokenHandlers) generateRoot(c *call) (response, error) {
 	for name, into := range map[string]*[]byte{"nonce": &r.Nonce, "proof": &r.Proof} {
 		var err error
 		if *into, err = base64.StdEncoding.DecodeString(in.String(name)); err != nil || len(*into) == 0 {
-			in.Failf("%s must be base64: \"leasehold operator generate-root\" makes the request", name)
+			in.Failf("%s must be base64: \"leasehold operator generate-root\" builds the request", name)
 		}
 	}
 	if err := in.Err(); err != nil {
@@ -47,7 +47,7 @@ func (h *rootTokenHandlers) generateRoot(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	h.log.Warn("a root token was made with the seal key", "accessor", token.Accessor, "request_id", c.id, "from", c.addr)
+	h.log.Warn("a root token was created with the seal key", "accessor", token.Accessor, "request_id", c.id, "from", c.addr)
 	return response{mountType: systemType, data: client.RootToken{Accessor: token.Accessor}}, nil
 }
 

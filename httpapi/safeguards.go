@@ -133,8 +133,8 @@ func (c *call) checkPreview(value any) error {
 		return nil
 	}
 	if wanted, err := field.ParseBool(value); wanted || err != nil {
-		return lease.Invalidf("nothing was done: this path has no preview: sys/leases/preview tells what revoking a prefix, a mount " +
-			"or a search would end")
+		return lease.Invalidf("nothing was done: this path has no preview: " +
+			"sys/leases/preview shows what revoking a prefix, a mount or a search would end")
 	}
 	return nil
 }

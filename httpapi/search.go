@@ -116,7 +116,7 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 	}
 	warnings := in.Warnings()
 	if found.Next != "" && len(found.Leases) < limit {
-		warnings = append(warnings, "no index serves this search, and it has not scanned all leases yet: continue with 'after' set to 'next'")
+		warnings = append(warnings, "no index covers this search, and it has not scanned all leases yet: continue with 'after' set to 'next'")
 	}
 	if format != "json" {
 		return response{held: int64(len(found.Leases)) * sizePerItem, stream: func(w http.ResponseWriter) error {
@@ -162,7 +162,7 @@ func (h *leaseHandlers) revokeFound(c *call) (response, error) {
 	}
 	for _, f := range searchFields.Fields() {
 		if _, sent := c.params[f.Name]; sent && !slices.ContainsFunc(criteriaFields, func(k field.Field) bool { return k.Name == f.Name }) {
-			in.Failf("%s: a revocation cannot be limited by it: it ends all leases that meet the other criteria", f.Name)
+			in.Failf("%s: a revocation cannot be limited by this parameter: it ends all leases that meet the other criteria", f.Name)
 		}
 	}
 	if err := in.Err(); err != nil {

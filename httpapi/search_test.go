@@ -185,8 +185,8 @@ func TestRevokeSearch(t *testing.T) {
 		for body, message := range map[string]string{
 			``:                                    "no criteria are given",
 			`{"prefix":""}`:                       "no criteria are given",
-			`{"mount":"locks","status":"active"}`: "status: a revocation cannot be limited by it",
-			`{"mount":"locks","expires_before":"+1h"}`: "expires_before: a revocation cannot be limited by it",
+			`{"mount":"locks","status":"active"}`: "status: a revocation cannot be limited by this parameter",
+			`{"mount":"locks","expires_before":"+1h"}`: "expires_before: a revocation cannot be limited by this parameter",
 			`{"mount":"locks","lable":"team:core"}`:    "nothing was revoked: Endpoint ignored these unrecognized parameters: [lable]",
 			`{"accessor":"gone"}`:                      `no token has the accessor "gone"`,
 		} {

@@ -43,7 +43,7 @@ func runningSources(ctx context.Context, dialer dial.Dialer, state *fsm.State, h
 			case signOfLife != "" && !isAmong(ctx, dialer, n.APIAddr, own):
 				answers[i] = signOfLife
 			case health != nil && health.Initialized && !health.Drill && (health.StorageID == "" || health.StorageID != storage):
-				answers[i] = "answers as another running cluster"
+				answers[i] = "responds as another running cluster"
 			}
 		})
 	}
@@ -94,13 +94,13 @@ func askHealth(ctx context.Context, dialer dial.Dialer, address string) (health 
 	}
 	switch err := getJSON(ctx, transport, strings.TrimSuffix(address, "/")+apiPrefix+"sys/health", &answer); {
 	case err == nil && len(answer.Errors) > 0:
-		return nil, "answers, but with an error instead of its health"
+		return nil, "responds, but with an error instead of its health"
 	case err == nil:
 		return &answer.Health, ""
 	case connected.Load() && ctx.Err() != nil: // a proxy with nothing behind it closes the connection instead
-		return nil, "accepts connections but does not answer, so it may be paused or overloaded"
+		return nil, "accepts connections but does not respond, so it may be paused or overloaded"
 	case wantsCertificate.Load():
-		return nil, "answers, but only to clients with a certificate"
+		return nil, "responds, but only to clients with a certificate"
 	}
 	return nil, ""
 }

@@ -24,8 +24,8 @@ func TestASourceMemberWithoutHealthMayStillRun(t *testing.T) {
 			address string
 			want    string
 		}{
-			"paused":          {"http://" + paused, "does not answer"},
-			"paused with TLS": {"https://" + paused, "does not answer"},
+			"paused":          {"http://" + paused, "does not respond"},
+			"paused with TLS": {"https://" + paused, "does not respond"},
 			"overloaded": {serve(func(w http.ResponseWriter, _ *http.Request) {
 				w.WriteHeader(http.StatusTooManyRequests)
 				_, _ = io.WriteString(w, `{"errors":["too many requests"]}`)

@@ -15,7 +15,7 @@ func (h *leaseHandlers) statsRoutes() []route {
 	return []route{
 		{path: "sys/leases/stats", operation: read, access: sudo, large: true,
 			input: statsFields, output: client.LeaseStats{}, serve: h.leaseStats,
-			help: "Counts leases by status, by their ends and by path segment: prefix, after, limit, mounts; by counts them by display_name, auth, role, mount or label:KEY."},
+			help: "Counts leases by status, by expiry and by path segment: prefix, after, limit, mounts; by counts them by display_name, auth, role, mount or label:KEY."},
 	}
 }
 

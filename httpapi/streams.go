@@ -18,10 +18,10 @@ const (
 )
 
 var (
-	errTooManyStreams = lease.Errorf(lease.Limited, "this node serves %d streams of events, which is the limit: ask another node",
+	errTooManyStreams = lease.Errorf(lease.Limited, "this node serves %d event streams, which is the limit: ask another node",
 		maxEventStreams)
-	errStreamsReserved = lease.Errorf(lease.Limited, "this node keeps its last %d streams of events for tokens that have fewer than %d, "+
-		"with their children: close some, or ask another node", reservedStreams, fewStreams)
+	errStreamsReserved = lease.Errorf(lease.Limited, "this node reserves its last %d event streams for tokens that have fewer than %d, "+
+		"counting their children: close some, or ask another node", reservedStreams, fewStreams)
 )
 
 // streams counts the responses without an end that a node serves, and ends them when it shuts down. It is safe for concurrent use.

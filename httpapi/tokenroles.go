@@ -48,12 +48,12 @@ type shownRole struct {
 func tokenRoleFields() []field.Field {
 	fields := []field.Field{roleName,
 		policyNames("allowed_policies", "The policies that tokens of the role can have."),
-		globbed(policyNames("allowed_policies_glob", "Patterns for the same; * matches any text.")),
+		globbed(policyNames("allowed_policies_glob", "Glob patterns for policy names; * matches any text.")),
 		policyNames("disallowed_policies", "The policies that tokens of the role cannot have."),
-		globbed(policyNames("disallowed_policies_glob", "Patterns for the same; * matches any text.")),
+		globbed(policyNames("disallowed_policies_glob", "Glob patterns for policy names; * matches any text.")),
 		flagField("orphan", "Whether tokens of the role have no parent."),
 		{Name: "renewable", Kind: field.Bool, Null: true, Help: "Whether tokens of the role can be renewed."},
-		textField("path_suffix", "The end of the path in the lease IDs of the tokens."),
+		textField("path_suffix", "The suffix of the path in the tokens' lease IDs."),
 		{Name: "allowed_entity_aliases", Kind: field.Set, Help: "Not supported: entities do not exist here."},
 	}
 	for _, f := range tokenparams.Fields(oldRoleFields...) {
@@ -69,7 +69,7 @@ func globbed(f field.Field) field.Field {
 	return f
 }
 
-var globTable = field.NewTable(globbed(policyNames("names", "Names, with * for any text.")))
+var globTable = field.NewTable(globbed(policyNames("names", "Names; * matches any text.")))
 
 // namesByGlob returns the policies that a role names by patterns, so that rules about policy names also apply to them.
 func namesByGlob(params map[string]any) map[string]any {

@@ -79,7 +79,7 @@ var newTokenFields = []field.Field{
 	textField("id", "The secret of the token, if you want to choose it."),
 	textField("type", "The type of the token: service."),
 	policyNames("policies", "The policies of the token; default: those of the caller."),
-	flagField("no_default_policy", "Whether the token does not get the policy default."),
+	flagField("no_default_policy", "Whether to leave the default policy off the token."),
 	flagField("no_parent", "Whether the token stays valid when the caller's token ends."),
 	{Name: "renewable", Kind: field.Bool, Null: true, Help: "Whether it can be renewed."},
 	{Name: "ttl", Aliases: []string{"lease"}, Kind: field.Duration, Help: "The TTL of the token, after which it must be renewed."},

@@ -16,7 +16,7 @@ const maxWaiting = maxConns / 4 * 3
 var (
 	errTooManyWaiting = lease.Errorf(lease.Limited, "too many waiters: this node has %d, which is the limit: ask another node", maxWaiting).
 				WithCode(lease.CodeTooManyWaiters)
-	errWaitInBatch = lease.Invalidf("wait: a request of a batch cannot wait: send it by itself")
+	errWaitInBatch = lease.Invalidf("wait: a request in a batch cannot wait: send it separately")
 )
 
 // waitingCalls counts the calls that ask to wait. They last long and cost little, so they have their own limit and their own

@@ -64,7 +64,7 @@ func TestLeniency(t *testing.T) {
 			{"an array", "", `[1]`, 400, "failed to decode JSON input: json: cannot unmarshal array into Go value of type map[string]interface {}", ""},
 			{"a string", "", `"x"`, 400, "failed to decode JSON input: json: cannot unmarshal string into Go value of type map[string]interface {}", ""},
 			{"cut short", "", `{"lease_id":"a`, 400, "failed to decode JSON input: unexpected EOF", ""},
-			{"6: a second value", "", increment("1") + `{}`, 400, fmt.Sprintf("failed to decode JSON input: more than one JSON value: send one object, nothing is read from byte %d on", len(increment("1"))), ""},
+			{"6: a second value", "", increment("1") + `{}`, 400, fmt.Sprintf("failed to decode JSON input: more than one JSON value: send one object; there is extra data at byte %d", len(increment("1"))), ""},
 			{"a name twice", "", `{"lease_id":"a","lease_id":"b"}`, 400, `failed to decode JSON input: "lease_id" appears twice`, ""},
 			{"escapes", "", `{"\u006cease_id":"` + strings.ReplaceAll(id, "/", `\/`) + `"}`, 200, "", "3600"},
 		} {

@@ -133,7 +133,7 @@ func (h *wrappingHandlers) wrappingBearer(c *call) (string, error) {
 	}
 	if c.token != nil && c.token.Wrapping() {
 		if bearer != "" && bearer != c.bearer() {
-			return "", denied("a wrapping token opens what it wraps and nothing else")
+			return "", denied("a wrapping token can only be used to unwrap its response")
 		}
 		return c.bearer(), nil
 	}

@@ -109,7 +109,7 @@ var (
 	ErrNoTTL         = &Error{Code: Invalid, Message: "refusing to register a lease for a non-root token with no TTL"}
 	ErrStaleEpoch    = &Error{Code: Conflict, Message: "a newer leader has taken over"}
 	ErrChanged       = &Error{Code: Conflict, Message: "the lease changed meanwhile"}
-	ErrRollingBack   = &Error{Code: Unavailable, Message: "what an earlier call with this Idempotency-Key began is being rolled back: try again"}
+	ErrRollingBack   = &Error{Code: Unavailable, Message: "an earlier call with this Idempotency-Key is being rolled back: try again"}
 	ErrSuperseded    = &Error{Code: Unavailable, Message: "a later call with this Idempotency-Key has taken over: try again"}
 	ErrDrill         = &Error{Code: Conflict, Message: "this cluster is a drill and never calls a target: use the cluster that its snapshot came from"}
 	ErrRestoreHold   = &Error{Code: Conflict, Message: "a snapshot was restored and nothing is destroyed until an operator releases the hold " +

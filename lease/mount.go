@@ -88,8 +88,8 @@ type MountSetting[T time.Duration | int] struct {
 var MountDurations = []MountSetting[time.Duration]{
 	{"default_lease_ttl", "The default TTL of leases.", func(c *MountConfig) *time.Duration { return &c.DefaultTTL }},
 	{"max_lease_ttl", "The maximum lifetime of a lease, with all renewals.", func(c *MountConfig) *time.Duration { return &c.MaxTTL }},
-	{"revoke_backoff", "The pause after the first failed revocation.", func(c *MountConfig) *time.Duration { return &c.RevokeBackoff }},
-	{"revoke_backoff_max", "The maximum pause between attempts.", func(c *MountConfig) *time.Duration { return &c.RevokeBackoffMax }},
+	{"revoke_backoff", "The delay after the first failed revocation.", func(c *MountConfig) *time.Duration { return &c.RevokeBackoff }},
+	{"revoke_backoff_max", "The maximum delay between attempts.", func(c *MountConfig) *time.Duration { return &c.RevokeBackoffMax }},
 	{"revoke_timeout", "The timeout of one attempt.", func(c *MountConfig) *time.Duration { return &c.RevokeTimeout }},
 	{"reconcile_interval", "The interval between comparisons of the mount with its target.", func(c *MountConfig) *time.Duration { return &c.ReconcileInterval }},
 }

@@ -17,8 +17,8 @@ const (
 	fastShare = 100
 )
 
-var errWaitCutOff = lease.Errorf(lease.Uncertain, "the wait was cut off, and a lease may have been granted: "+
-	"repeat the call with the same Idempotency-Key. A lease that nobody asks for runs out")
+var errWaitCutOff = lease.Errorf(lease.Uncertain, "the wait was interrupted, and a lease may have been granted: "+
+	"repeat the call with the same Idempotency-Key. An unclaimed lease expires on its own")
 
 // acquired is a lease with a place, as one call got it.
 type acquired struct {

@@ -50,8 +50,8 @@ func (l *Lessor) resolve(v *fsm.View, ns string, k Criteria) (found lease.Criter
 	}
 	if k.Auth != "" {
 		if found.Login = names.Login(k.Auth); found.Login == (lease.Login{}) {
-			return found, "", lease.Errorf(lease.Invalid, "auth: no auth method at %q: give its path, and the login's role after it if you like, "+
-				"as in kubernetes/builds", lease.Printable(k.Auth))
+			return found, "", lease.Errorf(lease.Invalid, "auth: no auth method at %q: "+
+				"give its path, optionally followed by the login's role, as in kubernetes/builds", lease.Printable(k.Auth))
 		}
 	}
 	if k.Address != "" {

@@ -51,7 +51,7 @@ func (l *Lessor) FitHistory(exhausted func() uint64) func(context.Context) error
 				continue
 			}
 			if err := l.KeepHistory(ctx, 0, bytes); err != nil {
-				l.log.Debug("the history was not cut", "err", err)
+				l.log.Debug("the history was not trimmed", "err", err)
 				continue
 			}
 			l.log.Warn("a voter is low on memory: the oldest history of leases was dropped, and max_bytes of "+

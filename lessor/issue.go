@@ -111,7 +111,7 @@ func (l *Lessor) grant(r engines.Request, plan *backend.Plan, random string) (*c
 	path := r.Mount.Path + plan.Path
 	id := lease.NewID(path, random, r.Mount.Namespace)
 	if err := lease.CheckPath(id); err != nil {
-		return nil, lease.Errorf(lease.Invalid, "no lease ID can be made of this path: %v", err)
+		return nil, lease.Errorf(lease.Invalid, "this path cannot be used in a lease ID: %v", err)
 	}
 	g := &command.Grant{
 		Id: id, Namespace: r.Mount.Namespace, MountId: r.Mount.ID, Path: path, Role: plan.Role, Owner: r.Token.Hash,

@@ -226,7 +226,7 @@ func TestIssueRefusals(t *testing.T) {
 	_, err := w.Lessor.Issue(ctx, w.Request(m, backend.Read, "creds/unknown1"))
 	lessortest.WantError(t, err, lease.Invalid, "unknown role: unknown1")
 	_, err = w.Lessor.Issue(ctx, w.Request(m, backend.Read, "creds/"+strings.Repeat("x", 600)))
-	lessortest.WantError(t, err, lease.Invalid, "no lease ID can be made")
+	lessortest.WantError(t, err, lease.Invalid, "cannot be used in a lease ID")
 
 	gone := *m
 	gone.Tainted = 7

@@ -24,7 +24,7 @@ func newMetrics(reg *telemetry.Registry, r *replica.Replica, backends backend.Re
 	reg.Vault().MustRegister(vaultGauges{s})
 	reg.MustRegister(ownGauges{s})
 	lockWait := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_lock_wait_seconds",
-		Help: "How long the calls waited that this node has granted a lock.", Buckets: []float64{0, .01, .1, 1, 5, 15, 50}})
+		Help: "Time that calls waited before this node granted them a lock.", Buckets: []float64{0, .01, .1, 1, 5, 15, 50}})
 	reg.MustRegister(lockWait)
 	return &metrics{
 		lockWait:     lockWait,
@@ -38,9 +38,9 @@ func newMetrics(reg *telemetry.Registry, r *replica.Replica, backends backend.Re
 
 // These are the metrics of the state. Every node reports those of its own copy.
 var (
-	descLeases      = prometheus.NewDesc("expire_num_leases", "Leases of any status, tokens' leases too.", nil, nil)
+	descLeases      = prometheus.NewDesc("expire_num_leases", "Leases of any status, including those of tokens.", nil, nil)
 	descIrrevocable = prometheus.NewDesc("expire_num_irrevocable_leases", "Leases that could not be destroyed and are tried each hour.", nil, nil)
-	descByEnd       = prometheus.NewDesc("expire_leases_by_expiration", "Active leases by the full hour near which they end, for a week ahead.", []string{"expiring"}, nil)
+	descByEnd       = prometheus.NewDesc("expire_leases_by_expiration", "Active leases by the hour nearest to their expiry, for a week ahead.", []string{"expiring"}, nil)
 	descTokens      = prometheus.NewDesc("token_count", "Service tokens.", nil, nil)
 
 	descByStatus  = prometheus.NewDesc("leasehold_leases", "Leases by mount and stored status.", []string{"mount", "status"}, nil)
@@ -52,11 +52,12 @@ var (
 	descHeld      = prometheus.NewDesc("leasehold_restore_held", "1 while a restored state is held and nothing ends.", nil, nil)
 	descDrill     = prometheus.NewDesc("leasehold_drill", "1 if the cluster is a drill, which never calls a target.", nil, nil)
 	descMalformed = prometheus.NewDesc("leasehold_malformed_commands", "Commands and entries of the log that could not be decoded and changed nothing.", nil, nil)
-	descOverdue   = prometheus.NewDesc("leasehold_mount_overdue", "1 while a mount has leases that are past their end and that the log has not ended yet.", []string{"mount"}, nil)
+	descOverdue   = prometheus.NewDesc("leasehold_mount_overdue", "1 while a mount has leases that are past their expiry and that the "+
+		"log has not expired yet.", []string{"mount"}, nil)
 
-	descLockHolders = prometheus.NewDesc("leasehold_lock_holders", "Places of locks that are held.", nil, nil)
-	descLockBlocked = prometheus.NewDesc("leasehold_lock_blocked_places", "Places of locks whose leases have ended without a release.", nil, nil)
-	descLockWaiters = prometheus.NewDesc("leasehold_lock_waiters", "Requests that wait for a lock.", nil, nil)
+	descLockHolders = prometheus.NewDesc("leasehold_lock_holders", "Lock slots that are held.", nil, nil)
+	descLockBlocked = prometheus.NewDesc("leasehold_lock_blocked_places", "Lock slots whose leases have ended without a release.", nil, nil)
+	descLockWaiters = prometheus.NewDesc("leasehold_lock_waiters", "Requests that are waiting for a lock.", nil, nil)
 )
 
 // expiryHorizon is how far ahead leases are counted by their expiry.

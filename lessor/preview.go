@@ -62,7 +62,7 @@ func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.
 	if p.known > previewSample && p.search.Role == "" {
 		l.replica.Read(p.spread)
 	} else if err := p.countAll(ctx, l.replica.Read); err != nil {
-		return nil, &lease.Error{Code: lease.Unavailable, Message: "the preview was not done in time: narrow it by a prefix or a mount", Err: err}
+		return nil, &lease.Error{Code: lease.Unavailable, Message: "the preview timed out: narrow it by a prefix or a mount", Err: err}
 	}
 	p.out.Leases = max(p.out.Leases, p.known)
 	for some := range slices.Chunk(p.sample.leases, previewStep) {

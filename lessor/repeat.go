@@ -103,7 +103,7 @@ func (i *issue) repeatable() (*lease.Lease, lease.Time, error) {
 		}
 	})
 	conflict := func(why string) (*lease.Lease, lease.Time, error) {
-		return nil, 0, lease.Errorf(lease.Conflict, "this Idempotency-Key has made the lease %q, which %s", i.id, why)
+		return nil, 0, lease.Errorf(lease.Conflict, "this Idempotency-Key already created the lease %q, which %s", i.id, why)
 	}
 	switch {
 	case le == nil, status == lease.Pending && le.Remaining(now) < i.l.createTimeout:
@@ -120,7 +120,7 @@ func (i *issue) repeatable() (*lease.Lease, lease.Time, error) {
 	}
 	// A backend without a named item for this lease would create a second credential.
 	if le.Status == lease.Active && !i.l.barrier.HasItem(i.l.backends.OfType(i.req.Mount.Type), le) {
-		return conflict("cannot be shown again: use another key for another one")
+		return conflict("cannot be shown again: use a new key to get a new one")
 	}
 	return le, now, nil
 }
@@ -162,7 +162,7 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 		i.l.log.Warn("a credential that was created again for an ended lease could not be destroyed at once",
 			"external_name", le.ExternalName(), "mount", i.r.Mount.Path, "err", lease.CauseText(err))
 	}
-	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key made has ended", le.ID)
+	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key created has ended", le.ID)
 }
 
 // reissueDone returns the entry that records that the target has answered for a lease that was already active.

@@ -100,7 +100,7 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, k Criteria, display
 	case err != nil:
 		return 0, err
 	case accessor != "":
-		return 0, lease.Errorf(lease.Invalid, "accessor: no token has the accessor %q: what it leased has ended with it", lease.Printable(accessor))
+		return 0, lease.Errorf(lease.Invalid, "accessor: no token has the accessor %q: its leases ended with it", lease.Printable(accessor))
 	}
 	defer l.replica.Measure(l.metrics.revokePrefix)()
 	cause := lease.CauseSearch

@@ -24,7 +24,7 @@ func (i *issue) rollBack(ctx context.Context, failure error) error {
 	}
 	if left {
 		return &lease.Error{Code: lease.Unavailable, Err: failure,
-			Message: "the call ended before its target was done: repeat it with the same Idempotency-Key"}
+			Message: "the call ended before its target had finished: repeat it with the same Idempotency-Key"}
 	}
 	return failure
 }
@@ -53,7 +53,7 @@ func (i *issue) clean(ctx context.Context, cmd fsm.Command) error {
 	defer cancel()
 	_, err := i.l.replica.Propose(ctx, cmd)
 	if err != nil && !errors.Is(err, lease.ErrSuperseded) {
-		i.l.log.Warn("an intent was left to its deadline", "mount", i.r.Mount.Path, "role", i.plan.Role, "err", err)
+		i.l.log.Warn("an unfinished issuance will be rolled back at its deadline", "mount", i.r.Mount.Path, "role", i.plan.Role, "err", err)
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func (l *Lessor) Search(ctx context.Context, ns string, req SearchRequest, now l
 	out := &SearchResult{Leases: []FoundLease{}}
 	for range maxSearchSteps {
 		if err := ctx.Err(); err != nil {
-			return nil, &lease.Error{Code: lease.Unavailable, Message: "the search was not done in time: ask for fewer leases", Err: err}
+			return nil, &lease.Error{Code: lease.Unavailable, Message: "the search timed out: ask for fewer leases", Err: err}
 		}
 		s.Limit = min(req.Limit-len(out.Leases), searchPage)
 		var found fsm.Found

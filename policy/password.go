@@ -162,7 +162,7 @@ func (v value) charset() ([]rune, error) {
 	chars := []rune(text)
 	for _, c := range chars {
 		if c == unicode.ReplacementChar {
-			return nil, fmt.Errorf("charset: %U on line %d stands for a character that was lost: save the policy as UTF-8", c, v.line)
+			return nil, fmt.Errorf("charset: %U on line %d replaces a character that was lost: save the policy as UTF-8", c, v.line)
 		}
 		if !unicode.IsPrint(c) {
 			return nil, fmt.Errorf("charset: the character %U on line %d is not printable: leave it out", c, v.line)

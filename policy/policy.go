@@ -161,13 +161,13 @@ func (p *Policy) warn(r *Rule) {
 	}
 	body, _ := strings.CutSuffix(r.sample(), "*")
 	if strings.Contains(body, "*") {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("path %q on line %d: a * before the end stands only for "+
-			"itself; put + for one segment", shorten(r.Path), r.Line))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("path %q on line %d: a * before the end matches only a literal *; "+
+			"use + to match one segment", shorten(r.Path), r.Line))
 	}
 	for segment := range strings.SplitSeq(body, "/") {
 		if segment != "+" && strings.Contains(segment, "+") {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("path %q on line %d: a + that is not a whole segment "+
-				"stands only for itself", shorten(r.Path), r.Line))
+			p.Warnings = append(p.Warnings, fmt.Sprintf("path %q on line %d: "+
+				"a + that is not a whole segment matches only a literal +", shorten(r.Path), r.Line))
 			return
 		}
 	}

@@ -182,9 +182,9 @@ func TestParseErrorsNameLineAndRemedy(t *testing.T) {
 func TestWildcardsThatAreOnlyLettersAreWarnedOf(t *testing.T) {
 	p := mustParse(t, "path \"a/*/b\" {}\npath \"a/+b\" {}\npath \"+/a/*\" {}\npath \"+\" {}\npath \"a/**\" {}")
 	want := []string{
-		`path "a/*/b" on line 1: a * before the end stands only for itself; put + for one segment`,
-		`path "a/+b" on line 2: a + that is not a whole segment stands only for itself`,
-		`path "a/**" on line 5: a * before the end stands only for itself; put + for one segment`,
+		`path "a/*/b" on line 1: a * before the end matches only a literal *; use + to match one segment`,
+		`path "a/+b" on line 2: a + that is not a whole segment matches only a literal +`,
+		`path "a/**" on line 5: a * before the end matches only a literal *; use + to match one segment`,
 	}
 	if !reflect.DeepEqual(p.Warnings, want) {
 		t.Errorf("got  %q\nwant %q", p.Warnings, want)

@@ -62,7 +62,7 @@ func (allow Allow) refuses(value string) string {
 	return ""
 }
 
-const unusableValue = "no path can be made of the token's value"
+const unusableValue = "the token's value does not form a valid path"
 
 // templateRule is a rule with a template, and what its policy allows in values.
 type templateRule struct {

@@ -66,8 +66,8 @@ func (k StaticKeys) Unwrap(blob []byte) (*Keyring, error) {
 func LoadKeyFile(path string) (keys StaticKeys, warnings []string, err error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fmt.Errorf("seal key file %q does not exist: copy it from another node, or for a new "+
-			"cluster make it with: leasehold operator seal-key generate FILE", path)
+		return nil, nil, fmt.Errorf("seal key file %q does not exist: copy it from another node, or for a new cluster create it with: "+
+			"leasehold operator seal-key generate FILE", path)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("seal key file: %w", err)

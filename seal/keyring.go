@@ -135,7 +135,7 @@ func (k *Keyring) Open(place string, blob []byte) ([]byte, error) {
 		return nil, fmt.Errorf("sealed data of %d bytes is shorter than %d: %w", len(blob), Overhead, ErrDamaged)
 	}
 	if blob[0] != blobFormat {
-		return nil, fmt.Errorf("sealed data has format %d, and format %d is known", blob[0], blobFormat)
+		return nil, fmt.Errorf("sealed data has format %d, but only format %d is supported", blob[0], blobFormat)
 	}
 	version := binary.BigEndian.Uint32(blob[1:blobHeader])
 	key, ok := k.keys[version]

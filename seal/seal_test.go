@@ -173,11 +173,11 @@ func TestErrorsSayWhatIsNeeded(t *testing.T) {
 		want string
 	}{
 		{open(newer), "sealed data needs version 2 of the data key, which is not in this keyring of 1 data keys, version 1 active"},
-		{open(format), "sealed data has format 9, and format 1 is known"},
+		{open(format), "sealed data has format 9, but only format 1 is supported"},
 		{open(blob[:9]), "sealed data of 9 bytes is shorter than 33: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
 		{unwrap(nil), "this is not a wrapped keyring"},
 		{unwrap([]byte("LHKX12345678")), "this is not a wrapped keyring"},
-		{unwrap(ringFormat), "the keyring has format 2, and format 1 is known"},
+		{unwrap(ringFormat), "the keyring has format 2, but only format 1 is supported"},
 		{unwrap(ringBlob[:20]), "wrapped keyring: data keys: cut short: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
 		{unwrap(append(bytes.Clone(ringBlob), 0)), "wrapped keyring: 1 bytes too many: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
 	}
@@ -238,8 +238,8 @@ func TestAWrongStaticKeyIsNamed(t *testing.T) {
 	if !errors.As(err, &wrongKey) || wrongKey.Needed != right.ID() || wrongKey.Given != wrong.ID() {
 		t.Fatalf("got %v, want a WrongKeyError from %s to %s", err, right.ID(), wrong.ID())
 	}
-	want := "the keyring needs the seal key with fingerprint " + right.ID() + ", and the key file has " + wrong.ID() +
-		": add a line with the key that is needed, which the other nodes have"
+	want := "the keyring needs the seal key with fingerprint " + right.ID() + ", but the key file has " + wrong.ID() +
+		": add a line with the required key, which the other nodes have"
 	if err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}

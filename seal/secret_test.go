@@ -166,7 +166,7 @@ func TestKeyFiles(t *testing.T) {
 func TestKeyFilesThatCannotBeRead(t *testing.T) {
 	dir := t.TempDir()
 	missing := filepath.Join(dir, "none")
-	want := fmt.Sprintf("seal key file %q does not exist: copy it from another node, or for a new cluster make it with: "+
+	want := fmt.Sprintf("seal key file %q does not exist: copy it from another node, or for a new cluster create it with: "+
 		"leasehold operator seal-key generate FILE", missing)
 	if _, _, err := seal.LoadKeyFile(missing); err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)

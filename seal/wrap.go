@@ -40,8 +40,8 @@ type WrongKeyError struct {
 }
 
 func (e *WrongKeyError) Error() string {
-	return fmt.Sprintf("the keyring needs the seal key with fingerprint %s, and the key file has %s: "+
-		"add a line with the key that is needed, which the other nodes have", e.Needed, e.Given)
+	return fmt.Sprintf("the keyring needs the seal key with fingerprint %s, but the key file has %s: "+
+		"add a line with the required key, which the other nodes have", e.Needed, e.Given)
 }
 
 // Wrap returns the keyring encrypted with the static key.
@@ -82,7 +82,7 @@ func WrappedBy(blob []byte) (id string, err error) {
 		return "", errors.New("this is not a wrapped keyring")
 	}
 	if format := blob[len(ringMagic)]; format != ringFormat {
-		return "", fmt.Errorf("the keyring has format %d, and format %d is known", format, ringFormat)
+		return "", fmt.Errorf("the keyring has format %d, but only format %d is supported", format, ringFormat)
 	}
 	return hex.EncodeToString(blob[ringHeader-keyIDSize : ringHeader]), nil
 }

@@ -75,7 +75,7 @@ func ReadIf(r io.Reader, limit int64, fits func(size int64) error) (*Archive, er
 		return nil, refusal
 	case errors.Is(err, errTooLarge):
 		return nil, lease.Errorf(lease.TooLarge,
-			"the snapshot is larger than %d MiB, compressed or uncompressed: raise storage.snapshot_max_size on the node that leads", limit>>20)
+			"the snapshot is larger than %d MiB, compressed or uncompressed: raise storage.snapshot_max_size on the leader", limit>>20)
 	}
 	return nil, lease.Errorf(lease.Invalid, "this is not a complete snapshot: %v", err)
 }
@@ -96,7 +96,7 @@ func read(r io.Reader, limit int64, fits func(size int64) error) (*Archive, erro
 		return nil, fmt.Errorf("%s: %w", metaFile, err)
 	}
 	if a.Meta.Version != metaVersion {
-		return nil, fmt.Errorf("%s has version %d, and %d is known: run a newer leasehold", metaFile, a.Meta.Version, metaVersion)
+		return nil, fmt.Errorf("%s has version %d, but only %d is supported: run a newer leasehold", metaFile, a.Meta.Version, metaVersion)
 	}
 	if err := fits(max(a.Meta.Size, 0)); err != nil {
 		return nil, err
@@ -248,7 +248,7 @@ func (a *Archive) identity() (cluster fsm.Cluster, index uint64) {
 func (a *Archive) Verify(keys seal.StaticKeys) error {
 	cluster, _ := a.identity()
 	if !cluster.Initialized {
-		return lease.Errorf(lease.Invalid, "the snapshot is of a cluster that was not initialized: there is nothing in it to restore")
+		return lease.Errorf(lease.Invalid, "the snapshot is from an uninitialized cluster: there is nothing to restore")
 	}
 	ring, err := keys.Unwrap(cluster.Keyring)
 	if wrong := (*seal.WrongKeyError)(nil); errors.As(err, &wrong) {

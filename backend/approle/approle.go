@@ -109,7 +109,7 @@ func checkName(name string) error {
 		return lease.Errorf(lease.Invalid, "role_name: %s", err)
 	}
 	if lower := strings.ToLower(name); lower != name {
-		return lease.Errorf(lease.Invalid, "role_name: %q has capital letters, and roles have none: write %q", name, lower)
+		return lease.Errorf(lease.Invalid, "role_name: %q has uppercase letters, but role names are lowercase: write %q", name, lower)
 	}
 	return nil
 }

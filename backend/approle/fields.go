@@ -10,7 +10,7 @@ var (
 	idField   = field.Trimmed("secret_id", "The ID of the role, which a login sends.")
 	onlyName  = field.NewTable(nameField)
 
-	idOfRole     = field.Trimmed("role_id", "The ID by which a login names the role.")
+	idOfRole     = field.Trimmed("role_id", "The ID that identifies the role in a login.")
 	roleIDFields = field.NewTable(nameField, idOfRole).Named("ApproleRoleID")
 	localField   = field.NewTable(field.Field{Name: "local_secret_ids", Kind: field.Bool, Help: "Always false: all nodes have all secret IDs."}).Named("ApproleLocal")
 	loginFields  = field.NewTable(field.Trimmed("role_id", "The ID of the role that logs in."), idField).Named("ApproleLogin")

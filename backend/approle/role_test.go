@@ -96,7 +96,7 @@ func TestRefusedRoles(t *testing.T) {
 		{"..", nil, `role_name: relative paths not supported: ".."`},
 		{"a\nb", nil, `role_name: path "a\nb" contains '\n'`},
 		{strings.Repeat("x", approle.MaxRoleName+1), nil, "role_name: 129 bytes long, at most 128 are allowed"},
-		{"CI", nil, `role_name: "CI" has capital letters`},
+		{"CI", nil, `role_name: "CI" has uppercase letters`},
 		{"ci", params{"bind_secret_id": false}, "at least one constraint should be enabled on the role"},
 		{"ci", params{"bind_secret_id": "perhaps"}, `Field validation failed: error converting input for field "bind_secret_id": ''`},
 		{"ci", params{"secret_id_bound_cidrs": "example.com"}, `secret_id_bound_cidrs: "example.com" is neither an address nor a network`},

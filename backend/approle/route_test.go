@@ -99,7 +99,7 @@ func TestExistsTellsCreatingARoleFromChangingIt(t *testing.T) {
 func TestT4_ARoleHasOneSpelling(t *testing.T) {
 	r := newRig(t)
 	r.role("prod", nil)
-	const want = `role_name: "PROD" has capital letters, and roles have none: write "prod"`
+	const want = `role_name: "PROD" has uppercase letters, but role names are lowercase: write "prod"`
 	for _, e := range []struct {
 		op   backend.Operation
 		path string

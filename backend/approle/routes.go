@@ -36,7 +36,7 @@ func (b *Backend) routes() []backend.Route {
 			Help:  "Stores a secret ID that you have chosen: secret_id, metadata, cidr_list, token_bound_cidrs, num_uses, ttl."},
 		{Path: "role/{role_name}/secret-id/lookup", Operation: write, Class: backend.Query, Input: secretIDAlone, Output: shownSecretID,
 			Statuses: []int{http.StatusOK, http.StatusNoContent}, Serve: b.serve(lookUpSecretID),
-			Help: "Describes a secret ID; empty if there is none: secret_id."},
+			Help: "Describes a secret ID, or returns nothing if it does not exist: secret_id."},
 		{Path: "role/{role_name}/secret-id/destroy", Operation: write, Input: secretIDAlone, Statuses: silent,
 			Serve: b.serve(destroySecretID), Help: "Deletes a secret ID: secret_id."},
 		{Path: "role/{role_name}/secret-id/destroy", Operation: del, Input: secretIDAlone, Statuses: silent,

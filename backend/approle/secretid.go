@@ -144,7 +144,7 @@ func (s *secretID) read(in *field.Reader, r *request, ro *role) (warnings []stri
 	}
 	if limit := maxTTL(r.Mount); s.TTL > limit {
 		s.TTL = limit
-		warnings = append(warnings, fmt.Sprintf("the secret_id lives for %v, which is the mount's limit", limit))
+		warnings = append(warnings, fmt.Sprintf("the secret_id is valid for %v, which is the mount's limit", limit))
 	}
 	if s.TTL > 0 {
 		s.Expires = r.Now.Add(s.TTL)

@@ -95,7 +95,7 @@ func TestASecretIDWithoutWishesIsTheRoles(t *testing.T) {
 	r.mount.Config.MaxTTL = time.Minute
 	resp, err := r.handle(write, "role/limited/secret-id", nil)
 	if err != nil || resp.Data["secret_id_ttl"] != int64(60) ||
-		!reflect.DeepEqual(resp.Warnings, []string{"the secret_id lives for 1m0s, which is the mount's limit"}) {
+		!reflect.DeepEqual(resp.Warnings, []string{"the secret_id is valid for 1m0s, which is the mount's limit"}) {
 		t.Errorf("past the mount's limit: got %+v, %v", resp, err)
 	}
 }
@@ -257,14 +257,14 @@ func TestTheStoreRemovesASecretIDAtItsEnd(t *testing.T) {
 	r.advance(15 * time.Minute)
 	r.loginWorks(roleID, id, true)
 	if got := r.store.TTL(keys[0]); got != 45*time.Minute {
-		t.Errorf("after a use the entry lives for %v, want what was left, 45m", got)
+		t.Errorf("after a use the entry is valid for %v, want what was left, 45m", got)
 	}
 	forever, _ := r.secret("ci", params{"num_uses": 3})
 	r.advance(400 * 24 * time.Hour)
 	r.loginWorks(roleID, forever, true)
 	for _, key := range r.keys("secret-id/") {
 		if key != keys[0] && r.store.TTL(key) != 0 {
-			t.Errorf("a secret_id without an end lives for %v", r.store.TTL(key))
+			t.Errorf("a secret_id without an end is valid for %v", r.store.TTL(key))
 		}
 	}
 }

@@ -71,7 +71,7 @@ func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leas
 	if age < settleTime {
 		wait := absentPause << min(max(d.Attempt-1, 0), 5)
 		return backend.RetryAfter(
-			fmt.Errorf("IAM knows no user %s, which was requested %v ago: it counts as absent after %v", u.name, age.Round(time.Second), settleTime),
+			fmt.Errorf("IAM has no user %s, which was requested %v ago: it counts as absent after %v", u.name, age.Round(time.Second), settleTime),
 			min(wait, max(settleTime-age, time.Second), settleTime))
 	}
 	if k.Account == "" {
@@ -82,7 +82,7 @@ func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leas
 		return err
 	}
 	if account := awssdk.ToString(identity.Account); account != k.Account {
-		return fmt.Errorf("user %s was created in account %s, and config/root has the key of account %s: write the key of the former",
+		return fmt.Errorf("user %s was created in account %s, but config/root has a key of account %s: write a key of the user's account",
 			u.name, k.Account, backend.Scrub(account, nil))
 	}
 	return nil

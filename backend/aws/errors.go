@@ -69,7 +69,7 @@ func newFailure(action string, err error, secrets []string) *failure {
 	switch {
 	case errors.As(err, &api):
 		f.code = strings.ToValidUTF8(cut(backend.Scrub(api.ErrorCode(), secrets), maxCode), "")
-		f.reason = fmt.Sprintf("AWS answered %s to %s", f.code, action)
+		f.reason = fmt.Sprintf("AWS responded with %s to %s", f.code, action)
 		var answer *smithyhttp.ResponseError
 		f.denied = errors.As(err, &answer) && answer.HTTPStatusCode() >= 400 && answer.HTTPStatusCode() < 500
 		if message = api.ErrorMessage(); slices.Contains(signatureCodes, f.code) {
@@ -79,11 +79,11 @@ func newFailure(action string, err error, secrets []string) *failure {
 			f.pause = throttlePause
 		}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		f.reason = "AWS did not answer " + action + " in time"
+		f.reason = "AWS did not respond to " + action + " in time"
 	case errors.As(err, &send):
 		f.reason, message = "no connection to AWS for "+action, withoutURL(send.Err).Error()
 	case errors.As(err, &garbled):
-		f.reason = "AWS's answer to " + action + " is not understood"
+		f.reason = "AWS's response to " + action + " is not understood"
 	default:
 		f.reason, message = action+" was not sent to AWS", err.Error()
 	}
@@ -196,7 +196,7 @@ func callerError(err error) error {
 	case slices.Contains(keyCodes, f.code):
 		e.Message += ": it does not know the access key of config/root"
 	case accessDenied(f):
-		e.Message += ": the credentials of config/root may not do this"
+		e.Message += ": the credentials of config/root are not allowed to do this"
 	}
 	return e
 }

@@ -69,7 +69,7 @@ func TestS12_NoSuchUserIsNotBelievedEarly(t *testing.T) {
 				break
 			}
 			pause := backend.RequestedPause(err)
-			if pause <= 0 || backend.IsPermanent(err) || !strings.Contains(err.Error(), "knows no user") {
+			if pause <= 0 || backend.IsPermanent(err) || !strings.Contains(err.Error(), "has no user") {
 				t.Fatalf("attempt %d: got %v with a pause of %v, want to be asked again later", attempts, err, pause)
 			}
 			waited += pause
@@ -265,7 +265,7 @@ func TestADeniedUserIsLookedForInTheList(t *testing.T) {
 				t.Errorf("%s: got %v, want an error with %q", what, err, text)
 			}
 		}
-		wantError("a user who may still appear", never, "knows no user")
+		wantError("a user who may still appear", never, "has no user")
 		m.clock.pass(time.Hour)
 		m.end(never)
 

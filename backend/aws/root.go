@@ -120,13 +120,13 @@ func (r *root) edit(req *backend.Request, in *field.Reader) ([]string, error) {
 	}
 	for _, e := range r.endpoints() {
 		if u, err := url.Parse(*e.text); err == nil && u.Scheme == "http" && !loopback(u.Hostname()) {
-			warnings = append(warnings, e.name+" is plain http: the credentials that AWS answers with can be read in transit")
+			warnings = append(warnings, e.name+" is plain http: the credentials that AWS returns can be read in transit")
 		}
 	}
 	if req.Live != nil && before != "" && r.AccessKey != before {
 		if n := req.Live(""); n > 0 {
-			warnings = append(warnings, fmt.Sprintf("%d leases were made with another access key: users among them are ended "+
-				"only if the new key is one of the same account", n))
+			warnings = append(warnings, fmt.Sprintf("%d leases were issued with another access key: "+
+				"their IAM users can be deleted only if the new key belongs to the same account", n))
 		}
 	}
 	return append(warnings, in.Warnings()...), nil
@@ -190,7 +190,7 @@ func (r *root) check(in *field.Reader) {
 		}
 	}
 	if r.MaxRetries < sdkRetries || r.MaxRetries > MaxMaxRetries {
-		in.Failf("max_retries: %d is outside %d to %d: choose one between; %d leaves it to the SDK",
+		in.Failf("max_retries: %d is not between %d and %d; %d leaves it to the SDK",
 			r.MaxRetries, sdkRetries, MaxMaxRetries, sdkRetries)
 	}
 	if err := checkNameTemplate(r.NameTemplate); err != nil {

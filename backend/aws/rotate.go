@@ -47,11 +47,11 @@ type rootRotation struct {
 func (r *rootRotation) abandoned() string {
 	switch {
 	case r.AccessKey != "":
-		return "a rotation was under way: the access key " + r.AccessKey + " that it made is still at AWS, delete it there"
+		return "a rotation was in progress: the access key " + r.AccessKey + " that it created still exists at AWS, delete it there"
 	case r.Old != "":
-		return "a rotation was under way: the access key " + r.Old + " that it replaced is still at AWS, delete it there"
+		return "a rotation was in progress: the access key " + r.Old + " that it replaced still exists at AWS, delete it there"
 	}
-	return "a rotation was under way: check whether it left an access key at AWS"
+	return "a rotation was in progress: check whether it left an access key at AWS"
 }
 
 // rotateRoot replaces the mount's access key by a new one and deletes the old one.
@@ -241,7 +241,7 @@ func (u *user) makeCandidate(ctx context.Context, now time.Time) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	if failed := u.deleteKey(ctx, id); failed != nil {
-		return fmt.Errorf("%w; and the access key %s that was made could not be deleted again: %w", err, id, failed)
+		return fmt.Errorf("%w; and the new access key %s could not be deleted: %w", err, id, failed)
 	}
 	return err
 }
@@ -277,7 +277,7 @@ func (u *user) deleteOld(ctx context.Context, now lease.Time) error {
 	old := u.root.Rotation.Old
 	if err := u.deleteKey(ctx, old); err != nil {
 		return &lease.Error{Code: lease.Upstream, Err: err, Message: fmt.Sprintf(
-			"the new access key %s is in force, but the old one, %s, could not be deleted and still works: call again",
+			"the new access key %s is in use, but the old one, %s, could not be deleted and still works: call again",
 			u.root.AccessKey, old)}
 	}
 	return u.change(ctx, func(r *root) {

@@ -220,7 +220,7 @@ func TestARotationThatAnOperatorEnds(t *testing.T) {
 		}
 		m.server.Heal()
 		resp, err := m.handle(backend.Write, "config/root", map[string]any{"access_key": m.server.Key.ID, "secret_key": m.server.Key.Secret})
-		if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "is still at AWS") {
+		if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "still exists at AWS") {
 			t.Errorf("writing a key meanwhile: %v, %v; want a warning", resp, err)
 		}
 		m.usable()

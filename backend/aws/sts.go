@@ -18,7 +18,8 @@ import (
 // later: if the answer is lost, nobody has the credentials.
 func (s *session) createSTS(ctx context.Context, in *backend.Intent, k *leaseData) (*backend.Created, error) {
 	if in.TTL < minSTSTTL {
-		return nil, lease.Errorf(lease.Invalid, "the TTL comes to %v, and the minimum of STS is %v: ask for more, or raise the limits of the mount",
+		return nil, lease.Errorf(lease.Invalid, "the resulting TTL is %v, and the minimum of STS is %v: "+
+			"ask for more, or raise the limits of the mount",
 			in.TTL, minSTSTTL)
 	}
 	seconds := awssdk.Int32(int32(min((in.TTL+time.Second-1)/time.Second, 1<<31-1)))

@@ -84,7 +84,7 @@ func TestAssumedRoleByName(t *testing.T) {
 		}
 		// AWS's own limits are reported with its message.
 		_, err := m.create(t.Context(), m.engine, m.prepare("creds/deploy", map[string]any{"role_arn": roleARN, "ttl": "5h"}))
-		if code(err) != lease.Invalid || !strings.HasPrefix(message(err), "AWS answered ValidationError to sts:AssumeRole: the ttl is longer than the role's maximum session") {
+		if code(err) != lease.Invalid || !strings.HasPrefix(message(err), "AWS responded with ValidationError to sts:AssumeRole: the ttl is longer than the role's maximum session") {
 			t.Errorf("longer than the role allows: %v", err)
 		}
 	})

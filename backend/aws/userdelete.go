@@ -172,7 +172,7 @@ func allPages[T any](page func(marker *string) ([]T, *string, error)) ([]T, erro
 			return all, nil
 		}
 	}
-	return nil, fmt.Errorf("AWS answered with more than %d pages of one list", maxPages)
+	return nil, fmt.Errorf("AWS returned more than %d pages of one list", maxPages)
 }
 
 // each calls do once for every item, and ignores items that do not exist.

@@ -19,7 +19,7 @@ var (
 	).Named("CertConfig")
 
 	roleFields = field.NewTable(append(tokenparams.Fields("policies", "ttl", "max_ttl", "period", "num_uses", "bound_cidrs"), nameField,
-		field.Trimmed("certificate", "The CA whose certificates can log in, or single client certificates, in PEM."),
+		field.Trimmed("certificate", "The CA whose certificates can log in, or individual client certificates, in PEM."),
 		field.Trimmed("display_name", "The display name of tokens; default: the name of the role."),
 		patterns("allowed_names", "The common name, or a DNS or email name."),
 		patterns("allowed_common_names", "The common name."),

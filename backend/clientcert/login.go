@@ -111,7 +111,7 @@ func (b *Backend) find(store backend.Store, names []string, chain []*x509.Certif
 			return "", nil, err
 		}
 		if r == nil {
-			err = errors.New("there is none of this name")
+			err = errors.New("there is no role with this name")
 		} else if err = r.admit(chain, crls, b.now()); err == nil {
 			return name, r, nil
 		}

@@ -61,7 +61,7 @@ func verify(trusted, chain []*x509.Certificate, crls []*crl, now time.Time) erro
 			return slices.ContainsFunc(crls, func(l *crl) bool { return l.holds(c.SerialNumber) })
 		})
 	}
-	errRevoked := errors.New("a revocation list (crls/) holds the certificate, or that of its authority")
+	errRevoked := errors.New("the certificate or its authority is on a revocation list (crls/)")
 	if !trusted[0].IsCA {
 		if !slices.ContainsFunc(trusted, func(c *x509.Certificate) bool { return !c.IsCA && bytes.Equal(c.Raw, chain[0].Raw) }) {
 			return errors.New("it trusts individual certificates, and this is not one of them")
@@ -107,7 +107,7 @@ func checkExtensionRule(c *x509.Certificate, rule string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("required_extensions has %q, and the certificate no such extension", rule)
+	return fmt.Errorf("required_extensions has %q, but the certificate has no such extension", rule)
 }
 
 // extensionText returns the value of an extension, and whether it is a text.

@@ -89,7 +89,7 @@ func (r *role) Read(in *field.Reader) {
 func readList(in *field.Reader, name string, check func(string) error) []string {
 	list := in.Strings(name)
 	if len(list) > maxList {
-		in.Failf("%s: %d entries, at most %d are allowed: use *, which stands for any text", name, len(list), maxList)
+		in.Failf("%s: %d entries, at most %d are allowed: use *, which matches any text", name, len(list), maxList)
 	}
 	for _, text := range list {
 		if len(text) > maxText || field.CheckText(text) != nil {

@@ -106,11 +106,12 @@ func (c *connection) settlePasswords(ctx context.Context, dialer dial.Dialer, d 
 		c.SetAside = nil
 		return nil, verify(ctx, dialer, d, c, written && kept)
 	case kept:
-		return []string{"the password that rotate-root made is kept, and the written one is used if the server refuses that. " +
-			"To replace it, write a password that works without verify_connection=false"}, nil
+		return []string{"the password that rotate-root generated is kept, and the one that you wrote is used if the server refuses it. " +
+			"To replace it, write a working password without verify_connection=false"}, nil
 	case written && c.SetAside != nil:
-		return []string{fmt.Sprintf("the password that rotate-root made is kept for %s, and is used again if the connection leads there. "+
-			"To take it along to another address, write that without a password", field.CleanText(c.SetAside.Login))}, nil
+		return []string{fmt.Sprintf("the password that rotate-root generated is kept for %s, "+
+			"and is used again if the connection points there. "+
+			"To use it at another address, write that address without a password", field.CleanText(c.SetAside.Login))}, nil
 	}
 	return nil, nil
 }

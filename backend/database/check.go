@@ -52,7 +52,7 @@ func causeOf(d dialect, err error) string {
 	case class.login:
 		return fmt.Sprintf("the database refuses the connection's account (%s)", class.code)
 	case class.code != "":
-		return fmt.Sprintf("the database answered with an error (%s)", class.code)
+		return fmt.Sprintf("the database returned an error (%s)", class.code)
 	}
 	return "no connection to the database"
 }

@@ -350,7 +350,7 @@ func (c *connection) check(in *field.Reader) (dialect, error) {
 		}
 	}
 	if c.MaxOpen < 0 || c.MaxOpen > MaxMaxOpen {
-		in.Failf("max_open_connections: %d is outside 1 to %d: a target's connections are bounded", c.MaxOpen, MaxMaxOpen)
+		in.Failf("max_open_connections: %d is not between 1 and %d: connections to a target are limited", c.MaxOpen, MaxMaxOpen)
 	}
 	if n := len(c.AllowedRoles); n > MaxAllowedRoles {
 		in.Failf("allowed_roles: %d entries, at most %d are allowed: use globs such as app-*", n, MaxAllowedRoles)

@@ -61,7 +61,7 @@ func (p *pool) failure(doing string, err error, made ...string) error {
 	case errors.As(err, &unfit):
 		e.Message = fmt.Sprintf("%s: %s", doing, backend.Scrub(unfit.Error(), p.conn.secrets()))
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		e.Message = fmt.Sprintf("%s: the database did not answer in time", doing)
+		e.Message = fmt.Sprintf("%s: the database did not respond in time", doing)
 	case errors.Is(err, errStandby):
 		e.Message = fmt.Sprintf("%s: %s", doing, errStandby)
 	case v.reason != "":
@@ -69,7 +69,7 @@ func (p *pool) failure(doing string, err error, made ...string) error {
 	case v.login:
 		e.Message = fmt.Sprintf("%s: the database refuses the connection's account (%s)", doing, v.code)
 	case v.code != "":
-		e.Message = fmt.Sprintf("%s: the database answered with an error (%s)", doing, v.code)
+		e.Message = fmt.Sprintf("%s: the database returned an error (%s)", doing, v.code)
 	default:
 		e.Message = fmt.Sprintf("%s: no connection to the database", doing)
 	}
@@ -83,7 +83,7 @@ func (p *pool) destroyError(err error) error {
 	case errors.As(err, new(*waitError)):
 		return backend.Waiting(p.scrub(doing, err))
 	case class.locked:
-		return backend.Waiting(p.scrub(doing+": it waits for a lock that another session holds, such as a report or a dump", err))
+		return backend.Waiting(p.scrub(doing+": it is waiting for a lock that another session holds, such as a report or a dump", err))
 	case class.permanent || errors.As(err, new(*operatorError)):
 		return backend.Permanent(p.scrub(doing, err))
 	}

@@ -25,7 +25,8 @@ var (
 		{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for login names."},
 		{Name: "plain_usernames", Optional: true, Kind: field.Bool, Help: "Whether login names have only a-z, 0-9 and _."},
 		{Name: "password_authentication", Optional: true, Kind: field.Text, Help: "How passwords are sent to PostgreSQL: password or scram-sha-256."},
-		{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Stored and shown, without effect: the account needs no escaping."},
+		{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
+			"the account needs no escaping."},
 		{Name: "password_policy", Kind: field.Text, Help: "The password policy for logins and for rotate-root."},
 		{Name: "root_rotation_statements", Aliases: []string{"root_credentials_rotate_statements"}, Kind: field.Texts, Help: "The statements that change the account's password."},
 		{Name: skipImportField, Kind: field.Bool, Help: "Whether new static roles keep the passwords of their accounts by default."},
@@ -33,7 +34,7 @@ var (
 		{Name: "max_idle_connections", Kind: field.Int, Help: "The maximum number of idle connections."},
 		{Name: "max_connection_idle_time", Optional: true, Kind: field.Duration, ShownAs: field.Text, Help: "How long an idle connection stays open."},
 		{Name: "max_connection_lifetime", Kind: field.Duration, ShownAs: field.Text, Help: "The maximum age of a connection."},
-		{Name: "replicas", Optional: true, Kind: field.Strings, Help: "Further servers at which sessions are ended, as host:port."},
+		{Name: "replicas", Optional: true, Kind: field.Strings, Help: "Additional servers at which sessions are ended, as host:port."},
 		{Name: "tls_ca", Optional: true, Kind: field.Text, Help: "Trusted CA certificates, in PEM."},
 		{Name: "tls_certificate", Optional: true, Kind: field.Text, Help: "The client certificate, in PEM."},
 		{Name: "private_key", Kind: field.Text, Help: "The key of the client certificate, in PEM."},
@@ -55,11 +56,13 @@ var (
 		field.Field{Name: "revocation_statements", Kind: field.Texts, Help: "The statements that drop a login."},
 		field.Field{Name: "renew_statements", Kind: field.Texts, Help: "The statements that extend a login."},
 		field.Field{Name: "rollback_statements", Kind: field.Texts, Help: "The statements that clean up after a failed creation."},
-		field.Field{Name: "reassign_owned_to", Optional: true, Kind: field.Text, Help: "The PostgreSQL role that gets what a login owns at its end."},
+		field.Field{Name: "reassign_owned_to", Optional: true, Kind: field.Text, Help: "The PostgreSQL role that takes over a login's " +
+			"objects when its lease ends."},
 		field.Field{Name: "default_ttl", Kind: field.Duration, Help: "The default TTL of logins."},
 		field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals."},
 		field.Field{Name: "credential_type", Kind: field.Text, Help: "The type of credentials: password."},
-		field.Field{Name: "credential_config", Optional: true, Kind: field.Map, Help: "May have password_policy, instead of the connection's."},
+		field.Field{Name: "credential_config", Optional: true, Kind: field.Map, Help: "Can contain password_policy, " +
+			"which overrides the connection's."},
 		backend.MaxHoldersField,
 	).Named("DatabaseRole")
 	credsFields = field.NewTable(nameField,
@@ -67,7 +70,8 @@ var (
 		backend.WaitField,
 	)
 	checkFields = field.NewTable(
-		field.Field{Name: "ready", Kind: field.Bool, Help: "Whether nothing is missing; otherwise the warnings say what is."},
+		field.Field{Name: "ready", Kind: field.Bool, Help: "Whether the account has all required rights; " +
+			"the warnings list any that are missing."},
 	).Named("DatabaseCheck")
 	loginFields = field.NewTable(
 		field.Field{Name: "username", Kind: field.Text, Help: "The name of the login."},

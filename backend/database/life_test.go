@@ -170,7 +170,7 @@ func TestS12_DestructionWaitsForAnAbandonedCreation(t *testing.T) {
 		must(t, err)
 		second := faultSteps[kind].half
 		proxy.Plant(dbtest.Fault{At: second, Hang: true})
-		wantError(t, abandon(t, proxy, l.create), lease.Upstream, "did not answer in time")
+		wantError(t, abandon(t, proxy, l.create), lease.Upstream, "did not respond in time")
 		if proxy.Hits() == 0 {
 			t.Fatal("the creation did not come to the step that hangs")
 		}

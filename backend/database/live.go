@@ -91,12 +91,11 @@ func checkMove(in *field.Reader, req *backend.Request, name, was, now string) (w
 		return nil, err
 	}
 	if !force {
-		return nil, lease.Errorf(lease.Conflict, "connection %q is needed to end %s, and would lead from %s to %s: revoke them first, "+
-			"or write it with force=true if their logins are there as well; those that are not would be considered revoked",
+		return nil, lease.Errorf(lease.Conflict, "connection %q is needed to end %s, and would change from %s to %s: revoke them first, "+
+			"or write it with force=true if their logins also exist there; any that do not would be considered revoked",
 			name, leases(n), field.CleanText(was), field.CleanText(now))
 	}
-	return []string{fmt.Sprintf("%s of connection %q are looked for at %s from now on: a login that was left at %s is not "+
-		"ended, and no lease stands for it",
+	return []string{fmt.Sprintf("%s of connection %q are now revoked at %s: a login that remains at %s is not dropped, and has no lease",
 		leases(n), name, field.CleanText(now), field.CleanText(was))}, nil
 }
 
@@ -136,7 +135,7 @@ func (b *Backend) deleteConnection(ctx context.Context, req *backend.Request, na
 		if err := req.Store.Put(ctx, deletedServerPrefix+name, []byte(c.place())); err != nil {
 			return nil, err
 		}
-		warnings = []string{fmt.Sprintf("%s cannot be ended until config/%s is written again: their logins live on at %s. "+
+		warnings = []string{fmt.Sprintf("%s cannot be ended until config/%s is written again: their logins remain at %s. "+
 			"Write it again, or end the logins by hand and revoke the leases with sys/leases/revoke-force",
 			leases(n), name, field.CleanText(c.place()))}
 	}

@@ -246,7 +246,7 @@ func TestRotatedPasswordIsKeptUntilAnotherHasWorked(t *testing.T) {
 			{"connection_url": strings.Replace(url, "{{password}}", "first-password", 1)},
 		} {
 			params["verify_connection"] = false
-			if got := m.advice("config/main", params); !strings.Contains(got, "rotate-root made is kept") {
+			if got := m.advice("config/main", params); !strings.Contains(got, "rotate-root generated is kept") {
 				t.Errorf("%v: got the advice %q", params, got)
 			}
 			m.lifeOfALogin()

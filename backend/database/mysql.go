@@ -262,7 +262,7 @@ func table(ctx context.Context, c *sql.Conn, query string, columns int) ([][]str
 	var out [][]string
 	for size := 0; rows.Next(); {
 		if size > maxAnswer {
-			return nil, fmt.Errorf("the database answered with more than %d bytes", maxAnswer)
+			return nil, fmt.Errorf("the database returned more than %d bytes", maxAnswer)
 		}
 		if err := rows.Scan(targets...); err != nil {
 			return nil, err

@@ -187,7 +187,7 @@ func (m *mysqlServer) keepDefiner(ctx context.Context, c *sql.Conn, l *login, ho
 		}
 	}
 	return &operatorError{fmt.Errorf("it is locked, but is the DEFINER of %s, which would fail without it: "+
-		"create that again with another DEFINER, or drop it", what)}
+		"recreate that with another DEFINER, or drop it", what)}
 }
 
 // keepMarkedOrphan keeps a comparison from dropping a login that was kept as a definer, unless the account sees all definers.

@@ -76,7 +76,7 @@ func (m *mysqlServer) create(ctx context.Context, l *login) (warnings []string, 
 				return err
 			}
 			if len(after) == 0 {
-				return m.undo(ctx, c, l, &operatorError{errors.New("creation_statements ran, and there is no login of the name {{name}}")})
+				return m.undo(ctx, c, l, &operatorError{errors.New("creation_statements ran, but created no login named {{name}}")})
 			}
 			return nil
 		}

@@ -47,7 +47,7 @@ func TestHalfAppliedStatementsLoseNoPasswordOfAUserThatCannotLogInFromHere(t *te
 	for _, statements := range []string{setAt("localhost") + "; SELECT nothing()", setAt("localhost", "gone")} {
 		s := newStatics(t, "mariadb")
 		s.srv.Exec(t, "RENAME USER "+s.a+" TO "+s.a+"@localhost")
-		wantPart(t, s.write("static-roles/app", s.role(fields{"rotation_statements": statements})), "could not be proved")
+		wantPart(t, s.write("static-roles/app", s.role(fields{"rotation_statements": statements})), "could not be verified")
 		s.wantHosts(s.creds(), "localhost")
 	}
 }

@@ -22,7 +22,7 @@ func (d mysqlDialect) adopt(c *connection) error {
 	case m != nil && strings.HasPrefix(m[1], "postgres"):
 		return errors.New("begins with " + m[0] + ", but plugin_name is that of MySQL: change it, or " + mysqlURLForm)
 	case m != nil:
-		return errors.New("begins with " + m[0] + ", which this driver does not know: " + mysqlURLForm)
+		return errors.New("begins with " + m[0] + ", which this driver does not support: " + mysqlURLForm)
 	case end < 0:
 		return errors.New("has no / after the address: " + mysqlURLForm)
 	}

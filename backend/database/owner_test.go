@@ -100,7 +100,7 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 		{name: "statements that name the account", login: writer, statements: fmt.Sprintf(reassign, "CURRENT_USER"), creates: function,
 			why: "would give it the account's rights"},
 		{name: "statements that miss the login", login: writer, statements: "REASSIGN OWNED BY own_bypass TO own_writer", creates: table,
-			why: "do not hand that over"},
+			why: "do not reassign it"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m.t = t

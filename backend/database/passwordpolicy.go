@@ -96,7 +96,7 @@ func (c *connection) checkPoliciesOfRoles(req *backend.Request, name string, bef
 		if err == nil || errors.Is(err, backend.ErrNoPasswordPolicy) || before.checkPolicy(req, policy, scripts...) != nil {
 			return nil
 		}
-		return lease.Invalidf("role %q would get no more passwords: %s", role, err)
+		return lease.Invalidf("role %q could no longer generate passwords: %s", role, err)
 	}
 	names, err := roles.Names(req.Store)
 	if err != nil {
@@ -149,7 +149,7 @@ func (c *connection) checkPassword(password string, scripts ...script) error {
 		return err
 	}
 	if dialects[c.Plugin] == postgreSQL && looksHashed.MatchString(password) {
-		return errors.New("PostgreSQL would take it for the hash of a password")
+		return errors.New("PostgreSQL would mistake it for a password hash")
 	}
 	for _, s := range scripts {
 		if list, ok := s.(sqlScript); ok {
@@ -164,7 +164,7 @@ func (c *connection) checkPassword(password string, scripts ...script) error {
 // checkAlphabet returns an error if a password of these characters might not stay text, or might not log in. Redis takes all: it gets only
 // a hash.
 func (c *connection) checkAlphabet(alphabet string, scripts ...script) error {
-	const remedy = "take that character out"
+	const remedy = "remove that character"
 	hint := ""
 	switch d := dialects[c.Plugin]; {
 	case d == mySQL && strings.Contains(alphabet, `\`):
@@ -172,7 +172,7 @@ func (c *connection) checkAlphabet(alphabet string, scripts ...script) error {
 	case c.Authentication == scramSHA256: // statements get the verifier
 		for _, char := range alphabet {
 			if !survivesSASLprep(char) {
-				return fmt.Errorf("the clients of PostgreSQL normalize %q (%U), and not all alike: %s", char, char, remedy)
+				return fmt.Errorf("PostgreSQL clients normalize %q (%U) in different ways: %s", char, char, remedy)
 			}
 		}
 		return nil
@@ -180,7 +180,7 @@ func (c *connection) checkAlphabet(alphabet string, scripts ...script) error {
 		hint = ", or give the connection password_authentication=" + scramSHA256
 		for _, char := range alphabet {
 			if char > unicode.MaxASCII {
-				return fmt.Errorf("what PostgreSQL makes of %q depends on its encodings: %s%s", char, remedy, hint)
+				return fmt.Errorf("how PostgreSQL interprets %q depends on its encodings: %s%s", char, remedy, hint)
 			}
 		}
 	}

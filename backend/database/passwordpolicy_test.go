@@ -164,12 +164,12 @@ func TestUnsafeCombinationsAreRefused(t *testing.T) {
 	for _, c := range []struct{ kind, authentication, statements, password, want string }{
 		{"mariadb", "", "", `a\b`, "NO_BACKSLASH_ESCAPES"},
 		{"mariadb", "", `SET @q = "CREATE USER '{{name}}' IDENTIFIED BY '{{password}}'"; PREPARE s FROM @q; EXECUTE s`, "a'", "longer text"},
-		{"mariadb", "", `SET @p = '{{password}}'; CALL make_login('{{name}}', @p)`, "a'", "handed on"},
+		{"mariadb", "", `SET @p = '{{password}}'; CALL make_login('{{name}}', @p)`, "a'", "passed on"},
 		{"mariadb", "", `CREATE USER {{name}} /*! IDENTIFIED BY '{{password}}' */`, "a*/", "longer text"},
 		{"postgres", "", block, "a$$", "scram-sha-256"},
 		{"postgres", "", `DO 'BEGIN CREATE USER "{{name}}" PASSWORD ''{{password}}''; END'`, "a'", "longer text"},
 		{"postgres", "", `CREATE USER {{name}} PASSWORD U&'{{password}}'`, `a\0041`, "longer text"},
-		{"postgres", "", `SELECT make_login('{{name}}', {{password}})`, `a\`, "handed on"},
+		{"postgres", "", `SELECT make_login('{{name}}', {{password}})`, `a\`, "passed on"},
 		{"postgres", "", "", "aä", "encodings"},
 		{"postgres", "scram-sha-256", "", "aﬁ", "U+FB01"},           // NFKC makes it two letters
 		{"postgres", "scram-sha-256", "", "a\u0308", "U+0308"},      // joins the letter before it

@@ -257,7 +257,7 @@ func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgc
 			result.Rows = append(result.Rows, row)
 			if size > maxAnswer {
 				conn.Conn().Close() // discards the rest of the answer
-				return nil, fmt.Errorf("the database answered with more than %d bytes", maxAnswer)
+				return nil, fmt.Errorf("the database returned more than %d bytes", maxAnswer)
 			}
 		}
 		result.CommandTag, result.Err = rows.Close()

@@ -36,7 +36,7 @@ func (p *postgres) check(ctx context.Context, c *connection) (problems []string,
 			return err
 		}
 		if row[1] != "t" { // attributes are not inherited, so it does not help if a group has it
-			problems = append(problems, lacks("cannot create, close or drop logins", "ALTER ROLE "+account+" CREATEROLE"))
+			problems = append(problems, lacks("cannot create, disable or drop logins", "ALTER ROLE "+account+" CREATEROLE"))
 		}
 		if row[2] != "t" {
 			problems = append(problems, lacks("is NOINHERIT, and so cannot end the sessions of logins or remove their rights",

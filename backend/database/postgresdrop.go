@@ -151,7 +151,7 @@ func (p *postgres) releaseElsewhere(ctx context.Context, l *login, oid string) (
 		err := other.release(ctx, l, oid)
 		other.close()
 		if refused := (postgresDialect{}).classify(err).code; refused != "" && errors.As(err, new(*pgconn.ConnectError)) {
-			err = fmt.Errorf("it is closed, but has something in database %q, which refuses the connection's account (%s): "+
+			err = fmt.Errorf("it is disabled, but has objects or rights in database %q, which refuses the connection's account (%s): "+
 				"let the account connect, or run REASSIGN OWNED and DROP OWNED there: %w", brief(name, 32), refused, err)
 			if needsOperator(postgresDialect{}, err) || refused == "SQLSTATE 55000" { // it allows no connections
 				err = &operatorError{err}
@@ -195,8 +195,8 @@ func revokeRights(ctx context.Context, conn *pgconn.PgConn, l *login, oid string
 			return err
 		}
 		if what := value(results); what != "" {
-			return &operatorError{fmt.Errorf("it is closed, but has granted others rights to %s: let revocation_statements "+
-				"REASSIGN OWNED BY {{name}} TO a role that stays, and DROP OWNED BY {{name}}", brief(what, 60))}
+			return &operatorError{fmt.Errorf("it is disabled, but has granted others rights to %s: in revocation_statements, "+
+				"use REASSIGN OWNED BY {{name}} TO a permanent role, and DROP OWNED BY {{name}}", brief(what, 60))}
 		}
 	}
 	if _, err := run(ctx, conn, "DROP OWNED BY "+postgresSyntax.QuoteName(l.name)); err != nil {
@@ -206,8 +206,8 @@ func revokeRights(ctx context.Context, conn *pgconn.PgConn, l *login, oid string
 	results, err := inspect(ctx, conn, "SELECT pg_describe_object(classid, objid, objsubid), current_database() FROM pg_shdepend WHERE "+
 		dependsOn(oid)+" AND "+inThisDatabase+" ORDER BY 1 LIMIT 1")
 	if left := firstRow(results, 2); err == nil && left[0] != "" {
-		return &operatorError{fmt.Errorf("it is closed, but has rights to %s in database %s that the connection's account cannot revoke: "+
-			"have the role that granted them revoke them", brief(left[0], 60), brief(left[1], 32))}
+		return &operatorError{fmt.Errorf("it is disabled, but has rights to %s in database %s that the connection's account cannot "+
+			"revoke: have the role that granted them revoke them", brief(left[0], 60), brief(left[1], 32))}
 	}
 	return err
 }

@@ -74,7 +74,7 @@ func holdingsOf(ctx context.Context, conn *pgconn.PgConn, oid string) (*holdings
 
 // keeps returns the error for a login that has to stay.
 func (h *holdings) keeps(why, remedy string) error {
-	return &operatorError{fmt.Errorf("it is closed, but owns %s in database %s, and %s: %s",
+	return &operatorError{fmt.Errorf("it is disabled, but owns %s in database %s, and %s: %s",
 		brief(h.example, 40), brief(h.database, 16), brief(why, 64), remedy)}
 }
 
@@ -109,8 +109,8 @@ func handOver(ctx context.Context, conn *pgconn.PgConn, l *login, oid string) er
 		return err
 	}
 	if err := h.reassign(ctx, conn, steps); needsOperator(postgresDialect{}, err) {
-		return &operatorError{fmt.Errorf("it is closed, but keeps its objects in database %s (the account must be a member of their new owner, "+
-			"which needs CREATE on their schemas): %w", brief(h.database, 16), err)}
+		return &operatorError{fmt.Errorf("it is disabled, but keeps its objects in database %s (the account must be a member of their "+
+			"new owner, which needs CREATE on their schemas): %w", brief(h.database, 16), err)}
 	} else if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func handOver(ctx context.Context, conn *pgconn.PgConn, l *login, oid string) er
 		return err
 	}
 	if h, err = holdingsOf(ctx, conn, oid); h != nil {
-		return h.keeps("revocation_statements do not hand that over", nameAnOwner)
+		return h.keeps("revocation_statements do not reassign it", nameAnOwner)
 	}
 	return err
 }
@@ -134,7 +134,7 @@ func (h *holdings) reassign(ctx context.Context, conn *pgconn.PgConn, steps []st
 	}
 	_, err := run(ctx, conn, append(slices.Clone(steps), usual)...)
 	if e := (*pgconn.PgError)(nil); errors.As(err, &e) && e.Code == "57014" {
-		return &waitError{fmt.Errorf("it waits for a lock on one table after another, which other sessions use: %w", err)}
+		return &waitError{fmt.Errorf("it is waiting for a lock on one table after another, as other sessions use them: %w", err)}
 	}
 	return err
 }
@@ -146,7 +146,7 @@ func (h *holdings) reassignment(ctx context.Context, conn *pgconn.PgConn, l *log
 	if l.owner == "" && (l.faulty != nil || slices.ContainsFunc(l.statements(), mentions)) {
 		own := slices.DeleteFunc(slices.Clone(l.statements()), func(t *statement.Template) bool { return t.Verb() != "REASSIGN" })
 		if len(own) == 0 { // for example in a DO block, which may do anything else too
-			return nil, h.keeps("revocation_statements do not hand that over", nameAnOwner)
+			return nil, h.keeps("revocation_statements do not reassign it", nameAnOwner)
 		}
 		steps, err := own.render(l.values())
 		if err != nil {

@@ -78,7 +78,7 @@ func (p *postgres) endReplicaSessions(ctx context.Context, name, primary string)
 		return closed, err
 	})
 	if err != nil && powerless.Load() { // the login's own query may be what holds up the replay
-		return fmt.Errorf("%w; with pg_signal_backend, the account ends them in spite of a lag", err)
+		return fmt.Errorf("%w; with pg_signal_backend, the account can end them despite the lag", err)
 	}
 	return err
 }

@@ -55,12 +55,13 @@ func onNotice(conn *pgconn.PgConn, n *pgconn.Notice) {
 func (r *privilegeWarnings) warnings() []string {
 	var out []string
 	for _, c := range r.order {
-		what := "grant all that it says"
+		what := "grant everything that it names"
 		if c.code == privilegeNotRevoked {
-			what = "take back what it says"
+			what = "revoke everything that it names"
 		}
-		out = append(out, fmt.Sprintf("statement %d of the role's creation_statements did not %s (SQLSTATE %s, objects: %d): the login lacks rights, or has some "+
-			"too many. The connection's account needs these rights WITH GRANT OPTION, or logins must be members of a role that has them",
+		out = append(out, fmt.Sprintf("statement %d of the role's creation_statements did not %s (SQLSTATE %s, objects: %d): "+
+			"the login has too few or too many rights. "+
+			"The connection's account needs these rights WITH GRANT OPTION, or logins must be members of a role that has them",
 			c.statement, what, c.code, r.count[c]))
 	}
 	return out

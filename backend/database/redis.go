@@ -33,7 +33,7 @@ func (s ruleScript) render(map[string]string) ([]string, error) { return s, nil 
 func (redisDialect) parse(p purpose, texts []string) (script, error) {
 	if p != forCreation {
 		if !blank(texts) {
-			return nil, errors.New("there are none for Redis: leave them out")
+			return nil, errors.New("Redis does not support them: leave them out")
 		}
 		return ruleScript(nil), nil
 	}
@@ -113,7 +113,7 @@ func (*redisServer) renew(context.Context, *login) error { return nil }
 func (s *redisServer) drop(ctx context.Context, l *login) error {
 	err := s.nodes.Delete(ctx, l.name)
 	if errors.As(err, new(*redis.Incomplete)) {
-		return &waitError{fmt.Errorf("it is deleted on the nodes that answer, and waits for %w", err)}
+		return &waitError{fmt.Errorf("it was deleted on the nodes that respond, and is waiting for %w", err)}
 	}
 	return err
 }

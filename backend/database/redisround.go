@@ -198,7 +198,8 @@ func repair(ctx context.Context, req *backend.Request, name string) (*backend.Re
 		case !exists:
 			return missingIsInvalid(&missingConnection{name})
 		case dialects[c.Plugin] != redisKind:
-			return lease.Errorf(lease.Invalid, "connection %q is not one to Redis or Valkey, and only their users can be repaired", name)
+			return lease.Errorf(lease.Invalid, "connection %q is not a Redis or Valkey connection, "+
+				"and only their users can be repaired", name)
 		}
 		c.Redis.Repaired = req.Lineage()
 		return nil

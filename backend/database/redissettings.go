@@ -211,7 +211,7 @@ func networks(list []string) (prefixes []netip.Prefix, err error) {
 			prefix, err = addr.Prefix(addr.BitLen())
 		}
 		if err != nil {
-			return nil, fmt.Errorf("allowed_networks: %.60q is no CIDR block, such as 10.0.0.0/16", text)
+			return nil, fmt.Errorf("allowed_networks: %.60q is not a CIDR block, such as 10.0.0.0/16", text)
 		}
 		prefixes = append(prefixes, prefix.Masked())
 	}

@@ -74,7 +74,7 @@ func (r *replica) visit(ctx context.Context, fn func(context.Context, *replica) 
 		if until := time.Now().Add(slowReplicaPeriod); limit == replicaTimeout {
 			r.slowUntil.Store(&until)
 		}
-		return errors.New("it does not answer, or lags behind")
+		return errors.New("it does not respond, or lags behind")
 	}
 	return err
 }
@@ -108,8 +108,8 @@ func (list replicas) endSessions(ctx context.Context, d dialect, end func(contex
 		case errors.As(err, new(*operatorError)) || d.classify(err).permanent:
 			errs[i] = &operatorError{fmt.Errorf("at replica %s: %w", list[i].addr, err)}
 		default:
-			errs[i] = &waitError{fmt.Errorf("it is closed, and waits to end its sessions at replica %s "+
-				"(if that is gone, remove it from the connection): %w", list[i].addr, err)}
+			errs[i] = &waitError{fmt.Errorf("it is disabled, but its sessions at replica %s are not ended yet (if that replica is gone, "+
+				"remove it from the connection): %w", list[i].addr, err)}
 		}
 	}
 	return errors.Join(errs...)

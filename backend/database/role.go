@@ -168,7 +168,7 @@ var reassignsTo = regexp.MustCompile(`(?i)\bREASSIGN\s+OWNED\s+BY\s.+?\sTO\s+("[
 // only warned of: they do no harm until a login leaves something that runs with its owner's rights, and then they are undone.
 func (r *role) checkOwner(store backend.Store) (advice []string, err error) {
 	if most := (postgresDialect{}).maxName(); len(r.Owner) > most || field.CleanText(r.Owner) != r.Owner {
-		return nil, lease.Errorf(lease.Invalid, "reassign_owned_to: send the name of a role of PostgreSQL, of at most %d bytes", most)
+		return nil, lease.Errorf(lease.Invalid, "reassign_owned_to: send the name of a PostgreSQL role, of at most %d bytes", most)
 	}
 	account := ""
 	if c, d, err := usable(store, r.Connection); err == nil {

@@ -176,8 +176,8 @@ func (r *rootRotation) identify(ctx context.Context) (err error) {
 		return err
 	}
 	if r.statements.empty() && !r.loggedInAsItself() {
-		return &operatorError{errors.New("the server knows the session as another account than the connection's, as behind a pooler " +
-			"with a fixed user: rotate through a connection that leads to the server itself")}
+		return &operatorError{errors.New("the server sees the session under a different account than the connection's, " +
+			"as behind a pooler with a fixed user: rotate through a direct connection to the server")}
 	}
 	if r.account.pooled && testPassword(ctx, r.dialer, r.dialect, r.own.conn, r.new) == nil {
 		return &operatorError{errors.New("a pooler accepts any password and logs in at the server with its own, which a rotation " +
@@ -274,7 +274,7 @@ func (r *rootRotation) restore(ctx context.Context) error {
 	}
 	defer s.close()
 	if account, err := s.identify(ctx); err != nil || account != r.account {
-		return errors.Join(err, errors.New("another server answers"))
+		return errors.Join(err, errors.New("another server responds"))
 	}
 	return s.restore(ctx)
 }

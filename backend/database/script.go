@@ -71,7 +71,7 @@ func parseSQL(syntax statement.Syntax, p purpose, texts []string) (script, error
 		}
 		for _, name := range t.Placeholders() {
 			if !slices.Contains(placeholders, name) {
-				return nil, fmt.Errorf("{{%s}} is not known here: use {{%s}}", name, strings.Join(placeholders, "}}, {{"))
+				return nil, fmt.Errorf("{{%s}} is not a known placeholder here: use {{%s}}", name, strings.Join(placeholders, "}}, {{"))
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func parseSQL(syntax statement.Syntax, p purpose, texts []string) (script, error
 	case all.empty():
 		return nil, errNoCreation
 	case !all.usesName():
-		return nil, errors.New("{{name}} is missing: a login with a name of its own could not be ended")
+		return nil, errors.New("{{name}} is missing: a login with any other name could not be revoked")
 	}
 	return all, nil
 }

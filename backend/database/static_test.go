@@ -105,7 +105,7 @@ func TestAPasswordThatCannotLogInIsNotShown(t *testing.T) {
 func TestWithoutOverlapAPasswordIsKeptThatCannotBeProved(t *testing.T) {
 	s := newStatics(t, "postgres")
 	s.srv.Exec(t, "ALTER ROLE "+s.a+" NOLOGIN")
-	wantPart(t, s.write("static-roles/app", s.role(nil)), "could not be proved")
+	wantPart(t, s.write("static-roles/app", s.role(nil)), "could not be verified")
 	s.srv.Exec(t, "ALTER ROLE "+s.a+" LOGIN")
 	s.wantWorks(s.creds(), true)
 }
@@ -145,7 +145,7 @@ func TestAnAccountIsTakenOverPausedAndResumed(t *testing.T) {
 		if got := s.after(48 * time.Hour); got.password != firstPassword || got.ttl == 0 {
 			t.Errorf("a paused role has another password, or the ttl %v", got.ttl)
 		}
-		wantPart(t, s.write("static-roles/app", fields{"password": "mistyped"}), "could not be proved")
+		wantPart(t, s.write("static-roles/app", fields{"password": "mistyped"}), "could not be verified")
 		s.setByHand(s.a, "rotated-elsewhere")
 		if got := s.write("static-roles/app", fields{"password": "rotated-elsewhere", "paused": false}); got != "" {
 			t.Errorf("got the warning %q", got)

@@ -21,8 +21,8 @@ func (b *Backend) staticRoutes() []backend.Route {
 		{Path: "static-roles/{name}", Operation: backend.Read, Input: onlyName, Output: shownStaticRole, Serve: readStaticRole,
 			Help: "Reads a static role, without its password."},
 		{Path: "static-roles/{name}", Operation: backend.Write, Input: staticRoleFields, Serve: named(b.locked(b.writeStaticRole)),
-			Help: "Creates or changes a role that keeps an account and rotates its password: db_name, username or usernames, " +
-				"rotation_period or rotation_schedule, overlap and others."},
+			Help: "Creates or changes a role that rotates the password of an existing account: " +
+				"db_name, username or usernames, rotation_period or rotation_schedule, overlap and others."},
 		{Path: "static-roles/{name}", Operation: backend.Delete, Input: onlyName, Serve: b.locked(deleteStaticRole),
 			Help: "Deletes a static role. Its account keeps its password."},
 		{Path: "static-creds/{name}", Operation: backend.Read, Input: onlyName, Output: staticCredsFields, Serve: readStaticCreds,
@@ -260,11 +260,11 @@ func (s *staticRotation) first(ctx context.Context) error {
 	case err == nil, r.Revision == "":
 		return err
 	case r.Rotated != 0:
-		s.advice = append(s.advice, "the old password is made invalid later: "+messageOf(err))
+		s.advice = append(s.advice, "the old password will be invalidated later: "+messageOf(err))
 		return nil
 	case r.Pending != nil:
 		return &lease.Error{Code: lease.Upstream, Err: err,
-			Message: messageOf(err) + "; the server may have the new password, so the role is kept and its rotation goes on"}
+			Message: messageOf(err) + "; the server may have the new password, so the role is kept and its rotation continues"}
 	}
 	if s.req.Store.Delete(ctx, staticRoles.Prefix+s.name) == nil {
 		s.role.Revision = ""
@@ -301,10 +301,10 @@ func (b *Backend) takeOver(ctx context.Context, s *staticRotation, before *stati
 		switch {
 		case err == nil:
 		case rotated: // as when a tool sends the first password again with a pause
-			return lease.Errorf(lease.Invalid, "password: it could not be proved, and the rotated one may still work: leave it out (%s)",
+			return lease.Errorf(lease.Invalid, "password: it could not be verified, and the rotated one may still work: leave it out (%s)",
 				messageOf(err))
 		default:
-			s.advice = append(s.advice, "the password is stored, but could not be proved: "+messageOf(err))
+			s.advice = append(s.advice, "the password is stored, but could not be verified: "+messageOf(err))
 		}
 	}
 	return s.save(ctx)
@@ -333,7 +333,7 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 			"skip_overlap=true", r.Former.Until.Std().UTC().Format(time.RFC3339))
 	}
 	if r.Overlap > 0 && !skipOverlap && r.longestTTL(req.Now) >= r.Overlap {
-		s.advice = append(s.advice, "clients that wait for the end of their ttl read again only after the overlap: make them read now")
+		s.advice = append(s.advice, "clients that wait for their ttl to run out will read again only after the overlap: make them read now")
 	}
 	if err := b.withServer(ctx, s, func(ctx context.Context) error { return s.onRequest(ctx, skipOverlap) }); err != nil {
 		return nil, err
@@ -348,7 +348,7 @@ func (s *staticRotation) onRequest(ctx context.Context, skipOverlap bool) error 
 		if err := s.retire(ctx); err != nil && !skipOverlap {
 			return err
 		} else if err != nil {
-			s.advice = append(s.advice, "sessions with the password before the last may still be open: "+messageOf(err))
+			s.advice = append(s.advice, "sessions that used the password before the previous one may still be open: "+messageOf(err))
 		}
 	}
 	before, username := s.role.Rotated, s.role.idleUsername()
@@ -361,7 +361,7 @@ func (s *staticRotation) onRequest(ctx context.Context, skipOverlap bool) error 
 	err := s.rotate(ctx, username, skipOverlap)
 	if err != nil && s.role.Rotated != before {
 		return &lease.Error{Code: lease.Upstream, Err: err,
-			Message: "the new password is in force, but the old one may still be in use, and ending that is tried again: " + messageOf(err)}
+			Message: "the new password is active, but the old one may still be in use; invalidating it will be retried: " + messageOf(err)}
 	}
 	return err
 }

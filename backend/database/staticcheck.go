@@ -60,8 +60,8 @@ func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
 	case r.Current.Password == "" && r.Pending != nil && r.Pending.Lineage == s.req.Lineage(): // it has begun since the restore
 		return s.rotate(ctx, r.Pending.Username, false)
 	case closing > s.req.CurrentTime():
-		return lease.Errorf(lease.Upstream, "clients may use either account of the restored static role %q, which knows no password: "+
-			"its rotation waits until %s", s.name, closing.Std().UTC().Format(time.RFC3339))
+		return lease.Errorf(lease.Upstream, "clients may use either account of the restored static role %q, "+
+			"which has no stored password: its rotation waits until %s", s.name, closing.Std().UTC().Format(time.RFC3339))
 	case closing != 0:
 		return s.replaceRefused(ctx, r.Current.Username)
 	case refused && r.Schedule.Paused && !r.unfinished():

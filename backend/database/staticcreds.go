@@ -104,7 +104,7 @@ func (r *staticRole) lockOutAdvice(before *staticRole, now lease.Time) string {
 	if before.Rotated == 0 || r.Overlap == 0 || before.longestTTL(now) < untilRotation+r.Overlap {
 		return ""
 	}
-	return "clients that wait for the end of their ttl may read again only after the next overlap: make them read now"
+	return "clients that wait for their ttl to run out may read again only after the next overlap: make them read now"
 }
 
 // rereading is the ttl while no rotation is planned: a client that obeys it has the next password within the overlap.

@@ -23,13 +23,13 @@ const (
 )
 
 var (
-	lastRotationField = field.Field{Name: "last_vault_rotation", Kind: field.Text, Help: "Since when the password is shown, in RFC 3339."}
+	lastRotationField = field.Field{Name: "last_vault_rotation", Kind: field.Text, Help: "When the password was first shown, in RFC 3339."}
 
 	staticRoleFields = field.NewTable(append(scheduleFields(), nameField,
 		field.Field{Name: "db_name", Kind: field.Text, Help: "The connection that changes the password."},
 		field.Field{Name: "username", Kind: field.Text, Help: "The account, which must exist. It cannot be changed."},
 		field.Field{Name: "usernames", Optional: true, OldFormOf: []string{"username"}, Kind: field.Strings,
-			Help: "Two accounts that take turns, in place of username."},
+			Help: "Two accounts that alternate, instead of username."},
 		field.Field{Name: "overlap", Optional: true, Kind: field.Duration, Help: "How long the old password works after a rotation."},
 		field.Field{Name: "rotation_statements", Kind: field.Texts, Help: "The statements that change the password."},
 		field.Field{Name: "credential_type", Kind: field.Text, Help: "The type of credentials: password."},
@@ -41,7 +41,7 @@ var (
 	shownStaticRole = field.NewTable(append(staticRoleFields.Pick("db_name", "username", "overlap", "rotation_statements",
 		"credential_type", "credential_config", "rotation_period", "rotation_schedule", "rotation_window", pausedField, "imported_from"),
 		lastRotationField,
-		field.Field{Name: "usernames", Optional: true, Kind: field.Strings, Help: "The two accounts that take turns."},
+		field.Field{Name: "usernames", Optional: true, Kind: field.Strings, Help: "The two accounts that alternate."},
 		field.Field{Name: "overlap_ends", Optional: true, Kind: field.Text, Help: "When the old password is due to stop working, in RFC 3339."},
 	)...).Named("DatabaseStaticRole")
 	staticCredsFields = field.NewTable(append(staticRoleFields.Pick("rotation_period", "rotation_schedule", "rotation_window"),

@@ -29,7 +29,7 @@ func (s *staticRotation) refused(ctx context.Context, failure *lease.Error, effe
 	r := s.role
 	switch err := s.pool.accepts(ctx, s.pool.conn, r.Pending.credential); {
 	case err == nil:
-		s.advise("the new password is in force, but there was an error: " + failure.Message)
+		s.advise("the new password is active, but there was an error: " + failure.Message)
 		return s.switchOver(ctx, true)
 	case !s.isRefusal(err) && !s.pool.dialect.classify(err).login:
 		return failure
@@ -48,7 +48,7 @@ func (s *staticRotation) refused(ctx context.Context, failure *lease.Error, effe
 	case r.Pending.Beside, len(r.Usernames) > 1: // clients have a password that works, which an overlap would end
 		return failure
 	case effect == passwordChanged, effect == partlyChanged && refused:
-		s.advise("the new password is set, but could not be proved, and there was an error: " + failure.Message)
+		s.advise("the new password is set, but could not be verified, and there was an error: " + failure.Message)
 		return s.switchOver(ctx, false)
 	}
 	return failure
@@ -88,7 +88,7 @@ func (s *staticRotation) prove(ctx context.Context) error {
 		}
 	}
 	// The old password is gone, and the account may just not be allowed to log in from here.
-	s.advise("the new password is set, but could not be proved: " + failure.Message)
+	s.advise("the new password is set, but could not be verified: " + failure.Message)
 	return s.switchOver(ctx, !needsOperator(s.pool.dialect, err)) // a server that has just failed is the likeliest to lose it
 }
 

@@ -369,7 +369,7 @@ func (s *staticRotation) closeSQLAccount(ctx context.Context, change *passwordCh
 
 // warnOfSession tells the log and the caller that a former account may have a session left.
 func (s *staticRotation) warnOfSession(username string, left *unattributed) {
-	text := "the former account " + username + " is closed, but " + left.Error()
+	text := "the former account " + username + " is disabled, but " + left.Error()
 	s.req.LogWarning(staticRoles.Prefix+s.name, text)
 	if left.inProgram {
 		s.warnings = append(s.warnings, text)

@@ -168,7 +168,7 @@ func (k *leaseData) fits(p *pool) error {
 	if dialects[k.Plugin] == p.dialect {
 		return nil
 	}
-	return fmt.Errorf("the login was made with %s, and connection %q is now one of %s: write it as it was",
+	return fmt.Errorf("the login was created with %s, but connection %q now uses %s: restore its earlier settings",
 		k.Plugin, k.Connection, p.conn.Plugin)
 }
 

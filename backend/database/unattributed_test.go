@@ -347,7 +347,7 @@ func staticRoleWarns(t *testing.T, p *programs) {
 	if resp == nil {
 		t.Fatal("the rotation has no warning")
 	}
-	wantPart(t, strings.Join(resp.Warnings, "\n"), "the former account "+user+" is closed, but a session may still be open")
+	wantPart(t, strings.Join(resp.Warnings, "\n"), "the former account "+user+" is disabled, but a session may still be open")
 	p.openGate(t)
 	own.wantEnded(t, true)
 	other.wantEnded(t, false)

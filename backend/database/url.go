@@ -98,7 +98,7 @@ func checkText(name, text string) error {
 	case len(text) > MaxURL:
 		return fmt.Errorf("%d bytes long, at most %d are allowed", len(text), MaxURL)
 	case strings.ContainsAny(text, "\r\n"):
-		return errors.New("contains a line end, as the content of a file often does: remove it")
+		return errors.New("contains a line break, as the content of a file often does: remove it")
 	case strings.Contains(text, "\x00"):
 		return errors.New("contains a NUL byte: remove it")
 	case name == "username" && strings.ContainsAny(text, `\{`):

@@ -49,7 +49,7 @@ func TestDropWaitsOnlyBrieflyForATable(t *testing.T) {
 			_, err = report.Exec("SELECT * FROM reported")
 			must(t, err)
 
-			l.wantWaiting("waits for a lock")
+			l.wantWaiting("waiting for a lock")
 			l.wantRefused()
 			l.wantLiving(true)
 			wantEnded(t, s, true)
@@ -89,7 +89,7 @@ func TestDropWaitsOnlyBrieflyForAllTablesTogether(t *testing.T) {
 			}
 		}
 	})
-	l.wantWaiting("waits for a lock")
+	l.wantWaiting("waiting for a lock")
 	stop()
 	ender.Wait()
 	for _, report := range reports {
@@ -111,7 +111,7 @@ func TestDropWaitsForADumpOfMariaDB(t *testing.T) {
 	defer dump.Close()
 	_, err = dump.ExecContext(t.Context(), "FLUSH TABLES WITH READ LOCK")
 	must(t, err)
-	l.wantWaiting("waits for a lock")
+	l.wantWaiting("waiting for a lock")
 	wantEnded(t, s, true)
 	_, err = dump.ExecContext(t.Context(), "UNLOCK TABLES")
 	must(t, err)

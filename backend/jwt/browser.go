@@ -116,7 +116,7 @@ func (r *browserRole) data() map[string]any {
 
 func (r *role) ofBrowser() []string {
 	if r.Type != typeOIDC && (len(r.RedirectURIs) > 0 || len(r.Scopes) > 0 || r.MaxAge > 0) {
-		return []string{"allowed_redirect_uris, oidc_scopes and max_age are kept, and do nothing unless role_type is oidc"}
+		return []string{"allowed_redirect_uris, oidc_scopes and max_age are stored, but have no effect unless role_type is oidc"}
 	}
 	for _, uri := range r.RedirectURIs {
 		if u, err := url.Parse(uri); err == nil && u.Scheme == "http" && !outgoing.IsLoopback(strings.ToLower(u.Hostname())) {

@@ -84,7 +84,7 @@ func TestPeopleLogIn(t *testing.T) {
 					t.Errorf("got %+v", plan)
 				}
 				_, err = p.end(in)
-				backendtest.Refused(t, err, lease.Invalid, "this login has been finished already")
+				backendtest.Refused(t, err, lease.Invalid, "this login was already completed")
 			}
 		})
 	}
@@ -198,9 +198,9 @@ func TestRulesForPeople(t *testing.T) {
 		"another client":        {params{}, func(w *jwttest.World) { w.Person["aud"] = "other" }, "invalid audience (aud) claim"},
 		"an old proof":          {params{"max_age": "1h"}, func(w *jwttest.World) { w.Person["auth_time"] = time.Now().Add(-2 * time.Hour).Unix() }, "the person logged in to the identity provider 2h"},
 		"no proof":              {params{"max_age": "1h"}, func(w *jwttest.World) { w.Person["auth_time"] = nil }, "the token has no auth_time"},
-		"claims that are away":  {params{"bound_claims": params{"groups": "ops"}}, func(w *jwttest.World) { w.NoPeople = true }, "its userinfo_endpoint answers with 401"},
+		"claims that are away":  {params{"bound_claims": params{"groups": "ops"}}, func(w *jwttest.World) { w.NoPeople = true }, "its userinfo_endpoint responds with 401"},
 		"claims of another":     {params{"bound_claims": params{"groups": "ops"}}, func(w *jwttest.World) { w.Besides["sub"] = "2" }, "returned a different subject"},
-		"the role became jwt":   {params{"role_type": "jwt", "bound_audiences": "leasehold"}, nil, "is of the type jwt"},
+		"the role became jwt":   {params{"role_type": "jwt", "bound_audiences": "leasehold"}, nil, "has the type jwt"},
 		"userinfo as the token": {params{"bound_claims": params{"aud": "x"}}, func(w *jwttest.World) { w.Besides["aud"] = "x" }, `claim "aud" does not match`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -229,7 +229,7 @@ func TestIDTokenIsNoLogin(t *testing.T) {
 	p := newPeople(t)
 	token := p.issuer.Token(t, jwttest.Claims{"aud": p.provider.ClientID, "sub": "1", "email": "ann@example.com"})
 	_, err := p.login("staff", token)
-	if why := backendtest.Refused(t, err, lease.Invalid, "error validating claims"); !strings.Contains(why, "of the type oidc") {
+	if why := backendtest.Refused(t, err, lease.Invalid, "error validating claims"); !strings.Contains(why, "has the type oidc") {
 		t.Error(why)
 	}
 	if data := p.Must(backend.Write, "explain", params{"role": "staff", "jwt": token}).Data; data["accepted"] != true {

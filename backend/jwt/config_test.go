@@ -30,7 +30,7 @@ func TestConfigs(t *testing.T) {
 		"plain http":         {params{"jwks_url": "http://issuer.example.com/keys"}, "jwks_url: plain http to issuer.example.com"},
 		"no URL":             {params{"jwks_url": "issuer.example.com"}, "jwks_url: not a URL"},
 		"no keys":            {params{"jwks_url": r.issuer.URL + "/.well-known/openid-configuration"}, "error checking jwks URL: the issuer publishes no public signing key"},
-		"404":                {params{"jwks_url": r.issuer.URL + "/nothing"}, "error checking jwks URL: " + strings.TrimPrefix(r.issuer.URL, "http://") + " answers /nothing with 404"},
+		"404":                {params{"jwks_url": r.issuer.URL + "/nothing"}, "error checking jwks URL: " + strings.TrimPrefix(r.issuer.URL, "http://") + " responds to /nothing with 404"},
 		"a redirect":         {params{"jwks_url": moved.URL}, "error checking jwks URL: " + strings.TrimPrefix(moved.URL, "http://") + " redirects (302)"},
 		"nobody there":       {params{"oidc_discovery_url": gone.URL}, "error checking oidc discovery URL: call"},
 		"another name":       {params{"oidc_discovery_url": strings.Replace(r.issuer.URL, "127.0.0.1", "localhost", 1)}, `error checking oidc discovery URL: the issuer calls itself "` + r.issuer.URL + `"`},
@@ -101,7 +101,7 @@ func TestRoles(t *testing.T) {
 		backendtest.Refused(t, err, lease.Invalid, want)
 	}
 	resp := r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_claims": params{"n": json.Number("1.0"), "b": true}, "clock_skew_leeway": "-5m", "expiration_leeway": "2m"})
-	if resp == nil || len(resp.Warnings) != 1 || !strings.HasPrefix(resp.Warnings[0], "token_ttl is not set: each login leaves a token that lives for 768h") {
+	if resp == nil || len(resp.Warnings) != 1 || !strings.HasPrefix(resp.Warnings[0], "token_ttl is not set, so each login leaves a token that is valid for 768h") {
 		t.Errorf("got %+v, want a warning of tokens that stay", resp)
 	}
 	if resp := r.Must(backend.Write, "role/ci", params{"token_ttl": "10m"}); resp != nil { // the other fields stay unchanged
@@ -145,7 +145,7 @@ func TestExplain(t *testing.T) {
 		t.Errorf("got %v", good)
 	}
 	bad := explain(with(github, "ref", "refs/heads/dev"))
-	want := `role "ci": claim "ref" does not match any associated bound claim values: it is "refs/heads/dev", and the role asks for "refs/heads/main"`
+	want := `role "ci": claim "ref" does not match any associated bound claim values: it is "refs/heads/dev", and the role requires "refs/heads/main"`
 	if bad["accepted"] != false || bad["reason"] != want || bad["claims"].(params)["actor"] != "ann" {
 		t.Errorf("got %v", bad)
 	}

@@ -27,7 +27,8 @@ var (
 		field.Field{Name: "oidc_client_secret", Kind: field.Text, Normal: strings.TrimSpace, WriteOnly: true, Help: "The client secret at the identity provider."},
 		field.Trimmed("oidc_response_mode", "The response mode of the identity provider: query."),
 		field.Field{Name: "oidc_response_types", Kind: field.Strings, Help: "The response type of the identity provider: code."},
-		field.Field{Name: "namespace_in_state", Kind: field.Bool, Help: "Stored and shown, without effect: redirect URIs do not need a namespace here."},
+		field.Field{Name: "namespace_in_state", Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
+			"redirect URIs do not need a namespace here."},
 		field.Field{Name: "skip_jwks_validation", Kind: field.Bool, WriteOnly: true, Help: "Whether to store the config even if the issuer does not respond."},
 	).Named("JwtConfig")
 
@@ -62,8 +63,8 @@ var (
 	loginFields    = field.NewTable(askedRole, jwtField).Named("JwtLogin")
 	authURLFields  = field.NewTable(askedRole, redirect, nonce).Named("JwtBrowserLogin")
 	authURL        = field.NewTable(field.Trimmed("auth_url", "The URL for the browser; empty if there is no such role or it does not allow the redirect URI.")).Named("JwtAuthUrl")
-	callbackFields = field.NewTable(state, code, nonce, field.Trimmed("id_token", "Not taken: the code brings it."),
-		field.Trimmed("error", "Why the identity provider has refused, if it has."), field.Trimmed("error_description", "The same in words."))
+	callbackFields = field.NewTable(state, code, nonce, field.Trimmed("id_token", "Ignored: the server gets the ID token with the code."),
+		field.Trimmed("error", "The identity provider's reason, if it refused the login."), field.Trimmed("error_description", "The same in words."))
 	explainFields = field.NewTable(askedRole, jwtField, redirect, state, code, nonce).Named("JwtExplain")
 	explained     = field.NewTable(
 		field.Trimmed("role", "The requested role."),
@@ -82,8 +83,8 @@ func (b *Backend) routes() []backend.Route {
 	return slices.Concat([]backend.Route{
 		{Path: "config", Operation: backend.Read, Output: configFields, Serve: readConfig, Help: "Reads which issuers' tokens are accepted."},
 		{Path: "config", Operation: backend.Write, Input: configFields, Serve: b.writeConfig,
-			Help: "Sets whose tokens are accepted, by one of oidc_discovery_url, jwks_url and jwt_validation_pubkeys, with bound_issuer, default_role and others; " +
-				"for logins through a browser also oidc_client_id and oidc_client_secret."},
+			Help: "Sets which issuer's tokens are accepted, by one of oidc_discovery_url, jwks_url and jwt_validation_pubkeys, " +
+				"with bound_issuer, default_role and others; for logins through a browser also oidc_client_id and oidc_client_secret."},
 	}, b.RoleRoutes(roleFields, "Creates or changes a role: role_type, user_claim, allowed_redirect_uris, bound_audiences, bound_subject, bound_claims, "+
 		"claim_mappings, token_policies, token_ttl and the other fields of tokens."), []backend.Route{
 		{Path: "login", Operation: backend.Write, Class: backend.Login, Input: loginFields, Help: "Logs a workload in: role, jwt."},

@@ -211,7 +211,7 @@ func (i *issuer) await(ctx context.Context) (*keySet, error) {
 	i.mu.Lock()
 	if i.waiting >= maxWaiting {
 		i.mu.Unlock()
-		return nil, errors.New("too many logins wait for the issuer's keys")
+		return nil, errors.New("too many logins are waiting for the issuer's keys")
 	}
 	i.waiting++
 	f := i.keyFetch

@@ -68,11 +68,11 @@ func (i *issuer) discover(ctx context.Context) (*keySet, error) {
 		provider
 	}
 	if err := json.Unmarshal(text, &document); err != nil {
-		return nil, errors.New("what is at /.well-known/openid-configuration is not a JSON object")
+		return nil, errors.New("the response from /.well-known/openid-configuration is not a JSON object")
 	}
 	// Many issuers have a slash at the end of their name, which most people leave out.
 	if strings.TrimSuffix(document.Issuer, "/") != base {
-		return nil, fmt.Errorf("the issuer calls itself %q: write that as the URL", field.CleanText(cut(document.Issuer)))
+		return nil, fmt.Errorf("the issuer identifies itself as %q: use that as the URL", field.CleanText(cut(document.Issuer)))
 	}
 	if document.KeysURL == "" {
 		return nil, errors.New("the issuer's document names no jwks_uri")
@@ -181,7 +181,7 @@ func cut(text string) string {
 // reason returns why a fetch failed, for operators.
 func reason(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) && strings.HasPrefix(err.Error(), "context") {
-		return "no answer in time"
+		return "no response in time"
 	}
 	return field.CleanText(cut(err.Error()))
 }

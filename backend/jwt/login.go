@@ -27,7 +27,7 @@ const metaRole = "role"
 // unsigned returns the error for a token that no key of the issuer has signed; the text is Vault's.
 func unsigned(token *jose.JSONWebSignature) error {
 	return &lease.Error{Code: lease.Invalid, Message: "error validating token: error verifying token signature: failed to verify id token signature",
-		Err: fmt.Errorf("no key of the issuer has signed it; it names the key %q", token.Signatures[0].Header.KeyID)}
+		Err: fmt.Errorf("it is not signed by any key of the issuer; it names the key %q", token.Signatures[0].Header.KeyID)}
 }
 
 // refused returns the only error for a valid token that does not get a login. Anybody may have a token of the issuer, so the
@@ -122,7 +122,7 @@ func (b *Backend) check(ctx context.Context, req *backend.Request, i *issuer, l 
 	}
 	if i.BoundIssuer != "" && c["iss"] != i.BoundIssuer {
 		return nil, c, &lease.Error{Code: lease.Invalid, Message: "error validating token: invalid issuer (iss) claim",
-			Err: fmt.Errorf("it is %q, and bound_issuer %q", fmt.Sprint(c["iss"]), i.BoundIssuer)}
+			Err: fmt.Errorf("it is %q, but bound_issuer is %q", fmt.Sprint(c["iss"]), i.BoundIssuer)}
 	}
 	if err := c.CheckTimes(b.now(), r.leeways()); err != nil {
 		return nil, c, lease.Errorf(lease.Invalid, "error validating token: %s", err)
@@ -137,7 +137,7 @@ func (b *Backend) check(ctx context.Context, req *backend.Request, i *issuer, l 
 		return nil, c, refused(fmt.Errorf("role %q could not be found", l.role))
 	}
 	if r.Type == typeOIDC && req.Path == "login" || r.Type != typeOIDC && l.grant != nil {
-		return nil, c, refused(fmt.Errorf("role %q is of the type %s, and this login is not", l.role, cmp.Or(r.Type, typeJWT)))
+		return nil, c, refused(fmt.Errorf("role %q has the type %s, which does not match this login", l.role, cmp.Or(r.Type, typeJWT)))
 	}
 	plan, err := r.admit(c, i.ClientID)
 	if err != nil && lacking != nil {
@@ -192,7 +192,7 @@ func (r *role) checkAudience(c claims.Claims, clientID string) error {
 // admit checks the claims of a valid token against the role. The plan's DisplayName is only the user's part of the name.
 func (r *role) admit(c claims.Claims, clientID string) (*backend.LoginPlan, error) {
 	if r.BoundSubject != "" && c["sub"] != r.BoundSubject {
-		return nil, fmt.Errorf("invalid subject (sub) claim: it is %q, and bound_subject %q", fmt.Sprint(c["sub"]), r.BoundSubject)
+		return nil, fmt.Errorf("invalid subject (sub) claim: it is %q, but bound_subject is %q", fmt.Sprint(c["sub"]), r.BoundSubject)
 	}
 	if err := r.checkAudience(c, clientID); err != nil {
 		return nil, err

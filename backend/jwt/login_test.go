@@ -139,7 +139,7 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 		"groups":   {params{"user_claim": "sub", "groups_claim": "teams", "bound_audiences": "https://github.com/acme"}, `"teams" claim not found in token`},
 		"missing":  {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims": params{"team": "x"}}, `claim "team" is missing`},
 		"value": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims": params{"ref": "refs/tags/*"}},
-			`claim "ref" does not match any associated bound claim values: it is "refs/heads/main", and the role asks for "refs/tags/*"`},
+			`claim "ref" does not match any associated bound claim values: it is "refs/heads/main", and the role requires "refs/tags/*"`},
 		"type": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims": params{"run_id": json.Number("29")}}, `write it in bound_claims as the token does: "29"`},
 	}
 	answers := map[string]bool{}
@@ -178,7 +178,7 @@ func TestForgedTokens(t *testing.T) {
 		"another key without a name":          jwttest.Sign(t, jose.JSONWebKey{Key: other, Algorithm: "PS512"}, c),
 	}
 	for name, token := range forged {
-		if _, err := r.login("ci", token); !strings.Contains(backendtest.Refused(t, err, lease.Invalid, unsigned), "no key of the issuer has signed it") {
+		if _, err := r.login("ci", token); !strings.Contains(backendtest.Refused(t, err, lease.Invalid, unsigned), "it is not signed by any key of the issuer") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

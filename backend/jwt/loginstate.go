@@ -44,7 +44,8 @@ type loginState struct {
 }
 
 // errState is the error for a state that is invalid or too old.
-var errState = lease.Errorf(lease.Invalid, "expired or missing OAuth state: this login began more than 10 minutes ago, or not here: begin again")
+var errState = lease.Errorf(lease.Invalid, "expired or missing OAuth state: this login started more than 10 minutes ago, or elsewhere: "+
+	"start again")
 
 // makeStateKey creates the mount's key if there is none. The key stays when the config is replaced, so logins in progress still
 // work.
@@ -55,7 +56,7 @@ func makeStateKey(ctx context.Context, req *backend.Request) error {
 	}
 	key := make([]byte, keyLen)
 	if _, err := io.ReadFull(req.Random, key); err != nil {
-		return fmt.Errorf("make the key of logins: %w", err)
+		return fmt.Errorf("generate the key for logins: %w", err)
 	}
 	if err := req.Store.CompareAndSwap(ctx, stateKey, "", key, 0); !errors.Is(err, lease.ErrChanged) {
 		return err
@@ -66,7 +67,7 @@ func makeStateKey(ctx context.Context, req *backend.Request) error {
 func loadStateKey(store backend.Store) ([]byte, error) {
 	key, version, err := store.GetVersioned(stateKey)
 	if err != nil {
-		return nil, fmt.Errorf("read the key of logins: %w", err)
+		return nil, fmt.Errorf("read the key for logins: %w", err)
 	}
 	if version == "" || len(key) != keyLen {
 		return nil, lease.Errorf(lease.Internal, "the mount has no key for logins through a browser: write its config again")
@@ -171,7 +172,7 @@ func resume(req *backend.Request, sealed, clientNonce string) (*loginState, erro
 func (s *loginState) mark() string { return usedPrefix + encode(s.ID) }
 
 // errFinished is the error for a state that was already used.
-var errFinished = lease.Errorf(lease.Invalid, "this login has been finished already: begin again")
+var errFinished = lease.Errorf(lease.Invalid, "this login was already completed: start again")
 
 // finish marks the login as successful, which is possible only once. The mark stays until the state has expired.
 func (s *loginState) finish(ctx context.Context, req *backend.Request) error {

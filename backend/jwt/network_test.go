@@ -35,7 +35,7 @@ func TestT16_KeysAreNotFetchedFromAMetadataService(t *testing.T) {
 	}))
 	issuer.Start()
 	for _, config := range []params{{"jwks_url": "https://keys.test/keys"}, {"oidc_discovery_url": issuer.URL}} {
-		const want = "is 169.254.169.254, which is a link-local address: it is not called"
+		const want = "is 169.254.169.254, which is a link-local address: calls to it are blocked"
 		if err := configure(t, dialer, config); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v: got %v, want %q", config, err, want)
 		}

@@ -67,7 +67,8 @@ func (b *Backend) authURL(ctx context.Context, req *backend.Request, _ string) (
 
 // providerUnavailable returns the error while the identity provider is unavailable.
 func providerUnavailable(err error) error {
-	return &lease.Error{Code: lease.Unavailable, Err: err, Message: "the identity provider does not answer this server at the moment: try again"}
+	return &lease.Error{Code: lease.Unavailable, Err: err, Message: "the identity provider does not answer this server at the moment: " +
+		"try again"}
 }
 
 // roleForRedirect returns the role if it allows the redirect address, otherwise the reason.
@@ -101,7 +102,7 @@ func (b *Backend) readCallback(ctx context.Context, req *backend.Request, i *iss
 		return nil, lease.Errorf(lease.Invalid, "the identity provider has refused: %s", field.CleanText(cut(strings.TrimSpace(in.String("error")+" "+in.String("error_description")))))
 	}
 	if code == "" || len(code) > maxCode {
-		return nil, lease.Errorf(lease.Invalid, "no code was received from the identity provider: begin again")
+		return nil, lease.Errorf(lease.Invalid, "no code was received from the identity provider: start again")
 	}
 	set, err := i.current(ctx)
 	if err != nil {
@@ -141,7 +142,7 @@ func (i *issuer) checkPerson(ctx context.Context, l *login, r *role, now time.Ti
 		return c, nil, lease.Errorf(lease.Invalid, "error validating token: invalid issuer (iss) claim")
 	}
 	if c["nonce"] != l.grant.loginState.nonce() {
-		return c, nil, lease.Errorf(lease.Invalid, "error validating token: invalid nonce: the token was made for another login")
+		return c, nil, lease.Errorf(lease.Invalid, "error validating token: invalid nonce: the token was issued for another login")
 	}
 	if party := c["azp"]; party != nil && party != i.ClientID {
 		return c, nil, lease.Errorf(lease.Invalid, "error validating token: invalid authorized party (azp) claim")

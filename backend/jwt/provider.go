@@ -74,14 +74,15 @@ func (i *issuer) redeem(ctx context.Context, p *provider, s *loginState, code st
 	switch {
 	case err != nil, a.Status/100 == 5, a.Status == http.StatusTooManyRequests:
 		if err == nil {
-			err = fmt.Errorf("its token_endpoint answers with %d", a.Status)
+			err = fmt.Errorf("its token_endpoint responds with %d", a.Status)
 		}
-		return nil, &lease.Error{Code: lease.Unavailable, Err: err, Message: "the identity provider does not answer this server at the moment: try again"}
+		return nil, &lease.Error{Code: lease.Unavailable, Err: err, Message: "the identity provider does not answer this server at " +
+			"the moment: try again"}
 	case a.refusal() == "invalid_client" || a.refusal() == "unauthorized_client":
 		return nil, &lease.Error{Code: lease.Invalid, Err: a.err(),
 			Message: "the identity provider rejected this server's client credentials: an operator must check oidc_client_id and oidc_client_secret"}
 	case a.Status != http.StatusOK:
-		return nil, &lease.Error{Code: lease.Invalid, Err: a.err(), Message: "the identity provider rejected the authorization code: begin again"}
+		return nil, &lease.Error{Code: lease.Invalid, Err: a.err(), Message: "the identity provider rejected the authorization code: start again"}
 	}
 	g := &grant{loginState: s}
 	if err := json.Unmarshal(a.Body, g); err != nil || g.ID == "" {
@@ -127,7 +128,7 @@ func (a *tokenResponse) refusal() string {
 
 // err returns an error answer for the server's log.
 func (a *tokenResponse) err() error {
-	return fmt.Errorf("its token_endpoint answers with %d: %s", a.Status, field.CleanText(cut(string(a.Body))))
+	return fmt.Errorf("its token_endpoint responds with %d: %s", a.Status, field.CleanText(cut(string(a.Body))))
 }
 
 // signedClaims are the claims that are only taken from the signed token.
@@ -150,7 +151,7 @@ func (i *issuer) withUserInfo(ctx context.Context, p *provider, g *grant, c clai
 		return c, err
 	}
 	if a.Status != http.StatusOK {
-		return c, fmt.Errorf("its userinfo_endpoint answers with %d", a.Status)
+		return c, fmt.Errorf("its userinfo_endpoint responds with %d", a.Status)
 	}
 	more, err := claims.Parse(a.Body)
 	switch {

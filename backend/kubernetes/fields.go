@@ -17,9 +17,10 @@ var (
 		field.Field{Name: "kubernetes_host", Kind: field.Text, Normal: normalHost, Help: "The URL of the API server."},
 		field.Trimmed("kubernetes_ca_cert", "Trusted CA certificates for it, in PEM; default: those of the pod's cluster, or else of the system."),
 		field.Field{Name: "token_reviewer_jwt", Kind: field.Text, Normal: strings.TrimSpace, WriteOnly: true,
-			Help: "The token for reviews of tokens; default: the pod's own, or else the caller's."},
+			Help: "The token for TokenReview calls; default: the pod's own, or else the caller's."},
 		field.Field{Name: "disable_local_ca_jwt", Kind: field.Bool, Help: "Whether to ignore the certificates and the token of this pod."},
-		field.Field{Name: "pem_keys", Kind: field.Texts, Normal: strings.TrimSpace, Help: "Stored and shown, without effect: the API server checks each token."},
+		field.Field{Name: "pem_keys", Kind: field.Texts, Normal: strings.TrimSpace, Help: "Accepted and returned, but has no effect: " +
+			"the API server checks each token."},
 		field.Trimmed("issuer", "Stored and shown, without effect."),
 		field.Field{Name: "disable_iss_validation", Kind: field.Bool, Null: true, Help: "Stored and shown, without effect."},
 	).Named("KubernetesConfig")

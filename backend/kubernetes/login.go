@@ -142,9 +142,9 @@ func (r *role) admit(c claims.Claims) (account, error) {
 	}
 	switch {
 	case !match(r.Names, who.name):
-		return who, fmt.Errorf("service account name not authorized: it is %q, and the role asks for %q", who.name, r.Names)
+		return who, fmt.Errorf("service account name not authorized: it is %q, and the role requires %q", who.name, r.Names)
 	case !match(r.Namespaces, who.namespace):
-		return who, fmt.Errorf("namespace not authorized: it is %q, and the role asks for %q", who.namespace, r.Namespaces)
+		return who, fmt.Errorf("namespace not authorized: it is %q, and the role requires %q", who.namespace, r.Namespaces)
 	case r.Audience != "":
 		return who, c.CheckAudience([]string{r.Audience})
 	}

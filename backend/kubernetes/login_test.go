@@ -103,7 +103,7 @@ func TestWhoIsRefused(t *testing.T) {
 	}
 	r.server.Close()
 	_, err = r.login("shop", good)
-	refused(t, err, lease.Unavailable, "cannot be asked about the token at the moment: try again")
+	refused(t, err, lease.Unavailable, "cannot review the token at the moment: try again")
 }
 
 // TestWhoAsks checks which token is used for the TokenReview: that of the config, else that of this server's pod, which

@@ -49,7 +49,7 @@ type reviewStatus struct {
 
 // errUnavailable returns the answer while the API server is unavailable.
 func errUnavailable(reason error) error {
-	return &lease.Error{Code: lease.Unavailable, Err: reason, Message: "the API server of Kubernetes cannot be asked about the token at the moment: try again"}
+	return &lease.Error{Code: lease.Unavailable, Err: reason, Message: "the Kubernetes API server cannot review the token at the moment: try again"}
 }
 
 // review lets the API server verify a token and its account.
@@ -87,9 +87,10 @@ func (s *reviewStatus) confirm(asked []string, who account) error {
 	case !s.Authenticated:
 		return denied(errors.New("the API server rejected the token"))
 	case len(asked) > 0 && !slices.ContainsFunc(s.Audiences, func(a string) bool { return slices.Contains(asked, a) }):
-		return denied(fmt.Errorf("the API server confirms the audiences %q, and %q were asked for", s.Audiences, asked))
+		return denied(fmt.Errorf("the API server confirms the audiences %q, but %q were requested", s.Audiences, asked))
 	case s.User.Username != who.username() || s.User.UID != who.uid:
-		return denied(fmt.Errorf("the API server says that the token is %s's, and the token %s's", cleanText(s.User.Username), who.username()))
+		return denied(fmt.Errorf("the API server says that the token belongs to %s, "+
+			"but the token names %s", cleanText(s.User.Username), who.username()))
 	}
 	return nil
 }
@@ -133,7 +134,7 @@ func (b *Backend) ask(ctx context.Context, c *config, spec reviewSpec, bearer st
 		return nil, &reviewerError{answer.Status, cleanText(failure.Message)}
 	case answer.Status/100 != 2:
 		_ = json.Unmarshal(answer.Body, &failure)
-		return nil, fmt.Errorf("the API server answers %d %s", answer.Status, cleanText(failure.Message))
+		return nil, fmt.Errorf("the API server responds with %d %s", answer.Status, cleanText(failure.Message))
 	}
 	var reviewed review
 	if err := json.Unmarshal(answer.Body, &reviewed); err != nil {

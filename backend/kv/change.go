@@ -184,7 +184,7 @@ func (v *version) load(r *request) (value map[string]any, ok bool, err error) {
 func written(data map[string]any, err error, warnings ...string) (*backend.Response, error) {
 	var left cleanupError
 	if errors.As(err, &left) {
-		warnings, err = append(warnings, "old versions could not be removed yet: the next write to this path does it"), nil
+		warnings, err = append(warnings, "old versions could not be removed yet: the next write to this path removes them"), nil
 	}
 	if err != nil || data == nil && len(warnings) == 0 {
 		return nil, err

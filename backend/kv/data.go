@@ -32,7 +32,8 @@ var (
 		field.Field{Name: "version", Kind: field.Int, Help: "The number of the version."}, customField)...).Named("KvVersion")
 	versionOf    = field.Field{Name: "metadata", Kind: field.Object, Fields: shownVersion, Help: "Which version it is."}
 	shownSecret  = field.NewTable(field.Field{Name: "data", Kind: field.Object, Help: "The value."}, versionOf).Named("KvSecret")
-	shownSubkeys = field.NewTable(field.Field{Name: "subkeys", Kind: field.Object, Help: "The names within the value, each with null or the names below it."},
+	shownSubkeys = field.NewTable(field.Field{Name: "subkeys", Kind: field.Object, Help: "The keys within the value; " +
+		"each maps to null, or to its nested keys."},
 		versionOf).Named("KvSubkeys")
 )
 

@@ -138,7 +138,7 @@ var routes = backend.NewRouteTable([]backend.Route{
 	{Path: "", Operation: backend.List, Input: field.Paging, Help: "Lists the first level of paths: after, limit."},
 	{Path: "{path}", Operation: backend.List, Input: field.Paging, Help: "Lists the level below a path: after, limit."},
 	{Path: "{path}", Operation: backend.Read, Output: value, Help: "Reads the value at a path."},
-	{Path: "{path}", Operation: backend.Write, Input: value, Help: "Writes the value at a path, as a whole."},
+	{Path: "{path}", Operation: backend.Write, Input: value, Help: "Replaces the value at a path."},
 	{Path: "{path}", Operation: backend.Delete, Help: "Deletes the value at a path."},
 })
 

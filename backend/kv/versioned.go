@@ -64,7 +64,7 @@ func (v *Versioned) routes() []backend.Route {
 			Help: "Deletes the latest version. It can be undeleted."},
 		{Path: "subkeys/{path}", Operation: backend.Read, Input: subkeysFields, Output: shownSubkeys, Statuses: orGone,
 			Serve: v.serve(readSubkeys),
-			Help:  "Reads the names within a version, without their values: version, depth."},
+			Help:  "Reads the keys within a version, without their values: version, depth."},
 		{Path: "delete/{path}", Operation: backend.Write, Input: versionsFields, Serve: v.serve(v.deleteVersions),
 			Help: "Deletes versions. They can be undeleted: versions."},
 		{Path: "undelete/{path}", Operation: backend.Write, Input: versionsFields, Serve: v.serve(v.undeleteVersions),
@@ -80,7 +80,7 @@ func (v *Versioned) routes() []backend.Route {
 		{Path: "metadata/{path}", Operation: backend.Write, Input: metadataFields, Serve: v.serve(v.writeMetadata),
 			Help: "Changes the settings of a secret: max_versions, cas_required, delete_version_after, custom_metadata."},
 		{Path: "metadata/{path}", Operation: backend.Patch, Input: metadataPatchFields, Serve: v.serve(v.patchMetadata),
-			Help: "Changes settings and single entries of the custom_metadata of a secret."},
+			Help: "Changes settings and individual entries of the custom_metadata of a secret."},
 		{Path: "metadata/{path}", Operation: backend.Delete, Input: pathFields, Statuses: orWarns, Serve: v.serve(v.deleteMetadata),
 			Help: "Removes a secret with all its versions."},
 	}

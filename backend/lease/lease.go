@@ -48,7 +48,7 @@ var fields = field.NewTable(
 	field.Field{Name: "ttl", Kind: field.Duration, Help: "The TTL of the lease, after which it must be renewed."},
 	field.Field{Name: "max_ttl", Kind: field.Duration, Help: "The maximum TTL, including renewals."},
 	field.Field{Name: "renewable", Kind: field.Bool, Null: true, Help: "Whether it can be renewed."},
-	field.Field{Name: "data", Kind: field.Object, Help: "Your own data, which the response contains."},
+	field.Field{Name: "data", Kind: field.Object, Help: "Your own data, which is returned in the response."},
 	field.Field{Name: "keep_data", Kind: field.Bool, Help: "Whether to store the data and show it to the lease's owner."},
 	field.Field{Name: "labels", Kind: field.Map, Help: "Your own labels, by name."},
 ).Named("Lease")

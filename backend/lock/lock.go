@@ -41,7 +41,7 @@ func configure(c *lease.MountConfig) error {
 	}
 	if c.MaxTTL > lease.MaxLockTTL {
 		return lease.Invalidf("default_lease_ttl and max_lease_ttl of a lock mount can be at most %s: "+
-			"they limit each grant and renewal, and a lock can be renewed without end", lease.FormatTTL(lease.MaxLockTTL))
+			"they limit each grant and renewal, and a lock can be renewed indefinitely", lease.FormatTTL(lease.MaxLockTTL))
 	}
 	return nil
 }
@@ -49,16 +49,16 @@ func configure(c *lease.MountConfig) error {
 var (
 	takeFields = field.NewTable(
 		field.Field{Name: "ttl", Kind: field.Duration, Help: "The TTL of the lease, after which it must be renewed."},
-		field.Field{Name: "limit", Kind: field.Int, Null: 1, Help: "How many may hold the name at a time; 1 if left out."},
-		field.Field{Name: backend.WaitParam, Kind: field.Duration, Help: "How long to wait for a place, at most 50 seconds."},
-		field.Field{Name: "data", Kind: field.Object, Help: "Your own data, which everyone sees who reads the name."},
+		field.Field{Name: "limit", Kind: field.Int, Null: 1, Help: "How many holders the lock may have at a time; default: 1."},
+		field.Field{Name: backend.WaitParam, Kind: field.Duration, Help: "How long to wait for a slot, at most 50 seconds."},
+		field.Field{Name: "data", Kind: field.Object, Help: "Your own data, visible to anyone who can read the lock."},
 		field.Field{Name: "labels", Kind: field.Map, Help: "Your own labels, by name."},
 	).Named("Lock")
 	grantFields = field.NewTable(
-		field.Field{Name: "fencing_token", Kind: field.Int, Help: "Higher than that of every earlier grant."},
-		field.Field{Name: "slot", Kind: field.Int, Help: "Which of the places it is, from 0."},
+		field.Field{Name: "fencing_token", Kind: field.Int, Help: "The fencing token, which is higher than that of every earlier grant."},
+		field.Field{Name: "slot", Kind: field.Int, Help: "The number of the slot, starting at 0."},
 		field.Field{Name: "limit", Kind: field.Int, Help: "The number of places."},
-		field.Field{Name: "waited_ms", Kind: field.Int, Help: "How long this call waited at least, in milliseconds."},
+		field.Field{Name: "waited_ms", Kind: field.Int, Help: "The minimum time that this call waited, in milliseconds."},
 		field.Field{Name: "ttl_ms", Kind: field.Int, Help: "How long the lease lasts from the end of that wait, in milliseconds."},
 	)
 	readFields = field.NewTable(
@@ -69,9 +69,9 @@ var (
 
 var routes = backend.NewRouteTable([]backend.Route{
 	{Path: "{path}", Operation: backend.Write, Class: backend.Issue, Waits: true, Input: takeFields, Output: grantFields,
-		Help: "Takes a lock, or a place of a semaphore: ttl, limit, wait, data, labels."},
+		Help: "Takes a lock, or a slot of a semaphore: ttl, limit, wait, data, labels."},
 	{Path: "{path}", Operation: backend.Read, Waits: true, Input: readFields, Output: field.FreeForm(), Serve: read,
-		Help: "Tells who holds a name, or waits for a change: index, wait."},
+		Help: "Returns the holders of a lock, or waits for a change: index, wait."},
 })
 
 // Prepare reads a request for a place.
@@ -105,7 +105,7 @@ func read(_ context.Context, req *backend.Request, _ string) (*backend.Response,
 	in := readFields.Read(req.Params)
 	index, wait := in.Int("index", 0), backend.ReadWait(in)
 	if index < 0 {
-		in.Failf("index: %d is negative: send that of an earlier response", index)
+		in.Failf("index: %d is negative: send the index of an earlier response", index)
 	}
 	if err := in.Err(); err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ var verbs = regexp.MustCompile(`%[sdv%]`)
 
 func printf(format string, args ...any) (string, error) {
 	if strings.Contains(verbs.ReplaceAllString(format, ""), "%") {
-		return "", fmt.Errorf("printf %q: use %%s, %%d, %%v and %%%% alone", cut(format, 32))
+		return "", fmt.Errorf("printf %q: use %%s, %%d, %%v and %%%% only", cut(format, 32))
 	}
 	output := fmt.Sprintf(format, args...)
 	if len(output) > maxOutput {

@@ -49,7 +49,7 @@ func Expand(text string, v Values) (string, error) {
 		return "", errors.New("defines a template of its own: leave it out")
 	}
 	if t.Tree == nil || t.Root == nil {
-		return "", errors.New("is empty: clear it for the usual names")
+		return "", errors.New("is empty: clear it to get the default names")
 	}
 	known := checker{fields: slices.Sorted(maps.Keys(v.Fields)), functions: slices.Concat(slices.Sorted(maps.Keys(functions)), conditionFunctions)}
 	if err := known.list(t.Root); err != nil {

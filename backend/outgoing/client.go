@@ -126,10 +126,10 @@ func (c *Client) check(host string, addr netip.Addr) error {
 		return nil
 	}
 	if reason := Forbidden(addr); reason != "" {
-		return fmt.Errorf("%s is %s, which is %s: it is not called", host, addr, reason)
+		return fmt.Errorf("%s is %s, which is %s: calls to it are blocked", host, addr, reason)
 	}
 	if host != c.configuredHost && addr.IsLoopback() && !IsLoopback(c.configuredHost) {
-		return fmt.Errorf("%s is %s, which is this machine: it is not called", host, addr)
+		return fmt.Errorf("%s is %s, which is this machine: calls to it are blocked", host, addr)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (c *Client) Get(ctx context.Context, address string, limit int) ([]byte, er
 		return nil, fmt.Errorf("%s redirects (%d): use the final URL", req.URL.Host, a.Status)
 	}
 	if a.Status != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %s with %d", req.URL.Host, req.URL.Path, a.Status)
+		return nil, fmt.Errorf("%s responds to %s with %d", req.URL.Host, req.URL.Path, a.Status)
 	}
 	return a.Body, nil
 }

@@ -25,7 +25,7 @@ func Host(host string) (string, error) {
 	// Some resolvers read 127.1, 0x7f.0.0.1 and 2130706433 as addresses.
 	last := labels[len(labels)-1]
 	if strings.Trim(last, "0123456789") == "" || strings.HasPrefix(last, "0x") {
-		return "", errors.New("is neither a host name nor a whole address")
+		return "", errors.New("is neither a host name nor a complete address")
 	}
 	return host, nil
 }

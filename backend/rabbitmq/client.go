@@ -72,7 +72,7 @@ func checkDial(resolved netip.AddrPort) error { return checkAddr(resolved.Addr()
 
 func checkAddr(addr netip.Addr) error {
 	if reason := outgoing.Forbidden(addr); reason != "" {
-		return fmt.Errorf("%s is %s, which is not called", addr, reason)
+		return fmt.Errorf("%s is %s, and calls to it are blocked", addr, reason)
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func (a *answer) explain() explained {
 	case a.lacksTag():
 		return notAdministrator
 	case a.refusesLogin() && a.says("via localhost"):
-		return "the connection's account may log in only at the broker's own machine: use another account"
+		return "the connection's account may log in only from the broker's own machine: use another account"
 	case a.refusesLogin():
 		return loginRefused
 	case a.status == http.StatusBadRequest && a.says("vhost_or_user_not_found"):

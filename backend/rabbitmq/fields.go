@@ -17,10 +17,10 @@ var (
 		field.Trimmed("username_template", "The template for user names."),
 		field.Field{Name: "password_policy", Kind: field.Text, Help: "The password policy for users and for rotate-root."},
 		field.Field{Name: "verify_connection", Kind: field.Bool, Null: true, Help: "Whether to test the account first; default: true."},
-		field.Field{Name: "force", Kind: field.Bool, WriteOnly: true, Help: "Changes connection_uri although there are leases."},
+		field.Field{Name: "force", Kind: field.Bool, WriteOnly: true, Help: "Whether to change connection_uri even if there are leases."},
 	).With(rotation.Fields...).Named("RabbitmqConnection")
 	checkFields = field.NewTable(
-		field.Field{Name: "ready", Kind: field.Bool, Help: "Whether nothing is missing. The warnings say what is."},
+		field.Field{Name: "ready", Kind: field.Bool, Help: "Whether the check passed; the warnings list what is missing."},
 	).Named("RabbitmqCheck")
 	limitsFields = field.NewTable(
 		field.Field{Name: "ttl", Kind: field.Duration, Help: "The default TTL of roles without their own; 0: the mount's."},

@@ -50,7 +50,7 @@ func TestT16_ABrokersNameThatResolvesToAForbiddenAddress(t *testing.T) {
 	m := newMountVia(t, dialer)
 	m.write("config/connection", offline(nil))
 	err := m.engine.Accounts.TryConnection(t.Context(), m.store, "config/connection")
-	if want := "169.254.169.254 is a link-local address, which is not called"; !strings.Contains(fmt.Sprint(err), want) {
+	if want := "169.254.169.254 is a link-local address, and calls to it are blocked"; !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }

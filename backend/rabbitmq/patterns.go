@@ -55,7 +55,7 @@ func parsePatterns(object map[string]any, kinds ...string) (patterns, error) {
 		case twice:
 			return nil, fmt.Errorf("%s is given twice", kind)
 		case !isText && object[key] != nil:
-			return nil, fmt.Errorf("%s: send a regular expression as a text", kind)
+			return nil, fmt.Errorf("%s: send a regular expression as a string", kind)
 		}
 		if err := checkPattern(text); err != nil {
 			return nil, fmt.Errorf("%s: %w", kind, err)

@@ -22,7 +22,7 @@ var Fields = []field.Field{
 	{Name: "rotation_period", Kind: field.Duration, Optional: true,
 		Help: "The time from one rotation to the next, at least 5 seconds; 0: none."},
 	{Name: "rotation_schedule", Kind: field.Text, Optional: true,
-		Help: `The dates of rotations in UTC, as a cron expression such as "0 0 * * SAT"; in place of rotation_period.`},
+		Help: `The dates of rotations in UTC, as a cron expression such as "0 0 * * SAT"; instead of rotation_period.`},
 	{Name: "rotation_window", Kind: field.Duration, Optional: true,
 		Help: "How long after a date of rotation_schedule a rotation may begin, at least 1 hour; 0: no limit."},
 	{Name: "disable_automated_rotation", Kind: field.Bool, Optional: true,

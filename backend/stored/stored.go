@@ -26,13 +26,13 @@ func format(v any, what string) ([]byte, error) {
 }
 
 // FormatLease returns the data that a lease keeps for its backend.
-func FormatLease(v any) ([]byte, error) { return format(v, "what the lease keeps") }
+func FormatLease(v any) ([]byte, error) { return format(v, "the lease's stored data") }
 
 // ParseLease reads the data of FormatLease. Its errors are permanent.
 func ParseLease[T any](data []byte) (*T, error) {
 	v := new(T)
 	if err := decode(data, v); err != nil {
-		return nil, backend.Permanent(fmt.Errorf("read what the lease kept: %w", err))
+		return nil, backend.Permanent(fmt.Errorf("read the lease's stored data: %w", err))
 	}
 	return v, nil
 }

@@ -70,7 +70,7 @@ func Fields(old ...string) []field.Field {
 		{Name: "token_period", Kind: field.Duration, Help: "Makes tokens periodic: each renewal grants this TTL, without a maximum."},
 		{Name: "token_num_uses", Kind: field.Int, Help: "The number of requests that a token allows; 0: no limit."},
 		Policies(),
-		{Name: "token_no_default_policy", Kind: field.Bool, Help: "Whether tokens do not get the policy default."},
+		{Name: "token_no_default_policy", Kind: field.Bool, Help: "Whether to leave the default policy off tokens."},
 		{Name: "token_bound_cidrs", Kind: field.Strings, Normal: NormalCIDR,
 			Help: "The addresses and networks from which tokens can be used."},
 		TypeField,
@@ -186,7 +186,7 @@ func readPolicies(in *field.Reader, name string) []string {
 		}
 	}
 	if len(policies) > MaxPolicies {
-		in.Failf("%s: %d policies given, at most %d are allowed: put their rules together", name, len(policies), MaxPolicies)
+		in.Failf("%s: %d policies given, at most %d are allowed: merge some of them", name, len(policies), MaxPolicies)
 	}
 	return policies
 }
@@ -281,8 +281,8 @@ func (p *Params) LongLived(mount *lease.Mount) []string {
 	if p.TTL > 0 || p.Period > 0 || ttl <= longTTL {
 		return nil
 	}
-	return []string{fmt.Sprintf("token_ttl is not set: each login leaves a token that lives for %v: set one as long as a job "+
-		"runs, such as 10m", ttl)}
+	return []string{fmt.Sprintf("token_ttl is not set, so each login leaves a token that is valid for %v: "+
+		"set it to the duration of a job, such as 10m", ttl)}
 }
 
 // Limits returns the limits for a renewal of the token.

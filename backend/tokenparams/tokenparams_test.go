@@ -171,7 +171,7 @@ func TestRefusals(t *testing.T) {
 		{`{"token_type": "x\n"}`, `invalid 'token_type' value "x ": ask for "service"`},
 		{`{"token_policies": "a\u001bb"}`, `token_policies: "a b" contains the control character U+001B: use plain text`},
 		{`{"policies": "` + strings.Repeat("p", 129) + `"}`, "policies: a name is 129 bytes long, at most 128 are allowed: shorten it"},
-		{`{"token_policies": "` + numbers(257) + `"}`, "token_policies: 257 policies given, at most 256 are allowed: put their rules together"},
+		{`{"token_policies": "` + numbers(257) + `"}`, "token_policies: 257 policies given, at most 256 are allowed: merge some of them"},
 		{`{"token_bound_cidrs": "10.0.0.0/33"}`, `token_bound_cidrs: "10.0.0.0/33" is neither an address nor a network`},
 		{`{"bound_cidrs": ["host.example"]}`, `bound_cidrs: "host.example" is neither an address nor a network`},
 		{`{"token_bound_cidrs": "fe80::1%eth0"}`, `token_bound_cidrs: "fe80::1%eth0" is neither an address nor a network`},

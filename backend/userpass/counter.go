@@ -72,7 +72,7 @@ func hashKey(ctx context.Context, req *backend.Request) ([]byte, error) {
 		}
 		key = make([]byte, keyLen)
 		if _, err := io.ReadFull(req.Random, key); err != nil {
-			return nil, fmt.Errorf("make the key of the lock-out: %w", err)
+			return nil, fmt.Errorf("generate the key of the lock-out: %w", err)
 		}
 		if err = req.Store.CompareAndSwap(ctx, keyKey, "", key, 0); err == nil {
 			return key, nil

@@ -65,7 +65,7 @@ func TestTheQueueIsBounded(t *testing.T) {
 		stop()
 		for range userpass.MaxWaiting {
 			err := <-answers
-			wantError(t, "one who gave up waiting", err, lease.Unavailable, "nothing was done before the request's time was up")
+			wantError(t, "one who gave up waiting", err, lease.Unavailable, "the request timed out before anything was done")
 			if !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v, want one that wraps the context's", err)
 			}

@@ -46,7 +46,7 @@ func (b *Backend) readSecret(in *field.Reader) secret {
 	case hashed:
 		s.hash = in.String("password_hash")
 		if cost := costOf(s.hash); cost < b.cost || cost > MaxCost {
-			in.Failf("password_hash: not a bcrypt hash of a cost from %d to %d: make one, or send the password", b.cost, MaxCost)
+			in.Failf("password_hash: not a bcrypt hash with a cost from %d to %d: create one, or send the password", b.cost, MaxCost)
 		}
 	case plain:
 		s.password = in.String("password")

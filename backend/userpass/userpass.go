@@ -76,7 +76,7 @@ var (
 	nameField = field.Field{Name: "username", Kind: field.Text, InPath: true, Help: "The name of the user."}
 	password  = field.Field{Name: "password", Kind: field.Text, WriteOnly: true, Help: "The password."}
 	hash      = field.Field{Name: "password_hash", Kind: field.Text, WriteOnly: true,
-		Help: "The bcrypt hash of the password, in place of the password."}
+		Help: "The bcrypt hash of the password, instead of the password."}
 
 	onlyName       = field.NewTable(nameField)
 	loginFields    = field.NewTable(nameField, password).Named("UserpassLogin")

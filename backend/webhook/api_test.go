@@ -125,10 +125,10 @@ func TestRefusals(t *testing.T) {
 		{"config", map[string]any{"allowed_hosts": "*.test"}, `allowed_hosts: "*.test" is not a host name: write`},
 		{"config", map[string]any{"allowed_hosts": strings.Repeat("a.test,", 65)}, "allowed_hosts: 65 entries, at most 64"},
 		{"config", map[string]any{"allowed_hosts": map[string]any{}}, `Field validation failed: error converting input for field "allowed_hosts": '' expected type '[]string'`},
-		{"config", map[string]any{"timeout": "500ms", "max_answer": 1}, "max_answer: 1 bytes are outside 1024 to 1048576"},
-		{"config", map[string]any{"timeout": "10m"}, "timeout: 10m0s is outside 1s to 5m0s"},
+		{"config", map[string]any{"timeout": "500ms", "max_answer": 1}, "max_answer: 1 bytes is not between 1024 and 1048576"},
+		{"config", map[string]any{"timeout": "10m"}, "timeout: 10m0s is not between 1s and 5m0s"},
 		{"config", map[string]any{"timeout": "-1"}, `Field validation failed: error converting input for field "timeout": cannot provide negative value '-1'`},
-		{"config", map[string]any{"max_answer": "2097152"}, "max_answer: 2097152 bytes are outside"},
+		{"config", map[string]any{"max_answer": "2097152"}, "max_answer: 2097152 bytes is not between"},
 		{"config", map[string]any{"ca_cert": "nonsense"}, "ca_cert: no certificate in it"},
 		{"config", map[string]any{"ca_cert": long}, "ca_cert: 70000 bytes long"},
 		{"config", map[string]any{"client_cert": "x"}, "client_cert and client_key belong together"},
@@ -269,7 +269,7 @@ func TestT16_ANameThatChangesItsAnswer(t *testing.T) {
 		m.dialer.SetHost("example.com", bad)
 		m.engine.Close() // open connections lead to the address that was checked
 		err := m.engine.Destroy(t.Context(), m.destruction(internal))
-		if !backend.IsPermanent(err) || !strings.Contains(err.Error(), "is not called unless the address itself is in allowed_hosts") {
+		if !backend.IsPermanent(err) || !strings.Contains(err.Error(), "calls to it are blocked unless the address itself is in allowed_hosts") {
 			t.Errorf("%v: got %v, want a permanent refusal", bad, err)
 		}
 		var e *lease.Error

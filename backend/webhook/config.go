@@ -112,10 +112,10 @@ func (c *config) edit(in *field.Reader) error {
 
 func (c *config) check(in *field.Reader) {
 	if t := c.timeout(); t < MinTimeout || t > MaxTimeout {
-		in.Failf("timeout: %v is outside %v to %v: choose one between", t, MinTimeout, MaxTimeout)
+		in.Failf("timeout: %v is not between %v and %v", t, MinTimeout, MaxTimeout)
 	}
 	if n := c.maxAnswer(); n < MinMaxAnswer || n > MaxMaxAnswer {
-		in.Failf("max_answer: %d bytes are outside %d to %d: choose a size between", n, MinMaxAnswer, MaxMaxAnswer)
+		in.Failf("max_answer: %d bytes is not between %d and %d", n, MinMaxAnswer, MaxMaxAnswer)
 	}
 	for _, f := range c.pems() {
 		if n := len(*f.text); n > MaxPEM {

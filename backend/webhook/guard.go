@@ -30,9 +30,10 @@ type addressError struct {
 
 func (e *addressError) Error() string {
 	if e.host == e.addr.String() {
-		return fmt.Sprintf("%s is %s: it is not called", e.addr, e.why)
+		return fmt.Sprintf("%s is %s: calls to it are blocked", e.addr, e.why)
 	}
-	return fmt.Sprintf("%s is %s, which is %s: it is not called unless the address itself is in allowed_hosts", e.host, e.addr, e.why)
+	return fmt.Sprintf("%s is %s, which is %s: "+
+		"calls to it are blocked unless the address itself is in allowed_hosts", e.host, e.addr, e.why)
 }
 
 // dial connects to address, a host and port, if both the host and its resolved address are allowed.

@@ -62,7 +62,7 @@ func checkAllowedHosts(in *field.Reader, entries []string) {
 	}
 	for _, entry := range entries {
 		if _, _, err := splitEntry(entry); err != nil {
-			in.Failf("allowed_hosts: %q %s: write a host name or address, with :port if only that is meant",
+			in.Failf("allowed_hosts: %q %s: write a host name or address, with :port to allow only that port",
 				field.CleanText(entry), err)
 		}
 	}

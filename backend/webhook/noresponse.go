@@ -29,14 +29,14 @@ func newNoResponse(host string, err error) *noResponse {
 	case errors.Is(err, context.DeadlineExceeded):
 		e.how, e.err = " in time", fmt.Errorf("%s did not respond in time: %w", host, context.DeadlineExceeded)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		e.how = ": nothing listens at its address"
+		e.how = ": nothing is listening at its address"
 	case errors.As(err, &name):
 		e.how = ": its host's name cannot be resolved"
 	case errors.As(err, &certificate):
 		e.how = ": its certificate is not trusted"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		e.how = ": it closed the connection, as a process that crashes does"
-		e.err = fmt.Errorf("%s closed the connection without an answer: %w", host, withoutURL(err))
+		e.err = fmt.Errorf("%s closed the connection without a response: %w", host, withoutURL(err))
 	}
 	return e
 }

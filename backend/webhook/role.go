@@ -114,8 +114,8 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		r.check(in, cfg, req)
 		warnings = append(r.warnMoved(req, name, before), in.Warnings()...)
 		if r.MaxHolders > 0 && r.InventoryURL == "" {
-			warnings = append(warnings, "max_holders without an inventory_url: after a restore the holders that were forgotten "+
-				"cannot be found, and the role issues nothing until an operator breaks its lock")
+			warnings = append(warnings, "max_holders without an inventory_url: after a restore, "+
+				"holders that the snapshot does not know cannot be found, and the role issues nothing until an operator breaks its lock")
 		}
 		return in.Err()
 	})
@@ -136,7 +136,7 @@ func (r *role) warnMoved(req *backend.Request, name string, before *role) []stri
 		return nil
 	}
 	return []string{fmt.Sprintf("leases of this role that are destroyed at the new revoke_url from now on: %d. "+
-		"What answers 404 there counts as destroyed: make sure that it knows what was made before", n)}
+		"A 404 from there counts as destroyed: make sure that the service knows the objects that were created earlier", n)}
 }
 
 // deleteRole deletes a role. Its last state is recorded as long as its leases may live, since their revocation uses its URL and
@@ -178,7 +178,7 @@ func (r *role) read(in *field.Reader) {
 
 func (r *role) check(in *field.Reader, cfg *config, req *backend.Request) {
 	if r.RevokeURL == "" {
-		in.Failf("revoke_url: missing: name the URL that destroys what the role makes")
+		in.Failf("revoke_url: missing: name the URL that destroys what the role creates")
 	}
 	switch n := len(r.Secret); {
 	case n == 0:

@@ -171,7 +171,7 @@ func destroyError(err error, k *leaseData) error {
 
 // unanswered returns the error of an issue, renew or inventory call without an answer.
 func unanswered(action string, err error, k *leaseData) error {
-	message := fmt.Sprintf("the service did not answer %s", action)
+	message := fmt.Sprintf("the service did not respond to %s", action)
 	var noResponse *noResponse
 	if errors.As(err, &noResponse) {
 		message += noResponse.how
@@ -198,7 +198,7 @@ func misunderstood(action string, err error, k *leaseData) error {
 func (a *response) fault(action string, v verdict, k *leaseData) error {
 	e := &lease.Error{
 		Code:    lease.Upstream,
-		Message: fmt.Sprintf("the service answered %s to %s%s", statusText(a.status), action, remedy(a.status)),
+		Message: fmt.Sprintf("the service responded with %s to %s%s", statusText(a.status), action, remedy(a.status)),
 		Err:     a.explain(action, v, k),
 	}
 	if words := a.userMessage(k); words != "" {
@@ -218,7 +218,7 @@ func (a *response) fault(action string, v verdict, k *leaseData) error {
 // out, because it may contain a secret that is unknown here. The answer to a refused issue is included, because nothing was
 // created.
 func (a *response) explain(action string, v verdict, k *leaseData) error {
-	text := fmt.Sprintf("%s: %s answered %s%s", action, a.host, statusText(a.status), remedy(a.status))
+	text := fmt.Sprintf("%s: %s responded with %s%s", action, a.host, statusText(a.status), remedy(a.status))
 	if len(a.body) > 0 && (action != issue || v == refused) {
 		text += ": " + string(a.body)
 	}

@@ -325,17 +325,17 @@ func TestT24_WhatTheServiceSaysToCallers(t *testing.T) {
 		status     int
 		body, want string
 	}{
-		{400, `{"user_message": "no such region: choose eu or us"}`, "the service answered 400 Bad Request to issue: no such region: choose eu or us"},
-		{422, `{"user_message": "a\u001b[31m\r\nb\u202ec ` + signingKey + `", "reason": "x"}`, "the service answered 422 Unprocessable Entity to issue: a [31m b c [redacted]"},
-		{400, `{"user_message": "` + long + `"}`, "the service answered 400 Bad Request to issue: " + long[:backend.MaxErrorText]},
-		{400, `{"reason": "words"}`, "the service answered 400 Bad Request to issue"},
-		{400, `{"user_message": {"a": "words"}}`, "the service answered 400 Bad Request to issue"},
-		{400, `words`, "the service answered 400 Bad Request to issue"},
-		{403, `{"user_message": "words"}`, "the service answered 403 Forbidden to issue"},
-		{500, `{"user_message": "words"}`, "the service answered 500 Internal Server Error to issue"},
-		{201, `{"data": {}}`, "the service answered 201 Created to issue, but only 200 and 204 mean success"},
-		{302, ``, "the service answered 302 Found to issue, and redirects are not followed: give the role the final URL"},
-		{401, ``, "the service answered 401 Unauthorized to issue: compare its key with the role's secret, and its clock with this node's"},
+		{400, `{"user_message": "no such region: choose eu or us"}`, "the service responded with 400 Bad Request to issue: no such region: choose eu or us"},
+		{422, `{"user_message": "a\u001b[31m\r\nb\u202ec ` + signingKey + `", "reason": "x"}`, "the service responded with 422 Unprocessable Entity to issue: a [31m b c [redacted]"},
+		{400, `{"user_message": "` + long + `"}`, "the service responded with 400 Bad Request to issue: " + long[:backend.MaxErrorText]},
+		{400, `{"reason": "words"}`, "the service responded with 400 Bad Request to issue"},
+		{400, `{"user_message": {"a": "words"}}`, "the service responded with 400 Bad Request to issue"},
+		{400, `words`, "the service responded with 400 Bad Request to issue"},
+		{403, `{"user_message": "words"}`, "the service responded with 403 Forbidden to issue"},
+		{500, `{"user_message": "words"}`, "the service responded with 500 Internal Server Error to issue"},
+		{201, `{"data": {}}`, "the service responded with 201 Created to issue, but only 200 and 204 mean success"},
+		{302, ``, "the service responded with 302 Found to issue, and redirects are not followed: give the role the final URL"},
+		{401, ``, "the service responded with 401 Unauthorized to issue: compare its key with the role's secret, and its clock with this node's"},
 	} {
 		m := answering(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(test.status)
@@ -365,11 +365,11 @@ func TestHowACallWasNotAnswered(t *testing.T) {
 			m            *mount
 			caller, logs string
 		}{
-			{slow, "the service did not answer issue in time", "did not respond in time"},
+			{slow, "the service did not respond to issue in time", "did not respond in time"},
 			{answeringVia(t, dialer, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
-				"the service did not answer issue: it closed the connection, as a process that crashes does", "closed the connection without an answer"},
-			{forServiceVia(t, dialer, gone), "the service did not answer issue: nothing listens at its address", "connection refused"},
-			{stranger, "the service did not answer issue: its certificate is not trusted", "certificate"},
+				"the service did not respond to issue: it closed the connection, as a process that crashes does", "closed the connection without a response"},
+			{forServiceVia(t, dialer, gone), "the service did not respond to issue: nothing is listening at its address", "connection refused"},
+			{stranger, "the service did not respond to issue: its certificate is not trusted", "certificate"},
 		} {
 			_, err := test.m.engine.Create(t.Context(), test.m.intent(test.m.prepare("ci", nil)))
 			var e *lease.Error

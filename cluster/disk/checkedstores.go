@@ -36,7 +36,7 @@ func (l checkedLog) GetLog(index uint64, entry *raft.Log) error {
 	case err != nil:
 		return damaged(l.path, fmt.Sprintf("entry %d: %v", index, err))
 	case entry.Index != index:
-		return damaged(l.path, fmt.Sprintf("entry %d says that it is entry %d", index, entry.Index))
+		return damaged(l.path, fmt.Sprintf("entry %d claims to be entry %d", index, entry.Index))
 	}
 	switch err := VerifyEntry(entry); {
 	case errors.Is(err, ErrNoChecksum):

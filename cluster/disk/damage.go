@@ -18,8 +18,9 @@ import (
 // damaged returns an error with the file that prevents a node from starting, and with the way to recover the node. Nothing is
 // deleted, since there may be no other copy of the data that is still readable.
 func damaged(path string, why any) error {
-	return fmt.Errorf("%s is damaged (%v): if a majority of the other members runs, move %s away, keep it, and start this node with an "+
-		"empty directory: it gets its data from them; otherwise restore a snapshot", path, why, filepath.Dir(path))
+	return fmt.Errorf("%s is damaged (%v): if a majority of the other members is running, move %s away, keep it, "+
+		"and start this node with an empty directory: it gets its data from them; "+
+		"otherwise restore a snapshot", path, why, filepath.Dir(path))
 }
 
 var readOnly = &bbolt.Options{ReadOnly: true, Timeout: boltLockWait}

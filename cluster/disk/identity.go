@@ -112,7 +112,7 @@ func (d identityFileStore) Save(id Identity) error {
 		return err
 	}
 	if err := replaceFile(filepath.Join(d.dir, identityFileName), withJSONChecksum(text)); err != nil {
-		return fmt.Errorf("write whose data this is: %w", err)
+		return fmt.Errorf("write the data directory's identity: %w", err)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (s identityStableStore) Load() (id Identity, found bool, err error) {
 	text, err := s.Get(identityKey)
 	switch {
 	case err != nil && err.Error() != notFound:
-		return Identity{}, false, fmt.Errorf("read whose data this is: %w", err)
+		return Identity{}, false, fmt.Errorf("read the data directory's identity: %w", err)
 	case len(text) == 0:
 		return Identity{}, false, nil
 	}

@@ -29,7 +29,7 @@ func (s *Stores) LoadProgress() (Progress, error) {
 	}
 	text, err := s.Progress.Load()
 	if err != nil {
-		return Progress{}, fmt.Errorf("read what this node noted: %w", err)
+		return Progress{}, fmt.Errorf("read the members' recorded progress: %w", err)
 	}
 	var p Progress
 	if json.Unmarshal(text, &p) != nil {

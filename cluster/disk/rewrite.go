@@ -89,7 +89,7 @@ func copyLog(name string, old *bbolt.DB, cleared []byte) (err error) {
 func (s *Stores) Cleared() (change uint64, err error) {
 	change, err = s.Stable.GetUint64(clearedKey)
 	if err != nil && err.Error() != notFound {
-		return 0, fmt.Errorf("read what the disk was cleared of: %w", err)
+		return 0, fmt.Errorf("read the record of the last disk clean-up: %w", err)
 	}
 	return change, nil
 }

@@ -104,7 +104,7 @@ func (s *snapshotFiles) readMeta(id string) (*raft.SnapshotMeta, error) {
 		return &named, fmt.Errorf("%s: %w", metaName, err)
 	}
 	if meta.ID != id || meta.Term != named.Term || meta.Index != named.Index {
-		return &named, fmt.Errorf("%s is that of another snapshot", metaName)
+		return &named, fmt.Errorf("%s belongs to another snapshot", metaName)
 	}
 	return &meta, nil
 }

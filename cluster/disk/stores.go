@@ -198,7 +198,7 @@ func (s *Stores) CheckOwner(node, dir string) error {
 	owner, err := s.Stable.Get(ownerKey)
 	switch {
 	case err != nil && err.Error() != notFound:
-		return fmt.Errorf("read whose data this is: %w", err)
+		return fmt.Errorf("read the data directory's identity: %w", err)
 	case len(owner) == 0 || string(owner) == node:
 		return nil
 	}
@@ -212,7 +212,7 @@ func (s *Stores) CheckOwner(node, dir string) error {
 // SetOwner records that the data belongs to node. This is certain once the node is a member.
 func (s *Stores) SetOwner(node string) error {
 	if err := s.Stable.Set(ownerKey, []byte(node)); err != nil {
-		return fmt.Errorf("write whose data this is: %w", err)
+		return fmt.Errorf("write the data directory's identity: %w", err)
 	}
 	return nil
 }

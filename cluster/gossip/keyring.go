@@ -27,10 +27,11 @@ const (
 func ParseKey(text string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, lease.Errorf(lease.Invalid, "is not base64: make a key with 'leasehold operator gossip generate'")
+		return nil, lease.Errorf(lease.Invalid, "is not base64: create a key with 'leasehold operator gossip generate'")
 	}
 	if len(key) != KeySize {
-		return nil, lease.Errorf(lease.Invalid, "has %d bytes and not %d: make a key with 'leasehold operator gossip generate'", len(key), KeySize)
+		return nil, lease.Errorf(lease.Invalid, "has %d bytes and not %d: "+
+			"create a key with 'leasehold operator gossip generate'", len(key), KeySize)
 	}
 	return key, nil
 }
@@ -127,7 +128,7 @@ func (k *Keyring) list() [][]byte {
 func (k *Keyring) change(req request) error {
 	keys := k.list()
 	if len(keys) == 0 {
-		return lease.Errorf(lease.Conflict, "its gossip is plain: set gossip.key_file and restart it")
+		return lease.Errorf(lease.Conflict, "its gossip is not encrypted: set gossip.key_file and restart it")
 	}
 	if req.Step == Install {
 		has := slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, req.Key) })
@@ -148,7 +149,7 @@ func (k *Keyring) change(req request) error {
 	case req.Step != Remove:
 		return lease.Errorf(lease.Unsupported, "this node does not know the step %q", req.Step)
 	case at == 0:
-		return lease.Errorf(lease.Conflict, "the key encrypts: use another first")
+		return lease.Errorf(lease.Conflict, "it is the primary key: use another first")
 	case at > 0:
 		return k.drop(keys, at)
 	}

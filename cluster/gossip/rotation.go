@@ -121,7 +121,7 @@ func (r *Rotation) askOne(ctx context.Context, member peer.Addr, body []byte) me
 		answer, m.err = r.Calls.Call(ctx, member, peer.VerbKeyring, body)
 	}
 	if m.err == nil && json.Unmarshal(answer, &m.report) != nil {
-		m.err = errors.New("its answer is not understood")
+		m.err = errors.New("its response is not understood")
 	}
 	return m
 }
@@ -177,8 +177,8 @@ func order(step Step, text string, found []memberKeys) (request, error) {
 	}
 	// A member that is down will return with its old keys.
 	if missed := failures(found); missed != "" {
-		return req, lease.Errorf(lease.Unavailable, "nothing was changed, since it is not known which keys each member has: %s; "+
-			"bring it back, or take it out with 'operator raft remove-peer'", missed)
+		return req, lease.Errorf(lease.Unavailable, "nothing was changed, because the keys of some members are unknown: %s; "+
+			"bring it back, or remove it with 'operator raft remove-peer'", missed)
 	}
 	var lack, encrypt []string
 	for _, m := range found {

@@ -250,11 +250,11 @@ func (p *clientConn) giveUpIfSilent(heard uint64, begun time.Time) {
 	}
 }
 
-var errSilent = errors.New("the node does not answer")
+var errSilent = errors.New("the node does not respond")
 
 // errNotSent means that the connection had broken before the call was written. Nothing was sent, so the call may be repeated.
 var errNotSent = errors.New("the connection broke before the call")
 
 func noResponse(err error) error {
-	return &lease.Error{Code: lease.Unavailable, Message: "no answer from node", Err: err}
+	return &lease.Error{Code: lease.Unavailable, Message: "no response from node", Err: err}
 }

@@ -56,7 +56,7 @@ type mismatchError struct{ text string }
 func (e *mismatchError) Error() string { return e.text }
 
 // errEarlier is the error for a node of a release without introductions.
-var errEarlier = errors.New("it runs an earlier release, which does not say whose data it has: install the present one there")
+var errEarlier = errors.New("it runs an earlier release, which does not report which cluster its data belongs to: upgrade it")
 
 // Data provides information about the data of the port's node. Its methods are safe for concurrent use.
 type Data interface {
@@ -89,8 +89,9 @@ func (c Identity) mismatch(other Identity) error {
 			return nil
 		}
 	case c.RecoveredApartFrom(other):
-		return &mismatchError{fmt.Sprintf("node %s and this one (%s) have gone on from different recoveries by peers.json (%s here, %s there), so they "+
-			"are two clusters now: see \"Two clusters after a recovery\" in docs/recovery.md", other.Node, c.Node, orNone(c.Recovery), orNone(other.Recovery))}
+		return &mismatchError{fmt.Sprintf("node %s and this one (%s) have continued from different recoveries by peers.json (%s here, "+
+			"%s there), so they are two clusters now: "+
+			"see \"Two clusters after a recovery\" in docs/recovery.md", other.Node, c.Node, orNone(c.Recovery), orNone(other.Recovery))}
 	case c.Cluster == other.Cluster:
 		return nil
 	}
@@ -140,7 +141,7 @@ func (p *Port) proven(codes [][]byte, parts ...[]byte) error {
 			return nil
 		}
 	}
-	return &mismatchError{"it has another seal key than this node, or none: compare seal.key_file"}
+	return &mismatchError{"its seal key is missing or differs from this node's: compare seal.key_file"}
 }
 
 // The names of the two sides of an exchange are part of the codes, so that neither side accepts its own codes.
@@ -187,7 +188,7 @@ func (p *Port) introduce(ctx context.Context, conn net.Conn, to Addr, proto byte
 	own.Counts, own.Proto = proto == ProtoRaft, proto
 	refusal := own.mismatch(other)
 	if refusal == nil && to.ID != "" && other.Node != to.ID {
-		refusal = &mismatchError{fmt.Sprintf("node %s answers there, and not %s", other.Node, to.ID)}
+		refusal = &mismatchError{fmt.Sprintf("node %s responds there, not %s", other.Node, to.ID)}
 	}
 	if refusal != nil {
 		own.Proto = 0
@@ -265,7 +266,7 @@ func (p *Port) acceptIntroduction(conn net.Conn, proto byte) (net.Conn, byte, er
 		return nil, 0, err
 	}
 	if id := ID(conn); id != "" && id != other.Node {
-		return nil, 0, &mismatchError{fmt.Sprintf("the certificate is of node %s, and its node_id is %s", id, other.Node)}
+		return nil, 0, &mismatchError{fmt.Sprintf("the certificate belongs to node %s, but its node_id is %s", id, other.Node)}
 	}
 	return p.identified(conn, other), other.Proto, nil
 }

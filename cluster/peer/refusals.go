@@ -50,7 +50,7 @@ func (r *refusals) notMember(id string, from net.Addr) {
 
 // dialling logs that this node refused the node that answered its dial.
 func (r *refusals) dialling(to Addr, err error) {
-	r.log("the node that answered was refused", "at", to.Addr, err)
+	r.log("the node that responded was refused", "at", to.Addr, err)
 }
 
 func (r *refusals) log(message, where, who string, err error) {

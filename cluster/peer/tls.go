@@ -155,5 +155,6 @@ func CheckCaller(ctx context.Context, id string) error {
 	if !known || caller == id {
 		return nil
 	}
-	return lease.Errorf(lease.Invalid, "a node asks for itself alone: this request is for %q, and the certificate is of %q", id, caller)
+	return lease.Errorf(lease.Invalid, "a node may only make requests for itself: "+
+		"this one is for %q, but the certificate belongs to %q", id, caller)
 }

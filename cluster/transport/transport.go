@@ -224,7 +224,7 @@ func (t Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, req *raft
 	}
 }
 
-var errTargetSilent = errors.New("the node that was to take over does not answer")
+var errTargetSilent = errors.New("the node that was to take over does not respond")
 
 func pin(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + addr

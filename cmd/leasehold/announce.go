@@ -62,9 +62,9 @@ func (n *node) facts() [][2]string {
 		{"api", fmt.Sprintf("%s (listening on %s)", c.APIAddr, n.listener.Addr())},
 		{"peers", fmt.Sprintf("%s (listening on %s)", n.cluster.PeerAddr(), c.Listener.ClusterAddress)},
 		{"gossip", or(c.Gossip.Address, "off")},
-		{"data", or(c.Storage.Path, "in memory: everything is gone when this node stops")},
+		{"data", or(c.Storage.Path, "in memory: all data is lost when this node stops")},
 		{"join", n.joinFact()},
-		{"seal", or(c.Seal.KeyFile, "a random key, for as long as this node runs")},
+		{"seal", or(c.Seal.KeyFile, "a random key, lost when this node stops")},
 		{"tls", n.certs.fact()},
 	}
 	if c.Dev {

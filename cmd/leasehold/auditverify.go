@@ -33,7 +33,7 @@ compares the end of the log with that file.`,
 			return verifyAudit(cmd, args, ends)
 		},
 	}
-	cmd.Flags().StringVar(&ends, "head", "", "file in which the node keeps the end of the chain")
+	cmd.Flags().StringVar(&ends, "head", "", "file in which the node records the end of the chain")
 	return cmd
 }
 
@@ -54,11 +54,12 @@ func verifyAudit(cmd *cobra.Command, names []string, ends string) error {
 	chains, err := audit.Verify(files, ends)
 	for _, c := range chains {
 		if c.Lines > 0 {
-			fmt.Fprintf(cmd.OutOrStdout(), "Node %s: records %d to %d follow from each other.\n", c.Node, c.First, c.Last)
+			fmt.Fprintf(cmd.OutOrStdout(), "Node %s: records %d to %d form an unbroken chain.\n", c.Node, c.First, c.Last)
 		}
 	}
 	if broken, ok := errors.AsType[*audit.BrokenError](err); ok {
-		return fmt.Errorf("the chain is broken at %w\n\nWhat stands before it holds. Compare with another device's log, or with a copy of the files", broken)
+		return fmt.Errorf("the chain is broken at %w\n\nThe records before it are intact. "+
+			"Compare with another device's log, or with a copy of the files", broken)
 	}
 	if err == nil && len(chains) == 0 {
 		fmt.Fprintln(cmd.OutOrStdout(), "There are no records.")

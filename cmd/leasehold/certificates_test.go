@@ -233,7 +233,7 @@ func TestSIGHUPReadsTheLogLevelAgain(t *testing.T) {
 	url := s.awaitURL()
 	write("log_level = \"loud\"\n")
 	s.hangUp()
-	s.awaitMatch(`level=ERROR msg="the settings were not read again".*loud`)
+	s.awaitMatch(`level=ERROR msg="the settings were not reloaded".*loud`)
 	write("log_level = \"debug\"\nmax_clock_skew = \"3s\"\nui = false\n")
 	s.hangUp()
 	s.awaitMatch(`msg=reloading.*log_level=debug was=INFO`)
@@ -281,9 +281,9 @@ func TestUnusableCertificates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { refused(t, append(p.secured(), tt.flag+"="+p.path(tt.file)), tt.want) })
 	}
-	refused(t, append(p.secured(), "-node-id=n2"), "cluster_tls.cert_file: ", "the certificate is of node n1, not of n2")
+	refused(t, append(p.secured(), "-node-id=n2"), "cluster_tls.cert_file: ", "the certificate belongs to node n1, not to n2")
 	refused(t, append(p.secured(), "-listener-tls-cert-file="+p.path("ended.pem"), "-listener-tls-key-file="+p.path("ended-key.pem")),
-		"listener.tls_cert_file: ", "is valid from", "make another certificate")
+		"listener.tls_cert_file: ", "is valid from", "create another certificate")
 }
 
 // The created files are accessible only by their owner.

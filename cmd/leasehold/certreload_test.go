@@ -19,8 +19,8 @@ func TestAReloadRefusesWhatDoesNotFit(t *testing.T) {
 		apiOnly bool // the API has files of its own
 		want    string
 	}{
-		"another node's":             {req: cert.Request{Node: "n2", Names: own.Names}, want: "is of node n2, not of n1"},
-		"another node's for the API": {req: cert.Request{Node: "n2", Names: own.Names}, apiOnly: true, want: "is of node n2, not of n1"},
+		"another node's":             {req: cert.Request{Node: "n2", Names: own.Names}, want: "belongs to node n2, not to n1"},
+		"another node's for the API": {req: cert.Request{Node: "n2", Names: own.Names}, apiOnly: true, want: "belongs to node n2, not to n1"},
 		"a client's for the API":     {req: cert.Request{Client: "ann"}, apiOnly: true, want: "is for a client"},
 		"without the node's address": {req: cert.Request{Node: "n1"}, want: "not valid for n1.example.com"},
 		"of an unknown CA":           {req: own, otherCA: true, want: "not signed by an authority of the CA file"},
@@ -76,5 +76,5 @@ func TestAReloadRefusesTheSettingsOfAnotherNode(t *testing.T) {
 	s.serves()
 	p.writeConfig("node.hcl", []byte(`cluster_name = "green"`))
 	s.hangUp()
-	s.awaitMatch(`level=ERROR msg="the settings were not read again".*of cluster green, but this is node \S+ of cluster blue`)
+	s.awaitMatch(`level=ERROR msg="the settings were not reloaded".*of cluster green, but this is node \S+ of cluster blue`)
 }

@@ -42,7 +42,7 @@ If you have changed settings, keys or the CA since, the folder must have the cur
 		RunE: func(cmd *cobra.Command, args []string) error { return n.add(cmd, args[0]) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&n.dir, "dir", "cluster", `folder that "cluster create" made`)
+	f.StringVar(&n.dir, "dir", "cluster", `folder created by "cluster create"`)
 	f.StringVar(&n.from, "from", "", "node whose keys and settings are copied (default: all, if they have the same keys)")
 	f.StringVar(&n.out, "out", "", "folder to create (default NODE in -dir)")
 	f.StringVar(&n.ca, "ca", "", "certificate of the CA (default ca.pem in -dir)")
@@ -192,7 +192,7 @@ func (f nodeFolder) sets(key string) bool {
 func readNodeFolders(dir string) (folders []nodeFolder, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("-dir: %w: name the folder that \"leasehold cluster create\" made", err)
+		return nil, fmt.Errorf("-dir: %w: name the folder that \"leasehold cluster create\" created", err)
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
@@ -206,7 +206,7 @@ func readNodeFolders(dir string) (folders []nodeFolder, err error) {
 		folders = append(folders, f)
 	}
 	if len(folders) == 0 {
-		return nil, fmt.Errorf("-dir: %s holds no folder of a node: name the folder that \"leasehold cluster create\" made", dir)
+		return nil, fmt.Errorf("-dir: %s contains no node folder: name the folder that \"leasehold cluster create\" created", dir)
 	}
 	return folders, nil
 }

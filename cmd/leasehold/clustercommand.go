@@ -26,7 +26,7 @@ import (
 func clusterCommand() *cobra.Command {
 	group := &cobra.Command{
 		Use: "cluster", Short: "Create the files of a cluster's nodes", RunE: cli.Group,
-		Long:    `Creates what nodes need before their first start. "leasehold operator" works on a running cluster.`,
+		Long:    `Creates the files that nodes need before their first start. For a running cluster, use "leasehold operator".`,
 		Example: "  leasehold cluster create n1=n1.example.com n2=n2.example.com n3=n3.example.com",
 	}
 	group.AddCommand(clusterCreateCommand(), clusterAddCommand())
@@ -104,7 +104,8 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 	f := cmd.Flags()
 	f.StringVar(&c.out, "out", "cluster", "folder to create")
 	f.StringVar(&c.Name, "cluster-name", defaultConfig().ClusterName, "cluster_name of the nodes")
-	f.StringArrayVar(&c.names, "name", nil, "further DNS name or IP address of the API, such as that of a load balancer; may be repeated")
+	f.StringArrayVar(&c.names, "name", nil, "additional DNS name or IP address of the API, such as that of a load balancer; "+
+		"may be repeated")
 	f.IntVar(&days, "days", certDays, "validity of the nodes' certificates in days")
 	f.StringVar(&c.Dir, "config-dir", packageConfigDir, "where the folder will be on the node")
 	f.StringVar(&c.Data, "data-dir", defaultConfig().Storage.Path, "where the node keeps its data")
@@ -178,7 +179,7 @@ func parseMembers(args []string, clusterName string) ([]member, error) {
 		}
 		for _, other := range members {
 			if other.ID == m.ID || strings.EqualFold(other.Host, m.Host) {
-				return nil, fmt.Errorf("%q and %q are one node: each needs a name and an address of its own", other.ID+"="+other.Host, arg)
+				return nil, fmt.Errorf("%q and %q are the same node: each needs its own name and address", other.ID+"="+other.Host, arg)
 			}
 		}
 		members = append(members, m)

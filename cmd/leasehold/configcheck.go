@@ -182,7 +182,7 @@ func (c *checker) storage() {
 		{"storage.snapshot_keep", c.Storage.SnapshotKeep},
 	} {
 		if n.value < 1 {
-			c.fault(n.key, "%d is too few: at least 1", n.value)
+			c.fault(n.key, "%d is too small: use at least 1", n.value)
 		}
 	}
 	if c.Storage.SnapshotDir != "" && c.Storage.Path != "" && inside(c.Storage.Path, c.Storage.SnapshotDir) {
@@ -201,8 +201,9 @@ func (c *checker) sealKey() {
 			c.fault("seal.key_file", "%q is inside storage.snapshot_dir, so a copy of the snapshots would include the key: keep it elsewhere", c.Seal.KeyFile)
 		}
 	case !c.Dev:
-		c.fault("seal.key_file", "is missing: secrets at rest are sealed with a key of 32 bytes; make one with "+
-			"'leasehold operator seal-key generate seal.key', give every node the same, and keep it out of storage.path")
+		c.fault("seal.key_file", "is missing: secrets at rest are sealed with a key of 32 bytes; "+
+			"create one with 'leasehold operator seal-key generate seal.key', give every node the same key, "+
+			"and keep it out of storage.path")
 	}
 }
 
@@ -246,7 +247,7 @@ func (c *checker) times() {
 		c.fault("forward_hold", "%s is too long, callers would assume that the node is down: at most %s", c.ForwardHold, longestHold)
 	}
 	if c.IntentDeadline < leastIntent || c.IntentDeadline > longestIntent {
-		c.fault("intent_deadline", "%s is out of range: a target gets up to half of it, at most 30s, to make a credential; use %s to %s",
+		c.fault("intent_deadline", "%s is out of range: a target gets up to half of it, at most 30s, to create a credential; use %s to %s",
 			c.IntentDeadline, leastIntent, longestIntent)
 	}
 	if s.HeartbeatTimeout < least {

@@ -25,9 +25,9 @@ func configCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
 		Short: "Show a node's effective settings and where each comes from",
-		Long: `Shows every setting that "leasehold server" would use with the same flags and environment, and
-where it comes from: the default, a line of the file, a variable or a flag. Secrets are hidden. If
-the configuration has faults, it lists them instead.
+		Long: `Shows every setting that "leasehold server" would use with the same flags and environment, and where
+it comes from: the default, a line of the file, a variable or a flag. Secrets are hidden. If the
+configuration has errors, it lists them instead.
 
 -format=json prints one object, by setting, with "value", "source" and "from".`,
 		Example: "  leasehold config -config=/etc/leasehold/leasehold.hcl\n  leasehold config -dev -format=json",

@@ -92,9 +92,9 @@ func (l *loader) err() error {
 	case 0:
 		return nil
 	case 1:
-		return errors.New("the configuration has a fault:\n\n" + l.faults[0])
+		return errors.New("the configuration has an error:\n\n" + l.faults[0])
 	default:
-		return fmt.Errorf("the configuration has %d faults:\n\n%s", n, strings.Join(l.faults, "\n"))
+		return fmt.Errorf("the configuration has %d errors:\n\n%s", n, strings.Join(l.faults, "\n"))
 	}
 }
 

@@ -29,7 +29,8 @@ func (c *checker) tls() {
 		{"cluster_tls.key_file", p.KeyFile, "the key of this node's certificate"},
 	} {
 		if f.file == "" {
-			c.fault(f.key, "is missing: TLS between nodes needs all of cluster_tls; name the file with %s (\"leasehold tls\" makes them)", f.what)
+			c.fault(f.key, "is missing: TLS between nodes needs all of cluster_tls; "+
+				"name the file with %s (\"leasehold tls\" creates them)", f.what)
 		}
 	}
 	if err := cert.CheckNodeName(c.NodeID, c.ClusterName); err != nil && isName(c.NodeID) && isName(c.ClusterName) {

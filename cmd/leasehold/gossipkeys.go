@@ -39,7 +39,7 @@ func loadGossipKeys(path string) ([][]byte, error) {
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("gossip.key_file: %s holds no key: make one with 'leasehold operator gossip generate'", path)
+		return nil, fmt.Errorf("gossip.key_file: %s holds no key: create one with 'leasehold operator gossip generate'", path)
 	}
 	return keys, nil
 }

@@ -135,13 +135,13 @@ func (n *node) currentStatus() (status string, serves bool) {
 	leader := n.cluster.LeaderID()
 	switch {
 	case n.cluster.Ready() && !initialized:
-		return "leads a cluster that is not initialized: leasehold operator init", true
+		return "leading an uninitialized cluster: run leasehold operator init", true
 	case n.cluster.Ready():
 		return "leads", true
 	case n.cluster.IsLeader():
 		return "takes the lead", false
 	case leader == "":
-		return "waits for a leader", false
+		return "waiting for a leader", false
 	case n.cluster.StateAge() > health.MaxStateAge:
 		return "follows " + leader + ", catching up", false
 	default:

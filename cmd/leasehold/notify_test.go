@@ -79,7 +79,7 @@ func TestServiceManagerIsTold(t *testing.T) {
 	manager := listenNotify(t)
 	s := startTool(t, []string{"NOTIFY_SOCKET=" + manager.path, "WATCHDOG_USEC=300000"}, singleNodeArgs(t, "-bootstrap-expect=1")...)
 
-	early := manager.await(`^READY=1\nSTATUS=leads a cluster that is not initialized`)
+	early := manager.await(`^READY=1\nSTATUS=leading an uninitialized cluster`)
 	for _, m := range early {
 		if strings.Contains(m, "READY") {
 			t.Errorf("%q was told before the node served", m)
@@ -111,7 +111,7 @@ func TestServiceManagerWaitsForOthers(t *testing.T) {
 	manager := listenNotify(t)
 	startTool(t, []string{"NOTIFY_SOCKET=" + manager.path}, singleNodeArgs(t, "-bootstrap-expect=3",
 		"-gossip-address=127.0.0.1:0", "-gossip-retry-join="+harness.Refused(t))...)
-	early := manager.await(`^READY=1\nSTATUS=waits for a leader$`)
+	early := manager.await(`^READY=1\nSTATUS=waiting for a leader$`)
 	if len(early) > 0 {
 		t.Errorf("%q was told before", early)
 	}

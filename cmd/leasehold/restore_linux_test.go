@@ -17,7 +17,7 @@ func TestAReleaseWaitsForAPausedCluster(t *testing.T) {
 	if err := old.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	next.says(2, old.addr+" accepts connections but does not answer", snapshotCommand+"release")
+	next.says(2, old.addr+" accepts connections but does not respond", snapshotCommand+"release")
 	old.stop()
 	next.says(0, "Success", snapshotCommand+"release")
 }

@@ -89,12 +89,12 @@ func TestADrillNeverCallsATarget(t *testing.T) {
 	drill.says(0, "revoke_url", "read hooks/roles/ci")
 	for _, command := range []string{"write hooks/creds/ci ttl=1h", "lease renew -increment=2h " + id, "lease revoke -sync " + id,
 		"lease reconcile -fix hooks", "write hooks/config allowed_hosts=localhost"} {
-		drill.says(2, "(?s)this cluster is a drill.*Try: the same at the real cluster", command)
+		drill.says(2, "(?s)this cluster is a drill.*Try: the same command against the real cluster", command)
 	}
 	ofDrill := drill.backUp()
 	production.says(0, `(?m)^Drill +saved in a drill`, snapshotCommand+"inspect "+ofDrill)
 	production.says(0, `Leases +\d+\s*$`, snapshotCommand+"inspect "+backup)
-	production.says(2, "is of a drill", snapshotCommand+"restore -force "+ofDrill)
+	production.says(2, "is from a drill", snapshotCommand+"restore -force "+ofDrill)
 	production.says(1, `(?s)is a directory.*Try: one of the \.snap files`, snapshotCommand+"restore "+t.TempDir())
 	if saved, _ := os.ReadDir(backups); calls.Load() != 1 || len(saved) > 0 {
 		t.Errorf("the target had %d calls, want production's one; the drill has saved %v", calls.Load(), saved)
@@ -109,7 +109,7 @@ func TestAReleaseWaitsForTheOldClusterAndCanExtend(t *testing.T) {
 	backup := old.backUp()
 	next.says(0, `Leases +2\n`, snapshotCommand+"inspect "+backup) // with that of the root token
 	next.says(0, "restored and held", snapshotCommand+"restore -force "+backup)
-	next.says(2, old.addr+" answers as another running cluster", snapshotCommand+"release -extend")
+	next.says(2, old.addr+" responds as another running cluster", snapshotCommand+"release -extend")
 	next.says(2, "Code: 409", "delete sys/storage/raft/hold")
 	expiry := func() time.Time {
 		at, err := time.Parse(time.RFC3339Nano, next.says(0, `\S+`, "lease lookup -field=expire_time "+id)[0])

@@ -57,11 +57,11 @@ func (n *node) rereadKeys() {
 	}
 	n.problems.Report(health.ReloadFailed, "seal keys", err)
 	if err != nil {
-		n.log.Error("the seal keys were not read again: the previous ones stay in use", "keys", before, "err", err)
+		n.log.Error("the seal keys were not reloaded: the previous ones stay in use", "keys", before, "err", err)
 		return
 	}
 	if now := strings.Join(keys.IDs(), ", "); now != before {
-		n.log.Info("the seal keys were read again", "keys", now, "were", before)
+		n.log.Info("the seal keys were reloaded", "keys", now, "were", before)
 	}
 }
 

@@ -24,7 +24,7 @@ func TestWrongSealKey(t *testing.T) {
 	if err := os.WriteFile(keyFile, []byte(key(2)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, args, "seal.key_file: this node cannot open the cluster's keyring: the keyring needs the seal key with fingerprint ", ", and the key file has ")
+	refused(t, args, "seal.key_file: this node cannot open the cluster's keyring: the keyring needs the seal key with fingerprint ", ", but the key file has ")
 	if err := os.WriteFile(keyFile, []byte(key(1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestSIGHUPReadsSealKeys(t *testing.T) {
 		s.hangUp()
 	}
 	write(key(2) + "\n")
-	s.awaitMatch(`level=ERROR msg="the seal keys were not read again: the previous ones stay in use".*needs the seal key with fingerprint`)
+	s.awaitMatch(`level=ERROR msg="the seal keys were not reloaded: the previous ones stay in use".*needs the seal key with fingerprint`)
 	write(key(1) + "\n" + key(2) + "\n")
-	s.awaitMatch(`msg="the seal keys were read again".* keys="\w{8}, \w{8}"`)
+	s.awaitMatch(`msg="the seal keys were reloaded".* keys="\w{8}, \w{8}"`)
 }

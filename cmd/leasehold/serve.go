@@ -69,7 +69,7 @@ func (r reloader) reload(ctx context.Context, n *node, asked chan<- chan<- struc
 	c, err := r.reread()
 	n.problems.Report(health.ReloadFailed, "settings", err)
 	if err != nil {
-		n.log.Error("the settings were not read again", "err", err)
+		n.log.Error("the settings were not reloaded", "err", err)
 	} else if was := r.level.Level(); r.level.UnmarshalText([]byte(c.LogLevel)) == nil {
 		n.log.Info("reloading", "log_level", c.LogLevel, "was", was)
 		if changed := changedSettings(r.running, c); len(changed) > 0 {

@@ -53,9 +53,9 @@ func validateCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "validate FILE",
 		Short: "Check a configuration file",
-		Long: `Checks a configuration file together with the LEASEHOLD_ environment variables and the certificates and keys that they
-name, and lists every fault. What it accepts, "leasehold server" starts with. Run it as the node's user, who must be able to
-read the files.`,
+		Long: `Checks a configuration file together with the LEASEHOLD_ environment variables and the certificates
+and keys that they name, and lists every error. If it passes, "leasehold server" accepts the same
+configuration. Run it as the node's user, who must be able to read the files.`,
 		Example: "  leasehold validate /etc/leasehold/leasehold.hcl",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {

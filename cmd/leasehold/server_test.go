@@ -178,14 +178,14 @@ func TestAddressTaken(t *testing.T) {
 	defer taken.Close()
 	args, dir := single(t, key(1))
 	refused(t, append(args, "-listener-address="+taken.Addr().String()), "listener.address: listen tcp "+taken.Addr().String(),
-		"address already in use", "another process listens there; stop it, or choose another address")
+		"address already in use", "another process is listening there; stop it, or choose another address")
 	if _, err := os.Stat(filepath.Join(dir, "data")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the data directory was made: %v", err)
 	}
 	refused(t, append(args, "-listener-cluster-address="+taken.Addr().String()), "listen for peers", "address already in use",
-		"another process listens there")
+		"another process is listening there")
 	refused(t, append(args, "-gossip-address="+taken.Addr().String()), "gossip", "address already in use",
-		"another process listens there")
+		"another process is listening there")
 }
 
 // TestDataDirectory: a directory that is not writable, and one that another node has open.

@@ -20,7 +20,7 @@ type sources struct {
 func (s *sources) register(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&s.file, "config", "", "configuration file")
-	f.BoolVar(&s.dev, "dev", false, "one node in memory, for a first look")
+	f.BoolVar(&s.dev, "dev", false, "run a single in-memory node, for trying things out")
 	s.flagged = map[string]*string{
 		devListenAddress: f.String(flagName(devListenAddress), "", "address of the -dev server (VAULT_DEV_LISTEN_ADDRESS; default 127.0.0.1:8200)"),
 		devRootTokenID:   f.String(flagName(devRootTokenID), "", "root token of the -dev server (VAULT_DEV_ROOT_TOKEN_ID; default random)"),
@@ -44,7 +44,7 @@ func (s *sources) load(cmd *cobra.Command) (*loader, error) {
 	}
 	l, err := loadConfig(s.base(), s.file, os.Environ(), given)
 	if err != nil && s.file == "" && !s.dev {
-		err = fmt.Errorf("%w\n\nTry: -config=FILE with the settings of this node, or -dev for a first look", err)
+		err = fmt.Errorf("%w\n\nTry: -config=FILE with the settings of this node, or -dev to try things out", err)
 	}
 	return l, err
 }
@@ -62,7 +62,7 @@ func (s *sources) given(cmd *cobra.Command) (map[string]string, error) {
 	var wrong error
 	for _, name := range []string{"address", "token", "namespace"} {
 		if cmd.Flags().Changed(name) {
-			wrong = fmt.Errorf("-%s is for the commands that talk to a server; where a server listens is -%s", name, flagName("listener.address"))
+			wrong = fmt.Errorf("-%s is for client commands; to set where a server listens, use -%s", name, flagName("listener.address"))
 		}
 	}
 	given := make(map[string]string)

@@ -91,7 +91,7 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 		}
 	}
 	stranger := run(other, 4, 0)
-	stranger.awaitMatch(`the node that answered was refused.*signed by an authority that this node does not know`)
+	stranger.awaitMatch(`the node that responded was refused.*signed by an authority that this node does not know`)
 	tool := startTool(t, []string{"VAULT_ADDR=" + nodes[0].awaitURL(), "VAULT_TOKEN=root-of-three"}, "operator", "raft", "list-peers", "-ca-cert="+p.path("ca.pem"))
 	if code := tool.awaitEnd(); code != 0 || strings.Contains(tool.output(), "n4") {
 		t.Errorf("members: got %d\n%s\nwant the three", code, tool.output())

@@ -79,7 +79,7 @@ servers.`,
 	f.StringVar(&req.Cluster, "cluster-name", defaultConfig().ClusterName, "cluster_name of the nodes")
 	f.StringArrayVar(&req.Allow, "allow", nil, "DNS name (including subdomains), address or network that it may certify; may be repeated; default: any")
 	f.IntVar(&days, "days", authorityDays, "validity in days")
-	f.StringVar(&out, "out", "ca", "path of the output: the certificate is this and \".pem\", the key is this and \"-key.pem\"")
+	f.StringVar(&out, "out", "ca", "output path, to which \".pem\" is added for the certificate and \"-key.pem\" for the key")
 	return cmd
 }
 
@@ -104,7 +104,7 @@ listener.tls_client_ca_file is set.`,
 			case (req.Node == "") == (req.Client == ""):
 				return cli.Usagef("Missing -node or -client! Give the node_id of a node with -node, or a name with -client.")
 			case req.Client != "" && len(req.Names) > 0:
-				return cli.Usagef("-name is where a node is reached, and a client is not: leave it out.")
+				return cli.Usagef("-name is an address of a node, and does not apply to a client: leave it out.")
 			case !isName(req.Node + req.Client):
 				return fmt.Errorf("%q is not a valid name: use letters, digits, dots, dashes and underscores", req.Node+req.Client)
 			}
@@ -131,7 +131,7 @@ listener.tls_client_ca_file is set.`,
 	f.StringVar(&ca, "ca", "ca.pem", "certificate of the authority")
 	f.StringVar(&caKey, "ca-key", "ca-key.pem", "key of the authority")
 	f.IntVar(&days, "days", certDays, "validity in days")
-	f.StringVar(&out, "out", "", "path of the output: the certificate is this and \".pem\", the key is this and \"-key.pem\" (default the name)")
+	f.StringVar(&out, "out", "", "output path, to which \".pem\" is added for the certificate and \"-key.pem\" for the key (default: the name)")
 	return cmd
 }
 
@@ -145,7 +145,7 @@ func lifetimeOf(days int) (time.Duration, error) {
 func readAuthority(ca, caKey string) (*cert.Authority, error) {
 	certPEM, err := cert.ReadPEM(ca)
 	if err != nil {
-		return nil, fmt.Errorf("-ca: %w; \"leasehold tls ca create\" makes an authority", err)
+		return nil, fmt.Errorf("-ca: %w; \"leasehold tls ca create\" creates an authority", err)
 	}
 	keyPEM, err := cert.ReadPEM(caKey)
 	if err != nil {

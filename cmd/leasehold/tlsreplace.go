@@ -120,7 +120,7 @@ func caAddCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "add NEW.pem TRUSTED.pem",
 		Short:   "Add a CA to a file of trusted CAs",
-		Long:    `Adds the CAs of NEW.pem to TRUSTED.pem, unless it has them. The file keeps its owner and mode.`,
+		Long:    `Adds the CAs of NEW.pem to TRUSTED.pem, unless they are already in it. The file keeps its owner and mode.`,
 		Example: "  leasehold tls ca add next/ca.pem /etc/leasehold/tls/ca.pem",
 		Args:    exactArgs(2, "Name the new CA and the file of trusted CAs"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -130,7 +130,7 @@ func caAddCommand() *cobra.Command {
 			}
 			for _, c := range added {
 				if !c.IsCA {
-					return fmt.Errorf("%s holds a certificate that is not a CA's: %s", args[0], c.Subject)
+					return fmt.Errorf("%s contains a certificate that is not a CA: %s", args[0], c.Subject)
 				}
 				if !trusted.Has(c) {
 					trusted = append(trusted, c)

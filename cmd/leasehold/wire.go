@@ -222,7 +222,7 @@ func auditDir(c Config) string {
 // does not wrap the original error.
 func inUse(err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
-		return fmt.Errorf("%w: another process listens there; stop it, or choose another address", err)
+		return fmt.Errorf("%w: another process is listening there; stop it, or choose another address", err)
 	}
 	return err
 }

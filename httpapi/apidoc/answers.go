@@ -198,7 +198,8 @@ func (d *document) responsesOf(op *specOperation) object {
 		out[status] = object{"$ref": "#/components/responses/" + name}
 	}
 	if op.health {
-		told := object{"description": "The node's health, which the status also shows; or errors.", "headers": headersOf("default")}
+		told := object{"description": "The node's health, which is also reflected in the status code; " +
+			"or errors.", "headers": headersOf("default")}
 		if op.method != "head" {
 			told["content"] = jsonOf(anyOf([]object{refTo("Health"), refTo("ErrorBody")}))
 		}
@@ -213,7 +214,7 @@ func (d *document) responsesOf(op *specOperation) object {
 
 var successTexts = map[string]string{
 	"200": "Done.",
-	"202": "Started. X-Leasehold-Job contains the ID of the job that does it, if there is one.",
+	"202": "Started. X-Leasehold-Job contains the ID of the job, if there is one.",
 	"204": "Done. There is no data.",
 	"404": "Data about something that no longer exists; or errors.",
 }
@@ -256,7 +257,7 @@ func (d *document) commonResponses() object {
 	later := headersOf("default")
 	later["Retry-After"] = object{"$ref": "#/components/headers/RetryAfter"}
 	return object{
-		"Failed": object{"description": "The request failed. The texts give the reasons.", "headers": headersOf("default"), "content": failure},
+		"Failed": object{"description": "The request failed. The errors give the reasons.", "headers": headersOf("default"), "content": failure},
 		"Busy":   object{"description": "Too many requests: try again later.", "headers": later, "content": failure},
 		"Unavailable": object{"description": "There is no leader, or this node is shutting down. Nothing was changed: try again later.",
 			"headers": later, "content": failure},
@@ -268,7 +269,8 @@ func (d *document) commonResponses() object {
 // commonHeaders returns the headers of all responses.
 func commonHeaders() object {
 	return object{
-		"Index": object{"description": "The index of the state from which the response comes. A request with this header is not served from an older state.",
+		"Index": object{"description": "The index of the state that the response was read from. " +
+			"A request with this header is not served from an older state.",
 			"required": true, "schema": object{"type": "integer", "minimum": 0}},
 		"RequestID":  object{"description": "The ID of the request in logs and audit records.", "required": true, "schema": object{"type": "string"}},
 		"ErrorCode":  object{"description": "Identifies some errors for programs.", "schema": object{"type": "string"}},

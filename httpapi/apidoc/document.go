@@ -73,15 +73,15 @@ func Document(routes []Route) ([]byte, error) {
 	}, "", "  ")
 }
 
-const specText = "Leases, tokens and credentials with an end, in the manner of Vault's API.\n\n" +
-	"PUT is the same as POST. Vault's own document lists POST alone; here PUT has its operations too, since the stock " +
-	"command line and the Go clients send it, and what holds traffic against this document has to let it pass.\n\n" +
-	"The method LIST, which OpenAPI 3.0 cannot name, is the same as GET with list=true. With scan=true instead, a list of namespaces " +
-	"or of what is below a mount goes all the way down.\n\n" +
-	"With the header X-Vault-Wrap-TTL any answer with a body in an envelope is a WrappedAnswer instead. With help=1 in the query of a " +
-	"GET the answer is a Help. A parameter of a path below sys/, and {path} anywhere, may hold slashes. {mount_path} is where an engine " +
-	"or an auth method was enabled; what its type decides is told apart by mount_type, and " +
-	"x-leasehold-mounts says which types take an operation, and with which statuses it succeeds there."
+const specText = "Leases, tokens and expiring credentials, compatible with Vault's API.\n\nPUT is the same as POST. " +
+	"Vault's own document lists only POST. This one also lists PUT, because the stock command line and the Go clients send it, " +
+	"and tools that validate traffic against this document must accept it.\n\nThe method LIST, which OpenAPI 3.0 cannot express, " +
+	"is the same as GET with list=true. With scan=true instead, a list of namespaces or of the paths below a mount is recursive.\n\n" +
+	"With the header X-Vault-Wrap-TTL, any response whose body is an envelope becomes a WrappedAnswer. " +
+	"With help=1 in the query of a GET, the response is a Help. A parameter of a path below sys/, and {path} anywhere, " +
+	"may contain slashes. {mount_path} is where an engine or an auth method was enabled; " +
+	"mount_type distinguishes the schemas that depend on its type, and x-leasehold-mounts lists the types that support an operation, " +
+	"with the statuses that mean success for each."
 
 // document is an OpenAPI document under construction.
 type document struct {

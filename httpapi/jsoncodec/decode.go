@@ -49,7 +49,7 @@ func DecodeObject(data []byte) (map[string]any, error) {
 		return nil, err
 	}
 	if d.space(); d.at != len(data) {
-		return nil, fmt.Errorf("more than one JSON value: send one object, nothing is read from byte %d on", d.at)
+		return nil, fmt.Errorf("more than one JSON value: send one object; there is extra data at byte %d", d.at)
 	}
 	obj, _ := v.(map[string]any) // nil for null
 	return obj, nil

@@ -44,7 +44,7 @@ func Elements(data []byte, name string, limit int) (elements [][]byte, unknown [
 		}
 	}
 	if d.space(); d.at != len(data) {
-		return nil, nil, fmt.Errorf("more than one JSON value: send one object, nothing is read from byte %d on", d.at)
+		return nil, nil, fmt.Errorf("more than one JSON value: send one object; there is extra data at byte %d", d.at)
 	}
 	if !found {
 		return nil, nil, fmt.Errorf("%q is missing", name)

@@ -15,7 +15,7 @@ func TestDecodeObject(t *testing.T) {
 	for in, want := range map[string]string{
 		`{"a":[1,{"b":null}],"c":{},"d":"x\u00e9","e":true,"f":false}`: "",
 		` {} `: "", "": "", "  ": "", "null": "",
-		`nul`: "invalid character at byte 0", `nullx`: "more than one JSON value: send one object, nothing is read from byte 4 on", `{"a" 1}`: "invalid character at byte 5",
+		`nul`: "invalid character at byte 0", `nullx`: "more than one JSON value: send one object; there is extra data at byte 4", `{"a" 1}`: "invalid character at byte 5",
 		`{"a":1,}`: "invalid character at byte 7", `{,}`: "invalid character at byte 1", `{"a":[1,]}`: "invalid character at byte 8",
 		`{"a":01}`: "invalid number at byte 5", `{"a":1e}`: "invalid number at byte 5", `{"a":-}`: "invalid number at byte 5",
 		`{"a":tru}`: "invalid character at byte 8", `{"a":"\x"}`: "invalid escape in the string at byte 5",
@@ -98,7 +98,7 @@ func TestElements(t *testing.T) {
 		{`{"items":{}}`, `error: "items" is not a list`},
 		{`{}`, `error: "items" is missing`},
 		{`[1]`, `error: no object that begins with {"items": [`},
-		{`{"items":[1]} {}`, `error: more than one JSON value: send one object, nothing is read from byte 14 on`},
+		{`{"items":[1]} {}`, `error: more than one JSON value: send one object; there is extra data at byte 14`},
 		{`{"items":[1,]}`, `error: invalid character at byte 12`},
 	}
 	for _, tt := range tests {

@@ -23,7 +23,7 @@ import (
 // Mark is the byte-order mark, which has no meaning in UTF-8.
 const Mark = "\ufeff"
 
-var errHalfCharacter = errors.New("is in UTF-16 and has half a character at its end: save it again, as UTF-8")
+var errHalfCharacter = errors.New("is in UTF-16 and ends with an incomplete character: save it again, as UTF-8")
 
 // Decode returns data as UTF-8 without a byte-order mark. It accepts UTF-8 and UTF-16, with or without a mark. The error
 // names the likely encoding of the data and the remedy, and quotes none of the text.

@@ -31,7 +31,7 @@ func TestDecode(t *testing.T) {
 		}
 	}
 	for data, want := range map[string]string{
-		"\xff\xfe\x00\x00a\x00\x00\x00": "is in UTF-32", "\xff\xfea": "is in UTF-16 and has half a character at its end",
+		"\xff\xfe\x00\x00a\x00\x00\x00": "is in UTF-32", "\xff\xfea": "is in UTF-16 and ends with an incomplete character",
 		"a\nb\xfc":               "by the byte 0xFC on line 2, seems to be in ISO 8859-1 or Windows-1252: save it as UTF-8",
 		"\x80 and \xfc":          "by the byte 0x80 on line 1, seems to be in Windows-1252",
 		"# \xcf\xf0\xe0\xe2\xe0": "seems to be in a code page such as Windows-1251, GBK or Shift JIS",

@@ -18,7 +18,7 @@ func TestNewReader(t *testing.T) {
 		"\xfe\xff\x00{\x00\xe4":              "{ä",
 		"{\x00}\x00":                         "{}",
 		"\x00{\x00}":                         "{}",
-		"\xff\xfe{\x00}":                     "{is in UTF-16 and has half a character at its end: save it again, as UTF-8",
+		"\xff\xfe{\x00}":                     "{is in UTF-16 and ends with an incomplete character: save it again, as UTF-8",
 		"\xff\xfe\x00\x00{\x00\x00\x00":      "is in UTF-32: save it as UTF-8",
 	} {
 		for _, in := range []io.Reader{strings.NewReader(data), iotest.OneByteReader(strings.NewReader(data))} {

@@ -71,7 +71,7 @@ func (c *SealKeyChange) Status(members []SealKeyMember) (SealKeyStatus, error) {
 	for _, m := range members {
 		switch {
 		case !m.Answered:
-			s.Warnings = append(s.Warnings, m.ID+" does not answer: which keys it has is not known")
+			s.Warnings = append(s.Warnings, m.ID+" does not respond, so its keys are unknown")
 		case len(m.Keys) > 0 && !slices.Contains(m.Keys, id):
 			s.Warnings = append(s.Warnings, fmt.Sprintf("%s does not have the key in use, %s: it would not start again", m.ID, id))
 		}
@@ -90,9 +90,9 @@ func (c *SealKeyChange) Status(members []SealKeyMember) (SealKeyStatus, error) {
 	for _, m := range members {
 		switch {
 		case !m.Answered:
-			s.Missing = append(s.Missing, m.ID+" does not answer: bring it back, or take it out with 'operator raft remove-peer'")
+			s.Missing = append(s.Missing, m.ID+" does not respond: bring it back, or remove it with 'operator raft remove-peer'")
 		case m.Cleared != s.Change.Clear:
-			s.Missing = append(s.Missing, m.ID+" still removes from its disk what the old key opens")
+			s.Missing = append(s.Missing, m.ID+" is still removing data sealed with the old key from its disk")
 		default:
 			continue
 		}
@@ -123,8 +123,8 @@ func (c *SealKeyChange) Use(ctx context.Context, id string, members []SealKeyMem
 		}
 	}
 	if len(silent) > 0 {
-		return lease.Errorf(lease.Unavailable, "nothing was changed, since it is not known which keys each member has: %s does not answer; "+
-			"bring it back, or take it out with 'operator raft remove-peer'", strings.Join(silent, ", "))
+		return lease.Errorf(lease.Unavailable, "nothing was changed, because the keys of some members are unknown: %s does not respond; "+
+			"bring it back, or remove it with 'operator raft remove-peer'", strings.Join(silent, ", "))
 	}
 	key := c.barrier.keys.Load().Find(id)
 	if len(lack) > 0 || key == nil {
@@ -137,7 +137,7 @@ func (c *SealKeyChange) Use(ctx context.Context, id string, members []SealKeyMem
 	}
 	_, err = c.replica.Propose(ctx, cmd)
 	if err == nil {
-		c.log.Warn("the seal key was changed: all that is sealed is resealed", "key", id, "was", now)
+		c.log.Warn("the seal key was changed: all sealed data is being resealed", "key", id, "was", now)
 	}
 	return err
 }
@@ -211,6 +211,6 @@ func (c *SealKeyChange) AdoptSnapshot(state *fsm.State) error {
 	if err != nil {
 		return lease.AsError(err)
 	}
-	c.log.Warn("the snapshot was sealed with another seal key than the one in use: it is put under that", "was", by, "key", key.ID())
+	c.log.Warn("the snapshot was sealed with another seal key: it is resealed with the key in use", "was", by, "key", key.ID())
 	return nil
 }

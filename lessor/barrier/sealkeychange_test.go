@@ -208,7 +208,7 @@ func TestTheSealKeyChangeWaitsForAll(t *testing.T) {
 	members[1].Keys = []string{old}
 	lessortest.WantError(t, use(members), lease.Conflict, "the key "+anew.ID()+" is not on n2: add it")
 	members[1] = barrier.SealKeyMember{ID: "n2"}
-	lessortest.WantError(t, use(members), lease.Unavailable, "n2 does not answer")
+	lessortest.WantError(t, use(members), lease.Unavailable, "n2 does not respond")
 	if err := w.Barrier.SetSealKeys(seal.StaticKeys{anew}); err == nil {
 		t.Error("a node forgot the key in use")
 	}
@@ -225,9 +225,9 @@ func TestTheSealKeyChangeWaitsForAll(t *testing.T) {
 	var clear uint64
 	w.State.Read(func(v *fsm.View) { clear = v.Cluster().SealChange.Clear })
 	members[0].Cleared = clear
-	lessortest.WantError(t, finish(members), lease.Conflict, "n2 still removes from its disk what the old key opens")
+	lessortest.WantError(t, finish(members), lease.Conflict, "n2 is still removing data sealed with the old key from its disk")
 	members[1].Answered = false
-	lessortest.WantError(t, finish(members), lease.Conflict, "n2 does not answer")
+	lessortest.WantError(t, finish(members), lease.Conflict, "n2 does not respond")
 	members[1].Answered, members[1].Cleared = true, clear
 	for range 2 {
 		if err := finish(members); err != nil {

@@ -42,7 +42,7 @@ func NewRotationLog(r *replica.Replica, record func(...audit.Event), log *slog.L
 		outcomes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "leasehold_rotations_total",
 			Help: "Attempts to rotate the password of a static role or a connection."}, []string{"result"}),
 		delay: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_rotation_delay_seconds",
-			Help:    "Time from the date of a scheduled rotation to its beginning.",
+			Help:    "Time from when a scheduled rotation is due until it starts.",
 			Buckets: []float64{.001, .005, .01, .05, .1, .25, .5, 1, 2.5, 10, 60, 600}}),
 	}
 	l.outcomes.WithLabelValues("ok")

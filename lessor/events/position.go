@@ -34,7 +34,7 @@ func (p Position) String() string {
 
 // ParsePosition reads what String returned. The error is Invalid.
 func ParsePosition(text string) (Position, error) {
-	bad := lease.Errorf(lease.Invalid, "this is not the ID of an event: send the last one that the stream gave, or none")
+	bad := lease.Errorf(lease.Invalid, "this is not an event ID: send the last ID that the stream sent, or none")
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(text) > maxPosition || len(b) < 9 || b[0] != positionFormat {
 		return Position{}, bad

@@ -23,7 +23,7 @@ func (t *Table) Freeze(ctx context.Context, ns, path, reason string, d time.Dura
 	case m == nil:
 		return lease.Invalidf("no mount at %q", lease.Printable(path)).WithCode(lease.CodeMountNotFound)
 	case strings.TrimSpace(reason) == "":
-		return lease.Invalidf("reason must be specified: say why nothing may be destroyed")
+		return lease.Invalidf("reason must be specified: say why the mount is frozen")
 	case len(reason) > maxReason:
 		return lease.Invalidf("reason: at most %d bytes are allowed", maxReason)
 	case d < 0 || d > maxFreeze:

@@ -42,7 +42,8 @@ func namespaceName(name string) (string, error) {
 	case name == "":
 		return "", lease.Invalidf("missing namespace path: name the namespace")
 	case strings.Contains(name, "/"):
-		return "", lease.Invalidf("namespace path %q has several segments: make them one by one, each from within its parent", lease.Printable(name))
+		return "", lease.Invalidf("namespace path %q has several segments: "+
+			"create them one by one, each from within its parent", lease.Printable(name))
 	case reservedNamespaces[name]:
 		return "", lease.Invalidf("%q is a reserved path and cannot be used as a namespace", name)
 	}

@@ -143,7 +143,7 @@ var (
 	errGone    = errors.New("the mount is gone, or is being disabled")
 	errMoving  = errors.New("the mount is being moved, which waits for its leases to be revoked")
 	errFrozen  = errors.New("the mount is frozen")
-	errDown    = errors.New("the mount's target does not answer")
+	errDown    = errors.New("the mount's target does not respond")
 	errForeign = errors.New("the state comes from another cluster, and no operator has compared the mount with its target")
 )
 

@@ -127,7 +127,7 @@ func (a *account) obstacle(now lease.Time, held error) string {
 	case a.due.At > now:
 		return "it waits until " + a.due.At.Std().Format(time.RFC3339)
 	case a.running:
-		return "it is under way"
+		return "it is in progress"
 	}
-	return "it waits for other rotations"
+	return "it is waiting for other rotations"
 }

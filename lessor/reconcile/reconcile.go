@@ -84,7 +84,7 @@ type Report struct {
 }
 
 // ErrNoInventory is returned for mounts whose backend cannot list the items at its target.
-var ErrNoInventory = lease.Errorf(lease.Unsupported, "the engine of this mount cannot list what is at its target")
+var ErrNoInventory = lease.Errorf(lease.Unsupported, "the engine of this mount cannot list the credentials at its target")
 
 // Reconcile compares the leases of a mount with the inventory of its target. With fix it destroys items that belong to no
 // lease, if they carry this cluster's mark and are older than the deadline of an intent. It must run on the leader, because
@@ -140,7 +140,7 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, fix boo
 		return nil, lease.ErrRestoreHold
 	}
 	if fix && m.IsFrozen(begun) {
-		return nil, revocation.FrozenError(m, "compare without fix, or thaw it: nothing is destroyed there meanwhile")
+		return nil, revocation.FrozenError(m, "compare without fix, or thaw the mount: nothing is destroyed while it is frozen")
 	}
 	large := &largeInventoryLock{slot: r.large}
 	defer large.unlock()

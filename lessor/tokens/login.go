@@ -117,7 +117,7 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 		return nil, err
 	}
 	if err := lease.CheckPath(t.LeaseID); err != nil {
-		return nil, lease.Invalidf("no lease ID can be made of this path: %v", err)
+		return nil, lease.Invalidf("this path cannot be used in a lease ID: %v", err)
 	}
 	cmd.Token = fsm.TokenRecord(t)
 	source := &lease.Source{Namespace: t.Namespace, MountID: cmd.MountId, Role: t.Role, Kind: lease.OfToken}

@@ -37,7 +37,7 @@ func (s *Store) GenerateRoot(ctx context.Context, r seal.RootRequest, from netip
 	s.replica.Read(func(v *fsm.View) { mount = v.Cluster().TokenMountID })
 	err = s.barrier.Store(mount).CompareAndSwap(ctx, rootRequests+hex.EncodeToString(r.Nonce), "", []byte{1}, 2*seal.RootRequestLife)
 	if errors.Is(err, lease.ErrChanged) {
-		return nil, lease.Errorf(lease.Conflict, "this request was carried out before: make another one")
+		return nil, lease.Errorf(lease.Conflict, "this request was already used: create a new one")
 	} else if err != nil {
 		return nil, err
 	}

@@ -114,7 +114,7 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 	case err != nil:
 		return nil, err
 	case d.token.Parent != "" && ancestors > maxAncestors:
-		return nil, lease.Invalidf("the token would descend from more than %d others: make it with one of those, or as an orphan", maxAncestors)
+		return nil, lease.Invalidf("the token would have more than %d ancestors: create it with one of them, or as an orphan", maxAncestors)
 	}
 	made, err := s.propose(ctx, caller, d.token, req.ID, &command.CreateToken{Ttl: int64(req.TTL), NeverExpires: d.never,
 		Address: s.replica.ClientAddress(req.ClientAddr)})

@@ -280,7 +280,7 @@ func TestS17_ALineOfTokensHasAnEnd(t *testing.T) {
 		caller = w.NewToken(caller, tokens.Request{}).Token
 	}
 	_, err := w.Tokens.Create(context.Background(), caller, tokens.Request{Path: "auth/token/create"})
-	lessortest.WantError(t, err, lease.Invalid, "more than 1000 others")
+	lessortest.WantError(t, err, lease.Invalid, "more than 1000 ancestors")
 	if _, err := w.Tokens.Create(context.Background(), caller, tokens.Request{Path: "auth/token/create-orphan", Orphan: true}); err != nil {
 		t.Errorf("an orphan: %v", err)
 	}

@@ -98,8 +98,8 @@ func (s *stack) join(node int) {
 	s.compose("--profile", "extra", "up", "-d", name)
 	s.eventually("both sides log that "+name+" is refused", func() bool {
 		own := s.compose("logs", name)
-		return strings.Contains(own, "the cluster does not let this node in") && strings.Contains(own, "presented no join token") &&
-			strings.Contains(s.compose("--profile", "extra", "logs"), "a node was not let in")
+		return strings.Contains(own, "the cluster refuses to admit this node") && strings.Contains(own, "presented no join token") &&
+			strings.Contains(s.compose("--profile", "extra", "logs"), "a node was not admitted")
 	})
 	if got := s.voters(0); got != node {
 		s.t.Errorf("got %d voters before there is a token, want %d", got, node)

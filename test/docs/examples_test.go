@@ -62,7 +62,7 @@ export MY_LEASE=$(lease); leasehold lease revoke -sync $MY_LEASE; lease`,
 	{page: "who-leased-this.md", block: "format=csv", with: []string{"=database", "=postgresql"}, after: "grep readonly leases.csv"},
 	// Go builds its pprof tool at the first use, which takes too long here.
 	{page: "configuration.md", block: "pprof -top", with: []string{"seconds=10", "seconds=1", "go tool pprof -top", "gzip -t <"}},
-	{page: "audit.md", block: "audit verify audit.log.1", prints: `records 1 to \d+ follow`,
+	{page: "audit.md", block: "audit verify audit.log.1", prints: `records 1 to \d+ form`,
 		before: "mv audit.log audit.log.1; on n1 systemctl reload leasehold; eventually test -e audit.log; leasehold secrets list"},
 
 	// One namespace stands for Vault, and another one for the new cluster.

@@ -40,7 +40,7 @@ func TestJWTPage(t *testing.T) {
 			t.Errorf("%s: the token is\n%s", path, out)
 		}
 	}
-	if out := run(t, dir, "leasehold login -explain -method=jwt -path=github role=deploy jwt=@gitlab"); !strings.Contains(out, "no key of the issuer has signed it") {
+	if out := run(t, dir, "leasehold login -explain -method=jwt -path=github role=deploy jwt=@gitlab"); !strings.Contains(out, "it is not signed by any key of the issuer") {
 		t.Errorf("a token of another issuer is explained by\n%s", out)
 	}
 	run(t, dir, prelude+blocks[2].text)

@@ -13,7 +13,7 @@ import (
 func TestAcrossElectionsRepeatsOnlyWhatAnElectionExplains(t *testing.T) {
 	const (
 		refused = `{"errors":["the cluster has no leader: nothing was done, try again"]}`
-		unknown = `{"errors":["the leader was lost while it served the request: it may have happened, look first"]}`
+		unknown = `{"errors":["the leader was lost while it served the request: it may have happened, check before you retry"]}`
 	)
 	for _, test := range []struct {
 		name     string
@@ -27,7 +27,7 @@ func TestAcrossElectionsRepeatsOnlyWhatAnElectionExplains(t *testing.T) {
 		{"an unknown outcome is repeated if that is harmless", EvenIfDone, []string{unknown, refused, ""}, 3},
 		{"a wrong response after an election stands", EvenIfDone, []string{refused, "invalid lease", ""}, 2},
 		{"another 503 stands", EvenIfDone, []string{"too many writes are waiting", ""}, 1},
-		{"another 504 stands", EvenIfDone, []string{"the request took too long: it may have happened, look first", ""}, 1},
+		{"another 504 stands", EvenIfDone, []string{"the request took too long: it may have happened, check before you retry", ""}, 1},
 	} {
 		attempts := 0
 		AcrossElections(test.repeat, func() string {

@@ -252,7 +252,7 @@ func (c *cluster) plantNodes(t *testing.T, secrets canaries) {
 	c.stabilizeFor("1s")
 	c.configure(4, "join_token_file = \""+file+"\"\n")
 	c.script("start", "4")
-	eventually(t, "node 4 to say why it is not let in", func() bool { return strings.Contains(c.log(4), "the cluster does not let this node in") })
+	eventually(t, "node 4 to say why it is not let in", func() bool { return strings.Contains(c.log(4), "the cluster refuses to admit this node") })
 	token := c.must(200, 2, "POST", "sys/storage/raft/join-token", `{"node_id":"n4"}`).field("data.token")
 	if err := os.WriteFile(file, []byte(secrets.add(t, "join token", token)), 0o600); err != nil {
 		t.Fatal(err)

@@ -56,7 +56,7 @@ func TestS2_AnOperatorConfirmsThatALongOutagePassed(t *testing.T) {
 	}
 	eventually(t, "a leader", func() bool { return c.lookup(1, short).status == 200 })
 	out, errs, code := c.CLI("operator", "clock")
-	if code != 0 || !strings.Contains(out, "by which 1 leases and tokens end") || !strings.Contains(out, "no answer") ||
+	if code != 0 || !strings.Contains(out, "which would expire 1 leases and tokens") || !strings.Contains(out, "no answer") ||
 		!strings.Contains(errs, "leasehold operator clock confirm") {
 		t.Errorf("operator clock: exit code %d: %s%s", code, out, errs)
 	}

@@ -27,7 +27,7 @@ func TestGracefulStop(t *testing.T) {
 		t.Errorf("writes that failed twice: got %d, want none; the first: %s", len(l.failed), l.failed[0])
 	}
 	for _, node := range c.others() {
-		for _, missed := range []string{"leadership was not handed over", "the leader's process has ended"} {
+		for _, missed := range []string{"leadership was not handed over", "the leader's process has exited"} {
 			if strings.Contains(c.log(node), missed) {
 				t.Errorf("node %d logs %q, want a handover", node, missed)
 			}

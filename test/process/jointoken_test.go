@@ -29,11 +29,11 @@ func TestT9_JoinByTheCommandLine(t *testing.T) {
 	c.configure(4, "join_token_file = \""+token+"\"\n")
 	c.script("start", "4")
 	eventually(t, "node 4 to say why it is not let in", func() bool {
-		return strings.Contains(c.log(4), "the cluster does not let this node in") && strings.Contains(c.log(4), "presented no join token")
+		return strings.Contains(c.log(4), "the cluster refuses to admit this node") && strings.Contains(c.log(4), "presented no join token")
 	})
 	eventually(t, "the leader says that it refused node 4", func() bool {
 		log := c.log(c.leader())
-		return strings.Contains(log, "a node was not let in") && strings.Contains(log, "id=n4")
+		return strings.Contains(log, "a node was not admitted") && strings.Contains(log, "id=n4")
 	})
 	c.tryRaftJoin(4)
 	made, err := c.cli(2, "operator", "raft", "join-token", "-field=token", "n4")

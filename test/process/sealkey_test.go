@@ -169,7 +169,7 @@ func (c *sealKeyChange) startWithOneKey() {
 		c.write(key)
 	}
 	restart(c.old)
-	c.refused("needs the seal key with fingerprint "+c.anew.ID()+", and the key file has "+c.old.ID(), "start", strconv.Itoa(node))
+	c.refused("needs the seal key with fingerprint "+c.anew.ID()+", but the key file has "+c.old.ID(), "start", strconv.Itoa(node))
 	restart(c.anew)
 	c.script("start", strconv.Itoa(node))
 	c.write(c.old, c.anew)

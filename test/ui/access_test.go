@@ -93,15 +93,15 @@ func TestAccessibilityTree(t *testing.T) {
 	p.logIn(cluster.Token)
 	p.sees("What expires next")
 	check("the overview", append(frame, "heading Overview", "region Irrevocable leases", "link Look at them", "region What expires next", "heading Rates",
-		"image Active leases by time to their end. *", "table Leases per second", "image Issued since this page was opened", "region Cluster", "region By prefix", "link access/")...)
+		"image Active leases by time until they expire. *", "table Leases per second", "image Issued since this page was opened", "region Cluster", "region By prefix", "link access/")...)
 	p.goTo("leases/access")
 	p.sees("1 lease")
 	check("a prefix", append(frame, "navigation Prefix", "heading access/", "navigation Prefixes", "searchbox Names that begin with", "button Close access/",
 		"table Below access/", "columnheader Name", "columnheader Ends", "link creds/", "button Revoke all …")...)
 	p.press("main", "Revoke all …")
-	p.sees("To go on, type the prefix:")
+	p.sees("To continue, type the prefix:")
 	p.until("the dialog alone", `document.querySelector("dialog").open`)
-	if lines := fmt.Sprint(p.accessibilityTree()); !strings.Contains(lines, "dialog Revoke a prefix") || !strings.Contains(lines, "textbox To go on, type the prefix:") || strings.Contains(lines, "navigation Main") {
+	if lines := fmt.Sprint(p.accessibilityTree()); !strings.Contains(lines, "dialog Revoke a prefix") || !strings.Contains(lines, "textbox To continue, type the prefix:") || strings.Contains(lines, "navigation Main") {
 		t.Errorf("the dialog is told as %s", lines)
 	}
 	p.press("dialog", "Cancel")

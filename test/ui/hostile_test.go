@@ -43,7 +43,7 @@ func TestHostileNames(t *testing.T) {
 	p.goTo("leases/" + path)
 	p.until("the lease", `document.querySelectorAll(".leases tbody tr").length === 1`)
 	p.press("main", "Revoke all …")
-	p.sees("1 lease below "+path+"/", "To go on, type the prefix:")
+	p.sees("1 lease below "+path+"/", "To continue, type the prefix:")
 	p.press("dialog", "Cancel")
 	p.goTo("irrevocable")
 	p.sees(said)
@@ -120,7 +120,7 @@ path "sys/leases/lookup" { capabilities = ["update"] }`)
 		}
 		p.goTo("leases/" + path)
 		p.press("main", "Revoke all …")
-		p.sees("To go on, type the prefix:")
+		p.sees("To continue, type the prefix:")
 		inside(p, "the dialog", size)
 		p.press("dialog", "Cancel")
 	}

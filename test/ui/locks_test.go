@@ -49,7 +49,7 @@ func TestLocks(t *testing.T) {
 	}
 
 	ask(t, 204, "PUT", "sys/leases/revoke/"+first.Lease().ID, `{"sync":true}`)
-	p.sees("its holder may still be at work")
+	p.sees("its holder may still be running")
 	p.press("[data-lock]", "Break …")
 	p.press("dialog", "Break the lock")
 	p.sees("The lock is broken.", "host=<b>turns-bob</b>")

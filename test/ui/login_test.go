@@ -95,7 +95,7 @@ func TestRefusedByAnIdentityProvider(t *testing.T) {
 	p.keys(kb.Enter)
 	p.sees("allowed_redirect_uris lack " + cluster.Nodes[0] + "/ui/vault/auth/strict/oidc/callback")
 	p.run(chromedp.Navigate(cluster.Nodes[0] + "/ui/vault/auth/strict/oidc/callback?code=a&state=b"))
-	p.sees("This login did not begin in this tab")
+	p.sees("This login did not start in this tab")
 }
 
 // TestLogInByPassword logs in with the keyboard alone, at a method that is not listed, in a namespace, on a narrow screen.

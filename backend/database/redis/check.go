@@ -126,7 +126,7 @@ func (n *node) checkInfo(ctx context.Context, known int) string {
 	info, err := replies[0].Text()
 	switch {
 	case err != nil:
-		return replyError(n.addr, cmd, err).Error() + ", so a restart can go unnoticed, and so do nodes that the connection does not name"
+		return replyError(n.addr, cmd, err).Error() + ", so restarts can go unnoticed, as can nodes that the connection does not name"
 	case n.config.Topology != Listed:
 		return ""
 	case known == 1 && infoField(info, "cluster_enabled") == "1":

@@ -95,7 +95,7 @@ func transportError(addr string, err error) *Error {
 	case errors.As(err, new(tls.RecordHeaderError)):
 		e.Kind, e.Reason = Refused, "it does not speak TLS on this port"
 	case errors.Is(err, context.DeadlineExceeded), isNet && netErr.Timeout():
-		e.Kind, e.Reason = Hanging, "it does not answer in time"
+		e.Kind, e.Reason = Hanging, "it does not respond in time"
 	case errors.Is(err, syscall.EHOSTUNREACH): // reported after seconds if the machine is off
 		e.Kind, e.Reason = Hanging, "no route to its host"
 	case errors.As(err, new(*net.DNSError)):
@@ -136,7 +136,7 @@ func replyError(addr string, cmd command, err error) *Error {
 	case isUnknown(err):
 		e.Reason = fmt.Sprintf("it does not have the command %s", cmd[0])
 	default:
-		e.Reason = fmt.Sprintf("it answers %s with an error: see its log", cmd.name())
+		e.Reason = fmt.Sprintf("it responds to %s with an error: see its log", cmd.name())
 	}
 	return e
 }

@@ -15,7 +15,7 @@ func TestWrongAndDangerousRulesAreNamed(t *testing.T) {
 	_, err := m.try("roles/app", params{"creation_statements": `["nopass"]`})
 	wantText(t, err, "creation_statements: rule 1 (nopass)")
 	_, err = m.try("roles/app", params{"revocation_statements": "ACL DELUSER"})
-	wantText(t, err, "there are none for Redis")
+	wantText(t, err, "Redis does not support them")
 	wantText(t, m.write("roles/app", params{"creation_statements": []any{"~*", "+@all", "(+get ~a)"}}), "after its lease has ended")
 	wantText(t, m.issue().warnings, "after its lease has ended")
 	m.write("roles/app", params{"creation_statements": `["~*", "+@raed"]`})
@@ -36,7 +36,7 @@ func TestWrongConnectionsAreNamed(t *testing.T) {
 		"address 1 is not of the form": {"nodes": srv.Host},
 		"is not of the form redis://":  {"connection_url": srv.Addr},
 		"belong together":              {"sentinels": srv.Addr},
-		"is no CIDR block":             {"nodes": srv.Addr, "allowed_networks": "lan"},
+		"is not a CIDR block":          {"nodes": srv.Addr, "allowed_networks": "lan"},
 		"none, aclfile or rewrite":     {"nodes": srv.Addr, "persistence": "always"},
 		"refuses the account":          {"nodes": srv.Addr, "password": "wrong"},
 		"connection refused":           listed(srv, stopped),

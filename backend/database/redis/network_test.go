@@ -18,7 +18,7 @@ func TestT24_RepliesAreLimitedAndNeverQuoted(t *testing.T) {
 		"*2000000000\r\n":              "too large",
 		strings.Repeat("*1\r\n", 5000): "too large",
 		"HTTP/1.1 400 Bad Request\r\n": "not that of a Redis server",
-		"-ERR words of the server\r\n": "answers AUTH with an error",
+		"-ERR words of the server\r\n": "responds to AUTH with an error",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			dialer := dialtest.InMemory()

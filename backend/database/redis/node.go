@@ -53,7 +53,7 @@ func (n *node) do(ctx context.Context, cmds ...command) ([]*goredis.Cmd, error) 
 		return nil, err
 	}
 	if n.tripped() {
-		return nil, &Error{Addr: n.addr, Kind: Hanging, Reason: "it does not answer in time", unsent: true}
+		return nil, &Error{Addr: n.addr, Kind: Hanging, Reason: "it does not respond in time", unsent: true}
 	}
 	watch := awake.Start(ctx)
 	limited, cancel := context.WithTimeout(ctx, nodeTimeout)

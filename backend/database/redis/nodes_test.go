@@ -82,7 +82,7 @@ func TestANodeThatHangsDelaysOnlyOneCall(t *testing.T) {
 	m := newMount(t, params{"nodes": []any{nodes[0].Addr, proxy.Addr}})
 	proxy.Plant(dbtest.Fault{At: []string{"SETUSER", "WHOAMI"}, Hang: true})
 	first := m.issue()
-	wantText(t, first.warnings, proxy.Addr, "does not answer")
+	wantText(t, first.warnings, proxy.Addr, "does not respond")
 	proxy.Plant(dbtest.Fault{At: []string{"WHOAMI"}, Hang: true}) // only probes hang, so a call that is sent would succeed
 	second := m.issue()
 	second.wantAt(true, nodes[0])
@@ -170,7 +170,7 @@ func TestANewLeaderReachesTheNodesWhileTheNamedServerIsDown(t *testing.T) {
 		config      params
 		hint        string
 	}{
-		{sentinel, replicated[0], bySentinel(sentinel, "127.0.0.0/8"), "further nodes"},
+		{sentinel, replicated[0], bySentinel(sentinel, "127.0.0.0/8"), "other nodes"},
 		{cluster[0], cluster[1], params{"nodes": cluster[0].Addr, "cluster": true, "allowed_networks": "127.0.0.0/8"}, "gone_nodes"},
 	} {
 		m := newMount(t, tc.config)

@@ -19,9 +19,9 @@ func TestL16_APauseOpensNoBreakerOfANode(t *testing.T) {
 			silent := dialer.Listen(t)
 			d := redis.Open(redis.Config{Dialer: dialer, Topology: redis.Listed, Addrs: []string{silent.Addr().String()}, MaxOpen: 1})
 			defer d.Close()
-			wantText(t, d.Ping(ctx), "does not answer in time")
+			wantText(t, d.Ping(ctx), "does not respond in time")
 			begun := time.Now()
-			wantText(t, d.Ping(ctx), "does not answer in time")
+			wantText(t, d.Ping(ctx), "does not respond in time")
 			if tried := time.Since(begun) > 0; tried != paused {
 				t.Errorf("paused %v: the next call tried the node: %v", paused, tried)
 			}

@@ -34,7 +34,7 @@ func ParseRules(texts []string) (Rules, error) {
 	for _, text := range texts {
 		list := []string{text}
 		if strings.HasPrefix(strings.TrimSpace(text), "[") && json.Unmarshal([]byte(text), &list) != nil {
-			return nil, errors.New(`this is no JSON list of texts: write ACL rules such as ["~app:*", "+@read"]`)
+			return nil, errors.New(`this is not a JSON list of strings: write ACL rules such as ["~app:*", "+@read"]`)
 		}
 		// No rule contains white space, and the server joins the parts of a selector again.
 		rules, size = append(rules, strings.Fields(strings.Join(list, " "))...), size+len(text)
@@ -73,7 +73,7 @@ func checkRule(rule string) error {
 	case strings.ContainsAny(word[:1], "~%&+-"), slices.Contains(wordRules, word), strings.HasPrefix(word, "db="):
 		return nil
 	}
-	return fmt.Errorf("(%.40q) is no ACL rule: a rule begins with ~ or %% for keys, & for channels, or + or - for commands", rule)
+	return fmt.Errorf("(%.40q) is not an ACL rule: a rule begins with ~ or %% for keys, & for channels, or + or - for commands", rule)
 }
 
 // escapes are the commands with which a user can keep its access after it was deleted, or delete the account that would delete it.

@@ -31,8 +31,8 @@ func TestRules(t *testing.T) {
 		`["#00"]`:                     "changes the user's passwords",
 		`["~{{name}}:*"]`:             "placeholder",
 		`["(+get"]`:                   "no closing parenthesis",
-		`['~a']`:                      "no JSON list",
-		"CREATE ROLE a":               `("CREATE") is no ACL rule`,
+		`['~a']`:                      "not a JSON list",
+		"CREATE ROLE a":               `("CREATE") is not an ACL rule`,
 		strings.Repeat("+get ", 513):  "at most 512",
 	} {
 		rules, err := redis.ParseRules([]string{text})

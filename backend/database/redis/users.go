@@ -109,7 +109,7 @@ func (d *Deployment) Create(ctx context.Context, u *User) (warnings []string, er
 		case m.primary:
 			return nil, errs[i]
 		default:
-			warnings = append(warnings, fmt.Sprintf("one node gets the user later, when it works again: %s", errs[i]))
+			warnings = append(warnings, fmt.Sprintf("one node will get the user once it recovers: %s", errs[i]))
 		}
 	}
 	if doubt != nil {
@@ -163,7 +163,7 @@ func (d *Deployment) Delete(ctx context.Context, name string) error {
 	case err != nil:
 		return &Incomplete{fmt.Errorf("%w (if a node is gone for good, add it to gone_nodes)", err)}
 	case doubt != nil:
-		return &Incomplete{fmt.Errorf("%w (it has to tell whether there are further nodes)", doubt)}
+		return &Incomplete{fmt.Errorf("%w (it must report whether there are other nodes)", doubt)}
 	}
 	return nil
 }

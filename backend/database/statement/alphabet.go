@@ -30,7 +30,7 @@ func (t *Template) CheckAlphabet(placeholder, alphabet string) error {
 				return fmt.Errorf("%q cannot be escaped where {{%s}} is inside a longer text, such as a DO block: "+
 					"only ASCII letters, digits, and _ - . are safe there", c, placeholder)
 			case !t.setsPassword() && (c > unicode.MaxASCII || strings.ContainsRune("'\"`\\", c)):
-				return fmt.Errorf("%q may not stay text where {{%s}} is handed on, as to a function: "+
+				return fmt.Errorf("%q may be interpreted as SQL where {{%s}} is passed on, as to a function: "+
 					"only ASCII without quotes and backslashes is safe there", c, placeholder)
 			}
 		}

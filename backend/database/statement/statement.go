@@ -82,7 +82,7 @@ func Parse(syntax Syntax, text string) ([]*Template, error) {
 	}
 	for _, t := range s.done {
 		if last := t.pieces[len(t.pieces)-1]; syntax == MySQL && last.place == bare && strings.HasSuffix(last.text, "--") {
-			return nil, errors.New("has a statement that ends in --, which is a comment there and none elsewhere: leave it out")
+			return nil, errors.New("has a statement that ends in --, which only some servers read as a comment: leave it out")
 		}
 	}
 	if n := len(s.done); n > MaxStatements {

@@ -103,7 +103,8 @@ func (c Claims) CheckAudience(bound []string) error {
 	case len(bound) == 0 && len(audiences) > 0:
 		return fmt.Errorf("audience claim found in JWT but no audiences bound to the role: put %s into bound_audiences", show(named))
 	case len(bound) > 0 && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(bound, a) }):
-		return fmt.Errorf("invalid audience (aud) claim: audience claim does not match any expected audience: it is %s, and bound_audiences %s",
+		return fmt.Errorf("invalid audience (aud) claim: audience claim does not match any expected audience: "+
+			"it is %s, and bound_audiences is %s",
 			show(named), show(bound))
 	}
 	return nil

@@ -22,7 +22,7 @@ func (r Rules) Check(c Claims, globs bool) error {
 			return fmt.Errorf("claim %q is missing", name)
 		}
 		if !matchAny(list(r[name]), list(has), globs) {
-			return fmt.Errorf("claim %q does not match any associated bound claim values: it is %s, and the role asks for %s%s",
+			return fmt.Errorf("claim %q does not match any associated bound claim values: it is %s, and the role requires %s%s",
 				name, show(has), show(r[name]), hint(list(r[name]), list(has)))
 		}
 	}

@@ -20,8 +20,8 @@ func auditCommand(t *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit",
 		Short: "Measure what an audit device costs",
-		Long: `Issues leases with and without a file device in turn, so that both meet the same machine, and
-prints the two rates and what is lost. Every node writes the file.`,
+		Long: `Issues leases with and without a file audit device, alternating so that both runs see the same
+machine, and prints both rates and the difference. Every node writes the file.`,
 		Example: "  leasehold bench audit -clients=64 -duration=5s",
 		Args:    cli.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -58,8 +58,8 @@ prints the two rates and what is lost. Every node writes the file.`,
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&clients, "clients", 64, "connections at work at once")
-	f.IntVar(&rounds, "rounds", 3, "how often both are measured")
+	f.IntVar(&clients, "clients", 64, "number of concurrent connections")
+	f.IntVar(&rounds, "rounds", 3, "number of rounds")
 	f.DurationVar(&duration, "duration", 5*time.Second, "length of one measurement")
 	f.StringVar(&file, "file", "", "file of the audit device, on each node (default: a temporary one)")
 	return cmd
@@ -107,7 +107,7 @@ func (t *target) issueRate(c *cobra.Command, clients int, duration time.Duration
 	}
 	s.print(c.OutOrStdout(), "issue")
 	if s.failed > 0 {
-		return 0, fmt.Errorf("%d calls failed, the first: %s", s.failed, s.first)
+		return 0, fmt.Errorf("%d calls failed; first error: %s", s.failed, s.first)
 	}
 	return s.rate(), nil
 }

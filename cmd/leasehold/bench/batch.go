@@ -18,7 +18,7 @@ func batchCommand(t *target) *cobra.Command {
 	var duration time.Duration
 	cmd := &cobra.Command{
 		Use:     "batch",
-		Short:   "Issue, renew, look up and revoke many leases a request",
+		Short:   "Issue, renew, look up and revoke leases in batches",
 		Example: "  leasehold bench batch -size=1000 -clients=4 -duration=5s",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -30,16 +30,16 @@ func Command() *cobra.Command {
 		Use:   "bench",
 		Short: "Measure a running cluster",
 		Long: `Measures a running cluster through its HTTP API. Start one with "scripts/cluster.sh up" and export
-the two variables that it prints. Leases are made in a mount of type "lease" that the run enables
+the two variables that it prints. Leases are issued in a mount of type "lease" that the run enables
 and disables.`,
 		Example: "  leasehold bench ops -clients=64 -duration=10s\n  leasehold bench revoke-prefix -leases=100000",
 		RunE:    cli.Group,
 	}
 	f := cmd.PersistentFlags()
 	f.StringSliceVar(&t.addresses, "node", nil, "address of a node, repeatable; the first takes the load (default: VAULT_ADDR)")
-	f.StringVar(&t.mount, "mount", "bench", "path of the mount that is used")
+	f.StringVar(&t.mount, "mount", "bench", "path of the mount to use")
 	f.IntSliceVar(&t.pids, "pid", nil, "process ID of a node on this machine, repeatable: shows the nodes' processor time")
-	f.DurationVar(&t.timeout, "request-timeout", 30*time.Second, "limit of one request")
+	f.DurationVar(&t.timeout, "request-timeout", 30*time.Second, "timeout of one request")
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.HasSubCommands() {
 			return nil // the command group itself measures nothing

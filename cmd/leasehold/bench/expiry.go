@@ -17,17 +17,16 @@ func expiryCommand(t *target) *cobra.Command {
 	var live, probes int
 	cmd := &cobra.Command{
 		Use:   "expiry",
-		Short: "Time from a lease's end until it is gone on every node",
-		Long: `Fills the store with live leases, then issues probes that live 2 seconds, spread over 10 seconds,
-and asks every node for each of them, from its own state, until it is gone there. The time counts
-from the lease's expire_time by this machine's clock, so run it where the nodes' clocks are this
-one's.`,
+		Short: "Measure the time from a lease's expiry until it is gone on every node",
+		Long: `Fills the store with live leases, then issues probe leases with a TTL of 2 seconds, spread over 10
+seconds. It polls each node's own state until each probe is gone there. The time is measured from
+the lease's expire_time by this machine's clock, so the nodes' clocks must match it.`,
 		Example: "  leasehold bench expiry -live=100000 -node=http://127.0.0.1:8210 -node=http://127.0.0.1:8220",
 		Args:    cli.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return expiry(cmd, t, live, probes) },
 	}
-	cmd.Flags().IntVar(&live, "live", 100_000, "leases that live on meanwhile")
-	cmd.Flags().IntVar(&probes, "probes", 400, "leases whose end is watched")
+	cmd.Flags().IntVar(&live, "live", 100_000, "number of background leases")
+	cmd.Flags().IntVar(&probes, "probes", 400, "number of probe leases")
 	return cmd
 }
 
@@ -62,7 +61,7 @@ func expiry(cmd *cobra.Command, t *target, live, probes int) error {
 	}
 	wg.Wait()
 	if len(failures) > 0 {
-		return fmt.Errorf("%d of %d probes failed, the first: %w", len(failures), probes, failures[0])
+		return fmt.Errorf("%d of %d probes failed; first error: %w", len(failures), probes, failures[0])
 	}
 	slices.Sort(lags)
 	fmt.Fprintf(out, "expiry to gone on %d nodes, %d live leases, %d probes: p50 %s, p99 %s, max %s\n",
@@ -109,12 +108,12 @@ func measureExpiry(ctx context.Context, t *target) (time.Duration, error) {
 			}
 			if status == 400 {
 				if early := time.Until(end); early > 2*time.Second {
-					return 0, fmt.Errorf("lease %s was gone %s before its end", id, early)
+					return 0, fmt.Errorf("lease %s was gone %s before its expiry", id, early)
 				}
 				break
 			}
 			if time.Since(end) > time.Minute || ctx.Err() != nil {
-				return 0, fmt.Errorf("lease %s is still there a minute after its end", id)
+				return 0, fmt.Errorf("lease %s still exists a minute after its expiry", id)
 			}
 			time.Sleep(2 * time.Millisecond)
 		}

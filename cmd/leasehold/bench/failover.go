@@ -20,12 +20,11 @@ func failoverCommand(t *target) *cobra.Command {
 	var script, how string
 	cmd := &cobra.Command{
 		Use:   "failover",
-		Short: "Time from the leader's end until a survivor acknowledges a write",
-		Long: `Ends or freezes the leader of the local cluster again and again, each time measures how long writes
-through the survivors go unacknowledged, brings the node back and waits until all are well. One
-writer per survivor issues leases without pause; the time counts from the moment the signal is sent
-to the first issue, begun after it, that is acknowledged. Every lease acknowledged in the run is
-looked up at its end.`,
+		Short: "Measure the time from the leader's failure until a survivor acknowledges a write",
+		Long: `Repeatedly kills, stops or pauses the leader of the local cluster, measures how long writes through
+the survivors go unacknowledged, then brings the node back and waits until all are healthy. One
+writer per survivor issues leases continuously. The time runs from the signal until the first write
+that started after it is acknowledged. At the end, every acknowledged lease is looked up.`,
 		Example: "  leasehold bench failover -runs=20 -how=kill",
 		Args:    cli.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return failover(cmd, t, runs, script, how) },
@@ -41,7 +40,7 @@ var undo = map[string]string{"kill": "start", "stop": "start", "pause": "resume"
 
 func failover(cmd *cobra.Command, t *target, runs int, script, how string) error {
 	if undo[how] == "" {
-		return cli.Usagef(`Invalid -how: %q. It is kill, stop or pause.`, how)
+		return cli.Usagef(`Invalid -how: %q. Use kill, stop or pause.`, how)
 	}
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	if err := t.enable(); err != nil {
@@ -203,7 +202,7 @@ func awaitSettled(ctx context.Context, t *target, nodes []string) (int, error) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	return 0, errors.New("the cluster does not settle: not every node is up with one leader")
+	return 0, errors.New("the cluster did not recover: a node is down, or the nodes disagree on the leader")
 }
 
 func countLost(t *target, addr string, ids []string) (int, error) {

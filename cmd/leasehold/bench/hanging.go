@@ -28,16 +28,16 @@ func hangingCommand(t *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hanging-target",
 		Short: "Renew and look up leases while a target hangs",
-		Long: `Serves a target that makes nothing and does not say so, and asks for its credentials through a follower,
-so many times a second. Other leases are renewed and looked up through the same follower meanwhile. The nodes must
-run on this machine.`,
+		Long: `Runs a target that never responds, and requests credentials from it through a follower at a fixed
+rate. Meanwhile other leases are renewed and looked up through the same follower. The nodes must run
+on this machine.`,
 		Example: "  leasehold bench hanging-target -rate=100 -duration=60s",
 		Args:    cli.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return h.measure(c) },
 	}
 	f := cmd.Flags()
-	f.IntVar(&h.rate, "rate", 100, "credentials that are asked for each second")
-	f.IntVar(&h.clients, "clients", 8, "that renew and look up other leases, 50 times a second each")
+	f.IntVar(&h.rate, "rate", 100, "credential requests per second")
+	f.IntVar(&h.clients, "clients", 8, "clients that renew and look up other leases, each 50 times per second")
 	f.DurationVar(&h.duration, "duration", time.Minute, "length of the measurement")
 	return cmd
 }
@@ -69,7 +69,7 @@ func (h *hanging) measure(cmd *cobra.Command) error {
 	answers := make(chan map[int]int, 1)
 	go func() { answers <- h.requestCredentials(ctx, follower.addresses[0], release) }()
 	renewed, looked := h.renewAndLookUp(ctx, follower.addresses[0], others)
-	fmt.Fprintf(out, "%d credentials a second were asked for at a target that hangs; answers by status: %v\n", h.rate, <-answers)
+	fmt.Fprintf(out, "%d credentials per second were requested from a hanging target; responses by status: %v\n", h.rate, <-answers)
 	renewed.print(out, "renew")
 	looked.print(out, "look up")
 	return h.remove()

@@ -30,17 +30,17 @@ func loginsCommand(t *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "logins",
 		Short: "Renew and look up leases while many pods log in at once",
-		Long: `Has so many pods log in by JWT at the same moment, each over a connection of its own, spread over all nodes, as after
-the restart of a whole platform. Other leases are renewed and looked up meanwhile. A pod that is refused for now
-tries again after a second. The tokens are signed beforehand. The pods are a process of their own, because their
-connections would hold up the renewals of this one, too.`,
+		Long: `Logs in many pods by JWT at the same moment, each over its own connection and spread over all nodes,
+as after the restart of a whole platform. Meanwhile other leases are renewed and looked up. A pod
+that is told to retry does so after a second. The tokens are signed beforehand. The pods run in a
+separate process, so that their connections do not delay the renewals.`,
 		Example: "  leasehold bench logins -pods=10000",
 		Args:    cli.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return s.measure(c) },
 	}
 	f := cmd.Flags()
 	f.IntVar(&s.pods, "pods", 10_000, "that log in")
-	f.IntVar(&s.clients, "clients", 8, "that renew and look up other leases, 50 times a second each")
+	f.IntVar(&s.clients, "clients", 8, "clients that renew and look up other leases, each 50 times per second")
 	return cmd
 }
 

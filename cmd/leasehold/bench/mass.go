@@ -14,18 +14,18 @@ func massCommand(t *target) *cobra.Command {
 	var leases, clients int
 	cmd := &cobra.Command{
 		Use:   "mass-expiry",
-		Short: "Have many leases end in one second while other leases are renewed",
-		Long: `Issues leases whose times to live are such that all end within one second, renews others from
-before that second until no node lists any of the first, and tells how long both took. The nodes'
-clocks must be about this machine's.`,
+		Short: "Let many leases expire in one second while other leases are renewed",
+		Long: `Issues leases that all expire within the same second, renews other leases from before that second
+until no node lists any of the expired ones, and reports how long both took. The nodes' clocks must
+be close to this machine's.`,
 		Example: "  leasehold bench mass-expiry -leases=100000",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return massExpiry(cmd, t, leases, clients)
 		},
 	}
-	cmd.Flags().IntVar(&leases, "leases", 100_000, "that end in one second")
-	cmd.Flags().IntVar(&clients, "clients", 16, "that renew other leases meanwhile")
+	cmd.Flags().IntVar(&leases, "leases", 100_000, "leases that expire in the same second")
+	cmd.Flags().IntVar(&clients, "clients", 16, "clients that renew other leases meanwhile")
 	return cmd
 }
 
@@ -75,10 +75,10 @@ func fillUntil(ctx context.Context, at target, path string, count int, end time.
 		},
 	})
 	if err == nil && late {
-		err = fmt.Errorf("%d leases could not be made in time: ask for fewer", count)
+		err = fmt.Errorf("%d leases could not be issued in time: ask for fewer", count)
 	}
 	if err == nil && s.failed > 0 {
-		err = fmt.Errorf("%d of %d leases were not made, the first: %s", s.failed, count, s.first)
+		err = fmt.Errorf("%d of %d leases were not issued; first error: %s", s.failed, count, s.first)
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func ops(cmd *cobra.Command, t *target, clients int, duration time.Duration, spr
 		}
 		s.print(out, step.name)
 		if step.name == "issue" && (len(s.each) == 0 || anyEmpty(ids)) {
-			return fmt.Errorf("too few leases were issued to go on")
+			return fmt.Errorf("too few leases were issued to continue")
 		}
 	}
 	return t.disable()
@@ -96,7 +96,7 @@ func fillCommand(t *target) *cobra.Command {
 	var leases, clients, ttl int
 	cmd := &cobra.Command{
 		Use:     "fill",
-		Short:   "Make many leases and leave them there",
+		Short:   "Issue many leases and leave them in place",
 		Example: "  leasehold bench fill -leases=1000000",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -113,6 +113,6 @@ func fillCommand(t *target) *cobra.Command {
 	}
 	cmd.Flags().IntVar(&leases, "leases", 100_000, "how many")
 	cmd.Flags().IntVar(&clients, "clients", 64, "connections")
-	cmd.Flags().IntVar(&ttl, "ttl", 86400, "of each lease, in seconds")
+	cmd.Flags().IntVar(&ttl, "ttl", 86400, "TTL of each lease, in seconds")
 	return cmd
 }

@@ -201,7 +201,7 @@ func (p *poller) expire(ctx context.Context) {
 		if w.waiting && time.Since(w.begun) > p.t.timeout {
 			w.waiting = false
 			p.busy--
-			p.fail(w, errors.New("no answer in time"))
+			p.fail(w, errors.New("no response in time"))
 			p.send(ctx, w)
 		}
 	}

@@ -23,7 +23,7 @@ func prefixCommand(t *target) *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVar(&leases, "leases", 100_000, "in the tree")
-	cmd.Flags().IntVar(&clients, "clients", 16, "that renew other leases meanwhile")
+	cmd.Flags().IntVar(&clients, "clients", 16, "clients that renew other leases meanwhile")
 	return cmd
 }
 

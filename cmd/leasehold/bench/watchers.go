@@ -20,7 +20,7 @@ func watchersCommand(t *target) *cobra.Command {
 	var duration time.Duration
 	cmd := &cobra.Command{
 		Use:     "watchers",
-		Short:   "Renew at the leader, in turns with and without streams of events there",
+		Short:   "Measure renewals at the leader with and without event streams",
 		Example: "  leasehold bench watchers -watchers=200 -rounds=5",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -119,7 +119,7 @@ func (t *target) watch(ctx context.Context, watchers int) (stop func() error, er
 		answer, err := http.DefaultClient.Do(r)
 		if err == nil && answer.StatusCode != http.StatusOK {
 			answer.Body.Close()
-			err = fmt.Errorf("a stream of events was refused with %s", answer.Status)
+			err = fmt.Errorf("an event stream was refused with %s", answer.Status)
 		}
 		if err != nil {
 			return nil, errors.Join(err, stop())
@@ -127,7 +127,7 @@ func (t *target) watch(ctx context.Context, watchers int) (stop func() error, er
 		streams.Go(func() {
 			defer answer.Body.Close()
 			if _, err := io.Copy(io.Discard, answer.Body); ctx.Err() == nil {
-				ended <- fmt.Errorf("a stream of events ended early: %w", errors.Join(err, io.ErrUnexpectedEOF))
+				ended <- fmt.Errorf("an event stream ended early: %w", errors.Join(err, io.ErrUnexpectedEOF))
 			}
 		})
 	}

@@ -14,7 +14,7 @@ import (
 
 func auditCommand(conn *connection, out *output, in *input, further []*cobra.Command) *cobra.Command {
 	return newGroup("audit", "Enable, list, disable and check audit devices",
-		`An audit device records every request before it is carried out and every answer before it is sent,
+		`An audit device records every request before it is carried out and every response before it is sent,
 on each node. Tokens and strings in the data are recorded as keyed hashes.`,
 		`  leasehold audit enable file file_path=/var/log/leasehold/audit.log
   leasehold audit list -detailed
@@ -41,8 +41,8 @@ both:   log_raw, hmac_accessor, elide_list_responses (true or false), prefix`,
   leasehold audit enable -path=collector socket address=10.0.0.5:9090 socket_type=tcp`,
 	}
 	cmd.Flags().StringVar(&path, "path", "", "path of the device; default: its type")
-	cmd.Flags().StringVar(&ask.Description, "description", "", "description of what it is for")
-	cmd.Flags().BoolVar(&ask.Local, "local", false, "shown with the device; every device is each node's own")
+	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
+	cmd.Flags().BoolVar(&ask.Local, "local", false, "accepted and displayed; audit devices are always local to each node")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if len(args) == 0 {
 			return usagef("Error enabling audit device: audit type missing. Valid types include 'file' and 'socket'.")
@@ -126,8 +126,8 @@ func auditDisableCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "disable PATH",
 		Short: "Disable an audit device",
-		Long: `Disables an audit device on all nodes. Its file stays. A device that is enabled again at the same
-path hashes values with another key.`,
+		Long: `Disables an audit device on all nodes. Its file is kept. A device that is enabled again at the same
+path hashes values with a different key.`,
 		Example: `  leasehold audit disable file`,
 	}
 	cmd.RunE = conn.atPath(missingAudit, func(cmd *cobra.Command, c *client.Client, path string) error {
@@ -145,10 +145,9 @@ path hashes values with another key.`,
 func auditHashCommand(conn *connection, out *output, in *input) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hash PATH VALUE",
-		Short: "Show the hash that stands for a value in the audit log",
-		Long: `Prints the hash that stands for a value in the records of a device, so that you can search for it.
-Give a secret as - (standard input) or @FILE, since others can see the command line; a trailing
-newline is ignored.`,
+		Short: "Show how a value is hashed in the audit log",
+		Long: `Prints the hash that a device records for a value, so that you can search for it. Give a secret as -
+(standard input) or @FILE, since others can see the command line; a trailing newline is ignored.`,
 		Example: "  leasehold audit hash file - < token",
 	}
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {

@@ -41,7 +41,7 @@ is auth/TYPE, unless -path says otherwise.`,
   leasehold auth enable -listing-visibility=unauth oidc`,
 	}
 	cmd.Flags().StringVar(&path, "path", "", "path below auth/; default: its type")
-	cmd.Flags().StringVar(&ask.Description, "description", "", "description of who logs in with it")
+	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
 	optionsFlag(cmd, &options)
 	settings.register(cmd, "its tokens")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -71,7 +71,7 @@ func authListCommand(conn *connection, out *output) *cobra.Command {
 default.`,
 		Example: "  leasehold auth list\n  leasehold auth list -detailed\n  leasehold auth list -format=json",
 	}
-	cmd.Flags().BoolVar(&detailed, "detailed", false, "show how they are tuned, too")
+	cmd.Flags().BoolVar(&detailed, "detailed", false, "also show their settings")
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error {
 		if detailed {
 			return listMounts(cmd, out, c.ListAuth, "listing enabled authentications", detailedMethods)
@@ -111,9 +111,9 @@ func authTuneCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tune PATH",
 		Short: "Change the token lifetimes and options of an auth method",
-		Long: `Changes how long the tokens live that an auth method makes from now on, and its options, such as
-after how many failures userpass locks a name (lockout_threshold, lockout_duration,
-lockout_counter_reset, lockout_disable). Settings that are not given stay as they are.`,
+		Long: `Changes the lifetime of the tokens that an auth method issues from now on, and its options, such as
+the number of failed logins after which userpass locks a user out (lockout_threshold,
+lockout_duration, lockout_counter_reset, lockout_disable). Other settings are left unchanged.`,
 		Example: `  leasehold auth tune -default-lease-ttl=1h -max-lease-ttl=12h userpass
   leasehold auth tune -options=lockout_threshold=3 -options=lockout_duration=1h userpass`,
 	}
@@ -127,7 +127,7 @@ func authDisableCommand(conn *connection, out *output, confirm confirmFunc) *cob
 		Short: "Revoke an auth method's tokens and disable it",
 		Long: `Revokes every token of an auth method and their leases, then removes the method with its users and
 roles. On a terminal it shows the number of tokens and asks first, unless -yes is given. -preview
-shows what would end, and disables nothing.`,
+shows what would be revoked, and disables nothing.`,
 		Example: `  leasehold auth disable userpass
   leasehold auth disable -preview userpass`,
 	})

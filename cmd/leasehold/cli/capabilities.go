@@ -52,7 +52,7 @@ first argument is an accessor.`,
 			capabilities = found.Data["capabilities"]
 		}
 		if len(capabilities) == 0 {
-			return localf(fmt.Errorf("the response has none for %s", path), "listing capabilities", "")
+			return localf(fmt.Errorf("the response has no capabilities for %s", path), "listing capabilities", "")
 		}
 		if out.format() != formatTable {
 			return out.marshalled(capabilities)

@@ -86,8 +86,8 @@ func newRoot(options Options, args []string) (*cobra.Command, *reporter) {
 	root := &cobra.Command{
 		Use:   "leasehold",
 		Short: "A replicated lease store that speaks Vault's lease API",
-		Long: `Leasehold leases what must not live forever: database logins, cloud keys, tokens, slots. Every
-lease expires unless it is renewed; when it ends, what it stands for is destroyed.
+		Long: `Leasehold leases what must not live forever: database logins, cloud keys, tokens, locks. Every lease
+expires unless it is renewed; when it ends, its credential is destroyed.
 
 "leasehold server" runs a node. The other commands talk to one: set its address with VAULT_ADDR or
 -address, and your token with VAULT_TOKEN or "leasehold login". Flags take one dash or two, before
@@ -204,7 +204,7 @@ func group(cmd *cobra.Command, args []string) error {
 		return errors.Join(cmd.Help(), exitCode(exitLocal))
 	}
 	if hint := instead(cmd.CommandPath(), args[0]); hint != "" {
-		return usagef("There is no command %s here, as there is in Vault. %s", quote(args[0]), hint)
+		return usagef("Leasehold does not have Vault's command %s. %s", quote(args[0]), hint)
 	}
 	message := "Unknown command " + quote(args[0]) + " for " + quote(cmd.CommandPath()) + "."
 	cmd.SuggestionsMinimumDistance = 2

@@ -17,10 +17,10 @@ type ClockRequests func(sealKeyFile string, logTime, by int64) ([]client.ClockRe
 
 func clockCommand(conn *connection, out *output, confirm confirmFunc, clockRequests ClockRequests) *cobra.Command {
 	status := clockStatusCommand(conn, out)
-	cmd := newGroup("clock", "Compare log time, by which leases end, with the clocks of the members",
-		`After an outage of all nodes, log time, by which leases end, can be far behind: if nobody vouched
-for the time that passed, leases live on by it until an operator confirms it. Without a subcommand
-it shows the clocks, as "clock status" does.`,
+	cmd := newGroup("clock", "Compare log time, the clock that expires leases, with the members' clocks",
+		`After an outage of all nodes, log time (the clock that expires leases) can be far behind. If the
+cluster cannot verify how much time has passed, leases are extended by that time until an operator
+confirms it. Without a subcommand, this shows the clocks, like "clock status".`,
 		`  leasehold operator clock
   leasehold operator clock confirm`,
 		status, clockConfirmCommand(conn, out, confirm, clockRequests))
@@ -36,9 +36,9 @@ it shows the clocks, as "clock status" does.`,
 func clockStatusCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Compare log time, by which leases end, with the clocks of the members",
-		Long: `Shows log time, how far the clock of each member is ahead of it, how much time waits for an operator
-to confirm it, and how many leases and tokens end by that. The token needs sudo.`,
+		Short: "Compare log time, the clock that expires leases, with the members' clocks",
+		Long: `Shows log time, how far each member's clock is ahead of it, how much time is waiting for an
+operator's confirmation, and how many leases and tokens would then expire. The token needs sudo.`,
 		Example: `  leasehold operator clock status`,
 	}
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error {
@@ -59,15 +59,15 @@ func clockConfirmCommand(conn *connection, out *output, confirm confirmFunc, clo
 	)
 	cmd := &cobra.Command{
 		Use:   "confirm",
-		Short: "Confirm with the seal key that the time of a long outage has passed",
-		Long: `Advances log time to where a majority of the voters' clocks is, or by -by. All leases and tokens
-whose end has come by then end at once, for good: set the clocks right first. Run it on a node, as a
-user who can read the seal key, which is never sent. The token is only used to look at the clocks.
-The audit log records the call.`,
+		Short: "Use the seal key to confirm how long an outage lasted",
+		Long: `Advances log time to the time on which a majority of the voters' clocks agree, or by the duration in
+-by. All leases and tokens that are due by then expire immediately and permanently, so correct the
+clocks first. Run it on a node, as a user who can read the seal key, which is never sent. The token
+is only used to read the clocks. The audit log records the call.`,
 		Example: `  leasehold operator clock confirm
   leasehold operator clock confirm -by=24h`,
 	}
-	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "file with the seal key of the nodes")
+	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "file that contains the nodes' seal key")
 	cmd.Flags().Var(&by, "by", "how far to advance log time (default: up to the clocks)")
 	yesFlag(cmd, &yes)
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error {
@@ -92,7 +92,8 @@ func confirmClock(ctx context.Context, c *client.Client, out *output, confirm co
 		by = all
 	}
 	about := func() string {
-		return fmt.Sprintf("Log time is %s, %s behind the clocks. If it advances by %s, %s leases and tokens end at once, and with the tokens all that they made",
+		return fmt.Sprintf("Log time is %s, %s behind the clocks. "+
+			"If it advances by %s, %s leases and tokens expire immediately, along with everything that those tokens created",
 			found.Data.LogTime.Format(time.RFC3339), found.Data.Unconfirmed().Round(time.Second), by.Round(time.Second), thousands(found.Data.Ending))
 	}
 	if err := confirm(ctx, yes, about, "Are the clocks correct, and do you want to continue?", "Log time was not changed."); err != nil {
@@ -145,7 +146,7 @@ func printClocks(out *output, s client.ClockStatus) error {
 	}
 	waits := "nothing"
 	if s.UnconfirmedMillis > 0 {
-		waits = fmt.Sprintf("%s, by which %s leases and tokens end", s.Unconfirmed().Round(time.Second), thousands(s.Ending))
+		waits = fmt.Sprintf("%s, which would expire %s leases and tokens", s.Unconfirmed().Round(time.Second), thousands(s.Ending))
 	}
 	out.table([][]string{{"Key", "Value"}, {"log time", s.LogTime.Format(time.RFC3339)}, {"to be confirmed", waits}})
 	fmt.Fprintln(out.stdout)
@@ -161,9 +162,10 @@ func printClocks(out *output, s client.ClockStatus) error {
 	out.table(rows)
 	switch {
 	case !s.Agreed:
-		fmt.Fprintln(out.stderr, "\nThe clocks of a majority of the voters do not agree. Set them (NTP).")
+		fmt.Fprintln(out.stderr, "\nNo majority of the voters' clocks agree. Synchronize them (NTP).")
 	case s.UnconfirmedMillis > 0:
-		fmt.Fprintln(out.stderr, "\nLeases live on by the time to be confirmed. If the clocks are right, on a node: leasehold operator clock confirm")
+		fmt.Fprintln(out.stderr, "\nLeases are extended by the unconfirmed time. If the clocks are right, run this on a node: "+
+			"leasehold operator clock confirm")
 	}
 	return nil
 }

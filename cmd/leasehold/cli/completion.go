@@ -10,7 +10,7 @@ func completionCommand(out *output) *cobra.Command {
 		Use:   "completion bash|zsh|fish|powershell",
 		Short: "Print a completion script for a shell",
 		Long: `Prints a script that makes a shell complete commands and flags, and lease IDs, paths and policies
-from the server, if that answers within a second. To load it in each new shell:
+from the server, if it responds within a second. To load it in each new shell:
 
   bash        leasehold completion bash > /etc/bash_completion.d/leasehold
   zsh         leasehold completion zsh > "${fpath[1]}/_leasehold"
@@ -36,7 +36,7 @@ from the server, if that answers within a second. To load it in each new shell:
 		case "powershell":
 			err = root.GenPowerShellCompletionWithDesc(out.stdout)
 		default:
-			return usagef("Unknown shell: %s. It is one of bash, zsh, fish, powershell.", quote(shell))
+			return usagef("Unknown shell: %s. Use bash, zsh, fish or powershell.", quote(shell))
 		}
 		if err != nil {
 			return localf(err, "writing the script", "")

@@ -11,7 +11,7 @@ import (
 
 // yesFlag adds the flag that skips the confirmation to a command that revokes or replaces much.
 func yesFlag(cmd *cobra.Command, yes *bool) {
-	cmd.Flags().BoolVarP(yes, "yes", "y", false, "on a terminal: do not ask first")
+	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 }
 
 // confirmFunc asks for confirmation at a terminal before a command revokes or replaces much. about returns a description
@@ -36,7 +36,7 @@ func newConfirm(conn *connection, out *output, in *input) confirmFunc {
 func leasesBelow(ctx context.Context, c *client.Client, prefix, where string) string {
 	found, err := c.WithWrapTTL(0).Stats(ctx, prefix, client.Page{Limit: 1})
 	if err != nil {
-		return "It is not known how many leases there are " + where
+		return "Could not count the leases " + where
 	}
 	stats := &found.Data
 	return fmt.Sprintf("There are %s leases %s: %s active, %s being revoked, %s irrevocable", thousands(stats.Total),
@@ -47,14 +47,14 @@ func leasesBelow(ctx context.Context, c *client.Client, prefix, where string) st
 func membersWithout(ctx context.Context, c *client.Client, node string) string {
 	found, err := c.RaftConfiguration(ctx)
 	if err != nil {
-		return "It is not known how many members the cluster has"
+		return "Could not count the cluster's members"
 	}
 	members, there := len(found.Data.Config.Servers), false
 	for _, s := range found.Data.Config.Servers {
 		there = there || s.NodeID == node
 	}
 	if !there {
-		return fmt.Sprintf("The cluster has %d members, and %s is none of them", members, node)
+		return fmt.Sprintf("The cluster has %d members, and %s is not one of them", members, node)
 	}
-	return fmt.Sprintf("The cluster has %d members; without %s there are %d", members, node, members-1)
+	return fmt.Sprintf("The cluster has %d members; removing %s leaves %d", members, node, members-1)
 }

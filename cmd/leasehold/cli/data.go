@@ -203,7 +203,7 @@ func rawData[T any](envelope *client.Envelope[T]) (json.RawMessage, error) {
 		Data json.RawMessage `json:"data"`
 	}
 	if err := decode(envelope.Raw(), &outer); err != nil {
-		return nil, localf(err, "reading the answer", "")
+		return nil, localf(err, "reading the response", "")
 	}
 	return outer.Data, nil
 }

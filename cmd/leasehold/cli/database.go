@@ -14,7 +14,7 @@ import (
 func databaseCommand(conn *connection, out *output) *cobra.Command {
 	return newGroup("database", "Check the connections of database engines",
 		`Connections and roles of the database engine are written with "leasehold write". These commands
-look at the servers behind them.`,
+inspect the servers behind them.`,
 		`  leasehold database check postgresql main`,
 		databaseCheckCommand(conn, out))
 }
@@ -30,10 +30,10 @@ func databaseCheckCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [MOUNT [CONNECTION]]",
 		Short: "Check that a connection's account can create and end logins",
-		Long: `Checks whether the account of a connection can create, close and drop logins, and see and end their
-sessions. What is missing is printed with the statement that mends it, and the exit code is then 2.
-Nothing is changed at the database. Without a connection, all of the mount are checked; without a
-mount, those of all database engines.`,
+		Long: `Checks whether the account of a connection can create, disable and drop logins, and see and end
+their sessions. Each missing privilege is printed with the statement that grants it, and the exit
+code is then 2. Nothing is changed in the database. Without a connection, it checks all connections
+of the mount; without a mount, those of all database engines.`,
 		Example: `  leasehold database check
   leasehold database check postgresql main
   leasehold database check postgresql/config/main`,

@@ -135,7 +135,7 @@ func (rep *reporter) explain(f *failure) (what, why, try string, code int) {
 // refusal describes in one line which side caused the refusal.
 func refusal(e *client.Error) string {
 	if e.ErrorCode == client.CodeAlreadyInitialized {
-		return "the cluster is initialized, which happens once. What follows is Vault's text, for programs."
+		return "the cluster is already initialized. Vault's wording follows, for programs that match it."
 	}
 	if e.StatusCode >= http.StatusInternalServerError {
 		return "the server could not carry out the request."
@@ -214,32 +214,30 @@ func (rep *reporter) hintOfDenial(e *client.Error) string {
 
 // hints say what to try after the errors that have a code.
 var hints = map[client.ErrorCode]string{
-	client.CodeNamespaceNotFound: `check -namespace and VAULT_NAMESPACE; ` +
-		`"leasehold namespace list" shows what is below where you work.`,
-	client.CodeMountNotVisible: `"leasehold secrets list": there may be no mount at that path. ` +
-		`Or the token may do nothing in it: "leasehold token capabilities PATH".`,
+	client.CodeNamespaceNotFound: `check -namespace and VAULT_NAMESPACE; "leasehold namespace list" lists the child namespaces.`,
+	client.CodeMountNotVisible: `"leasehold secrets list": there may be no mount at that path. Or the token has no access to it: ` +
+		`"leasehold token capabilities PATH".`,
 	client.CodePathInUse: `another -path; "leasehold secrets list" and "leasehold auth list" ` +
 		`show the paths in use.`,
 	client.CodeMountNotFound:  `"leasehold secrets list" and "leasehold auth list" show what is mounted where.`,
 	client.CodeTokenNotFound:  "another token: this one is invalid or has expired.",
-	client.CodeNotInitialized: "as it says, once for the whole cluster; it shows the root token.",
-	client.CodeNoCluster:      "start the nodes that are missing; each says in its log whom it sees.",
+	client.CodeNotInitialized: "the command above, once for the whole cluster; it prints the root token.",
+	client.CodeNoCluster:      "start the missing nodes; each node logs which others it can see.",
 	client.CodeAlreadyInitialized: `the root token that was shown at initialization; ` +
 		`"leasehold operator init -status" only checks.`,
 	client.CodeNoOtherVoter: `"leasehold operator members": ` +
 		`the leader can only hand over to another healthy voter, and there is none.`,
-	client.CodeMemberNotFound: `"leasehold operator raft list-peers" shows the members by their names.`,
+	client.CodeMemberNotFound: `"leasehold operator raft list-peers" shows the members' names.`,
 	client.CodeMemoryLow:      `"leasehold operator members" shows the memory use and limit of each node.`,
 	client.CodeGossipDisabled: "set gossip.address and gossip.key_file on every node and restart it.",
 	client.CodeFingerprintInvalid: `"leasehold operator seal-key status" shows the fingerprints of the ` +
 		`keys that the nodes have.`,
-	client.CodeLeaseQuotaExceeded: `revoke leases that are not needed: ` +
-		`"leasehold quota list" shows who uses up which quota.`,
-	client.CodeAtMostExceeded:    "the same with -preview instead of -at-most, to see what it covers.",
-	client.CodeLeaseNotFound:     whatIsLeased,
-	client.CodeLeaseExpired:      whatIsLeased,
-	client.CodeLeaseNotRenewable: "a new one: this one cannot be extended.",
-	client.CodeMaxTTLReached:     "a new one: this one cannot be extended.",
+	client.CodeLeaseQuotaExceeded: `revoke leases that are not needed: "leasehold quota list" shows the largest users of each quota.`,
+	client.CodeAtMostExceeded:     "the same command with -preview instead of -at-most, to see what it covers.",
+	client.CodeLeaseNotFound:      whatIsLeased,
+	client.CodeLeaseExpired:       whatIsLeased,
+	client.CodeLeaseNotRenewable:  "a new one: this one cannot be extended.",
+	client.CodeMaxTTLReached:      "a new one: this one cannot be extended.",
 	client.CodeLeaseIrrevocable: `"leasehold lease lookup" shows the error; ` +
 		`remove its cause, then revoke again with -sync.`,
 	client.CodeRenewalFailed: "fix the target, then renew again: the lease is unchanged.",
@@ -261,7 +259,7 @@ func (rep *reporter) specificHint(e *client.Error) string {
 	}
 	// Renewals and revocations quote this error as that of the target, under their own codes.
 	if strings.Contains(strings.Join(e.Errors, "\n"), "this cluster is a drill") {
-		return "the same at the real cluster, with -address or VAULT_ADDR: nothing ends a drill."
+		return "the same command against the real cluster, with -address or VAULT_ADDR: a drill stays a drill."
 	}
 	// This response comes from net/http, before any handler could give it a code.
 	if target, err := url.Parse(e.URL); err == nil && strings.Contains(e.Body, "HTTP request to an HTTPS server") {
@@ -282,7 +280,7 @@ func (rep *reporter) unreachable(err error) (what, try string) {
 	_, name := errors.AsType[*net.DNSError](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "nothing listens at " + at + ".", "start a node (\"leasehold server -dev\"), or " + other
+		return "nothing is listening at " + at + ".", "start a node (\"leasehold server -dev\"), or " + other
 	case foreign || errors.Is(err, http.ErrSchemeMismatch):
 		return at + " speaks plain http, not https.", "the same address with http://, as in: export VAULT_ADDR=" + plainAddress(rep.conn.address())
 	case wrongName:
@@ -296,9 +294,9 @@ func (rep *reporter) unreachable(err error) (what, try string) {
 	case name:
 		return "the host name in " + at + " cannot be resolved.", other
 	case errors.Is(err, context.DeadlineExceeded) || os.IsTimeout(err):
-		return at + " did not answer in time.", "\"leasehold status\" to see whether the cluster has a leader; VAULT_CLIENT_TIMEOUT to wait longer. The request may have taken effect: check before you repeat it."
+		return at + " did not respond in time.", "\"leasehold status\" to see whether the cluster has a leader; VAULT_CLIENT_TIMEOUT to wait longer. The request may have taken effect: check before you repeat it."
 	}
-	return "no valid answer from " + at + ".", other
+	return "no valid response from " + at + ".", other
 }
 
 // plainAddress returns an address, or a list of them, with http instead of https.

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-const missingEngine = "Not enough arguments (expected 1, got 0): the engine at which path?"
+const missingEngine = "Not enough arguments (expected 1, got 0): give the engine's path."
 
 func secretsFreezeCommand(conn *connection, out *output) *cobra.Command {
 	var reason string
@@ -17,15 +17,15 @@ func secretsFreezeCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "freeze -reason=TEXT [-for=DURATION] PATH",
 		Short: "Pause the destruction of an engine's credentials",
-		Long: `Pauses the destruction of everything an engine leased, for a time or until "secrets thaw". Leases
-still expire and can be revoked; their holders can no longer renew them, and what they stand for is
+		Long: `Pauses the destruction of an engine's credentials, for a fixed time or until "secrets thaw". Leases
+still expire and can be revoked; their holders can no longer renew them, and their credentials are
 destroyed after the thaw. Use it during maintenance of a target, or to stop a mistaken revocation.
-The reason is shown in lookups of the leases that wait.`,
+The reason is shown in lookups of the waiting leases.`,
 		Example: `  leasehold secrets freeze -reason="the directory is being moved" -for=1h hooks
   leasehold secrets freeze -reason="a wrong prefix was revoked" db`,
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the freeze, shown with the mount")
-	cmd.Flags().Var(&duration, "for", "how long; default: until it is thawed")
+	cmd.Flags().Var(&duration, "for", "how long to freeze; default: until it is thawed")
 	cmd.RunE = conn.atPath(missingEngine, func(cmd *cobra.Command, c *client.Client, path string) error {
 		if strings.TrimSpace(reason) == "" {
 			return usagef("Missing -reason! Say why the engine is frozen: others will see it.")
@@ -47,8 +47,8 @@ func secretsThawCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "thaw PATH",
 		Short: "Resume the destruction of an engine's credentials",
-		Long: `Ends a freeze. Everything that ended in the meantime is destroyed now, as fast as the engine's
-settings allow. If many leases wait, set -revoke-rate with "secrets tune" first.`,
+		Long: `Ends a freeze. The credentials of leases that ended in the meantime are destroyed now, as fast as
+the engine's settings allow. If many leases are waiting, set -revoke-rate with "secrets tune" first.`,
 		Example: `  leasehold secrets thaw hooks`,
 	}
 	cmd.RunE = conn.atPath(missingEngine, func(cmd *cobra.Command, c *client.Client, path string) error {

@@ -27,12 +27,12 @@ func generateRootCommand(conn *connection, out *output, rootRequests RootRequest
 		Use:   "generate-root",
 		Short: "Create a root token with the seal key, when no other token is left",
 		Long: `Creates a root token on a running cluster. Run it on a node, as a user who can read the seal key,
-which takes the place of a token. Neither the key nor the new token is sent. The audit log records
-the call. Revoke the token when you have made others.`,
+which is used instead of a token. Neither the key nor the new token is sent. The audit log records
+the call. Revoke the token once you have created others.`,
 		Example: `  leasehold operator generate-root
   leasehold operator generate-root -seal-key-file=cluster/n1/seal.key`,
 	}
-	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "file with the seal key of the nodes")
+	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "file that contains the nodes' seal key")
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error {
 		requests, err := rootRequests(file)
 		if err != nil {

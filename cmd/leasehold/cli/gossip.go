@@ -20,17 +20,17 @@ SHA-256.`,
   leasehold operator gossip remove 0a1b2c3d`,
 		gossipGenerateCommand(out), gossipListCommand(conn, out), gossipSaveCommand(conn, out),
 		gossipStepCommand(conn, out, in, "install", "Give all members a new gossip key",
-			`Gives all members a key. It decrypts from now on, and encrypts nothing before "use". With "-" the
-key is read from the standard input, where other users of this machine do not see it.`,
+			`Installs a key on all members. They decrypt with it at once, but encrypt with it only after "use".
+With "-" the key is read from standard input, which hides it from other users of this machine.`,
 			`  leasehold operator gossip install - < new.key`),
 		gossipStepCommand(conn, out, in, "use", "Make all members encrypt with a gossip key",
-			`Has all members encrypt with a key that is installed, given itself or by its fingerprint. It is
-refused unless each member has it.`,
+			`Makes all members encrypt with an installed key. Give the key or its fingerprint. The request is
+refused unless every member has the key.`,
 			`  leasehold operator gossip use - < new.key
   leasehold operator gossip use 4e5f6071`),
 		gossipStepCommand(conn, out, in, "remove", "Remove a gossip key from all members",
-			`Has all members forget a key, given itself or by its fingerprint. It is refused while a member
-encrypts with it, or does not answer: it may come back with the old key alone.`,
+			`Removes a key from all members. Give the key or its fingerprint. The request is refused while a
+member encrypts with it, or does not respond: that member might return with only the old key.`,
 			`  leasehold operator gossip remove 0a1b2c3d`))
 }
 

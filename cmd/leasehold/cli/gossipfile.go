@@ -54,10 +54,10 @@ func gossipSaveCommand(conn *connection, out *output) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "save [FILE...]",
-		Short: "Write the members' gossip keys to a key file that no node can write",
-		Long: `Makes a key file hold the keys that the members have, the one that encrypts first. Use it for files
-that are mounted read-only, and for your copies. Members reveal only fingerprints, so each key must
-be in the key file already or in a FILE. The key file keeps its owner and mode.`,
+		Short: "Save the members' gossip keys to a key file that nodes cannot write",
+		Long: `Writes the members' current keys to a key file, with the primary key first. Use it for files that
+are mounted read-only, and for your copies. Members reveal only fingerprints, so each key must be in
+the key file already or in a FILE. The key file keeps its owner and mode.`,
 		Example: `  leasehold operator gossip save -gossip-key-file=cluster/n1/gossip/gossip.key new-gossip.key`,
 	}
 	cmd.Flags().StringVar(&file, "gossip-key-file", "/etc/leasehold/gossip/gossip.key", "key file to change")

@@ -21,10 +21,9 @@ func leaseJobsCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "jobs [ID]",
 		Short: "Show, pause or slow down revocations of many leases",
-		Long: `Lists the revocations of many leases, newest first, or shows one. The leases of a revocation can no
-longer be used from its first moment. -pause stops the destruction of what they stand for, -resume
-goes on with it, and -rate limits it, for the sake of the target. Attempts that are running end
-by themselves.`,
+		Long: `Lists revocation jobs, newest first, or shows one. A job's leases are invalid from the moment it
+starts. -pause stops the destruction of their credentials, -resume continues it, and -rate limits it
+to protect the target. Attempts that are already running are allowed to finish.`,
 		Example: `  leasehold lease jobs
   leasehold lease jobs -follow 1042
   leasehold lease jobs -pause 1042
@@ -32,7 +31,7 @@ by themselves.`,
 	}
 	cmd.Flags().BoolVar(&flags.pause, "pause", false, "destroy nothing more until the job is resumed")
 	cmd.Flags().BoolVar(&flags.resume, "resume", false, "resume a paused job")
-	cmd.Flags().IntVar(&flags.rate, "rate", -1, "destroy at most this many credentials a second; 0: no limit")
+	cmd.Flags().IntVar(&flags.rate, "rate", -1, "destroy at most this many credentials per second; 0: no limit")
 	cmd.Flags().BoolVar(&flags.follow, "follow", false, "wait until the job has finished, and show its progress")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if len(args) == 0 && flags == (jobsFlags{rate: -1}) {

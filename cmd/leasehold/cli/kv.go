@@ -19,7 +19,7 @@ import (
 func kvCommand(conn *connection, out *output, in *input) *cobra.Command {
 	return newGroup("kv", "Store, read, list and delete values",
 		`Stores values under keys, in an engine of type "kv". They have no lease and stay until they are
-deleted. An engine of version 2 keeps earlier versions of each value.`,
+deleted. A version 2 engine keeps earlier versions of each value.`,
 		`  leasehold secrets enable -path=secret -version=2 kv
   leasehold kv put -mount=secret app/db password=@password.txt
   leasehold kv get -mount=secret -field=password app/db
@@ -32,7 +32,7 @@ deleted. An engine of version 2 keeps earlier versions of each value.`,
 const missingKey = "Not enough arguments (expected 1, got 0): which key?"
 
 func mountFlag(cmd *cobra.Command, mount *string) {
-	cmd.Flags().StringVar(mount, "mount", "", "path of the kv engine; without it, the key's path begins with the engine's")
+	cmd.Flags().StringVar(mount, "mount", "", "path of the kv engine; without it, the key's path must start with the engine's")
 }
 
 // kvKey is the location of a key.
@@ -93,7 +93,7 @@ func (k kvKey) needVersions() error {
 	if k.versioned {
 		return nil
 	}
-	return localf(errors.New("it is of version 1, which keeps no versions"), "using the mount of "+k.path(""),
+	return localf(errors.New("it is a version 1 engine, which keeps no versions"), "using the mount of "+k.path(""),
 		"\"leasehold kv enable-versioning\" upgrades a mount to version 2.")
 }
 
@@ -121,8 +121,8 @@ func kvGetCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get KEY",
 		Short: "Read the values of a key",
-		Long: `Reads the values of a key. With -field only that field is printed, without decoration. In an engine
-of version 2 that is the latest version, unless -version names another.`,
+		Long: `Reads the values of a key. With -field, only that field's raw value is printed. A version 2 engine
+returns the latest version, unless -version selects another.`,
 		Example: `  leasehold kv get -mount=secret app/db
   leasehold kv get -mount=secret -field=password app/db
   leasehold kv get -version=1 secret/app/db`,
@@ -224,7 +224,7 @@ func kvPutCommand(conn *connection, out *output, in *input) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "put KEY FIELD=VALUE...",
 		Short: "Store values under a key",
-		Long: `Stores fields under a key and replaces everything that was there; in an engine of version 2 as a new
+		Long: `Stores fields under a key, replacing all existing fields. A version 2 engine stores them as a new
 version. Give a value as FIELD=VALUE, from a file as FIELD=@FILE, or from standard input as FIELD=-.
 Give a whole JSON object as @FILE or as - (standard input).`,
 		Example: `  leasehold kv put -mount=secret app/db user=app password=@password.txt
@@ -260,7 +260,7 @@ func kvListCommand(conn *connection, out *output) *cobra.Command {
 		Use:   "list PATH",
 		Short: "List keys, one level deep",
 		Long: `Lists the keys below a path; with -mount and no path, the top level of the mount. A name that ends
-in a slash has more below it.`,
+in a slash is a folder.`,
 		Example: `  leasehold kv list -mount=secret
   leasehold kv list -mount=secret app
   leasehold kv list secret/app`,
@@ -270,7 +270,7 @@ in a slash has more below it.`,
 		prefix := ""
 		if len(args) > 0 || mount == "" {
 			var err error
-			if prefix, err = oneArg(args, "Not enough arguments (expected 1, got 0): which path? Or give -mount for all of a mount."); err != nil {
+			if prefix, err = oneArg(args, "Not enough arguments (expected 1, got 0): give a path, or -mount to list a whole mount."); err != nil {
 				return err
 			}
 		}
@@ -289,8 +289,8 @@ func kvDeleteCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete KEY",
 		Short: "Delete a key and its values",
-		Long: `Deletes a key and its values. This cannot be undone, except in an engine of version 2: there it
-deletes the latest version, or those of -versions, and "leasehold kv undelete" brings them back.`,
+		Long: `Deletes a key and its values. This cannot be undone, except in a version 2 engine: there it deletes
+the latest version, or those in -versions, and "leasehold kv undelete" brings them back.`,
 		Example: `  leasehold kv delete -mount=secret app/db
   leasehold kv delete -versions=1,2 secret/app/db`,
 	}

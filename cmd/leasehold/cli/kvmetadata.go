@@ -75,7 +75,7 @@ type metadataFlags struct {
 func (m *metadataFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.IntVar(&m.maxVersions, "max-versions", 0, "how many versions are kept; 0: the engine's setting")
-	flags.BoolVar(&m.casRequired, "cas-required", false, "whether each write has to give -cas")
+	flags.BoolVar(&m.casRequired, "cas-required", false, "require -cas on every write")
 	flags.Var(&m.deleteAfter, "delete-version-after", "how long versions live; 0: the engine's setting")
 	flags.StringToStringVar(&m.custom, "custom-metadata", nil, "name=value of the custom metadata; may be repeated")
 }
@@ -98,8 +98,8 @@ func kvMetadataPutCommand(conn *connection, out *output) *cobra.Command {
 	var settings metadataFlags
 	cmd := &cobra.Command{
 		Use: "put KEY", Short: "Change the settings of a key",
-		Long: `Changes the settings of a key, and makes the key if there is none. The custom metadata is replaced
-as a whole.`,
+		Long: `Changes the settings of a key, and creates the key if it does not exist. The custom metadata is
+replaced as a whole.`,
 		Example: `  leasehold kv metadata put -mount=secret -max-versions=5 -custom-metadata=owner=ops app/db`,
 	}
 	mountFlag(cmd, &mount)
@@ -119,9 +119,8 @@ func kvMetadataPatchCommand(conn *connection, out *output) *cobra.Command {
 	var settings metadataFlags
 	var remove []string
 	cmd := &cobra.Command{
-		Use: "patch KEY", Short: "Change the settings of a key, and single entries of its custom metadata",
-		Long: `Changes the settings of a key that is there. Of the custom metadata only the entries that are given
-change.`,
+		Use: "patch KEY", Short: "Change the settings of a key, or individual custom metadata entries",
+		Long:    `Changes the settings of an existing key. Only the custom metadata entries that you give are changed.`,
 		Example: `  leasehold kv metadata patch -mount=secret -custom-metadata=owner=ops -remove-custom-metadata=team app/db`,
 	}
 	mountFlag(cmd, &mount)

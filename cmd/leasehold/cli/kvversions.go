@@ -14,11 +14,11 @@ import (
 
 // casFlag adds the flag -cas to cmd. Its default is negative and means "not set".
 func casFlag(cmd *cobra.Command, cas *int) {
-	cmd.Flags().IntVar(cas, "cas", -1, "write only if this is the number of the latest version; 0: only if there is none")
+	cmd.Flags().IntVar(cas, "cas", -1, "write only if this is the latest version; 0: only if the key has no version")
 }
 
 func versionsFlag(cmd *cobra.Command, versions *[]string) {
-	cmd.Flags().StringSliceVar(versions, "versions", nil, "numbers of versions, separated by commas")
+	cmd.Flags().StringSliceVar(versions, "versions", nil, "version numbers, separated by commas")
 }
 
 // kvData parses the fields that follow the key.
@@ -64,10 +64,10 @@ func kvPatchCommand(conn *connection, out *output, in *input) *cobra.Command {
 	var cas int
 	cmd := &cobra.Command{
 		Use:   "patch KEY FIELD=VALUE...",
-		Short: "Change single fields of a key",
-		Long: `Writes a new version of a key, which is the latest one with some fields changed. It takes them in
-the forms of "kv put"; null in a JSON object takes a field away. Without the capability "patch" it
-reads the latest version and writes it again, unless -method says which way to go.`,
+		Short: "Change individual fields of a key",
+		Long: `Writes a new version of a key: a copy of the latest one with some fields changed. Give the fields as
+for "kv put"; null in a JSON object removes a field. Without the "patch" capability, it reads the
+latest version and writes it back, unless -method selects a method.`,
 		Example: `  leasehold kv patch -mount=secret app/db password=@password.txt
   echo '{"old": null}' | leasehold kv patch secret/app/db -`,
 	}
@@ -76,7 +76,7 @@ reads the latest version and writes it again, unless -method says which way to g
 	cmd.Flags().StringVar(&method, "method", "", "patch: one request; rw: read, change and write")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if method != "" && method != "patch" && method != "rw" {
-			return usagef("Unsupported method provided to -method flag: %s. It is patch or rw.", quote(method))
+			return usagef("Unsupported method provided to -method flag: %s. Use patch or rw.", quote(method))
 		}
 		data, err := kvData(in, args)
 		if err != nil {
@@ -201,7 +201,7 @@ version 6. It fails if somebody else writes meanwhile.`,
 		Example: `  leasehold kv rollback -mount=secret -version=2 app/db`,
 	}
 	mountFlag(cmd, &mount)
-	cmd.Flags().IntVar(&version, "version", 0, "number of the version")
+	cmd.Flags().IntVar(&version, "version", 0, "version to roll back to")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if _, err := oneArg(args, missingKey); err != nil {
 			return err
@@ -236,8 +236,8 @@ func kvVersioningCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "enable-versioning PATH",
 		Short: "Upgrade an engine to version 2",
-		Long: `Raises a kv engine of version 1 to version 2: what it stores is the first version of each key. There
-is no way back, and clients have to use the paths of version 2 from then on.`,
+		Long: `Upgrades a kv engine from version 1 to version 2. Each stored value becomes the first version of its
+key. This cannot be undone, and clients must use version 2 paths from then on.`,
 		Example: `  leasehold kv enable-versioning secret`,
 	}
 	cmd.RunE = conn.atPath("Not enough arguments (expected 1, got 0): which engine?", func(cmd *cobra.Command, c *client.Client, path string) error {

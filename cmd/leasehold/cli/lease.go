@@ -12,8 +12,8 @@ import (
 
 func leaseCommand(conn *connection, out *output, in *input, confirm confirmFunc) *cobra.Command {
 	return newGroup("lease", "List, find, count, look up, renew, revoke, retry, reconcile and tidy leases",
-		`Works with leases by ID, or by prefix. The ID of a lease is part of the answer that issued it; it
-begins with the path that was asked.`,
+		`Manages leases by ID or by prefix. A lease's ID is in the response that issued it, and starts with
+the path that was requested.`,
 		`  leasehold lease lookup hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease renew -increment=1h hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease revoke -prefix hooks/creds/ci
@@ -60,7 +60,7 @@ frozen or its target is down.`,
 func printLookup(out *output, found *client.Envelope[client.LeaseLookup]) error {
 	var secret client.Secret
 	if err := decode(found.Raw(), &secret); err != nil {
-		return localf(err, "reading the answer", "")
+		return localf(err, "reading the response", "")
 	}
 	for field, words := range map[string]string{
 		"frozen": formatFrozen(found.Data.Frozen), "target_down": formatTargetDown(found.Data.TargetDown),
@@ -81,8 +81,8 @@ func leaseRenewCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "renew ID",
 		Short: "Renew a lease",
-		Long: `Renews a lease so that it ends -increment from now; without -increment, after the time that it was
-first granted. The answer shows what was granted, which may be less if a maximum applies.`,
+		Long: `Renews a lease so that it expires -increment from now, or without -increment, after its original
+TTL. The response shows the TTL that was granted, which may be shorter if a maximum applies.`,
 		Example: `  leasehold lease renew hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease renew -increment=1h hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2`,
 	}
@@ -126,28 +126,29 @@ type revokeFlags struct {
 
 func (f *revokeFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.prefix, "prefix", false, "revoke every lease below the prefix that is the argument")
-	flags.BoolVarP(&f.force, "force", "f", false, "with -prefix: drop the leases even if destroying fails")
-	flags.BoolVar(&f.sync, "sync", false, "wait until what was leased is destroyed, and report failures")
-	flags.BoolVarP(&f.yes, "yes", "y", false, "with -prefix, on a terminal: do not ask first")
+	flags.BoolVar(&f.prefix, "prefix", false, "treat the argument as a prefix, and revoke every lease below it")
+	flags.BoolVarP(&f.force, "force", "f", false, "with -prefix: remove the leases even if their credentials cannot be destroyed")
+	flags.BoolVar(&f.sync, "sync", false, "wait until the credentials are destroyed, and report failures")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "with -prefix: do not ask for confirmation on a terminal")
 }
 
 func leaseRevokeCommand(conn *connection, out *output, confirm confirmFunc) *cobra.Command {
 	var flags revokeFlags
 	cmd := &cobra.Command{
 		Use:   "revoke ID | revoke -prefix PREFIX | revoke -search [PREFIX]",
-		Short: "Revoke leases and destroy what they stand for",
+		Short: "Revoke leases and destroy their credentials",
 		Long: `Revokes a lease, or with -prefix every lease below a prefix. The leases can no longer be used or
-renewed from this moment; what they stand for is destroyed in the background, with retries until it
-succeeds. With -sync the command waits for that. A prefix covers whole names: a/b covers a/b/c but
-not a/bc. On a terminal, -prefix shows the number of leases and asks first, unless -yes is given.
+renewed from this moment; their credentials are destroyed in the background, with retries until it
+succeeds. With -sync the command waits for that. A prefix matches whole path segments: a/b matches
+a/b/c but not a/bc. On a terminal, -prefix shows the number of leases and asks first, unless -yes is
+given.
 
--search revokes every lease that "lease search" finds with the same flags, in one step, and what
-tokens among them have leased. -preview shows what would end, and -at-most revokes nothing if it
-would be more than expected.
+-search revokes, in one step, every lease that "lease search" finds with the same flags, and the
+leases of any tokens among them. -preview shows what would be revoked, and -at-most revokes nothing
+if more leases match than expected.
 
--force drops the leases even if destroying fails. You must then clean up what is left at the
-target.`,
+-force removes the leases even if their credentials cannot be destroyed. You must then clean up what
+is left at the target.`,
 		Example: `  leasehold lease revoke hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease revoke -sync hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease revoke -prefix hooks/creds/ci
@@ -158,9 +159,9 @@ target.`,
   leasehold lease revoke -force -prefix hooks`,
 	}
 	flags.register(cmd)
-	cmd.Flags().BoolVar(&flags.search, "search", false, "revoke every lease that the flags below find")
+	cmd.Flags().BoolVar(&flags.search, "search", false, "revoke every lease that matches the search flags")
 	previewFlag(cmd, &flags.preview)
-	cmd.Flags().IntVar(&flags.atMost, "at-most", 0, "with -prefix or -search: revoke nothing if it would be more leases")
+	cmd.Flags().IntVar(&flags.atMost, "at-most", 0, "with -prefix or -search: revoke nothing if more than this many leases match")
 	criteriaFlags(cmd.Flags(), &flags.criteria)
 	cmd.RunE = revokeRunE(conn, out, confirm, &flags)
 	return cmd
@@ -208,7 +209,7 @@ func revokeRunE(conn *connection, out *output, confirm confirmFunc, flags *revok
 		case flags.preview:
 			return previewRevocation(cmd.Context(), c, out, client.Search{Prefix: id})
 		case flags.atMost > 0 && (flags.force || !flags.prefix):
-			return usagef("-at-most is for -prefix and -search, without -force.")
+			return usagef("-at-most needs -prefix or -search, and cannot be used with -force.")
 		case flags.atMost > 0:
 			flags.criteria.Prefix = id
 			return revokeSearch(cmd, c, out, confirm, flags, how)
@@ -240,7 +241,7 @@ func revokeLease(cmd *cobra.Command, c *client.Client, out *output, id string, h
 func revokePrefix(cmd *cobra.Command, c *client.Client, out *output, prefix string, how client.Revocation, force bool) error {
 	options, doing := client.RevokeOptions{Prefix: true, How: how}, "revoking"
 	if force {
-		fmt.Fprintln(out.stderr, "Warning! What cannot be destroyed is forgotten, and stays behind for you to clean up.")
+		fmt.Fprintln(out.stderr, "Warning! Credentials that cannot be destroyed are forgotten, and you must clean them up yourself.")
 		options, doing = client.RevokeOptions{Prefix: true, Force: true}, "force revoking"
 	}
 	var done client.Revoked
@@ -273,7 +274,8 @@ func explainNoLease(out *output, id string) {
 }
 
 func explainNoPrefix(out *output, prefix string) {
-	fmt.Fprintf(out.stderr, "Nothing was revoked: there are no leases below %s. A prefix covers whole names: a/b covers a/b/c but not a/bc.\n", prefix)
+	fmt.Fprintf(out.stderr, "Nothing was revoked: there are no leases below %s. A prefix matches whole path segments: "+
+		"a/b matches a/b/c but not a/bc.\n", prefix)
 }
 
 func printRevoked(out *output, revoked client.Revoked, how client.Revocation, done string, args ...any) {

@@ -21,8 +21,8 @@ func leaseBatchCommand(conn *connection, out *output, in *input) *cobra.Command 
 	cmd := &cobra.Command{
 		Use:   "batch",
 		Short: "Issue, renew, look up and revoke many leases, given as lines of JSON",
-		Long: `Reads requests from standard input, one JSON object a line, and prints one result a line in the same
-order. Each request stands by itself: one that is refused does not stop the others. The exit code is
+		Long: `Reads requests from standard input, one JSON object per line, and prints one result per line in the
+same order. Requests are independent: one that is refused does not stop the others. The exit code is
 2 if any was refused.
 
 "operation" is issue, renew, lookup or revoke. The other fields are those of the single calls:
@@ -57,7 +57,7 @@ func sendBatches(cmd *cobra.Command, c *client.Client, out *output, in *input, s
 			}
 		}
 		if err := part.send(cmd, c); err != nil {
-			return failed(err, "sending a batch after %d lines were answered", total)
+			return failed(err, "sending a batch after %d lines were processed", total)
 		}
 		n, err := part.print(out.stdout)
 		if err != nil {
@@ -66,7 +66,7 @@ func sendBatches(cmd *cobra.Command, c *client.Client, out *output, in *input, s
 		total, refused = total+len(part.results), refused+n
 	}
 	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
-		return localf(fmt.Errorf("line %d is longer than %d bytes", total+1, maxLine), "reading standard input", "one request a line.")
+		return localf(fmt.Errorf("line %d is longer than %d bytes", total+1, maxLine), "reading standard input", "one request per line.")
 	} else if err != nil {
 		return localf(err, "reading standard input", "")
 	}

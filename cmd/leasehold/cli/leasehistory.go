@@ -16,9 +16,9 @@ func leaseHistoryCommand(conn *connection, out *output) *cobra.Command {
 		Use:   "history [ID]",
 		Short: "Show the history of leases that have ended",
 		Long: `Shows what happened to a lease: who requested it, its renewals, why it ended, failed attempts to
-destroy it, and when it was gone. Without an ID it lists the leases that are gone, the latest first.
-The cluster keeps this for 7 days unless it is configured otherwise. JSON and YAML give one page of
-the API's answer.`,
+destroy it, and when it was removed. Without an ID it lists removed leases, newest first. The
+cluster keeps this for 7 days unless it is configured otherwise. JSON and YAML give one page of the
+API's response.`,
 		Example: `  leasehold lease history database/creds/app/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease history -prefix=database/creds
   leasehold lease history -auth=kubernetes/builds -limit=1000`,
@@ -94,7 +94,7 @@ func listHistory(cmd *cobra.Command, c *client.Client, out *output, filter clien
 	for want := page.Limit; ; {
 		found, err := c.History(cmd.Context(), filter, page)
 		if err != nil {
-			return failed(err, "listing leases that are gone")
+			return failed(err, "listing removed leases")
 		}
 		if out.field != "" || out.format() != formatTable {
 			return out.secret(found.Raw())

@@ -42,11 +42,11 @@ func leaseListCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [PREFIX]",
 		Short: "List the leases below a prefix",
-		Long: `Lists the IDs of the leases directly below a prefix. A name that ends in a slash has more below it;
+		Long: `Lists the IDs of the leases directly below a prefix. A name that ends in a slash is a folder;
 -recursive lists those too. -detailed looks each lease up, as does -field with any field but id.
 JSON and YAML give a list of IDs, or of lookups with -detailed. The output is streamed, so any
-number of leases can be listed. The token needs sudo. -irrevocable lists, of all leases, those whose
-target has failed repeatedly, with the error.`,
+number of leases can be listed. The token needs sudo. -irrevocable lists all leases whose revocation
+has failed repeatedly, with the last error.`,
 		Example: `  leasehold lease list
   leasehold lease list -detailed hooks/creds/ci
   leasehold lease list -recursive -field=id hooks > leases
@@ -71,7 +71,7 @@ target has failed repeatedly, with the error.`,
 		case irrevocable:
 			return listIrrevocable(cmd.Context(), c, out, walk.page.Limit)
 		case walk.recursive && walk.page.After != "":
-			return usagef("Cannot use -after with -recursive: it is a key of one level.")
+			return usagef("Cannot use -after with -recursive: -after names a key within one level.")
 		}
 		walk.detailed = walk.detailed || out.field != "" && out.field != "id"
 		return listLeases(cmd.Context(), c.WithWrapTTL(0), out, prefix, walk)

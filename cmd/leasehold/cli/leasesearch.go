@@ -20,11 +20,11 @@ func criteriaFlags(flags *pflag.FlagSet, s *client.Search) {
 
 // requesterFlags adds the flags that select leases by who requested them and where.
 func requesterFlags(flags *pflag.FlagSet, auth, displayName, accessor, address, mount, role *string) {
-	flags.StringVar(auth, "auth", "", "of this login: an auth method, or method and role (kubernetes/builds)")
-	flags.StringVar(displayName, "display-name", "", "requested by tokens of this display name")
+	flags.StringVar(auth, "auth", "", "from this login: an auth method, or method and role (kubernetes/builds)")
+	flags.StringVar(displayName, "display-name", "", "requested by tokens with this display name")
 	flags.StringVar(accessor, "accessor", "", "requested by the token with this accessor")
 	flags.StringVar(address, "address", "", "requested from this IP address or network")
-	flags.StringVar(mount, "mount", "", "of the engine or auth method at this path")
+	flags.StringVar(mount, "mount", "", "issued by the engine or auth method at this path")
 	flags.StringVar(role, "role", "", "of this role")
 }
 
@@ -44,11 +44,12 @@ func leaseSearchCommand(conn *connection, out *output) *cobra.Command {
 	var how client.SearchOptions
 	cmd := &cobra.Command{
 		Use:   "search [PREFIX]",
-		Short: "Find leases by who requested them, by their ends, labels and more",
-		Long: `Finds leases, and shows who requested them. All that is given must hold. A time is written as
-2026-01-31T15:04:05Z, in seconds since 1970, or from now: +1h, -2d. -sort=expire_time lists what
-ends next; a minus before the order reverses it. The token needs sudo on sys/leases/search.
-JSON and YAML give a list of the API's results, -field one of their fields per line.
+		Short: "Find leases by requester, expiry, labels and more",
+		Long: `Finds leases, and shows who requested them. A lease must match every flag that you give. A time is
+written as 2026-01-31T15:04:05Z, in seconds since 1970, or from now: +1h, -2d. -sort=expire_time
+lists the next leases to expire first; a leading minus reverses the order. The token needs sudo on
+sys/leases/search. JSON and YAML give a list of the API's results, -field one of their fields per
+line.
 
 "lease revoke -search" revokes what the same flags find.`,
 		Example: `  leasehold lease search -auth=kubernetes/builds
@@ -58,12 +59,12 @@ JSON and YAML give a list of the API's results, -field one of their fields per l
 	}
 	flags := cmd.Flags()
 	criteriaFlags(flags, &which)
-	flags.StringVar(&how.Status, "status", "", "active, pending, revoking or irrevocable; ended: the last two")
+	flags.StringVar(&how.Status, "status", "", "active, pending, revoking or irrevocable; \"ended\" matches the last two")
 	flags.StringVar(&how.ExpiresBefore, "expires-before", "", "ending before this time")
 	flags.StringVar(&how.ExpiresAfter, "expires-after", "", "ending after this time")
 	flags.StringVar(&how.IssuedBefore, "issued-before", "", "issued before this time")
 	flags.StringVar(&how.IssuedAfter, "issued-after", "", "issued after this time")
-	flags.StringVar(&how.Sort, "sort", "", "id, issue_time or expire_time; -id and so on for the opposite")
+	flags.StringVar(&how.Sort, "sort", "", "id, issue_time or expire_time; a leading minus (-id) reverses the order")
 	flags.IntVar(&how.Limit, "limit", listPage, "show at most this many; 0: all")
 	flags.StringVar(&out.field, "field", "", "print only this field of each lease, one per line")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
@@ -143,11 +144,11 @@ func printFoundField(out *output, found []client.FoundLease) error {
 	for _, l := range found {
 		raw, err := encode(l)
 		if err != nil {
-			return localf(err, "reading the answer", "")
+			return localf(err, "reading the response", "")
 		}
 		var fields map[string]any
 		if err := decode(raw, &fields); err != nil {
-			return localf(err, "reading the answer", "")
+			return localf(err, "reading the response", "")
 		}
 		value, ok := fields[out.field]
 		if requester, _ := fields["requester"].(map[string]any); !ok {
@@ -161,7 +162,7 @@ func printFoundField(out *output, found []client.FoundLease) error {
 		default:
 			text, err := encode(value)
 			if err != nil {
-				return localf(err, "reading the answer", "")
+				return localf(err, "reading the response", "")
 			}
 			fmt.Fprintln(out.stdout, string(text))
 		}
@@ -179,7 +180,7 @@ func revokeSearch(cmd *cobra.Command, c *client.Client, out *output, confirm con
 		return previewRevocation(cmd.Context(), c, out, which)
 	}
 	about := func() string { return aboutSearch(cmd.Context(), c, which) }
-	if err := confirm(cmd.Context(), flags.yes, about, "Revoke all of them, and what tokens among them have leased?", "Nothing was revoked."); err != nil {
+	if err := confirm(cmd.Context(), flags.yes, about, "Revoke all of them, and the leases of any tokens among them?", "Nothing was revoked."); err != nil {
 		return err
 	}
 	selector := "search:" + describeSearch(which)
@@ -192,13 +193,13 @@ func revokeSearch(cmd *cobra.Command, c *client.Client, out *output, confirm con
 		return err
 	})
 	if err != nil {
-		return failed(err, "revoking what the search finds")
+		return failed(err, "revoking the matching leases")
 	}
 	if done.Leases == 0 && done.Warning == "" {
 		fmt.Fprintf(out.stderr, "Nothing was revoked: there are no leases with %s.\n", describeSearch(which))
 		return nil
 	}
-	printRevoked(out, done, how, "Success! Revoked what the search found.")
+	printRevoked(out, done, how, "Success! Revoked the matching leases.")
 	if how == client.Queued {
 		printJobHint(out, done.Job)
 	}

@@ -19,13 +19,13 @@ func leaseStatsCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stats [PREFIX]",
 		Short: "Count leases by status, in total and per path",
-		Long: `Counts the leases below a prefix by status: active, pending (being issued), revoking (ended, not
-yet destroyed) and irrevocable (ended, and destroying has failed repeatedly). It then shows when
-the active ones end, and the same counts for each name below the prefix. Counting is cheap for any
-number of leases. The token needs sudo. JSON and YAML give one page of the API's answer.
+		Long: `Counts the leases below a prefix by status: active, pending (being issued), revoking (ended, not yet
+destroyed) and irrevocable (ended, and revocation has failed repeatedly). It then shows when the
+active ones end, and the same counts for each name below the prefix. Counting is cheap for any
+number of leases. The token needs sudo. JSON and YAML give one page of the API's response.
 
--by counts all leases by what they have in common, the most first: display_name (of the token that
-requested them), auth (its login), role, mount or label:KEY.`,
+-by groups all leases, largest group first: by display_name (of the token that requested them), auth
+(that token's login), role, mount or label:KEY.`,
 		Example: `  leasehold lease stats
   leasehold lease stats hooks/creds
   leasehold lease stats -by=auth -limit=10
@@ -143,7 +143,8 @@ func printStats(out *output, s *client.LeaseStats) {
 		return plain
 	})
 	if s.Sweeping > 0 {
-		fmt.Fprintf(out.stderr, "Note: what %d revoked tokens had leased is still being found, and counts as active until then.\n", s.Sweeping)
+		fmt.Fprintf(out.stderr, "Note: the leases of %d revoked tokens are still being collected, "+
+			"and count as active until then.\n", s.Sweeping)
 	}
 	printExpiring(out, s)
 	if len(s.Children) == 0 {

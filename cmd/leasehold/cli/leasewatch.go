@@ -21,10 +21,10 @@ func leaseWatchCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch [PREFIX]",
 		Short: "Show what happens to leases, as it happens",
-		Long: `Prints a line for each event: a lease was issued, is expiring, was revoked, or its target failed.
-It runs until it is interrupted, and continues at another node when one goes away. Renewals are
-shown only with -types=all or -types=renewed. JSON gives one object per line; its id continues a
-later watch with -after. A token sees the leases that it may list, and those that it requested.`,
+		Long: `Prints a line for each event: a lease was issued, is expiring, was revoked, or its target failed. It
+runs until it is interrupted, and switches to another node if its node fails. Renewals are shown
+only with -types=all or -types=renewed. JSON gives one object per line; pass its id to -after to
+resume later. A token sees the leases that it may list, and those that it requested.`,
 		Example: `  leasehold lease watch
   leasehold lease watch -types=revoke_failed,irrevocable,forgotten
   leasehold lease watch -types=expiring -ahead=15m -auth=kubernetes/builds database/creds
@@ -32,9 +32,9 @@ later watch with -after. A token sees the leases that it may list, and those tha
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&filter.Types, "types", nil, "only these types of events, separated by commas; all: renewals too")
-	flags.Var(&ahead, "ahead", "how long before its end a lease is expiring: 15m, 1h (default 10m)")
+	flags.Var(&ahead, "ahead", "how long before its expiry a lease is reported as expiring: 15m, 1h (default 10m)")
 	flags.StringVar(&filter.After, "after", "", "continue after the event with this id")
-	flags.StringVar(&since, "since", "", "begin with what happened since then: 1h, 2026-01-31T12:00:00Z")
+	flags.StringVar(&since, "since", "", "start with the events since this time: 1h, 2026-01-31T12:00:00Z")
 	requesterFlags(flags, &filter.Auth, &filter.DisplayName, &filter.Accessor, &filter.Address, &filter.Mount, &filter.Role)
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		var err error

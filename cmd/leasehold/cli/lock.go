@@ -28,15 +28,15 @@ type lockFlags struct {
 
 const lockHelp = `Waits for the lock NAME, a path below a mount of type lock, runs a command while it renews the lock
 and your token, and releases the lock when all processes of the command have ended: its process
-group and, on Linux, its other descendants except daemons. KEY=VALUE arguments are shown to all who
-read the name. With -limit the name is a semaphore.
+group and, on Linux, its other descendants except daemons. KEY=VALUE arguments are visible to anyone
+who can read the lock. With -limit the name is a semaphore.
 
 The command gets LOCK_NAME, LOCK_FENCING_TOKEN, LOCK_SLOT and LOCK_LEASE_ID in its environment.
 Signals are passed on to its process group. The exit code is the command's, as with "run".
 
 If the lock is lost or cannot be renewed in time, the processes get SIGTERM, and SIGKILL after
--kill-after but always before the lock can go to another; the exit code is 2. A watchdog process
-sends that SIGKILL also if "lock" itself is stopped or killed.`
+-kill-after but always before the lock can pass to another holder; the exit code is 2. A watchdog
+process sends that SIGKILL also if "lock" itself is stopped or killed.`
 
 func lockCommand(conn *connection, out *output, in *input, rep *reporter, auth *authenticator, confirm confirmFunc) *cobra.Command {
 	flags := lockFlags{killAfter: seconds(defaultLockKillAfter)}
@@ -55,11 +55,11 @@ func lockCommand(conn *connection, out *output, in *input, rep *reporter, auth *
 	// The root's function would take NAME for an unknown subcommand.
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usagef("%s", sentence(err.Error())) })
 	set := cmd.Flags()
-	set.Var(&flags.ttl, "ttl", "how long the lock outlasts a holder that has died; default: that of the mount")
-	set.Var(&flags.wait, "wait", "give up after this time, with 0 at once; default: wait without end")
-	set.IntVar(&flags.limit, "limit", 1, "how many may hold the name at once")
-	set.IntVar(&flags.heldCode, "held-exit-code", exitServer, "exit code if others still hold the name after -wait")
-	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL; cut to what the TTL leaves")
+	set.Var(&flags.ttl, "ttl", "how long the lock stays held after its holder dies; default: the mount's TTL")
+	set.Var(&flags.wait, "wait", "give up after this time, or immediately if it is 0; default: wait forever")
+	set.IntVar(&flags.limit, "limit", 1, "how many holders the lock may have at once")
+	set.IntVar(&flags.heldCode, "held-exit-code", exitServer, "exit code if the lock is still held by others after -wait")
+	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL; shortened to fit the remaining TTL")
 	set.StringToStringVar(&flags.labels, "label", nil, "KEY=VALUE: label of the lease; may be repeated")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -85,13 +85,13 @@ func (f *lockFlags) read(cmd *cobra.Command, in *input, args []string) (err erro
 	case dash < 0 && len(args) == 0:
 		return group(cmd, args)
 	case dash < 0 || dash == len(args):
-		return usagef("Missing the command: it stands behind a bare --, as in: leasehold lock locks/nightly -- ./nightly.sh")
+		return usagef("Missing the command: it goes after a bare --, as in: leasehold lock locks/nightly -- ./nightly.sh")
 	case dash == 0 || cleanPath(args[0]) == "":
 		return usagef("Missing NAME! Which lock? It is a path below a mount of type lock, such as locks/nightly.")
 	case f.limit < 1:
-		return usagef("Invalid -limit: %d. It is at least 1.", f.limit)
+		return usagef("Invalid -limit: %d. It must be at least 1.", f.limit)
 	case f.heldCode < 0 || f.heldCode > 255:
-		return usagef("Invalid -held-exit-code: %d. It is from 0 to 255.", f.heldCode)
+		return usagef("Invalid -held-exit-code: %d. It must be between 0 and 255.", f.heldCode)
 	}
 	f.name, f.command = cleanPath(args[0]), args[dash:]
 	if !cmd.Flags().Changed("wait") {

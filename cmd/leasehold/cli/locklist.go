@@ -18,9 +18,9 @@ func lockListCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [PREFIX]",
 		Short: "List the locks in use, with their holders and waiters",
-		Long: `Lists every place that is held or blocked, in all mounts of type lock or below a prefix. A place is
-blocked if its lease was ended by anything but a release: its holder may still be at work, so the
-next one waits until the time shown. It needs sudo on sys/locks; "leasehold read NAME" does not.`,
+		Long: `Lists every slot that is held or blocked, in all mounts of type lock or below a prefix. A slot is
+blocked if its lease ended without being released: its holder may still be running, so the next one
+waits until the time shown. It needs sudo on sys/locks; "leasehold read NAME" does not.`,
 		Example: `  leasehold lock list
   leasehold lock list -format=json locks/jobs/`,
 	}
@@ -87,24 +87,24 @@ func lockBreakCommand(conn *connection, out *output, confirm confirmFunc) *cobra
 	var token uint64
 	cmd := &cobra.Command{
 		Use:   "break [-fencing-token=N] NAME",
-		Short: "Free a lock at once, although its holder may still be at work",
-		Long: `Ends the leases of a name's holders and gives their places, and all blocked ones, to the next
-waiters at once. A holder notices that only at its next renewal, so two may be at work until then:
-break a lock only if you know that its holder is gone. "lease revoke" is the safe way, which keeps
-the place blocked until the holder's time is up.
+		Short: "Free a lock immediately, even if its holder may still be running",
+		Long: `Ends the leases of a lock's holders, and immediately gives their slots and all blocked ones to the
+next waiters. A holder only notices at its next renewal, so two may run until then: break a lock
+only if you know that its holder is gone. "lease revoke" is the safe alternative, which keeps the
+slot blocked until the holder's TTL runs out.
 
-With -fencing-token only that place is freed, and nothing if the lock has changed hands meanwhile.`,
+With -fencing-token, only that slot is freed, and nothing is freed if it has changed hands since.`,
 		Example: `  leasehold lock break locks/jobs/nightly
   leasehold lock break -fencing-token=1798254682000000 locks/builders`,
 	}
 	yesFlag(cmd, &yes)
-	cmd.Flags().Uint64Var(&token, "fencing-token", 0, "free only the place with this token, as \"lock list\" shows it")
+	cmd.Flags().Uint64Var(&token, "fencing-token", 0, "free only the slot with this token, as shown by \"lock list\"")
 	const missing = `Missing NAME! Which lock? "leasehold lock list" lists them.`
 	cmd.RunE = conn.atPath(missing, func(cmd *cobra.Command, c *client.Client, name string) error {
 		if token == 0 && cmd.Flags().Changed("fencing-token") {
 			return usagef("Invalid -fencing-token: no grant has the token 0.")
 		}
-		about := func() string { return "A holder of " + name + " that is still at work would go on beside the next one" }
+		about := func() string { return "A holder of " + name + " that is still running would overlap with the next one" }
 		if err := confirm(cmd.Context(), yes, about, "Break the lock?", "Nothing was broken."); err != nil {
 			return err
 		}
@@ -115,7 +115,7 @@ With -fencing-token only that place is freed, and nothing if the lock has change
 		case out.format() != formatTable:
 			return printData(out, result)
 		case result.Data.Broken == 0:
-			fmt.Fprintf(out.stderr, "Nothing was broken: %s has no such holder and no such blocked place.\n", name)
+			fmt.Fprintf(out.stderr, "Nothing was broken: %s has no such holder and no such blocked slot.\n", name)
 		case result.Data.Broken == 1:
 			out.success("Success! Broke the lock: %s", name)
 		default:

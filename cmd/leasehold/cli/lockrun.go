@@ -93,7 +93,7 @@ func checkLockMount(ctx context.Context, c *client.Client, name string) error {
 	}
 	if kind, _ := mount.Data["type"].(string); kind != "lock" {
 		return localf(fmt.Errorf("%v is a mount of type %s, not of type lock", mount.Data["path"], kind), "taking the lock "+name,
-			"a name below a mount for locks; \"leasehold secrets enable -path=locks lock\" makes one.")
+			"a name below a lock mount; \"leasehold secrets enable -path=locks lock\" creates one.")
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (l *locker) supervise(g *processGroup) (code int, gone bool) {
 		if err := l.held.Err(); err != nil && lost != nil { // the watchdog may have been first
 			lost = nil
 			stop()
-			fmt.Fprintf(l.out.stderr, "%s %s: %v. The command is ended.\n", l.out.paint(l.out.stderr, yellow, "WARNING!"), l.flags.name, err)
+			fmt.Fprintf(l.out.stderr, "%s %s: %v. Stopping the command.\n", l.out.paint(l.out.stderr, yellow, "WARNING!"), l.flags.name, err)
 		}
 		if ended != nil {
 			continue
@@ -171,12 +171,12 @@ func (l *locker) supervise(g *processGroup) (code int, gone bool) {
 
 // abandon reports processes that SIGKILL has not ended, such as those that wait for a disk.
 func (l *locker) abandon(code int) int {
-	fmt.Fprintf(l.out.stderr, "%s Processes of the command are left after SIGKILL. The lock %s is not released and runs out.\n",
+	fmt.Fprintf(l.out.stderr, "%s Some of the command's processes survived SIGKILL. The lock %s was not released, and will expire.\n",
 		l.out.paint(l.out.stderr, yellow, "WARNING!"), l.flags.name)
 	return code
 }
 
 // giveBack releases the lock and reports whether that has succeeded.
 func (l *locker) giveBack() bool {
-	return l.revoke(l.held.Release, failure{doing: "releasing the lock " + l.flags.name, outcome: "The lock is free when its TTL has run out."})
+	return l.revoke(l.held.Release, failure{doing: "releasing the lock " + l.flags.name, outcome: "The lock will be free when its TTL runs out."})
 }

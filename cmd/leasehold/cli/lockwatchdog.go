@@ -67,7 +67,7 @@ func startWatchdog() (*watchdog, error) {
 	})}
 	if _, err := ready.Read(make([]byte, 1)); err != nil {
 		w.stop()
-		return nil, fmt.Errorf("it has ended at once: %w", err)
+		return nil, fmt.Errorf("it exited immediately: %w", err)
 	}
 	return w, nil
 }

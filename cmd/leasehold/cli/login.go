@@ -36,18 +36,18 @@ unless VAULT_TOKEN or -token is set. The methods:
   kubernetes role=ROLE, in a pod; jwt=@FILE if its token is not in the usual place
   cert       -client-cert=FILE and -client-key=FILE, and, to choose a role, -name=ROLE
 
-KEY=- reads a value from standard input and KEY=@FILE from a file, which keeps it out of the
-shell's history and the process list. A token or password that is missing is asked for on the
-terminal, without echo. With -wrap-ttl the token comes wrapped: it is unwrapped and stored, or with
--no-store or -token-only left wrapped and shown.
+KEY=- reads a value from standard input and KEY=@FILE from a file, which keeps it out of the shell's
+history and the process list. If the token or password is missing, you are prompted for it, without
+echo. With -wrap-ttl the token comes wrapped: it is unwrapped and stored, or with -no-store or
+-token-only left wrapped and shown.
 
-oidc opens the browser, and waits two minutes for it to come back to localhost:8250. Without a
-browser here, as over SSH, open the address that is printed on your own machine, and paste the one
-that the browser ends at, which it cannot reach, into the terminal. Or connect with
-"ssh -L 8250:localhost:8250 HOST", and it comes back by itself.
+oidc opens a browser, and waits two minutes for the redirect to localhost:8250. If this machine has
+no browser, as over SSH, open the printed URL on your own machine. The final redirect will fail
+there: paste its URL into the terminal. Or connect with "ssh -L 8250:localhost:8250 HOST", and the
+redirect works.
 
-With -explain nobody is logged in: with the token of an operator it tells what would come of a
-login by jwt or oidc, and why.`,
+-explain does not log in: it uses an operator's token to show whether a jwt or oidc login would
+succeed, and why.`,
 		Example: `  leasehold login - < root-token
   leasehold login -method=userpass username=ann
   leasehold login -method=approle role_id=@role-id secret_id=@secret-id
@@ -59,7 +59,7 @@ login by jwt or oidc, and why.`,
 	set := cmd.Flags()
 	set.StringVar(&flags.method, "method", "token", "how to log in: "+strings.Join(slices.Sorted(maps.Keys(loginMethods)), ", "))
 	set.StringVar(&flags.path, "path", "", "path of the auth method; default: its type")
-	set.StringVar(&flags.name, "name", "", "role to log in with by cert, same as name=ROLE; default: the first that accepts the certificate")
+	set.StringVar(&flags.name, "name", "", "role for a cert login, same as name=ROLE; default: the first that accepts the certificate")
 	set.BoolVar(&flags.noStore, "no-store", false, "print the token, but do not store it")
 	set.BoolVar(&flags.noPrint, "no-print", false, "store the token, but do not print it")
 	set.BoolVar(&flags.tokenOnly, "token-only", false, "print only the token, and do not store it")
@@ -88,7 +88,7 @@ func (auth *authenticator) login(cmd *cobra.Command, c *client.Client, flags log
 	}
 	if flags.name != "" {
 		if name != "cert" || given["name"] != "" {
-			return usagef("Cannot use -name here: it names the role of a login with -method=cert, once.")
+			return usagef("Cannot use -name here: it selects the role for -method=cert, and may be given only once.")
 		}
 		given["name"] = flags.name
 	}
@@ -121,7 +121,7 @@ func loginMethodOf(typed string) (string, loginMethod, error) {
 	name := cleanPath(typed)
 	method, ok := loginMethods[name]
 	if !ok {
-		return "", loginMethod{}, usagef("Unknown login method: %s. It is one of %s; other methods are reached with \"leasehold write auth/...\".",
+		return "", loginMethod{}, usagef("Unknown login method: %s. Use one of %s; for other methods, use \"leasehold write auth/...\".",
 			quote(name), strings.Join(slices.Sorted(maps.Keys(loginMethods)), ", "))
 	}
 	return name, method, nil
@@ -180,7 +180,7 @@ func (auth *authenticator) loggedIn(secret *client.Secret, flags loginFlags) err
 	if len(raw) == 0 { // the method "token" has no such response
 		var err error
 		if raw, err = encode(secret); err != nil {
-			return localf(err, "writing the answer", "")
+			return localf(err, "writing the response", "")
 		}
 	}
 	if err := auth.out.secret(raw); err != nil {

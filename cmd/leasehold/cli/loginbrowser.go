@@ -26,12 +26,12 @@ const browserTimeout = 2 * time.Minute
 
 // browserFlags are login's flags for a browser login, by the name of the same parameter of Vault's CLI.
 var browserFlags = map[string]struct{ flag, help string }{
-	"listenaddress":  {"listen-address", "address to wait for the browser at; default: localhost"},
-	"port":           {"port", "port to wait for the browser at; default: 8250"},
-	"callbackhost":   {"callback-host", "host that the browser comes back to; default: localhost"},
-	"callbackport":   {"callback-port", "port that the browser comes back to; default: -port"},
-	"callbackmethod": {"callback-method", "http or https, by which it comes back; default: http"},
-	"skip_browser":   {"skip-browser", "true: only print the address, and open no browser"},
+	"listenaddress":  {"listen-address", "address on which to listen for the redirect; default: localhost"},
+	"port":           {"port", "port on which to listen for the redirect; default: 8250"},
+	"callbackhost":   {"callback-host", "host in the redirect URL; default: localhost"},
+	"callbackport":   {"callback-port", "port in the redirect URL; default: -port"},
+	"callbackmethod": {"callback-method", "scheme of the redirect URL, http or https; default: http"},
+	"skip_browser":   {"skip-browser", "true: print the URL instead of opening a browser"},
 }
 
 var browserParameters = []string{"role", "listenaddress", "port", "callbackhost", "callbackport", "callbackmethod", "skip_browser"}
@@ -56,7 +56,7 @@ func takeBrowserFlags(cmd *cobra.Command, method string, given map[string]string
 			return usagef("Cannot use -%s with the login method %s: it is for oidc.", f.flag, method)
 		}
 		if _, twice := given[name]; twice {
-			return usagef("The parameter %s is given twice, by -%s too.", name, f.flag)
+			return usagef("The parameter %s is given twice, once as -%s.", name, f.flag)
 		}
 		given[name] = flag.Value.String()
 	}
@@ -119,12 +119,12 @@ func (auth *authenticator) loginInBrowser(ctx context.Context, c *client.Client,
 	l := &browserLogin{redirect: redirectOf(given), back: make(chan redirectResult)}
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", at)
 	if err != nil {
-		return localf(err, "waiting for the browser at "+at, "-port=N with a port that is free; the identity provider has to allow it too.")
+		return localf(err, "waiting for the browser at "+at, "-port=N with a free port; the identity provider must allow it too.")
 	}
 	defer listener.Close()
 	if l.BrowserLogin, err = c.BeginBrowserLogin(ctx, given["mount"], given["role"], l.redirect); errors.Is(err, client.ErrNoBrowserLogin) {
-		return &failure{doing: fmt.Sprintf("beginning a login by role %q that comes back to %s", given["role"], l.redirect), err: err,
-			try: "role=ROLE with another role; an operator finds the reason in the server's log, or by -explain."}
+		return &failure{doing: fmt.Sprintf("starting a login with role %q and redirect URL %s", given["role"], l.redirect), err: err,
+			try: "role=ROLE with another role; an operator can find the reason in the server's log, or with -explain."}
 	} else if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (auth *authenticator) loginInBrowser(ctx context.Context, c *client.Client,
 		defer cancel()
 		_ = server.Shutdown(ending)
 	}()
-	fmt.Fprintf(auth.out.stderr, "Log in with your browser. If none opens by itself, go to:\n\n    %s\n\n", l.URL)
+	fmt.Fprintf(auth.out.stderr, "Log in with your browser. If it does not open automatically, go to:\n\n    %s\n\n", l.URL)
 	go auth.directToBrowser(ctx, l, skip)
 	select {
 	case back := <-l.back:
@@ -147,7 +147,7 @@ func (auth *authenticator) loginInBrowser(ctx context.Context, c *client.Client,
 		back.respond(back.err)
 		return back.err
 	case <-ctx.Done():
-		return localf(context.Cause(ctx), "waiting for the browser", "-skip-browser and the address by hand, if no browser has opened.")
+		return localf(context.Cause(ctx), "waiting for the browser", "-skip-browser and open the URL by hand, if no browser opened.")
 	}
 }
 
@@ -156,9 +156,10 @@ func (auth *authenticator) directToBrowser(ctx context.Context, l *browserLogin,
 	if !skip && openBrowser(ctx, l.URL) == nil || ctx.Err() != nil || !auth.in.canAsk() {
 		return
 	}
-	fmt.Fprintf(auth.out.stderr, "If that browser is on another machine, it will finally say that it cannot reach\n%s. That is expected: copy the whole address from it.\n\n", l.redirect)
+	fmt.Fprintf(auth.out.stderr, "If that browser is on another machine, it will end by saying that it cannot reach\n%s. "+
+		"That is expected: copy the whole URL from its address bar.\n\n", l.redirect)
 	for ctx.Err() == nil {
-		line, err := askTerminal(ctx, "Address that the browser came to: ", withEcho)
+		line, err := askTerminal(ctx, "URL from the browser's address bar: ", withEcho)
 		if err != nil {
 			return
 		}
@@ -180,9 +181,9 @@ func parseRedirect(query url.Values, respond func(error)) redirectResult {
 	back := redirectResult{code: query.Get("code"), respond: respond}
 	if refusal := query.Get("error"); refusal != "" {
 		back.err = &failure{doing: "logging in at the identity provider", err: errors.New(quote(strings.TrimSpace(refusal + " " + query.Get("error_description")))),
-			try: "again; an operator may have to allow this person there."}
+			try: "again; an operator may have to give you access at the identity provider."}
 	} else if back.code == "" {
-		back.err = localf(errors.New("the browser came back without a code"), "logging in at the identity provider", "")
+		back.err = localf(errors.New("the redirect has no authorization code"), "logging in at the identity provider", "")
 	}
 	return back
 }

@@ -40,19 +40,19 @@ var loginMethods = map[string]loginMethod{
 	},
 	"jwt": {
 		takes: []string{"role", "jwt"}, secret: "jwt", login: (*authenticator).jwt,
-		try: "-explain with an operator's token, which tells what is wrong; -path if the method is enabled under another name.",
+		try: "-explain with an operator's token, which shows what is wrong; -path if the method is enabled under another name.",
 	},
 	"oidc": {
 		takes: browserParameters, login: (*authenticator).oidc,
-		try: "-explain with an operator's token, which tells what is wrong; -path if the method is enabled under another name.",
+		try: "-explain with an operator's token, which shows what is wrong; -path if the method is enabled under another name.",
 	},
 	"kubernetes": {
 		takes: []string{"role", "jwt"}, login: (*authenticator).kubernetes,
-		try: "the line \"a login was refused\" in the log of the node that leads, which says why; mount=PATH if the method is enabled under another name.",
+		try: "the line \"a login was refused\" in the leader's log, which gives the reason; mount=PATH if the method is enabled under another name.",
 	},
 	"cert": {
 		takes: []string{"name"}, login: (*authenticator).cert,
-		try: "the log of the node, which has the reason; -path if the method is enabled under another name.",
+		try: "the node's log, which gives the reason; -path if the method is enabled under another name.",
 	},
 }
 
@@ -92,7 +92,7 @@ func (auth *authenticator) userpass(ctx context.Context, c *client.Client, given
 
 func (auth *authenticator) approle(ctx context.Context, c *client.Client, given map[string]string) (*client.Secret, error) {
 	if given["role_id"] == "" {
-		return nil, usagef("Missing role_id! Give it as role_id=ID, and with it secret_id=ID unless the role needs none.")
+		return nil, usagef("Missing role_id! Give it as role_id=ID, along with secret_id=ID if the role needs one.")
 	}
 	return c.LoginAppRole(ctx, given["mount"], given["role_id"], given["secret_id"])
 }
@@ -122,7 +122,7 @@ func (auth *authenticator) cert(ctx context.Context, c *client.Client, given map
 		return nil, err
 	}
 	if config.TLS.ClientCert == "" {
-		return nil, usagef("Missing certificate! Give its file with -client-cert or VAULT_CLIENT_CERT, and that of its key with -client-key or VAULT_CLIENT_KEY.")
+		return nil, usagef("Missing certificate! Give its file with -client-cert or VAULT_CLIENT_CERT, and its key file with -client-key or VAULT_CLIENT_KEY.")
 	}
 	return c.LoginCert(ctx, given["mount"], given["name"])
 }
@@ -152,11 +152,12 @@ func (auth *authenticator) explainLogin(ctx context.Context, c *client.Client, n
 func (auth *authenticator) requiredParameter(ctx context.Context, given map[string]string, name string) (string, error) {
 	switch value, ok := given[name]; {
 	case ok && strings.TrimSpace(value) == "":
-		return "", usagef("Missing %s! What was given is empty.", name)
+		return "", usagef("Missing %s! The value is empty.", name)
 	case ok:
 		return value, nil
 	case !auth.in.canAsk():
-		return "", usagef("Missing %s! Without a terminal to ask on, give it as %s=@FILE, or on standard input as %s=-.", name, name, name)
+		return "", usagef("Missing %s! There is no terminal to prompt on: "+
+			"give it as %s=@FILE, or on standard input as %s=-.", name, name, name)
 	}
 	typed, err := ask(ctx, strings.ToUpper(name[:1])+name[1:]+" (will be hidden): ")
 	if err == nil && typed == "" {
@@ -194,7 +195,7 @@ func (auth *authenticator) loginArgs(name string, method loginMethod, args []str
 			case key != "mount" && !slices.Contains(method.takes, key):
 				return nil, usagef("The login method %s has no parameter %s: it takes %s.", name, quote(key), strings.Join(method.takes, ", "))
 			case !isText:
-				return nil, usagef("The parameter %s must be text, and it is %s.", key, fmt.Sprint(value))
+				return nil, usagef("The parameter %s must be a string, but is %s.", key, fmt.Sprint(value))
 			case twice:
 				return nil, usagef("The parameter %s is given twice.", key)
 			}

@@ -18,7 +18,7 @@ sets their date.`,
 		Example: "  leasehold man /usr/local/share/man/man1\n  man leasehold-lease-revoke",
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dir, err := oneArg(args, "Not enough arguments (expected 1, got 0): into which directory?")
+		dir, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the output directory.")
 		if err != nil {
 			return err
 		}
@@ -31,7 +31,7 @@ sets their date.`,
 		if err := doc.GenManTree(root, &header, dir); err != nil {
 			return localf(err, "writing the pages", "another directory that you can write to.")
 		}
-		fmt.Fprintf(out.stderr, "The pages are written to %s\n", dir)
+		fmt.Fprintf(out.stderr, "Wrote the manual pages to %s\n", dir)
 		return nil
 	}
 	return cmd

@@ -18,7 +18,7 @@ func TestManPages(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "man1")
 	var out, errs bytes.Buffer
 	code := Run(t.Context(), []string{"man", dir}, Options{Stdout: &out, Stderr: &errs, Version: "1.2.3"})
-	if code != 0 || out.Len() > 0 || !strings.Contains(errs.String(), "written to "+dir) {
+	if code != 0 || out.Len() > 0 || !strings.Contains(errs.String(), "Wrote the manual pages to "+dir) {
 		t.Fatalf("exit code %d, %q, %q", code, out.String(), errs.String())
 	}
 	eachCommand(func(path string, cmd *cobra.Command) {

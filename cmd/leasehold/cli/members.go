@@ -118,16 +118,16 @@ join_token or in join_token_file.`,
 		Example: `  leasehold operator raft join-token n4
   leasehold operator raft join-token -field=token n4 > join-token`,
 	}
-	cmd.Flags().Var(&ttl, "ttl", "how long it lives")
+	cmd.Flags().Var(&ttl, "ttl", "how long the token is valid")
 	out.fieldFlag(cmd)
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		node, err := oneArg(args, "Not enough arguments (expected 1, got 0): for which node?")
+		node, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the new node's ID.")
 		if err != nil {
 			return err
 		}
 		made, err := c.CreateJoinToken(cmd.Context(), node, time.Duration(ttl))
 		if err != nil {
-			return failed(err, "making a join token for %s", node)
+			return failed(err, "creating a join token for %s", node)
 		}
 		return out.details(made.Raw())
 	})
@@ -146,7 +146,7 @@ cluster_tls it can only join nodes on its own machine.`,
 	}
 	cmd.Flags().StringVar(&ca, "leader-ca-cert", "", "CA certificate of the leader's API in PEM, or @file")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		leader, err := oneArg(args, "Not enough arguments (expected 1, got 0): the address of which cluster?")
+		leader, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the API address of a cluster member.")
 		if err != nil {
 			return err
 		}
@@ -211,10 +211,10 @@ is removed only after it has been replaced.`,
 	}
 	f := cmd.Flags()
 	f.BoolVar(&cleanup, "cleanup-dead-servers", false, "remove dead members")
-	f.Uint64Var(&trailing, "max-trailing-logs", 0, "log entries that a healthy member may lag behind")
-	f.UintVar(&quorum, "min-quorum", 0, "healthy voters that must remain")
-	f.Var(&dead, "dead-server-last-contact-threshold", "silence after which a member is dead")
-	f.Var(&contact, "last-contact-threshold", "silence after which a member is not healthy")
+	f.Uint64Var(&trailing, "max-trailing-logs", 0, "how many log entries a healthy member may lag behind")
+	f.UintVar(&quorum, "min-quorum", 0, "how many healthy voters must remain")
+	f.Var(&dead, "dead-server-last-contact-threshold", "time without contact after which a member counts as dead")
+	f.Var(&contact, "last-contact-threshold", "time without contact after which a member counts as unhealthy")
 	f.Var(&stable, "server-stabilization-time", "how long a new member must be healthy before it votes")
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error {
 		var in client.AutopilotInput

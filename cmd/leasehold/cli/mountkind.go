@@ -20,10 +20,10 @@ type mountKind struct {
 }
 
 var (
-	secretsEngine = mountKind{what: "secrets engine", leases: "below ", purpose: "description of what it is for", missing: missingEngine,
+	secretsEngine = mountKind{what: "secrets engine", leases: "below ", purpose: "human-readable description", missing: missingEngine,
 		disable: (*client.Client).DisableMount}
-	authMethod = mountKind{what: "auth method", below: "auth/", leases: "of tokens below ", purpose: "description of who logs in with it",
-		missing: "Not enough arguments (expected 1, got 0): the auth method at which path?", disable: (*client.Client).DisableAuth}
+	authMethod = mountKind{what: "auth method", below: "auth/", leases: "of tokens below ", purpose: "human-readable description",
+		missing: "Not enough arguments (expected 1, got 0): give the auth method's path.", disable: (*client.Client).DisableAuth}
 )
 
 // path returns the full path of a mount. The name may omit "auth/".

@@ -27,8 +27,8 @@ func authMoveCommand(conn *connection, out *output) *cobra.Command {
 		Short: "Revoke an auth method's tokens and move it to another path",
 		Long: `Revokes every token of an auth method and their leases, then moves the method with its users and
 roles to another path. Nobody can log in there in the meantime. The command waits until the move is
-done. If something cannot be destroyed, the command exits with 2 while the cluster goes on
-retrying; run it again to retry at once.`,
+done. If something cannot be destroyed, the command exits with 2 while the cluster keeps retrying;
+run it again to retry at once.`,
 		Example: `  leasehold auth move staff people`,
 	})
 }
@@ -37,7 +37,7 @@ retrying; run it again to retry at once.`,
 func moveCommand(conn *connection, out *output, kind mountKind, cmd *cobra.Command) *cobra.Command {
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if len(args) < 2 {
-			return usagef("Not enough arguments (expected 2, got %d): from which path to which?", len(args))
+			return usagef("Not enough arguments (expected 2, got %d): give the old path and the new path.", len(args))
 		}
 		if len(args) > 2 {
 			return usagef("Too many arguments (expected 2, got %d).", len(args))
@@ -81,7 +81,8 @@ func moveMount(cmd *cobra.Command, c *client.Client, out *output, kind mountKind
 	}
 	if ended.Data.Info.Status == client.MigrationFailed {
 		fmt.Fprintf(out.stderr, "Failure! Error encountered moving %s\n", move)
-		fmt.Fprintf(out.stderr, "\nTry: \"leasehold read sys/leases type=irrevocable\" for what cannot be destroyed. Fix its target, then move again.\n")
+		fmt.Fprintf(out.stderr, "\nTry: \"leasehold read sys/leases type=irrevocable\" lists the credentials that cannot be destroyed. "+
+			"Fix their target, then move again.\n")
 		printJobHint(out, started.Job())
 		return exitCode(exitServer)
 	}

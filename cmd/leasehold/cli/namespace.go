@@ -79,7 +79,7 @@ func printNamespace(out *output, found *client.Envelope[client.Namespace]) error
 	}
 	var fields map[string]any
 	if err := decode(data, &fields); err != nil {
-		return localf(err, "reading the answer", "")
+		return localf(err, "reading the response", "")
 	}
 	out.warn(found.Warnings)
 	out.table(append([][]string{{"Key", "Value"}}, dataRows(fields)...))
@@ -134,7 +134,7 @@ func printNamespaceDetails(out *output, list *client.Envelope[client.NamespaceLi
 		err = decode(sent.Data.KeyInfo, &info)
 	}
 	if err != nil {
-		return localf(err, "reading the answer", "")
+		return localf(err, "reading the response", "")
 	}
 	var fields []string
 	for _, known := range info {
@@ -167,9 +167,9 @@ func namespaceDeleteCommand(conn *connection, out *output, confirm confirmFunc) 
 		Use:   "delete NAME",
 		Short: "Delete a namespace and revoke everything in it",
 		Long: `Deletes a namespace directly below the current one; delete its own children first. Its tokens and
-leases are revoked at once; what they stand for is destroyed in the background, with retries until
-it succeeds, and then the namespace disappears. With -wait the command waits for that. On a terminal
-it shows the number of leases and asks first, unless -yes is given.`,
+leases are revoked at once; their credentials are destroyed in the background, with retries until it
+succeeds, and then the namespace disappears. With -wait the command waits for that. On a terminal it
+shows the number of leases and asks first, unless -yes is given.`,
 		Example: `  leasehold namespace delete -wait -namespace=blue tests
   leasehold namespace delete blue`,
 	}
@@ -182,7 +182,7 @@ it shows the number of leases and asks first, unless -yes is given.`,
 		}
 		inside := c.WithNamespace(strings.Trim(config.Namespace+"/"+name, "/"))
 		about := func() string { return leasesBelow(cmd.Context(), inside, "", "in the namespace "+name) }
-		if err := confirm(cmd.Context(), yes, about, "Revoke them all and delete the namespace with all that is configured in it?", "Nothing was deleted."); err != nil {
+		if err := confirm(cmd.Context(), yes, about, "Revoke them all and delete the namespace with all its configuration?", "Nothing was deleted."); err != nil {
 			return err
 		}
 		ended, err := c.DeleteNamespace(cmd.Context(), name)

@@ -48,7 +48,7 @@ initialized: exit code 0 if it is, 2 if not.`,
 	}
 	cmd.Flags().BoolVar(&status, "status", false, "only check whether the cluster is initialized")
 	for _, name := range keyFlags {
-		cmd.Flags().Int(name, 0, "accepted for scripts written for Vault; without effect")
+		cmd.Flags().Int(name, 0, "accepted for compatibility with Vault scripts; has no effect")
 		_ = cmd.Flags().MarkHidden(name) // cannot fail: the flag was added above
 	}
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error {
@@ -167,7 +167,7 @@ func raftRemovePeerCommand(conn *connection, out *output, confirm confirmFunc) *
 	cmd := &cobra.Command{
 		Use:   "remove-peer NODE",
 		Short: "Remove a node from the cluster",
-		Long: `Removes a node from the cluster for good. NODE is its name in list-peers. The node stops and
+		Long: `Removes a node from the cluster permanently. NODE is its name in list-peers. The node stops and
 keeps its data. To let it join again, start it with an empty storage.path.`,
 		Example: `  leasehold operator raft remove-peer n3`,
 	}

@@ -47,11 +47,11 @@ func (out *output) checkFormat() error {
 	case formatTable, formatJSON, formatYAML:
 		return nil
 	}
-	return usagef("Invalid output format: %s. It is one of table, json, yaml.", quote(out.format()))
+	return usagef("Invalid output format: %s. Use table, json or yaml.", quote(out.format()))
 }
 
 func (out *output) fieldFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&out.field, "field", "", "print only this field, without decoration")
+	cmd.Flags().StringVar(&out.field, "field", "", "print only this field's raw value")
 	return cmd
 }
 
@@ -72,7 +72,7 @@ func (out *output) success(format string, args ...any) {
 func (out *output) secret(raw []byte) error {
 	var secret client.Secret
 	if err := decode(raw, &secret); err != nil {
-		return localf(err, "reading the answer", "")
+		return localf(err, "reading the response", "")
 	}
 	if out.field != "" {
 		return out.oneField(&secret)
@@ -102,7 +102,7 @@ func (out *output) value(raw []byte) error {
 	}
 	var indented bytes.Buffer
 	if err := json.Indent(&indented, raw, "", "  "); err != nil {
-		return localf(err, "reading the answer", "")
+		return localf(err, "reading the response", "")
 	}
 	_, err := fmt.Fprintf(out.stdout, "%s\n", bytes.TrimSpace(indented.Bytes()))
 	return err
@@ -124,7 +124,7 @@ func (out *output) line(text string, fields map[string]string) error {
 func (out *output) marshalled(v any) error {
 	raw, err := encode(v)
 	if err != nil {
-		return localf(err, "writing the answer", "")
+		return localf(err, "writing the response", "")
 	}
 	return out.value(raw)
 }
@@ -172,7 +172,7 @@ func (out *output) oneField(secret *client.Secret) error {
 	value, ok := fieldOf(secret, out.field)
 	if !ok {
 		return localf(fmt.Errorf("field %s not present in secret", quote(out.field)), "printing the field",
-			"the same without -field shows all of them.")
+			"the same command without -field, which shows all fields.")
 	}
 	raw, err := encode(value)
 	if err != nil {

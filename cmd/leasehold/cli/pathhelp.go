@@ -30,10 +30,10 @@ func pathHelpCommand(conn *connection, out *output) *cobra.Command {
 			Help string `json:"help"`
 		}
 		if err := decode(found.Raw(), &told); err != nil {
-			return localf(err, "reading the answer", "")
+			return localf(err, "reading the response", "")
 		}
 		if strings.TrimSpace(told.Help) == "" {
-			return localf(fmt.Errorf("the response contains none"), "retrieving help for "+path, "")
+			return localf(fmt.Errorf("the response contains no help"), "retrieving help for "+path, "")
 		}
 		fmt.Fprintln(out.stdout, strings.TrimRight(told.Help, "\n"))
 		return nil
@@ -42,8 +42,8 @@ func pathHelpCommand(conn *connection, out *output) *cobra.Command {
 }
 
 func printCommand(conn *connection, out *output) *cobra.Command {
-	return newGroup("print", "Print what the commands use",
-		`Prints what the commands use, for scripts.`,
+	return newGroup("print", "Print values that the other commands use",
+		`Prints values that the other commands use, for scripts.`,
 		`  leasehold print token`,
 		printTokenCommand(conn, out))
 }

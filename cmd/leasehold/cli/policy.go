@@ -25,7 +25,7 @@ func policyWriteCommand(conn *connection, out *output, in *input) *cobra.Command
 		Use:   "write NAME FILE",
 		Short: "Create or replace a policy",
 		Long: `Creates or replaces a policy from a file; - is standard input. It applies at once, also to existing
-tokens. A rule that does not mean what it seems to, such as a deny that never counts, is warned of.`,
+tokens. The command warns about misleading rules, such as a deny that never applies.`,
 		Example: `  leasehold policy write app app.hcl
   echo 'path "lease/*" { capabilities = ["update"] }' | leasehold policy write app -`,
 	}
@@ -112,7 +112,7 @@ func policyDeleteCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME",
 		Short:   "Delete a policy",
-		Long:    `Deletes a policy. Tokens that name it lose what it allowed.`,
+		Long:    `Deletes a policy. Tokens that have it lose the rights that it granted.`,
 		Example: `  leasehold policy delete app`,
 	}
 	cmd.RunE = conn.atPath(missingPolicy, func(cmd *cobra.Command, c *client.Client, name string) error {

@@ -15,8 +15,8 @@ func policyFmtCommand(out *output, checkPolicy func(text string) (warnings []str
 		Use:   "fmt FILE",
 		Short: "Format a policy file",
 		Long: `Rewrites a policy file, HCL or JSON, with standard indentation. Only white space changes, and
-nothing is sent. A file with a syntax error is left alone. The command warns of rules that do not
-mean what they seem to, such as a deny that never counts.`,
+nothing is sent. A file with a syntax error is left alone. The command warns about misleading rules,
+such as a deny that never applies.`,
 		Example: `  leasehold policy fmt app.hcl`,
 	}
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
@@ -39,7 +39,7 @@ mean what they seem to, such as a deny that never counts.`,
 		unchanged := bytes.Equal(formatted, []byte(text))
 		if !unchanged {
 			if err := rewrite(name, formatted); err != nil {
-				return localf(err, "writing "+name, "check that you may write it.")
+				return localf(err, "writing "+name, "check that the file is writable.")
 			}
 		}
 		for _, warning := range warnings {

@@ -23,7 +23,8 @@ func previewRevocation(ctx context.Context, c *client.Client, out *output, which
 	p := &found.Data
 	fmt.Fprintln(out.stdout, describePreview(p)+". Nothing was revoked.")
 	if p.Undestroyed > 0 {
-		fmt.Fprintf(out.stdout, "Ended already, with credentials still to be destroyed: %s. Revoking by force forgets those that fail.\n", thousands(p.Undestroyed))
+		fmt.Fprintf(out.stdout, "Already ended, with credentials still to be destroyed: %s. "+
+			"A forced revocation forgets those that cannot be destroyed.\n", thousands(p.Undestroyed))
 	}
 	if p.Leases == 0 {
 		return nil
@@ -75,7 +76,7 @@ func previewToken(ctx context.Context, c *client.Client, out *output, args []str
 	}
 	found, err := look(ctx)
 	if err != nil {
-		return failed(err, "looking the token up")
+		return failed(err, "looking up the token")
 	}
 	return previewRevocation(ctx, c, out, client.Search{Accessor: found.Data.Accessor})
 }
@@ -103,7 +104,7 @@ func describePreview(p *client.RevocationPreview) string {
 func aboutSearch(ctx context.Context, c *client.Client, which client.Search) string {
 	found, err := c.WithWrapTTL(0).PreviewRevocation(ctx, which)
 	if err != nil {
-		return "It is not known how many leases the search finds"
+		return "Could not count the matching leases"
 	}
 	return describePreview(&found.Data)
 }

@@ -72,7 +72,7 @@ func (p *progress) job(j *client.Job) {
 	if p.began.IsZero() {
 		p.began, p.beganDone = now, j.Done
 	}
-	p.show(int64(j.Done), int64(j.Total), "%s: %d found, %d done, %d failed and tried again%s", j.State, j.Total, j.Done, j.Failed,
+	p.show(int64(j.Done), int64(j.Total), "%s: %d found, %d done, %d failed and being retried%s", j.State, j.Total, j.Done, j.Failed,
 		describePace(j, j.Done-p.beganDone, now.Sub(p.began)))
 }
 
@@ -107,10 +107,10 @@ func following(ctx context.Context, c *client.Client, out *output, selector stri
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
 	defer cancel()
 	if j, _ := openJob(ctx, c, selector); j != nil {
-		fmt.Fprintf(out.stderr, "The revocation goes on as job %s.\n", j.ID)
+		fmt.Fprintf(out.stderr, "The revocation continues as job %s.\n", j.ID)
 		printJobControls(out, j.ID)
 	} else {
-		fmt.Fprintln(out.stderr, `If the revocation has begun, it goes on: "leasehold lease jobs" lists it, and with -pause ID pauses it.`)
+		fmt.Fprintln(out.stderr, `If the revocation has started, it continues: "leasehold lease jobs" lists it, and -pause ID pauses it.`)
 	}
 	return err
 }

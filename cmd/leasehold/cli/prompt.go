@@ -39,7 +39,7 @@ func askTerminal(ctx context.Context, prompt string, typing echo) (string, error
 	if typing == withoutEcho {
 		show, err := t.hide()
 		if err != nil {
-			return "", localf(err, "hiding what is typed", "the value from a file (KEY=@FILE).")
+			return "", localf(err, "turning off terminal echo", "the value from a file (KEY=@FILE).")
 		}
 		defer fmt.Fprintln(t.screen) // Enter was not echoed either
 		defer show()

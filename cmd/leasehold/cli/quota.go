@@ -11,7 +11,7 @@ import (
 )
 
 func quotaCommand(conn *connection, out *output, in *input) *cobra.Command {
-	return newGroup("quota", "Limit leases and requests, and see who uses them up",
+	return newGroup("quota", "Limit leases and requests, and see who uses them",
 		`A quota limits how many leases live at the same time: in the cluster, a namespace, a mount, below a
 path, or for a login role. A rate limit limits requests.`,
 		`  leasehold quota list
@@ -34,15 +34,15 @@ func quotaPath(rate bool, name string) string {
 
 // rateFlag adds the flag that selects rate limits.
 func rateFlag(cmd *cobra.Command, rate *bool) {
-	cmd.Flags().BoolVar(rate, "rate", false, "a rate limit, not a lease quota")
+	cmd.Flags().BoolVar(rate, "rate", false, "use a rate limit instead of a lease quota")
 }
 
 func quotaListCommand(conn *connection, out *output) *cobra.Command {
 	var rate bool
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List the quotas with their use",
-		Long:    `Lists the quotas of leases, the fullest first, with their largest users. -rate lists rate limits.`,
+		Short:   "List the quotas with their usage",
+		Long:    `Lists the lease quotas, fullest first, with their largest users. -rate lists rate limits.`,
 		Example: "  leasehold quota list\n  leasehold quota list -rate\n  leasehold quota list -format=json",
 	}
 	rateFlag(cmd, &rate)
@@ -68,7 +68,7 @@ func quotaListCommand(conn *connection, out *output) *cobra.Command {
 		}
 		out.table(rows)
 		if n := usage.Data.LeftOut; n > 0 {
-			fmt.Fprintf(out.stderr, "%d more are less full: \"leasehold list sys/quotas/lease-count\" has all names.\n", n)
+			fmt.Fprintf(out.stderr, "%d more quotas have lower usage: \"leasehold list sys/quotas/lease-count\" lists them all.\n", n)
 		}
 		return nil
 	})
@@ -130,7 +130,7 @@ func quotaReadCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "read NAME",
 		Short:   "Show a quota",
-		Long:    `Shows a quota of leases with how many it counts now, or with -rate a rate limit.`,
+		Long:    `Shows a lease quota with its current count, or with -rate a rate limit.`,
 		Example: "  leasehold quota read database\n  leasehold quota read -field=counter database",
 	}
 	rateFlag(cmd, &rate)
@@ -155,7 +155,7 @@ func quotaWriteCommand(conn *connection, out *output, in *input) *cobra.Command 
 	cmd := &cobra.Command{
 		Use:   "write NAME K=V...",
 		Short: "Create or change a quota",
-		Long: `Creates or changes a quota. Give max_leases or rate; other fields stay unless they are given.
+		Long: `Creates or changes a quota. Give max_leases or rate; fields that you leave out are unchanged.
 
 leases: max_leases, path (default: the cluster), role, include_secrets, inheritable
 -rate:  rate, interval (1s), block_interval, path, role, inheritable, group_by (ip, token, role or
@@ -188,7 +188,7 @@ func quotaDeleteCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME",
 		Short:   "Delete a quota",
-		Long:    `Deletes a quota of leases, or with -rate a rate limit. No lease ends.`,
+		Long:    `Deletes a lease quota, or with -rate a rate limit. No lease is revoked.`,
 		Example: "  leasehold quota delete database\n  leasehold quota delete -rate logins",
 	}
 	rateFlag(cmd, &rate)
@@ -215,10 +215,10 @@ func quotaConfigCommand(conn *connection, out *output, in *input) *cobra.Command
 	return &cobra.Command{
 		Use:   "config [K=V...]",
 		Short: "Show or change the settings of all quotas",
-		Long: `Shows the settings of all quotas, or changes those that are given; the others stay as they are.
+		Long: `Shows the settings that apply to all quotas, or changes those that you give.
 
-warn_at                             percent of a quota of leases from which on there are warnings
-enable_rate_limit_response_headers  say in each answer how many requests are left
+warn_at                             percentage of a lease quota at which warnings start
+enable_rate_limit_response_headers  report in each response how many requests are left
 enable_rate_limit_audit_logging     record requests that a rate limit refuses
 rate_limit_exempt_paths             paths without a rate limit, separated by commas`,
 		Example: "  leasehold quota config\n  leasehold quota config warn_at=70",

@@ -13,8 +13,8 @@ func readCommand(conn *connection, out *output, in *input) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "read PATH [KEY=VALUE...]",
 		Short: "Read a path: get a credential, show a role",
-		Long: `Reads a path. Reading the creds of a role creates a new credential and leases it to you: the answer
-has the lease's ID and duration. KEY=VALUE arguments become query parameters.`,
+		Long: `Reads a path. Reading the creds of a role creates a new credential and leases it to you: the
+response has the lease's ID and duration. KEY=VALUE arguments become query parameters.`,
 		Example: `  leasehold read hooks/creds/ci
   leasehold read -field=lease_id hooks/creds/ci
   leasehold read sys/leases type=irrevocable`,
@@ -104,8 +104,8 @@ func listCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list PATH",
 		Short: "List the names below a path",
-		Long: `Lists the names directly below a path. A name that ends in a slash has more below it. For leases,
-use "leasehold lease list".`,
+		Long: `Lists the names directly below a path. A name that ends in a slash is a folder. For leases, use
+"leasehold lease list".`,
 		Example: `  leasehold list sys/leases/lookup
   leasehold list sys/leases/lookup/hooks/creds/ci
   leasehold list -limit=1000 -after=last-key sys/leases/lookup/lease/jobs`,

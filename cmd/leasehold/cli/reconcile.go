@@ -15,9 +15,10 @@ func leaseReconcileCommand(conn *connection, out *output) *cobra.Command {
 		Use:   "reconcile [-fix] MOUNT",
 		Short: "Find credentials at a target that belong to no lease",
 		Long: `Lists everything at an engine's target that carries this cluster's mark, and compares it with the
-leases. An orphan exists at the target but in no lease; a missing one is in a lease but not at the
-target. Nothing is changed unless -fix is given, which destroys orphans older than two minutes. The
-engine must be able to list its target: database, aws, rabbitmq, or webhook with an inventory_url.`,
+leases. An orphan exists at the target but has no lease; a missing credential has a lease but does
+not exist at the target. Nothing is changed unless -fix is given, which destroys orphans older than
+two minutes. The engine must be able to list its target: database, aws, rabbitmq, or webhook with an
+inventory_url.`,
 		Example: `  leasehold lease reconcile hooks
   leasehold lease reconcile -fix hooks
   leasehold lease reconcile -field=orphan_count db`,
@@ -46,7 +47,8 @@ func reconcileFailed(err error, mount string) error {
 	result := failed(err, "comparing the leases of %s/ with its target", mount)
 	refused, isRefused := errors.AsType[*client.Error](err)
 	if f, ok := errors.AsType[*failure](result); ok && isRefused && refused.Code == client.Unsupported {
-		f.try = `a mount whose engine lists what is at its target: database, aws, rabbitmq, or webhook with an inventory_url in each role.`
+		f.try = `a mount whose engine can list the credentials at its target: ` +
+			`database, aws, rabbitmq, or webhook with an inventory_url in each role.`
 	}
 	return result
 }
@@ -56,8 +58,8 @@ func printReconciliation(out *output, r *client.Reconciliation, fixed bool) {
 	add := func(what string, n int) { rows = append(rows, []string{what, fmt.Sprint(n)}) }
 	add("at the target, with this cluster's mark", r.Items)
 	add("leases", r.Leases)
-	add("orphans: at the target, in no lease", r.OrphanCount)
-	add("recent orphans, which may yet get a lease", r.Young)
+	add("orphans: at the target, without a lease", r.OrphanCount)
+	add("recent orphans, which may still get a lease", r.Young)
 	if fixed {
 		add("orphans destroyed", r.Destroyed)
 		add("orphans that could not be destroyed", r.Failed)

@@ -23,18 +23,18 @@ func snapshotReleaseCommand(conn *connection, out *output, confirm confirmFunc) 
 	r := &release{conn: conn, out: out, confirm: confirm}
 	cmd := &cobra.Command{
 		Use:   "release",
-		Short: "End the hold that a restore began",
-		Long: `Ends the hold that a restore began: from now on, what has expired is destroyed. The command first
-says how many leases that is. -extend gives the leases the time back that has passed since the
-snapshot, so that their holders can renew them.
+		Short: "Release the hold that follows a restore",
+		Long: `Releases the hold that follows a restore: from now on, the credentials of expired leases are
+destroyed. The command first shows how many leases are affected. -extend adds the time since the
+snapshot to each lease, so that holders can still renew.
 
 After a restore from another cluster, the release is refused while a member of that cluster still
-answers, or accepts connections and hangs. "leasehold status" shows whether there is a hold.`,
+responds, or accepts connections and hangs. "leasehold status" shows whether there is a hold.`,
 		Example: `  leasehold operator raft snapshot release
   leasehold operator raft snapshot release -extend`,
 	}
 	cmd.Flags().BoolVar(&r.extend, "extend", false, "first extend all leases by the time since the snapshot, within their maximum TTLs")
-	cmd.Flags().BoolVar(&r.force, "force", false, "release even if the cluster that the snapshot came from still answers")
+	cmd.Flags().BoolVar(&r.force, "force", false, "release even if the cluster that the snapshot came from still responds")
 	yesFlag(cmd, &r.yes)
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error { return r.run(cmd.Context(), c.WithWrapTTL(0)) })
 	return cmd
@@ -59,7 +59,7 @@ func (r *release) run(ctx context.Context, c *client.Client) error {
 	if err := c.Release(ctx, options); err != nil {
 		return failed(err, "releasing the hold")
 	}
-	done := "Success! Released the hold: from now on, what has expired is destroyed."
+	done := "Success! Released the hold: from now on, expired credentials are destroyed."
 	if r.drill {
 		done = "Success! Released the hold. This is a drill, so nothing is destroyed at any target."
 	}
@@ -69,7 +69,7 @@ func (r *release) run(ctx context.Context, c *client.Client) error {
 
 // announce says what the release will do, and asks at a terminal. It returns the ID of the restore that this was about.
 func (r *release) announce(ctx context.Context, c *client.Client) (restore string, err error) {
-	about := "It is not known what will be destroyed: that needs upgraded nodes, and read and sudo on sys/storage/raft/hold/preview"
+	about := "Cannot show what will be destroyed: that needs upgraded nodes, and read and sudo on sys/storage/raft/hold/preview"
 	found, err := c.PreviewRelease(ctx)
 	switch code := client.CodeOf(err); {
 	case code == client.NotFound || code == client.Denied:

@@ -24,7 +24,7 @@ func snapshotRestoreCommand(conn *connection, out *output, in *input, confirm co
 		Short: "Restore the cluster from a snapshot",
 		Long: `Replaces the state of the cluster with a snapshot from a file or, with "-", from standard input.
 Nothing changes unless the snapshot is complete, authentic and from this cluster. -force also
-accepts one from another cluster that had the same seal key. The leader first saves the present
+accepts one from another cluster that had the same seal key. The leader first saves the current
 state in its data directory.
 
 The restored state is held: expired leases cannot be used, but nothing is destroyed, because
@@ -40,7 +40,7 @@ so it cannot harm the credentials of the cluster that still runs.`,
 	cmd.Flags().BoolVar(&options.Drill, "drill", false, "make this cluster a trial copy that never calls a target; cannot be undone")
 	yesFlag(cmd, &yes)
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		name, err := oneArg(args, "Not enough arguments (expected 1, got 0): restore which file?")
+		name, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the snapshot file.")
 		if err != nil {
 			return err
 		}
@@ -50,9 +50,9 @@ so it cannot harm the credentials of the cluster that still runs.`,
 		}
 		defer file.Close()
 		about := func() string { return describeSnapshot(file) + leasesBelow(cmd.Context(), c, "", "in the cluster now") }
-		question := "Replace them, and everything else, by what the snapshot holds?"
+		question := "Replace them, and everything else, with the snapshot's contents?"
 		if options.Drill {
-			question = "Replace them, and everything else, and make this cluster a drill for good?"
+			question = "Replace them, and everything else, and permanently make this cluster a drill?"
 		}
 		if err := confirm(cmd.Context(), yes || name == "-", about, question, "Nothing was restored."); err != nil {
 			return err
@@ -116,7 +116,7 @@ func restoreFailure(out *output, err error, options client.RestoreOptions, incom
 	if errors.Is(err, context.Canceled) {
 		why, code = "interrupted after the whole file was sent", exitLocal
 	}
-	fmt.Fprintf(out.stderr, "The snapshot may have been restored, or may still be: %s.\n\n"+
+	fmt.Fprintf(out.stderr, "The snapshot may have been restored, or the restore may still be running: %s.\n\n"+
 		"To find out, run \"leasehold status\" in a moment. It was restored if \"Held Since\" is the time of this command.\n", why)
 	return exitCode(code)
 }

@@ -13,9 +13,9 @@ func leaseRetryCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retry [-prefix=PREFIX] [-mount=PATH] [-error=TEXT] [ID]",
 		Short: "Retry failed revocations now",
-		Long: `Retries failed revocations now instead of at their next turn, irrevocable ones included: use it
-when the target works again. Give a lease ID or at least one flag; several narrow each other.
-Leases of a frozen engine wait until it is thawed.`,
+		Long: `Retries failed revocations now instead of at their scheduled time, including irrevocable ones: use
+it when the target works again. Give a lease ID or at least one flag; a lease must match all of
+them. Leases of a frozen engine wait until it is thawed.`,
 		Example: `  leasehold lease retry hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease retry -mount=hooks
   leasehold lease retry -prefix=hooks/creds/ci -error="connection refused"`,

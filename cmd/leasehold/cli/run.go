@@ -38,7 +38,7 @@ type holderFlags struct {
 }
 
 func (f *holderFlags) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.method, "method", "", "log in by this method instead of using an existing token: see \"login\"")
+	cmd.Flags().StringVar(&f.method, "method", "", "log in with this auth method instead of using an existing token: see \"login\"")
 	cmd.Flags().StringArrayVar(&f.login, "login", nil, "KEY=VALUE: parameter of -method, such as role=shop or mount=PATH; may be repeated")
 }
 
@@ -61,29 +61,30 @@ func runCommand(rep *reporter, auth *authenticator) *cobra.Command {
 		Use:   "run -path=PATH | -lease=PATH [KEY=VALUE...] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command with a lease: renewed while it runs, revoked when it ends",
 		Long: `Takes a lease, passes its fields to a command as environment variables, and renews the lease and
-your token while the command runs. When the command ends, the lease is revoked and what it stands
-for is destroyed before "run" returns; that is tried until the lease ends by itself, for a minute at
-most. -path reads a path, such as the creds of a database role; -lease writes to one, such as a path
-of the lease engine. KEY=VALUE arguments go with either. With wait=DURATION, "run" waits that long
-for a place of a role with max_holders, or for the cluster, and renews your token meanwhile.
+your token while the command runs. When the command ends, "run" revokes the lease and waits until
+its credential is destroyed; it retries until the lease expires, for a minute at most. -path reads a
+path, such as the creds of a database role; -lease writes to one, such as a path of the lease
+engine. KEY=VALUE arguments go with either. With wait=DURATION, "run" waits that long for a slot of
+a role with max_holders, or for the cluster, and renews your token meanwhile.
 
 With -method, "run" logs in by itself, as "login" does, with a -login=KEY=VALUE for each parameter.
-It logs in anew when the token ends, reads files given as KEY=@FILE again, and revokes the token in
-the end. That suits containers, whose platform gives them a token of its own.
+When the token expires it logs in again, rereading files given as KEY=@FILE, and it revokes the
+token when it exits. That suits containers, whose platform gives them a token of its own.
 
 Each field becomes a variable named LEASE_ and the field in capitals: username is LEASE_USERNAME.
--prefix changes the beginning, -env NAME=FIELD adds a variable with a name of your choice. LEASE_ID
+-prefix replaces LEASE_, and -env NAME=FIELD adds a variable with a name of your choice. LEASE_ID
 and LEASE_DURATION (in seconds) are always set.
 
 The exit code is the command's, or 128 plus the signal's number if a signal ended it; 127 if it is
-not found, 126 if it cannot be started. Signals are passed on to the command; while there is none, a
-signal ends the wait for the cluster.
+not found, 126 if it cannot be started. Signals are passed on to the command; while no command is
+running, a signal stops the wait for the cluster.
 
 If the lease was revoked or cannot be renewed, the command gets SIGTERM, in the second case when
 about a tenth of the lease's time is left, SIGKILL after -kill-after, and the exit code is 2; with
--on-lost=ignore it goes on. With -restart another lease is taken instead: the command gets SIGTERM
-at least -kill-after before the old lease ends, and is started anew with the new one. If the command
-succeeded but the lease could not be revoked, the exit code is 2; the lease then expires by itself.`,
+-on-lost=ignore it keeps running. With -restart another lease is taken instead: the command gets
+SIGTERM at least -kill-after before the old lease ends, and is started again with the new one. If
+the command succeeded but the lease could not be revoked, the exit code is 2; the lease then expires
+by itself.`,
 		Example: `  leasehold run -path=db/creds/app -env=PGUSER=username -env=PGPASSWORD=password -- psql -h db app
   leasehold run -lease=demo/jobs/nightly ttl=10m -- ./nightly.sh
   leasehold run -path=aws/creds/deploy -prefix=AWS_ -- ./deploy.sh
@@ -126,9 +127,9 @@ func (f *runFlags) read(cmd *cobra.Command, in *input, args []string) (err error
 	case dash < 0 || dash == len(args):
 		return usagef("Missing the command: it goes after a bare --, as in: leasehold run -path=db/creds/app -- psql")
 	case (f.path == "") == (f.lease == ""):
-		return usagef("Which lease? Give -path to read what is leased, or -lease to write for it: one of them.")
+		return usagef("Give exactly one of -path (read a path to get a lease) and -lease (write to a path to get one).")
 	case f.onLost != lostKill && f.onLost != lostIgnore:
-		return usagef("Invalid -on-lost: %s. It is kill or ignore.", quote(f.onLost))
+		return usagef("Invalid -on-lost: %s. Use kill or ignore.", quote(f.onLost))
 	}
 	f.command, f.where = args[dash:], cleanPath(f.path+f.lease)
 	f.doing = "reading " + f.where

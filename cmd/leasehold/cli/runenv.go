@@ -29,7 +29,7 @@ func environmentOf(secret *client.Secret, flags *runFlags) ([]string, error) {
 		}
 		name := variableName(flags.prefix + field)
 		if other, taken := from[name]; taken {
-			return nil, envError(fmt.Errorf("the fields %s and %s would both be %s", quote(other), quote(field), name))
+			return nil, envError(fmt.Errorf("the fields %s and %s would both set %s", quote(other), quote(field), name))
 		}
 		text, err := variableText(field, fields[field])
 		if err != nil {
@@ -41,7 +41,7 @@ func environmentOf(secret *client.Secret, flags *runFlags) ([]string, error) {
 		name, field, _ := strings.Cut(pair, "=")
 		value, ok := fields[field]
 		if !ok || value == nil {
-			return nil, envError(fmt.Errorf("-env %s: there is no field %s; there are: %s", pair, quote(field),
+			return nil, envError(fmt.Errorf("-env %s: there is no field %s; the fields are: %s", pair, quote(field),
 				strings.Join(slices.Sorted(maps.Keys(fields)), ", ")))
 		}
 		text, err := variableText(field, value)
@@ -62,7 +62,7 @@ func environmentOf(secret *client.Secret, flags *runFlags) ([]string, error) {
 }
 
 func envError(err error) error {
-	return localf(err, "making the command's environment", "-env NAME=FIELD for the fields that you need, and another -prefix.")
+	return localf(err, "building the command's environment", "-env NAME=FIELD for the fields that you need, and another -prefix.")
 }
 
 // variableName converts text to a valid name in any shell: capitals, digits and _.

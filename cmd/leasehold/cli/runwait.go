@@ -148,7 +148,7 @@ func (h *holder) revokeToken() client.Code {
 	defer cancel()
 	err := h.c.RevokeSelf(ctx)
 	if err != nil && client.CodeOf(err) != client.Denied { // denied: it is gone already
-		h.reportFailure(fmt.Errorf("the token was not revoked, and expires by itself: %w", err))
+		h.reportFailure(fmt.Errorf("the token was not revoked, and will expire on its own: %w", err))
 	}
 	return client.CodeOf(err)
 }
@@ -172,7 +172,7 @@ func (h *holder) whileResponding(ctx context.Context, call func(context.Context)
 			}
 			limited, stop := h.limit(ctx)
 			if _, _, err := c.Health(limited); err != nil && limited.Err() != nil {
-				cancel(fmt.Errorf("the wait is over, and the node does not respond: %w", err))
+				cancel(fmt.Errorf("the wait timed out, and the node does not respond: %w", err))
 			}
 			stop()
 		}

@@ -47,8 +47,8 @@ func unsealCommand(conn *connection, out *output, in *input) *cobra.Command {
 		Use:   "unseal [KEY]",
 		Short: "Unseal the server (Vault and OpenBao only)",
 		Long: `Gives a Vault or OpenBao server a share of its unseal key. A Leasehold node reads its key from a
-file and needs no unsealing. - reads the share from standard input; without an argument it is asked
-for, without echo.`,
+file and needs no unsealing. - reads the share from standard input; without an argument you are
+prompted for it, without echo.`,
 		Example: "  leasehold operator unseal\n  leasehold operator unseal -reset",
 	}
 	cmd.Flags().BoolVar(&reset, "reset", false, "forget the shares given so far")
@@ -68,7 +68,7 @@ for, without echo.`,
 		}
 		var now status
 		if err := decode(answer.Raw(), &now.SealStatus); err != nil {
-			return localf(err, "reading the answer", "")
+			return localf(err, "reading the response", "")
 		}
 		out.table(append([][]string{{"Key", "Value"}}, now.rows()...))
 		return nil

@@ -15,7 +15,7 @@ import (
 const sealKeyPause = time.Second
 
 func sealKeyCommand(conn *connection, out *output) *cobra.Command {
-	return newGroup("seal-key", "Replace the seal key while the cluster serves",
+	return newGroup("seal-key", "Replace the seal key without downtime",
 		`Replaces the seal key while the members run: generate a key, add it on each node and reload the
 node, use it, finish, and remove the old key on each node. Every step can be repeated. Keys are
 named by their fingerprints and are never sent.`,
@@ -32,9 +32,9 @@ func sealKeyStatusCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the seal key in use and the progress of its rotation",
-		Long: `Shows which seal key is in use, which keys each member has, and how far a change is: "sealing" while
-values are resealed, "clearing" while members remove from their disks what the old key opens,
-"ready" when it can be finished.`,
+		Long: `Shows which seal key is in use, which keys each member has, and the progress of a change: "sealing"
+while values are resealed, "clearing" while members remove data sealed with the old key from their
+disks, "ready" when it can be finished.`,
 		Example: `  leasehold operator seal-key status`,
 	}
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error {
@@ -51,9 +51,9 @@ func sealKeyUseCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "use FINGERPRINT",
 		Short: "Make the cluster use a seal key that all members have",
-		Long: `Has the cluster use another seal key, given by its fingerprint as "status" shows it. It is refused
-unless each member has the key. What is written from then on opens with the new key alone; what is
-there is resealed in the background.`,
+		Long: `Switches the cluster to another seal key, given by its fingerprint as shown by "status". The request
+is refused unless every member has the key. New data is sealed with the new key only, and existing
+data is resealed in the background.`,
 		Example: `  leasehold operator seal-key use 4e5f6071`,
 	}
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -77,12 +77,13 @@ func sealKeyFinishCommand(conn *connection, out *output) *cobra.Command {
 	wait := true
 	cmd := &cobra.Command{
 		Use:   "finish",
-		Short: "End the change of the seal key when no member needs the old one",
-		Long: `Waits until everything is resealed and no member has anything on its disk that the old key opens,
-and ends the change. Then the old key can be deleted on all nodes. While it waits it says for what.`,
+		Short: "Finish the change of the seal key once no member needs the old one",
+		Long: `Waits until everything is resealed and no member has data sealed with the old key on its disk, then
+finishes the change. After that, the old key can be deleted on all nodes. While it waits, it shows
+what is left.`,
 		Example: `  leasehold operator seal-key finish`,
 	}
-	cmd.Flags().BoolVar(&wait, "wait", true, "wait until the change can end; false: fail if it cannot")
+	cmd.Flags().BoolVar(&wait, "wait", true, "wait until the change can be finished; false: fail if it cannot")
 	cmd.RunE = conn.withoutArgs(func(cmd *cobra.Command, c *client.Client) error {
 		if wait {
 			if err := awaitSealKey(cmd.Context(), c, out); err != nil {
@@ -135,7 +136,7 @@ func waitsFor(s client.SealKeyStatus) string {
 				members = append(members, m.NodeID)
 			}
 		}
-		return "members that still have on their disks what the old key opens: " + strings.Join(members, ", ")
+		return "members that still have data sealed with the old key on disk: " + strings.Join(members, ", ")
 	}
 	return ""
 }
@@ -170,9 +171,9 @@ func printSealKey(out *output, found *client.Envelope[client.SealKeyStatus]) err
 	out.table(rows)
 	switch {
 	case s.State == "ready":
-		fmt.Fprintln(out.stderr, "\nTo end the change: leasehold operator seal-key finish")
+		fmt.Fprintln(out.stderr, "\nTo finish the change: leasehold operator seal-key finish")
 	case s.State == "finished" && several:
-		fmt.Fprintln(out.stderr, "\nThe old key is needed for old backups alone. On each node: leasehold operator seal-key remove")
+		fmt.Fprintln(out.stderr, "\nThe old key is now needed only for old backups. On each node: leasehold operator seal-key remove")
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ the file exists, it keeps its key.`,
 func createKeyFile(out *output, file, text string) error {
 	err := textfile.Create(file, []byte(text))
 	if info, statErr := os.Stat(file); errors.Is(err, fs.ErrExist) && statErr == nil {
-		fmt.Fprintf(out.stderr, "No key was created: %s exists since %s. For a new key, name another file.\n",
+		fmt.Fprintf(out.stderr, "No key was created: %s has existed since %s. For a new key, name another file.\n",
 			file, info.ModTime().Format(time.DateTime))
 		return nil
 	}
@@ -69,8 +69,8 @@ func sealKeyAddCommand(out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add FILE",
 		Short: "Add a key to the seal key file of this machine",
-		Long: `Adds the keys of FILE to a node's seal key file, unless it has them. The file keeps its other keys,
-its owner and its mode. The node reads it at the next reload (SIGHUP) or start.`,
+		Long: `Adds the keys of FILE to a node's seal key file, unless they are already in it. The file keeps its
+other keys, its owner and its mode. The node reads it at the next reload (SIGHUP) or start.`,
 		Example: `  leasehold operator seal-key add new.key`,
 	}
 	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "seal key file to change")
@@ -100,10 +100,10 @@ func sealKeyRemoveCommand(conn *connection, out *output) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "remove FINGERPRINT",
-		Short: "Remove a key that is not needed from the seal key file of this machine",
+		Short: "Remove an unused key from the seal key file of this machine",
 		Long: `Removes a key from a node's seal key file. It asks the cluster first, and refuses if the key is in
-use, if a change is not finished, or if the file lacks the key in use. Snapshots from the key's time
-cannot be restored without it: keep a copy as long as you keep them.`,
+use, if a change is not finished, or if the file lacks the key in use. Snapshots taken while the key
+was in use cannot be restored without it: keep a copy as long as you keep them.`,
 		Example: `  leasehold operator seal-key remove 0a1b2c3d`,
 	}
 	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "seal key file to change")

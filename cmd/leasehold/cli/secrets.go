@@ -15,7 +15,7 @@ import (
 
 func secretsCommand(conn *connection, out *output, confirm confirmFunc) *cobra.Command {
 	return newGroup("secrets", "Enable, list, tune, freeze, move and disable secrets engines",
-		`A secrets engine issues what is leased. It serves the paths below the one where it is enabled.`,
+		`A secrets engine issues leased credentials. It serves the paths below the one where it is enabled.`,
 		`  leasehold secrets enable -path=hooks webhook
   leasehold secrets list
   leasehold secrets tune -max-lease-ttl=24h hooks
@@ -34,7 +34,8 @@ type mountFlags struct {
 func (f *mountFlags) register(cmd *cobra.Command, what string) {
 	cmd.Flags().Var(&f.defaultTTL, "default-lease-ttl", "how long "+what+" live by default")
 	cmd.Flags().Var(&f.maxTTL, "max-lease-ttl", "how long "+what+" can live at most")
-	cmd.Flags().StringVar(&f.visibility, "listing-visibility", "", "unauth: show it also to those who are not logged in, as on the page's login; hidden: do not")
+	cmd.Flags().StringVar(&f.visibility, "listing-visibility", "", "unauth: also list it for users who are not logged in, "+
+		"as on the web UI's login page; hidden: do not")
 }
 
 func (f *mountFlags) input() client.MountConfigInput {
@@ -43,7 +44,7 @@ func (f *mountFlags) input() client.MountConfigInput {
 
 // optionsFlag adds the flag -options to cmd. When a mount is tuned, the given options replace all existing ones.
 func optionsFlag(cmd *cobra.Command, options *map[string]string) {
-	usage := "key=value for what is mounted; may be repeated"
+	usage := "key=value option of the mount; may be repeated"
 	if cmd.Name() == "tune" {
 		usage += ", and replaces all that were set before"
 	}
@@ -83,7 +84,7 @@ func secretsEnableCommand(conn *connection, out *output) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&version, "version", "", "same as -options=version=VERSION, for kv")
 	cmd.Flags().StringVar(&path, "path", "", "path of the engine; default: its type")
-	cmd.Flags().StringVar(&ask.Description, "description", "", "description of what it is for")
+	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
 	optionsFlag(cmd, &options)
 	tune.register(cmd)
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -217,8 +218,8 @@ func secretsTuneCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tune PATH",
 		Short: "Change the lease lifetimes and revocation settings of an engine",
-		Long: `Changes how long an engine's leases live and how their revocation is retried. Settings that are not
-given stay as they are; 0 restores the default.`,
+		Long: `Changes how long an engine's leases live and how their revocation is retried. Other settings are
+left unchanged; 0 restores the default.`,
 		Example: `  leasehold secrets tune -default-lease-ttl=10m -max-lease-ttl=1h hooks
   leasehold secrets tune -revoke-attempts=10 -revoke-rate=5 hooks
   leasehold secrets tune -reconcile-interval=1h db`,
@@ -233,8 +234,8 @@ func secretsDisableCommand(conn *connection, out *output, confirm confirmFunc) *
 		Short: "Revoke an engine's leases and disable it",
 		Long: `Revokes every lease of an engine, then removes the engine. If something cannot be destroyed, the
 engine stays but issues nothing more; fix the cause and disable it again. On a terminal it shows the
-number of leases and asks first, unless -yes is given. -preview shows more of them, and disables
-nothing.`,
+number of leases and asks first, unless -yes is given. -preview shows what would be revoked, and
+disables nothing.`,
 		Example: `  leasehold secrets disable hooks
   leasehold secrets disable -preview hooks`,
 	})

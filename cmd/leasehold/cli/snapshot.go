@@ -37,7 +37,7 @@ standard output; the snapshot is complete only if the exit code is 0.`,
 		Example: `  leasehold operator raft snapshot save backup.snap`,
 	}
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		name, err := oneArg(args, "Not enough arguments (expected 1, got 0): save to which file?")
+		name, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the file to save to.")
 		if err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func saveSnapshot(ctx context.Context, c *client.Client, out *output, name strin
 		err = os.Rename(file.Name(), name)
 	}
 	if err != nil {
-		return localf(err, "saving the snapshot", "see whether the disk is full.")
+		return localf(err, "saving the snapshot", "check whether the disk is full.")
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func openSnapshot(in *input, name string) (io.ReadCloser, error) {
 	}
 	file, err := os.Open(name)
 	if err != nil {
-		return nil, localf(err, "reading the snapshot", "the file that \"operator raft snapshot save\" made.")
+		return nil, localf(err, "reading the snapshot", "the file that \"operator raft snapshot save\" wrote.")
 	}
 	return file, nil
 }
@@ -148,7 +148,7 @@ authentic; it does so on restore.`,
 			{"Term", fmt.Sprint(info.Term)}, {"Version", fmt.Sprint(info.Version)}, {"Cluster ID", info.ClusterID},
 			{"Cluster Name", info.ClusterName}, {"Created", info.Created.Format(time.RFC3339)}, {"Leases", fmt.Sprint(info.Leases)}}
 		if info.Drill {
-			rows = append(rows, []string{"Drill", "saved in a drill: it is no backup, and can only be restored with -drill"})
+			rows = append(rows, []string{"Drill", "saved in a drill: it is not a backup, and can only be restored with -drill"})
 		}
 		out.table(rows)
 		return nil

@@ -27,7 +27,7 @@ func (w *checkedWriter) orWriteError(err error) error {
 		return err
 	}
 	if w.failed != nil && (err == nil || errors.Is(err, w.failed)) {
-		return localf(w.failed, "writing the output", "see whether the disk is full.")
+		return localf(w.failed, "writing the output", "check whether the disk is full.")
 	}
 	return err
 }

@@ -10,9 +10,8 @@ import (
 )
 
 func tokenCommand(conn *connection, out *output) *cobra.Command {
-	return newGroup("token", "Create, look up, renew and revoke tokens, see what they may do",
-		`A token is what a request is allowed by. A token dies with the one that made it, and what it has
-leased dies with it.`,
+	return newGroup("token", "Create, look up, renew and revoke tokens, and show their capabilities",
+		`A token authorizes requests. When a token ends, so do its child tokens and all their leases.`,
 		`  leasehold token create -ttl=1h -policy=app
   leasehold token lookup
   leasehold token revoke -self`,
@@ -42,7 +41,7 @@ its parent's policies.`,
 	}
 	set := cmd.Flags()
 	set.StringArrayVar(&ask.Policies, "policy", nil, "policy of the token; may be repeated")
-	set.Var(&flags.ttl, "ttl", "lifetime until it is renewed: 3600, 30m, 1h")
+	set.Var(&flags.ttl, "ttl", "initial TTL: 3600, 30m, 1h")
 	set.Var(&flags.explicitMaxTTL, "explicit-max-ttl", "maximum lifetime, whether renewed or not")
 	set.Var(&flags.period, "period", "lifetime that each renewal grants, with no overall limit")
 	set.IntVar(&ask.NumUses, "use-limit", 0, "number of requests that it can make; 0 means no limit")
@@ -131,8 +130,8 @@ func tokenRenewCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "renew [TOKEN | -accessor ACCESSOR]",
 		Short: "Renew a token; without an argument, your own",
-		Long: `Renews a token so that it ends -increment from now; without -increment, after the time that it was
-first granted. The answer shows what was granted.`,
+		Long: `Renews a token so that it expires -increment from now, or without -increment, after its original
+TTL. The response shows the TTL that was granted.`,
 		Example: `  leasehold token renew
   leasehold token renew -increment=30m
   leasehold token renew -accessor 9793c9b3-e04a-46f3-e7b8-748d7da248da`,
@@ -168,9 +167,9 @@ func tokenRevokeCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke [TOKEN | -self | -accessor ACCESSOR]",
 		Short: "Revoke a token, its children and all their leases",
-		Long: `Revokes a token, its children, and every lease that any of them took. With -mode=orphan the
-children are kept, without a parent. With -mode=path the argument is a path, and all tokens created
-through it are revoked. -preview shows what would end.`,
+		Long: `Revokes a token, its children, and every lease that any of them took. With -mode=orphan the children
+are kept, without a parent. With -mode=path the argument is a path, and all tokens created through
+it are revoked. -preview shows what would be revoked.`,
 		Example: `  leasehold token revoke -self
   leasehold token revoke -accessor 9793c9b3-e04a-46f3-e7b8-748d7da248da
   leasehold token revoke -mode=orphan hvs.example
@@ -221,7 +220,7 @@ func checkRevoke(args []string, self, accessor bool, mode string) error {
 	}
 	switch {
 	case mode != "" && mode != "orphan" && mode != "path":
-		return usagef("Invalid mode: %s. It is orphan or path.", quote(mode))
+		return usagef("Invalid mode: %s. Use orphan or path.", quote(mode))
 	case self && len(args) > 0:
 		return usagef("Too many arguments with -self (expected 0, got %d).", len(args))
 	case !self && len(args) > 1:

@@ -24,7 +24,7 @@ func TestLargeActionsAsk(t *testing.T) {
 		{[]string{"secrets", "disable", "hooks/"}, "DELETE sys/mounts/hooks", "There are 12,345 leases below hooks"},
 		{[]string{"auth", "disable", "people"}, "DELETE sys/auth/people", "There are 12,345 leases of tokens below auth/people"},
 		{[]string{"namespace", "delete", "blue"}, "DELETE sys/namespaces/blue", "There are 12,345 leases in the namespace blue"},
-		{[]string{"operator", "raft", "remove-peer", "n3"}, "POST sys/storage/raft/remove-peer", "The cluster has 3 members; without n3 there are 2"},
+		{[]string{"operator", "raft", "remove-peer", "n3"}, "POST sys/storage/raft/remove-peer", "The cluster has 3 members; removing n3 leaves 2"},
 		{[]string{"operator", "raft", "snapshot", "restore", snapshot}, "POST sys/storage/raft/snapshot", "There are 12,345 leases in the cluster now"},
 	} {
 		for _, answer := range []struct {

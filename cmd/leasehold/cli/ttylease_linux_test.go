@@ -60,7 +60,7 @@ func TestRevokingAPrefixAsks(t *testing.T) {
 		{name: "nothing", typed: "\n", stats: counts, code: 1, asks: true, shown: "Nothing was revoked."},
 		{name: "an interrupt", typed: "\x03", stats: counts, code: 1, asks: true, shown: "interrupted"},
 		{name: "no counts", typed: "yes\n", stats: `403 {"errors":["permission denied"]}`, code: 0, asks: true, revokes: true,
-			shown: "It is not known how many leases there are below hooks"},
+			shown: "Could not count the leases below hooks"},
 		{name: "yes beforehand", args: []string{"-yes"}, code: 0, revokes: true, shown: "queued"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestWaitingForAPrefixShowsItsJob(t *testing.T) {
 	}))
 	defer server.Close()
 	shown, code := openTerminal(t).run(t, server.URL, "", "lease", "revoke", "-prefix", "-sync", "-yes", "hooks")
-	const bar = "[######------------------]  25%  revoking: 200 found, 50 done, 3 failed and tried again"
+	const bar = "[######------------------]  25%  revoking: 200 found, 50 done, 3 failed and being retried"
 	if code != 0 || !strings.Contains(shown, bar) || strings.Contains(shown, "7 found") {
 		t.Errorf("got exit code %d and\n%q\nwant 0 and %q", code, shown, bar)
 	}
@@ -185,7 +185,7 @@ func TestAnInterruptedRevocationGoesOn(t *testing.T) {
 			}))
 			defer server.Close()
 			shown, code := term.run(t, server.URL, "", strings.Fields(command)...)
-			for _, want := range []string{"200 found", "/s, about ", "goes on as job 8", "lease jobs -pause 8"} {
+			for _, want := range []string{"200 found", "/s, about ", "continues as job 8", "lease jobs -pause 8"} {
 				if code != 1 || !strings.Contains(shown, want) {
 					t.Errorf("got exit code %d and %q, want 1 and %q", code, shown, want)
 				}

@@ -13,9 +13,9 @@ func unwrapCommand(conn *connection, out *output, in *input) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unwrap [TOKEN]",
 		Short: "Open a wrapped response",
-		Long: `Opens an answer that was wrapped with -wrap-ttl. The argument is the wrapping token; - reads it
-from standard input, and without an argument your own token is used. A wrapping token works once:
-if somebody else has used it, this command fails and says so.`,
+		Long: `Unwraps a response that was wrapped with -wrap-ttl. The argument is the wrapping token; - reads it
+from standard input, and without an argument your own token is used. A wrapping token works once: if
+somebody else has used it, this command fails and says so.`,
 		Example: `  leasehold token create -wrap-ttl=5m -field=wrapping_token
   leasehold unwrap hvs.example
   leasehold unwrap -field=token - < wrapping-token`,

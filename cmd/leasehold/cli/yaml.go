@@ -10,7 +10,7 @@ import (
 func writeYAML(to io.Writer, raw []byte) error {
 	var value any
 	if err := decode(raw, &value); err != nil {
-		return localf(err, "reading the answer", "")
+		return localf(err, "reading the response", "")
 	}
 	out := yaml.NewEncoder(to)
 	out.SetIndent(2)

@@ -53,9 +53,9 @@ func (t *Table) Enable(m *command.PutAudit) (added bool, err *lease.Error) {
 	overlaps := func(path string) bool { return strings.HasPrefix(path, m.Path) || strings.HasPrefix(m.Path, path) }
 	switch {
 	case m.Id == "" || len(m.Path) < 2 || !strings.HasSuffix(m.Path, "/") || len(m.Key) == 0:
-		return false, lease.Errorf(lease.Invalid, "an audit device needs an ID, a path with a slash at its end, and a key")
+		return false, lease.Errorf(lease.Invalid, "an audit device needs an ID, a path that ends in a slash, and a key")
 	case size > MaxAuditBytes:
-		return false, lease.Errorf(lease.Invalid, "the audit device is described with %d bytes: use at most %d", size, MaxAuditBytes)
+		return false, lease.Errorf(lease.Invalid, "the audit device's settings have %d bytes: use at most %d", size, MaxAuditBytes)
 	case slices.ContainsFunc(t.byPath.Keys(), overlaps):
 		return false, lease.Errorf(lease.Invalid, "path already in use")
 	case t.byPath.Len() >= MaxAuditDevices:

@@ -104,7 +104,7 @@ func (t *Table) WhyEnded(id string) *lease.Error {
 	if m, _ := t.creators.Get(id); m.key != "" {
 		return lease.ErrRollingBack
 	}
-	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key made has ended", id)
+	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key created has ended", id)
 }
 
 // FreezeCreators freezes the creators.

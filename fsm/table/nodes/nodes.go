@@ -125,7 +125,7 @@ func (t *Table) PutJoinToken(m *command.PutJoinToken, now lease.Time) *lease.Err
 	case ttl <= 0 || ttl > JoinTokenMaxTTL:
 		return lease.Errorf(lease.Invalid, "the ttl of a join token must be more than 0 and at most %s, got %s", JoinTokenMaxTTL, ttl)
 	case !again && t.joinTokens.Len() >= MaxJoinTokens:
-		return lease.Errorf(lease.Limited, "%d join tokens are open: wait until some are used or have expired", MaxJoinTokens)
+		return lease.Errorf(lease.Limited, "%d join tokens are unused: wait until some are used or have expired", MaxJoinTokens)
 	default:
 		t.joinTokens.Set(m.NodeId, JoinToken{NodeID: m.NodeId, Hash: m.Hash, Expires: now.Add(ttl)})
 	}
@@ -149,7 +149,7 @@ func (t *Table) CheckJoinToken(nodeID, hash, peerAddr string, now lease.Time) *l
 	var reason string
 	switch token, ok := t.joinTokens.Get(nodeID); {
 	case !ok || token.Hash != hash:
-		reason = "it is not the newest token made for this node"
+		reason = "it is not the newest token created for this node"
 	case token.Expires <= now:
 		reason = "it has expired"
 	case peerAddr == "":
@@ -160,8 +160,8 @@ func (t *Table) CheckJoinToken(nodeID, hash, peerAddr string, now lease.Time) *l
 		return nil
 	}
 	return &lease.Error{Code: lease.Invalid, Err: errors.New(reason), Message: fmt.Sprintf(
-		"the join token is not valid: it lets in the node that it was made for, once, for %s at most; "+
-			"make a new one with 'leasehold operator raft join-token NODE'", JoinTokenMaxTTL)}
+		"the join token is not valid: it admits only the node that it was created for, once, within %s; "+
+			"create a new one with 'leasehold operator raft join-token NODE'", JoinTokenMaxTTL)}
 }
 
 // FreezeJoinTokens freezes the join tokens.

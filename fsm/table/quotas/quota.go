@@ -112,7 +112,7 @@ func (q *Quota) Describe(namespace, mount string) string {
 	case mount == "":
 		return fmt.Sprintf("in the namespace %q", namespace)
 	case q.IncludeSecrets:
-		return fmt.Sprintf("to logins with the role %q at %q and to what they lease", q.Role, namespace+mount)
+		return fmt.Sprintf("to logins with the role %q at %q and to their leases", q.Role, namespace+mount)
 	case q.Role != "":
 		return fmt.Sprintf("to logins with the role %q at %q", q.Role, namespace+mount)
 	}

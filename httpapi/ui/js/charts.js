@@ -10,7 +10,7 @@ export function expiry(buckets) {
   const most = Math.max(1, ...buckets.map((b) => b.leases));
   const top = 20, floor = 172, step = 100 / buckets.length;
   const words = buckets.map((b) => `${b.before ? `within ${duration(b.before)}` : `after ${duration(b.after)}`}: ${count(b.leases)}`).join("; ");
-  return h("svg", { class: "expiry", width: "100%", height: 196, role: "img", "aria-label": `Active leases by time to their end. ${words}` },
+  return h("svg", { class: "expiry", width: "100%", height: 196, role: "img", "aria-label": `Active leases by time until they expire. ${words}` },
     h("line", { class: "base", x1: "0", x2: "100%", y1: floor + 0.5, y2: floor + 0.5 }),
     buckets.map((b, i) => {
       const high = b.leases ? Math.max(3, Math.round((b.leases / most) * (floor - top))) : 0;

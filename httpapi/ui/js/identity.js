@@ -33,10 +33,10 @@ export async function leave({ mount, role, namespace }) {
   const answer = await call("POST", `auth/${segments(mount)}/oidc/auth_url`, { body: { role, redirect_uri: back, client_nonce: nonce }, as: { namespace } });
   const address = answer.body?.data?.auth_url;
   if (!address) {
-    throw new Failure(400, [`this login may not begin: there is no such role, or its allowed_redirect_uris lack ${back}`]);
+    throw new Failure(400, [`this login cannot start: there is no such role, or its allowed_redirect_uris lack ${back}`]);
   }
   const url = new URL(address);
-  if (url.protocol !== "https:" && url.protocol !== "http:") throw new Failure(400, ["the identity provider's address is none of a page"]);
+  if (url.protocol !== "https:" && url.protocol !== "http:") throw new Failure(400, ["the identity provider's address is not a web address"]);
   try {
     sessionStorage.setItem(begun, JSON.stringify({ state: url.searchParams.get("state"), nonce, mount, namespace, place: location.hash }));
   } catch {
@@ -64,7 +64,7 @@ export function returned() {
 // finish exchanges the provider's response for a token and returns it with its namespace.
 export async function finish({ login, came }) {
   const state = came.get("state");
-  if (!login || !state || login.state !== state) throw new Failure(400, ["this login did not begin in this tab, or it is over: log in again"]);
+  if (!login || !state || login.state !== state) throw new Failure(400, ["this login did not start in this tab, or it has expired: log in again"]);
   if (came.get("error")) {
     throw new Failure(400, [`the identity provider has refused: ${[came.get("error"), came.get("error_description")].filter(Boolean).join(" ")}`]);
   }

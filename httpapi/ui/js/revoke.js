@@ -21,7 +21,7 @@ const upgrading = /feature level/; // what the server says of at_most while some
 export function prefix(path) {
   const plain = path.replace(/\/$/, "");
   return many(`${plain}/`, {
-    title: "Revoke a prefix", where: "below", label: "To go on, type the prefix:", want: `${plain}/`, criteria: { prefix: plain }, older: true,
+    title: "Revoke a prefix", where: "below", label: "To continue, type the prefix:", want: `${plain}/`, criteria: { prefix: plain }, older: true,
     count: () => data("GET", "sys/leases/stats", { query: { prefix: `${plain}/`, limit: 1 } }),
     send: (most) => (most ? call("PUT", limited, { body: { prefix: plain, at_most: most } }) : call("PUT", `sys/leases/revoke-prefix/${encode(plain)}`, { body: {} })),
   });
@@ -30,7 +30,7 @@ export function prefix(path) {
 // found revokes all leases that a search finds. shown describes its criteria, and known how many leases are known to meet them.
 export function found(criteria, shown, known) {
   return many(shown, {
-    title: "Revoke what was found", where: "with", label: "To go on, type this word:", want: "revoke", criteria, count: async () => ({ total: known.n, more: known.more }),
+    title: "Revoke what was found", where: "with", label: "To continue, type this word:", want: "revoke", criteria, count: async () => ({ total: known.n, more: known.more }),
     send: (most) => call("PUT", limited, { body: { ...criteria, at_most: most || undefined } }),
   });
 }
@@ -81,7 +81,7 @@ function confirm({ self, state, shown, way }) {
 function nothing({ self, state, shown, way }) {
   const { revoking = 0, irrevocable = 0 } = state.ahead.stats ?? {};
   return h("div", { key: "nothing" }, h("p", null, `There are no leases ${way.where} `, h("code", null, shown), ": nothing is left to revoke."),
-    revoking + irrevocable ? h("p", { class: "hint" }, `${plural(revoking + irrevocable, "lease")} ended before, and what they stand for is still to be destroyed. `,
+    revoking + irrevocable ? h("p", { class: "hint" }, `${plural(revoking + irrevocable, "lease")} ended earlier, with credentials still to be destroyed. `,
       irrevocable ? h("a", { href: href("irrevocable"), on: { click: self.close } }, "See what is irrevocable") : null) : null,
     h("div", { class: "dialog-actions" }, button("Close", { click: self.close })));
 }
@@ -128,7 +128,7 @@ async function follow(self, state) {
 
 function going({ self, state, shown }) {
   const { job } = state;
-  const said = state.fault ? `${sentence(state.fault)} The job goes on.`
+  const said = state.fault ? `${sentence(state.fault)} The job continues.`
     : job?.paused ? "Paused: nothing more is destroyed until the job is resumed. The leases are invalid either way."
       : "The leases are already invalid. You may close this: the job continues in the background.";
   const changed = (next) => (Object.assign(state, { job: next, refusal: null }), self.redraw());
@@ -146,7 +146,7 @@ function going({ self, state, shown }) {
 function done({ self, state, shown, way }) {
   const { job, fault } = state;
   const text = fault
-    ? [`The leases ${way.where} `, h("code", null, shown), " are dead. How far the job has come cannot be told: ", sentence(fault)]
+    ? [`The leases ${way.where} `, h("code", null, shown), " are invalid. The job's progress is unavailable: ", sentence(fault)]
     : [`All leases ${way.where} `, h("code", null, shown), " are revoked."];
   return h("div", { key: "done" },
     job?.failed
@@ -213,7 +213,7 @@ export function force(ids) {
   };
   return open(ids.length === 1 ? "Give up on a lease" : `Give up on ${plural(ids.length, "lease")}`, (self) => {
     if (state.stage !== "confirm") return forcing(self, state, ids);
-    state.form ??= keep(typed(self, { want: "force", label: "To go on, type this word:", action: `Give up on ${plural(ids.length, "lease")}`, act: () => act(self) }));
+    state.form ??= keep(typed(self, { want: "force", label: "To continue, type this word:", action: `Give up on ${plural(ids.length, "lease")}`, act: () => act(self) }));
     return h("div", { key: "confirm" },
       h("p", null, "The target is asked once more. If it refuses, the lease is forgotten, and its credential ",
         h("strong", null, "stays alive at the target"), " until somebody removes it there by hand."),

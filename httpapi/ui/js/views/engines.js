@@ -134,7 +134,7 @@ const retry = (m) => act((found) => `${plural(found?.data?.lease_count ?? 0, "le
 const thaw = (m) => act(() => `${m.path} is thawed.`, () => call("PUT", encode(path(m, "thaw")), { body: {} }));
 
 const stop = (m) => ask(`Freeze ${m.path}`, {
-  text: "Nothing of this engine is destroyed until it is thawed. Leases still end for their holders.",
+  text: "None of this engine's credentials is destroyed until it is thawed. Leases still end for their holders.",
   fields: [
     { name: "reason", label: "Reason", hint: "shown with the engine", most: 240 },
     { name: "duration", label: "For", hint: "empty: until somebody thaws it", placeholder: "1h", mono: true, check: (text) => (!text || isDuration(text) ? "" : "Write a duration: 600, 30m, 1h30m, 1d.") },

@@ -83,7 +83,7 @@ function everything(groups) {
 function lead(list) {
   if (!list.total_count) return "";
   return list.leases.length < list.total_count
-    ? `${plural(list.total_count, "lease")}; grouped are the ${count(list.leases.length)} that ended first`
+    ? `${plural(list.total_count, "lease")}; the groups show the ${count(list.leases.length)} that ended first`
     : `${plural(list.total_count, "lease")}, by the target's error`;
 }
 

@@ -26,7 +26,7 @@ export const draw = (view) => [
 ];
 
 function content({ jobs, lack }) {
-  if (!jobs.length) return empty("No jobs", "Revoking a prefix, a token with all it made, a mount or a namespace is a job, and its progress is here.");
+  if (!jobs.length) return empty("No jobs", "Revoking a prefix, a token with its children, a mount or a namespace is a job, and its progress is here.");
   const running = jobs.filter((j) => j.state !== "finished"), past = jobs.filter((j) => j.state === "finished");
   return h("div", { class: "stack", key: "content" },
     h("section", { class: "panel", key: "running", "aria-labelledby": "running" }, h("h2", { id: "running" }, "In progress"),

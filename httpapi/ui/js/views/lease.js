@@ -46,7 +46,7 @@ export function draw(view, place) {
 function content({ lease, past, may }, place) {
   if (!lease) return gone(place, past);
   return h("div", { class: "stack", key: place.rest }, ending(lease), life(lease),
-    h("div", { class: "columns" }, panel("Facts", facts(lease)), panel("Change", actions(lease, may))), timeline.draw(past), panel("The same from a command line", same(place.rest)));
+    h("div", { class: "columns" }, panel("Facts", facts(lease)), panel("Change", actions(lease, may))), timeline.draw(past), panel("The same on the command line", same(place.rest)));
 }
 
 // gone is shown for a lease that does not exist any more, with what became of it if that is known.

@@ -118,7 +118,7 @@ function summary(stats, place, may) {
 
 function nothing(stats, place) {
   if (place.query.filter) return empty("No match", `No name here begins with “${place.query.filter}”.`);
-  if (place.query.after) return empty("Nothing more", "The last page ends before this place.");
+  if (place.query.after) return empty("Nothing more", "There are no more results on this page.");
   if (stats.total) return empty("Nothing to list", "What is here is being issued at this moment.");
   return empty(place.rest ? "No leases below this prefix" : "No leases yet", place.rest ? "They have ended, or there never were any." : "Each login and each request for a credential creates one, and it appears here.");
 }

@@ -21,7 +21,7 @@ export async function load(place, signal) {
 }
 
 export const draw = (view, place) => [
-  head("Locks", "Who holds a name, and who waits for it"),
+  head("Locks", "Who holds each lock, and who is waiting for it"),
   body(view, (loaded) => content(loaded, place), { needs: "Locks are shown to tokens with read and sudo on sys/locks." }),
 ];
 
@@ -64,7 +64,7 @@ function holder(lock, place, reason) {
 
 const blocked = (lock, place, reason) => h("li", { key: place.fencing_token, class: "breaks" },
   h("p", { class: "lock-place" }, h("span", { class: "badge warn" }, icon("pending"), "blocked"), h("span", null, "free ", coming(place.until)), breakButton(lock, place, reason)),
-  h("p", { class: "hint" }, tokenOf(lock, place), ". Its lease ended without a release, so its holder may still be at work."));
+  h("p", { class: "hint" }, tokenOf(lock, place), ". Its lease ended without a release, so its holder may still be running."));
 
 const tokenOf = (lock, place) => `${lock.limit > 1 ? `Slot ${place.slot}, token` : "Token"} ${place.fencing_token}`;
 
@@ -79,7 +79,7 @@ function waiters(lock) {
 const breakButton = (lock, place, reason) => button("Break …", {
   kind: "small", key: "break", reason,
   click: () => ask("Break this lock?", {
-    text: `The next waiter gets ${lock.path} at once. If the holder with the token ${place.fencing_token} is still at work, there are two until it notices. Break the lock only if you know that its holder is gone.`,
+    text: `The next waiter gets ${lock.path} at once. If the holder with the token ${place.fencing_token} is still running, there are two holders until it notices. Break the lock only if you know that its holder is gone.`,
     fields: [], action: "Break the lock",
     send: async () => {
       const result = await data("POST", encode(breakPath(lock)), { body: { fencing_token: place.fencing_token } });

@@ -85,7 +85,7 @@ function figures(stats) {
 // revoking says what the leases wait for that are being revoked.
 function revoking(n, blocked) {
   if (!n) return "nothing waits";
-  return blocked ? `${count(Math.min(n, blocked))} wait for a target that is down or frozen` : "their targets are being cleaned";
+  return blocked ? `${count(Math.min(n, blocked))} wait for a target that is down or frozen` : "their credentials are being destroyed";
 }
 
 function expiring(stats) {
@@ -100,7 +100,7 @@ const kinds = [["issued", "Issued"], ["renewed", "Renewed"], ["revoked", "Revoke
 function speed() {
   const span = rates.span();
   return panel("Rates",
-    h("p", { class: "panel-lead quiet" }, span < 1500 ? "Two readings make a rate: a moment." : `Per second, over the last ${duration(Math.min(60, span / 1000))}.`),
+    h("p", { class: "panel-lead quiet" }, span < 1500 ? "Measuring the rate …" : `Per second, over the last ${duration(Math.min(60, span / 1000))}.`),
     h("table", { class: "plain rates" }, h("caption", { class: "hidden" }, "Leases per second"),
       h("tbody", null, kinds.map(([name, word]) => {
         const { rate, history } = rates.of(name);

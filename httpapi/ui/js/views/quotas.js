@@ -63,14 +63,14 @@ function content({ usage, warnAt, rates }) {
         : none("Nothing limits how many requests a client sends. A rate limit does:", "leasehold quota write -rate logins path=auth/kubernetes rate=50 interval=1m")));
 }
 
-const rest = (n) => (n ? h("p", { class: "hint" }, `${plural(n, "quota")} with less use ${n === 1 ? "is" : "are"} left out.`) : null);
+const rest = (n) => (n ? h("p", { class: "hint" }, `${plural(n, "quota")} with lower usage ${n === 1 ? "is" : "are"} left out.`) : null);
 
 const none = (text, command) => h("div", { class: "same", key: "none" }, h("p", null, text), copyable("Command line", command));
 
 // scope says for what a quota is.
 function scope(q) {
   const path = q.path ? h("span", { class: "mono" }, q.path) : null;
-  if (q.role) return ["logins with the role ", h("span", { class: "mono" }, q.role), " at ", path, q.include_secrets ? ", with what they lease" : null];
+  if (q.role) return ["logins with the role ", h("span", { class: "mono" }, q.role), " at ", path, q.include_secrets ? ", with their leases" : null];
   if (!path) return "the whole cluster";
   return [path, q.inheritable ? " and the namespaces below" : null];
 }

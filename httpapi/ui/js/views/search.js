@@ -96,7 +96,7 @@ export function content({ rows, next }, place, may) {
   if (!rows) return empty("This node cannot search", "It runs an earlier version. You can still browse by prefix, or search on another node.");
   return h("div", { class: "stack tight", key: "found" }, rows.length ? ending(rows, next, place, may) : null,
     rows.length ? table(rows, place) : next ? empty("Nothing found yet", "No index covers this search, so the leases are scanned in batches.")
-      : place.query.after ? empty("Nothing more", "The last page ends before this place.") : empty("No match", "No lease here meets all of the filters."),
+      : place.query.after ? empty("Nothing more", "There are no more results on this page.") : empty("No match", "No lease here meets all of the filters."),
     pager(rows, next, place));
 }
 
