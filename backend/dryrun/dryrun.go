@@ -17,8 +17,11 @@ import (
 	"github.com/leasehold/leasehold/lease"
 )
 
-// sizeLimit matches the engines' messages about a size or a count, which have the same code as any other invalid input.
-var sizeLimit = regexp.MustCompile(`at most \d|more than the \d|longer than \d+ bytes|only uses the first \d`)
+// sizeLimit matches the engines' messages about a size or a count, which have the same code as any other invalid input. Some checks have
+// one message for the size and the form of a text; like the others, they depend on nothing but the request.
+// TestPlanNamesEveryFieldThatIsTooLarge in cmd/leasehold fails if a message no longer matches.
+var sizeLimit = regexp.MustCompile(`at most \d|more than the \d|longer than \d+ bytes|only uses the first \d|up to \d+ bytes|` +
+	`(give|send) \d+ to \d|is not a valid (group name|Kubernetes name|ARN)|is not an (IAM path|ARN|MFA device)`)
 
 // Check makes writes to a new mount, and returns an error if the last one exceeds a size limit. Other refusals are ignored: they may
 // depend on this machine's files and environment, or on objects that only a server has.

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -167,4 +169,74 @@ func TestImportOfConnectionsWithFilesOfTheNodes(t *testing.T) {
 		says(`database/config/main | (created)
 		database/config/named | (created)
 		database/roles/app-shop | (created)`)
+}
+
+// Each field of each kind of role is made large. The dry run knows a limit by its message, so this fails if one is reworded.
+func TestPlanNamesEveryFieldThatIsTooLarge(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.set(`GET team/sys/mounts {"cloud/":{"type":"aws"}}
+	GET team/cloud/roles/x {"credential_type":"iam_user","policy_arns":["arn:aws:iam::aws:policy/A"],` +
+		`"iam_groups":[],"user_path":"/","policy_document":"","iam_tags":{}}`)
+	long := func(n int) string { return strings.Repeat("x", n) }
+	for _, path := range []string{"database/roles/app-shop", "auth/approle/role/billing", "auth/jwt/role/ci", "auth/kubernetes/role/pods",
+		"auth/cert/certs/web", "auth/token/roles/nomad", "rabbitmq/roles/app", "team/cloud/roles/x"} {
+		var answer struct{ Data map[string]json.RawMessage }
+		if err := json.Unmarshal(old.answers["GET "+path].Answer, &answer); err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+		folder := path[:strings.LastIndex(path, "/")]
+		var names []string
+		add := func(name, field, value string) {
+			data := maps.Clone(answer.Data)
+			if field != "" {
+				data[field] = json.RawMessage(value)
+			}
+			text, _ := json.Marshal(data)
+			old.set("GET " + folder + "/" + name + " " + string(text))
+			names = append(names, name)
+		}
+		add(long(140), "", "")
+		add(long(300), "", "")
+		many := func(form string, n int, open, end string) string {
+			var all []string
+			for i := range n {
+				all = append(all, fmt.Sprintf(form, i))
+			}
+			return open + strings.Join(all, ",") + end
+		}
+		for field, value := range answer.Data {
+			switch {
+			case field == "db_name" || field == "name" || strings.HasSuffix(field, "type") || field == "alias_name_source":
+			case strings.HasSuffix(field, "cidrs"):
+				add(field+"-many", field, many(`"2001:db8:%d::/48"`, 600, "[", "]"))
+			case field == "bound_claims" || field == "claim_mappings" || field == "iam_tags":
+				add(field+"-many", field, many(`"k%[1]d":"v%[1]d"`, 300, "{", "}"))
+				add(field+"-long", field, `{"k":"`+long(5000)+`"}`)
+			case field == "vhosts":
+				add(field+"-many", field, many(`"v%d":{"read":".*"}`, 300, "{", "}"))
+				add(field+"-long", field, `{"/":{"read":"`+long(5000)+`"}}`)
+			case field == "policy_document":
+				add(field+"-long", field, `"{\"Version\":\"2012-10-17\",`+
+					`\"Statement\":[{\"Effect\":\"Allow\",\"Action\":\"s3:*\",\"Resource\":\"`+long(70000)+`\"}]}"`)
+			case strings.HasSuffix(field, "_statements"):
+				add(field+"-many", field, many(`"SELECT '{{name}}', %d"`, 600, "[", "]"))
+				add(field+"-long", field, `["SELECT '{{name}}' -- `+long(70000)+`"]`)
+			case field == "certificate":
+				add(field+"-long", field, `"`+strings.Repeat(strings.Trim(string(value), `"`)+`\n`, 100)+`"`)
+			case value[0] == '"':
+				add(field+"-long", field, `"`+long(5000)+`"`)
+			case value[0] == '[' || string(value) == "null":
+				add(field+"-many", field, numbered(600))
+				add(field+"-long", field, `["`+long(5000)+`"]`)
+			}
+		}
+		keys, _ := json.Marshal(names)
+		old.set("LIST " + folder + ` {"keys":` + string(keys) + `}`)
+	}
+	applied := runImport(old.side, here, 2, "-apply", secretsFlag(t, openBaoSecrets))
+	for _, item := range applied.Items {
+		if item.Result == "failed" && !strings.Contains(item.Reason, "would be refused") {
+			t.Errorf("%.70s (%d): plan %s, apply: %s", item.Path, len(item.Path), item.Status, strings.ReplaceAll(item.Reason, long(20), ""))
+		}
+	}
 }

@@ -156,7 +156,7 @@ func TestRolesThatCoverARuleOfDefaultOnlyInPart(t *testing.T) {
 		auth/approle/role/gap | {partly
 		auth/approle/role/bounded | {partly
 		auth/approle/role/hole | {partly
-		auth/approle/role/whole | {yes
+		auth/approle/role/whole | {partly
 		auth/approle/role/denied | {yes`)
 
 	old.setPolicies(map[string]string{"default": openBaoDefault + rules("kv1/+/+ read"), "app": rules("kv1/app read")})
@@ -218,4 +218,43 @@ func TestImportReadsIdentitiesByID(t *testing.T) {
 	})
 	runImport(byName, here.readOnly(), 2).says(`identity/group/name/ | failed | staff/ can be read only by its ID
 		auth/kubernetes/role/pods | withheld`)
+}
+
+func TestPlanWarnsOfListsAtTheTopOfMounts(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	policies, want := map[string]string{"default": openBaoDefault}, ""
+	for i, folder := range []string{"kv1", "secret/metadata", "secret/metadata/a", "database/roles", "auth/token/roles",
+		"auth/token/accessors", "sys/policies/acl", "sys/policy", "auth/approle/role/x/secret-id", "sys/leases/lookup/database",
+		"team/kv", "team/sys/policies/acl", "sys/namespaces"} {
+		policies[fmt.Sprint("p", i)] = rules("* list sudo", folder+" read")
+		want += fmt.Sprintf("sys/policies/acl/p%d | LIST of %s/\n", i, folder)
+	}
+	old.setPolicies(policies)
+	runImport(old.side, here.readOnly(), 0).says(want)
+}
+
+func TestCallersMoveOnlyPartlyInDoubt(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	const alias = "{{identity.entity.aliases." + oldAppRole
+	old.setPolicies(map[string]string{"app": rules("kv1/app read"), "shop": rules("database/creds/app-shop read"),
+		"open": homeRule(oldAppRole, "read"), "team": rules("kv1/" + alias + ".metadata.team}} read"),
+		"named": rules(alias + ".name}}/keys/a read")})
+	old.set(`GET auth/approle/role/open {"token_policies":["open"],"bind_secret_id":false,"token_bound_cidrs":["127.0.0.1/32"]}`)
+	runImport(old.side, here.readOnly(), 0).says(`auth/approle/role/app | {yes
+		auth/approle/role/shop | {yes
+		auth/approle/role/open | {partly | without bind_secret_id
+		auth/approle/role/team | {partly | contains /
+		auth/approle/role/named | {partly not available here: transit/`)
+	refusing := func(s *side, path string) *side {
+		return s.behind(func(w http.ResponseWriter, r *http.Request) bool { return refuse(w, r, path, http.StatusForbidden) })
+	}
+	runImport(refusing(old.side, "team/sys/mounts"), here.readOnly(), 2).
+		says("auth/approle/role/app | {partly | team/sys/mounts could not be read")
+	for _, path := range []string{"database/roles", "database/config/main"} {
+		runImport(refusing(old.side, path), here.readOnly(), 2).says("auth/approle/role/shop | {partly not available here: database/creds/")
+	}
+	runImport(old.side, refusing(here, "auth/approle/role/app"), 2, "-apply").says("auth/approle/role/app | (failed) | {no")
+
+	here.write(`auth/approle/role/app {"token_policies":["shop"]}`)
+	runImport(old.side, here.readOnly(), 0).says("auth/approle/role/app | differs | {partly the role differs here in token_policies")
 }

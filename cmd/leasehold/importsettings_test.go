@@ -28,8 +28,10 @@ func TestImportOfLockoutSettings(t *testing.T) {
 	runImport(old.side, here.readOnly(), 0).says("auth/userpass/ | same")
 	old.set(authMethods(""))
 	runImport(old.side, here.readOnly(), 0).says("auth/userpass/ | differs () in options.lockout_disable")
-	old.set(authMethods(`"user_lockout_config":{"user_lockout_threshold":5000}`))
-	runImport(old.side, here.readOnly(), 0).says("auth/userpass/ | unsupported | lockout_threshold")
+	old.set(authMethods(`"user_lockout_config":{"user_lockout_threshold":5000,"user_lockout_duration":31536000}`))
+	runImport(old.side, here, 0, "-apply", "-overwrite").says("auth/userpass/ | (overwritten) | as 1000 failures | as 2592000 seconds")
+	here.has("sys/auth/userpass", `"lockout_duration":"2592000"`, `"lockout_threshold":"1000"`)
+	runImport(old.side, here.readOnly(), 0).says("auth/userpass/ | same | lockout_duration is higher at the old server")
 }
 
 func TestImportNamesWhatItDoesNotCompare(t *testing.T) {
@@ -108,4 +110,27 @@ func TestDrainWithoutTheTopFolder(t *testing.T) {
 	if got := runImport(refusing("sys/leases/lookup", "sys/auth"), here, 2, "-drain").stdout; !strings.Contains(got, "with its slash") {
 		t.Errorf("without the auth methods: got %s, want the missing right", got)
 	}
+}
+
+// An earlier release wrote the string as OpenBao shows it.
+func TestConnectionThatIsEncodedHereDiffers(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	const encoded = "host=127.0.0.1%20password=example%20user=admin%20port=1%20dbname=app"
+	old.set(`GET database/config/main {"plugin_name":"postgresql-database-plugin","allowed_roles":["*"],` +
+		`"connection_details":{"connection_url":"` + encoded + `"}}`)
+	here.write(`sys/mounts/database {"type":"database"}
+		database/config/main {"plugin_name":"postgresql-database-plugin","allowed_roles":["*"],"verify_connection":false,` +
+		`"connection_url":"` + encoded + `"}`)
+	runImport(old.side, here, 0, "-apply", "-overwrite", secretsFlag(t, `{"database/config/main":{"verify_connection":false}}`)).
+		says("database/config/main | differs")
+	if got := here.read("database/config/main"); strings.Contains(got, "example") {
+		t.Errorf("still stored: %s", got)
+	}
+}
+
+func TestConnectionThatCannotBeReadIsNotSame(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	secrets := secretsFlag(t, openBaoSecrets)
+	runImport(old.side, here, 0, "-apply", secrets)
+	runImport(old.side, here.readOnly(), 0, secrets).says("rabbitmq/config/connection | not compared | password_policy | username_template")
 }

@@ -31,7 +31,6 @@ func (p *Plan) settle() {
 	holders := p.identities.holders()
 	p.linked, p.listings = p.identities.linked(), map[string][]string{}
 	for _, ns := range p.namespaces {
-		p.findGaps(ns)
 		if !p.from.leasehold {
 			p.warnOfWiderRules(ns)
 		}
@@ -47,8 +46,20 @@ func (p *Plan) settle() {
 		for _, l := range logins {
 			status, why := p.verdict(l)
 			l.block(status, why)
-			l.judgeCallers(status)
+			l.blocked = status
 		}
+		p.logins = append(p.logins, logins...)
+	}
+	p.judgeCallers()
+}
+
+// judgeCallers says for each login role whether its callers can move, by what is known so far.
+func (p *Plan) judgeCallers() {
+	for _, ns := range p.namespaces {
+		p.findGaps(ns)
+	}
+	for _, l := range p.logins {
+		l.judgeCallers(p.options.Overwrite)
 	}
 }
 
@@ -75,7 +86,7 @@ func (p *Plan) blocker(item *Item) (status Status, why string) {
 func (item *Item) block(status Status, why string) {
 	switch {
 	case status == "" || !item.works() && item.Values == nil:
-	case item.Status == Same:
+	case item.Status == Same, item.Status == NotCompared:
 		if status != NeedsSecret {
 			item.warn("it already exists here, although %s", why)
 		}
@@ -115,6 +126,7 @@ func (p *Plan) Apply(ctx context.Context) {
 		p.progress.each(ctx, n, func(i int) { due[i].apply(ctx) })
 		due = due[n:]
 	}
+	p.judgeCallers() // a write may have failed
 }
 
 func (item *Item) apply(ctx context.Context) {

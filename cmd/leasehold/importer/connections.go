@@ -18,11 +18,7 @@ var (
 func flattenConnection(v values) {
 	v.merge(v.object("connection_details"))
 	delete(v, "connection_details")
-	address := undoEncoding(v.text("connection_url"))
-	if address == "" {
-		return
-	}
-	v["connection_url"] = address
+	address := v.text("connection_url")
 	if keywordForm.MatchString(address) {
 		liftAccount(v, keywordSetting, unquoteKeyword)
 		return
@@ -50,6 +46,12 @@ func liftAccountBeforeHost(v values) {
 	v["connection_url"] = scheme + "{{username}}:{{password}}" + rest
 	if !strings.Contains(user, "{{") {
 		v["username"] = user
+	}
+}
+
+func decodeConnection(v values) {
+	if details := v.object("connection_details"); details.has("connection_url") {
+		details["connection_url"] = undoEncoding(details.text("connection_url"))
 	}
 }
 

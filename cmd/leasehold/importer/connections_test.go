@@ -23,6 +23,7 @@ func TestAccountsInSettings(t *testing.T) {
 			shown = u.Redacted()
 		}
 		v := values{"connection_details": map[string]any{"connection_url": shown}}
+		decodeConnection(v)
 		flattenConnection(v)
 		if got := [3]string{v.text("connection_url"), v.text("username"), v.text("password")}; got != want {
 			t.Errorf("%s: got %q, want %q", shown, got, want)

@@ -23,40 +23,54 @@ var foreignInitial = map[string]policy.Capability{
 	"cubbyhole/*":                                 policy.Create | policy.Read | policy.Update | policy.Delete | policy.List,
 	"sys/tools/hash":                              policy.Update,
 	"sys/tools/hash/*":                            policy.Update,
-	"sys/tools/random":                            policy.Update,
-	"sys/tools/random/*":                          policy.Update,
 	"sys/control-group/request":                   policy.Update,
 	"sys/leases/lookup":                           policy.Update,
 	"sys/leases/renew":                            policy.Update,
 	"sys/renew":                                   policy.Update,
 }
 
-// isInitial reports whether the old server's default policy came with a rule.
-func (p *Plan) isInitial(r policy.Rule) bool {
-	return hasRule(initialDefault(), r) || !p.from.leasehold && !restricts(r) && foreignInitial[r.Path] == r.Capabilities
+// isInitial reports whether the old server's default policy came with one of its rules.
+func (p *Plan) isInitial(old *policy.Policy, r policy.Rule) bool {
+	switch {
+	case hasRule(initialDefault(), r):
+		return true
+	case p.from.leasehold || restricts(r):
+		return false
+	case r.Path == "sys/tools/random" || r.Path == "sys/tools/random/*":
+		return r.Capabilities == policy.Update && cameWithRandom(old)
+	}
+	return foreignInitial[r.Path] == r.Capabilities
+}
+
+// cameWithRandom reports whether a default policy is that of an early Vault, which an upgrade keeps. Those had two rules for random
+// bytes after the ones for hashes, and none for OIDC providers yet.
+func cameWithRandom(old *policy.Policy) bool {
+	var paths string
+	for _, r := range old.Rules {
+		paths += " " + r.Path + " "
+	}
+	return strings.Contains(paths, " sys/tools/hash/*  sys/tools/random  sys/tools/random/* ") && !strings.Contains(paths, " identity/oidc/")
 }
 
 // compareDefault compares the policy that nearly every token has. It is never written: here it limits tokens to their own leases.
 // Only what an operator has changed at either server counts as a difference.
 func (p *Plan) compareDefault(ns *namespace, acl *aclPolicy, answer values) {
 	item, text := acl.item, policy.Default
+	if item.Status == Failed {
+		ns.defaultLacks = "the default policy could not be read"
+		return
+	}
 	if answer != nil {
 		text = answer.text("policy")
 	}
-	oldText := p.rewriteAccessors(item.old.text("policy"))
-	old, oldErr := parseLiterally(oldText)
-	here, err := parseLiterally(text)
-	switch {
-	case item.Status == Failed:
-		ns.defaultLacks = "the default policy could not be read"
-		return
-	case text == oldText:
-		item.Status = Same
-		return
-	case oldErr != nil || err != nil:
+	here, err := parseLiterally(p.withOldAccessors(ns, text))
+	if acl.rules == nil || err != nil {
 		ns.defaultLacks = "the old default policy has rules that are not supported here"
-	default:
-		if p.compareDefaultRules(ns, item, old, here) {
+	} else {
+		p.dropOutdatedRules(ns, here)
+		same := p.compareDefaultRules(ns, item, acl.rules, here)
+		compareDefaultFlags(ns, item, answer)
+		if same && ns.defaultLacks == "" && ns.defaultFaults == nil {
 			item.Status = Same
 			return
 		}
@@ -65,9 +79,41 @@ func (p *Plan) compareDefault(ns *namespace, acl *aclPolicy, answer values) {
 	if ns.defaultLacks != "" {
 		item.warn("%s", ns.defaultLacks)
 	}
+	for _, fault := range ns.defaultFaults {
+		item.warn("%s", fault)
+	}
 }
 
-// compareDefaultRules notes what tokens would gain and lose by the default policy here, and reports whether that is nothing.
+// dropOutdatedRules removes the rules from the default policy here that still name an accessor of the old server. They grant nothing.
+func (p *Plan) dropOutdatedRules(ns *namespace, here *policy.Policy) {
+	here.Rules = slices.DeleteFunc(here.Rules, func(r policy.Rule) bool {
+		if !strings.Contains(r.Path, outdated) {
+			return false
+		}
+		path := strings.ReplaceAll(r.Path, outdated, "")
+		ns.defaultFaults = append(ns.defaultFaults, fmt.Sprintf("the rule for %s in the default policy here names an accessor of the "+
+			"old server, and must be written as %s", asWritten(path), p.asNeededHere(ns, path)))
+		return true
+	})
+}
+
+// compareDefaultFlags notes where the templates of the two default policies do not take the same values.
+func compareDefaultFlags(ns *namespace, item *Item, here values) {
+	if !slices.ContainsFunc(ns.defaultHere.Rules, func(r policy.Rule) bool { return literalTemplate.MatchString(r.Path) }) {
+		return
+	}
+	for _, name := range []string{slashesField, wildcardsField} {
+		switch {
+		case item.old.has(name) && !here.has(name):
+			ns.defaultFaults = append(ns.defaultFaults, "the default policy here lacks "+name)
+		case !item.old.has(name) && here.has(name):
+			ns.defaultLacks = "only the default policy here has " + name
+		}
+	}
+}
+
+// compareDefaultRules notes what tokens would gain and lose by the default policy here, and reports whether that is nothing. The
+// templates of both policies have the accessors of the old server.
 func (p *Plan) compareDefaultRules(ns *namespace, item *Item, old, here *policy.Policy) (same bool) {
 	var initial, lost []string
 	ns.defaultHere = here
@@ -75,17 +121,19 @@ func (p *Plan) compareDefaultRules(ns *namespace, item *Item, old, here *policy.
 		item.warn("here it also lets tokens use %s", some(initial))
 	}
 	for _, r := range old.Rules {
-		switch {
-		case hasRule(here, r), r.Capabilities.Has(policy.Deny):
-		case !p.isInitial(r), slices.ContainsFunc(initialDefault().Rules, samePath(r)) && !slices.ContainsFunc(here.Rules, samePath(r)):
-			ns.defaultLoses, lost = append(ns.defaultLoses, r), append(lost, asWritten(r.Path))
+		removed := slices.ContainsFunc(initialDefault().Rules, samePath(r)) && !slices.ContainsFunc(here.Rules, samePath(r))
+		if hasRule(here, r) || p.isInitial(old, r) && !removed {
+			continue
+		}
+		if lost = append(lost, p.asNeededHere(ns, r.Path)); !r.Capabilities.Has(policy.Deny) {
+			ns.defaultLoses = append(ns.defaultLoses, r)
 		}
 	}
 	if lost != nil {
 		item.warn("here it lacks the rules for %s", strings.Join(lost, ", "))
 	}
 	added := slices.ContainsFunc(here.Rules, func(r policy.Rule) bool { return !hasRule(old, r) && !hasRule(initialDefault(), r) })
-	return ns.defaultLacks == "" && initial == nil && lost == nil && !added
+	return initial == nil && lost == nil && !added
 }
 
 func samePath(a policy.Rule) func(policy.Rule) bool {
@@ -98,7 +146,7 @@ func widerDefault(old, here *policy.Policy) (how string, initialPaths []string) 
 	initial := initialDefault()
 	for _, r := range old.Rules {
 		if restricts(r) && !hasRule(here, r) {
-			return fmt.Sprintf("the default policy here lacks the old one's restriction on %s", r.Path), nil
+			return fmt.Sprintf("the default policy here lacks the old one's restriction on %s", asWritten(r.Path)), nil
 		}
 	}
 	oldACL, hereACL := policy.NewACL(old), policy.NewACL(here)
@@ -114,7 +162,7 @@ func widerDefault(old, here *policy.Policy) (how string, initialPaths []string) 
 		case hasRule(initial, r):
 			initialPaths = append(initialPaths, r.Path)
 		default:
-			return fmt.Sprintf("the default policy here grants more than the old one at %s", r.Path), nil
+			return fmt.Sprintf("the default policy here grants more than the old one at %s", asWritten(r.Path)), nil
 		}
 	}
 	return "", initialPaths
@@ -127,36 +175,35 @@ func (l *login) lostWithDefault() (lost []string) {
 	if ns.defaultHere == nil || !slices.Contains(l.policies, old) {
 		return nil
 	}
-	before, here := l.rulesWithout(nil), placeRules(ns.path, ns.defaultHere, false)
+	lost = slices.Clone(ns.defaultFaults)
+	before, here := l.rulesWithout(nil), placeRules(ns.path, ns.defaultHere, true)
 	after := slices.Concat(l.rulesWithout(old), here)
-	for i, r := range placeRules(ns.path, &policy.Policy{Rules: ns.defaultLoses}, old.allowsSlashes()) {
+	for i, r := range placeRules(ns.path, &policy.Policy{Rules: ns.defaultLoses}, true) {
 		if !dispensable(r, before, after) {
 			lost = append(lost, "they lose the rule for "+asWritten(ns.defaultLoses[i].Path)+" in the default policy")
 		}
 	}
 	for i, r := range here {
-		if own := ns.defaultHere.Rules[i]; hasRule(old.rules, own) || hasRule(initialDefault(), own) {
-			continue
-		}
-		limits := func(at meeting) bool { return grantsMore(at.acl(before), at.acl(after), at.path) }
-		if slices.ContainsFunc(r.meetings(before), limits) {
+		own := ns.defaultHere.Rules[i]
+		if !hasRule(old.rules, own) && !hasRule(initialDefault(), own) && slices.ContainsFunc(before, r.mayLimit) {
 			lost = append(lost, "the default policy here restricts "+asWritten(r.Path))
 		}
 	}
 	return lost
 }
 
-// dispensable reports whether the rules after allow all that the rules before allowed wherever r matches. In doubt they do not.
+// dispensable reports whether it is certain that the rules after allow all that r allowed among the rules before: one of them grants
+// it wherever r matches, and none can take the place of that one with less. Rules that do so only together do not count.
 func dispensable(r placedRule, before, after []placedRule) bool {
-	if !grants(meeting{}.acl(after), sample(r.Rule), r.Capabilities) || r.slashes && literalTemplate.MatchString(r.Path) {
-		return false
+	covers := func(o placedRule) bool {
+		return o.contains(r) && !restricts(o.Rule) && r.Capabilities&^o.Capabilities == 0
 	}
-	return !slices.ContainsFunc(r.meetings(slices.Concat(after, []placedRule{r})), func(at meeting) bool {
-		old, here, read := at.acl(before), at.acl(after), policy.Request{Path: at.path, Capability: policy.Read}
-		applies := here.Check(read).Rule
-		conditional := slices.ContainsFunc(after, func(o placedRule) bool { return at.pattern(o) == applies && restricts(o.Rule) })
-		return grantsMore(old, here, at.path) || conditional && applies != old.Check(read).Rule
-	})
+	limits := func(o placedRule) bool {
+		unchanged := slices.ContainsFunc(before, func(b placedRule) bool { return sameRule(b.Rule, o.Rule) })
+		cameFirst := unchanged && o.isExact() && r.isGlob()
+		return !cameFirst && o.mayLimit(r)
+	}
+	return slices.ContainsFunc(after, covers) && !slices.ContainsFunc(after, limits)
 }
 
 // grants reports whether an ACL allows all of some capabilities at a path, without conditions.

@@ -75,6 +75,7 @@ type Plan struct {
 	namespaces []*namespace
 	byAccessor map[string]*mount // by the accessor at the old server
 	identities identities
+	logins     []*login
 	linked     map[[2]string]bool  // see identities.linked
 	listings   map[string][]string // the results of compareListing, since many roles have the same policies
 

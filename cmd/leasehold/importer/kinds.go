@@ -26,6 +26,8 @@ type kind struct {
 	path  string // below the mount; with a slash at its end, the objects are listed
 	stage stage
 
+	// decode undoes what Vault, but not Leasehold, does to a value that it shows. It may be nil.
+	decode func(values)
 	// adjust brings an answer into the form of a request. It may be nil.
 	adjust func(values)
 	// secrets returns the fields that a new object needs and that answers do not show. It may be nil.
@@ -57,8 +59,8 @@ var (
 
 // kinds are the objects below mounts, those of one type in the order of their stages. No path here may create a credential.
 var kinds = []kind{
-	{name: connectionKind, in: "database", path: "config/", stage: configStage, adjust: flattenConnection, secrets: connectionSecrets,
-		account: "username"},
+	{name: connectionKind, in: "database", path: "config/", stage: configStage, decode: decodeConnection, adjust: flattenConnection,
+		secrets: connectionSecrets, account: "username"},
 	{name: "role", in: "database", path: "roles/", stage: roleStage, serves: "creds/"},
 	{name: staticKind, in: "database", path: "static-roles/", stage: roleStage, serves: "static-creds/", account: "username",
 		adjust: sortAccounts},

@@ -14,6 +14,7 @@ import (
 type login struct {
 	*Item
 	mount    *mount
+	blocked  Status // the status that it would get from what it needs, if it did not exist here yet
 	policies []*aclPolicy
 	gains    []string              // how its tokens could have more rights here
 	losses   []string              // what its tokens would lose, apart from the policies of groups and paths that do not exist
@@ -30,7 +31,7 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 	}
 	l.losses = l.lostWithDefault()
 	if !p.from.leasehold {
-		l.losses = slices.Concat(l.losses, p.lostValues(l), p.compareListing(l.policies))
+		l.losses = slices.Concat(l.losses, p.lostValues(l), l.refusedValues(), p.compareListing(l.policies))
 	}
 	for _, guard := range m.namespace.guards {
 		if l.guardedBy(guard) {
@@ -60,20 +61,20 @@ func (p *Plan) uncoveredByDefault(l *login) string {
 	if ns.defaultHere == nil || !slices.Contains(l.policies, old) {
 		return ""
 	}
-	before, after := l.rulesWithout(nil), slices.Concat(l.rulesWithout(old), placeRules(ns.path, ns.defaultHere, false))
+	before, after := l.rulesWithout(nil), slices.Concat(l.rulesWithout(old), placeRules(ns.path, ns.defaultHere, old.allowsSlashes()))
 	for _, r := range old.placed() {
 		for _, at := range r.meetings(after) {
 			_, routed := p.options.API.Route(strings.TrimPrefix(at.path, ns.path))
 			if (routed || ns.mountOf(at.path) != nil) && grantsMore(at.acl(after), at.acl(before), at.path) {
-				return r.Path
+				return asWritten(r.Path)
 			}
 		}
 	}
 	return ""
 }
 
-// literalAlias matches the start of a template for an alias after parseLiterally, up to its accessor.
-var literalAlias = regexp.MustCompile(`<identity\.entity\.aliases\.([^.<>]+)`)
+// literalAlias matches a template for an alias after parseLiterally. Its groups are the accessor and the selector.
+var literalAlias = regexp.MustCompile(`<identity\.entity\.aliases\.([^.<>]+)\.([^<>]*)>`)
 
 // lostValues returns the rules whose templates take a value from another auth method. Vault finds it through the caller's entity;
 // here a token has only the values of its own login.
@@ -105,15 +106,45 @@ func (p *Plan) lostValues(l *login) (lost []string) {
 	return slices.Compact(lost)
 }
 
+// refusedValues returns the rules whose templates may get no value here from the role's own login, although they do in Vault.
+func (l *login) refusedValues() (lost []string) {
+	for _, acl := range l.policies {
+		for _, r := range acl.placed() {
+			_, asks := acl.item.old[slashesField] // a server without this field takes any value
+			for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
+				switch selector := match[2]; {
+				case match[1] != l.mount.accessor:
+				case selector == "name" && l.old["bind_secret_id"] == false:
+					lost = append(lost, "the rule for "+asWritten(r.Path)+" gets no value here without bind_secret_id")
+				case !asks && !l.hasPlainValue(selector):
+					lost = append(lost, "the rule for "+asWritten(r.Path)+" gets no value here if that contains /, * or +")
+				}
+			}
+		}
+	}
+	return lost
+}
+
+// hasPlainValue reports whether it is certain that no login with the role has a /, * or + in the value of a selector.
+func (l *login) hasPlainValue(selector string) bool {
+	plain := func(value string) bool { return !strings.ContainsAny(value, "/*+") }
+	switch l.mount.mountType {
+	case "userpass":
+		return plain(l.name)
+	case "approle":
+		return selector == "name" && plain(l.old.text("role_id")) || selector == "metadata.role_name" && plain(l.name)
+	case "kubernetes":
+		return selector != "name" || l.old.text("alias_name_source") != "serviceaccount_name"
+	}
+	return selector == "metadata.role" && plain(l.name)
+}
+
 // limitedBy returns a rule that may grant less because r has no value; "" if there is none. Vault ignores a rule without a value.
 // Here it limits the rules that it could take the place of.
 func (l *login) limitedBy(r placedRule, rules []placedRule) string {
 	foreign := func(match []string) bool { return match[1] != l.mount.accessor }
 	for _, o := range rules {
-		if o.Capabilities.Has(policy.Deny) || slices.ContainsFunc(literalAlias.FindAllStringSubmatch(o.Path, -1), foreign) {
-			continue
-		}
-		if (restricts(r.Rule) || o.Capabilities&^r.Capabilities != 0) && commonPaths(r, o) != nil {
+		if !slices.ContainsFunc(literalAlias.FindAllStringSubmatch(o.Path, -1), foreign) && r.mayLimit(o) {
 			return asWritten(o.Path)
 		}
 	}
@@ -251,9 +282,15 @@ func (l *login) restriction(further *aclPolicy) string {
 	return ""
 }
 
-// judgeCallers says whether the callers can move. blocked is the status that the role would have if it did not exist here yet.
-func (l *login) judgeCallers(blocked Status) {
+// judgeCallers says whether the callers can move.
+func (l *login) judgeCallers(overwrite bool) {
 	var lacks, losers, notes []string
+	if l.changed != nil && !overwrite {
+		notes = append(notes, "the role differs here in "+some(l.changed))
+	}
+	if unread := l.mount.namespace.unread; unread != nil {
+		notes = append(notes, "what they need is not known, because "+some(unread)+" could not be read")
+	}
 	for _, acl := range l.policies {
 		lacks = append(lacks, acl.lacks...)
 	}
@@ -267,8 +304,9 @@ func (l *login) judgeCallers(blocked Status) {
 	if len(losers) > 0 {
 		notes = append(notes, some(losers))
 	}
+	unwritten := slices.ContainsFunc(l.needs, func(n need) bool { return !n.on.arrives() })
 	switch {
-	case !l.works() || blocked == Withheld || blocked == Unsupported:
+	case !l.arrives() || unwritten || l.blocked == Withheld || l.blocked == Unsupported:
 		l.Callers.CanMove = No
 	case len(notes) > 0:
 		l.Callers.CanMove = Partly

@@ -41,13 +41,26 @@ func optionsOf(m *mount) map[string]string {
 		case option == "lockout_disable":
 			options[option] = "true"
 		default:
-			options[option] = strconv.Itoa(lockout.number(name))
+			options[option] = strconv.Itoa(cappedLockout(m.item, option, lockout.number(name)))
 		}
 	}
 	if lost != nil {
 		m.item.warn("neither copied nor compared, because this auth method does not have them here: %s", strings.Join(lost, ", "))
 	}
 	return options
+}
+
+// cappedLockout returns the nearest value that a lockout option can have here. Vault has no limits, and a very long time is its only
+// way to say "until someone unlocks": that is no reason to leave all users behind.
+func cappedLockout(item *Item, option string, value int) int {
+	most, unit := int(userpass.MaxLockout.Seconds()), "seconds"
+	if option == "lockout_threshold" {
+		most, unit = userpass.MaxThreshold, "failures"
+	}
+	if value > most {
+		item.warn("%s is higher at the old server than it can be here: it is copied and compared as %d %s", option, most, unit)
+	}
+	return min(value, most)
 }
 
 // changedOptions returns the names of the options that differ, and adds an empty value to want for those that only this server has.

@@ -21,8 +21,10 @@ type namespace struct {
 	policies         map[string]*aclPolicy // of both servers, by name
 	unreadPolicies   *aclPolicy            // stands for each policy if their list could not be read; otherwise nil
 	defaultLacks     string                // why tokens must not get this server's default policy; "" if they can
-	defaultHere      *policy.Policy        // nil if it is the same as the old one, or not known
+	defaultHere      *policy.Policy        // with the accessors of the old server; nil if it is not known
 	defaultLoses     []policy.Rule         // what the old one grants and the one here does not
+	defaultFaults    []string              // why templates of the one here do not get the values that they have at the old server
+	unread           []string              // the lists of mounts and namespaces, in it or below, that could not be read
 	residents        []*resident
 	guards           []*Item // restrictions of logins that do not exist here, and lists that could hide some
 }

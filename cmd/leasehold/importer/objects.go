@@ -37,7 +37,10 @@ func (p *Plan) readKind(ctx context.Context, at *place, k *kind) (items []*Item)
 	if k.listed() {
 		var err error
 		if names, _, err = p.from.list(ctx, at.path+k.path); err != nil {
-			items = append(items, p.newItem(at, k.name, k.path, k.stage).fail(err))
+			unread := p.newItem(at, k.name, k.path, k.stage).fail(err)
+			if items = append(items, unread); k.serves != "" {
+				unread.serves = at.path + k.serves
+			}
 		} else if k.stage == loginStage && at.here {
 			p.warnOfLoginsOnlyHere(ctx, at, k, names)
 		}
@@ -70,6 +73,9 @@ func (k *kind) read(ctx context.Context, s *server, path string) (values, error)
 	}
 	if answer == nil || !k.listed() && answer.unset() { // servers show settings that were never written
 		return nil, err
+	}
+	if k.decode != nil && !s.leasehold {
+		k.decode(answer)
 	}
 	if k.adjust != nil {
 		k.adjust(answer)
@@ -193,6 +199,12 @@ func (p *Plan) compare(item *Item, at *place, k *kind, table *field.Table, want,
 	}
 	item.write = func(ctx context.Context) error { return p.send(ctx, item, item.Path, body) }
 	p.arrivePaused(item, body, have)
+	if k.unreadable && len(item.old) == 0 {
+		item.warn("the old server does not show its settings: if it has a password_policy or a username_template, add them to the secrets file")
+		if item.Status == Same {
+			item.set(NotCompared, "it exists here")
+		}
+	}
 }
 
 func warnOfSharedAccount(item *Item, k *kind, want, have values, overwrite bool) {
@@ -239,6 +251,7 @@ func (p *Plan) readObjects(ctx context.Context, m *mount) {
 		for _, item := range items {
 			p.checkInEngine(ctx, m, item, configs)
 			item.needs = append(item.needs, m.needsOf(item, configs)...)
+			item.target = connectionOf(item, configs)
 		}
 		if m.here && (k.stage == roleStage || k.stage == loginStage) {
 			p.protectTargets(ctx, m, k, configs, items)
@@ -253,6 +266,16 @@ func (p *Plan) readObjects(ctx context.Context, m *mount) {
 	if m.mountType == "kv" || m.mountType == "kv-v2" {
 		p.readTree(ctx, m, configs)
 	}
+}
+
+// connectionOf returns the connection that a role uses; nil if there is none. One without a name stands for all of the mount.
+func connectionOf(role *Item, configs []*Item) *Item {
+	for _, config := range configs {
+		if config.Kind == connectionKind && (config.name == "" || config.name == role.old.text("db_name")) {
+			return config
+		}
+	}
+	return nil
 }
 
 // needsOf returns what an object below m depends on, among the settings of m and the password policies.

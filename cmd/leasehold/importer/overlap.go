@@ -143,6 +143,28 @@ func deeper(path string, rules []placedRule) (paths []string) {
 
 func (r placedRule) isGlob() bool { return strings.HasSuffix(r.Path, "*") }
 
+func (r placedRule) isExact() bool { return !strings.ContainsAny(r.Path, "*+<") }
+
+// contains reports whether it is certain that r matches every path that another rule does.
+func (r placedRule) contains(other placedRule) bool {
+	prefix, glob := strings.CutSuffix(r.Path, "*")
+	if literalTemplate.MatchString(prefix) { // it may have no value
+		return false
+	}
+	return r.Path == other.Path || glob && !strings.Contains(prefix, "+") && strings.HasPrefix(other.Path, prefix)
+}
+
+// mayLimit reports whether r could allow less than another rule at a path that both match, whichever of them ranks higher.
+func (r placedRule) mayLimit(other placedRule) bool {
+	if other.Capabilities.Has(policy.Deny) || !restricts(r.Rule) && other.Capabilities&^r.Capabilities == 0 {
+		return false
+	}
+	if commonPaths(r, other) != nil {
+		return true
+	}
+	return other.Capabilities.Has(policy.List) && len(folderPaths(r, other))+len(folderPaths(other, r)) > 0
+}
+
 // filledFor returns the rule's pattern with values in its templates that make it match a path. Longer values rank higher.
 func (r placedRule) filledFor(path string, longest bool) string {
 	if !literalTemplate.MatchString(r.Path) {

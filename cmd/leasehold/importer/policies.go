@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	aclPath      = "sys/policies/acl/"
-	slashesField = "allow_slashes_in_identity_templates"
+	aclPath        = "sys/policies/acl/"
+	slashesField   = "allow_slashes_in_identity_templates"
+	wildcardsField = "allow_wildcards_in_identity_templates"
 )
 
 // aclPolicy is a name of a policy in a namespace.
@@ -71,7 +72,11 @@ func (p *Plan) readPolicy(ctx context.Context, ns *namespace, acl *aclPolicy) {
 	if err != nil {
 		item.fail(err)
 	} else {
-		acl.rules, _ = parseLiterally(old.text("policy")) // the status has the error
+		text := old.text("policy")
+		if p.from.leasehold {
+			text = ns.withoutPaths(text)
+		}
+		acl.rules, _ = parseLiterally(text) // the status has the error
 	}
 	switch {
 	case acl.name == policy.DefaultName:
@@ -133,19 +138,6 @@ func checkForeignTemplates(ns *namespace, item *Item, parsed *policy.Policy) boo
 	return true
 }
 
-var aliasTemplate = regexp.MustCompile(`(\{\{\s*identity\.entity\.aliases\.)([^.{}\s]+)`)
-
-// rewriteAccessors replaces the accessors in templates by those of the same auth methods here.
-func (p *Plan) rewriteAccessors(text string) string {
-	return aliasTemplate.ReplaceAllStringFunc(text, func(template string) string {
-		match := aliasTemplate.FindStringSubmatch(template)
-		if m := p.byAccessor[match[2]]; m != nil && m.accessorHere != "" {
-			return match[1] + m.accessorHere
-		}
-		return template
-	})
-}
-
 var anyTemplate = regexp.MustCompile(`\{\{\s*(identity\.[^{}"]*?)\s*\}\}`)
 
 // parseLiterally parses a policy whose templates need not be possible here, to see what it grants and denies.
@@ -171,47 +163,10 @@ func grantsMore(a, b *policy.ACL, path string) bool {
 }
 
 func hasRule(p *policy.Policy, rule policy.Rule) bool {
-	return slices.ContainsFunc(p.Rules, func(r policy.Rule) bool {
-		r.Line = rule.Line
-		return reflect.DeepEqual(r, rule)
-	})
+	return slices.ContainsFunc(p.Rules, func(r policy.Rule) bool { return sameRule(r, rule) })
 }
 
-// findGaps notes for each policy of a namespace what it grants that will not be here.
-func (p *Plan) findGaps(ns *namespace) {
-	gaps := []string{"identity/", "cubbyhole/"}
-	for _, item := range p.items {
-		if rest, below := strings.CutPrefix(item.serves, ns.path); below && rest != "" && !item.works() {
-			gaps = append(gaps, rest)
-		}
-		for _, path := range item.missing {
-			if rest, below := strings.CutPrefix(path, ns.path); below {
-				gaps = append(gaps, rest)
-			}
-		}
-	}
-	for _, acl := range ns.policies {
-		if acl.rules == nil {
-			continue
-		}
-		rules := acl.rules.Rules
-		if acl.name == policy.DefaultName {
-			rules = slices.DeleteFunc(slices.Clone(rules), p.isInitial)
-		}
-		granted := policy.NewACL(&policy.Policy{Rules: rules})
-		for i, gap := range gaps {
-			named := func(r policy.Rule) bool { return strings.HasPrefix(r.Path, gap) }
-			if granted.Reaches(gap) && (i > 1 || slices.ContainsFunc(rules, named)) { // "*" does not ask for the first two
-				acl.lacks = append(acl.lacks, gap)
-			}
-		}
-		for _, r := range rules {
-			if !strings.HasPrefix(r.Path, "sys/") || strings.ContainsAny(r.Path, "*+") || r.Capabilities.Has(policy.Deny) {
-				continue
-			}
-			if _, exists := p.options.API.Route(r.Path); !exists {
-				acl.lacks = append(acl.lacks, r.Path)
-			}
-		}
-	}
+func sameRule(a, b policy.Rule) bool {
+	a.Line = b.Line
+	return reflect.DeepEqual(a, b)
 }

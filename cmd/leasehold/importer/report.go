@@ -14,6 +14,7 @@ type Status string
 // The statuses.
 const (
 	Same        Status = "same"
+	NotCompared Status = "not compared" // it exists here, and the old server does not show its settings
 	New         Status = "new"
 	Differs     Status = "differs"
 	NeedsSecret Status = "needs a secret"
@@ -58,6 +59,7 @@ type Item struct {
 	missing []string // the paths of values that cannot be copied
 	refused bool     // its write is due, and the plan has found that it would fail
 	needs   []need
+	target  *Item                       // the connection of a role, which may be written without it; nil if there is none
 	changed []string                    // the fields that differ here
 	write   func(context.Context) error // nil: it is never written
 }
@@ -124,6 +126,11 @@ func (item *Item) works() bool {
 	return item.Status != Unsupported && item.Status != Withheld && item.Status != Failed
 }
 
+// arrives is works, but also false once Apply has failed to write the object.
+func (item *Item) arrives() bool {
+	return item.works() && item.Result != Refused && item.Result != Skipped
+}
+
 // Report is a plan, or what became of it.
 type Report struct {
 	Items   []*Item `json:"items"`
@@ -156,7 +163,7 @@ func (p *Plan) Report() *Report {
 	if r.Total == 0 {
 		r.Summary = "There is nothing to do"
 	}
-	r.Summary += counts(": ", statuses, New, Same, Differs, NeedsSecret, Paused, Unsupported, Withheld, Failed) +
+	r.Summary += counts(": ", statuses, New, Same, NotCompared, Differs, NeedsSecret, Paused, Unsupported, Withheld, Failed) +
 		counts(". Callers of login roles can move: ", callers, Yes, Partly, No)
 	if p.applied {
 		r.Summary += cmp.Or(counts(". Applied: ", results, Created, Overwritten, Resumed, Kept, Skipped, Refused), ". Nothing was written")

@@ -1,0 +1,68 @@
+package importer
+
+import (
+	"regexp"
+	"strings"
+)
+
+// aliasTemplate matches the start of a template for an alias. Its second group names the auth method, by accessor or by path.
+var aliasTemplate = regexp.MustCompile(`(\{\{\s*identity\.entity\.aliases\.)([^{}\s]+?)(\.(?:custom_)?metadata\.|\.(?:name|id)\s*\}\})`)
+
+// renameMethods replaces the name of the auth method in each template.
+func renameMethods(text string, rename func(name string) string) string {
+	return aliasTemplate.ReplaceAllStringFunc(text, func(template string) string {
+		match := aliasTemplate.FindStringSubmatch(template)
+		return match[1] + rename(match[2]) + match[3]
+	})
+}
+
+// rewriteAccessors replaces the accessors in templates by those of the same auth methods here.
+func (p *Plan) rewriteAccessors(text string) string {
+	return renameMethods(text, func(name string) string {
+		if m := p.byAccessor[name]; m != nil && m.accessorHere != "" {
+			return m.accessorHere
+		}
+		return name
+	})
+}
+
+// outdated marks an accessor of the old server in a policy here, where its auth method has or will get another one.
+const outdated = "outdated:"
+
+// withOldAccessors returns a policy of this server as the old one would have it. Policies are compared only in that form.
+func (p *Plan) withOldAccessors(ns *namespace, text string) string {
+	return ns.withoutPaths(renameMethods(text, func(name string) string {
+		for _, m := range p.byAccessor {
+			if m.accessorHere == name {
+				return m.accessor
+			}
+		}
+		if m := p.byAccessor[name]; m != nil && m.fields != nil {
+			return outdated + name
+		}
+		return name
+	}))
+}
+
+// withoutPaths replaces the paths by which the templates of a Leasehold can name auth methods by their accessors at the old server.
+func (ns *namespace) withoutPaths(text string) string {
+	return renameMethods(text, func(name string) string {
+		for _, m := range ns.mounts {
+			if m.path == ns.path+"auth/"+name+"/" {
+				return m.accessor
+			}
+		}
+		return name
+	})
+}
+
+// asNeededHere returns a pattern of the old server, after parseLiterally, as an operator must write it here. An auth method that has no
+// accessor here yet is named by its path.
+func (p *Plan) asNeededHere(ns *namespace, pattern string) string {
+	return renameMethods(p.rewriteAccessors(asWritten(pattern)), func(name string) string {
+		if m := p.byAccessor[name]; m != nil && m.accessorHere == "" && m.fields != nil && m.namespace == ns {
+			return strings.TrimSuffix(strings.TrimPrefix(m.path, ns.path+"auth/"), "/")
+		}
+		return name
+	})
+}
