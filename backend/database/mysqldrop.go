@@ -46,10 +46,10 @@ func (m *mysqlServer) drop(ctx context.Context, l *login) error {
 	}
 	atReplica, replicaErr := m.endReplicaSessions(ctx, l)
 	atPrimary, watchErr := sessions.watch(ctx)
-	if err := errors.Join(replicaErr, err, watchErr); err != nil {
-		return err
-	}
 	left := gravest(atPrimary, atReplica)
+	if err := errors.Join(replicaErr, err, watchErr); err != nil {
+		return left.addTo(err)
+	}
 	if left != nil {
 		left.atDrop = sessions.soFar(ctx)
 	}

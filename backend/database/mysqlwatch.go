@@ -36,13 +36,25 @@ type unattributed struct {
 }
 
 func (u *unattributed) Error() string {
-	at := ""
-	if u.replica != "" {
-		at = " at replica " + u.replica
-	}
 	return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it may be inside a stored program. "+
 		"If it is the revoked user's, run KILL %[1]d. To avoid this, set performance_schema=ON, "+
-		"and grant the connection's account SELECT ON performance_schema.threads", u.id, at)
+		"and grant the connection's account SELECT ON performance_schema.threads", u.id, u.where())
+}
+
+func (u *unattributed) where() string {
+	if u.replica == "" {
+		return ""
+	}
+	return " at replica " + u.replica
+}
+
+// addTo names the session in the error of a drop that only an operator can complete. The result keeps only the text of that error,
+// so that the drop is retried soon, and ends the session once it has left its program. u may be nil.
+func (u *unattributed) addTo(err error) error {
+	if u == nil || !u.inProgram || !needsOperator(mysqlDialect{}, err) {
+		return err
+	}
+	return fmt.Errorf("session %d%s may be its own (performance_schema would tell), and %v", u.id, u.where(), err)
 }
 
 func (u *unattributed) warning() lease.Warning {

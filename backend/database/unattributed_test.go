@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/lease"
 )
 
 func (l *login) wantWarnedDrop(t *testing.T, minor bool, texts ...string) {
@@ -43,6 +44,7 @@ func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 		"a session older than the login is not its":    olderSessionIsNotTheLogins,
 		"a later revocation ends what has come out":    laterRevocationEndsLeftovers,
 		"a view shows its definer only in a function":  viewShowsItsDefinerOnlyInAFunction,
+		"a kept definer's session is named":            keptDefinersSessionIsNamed,
 		"a static role warns":                          staticRoleWarns,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
@@ -112,7 +114,7 @@ func othersInALoginsProgramGoOn(t *testing.T, p *programs) {
 	l := p.issue("app")
 	l.run("CREATE PROCEDURE own() DO " + atGate)
 	other, busy, idle := p.call(t, "visitor", "p", "CALL own()"), p.call(t, l.name, l.password, "DO "+atGate), l.session()
-	l.wantKept("DEFINER of procedure test.own")
+	l.wantKeptWithADoubt(t, "DEFINER of procedure test.own")
 	p.openGate(t)
 	wantEnded(t, idle, true)
 	busy.wantEnded(t, true)
@@ -166,7 +168,7 @@ func loginWithAPlainHost(t *testing.T, p *programs) {
 	seen.run("CREATE PROCEDURE of_seen() DO " + atGate)
 	unseen.run("CREATE PROCEDURE of_unseen() DO " + atGate)
 	other := p.call(t, "visitor", "p", "CALL of_seen()")
-	seen.wantKept("DEFINER of procedure test.of_seen")
+	seen.wantKeptWithADoubt(t, "DEFINER of procedure test.of_seen")
 	p.openGate(t)
 	other.wantEnded(t, false)
 
@@ -312,7 +314,7 @@ func viewShowsItsDefinerOnlyInAFunction(t *testing.T, p *programs) {
 	l = p.issue("near")
 	l.run("CREATE VIEW calling AS SELECT of_invoker() AS n")
 	other = p.call(t, "visitor", "p", "SELECT * FROM calling")
-	l.wantKept("DEFINER of view test.calling")
+	l.wantKeptWithADoubt(t, "DEFINER of view test.calling")
 	p.openGate(t)
 	other.wantEnded(t, false)
 }
@@ -419,4 +421,33 @@ func TestAnUnattributedSessionAtAReplica(t *testing.T) {
 	<-c.done
 	must(t, l.destroyPatiently(t))
 	wantEnded(t, c.session, true)
+}
+
+// A migration creates a view, and is inside somebody else's procedure when its lease ends.
+func keptDefinersSessionIsNamed(t *testing.T, p *programs) {
+	l := p.issue("app")
+	l.run("CREATE VIEW migrated AS SELECT 1 AS n")
+	own := p.call(t, l.name, l.password, "CALL plain()")
+	l.wantKeptWithADoubt(t, "DEFINER of view test.migrated")
+	p.openGate(t)
+	own.wait()
+	l.wantKept("DEFINER of view test.migrated")
+	own.wantEnded(t, true)
+	p.srv.Exec(t, "DROP VIEW migrated")
+	l.wantCleanDrop(t)
+}
+
+// wantKeptWithADoubt is wantKept while a session is inside a program: the error names it, and is retried soon.
+func (l *login) wantKeptWithADoubt(t *testing.T, text string) {
+	t.Helper()
+	err := l.destroy(t.Context())
+	if err == nil || backend.IsPermanent(err) {
+		t.Errorf("got %v, want an error that is retried soon", err)
+		return
+	}
+	for _, part := range []string{"may be its own (performance_schema would tell)", text, "or drop it"} {
+		wantPart(t, lease.CutError(err.Error()), part)
+	}
+	l.wantRefused()
+	l.wantLiving(true)
 }
