@@ -261,3 +261,23 @@ func TestRotateRootTakesBackAStatementThatFailsForOneHost(t *testing.T) {
 	wantError(t, s.try("rotate-root/main", nil), lease.Upstream, "error 1396")
 	s.wantWorks(shown{username: s.a, password: firstPassword}, true)
 }
+
+// The restored password is the account's second one, and MySQL refuses to make it the primary one again.
+func TestClientsReadAgainWhenPasswordHistoryCostsTheRestoredPassword(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.write("config/main", fields{"connection_url": s.srv.URL(dbtest.StartMySQL8WithHistory(t, s.srv.Addr))})
+	s.create(fields{"overlap": "10m"})
+	s.after(10 * time.Minute)
+	restore := s.snapshot()
+	s.write("rotate-role/app", nil)
+	restore()
+	s.after(0)
+	restored := s.after(time.Minute)
+	s.wantWorks(restored, true)
+	if restored.ttl > 9*time.Minute {
+		t.Errorf("got a ttl of %v, want clients to read again when the overlap ends, in 9m", restored.ttl)
+	}
+	s.after(9 * time.Minute)
+	s.wantWorks(restored, false)
+	s.wantWorks(s.creds(), true)
+}

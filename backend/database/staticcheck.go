@@ -21,7 +21,7 @@ func (s *staticRotation) checkForFailover(ctx context.Context) error {
 		return s.confirm(ctx)
 	}
 	if len(r.Usernames) > 1 && r.Former == nil { // what has lost the password may have lost the end of its overlap too
-		r.Former = &former{credential{Username: r.idleUsername()}, s.req.CurrentTime()}
+		r.Former = &former{credential: credential{Username: r.idleUsername()}, Until: s.req.CurrentTime()}
 	}
 	unset := s.setCurrent(ctx)
 	if unset != nil && (!s.isRefusal(unset) || s.pool.dialect.classify(unset).login) {
@@ -69,7 +69,8 @@ func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
 	case refused: // a lost rotation has closed this account, and clients use the other one
 		return s.replaceRefused(ctx, r.Current.Username)
 	case s.mayHaveLostOverlap(ctx):
-		r.Pending, r.Former = nil, &former{credential{Username: r.idleUsername()}, s.req.CurrentTime().Add(r.Overlap)}
+		r.Pending = nil
+		r.Former = &former{credential: credential{Username: r.idleUsername()}, Until: s.req.CurrentTime().Add(r.Overlap), Restored: true}
 	case r.unfinished():
 		return s.rotate(ctx, r.idleUsername(), false)
 	}

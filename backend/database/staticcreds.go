@@ -39,6 +39,9 @@ func readStaticCreds(ctx context.Context, req *backend.Request, name string) (*b
 	ttl := r.ttl(req.CurrentTime())
 	if r.Lineage != req.Lineage() {
 		ttl = min(ttl, restoredRereading)
+	} else if f := r.Former; f != nil && f.Restored && f.Username == r.Current.Username {
+		// The current password may be the account's second one. If MySQL refuses to reuse it, it is replaced when the overlap ends.
+		ttl = min(ttl, max(f.Until.Sub(req.CurrentTime()), restoredRereading))
 	}
 	data := r.Schedule.Show(map[string]any{
 		"username": r.Current.Username, "password": r.Current.Password, "last_vault_rotation": r.lastRotation(),

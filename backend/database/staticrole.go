@@ -62,6 +62,8 @@ type pending struct {
 type former struct {
 	credential
 	Until lease.Time `json:"until"` // the end of the overlap
+	// Restored means that the overlap is for a password which a restore may have lost.
+	Restored bool `json:"restored,omitempty"`
 }
 
 var errRoleChanged = lease.Errorf(lease.Conflict, "the static role was changed at the same time: read it, then try again")

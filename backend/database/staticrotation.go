@@ -234,7 +234,7 @@ func (s *staticRotation) change(to credential) (*passwordChange, error) {
 func (s *staticRotation) switchOver(ctx context.Context, checkLater bool) error {
 	next, now := *s.role, s.req.CurrentTime()
 	if p := next.Pending; p.Beside || len(next.Usernames) > 1 {
-		next.Former = &former{credential{Username: next.otherUsername(p.Username)}, now}
+		next.Former = &former{credential: credential{Username: next.otherUsername(p.Username)}, Until: now}
 		if !p.SkipOverlap {
 			next.Former.Until = now.Add(next.Overlap)
 		}

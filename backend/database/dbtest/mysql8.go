@@ -15,19 +15,30 @@ import (
 // password the second one, a change without it leaves the second one, and DISCARD OLD PASSWORD drops it. MariaDB checks logins against
 // both. Debian has no MySQL server.
 type mysql8 struct {
-	mu       sync.Mutex           // guards accounts
+	mu       sync.Mutex           // guards accounts and history
 	accounts map[string][2]string // the primary and the second password, as SQL
+	history  map[string]bool      // each account with each password that it has had; nil if passwords may be reused
 }
 
 // StartMySQL8 returns the address of a proxy that makes the MariaDB server at target look like MySQL 8. It knows only the passwords
 // that were set through it, and no TLS.
 func StartMySQL8(t testing.TB, target string) (addr string) {
 	t.Helper()
+	return (&mysql8{accounts: map[string][2]string{}}).start(t, target)
+}
+
+// StartMySQL8WithHistory is StartMySQL8 for a server with password_history, which refuses a password that the account has had.
+func StartMySQL8WithHistory(t testing.TB, target string) (addr string) {
+	t.Helper()
+	return (&mysql8{accounts: map[string][2]string{}, history: map[string]bool{}}).start(t, target)
+}
+
+func (m *mysql8) start(t testing.TB, target string) (addr string) {
+	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &mysql8{accounts: map[string][2]string{}}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
@@ -93,6 +104,12 @@ func (m *mysql8) translate(text string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	account, password, retain := match[1], match[2], match[3] != ""
+	if m.history != nil && password != "" {
+		if m.history[account+password] {
+			return "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 3638"
+		}
+		m.history[account+password] = true
+	}
 	primary, second := m.accounts[account][0], m.accounts[account][1]
 	switch {
 	case password == "":
