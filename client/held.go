@@ -19,6 +19,8 @@ type held struct {
 	gone        bool     // it was revoked
 	notReplaced bool     // it is a token that expires and is not replaced; the Keeper waits for no further events of it
 	limitedUses bool     // it is a token with a limited number of uses
+
+	onWarning func(string) // gets the warning of a successful revocation; may be nil
 }
 
 // done is closed when it cannot be renewed any longer; nil if that never happens.
@@ -156,7 +158,11 @@ func (h *held) revokeOnce(ctx context.Context) error {
 	if h.isToken() {
 		return h.c.WithToken(h.secret.Auth.ClientToken).RevokeSelf(ctx)
 	}
-	return h.c.RevokeLease(ctx, h.secret.LeaseID, Waiting)
+	revoked, err := h.c.Revoke(ctx, h.secret.LeaseID, RevokeOptions{How: Waiting})
+	if revoked.Warning != "" && h.onWarning != nil {
+		h.onWarning(revoked.Warning)
+	}
+	return err
 }
 
 // name identifies it in messages, without the token itself.

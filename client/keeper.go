@@ -47,6 +47,9 @@ type KeeperConfig struct {
 	StopTimeout   time.Duration // how long Stop tries to revoke what is held; 0 is DefaultStopTimeout
 
 	OnError func(error) // called for each failed attempt, possibly by several goroutines at once
+	// OnWarning is called if a credential was revoked, but its target could not confirm everything, such as the end of each
+	// session. It must not call Stop.
+	OnWarning func(string)
 }
 
 // Keeper holds a valid credential for as long as a program runs. It renews the credential, and replaces it in time

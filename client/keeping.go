@@ -279,7 +279,7 @@ func (k *Keeper) fetch(ctx context.Context) error {
 		return fmt.Errorf("take a credential: %w", err)
 	}
 	k.key = nil
-	h := &held{secret: secret, c: k.token.c, token: k.token, own: true}
+	h := &held{secret: secret, c: k.token.c, token: k.token, own: true, onWarning: k.config.OnWarning}
 	h.renewer, err = h.c.newRenewer(secret, RenewerConfig{Increment: k.config.Increment, OnError: k.config.OnError}, &k.callbacks)
 	if err != nil {
 		return fmt.Errorf("take a credential: %w", err)

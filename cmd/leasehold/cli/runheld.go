@@ -35,6 +35,7 @@ func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 	config := client.KeeperConfig{
 		NoReplace: !r.flags.restart, Increment: r.flags.increment.duration(), StopTimeout: giveBackTimeout, OnError: r.reportFailure,
 		FetchWaits: !r.noWait,
+		OnWarning:  func(warning string) { r.out.warn([]string{warning}) },
 	}
 	if r.flags.restart {
 		config.Overlap = r.flags.killAfter.duration() + replaceEarly
