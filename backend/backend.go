@@ -149,12 +149,13 @@ type Request struct {
 	Log *slog.Logger
 	// Passwords is used through PasswordPolicy and DrawPassword. May be nil in tests.
 	Passwords PasswordPolicies
-	// These are used through MountsOfType, RootRotated, RequireLevel, ReportRotation and LogWarning. They are set only for a
-	// Write or Patch that Handle serves and for a Round, and may be nil in tests.
+	// These are used through MountsOfType, RootRotated, RequireLevel, ReportRotation, ReportCheck and LogWarning. They are set
+	// only for a Write or Patch that Handle serves and for a Round, and may be nil in tests.
 	Siblings   iter.Seq2[*lease.Mount, Store]
 	Snapshot   func(context.Context) error
 	AwaitLevel func(ctx context.Context, level uint32) error
 	Report     func(context.Context, Rotation)
+	Checked    func(ctx context.Context, connection string, err error)
 	Warn       func(path, text string)
 	// NoSnapshots means that no snapshots are scheduled. It is set together with Snapshot.
 	NoSnapshots bool

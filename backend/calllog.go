@@ -16,12 +16,15 @@ const (
 	// that lasts until the next call.
 	downAfter = 5
 	// maxShared limits the calls in one message to another node, so that with the longest errors they fill less than half a frame.
-	maxShared = 200
-	// minPrune is the size below which a CallLog does not look for mounts that are gone.
+	maxShared = 128
+	// minPrune is the size below which a CallLog does not look for mounts and connections that are gone.
 	minPrune = 64
 )
 
-// Call is the last call to the target of a mount.
+// callee is a connection of a mount. connection is "" if the engine does not tell its targets apart.
+type callee struct{ mountID, connection string }
+
+// Call is the last call through a connection of a mount.
 type Call struct {
 	MountID string     `json:"mount"`
 	Kind    string     `json:"kind"`
@@ -29,54 +32,74 @@ type Call struct {
 	Time    lease.Time `json:"time"` // when it ended
 	Error   string     `json:"error,omitempty"`
 
+	Connection string `json:"connection,omitempty"` // see NoteContactAt
+
 	Failures     int        `json:"failures,omitempty"` // in a row, including this call
 	FailingSince lease.Time `json:"failing_since,omitempty"`
 	CallerLeft   bool       `json:"caller_left,omitempty"` // before the target responded
 }
 
-// CallLog has the last call to each mount's target. It is kept in memory and not in the replicated log, where every failed request
-// would cost a write. Nodes copy it from each other, so followers and new leaders know it too. It is safe for concurrent use, and a
-// nil CallLog knows no calls.
+// CallLog has the last call through each connection of each mount. It is kept in memory and not in the replicated log, where every
+// failed request would cost a write. Nodes copy it from each other, so followers and new leaders know it too. It is safe for
+// concurrent use, and a nil CallLog knows no calls.
 type CallLog struct {
 	now    func() lease.Time
-	exists func(mountID string) bool
+	exists func(mountID, connection string) bool
 
-	mu      sync.Mutex // guards the fields below
-	last    map[string]Call
+	mu      sync.Mutex                 // guards the fields below
+	last    map[string]map[string]Call // by mount ID and connection
+	size    int                        // the number of calls in last
 	newest  lease.Time
 	pruneAt int
 }
 
-// NewCallLog returns an empty CallLog. now returns log time, and exists reports whether there is such a mount.
-func NewCallLog(now func() lease.Time, exists func(mountID string) bool) *CallLog {
-	return &CallLog{now: now, exists: exists, last: make(map[string]Call), pruneAt: minPrune}
+// NewCallLog returns an empty CallLog. now returns log time, and exists reports whether there is such a mount, and
+// unless connection is "", such a key in its store.
+func NewCallLog(now func() lease.Time, exists func(mountID, connection string) bool) *CallLog {
+	return &CallLog{now: now, exists: exists, last: make(map[string]map[string]Call), pruneAt: minPrune}
 }
 
-// Last returns the last call to a mount's target, and whether one is known.
-func (l *CallLog) Last(mountID string) (Call, bool) {
+// Last returns the last call through any connection of a mount, and whether one is known.
+func (l *CallLog) Last(mountID string) (last Call, known bool) {
+	for _, call := range l.of(mountID) {
+		if call.Time > last.Time {
+			last, known = call, true
+		}
+	}
+	return last, known
+}
+
+// Down returns why a mount's target counts as down, or nil: its circuit breaker is open, or the last calls through a connection
+// have all failed. connections names those, first the one that has failed longest. Down reads the state, so it must not be called
+// inside a view.
+func (l *CallLog) Down(m *lease.Mount) (down *lease.TargetDown, connections []string) {
+	failing := slices.DeleteFunc(l.of(m.ID), func(c Call) bool { return c.Failures < downAfter || !l.exists(m.ID, c.Connection) })
+	slices.SortFunc(failing, func(a, b Call) int { return cmp.Compare(a.FailingSince, b.FailingSince) })
+	down = m.Down
+	for _, call := range failing {
+		down = cmp.Or(down, &lease.TargetDown{Since: call.FailingSince, Error: call.Error})
+		if call.Connection != "" {
+			connections = append(connections, call.Connection)
+		}
+	}
+	return down, connections
+}
+
+// of returns the last call through each connection of a mount.
+func (l *CallLog) of(mountID string) []Call {
 	if l == nil {
-		return Call{}, false
+		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	call, known := l.last[mountID]
-	return call, known
+	return slices.Collect(maps.Values(l.last[mountID]))
 }
 
-// Down returns why a mount's target counts as down: its circuit breaker is open, or its last calls have all failed. Otherwise it
-// returns nil.
-func (l *CallLog) Down(m *lease.Mount) *lease.TargetDown {
-	if call, _ := l.Last(m.ID); m.Down == nil && call.Failures >= downAfter {
-		return &lease.TargetDown{Since: call.FailingSince, Error: call.Error}
-	}
-	return m.Down
-}
-
-func (l *CallLog) record(mountID, kind, result string, err error) {
+func (l *CallLog) record(at callee, kind, result string, err error) {
 	if l == nil || result == "" {
 		return
 	}
-	call := Call{MountID: mountID, Kind: kind, Result: result, Time: l.now()}
+	call := Call{MountID: at.mountID, Connection: at.connection, Kind: kind, Result: result, Time: l.now()}
 	call.CallerLeft = result == CallCanceled || errors.Is(err, errUnanswered)
 	if err != nil {
 		call.Error = lease.ErrorText(err)
@@ -84,7 +107,7 @@ func (l *CallLog) record(mountID, kind, result string, err error) {
 	defer l.prune()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.last[mountID]
+	before := l.last[at.mountID][at.connection]
 	if result == CallCanceled && before.Result == CallFailed {
 		return // it neither continues nor ends a series of failures
 	}
@@ -100,16 +123,29 @@ func (l *CallLog) record(mountID, kind, result string, err error) {
 	if result == CallFailed {
 		call.Failures, call.FailingSince = before.Failures+1, cmp.Or(before.FailingSince, call.Time)
 	}
-	l.last[mountID], l.newest = call, call.Time
+	l.put(call)
+}
+
+// put stores a call. l.mu is held.
+func (l *CallLog) put(call Call) {
+	if l.last[call.MountID] == nil {
+		l.last[call.MountID] = make(map[string]Call)
+	}
+	if _, known := l.last[call.MountID][call.Connection]; !known {
+		l.size++
+	}
+	l.last[call.MountID][call.Connection], l.newest = call, max(l.newest, call.Time)
 }
 
 // Share returns the oldest calls that ended after a time, for Merge at another node.
 func (l *CallLog) Share(after lease.Time) []byte {
 	var calls []Call
 	l.mu.Lock()
-	for _, call := range l.last {
-		if call.Time > after {
-			calls = append(calls, call)
+	for _, ofMount := range l.last {
+		for _, call := range ofMount {
+			if call.Time > after {
+				calls = append(calls, call)
+			}
 		}
 	}
 	l.mu.Unlock()
@@ -128,31 +164,40 @@ func (l *CallLog) Merge(shared []byte) (newest lease.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, call := range calls {
-		if newest = max(newest, call.Time); call.Time > l.last[call.MountID].Time {
-			l.last[call.MountID] = call
+		if newest = max(newest, call.Time); call.Time > l.last[call.MountID][call.Connection].Time {
+			l.put(call)
 		}
 	}
-	l.newest = max(l.newest, newest)
 	return newest
 }
 
-// prune forgets mounts that are gone, each time the log has doubled. It asks exists without the lock, because Last is called while
-// the state is being read.
+// prune forgets mounts and connections that are gone, each time the log has doubled. It asks exists without the lock, because Last
+// is called while the state is being read.
 func (l *CallLog) prune() {
 	l.mu.Lock()
-	var ids []string
-	if len(l.last) >= l.pruneAt {
-		ids, l.pruneAt = slices.Collect(maps.Keys(l.last)), 2*len(l.last)
+	var all []Call
+	if l.size >= l.pruneAt {
+		l.pruneAt = 2 * l.size
+		for _, ofMount := range l.last {
+			all = slices.AppendSeq(all, maps.Values(ofMount))
+		}
 	}
 	l.mu.Unlock()
-	gone := slices.DeleteFunc(ids, l.exists)
+	gone := slices.DeleteFunc(all, func(c Call) bool { return l.exists(c.MountID, c.Connection) })
 	if len(gone) == 0 {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, id := range gone {
-		delete(l.last, id)
+	for _, call := range gone {
+		ofMount := l.last[call.MountID]
+		if ofMount[call.Connection] != call {
+			continue // replaced or removed meanwhile
+		}
+		l.size--
+		if delete(ofMount, call.Connection); len(ofMount) == 0 {
+			delete(l.last, call.MountID)
+		}
 	}
-	l.pruneAt = max(minPrune, 2*len(l.last))
+	l.pruneAt = max(minPrune, 2*l.size)
 }

@@ -3,7 +3,7 @@ package backend
 import (
 	"context"
 	"errors"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/awake"
@@ -17,6 +17,7 @@ const (
 	CallRevoke = "revoke"
 	CallRotate = "rotate"
 	CallList   = "list"
+	CallCheck  = "check" // a test of the stored settings, or periodic work
 
 	callRollback = "rollback" // of an issuance; it is shown as CallRevoke
 )
@@ -39,44 +40,82 @@ var errUnanswered = errors.New("the target had not responded when the caller gav
 
 type contactKey struct{}
 
+// contacts has the connections that one piece of work has used, in order.
+type contacts struct {
+	mu   sync.Mutex
+	used []string
+}
+
 // NoteContact is called by an engine when it is about to contact its target. Work without it says nothing about the target, such as
 // a renewal that needs no call, or a request for a deleted role.
-func NoteContact(ctx context.Context) {
-	if contacted, ok := ctx.Value(contactKey{}).(*atomic.Bool); ok {
-		contacted.Store(true)
+func NoteContact(ctx context.Context) { NoteContactAt(ctx, "") }
+
+// NoteContactAt is NoteContact for an engine with several connections in a mount. connection is the key of its settings in the
+// mount's store, such as "config/main". Work that moves on to another connection has succeeded at the one before.
+func NoteContactAt(ctx context.Context, connection string) {
+	c, ok := ctx.Value(contactKey{}).(*contacts)
+	if !ok {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.used) == 0 || c.used[len(c.used)-1] != connection {
+		c.used = append(c.used, connection)
 	}
 }
 
-// Observe runs work, and records its result as a mount's last call if it contacted the target.
+// Observe runs work, and records its result as the last call of each connection that it contacted.
 func (l *CallLog) Observe(ctx context.Context, mountID, kind string, work func(context.Context) error) error {
-	contacted, watch := new(atomic.Bool), awake.Start(ctx)
-	err := work(context.WithValue(ctx, contactKey{}, contacted))
-	if contacted.Load() {
-		l.note(ctx, watch, mountID, kind, err)
+	c, watch := new(contacts), awake.Start(ctx)
+	err := work(context.WithValue(ctx, contactKey{}, c))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, connection := range c.used {
+		if at := (callee{mountID, connection}); i < len(c.used)-1 {
+			l.record(at, kind, CallOK, nil)
+		} else {
+			l.note(ctx, watch, at, kind, err)
+		}
 	}
 	return err
 }
 
 // NoteRotation records the outcome of a rotation, unless it was stopped by something other than the target. watch was started
 // with the rotation.
-func (l *CallLog) NoteRotation(ctx context.Context, watch awake.Stopwatch, mountID string, err error) {
-	if own, ok := errors.AsType[*lease.Error](err); ok && own.Code != lease.Upstream {
+func (l *CallLog) NoteRotation(ctx context.Context, watch awake.Stopwatch, mountID string, outcome Rotation) {
+	if own, ok := errors.AsType[*lease.Error](outcome.Err); ok && own.Code != lease.Upstream {
 		return
 	}
-	l.note(ctx, watch, mountID, CallRotate, err)
+	l.note(ctx, watch, callee{mountID, outcome.Connection}, CallRotate, outcome.Err)
+}
+
+// NoteCheck records the outcome of a check. Any error is a failure and not a refusal, which would end a series of failures.
+func (l *CallLog) NoteCheck(ctx context.Context, watch awake.Stopwatch, mountID, connection string, err error) {
+	if err != nil {
+		err = errors.New(lease.ErrorText(err))
+	}
+	l.note(ctx, watch, callee{mountID, connection}, CallCheck, err)
+}
+
+// ReportCheck records that the target was contacted with the stored settings of a connection, which is named as for NoteContactAt.
+// err is a *lease.Error, or has no secrets.
+func (r *Request) ReportCheck(ctx context.Context, connection string, err error) {
+	if r.Checked != nil {
+		r.Checked(ctx, connection, err)
+	}
 }
 
 // note records a call that has ended with err. Of canceled calls only an issuance can count as failed, since only there a rollback
 // follows that clears a target which is merely slow.
-func (l *CallLog) note(ctx context.Context, watch awake.Stopwatch, mountID, kind string, err error) {
+func (l *CallLog) note(ctx context.Context, watch awake.Stopwatch, at callee, kind string, err error) {
 	switch {
 	case err != nil && watch.MostlyPaused(): // not the target's fault
 	case err == nil || !errors.Is(ctx.Err(), context.Canceled):
-		l.record(mountID, kind, resultOf(err), err)
+		l.record(at, kind, resultOf(err), err)
 	case kind == CallIssue && watch.Elapsed() >= longWait:
-		l.record(mountID, kind, CallFailed, errUnanswered)
+		l.record(at, kind, CallFailed, errUnanswered)
 	default:
-		l.record(mountID, kind, CallCanceled, nil)
+		l.record(at, kind, CallCanceled, nil)
 	}
 }
 

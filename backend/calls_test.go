@@ -3,6 +3,9 @@ package backend_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,7 +20,7 @@ func TestL16_APauseIsNoFailedCall(t *testing.T) {
 	for _, paused := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx := awake.NewContext(t.Context(), awaketest.Clock(paused))
-			calls := backend.NewCallLog(func() lease.Time { return 1 }, func(string) bool { return true })
+			calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
 			for mount, err := range map[string]error{"fails": context.DeadlineExceeded, "works": nil} {
 				_ = calls.Observe(ctx, mount, backend.CallIssue, func(ctx context.Context) error {
 					backend.NoteContact(ctx)
@@ -57,7 +60,7 @@ func TestCallsWhoseCallersLeave(t *testing.T) {
 		"a rollback hides no real failures": {[]step{failing, impatient, {rollback, 0, nil}}, "issue failed", true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			calls := backend.NewCallLog(func() lease.Time { return 1 }, func(string) bool { return true })
+			calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
 			for _, s := range append([]step{{kind: backend.CallIssue}}, tt.steps...) {
 				for range 5 {
 					ctx, leave := context.WithCancel(t.Context())
@@ -74,9 +77,52 @@ func TestCallsWhoseCallersLeave(t *testing.T) {
 				}
 			}
 			last, _ := calls.Last("m")
-			if down := calls.Down(&lease.Mount{ID: "m"}) != nil; last.Kind+" "+last.Result != tt.want || down != tt.down {
+			if down, _ := calls.Down(&lease.Mount{ID: "m"}); last.Kind+" "+last.Result != tt.want || (down != nil) != tt.down {
 				t.Errorf("%s: got %+v and down: %v, want %q and %v", name, last, down, tt.want, tt.down)
 			}
 		})
 	}
+}
+
+func TestEachConnectionHasItsOwnFailures(t *testing.T) {
+	newLog := func() *backend.CallLog {
+		return backend.NewCallLog(func() lease.Time { return 1 }, func(_, connection string) bool { return !strings.HasPrefix(connection, "gone") })
+	}
+	calls, follower := newLog(), newLog()
+	call := func(err error, connections ...string) {
+		_ = calls.Observe(t.Context(), "m", backend.CallList, func(ctx context.Context) error {
+			for _, connection := range connections {
+				backend.NoteContactAt(ctx, connection)
+			}
+			return err
+		})
+	}
+	wantDown := func(when string, want ...string) {
+		t.Helper()
+		follower.Merge(calls.Share(0))
+		for _, log := range []*backend.CallLog{calls, follower} {
+			if down, got := log.Down(&lease.Mount{ID: "m"}); !slices.Equal(got, want) || (down != nil) != (want != nil) {
+				t.Errorf("%s: got %v at %v, want %v", when, down, got, want)
+			}
+		}
+	}
+	stopped := errors.New("connection refused")
+	for range 5 {
+		wantDown("before the fifth failure")
+		call(stopped, "a", "b")
+		call(stopped, "gone")
+		call(nil, "a")
+	}
+	wantDown("after five failures", "b")
+	calls.NoteCheck(t.Context(), awake.Start(t.Context()), "m", "b", lease.Errorf(lease.Invalid, "cannot verify"))
+	wantDown("after a failed check", "b")
+	for i := range 1000 {
+		call(nil, fmt.Sprint("gone", i))
+	}
+	if kept := strings.Count(string(calls.Share(0)), "gone"); kept > 64 {
+		t.Errorf("at least %d deleted connections are kept", kept)
+	}
+	wantDown("after pruning", "b")
+	calls.NoteCheck(t.Context(), awake.Start(t.Context()), "m", "b", nil)
+	wantDown("after a check")
 }

@@ -42,6 +42,8 @@ type Rotation struct {
 	Role    string // the static role; "" for a connection's own account
 	Account string // its name at the target
 	Err     error  // nil: the new password is committed. Otherwise a *lease.Error, or an error without secrets
+	// Connection is named as for NoteContactAt.
+	Connection string
 	// Warnings are those that a caller would get. The leader logs them after a scheduled rotation.
 	Warnings []string
 }

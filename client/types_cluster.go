@@ -66,10 +66,12 @@ type TargetStatus struct {
 
 // TargetCall is a call to a target. Followers learn of it within a few seconds.
 type TargetCall struct {
-	Kind   string    `json:"kind"`   // "issue", "renew", "revoke", "rotate" or "list"
+	Kind   string    `json:"kind"`   // "issue", "renew", "revoke", "rotate", "list" or "check"
 	Result string    `json:"result"` // "ok", "failed", "canceled" before a response, or "refused" if the target works but rejected this call
 	Time   time.Time `json:"time"`
 	Error  string    `json:"error,omitempty"`
+	// Connection is its path within the mount, such as "config/main", if the engine can have several.
+	Connection string `json:"connection,omitempty"`
 }
 
 // Frozen says why, and until when, no leased secret of a mount is destroyed. Without Until the freeze lasts until the
@@ -84,6 +86,8 @@ type Frozen struct {
 type TargetDown struct {
 	Since time.Time `json:"since"`
 	Error string    `json:"error"`
+	// Connections has the paths within the mount of those whose last calls have all failed. Only descriptions of mounts have it.
+	Connections []string `json:"connections,omitempty"`
 }
 
 // MountConfig is the tuning of a mount. In a list of mounts a TTL of 0 means the system's default; the response to

@@ -17,15 +17,15 @@ import (
 func TestEveryNodeLearnsTheLastCalls(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
-		const mounts = 600
+		const mounts = 400
 		logs := map[string]*backend.CallLog{}
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
-			logs[cfg.NodeID] = backend.NewCallLog(func() lease.Time { return lease.At(time.Now()) }, func(string) bool { return true })
+			logs[cfg.NodeID] = backend.NewCallLog(func() lease.Time { return lease.At(time.Now()) }, func(_, _ string) bool { return true })
 			cfg.TargetCalls = logs[cfg.NodeID]
 		}})
 		callAll := func(node string, err error) {
 			for i := range mounts {
-				logs[node].NoteRotation(t.Context(), awake.Start(t.Context()), fmt.Sprint(i), err)
+				logs[node].NoteRotation(t.Context(), awake.Start(t.Context()), fmt.Sprint(i), backend.Rotation{Err: err})
 			}
 		}
 		want := func(when, result string) {

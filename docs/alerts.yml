@@ -98,7 +98,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The target of {{ $labels.mount }} does not answer
-          description: Credentials cannot be issued or destroyed there; see "leasehold secrets list -detailed". Targets are not polled, so the alert lasts until a new call succeeds. If the mount is idle, request a credential.
+          description: Credentials cannot be issued or destroyed there; "leasehold secrets list -detailed" names the connection. Most targets are not polled, so the alert lasts until a new call succeeds there. If it is idle, check the connection or request a credential.
       - alert: LeaseholdRevocationsFail
         expr: sum by (job, mount) (rate(leasehold_revocations_total{result="failed"}[10m])) > 0 unless on (job, mount) max by (job, mount) (leasehold_backend_up) == 0
         for: 15m

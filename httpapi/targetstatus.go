@@ -20,10 +20,11 @@ func (t targetStatus) of(m *lease.Mount) (status *client.TargetStatus, down *cli
 	}
 	status = new(client.TargetStatus)
 	if call, known := t.calls.Last(m.ID); known {
-		status.LastCall = &client.TargetCall{Kind: call.Kind, Result: call.Result, Time: call.Time.Std(), Error: call.Error}
+		status.LastCall = &client.TargetCall{Kind: call.Kind, Result: call.Result, Time: call.Time.Std(), Error: call.Error,
+			Connection: call.Connection}
 	}
-	if d := t.calls.Down(m); d != nil {
-		down = &client.TargetDown{Since: d.Since.Std(), Error: d.Error}
+	if d, connections := t.calls.Down(m); d != nil {
+		down = &client.TargetDown{Since: d.Since.Std(), Error: d.Error, Connections: connections}
 	}
 	return status, down
 }

@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -90,5 +91,36 @@ func TestARollbackDoesNotHideFailedIssuances(t *testing.T) {
 		r.root("PUT", "sys/leases/revoke-prefix/target", `{"sync":false}`)
 		r.Settle()
 		wantStatus("revoke ok", false)
+	})
+}
+
+func TestAConnectionKeepsItsMountDownUntilItIsDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, true)
+		m := r.Enable("target/", "fake", lease.MountConfig{})
+		store := r.Barrier.Store(m.ID)
+		if err := store.Put(t.Context(), "config/b", []byte("{}")); err != nil {
+			t.Fatal(err)
+		}
+		for range 5 {
+			_ = r.Calls.Observe(t.Context(), m.ID, backend.CallIssue, func(ctx context.Context) error {
+				backend.NoteContactAt(ctx, "config/b")
+				return fake.ErrDown
+			})
+			r.root("GET", "target/creds/ci", "")
+		}
+		want := func(connections, up string) {
+			t.Helper()
+			down, _ := r.root("GET", "sys/mounts/target", "").data()["target_down"].(map[string]any)
+			if fmt.Sprint(down["connections"]) != connections {
+				t.Errorf("got target_down %v, want the connections %s", down, connections)
+			}
+			wantLines(t, r.call("GET", "sys/metrics?format=prometheus", "", "").text, `leasehold_backend_up{mount="target/"} `+up)
+		}
+		want("[config/b]", "0")
+		if err := store.Delete(t.Context(), "config/b"); err != nil {
+			t.Fatal(err)
+		}
+		want("<nil>", "1")
 	})
 }

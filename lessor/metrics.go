@@ -1,6 +1,7 @@
 package lessor
 
 import (
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -45,7 +46,7 @@ var (
 
 	descByStatus  = prometheus.NewDesc("leasehold_leases", "Leases by mount and stored status.", []string{"mount", "status"}, nil)
 	descOldest    = prometheus.NewDesc("leasehold_oldest_lease_seconds", "Age of a mount's oldest lease, to the minute; 0 without leases.", []string{"mount"}, nil)
-	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a mount's circuit breaker is open or the last five calls to its target have failed, else 1. Mounts without a target have no series.", []string{"mount"}, nil)
+	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a mount's circuit breaker is open or the last five calls through one of its connections have failed, else 1. Mounts without a target have no series.", []string{"mount"}, nil)
 	descLastCall  = prometheus.NewDesc("leasehold_backend_last_call_timestamp_seconds", "When the last call to a mount's target ended, in seconds since 1970, with its result: ok, refused, failed or canceled. No series if no call is known.", []string{"mount", "result"}, nil)
 	descFrozen    = prometheus.NewDesc("leasehold_mount_frozen", "1 while a mount is frozen, so that none of its credentials is destroyed.", []string{"mount"}, nil)
 	descJobs      = prometheus.NewDesc("leasehold_jobs", "Revocation jobs by state; finished ones are kept for a while.", []string{"state"}, nil)
@@ -72,12 +73,19 @@ type stateMetrics struct {
 
 // mountMetrics are the metrics for one value of the label mount.
 type mountMetrics struct {
-	tally        fsm.Tally
-	oldest       lease.Time // 0 if there is none
-	down, frozen bool
-	overdue      bool
-	hasTarget    bool
-	lastCall     backend.Call // zero if none is known
+	mounts    []*lease.Mount
+	tally     fsm.Tally
+	oldest    lease.Time // 0 if there is none
+	frozen    bool
+	overdue   bool
+	hasTarget bool
+	lastCall  backend.Call // zero if none is known
+}
+
+// isDown must not be called inside a view.
+func (s *stateMetrics) isDown(m *lease.Mount) bool {
+	down, _ := s.backends.Calls().Down(m)
+	return down != nil
 }
 
 // byMount collects the metrics that have the label mount. It must be called inside a view.
@@ -102,7 +110,7 @@ func (s *stateMetrics) byMount(v *fsm.View, now lease.Time) map[string]*mountMet
 		if oldest := v.OldestIssue(m.ID); oldest != 0 && (mm.oldest == 0 || oldest < mm.oldest) {
 			mm.oldest = oldest
 		}
-		mm.down, mm.frozen = mm.down || s.backends.Calls().Down(m) != nil, mm.frozen || m.IsFrozen(now)
+		mm.mounts, mm.frozen = append(mm.mounts, m), mm.frozen || m.IsFrozen(now)
 		mm.hasTarget = mm.hasTarget || s.backends.HasTarget(m.Type)
 		if call, _ := s.backends.Calls().Last(m.ID); call.Time > mm.lastCall.Time {
 			mm.lastCall = call
@@ -183,7 +191,7 @@ func (s ownGauges) Collect(c chan<- prometheus.Metric) {
 		}
 		c <- prometheus.MustNewConstMetric(descOldest, prometheus.GaugeValue, age, label)
 		if m.hasTarget {
-			c <- gauge(descBackendUp, boolValue(!m.down), label)
+			c <- gauge(descBackendUp, boolValue(!slices.ContainsFunc(m.mounts, s.isDown)), label)
 		}
 		if call := m.lastCall; call.Time != 0 {
 			c <- gauge(descLastCall, int(call.Time.Second()), label, call.Result)

@@ -11,7 +11,7 @@ const observedMount = "observed"
 // The status of a mount shows each call that reaches the target, and nothing else: a renewal that makes no call must not hide an
 // outage.
 func testLastCall(r *rig) {
-	r.calls = backend.NewCallLog(func() lease.Time { return 1 }, func(string) bool { return true })
+	r.calls = backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
 	var before backend.Call
 	want := func(what, result string) {
 		r.Helper()

@@ -71,6 +71,7 @@ func (b *Backend) TryConnection(ctx context.Context, store backend.Store, path s
 	if err != nil {
 		return err
 	}
+	backend.NoteContactAt(ctx, path)
 	s, _, err := logInWithAny(ctx, b.dialer, d, c)
 	if err == nil {
 		defer s.close()

@@ -80,8 +80,7 @@ func (c *connection) rotated() *rotated {
 
 // settlePasswords verifies the settings that a write has changed from before, unless it asks not to, and decides which passwords are
 // kept. Nobody could write a rotated password again, so it is kept until another has worked.
-func (c *connection) settlePasswords(ctx context.Context, dialer dial.Dialer, d dialect, in *field.Reader,
-	before *connection) (advice []string, err error) {
+func (c *connection) settlePasswords(d dialect, in *field.Reader, before *connection, ping func() error) (advice []string, err error) {
 	verifying := in.Bool("verify_connection", true)
 	if err := in.Err(); err != nil {
 		return nil, err
@@ -104,7 +103,7 @@ func (c *connection) settlePasswords(ctx context.Context, dialer dial.Dialer, d 
 	switch {
 	case verifying:
 		c.SetAside = nil
-		return nil, verify(ctx, dialer, d, c, written && kept)
+		return nil, verifyError(d, c, ping(), written && kept)
 	case kept:
 		return []string{"the password that rotate-root generated is kept, and the one that you wrote is used if the server refuses it. " +
 			"To replace it, write a working password without verify_connection=false"}, nil
@@ -116,8 +115,8 @@ func (c *connection) settlePasswords(ctx context.Context, dialer dial.Dialer, d 
 	return nil, nil
 }
 
-// verify tests the settings with a new connection. replacesRotated says that c has a written password instead of a rotated one.
-func verify(ctx context.Context, dialer dial.Dialer, d dialect, c *connection, replacesRotated bool) error {
+// ping tests the settings with a new connection, and returns the driver's error.
+func ping(ctx context.Context, dialer dial.Dialer, d dialect, c *connection) error {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	srv, err := d.open(dialer, c)
@@ -125,6 +124,11 @@ func verify(ctx context.Context, dialer dial.Dialer, d dialect, c *connection, r
 		err = srv.ping(ctx)
 		srv.close()
 	}
+	return err
+}
+
+// verifyError describes an error of ping, if any. replacesRotated says that c has a written password instead of a rotated one.
+func verifyError(d dialect, c *connection, err error, replacesRotated bool) error {
 	if err == nil {
 		return nil
 	}

@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/leasehold/leasehold/backend"
@@ -18,12 +19,21 @@ func (b *Backend) checkConnection(ctx context.Context, req *backend.Request, nam
 	if err != nil {
 		return nil, err
 	}
-	if err := verify(ctx, b.dialer, d, c, false); err != nil {
-		return nil, err
+	err = ping(ctx, b.dialer, d, c)
+	if reportCheck(ctx, req, name, d, err); err != nil {
+		return nil, verifyError(d, c, err, false)
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
 	problems := append(examine(ctx, b.dialer, d, c), c.unsafeRoles(req.Store, name)...)
 	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems}, nil
+}
+
+// reportCheck records a contact with the stored settings of a connection. err is the driver's.
+func reportCheck(ctx context.Context, req *backend.Request, name string, d dialect, err error) {
+	if err != nil {
+		err = errors.New(backend.Scrub(causeOf(d, err), nil))
+	}
+	req.ReportCheck(ctx, connections.Prefix+name, err)
 }
 
 // examine returns a warning for everything that the connection's account lacks, as new connections find it.

@@ -247,7 +247,14 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 		if warnings, err = checkMove(in, req, name, was, c.place()); err != nil {
 			return err
 		}
-		if advice, err = c.settlePasswords(ctx, b.dialer, d, in, &before); err != nil {
+		advice, err = c.settlePasswords(d, in, &before, func() error {
+			err := ping(ctx, b.dialer, d, c)
+			if err != nil && connections.Holds(req.Store, name, c) {
+				reportCheck(ctx, req, name, d, err)
+			}
+			return err
+		})
+		if err != nil {
 			return err
 		}
 		advice = slices.Concat(advice, ofPolicy, c.staticMoveAdvice(req.Store, name, was))
@@ -258,6 +265,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
 	if in.Bool("verify_connection", true) {
+		reportCheck(ctx, req, name, d, nil)
 		advice = append(advice, examine(ctx, b.dialer, d, written)...)
 	}
 	advice = append(advice, written.unsafeRoles(req.Store, name)...)

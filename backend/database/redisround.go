@@ -82,6 +82,9 @@ type comparison struct {
 func (c *comparison) run(ctx context.Context) error {
 	mark := backend.Mark(c.Cluster)
 	c.listing = c.server.nodes.List(ctx, mark, plainName(mark))
+	if c.listing.Err == nil || c.listing.Empty() { // with only some nodes, other calls may or may not work
+		reportCheck(ctx, c.Request, c.name, redisKind, c.listing.Err)
+	}
 	var failed error
 	if !c.listing.Meets(c.goal()) {
 		if err := c.Barrier(ctx); err != nil {

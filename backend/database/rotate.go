@@ -66,7 +66,7 @@ func (c *connection) readSchedule(ctx context.Context, req *backend.Request, in 
 
 // rootRotator rotates the accounts of connections that have a schedule.
 func (b *Backend) rootRotator() backend.Rotator {
-	return rotation.Root{Paths: b.Connections, Try: b.TryConnection,
+	return rotation.Root{Several: true, Paths: b.Connections, Try: b.TryConnection,
 		Load: func(store backend.Store, path string) (rotation.Schedule, string, error) {
 			c, err := connections.Get(store, strings.TrimPrefix(path, connections.Prefix))
 			if c == nil {
@@ -103,7 +103,8 @@ func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, name 
 	if changed { // also after an error: the candidate may be the only password that works
 		advice = append(advice, req.RootRotated(ctx)...)
 	}
-	req.ReportRotation(ctx, backend.Rotation{Path: connections.Prefix + name, Account: r.own.conn.Username, Err: err, Warnings: advice})
+	req.ReportRotation(ctx, backend.Rotation{Path: connections.Prefix + name, Account: r.own.conn.Username, Err: err, Warnings: advice,
+		Connection: connections.Prefix + name})
 	if err != nil {
 		return nil, err
 	}

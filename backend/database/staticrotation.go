@@ -105,7 +105,7 @@ func (s *staticRotation) doWhatIsDue(ctx context.Context) error {
 func (s *staticRotation) rotate(ctx context.Context, username string, skipOverlap bool) error {
 	err := s.replace(ctx, username, skipOverlap)
 	s.req.ReportRotation(ctx, backend.Rotation{Path: staticRoles.Prefix + s.name, Role: s.name, Account: username, Err: err,
-		Warnings: s.advice})
+		Connection: connections.Prefix + s.role.Connection, Warnings: s.advice})
 	if f := s.role.Former; err == nil && f != nil && f.Until <= s.req.CurrentTime() {
 		return s.retire(ctx)
 	}

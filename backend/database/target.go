@@ -70,7 +70,7 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 	if password, l.secret, err = p.conn.drawPassword(in.Request, k.Policy, nil, l.script, l.undo); err != nil {
 		return "", nil, unsent{err}
 	}
-	backend.NoteContact(ctx)
+	backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
 	if warnings, err = p.create(ctx, l); err != nil {
 		return "", nil, p.failure("make the login", err, password, l.secret)
 	}
@@ -107,7 +107,7 @@ func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration,
 			}
 		}
 		if p.dialect != redisKind { // its renewals call no node
-			backend.NoteContact(ctx)
+			backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
 		}
 		err := p.renew(ctx, l)
 		switch {
@@ -146,7 +146,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		if l.script, err = p.dialect.parse(forRevocation, k.Revocation); err != nil {
 			l.faulty = &operatorError{err} // the login is disabled all the same
 		}
-		backend.NoteContact(ctx)
+		backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
 		err := p.drop(ctx, l)
 		if left, ok := errors.AsType[*unattributed](err); ok {
 			d.Warning = left.warning()
@@ -211,7 +211,7 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 	if err != nil {
 		return err
 	}
-	backend.NoteContact(ctx)
+	backend.NoteContactAt(ctx, connections.Prefix+name)
 	for after := ""; ; {
 		page, err := p.names(ctx, mark, after, inventoryPage)
 		if err != nil {

@@ -59,12 +59,20 @@ func (b *Backend) check(ctx context.Context, req *backend.Request, _ string) (*b
 	if err = s.checkAccount(ctx); err == nil {
 		vhosts, err = s.names(ctx, "vhosts")
 	}
-	if err != nil {
+	if s.reportCheck(ctx, req, err); err != nil {
 		problems = []string{string(explain(err))}
 	} else if problems, err = s.checkVhosts(ctx, req.Store, vhosts); err != nil {
 		return nil, err
 	}
 	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems}, nil
+}
+
+// reportCheck records a contact with the stored settings.
+func (s *session) reportCheck(ctx context.Context, req *backend.Request, err error) {
+	if err != nil {
+		err = s.failure("check the connection", err)
+	}
+	req.ReportCheck(ctx, "", err)
 }
 
 // checkVhosts returns a warning for each virtual host that a role needs and that is not among existing, and one if those with a slash

@@ -71,6 +71,7 @@ func readConnection(_ context.Context, req *backend.Request, _ string) (*backend
 // writeConnection changes only the fields that were sent.
 func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
 	var resp *backend.Response
+	var verified bool
 	err := connections.Update(ctx, req.Store, "", func(c *connection, _ bool) error {
 		in, before := connectionFields.Read(req.Params), *c
 		force := in.Bool("force", false)
@@ -91,8 +92,11 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ s
 			return err
 		}
 		advice = append(advice, c.keepPasswords(&before, in.Has("password"))...)
-		if !c.Unverified {
+		if verified = !c.Unverified; verified {
 			if err := b.verify(ctx, c, in.Has("password")); err != nil {
+				if connections.Holds(req.Store, "", c) {
+					req.ReportCheck(ctx, "", err)
+				}
 				return err
 			}
 		}
@@ -104,6 +108,9 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ s
 	})
 	if err != nil {
 		return nil, err
+	}
+	if verified {
+		req.ReportCheck(ctx, "", nil)
 	}
 	return resp, nil
 }

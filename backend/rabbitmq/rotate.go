@@ -230,7 +230,8 @@ func (b *Backend) confirmPassword(ctx context.Context, r *backend.Round) (lease.
 		return 0, err
 	}
 	defer done()
-	if err := s.checkAccount(ctx); err != nil {
+	err = s.checkAccount(ctx)
+	if s.reportCheck(ctx, r.Request, err); err != nil {
 		return 0, s.failure("confirm the password", err)
 	}
 	changed := false

@@ -38,7 +38,9 @@ func (s Schedule) ShowRoot(data map[string]any) map[string]any {
 
 // Root schedules an engine's rotate-root. The path of a connection is also its key in the store.
 type Root struct {
-	Paths func(backend.Store) ([]string, error)
+	// Several means that a mount can have several connections, whose paths name them for backend.NoteContactAt.
+	Several bool
+	Paths   func(backend.Store) ([]string, error)
 	// Load returns the schedule of a connection and the name of its account; zero values if it is gone.
 	Load func(store backend.Store, path string) (s Schedule, account string, err error)
 	// Try, which may be nil, logs in first. Accounts of the same name take turns, so a server that hangs would delay the others.
@@ -85,7 +87,11 @@ func (r Root) run(ctx context.Context, round *backend.Round, path string) error 
 		return err
 	}
 	if err := r.try(ctx, round.Store, path); err != nil {
-		round.ReportRotation(ctx, backend.Rotation{Path: path, Account: account, Err: err})
+		outcome := backend.Rotation{Path: path, Account: account, Err: err}
+		if r.Several {
+			outcome.Connection = path
+		}
+		round.ReportRotation(ctx, outcome)
 		return err
 	}
 	return r.Rotate(ctx, round.Request, path, proceed)

@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,13 @@ func (c Collection[T]) GetOrDefault(store backend.Store, name string) (*T, error
 func (c Collection[T]) Exists(store backend.Store, name string) (bool, error) {
 	_, ok, err := store.Get(c.Prefix + name)
 	return ok, err
+}
+
+// Holds reports whether exactly v is stored.
+func (c Collection[T]) Holds(store backend.Store, name string, v *T) bool {
+	current, _, err := store.Get(c.Prefix + name)
+	data, formatErr := format(v, c.describe(name))
+	return err == nil && formatErr == nil && bytes.Equal(current, data)
 }
 
 // Names returns the names of all values, sorted.

@@ -128,8 +128,12 @@ func New(c Config) *Core {
 
 // NewCallLog returns a log for the calls to the targets of a state's mounts.
 func NewCallLog(state *fsm.State, now replica.Clock) *backend.CallLog {
-	return backend.NewCallLog(now, func(id string) (exists bool) {
-		state.Read(func(v *fsm.View) { exists = v.Mount(id) != nil })
+	return backend.NewCallLog(now, func(id, connection string) (exists bool) {
+		state.Read(func(v *fsm.View) {
+			if exists = v.Mount(id) != nil; exists && connection != "" {
+				_, exists = v.Entry(id, connection)
+			}
+		})
 		return exists
 	})
 }

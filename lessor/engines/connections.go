@@ -21,6 +21,9 @@ const (
 	snapshotWait = 10 * time.Second
 )
 
+// errUntested has a code that says nothing about the target.
+var errUntested = lease.Errorf(lease.Unavailable, "no time was left to test the connection")
+
 // Connection is the result of a login with credentials that a mount has stored.
 type Connection struct {
 	Namespace string // its path
@@ -55,10 +58,14 @@ func (r *Router) TryConnections(ctx context.Context) ([]*Connection, error) {
 				defer func() { <-slots }()
 				one, cancel := context.WithTimeout(ctx, tryTimeout)
 				defer cancel()
-				err := b.Accounts.TryConnection(one, store, path)
-				if c.Tested = err == nil || ctx.Err() == nil; c.Tested {
+				_ = r.backends.Calls().Observe(one, m.ID, backend.CallCheck, func(one context.Context) error {
+					err := b.Accounts.TryConnection(one, store, path)
+					if c.Tested = err == nil || ctx.Err() == nil; !c.Tested {
+						return errUntested
+					}
 					c.Err = err
-				}
+					return err
+				})
 			})
 		}
 	}

@@ -55,7 +55,7 @@ func NewRotationLog(r *replica.Replica, record func(...audit.Event), log *slog.L
 func (r *Router) reporter(ctx context.Context, m *lease.Mount, attempt int) func(context.Context, backend.Rotation) {
 	watch := awake.Start(ctx)
 	return func(ctx context.Context, outcome backend.Rotation) {
-		r.backends.Calls().NoteRotation(ctx, watch, m.ID, outcome.Err)
+		r.backends.Calls().NoteRotation(ctx, watch, m.ID, outcome)
 		r.rotations.record(ctx, m, outcome, attempt)
 		if outcome.Role == "" {
 			r.changed(m.ID) // the mount's tasks work with that account

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -137,6 +138,10 @@ func (r *Router) sharesAccounts() (shares bool) {
 func (r *Router) equipForChange(ctx context.Context, req *backend.Request) {
 	req.Siblings, req.Snapshot, req.AwaitLevel = r.siblings(req.Mount), r.saveSnapshot, r.replica.AwaitLevel
 	req.Report, req.NoSnapshots = r.reporter(ctx, req.Mount, 0), r.snapshot == nil
+	watch := awake.Start(ctx)
+	req.Checked = func(ctx context.Context, connection string, err error) {
+		r.backends.Calls().NoteCheck(ctx, watch, req.Mount.ID, connection, err)
+	}
 	req.Warn = func(path, text string) {
 		r.rotations.log.Warn("a rotation has a warning", "mount", req.Mount.Path, "path", path, "warning", text)
 	}

@@ -31,6 +31,9 @@ type listed struct {
 	names map[string]bool
 }
 
+// Empty reports whether no node has responded.
+func (l *Listing) Empty() bool { return len(l.nodes) == 0 }
+
 // List returns the users whose names contain one of the marks. The account itself is never among them.
 func (d *Deployment) List(ctx context.Context, marks ...string) *Listing {
 	l := &Listing{begun: time.Now()}

@@ -80,7 +80,11 @@ func formatTargetDown(d *client.TargetDown) string {
 	if d == nil {
 		return ""
 	}
-	return "since " + formatTime(d.Since) + ": " + d.Error
+	text := "since " + formatTime(d.Since) + ": " + d.Error
+	if len(d.Connections) > 0 {
+		text = strings.Join(d.Connections, ", ") + " " + text
+	}
+	return text
 }
 
 // formatLastCall describes the last call to a target for a table cell; "" if there is no target.
@@ -92,6 +96,9 @@ func formatLastCall(t *client.TargetStatus) string {
 		return "none"
 	}
 	text := t.LastCall.Kind + " " + t.LastCall.Result + " at " + formatTime(t.LastCall.Time)
+	if t.LastCall.Connection != "" {
+		text += " (" + t.LastCall.Connection + ")"
+	}
 	if t.LastCall.Error != "" {
 		text += ": " + t.LastCall.Error
 	}

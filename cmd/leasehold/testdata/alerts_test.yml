@@ -261,7 +261,7 @@ tests:
           - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
             exp_annotations:
               summary: "The target of db/ does not answer"
-              description: 'Credentials cannot be issued or destroyed there; see "leasehold secrets list -detailed". Targets are not polled, so the alert lasts until a new call succeeds. If the mount is idle, request a credential.'
+              description: 'Credentials cannot be issued or destroyed there; "leasehold secrets list -detailed" names the connection. Most targets are not polled, so the alert lasts until a new call succeeds there. If it is idle, check the connection or request a credential.'
   - name: "BackendDown: a target was down for a minute"
     interval: 1m
     input_series:

@@ -73,7 +73,8 @@ function engineStatus(m) {
 function lastCall(m) {
   const last = m.target?.last_call;
   if (!last) return null;
-  return h("p", { class: "hint", "data-last-call": last.result }, `Last call: ${last.kind}, ${last.result} `, when(parseTime(last.time), { alone: true }),
+  return h("p", { class: "hint", "data-last-call": last.result }, `Last call: ${last.kind}${last.connection ? ` at ${last.connection}` : ""}, ${last.result} `,
+    when(parseTime(last.time), { alone: true }),
     last.error && !m.target_down ? [": ", h("span", { class: "mono breaks" }, last.error)] : ".");
 }
 
@@ -98,7 +99,9 @@ const sum = (a, b) => (a === null || b === null ? null : a + b);
 
 function down(m) {
   if (!m.target_down) return null;
-  return h("p", { class: "said" }, "No answer since ", when(parseTime(m.target_down.since), { alone: true }), ": ", h("span", { class: "mono breaks" }, m.target_down.error || "no error was reported"));
+  const from = m.target_down.connections ? ` from ${m.target_down.connections.join(", ")}` : "";
+  return h("p", { class: "said" }, `No answer${from} since `, when(parseTime(m.target_down.since), { alone: true }), ": ",
+    h("span", { class: "mono breaks" }, m.target_down.error || "no error was reported"));
 }
 
 function frozen(m) {
