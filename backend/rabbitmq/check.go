@@ -84,6 +84,9 @@ func (s *session) checkVhosts(ctx context.Context, store backend.Store, existing
 	}
 	slices.Sort(existing)
 	slashed := ""
+	if _, found := slices.BinarySearch(existing, "/"); found && len(names) == 0 { // the first role will probably use it
+		slashed = "/"
+	}
 	for _, name := range names {
 		r, err := roles.GetOrDefault(store, name)
 		if err != nil {

@@ -176,6 +176,11 @@ func TestAProxyThatDecodesSlashesIsNamed(t *testing.T) {
 	if got := m.write("config/check", nil); got != "" {
 		t.Errorf("no role needs a slash, and the check says %q", got)
 	}
+	_, err := m.engine.Handle(t.Context(), m.request(backend.Delete, "roles/app", nil))
+	must(t, err)
+	if got := m.write("config/check", nil); !strings.Contains(got, "decodes or refuses %2F") {
+		t.Errorf("without roles the check says %q", got)
+	}
 }
 
 func TestOnlyTheBrokerCanSayThatAUserIsGone(t *testing.T) {
