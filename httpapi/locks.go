@@ -28,11 +28,12 @@ type lockHandlers struct {
 	authorizer *authorizer
 	barrier    *barrier.Barrier
 	state      *fsm.State
+	node       agingNode
 	now        func() lease.Time
 }
 
 func newLockHandlers(cfg *Config, a *authorizer) *lockHandlers {
-	return &lockHandlers{lessor: cfg.Core.Lessor, authorizer: a, barrier: cfg.Core.Barrier, state: cfg.State, now: cfg.Node.Now}
+	return &lockHandlers{lessor: cfg.Core.Lessor, authorizer: a, barrier: cfg.Core.Barrier, state: cfg.State, node: cfg.Node, now: cfg.Node.Now}
 }
 
 func (h *lockHandlers) routes() []route {
@@ -118,6 +119,9 @@ func (h *lockHandlers) holders(c *call, asked *backend.Holders, warnings []strin
 		case <-ctx.Done():
 		}
 		stop()
+		if tooOld(h.node) { // it may have missed a change of the holders, or the revocation of the token
+			return response{}, errTooStale
+		}
 		if err := h.reauthorize(c); err != nil {
 			return response{}, err
 		}

@@ -227,3 +227,23 @@ func TestWaitersDoNotHoldUpANodeThatStops(t *testing.T) {
 		r.awaitWaiters(0)
 	})
 }
+
+// The node stops applying entries while a read of a lock waits.
+func TestS32_AWaitingLockReadIsNotServedFromAStateThatIsTooOld(t *testing.T) {
+	for _, query := range []string{"&consistency=stale", ""} {
+		t.Run(query, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, _ := lockRig(t)
+				defer r.Lead()()
+				token := r.policyToken("watcher", `path "mutex/*" { capabilities = ["read"] }`)
+				r.issue("mutex/a", "root", `{"ttl":"10m"}`)
+				watch := fmt.Sprintf("mutex/a?wait=50s&index=%v%s", r.root("GET", "mutex/a", "").data()["index"], query)
+				watcher := later(func() reply { return r.call("GET", watch, token, "") })
+				time.Sleep(time.Second)
+				r.node.change(func(n *node) { n.age = 49 * time.Second })
+				want(t, "a new stale read", r.call("GET", "mutex/a?consistency=stale", token, ""), 503)
+				want(t, "the read that waited", <-watcher, 503)
+			})
+		})
+	}
+}
