@@ -48,3 +48,29 @@ func TestOnlyChecksOfStoredSettingsAreRecorded(t *testing.T) {
 	want("a write without verification", "config/main", broken)
 	want("a check of wrong settings", "check/main", nil, false)
 }
+
+func TestAWrongStatementDoesNotMarkAHealthyTargetDown(t *testing.T) {
+	const role, user = `CREATE ROLE "{{name}}" PASSWORD '{{password}}'; `, `CREATE USER '{{name}}' IDENTIFIED BY '{{password}}'; `
+	for name, c := range map[string]struct{ kind, statements string }{
+		"no such schema":   {"postgres", role + `GRANT USAGE ON SCHEMA typo TO "{{name}}"`},
+		"no such database": {"postgres", role + `GRANT CONNECT ON DATABASE typo TO "{{name}}"`},
+		"no such role":     {"mariadb", user + `GRANT typo TO '{{name}}'`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMount(t, c.kind)
+			m.connect(m.srv.Addr, nil)
+			m.role("app", map[string]any{"creation_statements": c.statements})
+			calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
+			for range 5 {
+				l, err := m.prepare("app")
+				must(t, err)
+				_ = calls.Observe(t.Context(), "m", backend.CallIssue, l.create)
+				must(t, l.destroy(t.Context()))
+			}
+			last, _ := calls.Last("m")
+			if down, _ := calls.Down(&lease.Mount{ID: "m"}); down != nil || last.Result != backend.CallRefused {
+				t.Errorf("got the result %q and target_down %+v, want refused and not down", last.Result, down)
+			}
+		})
+	}
+}

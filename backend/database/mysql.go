@@ -62,9 +62,10 @@ func (mysqlDialect) classify(err error) errorClass {
 	if !errors.As(err, &e) {
 		return errorClass{}
 	}
+	fromProxy := e.Number/1000 == 2 || e.Number/1000 == 9 // the ranges of the client library and ProxySQL: the server was not reached
 	return errorClass{
 		code: "error " + strconv.Itoa(int(e.Number)), permanent: slices.Contains(permanentNumbers, e.Number),
-		login: e.Number == errAccessDenied || e.Number == 1698, temporary: slices.Contains(temporaryNumbers, e.Number),
+		login: e.Number == errAccessDenied || e.Number == 1698, temporary: fromProxy || slices.Contains(temporaryNumbers, e.Number),
 		locked: e.Number == errLockWait || e.Number == errTimeLimit,
 	}
 }
