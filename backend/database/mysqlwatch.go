@@ -48,13 +48,13 @@ func (u *unattributed) where() string {
 	return " at replica " + u.replica
 }
 
-// addTo names the session in the error of a drop that only an operator can complete. The result keeps only the text of that error,
-// so that the drop is retried soon, and ends the session once it has left its program. u may be nil.
+// addTo names the session in the error of a drop that only an operator can complete. The drop then waits for the session, so that
+// it is retried soon, and ends the session once it has left its program. u may be nil.
 func (u *unattributed) addTo(err error) error {
 	if u == nil || !u.inProgram || !needsOperator(mysqlDialect{}, err) {
 		return err
 	}
-	return fmt.Errorf("session %d%s may be its own (performance_schema would tell), and %v", u.id, u.where(), err)
+	return &waitError{fmt.Errorf("session %d%s may be its own (performance_schema would tell), and %v", u.id, u.where(), err)}
 }
 
 func (u *unattributed) warning() lease.Warning {

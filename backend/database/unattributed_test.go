@@ -441,8 +441,8 @@ func keptDefinersSessionIsNamed(t *testing.T, p *programs) {
 func (l *login) wantKeptWithADoubt(t *testing.T, text string) {
 	t.Helper()
 	err := l.destroy(t.Context())
-	if err == nil || backend.IsPermanent(err) {
-		t.Errorf("got %v, want an error that is retried soon", err)
+	if !backend.IsWaiting(err) || backend.IsPermanent(err) {
+		t.Errorf("got %v, want an error that is retried soon and does not count against the target", err)
 		return
 	}
 	for _, part := range []string{"may be its own (performance_schema would tell)", text, "or drop it"} {
