@@ -102,6 +102,15 @@ func makePrimary(ctx context.Context, c *sql.Conn, user *mysqlUser, password str
 	return each(ctx, c, []string{user.setPassword(password)}, errReusedPassword, errWeakPassword)
 }
 
+// insistOnPrimary is makePrimary for a password that must not be lost: a refusal is an error.
+func insistOnPrimary(ctx context.Context, c *sql.Conn, user *mysqlUser, password string) error {
+	err := each(ctx, c, []string{user.setPassword(password)})
+	if numbered(err, errReusedPassword, errWeakPassword) {
+		return &operatorError{errors.New("the server refuses to set the restored password again, and the discard may remove it: resume the role")}
+	}
+	return err
+}
+
 // discardSecondPasswords is needed after each change without RETAIN, which leaves a second password valid.
 func discardSecondPasswords(ctx context.Context, c *sql.Conn, username string, hosts []string) error {
 	if has, err := hasSecondPasswords(ctx, c); !has {
@@ -134,7 +143,11 @@ func discardIfAllowed(ctx context.Context, c *sql.Conn, username string, hosts [
 
 func (m *mysqlServer) discardOldPassword(ctx context.Context, change *passwordChange) error {
 	return m.alterUser(ctx, change, func(c *sql.Conn, user *mysqlUser) error {
-		if err := makePrimary(ctx, c, user, change.current); err != nil {
+		prepare := makePrimary
+		if change.keepCurrent {
+			prepare = insistOnPrimary
+		}
+		if err := prepare(ctx, c, user, change.current); err != nil {
 			return err
 		}
 		return discardSecondPasswords(ctx, c, user.name, user.defaultHosts())

@@ -3,6 +3,7 @@
 package database_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -262,8 +263,9 @@ func TestRotateRootTakesBackAStatementThatFailsForOneHost(t *testing.T) {
 	s.wantWorks(shown{username: s.a, password: firstPassword}, true)
 }
 
-// The restored password is the account's second one, and MySQL refuses to make it the primary one again.
-func TestClientsReadAgainWhenPasswordHistoryCostsTheRestoredPassword(t *testing.T) {
+// restoredWithHistory returns a role whose restored password is the account's second one, a minute into the overlap of the lost one.
+// MySQL refuses to make it the primary one again.
+func restoredWithHistory(t *testing.T) (*statics, shown) {
 	s := newStatics(t, "mysql8")
 	s.write("config/main", fields{"connection_url": s.srv.URL(dbtest.StartMySQL8WithHistory(t, s.srv.Addr))})
 	s.create(fields{"overlap": "10m"})
@@ -272,8 +274,21 @@ func TestClientsReadAgainWhenPasswordHistoryCostsTheRestoredPassword(t *testing.
 	s.write("rotate-role/app", nil)
 	restore()
 	s.after(0)
-	restored := s.after(time.Minute)
+	return s, s.after(time.Minute)
+}
+
+func TestAPausedRoleKeepsARestoredPasswordThatMySQLRefusesToReuse(t *testing.T) {
+	s, restored := restoredWithHistory(t)
+	s.write("static-roles/app", fields{"paused": true})
+	s.Clock.Advance(10 * time.Minute)
+	wantPart(t, fmt.Sprint(s.work()), "resume the role")
 	s.wantWorks(restored, true)
+	s.write("static-roles/app", fields{"paused": false})
+	s.after(0)
+}
+
+func TestClientsReadAgainWhenPasswordHistoryCostsTheRestoredPassword(t *testing.T) {
+	s, restored := restoredWithHistory(t)
 	if restored.ttl > 9*time.Minute {
 		t.Errorf("got a ttl of %v, want clients to read again when the overlap ends, in 9m", restored.ttl)
 	}

@@ -292,6 +292,7 @@ func (s *staticRotation) discardSecond(ctx context.Context, change *passwordChan
 	if works || err != nil && mayBeSecond { // a connection limit must not prolong the overlap
 		change.current = r.Current.Password
 	}
+	change.keepCurrent = works && r.Former.Restored && r.Schedule.Paused // a paused role would not replace a password that it loses
 	if err := s.pool.discardOldPassword(ctx, change); err != nil {
 		return s.failure("discard the old password", err)
 	}

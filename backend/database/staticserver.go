@@ -28,6 +28,8 @@ type passwordChange struct {
 	// retain keeps the current password valid. MySQL keeps only its primary password, so the one in current is made that first.
 	retain  bool
 	current string
+	// keepCurrent makes a discard fail if MySQL refuses to make current the primary password, instead of risking its loss.
+	keepCurrent bool
 	// commit is called before anything is changed, in a session that holds the account's lock at the server until the change is
 	// done. It fails on a deposed leader, and the next leader needs the same lock. So no change can arrive after a later one.
 	commit func() error
