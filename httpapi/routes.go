@@ -161,6 +161,14 @@ func WriteFields(path string) (fields *field.Table, exists bool) {
 	return ep.rows[opWrite].input, true
 }
 
+// Paths returns the paths of all routes outside of mounts. A name in braces matches one or more segments.
+func Paths() (paths []string) {
+	for _, ep := range routesByPath().all {
+		paths = append(paths, ep.path)
+	}
+	return paths
+}
+
 // Lists reports whether a path outside of mounts can be listed.
 func Lists(path string) bool {
 	ep, _ := routesByPath().find(strings.Trim(path, "/"))

@@ -245,15 +245,12 @@ func TestCallersMoveOnlyPartlyInDoubt(t *testing.T) {
 		auth/approle/role/open | {partly | without bind_secret_id
 		auth/approle/role/team | {partly | contains /
 		auth/approle/role/named | {partly not available here: transit/`)
-	refusing := func(s *side, path string) *side {
-		return s.behind(func(w http.ResponseWriter, r *http.Request) bool { return refuse(w, r, path, http.StatusForbidden) })
-	}
-	runImport(refusing(old.side, "team/sys/mounts"), here.readOnly(), 2).
+	runImport(refusingAt(old.side, "team/sys/mounts"), here.readOnly(), 2).
 		says("auth/approle/role/app | {partly | team/sys/mounts could not be read")
 	for _, path := range []string{"database/roles", "database/config/main"} {
-		runImport(refusing(old.side, path), here.readOnly(), 2).says("auth/approle/role/shop | {partly not available here: database/creds/")
+		runImport(refusingAt(old.side, path), here.readOnly(), 2).says("auth/approle/role/shop | {partly not available here: database/")
 	}
-	runImport(old.side, refusing(here, "auth/approle/role/app"), 2, "-apply").says("auth/approle/role/app | (failed) | {no")
+	runImport(old.side, refusingAt(here, "auth/approle/role/app"), 2, "-apply").says("auth/approle/role/app | (failed) | {no")
 
 	here.write(`auth/approle/role/app {"token_policies":["shop"]}`)
 	runImport(old.side, here.readOnly(), 0).says("auth/approle/role/app | differs | {partly the role differs here in token_policies")

@@ -55,11 +55,15 @@ func (p *Plan) settle() {
 
 // judgeCallers says for each login role whether its callers can move, by what is known so far.
 func (p *Plan) judgeCallers() {
+	var gaps []gap
+	for _, item := range p.items {
+		gaps = append(gaps, p.gapsOf(item)...)
+	}
 	for _, ns := range p.namespaces {
-		p.findGaps(ns)
+		p.findGaps(ns, gaps)
 	}
 	for _, l := range p.logins {
-		l.judgeCallers(p.options.Overwrite)
+		l.judgeCallers(p.obstacle(l.Item))
 	}
 }
 

@@ -7,30 +7,103 @@ import (
 	"github.com/leasehold/leasehold/policy"
 )
 
-// absent are the starts of paths that Vault has and this server does not. A rule that reaches one only by a wildcard, such as that
-// for sys/*, does not ask for it.
-var absent = []string{"identity/", "cubbyhole/", "sys/config/", "sys/control-group/", "sys/internal/counters", "sys/internal/inspect",
-	"sys/license", "sys/locked-users", "sys/loggers", "sys/managed-keys", "sys/mfa", "sys/plugins/", "sys/policies/egp", "sys/policies/rgp",
-	"sys/raw", "sys/rekey", "sys/replication", "sys/storage/raft/snapshot-auto", "sys/sync", "sys/tools/"}
+// gap is a path at and below which callers may not find what they have at the old server.
+type gap struct {
+	path    string
+	differs bool // something is there, but not the same
+}
+
+// mostValues is the number of missing values of a tree above which its whole mount is the gap: each is compared with each policy.
+const mostValues = 1000
+
+// obstacle returns what keeps an object from being here as it is at the old server: itself, or something that it depends on. It
+// returns nil if nothing does.
+func (p *Plan) obstacle(item *Item) *Item {
+	for _, n := range item.needs {
+		if found := p.obstacle(n.on); found != nil {
+			return found
+		}
+	}
+	switch {
+	case !p.arrivesAsItIs(item):
+		return item
+	case item.target != nil:
+		return p.obstacle(item.target)
+	}
+	return nil
+}
+
+// arrivesAsItIs lists the cases in which nothing is lost, so that any other one counts as a loss.
+func (p *Plan) arrivesAsItIs(item *Item) bool {
+	if item.missing != nil || item.moreHere {
+		return false
+	}
+	switch item.Status {
+	case Same, NotCompared:
+		return item.Result == ""
+	case NeedsSecret: // a plan expects the secret to be filled in
+		return !p.applied
+	case New, Differs:
+		due := item.Status == New || p.options.Overwrite && item.write != nil
+		return due && (!p.applied || item.Result == Created || item.Result == Overwritten)
+	}
+	return false
+}
+
+// gapsOf returns the gaps that an object leaves; none if it arrives as it is.
+func (p *Plan) gapsOf(item *Item) (gaps []gap) {
+	cause := p.obstacle(item)
+	if cause == nil {
+		return nil
+	}
+	for _, path := range item.usedAt() {
+		gaps = append(gaps, gap{path, cause.differs()})
+	}
+	return gaps
+}
+
+func (item *Item) differs() bool { return item.arrives() && (item.Status == Differs || item.moreHere) }
+
+// usedAt returns the paths at and below which callers may depend on an object. That is its whole mount, unless it is known to
+// matter only to the routes that carry its name.
+func (item *Item) usedAt() []string {
+	at := item.at
+	switch {
+	case item.contains != "":
+		return []string{item.contains}
+	case at == nil:
+		return []string{item.Path}
+	case at.mountType == "": // a namespace: the rest of sys/ does not depend on a policy or a quota
+		return append(at.pathsWithName(item.name, item.Path), item.Path)
+	case item.kind != nil && item.kind.byName:
+		return append(at.pathsWithName(item.name, item.Path), item.Path)
+	case item.lacksOnlySomeValues():
+		return at.pathsOfValues(item.missing)
+	}
+	return []string{at.path}
+}
+
+// lacksOnlySomeValues reports whether an item is a tree of which all but the missing values are copied.
+func (item *Item) lacksOnlySomeValues() bool {
+	copied := (item.works() || item.Status == Failed) && item.Result != Skipped
+	return copied && len(item.missing) > 0 && len(item.missing) <= mostValues
+}
 
 // findGaps notes for each policy of a namespace what it grants that will not be here.
-func (p *Plan) findGaps(ns *namespace) {
-	var gaps []string
+func (p *Plan) findGaps(ns *namespace, all []gap) {
+	var gaps []gap
+	for _, g := range all {
+		if rest, below := strings.CutPrefix(g.path, ns.path); below && rest != "" {
+			gaps = append(gaps, gap{rest, g.differs})
+		}
+	}
 	ns.unread = nil
 	for _, item := range p.items {
-		paths := item.missing
-		if item.serves != "" && (!item.arrives() || item.target != nil && !item.target.arrives()) {
-			paths = append(slices.Clone(paths), item.serves)
-		}
-		for _, path := range paths {
-			if rest, below := strings.CutPrefix(path, ns.path); below && rest != "" {
-				gaps = append(gaps, rest)
-			}
-		}
-		if item.Status == Failed && item.stage <= mountStage && item.serves == "" && strings.HasPrefix(item.Path, ns.path) {
+		if item.Status == Failed && item.stage <= mountStage && item.contains == "" && strings.HasPrefix(item.Path, ns.path) {
 			ns.unread = append(ns.unread, item.Path)
 		}
 	}
+	areas := p.areasBelow(ns)
 	for _, acl := range ns.policies {
 		if acl.rules == nil {
 			continue
@@ -39,37 +112,34 @@ func (p *Plan) findGaps(ns *namespace) {
 		if acl.name == policy.DefaultName {
 			rules = slices.DeleteFunc(slices.Clone(rules), func(r policy.Rule) bool { return p.isInitial(acl.rules, r) })
 		}
-		acl.lacks = slices.Concat(acl.lacks, reached(rules, gaps), p.withoutRoute(rules))
+		placed := placeRules("", &policy.Policy{Rules: rules}, acl.allowsSlashes())
+		placed = slices.DeleteFunc(placed, func(r placedRule) bool { return r.Capabilities.Has(policy.Deny) || r.Capabilities == 0 })
+		acl.lacks = slices.Concat(acl.lacks, reached(policy.NewACL(&policy.Policy{Rules: rules}), placed, gaps), withoutRoute(placed, areas))
 	}
 }
 
-// reached returns the gaps at or below which rules grant something, for any values of their templates.
-func reached(rules []policy.Rule, gaps []string) (found []string) {
-	granted := policy.NewACL(&policy.Policy{Rules: rules})
-	templated := slices.DeleteFunc(placeRules("", &policy.Policy{Rules: rules}, false), func(r placedRule) bool {
-		return r.Capabilities.Has(policy.Deny) || !literalTemplate.MatchString(r.Path)
-	})
-	for _, gap := range gaps {
-		meets := func(r placedRule) bool { return commonPaths(r, placedRule{steps: stepsOf(gap+"*", false)}) != nil }
-		if granted.Reaches(gap) || slices.ContainsFunc(templated, meets) {
-			found = append(found, gap)
+// reached returns the gaps at or below which an ACL grants something, for any values of the templates in its granting rules.
+func reached(acl *policy.ACL, granting []placedRule, gaps []gap) (found []string) {
+	templated := slices.DeleteFunc(slices.Clone(granting), func(r placedRule) bool { return !literalTemplate.MatchString(r.Path) })
+	for _, g := range gaps {
+		switch {
+		case !acl.Reaches(g.path) && !slices.ContainsFunc(templated, func(r placedRule) bool { return r.meets(startingWith(g.path)) }):
+		case g.differs:
+			found = append(found, g.path+" (differs)")
+		default:
+			found = append(found, g.path)
 		}
 	}
 	return found
 }
 
-// withoutRoute returns the paths outside of mounts that rules ask for, and that do not exist here.
-func (p *Plan) withoutRoute(rules []policy.Rule) (paths []string) {
+// withoutRoute returns the rules that are for paths in some of the areas, but match none of their routes.
+func withoutRoute(rules []placedRule, areas []area) (paths []string) {
 	for _, r := range rules {
-		if r.Capabilities.Has(policy.Deny) {
-			continue
-		}
-		if i := slices.IndexFunc(absent, func(start string) bool { return strings.HasPrefix(r.Path, start) }); i >= 0 {
-			paths = append(paths, absent[i])
-		} else if strings.HasPrefix(r.Path, "sys/") && !strings.ContainsAny(r.Path, "*+") {
-			if _, exists := p.options.API.Route(r.Path); !exists {
-				paths = append(paths, r.Path)
-			}
+		inside := func(a area) bool { return r.meets(a.all) }
+		served := func(a area) bool { return inside(a) && slices.ContainsFunc(a.routes, r.meets) }
+		if slices.ContainsFunc(areas, inside) && !slices.ContainsFunc(areas, served) {
+			paths = append(paths, asWritten(r.Path))
 		}
 	}
 	return paths

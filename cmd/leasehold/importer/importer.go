@@ -35,6 +35,8 @@ import (
 // API says what a Leasehold server accepts.
 type API struct {
 	Engines []*backend.Spec
+	// Paths are those of the routes outside of mounts, with their parameters in braces.
+	Paths []string
 	// Route reports whether a path outside of mounts exists, and returns the parameters of a write to it.
 	Route func(path string) (fields *field.Table, exists bool)
 	// Lists reports whether a path outside of mounts can be listed.

@@ -34,7 +34,10 @@ type kind struct {
 	secrets func(values) []string
 	account string // the field that names an account at the target
 	also    string // a path below the object with more of its fields
-	serves  string // the path at which callers use the object, before its name
+	serves  string // the path that shows the password of a static role, before its name
+	// byName means that callers depend on an object only at the routes that carry its name, and through the objects that need it.
+	// Without it, an object that does not arrive is missed in its whole mount.
+	byName bool
 	// unreadable means that Vault refuses the read.
 	unreadable bool
 	// whole means that a write replaces all fields, so each needs the secrets.
@@ -60,21 +63,21 @@ var (
 // kinds are the objects below mounts, those of one type in the order of their stages. No path here may create a credential.
 var kinds = []kind{
 	{name: connectionKind, in: "database", path: "config/", stage: configStage, decode: decodeConnection, adjust: flattenConnection,
-		secrets: connectionSecrets, account: "username"},
-	{name: "role", in: "database", path: "roles/", stage: roleStage, serves: "creds/"},
+		secrets: connectionSecrets, account: "username", byName: true},
+	{name: "role", in: "database", path: "roles/", stage: roleStage, byName: true},
 	{name: staticKind, in: "database", path: "static-roles/", stage: roleStage, serves: "static-creds/", account: "username",
-		adjust: sortAccounts},
+		adjust: sortAccounts, byName: true},
 
 	{name: connectionKind, in: "aws", path: "config/root", stage: configStage, secrets: with("access_key", "secret_key"),
 		account: "access_key"},
-	{name: "static IAM user", in: "aws", path: "static-roles/", stage: roleStage, serves: "static-creds/"},
+	{name: "static IAM user", in: "aws", path: "static-roles/", stage: roleStage},
 	{name: connectionKind, in: "rabbitmq", path: "config/connection", stage: configStage, unreadable: true,
 		secrets: always("connection_uri", "username", "password"), account: "username"},
 	{name: "settings", in: "aws rabbitmq", path: "config/lease", stage: configStage},
-	{name: "role", in: "aws rabbitmq", path: "roles/", stage: roleStage, serves: "creds/"},
+	{name: "role", in: "aws rabbitmq", path: "roles/", stage: roleStage, byName: true},
 
 	{name: "settings", in: "webhook", path: "config", stage: configStage, secrets: with("client_cert", "client_key")},
-	{name: "role", in: "webhook", path: "roles/", stage: roleStage, serves: "creds/", secrets: always("secret")},
+	{name: "role", in: "webhook", path: "roles/", stage: roleStage, byName: true, secrets: always("secret")},
 
 	{name: "settings", in: "kv-v2", path: "config", stage: configStage},
 
@@ -84,12 +87,12 @@ var kinds = []kind{
 		whole: true},
 	{name: "settings", in: "cert", path: "config", stage: configStage},
 	{name: "revocation list", in: "cert", path: "crls/", stage: configStage, secrets: always("crl"), whole: true},
-	{name: "login role", in: "jwt oidc kubernetes", path: "role/", stage: loginStage},
+	{name: "login role", in: "jwt oidc kubernetes", path: "role/", stage: loginStage, byName: true},
 	{name: celKind, in: "jwt oidc", path: "cel/role/", stage: loginStage},
-	{name: "login role", in: "approle", path: "role/", stage: loginStage, also: "role-id"},
-	{name: "login role", in: "cert", path: "certs/", stage: loginStage},
-	{name: "user", in: "userpass", path: "users/", stage: loginStage, secrets: always("password")},
-	{name: "token role", in: "token", path: "roles/", stage: loginStage},
+	{name: "login role", in: "approle", path: "role/", stage: loginStage, byName: true, also: "role-id"},
+	{name: "login role", in: "cert", path: "certs/", stage: loginStage, byName: true},
+	{name: "user", in: "userpass", path: "users/", stage: loginStage, byName: true, secrets: always("password")},
+	{name: "token role", in: "token", path: "roles/", stage: loginStage, byName: true},
 }
 
 func (k *kind) belongsTo(mountType string) bool {

@@ -103,11 +103,7 @@ func (t *tree) warnOfRemarks() {
 }
 
 func (t *tree) fail(key string, err error) {
-	if t.mount.mountType == "kv-v2" {
-		t.item.missing = append(t.item.missing, t.mount.path+"data/"+key)
-	} else {
-		t.item.missing = append(t.item.missing, t.mount.path+key)
-	}
+	t.item.missing = append(t.item.missing, key)
 	t.item.Values.Failed++
 	t.failed = append(t.failed, fmt.Sprintf("%s%s (%v)", t.mount.path, key, err))
 }
@@ -127,6 +123,8 @@ func (t *tree) count(key string, status Status, writable bool, err error) {
 		n.Differ++
 		if t.differ = append(t.differ, key); t.options.Overwrite && writable {
 			t.due = append(t.due, key)
+		} else {
+			t.item.missing = append(t.item.missing, key)
 		}
 	}
 }

@@ -62,10 +62,11 @@ func (p *Plan) uncoveredByDefault(l *login) string {
 		return ""
 	}
 	before, after := l.rulesWithout(nil), slices.Concat(l.rulesWithout(old), placeRules(ns.path, ns.defaultHere, old.allowsSlashes()))
-	for _, r := range old.placed() {
-		for _, at := range r.meetings(after) {
+	for i, r := range old.placed() {
+		initial := p.isInitial(old.rules, old.rules.Rules[i]) // some of these are for paths that do not exist here
+		for _, at := range r.meetings(after, before) {
 			_, routed := p.options.API.Route(strings.TrimPrefix(at.path, ns.path))
-			if (routed || ns.mountOf(at.path) != nil) && grantsMore(at.acl(after), at.acl(before), at.path) {
+			if (routed || !initial) && grantsMore(at.acl(after), at.acl(before), at.path) {
 				return asWritten(r.Path)
 			}
 		}
@@ -273,7 +274,7 @@ func (l *login) restriction(further *aclPolicy) string {
 		if restricts(r.Rule) { // wherever it applies, it counts as a deny
 			with = []placedRule{{Rule: policy.Rule{Path: r.Path, Capabilities: policy.Deny}}}
 		}
-		for _, at := range r.meetings(own) {
+		for _, at := range r.meetings(own, more) {
 			if grantsMore(at.acl(own), at.acl(own, with), at.path) {
 				return "the restriction on " + r.Path
 			}
@@ -282,11 +283,17 @@ func (l *login) restriction(further *aclPolicy) string {
 	return ""
 }
 
-// judgeCallers says whether the callers can move.
-func (l *login) judgeCallers(overwrite bool) {
+// judgeCallers says whether the callers can move. obstacle is what keeps the role from arriving as it is; nil if nothing does.
+func (l *login) judgeCallers(obstacle *Item) {
 	var lacks, losers, notes []string
-	if l.changed != nil && !overwrite {
+	switch {
+	case obstacle == nil:
+	case obstacle == l.Item && l.differs():
 		notes = append(notes, "the role differs here in "+some(l.changed))
+	case obstacle.differs():
+		notes = append(notes, obstacle.Path+" differs here")
+	default:
+		notes = append(notes, obstacle.Path+" does not arrive")
 	}
 	if unread := l.mount.namespace.unread; unread != nil {
 		notes = append(notes, "what they need is not known, because "+some(unread)+" could not be read")
@@ -304,7 +311,7 @@ func (l *login) judgeCallers(overwrite bool) {
 	if len(losers) > 0 {
 		notes = append(notes, some(losers))
 	}
-	unwritten := slices.ContainsFunc(l.needs, func(n need) bool { return !n.on.arrives() })
+	unwritten := obstacle != nil && !obstacle.differs() || slices.ContainsFunc(l.needs, func(n need) bool { return !n.on.arrives() })
 	switch {
 	case !l.arrives() || unwritten || l.blocked == Withheld || l.blocked == Unsupported:
 		l.Callers.CanMove = No

@@ -16,7 +16,8 @@ import (
 type namespace struct {
 	place
 	mounts           []*mount
-	unreadMounts     *Item // a list of mounts that could not be read; nil if there is none
+	builtIn          []string // the paths of the old server's built-in engines, other than builtInPaths
+	unreadMounts     *Item    // a list of mounts that could not be read; nil if there is none
 	passwordPolicies map[string]*Item
 	policies         map[string]*aclPolicy // of both servers, by name
 	unreadPolicies   *aclPolicy            // stands for each policy if their list could not be read; otherwise nil
@@ -48,6 +49,10 @@ var builtIn = []string{"system", "identity", "cubbyhole", "agent_registry"}
 // readNamespace adds a namespace with all that is in and below it to the plan.
 func (p *Plan) readNamespace(ctx context.Context, ns *namespace) {
 	p.namespaces = append(p.namespaces, ns)
+	for _, r := range p.options.API.routesBelow("sys/") {
+		r.before = "sys/" + r.before
+		ns.routes = append(ns.routes, r)
+	}
 	ns.passwordPolicies = map[string]*Item{}
 	for _, item := range p.readKind(ctx, &ns.place, &passwordPolicies) {
 		ns.passwordPolicies[item.name] = item
@@ -92,6 +97,7 @@ func (p *Plan) readChildren(ctx context.Context, parent *namespace) {
 			}
 		}
 		path := parent.path + name + "/"
+		item.contains = path
 		p.readNamespace(ctx, &namespace{place: place{path: path, within: path, item: item, here: have != nil, fields: parent.fields}})
 	}
 }
@@ -109,11 +115,17 @@ func (p *Plan) readMounts(ctx context.Context, ns *namespace) {
 		}
 		for _, path := range old.names() {
 			entry := old.object(path)
-			if entry == nil || slices.Contains(builtIn, typeOf(entry)) {
+			if entry == nil {
+				continue
+			}
+			if slices.Contains(builtIn, typeOf(entry)) {
+				if !slices.Contains(builtInPaths, path) {
+					ns.builtIn = append(ns.builtIn, path)
+				}
 				continue
 			}
 			item := p.newItem(&ns.place, table.kind, table.prefix+path, mountStage)
-			item.old, item.serves = entry, item.Path
+			item.old, item.contains = entry, item.Path
 			m := &mount{place: place{path: item.Path, within: ns.path, item: item}, namespace: ns, accessor: entry.text("accessor")}
 			ns.mounts, p.byAccessor[m.accessor] = append(ns.mounts, m), m
 			if p.resolve(m, table.prefix != "", here.object(path)) {
@@ -146,7 +158,7 @@ func (api API) engine(entry values, auth bool) (*backend.Spec, string) {
 func (p *Plan) resolve(m *mount, auth bool, here values) bool {
 	m.accessorHere = here.text("accessor")
 	if auth && typeOf(m.item.old) == "token" {
-		m.mountType, m.here = "token", here != nil
+		m.mountType, m.here, m.routes = "token", here != nil, p.options.API.routesBelow("auth/token/")
 		m.fields = func(path string) *field.Table { return p.routeFields("auth/token/" + path) }
 		return true
 	}
@@ -161,7 +173,7 @@ func (p *Plan) resolve(m *mount, auth bool, here values) bool {
 		m.item.set(Withheld, "the path is in use here by a mount of type %s, not %s", other, name)
 		return false
 	}
-	m.spec, m.mountType, m.here = spec, name, here != nil
+	m.spec, m.mountType, m.here, m.routes = spec, name, here != nil, routesOf(spec)
 	m.fields = func(path string) *field.Table {
 		fields, _ := spec.Fields(backend.Write, path)
 		return fields

@@ -20,11 +20,12 @@ type place struct {
 	// same path could create a credential.
 	here   bool
 	fields func(path string) *field.Table // the parameters of a write below it; nil if there is no such route
+	routes []route                        // those below it here; for a namespace, those of sys/
 }
 
 // newItem adds an object below a place to the plan.
 func (p *Plan) newItem(at *place, kind, path string, stage stage) *Item {
-	item := &Item{Kind: kind, Path: at.path + path, stage: stage}
+	item := &Item{Kind: kind, Path: at.path + path, at: at, stage: stage}
 	if at.item != nil {
 		item.needs = []need{{on: at.item}}
 	}
@@ -37,10 +38,7 @@ func (p *Plan) readKind(ctx context.Context, at *place, k *kind) (items []*Item)
 	if k.listed() {
 		var err error
 		if names, _, err = p.from.list(ctx, at.path+k.path); err != nil {
-			unread := p.newItem(at, k.name, k.path, k.stage).fail(err)
-			if items = append(items, unread); k.serves != "" {
-				unread.serves = at.path + k.serves
-			}
+			items = append(items, p.newItem(at, k.name, k.path, k.stage).fail(err))
 		} else if k.stage == loginStage && at.here {
 			p.warnOfLoginsOnlyHere(ctx, at, k, names)
 		}
@@ -98,9 +96,6 @@ func (p *Plan) readObject(ctx context.Context, at *place, k *kind, name string) 
 	}
 	item := p.newItem(at, k.name, k.path+name, k.stage)
 	item.kind, item.name, item.old = k, name, answer
-	if k.serves != "" {
-		item.serves = at.path + k.serves + name
-	}
 	if err != nil {
 		return item.fail(err)
 	}
@@ -131,6 +126,7 @@ func (p *Plan) settingsOnlyHere(ctx context.Context, at *place, k *kind) *Item {
 	}
 	if at.item.Kind != authMethod && err == nil {
 		at.item.warn("only the new server has settings at %s, and an import does not remove them", k.path)
+		at.item.moreHere = true
 		return nil
 	}
 	item := p.newItem(at, k.name, k.path, k.stage)

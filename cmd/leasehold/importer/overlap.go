@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"bytes"
 	"cmp"
 	"regexp"
 	"slices"
@@ -70,8 +71,34 @@ func stepsOf(pattern string, slashes bool) (steps []step) {
 
 func (s step) takes(c byte) bool { return s.char == c || s.char == 0 && (s.slash || c != '/') }
 
-// commonPath returns a path that two rules both match, with some values in their templates.
-func commonPath(a, b placedRule) (path string, exists bool) {
+func literalSteps(text string) (steps []step) {
+	for i := range len(text) {
+		steps = append(steps, step{char: text[i]})
+	}
+	return steps
+}
+
+// startingWith returns a rule for all paths with a prefix.
+func startingWith(prefix string) placedRule {
+	return placedRule{steps: append(literalSteps(prefix), step{many: true, slash: true})}
+}
+
+// meets reports whether two rules match a common path, with some values in their templates.
+func (r placedRule) meets(other placedRule) bool { return commonPaths(r, other) != nil }
+
+// witnesses returns the shortest path that two rules both match, and the most general one. That has an unusual character wherever
+// both leave a choice, so a third rule matches it only if it matches all their common paths with as many segments.
+func witnesses(a, b placedRule) []string {
+	shortest, exists := commonPath(a, b, false)
+	if !exists {
+		return nil
+	}
+	general, _ := commonPath(a, b, true)
+	return slices.Compact([]string{shortest, general})
+}
+
+// commonPath returns one of the witnesses, with some values in the templates.
+func commonPath(a, b placedRule, general bool) (path string, exists bool) {
 	tried := map[[2]int]bool{}
 	var follow func(i, j int, sofar []byte) bool
 	follow = func(i, j int, sofar []byte) bool {
@@ -80,6 +107,9 @@ func commonPath(a, b placedRule) (path string, exists bool) {
 		}
 		tried[[2]int{i, j}] = true
 		moreA, moreB := i < len(a.steps), j < len(b.steps)
+		if general && moreA && moreB && a.steps[i].many && b.steps[j].many && !bytes.HasSuffix(sofar, []byte{unusual}) {
+			sofar = append(sofar, unusual)
+		}
 		if moreA && a.steps[i].many && follow(i+1, j, sofar) || moreB && b.steps[j].many && follow(i, j+1, sofar) {
 			return true
 		}
@@ -100,7 +130,7 @@ func commonPath(a, b placedRule) (path string, exists bool) {
 	if !follow(0, 0, nil) {
 		return "", false
 	}
-	if a.isGlob() && b.isGlob() {
+	if !general && a.isGlob() && b.isGlob() {
 		path += string(unusual)
 	}
 	return path, true
@@ -116,13 +146,11 @@ func (r placedRule) forms() []placedRule {
 	return []placedRule{r, folder}
 }
 
-// commonPaths returns a common path for each form of two rules.
+// commonPaths returns the witnesses for each form of two rules.
 func commonPaths(a, b placedRule) (paths []string) {
 	for _, a := range a.forms() {
 		for _, b := range b.forms() {
-			if path, exists := commonPath(a, b); exists {
-				paths = append(paths, path)
-			}
+			paths = append(paths, witnesses(a, b)...)
 		}
 	}
 	return paths
@@ -159,7 +187,7 @@ func (r placedRule) mayLimit(other placedRule) bool {
 	if other.Capabilities.Has(policy.Deny) || !restricts(r.Rule) && other.Capabilities&^r.Capabilities == 0 {
 		return false
 	}
-	if commonPaths(r, other) != nil {
+	if r.meets(other) {
 		return true
 	}
 	return other.Capabilities.Has(policy.List) && len(folderPaths(r, other))+len(folderPaths(other, r)) > 0
@@ -208,12 +236,12 @@ type meeting struct {
 	filled map[string]string // the two patterns with their values, by the patterns as written
 }
 
-// meetings returns where a rule meets others, for some values of their templates.
-func (r placedRule) meetings(others []placedRule) (all []meeting) {
+// meetings returns where a rule meets others, for some values of their templates. beside are further rules that may hide it.
+func (r placedRule) meetings(others, beside []placedRule) (all []meeting) {
 	for _, other := range others {
 		paths := commonPaths(r, other)
 		if paths != nil && r.isGlob() && other.isGlob() {
-			paths = append(paths, deeper(paths[0], others)...)
+			paths = append(paths, deeper(paths[len(paths)-1], slices.Concat(others, beside))...)
 		}
 		for _, path := range paths {
 			m := meeting{path, map[string]string{other.Path: other.filledFor(path, false)}}

@@ -64,7 +64,7 @@ func (p *Plan) readPolicy(ctx context.Context, ns *namespace, acl *aclPolicy) {
 		return
 	}
 	item := p.newItem(&ns.place, policies.name, path, policyStage)
-	acl.item, item.old = item, old
+	acl.item, item.name, item.old = item, acl.name, old
 	var here values
 	if err == nil && ns.here {
 		here, err = p.to.read(ctx, item.Path)

@@ -49,19 +49,21 @@ type Item struct {
 	Values   *Values  `json:"values,omitempty"`  // of a kv tree
 	Warnings []string `json:"warnings,omitempty"`
 
-	kind    *kind // nil unless readObject has read it
-	name    string
-	serves  string // the path at or below which callers use it
-	stage   stage
-	depth   int      // orders namespaces
-	old     values   // as the old server shows it
-	applies values   // the fields that it has here after Apply
-	missing []string // the paths of values that cannot be copied
-	refused bool     // its write is due, and the plan has found that it would fail
-	needs   []need
-	target  *Item                       // the connection of a role, which may be written without it; nil if there is none
-	changed []string                    // the fields that differ here
-	write   func(context.Context) error // nil: it is never written
+	kind     *kind // nil unless readObject has read it
+	name     string
+	at       *place // nil if it is in no mount or namespace
+	contains string // the path of the mount or namespace that it is; "" for other objects
+	stage    stage
+	depth    int      // orders namespaces
+	old      values   // as the old server shows it
+	applies  values   // the fields that it has here after Apply
+	missing  []string // the keys and folders of a tree that cannot be copied, or stay different
+	moreHere bool     // it is a mount that has settings only here
+	refused  bool     // its write is due, and the plan has found that it would fail
+	needs    []need
+	target   *Item                       // the connection of a role, which may be written without it; nil if there is none
+	changed  []string                    // the fields that differ here
+	write    func(context.Context) error // nil: it is never written
 }
 
 // Callers says whether those who log in with a role can move.

@@ -54,6 +54,11 @@ func TestNarrowRulesOfGroups(t *testing.T) {
 	if hidden.restriction(policyIn(t, "", "kv/pay/*", read)) == "" {
 		t.Error("a glob that applies only below a +: got no restriction")
 	}
+	group := policyIn(t, "", "kv/pay/*", read)
+	group.rules.Rules = append(group.rules.Rules, policyIn(t, "", "kv/pay/+", write).rules.Rules...)
+	if l := (&login{policies: []*aclPolicy{policyIn(t, "", "kv/*", write)}}); l.restriction(group) == "" {
+		t.Error("a glob that applies only below a + of its own policy: got no restriction")
+	}
 
 	role := policyIn(t, "", "kv/"+name+"/a/*", write)
 	role.item.old = values{slashesField: true}

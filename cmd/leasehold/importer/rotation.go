@@ -54,7 +54,7 @@ func (p *Plan) arrivePaused(item *Item, body, have values) {
 
 // takeOver creates a static role with the password that its account has now.
 func (p *Plan) takeOver(ctx context.Context, item *Item, body values) error {
-	creds, err := p.readPassword(ctx, item.serves)
+	creds, err := p.readPassword(ctx, item.at.path+item.kind.serves+item.name)
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func compareWriting(acl *aclPolicy, m *mount) {
 	for _, pattern := range patterns {
 		pattern = m.path + pattern
 		route := placedRule{Rule: policy.Rule{Path: pattern}, steps: stepsOf(pattern, false)}
-		for _, at := range route.meetings(rules) {
+		for _, at := range route.meetings(rules, nil) {
 			if strings.HasSuffix(at.path, "/") { // no object has an empty name
 				continue
 			}
@@ -160,14 +160,9 @@ func folderPaths(r, other placedRule) (paths []string) {
 	folder := r
 	folder.steps = append(slices.Clone(r.steps), step{char: '/'})
 	for _, form := range other.forms() {
-		if path, exists := commonPath(folder, form); exists {
-			paths = append(paths, path)
-		}
+		paths = append(paths, witnesses(folder, form)...)
 	}
-	if path, exists := commonPath(r, other); exists {
-		paths = append(paths, path)
-	}
-	return paths
+	return append(paths, witnesses(r, other)...)
 }
 
 // listRuleOfVault returns the pattern by which Vault decides a LIST. It takes the first match, whatever that grants: the exact path

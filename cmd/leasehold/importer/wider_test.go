@@ -3,10 +3,11 @@ package importer
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/policy"
 )
 
@@ -41,18 +42,18 @@ func TestListsThatVaultDecidesDifferently(t *testing.T) {
 	}
 }
 
-// randomPolicy returns a few rules that are likely to overlap.
-func randomPolicy(t *testing.T, r *rand.Rand) (acl *aclPolicy, text string) {
+// randomPolicy returns a few rules below m/ that are likely to overlap. first are the choices for the segment after that.
+func randomPolicy(t *testing.T, r *rand.Rand, first []string, capabilities ...string) (acl *aclPolicy, text string) {
 	pick := func(choices ...string) string { return choices[r.IntN(len(choices))] }
-	for range 2 + r.IntN(3) {
-		path := "kv"
+	for range 2 + r.IntN(4) {
+		path := "m/" + pick(first...)
 		for range r.IntN(3) {
-			path += "/" + pick("a", "b", "+")
+			path += "/" + pick("a", "a", "ab", "+")
 		}
-		if end := pick("", "", "/", "/*", "*"); end != "*" || !strings.HasSuffix(path, "+") {
+		if end := pick("", "", "", "/", "/*", "*", "*"); end != "*" || !strings.HasSuffix(path, "+") {
 			path += end
 		}
-		text += fmt.Sprintf("path %q { capabilities = [%s] }\n", path, pick(`"read"`, `"list"`, `"deny"`, `"read","list"`))
+		text += fmt.Sprintf("path %q { capabilities = [%s] }\n", path, pick(capabilities...))
 	}
 	rules, err := parseLiterally(text)
 	if err != nil {
@@ -61,32 +62,90 @@ func randomPolicy(t *testing.T, r *rand.Rand) (acl *aclPolicy, text string) {
 	return &aclPolicy{item: &Item{}, rules: rules}, text
 }
 
-func TestEveryWiderListGetsAWarning(t *testing.T) {
-	var lists []string
-	for _, x := range []string{"a", "b", "c", "ab"} {
-		lists = append(lists, "kv/"+x+"/")
-		for _, y := range []string{"a", "b", "c", "ab"} {
-			lists = append(lists, "kv/"+x+"/"+y+"/", "kv/"+x+"/"+y+"/a/", "kv/"+x+"/"+y+"/c/")
+// segments has one of each sort that the rules of randomPolicy can tell apart.
+var segments = []string{"a", "ab", "ac", "abc", "c"}
+
+// compareWithBruteForce checks that a random policy gets a warning exactly if wider finds a path for it.
+func compareWithBruteForce(t *testing.T, draw func(*rand.Rand) (*aclPolicy, string), warn func(*aclPolicy), wider func(*aclPolicy) string) {
+	t.Helper()
+	const policies = 2000
+	r, warned := rand.New(rand.NewPCG(1, 2)), 0
+	for range policies {
+		acl, text := draw(r)
+		warn(acl)
+		if path := wider(acl); (path == "") != (acl.item.Warnings == nil) {
+			t.Fatalf("got the warnings %q, and more rights at %q:\n%s", acl.item.Warnings, path, text)
+		} else if path != "" {
+			warned++
 		}
 	}
-	r, wider := rand.New(rand.NewPCG(1, 2)), 0
-	for range 4000 {
-		a, text := randomPolicy(t, r)
-		acl, rules := policy.NewACL(a.rules), a.placed()
-		i := slices.IndexFunc(lists, func(folder string) bool {
-			return acl.Check(policy.Request{Path: folder, Capability: policy.List}).Allowed &&
-				!meeting{}.capabilities(rules, listRuleOfVault(acl, folder)).Has(policy.List)
-		})
-		if i < 0 {
-			continue
+	if warned < policies/100 || warned > policies*9/10 {
+		t.Errorf("%d of %d policies allow more here, want many of both sorts", warned, policies)
+	}
+}
+
+func TestWarningsOfListsMatchBruteForce(t *testing.T) {
+	folders := []string{"m/"}
+	for i := 0; strings.Count(folders[i], "/") <= 3; i++ {
+		for _, segment := range segments {
+			folders = append(folders, folders[i]+segment+"/")
 		}
-		wider++
+	}
+	compareWithBruteForce(t, func(r *rand.Rand) (*aclPolicy, string) {
+		return randomPolicy(t, r, []string{"a", "a", "+"}, `"read"`, `"list"`, `"deny"`, `"read","list"`)
+	}, func(a *aclPolicy) {
 		p := &Plan{namespaces: []*namespace{{}}, listings: map[string][]string{}}
-		if p.compareListing([]*aclPolicy{a}); a.item.Warnings == nil {
-			t.Fatalf("got no warning for LIST %s:\n%s", lists[i], text)
+		p.compareListing([]*aclPolicy{a})
+	}, func(a *aclPolicy) string {
+		acl, rules := policy.NewACL(a.rules), a.placed()
+		for _, folder := range folders {
+			if acl.Check(policy.Request{Path: folder, Capability: policy.List}).Allowed &&
+				!(meeting{}).capabilities(rules, listRuleOfVault(acl, folder)).Has(policy.List) {
+				return folder
+			}
 		}
-	}
-	if wider == 0 {
-		t.Error("no policy allows more here")
+		return ""
+	})
+}
+
+func TestWarningsOfWritesMatchBruteForce(t *testing.T) {
+	rabbit, _ := API{Engines: all.Specs()}.engine(values{"type": "rabbitmq"}, false)
+	for _, test := range []struct {
+		mountType    string
+		folders      []string
+		gains, other policy.Capability
+	}{
+		{"token", []string{"roles"}, policy.Update, policy.Create},
+		{"cert", []string{"certs", "crls"}, policy.Create, policy.Update},
+		{"rabbitmq", []string{"roles"}, policy.Create, policy.Update},
+	} {
+		m := &mount{place: place{path: "m/", mountType: test.mountType}, spec: rabbit}
+		var paths []string
+		if test.mountType == "rabbitmq" { // every write counts
+			for _, route := range rabbit.Routes() {
+				for _, name := range segments {
+					if route.Operation == backend.Write {
+						paths = append(paths, strings.Replace(route.Path, "{name}", name, 1))
+					}
+				}
+			}
+		}
+		for _, folder := range test.folders {
+			for _, name := range segments {
+				paths = append(paths, folder+"/"+name)
+			}
+		}
+		first := append([]string{"+"}, test.folders...)
+		compareWithBruteForce(t, func(r *rand.Rand) (*aclPolicy, string) {
+			return randomPolicy(t, r, first, `"create"`, `"update"`, `"create","update"`, `"read"`, `"deny"`)
+		}, func(a *aclPolicy) { compareWriting(a, m) }, func(a *aclPolicy) string {
+			acl := policy.NewACL(a.rules)
+			for _, path := range paths {
+				if grants(acl, m.path+path, test.gains) && !grants(acl, m.path+path, test.other) {
+					return path
+				}
+			}
+			return ""
+		})
 	}
 }
