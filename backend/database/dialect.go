@@ -117,8 +117,10 @@ func (l *login) dropError(err, rest error) error {
 	case l.faulty == nil && !slices.ContainsFunc(l.statements(), func(t *statement.Template) bool { return !t.Ends() }):
 		return nil
 	}
-	return &operatorError{fmt.Errorf("the login is gone, but revocation_statements failed: fix them: %w", err)}
+	return &operatorError{fmt.Errorf("%w: %w", errOnlyStatementsFailed, err)}
 }
+
+var errOnlyStatementsFailed = errors.New("the login is gone, but revocation_statements failed: fix them")
 
 // needsOperator reports whether the role's statements failed with an error that only an operator can fix.
 func needsOperator(d dialect, err error) bool {
@@ -214,11 +216,16 @@ func (f *fallback) Connect(ctx context.Context) (driver.Conn, error) {
 			refused = err
 		}
 		if !f.d.classify(err).login {
-			return nil, err
+			return nil, connectError{err}
 		}
 	}
-	return nil, refused
+	return nil, connectError{refused}
 }
+
+// connectError marks an error from opening a connection: whatever its code, no statement can reach the server.
+type connectError struct{ error }
+
+func (e connectError) Unwrap() error { return e.error }
 
 // Driver returns the driver of the connectors.
 func (f *fallback) Driver() driver.Driver { return f.connectors[0].Driver() }

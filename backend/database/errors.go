@@ -54,7 +54,8 @@ func (p *pool) failure(doing string, err error, made ...string) error {
 	e := &lease.Error{Code: lease.Upstream, Err: p.scrub(doing, err, made...)}
 	v := p.dialect.classify(err)
 	var unfit *operatorError
-	if errors.As(err, &unfit) || !v.login && (v.permanent || v.locked || v.busy || v.code != "" && !v.temporary) {
+	connected := !v.login && !errors.As(err, new(connectError))
+	if errors.As(err, &unfit) || connected && (v.permanent || v.locked || v.busy || v.code != "" && !v.temporary) {
 		e.Err = backend.Refusal(e.Err)
 	}
 	switch {

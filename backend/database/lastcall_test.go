@@ -4,11 +4,16 @@ package database_test
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/database/dbtest"
 	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/lessor/periodic"
 )
 
 func TestAWrongStatementIsNoFailureOfTheTarget(t *testing.T) {
@@ -73,4 +78,68 @@ func TestAWrongStatementDoesNotMarkAHealthyTargetDown(t *testing.T) {
 			}
 		})
 	}
+}
+
+// These servers respond with an error code, but to the connection and not to a statement.
+func TestAServerThatAdmitsNoConnectionIsDown(t *testing.T) {
+	bothKinds(t, func(t *testing.T, kind string) {
+		m, own := newMount(t, kind), "own_"+strings.ToLower(rand.Text()[:8])
+		if kind == "mariadb" {
+			m.srv.Exec(t, "CREATE USER "+own+" IDENTIFIED BY 'own-secret'", "GRANT ALL ON *.* TO "+own)
+			m.connect(m.srv.Addr, map[string]any{"username": own, "password": "own-secret"})
+			m.role("app", map[string]any{"creation_statements": `CREATE USER '{{name}}' IDENTIFIED BY '{{password}}'`})
+			m.srv.Exec(t, "ALTER USER "+own+" ACCOUNT LOCK", "KILL USER "+own)
+		} else {
+			m.srv.Exec(t, "CREATE DATABASE "+own)
+			url := "postgresql://{{username}}:{{password}}@" + m.srv.Addr + "/" + own + "?sslmode=disable"
+			m.connect(m.srv.Addr, map[string]any{"connection_url": url})
+			m.role("app", map[string]any{"creation_statements": `CREATE ROLE "{{name}}" PASSWORD '{{password}}'`})
+			m.srv.Exec(t, "DROP DATABASE "+own+" WITH (FORCE)")
+		}
+		calls := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true })
+		for range 6 {
+			l, err := m.prepare("app")
+			must(t, err)
+			_ = calls.Observe(t.Context(), "m", backend.CallIssue, l.create)
+		}
+		if down, _ := calls.Down(&lease.Mount{ID: "m"}); down == nil {
+			last, _ := calls.Last("m")
+			t.Errorf("no login is possible, but the target is not down: %+v", last)
+		}
+	})
+}
+
+func TestTheEndOfAnOverlapIsACallToTheTarget(t *testing.T) {
+	s := newStatics(t, "postgres")
+	s.create(s.pair())
+	s.after(10 * time.Minute)
+	s.write("rotate-role/app", nil)
+	s.Clock.Advance(11 * time.Minute)
+	s.proxy.Plant(dbtest.Fault{At: []string{"ALTER"}})
+	for range 5 {
+		if err := s.runStatic(); err == nil {
+			t.Fatal("the overlap ended without a server")
+		}
+	}
+	if down, _ := s.Calls.Down(s.mount); down == nil {
+		last, _ := s.Calls.Last(s.mount.ID)
+		t.Errorf("after five failures the target is not down: %+v", last)
+	}
+	s.proxy.Heal()
+	must(t, s.runStatic())
+	if down, _ := s.Calls.Down(s.mount); down != nil {
+		t.Errorf("after the end of the overlap the target is down: %+v", down)
+	}
+}
+
+// runStatic makes one attempt at what is due for the role, as the leader's timer does.
+func (s *statics) runStatic() error {
+	const path = "static-roles/app"
+	for _, r := range s.Router.Rotators() {
+		if paths, _ := r.Paths(s.mount); r.Applies(s.mount) && slices.Contains(paths, path) {
+			return r.Run(s.t.Context(), periodic.Attempt{Mount: s.mount, Path: path, Number: 1, Allowed: func() error { return nil }})
+		}
+	}
+	s.t.Fatal("no rotator has the role")
+	return nil
 }

@@ -53,9 +53,9 @@ const (
 var permanentNumbers = []uint16{1044, 1046, 1049, errSyntax, errKillDenied, 1142, 1143, 1146, errNoPrivilege, 1370, 1410, 1419, 1698,
 	errBadAccountName, errDefiner}
 
-// temporaryNumbers are error codes for too many connections, a server that stops or is read-only, locks, and interrupted
-// statements.
-var temporaryNumbers = []uint16{1040, 1053, errLockWait, 1213, 1290, 1317, 1792, 1836, 1927, errTimeLimit, 3024}
+// temporaryNumbers are error codes for too many connections, a full disk, a server that stops, is read-only or has no quorum,
+// locks, and interrupted statements.
+var temporaryNumbers = []uint16{1021, 1040, 1047, 1053, 1114, errLockWait, 1213, 1290, 1317, 1792, 1836, 1927, errTimeLimit, 3024}
 
 func (mysqlDialect) classify(err error) errorClass {
 	var e *mysql.MySQLError

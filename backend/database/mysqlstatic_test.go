@@ -296,3 +296,11 @@ func TestClientsReadAgainWhenPasswordHistoryCostsTheRestoredPassword(t *testing.
 	s.wantWorks(restored, false)
 	s.wantWorks(s.creds(), true)
 }
+
+func TestSkipOverlapWorksOnAPausedRoleWithARestoredPassword(t *testing.T) {
+	s, restored := restoredWithHistory(t)
+	s.write("static-roles/app", fields{"paused": true})
+	s.write("rotate-role/app", fields{"skip_overlap": true})
+	s.wantWorks(restored, false)
+	s.after(time.Hour)
+}

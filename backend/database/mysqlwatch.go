@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -48,13 +49,17 @@ func (u *unattributed) where() string {
 	return " at replica " + u.replica
 }
 
-// addTo names the session in the error of a drop that only an operator can complete. The drop then waits for the session, so that
-// it is retried soon, and ends the session once it has left its program. u may be nil.
+// addTo names the session in the error of a drop that only an operator can complete. If the login is kept, the drop waits for the
+// session, so that it is retried soon, and ends the session once it has left its program. u may be nil.
 func (u *unattributed) addTo(err error) error {
 	if u == nil || !u.inProgram || !needsOperator(mysqlDialect{}, err) {
 		return err
 	}
-	return &waitError{fmt.Errorf("session %d%s may be its own (performance_schema would tell), and %v", u.id, u.where(), err)}
+	err = fmt.Errorf("session %d%s may be its own (performance_schema would tell), and %w", u.id, u.where(), err)
+	if errors.Is(err, errOnlyStatementsFailed) { // a retry would succeed, and hide that
+		return err
+	}
+	return &waitError{err}
 }
 
 func (u *unattributed) warning() lease.Warning {

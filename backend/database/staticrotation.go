@@ -34,6 +34,7 @@ type staticRotation struct {
 	advice []string
 	// warnings change the status of the response, unlike advice.
 	warnings []string
+	reported bool // a rotation was attempted, and is the connection's last call
 	// allowed returns an error if the server must not be changed now.
 	allowed func() error
 }
@@ -86,24 +87,37 @@ func (s *staticRotation) doWhatIsDue(ctx context.Context) error {
 	r, now := s.role, s.req.CurrentTime()
 	switch {
 	case r.Lineage != s.req.Lineage():
-		return s.checkAfterRestore(ctx)
+		return s.reportAsCheck(ctx, s.checkAfterRestore)
 	case r.unfinished():
 		return s.rotate(ctx, r.idleUsername(), false)
 	case r.Former != nil && r.Former.Until <= now:
-		return s.retire(ctx)
+		return s.reportAsCheck(ctx, s.retire)
 	case r.Former == nil && r.Schedule.IsDue(now):
 		return s.rotate(ctx, r.idleUsername(), false)
 	case r.CheckAt == 0 || r.CheckAt > now || r.Schedule.Paused:
 		return nil
 	case r.enforced(s.req.Lineage()):
-		return s.checkForFailover(ctx)
+		return s.reportAsCheck(ctx, s.checkForFailover)
 	}
-	return s.checkAfterMove(ctx)
+	return s.reportAsCheck(ctx, s.checkAfterMove)
+}
+
+// reportAsCheck runs work other than a rotation, and records it as the connection's last call if it shows whether the server works.
+func (s *staticRotation) reportAsCheck(ctx context.Context, work func(context.Context) error) error {
+	err := work(ctx)
+	own, _ := errors.AsType[*lease.Error](err)
+	succeeded := err == nil && s.role.Current.Password != "" // without a password there is nothing to try
+	failed := own != nil && own.Code == lease.Upstream && own.Err != nil && !backend.IsRefusal(err)
+	if !s.reported && (succeeded || failed) {
+		s.req.ReportCheck(ctx, connections.Prefix+s.role.Connection, err)
+	}
+	return err
 }
 
 // rotate gives an account a new password or goes on with the pending one, and reports the outcome.
 func (s *staticRotation) rotate(ctx context.Context, username string, skipOverlap bool) error {
 	err := s.replace(ctx, username, skipOverlap)
+	s.reported = true
 	s.req.ReportRotation(ctx, backend.Rotation{Path: staticRoles.Prefix + s.name, Role: s.name, Account: username, Err: err,
 		Connection: connections.Prefix + s.role.Connection, Warnings: s.advice})
 	if f := s.role.Former; err == nil && f != nil && f.Until <= s.req.CurrentTime() {
@@ -242,6 +256,8 @@ func (s *staticRotation) switchOver(ctx context.Context, checkLater bool) error 
 		if next.Former.Username == next.Current.Username && !doubted {
 			next.Former.Password = next.Current.Password
 		}
+	} else if f := next.Former; f != nil { // its overlap goes on, but the current password is no longer the restored one
+		next.Former = &former{credential: f.credential, Until: f.Until}
 	}
 	next.show(next.Pending.credential, s.req)
 	next.Schedule.Rotated(now)

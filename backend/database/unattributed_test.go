@@ -45,6 +45,7 @@ func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 		"a later revocation ends what has come out":    laterRevocationEndsLeftovers,
 		"a view shows its definer only in a function":  viewShowsItsDefinerOnlyInAFunction,
 		"a kept definer's session is named":            keptDefinersSessionIsNamed,
+		"failed statements are still reported":         failedStatementsAreReportedBesideASession,
 		"a static role warns":                          staticRoleWarns,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
@@ -450,4 +451,17 @@ func (l *login) wantKeptWithADoubt(t *testing.T, text string) {
 	}
 	l.wantRefused()
 	l.wantLiving(true)
+}
+
+func failedStatementsAreReportedBesideASession(t *testing.T, p *programs) {
+	p.role("faulty", map[string]any{"creation_statements": createCaller, "revocation_statements": "DELETE FROM test.missing"})
+	l := p.issue("faulty")
+	other := p.call(t, "visitor", "p", "CALL plain()")
+	err := l.destroy(t.Context())
+	p.openGate(t)
+	other.wantEnded(t, false)
+	if !backend.IsPermanent(err) {
+		t.Fatalf("got %v, want a permanent error", err)
+	}
+	wantPart(t, err.Error(), "would tell), and the login is gone, but revocation_statements failed")
 }
