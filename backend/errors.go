@@ -44,6 +44,15 @@ func Refusal(err error) error { return refusalError{err} }
 // IsRefusal reports whether err is marked by Refusal.
 func IsRefusal(err error) bool { return errors.As(err, new(refusalError)) }
 
+type unusableError struct{ err error }
+
+func (e unusableError) Error() string { return e.err.Error() }
+func (e unusableError) Unwrap() error { return e.err }
+
+// Unusable marks a permanent error that every call would get, such as a refused account. It counts against the target in the
+// mount's status.
+func Unusable(err error) error { return unusableError{err} }
+
 type nothingCreatedError struct{ err error }
 
 func (e nothingCreatedError) Error() string { return e.err.Error() }

@@ -54,8 +54,7 @@ func (p *pool) failure(doing string, err error, made ...string) error {
 	e := &lease.Error{Code: lease.Upstream, Err: p.scrub(doing, err, made...)}
 	v := p.dialect.classify(err)
 	var unfit *operatorError
-	connected := !v.login && !errors.As(err, new(connectError))
-	if errors.As(err, &unfit) || connected && (v.permanent || v.locked || v.busy || v.code != "" && !v.temporary) {
+	if errors.As(err, &unfit) || !refusesConnection(v, err) && (v.permanent || v.locked || v.busy || v.code != "" && !v.temporary) {
 		e.Err = backend.Refusal(e.Err)
 	}
 	switch {
@@ -77,6 +76,11 @@ func (p *pool) failure(doing string, err error, made ...string) error {
 	return e
 }
 
+// refusesConnection reports whether an error is about the connection or its account, and not about one statement.
+func refusesConnection(class errorClass, err error) bool {
+	return class.login || errors.As(err, new(connectError))
+}
+
 // destroyError returns the error of a destruction: permanent if an operator must fix it, otherwise one that is retried soon.
 func (p *pool) destroyError(err error) error {
 	const doing = "end the login"
@@ -85,8 +89,10 @@ func (p *pool) destroyError(err error) error {
 		return backend.Waiting(p.scrub(doing, err))
 	case class.locked:
 		return backend.Waiting(p.scrub(doing+": it is waiting for a lock that another session holds, such as a report or a dump", err))
-	case class.permanent || errors.As(err, new(*operatorError)):
+	case errors.As(err, new(*operatorError)), class.permanent && !refusesConnection(class, err):
 		return backend.Permanent(p.scrub(doing, err))
+	case class.permanent:
+		return backend.Permanent(backend.Unusable(p.scrub(doing, err)))
 	}
 	return p.scrub(doing, err)
 }

@@ -143,3 +143,46 @@ func (s *statics) runStatic() error {
 	s.t.Fatal("no rotator has the role")
 	return nil
 }
+
+func TestARevocationThatCannotConnectKeepsTheTargetDown(t *testing.T) {
+	m, own := newMount(t, "postgres"), "own_"+strings.ToLower(rand.Text()[:8])
+	m.srv.Exec(t, "CREATE DATABASE "+own, "CREATE ROLE "+own+" LOGIN CREATEROLE PASSWORD 'own-secret'")
+	url := "postgresql://{{username}}:{{password}}@" + m.srv.Addr + "/" + own + "?sslmode=disable"
+	m.connect(m.srv.Addr, map[string]any{"connection_url": url, "username": own, "password": "own-secret"})
+	m.role("app", map[string]any{"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`})
+	held := m.issue("app")
+	m.srv.Exec(t, "REVOKE CONNECT ON DATABASE "+own+" FROM PUBLIC",
+		"SELECT pg_terminate_backend(pid, 2000) FROM pg_stat_activity WHERE usename = '"+own+"'")
+	calls, mount := backend.NewCallLog(func() lease.Time { return 1 }, func(_, _ string) bool { return true }), &lease.Mount{ID: "m"}
+	for range 5 {
+		l, err := m.prepare("app")
+		must(t, err)
+		_ = calls.Observe(t.Context(), "m", backend.CallIssue, l.create)
+	}
+	if down, _ := calls.Down(mount); down == nil {
+		t.Fatal("the target is not down after five issuances")
+	}
+	_ = calls.Observe(t.Context(), "m", backend.CallRevoke, held.destroy)
+	if down, _ := calls.Down(mount); down == nil {
+		last, _ := calls.Last("m")
+		t.Errorf("no connection can be opened, but the target is up again: %+v", last)
+	}
+}
+
+func TestAStaticAccountAtItsConnectionLimitIsNoOutage(t *testing.T) {
+	for name, after := range map[string]time.Duration{"the test of its password": 10 * time.Minute, "its rotation": 2 * time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			s := newStatics(t, "postgres")
+			s.create(nil)
+			s.srv.Exec(t, "ALTER ROLE "+s.a+" CONNECTION LIMIT 0")
+			s.Clock.Advance(after)
+			for range 6 {
+				_ = s.runStatic()
+				s.Clock.Advance(time.Minute)
+			}
+			if down, _ := s.Calls.Down(s.mount); down != nil {
+				t.Errorf("a working server is down: %+v", down)
+			}
+		})
+	}
+}

@@ -294,7 +294,7 @@ func (b *Backend) takeOver(ctx context.Context, s *staticRotation, before *stati
 		err := b.withServer(ctx, s, func(ctx context.Context) error {
 			if err := s.pool.accepts(ctx, s.pool.conn, r.Current); err != nil {
 				rotated = rotated && !s.pool.dialect.classify(s.pool.accepts(ctx, s.pool.conn, before.Current)).login
-				return s.failure("log in with the password", err)
+				return s.loginFailure("log in with the password", err)
 			}
 			return nil
 		})

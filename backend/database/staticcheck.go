@@ -31,9 +31,9 @@ func (s *staticRotation) checkForFailover(ctx context.Context) error {
 	case err == nil:
 		return s.confirm(ctx)
 	case unset == nil && len(r.Usernames) == 1: // the account is refused, and would be with another password
-		return s.failure("log in with the password", err)
+		return s.loginFailure("log in with the password", err)
 	case !s.pool.dialect.classify(err).login:
-		return s.failure("try the password", err)
+		return s.loginFailure("try the password", err)
 	}
 	return s.replaceRefused(ctx, r.idleUsername())
 }
@@ -130,7 +130,7 @@ func (s *staticRotation) tryCurrent(ctx context.Context) (refused bool, err erro
 	}
 	err = s.pool.accepts(ctx, s.pool.conn, s.role.Current)
 	if refused = s.pool.dialect.classify(err).login; err != nil && !refused {
-		return false, s.failure("try the password", err)
+		return false, s.loginFailure("try the password", err)
 	}
 	return refused, nil
 }

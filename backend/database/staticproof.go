@@ -70,7 +70,7 @@ func (s *staticRotation) prove(ctx context.Context) error {
 	if err == nil {
 		return s.switchOver(ctx, true)
 	}
-	failure, refused := s.failure("log in with the new password", err), s.pool.dialect.classify(err).login
+	failure, refused := s.loginFailure("log in with the new password", err), s.pool.dialect.classify(err).login
 	switch {
 	case refused && r.Pending.Username != r.Current.Username:
 		return s.abandon(ctx, failure)

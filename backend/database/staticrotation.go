@@ -105,6 +105,9 @@ func (s *staticRotation) doWhatIsDue(ctx context.Context) error {
 // reportAsCheck runs work other than a rotation, and records it as the connection's last call if it shows whether the server works.
 func (s *staticRotation) reportAsCheck(ctx context.Context, work func(context.Context) error) error {
 	err := work(ctx)
+	if s.pool.dialect == redisKind { // the comparison of its nodes is recorded each second
+		return err
+	}
 	own, _ := errors.AsType[*lease.Error](err)
 	succeeded := err == nil && s.role.Current.Password != "" // without a password there is nothing to try
 	failed := own != nil && own.Code == lease.Upstream && own.Err != nil && !backend.IsRefusal(err)
@@ -152,7 +155,7 @@ func (s *staticRotation) replace(ctx context.Context, username string, skipOverl
 		if err == nil {
 			return s.switchOver(ctx, true)
 		} else if next.Confirmed || !s.pool.dialect.classify(err).login {
-			return s.failure("log in with the new password", err)
+			return s.loginFailure("log in with the new password", err)
 		}
 	}
 	sent := false
@@ -431,6 +434,16 @@ func (s *staticRotation) failure(doing string, err error) *lease.Error {
 		err = &operatorError{errors.New("the server refuses it (" + class.code + "): the account must be allowed to log in from Leasehold")}
 	}
 	failure, _ := errors.AsType[*lease.Error](s.pool.failure(doing, err, append(s.role.secrets(), s.drawn...)...))
+	return failure
+}
+
+// loginFailure is failure for a login with the role's own account. Whatever the server responds to that, such as the account's limit
+// of connections, does not count against the server.
+func (s *staticRotation) loginFailure(doing string, err error) *lease.Error {
+	failure := s.failure(doing, err)
+	if failure.Err != nil && s.pool.dialect.classify(err).code != "" {
+		failure.Err = backend.Refusal(failure.Err)
+	}
 	return failure
 }
 

@@ -135,7 +135,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	}
 	failure := s.failure("delete the user", err)
 	if explain(err) == notAdministrator {
-		return backend.Permanent(failure)
+		return backend.Permanent(backend.Unusable(failure))
 	}
 	return failure
 }
