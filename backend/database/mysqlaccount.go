@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/dial"
@@ -73,6 +74,11 @@ func (a *mysqlAccount) change(ctx context.Context, steps []string, password stri
 		err := each(ctx, a.conn, steps)
 		changed, _ := user.changedHosts(ctx, a.conn, password)
 		a.advice = user.adviceBesides(append(changed, own...), forRotation)
+		if err != nil || slices.ContainsFunc(steps, retainClause.MatchString) {
+			return true, err
+		}
+		advice, err := discardIfAllowed(ctx, a.conn, user.name, own)
+		a.advice = append(a.advice, advice...)
 		return true, err
 	}
 	if err := each(ctx, a.conn, []string{a.setPassword(password)}); err != nil {

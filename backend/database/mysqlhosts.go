@@ -51,7 +51,8 @@ func (u *mysqlUser) readHashes(ctx context.Context, c *sql.Conn) map[string]stri
 	return hashes
 }
 
-// changedHosts returns the hosts whose accounts have got a password since u was read. known is false if the server does not show that.
+// changedHosts returns the hosts whose accounts have got a password since u was read. known is false if there may be others:
+// the server does not show every hash, or a host was added.
 func (u *mysqlUser) changedHosts(ctx context.Context, c *sql.Conn, password string) (changed []string, known bool) {
 	now := u.readHashes(ctx, c)
 	for _, host := range u.hosts {
@@ -60,7 +61,9 @@ func (u *mysqlUser) changedHosts(ctx context.Context, c *sql.Conn, password stri
 			changed = append(changed, host)
 		}
 	}
-	return changed, u.hashes != nil && len(now) > 0
+	hostsNow, err := hosts(ctx, c, u.name)
+	sameHosts := err == nil && !slices.ContainsFunc(hostsNow, func(host string) bool { return !slices.Contains(u.hosts, host) })
+	return changed, sameHosts && u.hashes != nil && len(now) == len(u.hosts)
 }
 
 // nativeHash returns what mysql_native_password stores.
@@ -85,23 +88,26 @@ func (u *mysqlUser) setPassword(password string) string {
 	return "ALTER USER " + account(u.name, u.defaultHosts()[0]) + " IDENTIFIED BY " + mysqlSyntax.QuoteText(password)
 }
 
-// keptBesides returns the accounts that keep a password when those of the hosts in changed get a new one.
-func (u *mysqlUser) keptBesides(changed []string) (kept []string) {
-	for _, host := range u.hosts {
-		if !slices.Contains(changed, host) && (len(u.hashes) == 0 || u.hashes[host] != "") {
-			kept = append(kept, field.CleanText(account(u.name, host)))
-		}
-	}
-	return kept
+// keepsPasswordBesides reports whether an account is seen to keep a password when those of the hosts in changed get a new one.
+func (u *mysqlUser) keepsPasswordBesides(changed []string) bool {
+	return slices.ContainsFunc(u.hosts, func(host string) bool {
+		return !slices.Contains(changed, host) && (len(u.hashes) == 0 || u.hashes[host] != "")
+	})
 }
 
-// adviceBesides warns of the accounts of keptBesides. They are not changed unasked: somebody else may use them.
+// adviceBesides warns of the accounts whose hosts are not in changed. They are not changed unasked: somebody else may use them. Those
+// without a hash are named too, since MariaDB shows only the last of an account's authentication methods.
 func (u *mysqlUser) adviceBesides(changed []string, statements purpose) []string {
 	if u.assumed {
 		return []string{"an old password of " + field.CleanText(u.name) + " may still work for another host, which the connection's " +
 			"account cannot check: grant it SELECT ON mysql.user"}
 	}
-	kept := u.keptBesides(changed)
+	var kept []string
+	for _, host := range u.hosts {
+		if !slices.Contains(changed, host) {
+			kept = append(kept, field.CleanText(account(u.name, host)))
+		}
+	}
 	if len(kept) == 0 || len(changed) == 0 {
 		return nil
 	}

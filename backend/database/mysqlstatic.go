@@ -55,7 +55,7 @@ func (m *mysqlServer) setPassword(ctx context.Context, change *passwordChange) e
 		err := runChange(ctx, c, user, change)
 		changed, known := user.changedHosts(ctx, c, change.Password)
 		switch {
-		case len(changed) > 0 && len(user.keptBesides(changed)) > 0:
+		case len(changed) > 0 && user.keepsPasswordBesides(changed):
 			change.effect = partlyChanged
 		case len(changed) > 0:
 			change.effect = passwordChanged

@@ -132,7 +132,6 @@ func TestAPendingPasswordIsKeptWhileNeitherCanBeProved(t *testing.T) {
 func TestAHostThatKeepsItsPasswordIsNamed(t *testing.T) {
 	s := newStatics(t, "mariadb")
 	s.addHost(s.a, "localhost")
-	s.srv.Exec(t, "CREATE USER "+s.a+"@'::1' IDENTIFIED VIA unix_socket")
 	kept := "the password of '" + s.a + "'@'localhost', so"
 	wantPart(t, s.write("static-roles/app", s.role(fields{"skip_import_rotation": true})), kept)
 	wantPart(t, s.write("rotate-role/app", fields{"skip_overlap": true}), kept)
@@ -303,4 +302,29 @@ func TestSkipOverlapWorksOnAPausedRoleWithARestoredPassword(t *testing.T) {
 	s.write("rotate-role/app", fields{"skip_overlap": true})
 	s.wantWorks(restored, false)
 	s.after(time.Hour)
+}
+
+func TestStatementsThatAddAHostAndThenFailDoNotLoseThePassword(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.create(nil)
+	const addHost = "CREATE USER IF NOT EXISTS '{{name}}'@'127.0.0.1' IDENTIFIED BY '{{password}}'; GRANT typo TO '{{name}}'@'127.0.0.1'; "
+	s.write("static-roles/app", fields{"rotation_statements": addHost + setAt("%", "127.0.0.1")})
+	wantPart(t, s.write("rotate-role/app", nil), "there was an error")
+	s.wantWorks(s.creds(), true)
+}
+
+// mysql.user shows no hash for this account, as for "ed25519 USING … OR unix_socket".
+func TestAHostWithSeveralAuthenticationMethodsIsNamed(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.srv.Exec(t, "CREATE USER "+s.a+"@localhost IDENTIFIED VIA unix_socket USING 'secret' OR unix_socket")
+	wantPart(t, s.write("static-roles/app", s.role(nil)), "'"+s.a+"'@'localhost'")
+}
+
+func TestRootRotationStatementsDiscardASecondPassword(t *testing.T) {
+	s := newStatics(t, "mysql8")
+	s.alterUser(s.a, "IDENTIFIED BY 'primary' RETAIN CURRENT PASSWORD")
+	s.connectAs(s.a, fields{"root_rotation_statements": setAt("%")})
+	s.write("rotate-root/main", nil)
+	s.wantWorks(shown{username: s.a, password: firstPassword}, false)
+	s.write("reset/main", nil)
 }

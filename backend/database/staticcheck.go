@@ -64,7 +64,7 @@ func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
 			"which has no stored password: its rotation waits until %s", s.name, closing.Std().UTC().Format(time.RFC3339))
 	case closing != 0:
 		return s.replaceRefused(ctx, r.Current.Username)
-	case refused && r.Schedule.Paused && !r.unfinished():
+	case refused && r.Schedule.Paused && !r.unfinished() && r.Former == nil:
 		return lease.Errorf(lease.Upstream, "the server refuses the password of the paused static role %q: write one, or rotate it", s.name)
 	case refused: // a lost rotation has closed this account, and clients use the other one
 		return s.replaceRefused(ctx, r.Current.Username)

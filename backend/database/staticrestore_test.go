@@ -238,3 +238,18 @@ func TestARestoreChangesNoAccountOfARoleThatWasOnlyTakenOver(t *testing.T) {
 	s.write("rotate-role/app", nil)
 	s.wantWorks(lost, false)
 }
+
+// A password cannot be written during an overlap, so the role has to get a new one by itself.
+func TestAPausedRoleThatIsRestoredInAnOverlapReplacesARefusedPassword(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.create(s.pair())
+	s.write("static-roles/app", fields{"paused": true})
+	restore := s.snapshot()
+	for range 2 {
+		s.after(10 * time.Minute)
+		s.write("rotate-role/app", nil)
+	}
+	s.after(10 * time.Minute)
+	restore()
+	s.after(0)
+}
