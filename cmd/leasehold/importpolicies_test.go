@@ -27,12 +27,19 @@ var openBaoDefault = rules("auth/token/lookup-self read", "auth/token/renew-self
 	"sys/wrapping/wrap update", "sys/wrapping/lookup update", "sys/wrapping/unwrap update", "sys/tools/hash update",
 	"sys/tools/hash/* update", "identity/oidc/provider/+/authorize read update")
 
+// setPolicy gives the server a policy, with the fields that the recorded one has in each.
+func (b *openBao) setPolicy(name, text string) {
+	b.set("GET sys/policies/acl/" + name + ` {"allow_slashes_in_identity_templates":false,"allow_wildcards_in_identity_templates":false,` +
+		policyBody(text)[1:])
+}
+
 // setPolicies gives the server these policies, and for each an AppRole of the same name.
 func (b *openBao) setPolicies(texts map[string]string) {
 	var names []string
 	for name, text := range texts {
 		names = append(names, `"`+name+`"`)
-		b.set(fmt.Sprintf("GET sys/policies/acl/%[1]s %[2]s\nGET auth/approle/role/%[1]s {\"token_policies\":[%[1]q]}", name, policyBody(text)))
+		b.setPolicy(name, text)
+		b.set(fmt.Sprintf(`GET auth/approle/role/%[1]s {"token_policies":[%[1]q]}`, name))
 	}
 	b.set(fmt.Sprintf("LIST sys/policies/acl {\"keys\":[%[1]s]}\nLIST auth/approle/role {\"keys\":[%[1]s]}", strings.Join(names, ",")))
 }
@@ -237,8 +244,8 @@ func TestCallersMoveOnlyPartlyInDoubt(t *testing.T) {
 	old, here := startOpenBao(t), startSide(t)
 	const alias = "{{identity.entity.aliases." + oldAppRole
 	old.setPolicies(map[string]string{"app": rules("kv1/app read"), "shop": rules("database/creds/app-shop read"),
-		"open": homeRule(oldAppRole, "read"), "team": rules("kv1/" + alias + ".metadata.team}} read"),
-		"named": rules(alias + ".name}}/keys/a read")})
+		"open": homeRule(oldAppRole, "read"), "team": "", "named": rules(alias + ".name}}/keys/a read")})
+	old.set("GET sys/policies/acl/team " + policyBody(rules("kv1/"+alias+".metadata.team}} read"))) // as a server that takes any value
 	old.set(`GET auth/approle/role/open {"token_policies":["open"],"bind_secret_id":false,"token_bound_cidrs":["127.0.0.1/32"]}`)
 	runImport(old.side, here.readOnly(), 0).says(`auth/approle/role/app | {yes
 		auth/approle/role/shop | {yes

@@ -224,7 +224,7 @@ func printImport(out *output, report *importer.Report, applied bool) error {
 	warned := map[topic][]string{} // the paths, by warning
 	for _, item := range report.Items {
 		objects = append(objects, []string{item.Kind, item.Path, cmp.Or(string(item.Result), string(item.Status)), item.Reason})
-		if item.Callers != nil && !applied {
+		if item.Callers != nil && (!applied || item.Callers.CanMove != importer.Yes) {
 			callers = append(callers, []string{item.Path, item.Callers.CanMove, item.Callers.Reason})
 		}
 		for _, text := range item.Warnings {
@@ -252,6 +252,9 @@ func printImport(out *output, report *importer.Report, applied bool) error {
 	}
 	for _, warning := range report.Warnings {
 		fmt.Fprintf(out.stderr, "%s %s\n", out.paint(out.stderr, yellow, "Warning!"), charset.Escape(warning))
+	}
+	if report.Note != "" {
+		fmt.Fprintln(out.stdout, report.Note)
 	}
 	fmt.Fprintln(out.stdout, report.Summary)
 	return nil

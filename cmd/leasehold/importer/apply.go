@@ -28,11 +28,12 @@ func (p *Plan) settle() {
 			item.block(p.blocker(item))
 		}
 	}
-	holders := p.identities.holders()
+	holders, folded := p.identities.holders(), p.foldedRoutes()
 	p.linked, p.listings = p.identities.linked(), map[string][]string{}
 	for _, ns := range p.namespaces {
 		if !p.from.leasehold {
 			p.warnOfWiderRules(ns)
+			p.findCapitals(ns, folded)
 		}
 		var logins []*login
 		for _, m := range ns.mounts {

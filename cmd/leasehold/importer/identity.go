@@ -55,7 +55,7 @@ func (p *Plan) readIdentities(ctx context.Context, ns *namespace) {
 	}
 	for _, item := range p.readKind(ctx, &ns.place, &roleGoverning) {
 		if item.name == "" {
-			ns.guards = append(ns.guards, item)
+			ns.guards, ns.unreadSentinel = append(ns.guards, item), &aclPolicy{item: item}
 		} else {
 			ns.policies[item.name] = &aclPolicy{name: item.name, item: item}
 		}
@@ -91,22 +91,27 @@ func (p *Plan) readStore(ctx context.Context, ns *namespace, kind string, into m
 	}
 }
 
-// ancestors returns groups together with all groups that contain them.
-func (s identities) ancestors(ids []string) (groups []*identity) {
+// groupGrants returns the policies of some groups, and of all groups that contain them.
+func (s identities) groupGrants(ids []string) (grants []grant) {
+	seen := map[string]bool{}
 	for ids = slices.Clone(ids); len(ids) > 0; ids = ids[1:] {
-		if g := s.groups[ids[0]]; g != nil && !slices.Contains(groups, g) {
-			groups, ids = append(groups, g), append(ids, g.texts("parent_group_ids")...)
+		switch g := s.groups[ids[0]]; {
+		case seen[ids[0]]:
+		case g == nil: // it is outside of the import, or in a list that could not be read
+			grants = append(grants, grant{"a group that was not read", "(unknown)", &aclPolicy{item: &Item{Status: Failed}}})
+		default:
+			grants, ids = append(grants, grantsOf("group", g)...), append(ids, g.texts("parent_group_ids")...)
 		}
+		seen[ids[0]] = true
 	}
-	return groups
+	return grants
 }
 
-func grantsOf(kind string, from ...*identity) (grants []grant) {
-	for _, id := range from {
-		for _, name := range id.texts("policies") {
-			acl := cmp.Or(id.namespace.unreadPolicies, id.namespace.policies[strings.ToLower(name)])
-			grants = append(grants, grant{kind + " " + id.text("name"), name, acl})
-		}
+func grantsOf(kind string, id *identity) (grants []grant) {
+	ns := id.namespace
+	for _, name := range id.texts("policies") {
+		acl := cmp.Or(ns.unreadPolicies, ns.policies[strings.ToLower(name)], ns.unreadSentinel)
+		grants = append(grants, grant{kind + " " + id.text("name"), name, acl})
 	}
 	return grants
 }
@@ -125,16 +130,11 @@ func (s identities) holders() map[string][]holder {
 		for _, member := range g.texts("member_entity_ids") {
 			memberOf[member] = append(memberOf[member], id)
 		}
-		add(holder{name: "the members of " + g.text("name"), alias: g.object("alias"), external: true,
-			grants: grantsOf("group", s.ancestors([]string{id})...)})
+		add(holder{name: "the members of " + g.text("name"), alias: g.object("alias"), external: true, grants: s.groupGrants([]string{id})})
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.entities)) {
 		e := s.entities[id]
-		groups := s.ancestors(slices.Concat(e.texts("group_ids"), memberOf[id]))
-		grants := slices.Concat(grantsOf("entity", e), grantsOf("group", groups...))
-		if slices.ContainsFunc(e.texts("group_ids"), func(id string) bool { return s.groups[id] == nil }) { // above the import's namespace
-			grants = append(grants, grant{"a group that was not read", "(unknown)", &aclPolicy{item: &Item{Status: Failed}}})
-		}
+		grants := slices.Concat(grantsOf("entity", e), s.groupGrants(slices.Concat(e.texts("group_ids"), memberOf[id])))
 		for _, alias := range e.objects("aliases") {
 			add(holder{name: e.text("name"), alias: alias, disabled: e.has("disabled"), grants: grants})
 		}

@@ -31,7 +31,7 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 	}
 	l.losses = l.lostWithDefault()
 	if !p.from.leasehold {
-		l.losses = slices.Concat(l.losses, p.lostValues(l), l.refusedValues(), p.compareListing(l.policies))
+		l.losses = slices.Concat(l.losses, l.limitedRules(), p.lostValues(l), l.refusedValues(), p.compareListing(l.policies))
 	}
 	for _, guard := range m.namespace.guards {
 		if l.guardedBy(guard) {
@@ -87,13 +87,7 @@ func (p *Plan) lostValues(l *login) (lost []string) {
 	for _, r := range rules {
 		for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
 			other := p.byAccessor[match[1]]
-			if other == l.mount {
-				continue
-			}
-			if limited := l.limitedBy(r, rules); limited != "" {
-				lost = append(lost, fmt.Sprintf("the rule for %s gets no value here, so it limits the rule for %s", asWritten(r.Path), limited))
-			}
-			if other == nil {
+			if other == nil || other == l.mount {
 				continue
 			}
 			// A policy for several auth methods has the same rule for each. Its value is not missed, unless an entity uses both.
@@ -140,10 +134,49 @@ func (l *login) hasPlainValue(selector string) bool {
 	return selector == "metadata.role" && plain(l.name)
 }
 
-// limitedBy returns a rule that may grant less because r has no value; "" if there is none. Vault ignores a rule without a value.
-// Here it limits the rules that it could take the place of.
+// alwaysHasValue reports whether it is certain that each login with the role has a value for a selector, and one that any policy takes.
+func (l *login) alwaysHasValue(selector string) bool {
+	var always []string
+	switch l.mount.mountType {
+	case "userpass":
+		always = []string{"name"}
+	case "approle":
+		if always = []string{"metadata.role_name"}; l.old["bind_secret_id"] != false {
+			always = append(always, "name")
+		}
+	case "kubernetes":
+		always = []string{"name", "metadata.service_account_name", "metadata.service_account_namespace", "metadata.service_account_uid"}
+	case "jwt", "oidc":
+		always = []string{"metadata.role"}
+	}
+	return slices.Contains(always, selector) && l.hasPlainValue(selector)
+}
+
+// limitedRules returns the rules that may grant less because a template has no value. Vault ignores a rule without a value. Here it
+// limits the rules that it could take the place of.
+func (l *login) limitedRules() (lost []string) {
+	for _, acl := range l.policies {
+		for _, r := range acl.placed() {
+			for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
+				if match[1] == l.mount.accessor && l.alwaysHasValue(match[2]) {
+					continue
+				}
+				// The rules of this policy with the same template lack their value too, so they have nothing to lose.
+				beside := slices.DeleteFunc(acl.placed(), func(o placedRule) bool { return strings.Contains(o.Path, match[0]) })
+				if limited := l.limitedBy(r, slices.Concat(beside, l.rulesWithout(acl))); limited != "" {
+					lost = append(lost, fmt.Sprintf("the rule for %s may get no value, and then limits the rule for %s here",
+						asWritten(r.Path), limited))
+				}
+			}
+		}
+	}
+	return slices.Compact(lost)
+}
+
+// limitedBy returns a rule that may grant less if r has no value; "" if there is none.
 func (l *login) limitedBy(r placedRule, rules []placedRule) string {
-	foreign := func(match []string) bool { return match[1] != l.mount.accessor }
+	// A token of a token role may have the values of any auth method, from its parent.
+	foreign := func(match []string) bool { return match[1] != l.mount.accessor && l.mount.mountType != "token" }
 	for _, o := range rules {
 		if !slices.ContainsFunc(literalAlias.FindAllStringSubmatch(o.Path, -1), foreign) && r.mayLimit(o) {
 			return asWritten(o.Path)

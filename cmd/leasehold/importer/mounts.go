@@ -16,9 +16,11 @@ import (
 type namespace struct {
 	place
 	mounts           []*mount
-	builtIn          []string // the paths of the old server's built-in engines, other than builtInPaths
-	unreadMounts     *Item    // a list of mounts that could not be read; nil if there is none
-	passwordPolicies map[string]*Item
+	builtIn          []string              // the paths of the old server's built-in engines, other than builtInPaths
+	unreadMounts     *Item                 // a list of mounts that could not be read; nil if there is none
+	unreadChildren   *Item                 // the same for the list of its namespaces
+	unreadSentinel   *aclPolicy            // stands for the Sentinel policies of roles if their list could not be read; otherwise nil
+	passwordPolicies map[string]*Item      // by name; "" is their list, if that could not be read
 	policies         map[string]*aclPolicy // of both servers, by name
 	unreadPolicies   *aclPolicy            // stands for each policy if their list could not be read; otherwise nil
 	defaultLacks     string                // why tokens must not get this server's default policy; "" if they can
@@ -74,7 +76,7 @@ var namespaces = kind{name: "namespace", path: "sys/namespaces/", stage: namespa
 func (p *Plan) readChildren(ctx context.Context, parent *namespace) {
 	names, about, err := p.from.list(ctx, parent.path+namespaces.path)
 	if err != nil {
-		p.newItem(&parent.place, namespaces.name, namespaces.path, namespaceStage).fail(err)
+		parent.unreadChildren = p.newItem(&parent.place, namespaces.name, namespaces.path, namespaceStage).fail(err)
 	}
 	for _, key := range names {
 		name := strings.Trim(key, "/")

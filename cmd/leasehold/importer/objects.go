@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -276,9 +277,12 @@ func connectionOf(role *Item, configs []*Item) *Item {
 
 // needsOf returns what an object below m depends on, among the settings of m and the password policies.
 func (m *mount) needsOf(item *Item, configs []*Item) (needs []need) {
-	for _, name := range []string{item.old.text("password_policy"), item.old.object("credential_config").text("password_policy")} {
-		if on := m.namespace.passwordPolicies[name]; on != nil && name != "" {
-			needs = append(needs, need{on: on})
+	known := m.namespace.passwordPolicies
+	for _, v := range []values{item.old, item.applies} { // the secrets file may name one too
+		for _, name := range []string{v.text("password_policy"), v.object("credential_config").text("password_policy")} {
+			if on := cmp.Or(known[name], known[""]); on != nil && name != "" {
+				needs = append(needs, need{on: on})
+			}
 		}
 	}
 	for _, config := range configs {
@@ -318,13 +322,16 @@ func (p *Plan) readQuotas(ctx context.Context, top *namespace) {
 				item.set(Unsupported, "quotas can be written only in the root namespace")
 			}
 			scope := item.old.text("path") + "/"
-			for _, ns := range p.namespaces {
+			inner := top
+			for _, ns := range p.namespaces { // parents come first
 				if ns.item != nil && strings.HasPrefix(scope, ns.path) {
-					item.needs = append(item.needs, need{on: ns.item})
+					inner, item.needs = ns, append(item.needs, need{on: ns.item})
 				}
-				if m := ns.mountOf(scope); m != nil {
-					item.needs = append(item.needs, need{on: m.item})
-				}
+			}
+			if m := inner.mountOf(scope); m != nil {
+				item.needs = append(item.needs, need{on: m.item})
+			} else if unread := cmp.Or(inner.unreadMounts, inner.unreadChildren); unread != nil && strings.Trim(scope[len(inner.path):], "/*") != "" {
+				item.needs = append(item.needs, need{on: unread})
 			}
 		}
 	}

@@ -21,6 +21,7 @@ type placedRule struct {
 type step struct {
 	char        byte // 0: any
 	many, slash bool // slash: "any" includes it
+	lower       bool // "any" excludes capitals
 }
 
 // unusual stands for any character in a path, since rules hardly have it.
@@ -69,7 +70,9 @@ func stepsOf(pattern string, slashes bool) (steps []step) {
 	return steps
 }
 
-func (s step) takes(c byte) bool { return s.char == c || s.char == 0 && (s.slash || c != '/') }
+func (s step) takes(c byte) bool {
+	return s.char == c || s.char == 0 && (s.slash || c != '/') && (!s.lower || c < 'A' || c > 'Z')
+}
 
 func literalSteps(text string) (steps []step) {
 	for i := range len(text) {

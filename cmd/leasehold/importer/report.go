@@ -140,6 +140,7 @@ type Report struct {
 	Working int     `json:"working"` // are here, or can be
 	Failed  int     `json:"failed"`  // could not be read or written
 	Summary string  `json:"summary"`
+	Note    string  `json:"note,omitempty"` // what Yes means, if any role has it
 
 	Warnings []string `json:"warnings,omitempty"` // about no single object
 }
@@ -171,6 +172,9 @@ func (p *Plan) Report() *Report {
 		r.Summary += cmp.Or(counts(". Applied: ", results, Created, Overwritten, Resumed, Kept, Skipped, Refused), ". Nothing was written")
 	}
 	r.Summary += "."
+	if callers[Yes] > 0 {
+		r.Note = `"yes" means that no loss was found in the policies and objects that were compared. Try each caller before it moves.`
+	}
 	return r
 }
 
