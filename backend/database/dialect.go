@@ -173,6 +173,7 @@ type errorClass struct {
 	temporary bool   // may resolve itself: locks, lack of resources, a server that stops or is a standby
 	locked    bool   // it waited too long for another session's lock
 	busy      bool   // a concurrent change of the same rows of the catalog: a retry may succeed
+	atLimit   bool   // too many connections, which may be the limit of one account
 }
 
 // openDB opens a limited pool. It connects with the first connector whose account is accepted, and remembers which one that was.

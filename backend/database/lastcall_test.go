@@ -5,6 +5,9 @@ package database_test
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -184,5 +187,42 @@ func TestAStaticAccountAtItsConnectionLimitIsNoOutage(t *testing.T) {
 				t.Errorf("a working server is down: %+v", down)
 			}
 		})
+	}
+}
+
+// startingUp returns the address of a PostgreSQL in crash recovery, which admits nobody.
+func startingUp(t *testing.T) string {
+	const response = "SFATAL\x00VFATAL\x00C57P03\x00Mthe database system is starting up\x00\x00"
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		for {
+			c, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			request := make([]byte, 4096)
+			if n, _ := c.Read(request); n == 8 { // it asks for TLS
+				c.Write([]byte("N"))
+				c.Read(request)
+			}
+			c.Write(append(binary.BigEndian.AppendUint32([]byte("E"), uint32(len(response)+4)), response...))
+			c.Close()
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func TestPasswordTestsAtAServerThatAdmitsNobodyMarkItDown(t *testing.T) {
+	s := newStatics(t, "postgres")
+	s.create(nil)
+	s.write("config/main", s.connection(fields{"connection_url": s.srv.URL(startingUp(t)), "verify_connection": false, "force": true}))
+	for range 5 {
+		s.Clock.Advance(2 * time.Minute)
+		wantPart(t, fmt.Sprint(s.runStatic()), "try the password: the database returned an error (SQLSTATE 57P03)")
+	}
+	if down, _ := s.Calls.Down(s.mount); down == nil {
+		t.Error("after five failed tests the target is not down")
 	}
 }

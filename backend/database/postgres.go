@@ -51,6 +51,8 @@ func (postgresDialect) classify(err error) errorClass {
 		v.busy = true
 	case e.Code == "55P03":
 		v.locked = true
+	case e.Code == "53300":
+		v.atLimit = true
 	}
 	return v
 }

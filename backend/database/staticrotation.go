@@ -437,11 +437,11 @@ func (s *staticRotation) failure(doing string, err error) *lease.Error {
 	return failure
 }
 
-// loginFailure is failure for a login with the role's own account. Whatever the server responds to that, such as the account's limit
-// of connections, does not count against the server.
+// loginFailure is failure for a login with the role's own account. A response about that account, such as its limit of connections,
+// does not count against the server.
 func (s *staticRotation) loginFailure(doing string, err error) *lease.Error {
 	failure := s.failure(doing, err)
-	if failure.Err != nil && s.pool.dialect.classify(err).code != "" {
+	if class := s.pool.dialect.classify(err); failure.Err != nil && (class.atLimit || class.code != "" && !class.temporary) {
 		failure.Err = backend.Refusal(failure.Err)
 	}
 	return failure

@@ -201,6 +201,7 @@ func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn
 }
 
 func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, name, mark string, fn func(backend.Item) error) error {
+	backend.NoteContactAt(ctx, connections.Prefix+name) // first, or an error would count against the connection before it
 	key := poolKey{r.Mount.ID, name}
 	p, err := b.pools.get(r.Store, key)
 	if err != nil {
@@ -211,7 +212,6 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 	if err != nil {
 		return err
 	}
-	backend.NoteContactAt(ctx, connections.Prefix+name)
 	for after := ""; ; {
 		page, err := p.names(ctx, mark, after, inventoryPage)
 		if err != nil {
