@@ -43,7 +43,7 @@ func TestImportOfStaticRoles(t *testing.T) {
 	secrets := secretsFlag(t, fmt.Sprintf(`{"db/config/cache":{"password":%q}}`, dbtest.RedisPassword))
 	runImport(old, here, 0).says("db/static-roles/read | needs a secret")
 	applied := runImport(old, here, 0, "-apply", secrets)
-	applied.says("db/static-roles/read | (created) | both servers would use one account\ndb/config/cache | arrives paused")
+	applied.says("db/static-roles/read | (created) | both servers would use one account\ndb/config/cache | imported paused")
 	applied.hides(password(old, "read"), dbtest.RedisPassword)
 	check("read", true)
 	here.has("db/static-roles/read", `"disable_automated_rotation":true`)
