@@ -224,7 +224,7 @@ func TestImportFromLeasehold(t *testing.T) {
 		a/auth/token/roles/fixed {"token_bound_cidrs":[],"orphan":true}
 		a/b/deep/kv/data/later {"data":{"n":1},"options":{"cas":0}}`)
 	here.write(`a/b/deep/kv/data/gone {"data":{"n":"mine"},"options":{"cas":1}}`)
-	runImport(old, here, 0, "-apply").says(`a/b/deep/kv/ | differs (kept) | different: gone, x/y
+	runImport(old, here, 0, "-apply").says(`a/b/deep/kv/ | differs (created) values: created 1; 2 still different: gone, x/y
 		a/auth/token/roles/fixed | differs (kept) in orphan`)
 	here.has("a/b/deep/kv/data/x/y", `"version":4`)
 	here.has("a/b/deep/kv/data/gone", "mine")

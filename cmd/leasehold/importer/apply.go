@@ -142,17 +142,33 @@ func (item *Item) apply(ctx context.Context) {
 		}
 	}
 	switch err := item.write(ctx); {
+	case err != nil && ctx.Err() != nil && item.Values != nil:
+		item.Reason = "interrupted: more may have been written; " + item.Reason
 	case err != nil && ctx.Err() != nil:
 		item.Reason = "interrupted: it may have been written"
 	case err != nil:
 		item.Result, item.Reason = Refused, err.Error()
-	case item.Values != nil && item.Values.Differ > 0 && item.Values.Written < item.Values.New+item.Values.Differ:
-		item.Result = Kept
+	case item.Values != nil:
+		item.setTreeResult()
 	case item.Status == Differs:
 		item.Result = Overwritten
 	case item.Status == Paused:
 		item.Result = Resumed
 	default:
 		item.Result = Created
+	}
+}
+
+// setTreeResult goes by what was written, not by the plan: either server may have changed since.
+func (item *Item) setTreeResult() {
+	switch n := item.Values; {
+	case n.Overwritten > 0:
+		item.Result = Overwritten
+	case n.Written > 0:
+		item.Result = Created
+	case n.StillDiffer > 0:
+		item.Result = Kept
+	default:
+		item.Status, item.Result = Same, ""
 	}
 }

@@ -131,6 +131,7 @@ func (t *tree) count(key string, status Status, writable bool, err error) {
 
 func (t *tree) describe() {
 	n, status := t.item.Values, Same
+	n.StillDiffer = n.Differ
 	slices.Sort(t.differ)
 	slices.Sort(t.failed)
 	text := counts("values: ", map[Status]int{New: n.New, Same: n.Same, Differs: n.Differ, Failed: n.Failed}, New, Same, Differs, Failed)
@@ -149,51 +150,78 @@ func (t *tree) describe() {
 	t.item.set(status, "%s", text)
 }
 
+// write copies the values that are due, and sets the tree's reason to what became of them.
 func (t *tree) write(ctx context.Context, compare copier) error {
 	t.mount.here = true
+	n, differ := t.item.Values, map[string]bool{}
+	for _, key := range t.differ {
+		differ[key] = true
+	}
 	t.progress.each(ctx, len(t.due), func(i int) {
-		tried, err := t.copy(ctx, compare, t.due[i])
-		if tried && err != nil && ctx.Err() == nil {
+		key := t.due[i]
+		replaced, after, err := t.copy(ctx, compare, key)
+		if replaced != "" && err != nil && ctx.Err() == nil {
 			// After a failover, check-and-set refuses the repetition of a write whose answer was lost.
-			if status, _, again := compare(ctx, t.due[i]); again == nil && status == Same {
-				err = nil
+			if status, _, again := compare(ctx, key); again == nil && status == Same {
+				after, err = Same, nil
 			} else if again == nil && status == New {
-				_, err = t.copy(ctx, compare, t.due[i])
+				_, after, err = t.copy(ctx, compare, key)
 			}
-		}
-		if !tried && err == nil {
-			return // someone else has written it meanwhile
 		}
 		t.mu.Lock()
 		defer t.mu.Unlock()
+		delete(differ, key)
 		if err != nil {
-			t.fail(t.due[i], err)
-		} else {
-			t.item.Values.Written++
+			t.fail(key, err)
+			return
+		}
+		if replaced != "" {
+			n.Written++
+		}
+		if replaced == Differs {
+			n.Overwritten++
+		}
+		if after == Differs {
+			differ[key], t.item.missing = true, append(t.item.missing, key)
 		}
 	})
 	t.warnOfRemarks()
-	if slices.Sort(t.failed); len(t.failed) > 0 {
-		return fmt.Errorf("%d values written; failed: %s", t.item.Values.Written, some(t.failed))
+	t.describeWrites(slices.Sorted(maps.Keys(differ)))
+	if len(t.failed) > 0 {
+		return errors.New(t.item.Reason)
 	}
 	return ctx.Err()
 }
 
-// copy writes a value if that is still due, and reads it back.
-func (t *tree) copy(ctx context.Context, compare copier, key string) (tried bool, err error) {
+func (t *tree) describeWrites(differ []string) {
+	n := t.item.Values
+	n.StillDiffer = len(differ)
+	written := map[Result]int{Created: n.Written - n.Overwritten, Overwritten: n.Overwritten}
+	text := cmp.Or(counts("values: ", written, Created, Overwritten), "no value was copied")
+	if len(differ) > 0 {
+		text += fmt.Sprintf("; %d still different: %s", len(differ), some(differ))
+	}
+	if slices.Sort(t.failed); len(t.failed) > 0 {
+		text += "; failed: " + some(t.failed)
+	}
+	t.item.Reason = text
+}
+
+// copy writes a value if that is still due, and reads it back. replaced is its status before the write; "" if none was tried.
+func (t *tree) copy(ctx context.Context, compare copier, key string) (replaced, after Status, err error) {
 	before, write, err := compare(ctx, key)
 	if due := before == New || before == Differs && t.options.Overwrite; err != nil || !due || write == nil {
-		return false, err
+		return "", before, err
 	}
 	if err := write(); err != nil {
-		return true, err
+		return before, "", err
 	}
-	after, write, err := compare(ctx, key)
+	after, write, err = compare(ctx, key)
 	ownHistory := before == Differs && write == nil // an overwrite keeps the earlier versions here, and a warning says so
 	if err == nil && after != Same && !ownHistory {
 		err = errors.New("it was written, but differs when it is read back")
 	}
-	return true, err
+	return before, after, err
 }
 
 // both reads a path below the mount at the two servers.

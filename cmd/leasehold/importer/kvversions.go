@@ -125,7 +125,8 @@ func (s *secret) compareVersions(ctx context.Context) (Status, func(context.Cont
 			status, err := s.compareHistory(ctx, last-1)
 			return status, nil, err
 		case next.time("created_time").After(s.here.time("updated_time")): // it has changed there since it was copied
-			return Differs, s.copyVersions, nil
+			_, err := s.compareListed(ctx, reached+s.offset-1) // for its remark
+			return Differs, s.copyVersions, err
 		}
 		return New, s.copyVersions, nil
 	}
@@ -138,7 +139,11 @@ func (s *secret) compareVersions(ctx context.Context) (Status, func(context.Cont
 		return status, nil, err
 	}
 	if latest != nil {
-		return Differs, func(ctx context.Context) error { return s.putVersion(ctx, reached+1, latest) }, nil
+		if reached+s.offset > last {
+			s.remark(s.key, versionsOnlyHere)
+		}
+		_, err := s.compareListed(ctx, reached+s.offset) // for its remark: the write changes none of these
+		return Differs, func(ctx context.Context) error { return s.putVersion(ctx, reached+1, latest) }, err
 	}
 	s.remark(s.versionName(reached), "the latest version of these secrets is deleted at the old server, so -overwrite deletes the latest "+
 		`one here, even if it was written only here; "kv undelete" restores it`)
@@ -162,8 +167,16 @@ func (s *secret) remarkOnDestroyed() (found bool) {
 	return found
 }
 
-// compareHistory compares the versions up to a number with those of the same numbers here, and looks for further ones.
+// compareHistory compares the versions up to a number, and looks for further ones here.
 func (s *secret) compareHistory(ctx context.Context, upTo int) (Status, error) {
+	if status, err := s.compareListed(ctx, upTo); status != Same {
+		return status, err
+	}
+	return s.compareUnlisted(ctx)
+}
+
+// compareListed compares the old server's versions up to a number with those of the same numbers here.
+func (s *secret) compareListed(ctx context.Context, upTo int) (Status, error) {
 	for _, n := range versionNumbers(s.old) {
 		if n > upTo {
 			break
@@ -182,8 +195,10 @@ func (s *secret) compareHistory(ctx context.Context, upTo int) (Status, error) {
 			return Differs, nil
 		}
 	}
-	return s.compareUnlisted(ctx)
+	return Same, nil
 }
+
+const versionsOnlyHere = "these secrets have versions that only the new server has, and an import does not remove them"
 
 // compareUnlisted looks for readable versions here that the old server does not list: it has dropped them, or never had them.
 func (s *secret) compareUnlisted(ctx context.Context) (Status, error) {
@@ -196,7 +211,7 @@ func (s *secret) compareUnlisted(ctx context.Context) (Status, error) {
 			return "", err
 		}
 		if here != nil {
-			s.remark(s.key, "these secrets have versions that only the new server has, and an import does not remove them")
+			s.remark(s.key, versionsOnlyHere)
 			return Differs, nil
 		}
 	}

@@ -3,6 +3,8 @@ package importer
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -191,6 +193,24 @@ func settingsOf(entry values) values {
 	return settings
 }
 
+// addUnset adds an empty value for each setting that only the mount here shows: a Leasehold leaves out those that are not set.
+// A null would not clear them.
+func addUnset(want, have values) {
+	for name, value := range have {
+		if _, shown := want[name]; shown {
+			continue
+		}
+		switch value.(type) {
+		case json.Number:
+			want[name] = json.Number("0")
+		case string:
+			want[name] = ""
+		case []any:
+			want[name] = []any{}
+		}
+	}
+}
+
 // compareMount sets the status of a mount, and how it is enabled or tuned. route is its path below the namespace's sys/.
 func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here values) {
 	item, path, table := m.item, m.namespace.path+route, p.routeFields(route+"/tune")
@@ -216,6 +236,9 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 		}
 	}
 	have, _ := known(table, settingsHere)
+	if p.from.leasehold {
+		addUnset(want, have)
+	}
 	item.warnOfUncompared(table, want, have)
 	warnOfFixedFlags(item, here)
 	changed := differences(table, want, have, nil)
@@ -252,8 +275,11 @@ func (p *Plan) enable(ctx context.Context, m *mount, path string, settings value
 		return err
 	}
 	created, err := p.to.read(ctx, path)
+	if err != nil {
+		return fmt.Errorf("it was written, but could not be read back: %w", err)
+	}
 	m.accessorHere = created.text("accessor")
-	return err
+	return nil
 }
 
 // ttlsOf returns the TTLs that a mount with these settings has here, in seconds.

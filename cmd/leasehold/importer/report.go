@@ -32,7 +32,7 @@ const (
 	Created     Result = "created"
 	Overwritten Result = "overwritten"
 	Resumed     Result = "resumed"
-	Kept        Result = "kept"    // it differs, and was not overwritten
+	Kept        Result = "kept"    // it differs, and nothing of it was written
 	Skipped     Result = "skipped" // what it needs was not written, or the import was interrupted
 	Refused     Result = "failed"
 )
@@ -89,11 +89,14 @@ type Loss struct {
 
 // Values counts the values of a kv tree.
 type Values struct {
-	New     int `json:"new"`
-	Same    int `json:"same"`
-	Differ  int `json:"differ"`
-	Failed  int `json:"failed"`
-	Written int `json:"written"`
+	New    int `json:"new"`
+	Same   int `json:"same"`
+	Differ int `json:"differ"` // before Apply
+	Failed int `json:"failed"`
+
+	Written     int `json:"written"`
+	Overwritten int `json:"overwritten"`  // those of Written that differed
+	StillDiffer int `json:"still_differ"` // now, whether they were overwritten or not
 }
 
 func (item *Item) set(status Status, format string, args ...any) {

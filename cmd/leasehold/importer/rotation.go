@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -175,5 +176,8 @@ func (p *Plan) rotate(ctx context.Context, item *Item, mount string) error {
 	if err := p.send(ctx, item, mount+"rotate-role/"+item.name, values{}); err != nil {
 		return err
 	}
-	return p.send(context.WithoutCancel(ctx), item, item.Path, values{pausedField: false})
+	if err := p.send(context.WithoutCancel(ctx), item, item.Path, values{pausedField: false}); err != nil {
+		return fmt.Errorf("its password was rotated, but it may still be paused: %w", err)
+	}
+	return nil
 }
