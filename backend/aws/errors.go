@@ -59,6 +59,11 @@ type failure struct {
 func (f *failure) Error() string { return f.text }
 func (f *failure) Unwrap() error { return f.cause }
 
+// rejectsOnlyThisCall reports whether AWS works and accepts the mount's credentials, as when it denies one role or throttles.
+func (f *failure) rejectsOnlyThisCall() bool {
+	return f.denied && !slices.Contains(keyCodes, f.code) && !slices.Contains(signatureCodes, f.code) && !strings.HasPrefix(f.code, "Expired")
+}
+
 // newFailure converts an error of the SDK, whose own texts are long and may quote secrets.
 func newFailure(action string, err error, secrets []string) *failure {
 	f := &failure{action: action, cause: err}
@@ -184,6 +189,8 @@ func callerError(err error) error {
 	e := &lease.Error{Code: lease.Upstream, Message: f.reason, Err: explanation{f}}
 	if slices.Contains(requestCodes, f.code) {
 		e.Code = lease.Invalid
+	} else if f.rejectsOnlyThisCall() {
+		e.Err = backend.Refusal(e.Err)
 	}
 	switch {
 	case f.action == "sts:AssumeRole" && strings.Contains(f.detail, "role chaining"):
@@ -204,9 +211,15 @@ func callerError(err error) error {
 // destroyError returns the error of a destruction. No answer of AWS is final: permissions can be restored, limits raised, keys
 // replaced.
 func destroyError(err error) error {
-	var f *failure
-	if errors.As(err, &f) && f.pause > 0 {
-		return backend.RetryAfter(f, f.pause)
+	f, ok := errors.AsType[*failure](err)
+	if !ok {
+		return err
+	}
+	if f.pause > 0 {
+		err = backend.RetryAfter(f, f.pause)
+	}
+	if f.rejectsOnlyThisCall() {
+		err = backend.Refusal(err)
 	}
 	return err
 }
