@@ -14,8 +14,8 @@ import (
 // defaultVersions is the number of versions that are kept if neither a secret nor its engine has max_versions.
 const defaultVersions = 10
 
-// unfinishedMark is the custom metadata of a secret while its max_versions is raised for the copy. It tells an interrupted copy from
-// a setting of the operator.
+// unfinishedMark is the custom metadata of a secret during a copy that raises its max_versions or fills versions. It tells an
+// interrupted copy from what the operator has set or destroyed.
 const unfinishedMark = "leasehold_import_unfinished"
 
 // versionNumbers returns the numbers of the versions that a secret's metadata lists, in ascending order.
@@ -29,11 +29,16 @@ func versionNumbers(metadata values) (numbers []int) {
 	return numbers
 }
 
-// span counts the versions from the oldest one that is not destroyed to the latest.
+// span is the max_versions that keeps all versions of both servers during the copy, except the expendable ones.
 func (s *secret) span() int {
-	for _, n := range versionNumbers(s.old) {
-		if !s.old.object("versions").object(strconv.Itoa(n)).has("destroyed") {
-			return s.old.number("current_version") - n + 1
+	return max(spanOf(s.old, 0, s.old.number("current_version")), spanOf(s.here, s.expendable, s.end))
+}
+
+// spanOf counts the versions up to latest, from the oldest one above a number that is not destroyed.
+func spanOf(metadata values, above, latest int) int {
+	for _, n := range versionNumbers(metadata) {
+		if n > above && !metadata.object("versions").object(strconv.Itoa(n)).has("destroyed") {
+			return latest - n + 1
 		}
 	}
 	return 0
@@ -43,11 +48,14 @@ func (s *secret) span() int {
 // and Vault applies the engine's limit if that is the larger one.
 func (s *secret) exceedsLimit() bool { return s.span() > cmp.Or(s.old.number("max_versions"), s.keeps) }
 
+// limit is the max_versions with which the versions are written.
+func (s *secret) limit() int { return max(s.span(), cmp.Or(s.old.number("max_versions"), s.keeps)) }
+
 func (s *secret) unfinished() bool { return s.here.object("custom_metadata").has(unfinishedMark) }
 
 // withRaisedLimit copies the versions first and the settings last: a lower max_versions drops nothing before the next write.
 func (s *secret) withRaisedLimit(ctx context.Context, settings values, versions func(context.Context) error) error {
-	raised, limit := values{}, max(s.span(), s.old.number("max_versions"), s.keeps)
+	raised, limit := values{}, s.limit()
 	raised.merge(settings)
 	raised["max_versions"], raised["custom_metadata"] = limit, values{unfinishedMark: "true"}
 	if !s.unfinished() || s.here.number("max_versions") < limit {

@@ -21,9 +21,12 @@ const maxFilled = 1000
 // server cannot show is written empty, and destroyed.
 type secret struct {
 	*tree
-	key       string
-	old, here values // the metadata
-	offset    int    // a version's number at the old server, minus that here
+	key        string
+	old, here  values // the metadata
+	offset     int    // a version's number at the old server, minus that here
+	end        int    // the number of the latest version here, once the versions are written
+	expendable int    // versions here up to this number may be dropped by the write, as they were at the old server
+	halfFilled bool   // the latest version here was written empty, and is still to be destroyed
 }
 
 // compareSecret is the copier of version 2. A secret whose copy was interrupted counts as new.
@@ -32,7 +35,7 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	if old == nil || err != nil {
 		return "", nil, err
 	}
-	s := &secret{tree: t, key: key, old: old, here: here}
+	s := &secret{tree: t, key: key, old: old, here: here, end: here.number("current_version")}
 	if oldest := old.number("oldest_version"); oldest > maxFilled {
 		s.offset = oldest - 1
 		s.remark(key, fmt.Sprintf("these secrets have more than %d dropped versions, so their versions are renumbered", maxFilled))
@@ -40,10 +43,10 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	table := t.mount.fields("metadata/" + key)
 	want, unknown := known(table, old)
 	have, _ := known(table, here)
-	s.remarkOnSettings(unknown)
 	unfinished := s.unfinished()
 	changed := differences(table, want, have, nil)
 	status, versions, err := s.compareVersions(ctx)
+	s.remarkOnSettings(unknown)
 	if err == nil && status != New && s.remarkOnDestroyed() {
 		status = Differs
 	}
@@ -68,7 +71,7 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	}
 	return status, func() error {
 		settings := request(table, want, have)
-		if unfinished || versions != nil && s.exceedsLimit() {
+		if unfinished || versions != nil && (s.exceedsLimit() || s.mayFill()) {
 			return s.withRaisedLimit(ctx, settings, versions)
 		}
 		if changed != nil || here == nil && !old.has("current_version") {
@@ -103,42 +106,34 @@ func (s *secret) wouldGetAnEnd() bool {
 // compareVersions also returns how to write the versions; nil if there is nothing to write.
 func (s *secret) compareVersions(ctx context.Context) (Status, func(context.Context) error, error) {
 	last, reached := s.old.number("current_version"), s.here.number("current_version")
-	switch {
-	case s.here != nil && reached == 0 && last == 0:
+	if s.here != nil && reached == 0 && last == 0 {
 		return Same, nil, nil
-	case reached == 0:
-		return New, s.copyVersions, nil
+	}
+	if err := s.findHalfFilled(ctx); err != nil {
+		return "", nil, err
+	}
+	if reached == 0 || reached+s.offset < last || s.halfFilled {
+		s.end = last - s.offset
+		status, err := s.compareBeginning(ctx)
+		return status, s.copyVersions, err
 	}
 	latestHere, err := s.version(ctx, s.to, s.here, reached)
 	if err != nil {
 		return "", nil, err
-	}
-	atSameNumber, err := s.version(ctx, s.from, s.old, min(reached+s.offset, last))
-	if err != nil {
-		return "", nil, err
-	}
-	filler := atSameNumber == nil && latestHere != nil && len(latestHere) == 0
-	if follows := reached+s.offset <= last && (filler || reflect.DeepEqual(atSameNumber, latestHere)); follows {
-		next := s.old.object("versions").object(strconv.Itoa(reached + s.offset + 1))
-		switch {
-		case reached+s.offset == last && !filler:
-			status, err := s.compareHistory(ctx, last-1)
-			return status, nil, err
-		case next.time("created_time").After(s.here.time("updated_time")): // it has changed there since it was copied
-			_, err := s.compareListed(ctx, reached+s.offset-1) // for its remark
-			return Differs, s.copyVersions, err
-		}
-		return New, s.copyVersions, nil
 	}
 	latest, err := s.version(ctx, s.from, s.old, last)
 	if err != nil {
 		return "", nil, err
 	}
 	if reflect.DeepEqual(latest, latestHere) {
+		if reached+s.offset == last { // these two are compared
+			last--
+		}
 		status, err := s.compareHistory(ctx, last)
 		return status, nil, err
 	}
 	if latest != nil {
+		s.end++
 		if reached+s.offset > last {
 			s.remark(s.key, versionsOnlyHere)
 		}
@@ -151,6 +146,85 @@ func (s *secret) compareVersions(ctx context.Context) (Status, func(context.Cont
 		return s.put(ctx, "delete/"+s.key, values{"versions": []int{reached}})
 	}, nil
 }
+
+// findHalfFilled recognizes the rest of an interrupted fill, which then counts as destroyed. Without the mark of a copy, an empty
+// version is somebody's value.
+func (s *secret) findHalfFilled(ctx context.Context) error {
+	reached := s.here.number("current_version")
+	if !s.unfinished() || reached+s.offset > s.old.number("current_version") {
+		return nil
+	}
+	here, err := s.version(ctx, s.to, s.here, reached)
+	if err != nil || here == nil || len(here) > 0 {
+		return err
+	}
+	old, err := s.version(ctx, s.from, s.old, reached+s.offset)
+	if err == nil && old == nil {
+		s.halfFilled = true
+		s.here.object("versions").object(strconv.Itoa(reached))["destroyed"] = true
+	}
+	return err
+}
+
+// compareBeginning compares a secret that has fewer versions here. It is new only if an interrupted copy explains all of them.
+func (s *secret) compareBeginning(ctx context.Context) (Status, error) {
+	reached := s.here.number("current_version")
+	if reached == 0 {
+		return New, nil
+	}
+	if status, err := s.compareListed(ctx, reached+s.offset); status != Same {
+		return status, err
+	}
+	drops, err := s.planDrops(ctx)
+	if err != nil {
+		return "", err
+	}
+	if status, err := s.compareUnlisted(ctx); status != Same || drops {
+		return Differs, err
+	}
+	// Two versions that cannot be read need not be the same. A copy deletes none, and ends in a destroyed one only under its mark.
+	for _, n := range versionNumbers(s.here) {
+		switch about := s.here.object("versions").object(strconv.Itoa(n)); {
+		case about.has("destroyed"):
+			if n == reached && !s.unfinished() {
+				return Differs, nil
+			}
+		case about.has("deletion_time"): // it may be in the future
+			if value, err := s.version(ctx, s.to, s.here, n); value == nil {
+				return Differs, err
+			}
+		}
+	}
+	next := s.old.object("versions").object(strconv.Itoa(reached + s.offset + 1))
+	if next.time("created_time").After(s.here.time("updated_time")) { // it has changed there since it was copied
+		return Differs, nil
+	}
+	return New, nil
+}
+
+// planDrops lets an earlier copy follow the old server, which has dropped its oldest versions since. It names those that the write
+// drops here, and reports whether there are any. Only a latest version that both servers show proves that it is such a copy.
+func (s *secret) planDrops(ctx context.Context) (found bool, err error) {
+	reached, listed := s.here.number("current_version"), versionNumbers(s.old)
+	if !slices.Contains(listed, reached+s.offset) {
+		return false, nil
+	}
+	if latest, err := s.version(ctx, s.to, s.here, reached); latest == nil { // compareListed has compared it
+		return false, err
+	}
+	s.expendable = max(0, listed[0]-s.offset-1)
+	for _, n := range versionNumbers(s.here) {
+		if s.drops(n) && !s.here.object("versions").object(strconv.Itoa(n)).has("destroyed") {
+			s.remark(s.versionName(n), "the old server has dropped these versions, so -overwrite drops them here for good, unless you "+
+				"raise max_versions there")
+			found = true
+		}
+	}
+	return found, nil
+}
+
+// drops reports whether writing the versions drops one that is here.
+func (s *secret) drops(n int) bool { return n <= min(s.expendable, s.end-s.limit()) }
 
 func (s *secret) versionName(n int) string { return fmt.Sprintf("%s (version %d)", s.key, n) }
 
@@ -203,7 +277,7 @@ const versionsOnlyHere = "these secrets have versions that only the new server h
 // compareUnlisted looks for readable versions here that the old server does not list: it has dropped them, or never had them.
 func (s *secret) compareUnlisted(ctx context.Context) (Status, error) {
 	for _, n := range versionNumbers(s.here) {
-		if s.old.object("versions").object(strconv.Itoa(n+s.offset)) != nil {
+		if s.old.object("versions").object(strconv.Itoa(n+s.offset)) != nil || s.drops(n) {
 			continue
 		}
 		here, err := s.version(ctx, s.to, s.here, n)
@@ -243,14 +317,19 @@ func versionBody(n int, value values) values {
 // copyVersions writes the versions that are not here yet.
 func (s *secret) copyVersions(ctx context.Context) error {
 	reached := s.here.number("current_version")
-	for n := max(reached, 1); n+s.offset <= s.old.number("current_version"); n++ {
+	if s.halfFilled {
+		if err := s.destroyFiller(ctx, reached); err != nil {
+			return err
+		}
+	}
+	for n := reached + 1; n <= s.end; n++ {
 		value, err := s.version(ctx, s.from, s.old, n+s.offset)
 		switch {
 		case err != nil:
-		case value != nil && n > reached:
+		case value != nil:
 			err = s.putVersion(ctx, n, value)
-		case value == nil:
-			err = s.fill(ctx, n, n > reached)
+		default:
+			err = s.fill(ctx, n)
 		}
 		if err != nil {
 			return err
@@ -259,17 +338,27 @@ func (s *secret) copyVersions(ctx context.Context) error {
 	return nil
 }
 
+// mayFill reports whether one of the versions that are not here yet may be unreadable at the old server.
+func (s *secret) mayFill() bool {
+	for n := s.here.number("current_version") + s.offset + 1; n <= s.old.number("current_version"); n++ {
+		if about := s.old.object("versions").object(strconv.Itoa(n)); about == nil || about.has("destroyed") || about.has("deletion_time") {
+			return true
+		}
+	}
+	return false
+}
+
 // fill puts a destroyed version in the place of one that cannot be read.
-func (s *secret) fill(ctx context.Context, n int, missing bool) error {
+func (s *secret) fill(ctx context.Context, n int) error {
+	if err := s.putVersion(ctx, n, values{}); err != nil {
+		return err
+	}
+	return s.destroyFiller(ctx, n)
+}
+
+func (s *secret) destroyFiller(ctx context.Context, n int) error {
 	if about := s.old.object("versions").object(strconv.Itoa(n + s.offset)); about != nil && !about.has("destroyed") {
 		s.remark(s.key, "deleted versions cannot be read, and are imported as destroyed")
-	}
-	if missing {
-		if err := s.putVersion(ctx, n, values{}); err != nil {
-			return err
-		}
-	} else if value, err := s.version(ctx, s.to, s.here, n); err != nil || value == nil || len(value) > 0 {
-		return err // only an empty version is the rest of an interrupted fill
 	}
 	return s.put(ctx, "destroy/"+s.key, values{"versions": []int{n}})
 }
