@@ -169,6 +169,16 @@ func Paths() (paths []string) {
 	return paths
 }
 
+// SudoLists returns those of Paths whose list requires sudo.
+func SudoLists() (paths []string) {
+	for _, ep := range routesByPath().all {
+		if row := ep.rows[opList]; row != nil && row.access == sudo {
+			paths = append(paths, ep.path)
+		}
+	}
+	return paths
+}
+
 // Lists reports whether a path outside of mounts can be listed.
 func Lists(path string) bool {
 	ep, _ := routesByPath().find(strings.Trim(path, "/"))

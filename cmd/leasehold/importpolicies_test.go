@@ -262,3 +262,16 @@ func TestCallersMoveOnlyPartlyInDoubt(t *testing.T) {
 	here.write(`auth/approle/role/app {"token_policies":["shop"]}`)
 	runImport(old.side, here.readOnly(), 0).says("auth/approle/role/app | differs | {partly the role differs here in token_policies")
 }
+
+func TestPlanWarnsOfListsThatSudoAllows(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.setPolicies(map[string]string{"default": openBaoDefault,
+		"audit":  rules("auth/* read list", "auth/+/accessors list sudo"),
+		"leases": rules("sys/* list", "sys/leases/lookup/+/creds list sudo"),
+		"plain":  rules("kv1/* read list", "kv1/+/keys list sudo")})
+	got := runImport(old.side, here, 0, "-apply")
+	got.says("sys/policies/acl/audit | grants more | LIST of auth/*/accessors/\nsys/policies/acl/leases | grants more")
+	got.warnsNotOf("plain")
+	token := here.write(`auth/token/create {"policies":["audit"]}`).Auth.ClientToken
+	(&side{t, here.address, token}).has("auth/token/accessors?list=true", `"keys"`)
+}

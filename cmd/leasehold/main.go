@@ -102,7 +102,7 @@ func checkPolicy(text string) ([]string, error) {
 
 func importAPI() importer.API {
 	return importer.API{Engines: all.Specs(), Route: httpapi.WriteFields, Lists: httpapi.Lists, CheckBody: httpapi.CheckBody,
-		Paths: httpapi.Paths(), CheckWrite: httpapi.CheckWrite, DryRun: dryrun.Check, Plugins: all.Plugins()}
+		Paths: httpapi.Paths(), SudoLists: httpapi.SudoLists(), CheckWrite: httpapi.CheckWrite, DryRun: dryrun.Check, Plugins: all.Plugins()}
 }
 
 // commands are the subcommands that need more packages of this module than the client.

@@ -41,6 +41,8 @@ type API struct {
 	Route func(path string) (fields *field.Table, exists bool)
 	// Lists reports whether a path outside of mounts can be listed.
 	Lists func(path string) bool
+	// SudoLists are those of Paths whose list needs sudo.
+	SudoLists []string
 	// CheckBody returns why a JSON body exceeds the limits of a request.
 	CheckBody func(body []byte) error
 	// CheckWrite returns why a write outside of mounts would be refused. namespace is a path with its final slash, or empty.

@@ -105,15 +105,18 @@ func (p *Plan) compareListing(set []*aclPolicy) (lost []string) {
 			continue
 		}
 		acl := at.acl(rules)
-		here, oldRule := acl.Check(policy.Request{Path: at.path, Capability: policy.List}), listRuleOfVault(acl, at.path)
-		shown := strings.ReplaceAll(at.path, string(unusual), "*")
-		switch allowed := at.capabilities(rules, oldRule).Has(policy.List); {
-		case allowed && !here.Allowed && here.Rule != oldRule:
-			lost = append(lost, "they can no longer list "+shown)
-		case !allowed && here.Allowed:
-			for i, r := range rules {
-				if at.pattern(r) == here.Rule && r.Capabilities.Has(policy.List) {
-					warnOfListing(owners[i], ownerOf(at, oldRule), shown)
+		oldRule, shown := listRuleOfVault(acl, at.path), strings.ReplaceAll(at.path, string(unusual), "*")
+		granted := at.capabilities(rules, oldRule)
+		for _, sudo := range slices.Compact([]bool{false, p.mayNeedSudo(at.path)}) {
+			here := acl.Check(policy.Request{Path: at.path, Capability: policy.List, Sudo: sudo})
+			switch allowed := granted.Has(policy.List) && (!sudo || granted.Has(policy.Sudo)); {
+			case allowed && !here.Allowed && here.Rule != oldRule:
+				lost = append(lost, "they can no longer list "+shown)
+			case !allowed && here.Allowed:
+				for i, r := range rules {
+					if at.pattern(r) == here.Rule && (r.Capabilities.Has(policy.List) || sudo && r.Capabilities.Has(policy.Sudo)) {
+						warnOfListing(owners[i], ownerOf(at, oldRule), shown)
+					}
 				}
 			}
 		}
@@ -121,6 +124,26 @@ func (p *Plan) compareListing(set []*aclPolicy) (lost []string) {
 	slices.Sort(lost)
 	p.listings[key] = slices.Compact(lost)
 	return p.listings[key]
+}
+
+// mayNeedSudo reports whether a folder stands for one whose list needs sudo.
+func (p *Plan) mayNeedSudo(folder string) bool {
+	var pattern placedRule
+	for _, s := range literalSteps(folder) {
+		if s.char == unusual {
+			s = step{many: true}
+		}
+		pattern.steps = append(pattern.steps, s)
+	}
+	var routes []route
+	for _, path := range p.options.API.SudoLists {
+		r := parseRoute(path)
+		r.slashes, r.lists = true, true
+		routes = append(routes, r)
+	}
+	return slices.ContainsFunc(p.namespaces, func(ns *namespace) bool {
+		return slices.ContainsFunc(newArea(ns.path, routes).routes, pattern.meets)
+	})
 }
 
 func warnOfListing(granting, limiting *aclPolicy, folder string) {
