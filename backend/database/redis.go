@@ -33,7 +33,7 @@ func (s ruleScript) render(map[string]string) ([]string, error) { return s, nil 
 func (redisDialect) parse(p purpose, texts []string) (script, error) {
 	if p != forCreation {
 		if !blank(texts) {
-			return nil, errors.New("Redis does not support them: leave them out")
+			return nil, errors.New("they are not supported for Redis: leave them out")
 		}
 		return ruleScript(nil), nil
 	}

@@ -15,7 +15,7 @@ func TestWrongAndDangerousRulesAreNamed(t *testing.T) {
 	_, err := m.try("roles/app", params{"creation_statements": `["nopass"]`})
 	wantText(t, err, "creation_statements: rule 1 (nopass)")
 	_, err = m.try("roles/app", params{"revocation_statements": "ACL DELUSER"})
-	wantText(t, err, "Redis does not support them")
+	wantText(t, err, "not supported for Redis")
 	wantText(t, m.write("roles/app", params{"creation_statements": []any{"~*", "+@all", "(+get ~a)"}}), "after its lease has ended")
 	wantText(t, m.issue().warnings, "after its lease has ended")
 	m.write("roles/app", params{"creation_statements": `["~*", "+@raed"]`})
