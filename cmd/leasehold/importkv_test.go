@@ -133,3 +133,32 @@ func TestPlanNamesWhatWasRemovedAtTheOldServer(t *testing.T) {
 	plan.says(gone)
 	plan.hides("does not destroy")
 }
+
+func TestImportNamesSecretsThatLoseTheirEnd(t *testing.T) {
+	old, here := startSide(t), startSide(t)
+	old.write(`sys/mounts/kv {"type":"kv-v2"}
+		kv/metadata/app {"delete_version_after":"1h"}
+		kv/data/app {"data":{"a":"b"}}
+		kv/metadata/app {"delete_version_after":"0s"}
+		kv/data/deleted {"data":{"a":"b"}}
+		kv/delete/deleted {"versions":[1]}
+		kv/metadata/limited {"delete_version_after":"1h"}
+		kv/data/limited {"data":{"a":"b"}}`)
+	runImport(old, here, 0, "-apply").says("kv/ | stay until you delete them: app]")
+	here.has("kv/metadata/app", `"deletion_time":""`)
+}
+
+func TestImportNamesSecretsThatGetAnEndFromTheEngineHere(t *testing.T) {
+	old, here := startSide(t), startSide(t)
+	old.write(`sys/mounts/differs {"type":"kv-v2"}
+		differs/config {"max_versions":5}
+		differs/data/app {"data":{"a":"b"}}
+		sys/mounts/unset {"type":"kv-v2"}
+		unset/data/app {"data":{"a":"b"}}`)
+	here.write(`sys/mounts/differs {"type":"kv-v2"}
+		differs/config {"delete_version_after":"1h"}
+		sys/mounts/unset {"type":"kv-v2"}
+		unset/config {"delete_version_after":"1h"}`)
+	runImport(old, here, 0, "-apply").says(`differs/ | deletes them only here | copied: app]
+		unset/ | deletes them only here | copied: app]`)
+}

@@ -275,3 +275,27 @@ func TestPlanWarnsOfListsThatSudoAllows(t *testing.T) {
 	token := here.write(`auth/token/create {"policies":["audit"]}`).Auth.ClientToken
 	(&side{t, here.address, token}).has("auth/token/accessors?list=true", `"keys"`)
 }
+
+func TestImportSaysThatATokenRoleLosesATemplateValue(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	const own, other = "auth_approle_87e25bcc", "auth_userpass_72b61a6a"
+	old.setPolicies(map[string]string{"default": openBaoDefault, "maker": rules("auth/token/create/job update"),
+		"home": rules("kv1/{{identity.entity.aliases." + other + ".name}}/* read")})
+	old.set(`LIST auth/token/roles {"keys":["job"]}
+		GET auth/token/roles/job {"allowed_policies":["home"]}
+		LIST identity/entity/id {"keys":["e"]}
+		GET identity/entity/id/e {"id":"e","aliases":[{"mount_accessor":"` + other + `"}]}`)
+	runImport(old.side, here.readOnly(), 0).says("auth/token/roles/job | {yes")
+	old.set(`GET identity/entity/id/e {"id":"e","aliases":[{"mount_accessor":"` + own + `"},{"mount_accessor":"` + other + `"}]}`)
+	runImport(old.side, here.readOnly(), 0).says(`auth/approle/role/home | {partly
+		auth/token/roles/job | {partly | gets no value from auth/userpass/`)
+}
+
+func TestImportWarnsOfAListThatTwoAllowedPoliciesGain(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	old.setPolicies(map[string]string{"default": openBaoDefault, "lists": rules("kv1/* list"), "reads": rules("kv1/pay read"),
+		"admin": rules("kv1/pay/ list")})
+	old.set(`LIST auth/token/roles {"keys":["job"]}
+		GET auth/token/roles/job {"allowed_policies":["lists","reads","admin"]}`)
+	runImport(old.side, here.readOnly(), 0).says("sys/policies/acl/lists | LIST of kv1/pay/")
+}

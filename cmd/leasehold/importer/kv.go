@@ -20,7 +20,7 @@ type tree struct {
 	*Plan
 	mount *mount
 	item  *Item
-	// deleteAfter is the engine's delete_version_after at the old server.
+	// deleteAfter is the engine's delete_version_after that applies here.
 	deleteAfter time.Duration
 	// keeps is the number of versions that the engine keeps here, of a secret without a limit of its own.
 	keeps int
@@ -38,7 +38,7 @@ func (p *Plan) readTree(ctx context.Context, m *mount, configs []*Item) {
 	t.item.Values = &Values{}
 	for _, config := range configs { // it says how many versions are kept
 		t.item.needs = append(t.item.needs, need{on: config})
-		t.deleteAfter = config.old.duration("delete_version_after")
+		t.deleteAfter = config.applies.duration("delete_version_after")
 		t.keeps = config.applies.number("max_versions")
 	}
 	root, compare := m.path, copier(t.compareValue)
@@ -46,6 +46,7 @@ func (p *Plan) readTree(ctx context.Context, m *mount, configs []*Item) {
 		root, compare = m.path+"metadata/", t.compareSecret
 		if m.here && configs == nil {
 			here, _ := p.to.read(ctx, m.path+"config") // settingsOnlyHere has reported an error
+			t.deleteAfter = here.duration("delete_version_after")
 			t.keeps = here.number("max_versions")
 		}
 		t.keeps = cmp.Or(t.keeps, defaultVersions)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // secretState are the fields of a secret's metadata that are not settings.
@@ -62,9 +63,8 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	case versions == nil:
 		return status, nil, nil
 	}
-	if status == New && s.wouldGetAnEnd() {
-		s.remark(key, "these secrets are older than their delete_version_after, so it deletes them only here; to keep them, clear it "+
-			"at the old server before they are copied")
+	if versions != nil && (status == New || t.options.Overwrite) {
+		s.remarkOnEnds()
 	}
 	if !t.applied { // the write has the same checks
 		err = s.checkLimits(ctx)
@@ -96,11 +96,21 @@ func (s *secret) remarkOnSettings(unknown []string) {
 	}
 }
 
-// wouldGetAnEnd reports whether the latest version was written before delete_version_after was set. The setting applies to the copy.
-func (s *secret) wouldGetAnEnd() bool {
-	latest := s.old.object("versions").object(strconv.Itoa(s.old.number("current_version")))
+// remarkOnEnds names a secret whose copy gains or loses a scheduled deletion. A copy gets its end from the settings that apply here.
+func (s *secret) remarkOnEnds() {
 	limited := s.deleteAfter > 0 || s.deleteAfter == 0 && s.old.duration("delete_version_after") > 0
-	return limited && latest != nil && !latest.has("deletion_time") && !latest.has("destroyed")
+	last := s.old.number("current_version")
+	for _, n := range versionNumbers(s.old) {
+		switch about := s.old.object("versions").object(strconv.Itoa(n)); {
+		case about.has("destroyed"):
+		case limited && n == last && !about.has("deletion_time"):
+			s.remark(s.key, "these secrets have no end at the old server, so delete_version_after deletes them only here; to keep them, "+
+				"clear it at each server that has it before they are copied")
+		case !limited && about.time("deletion_time").After(time.Now()):
+			s.remark(s.key, "the old server will delete versions of these secrets, but no delete_version_after applies here, so their "+
+				"copies stay until you delete them")
+		}
+	}
 }
 
 // compareVersions also returns how to write the versions; nil if there is nothing to write.

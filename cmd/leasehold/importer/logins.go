@@ -31,7 +31,7 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 	}
 	l.losses = l.lostWithDefault()
 	if !p.from.leasehold {
-		l.losses = slices.Concat(l.losses, l.limitedRules(), p.lostValues(l), l.refusedValues(), p.compareListing(l.policies))
+		l.losses = slices.Concat(l.losses, l.limitedRules(), p.lostValues(l), l.refusedValues(), p.lostListings(l))
 	}
 	for _, guard := range m.namespace.guards {
 		if l.guardedBy(guard) {
@@ -80,9 +80,6 @@ var literalAlias = regexp.MustCompile(`<identity\.entity\.aliases\.([^.<>]+)\.([
 // lostValues returns the rules whose templates take a value from another auth method. Vault finds it through the caller's entity;
 // here a token has only the values of its own login.
 func (p *Plan) lostValues(l *login) (lost []string) {
-	if l.mount.mountType == "token" { // its tokens inherit the values of their parent
-		return nil
-	}
 	rules := l.rulesWithout(nil)
 	for _, r := range rules {
 		for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
@@ -93,11 +90,39 @@ func (p *Plan) lostValues(l *login) (lost []string) {
 			// A policy for several auth methods has the same rule for each. Its value is not missed, unless an entity uses both.
 			twin := strings.ReplaceAll(r.Path, other.accessor, l.mount.accessor)
 			shared := slices.ContainsFunc(rules, func(o placedRule) bool { return o.Path == twin })
-			if !shared || restricts(r.Rule) || p.linked[[2]string{l.mount.accessor, other.accessor}] {
+			missed := !shared || restricts(r.Rule) || p.linked[[2]string{l.mount.accessor, other.accessor}]
+			if l.mount.mountType == "token" { // its tokens inherit the values of their parent, which may come from any auth method
+				missed = p.linkedToAnother(other.accessor)
+			}
+			if missed {
 				lost = append(lost, fmt.Sprintf("the rule for %s gets no value from %s here", asWritten(r.Path), other.path))
 			}
 		}
 	}
+	return slices.Compact(lost)
+}
+
+// linkedToAnother reports whether an entity has an alias at an auth method, and one at another.
+func (p *Plan) linkedToAnother(accessor string) bool {
+	for pair := range p.linked {
+		if pair[0] == accessor && pair[1] != accessor {
+			return true
+		}
+	}
+	return false
+}
+
+// lostListings is compareListing for a role. A token of a token role may have only some of the policies, so pairs are compared too.
+func (p *Plan) lostListings(l *login) []string {
+	lost := slices.Clone(p.compareListing(l.policies))
+	if l.mount.mountType == "token" {
+		for i, a := range l.policies {
+			for _, b := range l.policies[i+1:] {
+				lost = append(lost, p.compareListing([]*aclPolicy{a, b})...)
+			}
+		}
+	}
+	slices.Sort(lost)
 	return slices.Compact(lost)
 }
 
