@@ -26,6 +26,7 @@ var formatVerb = regexp.MustCompile(`%(\[\d+\])?[#+]?[-0-9.]*[a-z]`)
 var notForUsers = []string{
 	"a call between nodes has the wrong length",
 	"a newer leader has taken over",
+	"no time was left to test the connection",
 	"the lease changed meanwhile",
 	"this node's disk is not fit to take over",
 }
