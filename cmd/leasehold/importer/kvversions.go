@@ -48,7 +48,12 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 	changed := differences(table, want, have, nil)
 	status, versions, err := s.compareVersions(ctx)
 	s.remarkOnSettings(unknown)
-	if err == nil && status != New && s.remarkOnDestroyed() {
+	switch {
+	case err != nil, status == New:
+	case s.offset > 0 && status == Differs: // the offset grows with each write at the old server, so the numbers no longer line up
+		s.remark(key, "these secrets are renumbered and have changed since they were copied, so versions that are destroyed at the old "+
+			`server may still be readable here; remove them with "kv metadata delete" and import them again`)
+	case s.remarkOnDestroyed():
 		status = Differs
 	}
 	switch {
