@@ -62,6 +62,8 @@ type Mount struct {
 // TargetStatus is what is known about the target of a mount.
 type TargetStatus struct {
 	LastCall *TargetCall `json:"last_call"` // nil: the running nodes know of none
+	// DownConnections has the paths within the mount of the connections whose last calls have all failed.
+	DownConnections []string `json:"down_connections,omitempty"`
 }
 
 // TargetCall is a call to a target. Followers learn of it within a few seconds.
@@ -86,8 +88,6 @@ type Frozen struct {
 type TargetDown struct {
 	Since time.Time `json:"since"`
 	Error string    `json:"error"`
-	// Connections has the paths within the mount of those whose last calls have all failed. Only descriptions of mounts have it.
-	Connections []string `json:"connections,omitempty"`
 }
 
 // MountConfig is the tuning of a mount. In a list of mounts a TTL of 0 means the system's default; the response to

@@ -24,7 +24,8 @@ func (t targetStatus) of(m *lease.Mount) (status *client.TargetStatus, down *cli
 			Connection: call.Connection}
 	}
 	if d, connections := t.calls.Down(m); d != nil {
-		down = &client.TargetDown{Since: d.Since.Std(), Error: d.Error, Connections: connections}
+		down = &client.TargetDown{Since: d.Since.Std(), Error: d.Error}
+		status.DownConnections = connections
 	}
 	return status, down
 }

@@ -111,9 +111,9 @@ func TestAConnectionKeepsItsMountDownUntilItIsDeleted(t *testing.T) {
 		}
 		want := func(connections, up string) {
 			t.Helper()
-			down, _ := r.root("GET", "sys/mounts/target", "").data()["target_down"].(map[string]any)
-			if fmt.Sprint(down["connections"]) != connections {
-				t.Errorf("got target_down %v, want the connections %s", down, connections)
+			target, _ := r.root("GET", "sys/mounts/target", "").data()["target"].(map[string]any)
+			if fmt.Sprint(target["down_connections"]) != connections {
+				t.Errorf("got the target %v, want the connections %s down", target, connections)
 			}
 			wantLines(t, r.call("GET", "sys/metrics?format=prometheus", "", "").text, `leasehold_backend_up{mount="target/"} `+up)
 		}

@@ -75,14 +75,14 @@ func formatFrozen(f *client.Frozen) string {
 	return "since " + formatTime(f.Since) + " until " + until + ": " + f.Reason
 }
 
-// formatTargetDown describes a target that does not respond for a table cell; "" if it does.
-func formatTargetDown(d *client.TargetDown) string {
+// formatTargetDown describes a target that does not respond for a table cell; "" if it does. target may be nil.
+func formatTargetDown(d *client.TargetDown, target *client.TargetStatus) string {
 	if d == nil {
 		return ""
 	}
 	text := "since " + formatTime(d.Since) + ": " + d.Error
-	if len(d.Connections) > 0 {
-		text = strings.Join(d.Connections, ", ") + " " + text
+	if target != nil && len(target.DownConnections) > 0 {
+		text = strings.Join(target.DownConnections, ", ") + " " + text
 	}
 	return text
 }

@@ -63,7 +63,7 @@ func printLookup(out *output, found *client.Envelope[client.LeaseLookup]) error 
 		return localf(err, "reading the response", "")
 	}
 	for field, words := range map[string]string{
-		"frozen": formatFrozen(found.Data.Frozen), "target_down": formatTargetDown(found.Data.TargetDown),
+		"frozen": formatFrozen(found.Data.Frozen), "target_down": formatTargetDown(found.Data.TargetDown, nil),
 	} {
 		if words != "" {
 			secret.Data[field] = words

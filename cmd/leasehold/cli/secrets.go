@@ -170,7 +170,8 @@ func detailedMounts(mounts map[string]client.Mount) [][]string {
 			fmt.Sprint(m.Config.ForceNoCache), replication(m), fmt.Sprint(m.SealWrap),
 			fmt.Sprint(m.ExternalEntropyAccess), fmt.Sprint(m.Options), m.Description, m.UUID,
 			m.PluginVersion, m.RunningPluginVersion, m.RunningSHA256, m.DeprecationStatus,
-			formatRevocation(m.Config), formatFrozen(m.Frozen), formatTargetDown(m.TargetDown), m.MovingTo, formatLastCall(m.Target),
+			formatRevocation(m.Config), formatFrozen(m.Frozen), formatTargetDown(m.TargetDown, m.Target), m.MovingTo,
+			formatLastCall(m.Target),
 		})
 	}
 	return hideDefaults(rows)

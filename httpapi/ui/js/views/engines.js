@@ -99,7 +99,7 @@ const sum = (a, b) => (a === null || b === null ? null : a + b);
 
 function down(m) {
   if (!m.target_down) return null;
-  const from = m.target_down.connections ? ` from ${m.target_down.connections.join(", ")}` : "";
+  const from = m.target?.down_connections ? ` from ${m.target.down_connections.join(", ")}` : "";
   return h("p", { class: "said" }, `No answer${from} since `, when(parseTime(m.target_down.since), { alone: true }), ": ",
     h("span", { class: "mono breaks" }, m.target_down.error || "no error was reported"));
 }

@@ -56,7 +56,7 @@ function silent(stats) {
     h("ul", { class: "down" }, down.slice(0, named).map((m) => h("li", { key: m.path, "data-down": m.path }, h("strong", null, "The target of ", h("span", { class: "mono breaks" }, m.path), " does not answer. "),
       waiting(m) ? [h("a", { href: waitingAt(m) }, plural(waiting(m), "lease")), ` ${waiting(m) === 1 ? "waits" : "wait"} to be destroyed there, since `] : "Calls have failed since ",
       when(parseTime(m.target_down.since), { alone: true }), ". ",
-      m.target_down.connections ? `${m.target_down.connections.join(", ")}: ` : null,
+      m.target?.down_connections ? `${m.target.down_connections.join(", ")}: ` : null,
       m.target_down.error ? h("span", { class: "mono breaks" }, m.target_down.error) : null)),
     down.length > named ? h("li", { key: "more" }, `${plural(down.length - named, "more target")} ${down.length === named + 1 ? "does" : "do"} not answer either.`) : null),
     h("a", { class: "button", href: href("engines") }, "See the engines"));
