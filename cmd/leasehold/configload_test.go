@@ -273,7 +273,7 @@ func TestAllFaultsAtOnce(t *testing.T) {
 		t.Fatal("got no error")
 	}
 	got := err.Error()
-	for _, want := range []string{"has 7 faults", path + ":1:1: ", path + ":2:16: forward_hold", path + ":3:12: api_addr",
+	for _, want := range []string{"has 7 errors", path + ":1:1: ", path + ":2:16: forward_hold", path + ":3:12: api_addr",
 		"\nLEASEHOLD_MAX_CLOCK_SKEW \"x\" is not a duration", "\nLEASEHOLD_BOOTSTRAP_EXPECT 9 is out of range",
 		"\n-log-format \"xml\" is unknown", "\nseal.key_file is missing"} {
 		if strings.Count(got, want) != 1 {
