@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/approle"
 	"github.com/leasehold/leasehold/backend/userpass"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -108,23 +107,6 @@ func TestAuthMountsHaveTheirOwnPaths(t *testing.T) {
 			want(t, "a wrong password", r.call("POST", "auth/userpass/login/ann", "", `{"password":"wrong"}`), status)
 		}
 		want(t, "the right password while locked", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 403, "permission denied")
-	})
-}
-
-func TestLockoutSettingsWithoutEffectGetAWarning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New()}})
-		const lockout = `{"user_lockout_config":{"lockout_threshold":"3"}}`
-		enabled := r.root("POST", "sys/auth/machines", `{"type":"approle","config":`+lockout+`}`)
-		for _, got := range []reply{enabled, r.root("POST", "sys/auth/machines/tune", lockout)} {
-			if got.status != 200 || !strings.Contains(got.text, "only userpass locks users out") {
-				t.Errorf("got %d %s, want a warning", got.status, got.text)
-			}
-		}
-		if options := r.root("GET", "sys/auth/machines", "").data()["options"]; fmt.Sprint(options) != "map[lockout_threshold:3]" {
-			t.Errorf("got options %v, want the threshold", options)
-		}
-		want(t, "another setting", r.root("POST", "sys/auth/machines/tune", `{"default_lease_ttl":"1h"}`), 204)
 	})
 }
 

@@ -120,13 +120,3 @@ func readLockout(in *field.Reader, set map[string]string) {
 		in.Failf("user_lockout_config: %s", err)
 	}
 }
-
-// warnOfIdleLockout returns a warning if set has lockout options for a mount that locks nobody out. m may be nil.
-func warnOfIdleLockout(m *lease.Mount, set map[string]string) []string {
-	for _, option := range lockoutOptions {
-		if set[option] != "" && m != nil && m.Type != "userpass" {
-			return []string{"user_lockout_config is stored in the mount's options, but has no effect: only userpass locks users out"}
-		}
-	}
-	return nil
-}

@@ -170,7 +170,7 @@ func (h *mountHandlers) enableMount(c *call) (response, error) {
 		return response{}, err
 	}
 	h.adviseOnMount(c, made)
-	return noContentOrWarnings(slices.Concat(warnings, warnOfIdleLockout(made, options), config.Warnings(), in.Warnings())), nil
+	return noContentOrWarnings(slices.Concat(warnings, config.Warnings(), in.Warnings())), nil
 }
 
 // ignoreEmptyPlugin marks parameters about plugins as read if they do not request a plugin.
@@ -257,7 +257,7 @@ func (h *mountHandlers) tuneMount(c *call) (response, error) {
 	var tuned *lease.Mount
 	h.state.Read(func(v *fsm.View) { tuned = v.MountOf(c.ns.id, c.mountPath()) })
 	h.adviseOnMount(c, tuned)
-	return noContentOrWarnings(slices.Concat(warnings, warnOfIdleLockout(tuned, set), in.Warnings())), nil
+	return noContentOrWarnings(append(warnings, in.Warnings()...)), nil
 }
 
 // tunedConfig reads the settings in the request and returns a function that applies them.
