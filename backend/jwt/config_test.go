@@ -33,7 +33,7 @@ func TestConfigs(t *testing.T) {
 		"404":                {params{"jwks_url": r.issuer.URL + "/nothing"}, "error checking jwks URL: " + strings.TrimPrefix(r.issuer.URL, "http://") + " responds to /nothing with 404"},
 		"a redirect":         {params{"jwks_url": moved.URL}, "error checking jwks URL: " + strings.TrimPrefix(moved.URL, "http://") + " redirects (302)"},
 		"nobody there":       {params{"oidc_discovery_url": gone.URL}, "error checking oidc discovery URL: call"},
-		"another name":       {params{"oidc_discovery_url": strings.Replace(r.issuer.URL, "127.0.0.1", "localhost", 1)}, `error checking oidc discovery URL: the issuer calls itself "` + r.issuer.URL + `"`},
+		"another name":       {params{"oidc_discovery_url": strings.Replace(r.issuer.URL, "127.0.0.1", "localhost", 1)}, `error checking oidc discovery URL: the issuer identifies itself as "` + r.issuer.URL + `"`},
 		"a shared secret":    {params{"jwks_url": r.issuer.URL + "/keys", "jwt_supported_algs": "HS256"}, "invalid jwt_supported_algs: unsupported signing algorithm: HS256"},
 		"no PEM":             {params{"jwt_validation_pubkeys": "MIIB"}, "error parsing public key: data does not contain any valid public keys"},
 		"a private key":      {params{"jwt_validation_pubkeys": "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----"}, "error parsing public key: the PEM contains a private key"},
