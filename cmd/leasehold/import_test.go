@@ -345,6 +345,6 @@ func BenchmarkImport(b *testing.B) {
 	}
 	wg.Wait()
 	for b.Loop() {
-		runImport(old, startSide(b), 0, "-apply").says("secret/ | (created) values: new 10000\nauth/approle/role/99-109 | (created)")
+		runImport(old, startSide(b), 0, "-apply").says("secret/ | (created) values: created 10000\nauth/approle/role/99-109 | (created)")
 	}
 }
