@@ -31,7 +31,7 @@ faults: build ## every kind of fault, long runs and new seeds; needs root and Do
 
 fuzz: ## look for inputs that break a parser, 30 s each; "make test-system" tries the same inputs each time
 	scripts/fuzz.sh 30s
-	go test -count=1 ./policy ./backend/all ./backend/backendtest ./backend/kv -rapid.seed=0 -rapid.checks=2000
+	go test -count=1 ./internal/policy ./backend/all ./backend/backendtest ./backend/engine/kv -rapid.seed=0 -rapid.checks=2000
 
 bench: build ## measure; prints what docs/benchmarks.md records
 	scripts/bench.sh

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Operation is the kind of access that a request makes to a path.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/awake/awaketest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 func TestL16_APauseIsNoFailedCall(t *testing.T) {

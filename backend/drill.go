@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // disconnect returns the engine as it is in a drill. It takes over only the parts of s that cannot reach the target, so a part

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // InventoryRequest asks for the inventory of one mount.

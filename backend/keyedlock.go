@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // KeyedLock admits one writer per key at a time. Correctness depends on the conditional writes alone, also when the leader

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // A lock is kept only while it is held or waited for: users can create any number of keys.

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // LevelOfPasswordPolicies is the feature level from which a setting may name a password policy. An older leader would ignore it.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Registry finds backends by mount type. It is the only way to an engine, and so to a target: callers look an engine up for each

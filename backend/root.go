@@ -5,7 +5,7 @@ import (
 	"errors"
 	"iter"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Accounts are the stored credentials with which an engine logs in at its targets.

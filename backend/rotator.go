@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Rotator replaces the passwords of one kind of account on a schedule. The leader keeps a timer for each account, and works on each

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Route is one operation on one path of an engine. Request handling, access control, path-help and the OpenAPI document all use

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Backend is an engine. Whoever uses it calls Spec once and keeps the result.

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Task is periodic work of an engine at its target, such as a comparison. The leader runs it for each mount, one round at a time:

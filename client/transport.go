@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // When an idle HTTP/2 connection is pinged, and when it is closed without a reply. Otherwise calls would keep failing

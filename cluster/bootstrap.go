@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/cluster/peer"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Bootstrapping a cluster. Two clusters can never be merged. So a node creates one only if it sees exactly the expected nodes,

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // clearMargin is the number of entries that stay in a log when it is cleared. It is more than the number of entries that may be

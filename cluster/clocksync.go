@@ -11,8 +11,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/peer"
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // clockSync keeps log time close to the voters' wall clocks, and the members' log time close to the leader's.

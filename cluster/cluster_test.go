@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/simnet"
-	"github.com/leasehold/leasehold/lease"
 )
 
 // within returns a context with a time-out for one call of a test.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 // Limits on what a restart has to replay. Raft counts entries, and an entry may contain up to 256 commands, so raft's own

@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestSnapshotIsDueByCommands: a restart replays all commands since the last snapshot, so their number decides when a snapshot is

@@ -14,9 +14,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // Defaults of Config's zero fields. The election and the leader lease time-out default to the

@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/peer"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // While a leader's disk hangs, raft's main loop is stuck in an append. Its heartbeats go on, so nobody takes over, and it cannot

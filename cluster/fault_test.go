@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS1_AcknowledgedWritesSurviveTheLeader: acknowledged writes survive the loss of the leader, and the cluster continues.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 // Health is what a node knows about its own condition.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestT7_TheSealKeyProvesWithoutCertificates: nodes without certificates prove to each other that they have the seal key. A node

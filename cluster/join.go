@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (

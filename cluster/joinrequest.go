@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // ask asks possible leaders to make this node a member. Gossip only determines which nodes are asked. Their answers name the

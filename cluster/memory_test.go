@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestLeaderRefusesForTheSmallestVoter: all nodes have 1,000 MiB but one follower, which has 100.

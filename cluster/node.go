@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/awake"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Raft cannot distinguish a member that is behind from a node with data of another cluster. So the data of all members has a

@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/hclogger"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // makeParts creates the parts of a node after its stores and port were opened. Open starts them when raft is running.

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 // pausable is a monotonic clock that can jump, which is all that a process sees of a pause.

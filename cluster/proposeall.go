@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // maxGroupCommands is how many commands of one caller are proposed together. It may be more than maxBatchCommands, since they

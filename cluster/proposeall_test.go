@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestProposeAllPacksOneCallersCommands: the commands of one caller need few entries, those of others get their turn in

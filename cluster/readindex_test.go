@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS6_VotersOfALaterTermDoNotConfirm: a voter in a later term does not confirm a leader, although it answers. Over the

@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // rounds lets many reads share one round of requests. A read that arrives during a round joins the next one, because the requests

@@ -15,7 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // peersFile is the file, below the data directory, in which an operator lists the remaining members of a cluster that has lost

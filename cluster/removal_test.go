@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestNoRemovalTakesTheMajorityAway: one of three voters is down. Without another one, nothing could be committed, not even its

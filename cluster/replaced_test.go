@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // replaceWhileAway stops n3, replaces the given members by new nodes, and writes the policy "p". It returns the IDs of the new nodes.

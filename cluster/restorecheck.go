@@ -13,7 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // probeLimit is how long a member may take to try the audit devices of a snapshot.

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cert"
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/cert"
 )
 
 const clusterName = "blue"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/snapshot"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
 // Snapshot takes a snapshot of this node's state and opens it. If nothing has changed since the last one, it opens that one.

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestL9_ReturnedLeaderWithUncommittedEntriesCatchesUp: a leader that was cut off keeps entries that were never committed. When

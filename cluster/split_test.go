@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 // TestBothOfTwoClustersReportIt: n1 is recovered alone while n2 and n3 go on. Every node reports it, followers too, for as long as

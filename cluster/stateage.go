@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 // The age of a node's state is the time since the leader had a commit index that this node has now applied (S32).

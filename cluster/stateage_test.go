@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // freshAge is the most that the state of a node that keeps up may be old.

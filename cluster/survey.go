@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cluster/peer"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // surveyInterval is the time between two rounds of the survey.

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/internal/awake"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestEveryNodeLearnsTheLastCalls has more mounts than fit into one message, and restarts the node that made the calls.

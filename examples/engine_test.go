@@ -22,9 +22,9 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/backendtest"
-	"github.com/leasehold/leasehold/backend/webhook"
+	"github.com/leasehold/leasehold/backend/engine/webhook"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // hooks is a mount of the webhook engine whose role "ci" calls a service at a URL.

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestLeasesThatCannotBeDestroyedDoNotStopTheOthers: leases that fail for reasons of their own do not mean that the target is

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Recorder writes events that no request causes, such as expiries, to the audit log. It never blocks.

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS13_S24_LeadershipLostMidCall: leadership is lost during a call. The call is cancelled, nothing more is proposed (the rig

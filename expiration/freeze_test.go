@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestAFrozenMountDestroysNothingUntilItsEnd: leases of a frozen mount end, but no credential is destroyed and nothing is

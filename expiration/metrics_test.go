@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // sample is the value of a series. A histogram has a count and a sum.

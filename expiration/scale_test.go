@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestL12_MassExpiryIsBounded: a hundred thousand leases end in the same second. Batches are limited, one is under way at a time,

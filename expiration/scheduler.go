@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // DefaultWorkers is the maximum number of simultaneous calls to all targets. Slow calls do not count; see MaxSlow.

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS2_L3_ALeaseEndsAtItsTime: a lease ends at its time, not before and hardly later. A renewed lease ends later.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // breakerFailures is the number of consecutive failures, over all leases of a mount, that opens its circuit breaker.

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // scripted is a backend whose Destroy returns what a function gives for the number of the attempt.

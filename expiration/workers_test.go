@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/expiration"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // late is the longest time after a lease's end at which its first call may begin (L3).

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS19_AbsurdCommands: no command, however absurd, panics, breaks an invariant, or leads to a state that cannot be restored

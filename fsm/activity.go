@@ -1,6 +1,6 @@
 package fsm
 
-import "github.com/leasehold/leasehold/lease"
+import "github.com/leasehold/leasehold/internal/lease"
 
 // Activity counts what this node has applied since it started. The counts only grow, so that rates can be computed from them.
 // They are not part of the state: after a restart they begin at 0 and include what is replayed from the log, but not what is

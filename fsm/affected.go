@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/leasehold/leasehold/fsm/table/leases"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // countBudget is the maximum number of leases that a command looks at to count those that it would end, so that it does not hold

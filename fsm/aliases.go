@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/table/nodes"
 	"github.com/leasehold/leasehold/fsm/table/policies"
 	"github.com/leasehold/leasehold/fsm/table/quotas"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // The values that the tables store. They are described there.

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/hashindex"
 	"github.com/leasehold/leasehold/fsm/table/leases"
 	"github.com/leasehold/leasehold/fsm/table/tokens"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // drainLimit is the maximum number of due-index entries that are moved per log entry.

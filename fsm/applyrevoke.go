@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // applyRevoke ends the leases that a request names. Unknown IDs, and those of other namespaces, are skipped, since revoking is

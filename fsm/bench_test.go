@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // A million leases of a thousand tokens, half of them plain and half with a target. The state is built once for all benchmarks

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // BenchmarkSearch: a page of up to 1,000 of a million leases, and the counts of all by their requesters.

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/table/policies"
 	"github.com/leasehold/leasehold/fsm/table/quotas"
 	"github.com/leasehold/leasehold/fsm/table/tokens"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Cluster holds the cluster's own settings.

@@ -1,6 +1,6 @@
 package fsm
 
-import "github.com/leasehold/leasehold/lease"
+import "github.com/leasehold/leasehold/internal/lease"
 
 // effectiveStatus returns the status that a lease has in effect at now. A lease that a job covers has ended with the entry that
 // opened the job, however long the sweep takes. A lease that is past its end has ended even if the scheduler has not processed it

@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // levelKeys are keys whose order is surprising because of the slash: '-' and '.' sort before it, '0' after it.

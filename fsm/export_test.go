@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/entries"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // CheckInvariants recomputes all derived state and compares it. It also checks the invariants of the replicated state.

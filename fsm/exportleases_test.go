@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // The checks here ask the tables what a scan of all leases says they must answer. CheckRows finds what they keep besides.

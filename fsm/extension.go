@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // extendStep is the number of leases that one ExtendLeases command visits.

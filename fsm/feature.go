@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // FeatureLevel is the highest level of commands that this build understands. It grows by one with every release that adds

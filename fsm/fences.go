@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // leapPause is the minimum time between two leaps of the fencing indexes, in case a target refuses every index.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/jobs"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // maxFoundJobs is the maximum number of jobs that revoke the results of a search and are still marking leases. Every look at a

@@ -14,7 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // The results of the golden logs must never change: every later version must apply an old entry in the same way. Otherwise nodes

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // A role with max_holders uses the queue of a lock, but has no places: each of its leases counts until it is removed, which is when

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Identity identifies the data of this cluster's members. Unlike Cluster it does not change when a snapshot is restored, since

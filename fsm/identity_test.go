@@ -6,7 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestIdentityIsForGood: the identity is set once, and restoring a snapshot does not change it: the disks of the cluster that

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // MaxSweep is the maximum number of leases and tokens that one Sweep command may end, so that no entry delays the others (S17).

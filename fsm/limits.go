@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // tokenMaxTTL returns the MaxTTL of a token's lease. The only limit of a periodic token that counts from the issue is its explicit

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table"
 	"github.com/leasehold/leasehold/fsm/table/locks"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // A holder trusts its own clock until the end that it was last told. So its place is free before that end only if the holder says so

@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS20_KeysAreForgottenAfterADay: the table of keys is limited, and expired keys are removed in small steps.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 func (c *core) applyCreateNamespace(r *Result, m *command.CreateNamespace) {

@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // MaxJobRate is the maximum rate of a job, in attempts a second.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS8_IntentsRacingAPrefix: many issues race with a revoke-prefix. Whatever their order in the log, an intent before the job

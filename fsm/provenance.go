@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // provenance is what stays of a restore from another cluster after its hold. Both clusters have the same credentials at the

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table/mounts"
 	"github.com/leasehold/leasehold/fsm/table/quotas"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 func (c *core) applyPutQuota(r *Result, cmd *command.PutQuota) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // recordType is one row of the list of all replicated state. Snapshots, the hash, restores, the removal of mounts and namespaces

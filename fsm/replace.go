@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // foreignGap is how far the number of commands leaps when the snapshot of another cluster is restored. That cluster may have

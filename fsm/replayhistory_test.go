@@ -13,8 +13,8 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // history makes up commands that mostly fit a state. Names come from short lists, so that they meet, and are used again.

@@ -3,7 +3,7 @@ package fsm
 import (
 	"sync"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Limits of the leases for which a retry can be requested while their target is down.

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // inheritedLogin returns the login that a new token inherits from its parent, nil if there is none. Tokens that a token method

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/table/leases"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Restore replaces the whole state by a snapshot, or changes nothing and returns an error. The new state is built separately,

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // RestoreHold exists while nothing may be destroyed after a restore, because leases that were renewed after the snapshot look

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // command executes one line: a command of the log, or one of the few that control the test.

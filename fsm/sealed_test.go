@@ -11,8 +11,8 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // sealedBy returns text in the form that the state sees after encryption with a data key of that version.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/table/leases"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Order is the order of the results of a search.

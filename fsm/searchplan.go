@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/table/leases"
 	"github.com/leasehold/leasehold/fsm/table/mounts"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // few returns all leases that an index finds for the criteria, if they are few enough to be sorted; nil if there is no such

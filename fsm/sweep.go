@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // sweep is one step of a job, with limited size. It visits the leases that the selector covers and ends each of them. Its

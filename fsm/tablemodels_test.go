@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestAuditDevicesAgainstAModel: devices are enabled and disabled at random, also over snapshots, and compared with a plain map.

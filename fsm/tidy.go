@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // applyOpenTidy opens the job that ends leases without a valid owner. Only one can be open in the whole cluster; a second request

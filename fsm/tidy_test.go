@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestS17_TidyingADeepLine: tidying works in steps of limited size, even if every owner depends on a chain of a thousand tokens.

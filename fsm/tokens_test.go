@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestTokensShareTheirPolicies: tokens with equal lists of policies share one list in memory, whether they were created here or

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/leasehold/leasehold/fsm/table/nodes"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // View is a consistent view of the state. It is valid inside Read only, but the values that it returns are immutable and stay

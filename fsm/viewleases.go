@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/dueindex"
 	"github.com/leasehold/leasehold/fsm/prefixtree"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Ascend calls fn with a namespace's leases by ID, beginning at from.

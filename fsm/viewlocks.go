@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/table/locks"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // LockPlace is a place of a lock that is held or blocked.

@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/leases"
 	"github.com/leasehold/leasehold/fsm/table/quotas"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // usesAtOnce is how many quotas QuotaUses looks at in one view.

@@ -1,6 +1,6 @@
 package fsm
 
-import "github.com/leasehold/leasehold/lease"
+import "github.com/leasehold/leasehold/internal/lease"
 
 // maxRecentWarnings is how many warnings of revocations a node remembers.
 const maxRecentWarnings = 1024

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // These are limits of the cache. A rule takes some 150 bytes.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // templatedLogins returns a function for the tokens of logins that all have one policy with ten templates.

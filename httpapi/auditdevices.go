@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
 

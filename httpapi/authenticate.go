@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )

@@ -8,9 +8,9 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/engines"
-	"github.com/leasehold/leasehold/policy"
 )
 
 // authorizer checks requests against policies.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/kv"
+	"github.com/leasehold/leasehold/backend/engine/kv"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/lessor"
 )
 

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/clientcert"
+	"github.com/leasehold/leasehold/backend/auth/clientcert"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )

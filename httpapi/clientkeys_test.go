@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // lossyTransport is a transport that loses the first response for a path, after calling a function with it.

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"errors"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // A write is served from the leader's state without asking the others, since its log entry proves that the state was current. A

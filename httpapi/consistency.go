@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 const indexWait = time.Second // for the state that X-Vault-Index requires

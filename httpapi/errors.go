@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // statusOf maps error codes to HTTP statuses.

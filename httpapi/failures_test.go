@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/approle"
-	"github.com/leasehold/leasehold/backend/userpass"
+	"github.com/leasehold/leasehold/backend/auth/approle"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )

@@ -14,8 +14,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/kv"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/backend/engine/kv"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )

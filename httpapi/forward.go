@@ -16,8 +16,8 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // These are headers between nodes. Those that begin with internalPrefix are only accepted on connections from other nodes.

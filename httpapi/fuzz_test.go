@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // FuzzRequest sends random paths and bodies to the whole server. No response may be a 5xx, and every body must be JSON.

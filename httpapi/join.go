@@ -21,7 +21,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Anyone who reaches a node without state may ask it to join a cluster, as with Vault, because there are no tokens yet. The

@@ -1,7 +1,7 @@
 package httpapi
 
 import (
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Without a leader, nobody can confirm that a token is still valid, and requests are refused. A few routes are needed just then:

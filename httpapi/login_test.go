@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/userpass"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

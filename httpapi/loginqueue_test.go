@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/userpass"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

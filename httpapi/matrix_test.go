@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/approle"
-	"github.com/leasehold/leasehold/backend/kv"
-	"github.com/leasehold/leasehold/backend/userpass"
+	"github.com/leasehold/leasehold/backend/auth/approle"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
+	"github.com/leasehold/leasehold/backend/engine/kv"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/tokens"
-	"github.com/leasehold/leasehold/policy"
 )
 
 // The matrix test requests every path of the route table and of the engines, with every kind of token and in every spelling

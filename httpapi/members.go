@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // These are the limits of autopilot's settings, the same as in Vault.

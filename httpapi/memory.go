@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // These are the folders of the routes with which an operator makes room, or stops a client that fills the cluster.

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/approle"
-	"github.com/leasehold/leasehold/backend/kv"
+	"github.com/leasehold/leasehold/backend/auth/approle"
+	"github.com/leasehold/leasehold/backend/engine/kv"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

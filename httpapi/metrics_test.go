@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/tokens"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // measured returns a rig whose server has the metrics of its lessor, without authentication if open is true.

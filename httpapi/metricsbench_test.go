@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/core"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // BenchmarkMetricsMillion measures sys/metrics, in both formats, on a node with 1,000,000 leases at 50 mounts, which expire

@@ -10,10 +10,10 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/mounts"
-	"github.com/leasehold/leasehold/policy"
 )
 
 // policyHandlers serve the paths for policies.

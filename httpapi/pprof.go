@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // pprofPath is the path of profiles in Vault's API, debugPath the usual one of Go programs.

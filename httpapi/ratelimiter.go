@@ -21,10 +21,10 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/ratelimit"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // rateLimiter applies the quotas of requests, at the node that the client reached. It is safe for concurrent use.

@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"testing"
 
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // TestRulesOfRoutesCompareWhatIsMeant checks that a rule about a parameter applies to every spelling of the same value.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestEveryFieldThatAHandlerReadsIsInItsTable analyses the handlers' source, including all functions that they call, and

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/tokens"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/approle"
+	"github.com/leasehold/leasehold/backend/auth/approle"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lessor/lessortest"

@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/core"
-	"github.com/leasehold/leasehold/seal"
 )
 
 // rootTokenHandlers create root tokens for callers without a token.

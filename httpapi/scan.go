@@ -3,8 +3,8 @@ package httpapi
 import (
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/engines"
-	"github.com/leasehold/leasehold/policy"
 )
 
 // maxScanned is the maximum number of lists that one scan reads.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/barrier"
-	"github.com/leasehold/leasehold/seal"
 )
 
 // TestSealKeyRoutes makes a complete change of the seal key with the API, and checks what each step refuses. No request

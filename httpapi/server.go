@@ -14,17 +14,17 @@ import (
 	"github.com/labstack/echo/v4"
 	"golang.org/x/net/netutil"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
 	"github.com/leasehold/leasehold/httpapi/ui"
+	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/core"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // These are the limits for a connection (T22).

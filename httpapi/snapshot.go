@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
+	"github.com/leasehold/leasehold/internal/snapshot"
 	"github.com/leasehold/leasehold/lessor/barrier"
-	"github.com/leasehold/leasehold/snapshot"
 )
 
 // DefaultMaxSnapshot is the default for the maximum size of a snapshot to restore, in bytes.

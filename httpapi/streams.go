@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (

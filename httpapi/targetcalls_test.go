@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // rush makes a target hang and requests more credentials from it than may wait. It returns the number of requests that hang

@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestT24_TheTargetsWordsAreForTheLog checks that the log contains a target's error text, truncated and on one line, with

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/approle"
-	"github.com/leasehold/leasehold/backend/kv"
+	"github.com/leasehold/leasehold/backend/auth/approle"
+	"github.com/leasehold/leasehold/backend/engine/kv"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )

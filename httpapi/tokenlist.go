@@ -2,7 +2,7 @@ package httpapi
 
 import (
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // accessorSteps is the number of tokens visited under one read lock, so that a long list does not delay writers.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // beginSpan starts the span of a request. Health checks are not traced, because they would be the majority of all traces.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/journal"
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // maxVisible is how many paths a viewer remembers.

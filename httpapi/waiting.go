@@ -6,7 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // maxWaiting is the number of its clients' calls that may wait for a lock, or for its change, on one node. It leaves a quarter of

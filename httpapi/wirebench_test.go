@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // BenchmarkLookupOverTCP is BenchmarkLookup with a connection. The client always writes the same bytes, so it costs almost

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/engines"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // Batch collects requests that each need one command and no target, and carries them out with few log entries. Every

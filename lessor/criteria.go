@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Criteria select leases as callers describe them. All that are given must hold.

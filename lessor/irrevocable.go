@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // NoAccessor replaces the accessor of a mount that no longer exists, as in Vault.

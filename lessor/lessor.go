@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/keylock"
 	"github.com/leasehold/leasehold/lessor/quotas"
 	"github.com/leasehold/leasehold/lessor/replica"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // These are the time limits of one request.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/replica"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // metrics are the metrics of the requests that a Lessor carries out, with Vault's names.

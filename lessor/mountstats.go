@@ -2,7 +2,7 @@ package lessor
 
 import (
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // MountStats counts the leases of a mount.

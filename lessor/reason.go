@@ -3,7 +3,7 @@ package lessor
 import (
 	"strings"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // outOfRetries begins the errors of leases that became irrevocable after the last of their quick attempts.

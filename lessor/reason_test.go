@@ -3,7 +3,7 @@ package lessor
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 func TestReason(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // These are the default and the maximum number of children that Stats returns.

@@ -21,7 +21,7 @@ import (
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Terraform compares what it reads with what it wrote, and plans a change for each difference. So these tests write every field of

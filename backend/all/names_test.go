@@ -15,7 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // mayNameEngines are the engines themselves, the server's clients and the tests' tools.

@@ -17,8 +17,8 @@ import (
 	"github.com/leasehold/leasehold/backend/backendtest"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // writablePaths are the paths that store the parameters of a write and return them, each with the required parameters.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // AuthMount is a mount of an auth method in memory, and a client that calls it.

@@ -2,7 +2,7 @@ package backendtest
 
 import (
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // observedMount is the mount under which the suite records calls.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // RunStore runs the conformance suite for implementations of backend.Store. open returns an empty store and is called for each

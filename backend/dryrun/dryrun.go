@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/memstore"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // sizeLimit matches the engines' messages about a size or a count, which have the same code as any other invalid input. Some checks have

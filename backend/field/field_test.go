@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // The texts are those of Vault and servers compatible with it: clients show them, and scripts match them.

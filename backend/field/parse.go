@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // MaxDuration is the longest time.Duration in whole seconds, 292 years. Longer values are read as this one, so that a limit

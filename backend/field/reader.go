@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/lease/spelling"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/lease/spelling"
 )
 
 // MaxPage is the maximum number of keys in one answer to a LIST.

@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/backend/tokenparams"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const maxName = 128 // bytes

@@ -15,13 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/approle"
-	"github.com/leasehold/leasehold/backend/lock"
+	"github.com/leasehold/leasehold/backend/auth/approle"
+	"github.com/leasehold/leasehold/backend/engine/lock"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (

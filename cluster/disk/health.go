@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 // space is the size of a file system and what is left of it, in bytes.

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 // progressInterval is how often a node saves its progress if that has changed. This is not synced each time. Log entries also

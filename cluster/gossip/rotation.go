@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/peer"
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // roundLimit is how long the leader waits for the members in each of the two rounds of a step.

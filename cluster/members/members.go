@@ -1,7 +1,7 @@
 // Package members has the types by which a node and its API describe who belongs to the cluster.
 package members
 
-import "github.com/leasehold/leasehold/lease"
+import "github.com/leasehold/leasehold/internal/lease"
 
 // List is the membership according to raft.
 type List struct {

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Two nodes introduce themselves before anything else is sent on a connection. They exchange who they are, to which cluster their

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/simnet"
-	"github.com/leasehold/leasehold/lease"
 )
 
 // earlier is the data of a node whose cluster may have members without introductions.

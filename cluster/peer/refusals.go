@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/cert"
+	"github.com/leasehold/leasehold/internal/cert"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Calls between nodes. A connection carries many calls at the same time, in frames in both directions:

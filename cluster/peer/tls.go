@@ -8,8 +8,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/leasehold/leasehold/cert"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Mutual TLS on the peer port. Each side shows a certificate from the cluster's own authority, which contains the node's name.

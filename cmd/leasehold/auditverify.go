@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 func auditVerifyCommand() *cobra.Command {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/leasehold/leasehold/cert"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // certificates are the node's certificates for the API and for other nodes. A nil store means no TLS.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cert"
+	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

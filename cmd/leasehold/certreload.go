@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/leasehold/leasehold/cert"
-	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 const (

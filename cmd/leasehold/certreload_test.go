@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/cert"
+	"github.com/leasehold/leasehold/internal/cert"
 )
 
 // Whatever does not fit the node is refused by both ports, and the log says what is in use.

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend/tokenparams"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // requestsClientCerts returns a function that reports whether an auth method for certificates is enabled anywhere.

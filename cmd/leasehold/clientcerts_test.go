@@ -17,8 +17,8 @@ import (
 
 	vault "github.com/hashicorp/vault/api"
 
-	"github.com/leasehold/leasehold/cert"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cert"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // newNode has the options of "cluster add".

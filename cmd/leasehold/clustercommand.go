@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cert"
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
-	"github.com/leasehold/leasehold/seal"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // clusterCommand is "leasehold cluster". It makes the files that nodes need before their first start.

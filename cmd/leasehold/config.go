@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // Config has every setting of the server. The table settings has the same ones by name. No package below this one

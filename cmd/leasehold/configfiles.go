@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // fileFaults opens every file that the settings name, as a start would, and returns the faults that would prevent the

@@ -14,8 +14,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/convert"
 
-	"github.com/leasehold/leasehold/lease/charset"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // maxConfigFile limits a configuration file, in bytes.

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // metricsPrefix matches a valid prefix of a Prometheus name.

@@ -1,6 +1,6 @@
 package main
 
-import "github.com/leasehold/leasehold/cert"
+import "github.com/leasehold/leasehold/internal/cert"
 
 func (c *Config) scheme() string {
 	if c.Listener.TLSCertFile != "" {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cluster/gossip"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // maxGossipKeyFile limits gossip.key_file, in bytes.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // rules returns the text of a policy. Each argument is a path and its capabilities, separated by spaces.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/policy"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // version is the product's version; a release build sets it with -ldflags "-X main.version=...".

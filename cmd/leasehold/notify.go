@@ -10,7 +10,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 const (

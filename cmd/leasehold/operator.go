@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/textfile"
 	"github.com/leasehold/leasehold/lessor/barrier"
-	"github.com/leasehold/leasehold/textfile"
 )
 
 // operator adapts the cluster's node to httpapi.Operator.

@@ -1,6 +1,6 @@
 package main
 
-import "github.com/leasehold/leasehold/seal"
+import "github.com/leasehold/leasehold/internal/seal"
 
 // peerKeys returns the keys with which nodes without certificates authenticate each other: this node's seal keys,
 // which are at first the given ones.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/internal/audit"
 )
 
 // drillLook is the time between two looks at whether the cluster has become a drill.

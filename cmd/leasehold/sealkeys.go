@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/disk"
-	"github.com/leasehold/leasehold/health"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // newLogger makes the logger of the settings. Its level can be changed.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cert"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 const day = 24 * time.Hour

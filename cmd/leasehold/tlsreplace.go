@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cert"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // exactArgs is the Args of a command that takes n arguments; usage says which.

@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/cluster"
@@ -23,16 +22,17 @@ import (
 	"github.com/leasehold/leasehold/cluster/socket"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/health"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/snapshot"
+	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/internal/textfile"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/core"
-	"github.com/leasehold/leasehold/seal"
-	"github.com/leasehold/leasehold/snapshot"
-	"github.com/leasehold/leasehold/telemetry"
-	"github.com/leasehold/leasehold/textfile"
 )
 
 // Sampling rates of the mutex and block profiles, low enough to cost nothing measurable.

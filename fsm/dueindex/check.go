@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Check returns what is wrong with the index, nil if it holds exactly the given entries, by lease ID, and each would be found in

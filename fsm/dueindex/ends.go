@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // EndsAfter returns up to limit leases that have not been ended, in the order of (ExpireTime, ID), after the position of a lease

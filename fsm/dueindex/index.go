@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/ordered"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Index is the ordered set of leases. New returns an empty one.

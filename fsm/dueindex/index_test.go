@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/dueindex"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestWhateverChangesIsFoundInTime: leases are renewed, revoked and removed at random while time passes, and are always found in

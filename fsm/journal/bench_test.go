@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/journal"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // BenchmarkHistory appends the ends of database logins to a journal of the default size, and reports how many it holds. The leases

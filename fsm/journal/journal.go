@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // ChunkSize is the number of bytes after which a new chunk begins. A chunk's memory has room for one more record of usual size, so

@@ -1,6 +1,6 @@
 package journal
 
-import "github.com/leasehold/leasehold/lease"
+import "github.com/leasehold/leasehold/internal/lease"
 
 // Kind says what happened to a lease, or to the mount of leases.
 type Kind uint8

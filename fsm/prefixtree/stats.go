@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Stats counts leases below a path.

@@ -8,7 +8,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/leasehold/leasehold/fsm/expiry"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Tree is the counted prefix tree of all namespaces.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/prefixtree"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // TestCountsFollowTheLeases: leases are added, changed, covered and removed at random. The tests of package fsm compare Stats

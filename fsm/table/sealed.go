@@ -2,7 +2,7 @@ package table
 
 import (
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // SealedKind is the kind of place where a sealed value is stored. The log contains these numbers.

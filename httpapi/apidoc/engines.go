@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // engineRoute is a path of a type of mount, for the OpenAPI document and path-help.

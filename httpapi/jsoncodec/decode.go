@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // These are the limits for one object (T21).

@@ -19,7 +19,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/leasehold/leasehold/cert"
+	"github.com/leasehold/leasehold/internal/cert"
 )
 
 // The cluster name and the lifetimes are the defaults of "leasehold tls".

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cert"
+	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/composekeys"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // allFiles counts three keys, two passwords, the CA's pair, and three files for each of five nodes.

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/replica"
-	"github.com/leasehold/leasehold/seal"
 )
 
 // Barrier seals and opens values with the cluster's keyring. It is safe for concurrent use.

@@ -3,8 +3,8 @@ package barrier
 import (
 	"errors"
 
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // CheckClockRequest returns lease.Denied unless r was made with the seal key in use.

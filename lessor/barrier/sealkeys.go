@@ -2,8 +2,8 @@ package barrier
 
 import (
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // SealKeyIDs returns the fingerprints of this node's seal keys.

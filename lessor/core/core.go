@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -21,8 +23,6 @@ import (
 	"github.com/leasehold/leasehold/lessor/reconcile"
 	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/tokens"
-	"github.com/leasehold/leasehold/seal"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // maxLockCallers limits the calls that wait for or work on single leases and mounts. keylock.FairLimiter describes how much

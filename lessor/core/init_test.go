@@ -8,10 +8,10 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/lessortest"
-	"github.com/leasehold/leasehold/seal"
 )
 
 func TestInit(t *testing.T) {

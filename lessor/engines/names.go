@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Names converts the names that callers write to those that the mounts of a namespace store. Whatever selects leases by a name, and the

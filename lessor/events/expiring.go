@@ -6,7 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/journal"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // soon keeps the latest results of looking for expiring leases. Callers that have read everything all ask the same.

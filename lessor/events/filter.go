@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/journal"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Filter selects records by what they say. Empty fields select all. The fields for leases select no events of mounts and quotas.

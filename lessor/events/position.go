@@ -6,7 +6,7 @@ import (
 	"hash/fnv"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Position is a place in the stream of events, between two of them. It is the same on every node.

@@ -3,7 +3,7 @@ package keylock
 import (
 	"sync"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // FairLimiter limits the calls that wait for targets, separately for each target. The fewer slots are free, the fewer one

@@ -5,13 +5,13 @@ import (
 	"io"
 	"strings"
 
-	"github.com/leasehold/leasehold/audit"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/replica"
-	"github.com/leasehold/leasehold/seal"
 )
 
 // auditKeySize is the size of an audit device's hash key, in bytes.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // CheckNamespace returns why a namespace cannot have a name or metadata. parent is a path with its final slash, or empty.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Failing returns an error that names each job whose last run at a mount failed, or nil. Work that is held back, as by a freeze,

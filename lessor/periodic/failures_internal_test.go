@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 func TestTheCauseOfAFailureIsNotRepeated(t *testing.T) {

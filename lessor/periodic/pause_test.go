@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/awake"
 	"github.com/leasehold/leasehold/internal/awake/awaketest"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // timesOutOnce returns work whose first run fails after ten seconds.

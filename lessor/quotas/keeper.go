@@ -7,9 +7,9 @@ import (
 	"log/slog"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/replica"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // Keeper proposes the commands that create leases. The state machine decides whether there is room for them; the keeper only

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // largeInventoryLock ensures that only one comparison at a time holds a large inventory: a million items need hundreds of

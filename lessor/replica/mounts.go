@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // leasesPerRead is the number of leases visited under one read lock.

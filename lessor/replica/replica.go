@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
-	"github.com/leasehold/leasehold/telemetry"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // Proposer appends commands to the log. The error is a *lease.Error: Unavailable if the command is not in the log and never

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // PauseWarning returns what to tell the caller of a revocation whose credentials a paused job keeps from being destroyed, "" if there

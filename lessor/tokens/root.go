@@ -8,11 +8,11 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/mounts"
 	"github.com/leasehold/leasehold/lessor/replica"
-	"github.com/leasehold/leasehold/policy"
-	"github.com/leasehold/leasehold/seal"
 )
 
 // rootRequests is the prefix under which the nonces of root token requests are stored while the requests are valid.

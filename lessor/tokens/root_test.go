@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/lessortest"
-	"github.com/leasehold/leasehold/seal"
 )
 
 // TestT28_GenerateRoot checks that, after the loss of all tokens, each request made with the seal key creates one root

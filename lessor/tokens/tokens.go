@@ -10,14 +10,14 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/quotas"
 	"github.com/leasehold/leasehold/lessor/replica"
-	"github.com/leasehold/leasehold/policy"
-	"github.com/leasehold/leasehold/seal"
-	"github.com/leasehold/leasehold/telemetry"
 )
 
 // These define the form of generated tokens.

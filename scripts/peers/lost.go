@@ -15,7 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 const (

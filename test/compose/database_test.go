@@ -12,7 +12,7 @@ import (
 
 // TestDatabaseProfile: docker-compose accepts the file with the database profile. The database can only be reached in the
 // cluster's network, stores its data in its own volume, and gets only its own secrets. The test does not start it, because the
-// image is not available everywhere; backend/database tests the commands that a new database runs.
+// image is not available everywhere; backend/engine/database tests the commands that a new database runs.
 func TestDatabaseProfile(t *testing.T) {
 	t.Parallel()
 	c := newClone(t)

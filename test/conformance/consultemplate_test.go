@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
-	"github.com/leasehold/leasehold/backend/kubernetes/kubetest"
+	"github.com/leasehold/leasehold/backend/auth/kubernetes/kubetest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // consulTemplate returns the path of the program.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/aws/awstest"
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // step is a call of a client that must succeed: w is a write, r a read, l a list, d a delete.

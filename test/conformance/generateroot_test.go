@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/seal"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 // TestT28_GenerateRoot: an operator who can read the seal key on a node gets a root token through any node, and nobody else does.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/jwt/jwttest"
+	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
 // workload is the claims in a job's token from GitHub Actions.

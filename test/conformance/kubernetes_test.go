@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/kubernetes/kubetest"
+	"github.com/leasehold/leasehold/backend/auth/kubernetes/kubetest"
 )
 
 // TestPodsLogIn logs in through each node with both clients, and calls every path of the method.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/jwt/jwttest"
+	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
 // commandRedirect is the redirect address at which the commands of Vault and OpenBao listen.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/jwt/jwttest"
-	"github.com/leasehold/leasehold/backend/kubernetes/kubetest"
+	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
+	"github.com/leasehold/leasehold/backend/auth/kubernetes/kubetest"
 )
 
 // platformClients are the programs that log workloads in, with the requests that they send, as their sources have them, and what they

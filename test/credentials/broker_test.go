@@ -7,7 +7,7 @@ import (
 	"crypto/rand"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+	"github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
 )
 
 type rabbitMQ struct{ *rabbittest.Server }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // TestOneHolderAtATime: clients on all nodes wait for a role with max_holders=1, and none of them closes its session. Whether a

@@ -5,7 +5,7 @@ package credentials
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // TestNoOrphanAfterLeaderKills kills the leader again and again, up to 200 ms after the start of an issue, while clients on all

@@ -11,7 +11,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+	"github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+	"github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
 )
 
 // BenchmarkRabbitMQLogins creates b.N users through Leasehold. For comparison, a plain HTTP client makes the same calls for as many

@@ -6,8 +6,8 @@ import (
 	"crypto/rand"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
-	"github.com/leasehold/leasehold/backend/database/redis"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/redis"
 )
 
 // BenchmarkRedisLogins creates b.N users through Leasehold, and as many with a bare client that sends the same command and keeps

@@ -5,7 +5,7 @@ package credentials
 import (
 	"maps"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // redisRules are those of the role app.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // BenchmarkRotationDelay measures how long after their dates the rotations of b.N static roles of PostgreSQL begin. The roles are

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/internal/testseed"
 	"github.com/leasehold/leasehold/test/harness"
 )

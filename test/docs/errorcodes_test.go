@@ -16,7 +16,7 @@ func TestErrorCodesAgree(t *testing.T) {
 		return slices.Sorted(slices.Values(all))
 	}
 	declared := regexp.MustCompile(`ErrorCode = "(\w+)"`)
-	server := codes(read(t, "lease/errorcode.go"), declared)
+	server := codes(read(t, "internal/lease/errorcode.go"), declared)
 	if len(server) == 0 {
 		t.Fatal("no codes were found")
 	}

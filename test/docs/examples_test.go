@@ -1,6 +1,6 @@
 package docs
 
-import "github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+import "github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
 
 const inUse = "already in use"
 

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/aws/awstest"
-	"github.com/leasehold/leasehold/backend/database/dbtest"
-	"github.com/leasehold/leasehold/backend/jwt/jwttest"
-	"github.com/leasehold/leasehold/backend/kubernetes/kubetest"
+	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
+	"github.com/leasehold/leasehold/backend/auth/kubernetes/kubetest"
+	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // oneNode starts a cluster of one node with TLS and an audit file.

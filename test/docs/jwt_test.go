@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/jwt/jwttest"
+	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
 // TestJWTPage runs the blocks of docs/jwt.md, and logs in with the roles that they create and with tokens like those of the

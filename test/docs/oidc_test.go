@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/jwt/jwttest"
+	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
 // TestOIDCPage runs the block of docs/oidc.md, and logs in with a headless browser. The only change is the provider's host name,

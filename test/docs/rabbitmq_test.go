@@ -5,7 +5,7 @@ package docs
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/rabbitmq/rabbittest"
+	"github.com/leasehold/leasehold/backend/engine/rabbitmq/rabbittest"
 )
 
 // TestRabbitMQPage follows the page with a real broker, from its first account to the program.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // TestRedisPage runs the blocks of docs/redis.md in one shell. Only the addresses are changed.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/audit"
+	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

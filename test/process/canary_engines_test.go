@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/backend/aws/awstest"
-	"github.com/leasehold/leasehold/backend/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/aws/awstest"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // farText is longer than an error text may be, so what follows it is cut off (T12).

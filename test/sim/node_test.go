@@ -16,19 +16,19 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	enginelease "github.com/leasehold/leasehold/backend/engine/lease"
+	"github.com/leasehold/leasehold/backend/engine/lock"
 	"github.com/leasehold/leasehold/backend/fake"
-	enginelease "github.com/leasehold/leasehold/backend/lease"
-	"github.com/leasehold/leasehold/backend/lock"
 	"github.com/leasehold/leasehold/cluster"
 	clusterdisk "github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/simnet"
-	"github.com/leasehold/leasehold/lease"
 	"github.com/leasehold/leasehold/lessor/core"
-	"github.com/leasehold/leasehold/seal"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/leasehold/leasehold/backend/jwt/jwttest"
+	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
 // method enables an auth method until the end of the test. listed sets whether the log-in page shows it.

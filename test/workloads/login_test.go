@@ -9,7 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
-	"github.com/leasehold/leasehold/backend/kubernetes/kubetest"
+	"github.com/leasehold/leasehold/backend/auth/kubernetes/kubetest"
 )
 
 // TestPodWithADatabaseLogin follows docs/on-kubernetes.md until a program has its own login. The commands of the page let pods

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/clitest"
 	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/test/harness"
 )
 

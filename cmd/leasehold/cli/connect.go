@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // globals are the flags that every command has, except -format.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease/charset"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // maxInput limits, in bytes, what is read from standard input or a file. The server accepts no larger body.

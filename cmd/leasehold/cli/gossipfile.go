@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
-	"github.com/leasehold/leasehold/lease/charset"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // fromTokenVariable has the token for the old server. No other token is ever sent there.

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 func kvCommand(conn *connection, out *output, in *input) *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 func leaseWatchCommand(conn *connection, out *output) *cobra.Command {

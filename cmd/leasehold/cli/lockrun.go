@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // groupPoll is how often "lock" looks whether processes of the command are left, since only its own child reports its end.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/lease/charset"
+	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
 // The formats of -format.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/seal"
-	"github.com/leasehold/leasehold/textfile"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // fingerprint matches what names a key. Anything else may be the key itself, which must be neither sent nor shown.

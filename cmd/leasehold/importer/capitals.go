@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // foldedRoute is a route whose name this server takes only in lower case, or converts before it checks policies. Vault checks the

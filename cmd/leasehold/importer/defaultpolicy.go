@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 var initialDefault = sync.OnceValue(func() *policy.Policy {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // gap is a path at and below which callers may not find what they have at the old server.

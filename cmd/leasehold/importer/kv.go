@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/backend/kv"
+	"github.com/leasehold/leasehold/backend/engine/kv"
 )
 
 // tree is the content of a kv engine. A plan keeps only the names: values are read again when they are written.

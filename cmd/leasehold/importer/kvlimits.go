@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/leasehold/leasehold/backend/engine/kv"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/backend/kv"
 )
 
 // defaultVersions is the number of versions that are kept if neither a secret nor its engine has max_versions.

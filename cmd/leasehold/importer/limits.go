@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/backend/userpass"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // checkRequest returns why this server would refuse a body because of its size.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leasehold/leasehold/backend/auth/userpass"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/backend/userpass"
 )
 
 // lockoutField has the lockout settings in the config of an auth method of Vault. Here they are options of the mount.

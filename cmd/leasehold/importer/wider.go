@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/policy"
+	"github.com/leasehold/leasehold/internal/policy"
 )
 
 // warnOfWiderRules warns on each policy of a namespace that allows more here than in Vault, although its text is the same.

@@ -3,7 +3,7 @@ package idempotency
 import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // creator is the caller that may create a lease's credential at the target. Without an Idempotency-Key, that is always the caller

@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // jobsOfPrefix holds the unfinished jobs of one prefix, in order of their IDs.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 type roleKey struct{ mountID, role string }

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/fsm/prefixtree"
 	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Record is a stored lease with its positions in the indexes. It stays the same while the lease changes. Its field Lease is the

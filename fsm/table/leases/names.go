@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/ordered"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // manyLeases is the number of leases from which on display names are not ordered by it, so that their leases cost nothing more. They

@@ -3,7 +3,7 @@ package leases
 import (
 	"net/netip"
 
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // owned is the list of an owner's secrets that have not ended, oldest first. Sweeps follow this order, so it must be the same on

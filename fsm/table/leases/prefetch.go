@@ -2,7 +2,7 @@ package leases
 
 import (
 	"github.com/leasehold/leasehold/fsm/hashindex"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Among a million leases, most of the time for changing one goes into waiting for memory, one cache miss after the other. The

@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // principalKey says whose leases are counted and listed together: those of all tokens of a login with one display name, in one

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/ordered"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // rolePaths counts the leases of each role by the directories of their IDs, so that searches find them without a list of their own.

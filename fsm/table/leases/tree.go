@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/dueindex"
 	"github.com/leasehold/leasehold/fsm/ordered"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // sorted is a record with an abbreviated key. Leases of one directory are compared by that, nearly always. Reading their IDs

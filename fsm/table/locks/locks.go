@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/ordered"
 	"github.com/leasehold/leasehold/fsm/table"
-	"github.com/leasehold/leasehold/lease"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // expiryGrace is how long after its end a place waits for the removal of its lease. That normally frees it, so that the end of one

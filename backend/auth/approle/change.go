@@ -1,0 +1,174 @@
+package approle
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+const roleIDPrefix = "role-id/"
+
+// settleTime is longer than any request lasts. An unfinished change that is older was abandoned.
+const settleTime = 10 * time.Minute
+
+// ifAbsent determines what a change does if the role does not exist.
+type ifAbsent bool
+
+const (
+	orCreate   ifAbsent = true
+	onlyUpdate ifAbsent = false
+)
+
+// change creates a role or changes the fields that were sent, and returns the result. The role_id is claimed before the role is
+// written, and the old one is released afterwards: a crash in between can leave an unused claim, but never a role that cannot be
+// found by its role_id.
+func (b *Backend) change(ctx context.Context, r *request, absent ifAbsent, params map[string]any) (*role, error) {
+	done, err := b.locks.Lock(ctx, r.Mount.ID, roles.Prefix+r.name)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	var key macKey
+	var next *role
+	var former string // the role_id before the change
+	err = roles.Update(ctx, r.Store, r.name, func(ro *role, exists bool) (err error) {
+		if next != nil { // the last attempt met a concurrent change
+			release(ctx, r, key, next.RoleID)
+		}
+		next, former = ro, ro.RoleID
+		if err := r.edit(ro, exists, absent, params); err != nil {
+			return err
+		}
+		if key, err = makeKey(ctx, r); err != nil || ro.RoleID == former {
+			return err
+		}
+		return claim(ctx, r, key, ro.RoleID)
+	})
+	switch {
+	case errors.Is(err, stored.ErrBusy):
+		release(ctx, r, key, next.RoleID)
+	case err == nil && former != "" && former != next.RoleID:
+		release(ctx, r, key, former)
+	}
+	return next, err
+}
+
+// edit applies the fields that were sent to a role.
+func (r *request) edit(ro *role, exists bool, absent ifAbsent, params map[string]any) error {
+	if !exists {
+		if absent == onlyUpdate {
+			return noSuchRole(r.name)
+		}
+		fresh, err := newRole(r)
+		if err != nil {
+			return err
+		}
+		*ro = *fresh
+	}
+	in := roleFields.Read(params)
+	ro.read(in)
+	r.warnings = in.Warnings()
+	return in.Err()
+}
+
+// owner is the role that has claimed a role_id. The claim may be older or newer than the role's use of it.
+type owner struct {
+	Role  string     `json:"role"`
+	Since lease.Time `json:"since"` // log time of the claim
+}
+
+// lookOwner returns nil if no role has claimed the role_id of an index key.
+func lookOwner(store backend.Store, indexKey string) (*owner, backend.Version, error) {
+	return stored.Collection[owner]{Prefix: indexKey, Noun: "the owner of a role_id"}.GetVersioned(store, "")
+}
+
+// has reports whether the owner really has the role_id of an index key.
+func (o *owner) has(store backend.Store, key macKey, indexKey string) (bool, error) {
+	r, err := roles.Get(store, o.Role)
+	return r != nil && key.roleIDKey(r.RoleID) == indexKey, err
+}
+
+var errRoleIDInUse = lease.Errorf(lease.Invalid, "role_id: already in use by a role of this mount: choose another one")
+
+// claim makes the role of the request the owner of a role_id, unless another role has it or has just claimed it. An earlier claim
+// by the same role can be replaced: it is from a finished request, because this one holds the lock.
+func claim(ctx context.Context, r *request, key macKey, roleID string) error {
+	indexKey := key.roleIDKey(roleID)
+	value, err := json.Marshal(owner{Role: r.name, Since: r.Now})
+	if err != nil {
+		return fmt.Errorf("encode the owner of a role_id: %w", err)
+	}
+	for range maxTries {
+		o, seen, err := lookOwner(r.Store, indexKey)
+		if err != nil {
+			return err
+		}
+		if o != nil && o.Role != r.name {
+			has, err := o.has(r.Store, key, indexKey)
+			if err != nil {
+				return err
+			}
+			if has || r.Now.Sub(o.Since) < settleTime {
+				return errRoleIDInUse
+			}
+		}
+		if err := r.Store.CompareAndSwap(ctx, indexKey, seen, value, 0); !errors.Is(err, lease.ErrChanged) {
+			return err
+		}
+	}
+	return stored.ErrBusy
+}
+
+// release removes the role's claim of a role_id that the role does not have, or has no longer. Errors are ignored: a claim
+// without a role has no effect, and tidy removes it.
+func release(ctx context.Context, r *request, key macKey, roleID string) {
+	indexKey := key.roleIDKey(roleID)
+	o, seen, err := lookOwner(r.Store, indexKey)
+	if err != nil || o == nil || o.Role != r.name {
+		return
+	}
+	if has, err := o.has(r.Store, key, indexKey); err == nil && !has {
+		_ = r.Store.CompareAndSwap(ctx, indexKey, seen, nil, 0)
+	}
+}
+
+// deleteRole deletes a role and as many of its secret_ids as one request may. The others are useless from then on, and later
+// requests remove them.
+func (b *Backend) deleteRole(ctx context.Context, r *request) (*backend.Response, error) {
+	if err := b.removeRole(ctx, r); err != nil {
+		return nil, err
+	}
+	sweepAlong(ctx, r, maxByDeletion)
+	return nil, nil
+}
+
+func (b *Backend) removeRole(ctx context.Context, r *request) error {
+	done, err := b.locks.Lock(ctx, r.Mount.ID, roles.Prefix+r.name)
+	if err != nil {
+		return err
+	}
+	defer done()
+	key, err := loadKey(r.Store)
+	if err != nil {
+		return err
+	}
+	var roleID string
+	err = roles.Remove(ctx, r.Store, r.name, func(old *role) error {
+		roleID = old.RoleID
+		return recordDeletion(ctx, r, old.Generation) // after a crash nothing else would lead to the secret_ids
+	})
+	if err == nil && roleID != "" {
+		release(ctx, r, key, roleID)
+	}
+	return err
+}
+
+func isNotFound(err error) bool {
+	return lease.CodeOf(err) == lease.NotFound
+}

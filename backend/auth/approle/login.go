@@ -1,0 +1,205 @@
+package approle
+
+import (
+	"context"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/backend/tokenparams"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// The errors for missing and wrong credentials, with the texts of Vault.
+var (
+	errNoRoleID   = lease.Errorf(lease.Invalid, "missing role_id")
+	errNoSecretID = lease.Errorf(lease.Invalid, "missing secret_id")
+	errRefused    = lease.Errorf(lease.Invalid, "invalid role or secret ID")
+)
+
+// credentials are the parameters of a login.
+type credentials struct {
+	roleID, secretID string
+	refusal          *lease.Error // the answer if anything is wrong with them
+}
+
+func readCredentials(req *backend.Request) (*credentials, error) {
+	in := loginFields.Read(req.Params)
+	p := &credentials{
+		roleID:   in.String("role_id"),
+		secretID: in.String("secret_id"),
+		refusal:  errRefused,
+	}
+	switch err := in.Err(); {
+	case err != nil:
+		return nil, err
+	case p.roleID == "":
+		return nil, errNoRoleID
+	case p.secretID == "":
+		// Some roles need no secret_id. Every refused login without one gets this error, so that the answer does not reveal
+		// whether the role exists.
+		p.refusal = errNoSecretID
+	}
+	if len(p.roleID) > MaxID || len(p.secretID) > MaxID {
+		return nil, p.refusal
+	}
+	return p, nil
+}
+
+// Login checks a role_id and, if the role requires one, a secret_id, of which it counts one use. Both must allow the client's
+// address.
+func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.LoginPlan, error) {
+	if req.Path != "login" {
+		return nil, lease.Errorf(lease.NotFound, "unsupported path")
+	}
+	p, err := readCredentials(req)
+	if err != nil {
+		return nil, err
+	}
+	key, err := loadKey(req.Store)
+	if err != nil {
+		return nil, err
+	}
+	name, ro, err := findRole(req.Store, key, p.roleID)
+	if err != nil {
+		return nil, err
+	}
+	known := ro != nil
+	if !known {
+		ro = &role{BindSecretID: true} // an unknown role_id takes the same steps
+	}
+	entryKey := secretIDKey(ro.Generation, key.accessor(ro.Generation, p.secretID))
+	digest := key.digest(ro.Generation, p.secretID)
+	s, _, err := lookSecretID(req.Store, entryKey, req.Now)
+	if err != nil {
+		return nil, err
+	}
+	if !known || !tokenparams.Permits(ro.BoundCIDRs, req.ClientAddr) {
+		return nil, p.refusal
+	}
+	if !ro.BindSecretID {
+		return plan(req, name, ro, &secretID{}, p.refusal)
+	}
+	if s == nil || !s.is(digest) || !tokenparams.Permits(s.CIDRs, req.ClientAddr) {
+		return nil, p.refusal
+	}
+	loginPlan, err := plan(req, name, ro, s, p.refusal)
+	if err != nil || s.NumUses == 0 {
+		return loginPlan, err
+	}
+	if req.CheckLogin != nil {
+		if err := req.CheckLogin(loginPlan); err != nil {
+			return nil, err
+		}
+	}
+	taken, err := b.use(ctx, req, entryKey, s)
+	switch {
+	case err != nil:
+		return nil, err
+	case !taken:
+		return nil, p.refusal
+	}
+	return loginPlan, nil
+}
+
+// findRole returns the role that has a role_id, with its name; nil if none has.
+func findRole(store backend.Store, key macKey, roleID string) (string, *role, error) {
+	o, _, err := lookOwner(store, key.roleIDKey(roleID))
+	if err != nil {
+		return "", nil, err
+	}
+	if o == nil {
+		o = &owner{} // read a role all the same: the steps must not differ
+	}
+	ro, err := roles.Get(store, o.Role)
+	if ro == nil || err != nil || subtle.ConstantTimeCompare([]byte(ro.RoleID), []byte(roleID)) != 1 {
+		return "", nil, err
+	}
+	return o.Role, ro, nil
+}
+
+// plan returns the token for a login with a secret_id of a role.
+func plan(req *backend.Request, name string, ro *role, s *secretID, refusal error) (*backend.LoginPlan, error) {
+	p := ro.Token.Plan()
+	p.Role = name
+	p.DisplayName = displayName(req.Mount)
+	p.Meta = maps.Clone(s.Metadata)
+	if p.Meta == nil {
+		p.Meta = make(map[string]string, 1)
+	}
+	p.Meta["role_name"] = name
+	p.Alias.HasMeta = true
+	if ro.BindSecretID { // otherwise the role_id is all that a login needs, and must not be stored without encryption
+		p.Alias.Name = ro.RoleID
+	}
+	// The role's networks may have been restricted since the secret_id was made.
+	var some bool
+	if p.BoundCIDRs, some = overlap(s.TokenCIDRs, ro.Token.BoundCIDRs); !some {
+		return nil, refusal
+	}
+	return &p, nil
+}
+
+// displayName is derived from the mount's path, as in Vault: "approle" at auth/approle/.
+func displayName(mount *lease.Mount) string {
+	path := strings.Trim(strings.TrimPrefix(mount.Path, "auth/"), "/")
+	return strings.ReplaceAll(path, "/", "-")
+}
+
+// use counts one use of the secret_id that was checked, and reports whether there was one left. The last use removes the
+// secret_id.
+func (b *Backend) use(ctx context.Context, req *backend.Request, entryKey string, checked *secretID) (bool, error) {
+	done, err := b.locks.Lock(ctx, req.Mount.ID, entryKey)
+	if err != nil {
+		return false, err
+	}
+	defer done()
+	for range maxTries {
+		s, seen, err := lookSecretID(req.Store, entryKey, req.Now)
+		if s == nil || err != nil || s.Created != checked.Created { // replaced by a new secret_id with the same text
+			return false, err
+		}
+		if s.NumUses <= 1 {
+			err = req.Store.CompareAndSwap(ctx, entryKey, seen, nil, 0)
+		} else {
+			s.NumUses--
+			s.Updated = req.Now
+			err = s.put(ctx, req, entryKey, seen)
+		}
+		if !errors.Is(err, lease.ErrChanged) {
+			return err == nil, err
+		}
+	}
+	return false, stored.ErrBusy
+}
+
+// RenewLogin returns the current limits of the role. A token whose role was deleted is not renewed.
+func (*Backend) RenewLogin(_ context.Context, r *backend.LoginRenewal) (*backend.LoginLimits, error) {
+	ro, err := roles.Get(r.Store, r.Token.Role)
+	if err != nil {
+		return nil, fmt.Errorf("renew a login: %w", err)
+	}
+	if ro == nil {
+		return nil, lease.Errorf(lease.Invalid, "role %q does not exist any more: log in with another one", r.Token.Role)
+	}
+	limits := ro.Token.Limits()
+	return &limits, nil
+}
+
+// LoginRole returns the name of the role in a login, "" if there is none. It checks no credentials.
+func (b *Backend) LoginRole(_ context.Context, req *backend.Request) (string, error) {
+	p, err := readCredentials(req)
+	if err != nil {
+		return "", err
+	}
+	key, err := loadKey(req.Store)
+	if err != nil {
+		return "", err
+	}
+	name, _, err := findRole(req.Store, key, p.roleID)
+	return name, err
+}

@@ -1,0 +1,215 @@
+package approle
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/backend/tokenparams"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// oldBoundCIDRs is the deprecated name of secret_id_bound_cidrs, which many scripts still use.
+const oldBoundCIDRs = "bound_cidr_list"
+
+var roles = stored.Collection[role]{Prefix: "role/", Noun: "role"}
+
+// role contains the requirements for a login and the properties of its token. Its lists are never changed in place.
+type role struct {
+	Generation      string             `json:"generation"` // unique among all roles, deleted ones included
+	RoleID          string             `json:"role_id"`
+	WrittenID       string             `json:"written_id,omitempty"`            // RoleID as it was sent, if that differs
+	BindSecretID    bool               `json:"bind_secret_id"`                  // whether a login needs a secret_id
+	BoundCIDRs      []string           `json:"secret_id_bound_cidrs,omitempty"` // from which logins are allowed; empty: all
+	SecretIDNumUses int                `json:"secret_id_num_uses,omitempty"`    // of a new secret_id; 0: unlimited
+	SecretIDTTL     time.Duration      `json:"secret_id_ttl,omitempty"`         // of a new secret_id; 0: no limit
+	Token           tokenparams.Params `json:"token"`
+}
+
+// newRole returns a role with the defaults and a random role_id.
+func newRole(r *request) (*role, error) {
+	generation, err := randomUUID(r.Random)
+	if err != nil {
+		return nil, err
+	}
+	roleID, err := randomUUID(r.Random)
+	if err != nil {
+		return nil, err
+	}
+	return &role{Generation: generation, RoleID: roleID, BindSecretID: true}, nil
+}
+
+// read applies the fields that were sent; null and the empty value clear a field.
+func (r *role) read(in *field.Reader) {
+	if in.Has("bind_secret_id") {
+		r.BindSecretID = in.Bool("bind_secret_id", true)
+	}
+	if in.Has("secret_id_bound_cidrs") {
+		r.BoundCIDRs = readCIDRs(in, "secret_id_bound_cidrs")
+	}
+	if in.Has("secret_id_num_uses") {
+		r.SecretIDNumUses = readUses(in, "secret_id_num_uses", 0)
+	}
+	if in.Has("secret_id_ttl") {
+		r.SecretIDTTL = in.Duration("secret_id_ttl")
+	}
+	if in.Has("role_id") {
+		r.RoleID, r.WrittenID = readID(in, "role_id"), in.AsWritten("role_id")
+	}
+	if in.Bool("local_secret_ids", false) {
+		in.Failf("local_secret_ids: every secret_id is replicated to all nodes: leave it out or send false")
+	}
+	r.Token.Read(in)
+	if !r.BindSecretID && len(r.BoundCIDRs) == 0 && len(r.Token.BoundCIDRs) == 0 {
+		in.Failf("at least one constraint should be enabled on the role")
+	}
+}
+
+// readUses reads a number of uses; def applies if it is absent or null.
+func readUses(in *field.Reader, name string, def int) int {
+	n := in.Int(name, def)
+	switch {
+	case n < 0:
+		in.Failf("%s cannot be negative", name)
+	case n > tokenparams.MaxNumUses:
+		in.Failf("%s is too large: give at most %d, or 0 for no limit", name, tokenparams.MaxNumUses)
+	}
+	return n
+}
+
+// readID reads a custom role_id or secret_id. Surrounding white space is removed, as in a login.
+func readID(in *field.Reader, name string) string {
+	id := in.String(name)
+	switch err := field.CheckText(id); {
+	case id == "":
+		in.Failf("missing %s", name)
+	case len(id) > MaxID:
+		in.Failf("%s: %d bytes long, at most %d are allowed: choose a shorter one", name, len(id), MaxID)
+	case err != nil:
+		in.Failf("%s: %s: use plain text", name, err)
+	}
+	return id
+}
+
+// shown returns the role as answers show it.
+func (r *role) shown() map[string]any {
+	data := map[string]any{
+		"bind_secret_id":        r.BindSecretID,
+		"secret_id_bound_cidrs": shownList(r.BoundCIDRs),
+		"secret_id_num_uses":    r.SecretIDNumUses,
+		"secret_id_ttl":         seconds(r.SecretIDTTL),
+		"local_secret_ids":      false,
+	}
+	maps.Copy(data, r.Token.Data())
+	return data
+}
+
+func seconds(d time.Duration) int64 { return int64(d / time.Second) }
+
+// shownList returns a copy of list that is never nil, so that JSON has [] and not null.
+func shownList(list []string) []string { return append([]string{}, list...) }
+
+func readRole(_ context.Context, r *request) (*backend.Response, error) {
+	ro, err := roles.Get(r.Store, r.name)
+	if ro == nil || err != nil {
+		return nil, err
+	}
+	return &backend.Response{Data: ro.shown()}, nil
+}
+
+func listRoles(_ context.Context, r *request) (*backend.Response, error) {
+	return listLevel(r, roles.Prefix)
+}
+
+func readRoleID(_ context.Context, r *request) (*backend.Response, error) {
+	ro, err := roles.Get(r.Store, r.name)
+	if ro == nil || err != nil {
+		return nil, err
+	}
+	return &backend.Response{Data: map[string]any{"role_id": cmp.Or(ro.WrittenID, ro.RoleID)}}, nil
+}
+
+// writeRole creates a role, or changes the fields that were sent if it exists.
+func (b *Backend) writeRole(ctx context.Context, r *request) (*backend.Response, error) {
+	ro, err := b.change(ctx, r, orCreate, r.Params)
+	if err != nil {
+		return nil, err
+	}
+	sweepAlong(ctx, r, maxByWrite)
+	warnings := r.warnings
+	if limit := maxTTL(r.Mount); ro.Token.MaxTTL > limit {
+		warnings = append(warnings, fmt.Sprintf(
+			"token_max_ttl of %v is longer than the mount's limit of %v, which tokens will get", ro.Token.MaxTTL, limit))
+	}
+	return backend.Done(warnings), nil
+}
+
+// readLocal serves role/<name>/local-secret-ids. The answer is always false: all secret_ids are replicated to every node.
+func readLocal(_ context.Context, r *request) (*backend.Response, error) {
+	ro, err := roles.Get(r.Store, r.name)
+	if ro == nil || err != nil {
+		return nil, err
+	}
+	return &backend.Response{Data: map[string]any{"local_secret_ids": false}}, nil
+}
+
+// writeRoleID gives a role a custom role_id.
+func (b *Backend) writeRoleID(ctx context.Context, r *request) (*backend.Response, error) {
+	if _, ok := r.Params["role_id"]; !ok {
+		return nil, lease.Errorf(lease.Invalid, "missing role_id")
+	}
+	return b.changeOnly(ctx, r, "role_id")
+}
+
+// changeOnly changes a role by the parameters with the given names, and warns about all others.
+func (b *Backend) changeOnly(ctx context.Context, r *request, names ...string) (*backend.Response, error) {
+	if _, err := b.change(ctx, r, onlyUpdate, only(r.Params, names...)); err != nil {
+		return nil, err
+	}
+	return backend.Done(r.in.Warnings()), nil
+}
+
+// only returns the parameters with the given names.
+func only(params map[string]any, names ...string) map[string]any {
+	kept := maps.Clone(params)
+	maps.DeleteFunc(kept, func(name string, _ any) bool { return !slices.Contains(names, name) })
+	return kept
+}
+
+// maxTTL returns the mount's maximum TTL.
+func maxTTL(mount *lease.Mount) time.Duration { return mount.Config.WithDefaults().MaxTTL }
+
+// listLevel answers a LIST of the keys below prefix, in pages if requested.
+func listLevel(r *request, prefix string) (*backend.Response, error) {
+	in := r.in
+	after, asked := in.String("after"), in.Limit()
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	limit := asked
+	if asked == 0 || asked > field.MaxPage {
+		limit = field.MaxPage
+	}
+	keys, more, err := r.Store.Level(prefix, after, limit)
+	if err != nil {
+		return nil, fmt.Errorf("list %s: %w", prefix, err)
+	}
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	answer := &backend.Response{Data: map[string]any{"keys": keys}, Warnings: in.Warnings()}
+	if more {
+		answer.Data["next"] = keys[len(keys)-1]
+		if limit != asked {
+			answer.Warnings = append(answer.Warnings,
+				fmt.Sprintf("only the first %d keys are listed: page with 'after' and 'limit'", field.MaxPage))
+		}
+	}
+	return answer, nil
+}

@@ -1,0 +1,120 @@
+package clientcert
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// crlPrefix begins the paths of revocation lists, and the keys under which they are stored.
+const crlPrefix = "crls/"
+
+// crl is the stored form of a certificate revocation list.
+type crl struct {
+	// Serials has the sorted serial numbers of the revoked certificates in decimal, each between two commas: so a login can
+	// search for one without parsing the list.
+	Serials string `json:"serials"`
+}
+
+func (c *crl) holds(serial *big.Int) bool {
+	return strings.Contains(c.Serials, ","+serial.String()+",")
+}
+
+// list returns the serial numbers.
+func (c *crl) list() []string {
+	return strings.FieldsFunc(c.Serials, func(r rune) bool { return r == ',' })
+}
+
+// parseCRL reads a revocation list in PEM, or in DER as base64. Like Vault, it does not check the list's expiry and signature: an
+// old list is better than none.
+func parseCRL(text string) (*crl, error) {
+	der := []byte(nil)
+	if block, _ := pem.Decode([]byte(text)); block != nil {
+		if block.Type != "X509 CRL" {
+			return nil, fmt.Errorf("it is a %s: send the authority's revocation list", strings.ToLower(field.CleanText(block.Type)))
+		}
+		der = block.Bytes
+	} else if raw, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(text), "")); err == nil {
+		der = raw
+	}
+	if len(der) == 0 {
+		return nil, errors.New("send it in PEM, with the lines that begin with -----")
+	}
+	list, err := x509.ParseRevocationList(der)
+	if err != nil {
+		return nil, err
+	}
+	serials := make([]string, len(list.RevokedCertificateEntries))
+	for i, e := range list.RevokedCertificateEntries {
+		serials[i] = e.SerialNumber.String()
+	}
+	slices.Sort(serials)
+	return &crl{"," + strings.Join(slices.Compact(serials), ",") + ","}, nil
+}
+
+var revocationLists = stored.Collection[crl]{Prefix: crlPrefix, Noun: "revocation list"}
+
+// loadCRLs reads all lists of a mount.
+func loadCRLs(store backend.Store) ([]*crl, error) {
+	names, err := revocationLists.Names(store)
+	if err != nil {
+		return nil, err
+	}
+	var all []*crl
+	for _, name := range names {
+		c, err := revocationLists.Get(store, name)
+		if err != nil {
+			return nil, err
+		}
+		if c != nil {
+			all = append(all, c)
+		}
+	}
+	return all, nil
+}
+
+// readCRL returns the serial numbers as the keys of an object, like Vault.
+func readCRL(_ context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	c, err := revocationLists.Get(req.Store, name)
+	if c == nil || err != nil {
+		return nil, err
+	}
+	serials := make(map[string]any)
+	for _, s := range c.list() {
+		serials[s] = map[string]any{}
+	}
+	return &backend.Response{Data: map[string]any{"serials": serials}}, nil
+}
+
+func writeCRL(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	in := crlFields.Read(req.Params)
+	if in.String("url") != "" {
+		in.Failf("url: revocation lists are not fetched: send the list itself in crl, and again whenever the authority has a new one")
+	}
+	text := in.String("crl")
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	if text == "" {
+		return nil, lease.Errorf(lease.Invalid, "crl: missing: send the authority's revocation list in PEM")
+	}
+	c, err := parseCRL(text)
+	if err != nil {
+		return nil, lease.Errorf(lease.Invalid, "failed to parse CRL: %s", field.CleanText(err.Error()))
+	}
+	if err := revocationLists.Put(ctx, req.Store, name, c); err != nil {
+		return nil, err
+	}
+	return backend.Done(in.Warnings()), nil
+}

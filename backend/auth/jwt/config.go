@@ -1,0 +1,196 @@
+package jwt
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/backend/roles"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits of a config, in bytes unless noted.
+const (
+	maxURL   = 2 << 10
+	maxPEM   = 64 << 10
+	maxKeys  = 128 // keys of an issuer
+	maxRules = 64  // entries of a list or map of a config or role
+	maxText  = 1 << 10
+)
+
+const configKey = "config"
+
+// config has the issuer whose tokens a mount accepts. Exactly one of the first three fields is set.
+type config struct {
+	DiscoveryURL string        `json:"oidc_discovery_url,omitempty"`
+	KeysURL      string        `json:"jwks_url,omitempty"`
+	PublicKeys   []string      `json:"jwt_validation_pubkeys,omitempty"`
+	DiscoveryCA  string        `json:"oidc_discovery_ca_pem,omitempty"`
+	KeysCA       string        `json:"jwks_ca_pem,omitempty"`
+	BoundIssuer  string        `json:"bound_issuer,omitempty"`
+	Algorithms   []string      `json:"jwt_supported_algs,omitempty"` // empty: all asymmetric ones
+	DefaultRole  string        `json:"default_role,omitempty"`
+	Written      field.Written `json:"written,omitempty"`
+	browserConfig
+}
+
+// asymmetric has the algorithms that prove who signed a token. Those with a shared secret and "none" are never accepted.
+var asymmetric = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
+	jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
+
+// normalAlgorithm returns the name of an algorithm in the spelling of tokens.
+func normalAlgorithm(name string) string {
+	for _, a := range asymmetric {
+		if strings.EqualFold(string(a), name) {
+			return string(a)
+		}
+	}
+	return name
+}
+
+func (c *config) algorithms() []jose.SignatureAlgorithm {
+	if len(c.Algorithms) == 0 {
+		return asymmetric
+	}
+	var list []jose.SignatureAlgorithm
+	for _, name := range c.Algorithms {
+		list = append(list, jose.SignatureAlgorithm(name))
+	}
+	return list
+}
+
+// loadConfig returns nil if no config was written.
+func loadConfig(store backend.Store) (*config, backend.Version, error) {
+	return stored.Collection[config]{Prefix: configKey, Noun: "config"}.GetVersioned(store, "")
+}
+
+func readConfig(_ context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	c, _, err := loadConfig(req.Store)
+	if c == nil || err != nil {
+		return nil, err
+	}
+	list := func(l []string) []string { return append([]string{}, l...) }
+	data := map[string]any{
+		"oidc_discovery_url": c.DiscoveryURL, "oidc_discovery_ca_pem": c.DiscoveryCA,
+		"jwks_url": c.KeysURL, "jwks_ca_pem": c.KeysCA, "jwt_validation_pubkeys": list(c.PublicKeys),
+		"bound_issuer": c.BoundIssuer, "jwt_supported_algs": list(c.Algorithms), "default_role": c.DefaultRole,
+	}
+	maps.Copy(data, c.browserConfig.data())
+	return &backend.Response{Data: c.Written.Show(data)}, nil
+}
+
+// writeConfig replaces the whole config, as in Vault, after it has fetched the issuer's keys.
+func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	in := b.reader(req)
+	c := &config{
+		DiscoveryURL: in.String("oidc_discovery_url"), DiscoveryCA: in.String("oidc_discovery_ca_pem"),
+		KeysURL: in.String("jwks_url"), KeysCA: in.String("jwks_ca_pem"), PublicKeys: in.Texts("jwt_validation_pubkeys"),
+		BoundIssuer: in.String("bound_issuer"), Algorithms: in.Strings("jwt_supported_algs"), DefaultRole: in.String("default_role"),
+		browserConfig: readBrowserConfig(in), Written: field.Written{}.Update(in),
+	}
+	skip := in.Bool("skip_jwks_validation", false)
+	c.check(in)
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	warnings := in.Warnings()
+	i, err := b.newIssuer(req, c)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := i.current(ctx); err != nil {
+		if !skip {
+			return nil, c.unreachable(err)
+		}
+		warnings = append(warnings, "the issuer's keys could not be fetched, so nobody can log in until they are: "+reason(err))
+	}
+	if c.ClientID != "" {
+		if err := makeStateKey(ctx, req); err != nil {
+			return nil, err
+		}
+	}
+	data, err := field.FormatJSON(c)
+	if err != nil {
+		return nil, fmt.Errorf("encode config: %w", err)
+	}
+	if err := req.Store.Put(ctx, configKey, data); err != nil {
+		return nil, err
+	}
+	b.keep(req, i, data)
+	return backend.Done(warnings), nil
+}
+
+// unreachable returns the error for a config whose issuer does not provide its keys. It begins with Vault's text.
+func (c *config) unreachable(err error) error {
+	what := "error checking jwks URL"
+	if c.DiscoveryURL != "" {
+		what = "error checking oidc discovery URL"
+	}
+	return &lease.Error{Code: lease.Invalid, Message: what + ": " + reason(err)}
+}
+
+func (c *config) check(in *field.Reader) {
+	sources := 0
+	for _, configured := range []bool{c.DiscoveryURL != "", c.KeysURL != "", len(c.PublicKeys) > 0} {
+		if configured {
+			sources++
+		}
+	}
+	if sources != 1 {
+		in.Failf("exactly one of 'jwt_validation_pubkeys', 'jwks_url' or 'oidc_discovery_url' must be set")
+	}
+	for _, u := range []struct{ name, url, ca string }{
+		{"oidc_discovery_url", c.DiscoveryURL, c.DiscoveryCA}, {"jwks_url", c.KeysURL, c.KeysCA},
+	} {
+		if len(u.url) > maxURL || len(u.ca) > maxPEM {
+			in.Failf("%s: at most %d bytes are allowed, and %d of its certificates", u.name, maxURL, maxPEM)
+		}
+		if u.url == "" {
+			continue
+		}
+		if _, err := outgoing.Parse(u.url); err != nil {
+			in.Failf("%s: %s", u.name, err)
+		}
+		if _, err := outgoing.Roots(u.ca); err != nil {
+			in.Failf("the certificates of %s: %s", u.name, err)
+		}
+	}
+	c.browserConfig.check(in, c.DiscoveryURL)
+	if _, err := readPublicKeys(c.PublicKeys); err != nil {
+		in.Failf("error parsing public key: %s", err)
+	}
+	for _, name := range c.Algorithms {
+		if !slices.Contains(asymmetric, jose.SignatureAlgorithm(name)) {
+			in.Failf("invalid jwt_supported_algs: unsupported signing algorithm: %s: choose among %v", field.CleanText(name), asymmetric)
+		}
+	}
+	checkTexts(in, "bound_issuer", c.BoundIssuer)
+	if c.DefaultRole != "" {
+		if err := roles.CheckName(c.DefaultRole); err != nil {
+			in.Failf("default_role: %s", err)
+		}
+	}
+}
+
+// checkTexts limits the length and number of texts in a field.
+func checkTexts(in *field.Reader, name string, texts ...string) {
+	if len(texts) > maxRules {
+		in.Failf("%s: %d entries, at most %d are allowed: remove some", name, len(texts), maxRules)
+	}
+	for _, text := range texts {
+		if len(text) > maxText {
+			in.Failf("%s: a string of %d bytes, at most %d are allowed: shorten it", name, len(text), maxText)
+		}
+		if err := field.CheckText(text); err != nil {
+			in.Failf("%s: %q %s: use plain text", name, field.CleanText(text), err)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package jwt
+
+import (
+	"context"
+	"errors"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// explain tells an operator whether a login would succeed, and why not. Unlike a login it requires a token of this server with
+// access to the path, so the answer may contain the role's rules. It issues nothing. A login through a browser is explained by
+// its redirect address before it begins, and by the parameters of the callback at its end.
+func (b *Backend) explain(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	i, err := b.issuer(req)
+	if err != nil {
+		return nil, err
+	}
+	role, plan, c, err := b.tryLogin(ctx, req, i)
+	if role == "" {
+		return nil, err
+	}
+	data := map[string]any{"role": role, "accepted": err == nil, "reason": "", "claims": map[string]any(c)}
+	var refusal *lease.Error
+	switch {
+	case err == nil && plan != nil:
+		data["token_policies"], data["metadata"], data["display_name"] = append([]string{}, plan.Policies...), plan.Meta, plan.DisplayName
+	case err == nil:
+	case errors.As(err, &refusal) && (refusal.Code == lease.Invalid || refusal.Code == lease.Denied):
+		data["reason"] = refusal.Message
+		if refusal.Err != nil {
+			data["reason"] = field.CleanText(refusal.Err.Error())
+		}
+	default:
+		return nil, err
+	}
+	return &backend.Response{Data: data, Warnings: b.reader(req).Warnings()}, nil
+}
+
+// tryLogin carries out the steps of the login that the parameters describe. The role is "" if they describe none; the plan is nil
+// if the login has only begun.
+func (b *Backend) tryLogin(ctx context.Context, req *backend.Request, i *issuer) (role string, plan *backend.LoginPlan, c claims.Claims, err error) {
+	in := b.reader(req)
+	var l *login
+	switch {
+	case in.String("state") != "":
+		l, err = b.readCallback(ctx, req, i)
+	case in.String("redirect_uri") != "":
+		if role, err = b.roleName(req); err == nil && role == "" {
+			err = lease.Errorf(lease.Invalid, "missing role")
+		}
+		if err == nil {
+			_, err = b.roleForRedirect(req, role, in.String("redirect_uri"))
+		}
+		return role, nil, nil, err
+	default:
+		l, err = b.readLogin(req)
+	}
+	if err != nil {
+		return "", nil, nil, err
+	}
+	plan, c, err = b.check(ctx, req, i, l)
+	return l.role, plan, c, err
+}

@@ -1,0 +1,311 @@
+package jwt
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"golang.org/x/time/rate"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
+	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits for requests to an issuer.
+const (
+	fetchPause     = 5 * time.Second  // average interval between two fetches
+	fetchBurst     = 3                // fetches without a pause after an idle time
+	fetchTimeout   = 10 * time.Second // for one fetch
+	refreshAfter   = 10 * time.Minute // age at which keys are fetched again, so that withdrawn keys become invalid
+	refreshPause   = time.Minute      // after a failed refresh
+	refreshTimeout = 2 * time.Second  // how long a login waits for a refresh before it uses the known keys
+	maxKeyAge      = 24 * time.Hour   // age at which keys become invalid
+	maxWaiting     = 64               // logins that may wait for a fetch
+	maxIssuers     = 1024             // in the cache
+)
+
+// issuer is the issuer whose tokens a mount accepts, with the current config and keys.
+type issuer struct {
+	*config
+	owner      string           // see ownerOf; "" while the config is being written, and then set under mu
+	mount      *backend.Request // see mountOf
+	algorithms []jose.SignatureAlgorithm
+	backend    *Backend
+	client     *outgoing.Client                       // nil if the config contains the keys
+	limit      *rate.Limiter                          // for fetches
+	fetch      func(context.Context) (*keySet, error) // nil if the config contains the keys
+
+	mu       sync.Mutex // guards the fields below
+	set      *keySet    // result of the last successful fetch, by this node or a leader; nil: none yet
+	failing  bool       // the last fetch has failed
+	asked    time.Time  // start of the last fetch, successful or not
+	keyFetch *keyFetch  // the current or next fetch
+	waiting  int
+
+	saved        *keySet // the copy in the store; nil: none for this owner
+	savedVersion backend.Version
+	saveTried    time.Time // by saveIfDue
+	saveFails    bool      // the last save has failed, which was logged
+}
+
+// keySet is the result of a fetch.
+type keySet struct {
+	keys     keyring
+	provider provider   // settings for logins through a browser from the issuer's document; empty without discovery
+	asked    time.Time  // start of the fetch
+	at       lease.Time // the same in log time, which orders the fetches of all nodes
+	copied   bool       // it was read from the store
+}
+
+// keyFetch is a fetch for which logins wait.
+type keyFetch struct {
+	done chan struct{} // closed after the fields below are set
+	set  *keySet
+	err  error
+}
+
+// issuer returns the issuer of a mount. After a change of the config, on any node, and after a restore, it returns a new issuer
+// without keys. The error is for the caller.
+func (b *Backend) issuer(req *backend.Request) (*issuer, error) {
+	_, version, err := req.Store.GetVersioned(configKey)
+	if err != nil {
+		return nil, err
+	}
+	b.mu.Lock()
+	i := b.issuers[req.Mount.ID]
+	b.mu.Unlock()
+	if i != nil && version != "" && i.owner == ownerOf(req, version) {
+		return i, nil
+	}
+	c, version, err := loadConfig(req.Store)
+	if err != nil {
+		return nil, err
+	}
+	if c == nil {
+		return nil, lease.Errorf(lease.Invalid, "could not load configuration")
+	}
+	if i, err = b.newIssuer(req, c); err != nil {
+		return nil, err
+	}
+	i.owner = ownerOf(req, version)
+	return b.remember(req.Mount.ID, i), nil
+}
+
+// remember caches i as the issuer of a mount, unless a concurrent request has cached one for the same config.
+func (b *Backend) remember(mountID string, i *issuer) *issuer {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	old := b.issuers[mountID]
+	if old != nil && old.owner == i.owner {
+		return old
+	}
+	if old == nil && len(b.issuers) >= maxIssuers { // mostly of deleted mounts
+		for id, other := range b.issuers {
+			other.close()
+			delete(b.issuers, id)
+		}
+	}
+	if old != nil {
+		old.close()
+	}
+	b.issuers[mountID] = i
+	return i
+}
+
+// keep caches the issuer after its config was written, so that the next login need not fetch the keys again, and saves them.
+func (b *Backend) keep(req *backend.Request, i *issuer, written []byte) {
+	stored, version, err := req.Store.GetVersioned(configKey)
+	if err != nil || !bytes.Equal(stored, written) {
+		return // the config was changed meanwhile
+	}
+	i.mu.Lock()
+	i.owner = ownerOf(req, version)
+	i.mu.Unlock()
+	b.remember(req.Mount.ID, i).save()
+}
+
+func (b *Backend) newIssuer(req *backend.Request, c *config) (*issuer, error) {
+	i := &issuer{config: c, algorithms: c.algorithms(), backend: b, mount: mountOf(req),
+		limit: rate.NewLimiter(rate.Every(fetchPause), fetchBurst)}
+	var err error
+	switch {
+	case c.DiscoveryURL != "":
+		i.client, err = outgoing.NewClient(b.dialer, c.DiscoveryURL, c.DiscoveryCA)
+		i.fetch = i.discover
+	case c.KeysURL != "":
+		i.client, err = outgoing.NewClient(b.dialer, c.KeysURL, c.KeysCA)
+		i.fetch = func(ctx context.Context) (*keySet, error) {
+			keys, err := i.fetchKeys(ctx, c.KeysURL)
+			return &keySet{keys: keys}, err
+		}
+	default:
+		var keys keyring
+		keys, err = readPublicKeys(c.PublicKeys)
+		i.set = &keySet{keys: keys}
+	}
+	if err != nil {
+		return nil, &lease.Error{Code: lease.Internal, Message: "the config of this mount cannot be used: write it again", Err: err}
+	}
+	return i, nil
+}
+
+func (i *issuer) close() {
+	if i.client != nil {
+		i.client.Close()
+	}
+}
+
+// current returns the valid keys. Unless this node has fetched them within refreshAfter, it fetches them first; if that fails or
+// takes too long, the known keys are used. An error means that there are no valid keys.
+func (i *issuer) current(ctx context.Context) (*keySet, error) {
+	if i.fetch == nil {
+		return i.set, nil
+	}
+	set := i.known()
+	i.mu.Lock()
+	sinceAsked, fetching := time.Since(i.asked), i.keyFetch != nil
+	i.mu.Unlock()
+	switch {
+	case set == nil:
+		return i.await(ctx)
+	case !set.copied && time.Since(set.asked) < refreshAfter,
+		fetching && sinceAsked >= refreshTimeout, !fetching && sinceAsked < refreshPause:
+		i.saveIfDue()
+		return set, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	newer, err := i.await(ctx)
+	if err == nil {
+		return newer, nil
+	}
+	if set = i.known(); set == nil { // the issuer has withdrawn them all, or they have expired meanwhile
+		return nil, err
+	}
+	return set, nil
+}
+
+// known returns the valid keys without a fetch, nil if there are none.
+func (i *issuer) known() *keySet {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.load()
+	if i.set == nil || len(i.set.keys) == 0 || i.expired(i.set) {
+		return nil
+	}
+	return i.set
+}
+
+// expired asks two clocks: log time may leave out an outage of all nodes, and the wall clocks of two nodes may differ.
+func (i *issuer) expired(set *keySet) bool {
+	return max(time.Since(set.asked), i.mount.CurrentTime().Sub(set.at)) >= maxKeyAge
+}
+
+// await waits for the current fetch, or starts one as soon as the limit allows.
+func (i *issuer) await(ctx context.Context) (*keySet, error) {
+	i.mu.Lock()
+	if i.waiting >= maxWaiting {
+		i.mu.Unlock()
+		return nil, errors.New("too many logins are waiting for the issuer's keys")
+	}
+	i.waiting++
+	f := i.keyFetch
+	if f == nil {
+		f = &keyFetch{done: make(chan struct{})}
+		i.keyFetch, i.asked = f, time.Now() // so that other logins wait for it too
+		i.backend.work.Go(func() { i.runFetch(f) })
+	}
+	i.mu.Unlock()
+	defer func() {
+		i.mu.Lock()
+		i.waiting--
+		i.mu.Unlock()
+	}()
+	select {
+	case <-f.done:
+		return f.set, f.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// runFetch fetches the keys once the limit allows. It does not end with the login that started it, because others wait for it
+// too.
+func (i *issuer) runFetch(f *keyFetch) {
+	ctx, cancel := context.WithCancel(i.backend.ctx)
+	defer cancel()
+	pause := time.NewTimer(i.limit.Reserve().Delay())
+	defer pause.Stop()
+	select {
+	case <-pause.C:
+	case <-ctx.Done():
+	}
+	asked, at := time.Now(), i.mount.CurrentTime()
+	i.mu.Lock()
+	i.asked = asked
+	i.mu.Unlock()
+
+	ctx, cancel = context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	set, err := i.fetch(ctx)
+
+	f.set, f.err = i.record(set, err, asked, at), err
+	i.save() // before the logins go on, so that the next leader refuses a key that this one has refused
+
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.keyFetch = nil
+	close(f.done)
+}
+
+// record takes note of the result of a fetch, and returns the new keys, nil if it has brought none.
+func (i *issuer) record(set *keySet, err error, asked time.Time, at lease.Time) *keySet {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if errors.Is(err, errAllWithdrawn) {
+		set, err = new(keySet), nil
+	}
+	if i.failing = err != nil; i.failing {
+		return nil
+	}
+	set.asked, set.at = asked, at
+	if i.set != nil {
+		set.at = max(at, i.set.at+1) // log time on a follower may be behind
+	}
+	i.set = set
+	return set
+}
+
+// verify returns the payload of a token that the issuer has signed. If no known key matches, the issuer may have new keys: they
+// are fetched once, but only if the token names this issuer.
+func (i *issuer) verify(ctx context.Context, token *jose.JSONWebSignature) ([]byte, error) {
+	arrived := time.Now()
+	set, err := i.current(ctx)
+	for err == nil {
+		if payload, ok := set.keys.verify(token); ok {
+			return payload, nil
+		}
+		if i.fetch == nil || !set.copied && !set.asked.Before(arrived) || !i.namesIssuer(token) {
+			return nil, unsigned(token)
+		}
+		set, err = i.await(ctx)
+	}
+	return nil, noKeys(err)
+}
+
+// noKeys returns the error while the issuer's keys are unavailable.
+func noKeys(err error) error {
+	return &lease.Error{Code: lease.Unavailable, Err: err,
+		Message: "error validating token: the issuer's keys cannot be fetched at the moment: try again"}
+}
+
+// namesIssuer reports whether a token names this issuer, without verifying it.
+func (i *issuer) namesIssuer(token *jose.JSONWebSignature) bool {
+	c, err := claims.Parse(token.UnsafePayloadWithoutVerification())
+	return err == nil && (i.BoundIssuer == "" || c["iss"] == i.BoundIssuer)
+}

@@ -1,0 +1,165 @@
+package jwt
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/tokenparams"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// The values of bound_claims_type.
+const (
+	claimsString = "string"
+	claimsGlob   = "glob"
+)
+
+// role has the conditions for a login and the properties of its token. Its lists and maps are never changed in place.
+type role struct {
+	Type             string            `json:"role_type,omitempty"` // "": jwt
+	UserClaim        string            `json:"user_claim"`
+	UserClaimPointer bool              `json:"user_claim_json_pointer,omitempty"`
+	BoundAudiences   []string          `json:"bound_audiences,omitempty"`
+	BoundSubject     string            `json:"bound_subject,omitempty"`
+	BoundClaims      claims.Rules      `json:"bound_claims,omitempty"`
+	BoundClaimsType  string            `json:"bound_claims_type"`
+	ClaimMappings    map[string]string `json:"claim_mappings,omitempty"`
+	GroupsClaim      string            `json:"groups_claim,omitempty"`
+	ExpirationLeeway time.Duration     `json:"expiration_leeway,omitempty"`
+	NotBeforeLeeway  time.Duration     `json:"not_before_leeway,omitempty"`
+	ClockSkewLeeway  time.Duration     `json:"clock_skew_leeway,omitempty"`
+	Written          field.Written     `json:"written,omitempty"`
+	browserRole
+	tokenparams.Params
+
+	defaultType string // the type of a new role if none was sent
+}
+
+func (r *role) leeways() claims.Leeways {
+	return claims.Leeways{Expiration: r.ExpirationLeeway, NotBefore: r.NotBeforeLeeway, ClockSkew: r.ClockSkewLeeway}
+}
+
+// newRole returns a role with the defaults.
+func newRole(defaultType string) *role {
+	return &role{BoundClaimsType: claimsString, defaultType: defaultType}
+}
+
+// Read applies the fields that were sent; null and the empty value clear a field.
+func (r *role) Read(in *field.Reader) {
+	r.readType(in)
+	texts := map[string]*string{"user_claim": &r.UserClaim, "bound_subject": &r.BoundSubject, "groups_claim": &r.GroupsClaim,
+		"bound_claims_type": &r.BoundClaimsType}
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		if in.Has(name) {
+			*texts[name] = in.String(name)
+			checkTexts(in, name, *texts[name])
+		}
+	}
+	if in.Has("user_claim_json_pointer") {
+		r.UserClaimPointer = in.Bool("user_claim_json_pointer", false)
+	}
+	if in.Has("bound_audiences") {
+		r.BoundAudiences = in.Strings("bound_audiences")
+		checkTexts(in, "bound_audiences", r.BoundAudiences...)
+	}
+	if in.Has("bound_claims") {
+		r.BoundClaims = in.Object("bound_claims")
+	}
+	if in.Has("claim_mappings") {
+		r.ClaimMappings = in.StringMap("claim_mappings")
+	}
+	for name, to := range map[string]*time.Duration{"expiration_leeway": &r.ExpirationLeeway, "not_before_leeway": &r.NotBeforeLeeway,
+		"clock_skew_leeway": &r.ClockSkewLeeway} {
+		if in.Has(name) {
+			*to = in.LeewayAsWritten(name)
+		}
+	}
+	r.browserRole.read(in)
+	r.Written = r.Written.Update(in)
+	r.Params.Read(in)
+	r.check(in)
+}
+
+func (r *role) check(in *field.Reader) {
+	switch {
+	case r.UserClaim == "":
+		in.Failf("a user claim must be defined on the role")
+	case r.Type == typeOIDC && len(r.RedirectURIs) == 0:
+		in.Failf("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified.")
+	case r.Type != typeOIDC && len(r.BoundAudiences) == 0 && r.BoundSubject == "" && len(r.BoundClaims) == 0 && len(r.BoundCIDRs) == 0:
+		in.Failf("must have at least one bound constraint when creating/updating a role: bound_audiences, bound_subject, bound_claims or token_bound_cidrs")
+	case r.BoundClaimsType != claimsString && r.BoundClaimsType != claimsGlob:
+		in.Failf("invalid 'bound_claims_type': %q: choose string or glob", field.CleanText(r.BoundClaimsType))
+	}
+	r.checkBoundClaims(in)
+	checkTexts(in, "claim_mappings", slices.Sorted(maps.Keys(r.ClaimMappings))...)
+	named := map[string]bool{}
+	for _, claim := range slices.Sorted(maps.Keys(r.ClaimMappings)) {
+		key := r.ClaimMappings[claim]
+		checkTexts(in, "claim_mappings", key)
+		switch {
+		case key == "":
+			in.Failf("claim_mappings: %q has no name in the metadata: give it one", field.CleanText(claim))
+		case key == metaRole:
+			in.Failf("metadata key %q is reserved and may not be a mapping destination", key)
+		case named[key]:
+			in.Failf("multiple keys are mapped to metadata key %q", field.CleanText(key))
+		}
+		named[key] = true
+	}
+}
+
+// checkBoundClaims returns an error for rules that no claim can fulfil.
+func (r *role) checkBoundClaims(in *field.Reader) {
+	checkTexts(in, "bound_claims", slices.Sorted(maps.Keys(r.BoundClaims))...)
+	for _, name := range slices.Sorted(maps.Keys(r.BoundClaims)) {
+		values, isList := r.BoundClaims[name].([]any)
+		if !isList {
+			values = []any{r.BoundClaims[name]}
+		}
+		if len(values) == 0 || len(values) > maxRules {
+			in.Failf("bound_claims: %q has %d values: give 1 to %d", field.CleanText(name), len(values), maxRules)
+		}
+		for _, value := range values {
+			switch value := value.(type) {
+			case string:
+				checkTexts(in, "bound_claims", value)
+				continue
+			case bool, json.Number:
+				if r.BoundClaimsType != claimsGlob {
+					continue
+				}
+			}
+			in.Failf("bound_claims: %q must be a string or a list of strings; numbers and booleans are allowed unless bound_claims_type is glob", field.CleanText(name))
+		}
+	}
+}
+
+// Warnings returns warnings about settings that are valid but rarely intended.
+func (r *role) Warnings(mount *lease.Mount) []string {
+	warnings := append(r.LongLived(mount), r.ofBrowser()...)
+	if r.GroupsClaim != "" {
+		warnings = append(warnings, "groups_claim: the claim is required at login, but grants no policies: Leasehold has no groups")
+	}
+	return warnings
+}
+
+// Data returns the role as answers show it.
+func (r *role) Data(string) map[string]any {
+	data := r.Params.Data()
+	maps.Copy(data, map[string]any{
+		"role_type": cmp.Or(r.Type, typeJWT), "user_claim": r.UserClaim, "user_claim_json_pointer": r.UserClaimPointer,
+		"bound_audiences": append([]string{}, r.BoundAudiences...), "bound_subject": r.BoundSubject,
+		"bound_claims": map[string]any(r.BoundClaims), "bound_claims_type": r.BoundClaimsType,
+		"claim_mappings": r.ClaimMappings, "groups_claim": r.GroupsClaim,
+		"expiration_leeway": int64(r.ExpirationLeeway / time.Second), "not_before_leeway": int64(r.NotBeforeLeeway / time.Second),
+		"clock_skew_leeway": int64(r.ClockSkewLeeway / time.Second),
+	})
+	maps.Copy(data, r.browserRole.data())
+	return r.Written.Show(data)
+}

@@ -1,0 +1,152 @@
+package kubernetes
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/auth/jwt/claims"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits of one call.
+const (
+	reviewTimeout = 10 * time.Second
+	maxAnswer     = 256 << 10 // bytes
+	maxWords      = 256       // bytes of the API server's messages in the log
+)
+
+const reviewPath = "/apis/authentication.k8s.io/v1/tokenreviews"
+
+// review is a TokenReview, both as request and as answer.
+type review struct {
+	APIVersion string       `json:"apiVersion"`
+	Kind       string       `json:"kind"`
+	Spec       reviewSpec   `json:"spec"`
+	Status     reviewStatus `json:"status,omitzero"`
+}
+
+type reviewSpec struct {
+	Token     string   `json:"token"`
+	Audiences []string `json:"audiences,omitempty"`
+}
+
+type reviewStatus struct {
+	Authenticated bool     `json:"authenticated"`
+	Error         string   `json:"error"`
+	Audiences     []string `json:"audiences"`
+	User          struct {
+		Username string `json:"username"`
+		UID      string `json:"uid"`
+	} `json:"user"`
+}
+
+// errUnavailable returns the answer while the API server is unavailable.
+func errUnavailable(reason error) error {
+	return &lease.Error{Code: lease.Unavailable, Err: reason, Message: "the Kubernetes API server cannot review the token at the moment: try again"}
+}
+
+// review lets the API server verify a token and its account.
+func (b *Backend) review(ctx context.Context, c *config, r *role, token string, claimed claims.Claims, who account) error {
+	select {
+	case b.calls <- struct{}{}:
+		defer func() { <-b.calls }()
+	default:
+		return errUnavailable(fmt.Errorf("%d other logins are being checked", maxCalls))
+	}
+	spec := reviewSpec{Token: token, Audiences: []string{r.Audience}}
+	if r.Audience == "" {
+		spec.Audiences = nil
+		if audiences, err := claimed.Texts("aud"); err == nil {
+			spec.Audiences = audiences
+		}
+	}
+	bearer, source := b.reviewer(c, token)
+	status, err := b.ask(ctx, c, spec, bearer)
+	var refusal *reviewerError
+	switch {
+	case errors.As(err, &refusal):
+		return denied(fmt.Errorf("the API server refuses the review by %s: %w", source, err))
+	case err != nil:
+		return errUnavailable(err)
+	}
+	return status.confirm(spec.Audiences, who)
+}
+
+// confirm compares the answer of the API server with the claims of the token.
+func (s *reviewStatus) confirm(asked []string, who account) error {
+	switch {
+	case s.Error != "":
+		return denied(fmt.Errorf("the API server rejected the token: %s", cleanText(s.Error)))
+	case !s.Authenticated:
+		return denied(errors.New("the API server rejected the token"))
+	case len(asked) > 0 && !slices.ContainsFunc(s.Audiences, func(a string) bool { return slices.Contains(asked, a) }):
+		return denied(fmt.Errorf("the API server confirms the audiences %q, but %q were requested", s.Audiences, asked))
+	case s.User.Username != who.username() || s.User.UID != who.uid:
+		return denied(fmt.Errorf("the API server says that the token belongs to %s, "+
+			"but the token names %s", cleanText(s.User.Username), who.username()))
+	}
+	return nil
+}
+
+// reviewerError is the error if the API server does not accept the reviewer.
+type reviewerError struct {
+	status  int
+	message string
+}
+
+func (e *reviewerError) Error() string { return fmt.Sprintf("%d %s", e.status, e.message) }
+
+// ask sends a TokenReview. The error is a *reviewerError if the API server does not allow the bearer to send it.
+func (b *Backend) ask(ctx context.Context, c *config, spec reviewSpec, bearer string) (*reviewStatus, error) {
+	client, err := b.client(server{c.Host, b.trusted(c)})
+	if err != nil {
+		return nil, err
+	}
+	body, err := field.FormatJSON(review{APIVersion: "authentication.k8s.io/v1", Kind: "TokenReview", Spec: spec})
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Host+reviewPath, bytes.NewReader(body))
+	if err != nil {
+		return nil, errors.New("kubernetes_host is not a URL")
+	}
+	req.Header.Set("Authorization", "Bearer "+bearer)
+	req.Header.Set("Content-Type", "application/json")
+	answer, err := client.Do(req, maxAnswer)
+	if err != nil {
+		return nil, err
+	}
+	var failure struct {
+		Message string `json:"message"`
+	}
+	switch {
+	case answer.Status == http.StatusUnauthorized || answer.Status == http.StatusForbidden:
+		_ = json.Unmarshal(answer.Body, &failure)
+		return nil, &reviewerError{answer.Status, cleanText(failure.Message)}
+	case answer.Status/100 != 2:
+		_ = json.Unmarshal(answer.Body, &failure)
+		return nil, fmt.Errorf("the API server responds with %d %s", answer.Status, cleanText(failure.Message))
+	}
+	var reviewed review
+	if err := json.Unmarshal(answer.Body, &reviewed); err != nil {
+		return nil, errors.New("the API server's response is not a TokenReview")
+	}
+	return &reviewed.Status, nil
+}
+
+// cleanText prepares a text of another system for the log.
+func cleanText(text string) string {
+	if len(text) > maxWords {
+		text = text[:maxWords]
+	}
+	return field.CleanText(text)
+}

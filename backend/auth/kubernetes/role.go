@@ -1,0 +1,87 @@
+package kubernetes
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/tokenparams"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits, in bytes.
+const (
+	maxName     = 256 // of an account's or a namespace's name
+	maxAudience = 1 << 10
+)
+
+// The values of alias_name_source.
+const (
+	sourceUID  = "serviceaccount_uid"
+	sourceName = "serviceaccount_name"
+)
+
+// role has the service accounts that may log in and the properties of their tokens. Its lists are never changed in place.
+type role struct {
+	Names      []string      `json:"bound_service_account_names"`
+	Namespaces []string      `json:"bound_service_account_namespaces"`
+	Audience   string        `json:"audience,omitempty"`
+	Source     string        `json:"alias_name_source"`
+	Written    field.Written `json:"written,omitempty"`
+	tokenparams.Params
+}
+
+// newRole returns a role with the defaults.
+func newRole() *role { return &role{Source: sourceUID} }
+
+// Read applies the fields that were sent; null and the empty value clear a field.
+func (r *role) Read(in *field.Reader) {
+	for name, to := range map[string]*[]string{"bound_service_account_names": &r.Names, "bound_service_account_namespaces": &r.Namespaces} {
+		if in.Has(name) {
+			*to = in.Strings(name)
+		}
+	}
+	if in.Has("audience") {
+		r.Audience = in.String("audience")
+	}
+	if in.Has("alias_name_source") {
+		r.Source = in.String("alias_name_source")
+	}
+	r.Written = r.Written.Update(in)
+	r.Params.Read(in)
+	checkList(in, "bound_service_account_names", r.Names)
+	checkList(in, "bound_service_account_namespaces", r.Namespaces)
+	if r.Source != sourceUID && r.Source != sourceName {
+		in.Failf("invalid alias_name_source: %q: choose %s or %s", field.CleanText(r.Source), sourceUID, sourceName)
+	}
+	if len(r.Audience) > maxAudience || field.CheckText(r.Audience) != nil {
+		in.Failf("audience: give at most %d bytes of plain text", maxAudience)
+	}
+}
+
+func checkList(in *field.Reader, name string, list []string) {
+	switch {
+	case len(list) == 0:
+		in.Failf("%q can not be empty", name)
+	case len(list) > maxList:
+		in.Failf("%s: %d entries, at most %d are allowed: use globs", name, len(list), maxList)
+	case len(list) > 1 && slices.Contains(list, "*"):
+		in.Failf("can not mix %q with values in %s", "*", name)
+	}
+	for _, text := range list {
+		if len(text) > maxName || field.CheckText(text) != nil {
+			in.Failf("%s: %q is not a valid Kubernetes name", name, field.CleanText(text))
+		}
+	}
+}
+
+// Data returns the role as answers show it.
+func (r *role) Data(string) map[string]any {
+	data := r.Params.Data()
+	maps.Copy(data, map[string]any{"bound_service_account_names": r.Names, "bound_service_account_namespaces": r.Namespaces,
+		"audience": r.Audience, "alias_name_source": r.Source})
+	return r.Written.Show(data)
+}
+
+// Warnings returns warnings about settings that are valid but rarely intended.
+func (r *role) Warnings(mount *lease.Mount) []string { return r.LongLived(mount) }

@@ -1,0 +1,172 @@
+package userpass
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Failures are counted by name and not by user, so that existing and unknown users behave alike. Callers could fill the state
+// with invented names, so a mount has a fixed number of slots, each with a limited number of names. The slot of a name is
+// computed with a secret key, so nobody can choose names for a slot. To remove the failures of another name, an attacker needs
+// more wrong logins than there is space for.
+const (
+	slots     = 1024
+	slotKeys  = "lockout/slot/"
+	keyKey    = "lockout/key"
+	keyLen    = 32
+	nameIDLen = 16 // bytes
+)
+
+// counter counts the failures of one name, for one request.
+type counter struct {
+	lockout
+	store backend.Store
+	now   lease.Time
+	key   string // store key of the slot
+	name  string // name in the slot
+}
+
+func openCounter(ctx context.Context, req *backend.Request, name string) (*counter, error) {
+	rule, err := readLockout(req.Mount.Options)
+	if err != nil {
+		return nil, err
+	}
+	key, err := hashKey(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	slotKey, id := nameID(key, name)
+	return &counter{lockout: rule, store: req.Store, now: req.Now, key: slotKey, name: id}, nil
+}
+
+// nameID returns the store key of a name's slot, and the name's ID in the slot.
+func nameID(key []byte, name string) (slotKey, id string) {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(name))
+	sum := mac.Sum(nil)
+	n := binary.BigEndian.Uint16(sum) % slots
+	return fmt.Sprintf("%s%04d", slotKeys, n), hex.EncodeToString(sum[2 : 2+nameIDLen])
+}
+
+// hashKey returns the mount's key, which the first login creates.
+func hashKey(ctx context.Context, req *backend.Request) ([]byte, error) {
+	for range maxTries {
+		key, version, err := req.Store.GetVersioned(keyKey)
+		if err != nil {
+			return nil, fmt.Errorf("read the key of the lock-out: %w", err)
+		}
+		if version != "" {
+			return key, nil
+		}
+		key = make([]byte, keyLen)
+		if _, err := io.ReadFull(req.Random, key); err != nil {
+			return nil, fmt.Errorf("generate the key of the lock-out: %w", err)
+		}
+		if err = req.Store.CompareAndSwap(ctx, keyKey, "", key, 0); err == nil {
+			return key, nil
+		}
+		if !errors.Is(err, lease.ErrChanged) {
+			return nil, err
+		}
+	}
+	return nil, stored.ErrBusy
+}
+
+// look returns the stored slot, in which some failures may have expired.
+func (c *counter) look() (*slot, backend.Version, error) {
+	data, version, err := c.store.GetVersioned(c.key)
+	if err != nil {
+		return nil, "", fmt.Errorf("read the failed logins: %w", err)
+	}
+	s := new(slot)
+	if version == "" {
+		return s, version, nil
+	}
+	if err := json.Unmarshal(data, s); err != nil {
+		return nil, "", &lease.Error{Code: lease.Internal, Message: "the failed logins cannot be read: set " + optionDisable + " until they have expired", Err: err}
+	}
+	return s, version, nil
+}
+
+func (c *counter) locked(s *slot) bool {
+	i := s.indexOf(c.name)
+	return i >= 0 && c.locks(s.Names[i], c.now)
+}
+
+// check returns lease.ErrDenied if the name is locked.
+func (c *counter) check() error {
+	if c.disable {
+		return nil
+	}
+	s, _, err := c.look()
+	if err == nil && c.locked(s) {
+		err = lease.ErrDenied
+	}
+	return err
+}
+
+// record counts the result of a comparison. It returns lease.ErrDenied if the name was locked meanwhile: then the caller must not
+// learn the result. So of many concurrent wrong logins, only as many learn theirs as the threshold allows.
+func (c *counter) record(ctx context.Context, success bool) error {
+	if c.disable {
+		return nil
+	}
+	return c.change(ctx, func(s *slot) (bool, error) {
+		switch {
+		case c.locked(s):
+			return false, lease.ErrDenied
+		case success:
+			return s.forget(c.name), nil
+		}
+		s.expire(c.lockout, c.now)
+		s.fail(c.lockout, c.name, c.now)
+		return true, nil
+	})
+}
+
+// forget removes the failures of a name, and so a lock.
+func forget(ctx context.Context, req *backend.Request, name string) error {
+	c, err := openCounter(ctx, req, name)
+	if err != nil {
+		return err
+	}
+	return c.change(ctx, func(s *slot) (bool, error) { return s.forget(c.name), nil })
+}
+
+// change replaces the slot by a changed one; work reports whether it changed the slot.
+func (c *counter) change(ctx context.Context, work func(*slot) (bool, error)) error {
+	for range maxTries {
+		s, version, err := c.look()
+		if err != nil {
+			return err
+		}
+		changed, err := work(s)
+		if err != nil || !changed {
+			return err
+		}
+		s.expire(c.lockout, c.now) // the rest determines the time to live
+		var data []byte            // nil deletes
+		if len(s.Names) > 0 {
+			if data, err = field.FormatJSON(s); err != nil {
+				return fmt.Errorf("encode the failed logins: %w", err)
+			}
+		}
+		err = c.store.CompareAndSwap(ctx, c.key, version, data, s.left(c.lockout, c.now))
+		if !errors.Is(err, lease.ErrChanged) {
+			return err
+		}
+	}
+	return stored.ErrBusy
+}

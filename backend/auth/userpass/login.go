@@ -1,0 +1,130 @@
+package userpass
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/tokenparams"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// errLogin is the only error for a wrong name or password.
+func errLogin() error { return lease.Errorf(lease.Invalid, "invalid username or password") }
+
+// Login checks a user's password. While the name is locked, it returns lease.ErrDenied, whatever the password is.
+func (b *Backend) Login(ctx context.Context, req *backend.Request) (*backend.LoginPlan, error) {
+	name := strings.TrimPrefix(req.Path, loginPath) // an invalid name is treated like an unknown one
+	if err := b.checkLowerCase(req.Path, name); err != nil {
+		return nil, err
+	}
+	in := loginFields.Read(req.Params)
+	password := in.String("password")
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	count, err := openCounter(ctx, req, name)
+	if err != nil {
+		return nil, err
+	}
+	u, err := b.authenticate(ctx, req, count, name, password)
+	if err != nil {
+		return nil, err
+	}
+	plan := u.Plan()
+	plan.Role = name
+	plan.DisplayName = displayName(req.Mount.Path, name)
+	plan.Meta = map[string]string{"username": name}
+	plan.Alias = backend.Alias{Name: name}
+	plan.Warnings = in.Warnings()
+	return &plan, nil
+}
+
+// authenticate returns the user if the password is right, the name is not locked, and the user may log in from the client's
+// address.
+func (b *Backend) authenticate(ctx context.Context, req *backend.Request, count *counter, name, password string) (*user, error) {
+	if err := count.check(); err != nil {
+		return nil, err // before the queue, so that requests for locked names take no place in it
+	}
+	u, version, matched, err := b.compareWithUser(ctx, req, count, name, password)
+	if err != nil {
+		return nil, err
+	}
+	if matched && !tokenparams.Permits(u.BoundCIDRs, req.ClientAddr) {
+		// The password was right, so this is not counted as a failure. The answer is the same as for a locked name.
+		return nil, lease.ErrDenied
+	}
+	if err := count.record(ctx, matched); err != nil {
+		return nil, err
+	}
+	if !matched {
+		return nil, errLogin()
+	}
+	// Once a new password is acknowledged, the old one must not work any more.
+	if _, now, err := users.GetVersioned(req.Store, name); err != nil || now != version {
+		return nil, &lease.Error{Code: lease.Unavailable, Message: "the user was changed during the login: try again", Err: err}
+	}
+	return u, nil
+}
+
+// compareWithUser does the expensive part of a login, for which it may have to wait.
+func (b *Backend) compareWithUser(ctx context.Context, req *backend.Request, count *counter, name, password string) (*user, backend.Version, bool, error) {
+	leave, err := b.gate.enter(ctx)
+	if err != nil {
+		return nil, "", false, err
+	}
+	defer leave()
+	if err := count.check(); err != nil { // the name may have been locked while this request waited
+		return nil, "", false, err
+	}
+	u, version, err := users.GetVersioned(req.Store, name)
+	if err != nil {
+		return nil, "", false, err
+	}
+	highest, _, err := highestCost(req.Store)
+	if err != nil {
+		return nil, "", false, err
+	}
+	hash := ""
+	if u != nil {
+		hash = u.Hash
+	}
+	return u, version, b.matches(hash, password, highest), nil
+}
+
+// displayName returns the display name of a token: the mount's path and the user's name.
+func displayName(mountPath, name string) string {
+	method := strings.Trim(strings.TrimPrefix(mountPath, "auth/"), "/")
+	return strings.ReplaceAll(method, "/", "-") + "-" + name
+}
+
+// RenewLogin returns the current limits of the user. It returns an error if the user was deleted, or has other policies than the
+// token.
+func (b *Backend) RenewLogin(_ context.Context, r *backend.LoginRenewal) (*backend.LoginLimits, error) {
+	u, err := users.Get(r.Store, r.Token.Role)
+	if err != nil {
+		return nil, err
+	}
+	if u == nil {
+		return nil, lease.Errorf(lease.Invalid, "user %q does not exist any more, not renewing", field.CleanText(r.Token.Role))
+	}
+	if !slices.Equal(withoutDefault(u.Policies), withoutDefault(r.Token.Policies)) {
+		return nil, lease.Errorf(lease.Invalid, "policies have changed, not renewing")
+	}
+	limits := u.Limits()
+	return &limits, nil
+}
+
+// withoutDefault returns the policies without "default", which most tokens have.
+func withoutDefault(policies []string) []string {
+	list := slices.DeleteFunc(slices.Clone(policies), func(name string) bool { return name == "default" })
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// LoginRole returns the name of the user in a login, who may not exist.
+func (*Backend) LoginRole(_ context.Context, req *backend.Request) (string, error) {
+	return strings.TrimPrefix(req.Path, loginPath), nil
+}

@@ -1,0 +1,153 @@
+package userpass
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"golang.org/x/crypto/bcrypt"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits of passwords and hashes. The cost is bcrypt's: the work is two to the power of it.
+const (
+	Cost        = bcrypt.DefaultCost // of new hashes, and the minimum for hashes that are sent
+	MaxCost     = 14                 // of hashes that are sent
+	MaxPassword = 72                 // bytes; bcrypt ignores the rest
+)
+
+func newBackend(cost, parallel int) *Backend {
+	b := &Backend{gate: newGate(parallel), cost: cost, compare: bcrypt.CompareHashAndPassword}
+	b.RouteTable = backend.NewRouteTable(b.routes())
+	return b
+}
+
+// secret is a new password, either in plain text or as a bcrypt hash.
+type secret struct {
+	sent     bool
+	password string // "" if hash is given
+	hash     string
+}
+
+// readSecret reads the fields password and password_hash.
+func (b *Backend) readSecret(in *field.Reader) secret {
+	var s secret
+	plain, hashed := in.Has("password"), in.Has("password_hash")
+	s.sent = plain || hashed
+	switch {
+	case plain && hashed:
+		in.Failf("password and password_hash are mutually exclusive: send one of them")
+	case hashed:
+		s.hash = in.String("password_hash")
+		if cost := costOf(s.hash); cost < b.cost || cost > MaxCost {
+			in.Failf("password_hash: not a bcrypt hash with a cost from %d to %d: create one, or send the password", b.cost, MaxCost)
+		}
+	case plain:
+		s.password = in.String("password")
+		if s.password == "" {
+			in.Failf("missing password")
+		}
+		if n := len(s.password); n > MaxPassword {
+			in.Failf("password: %d bytes long, and bcrypt only uses the first %d: choose a shorter one", n, MaxPassword)
+		}
+	}
+	return s
+}
+
+func errMissingPassword() error { return lease.Errorf(lease.Invalid, "missing password") }
+
+// bcryptHash matches a hash. The versions 2a, 2b and 2y are the same algorithm; 2x is a faulty one.
+var bcryptHash = regexp.MustCompile(`^\$2[aby]\$([0-3][0-9])\$[./A-Za-z0-9]{53}$`)
+
+// costOf returns the cost of a hash, 0 if it is invalid.
+func costOf(hash string) int {
+	m := bcryptHash.FindStringSubmatch(hash)
+	if m == nil {
+		return 0
+	}
+	cost, err := strconv.Atoi(m[1])
+	if err != nil {
+		return 0
+	}
+	return cost
+}
+
+// hash returns the hash to store for a secret. A new hash takes as much work as a login, so it is computed under the same limit.
+func (b *Backend) hash(ctx context.Context, store backend.Store, s secret) (string, error) {
+	switch {
+	case !s.sent:
+		return "", nil
+	case s.hash != "":
+		return s.hash, b.raiseCost(ctx, store, costOf(s.hash))
+	}
+	leave, err := b.gate.enter(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer leave()
+	hash, err := bcrypt.GenerateFromPassword([]byte(s.password), b.cost)
+	if err != nil {
+		return "", fmt.Errorf("hash the password: %w", err)
+	}
+	return string(hash), nil
+}
+
+// costKey is the store key of the highest cost of all hashes that were sent to the mount. Every login does the work of this cost,
+// so that its duration does not reveal with whose hash the password was compared.
+const costKey = "cost"
+
+func highestCost(store backend.Store) (int, backend.Version, error) {
+	data, version, err := store.GetVersioned(costKey)
+	if err != nil || version == "" {
+		return 0, "", err
+	}
+	cost, err := strconv.Atoi(string(data))
+	if err != nil || cost > MaxCost {
+		cost = 0 // never written by this package; the next hash that is sent repairs it
+	}
+	return cost, version, nil
+}
+
+// raiseCost raises the stored cost. It must be committed before the hash itself.
+func (b *Backend) raiseCost(ctx context.Context, store backend.Store, cost int) error {
+	for range maxTries {
+		highest, version, err := highestCost(store)
+		if err != nil || cost <= max(highest, b.cost) {
+			return err
+		}
+		err = store.CompareAndSwap(ctx, costKey, version, strconv.AppendInt(nil, int64(cost), 10), 0)
+		if !errors.Is(err, lease.ErrChanged) {
+			return err
+		}
+	}
+	return stored.ErrBusy
+}
+
+// matches reports whether password belongs to hash, which is "" for an unknown user. The work is always that of the cost highest:
+// a comparison of cost c and further ones of c, c+1 and so on up to highest-1 take as long as one of highest.
+func (b *Backend) matches(hash, password string, highest int) bool {
+	cost := b.cost
+	if hash != "" {
+		cost = costOf(hash)
+	}
+	compared := hash
+	if compared == "" {
+		compared = dummy(cost)
+	}
+	err := b.compare([]byte(compared), []byte(password))
+	for c := cost; c < max(highest, b.cost); c++ {
+		_ = b.compare([]byte(dummy(c)), []byte(password))
+	}
+	return err == nil && hash != "" && password != "" && len(password) <= MaxPassword
+}
+
+// dummy returns a hash for which nobody knows a password, for comparisons without a real hash.
+func dummy(cost int) string {
+	return fmt.Sprintf("$2a$%02d$leaseholdleaseholdleasleaseholdleaseholdleaseholdleas", cost)
+}

@@ -1,0 +1,225 @@
+package aws
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/smithy-go"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+const (
+	maxCode = 64
+	// throttlePause is the pause after a throttled destruction if AWS names none.
+	throttlePause = 10 * time.Second
+)
+
+// The error codes of IAM and STS that are handled specially.
+const (
+	codeAbsent   = "NoSuchEntity"
+	codeExists   = "EntityAlreadyExists"
+	codeConflict = "DeleteConflict"
+	codeLimit    = "LimitExceeded"
+)
+
+// keyCodes mean that AWS does not accept the access key of a call. Shortly after a key was created or deleted, some of AWS's
+// servers accept it and others do not.
+var keyCodes = []string{"InvalidClientTokenId", "UnrecognizedClientException", "InvalidAccessKeyId", "SignatureDoesNotMatch", "AuthFailure"}
+
+// signatureCodes come with messages that quote the request.
+var signatureCodes = []string{"SignatureDoesNotMatch", "IncompleteSignature"}
+
+// requestCodes mean that AWS cannot fulfil the role's settings: a retry does not help.
+var requestCodes = []string{codeAbsent, codeLimit, "MalformedPolicyDocument", "PackedPolicyTooLarge", "PolicyNotAttachable",
+	"InvalidInput", "InvalidParameterValue", "ValidationError", "InvalidUserType", "RegionDisabledException"}
+
+// failure is a failed call to AWS. Its text contains no secret, has one line and a limited length.
+type failure struct {
+	action string // "iam:CreateUser"
+	code   string // AWS's error code; "" without a valid answer
+	denied bool   // AWS reports that the call was not carried out
+	text   string
+	reason string        // for the caller of the API
+	detail string        // the message of AWS or of the connection, for the log only (T24, malicious targets)
+	pause  time.Duration // requested by AWS; 0: none
+	cause  error
+}
+
+func (f *failure) Error() string { return f.text }
+func (f *failure) Unwrap() error { return f.cause }
+
+// rejectsOnlyThisCall reports whether AWS works and accepts the mount's credentials, as when it denies one role or throttles.
+func (f *failure) rejectsOnlyThisCall() bool {
+	return f.denied && !slices.Contains(keyCodes, f.code) && !slices.Contains(signatureCodes, f.code) && !strings.HasPrefix(f.code, "Expired")
+}
+
+// newFailure converts an error of the SDK, whose own texts are long and may quote secrets.
+func newFailure(action string, err error, secrets []string) *failure {
+	f := &failure{action: action, cause: err}
+	var api smithy.APIError
+	var send *smithyhttp.RequestSendError
+	var garbled *smithy.DeserializationError
+	message := ""
+	switch {
+	case errors.As(err, &api):
+		f.code = strings.ToValidUTF8(cut(backend.Scrub(api.ErrorCode(), secrets), maxCode), "")
+		f.reason = fmt.Sprintf("AWS responded with %s to %s", f.code, action)
+		var answer *smithyhttp.ResponseError
+		f.denied = errors.As(err, &answer) && answer.HTTPStatusCode() >= 400 && answer.HTTPStatusCode() < 500
+		if message = api.ErrorMessage(); slices.Contains(signatureCodes, f.code) {
+			message = ""
+		}
+		if f.pause = askedPause(err); f.pause == 0 && throttled(f.code) {
+			f.pause = throttlePause
+		}
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		f.reason = "AWS did not respond to " + action + " in time"
+	case errors.As(err, &send):
+		f.reason, message = "no connection to AWS for "+action, withoutURL(send.Err).Error()
+	case errors.As(err, &garbled):
+		f.reason = "AWS's response to " + action + " is not understood"
+	default:
+		f.reason, message = action+" was not sent to AWS", err.Error()
+	}
+	f.detail = backend.Scrub(message, secrets)
+	if f.text = f.reason; f.detail != "" {
+		f.text += ": " + f.detail
+	}
+	f.text = strings.ToValidUTF8(cut(f.text, backend.MaxErrorText), "")
+	return f
+}
+
+// explanation is the part of a failure that its reason does not contain.
+type explanation struct{ *failure }
+
+func (e explanation) Error() string {
+	if e.detail == "" {
+		return "without an explanation"
+	}
+	return e.detail
+}
+
+func (e explanation) Unwrap() error { return e.failure }
+
+// withoutURL unwraps the error of an HTTP client that quotes the URL.
+func withoutURL(err error) error {
+	var e *url.Error
+	if errors.As(err, &e) {
+		return e.Err
+	}
+	return err
+}
+
+// askedPause returns the pause that the answer requests, in seconds or milliseconds. It is limited, because the user exists as
+// long as its destruction waits.
+func askedPause(err error) time.Duration {
+	var answer *smithyhttp.ResponseError
+	if !errors.As(err, &answer) || answer.Response == nil || answer.Response.Response == nil {
+		return 0
+	}
+	read := func(header http.Header, name string, unit time.Duration) time.Duration {
+		n, err := strconv.ParseUint(header.Get(name), 10, 31)
+		if err != nil {
+			return 0
+		}
+		return min(time.Duration(n)*unit, lease.IrrevocableRetry)
+	}
+	header := answer.Response.Header
+	return max(read(header, "Retry-After", time.Second), read(header, "X-Amz-Retry-After", time.Millisecond))
+}
+
+func throttled(code string) bool {
+	_, ok := retry.DefaultThrottleErrorCodes[code]
+	return ok
+}
+
+// codeOf returns AWS's error code of a call, "" if there is none.
+func codeOf(err error) string {
+	var f *failure
+	if errors.As(err, &f) {
+		return f.code
+	}
+	return ""
+}
+
+// detailOf returns AWS's message about a call, "" if there is none.
+func detailOf(err error) string {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return f.detail
+	}
+	return ""
+}
+
+// denied reports whether AWS said that the call was not carried out.
+func denied(err error) bool {
+	var f *failure
+	return errors.As(err, &f) && f.denied
+}
+
+func accessDenied(err error) bool { return strings.HasPrefix(codeOf(err), "AccessDenied") }
+
+func absent(err error) bool { return codeOf(err) == codeAbsent }
+
+// ignoreAbsent returns nil if the error is that the object does not exist.
+func ignoreAbsent(err error) error {
+	if absent(err) {
+		return nil
+	}
+	return err
+}
+
+// callerError returns the error for a caller of the API.
+func callerError(err error) error {
+	var own *lease.Error
+	var f *failure
+	if errors.As(err, &own) || !errors.As(err, &f) {
+		return err
+	}
+	e := &lease.Error{Code: lease.Upstream, Message: f.reason, Err: explanation{f}}
+	if slices.Contains(requestCodes, f.code) {
+		e.Code = lease.Invalid
+	} else if f.rejectsOnlyThisCall() {
+		e.Err = backend.Refusal(e.Err)
+	}
+	switch {
+	case f.action == "sts:AssumeRole" && strings.Contains(f.detail, "role chaining"):
+		e.Message += ": the request was signed with a role's own credentials, and AWS limits role chaining to " +
+			"one hour: ask for a ttl of 1h, or give config/root the access key of a user"
+	case f.action == "sts:AssumeRole" && strings.Contains(f.detail, "MaxSessionDuration"):
+		e.Message += ": the ttl is longer than the role's maximum session duration at AWS: ask for less, or raise that"
+	case f.code == codeLimit && f.action == "iam:CreateAccessKey":
+		e.Message += ": the user has two access keys already: delete the one that is not in use"
+	case slices.Contains(keyCodes, f.code):
+		e.Message += ": it does not know the access key of config/root"
+	case accessDenied(f):
+		e.Message += ": the credentials of config/root are not allowed to do this"
+	}
+	return e
+}
+
+// destroyError returns the error of a destruction. No answer of AWS is final: permissions can be restored, limits raised, keys
+// replaced.
+func destroyError(err error) error {
+	f, ok := errors.AsType[*failure](err)
+	if !ok {
+		return err
+	}
+	if f.pause > 0 {
+		err = backend.RetryAfter(f, f.pause)
+	}
+	if f.rejectsOnlyThisCall() {
+		err = backend.Refusal(err)
+	}
+	return err
+}

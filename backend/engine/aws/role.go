@@ -1,0 +1,190 @@
+package aws
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// The credential types.
+const (
+	iamUser         = "iam_user"
+	assumedRole     = "assumed_role"
+	federationToken = "federation_token"
+	sessionToken    = "session_token"
+)
+
+// MaxRoleName is the maximum length of a role's name, in bytes.
+const MaxRoleName = 128
+
+var roles = stored.Collection[role]{Prefix: "role/", Noun: "role"}
+
+// role defines the type and the permissions of the credentials to create.
+type role struct {
+	Types          []string          `json:"types,omitempty"`  // one, or two for a role in Vault's old form
+	Legacy         bool              `json:"legacy,omitempty"` // written with the fields policy or arn
+	PolicyARNs     []string          `json:"policy_arns,omitempty"`
+	PolicyDocument string            `json:"policy_document,omitempty"` // JSON without white space
+	RoleARNs       []string          `json:"role_arns,omitempty"`
+	Groups         []string          `json:"groups,omitempty"`
+	Tags           map[string]string `json:"tags,omitempty"`
+	SessionTags    map[string]string `json:"session_tags,omitempty"`
+	ExternalID     string            `json:"external_id,omitempty"`
+	DefaultTTL     time.Duration     `json:"default_ttl,omitempty"` // of STS credentials; 0: DefaultSTSTTL
+	MaxTTL         time.Duration     `json:"max_ttl,omitempty"`     // of STS credentials; 0: the mount's
+	UserPath       string            `json:"user_path,omitempty"`   // "": /
+	Boundary       string            `json:"boundary,omitempty"`
+	MFASerial      string            `json:"mfa_serial,omitempty"`
+}
+
+func (r *role) is(kind string) bool { return slices.Contains(r.Types, kind) }
+
+func (r *role) userPath() string {
+	if r.UserPath == "" && r.is(iamUser) {
+		return "/"
+	}
+	return r.UserPath
+}
+
+func readRole(_ context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	r, err := roles.Get(req.Store, name)
+	if r == nil || err != nil {
+		return nil, err
+	}
+	return &backend.Response{Data: map[string]any{
+		"credential_type": strings.Join(r.Types, ","), "policy_arns": notNil(r.PolicyARNs), "role_arns": notNil(r.RoleARNs),
+		"policy_document": r.PolicyDocument, "iam_groups": notNil(r.Groups), "iam_tags": notNilMap(r.Tags),
+		"default_sts_ttl": int64(r.DefaultTTL / time.Second), "max_sts_ttl": int64(r.MaxTTL / time.Second),
+		"user_path": r.UserPath, "permissions_boundary_arn": r.Boundary, "external_id": r.ExternalID,
+		"session_tags": notNilMap(r.SessionTags), "mfa_serial_number": r.MFASerial,
+	}}, nil
+}
+
+func notNil(list []string) []string {
+	if list == nil {
+		return []string{}
+	}
+	return list
+}
+
+func notNilMap(m map[string]string) map[string]string {
+	if m == nil {
+		return map[string]string{}
+	}
+	return m
+}
+
+// writeRole creates a role, or changes the fields that were sent if it exists.
+func writeRole(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	if err := lease.CheckPath(name); err != nil {
+		return nil, lease.Errorf(lease.Invalid, "name: %s", err)
+	}
+	if len(name) > MaxRoleName {
+		return nil, lease.Errorf(lease.Invalid, "name: %d bytes long, at most %d are allowed: choose a shorter one", len(name), MaxRoleName)
+	}
+	var warnings []string
+	err := roles.Update(ctx, req.Store, name, func(r *role, _ bool) error {
+		in := roleFields.Read(req.Params)
+		r.read(in)
+		warnings = r.readLegacy(in)
+		r.check(in)
+		warnings = append(warnings, in.Warnings()...)
+		return in.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	return backend.Done(warnings), nil
+}
+
+// read applies the fields that were sent; the empty value clears a field.
+func (r *role) read(in *field.Reader) {
+	if in.Has("credential_type") {
+		r.Types, r.Legacy = nil, false
+		if kind := in.String("credential_type"); kind != "" {
+			r.Types = []string{kind}
+		}
+	}
+	for name, list := range map[string]*[]string{
+		"policy_arns": &r.PolicyARNs, "role_arns": &r.RoleARNs, "iam_groups": &r.Groups,
+	} {
+		if in.Has(name) {
+			*list = in.Strings(name)
+		}
+	}
+	for name, tags := range map[string]*map[string]string{"iam_tags": &r.Tags, "session_tags": &r.SessionTags} {
+		if in.Has(name) {
+			*tags = in.StringMap(name)
+		}
+	}
+	for name, text := range map[string]*string{
+		"external_id": &r.ExternalID, "user_path": &r.UserPath, "permissions_boundary_arn": &r.Boundary, "mfa_serial_number": &r.MFASerial,
+	} {
+		if in.Has(name) {
+			*text = in.String(name)
+		}
+	}
+	for name, ttl := range map[string]*time.Duration{"default_sts_ttl": &r.DefaultTTL, "max_sts_ttl": &r.MaxTTL} {
+		if in.Has(name) {
+			*ttl = in.Duration(name)
+		}
+	}
+	if in.Sent("policy_document") {
+		r.PolicyDocument = readPolicy(in, "policy_document")
+	}
+}
+
+// readLegacy reads the two fields of Vault's old form, in which the type follows from the fields that are sent.
+func (r *role) readLegacy(in *field.Reader) (warnings []string) {
+	policy, arn := in.String("policy"), in.String("arn")
+	if policy == "" && arn == "" {
+		return nil
+	}
+	if policy != "" && arn != "" {
+		in.Failf("policy and arn: send one of them, or the fields that replace them")
+	}
+	if !in.Has("credential_type") {
+		r.Types, r.Legacy = oldTypes(policy, arn), true
+	}
+	if policy != "" {
+		if in.Sent("policy_document") {
+			in.Failf("policy: is the old name of policy_document: send one of them")
+		}
+		warnings = append(warnings, "policy is deprecated: send policy_document and credential_type")
+		r.PolicyDocument = readPolicy(in, "policy")
+	}
+	if arn == "" {
+		return warnings
+	}
+	warnings = append(warnings, "arn is deprecated: send policy_arns or role_arns, and credential_type")
+	switch {
+	case in.Has("policy_arns") || in.Has("role_arns"):
+		in.Failf("arn: is the old name of policy_arns and role_arns: send one of them")
+	case strings.Contains(arn, ":role/"):
+		r.RoleARNs = []string{arn}
+	case strings.Contains(arn, ":policy/"):
+		r.PolicyARNs = []string{arn}
+	default:
+		in.Failf("arn: %q is neither a role ARN nor a policy ARN", field.CleanText(arn))
+	}
+	return warnings
+}
+
+// oldTypes returns the credential types that follow from the two fields of Vault's old form; nil if both are empty.
+func oldTypes(policy, arn string) []string {
+	switch {
+	case policy != "":
+		return []string{iamUser, federationToken}
+	case strings.Contains(arn, ":role/"):
+		return []string{assumedRole}
+	case strings.Contains(arn, ":policy/"):
+		return []string{iamUser}
+	}
+	return nil
+}

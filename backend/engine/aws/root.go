@@ -1,0 +1,234 @@
+package aws
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/rotation"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits and defaults of config/root.
+const (
+	DefaultRegion = "us-east-1"
+	MaxKey        = 256 // bytes of access_key and of secret_key
+	MaxEndpoint   = 512 // bytes
+	MaxMaxRetries = 10
+	sdkRetries    = -1 // max_retries: the default of the SDK
+)
+
+const rootKey = "config/root"
+
+var rootConfig = stored.Collection[root]{Prefix: rootKey, Noun: rootKey}
+
+// root has the credentials with which a mount manages its account, and the endpoints of AWS.
+type root struct {
+	// AccessKey and SecretKey are empty if the node's default credentials are used.
+	AccessKey    string        `json:"access_key,omitempty"`
+	SecretKey    string        `json:"secret_key,omitempty"`
+	Region       string        `json:"region,omitempty"` // "": DefaultRegion
+	IAMEndpoint  string        `json:"iam_endpoint,omitempty"`
+	STSEndpoint  string        `json:"sts_endpoint,omitempty"`
+	MaxRetries   int           `json:"max_retries"`
+	NameTemplate string        `json:"name_template,omitempty"`
+	Written      field.Written `json:"written,omitempty"`
+	// Rotation is the state of an unfinished rotation (see rotate.go). Nil: none.
+	Rotation *rootRotation `json:"rotation,omitempty"`
+	// Schedule says when the next rotation begins.
+	Schedule rotation.Schedule `json:"schedule,omitzero"`
+	// KeySince is when a rotation last replaced the key; zero: never.
+	KeySince time.Time `json:"key_since,omitzero"`
+}
+
+// errNoRoot is the error if config/root was never written.
+var errNoRoot = lease.Errorf(lease.Invalid,
+	"config/root is missing: write it, with access_key and secret_key, or empty to use the credentials of the nodes")
+
+// loadRoot returns the config and its version; errNoRoot if there is none.
+func loadRoot(store backend.Store) (*root, backend.Version, error) {
+	r, version, err := rootConfig.GetVersioned(store, "")
+	if r == nil && err == nil {
+		err = errNoRoot
+	}
+	return r, version, err
+}
+
+// store writes r, provided that seen is still the current version.
+func (r *root) store(ctx context.Context, store backend.Store, seen backend.Version) error {
+	return rootConfig.Replace(ctx, store, "", seen, r)
+}
+
+// secrets returns the texts that no error may contain.
+func (r *root) secrets() []string {
+	list := []string{r.SecretKey, r.AccessKey}
+	if r.Rotation != nil {
+		list = append(list, r.Rotation.SecretKey, r.Rotation.AccessKey, r.Rotation.Old)
+	}
+	return list
+}
+
+// readRoot returns everything but the secret key.
+func readRoot(_ context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	r, _, err := loadRoot(req.Store)
+	if errors.Is(err, errNoRoot) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &backend.Response{Data: r.Written.Show(r.Schedule.ShowRoot(map[string]any{
+		"access_key": r.AccessKey, "region": r.Region, "iam_endpoint": r.IAMEndpoint, "sts_endpoint": r.STSEndpoint,
+		"max_retries": r.MaxRetries, "username_template": r.NameTemplate,
+	}))}, nil
+}
+
+// writeRoot changes only the fields that were sent. The empty value clears a field.
+func writeRoot(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	var warnings, advice []string
+	err := rootConfig.Update(ctx, req.Store, "", func(r *root, exists bool) (err error) {
+		if !exists {
+			r.MaxRetries = sdkRetries
+		}
+		in := rootFields.Read(req.Params)
+		if advice, err = r.Schedule.ReadRoot(ctx, req, in); err != nil {
+			return err
+		}
+		warnings, err = r.edit(req, in)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return backend.Advised(warnings, advice), nil
+}
+
+// edit applies a write and checks the result.
+func (r *root) edit(req *backend.Request, in *field.Reader) ([]string, error) {
+	before := r.AccessKey
+	warnings := r.read(in)
+	r.check(in)
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	for _, e := range r.endpoints() {
+		if u, err := url.Parse(*e.text); err == nil && u.Scheme == "http" && !loopback(u.Hostname()) {
+			warnings = append(warnings, e.name+" is plain http: the credentials that AWS returns can be read in transit")
+		}
+	}
+	if req.Live != nil && before != "" && r.AccessKey != before {
+		if n := req.Live(""); n > 0 {
+			warnings = append(warnings, fmt.Sprintf("%d leases were issued with another access key: "+
+				"their IAM users can be deleted only if the new key belongs to the same account", n))
+		}
+	}
+	return append(warnings, in.Warnings()...), nil
+}
+
+// read applies the fields that were sent. The two parts of a key must be sent together.
+func (r *root) read(in *field.Reader) (warnings []string) {
+	if hasID, hasSecret := in.Has("access_key"), in.Has("secret_key"); hasID || hasSecret {
+		id, secret := in.String("access_key"), in.String("secret_key")
+		switch {
+		case hasID && !hasSecret && id != "" && id != r.AccessKey:
+			in.Failf("secret_key: missing: send it with its access_key")
+		case hasID && !hasSecret && id == r.AccessKey:
+			secret = r.SecretKey
+		case !hasID:
+			id = r.AccessKey
+		}
+		if rot := r.Rotation; rot != nil && (id != r.AccessKey || secret != r.SecretKey) {
+			warnings = append(warnings, rot.abandoned())
+			r.Rotation = nil
+		}
+		if id != r.AccessKey || secret != r.SecretKey {
+			r.KeySince = time.Time{}
+		}
+		r.AccessKey, r.SecretKey = id, secret
+	}
+	for name, text := range map[string]*string{
+		"region": &r.Region, "iam_endpoint": &r.IAMEndpoint, "sts_endpoint": &r.STSEndpoint, "username_template": &r.NameTemplate,
+	} {
+		if in.Has(name) {
+			*text = in.String(name)
+		}
+	}
+	r.Written = r.Written.Update(in)
+	if in.Has("max_retries") {
+		r.MaxRetries = in.Int("max_retries", sdkRetries)
+	}
+	return warnings
+}
+
+var regionText = regexp.MustCompile(`^[a-z0-9-]{1,64}$`)
+
+func (r *root) check(in *field.Reader) {
+	if (r.AccessKey == "") != (r.SecretKey == "") {
+		in.Failf("access_key and secret_key belong together: send both, or clear both to use the credentials of the nodes")
+	}
+	if r.Schedule.IsSet() && r.AccessKey == "" {
+		in.Failf("a scheduled rotation needs an access_key: send one, or clear rotation_period and rotation_schedule")
+	}
+	for name, text := range map[string]string{"access_key": r.AccessKey, "secret_key": r.SecretKey} {
+		if len(text) > MaxKey || strings.ContainsFunc(text, notGraphic) {
+			in.Failf("%s: is not a valid key: send at most %d printable characters without spaces", name, MaxKey)
+		}
+	}
+	if r.Region != "" && !regionText.MatchString(r.Region) {
+		in.Failf("region: %q is not a valid region: expected something like eu-central-1", field.CleanText(r.Region))
+	}
+	for _, e := range r.endpoints() {
+		if err := checkEndpoint(*e.text); err != nil {
+			in.Failf("%s: %s", e.name, err)
+		}
+	}
+	if r.MaxRetries < sdkRetries || r.MaxRetries > MaxMaxRetries {
+		in.Failf("max_retries: %d is not between %d and %d; %d leaves it to the SDK",
+			r.MaxRetries, sdkRetries, MaxMaxRetries, sdkRetries)
+	}
+	if err := checkNameTemplate(r.NameTemplate); err != nil {
+		in.Failf("username_template: %s", err)
+	}
+}
+
+func notGraphic(c rune) bool { return c <= ' ' || c > '~' }
+
+type endpoint struct {
+	name string
+	text *string
+}
+
+func (r *root) endpoints() []endpoint {
+	return []endpoint{{"iam_endpoint", &r.IAMEndpoint}, {"sts_endpoint", &r.STSEndpoint}}
+}
+
+// checkEndpoint accepts URLs with a host. Plain http is allowed because the operator configures the endpoint.
+func checkEndpoint(text string) error {
+	if text == "" {
+		return nil
+	}
+	if len(text) > MaxEndpoint {
+		return fmt.Errorf("%d bytes long, at most %d are allowed", len(text), MaxEndpoint)
+	}
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || field.CheckText(text) != nil:
+		return errors.New("is not a URL: expected something like https://iam.example.com")
+	case u.Scheme != "https" && u.Scheme != "http", u.Hostname() == "":
+		return errors.New("is not a server URL: expected something like https://iam.example.com")
+	case u.User != nil, u.RawQuery != "", u.Fragment != "":
+		return errors.New("contains a user, a query or a fragment: leave them out")
+	}
+	return nil
+}
+
+func loopback(host string) bool {
+	return host == "localhost" || host == "::1" || strings.HasPrefix(host, "127.")
+}

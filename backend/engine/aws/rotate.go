@@ -1,0 +1,305 @@
+package aws
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/iam"
+	"github.com/aws/aws-sdk-go-v2/service/iam/types"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/rotation"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+const (
+	// rotateTimeout limits a rotation. An unfinished rotation that is older was abandoned.
+	rotateTimeout = time.Minute
+	// clockSlack is the allowed difference between AWS's clock and ours.
+	clockSlack = 5 * time.Minute
+	// A new key is used after this number of successful calls in a row.
+	requiredProofs = 3
+)
+
+// rootRotation is the state of an unfinished rotation of the root key. Wherever it stops, the config has a working key and no key is
+// forgotten. The steps are:
+//
+//  1. Begun is stored with the IDs of the user's keys. A key that is not among them later can only be from this rotation.
+//  2. A new key is created and stored as the candidate (AccessKey, SecretKey).
+//  3. When AWS accepts calls with the candidate, it becomes the config's key, and the ID of the former one is stored in Old.
+//  4. The key Old is deleted, and the rotation is complete.
+//
+// The next call continues an unfinished rotation. One that stopped between steps 1 and 2 may have left a key whose secret was
+// never stored: this key is deleted.
+type rootRotation struct {
+	Begun     time.Time `json:"begun"` // log time
+	Known     []string  `json:"known,omitempty"`
+	AccessKey string    `json:"access_key,omitempty"`
+	SecretKey string    `json:"secret_key,omitempty"`
+	Old       string    `json:"old,omitempty"` // ID of the key to delete
+}
+
+// abandoned returns the warning about keys that an unfinished rotation leaves at AWS when another key is configured.
+func (r *rootRotation) abandoned() string {
+	switch {
+	case r.AccessKey != "":
+		return "a rotation was in progress: the access key " + r.AccessKey + " that it created still exists at AWS, delete it there"
+	case r.Old != "":
+		return "a rotation was in progress: the access key " + r.Old + " that it replaced still exists at AWS, delete it there"
+	}
+	return "a rotation was in progress: check whether it left an access key at AWS"
+}
+
+// rotateRoot replaces the mount's access key by a new one and deletes the old one.
+func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	s, err := b.open(ctx, req.Store)
+	if err != nil {
+		return nil, callerError(err)
+	}
+	if s.root.AccessKey == "" {
+		return nil, lease.Errorf(lease.Invalid, "config/root has no access_key: there is nothing to rotate, the nodes have "+
+			"their own credentials")
+	}
+	outcome := backend.Rotation{Path: rootKey}
+	if outcome.Account, err = s.rotate(ctx, req); err != nil {
+		outcome.Err = callerError(err)
+	} else {
+		outcome.Warnings = req.RootRotated(ctx)
+	}
+	if req.ReportRotation(ctx, outcome); outcome.Err != nil {
+		return nil, outcome.Err
+	}
+	return &backend.Response{Data: map[string]any{"access_key": s.root.AccessKey}, Advice: outcome.Warnings}, nil
+}
+
+// rotate carries out a rotation, or the rest of one. It returns the name of the key's user, if that is known.
+func (s *session) rotate(ctx context.Context, req *backend.Request) (name string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
+	defer cancel()
+	u, err := s.self(ctx)
+	if err != nil {
+		return "", err
+	}
+	if s.root.Rotation == nil || s.root.Rotation.Old == "" {
+		if err := u.newRoot(ctx, req.Now.Std()); err != nil {
+			return u.name, err
+		}
+	}
+	return u.name, u.deleteOld(ctx, req.CurrentTime())
+}
+
+// rootRotator rotates the key if config/root has a schedule.
+func (b *Backend) rootRotator() backend.Rotator {
+	return rotation.Root{Paths: b.Connections,
+		Load: func(store backend.Store, _ string) (rotation.Schedule, string, error) {
+			r, err := rootConfig.GetOrDefault(store, "")
+			if err != nil {
+				return rotation.Schedule{}, "", err
+			}
+			return r.Schedule, "", nil
+		},
+		Rotate: func(ctx context.Context, req *backend.Request, _ string, _ func() error) error { // it never waits for its turn
+			_, err := b.rotateRoot(ctx, req, "")
+			return err
+		},
+	}.Rotator()
+}
+
+// Connections returns config/root if it has a key: the nodes' own credentials are in no snapshot.
+func (*Backend) Connections(store backend.Store) ([]string, error) {
+	r, err := rootConfig.Get(store, "")
+	if r == nil || r.AccessKey == "" {
+		return nil, err
+	}
+	return []string{rootKey}, nil
+}
+
+// TryConnection makes the one call to AWS that needs no permission.
+func (b *Backend) TryConnection(ctx context.Context, store backend.Store, _ string) error {
+	s, err := b.open(ctx, store)
+	if err == nil {
+		_, err = callSTS(ctx, s, "GetCallerIdentity", (*sts.Client).GetCallerIdentity, &sts.GetCallerIdentityInput{})
+	}
+	if err != nil {
+		return callerError(err)
+	}
+	return nil
+}
+
+// self returns the user that owns the config's key; its name is empty for the root user of an account.
+func (s *session) self(ctx context.Context) (*user, error) {
+	out, err := callIAM(ctx, s, "GetUser", (*iam.Client).GetUser, &iam.GetUserInput{})
+	if err != nil {
+		return nil, err
+	}
+	if out.User == nil {
+		return nil, lease.Errorf(lease.Upstream, "iam:GetUser returned no user")
+	}
+	return &user{s, awssdk.ToString(out.User.UserName)}, nil
+}
+
+// change stores a change of the config, unless the config was changed since it was read.
+func (s *session) change(ctx context.Context, edit func(*root)) error {
+	r := *s.root
+	if r.Rotation != nil {
+		rot := *r.Rotation
+		r.Rotation = &rot
+	}
+	edit(&r)
+	if err := r.store(ctx, s.store, s.version); err != nil {
+		return err
+	}
+	_, err := s.load(ctx)
+	return err
+}
+
+// newRoot does steps 1 to 3.
+func (u *user) newRoot(ctx context.Context, now time.Time) error {
+	if rot := u.root.Rotation; rot != nil {
+		if err := u.resume(ctx, rot, now); err != nil {
+			return err
+		}
+	}
+	if u.root.Rotation == nil {
+		if err := u.makeCandidate(ctx, now); err != nil {
+			return err
+		}
+	}
+	rot := u.root.Rotation
+	if err := u.testKey(ctx, rot.AccessKey, rot.SecretKey); err != nil {
+		return err
+	}
+	return u.change(ctx, func(r *root) {
+		r.Rotation.Old, r.Rotation.AccessKey, r.Rotation.SecretKey = r.AccessKey, "", ""
+		r.AccessKey, r.SecretKey, r.KeySince = rot.AccessKey, rot.SecretKey, u.b.now().UTC()
+	})
+}
+
+// resume checks an unfinished rotation of an earlier call. Afterwards there is either a rotation with a candidate to continue, or
+// none.
+func (u *user) resume(ctx context.Context, rot *rootRotation, now time.Time) error {
+	recent := now.Sub(rot.Begun) < rotateTimeout+callTimeout
+	switch {
+	case recent && rot.AccessKey == "":
+		return lease.Errorf(lease.Conflict, "another rotation began at %s: try again in two minutes if it has not ended",
+			rot.Begun.UTC().Format(time.RFC3339))
+	case recent: // the list of keys may not show the candidate yet
+		return nil
+	}
+	keys, err := u.keys(ctx)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		id, made := awssdk.ToString(key.AccessKeyId), awssdk.ToTime(key.CreateDate)
+		switch {
+		case id == rot.AccessKey:
+			return nil
+		case rot.AccessKey != "" || id == u.root.AccessKey || slices.Contains(rot.Known, id):
+		case made.After(rot.Begun.Add(-clockSlack)) && made.Before(rot.Begun.Add(rotateTimeout+callTimeout+clockSlack)):
+			if err := u.deleteKey(ctx, id); err != nil {
+				return err
+			}
+		}
+	}
+	return u.change(ctx, func(r *root) { r.Rotation = nil })
+}
+
+// makeCandidate does steps 1 and 2.
+func (u *user) makeCandidate(ctx context.Context, now time.Time) error {
+	keys, err := u.keys(ctx)
+	if err != nil {
+		return err
+	}
+	known := idsOf(keys, func(k types.AccessKeyMetadata) *string { return k.AccessKeyId })
+	if err := u.change(ctx, func(r *root) { r.Rotation = &rootRotation{Begun: now, Known: known} }); err != nil {
+		return err
+	}
+	out, err := callIAM(ctx, u.session, "CreateAccessKey", (*iam.Client).CreateAccessKey,
+		&iam.CreateAccessKeyInput{UserName: orNil(u.name, nil)}, withoutRepeats)
+	if err == nil && (out.AccessKey == nil || awssdk.ToString(out.AccessKey.SecretAccessKey) == "") {
+		err = errNoKey
+	}
+	if denied(err) {
+		// No key was created, so there is none to look for. If this cannot be stored, the next rotation waits and then finds no
+		// key.
+		_ = u.change(context.WithoutCancel(ctx), func(r *root) { r.Rotation = nil })
+	}
+	if err != nil {
+		return err
+	}
+	id, secret := awssdk.ToString(out.AccessKey.AccessKeyId), awssdk.ToString(out.AccessKey.SecretAccessKey)
+	err = u.change(ctx, func(r *root) { r.Rotation.AccessKey, r.Rotation.SecretKey = id, secret })
+	if err == nil {
+		return nil
+	}
+	// The secret was not stored, so delete the key again. If that fails, the next rotation does it.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+	defer cancel()
+	if failed := u.deleteKey(ctx, id); failed != nil {
+		return fmt.Errorf("%w; and the new access key %s could not be deleted: %w", err, id, failed)
+	}
+	return err
+}
+
+// testKey waits until AWS accepts calls with a key: a new key takes seconds to reach all its servers.
+func (u *user) testKey(ctx context.Context, id, secret string) error {
+	s, err := u.with(ctx, id, secret)
+	if err != nil {
+		return err
+	}
+	for taken := 0; taken < requiredProofs; {
+		_, err := s.self(ctx)
+		switch {
+		case err == nil:
+			taken++
+		case !slices.Contains(keyCodes, codeOf(err)):
+			return err
+		default:
+			taken = 0
+		}
+		if taken < requiredProofs && !pause(ctx, u.b.pace.proof) {
+			if err == nil {
+				err = newFailure("iam:GetUser", ctx.Err(), nil)
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteOld does step 4. If it fails, the new key is in use all the same, and the next rotation starts with this step.
+func (u *user) deleteOld(ctx context.Context, now lease.Time) error {
+	old := u.root.Rotation.Old
+	if err := u.deleteKey(ctx, old); err != nil {
+		return &lease.Error{Code: lease.Upstream, Err: err, Message: fmt.Sprintf(
+			"the new access key %s is in use, but the old one, %s, could not be deleted and still works: call again",
+			u.root.AccessKey, old)}
+	}
+	return u.change(ctx, func(r *root) {
+		r.Rotation = nil
+		r.Schedule.Rotated(now)
+	})
+}
+
+func (u *user) deleteKey(ctx context.Context, id string) error {
+	_, err := callIAM(ctx, u.session, "DeleteAccessKey", (*iam.Client).DeleteAccessKey,
+		&iam.DeleteAccessKeyInput{UserName: orNil(u.name, nil), AccessKeyId: &id})
+	return ignoreAbsent(err)
+}
+
+// keys lists the user's access keys.
+func (u *user) keys(ctx context.Context) ([]types.AccessKeyMetadata, error) {
+	return allPages(func(marker *string) ([]types.AccessKeyMetadata, *string, error) {
+		out, err := callIAM(ctx, u.session, "ListAccessKeys", (*iam.Client).ListAccessKeys,
+			&iam.ListAccessKeysInput{UserName: orNil(u.name, nil), Marker: marker})
+		if err != nil {
+			return nil, nil, err
+		}
+		return out.AccessKeyMetadata, next(out.IsTruncated, out.Marker), nil
+	})
+}

@@ -1,0 +1,170 @@
+// Package database is the "database" engine: logins of PostgreSQL, MySQL, MariaDB, Redis and Valkey that live as long as their
+// leases. docs/database.md and docs/redis.md describe the setup.
+//
+// A mount has connections (config/<name>: the server and the account that manages its logins) and roles (roles/<name>: the
+// connection, and the statements that create and drop a login). A lease at creds/<role> is a login whose name is never used
+// again. A static role (static-roles/<name>) keeps an existing account instead, and replaces its password: see staticrotation.go.
+//
+// What the package guarantees:
+//   - The creation is repeatable, and a destruction succeeds if the login is gone. Both hold a lock at the server for the login's
+//     name, so an abandoned creation cannot be carried out after the destruction that follows it. Redis has no such lock:
+//     a round of comparison deletes what comes late, and puts back what a node has lost (see redisround.go).
+//   - On PostgreSQL all statements of a creation are one transaction, and every login has a VALID UNTIL at the end of its lease.
+//     So logins expire even if the whole cluster is down (T19, accounts with too many rights).
+//   - The values in statements are generated here from letters, digits and dashes, and quoted for their position (T18, SQL
+//     injection). No input of an API caller reaches SQL.
+//   - The end of a lease gives no object more rights than its login had, and waits only briefly for locks. A login whose drop would
+//     do harm stays, closed and without sessions.
+//   - A session that cannot be attributed to a user is not killed, and is reported (see mysqlsessions.go).
+//   - A server that hangs or is down delays only its own callers: connections are limited per target, and every step ends with
+//     its context.
+//   - No error contains a password or a connection string, and none is longer than 256 bytes (T12, no secrets in errors).
+//   - To drop a login, its lease's data and the connection's account are enough: the role may have been deleted.
+package database
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// MaxName is the maximum length of the names of connections and roles, in bytes.
+const MaxName = 128
+
+// Options are the dependencies and settings of a Backend.
+type Options struct {
+	Dialer dial.Dialer
+	// IdleAfter is how long an unused pool of connections is kept; 0: DefaultIdleAfter.
+	IdleAfter time.Duration
+}
+
+// Backend is the engine. It has no state but its connections to databases, and is safe for concurrent use.
+type Backend struct {
+	*backend.RouteTable
+	dialer    dial.Dialer
+	pools     *pools
+	rotations *backend.KeyedLock
+	statics   *backend.KeyedLock // by static role
+	claims    *backend.KeyedLock // by the name of an account
+}
+
+// New makes the engine.
+func New(opts Options) *Backend {
+	if opts.IdleAfter == 0 {
+		opts.IdleAfter = DefaultIdleAfter
+	}
+	b := &Backend{dialer: opts.Dialer, pools: newPools(opts.Dialer, opts.IdleAfter), rotations: backend.NewKeyedLock(maxRotations)}
+	b.statics, b.claims = backend.NewKeyedLock(maxStaticCalls), backend.NewKeyedLock(maxStaticCalls)
+	b.RouteTable = backend.NewRouteTable(append(b.routes(), b.staticRoutes()...))
+	return b
+}
+
+// Close closes all connections; those in use are closed after their call. The Backend cannot be used afterwards.
+func (b *Backend) Close() error {
+	b.pools.close()
+	return nil
+}
+
+// Spec declares the engine.
+func (b *Backend) Spec() *backend.Spec {
+	return &backend.Spec{
+		Type: "database", API: b, Exists: b.Exists,
+		Target: b, Limits: b.Limits, Inventory: b.Inventory, Accounts: b, Close: b.Close,
+		Tasks: []backend.Task{
+			{Name: "comparison of Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, Run: b.compareNodes},
+			{Name: "check of static roles at Redis nodes", Timeout: roundTimeout, DespiteBreaker: true, Run: b.checkStaticUsers},
+		},
+		Rotators: []backend.Rotator{b.rootRotator(), b.staticRotator()},
+	}
+}
+
+func (b *Backend) routes() []backend.Route {
+	return []backend.Route{
+		{Path: "config", Operation: backend.List, Input: field.Paging, Serve: connections.ServeList,
+			Help: "Lists the connections: after, limit."},
+		{Path: "config/{name}", Operation: backend.Read, Input: onlyName, Output: shownConnection, Serve: readConnection,
+			Help: "Reads a connection, without its password."},
+		{Path: "config/{name}", Operation: backend.Write, Input: connectionFields, Serve: named(b.writeConnection),
+			Help: "Creates or changes a connection to a server: plugin_name, connection_url, username, password, " +
+				"allowed_roles, verify_connection, " +
+				"root_rotation_statements, max_open_connections and others."},
+		{Path: "config/{name}", Operation: backend.Delete, Input: deleteFields, Serve: b.deleteConnection,
+			Help: "Deletes a connection: force."},
+		{Path: "reset/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.reset),
+			Help: "Closes the open connections, so that new ones are opened."},
+		{Path: "check/{name}", Operation: backend.Write, Input: onlyName, Output: checkFields, Serve: named(b.checkConnection),
+			Help: "Checks whether the connection's account can create, disable and drop logins and end their sessions."},
+		{Path: "repair/{name}", Operation: backend.Write, Input: onlyName, Serve: named(repair),
+			Help: "Recreates the users of leases from before a restore or recovery on the Redis nodes."},
+		{Path: "rotate-root/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.rotateRoot), ChangesAccount: true,
+			Help: "Gives the connection's account a new password, which is not shown."},
+		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Help: "Lists the roles: after, limit."},
+		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Help: "Reads a role."},
+		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: named(writeRole),
+			TTLs: []string{"default_ttl", "max_ttl"},
+			Help: "Creates or changes a role: db_name, creation_statements, revocation_statements, renew_statements, " +
+				"rollback_statements, default_ttl, max_ttl."},
+		{Path: "roles/{name}", Operation: backend.Delete, Input: onlyName, Serve: deleteRole,
+			Help: "Deletes a role. Its leases are still destroyed."},
+		{Path: "creds/{name}", Operation: backend.Read, Class: backend.Issue, Waits: true, Input: credsFields, Output: loginFields,
+			Help: "Creates a login for a role, with a lease."},
+	}
+}
+
+// named returns a Handler that refuses invalid names of connections and roles.
+func named(serve backend.Handler) backend.Handler {
+	return func(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+		if err := checkName(name); err != nil {
+			return nil, err
+		}
+		return serve(ctx, req, name)
+	}
+}
+
+// Exists distinguishes the creation of a connection or role from an update.
+func (*Backend) Exists(_ context.Context, req *backend.Request) (bool, error) {
+	kind, name, _ := strings.Cut(req.Path, "/")
+	switch kind {
+	case "config":
+		return connections.Exists(req.Store, name)
+	case "roles":
+		return roles.Exists(req.Store, name)
+	case "static-roles":
+		return staticRoles.Exists(req.Store, name)
+	}
+	return true, nil
+}
+
+func checkName(name string) error {
+	if err := lease.CheckPath(name); err != nil {
+		return lease.Errorf(lease.Invalid, "name: %s", err)
+	}
+	if len(name) > MaxName {
+		return lease.Errorf(lease.Invalid, "name: %d bytes long, at most %d are allowed: choose a shorter one", len(name), MaxName)
+	}
+	return nil
+}
+
+// reset closes the pool of a connection: the next call opens a new one.
+func (b *Backend) reset(_ context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	if _, _, err := loadConnection(req.Store, name); err != nil {
+		return nil, missingIsInvalid(err)
+	}
+	b.pools.drop(poolKey{req.Mount.ID, name})
+	return nil, nil
+}
+
+// missingIsInvalid turns the error for a missing connection into one of the request.
+func missingIsInvalid(err error) error {
+	var missing *missingConnection
+	if errors.As(err, &missing) {
+		return lease.Errorf(lease.Invalid, "%s", missing)
+	}
+	return err
+}

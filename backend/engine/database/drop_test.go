@@ -1,0 +1,182 @@
+//go:build system
+
+package database_test
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+)
+
+// Objects and rights of a login do not prevent its drop, and its objects are not lost.
+func TestDropHandsOverWhatTheLoginOwns(t *testing.T) {
+	m := newMount(t, "postgres")
+	m.srv.Exec(t, "CREATE SCHEMA IF NOT EXISTS owned", "CREATE TABLE IF NOT EXISTS owned.given (id int)", "CREATE ROLE owners")
+	m.connect(m.srv.Addr, nil)
+	m.role("app", map[string]any{"creation_statements": []any{
+		`CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' IN ROLE owners; GRANT ALL ON SCHEMA owned TO "{{name}}"`,
+		`GRANT SELECT ON owned.given TO "{{name}}"; GRANT CONNECT, CREATE ON DATABASE postgres TO "{{name}}"`,
+		`ALTER DEFAULT PRIVILEGES IN SCHEMA owned GRANT SELECT ON TABLES TO "{{name}}"`,
+	}})
+	l := m.issue("app")
+	s := l.session()
+	for _, statement := range []string{"CREATE TABLE owned.mine (id int)", "INSERT INTO owned.mine VALUES (7)",
+		"CREATE SCHEMA private", "BEGIN", "LOCK TABLE owned.mine"} { // with a transaction that holds a lock
+		if _, err := s.ExecContext(t.Context(), statement); err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+	must(t, l.destroy(t.Context()))
+	l.wantLiving(false)
+	if got := m.srv.Column(t, "SELECT id FROM owned.mine"); !slices.Equal(got, []string{"7"}) {
+		t.Errorf("the table holds %q, want what the login put there", got)
+	}
+	if got := m.srv.Column(t, "SELECT tableowner FROM pg_tables WHERE tablename = 'mine'"); !slices.Equal(got, []string{"owners"}) {
+		t.Errorf("the table belongs to %q, want the login's group", got)
+	}
+	m.srv.Exec(t, "DROP SCHEMA owned CASCADE", "DROP SCHEMA private", "DROP ROLE owners")
+}
+
+// A role's own statements drop the login. If it is already gone, that is success, even if the statements would fail (S13,
+// revocation may be repeated).
+func TestCustomRevocation(t *testing.T) {
+	drop := map[string]string{
+		"postgres": `REVOKE pg_monitor FROM "{{name}}"; DROP ROLE "{{name}}"`,
+		"mariadb":  `REVOKE ALL PRIVILEGES, GRANT OPTION FROM '{{name}}'@'%'; DROP USER '{{name}}'@'%'`,
+	}
+	bothKinds(t, func(t *testing.T, kind string) {
+		m := newMount(t, kind)
+		m.connect(m.srv.Addr, nil)
+		m.role("app", map[string]any{"revocation_statements": drop[kind]})
+		l := m.issue("app")
+		must(t, l.destroy(t.Context()))
+		l.wantLiving(false)
+		must(t, l.destroy(t.Context()))
+
+		never, err := m.prepare("app")
+		must(t, err)
+		must(t, never.destroy(t.Context()))
+
+		// For a deleted role, its statements at the time of the issue are used; otherwise its current ones.
+		m.srv.Exec(t, "DROP TABLE IF EXISTS revoked", "CREATE TABLE revoked (name varchar(80))")
+		m.role("app", map[string]any{"revocation_statements": []any{drop[kind], map[string]string{
+			"postgres": "INSERT INTO revoked VALUES ('{{name}}')", "mariadb": "INSERT INTO test.revoked VALUES ('{{name}}')"}[kind]}})
+		leaseData := m.issue("app")
+		if _, err := m.do(backend.Delete, "roles/app", nil); err != nil {
+			t.Fatal(err)
+		}
+		must(t, leaseData.destroy(t.Context()))
+		leaseData.wantLiving(false)
+		if got := m.srv.Column(t, "SELECT name FROM revoked"); !slices.Equal(got, []string{leaseData.name}) {
+			t.Errorf("the statements of the deleted role left %q, want the login's name", got)
+		}
+	})
+}
+
+// If the statements keep the login but prevent its use, the lease ends as well.
+func TestRevocationMayKeepALoginThatLetsNobodyIn(t *testing.T) {
+	m := newMount(t, "postgres")
+	m.connect(m.srv.Addr, nil)
+	m.role("app", map[string]any{"revocation_statements": `ALTER ROLE "{{name}}" NOLOGIN`})
+	l := m.issue("app")
+	must(t, l.destroy(t.Context()))
+	l.wantRefused()
+	l.wantLiving(true)
+	m.role("app", map[string]any{"revocation_statements": ""})
+	must(t, l.destroy(t.Context()))
+	l.wantLiving(false)
+}
+
+// If the server refuses the creation, nothing is left, and the rollback statements run.
+func TestRollback(t *testing.T) {
+	bothKinds(t, func(t *testing.T, kind string) {
+		m := newMount(t, kind)
+		m.connect(m.srv.Addr, nil)
+		first, _, _ := strings.Cut(creation[kind], ";")
+		m.srv.Exec(t, "DROP TABLE IF EXISTS rolled_back", "CREATE TABLE rolled_back (name varchar(80))")
+		m.role("app", map[string]any{
+			"creation_statements": first + "; GRANT nothing TO nobody_there",
+			"rollback_statements": map[string]string{
+				"postgres": "INSERT INTO rolled_back VALUES ('{{name}}')",
+				"mariadb":  "INSERT INTO test.rolled_back VALUES ('{{name}}'); DROP USER '{{name}}'@'%'",
+			}[kind],
+		})
+		l, err := m.prepare("app")
+		must(t, err)
+		err = l.create(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "make the login: the database returned an error (") || !strings.Contains(err.Error(), "statement 2") {
+			t.Errorf("got %v, want an error with the server's code that names the second statement", err)
+		}
+		l.wantLiving(false)
+		if got := m.srv.Column(t, "SELECT name FROM rolled_back"); !slices.Equal(got, []string{l.name}) {
+			t.Errorf("the rollback statements left %q, want the login's name once", got)
+		}
+		must(t, l.destroy(t.Context()))
+	})
+}
+
+// If the statements create no login of the expected name, the issue fails: the login could never be dropped.
+func TestStatementsMustMakeTheLogin(t *testing.T) {
+	bothKinds(t, func(t *testing.T, kind string) {
+		m := newMount(t, kind)
+		m.connect(m.srv.Addr, nil)
+		m.role("app", map[string]any{"creation_statements": "SELECT '{{name}}'"})
+		l, err := m.prepare("app")
+		must(t, err)
+		if err := l.create(t.Context()); err == nil {
+			t.Error("got a login that nobody made")
+		}
+		m.role("app", map[string]any{"creation_statements": strings.ReplaceAll(creation[kind], "{{name}}", "{{name}}x")})
+		l, err = m.prepare("app")
+		must(t, err)
+		if err := l.create(t.Context()); err == nil {
+			t.Error("got a login under another name than the lease's")
+		}
+		if got := living(t, kind, m.srv, l.name); kind == "postgres" && len(got) != 0 {
+			t.Errorf("the transaction left %q", got)
+		}
+	})
+}
+
+// Clients log in continuously while the login is dropped. No session survives the drop, not even one whose password was checked
+// just before (S15, a lease is gone only after its credential).
+func TestNoSessionSlipsPastTheDrop(t *testing.T) {
+	bothKinds(t, func(t *testing.T, kind string) {
+		m := newMount(t, kind)
+		m.connect(m.srv.Addr, nil)
+		m.role("app", nil)
+		for range 25 {
+			l := m.issue("app")
+			opened := make([][]*dbtest.Session, 12)
+			var wg sync.WaitGroup
+			for i := range opened {
+				wg.Go(func() {
+					for {
+						s, err := l.srv.Login(t.Context(), l.name, l.password)
+						if err != nil {
+							return
+						}
+						opened[i] = append(opened[i][max(0, len(opened[i])-3):], s)
+						if len(opened[i]) > 3 {
+							opened[i][0].Close()
+						}
+					}
+				})
+			}
+			time.Sleep(20 * time.Millisecond)
+			must(t, l.destroy(t.Context()))
+			wg.Wait()
+			for _, s := range slices.Concat(opened...) {
+				if err := s.PingContext(t.Context()); err == nil {
+					t.Errorf("a session of %s is alive", l.name)
+				}
+				s.Close()
+			}
+		}
+	})
+}

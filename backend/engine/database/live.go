@@ -1,0 +1,171 @@
+package database
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// formerConnections has, by role, the connections that the role used before, if it had leases when it changed its connection or
+// was deleted.
+var formerConnections = stored.Collection[[]string]{Prefix: "former/", Noun: "the former connections of role"}
+
+// deletedServerPrefix + connection has the server of a connection that was deleted by force while leases needed it.
+const deletedServerPrefix = "left/"
+
+// liveOn counts the leases whose logins can only be dropped through a connection: leases of its roles, of roles that used it
+// before they were changed or deleted, and of deleted roles whose connection is not recorded.
+func liveOn(req *backend.Request, name string) (int, error) {
+	if req.Live == nil {
+		return 0, nil
+	}
+	current, err := roles.Names(req.Store)
+	if err != nil {
+		return 0, err
+	}
+	changed, err := formerConnections.Names(req.Store)
+	if err != nil {
+		return 0, err
+	}
+	elsewhere := 0
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(append(current, changed...)))) {
+		r, err := roles.Get(req.Store, key)
+		if err != nil {
+			return 0, err
+		}
+		former, err := formerConnections.GetOrDefault(req.Store, key)
+		if err != nil {
+			return 0, err
+		}
+		if (r == nil || r.Connection != name) && !slices.Contains(*former, name) {
+			elsewhere += req.Live(key)
+		}
+	}
+	return max(req.Live("")-elsewhere, 0), nil
+}
+
+// recordFormer records, before a role gets another connection, that its leases need the present one; "" is none. Nothing is
+// recorded for a role without leases.
+func recordFormer(ctx context.Context, req *backend.Request, role, connection string) error {
+	if req.Live == nil || req.Live(role) == 0 {
+		return formerConnections.Remove(ctx, req.Store, role, func(*[]string) error { return nil })
+	}
+	return formerConnections.Update(ctx, req.Store, role, func(former *[]string, _ bool) error {
+		if connection == "" || slices.Contains(*former, connection) {
+			return stored.ErrKeep
+		}
+		*former = append(*former, connection)
+		return nil
+	})
+}
+
+// deleteRole deletes a role. Its leases are revoked with the statements that they have stored.
+func deleteRole(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	return nil, roles.Remove(ctx, req.Store, name, func(r *role) error { return recordFormer(ctx, req, name, r.Connection) })
+}
+
+// checkMove returns an error if a connection would lead to another server while leases need it, unless it is forced. The logins
+// do not exist there, so they would count as gone. was is the former server, "" if the connection is new.
+func checkMove(in *field.Reader, req *backend.Request, name, was, now string) (warnings []string, err error) {
+	force := in.Bool("force", false)
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	if was == "" {
+		left, _, err := req.Store.Get(deletedServerPrefix + name)
+		if err != nil {
+			return nil, err
+		}
+		was = string(left)
+	}
+	if was == "" || was == now {
+		return nil, nil
+	}
+	n, err := liveOn(req, name)
+	if err != nil || n == 0 {
+		return nil, err
+	}
+	if !force {
+		return nil, lease.Errorf(lease.Conflict, "connection %q is needed to end %s, and would change from %s to %s: revoke them first, "+
+			"or write it with force=true if their logins also exist there; any that do not would be considered revoked",
+			name, leases(n), field.CleanText(was), field.CleanText(now))
+	}
+	return []string{fmt.Sprintf("%s of connection %q are now revoked at %s: a login that remains at %s is not dropped, and has no lease",
+		leases(n), name, field.CleanText(now), field.CleanText(was))}, nil
+}
+
+// checkDelete returns an error if leases or static roles need the connection, unless the deletion is forced: without its account
+// their logins cannot be dropped. It returns the number of these leases.
+func checkDelete(req *backend.Request, name string) (int, error) {
+	in := deleteFields.Read(req.Params)
+	force := in.Bool("force", false)
+	if err := in.Err(); err != nil {
+		return 0, err
+	}
+	if !force {
+		if err := checkNoStaticRoles(req.Store, name); err != nil {
+			return 0, err
+		}
+	}
+	n, err := liveOn(req, name)
+	if err != nil {
+		return 0, err
+	}
+	if n > 0 && !force {
+		return 0, lease.Errorf(lease.Conflict, "connection %q is needed to end %s: revoke them first, or delete it with "+
+			"force=true and end their logins by hand",
+			name, leases(n))
+	}
+	return n, nil
+}
+
+// deleteConnection deletes a connection. If leases need it, it records the server.
+func (b *Backend) deleteConnection(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	n, err := checkDelete(req, name)
+	if err != nil {
+		return nil, err
+	}
+	var warnings []string
+	if c, _, err := loadConnection(req.Store, name); err == nil && n > 0 {
+		if err := req.Store.Put(ctx, deletedServerPrefix+name, []byte(c.place())); err != nil {
+			return nil, err
+		}
+		warnings = []string{fmt.Sprintf("%s cannot be ended until config/%s is written again: their logins remain at %s. "+
+			"Write it again, or end the logins by hand and revoke the leases with sys/leases/revoke-force",
+			leases(n), name, field.CleanText(c.place()))}
+	}
+	if err := req.Store.Delete(ctx, connections.Prefix+name); err != nil {
+		return nil, err
+	}
+	b.pools.drop(poolKey{req.Mount.ID, name})
+	return backend.Done(warnings), nil
+}
+
+// clearDeletedServer removes the record of a deleted connection's server after the connection was written again.
+func (*Backend) clearDeletedServer(ctx context.Context, store backend.Store, name string) error {
+	if _, ok, err := store.Get(deletedServerPrefix + name); err != nil || !ok {
+		return err
+	}
+	return store.Delete(ctx, deletedServerPrefix+name)
+}
+
+func leases(n int) string {
+	if n == 1 {
+		return "1 lease"
+	}
+	return fmt.Sprintf("%d leases", n)
+}
+
+// place returns the canonical address of the server to which the connection leads; "" if it is unknown.
+func (c *connection) place() string {
+	d, ok := dialects[c.Plugin]
+	if !ok {
+		return ""
+	}
+	return d.place(c)
+}

@@ -1,0 +1,303 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/rotation"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+const (
+	// rotateTimeout limits each step of a rotation that follows the change at the server, and the change itself.
+	rotateTimeout = 30 * time.Second
+	// maxRotations limits the rotations that run or wait.
+	maxRotations = 256
+)
+
+// rootRotation gives a connection's account a new password that nobody knows. Wherever it stops, the connection still works, and so do
+// the others that share the account (see sharers.go):
+//
+//  1. The current password is determined, and the new one stored as a candidate. From now on, new connections try the confirmed
+//     password first and then the candidates.
+//  2. The password is changed at the server. From now on, new connections need the candidate. Open connections stay open, so
+//     revocations in progress are not interrupted.
+//  3. The new password is tested. If it does not work, the session of step 2 sets the old one again: a pooler with its own list of
+//     passwords refuses the new one, and can no longer log in at the server with the old one.
+//  4. The new password is stored as confirmed. The old one becomes a candidate, because a rotation by a former leader may have
+//     changed the password at the server last.
+//
+// A rotation that stops after step 1 or 2 leaves a candidate, which does no harm.
+type rootRotation struct {
+	dialer     dial.Dialer
+	dialect    dialect
+	own        *holder
+	statements script
+	old, new   string // passwords
+	secret     string // replaces {{password}}
+	now        func() lease.Time
+
+	session accountSession
+	account identity
+	sharers []*holder // use the same account
+	others  []*holder // hold the same password for an account of the same name, at what seems to be another server
+}
+
+func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	return b.rotateAccount(ctx, req, name, rotation.Always)
+}
+
+// readSchedule applies the fields of a write that schedule rotate-root.
+func (c *connection) readSchedule(ctx context.Context, req *backend.Request, in *field.Reader) (advice []string, err error) {
+	if advice, err = c.Schedule.ReadRoot(ctx, req, in); err == nil && c.Schedule.IsSet() && (c.Username == "" || c.Password == "") {
+		err = lease.Errorf(lease.Invalid, "a scheduled rotation needs a username and a password to start from: write them too")
+	}
+	if c.Schedule.IsSet() && !c.Schedule.Paused {
+		advice = append(advice, c.sentinelAdvice()...)
+	}
+	return advice, err
+}
+
+// rootRotator rotates the accounts of connections that have a schedule.
+func (b *Backend) rootRotator() backend.Rotator {
+	return rotation.Root{Several: true, Paths: b.Connections, Try: b.TryConnection,
+		Load: func(store backend.Store, path string) (rotation.Schedule, string, error) {
+			c, err := connections.Get(store, strings.TrimPrefix(path, connections.Prefix))
+			if c == nil {
+				return rotation.Schedule{}, "", err
+			}
+			return c.Schedule, c.Username, nil
+		},
+		Rotate: func(ctx context.Context, req *backend.Request, path string, proceed func() error) error {
+			_, err := b.rotateAccount(ctx, req, strings.TrimPrefix(path, connections.Prefix), proceed)
+			return err
+		},
+	}.Rotator()
+}
+
+func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, name string, proceed func() error) (*backend.Response, error) {
+	r, err := b.newRotation(req, name)
+	if err != nil {
+		return nil, err
+	}
+	// Rotations of one account take turns, through whichever connection: each could take the other's password back.
+	done, err := b.rotations.Lock(ctx, req.Mount.Namespace, r.own.conn.Username)
+	if err != nil {
+		return nil, err
+	}
+	if err = proceed(); err == nil {
+		r, err = b.newRotation(req, name) // the connection may have changed meanwhile
+	}
+	if err != nil {
+		done()
+		return nil, err
+	}
+	advice, changed, err := r.run(ctx, req, b.pools)
+	done()
+	if changed { // also after an error: the candidate may be the only password that works
+		advice = append(advice, req.RootRotated(ctx)...)
+	}
+	req.ReportRotation(ctx, backend.Rotation{Path: connections.Prefix + name, Account: r.own.conn.Username, Err: err, Warnings: advice,
+		Connection: connections.Prefix + name})
+	if err != nil {
+		return nil, err
+	}
+	return backend.Advised(nil, append(advice, r.own.conn.rotationAdvice()...)), nil
+}
+
+func (b *Backend) newRotation(req *backend.Request, name string) (*rootRotation, error) {
+	c, _, err := loadConnection(req.Store, name)
+	if err != nil {
+		return nil, missingIsInvalid(err)
+	}
+	if c.Username == "" || c.Password == "" {
+		return nil, lease.Errorf(lease.Invalid, "unable to rotate root credentials: connection %q has no username and "+
+			"password to start from: write them", name)
+	}
+	d, ok := dialects[c.Plugin]
+	if !ok {
+		return nil, lease.Errorf(lease.Internal, "the plugin %q of connection %q is not known to this version", c.Plugin, name)
+	}
+	r := &rootRotation{dialer: b.dialer, dialect: d, now: req.CurrentTime,
+		own: &holder{mount: req.Mount, store: req.Store, name: name, conn: c}}
+	if r.statements, err = d.parse(forRotation, c.Rotation); err != nil {
+		return nil, lease.Errorf(lease.Invalid, "root_rotation_statements: %s", err)
+	}
+	return r, nil
+}
+
+// run carries out the rotation. changed reports whether the server has the new password, or may have it.
+func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools) (advice []string, changed bool, err error) {
+	if r.new, r.secret, err = r.own.conn.drawPassword(req, "", r.own.conn.passwords(), r.statements); err != nil {
+		return nil, false, err
+	}
+	if r.session, r.old, err = logInWithAny(ctx, r.dialer, r.dialect, r.own.conn); err != nil {
+		return nil, false, r.failure("connect with the root password", err)
+	}
+	defer r.session.close()
+	if err := r.identify(ctx); err != nil {
+		return nil, false, r.failure("rotate the root password", err)
+	}
+	if advice, err = r.findSharers(ctx, req); err != nil {
+		return nil, false, err
+	}
+	if err := r.checkSavedPasswords(); err != nil {
+		return nil, false, err
+	}
+	if err := r.propose(ctx, ps); err != nil {
+		return nil, false, err
+	}
+	ctx = context.WithoutCancel(ctx) // a caller who leaves must not prevent the test and the rollback
+	if changed, failure := r.change(ctx); failure != nil {
+		return nil, !r.rollBack(ctx, changed, failure), failure
+	}
+	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
+	defer cancel()
+	if err := r.own.update(ctx, r.confirm); errors.Is(err, errReplaced) {
+		failure := lease.Errorf(lease.Conflict, "connection %q was deleted or given another account during the rotation", r.own.name)
+		return nil, !r.rollBack(ctx, true, failure), failure
+	} else if err != nil {
+		return nil, true, err
+	}
+	if a, ok := r.session.(*mysqlAccount); ok {
+		advice = append(advice, a.advice...)
+	}
+	return append(advice, r.confirmSharers(ctx)...), true, nil
+}
+
+// identify finds out whose password would be changed, and refuses if that could lock somebody out.
+func (r *rootRotation) identify(ctx context.Context) (err error) {
+	if r.account, err = r.session.identify(ctx); err != nil {
+		return err
+	}
+	if r.statements.empty() && !r.loggedInAsItself() {
+		return &operatorError{errors.New("the server sees the session under a different account than the connection's, " +
+			"as behind a pooler with a fixed user: rotate through a direct connection to the server")}
+	}
+	if r.account.pooled && testPassword(ctx, r.dialer, r.dialect, r.own.conn, r.new) == nil {
+		return &operatorError{errors.New("a pooler accepts any password and logs in at the server with its own, which a rotation " +
+			"would make useless: let the pooler ask the server (PgBouncer: auth_query)")}
+	}
+	return nil
+}
+
+func (r *rootRotation) loggedInAsItself() bool { return r.account.logsInAs(r.dialect.user(r.own.conn)) }
+
+// holders returns the connections that need the new password.
+func (r *rootRotation) holders() []*holder { return append([]*holder{r.own}, r.sharers...) }
+
+// propose stores the new password as a candidate. The current one becomes the confirmed one, because repeated failed rotations
+// could otherwise remove it from the candidates.
+func (r *rootRotation) propose(ctx context.Context, ps *pools) error {
+	for _, h := range r.holders() {
+		err := h.update(ctx, func(c *connection) {
+			c.promote(r.old)
+			c.addCandidate(r.new)
+			c.noteDrawn(r.new)
+		})
+		if err != nil {
+			r.withdraw(ctx)
+		}
+		switch code := lease.CodeOf(err); {
+		case errors.Is(err, errReplaced), h != r.own && (code == lease.NotFound || code == lease.Conflict):
+			return lease.Errorf(lease.Conflict, "%s needs the new password, but is being changed, moved or disabled: rotate afterwards", h)
+		case err != nil:
+			return err
+		}
+		ps.drop(poolKey{h.mount.ID, h.name})
+	}
+	return nil
+}
+
+// change changes the password at the server and tests it. After an error, changed reports whether the server may have it.
+func (r *rootRotation) change(ctx context.Context) (changed bool, failure *lease.Error) {
+	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
+	defer cancel()
+	name := r.own.conn.Username
+	if r.loggedInAsItself() {
+		name = r.account.name
+	}
+	steps, err := r.statements.render(map[string]string{"name": name, "username": name, "password": r.secret})
+	if err == nil {
+		changed, err = r.session.change(ctx, steps, r.secret)
+	}
+	if err != nil {
+		return changed, r.failure("rotate the root password", err)
+	}
+	for _, h := range r.holders() {
+		err := testPassword(ctx, r.dialer, r.dialect, h.conn, r.new)
+		switch {
+		case err != nil && h == r.own:
+			return true, r.failure("connect with the new root password", err)
+		case h.worked && r.dialect.classify(err).login:
+			return true, r.failure("connect "+h.String()+" with the new root password", err)
+		}
+	}
+	return true, nil
+}
+
+// rollBack takes a failed rotation back, and adds to failure how that went. It reports whether the old password is sure to work.
+func (r *rootRotation) rollBack(ctx context.Context, changed bool, failure *lease.Error) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rotateTimeout)
+	defer cancel()
+	if changed && r.restore(ctx) != nil {
+		failure.Message += "; the server may have the new password, so both are kept: rotate again"
+		return false
+	}
+	if changed {
+		failure.Message += "; the old password was set again"
+	}
+	if changed && r.account.pooled {
+		failure.Message += ". A pooler with its own list of passwords (PgBouncer: auth_file) must ask the server instead (auth_query)"
+	}
+	r.withdraw(ctx)
+	return true
+}
+
+// restore sets the old password again. If the session is lost, a pooler may still let a new one in with it.
+func (r *rootRotation) restore(ctx context.Context) error {
+	if !r.loggedInAsItself() {
+		return errors.New("the password of the session's account is not known")
+	}
+	if r.session.restore(ctx) == nil {
+		return nil
+	}
+	r.session.close() // releases its lock
+	s, err := r.dialect.logIn(ctx, r.dialer, r.own.conn, r.old)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	if account, err := s.identify(ctx); err != nil || account != r.account {
+		return errors.Join(err, errors.New("another server responds"))
+	}
+	return s.restore(ctx)
+}
+
+// withdraw removes a candidate that is not in force. One that stays does no harm.
+func (r *rootRotation) withdraw(ctx context.Context) {
+	for _, h := range r.holders() {
+		_ = h.update(ctx, func(c *connection) {
+			c.Candidates = slices.DeleteFunc(c.Candidates, func(password string) bool { return password == r.new })
+		})
+	}
+}
+
+// confirm also replaces a password that was written meanwhile: the server has the new one.
+func (r *rootRotation) confirm(c *connection) {
+	c.promote(r.new)
+	c.Schedule.Rotated(r.now())
+}
+
+// failure returns the error for the caller of the API.
+func (r *rootRotation) failure(doing string, err error) *lease.Error {
+	p := &pool{dialect: r.dialect, conn: r.own.conn}
+	failure, _ := errors.AsType[*lease.Error](p.failure(doing, err, r.new, r.secret))
+	return failure
+}

@@ -1,0 +1,216 @@
+package database
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/rotation"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+const (
+	// MinOverlap leaves a client that obeys ttl the time to read again, also during a failover.
+	MinOverlap = 5 * time.Second
+	// advisedOverlap also covers clients that pause for a minute between retries.
+	advisedOverlap = 2 * time.Minute
+
+	pausedField = "disable_automated_rotation"
+)
+
+var (
+	lastRotationField = field.Field{Name: "last_vault_rotation", Kind: field.Text, Help: "When the password was first shown, in RFC 3339."}
+
+	staticRoleFields = field.NewTable(append(scheduleFields(), nameField,
+		field.Field{Name: "db_name", Kind: field.Text, Help: "The connection that changes the password."},
+		field.Field{Name: "username", Kind: field.Text, Help: "The account, which must exist. It cannot be changed."},
+		field.Field{Name: "usernames", Optional: true, OldFormOf: []string{"username"}, Kind: field.Strings,
+			Help: "Two accounts that alternate, instead of username."},
+		field.Field{Name: "overlap", Optional: true, Kind: field.Duration, Help: "How long the old password works after a rotation."},
+		field.Field{Name: "rotation_statements", Kind: field.Texts, Help: "The statements that change the password."},
+		field.Field{Name: "credential_type", Kind: field.Text, Help: "The type of credentials: password."},
+		field.Field{Name: "credential_config", Optional: true, Kind: field.Map, Help: "password_policy: the policy for new passwords."},
+		field.Field{Name: "skip_import_rotation", WriteOnly: true, Null: field.Unchanged, Kind: field.Bool,
+			Help: "Whether a new role keeps the account's password. The default is the connection's skip_static_role_import_rotation."},
+		field.Field{Name: "password", WriteOnly: true, Kind: field.Text, Help: "The password of an account that is taken over."},
+	)...).Named("DatabaseStaticRole")
+	shownStaticRole = field.NewTable(append(staticRoleFields.Pick("db_name", "username", "overlap", "rotation_statements",
+		"credential_type", "credential_config", "rotation_period", "rotation_schedule", "rotation_window", pausedField, "imported_from"),
+		lastRotationField,
+		field.Field{Name: "usernames", Optional: true, Kind: field.Strings, Help: "The two accounts that alternate."},
+		field.Field{Name: "overlap_ends", Optional: true, Kind: field.Text, Help: "When the old password is due to stop working, in RFC 3339."},
+	)...).Named("DatabaseStaticRole")
+	staticCredsFields = field.NewTable(append(staticRoleFields.Pick("rotation_period", "rotation_schedule", "rotation_window"),
+		lastRotationField,
+		field.Field{Name: "username", Kind: field.Text, Help: "The name of the account."},
+		field.Field{Name: "password", Kind: field.Text, Help: "The password of the account."},
+		field.Field{Name: "ttl", Kind: field.Duration, Help: "When to read again; 0 while a rotation is due."},
+	)...).Named("DatabaseStaticLogin")
+	rotateRoleFields = field.NewTable(nameField,
+		field.Field{Name: "skip_overlap", Kind: field.Bool, Help: "Whether all old passwords stop working at once, as after a leak."})
+)
+
+func scheduleFields() []field.Field {
+	fields := slices.Clone(rotation.Fields)
+	paused := &fields[slices.IndexFunc(fields, func(f field.Field) bool { return f.Name == pausedField })]
+	paused.Aliases, paused.AliasesShown = []string{"paused"}, true
+	return fields
+}
+
+func (r *staticRole) data() map[string]any {
+	data := r.Schedule.Show(map[string]any{
+		"db_name": r.Connection, "username": r.Usernames[0], "rotation_statements": notNil(r.Statements),
+		"credential_type": "password", "last_vault_rotation": r.lastRotation(),
+	})
+	if !r.Schedule.IsSet() {
+		data["rotation_period"] = 0
+	}
+	if data[pausedField] = r.Schedule.Paused; r.Schedule.Paused {
+		data["paused"] = true
+	}
+	if len(r.Usernames) > 1 {
+		data["usernames"] = r.Usernames
+	}
+	if r.Overlap > 0 {
+		data["overlap"] = int64(r.Overlap / time.Second)
+	}
+	if r.Former != nil {
+		data["overlap_ends"] = r.Former.Until.Std().UTC().Format(time.RFC3339Nano)
+	}
+	if r.Policy != "" {
+		data["credential_config"] = map[string]string{"password_policy": r.Policy}
+	}
+	return data
+}
+
+// resolvePause returns the parameters of a write with one name for the pause. A role that was read and is written back has both, and
+// the one that was edited counts. A read never has paused=false, so that resumes. With paused=true, either may have been edited: the
+// write pauses a running role, and resumes a paused one unless it repeats the write that paused it.
+func (r *staticRole) resolvePause(params map[string]any) (resolved map[string]any, advice string) {
+	r.PauseEdit = r.PauseEdit && r.Schedule.Paused
+	paused, err1 := field.ParseBool(params["paused"])
+	disabled, err2 := field.ParseBool(params[pausedField])
+	if params["paused"] == nil || params[pausedField] == nil || err1 != nil || err2 != nil || paused == disabled {
+		return params, ""
+	}
+	r.PauseEdit = paused && (r.PauseEdit || !r.Schedule.Paused)
+	resolved = maps.Clone(params)
+	resolved[pausedField] = r.PauseEdit
+	if paused {
+		advice = fmt.Sprintf("paused and %s differ, and paused is now %t: send only one of them", pausedField, r.PauseEdit)
+	}
+	return resolved, advice
+}
+
+// read applies the settings that were sent. Errors that Vault has too have its texts.
+func (r *staticRole) read(in *field.Reader, now lease.Time) error {
+	isNew := r.Usernames == nil
+	if in.Has("db_name") {
+		r.Connection = in.String("db_name")
+	}
+	if r.Connection == "" {
+		return invalid(in, "database name is a required field")
+	}
+	if err := r.readUsernames(in); err != nil {
+		return err
+	}
+	r.Schedule.Read(in, r.Rotated, now)
+	if isNew && !r.Schedule.IsSet() && (in.Raw("rotation_period") == nil || in.Raw("rotation_period") == "") {
+		return invalid(in, "rotation_period is required to create static accounts: send it, or rotation_schedule, "+
+			"or rotation_period=0 to rotate only on request")
+	}
+	if in.Has("overlap") {
+		r.Overlap = in.Duration("overlap")
+	}
+	if in.Has("rotation_statements") {
+		r.Statements = in.Strings("rotation_statements")
+	}
+	if kind := in.String("credential_type"); kind != "" && kind != "password" {
+		in.Failf("credential_type: %q is not supported: leave it out, or send password", field.CleanText(kind))
+	}
+	r.Policy = policyInConfig(in, r.Policy)
+	r.checkOverlap(in, now)
+	return in.Err()
+}
+
+// invalid returns the error of a value that could not be read, or else one with the text.
+func invalid(in *field.Reader, text string) error {
+	if err := in.Err(); err != nil {
+		return err
+	}
+	return lease.Errorf(lease.Invalid, "%s", text)
+}
+
+// readUsernames accepts username beside usernames if it is the first of them, which is how a role reads back.
+func (r *staticRole) readUsernames(in *field.Reader) error {
+	one, names := in.String("username"), in.Strings("usernames")
+	switch {
+	case len(names) > 0 && (len(names) != 2 || names[0] == names[1]):
+		return invalid(in, "usernames: send two different accounts, or one in username")
+	case len(names) > 0 && one != "" && one != names[0]:
+		return invalid(in, "username: with usernames, leave it out")
+	case r.Usernames != nil && (one != "" && one != r.Usernames[0] || len(names) > 0 && !slices.Equal(names, r.Usernames)):
+		return invalid(in, "cannot update static account username")
+	case r.Usernames != nil:
+	case len(names) > 0:
+		r.Usernames = names
+	case one != "":
+		r.Usernames = []string{one}
+	default:
+		return invalid(in, "username is a required field to create a static account")
+	}
+	return nil
+}
+
+func (r *staticRole) checkOverlap(in *field.Reader, now lease.Time) {
+	if r.Overlap == 0 {
+		if len(r.Usernames) > 1 {
+			in.Failf("overlap is required with usernames: send how long the former account works after a rotation, such as 10m")
+		}
+		return
+	}
+	switch shortest := r.Schedule.ShortestInterval(now); {
+	case r.Overlap < MinOverlap:
+		in.Failf("overlap must be %d seconds or more, so that clients can read again during a failover", MinOverlap/time.Second)
+	case shortest > 0 && r.Overlap >= shortest:
+		in.Failf("overlap must be shorter than the time between two rotations, which can be %s", lease.FormatTTL(shortest))
+	}
+}
+
+// checkFor returns an error for settings that cannot work with a connection.
+func (r *staticRole) checkFor(c *connection, d dialect, cluster string) error {
+	statements, err := d.parse(forStatic, r.Statements)
+	if err != nil {
+		return lease.Errorf(lease.Invalid, "%s: %s", forStatic.field(), err)
+	}
+	if list, _ := statements.(sqlScript); len(r.Usernames) > 1 && !list.empty() && !list.usesName() {
+		return lease.Errorf(lease.Invalid, "rotation_statements: {{name}} is missing: with usernames, they must work for either account")
+	}
+	if r.Overlap > 0 && len(r.Usernames) == 1 && d == postgreSQL {
+		return errOnePassword
+	}
+	if r.Overlap > 0 && len(r.Usernames) == 1 && !blank(r.Statements) {
+		return lease.Errorf(lease.Invalid, "rotation_statements: an overlap with one account needs the default ones: leave them out")
+	}
+	for _, name := range r.Usernames {
+		mark := backend.Mark(cluster)
+		switch err := checkText("username", name); {
+		case err != nil:
+			return lease.Errorf(lease.Invalid, "username: %s", err)
+		case name == "" || len(name) > MaxName || field.CleanText(name) != name || d == postgreSQL && len(name) > d.maxName():
+			return lease.Errorf(lease.Invalid, "username: %q is empty, too long, or has control characters", field.CleanText(name))
+		case cluster != "" && (strings.Contains(name, mark) || strings.Contains(name, plainName(mark))):
+			return lease.Errorf(lease.Invalid, "username: %q has the mark of this cluster's leased logins, which are dropped "+
+				"when they have no lease: use another account", name)
+		case d == redisKind && name == "default" && c.hasSeveralNodes():
+			return lease.Errorf(lease.Invalid, "username: replicas and Sentinels log in as default too, and would be locked out")
+		}
+	}
+	return nil
+}
+
+var errOnePassword = lease.Errorf(lease.Invalid, "overlap: an account of this server has only one password: send two accounts in usernames")

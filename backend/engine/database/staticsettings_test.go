@@ -1,0 +1,131 @@
+//go:build integration
+
+package database_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// read returns the data of a response as a client gets it.
+func (s *statics) read(path string) (data fields) {
+	s.t.Helper()
+	resp, err := s.do(backend.Read, path, nil)
+	must(s.t, err)
+	text, err := json.Marshal(resp.Data)
+	must(s.t, err)
+	decoder := json.NewDecoder(strings.NewReader(string(text)))
+	decoder.UseNumber()
+	must(s.t, decoder.Decode(&data))
+	return data
+}
+
+func TestAReadOnlyAccountIsProvedAtThePrimary(t *testing.T) {
+	s := newStatics(t, "postgres")
+	s.write("config/main", fields{"connection_url": s.srv.URL(s.proxy.Addr) + "&target_session_attrs=read-write"})
+	s.srv.Exec(t, "ALTER ROLE "+s.b+" SET default_transaction_read_only = on")
+	s.wantWorks(s.create(s.pair()), true)
+}
+
+func TestClientsThatReadBeforeAChangeOfTheScheduleAreWarnedOf(t *testing.T) {
+	const warning = "make them read now"
+	s := newStatics(t, "mariadb")
+	s.create(s.pair())
+	s.after(10 * time.Minute)
+	for _, period := range []string{"20m", "0"} {
+		wantPart(t, s.write("static-roles/app", fields{"rotation_period": period}), warning)
+		if got := s.write("static-roles/app", fields{"rotation_period": "1h"}); got != "" {
+			t.Errorf("a longer period after %s: got the warning %q", period, got)
+		}
+	}
+	s.write("static-roles/app", fields{"paused": true})
+	wantPart(t, s.write("rotate-role/app", nil), warning)
+	s.after(time.Hour)
+	if got := s.write("rotate-role/app", nil); got != "" {
+		t.Errorf("after all clients have read in the pause: got the warning %q", got)
+	}
+}
+
+func TestARoleThatIsReadAndWrittenBackTakesTheEditedPause(t *testing.T) {
+	const long = "disable_automated_rotation"
+	s := newStatics(t, "mariadb")
+	s.create(nil)
+	for i, step := range []struct {
+		name          string
+		value, warned bool
+		writes        []bool // whether the role is paused after each write of the same body
+	}{
+		{"paused", true, true, []bool{true, true, true}},
+		{"paused", false, false, []bool{false, false}},
+		{long, true, false, []bool{true, true}},
+		{long, false, true, []bool{false}},
+		{"paused", true, true, []bool{true}},
+		{"paused", false, false, []bool{false}},
+		{long, true, false, []bool{true}},
+		{long, false, true, []bool{false, true, true}}, // on a running role, this body pauses
+	} {
+		role := s.read("static-roles/app")
+		role[step.name] = step.value
+		for n, want := range step.writes {
+			warnings := s.write("static-roles/app", role)
+			got, warned := s.read("static-roles/app")[long], strings.Contains(warnings, "send only one of them")
+			if got != want || warned != step.warned {
+				t.Errorf("step %d, write %d with %s=%v: got paused=%v and the warnings %q, want %v and a warning: %v",
+					i+1, n+1, step.name, step.value, got, warnings, want, step.warned)
+			}
+		}
+	}
+}
+
+func TestAConnectionCanSkipTheFirstRotationOfItsRoles(t *testing.T) {
+	const skip = "skip_static_role_import_rotation"
+	everyKind(t, func(t *testing.T, s *statics) {
+		s.write("config/main", fields{skip: true})
+		s.write("config/main", fields{"allowed_roles": "app,other"})
+		if got := s.read("config/main")[skip]; got != true {
+			t.Errorf("%s reads as %v", skip, got)
+		}
+		s.create(fields{"password": firstPassword})
+		s.wantSame(s.after(0), shown{username: s.a, password: firstPassword})
+		s.write("static-roles/other", s.role(fields{"username": s.b, "skip_import_rotation": false}))
+		s.wantWorks(shown{username: s.b, password: firstPassword}, false)
+	})
+}
+
+func TestSkippingFirstRotationsWaitsForItsFeatureLevel(t *testing.T) {
+	s := newStatics(t, "mariadb")
+	s.World = lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{s.engine}, FeatureLevel: 9})
+	s.mount = s.Enable("db", "database", lease.MountConfig{})
+	s.write("config/main", s.connection(fields{"skip_static_role_import_rotation": false}))
+	wantError(t, s.try("config/main", fields{"skip_static_role_import_rotation": true}), lease.Unavailable, "level 10")
+}
+
+// PostgreSQL 15 does not ask for the ADMIN OPTION, so the test looks it up.
+func TestTheDocumentedGrantsForStaticRolesAreEnough(t *testing.T) {
+	s := newStatics(t, "postgres")
+	own := "keeper_" + s.a
+	s.srv.Exec(t, "CREATE ROLE "+own+" LOGIN PASSWORD '"+firstPassword+"'")
+	s.write("config/main", fields{"username": own, "password": firstPassword})
+	wantError(t, s.try("static-roles/app", s.role(nil)), lease.Upstream, "CREATEROLE", "ADMIN OPTION")
+
+	s.srv.Exec(t, "ALTER ROLE "+own+" CREATEROLE")
+	names := strings.NewReplacer("leasehold", own, "shop", "shop_"+s.a)
+	for _, text := range documentedIn(t, "docs/static-roles.md", "## Set it up", statement.PostgreSQL) {
+		s.srv.Exec(t, names.Replace(text))
+	}
+	s.a, s.b = names.Replace("shop_a"), names.Replace("shop_b")
+	for _, name := range []string{s.a, s.b} {
+		if got := s.srv.Column(t, "SELECT pg_has_role($1, $2, 'MEMBER WITH ADMIN OPTION')::text", own, name); got[0] != "true" {
+			t.Errorf("the connection's account lacks the ADMIN OPTION for %s", name)
+		}
+	}
+	s.create(s.pair())
+	s.after(time.Hour)
+}

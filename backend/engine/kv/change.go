@@ -1,0 +1,203 @@
+package kv
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Store keys of data other than the secrets' metadata. They have an empty segment, which no path of a secret has.
+const (
+	settingsKey = "/config"
+	valuesKey   = "/data/"
+)
+
+// valuesBelow returns the prefix of the keys under which the values of a secret's versions are stored.
+func valuesBelow(path string) string { return valuesKey + path + "//" }
+
+const (
+	// tries is the number of attempts at a change when the secret changes meanwhile. The lock separates requests on one node, so
+	// this happens only if a request was abandoned during its commit, or after a change of leader.
+	tries = 5
+	// entryBytes is the length of the random suffix of a value's key, which has two hex digits per byte.
+	entryBytes = 8
+)
+
+// errUnchanged is returned by a change that has nothing to do.
+var errUnchanged = errors.New("unchanged")
+
+// change calls f to change the metadata of the request's secret, and stores the result. f may be called several times. It gets
+// empty metadata if the secret does not exist. If f returns an error, change returns it and stores nothing.
+//
+// The value of a new version is stored first, under a new key that only the metadata refers to. The metadata is then replaced by
+// a conditional write: of concurrent changes one succeeds, and a change is visible completely or not at all.
+func (v *Versioned) change(ctx context.Context, r *request, f func(*metadata) error) (*metadata, error) {
+	done, err := v.locks.Lock(ctx, r.Mount.ID, r.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	for range tries {
+		m, seen, err := look(r)
+		if err != nil {
+			return nil, err
+		}
+		if m == nil {
+			m = new(metadata)
+		}
+		before := m.clone()
+		switch err := f(m); {
+		case errors.Is(err, errUnchanged):
+			return m, nil
+		case err != nil:
+			return nil, err
+		}
+		ctx := ctx
+		if makesRoom(r, before, m) {
+			ctx = backend.ForRemoval(ctx)
+		}
+		if err := storeValues(ctx, r, m); err != nil {
+			return nil, err
+		}
+		text, err := m.encode()
+		if err != nil {
+			return nil, err
+		}
+		err = r.Store.CompareAndSwap(ctx, r.Path, seen, text, 0)
+		switch {
+		case err == nil:
+			return m, sweep(ctx, r, m)
+		case !errors.Is(err, lease.ErrChanged):
+			return nil, err
+		}
+	}
+	return nil, errBusy
+}
+
+var errBusy = lease.Errorf(lease.Unavailable, "too many concurrent changes to the secret: nothing was done, try again")
+
+// storeValues stores the values of new versions.
+func storeValues(ctx context.Context, r *request, m *metadata) error {
+	for _, v := range m.Versions {
+		if v.Entry != "" || v.Destroyed {
+			continue
+		}
+		random := make([]byte, entryBytes)
+		if _, err := io.ReadFull(r.Random, random); err != nil {
+			return fmt.Errorf("generate the key of a value: %w", err)
+		}
+		entry := hex.EncodeToString(random)
+		if err := r.Store.Put(ctx, valuesBelow(r.Path)+entry, v.value); err != nil {
+			return err
+		}
+		v.Entry = entry
+	}
+	return nil
+}
+
+// cleanupError is the error if a change succeeded, but values without a version could not be removed.
+type cleanupError struct{ err error }
+
+func (e cleanupError) Error() string { return "remove old values: " + e.err.Error() }
+func (e cleanupError) Unwrap() error { return e.err }
+
+// removeSecret removes the request's secret completely. If the secret does not exist, it removes values that earlier requests
+// left behind.
+func (v *Versioned) removeSecret(ctx context.Context, r *request) error {
+	done, err := v.locks.Lock(ctx, r.Mount.ID, r.Path)
+	if err != nil {
+		return err
+	}
+	defer done()
+	for range tries {
+		_, seen, err := r.Store.GetVersioned(r.Path)
+		if err != nil {
+			return err
+		}
+		if seen == "" {
+			if left, _, err := r.Store.Level(valuesBelow(r.Path), "", 1); len(left) == 0 || err != nil {
+				return err
+			}
+		}
+		err = r.Store.CompareAndSwap(ctx, r.Path, seen, nil, 0)
+		switch {
+		case err == nil:
+			return sweep(ctx, r, new(metadata))
+		case !errors.Is(err, lease.ErrChanged):
+			return err
+		}
+	}
+	return errBusy
+}
+
+// sweep removes the values of the request's secret to which the metadata does not refer: those of destroyed or dropped versions,
+// and those of abandoned changes. It runs after the metadata was replaced, so concurrent changes fail and cannot refer to these
+// values. The error is a cleanupError.
+func sweep(ctx context.Context, r *request, m *metadata) error {
+	named := make(map[string]bool, len(m.Versions))
+	for _, v := range m.Versions {
+		if !v.Destroyed {
+			named[v.Entry] = true
+		}
+	}
+	below := valuesBelow(r.Path)
+	for after, more := "", true; more; {
+		var entries []string
+		var err error
+		if entries, more, err = r.Store.Level(below, after, levelStep); err != nil {
+			return cleanupError{err}
+		}
+		for _, entry := range entries {
+			if after = entry; named[entry] {
+				continue
+			}
+			if err := r.Store.Delete(ctx, below+entry); err != nil {
+				return cleanupError{err}
+			}
+		}
+	}
+	return nil
+}
+
+// load returns the value of a version that is not gone. ok is false if it was removed meanwhile.
+func (v *version) load(r *request) (value map[string]any, ok bool, err error) {
+	text := v.value
+	if v.Entry != "" {
+		if text, ok, err = r.Store.Get(valuesBelow(r.Path) + v.Entry); err != nil || !ok {
+			return nil, false, err
+		}
+	}
+	if value, err = field.ParseObject(text); err != nil {
+		return nil, false, &lease.Error{Code: lease.Internal, Message: "the value cannot be read", Err: err}
+	}
+	return value, true, nil
+}
+
+// written returns the answer to a successful write. If old values could not be removed, it only warns, because the next write to
+// the secret removes them.
+func written(data map[string]any, err error, warnings ...string) (*backend.Response, error) {
+	var left cleanupError
+	if errors.As(err, &left) {
+		warnings, err = append(warnings, "old versions could not be removed yet: the next write to this path removes them"), nil
+	}
+	if err != nil || data == nil && len(warnings) == 0 {
+		return nil, err
+	}
+	return &backend.Response{Data: data, Warnings: warnings}, nil
+}
+
+// removed returns the answer to a request that removes values. If some could not be removed, it is an error.
+func removed(err error) (*backend.Response, error) {
+	var left cleanupError
+	if errors.As(err, &left) {
+		return nil, &lease.Error{Code: lease.Uncertain, Err: left.err,
+			Message: "nobody can read the values any more, but they may still be stored: send the request again"}
+	}
+	return nil, err
+}

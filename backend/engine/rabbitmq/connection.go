@@ -1,0 +1,199 @@
+package rabbitmq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/outgoing"
+	"github.com/leasehold/leasehold/backend/rotation"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits of a connection, in bytes.
+const (
+	maxSetting = 1024 // of connection_uri, username and password
+	maxCA      = 64 << 10
+)
+
+const connectionPath = "config/connection"
+
+var connections = stored.Collection[connection]{Prefix: connectionPath, Noun: connectionPath}
+
+var errNoConnection = lease.Errorf(lease.Invalid, "config/connection is missing: write it, with connection_uri, username and password")
+
+// connection has the broker of a mount, and the account that manages its users.
+type connection struct {
+	URI          string        `json:"uri"`
+	Username     string        `json:"username"`
+	Password     string        `json:"password"` // is tried first
+	CA           string        `json:"ca,omitempty"`
+	NameTemplate string        `json:"name_template,omitempty"`
+	Unverified   bool          `json:"unverified,omitempty"` // the last write had verify_connection=false
+	Written      field.Written `json:"written,omitempty"`
+
+	Schedule rotation.Schedule `json:"schedule,omitzero"` // of rotate-root
+
+	PasswordPolicy string `json:"password_policy,omitempty"`
+
+	// See passwords.go.
+	Rotated     bool        `json:"rotated,omitempty"`     // only Leasehold may know Password
+	Candidates  []candidate `json:"candidates,omitempty"`  // the newest first
+	Unconfirmed bool        `json:"unconfirmed,omitempty"` // the broker may have a candidate in place of Password
+}
+
+// loadConnection returns errNoConnection if none was written.
+func loadConnection(store backend.Store) (*connection, error) {
+	c, err := connections.Get(store, "")
+	if c == nil && err == nil {
+		err = errNoConnection
+	}
+	return c, err
+}
+
+func readConnection(_ context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	c, err := connections.Get(req.Store, "")
+	if c == nil || err != nil {
+		return nil, err
+	}
+	return &backend.Response{Data: c.Written.Show(c.Schedule.ShowRoot(map[string]any{
+		"connection_uri": c.URI, "username": c.Username, "ca_cert": c.CA, "username_template": c.NameTemplate,
+		"verify_connection": !c.Unverified, "password_policy": c.PasswordPolicy,
+	}))}, nil
+}
+
+// writeConnection changes only the fields that were sent.
+func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	var resp *backend.Response
+	var verified bool
+	err := connections.Update(ctx, req.Store, "", func(c *connection, _ bool) error {
+		in, before := connectionFields.Read(req.Params), *c
+		force := in.Bool("force", false)
+		c.read(in)
+		if c.check(in); in.Err() != nil {
+			return in.Err()
+		}
+		warnings, err := checkMove(req, before.URI, c.URI, force)
+		if err != nil {
+			return err
+		}
+		ofPolicy, err := req.AdmitPasswordPolicy(ctx, c.PasswordPolicy)
+		if err != nil {
+			return err
+		}
+		advice, err := c.Schedule.ReadRoot(ctx, req, in)
+		if err != nil {
+			return err
+		}
+		advice = append(advice, c.keepPasswords(&before, in.Has("password"))...)
+		if verified = !c.Unverified; verified {
+			if err := b.verify(ctx, c, in.Has("password")); err != nil {
+				if connections.Holds(req.Store, "", c) {
+					req.ReportCheck(ctx, "", err)
+				}
+				return err
+			}
+		}
+		if u, _ := url.Parse(c.URI); u.Scheme == "http" && !outgoing.IsLoopback(u.Hostname()) {
+			advice = append(advice, "connection_uri is plain http: the account's password is sent unencrypted")
+		}
+		resp = backend.Advised(append(warnings, in.Warnings()...), append(advice, ofPolicy...))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if verified {
+		req.ReportCheck(ctx, "", nil)
+	}
+	return resp, nil
+}
+
+func (c *connection) read(in *field.Reader) {
+	for name, text := range map[string]*string{
+		"connection_uri": &c.URI, "username": &c.Username, "password": &c.Password, "ca_cert": &c.CA,
+		"username_template": &c.NameTemplate, "password_policy": &c.PasswordPolicy,
+	} {
+		if in.Has(name) {
+			*text = in.String(name)
+		}
+	}
+	c.Unverified = !in.Bool("verify_connection", true)
+	c.Written = c.Written.Update(in)
+}
+
+func (c *connection) check(in *field.Reader) {
+	for _, f := range [][2]string{{"connection_uri", c.URI}, {"username", c.Username}, {"password", c.Password}} {
+		if name, text := f[0], f[1]; text == "" {
+			in.Failf("missing %s", name)
+		} else if len(text) > maxSetting {
+			in.Failf("%s: %d bytes long, at most %d are allowed", name, len(text), maxSetting)
+		}
+	}
+	if err := checkURI(c.URI); err != nil {
+		in.Failf("connection_uri: %s", err)
+	}
+	if strings.Contains(c.Username, ":") || field.CheckText(c.Username) != nil {
+		in.Failf("username: the management API cannot take a name with a colon or a control character: use another account")
+	}
+	if len(c.CA) > maxCA {
+		in.Failf("ca_cert: %d bytes long, at most %d are allowed", len(c.CA), maxCA)
+	} else if _, err := outgoing.Roots(c.CA); err != nil {
+		in.Failf("ca_cert: %s", err)
+	}
+	if err := checkNameTemplate(c.NameTemplate); err != nil {
+		in.Failf("username_template: %s", err)
+	}
+}
+
+// normalURI removes what a URL ends with if it was copied from a browser or from a call of the API.
+func normalURI(text string) string {
+	text = strings.TrimRight(strings.TrimSpace(text), "/#")
+	if base, ok := strings.CutSuffix(text, "/api"); ok && !strings.HasSuffix(base, "/") { // not a host named api
+		return base
+	}
+	return text
+}
+
+// checkURI allows plain http, because that is how most brokers offer their management API.
+func checkURI(text string) error {
+	const example = "send one such as https://rabbitmq.example.com:15671"
+	u, err := url.Parse(text)
+	switch {
+	case err == nil && strings.HasPrefix(u.Scheme, "amqp"):
+		return errors.New("is an address for AMQP, and users are created through the management API: " + example)
+	case err != nil, field.CheckText(text) != nil, u.Scheme != "https" && u.Scheme != "http", u.Hostname() == "":
+		return errors.New("is not the URL of a server: " + example)
+	case u.User != nil:
+		return errors.New("contains an account: send that as username and password")
+	case strings.ContainsAny(text, "?#"):
+		return errors.New("contains a query or a fragment: leave it out")
+	}
+	if addr, err := netip.ParseAddr(u.Hostname()); err == nil {
+		return checkAddr(addr)
+	}
+	return nil
+}
+
+// checkMove refuses another address while there are leases, unless it is forced: their users would count as gone at another broker.
+func checkMove(req *backend.Request, from, to string, force bool) (warnings []string, err error) {
+	if from == "" || from == to || req.Live == nil {
+		return nil, nil
+	}
+	switch n := req.Live(""); {
+	case n == 0:
+		return nil, nil
+	case !force:
+		return nil, lease.Errorf(lease.Conflict, "connection_uri would change from %s to %s while there are leases (%d): revoke them "+
+			"first, or write it with force=true if that is the same broker", from, to, n)
+	default:
+		return []string{fmt.Sprintf("the users of existing leases (%d) are deleted at %s from now on: if %s is another broker, "+
+			"they stay there without a lease", n, to, from)}, nil
+	}
+}

@@ -1,0 +1,116 @@
+package rabbitmq
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// explained is an error with nothing of the broker's text in it, so callers may see it.
+type explained string
+
+func (e explained) Error() string { return string(e) }
+
+const (
+	notTheAPI        explained = "this is not the management API of RabbitMQ: check the port and the path of connection_uri"
+	notAdministrator explained = `the connection's account lacks the tag administrator: add it with "rabbitmqctl set_user_tags"`
+	loginRefused     explained = "the broker refuses the connection's username or password"
+	slashDecoded     explained = "a proxy in front of the broker decodes or refuses %2F: let it pass paths unchanged " +
+		"(nginx: proxy_pass without a path)"
+)
+
+// answer is a response of the management API. As an error, it is one that was not expected.
+type answer struct {
+	status int
+	body   []byte
+}
+
+func (a *answer) Error() string { return fmt.Sprintf("status %d: %s", a.status, a.body) }
+
+func (a *answer) says(text string) bool { return bytes.Contains(a.body, []byte(text)) }
+
+// lacksTag reports whether the password was right. RabbitMQ answers 401 for missing rights too.
+func (a *answer) lacksTag() bool {
+	return a.status == http.StatusUnauthorized && (a.says("Not administrator user") || a.says("Not management user"))
+}
+
+func (a *answer) refusesLogin() bool { return a.status == http.StatusUnauthorized && !a.lacksTag() }
+
+// statusOf returns the status of an unexpected answer, 0 for other errors.
+func statusOf(err error) int {
+	if a, ok := errors.AsType[*answer](err); ok {
+		return a.status
+	}
+	return 0
+}
+
+// explain returns the cause of a failed call, and the remedy if there is one.
+func explain(err error) explained {
+	if e, ok := errors.AsType[explained](err); ok {
+		return e
+	}
+	if a, ok := errors.AsType[*answer](err); ok {
+		return a.explain()
+	}
+	timeout, ok := errors.AsType[net.Error](err)
+	switch {
+	case ok && timeout.Timeout(), errors.Is(err, context.Canceled):
+		return "the broker did not respond in time"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return "the broker's certificate is not accepted: check ca_cert and the host of connection_uri"
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return "the broker does not use TLS at this port: check connection_uri"
+	case strings.Contains(err.Error(), `"AMQP`):
+		return "this is the broker's port for AMQP: connection_uri needs that of the management API, usually 15672 or 15671"
+	}
+	return "no connection to the broker"
+}
+
+func (a *answer) explain() explained {
+	switch {
+	case a.lacksTag():
+		return notAdministrator
+	case a.refusesLogin() && a.says("via localhost"):
+		return "the connection's account may log in only from the broker's own machine: use another account"
+	case a.refusesLogin():
+		return loginRefused
+	case a.status == http.StatusBadRequest && a.says("vhost_or_user_not_found"):
+		return "the broker has no such virtual host: create it, or correct the role"
+	case a.status == http.StatusBadRequest && a.says("invalid_regexp"):
+		return "the broker rejects a regular expression: correct the role"
+	case a.status/100 == 3:
+		return "the response is a redirect, which is not followed: write its destination as connection_uri"
+	case a.status/100 == 2, a.status == http.StatusNotFound, a.status == http.StatusMethodNotAllowed:
+		return notTheAPI
+	}
+	return explained(fmt.Sprintf("the broker responded with status %d", a.status))
+}
+
+// blameProxy explains the error of a call with a virtual host in its path, made after another call has worked. If a proxy decodes the
+// slash in the name, the broker sees another path, and may redirect to its normal form.
+func blameProxy(vhost string, err error) error {
+	if err != nil && strings.Contains(vhost, "/") && (explain(err) == notTheAPI || statusOf(err)/100 == 3) {
+		return slashDecoded
+	}
+	return err
+}
+
+// failure returns the error for a caller of the API. What the broker said is only for the log.
+func (s *session) failure(doing string, err error) *lease.Error {
+	e := &lease.Error{Code: lease.Upstream, Message: fmt.Sprintf("%s: %s", doing, explain(err))}
+	if !errors.As(err, new(explained)) {
+		e.Err = errors.New(s.scrub(err.Error()))
+		if statusOf(err) == http.StatusBadRequest {
+			e.Err = backend.Refusal(e.Err)
+		}
+	}
+	return e
+}

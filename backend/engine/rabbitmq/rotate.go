@@ -1,0 +1,250 @@
+package rabbitmq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/rotation"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+const (
+	rotateTimeout = 30 * time.Second // for the steps before the change at the broker, and again for the rest
+	maxRotations  = 256              // that run or wait
+)
+
+// rootRotation gives the connection's account a new password that nobody knows. Wherever it stops, the mount still works, and so do the
+// others that share the account:
+//
+//  1. The current password is determined, and the new one stored as a candidate. Calls try it when the current one is refused.
+//  2. The password is changed at the broker, and the new one is tested.
+//  3. The new password is stored as the current one. The old one becomes a candidate.
+//
+// If it stops after step 1 or 2, confirmPassword finds out which password the broker has.
+type rootRotation struct {
+	holders        []holder // the first is the mount that rotates
+	account        *user
+	old, new, hash string
+}
+
+// holder is a mount that uses the account of a rotation.
+type holder struct {
+	path string
+	*session
+}
+
+func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
+	return b.rotateAccount(ctx, req, rotation.Always)
+}
+
+// rootRotator rotates the account if the connection has a schedule.
+func (b *Backend) rootRotator() backend.Rotator {
+	return rotation.Root{Paths: b.Connections, Try: b.TryConnection,
+		Load: func(store backend.Store, _ string) (rotation.Schedule, string, error) {
+			c, err := connections.GetOrDefault(store, "")
+			if err != nil {
+				return rotation.Schedule{}, "", err
+			}
+			return c.Schedule, c.Username, nil
+		},
+		Rotate: func(ctx context.Context, req *backend.Request, _ string, proceed func() error) error {
+			_, err := b.rotateAccount(ctx, req, proceed)
+			return err
+		},
+	}.Rotator()
+}
+
+func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, proceed func() error) (*backend.Response, error) {
+	s, done, err := b.lockAccount(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	if err := proceed(); err != nil {
+		done()
+		return nil, err
+	}
+	advice, changed, err := b.rotate(ctx, req, s)
+	done()
+	if changed { // also after an error: the candidate may be the only password that works
+		advice = append(advice, req.RootRotated(ctx)...)
+	}
+	req.ReportRotation(ctx, backend.Rotation{Path: connectionPath, Account: s.conn.Username, Err: err, Warnings: advice})
+	if err != nil {
+		return nil, err
+	}
+	return backend.Advised(nil, advice), nil
+}
+
+// lockAccount lets the rotations of an account take turns, through whichever mount.
+func (b *Backend) lockAccount(ctx context.Context, req *backend.Request) (s *session, done func(), err error) {
+	c, err := loadConnection(req.Store)
+	if err != nil {
+		return nil, nil, err
+	}
+	if done, err = b.rotations.Lock(ctx, req.Mount.Namespace, c.Username); err != nil {
+		return nil, nil, err
+	}
+	if s, err = b.open(req.Store); err != nil { // the connection may have changed meanwhile
+		done()
+		return nil, nil, err
+	}
+	return s, done, nil
+}
+
+// rotate carries out a rotation. changed reports whether the broker has the new password, or may have it.
+func (b *Backend) rotate(ctx context.Context, req *backend.Request, s *session) (advice []string, changed bool, err error) {
+	const doing = "rotate the root password"
+	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
+	defer cancel()
+	r := &rootRotation{holders: []holder{{req.Mount.Path, s}}}
+	if r.account, err = s.lookUp(ctx, s.conn.Username); err != nil {
+		return nil, false, s.failure(doing, err)
+	} else if r.account == nil {
+		return nil, false, lease.Errorf(lease.Invalid, "%s: the account is not in RabbitMQ's own list of users, as with LDAP: "+
+			"change its password where it is kept", doing)
+	}
+	r.old = s.password
+	if r.new, r.hash, err = s.conn.newPassword(req); err != nil {
+		return nil, false, err
+	}
+	if advice, err = b.findSharers(ctx, req, r); err != nil {
+		return nil, false, err
+	}
+	if err := r.propose(ctx); err != nil {
+		return nil, false, err
+	}
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), rotateTimeout) // a caller who leaves must not stop the rest
+	defer cancel()
+	change := s.with(r.old)
+	if err = change.putUser(ctx, r.account, r.hash); err != nil && change.sent.Load() == 0 {
+		return nil, false, s.failure(doing, err)
+	}
+	if err == nil {
+		err = s.with(r.new).checkAccount(ctx)
+	}
+	if err != nil {
+		failure := s.with(r.new).failure(doing, err)
+		failure.Message += "; the broker may have the new password, so both are kept: rotate again"
+		if failure.Err != nil {
+			failure.Err = errors.New(s.scrub(failure.Err.Error()))
+		}
+		return nil, true, failure
+	}
+	return advice, true, r.confirm(ctx, req.CurrentTime())
+}
+
+// findSharers adds the other mounts of the namespace that hold the password for the same account. So nobody gains an account by
+// writing a connection. Their brokers are asked, because one broker has many addresses, and one password is used at many brokers.
+func (b *Backend) findSharers(ctx context.Context, req *backend.Request, r *rootRotation) (advice []string, err error) {
+	own := r.holders[0]
+	for mount, store := range req.MountsOfType() {
+		s, err := b.open(store)
+		switch {
+		case mount.ID == req.Mount.ID, errors.Is(err, errNoConnection):
+			continue
+		case err != nil:
+			return nil, err
+		case s.conn.Username != own.conn.Username, !slices.Contains(s.conn.passwords(), r.old):
+			continue
+		}
+		if same, err := sameBroker(ctx, own.with(r.old), s.with(r.old)); same {
+			r.holders = append(r.holders, holder{mount.Path, s})
+		} else if err != nil && s.conn.Password == r.old {
+			advice = append(advice, fmt.Sprintf("%s has the same username and password at another address, which cannot be compared, "+
+				"and does not get the new password: if that is the same broker, set a password there and write it to both", mount.Path))
+		}
+	}
+	return advice, nil
+}
+
+func sameBroker(ctx context.Context, a, b *session) (bool, error) {
+	if a.conn.URI == b.conn.URI {
+		return true, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	var ids [2]struct{ Value string }
+	for i, s := range []*session{a, b} {
+		if err := s.get(ctx, "global-parameters/internal_cluster_id", maxAnswer, &ids[i]); err != nil {
+			return false, err
+		}
+	}
+	return ids[0] == ids[1] && ids[0].Value != "", nil
+}
+
+// propose stores the new password as a candidate. The old one is confirmed first, so that failed rotations cannot displace it.
+func (r *rootRotation) propose(ctx context.Context) error {
+	for i, h := range r.holders {
+		err := h.update(ctx, func(c *connection) {
+			c.confirm(r.old)
+			c.addCandidate(candidate{c.account(), r.new})
+			c.Unconfirmed = true
+		})
+		if code := lease.CodeOf(err); i > 0 && (code == lease.NotFound || code == lease.Conflict) {
+			return lease.Errorf(lease.Conflict, "%s needs the new password, but is being changed, moved or disabled: rotate afterwards", h.path)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// confirm stores the new password as the current one.
+func (r *rootRotation) confirm(ctx context.Context, now lease.Time) error {
+	confirm := func(c *connection) {
+		c.confirm(r.new)
+		c.Schedule.Rotated(now)
+	}
+	err := r.holders[0].update(ctx, confirm)
+	for _, h := range r.holders[1:] {
+		if h.with(r.new).checkAccount(ctx) == nil { // a broker that was copied has the ID of the original
+			_ = h.update(ctx, confirm) // it works with its candidate too
+		}
+	}
+	return err
+}
+
+// update changes the stored connection, provided that it still has the session's account.
+func (s *session) update(ctx context.Context, change func(*connection)) error {
+	return connections.Update(ctx, s.store, "", func(c *connection, _ bool) error {
+		if c.account() != s.conn.account() {
+			return lease.Errorf(lease.Conflict, "config/connection was given another account or address during the rotation: rotate again")
+		}
+		change(c)
+		return nil
+	})
+}
+
+// confirmPassword asks the broker which password it has, if that is in doubt. Otherwise each call would begin with a failed login.
+func (b *Backend) confirmPassword(ctx context.Context, r *backend.Round) (lease.Time, error) {
+	if c, err := connections.Get(r.Store, ""); c == nil || !c.Unconfirmed {
+		return 0, err
+	}
+	s, done, err := b.lockAccount(ctx, r.Request)
+	if err != nil {
+		return 0, err
+	}
+	defer done()
+	err = s.checkAccount(ctx)
+	if s.reportCheck(ctx, r.Request, err); err != nil {
+		return 0, s.failure("confirm the password", err)
+	}
+	changed := false
+	err = connections.Update(ctx, r.Store, "", func(c *connection, _ bool) error {
+		if changed = false; c.account() != s.conn.account() || !slices.Equal(c.passwords(), s.conn.passwords()) {
+			return stored.ErrKeep // that write begins another round
+		}
+		changed = c.Password != s.password
+		c.confirm(s.password)
+		return nil
+	})
+	if changed && err == nil {
+		r.RootRotated(ctx) // the leader that rotated may not have saved a snapshot
+	}
+	return 0, err
+}

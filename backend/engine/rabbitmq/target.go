@@ -1,0 +1,165 @@
+package rabbitmq
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// noGrant is what a lease keeps once its user exists: the name is enough to delete it.
+const noGrant = "{}"
+
+// Prepare reads a request for creds/<name>.
+func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Plan, error) {
+	name := strings.TrimPrefix(req.Path, "creds/")
+	r, err := roles.Get(req.Store, name)
+	if err != nil {
+		return nil, err
+	}
+	if r == nil {
+		return nil, lease.Errorf(lease.Invalid, "unknown role: %s", field.CleanText(name))
+	}
+	c, err := loadConnection(req.Store)
+	if err != nil {
+		return nil, err
+	}
+	if c.PasswordPolicy != "" {
+		if _, err := req.PasswordPolicy(c.PasswordPolicy); err != nil {
+			return nil, err
+		}
+	}
+	l, err := r.Limits.within(req.Store)
+	if err != nil {
+		return nil, err
+	}
+	n := &namer{template: c.NameTemplate, role: name, now: req.Now.Std(), random: req.Random}
+	if req.Token != nil {
+		n.display = req.Token.DisplayName
+	}
+	in := credsFields.Read(req.Params)
+	plan := &backend.Plan{
+		Path: req.Path, Role: name, TTL: in.Duration("ttl"), DefaultTTL: l.DefaultTTL, MaxTTL: l.MaxTTL,
+		Renewable: true, Target: true, ExternalName: n.name, Warnings: in.Warnings(),
+	}
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	if plan.Internal, err = stored.FormatLease(r.grant); err != nil {
+		return nil, err
+	}
+	return plan, nil
+}
+
+// Create creates the user. If an earlier attempt for the same intent has created it, it gets a new password.
+func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Created, error) {
+	g, err := stored.ParseLease[grant](in.Internal)
+	if err != nil {
+		return nil, backend.NothingCreated(err)
+	}
+	s, err := b.open(in.Request.Store)
+	if err != nil {
+		return nil, backend.NothingCreated(err)
+	}
+	password, hash, err := s.conn.newPassword(in.Request)
+	if err != nil {
+		return nil, backend.NothingCreated(err)
+	}
+	if in.Living {
+		err = s.replacePassword(ctx, in.ExternalName, hash)
+	} else {
+		err = s.createUser(ctx, in.ExternalName, hash, g)
+	}
+	switch {
+	case err != nil && s.sent.Load() == 0:
+		return nil, backend.NothingCreated(err)
+	case err != nil:
+		return nil, err
+	}
+	return &backend.Created{Data: map[string]any{"username": in.ExternalName, "password": password}, Internal: []byte(noGrant)}, nil
+}
+
+func (s *session) createUser(ctx context.Context, name, hash string, g *grant) error {
+	if err := s.putUser(ctx, &user{name, splitTags(g.Tags)}, hash); err != nil {
+		return s.failure("create the user", err)
+	}
+	for _, vhost := range slices.Sorted(maps.Keys(g.Vhosts)) {
+		if err := s.change(ctx, http.MethodPut, path("permissions", vhost, name), g.Vhosts[vhost]); err != nil {
+			return s.failure(fmt.Sprintf("set the permissions for %q", vhost), blameProxy(vhost, err))
+		}
+	}
+	for _, vhost := range slices.Sorted(maps.Keys(g.Topics)) {
+		for exchange, p := range g.Topics[vhost] {
+			body := map[string]string{"exchange": exchange, "write": p["write"], "read": p["read"]}
+			if err := s.change(ctx, http.MethodPut, path("topic-permissions", vhost, name), body); err != nil {
+				return s.failure(fmt.Sprintf("set the topic permissions for %q in %q", exchange, vhost), blameProxy(vhost, err))
+			}
+		}
+	}
+	return nil
+}
+
+// replacePassword does not bring back a user that somebody has deleted.
+func (s *session) replacePassword(ctx context.Context, name, hash string) error {
+	u, err := s.lookUp(ctx, name)
+	if u != nil {
+		err = s.putUser(ctx, u, hash)
+	} else if err == nil {
+		err = explained("the user does not exist at the broker: request a new one")
+	}
+	if err != nil {
+		return s.failure("replace the user's password", err)
+	}
+	return nil
+}
+
+// Renew does not call the broker: users do not expire, and their leases must survive an outage of the management API.
+func (*Backend) Renew(context.Context, *backend.Renewal) (time.Duration, error) { return 0, nil }
+
+// Destroy deletes the user with its permissions, and closes its connections.
+func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
+	s, err := b.open(d.Store)
+	if err != nil {
+		return err
+	}
+	if err = s.deleteUser(ctx, d.ExternalName); err == nil {
+		return nil
+	}
+	failure := s.failure("delete the user", err)
+	if explain(err) == notAdministrator {
+		return backend.Permanent(backend.Unusable(failure))
+	}
+	return failure
+}
+
+// deleteUser leaves it to the broker to close the connections of a user that it deletes: a request to close them would race with
+// that, and fail.
+func (s *session) deleteUser(ctx context.Context, name string) error {
+	if err := s.deleting.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	err := s.change(ctx, http.MethodDelete, path("users", name), nil)
+	s.deleting.Release(1)
+	if statusOf(err) != http.StatusNotFound {
+		return err
+	}
+	if u, err := s.lookUp(ctx, name); err != nil {
+		return err
+	} else if u != nil {
+		return explained("the user exists, but the response to its deletion was 404: allow DELETE at the proxy in front of the broker")
+	}
+	// Whatever removed the user may have been interrupted before it closed the connections.
+	err = s.change(ctx, http.MethodDelete, path("connections/username", name), nil)
+	if status := statusOf(err); status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
+		return nil // before RabbitMQ 3.10
+	}
+	return err
+}

@@ -1,0 +1,42 @@
+package webhook_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/webhook"
+)
+
+func TestMaxHolders(t *testing.T) {
+	m := newMount(t, webhook.Options{})
+	m.write("config", map[string]any{"allowed_hosts": "a.test"})
+	m.write("roles/ci", map[string]any{"revoke_url": "https://a.test/r", "secret": strings.Repeat("k", webhook.MinSecret)})
+	wait := map[string]any{"wait": "3s"}
+
+	tooLow := errors.New("the feature level is too low")
+	early := m.request(backend.Write, "roles/ci", map[string]any{"max_holders": "2"})
+	early.AwaitLevel = func(context.Context, uint32) error { return tooLow }
+	if _, err := m.engine.Handle(t.Context(), early); !errors.Is(err, tooLow) || m.prepare("ci", wait).Exclusive != nil {
+		t.Errorf("beside older members: got %v, want nothing stored", err)
+	}
+	if _, err := m.handle(backend.Write, "roles/ci", map[string]any{"max_holders": "-1"}); err == nil {
+		t.Error("a negative limit was accepted")
+	}
+
+	resp, err := m.handle(backend.Write, "roles/ci", map[string]any{"max_holders": "2"})
+	if err != nil || resp == nil || !strings.Contains(strings.Join(resp.Warnings, ""), "inventory_url") {
+		t.Errorf("without an inventory: got %v and %v, want a warning", resp, err)
+	}
+	m.write("roles/ci", map[string]any{"inventory_url": "https://a.test/i"})
+	if got := m.prepare("ci", wait).Exclusive; got == nil || *got != (backend.Exclusive{Limit: 2, Wait: 3 * time.Second}) {
+		t.Errorf("after a write of another field: got %+v, want the limit and the wait", got)
+	}
+	m.write("roles/ci", map[string]any{"max_holders": "0"})
+	if got := m.prepare("ci", wait).Exclusive; got != nil {
+		t.Errorf("with 0: got %+v, want no limit", got)
+	}
+}

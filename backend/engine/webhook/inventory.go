@@ -1,0 +1,216 @@
+package webhook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits of an inventory.
+const (
+	MaxInventory = 1_000_000 // names of one role
+	MaxName      = 256       // bytes of one name
+	itemBytes    = 160       // length of the answer that is expected per item
+)
+
+// inventoryQuery is the body of an inventory call.
+type inventoryQuery struct {
+	Action string         `json:"action"`
+	Role   string         `json:"role"`
+	Params map[string]any `json:"params"`
+	Mark   string         `json:"mark"`
+	After  string         `json:"after"`
+	Limit  int            `json:"limit"`
+}
+
+// page is the answer to an inventory call.
+type page struct {
+	items []backend.Item
+	last  string // last name on the page; After of the question if the page is empty
+	count int    // number of names on the page, including those without the mark
+	more  bool
+}
+
+// Inventory asks the services of all roles in turn for the objects that they created for this cluster. It is either complete or
+// an error. If a role has no inventory_url, the error is Unsupported, because its objects would seem to be gone. This also
+// applies to a deleted role that may still have leases.
+func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn func(backend.Item) error) error {
+	cfg, err := loadConfig(r.Store)
+	if err != nil {
+		return err
+	}
+	names, err := everyRole(r.Store)
+	if err != nil {
+		return err
+	}
+	roles := make([]*role, len(names))
+	for i, name := range names {
+		roles[i], err = latestRole(r.Store, name)
+		switch {
+		case err != nil:
+			return err
+		case roles[i] != nil && roles[i].InventoryURL == "":
+			return lease.Errorf(lease.Unsupported, "inventory_url: role %q has none, so the mount's credentials cannot be "+
+				"listed: set one on every role. For a deleted role that may have leases, create it with one and delete it again", name)
+		}
+	}
+	seen := map[string]bool{}
+	for i, name := range names {
+		if roles[i] == nil {
+			continue // the record of the deleted role has just expired
+		}
+		if err := b.inventoryOf(ctx, cfg, r.Mark, name, roles[i], seen, fn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// everyRole returns the names of all roles, including deleted ones.
+func everyRole(store backend.Store) ([]string, error) {
+	var names []string
+	for _, prefix := range []string{roles.Prefix, deletedRoles.Prefix} {
+		keys, err := store.List(prefix)
+		if err != nil {
+			return nil, fmt.Errorf("list roles: %w", err)
+		}
+		names = append(names, keys...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// inventoryOf asks the service of one role, page by page. It leaves out the names in seen, which were already reported: two roles
+// may use one service that does not distinguish them.
+func (b *Backend) inventoryOf(
+	ctx context.Context, cfg *config, mark, name string, r *role, seen map[string]bool, fn func(backend.Item) error,
+) error {
+	k := newLeaseData(*r, r.Params, r.Dev)
+	internal, err := k.encode()
+	if err != nil {
+		return err
+	}
+	ask := inventoryQuery{
+		Action: inventory, Role: name, Params: k.params(), Mark: mark, Limit: max(cfg.maxAnswer()/itemBytes, 1),
+	}
+	for total := 0; ; {
+		p, err := b.ask(ctx, cfg, k, r.InventoryURL, ask)
+		if err != nil {
+			return err
+		}
+		if total += p.count; total > b.maxNames {
+			return misunderstood(inventory, fmt.Errorf("is one of more than %d names", b.maxNames), k)
+		}
+		for _, item := range p.items {
+			if seen[item.ExternalName] {
+				continue
+			}
+			seen[item.ExternalName] = true
+			item.Internal, item.Role = internal, name
+			if err := fn(item); err != nil {
+				return err
+			}
+		}
+		if !p.more {
+			return nil
+		}
+		ask.After = p.last
+	}
+}
+
+// ask makes the call for one page.
+func (b *Backend) ask(ctx context.Context, cfg *config, k *leaseData, url string, ask inventoryQuery) (*page, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	a, err := b.send(ctx, cfg, k, url, inventory, ask, nil)
+	if err != nil {
+		return nil, unanswered(inventory, err, k)
+	}
+	if v := verdictOf(a.status); v != accepted {
+		return nil, a.fault(inventory, v, k)
+	}
+	p, err := a.page(ask)
+	if err != nil {
+		return nil, misunderstood(inventory, err, k)
+	}
+	return p, nil
+}
+
+// page reads {"items": [{"external_name": "…", "created": "…"}], "more": true}. The names must be in ascending order of their
+// bytes and continue after the previous page. So the inventory always ends, and contains every object that exists all the time.
+// Unknown fields are errors: if names were missed, their objects would seem to be gone.
+func (a *response) page(ask inventoryQuery) (*page, error) {
+	obj, err := a.object()
+	if err != nil {
+		return nil, err
+	}
+	p := new(page)
+	for key, value := range obj {
+		ok := true
+		switch key {
+		case "items":
+		case "more":
+			p.more, ok = value.(bool)
+		default:
+			return nil, fmt.Errorf("has the field %q, which is not one of items, more", field.CleanText(key))
+		}
+		if !ok {
+			return nil, fmt.Errorf("has a field %s that is neither true nor false", key)
+		}
+	}
+	list, ok := obj["items"].([]any)
+	if !ok {
+		return nil, errors.New("has no list of items")
+	}
+	p.last, p.count = ask.After, len(list)
+	for _, value := range list {
+		item, err := readItem(value, p.last)
+		if err != nil {
+			return nil, err
+		}
+		p.last = item.ExternalName
+		if strings.HasPrefix(item.ExternalName, ask.Mark+"-") {
+			p.items = append(p.items, item)
+		}
+	}
+	if p.more && len(list) == 0 {
+		return nil, errors.New("says that there is more, but is empty")
+	}
+	return p, nil
+}
+
+// readItem reads one item. Its name must sort after the name after. Unknown fields are allowed here.
+func readItem(value any, after string) (backend.Item, error) {
+	var item backend.Item
+	obj, ok := value.(map[string]any)
+	if !ok {
+		return item, errors.New("has an item that is not a JSON object")
+	}
+	name, ok := obj["external_name"].(string)
+	switch {
+	case !ok || name == "":
+		return item, errors.New("has an item without an external_name")
+	case len(name) > MaxName || field.CheckText(name) != nil:
+		return item, fmt.Errorf("has an external_name that is longer than %d bytes or is not plain text", MaxName)
+	case name <= after:
+		return item, errors.New("has names that are not in ascending order")
+	}
+	item.ExternalName = name
+	if created := obj["created"]; created != nil {
+		text, _ := created.(string)
+		at, err := time.Parse(time.RFC3339Nano, text)
+		if err != nil {
+			return item, errors.New("has a created that is not an RFC 3339 time")
+		}
+		item.Created = at
+	}
+	return item, nil
+}

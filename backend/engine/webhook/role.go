@@ -1,0 +1,239 @@
+package webhook
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Limits of a role.
+const (
+	MinSecret   = 16 // bytes
+	MaxSecret   = 4 << 10
+	MaxURL      = 2 << 10
+	MaxParams   = 16 << 10 // bytes as JSON, including the caller's
+	MaxRoleName = 128
+)
+
+var (
+	roles = stored.Collection[role]{Prefix: "role/", Noun: "role"}
+	// deletedRoles are needed to destroy the objects of their leases.
+	deletedRoles = stored.Collection[role]{Prefix: "deleted/", Noun: "deleted role"}
+)
+
+// deletedExtra is how long the record of a deleted role is kept after the end of its last lease, in case the objects cannot
+// be destroyed at once.
+const deletedExtra = 30 * 24 * time.Hour
+
+// role has the URLs and the settings for the calls for its leases.
+type role struct {
+	IssueURL     string         `json:"issue_url,omitempty"` // "": nothing is created
+	RenewURL     string         `json:"renew_url,omitempty"` // "": a renewal needs no call
+	RevokeURL    string         `json:"revoke_url"`
+	InventoryURL string         `json:"inventory_url,omitempty"` // "": the mount has no inventory
+	Secret       string         `json:"secret"`
+	DefaultTTL   time.Duration  `json:"default_ttl,omitempty"`
+	MaxTTL       time.Duration  `json:"max_ttl,omitempty"`
+	DefaultSince lease.Time     `json:"default_since,omitempty"` // see backend.RoleLimits
+	MaxHolders   int            `json:"max_holders,omitempty"`
+	Renewable    bool           `json:"renewable"`
+	Params       map[string]any `json:"params,omitempty"`
+	Dev          bool           `json:"dev,omitempty"` // written on a -dev server, which may call loopback addresses
+}
+
+// latestRole returns the role, or its state when it was deleted; nil if there is neither.
+func latestRole(store backend.Store, name string) (*role, error) {
+	r, err := roles.Get(store, name)
+	if r == nil && err == nil {
+		r, err = deletedRoles.Get(store, name)
+	}
+	return r, err
+}
+
+// readRole returns everything but the secret.
+func readRole(_ context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	r, err := roles.Get(req.Store, name)
+	if r == nil || err != nil {
+		return nil, err
+	}
+	params := r.Params
+	if params == nil {
+		params = map[string]any{}
+	}
+	data := map[string]any{
+		"issue_url":     r.IssueURL,
+		"renew_url":     r.RenewURL,
+		"revoke_url":    r.RevokeURL,
+		"inventory_url": r.InventoryURL,
+		"default_ttl":   int64(r.DefaultTTL / time.Second),
+		"max_ttl":       int64(r.MaxTTL / time.Second),
+		"renewable":     r.Renewable,
+		"params":        params,
+	}
+	if r.MaxHolders > 0 {
+		data["max_holders"] = r.MaxHolders
+	}
+	return &backend.Response{Data: data}, nil
+}
+
+// writeRole creates a role, or changes the fields that were sent if it exists.
+func writeRole(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	if err := lease.CheckPath(name); err != nil {
+		return nil, lease.Errorf(lease.Invalid, "name: %s", err)
+	}
+	if len(name) > MaxRoleName {
+		return nil, lease.Errorf(lease.Invalid, "name: %d bytes long, at most %d are allowed: choose a shorter one", len(name), MaxRoleName)
+	}
+	cfg, err := loadConfig(req.Store)
+	if err != nil {
+		return nil, err
+	}
+	var warnings []string
+	err = roles.Update(ctx, req.Store, name, func(r *role, exists bool) error {
+		before, err := latestRole(req.Store, name)
+		if err != nil {
+			return err
+		}
+		if !exists {
+			r.Renewable, r.DefaultSince = true, req.Now
+		}
+		r.Dev = req.DevMode
+		in := roleFields.Read(req.Params)
+		defaultTTL := r.DefaultTTL
+		if r.read(in); r.DefaultTTL != defaultTTL {
+			r.DefaultSince = req.Now
+		}
+		if r.MaxHolders, err = backend.ReadMaxHolders(ctx, req, in, r.MaxHolders); err != nil {
+			return err
+		}
+		r.check(in, cfg, req)
+		warnings = append(r.warnMoved(req, name, before), in.Warnings()...)
+		if r.MaxHolders > 0 && r.InventoryURL == "" {
+			warnings = append(warnings, "max_holders without an inventory_url: after a restore, "+
+				"holders that the snapshot does not know cannot be found, and the role issues nothing until an operator breaks its lock")
+		}
+		return in.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	return backend.Done(warnings), nil
+}
+
+// warnMoved warns about leases whose revocation now calls another URL. If the service there does not know their objects, it
+// answers 404, which counts as destroyed. before is the former role, nil if there was none.
+func (r *role) warnMoved(req *backend.Request, name string, before *role) []string {
+	if before == nil || before.RevokeURL == r.RevokeURL || req.Live == nil {
+		return nil
+	}
+	n := req.Live(name)
+	if n == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("leases of this role that are destroyed at the new revoke_url from now on: %d. "+
+		"A 404 from there counts as destroyed: make sure that the service knows the objects that were created earlier", n)}
+}
+
+// deleteRole deletes a role. Its last state is recorded as long as its leases may live, since their revocation uses its URL and
+// key.
+func deleteRole(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	return nil, roles.Remove(ctx, req.Store, name, func(r *role) error {
+		deleted := deletedRoles
+		deleted.TTL = max(r.MaxTTL, req.Mount.Config.WithDefaults().MaxTTL, lease.DefaultMax) + deletedExtra
+		return deleted.Update(ctx, req.Store, name, func(record *role, _ bool) error {
+			*record = *r
+			return nil
+		})
+	})
+}
+
+// read applies the fields that were sent; the empty value clears a field.
+func (r *role) read(in *field.Reader) {
+	for _, u := range r.urls() {
+		if in.Has(u.field) {
+			*u.url = in.String(u.field)
+		}
+	}
+	if in.Has("secret") {
+		r.Secret = in.String("secret")
+	}
+	if in.Has("default_ttl") {
+		r.DefaultTTL = in.Duration("default_ttl")
+	}
+	if in.Has("max_ttl") {
+		r.MaxTTL = in.Duration("max_ttl")
+	}
+	if in.Has("renewable") {
+		r.Renewable = in.Bool("renewable", true)
+	}
+	if in.Has("params") {
+		r.Params = in.Object("params")
+	}
+}
+
+func (r *role) check(in *field.Reader, cfg *config, req *backend.Request) {
+	if r.RevokeURL == "" {
+		in.Failf("revoke_url: missing: name the URL that destroys what the role creates")
+	}
+	switch n := len(r.Secret); {
+	case n == 0:
+		in.Failf("secret: missing: send the key that signs the calls, at least %d bytes", MinSecret)
+	case n < MinSecret:
+		in.Failf("secret: %d bytes long, at least %d are needed: choose a longer one", n, MinSecret)
+	case n > MaxSecret:
+		in.Failf("secret: %d bytes long, at most %d are allowed: choose a shorter one", n, MaxSecret)
+	}
+	if r.MaxTTL > 0 && r.DefaultTTL > r.MaxTTL {
+		in.Failf("default_ttl: %v is longer than max_ttl %v: make it shorter, or max_ttl longer", r.DefaultTTL, r.MaxTTL)
+	}
+	checkParams(in, r.Params)
+	r.checkHosts(in, cfg, req)
+}
+
+// checkHosts returns an error for URLs that the config does not allow.
+func (r *role) checkHosts(in *field.Reader, cfg *config, req *backend.Request) {
+	for _, u := range r.urls() {
+		if *u.url == "" {
+			continue
+		}
+		if _, err := cfg.permit(*u.url, req.DevMode); err != nil {
+			in.Failf("%s: %s", u.field, err)
+		}
+	}
+}
+
+type roleURL struct {
+	field string
+	url   *string
+}
+
+func (r *role) urls() []roleURL {
+	return []roleURL{
+		{"issue_url", &r.IssueURL}, {"renew_url", &r.RenewURL}, {"revoke_url", &r.RevokeURL},
+		{"inventory_url", &r.InventoryURL},
+	}
+}
+
+func checkParams(in *field.Reader, params map[string]any) {
+	text, err := field.FormatJSON(params)
+	if err != nil {
+		in.Failf("params: not encodable as JSON: send a JSON object")
+	}
+	if len(text) > MaxParams {
+		in.Failf("params: %d bytes as JSON, at most %d are allowed: keep them at the service and send a reference", len(text), MaxParams)
+	}
+}
+
+// Limits returns the current TTLs of a role.
+func (*Backend) Limits(store backend.Store, name string) (*backend.RoleLimits, error) {
+	r, err := roles.Get(store, name)
+	if r == nil || err != nil {
+		return nil, err
+	}
+	return &backend.RoleLimits{DefaultTTL: r.DefaultTTL, MaxTTL: r.MaxTTL, DefaultSince: r.DefaultSince}, nil
+}

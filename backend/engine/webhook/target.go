@@ -1,0 +1,284 @@
+package webhook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// verdict is the meaning of a status code. Its consequence depends on the action.
+type verdict uint8
+
+const (
+	failed   verdict = iota // possibly temporary: retry
+	accepted                // done
+	absent                  // the object does not exist
+	refused                 // permanent: a retry does not help
+)
+
+// verdictOf implements the table of docs/webhook.md. Other status codes count as failed, because they prove nothing.
+func verdictOf(status int) verdict {
+	switch status {
+	case http.StatusOK, http.StatusNoContent:
+		return accepted
+	case http.StatusNotFound, http.StatusGone:
+		return absent
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity:
+		return refused
+	}
+	return failed
+}
+
+// Create asks the service to create the object. It does nothing for a role without an issue URL.
+func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Created, error) {
+	k, err := decodeLeaseData(in.Internal)
+	if err != nil {
+		return nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if k.Role.IssueURL == "" {
+		return &backend.Created{}, nil
+	}
+	cfg, err := loadConfig(in.Request.Store)
+	if err != nil {
+		return nil, err
+	}
+	c := &call{
+		Action: issue, LeaseID: in.LeaseID, ExternalName: in.ExternalName, Role: in.Role,
+		Attempt: 1, Fence: in.Fence, generation: in.Generation,
+	}
+	c.setEnd(in.TTL, in.ExpireTime)
+	a, err := b.post(ctx, cfg, k, k.Role.IssueURL, c)
+	if err != nil {
+		return nil, unanswered(issue, err, k)
+	}
+	if v := verdictOf(a.status); v != accepted {
+		return nil, a.fault(issue, v, k)
+	}
+	out, err := a.created(k, in.TTL)
+	if err != nil {
+		return nil, misunderstood(issue, err, k)
+	}
+	return out, nil
+}
+
+// Renew sends the service the lease's new end. It makes no call for a role without a renew URL, and fails for a deleted role.
+func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration, error) {
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	current, err := roles.Get(r.Store, r.Role)
+	if err != nil {
+		return 0, err
+	}
+	if current == nil {
+		return 0, lease.Errorf(lease.Invalid, "role %q was deleted: its leases stay valid until they expire, but cannot be renewed", r.Role)
+	}
+	if current.RenewURL == "" {
+		return 0, nil
+	}
+	k, err := decodeLeaseData(r.Internal)
+	if err != nil {
+		return 0, err
+	}
+	k.Role = *current
+	cfg, err := loadConfig(r.Store)
+	if err != nil {
+		return 0, err
+	}
+	c := &call{
+		Action: renew, LeaseID: r.LeaseID, ExternalName: r.ExternalName, Role: r.Role,
+		Attempt: 1, Fence: r.Fence, Internal: k.Internal, generation: r.Generation,
+	}
+	c.setEnd(r.TTL, r.ExpireTime)
+	a, err := b.post(ctx, cfg, k, k.Role.RenewURL, c)
+	if err != nil {
+		return 0, unanswered(renew, err, k)
+	}
+	if v := verdictOf(a.status); v != accepted {
+		return 0, a.fault(renew, v, k)
+	}
+	ttl, err := a.renewed(r.TTL)
+	if err != nil {
+		return 0, misunderstood(renew, err, k)
+	}
+	return ttl, nil
+}
+
+// Destroy asks the service to destroy the object. It uses the current role, so that a service may move and its key may change.
+// For a deleted role, it uses the role's last state or, after the record has expired, the role at the time of the issue.
+func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
+	k, err := decodeLeaseData(d.Internal)
+	if err != nil {
+		return err
+	}
+	latest, err := latestRole(d.Store, d.Role)
+	if err != nil {
+		return err
+	}
+	if latest != nil {
+		k.Role = *latest
+	}
+	cfg, err := loadConfig(d.Store)
+	if err != nil {
+		return err
+	}
+	c := &call{
+		Action: revoke, LeaseID: d.LeaseID, ExternalName: d.ExternalName, Role: d.Role,
+		Attempt: d.Attempt, Fence: d.Fence, Internal: k.Internal, generation: d.Generation,
+	}
+	c.setEnd(0, d.ExpireTime)
+	a, err := b.post(ctx, cfg, k, k.Role.RevokeURL, c)
+	if err != nil {
+		return destroyError(err, k)
+	}
+	switch verdictOf(a.status) {
+	case accepted, absent:
+		return nil
+	case refused:
+		err := backend.Permanent(a.explain(revoke, refused, k))
+		if a.status == http.StatusConflict {
+			err = backend.Stale(err)
+		}
+		return err
+	}
+	err = a.explain(revoke, failed, k)
+	if pause := a.pause(b.now()); pause > 0 {
+		return backend.RetryAfter(err, pause)
+	}
+	return err
+}
+
+// destroyError returns the error of a revoke call without an answer: permanent if an operator must change the configuration,
+// otherwise one that is retried soon.
+func destroyError(err error, k *leaseData) error {
+	text := scrubbed{backend.Scrub(revoke+": "+err.Error(), secretsOf(k)), err}
+	var badURL *refusedURL
+	var badAddress *addressError
+	if errors.As(err, &badURL) || errors.As(err, &badAddress) {
+		return backend.Permanent(text)
+	}
+	return text
+}
+
+// unanswered returns the error of an issue, renew or inventory call without an answer.
+func unanswered(action string, err error, k *leaseData) error {
+	message := fmt.Sprintf("the service did not respond to %s", action)
+	var noResponse *noResponse
+	if errors.As(err, &noResponse) {
+		message += noResponse.how
+	}
+	var badURL *refusedURL
+	var badAddress *addressError
+	if errors.As(err, &badURL) || errors.As(err, &badAddress) {
+		message = "the mount's config does not allow calls to the service"
+	}
+	return &lease.Error{Code: lease.Upstream, Message: message, Err: scrubbed{backend.Scrub(err.Error(), secretsOf(k)), err}}
+}
+
+// misunderstood returns the error of a call with a successful status and an invalid answer.
+func misunderstood(action string, err error, k *leaseData) error {
+	return &lease.Error{
+		Code:    lease.Upstream,
+		Message: fmt.Sprintf("the service's response to %s is invalid", action),
+		Err:     scrubbed{backend.Scrub("it "+err.Error(), secretsOf(k)), err},
+	}
+}
+
+// fault returns the error of an issue, renew or inventory call that was answered with a failure. The caller of the API gets the
+// status and the user_message; the rest of the answer is for the log.
+func (a *response) fault(action string, v verdict, k *leaseData) error {
+	e := &lease.Error{
+		Code:    lease.Upstream,
+		Message: fmt.Sprintf("the service responded with %s to %s%s", statusText(a.status), action, remedy(a.status)),
+		Err:     a.explain(action, v, k),
+	}
+	if words := a.userMessage(k); words != "" {
+		e.Message += ": " + words
+	}
+	switch {
+	case action == renew && v != failed:
+		e.Code = lease.Invalid
+		e.Err = scrubbed{e.Err.Error(), backend.ErrRefused}
+	case v == refused && action != inventory:
+		e.Code = lease.Invalid
+	}
+	return e
+}
+
+// explain returns the failure with the service's answer, without secrets. The answer to an issue that failed half-way is left
+// out, because it may contain a secret that is unknown here. The answer to a refused issue is included, because nothing was
+// created.
+func (a *response) explain(action string, v verdict, k *leaseData) error {
+	text := fmt.Sprintf("%s: %s responded with %s%s", action, a.host, statusText(a.status), remedy(a.status))
+	if len(a.body) > 0 && (action != issue || v == refused) {
+		text += ": " + string(a.body)
+	}
+	return errors.New(backend.Scrub(text, secretsOf(k)))
+}
+
+// userMessage returns the message for the caller of the API: {"user_message": "..."} with status 400 or 422 (T24, malicious
+// targets).
+func (a *response) userMessage(k *leaseData) string {
+	if a.status != http.StatusBadRequest && a.status != http.StatusUnprocessableEntity {
+		return ""
+	}
+	said, err := a.object()
+	if err != nil {
+		return ""
+	}
+	words, _ := said["user_message"].(string)
+	return backend.ScrubUserMessage(words, secretsOf(k))
+}
+
+// remedy returns a hint for the author of the service if the status is a likely mistake.
+func remedy(status int) string {
+	switch {
+	case verdictOf(status) != failed:
+		return ""
+	case status >= 200 && status < 300:
+		return ", but only 200 and 204 mean success"
+	case status >= 300 && status < 400:
+		return ", and redirects are not followed: give the role the final URL"
+	case status == http.StatusUnauthorized:
+		return ": compare its key with the role's secret, and its clock with this node's"
+	}
+	return ""
+}
+
+// scrubbed is an error with a text without secrets. It keeps the cause for errors.Is and errors.As.
+type scrubbed struct {
+	text  string
+	cause error
+}
+
+func (e scrubbed) Error() string { return e.text }
+func (e scrubbed) Unwrap() error { return e.cause }
+
+func statusText(status int) string {
+	if text := http.StatusText(status); text != "" {
+		return strconv.Itoa(status) + " " + text
+	}
+	return strconv.Itoa(status)
+}
+
+// pause returns the pause that the service requests in Retry-After, in seconds or as a date. The object exists as long as its
+// lease waits, so the pause is limited to the one between slow retries.
+func (a *response) pause(now time.Time) time.Duration {
+	value := a.header.Get("Retry-After")
+	var d time.Duration
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		d = time.Duration(seconds) * time.Second
+	} else if at, err := http.ParseTime(value); err == nil {
+		d = at.Sub(now)
+	}
+	return min(max(d, 0), lease.IrrevocableRetry)
+}

@@ -1,0 +1,161 @@
+// Package webhook is the "webhook" engine: Leasehold calls a service of the user to create, renew and destroy objects, and
+// manages their leases.
+//
+// A mount has one config (the allowed hosts and the settings for calls) and roles (the URLs, and the key that signs the calls).
+// The service creates the object for a lease at creds/<role>. To find it again, the service gets the external name and the
+// "internal" data of its own answer. docs/webhook.md is the page for authors of such services.
+//
+// What the package guarantees:
+//   - Only hosts in the mount's config are called, and only over https, except for loopback. The address is checked when the
+//     connection is opened, after DNS, so a name that resolves to another address cannot lead to a forbidden one (T16, calls to
+//     internal addresses). There are no redirects and no proxies.
+//   - Every call is signed. It has the fencing index, and the same Idempotency-Key at every attempt (T17, forged calls).
+//   - Whatever the service answers, the size and the time of the answer are limited. The caller of the API sees nothing of it but
+//     a user_message, without control characters and with at most backend.MaxErrorText bytes (T24, malicious targets).
+//   - The data of a lease is enough to revoke it: this works after the role has been deleted.
+//   - An inventory is either complete or an error: if a role has no inventory_url, the mount has no inventory.
+package webhook
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Options are the dependencies of a Backend.
+type Options struct {
+	Dialer dial.Dialer
+	Now    func() time.Time // the clock for signatures; nil: the system's
+}
+
+// Backend is the engine. It has no state but its connections, and is safe for concurrent use.
+type Backend struct {
+	*backend.RouteTable
+	now      func() time.Time
+	clients  *clients
+	maxNames int // in an inventory
+}
+
+// New makes the engine.
+func New(opts Options) *Backend {
+	if opts.Now == nil {
+		opts.Now = time.Now
+	}
+	return &Backend{RouteTable: backend.NewRouteTable(routes()), now: opts.Now, clients: &clients{dialer: opts.Dialer},
+		maxNames: MaxInventory}
+}
+
+// Close closes the idle connections.
+func (b *Backend) Close() error {
+	b.clients.close()
+	return nil
+}
+
+// Spec declares the engine.
+func (b *Backend) Spec() *backend.Spec {
+	return &backend.Spec{Type: "webhook", API: b, Target: b, Limits: b.Limits, Inventory: b.Inventory, Close: b.Close}
+}
+
+func routes() []backend.Route {
+	return []backend.Route{
+		{Path: "config", Operation: backend.Read, Output: configFields, Serve: readConfig,
+			Help: "Reads the allowed hosts and the settings of calls."},
+		{Path: "config", Operation: backend.Write, Input: configFields, Serve: writeConfig,
+			Help: "Sets the allowed hosts and how to call them: allowed_hosts, ca_cert, client_cert, client_key, " +
+				"tls_server_name, timeout, max_answer."},
+		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Help: "Lists the roles: after, limit."},
+		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Help: "Reads a role."},
+		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole,
+			TTLs: []string{"default_ttl", "max_ttl"},
+			Help: "Creates or changes a role: issue_url, renew_url, revoke_url, inventory_url, secret, default_ttl, max_ttl, " +
+				"renewable, params."},
+		{Path: "roles/{name}", Operation: backend.Delete, Input: onlyName, Serve: deleteRole,
+			Help: "Deletes a role. Its leases are still destroyed."},
+		{Path: "creds/{name}", Operation: backend.Read, Class: backend.Issue, Waits: true, Input: credsFields, Output: field.FreeForm(),
+			Help: "Creates an object at the role's service, with a lease: ttl."},
+		{Path: "creds/{name}", Operation: backend.Write, Class: backend.Issue, Waits: true, Input: credsFields, Output: field.FreeForm(),
+			Help: "Creates an object at the role's service, with a lease: ttl, params."},
+	}
+}
+
+// Prepare reads a request for creds/<name>.
+func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Plan, error) {
+	name := strings.TrimPrefix(req.Path, "creds/")
+	r, err := roles.Get(req.Store, name)
+	if err != nil {
+		return nil, err
+	}
+	if r == nil {
+		return nil, lease.Errorf(lease.Invalid, "unknown role: %s", field.CleanText(name))
+	}
+	cfg, err := loadConfig(req.Store)
+	if err != nil {
+		return nil, err
+	}
+	in := credsFields.Read(req.Params)
+	plan := &backend.Plan{
+		Path: req.Path, Role: name, TTL: in.Duration("ttl"),
+		DefaultTTL: r.DefaultTTL, MaxTTL: r.MaxTTL, Renewable: r.Renewable, Target: true,
+		Exclusive: backend.InTurn(in, r.MaxHolders),
+	}
+	params := mergeParams(in, r.Params)
+	r.checkHosts(in, cfg, req)
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	if plan.Internal, err = newLeaseData(*r, params, req.DevMode).encode(); err != nil {
+		return nil, err
+	}
+	plan.Warnings = in.Warnings()
+	return plan, nil
+}
+
+// mergeParams adds the caller's params to the role's. The caller must not send a param that the role sets, because this could
+// extend what the role allows.
+func mergeParams(in *field.Reader, fixed map[string]any) map[string]any {
+	params := map[string]any{}
+	for key, value := range in.Object("params") {
+		if _, taken := fixed[key]; taken {
+			in.Failf("params: %q is set by the role: leave it out", field.CleanText(key))
+		}
+		params[key] = value
+	}
+	for key, value := range fixed {
+		params[key] = value
+	}
+	checkParams(in, params)
+	return params
+}
+
+// leaseData is stored encrypted with a lease: the role at the time of the issue and the data of the service.
+type leaseData struct {
+	Role     role            `json:"role"`
+	Params   map[string]any  `json:"params,omitempty"`
+	Internal json.RawMessage `json:"internal,omitempty"` // the service's data in its answer to issue
+	Dev      bool            `json:"dev,omitempty"`
+}
+
+// newLeaseData returns the data of a lease before the service has answered.
+func newLeaseData(r role, params map[string]any, dev bool) *leaseData {
+	r.Params, r.InventoryURL, r.DefaultSince = nil, "", 0 // params has the role's Params, and leases do not need the others
+	return &leaseData{Role: r, Params: params, Dev: dev}
+}
+
+// params returns the params for calls; never nil, so that JSON has an object.
+func (k *leaseData) params() map[string]any {
+	if k.Params == nil {
+		return map[string]any{}
+	}
+	return k.Params
+}
+
+func (k *leaseData) encode() ([]byte, error) { return stored.FormatLease(k) }
+
+func decodeLeaseData(data []byte) (*leaseData, error) { return stored.ParseLease[leaseData](data) }

@@ -1,0 +1,65 @@
+package health_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+func TestProblemsLastAsLongAsTheirCause(t *testing.T) {
+	var p health.Problems
+	want := func(want ...string) {
+		t.Helper()
+		var got []string
+		for _, problem := range p.List() {
+			got = append(got, string(problem.Kind)+" "+problem.Detail)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	var full error
+	p.Watch(health.DiskFull, func() error { return full })
+	want()
+	p.Report(health.ReloadFailed, "settings", errors.New("first"))
+	p.Report(health.ReloadFailed, "settings", errors.Join(errors.New("second"), errors.New("third")))
+	p.Report(health.ReloadFailed, "seal keys", errors.New("empty"))
+	full = errors.New("no space")
+	want("disk_full no space", "reload_failed seal keys: empty", "reload_failed settings: second; third")
+	p.Report(health.ReloadFailed, "settings", nil)
+	full = nil
+	want("reload_failed seal keys: empty")
+}
+
+func TestManyProblemsOfOneKindHideNoOther(t *testing.T) {
+	var p health.Problems
+	for i := range 1000 {
+		p.Report(health.DiskErrors, fmt.Sprint(i), errors.New(strings.Repeat("é", 5000)))
+	}
+	p.Report(health.LogTimeOff, "", errors.New("behind"))
+	list := p.List()
+	if len(list) != 9 || list[8].Kind != health.LogTimeOff {
+		t.Fatalf("got %d problems, want 8 of the first kind and then the other", len(list))
+	}
+	if detail := list[0].Detail; len(detail) > 500 || !utf8.ValidString(detail) {
+		t.Errorf("the detail has %d bytes: %q", len(detail), detail)
+	}
+}
+
+func TestEveryKindIsDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/health.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range health.Kinds() {
+		if !strings.Contains(string(page), "| `"+string(kind)+"` |") {
+			t.Errorf("docs/health.md has no row for %s", kind)
+		}
+	}
+}

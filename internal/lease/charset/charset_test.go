@@ -1,0 +1,70 @@
+package charset_test
+
+import (
+	"encoding/binary"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"github.com/leasehold/leasehold/internal/lease/charset"
+)
+
+func utf16As(order binary.AppendByteOrder, text string) string {
+	var b []byte
+	for _, unit := range utf16.Encode([]rune(text)) {
+		b = order.AppendUint16(b, unit)
+	}
+	return string(b)
+}
+
+func TestDecode(t *testing.T) {
+	const text = "# Zugänge 🔑\r\npath \"a\" {}\n"
+	for what, data := range map[string]string{
+		"plain": text, "a mark": "\ufeff" + text,
+		"UTF-16, as PowerShell writes it": "\xff\xfe" + utf16As(binary.LittleEndian, text),
+		"UTF-16, the other way round":     "\xfe\xff" + utf16As(binary.BigEndian, text),
+		"UTF-16 without a mark":           utf16As(binary.LittleEndian, text),
+		"the other without a mark":        utf16As(binary.BigEndian, text),
+	} {
+		if got, err := charset.Decode([]byte(data)); err != nil || string(got) != text {
+			t.Errorf("%s: got %q, %v; want %q", what, got, err, text)
+		}
+	}
+	for data, want := range map[string]string{
+		"\xff\xfe\x00\x00a\x00\x00\x00": "is in UTF-32", "\xff\xfea": "is in UTF-16 and ends with an incomplete character",
+		"a\nb\xfc":               "by the byte 0xFC on line 2, seems to be in ISO 8859-1 or Windows-1252: save it as UTF-8",
+		"\x80 and \xfc":          "by the byte 0x80 on line 1, seems to be in Windows-1252",
+		"# \xcf\xf0\xe0\xe2\xe0": "seems to be in a code page such as Windows-1251, GBK or Shift JIS",
+	} {
+		if got, err := charset.Decode([]byte(data)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %q, %v; want an error with %q", data, got, err, want)
+		}
+	}
+	for _, same := range []string{"", "a", "\x00", "a\x00b\x01", "ab\x00"} { // not text, but valid UTF-8
+		if got, err := charset.Decode([]byte(same)); err != nil || string(got) != same {
+			t.Errorf("%q: got %q, %v; want it as it is", same, got, err)
+		}
+	}
+}
+
+func TestLines(t *testing.T) {
+	for text, want := range map[string]string{"a\rb\r": "a\nb\n", "a\r\nb\nc": "a\r\nb\nc", "a\r\r\n": "a\n\r\n", "a": "a"} {
+		if got := charset.Lines(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestEscape(t *testing.T) {
+	for text, want := range map[string]string{
+		"Größe 👩\u200d💻\u00a0x": "Größe 👩\u200d💻\u00a0x", "a\r\n\tb": `a\r\n\tb`, "\x1b[2J\x00\u009b": `\u001b[2J\u0000\u009b`,
+		"a\u202eb\u2028": `a\u202eb\u2028`,
+	} {
+		if got := charset.Escape(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+	if got := string(charset.EscapeJSON([]byte("{\"a\":\"ü\u009b\u202e\"}\n"))); got != `{"a":"ü\u009b\u202e"}`+"\n" {
+		t.Errorf("JSON: got %q", got)
+	}
+}

@@ -1,0 +1,16 @@
+package policy
+
+import (
+	"fmt"
+
+	"github.com/leasehold/leasehold/internal/lease/spelling"
+)
+
+// didYouMean returns ` (did you mean "x"?)` for the known word nearest to got, "" if none is close.
+func didYouMean(got string, known []string) string {
+	best := spelling.Nearest(got, known, 1+len(got)/3)
+	if best == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (did you mean %q?)", best)
+}

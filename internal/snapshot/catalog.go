@@ -1,0 +1,173 @@
+package snapshot
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// catalog remembers which cluster each archive of a directory belongs to. The manifest is at the end of a compressed stream, so
+// finding that out reads the whole file. This happens once, and again only if the file changes. Safe for concurrent use.
+type catalog struct {
+	dir string
+
+	mu      sync.Mutex              // guards entries
+	entries map[string]catalogEntry // by file name
+}
+
+type catalogEntry struct {
+	file   fs.FileInfo
+	taken  lease.Time
+	origin fsm.Origin // zero if the file is damaged or of an unknown format
+}
+
+// sameCluster reports whether an archive is a backup of the present cluster. A drill has the ID of production, but shares no
+// backups with it.
+func sameCluster(archive, present fsm.Origin) bool {
+	return archive.ClusterID != "" && archive.ClusterID == present.ClusterID && !archive.Drill && !present.Drill
+}
+
+// origin returns the origin of an archive, zero if it cannot be read.
+func (c *catalog) origin(ctx context.Context, file scheduled) fsm.Origin {
+	path := filepath.Join(c.dir, file.name)
+	c.mu.Lock()
+	e, known := c.entries[file.name]
+	c.mu.Unlock()
+	if now, err := os.Stat(path); known && err == nil && now.Size() == e.file.Size() && now.ModTime().Equal(e.file.ModTime()) {
+		return e.origin
+	}
+	e, err := inspectFile(ctx, path)
+	if ioErr := (*fs.PathError)(nil); err != nil && (ctx.Err() != nil || errors.As(err, &ioErr)) {
+		return fsm.Origin{} // not the fault of the content, so it is tried again
+	}
+	c.add(file, e)
+	return e.origin
+}
+
+func (c *catalog) add(file scheduled, e catalogEntry) {
+	e.taken = file.taken
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries[file.name] = e
+}
+
+// forgetRemoved drops the entries of files that no longer exist. listed are those that were just seen in the directory.
+func (c *catalog) forgetRemoved(listed []scheduled) {
+	exists := make(map[string]bool, len(listed))
+	for _, file := range listed {
+		exists[file.name] = true
+	}
+	var names []string
+	c.mu.Lock()
+	for name := range c.entries {
+		names = append(names, name)
+	}
+	c.mu.Unlock()
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return exists[name] }) {
+		if _, err := os.Lstat(filepath.Join(c.dir, name)); errors.Is(err, fs.ErrNotExist) { // it may be newer than the listing
+			c.mu.Lock()
+			delete(c.entries, name)
+			c.mu.Unlock()
+		}
+	}
+}
+
+// newest returns the time of the newest known archive of the present cluster, 0 if there is none. It does not touch the disk.
+func (c *catalog) newest(present fsm.Origin) (newest lease.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, e := range c.entries {
+		if sameCluster(e.origin, present) {
+			newest = max(newest, e.taken)
+		}
+	}
+	return newest
+}
+
+// inspectFile reads an archive to its end, unless ctx ends first.
+func inspectFile(ctx context.Context, path string) (e catalogEntry, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return e, err
+	}
+	defer file.Close()
+	if e.file, err = file.Stat(); err != nil {
+		return e, err
+	}
+	source := &contextReader{ctx: ctx, r: file}
+	origin, err := inspect(source)
+	if err != nil {
+		return e, errors.Join(err, source.err)
+	}
+	e.origin = origin
+	return e, nil
+}
+
+// inspect returns the origin of a complete archive whose checksums match. Unlike Read, it builds no state and needs little memory.
+func inspect(r io.Reader) (origin fsm.Origin, err error) {
+	plain, err := gzip.NewReader(r)
+	if err != nil {
+		return origin, fmt.Errorf("open archive: %w", err)
+	}
+	in := &members{tar.NewReader(plain)}
+	meta, err := in.small(metaFile)
+	if err != nil {
+		return origin, err
+	}
+	if _, err := in.next(stateFile); err != nil {
+		return origin, err
+	}
+	hash := sha256.New()
+	if origin, err = fsm.ReadOrigin(io.TeeReader(in, hash)); err != nil {
+		return origin, fmt.Errorf("%s: %w", stateFile, err)
+	}
+	if _, err := io.Copy(hash, in); err != nil {
+		return origin, fmt.Errorf("read %s: %w", stateFile, err)
+	}
+	if _, err := in.small(sumsFile); err != nil {
+		return origin, err
+	}
+	manifest, err := in.small(manifestFile)
+	if err != nil {
+		return origin, err
+	}
+	var a Archive
+	if err := a.parseManifest(manifest); err != nil {
+		return origin, fmt.Errorf("%s: %w", manifestFile, err)
+	}
+	if m := a.Manifest; m.ClusterID != origin.ClusterID || m.Meta != hexSum(meta) || m.State != hex.EncodeToString(hash.Sum(nil)) {
+		return origin, fmt.Errorf("the archive does not match %s", manifestFile)
+	}
+	return origin, in.end(plain)
+}
+
+// contextReader is a reader that fails once its context has ended. It keeps its error, which a decoder may not pass on.
+type contextReader struct {
+	ctx context.Context
+	r   io.Reader
+	err error
+}
+
+// Read implements io.Reader.
+func (c *contextReader) Read(p []byte) (n int, err error) {
+	if err = c.ctx.Err(); err == nil {
+		n, err = c.r.Read(p)
+	}
+	if err != nil && err != io.EOF {
+		c.err = err
+	}
+	return n, err
+}

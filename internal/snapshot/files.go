@@ -1,0 +1,111 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Names sort by time: <cluster>-<log time>-<raft index>.snap.
+const (
+	fileTime   = "20060102T150405.000Z"
+	fileSuffix = ".snap"
+)
+
+// scheduled is an archive that a schedule saved.
+type scheduled struct {
+	name  string
+	taken lease.Time // rounded to the millisecond
+	index uint64
+}
+
+func (s *Schedule) fileOf(taken lease.Time, index uint64) scheduled {
+	return scheduled{fmt.Sprintf("%s-%s-%d%s", s.cfg.Cluster, taken.Std().Format(fileTime), index, fileSuffix), taken, index}
+}
+
+// parse splits the name of an archive of this schedule. It rejects all other files, so that they are never touched.
+func (s *Schedule) parse(name string) (scheduled, bool) {
+	rest, ok := strings.CutPrefix(name, s.cfg.Cluster+"-")
+	if !ok {
+		return scheduled{}, false
+	}
+	if rest, ok = strings.CutSuffix(rest, fileSuffix); !ok {
+		return scheduled{}, false
+	}
+	at, number, _ := strings.Cut(rest, "-")
+	taken, err := time.Parse(fileTime, at)
+	if err != nil {
+		return scheduled{}, false
+	}
+	index, err := strconv.ParseUint(number, 10, 64)
+	file := s.fileOf(lease.At(taken), index)
+	return file, err == nil && file.name == name
+}
+
+// list returns the archives in the directory, of any cluster ID, oldest first. Log time never runs backwards, so a file from the
+// future does not belong to this cluster's history and is left out.
+func (s *Schedule) list() ([]scheduled, error) {
+	entries, err := os.ReadDir(s.cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	var files []scheduled
+	now := s.cfg.Now()
+	for _, e := range entries {
+		if file, ok := s.parse(e.Name()); ok && e.Type().IsRegular() && file.taken <= now {
+			files = append(files, file)
+		}
+	}
+	slices.SortFunc(files, func(a, b scheduled) int {
+		return cmp.Or(cmp.Compare(a.taken, b.taken), cmp.Compare(a.index, b.index))
+	})
+	s.catalog.forgetRemoved(files)
+	return files, nil
+}
+
+// findNewest returns the newest archive of the present cluster and its origin, which is zero if there is none.
+func (s *Schedule) findNewest(ctx context.Context, present fsm.Origin) (scheduled, fsm.Origin, error) {
+	if present.ClusterID == "" || present.Drill {
+		return scheduled{}, fsm.Origin{}, nil
+	}
+	files, err := s.list()
+	for _, file := range slices.Backward(files) {
+		if origin := s.catalog.origin(ctx, file); sameCluster(origin, present) {
+			return file, origin, nil
+		}
+	}
+	return scheduled{}, fsm.Origin{}, cmp.Or(err, ctx.Err())
+}
+
+// partialPrefix begins the names of this node's unfinished files, which are hidden. No node's name contains "~".
+func (s *Schedule) partialPrefix() string { return "." + s.cfg.Cluster + "~" + s.cfg.Node + "~" }
+
+// removeLeftovers removes unfinished files: those of this node, which is not writing one now, and those of other nodes that
+// are too old to be still in progress.
+func (s *Schedule) removeLeftovers() {
+	entries, err := os.ReadDir(s.cfg.Dir)
+	if err != nil {
+		return // untilDue will report the error
+	}
+	for _, e := range entries {
+		if !e.Type().IsRegular() || !strings.HasPrefix(e.Name(), "."+s.cfg.Cluster+"~") {
+			continue
+		}
+		info, err := e.Info()
+		if err != nil {
+			continue
+		}
+		if strings.HasPrefix(e.Name(), s.partialPrefix()) || s.cfg.Now().Sub(lease.At(info.ModTime())) > leftoverAge {
+			_ = os.Remove(filepath.Join(s.cfg.Dir, e.Name()))
+		}
+	}
+}

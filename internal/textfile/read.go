@@ -1,0 +1,52 @@
+// Package textfile reads the text files that people bring, however they were saved, and writes key files so that an
+// interruption never leaves half of one.
+//
+//	text, err := textfile.Read(path, limit)      // a configuration, a policy, a token
+//	text, err := textfile.ReadASCII(path, limit) // PEM, or keys in base64
+//
+// Errors name the file and never quote it.
+package textfile
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/leasehold/leasehold/internal/lease/charset"
+)
+
+// Read returns the text of a file of at most limit bytes as UTF-8, without a byte-order mark: see charset.Decode.
+func Read(path string, limit int) ([]byte, error) {
+	data, err := readBytes(path, limit)
+	if err != nil {
+		return nil, err
+	}
+	text, err := charset.Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	return text, nil
+}
+
+// ReadASCII is Read for formats in which only ASCII has a meaning: see charset.ASCII.
+func ReadASCII(path string, limit int) ([]byte, error) {
+	data, err := readBytes(path, limit)
+	if err != nil {
+		return nil, err
+	}
+	return charset.ASCII(data), nil
+}
+
+// readBytes does not rely on the file's size, because a pipe has none.
+func readBytes(path string, limit int) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	if err == nil && len(data) > limit {
+		return nil, fmt.Errorf("%s is larger than %d bytes", path, limit)
+	}
+	return data, err
+}
