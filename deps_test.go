@@ -113,7 +113,7 @@ var allowedImports = map[string][]string{
 
 	"scripts":  {},
 	"examples": {},
-	"test":     {"internal/lease", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy", "lessor", "expiration", "cluster", "httpapi", "test", "internal/dial"},
+	"test":     {"internal/lease", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy", "lessor", "expiration", "cluster", "httpapi", "test", "internal/dial", "internal/simnet", "internal/server"},
 }
 
 // rule finds the longest entry of allowedImports that covers a package.
