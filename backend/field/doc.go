@@ -28,6 +28,10 @@
 // one. The schemas of the OpenAPI document are from the same tables, including those of answers: see the last part of Field. An
 // engine's backend.RouteTable assigns the tables to paths; the tables of the API's own routes are in package httpapi.
 //
+// A write that changes only the fields that were sent has one call of Update for each:
+//
+//	field.Update(in, "default_ttl", &role.DefaultTTL)
+//
 // An engine works with the normal form of a text, and shows the text as it was written: see Written.
 //
 // The Parse functions convert single values that are not parameters, such as headers and settings. ParseObject reads JSON from
