@@ -104,6 +104,8 @@ var allowedImports = map[string][]string{
 	"cmd/leasehold": {"internal/lease", "internal/lease/charset", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy", "lessor", "expiration", "cluster", "internal/cert",
 		"httpapi", "internal/snapshot", "internal/telemetry", "internal/textfile", "internal/health", "cmd/leasehold", "internal/dial", "internal/composekeys"},
 	"internal/awake":         {},
+	"internal/backoff":       {},
+	"internal/feature":       {},
 	"internal/composekeys":   {"internal/cert"},
 	"internal/dial":          {},
 	"internal/dial/dialtest": {"internal/dial", "internal/simnet"},
@@ -115,6 +117,9 @@ var allowedImports = map[string][]string{
 	"examples": {},
 	"test":     {"internal/lease", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy", "lessor", "expiration", "cluster", "httpapi", "test", "internal/dial", "internal/simnet", "internal/server"},
 }
+
+// importedByAll are leaf packages that every package may import.
+var importedByAll = []string{"internal/backoff", "internal/feature"}
 
 // rule finds the longest entry of allowedImports that covers a package.
 func rule(pkg string) (string, []string) {
@@ -142,7 +147,7 @@ func TestImportsPointDownwards(t *testing.T) {
 		}
 		for _, imp := range p.Imports {
 			dep := strings.TrimPrefix(imp, module)
-			if of, _ := rule(dep); dep == imp || of == name {
+			if of, _ := rule(dep); dep == imp || of == name || slices.Contains(importedByAll, dep) {
 				continue
 			}
 			if !slices.ContainsFunc(allowed, func(a string) bool { return covers(a, dep) }) {
@@ -152,7 +157,8 @@ func TestImportsPointDownwards(t *testing.T) {
 	}
 }
 
-// TestTablesStandAlone: a table imports neither fsm nor another table, also in its tests. The rules that span tables are in fsm.
+// TestTablesStandAlone: a table imports neither fsm nor another table, also in its tests, and knows no feature level. The rules
+// that span tables are in fsm.
 func TestTablesStandAlone(t *testing.T) {
 	const tables = module + "fsm/table/"
 	for _, p := range packages(t) {
@@ -160,7 +166,7 @@ func TestTablesStandAlone(t *testing.T) {
 			continue
 		}
 		for _, imp := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
-			if imp == module+"fsm" || strings.HasPrefix(imp, tables) && imp != p.ImportPath {
+			if imp == module+"fsm" || imp == module+"internal/feature" || strings.HasPrefix(imp, tables) && imp != p.ImportPath {
 				t.Errorf("%s imports %s", p.ImportPath, imp)
 			}
 		}
@@ -216,7 +222,7 @@ func TestLibrariesStayWhereTheyBelong(t *testing.T) {
 
 // standardOnly are the packages that may import nothing but the standard library.
 var standardOnly = []string{"internal/lease", "client", "internal/seal", "internal/audit", "internal/lease/charset", "internal/lease/spelling", "internal/textfile", "internal/dial",
-	"internal/simnet"}
+	"internal/simnet", "internal/backoff", "internal/feature"}
 
 // pure packages, and those below them, may not use a clock, random numbers, the network, the disk or a logger.
 var pure = map[string][]string{

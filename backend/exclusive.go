@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -32,9 +33,6 @@ func ReadWait(in *field.Reader) time.Duration {
 	return wait
 }
 
-// levelOfMaxHolders is the feature level from which every leader obeys max_holders.
-const levelOfMaxHolders = 8
-
 // The fields of a role that limits its holders, and of a request for its credentials.
 var (
 	MaxHoldersField = field.Field{Name: "max_holders", Optional: true, Kind: field.Int,
@@ -53,7 +51,7 @@ func ReadMaxHolders(ctx context.Context, req *Request, in *field.Reader, old int
 	case n < 0 || n > lease.MaxLockLimit:
 		in.Failf("max_holders: must be from 1 to %d, or 0 for no limit, not %d", lease.MaxLockLimit, n)
 	case n > 0:
-		return n, req.RequireLevel(ctx, levelOfMaxHolders)
+		return n, req.RequireLevel(ctx, feature.MaxHolders)
 	}
 	return 0, nil
 }

@@ -7,11 +7,9 @@ import (
 	"io"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
-
-// LevelOfPasswordPolicies is the feature level from which a setting may name a password policy. An older leader would ignore it.
-const LevelOfPasswordPolicies = 9
 
 // ErrNoPasswordPolicy is wrapped by the error for a password policy that does not exist.
 var ErrNoPasswordPolicy = errors.New("no such password policy")
@@ -53,7 +51,7 @@ func (r *Request) AdmitPasswordPolicy(ctx context.Context, name string) (advice 
 	if len(name) > maxPolicyName || field.CheckText(name) != nil {
 		return nil, lease.Invalidf("password_policy: send the name of a policy in sys/policies/password, not its text")
 	}
-	if err := r.RequireLevel(ctx, LevelOfPasswordPolicies); err != nil {
+	if err := r.RequireLevel(ctx, feature.PasswordPolicies); err != nil {
 		return nil, err
 	}
 	if _, err = r.PasswordPolicy(name); errors.Is(err, ErrNoPasswordPolicy) {

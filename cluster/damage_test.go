@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // withSnapshots returns the directory of a stopped node that has two snapshots and a log reaching back to the older one.
@@ -102,7 +103,7 @@ func TestS22_DamageThatIsNotRepairedHere(t *testing.T) {
 				if err := tt.damage(dir); err != nil {
 					t.Fatal(err)
 				}
-				n, err := cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", Network: lonelyHost(), FeatureLevel: fsm.FeatureLevel,
+				n, err := cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", Network: lonelyHost(), FeatureLevel: feature.Current,
 					Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 				if err == nil {
 					n.Close()
@@ -127,7 +128,7 @@ func TestDataOfAClusterOfOneIsNotThatOfThree(t *testing.T) {
 		open := func(expect int) (*cluster.Node, error) {
 			return cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", Network: host, PeerAdvertise: "127.0.0.1:1", BootstrapExpect: expect,
 				GossipBind: gossipAddr(0), GossipNetwork: clustertest.Gossip(host), Dialer: dialtest.New(t),
-				FeatureLevel: fsm.FeatureLevel, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
+				FeatureLevel: feature.Current, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 		}
 		alone, err := open(1)
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // unreliableLog fails appends after a deletion, and changes entries that it reads.
@@ -154,10 +155,10 @@ func TestS22_ReceivedEntries(t *testing.T) {
 		}
 		changed := sound
 		changed.Data = []byte("round")
-		for _, level := range []uint32{fsm.LevelOfChecksums - 1, fsm.LevelOfChecksums} {
+		for _, level := range []uint32{feature.Checksums - 1, feature.Checksums} {
 			c := clustertest.Start(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FeatureLevel = level }})
 			n := c.WaitLeader()
-			for e, want := range map[*raft.Log]bool{&sound: true, &changed: false, &without: level < fsm.LevelOfChecksums} {
+			for e, want := range map[*raft.Log]bool{&sound: true, &changed: false, &without: level < feature.Checksums} {
 				if err := n.Inspect(e); (err == nil) != want {
 					t.Errorf("level %d, %+v: got %v, want accepted: %v", level, e, err, want)
 				}

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // TestT30_FeatureLevelWaitsForEveryMember: commands of a feature level may be proposed when all members support it.
@@ -84,7 +85,7 @@ func TestT30_ATooOldNodeStops(t *testing.T) {
 func TestAMemberHoldsTheFeatureLevel(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
-		const old = fsm.FeatureLevel - 1
+		const old = feature.Current - 1
 		level, hold := uint32(old), true
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			cfg.FeatureLevel, cfg.HoldFeatureLevel = level, hold && cfg.NodeID == "n1" && level > old
@@ -127,8 +128,8 @@ func TestANewClusterGetsItsLevelDespiteAHold(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.HoldFeatureLevel = true }})
 		leader := c.WaitLeader()
-		if h := leader.Health(); h.FeatureLevel != fsm.FeatureLevel || !slices.Contains(h.LevelHeldBy, leader.ID()) {
-			t.Errorf("got level %d, held by %v, want %d and that the hold is shown", h.FeatureLevel, h.LevelHeldBy, fsm.FeatureLevel)
+		if h := leader.Health(); h.FeatureLevel != feature.Current || !slices.Contains(h.LevelHeldBy, leader.ID()) {
+			t.Errorf("got level %d, held by %v, want %d and that the hold is shown", h.FeatureLevel, h.LevelHeldBy, feature.Current)
 		}
 	})
 }
@@ -137,7 +138,7 @@ func TestANewClusterGetsItsLevelDespiteAHold(t *testing.T) {
 func TestTheFeatureLevelWaitsForAMemberThatIsDown(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
-		const old = fsm.FeatureLevel - 1
+		const old = feature.Current - 1
 		level := uint32(old)
 		c := clustertest.Start(t, 5, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FeatureLevel = level }})
 		upgrade := func(ids ...string) {

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/health"
 )
 
@@ -160,8 +161,8 @@ func TestHealthDoesNotWaitForTheState(t *testing.T) {
 		go func() { reported <- n.Health() }()
 		select {
 		case h := <-reported:
-			if h.FeatureLevel != fsm.FeatureLevel {
-				t.Errorf("got level %d, want %d", h.FeatureLevel, fsm.FeatureLevel)
+			if h.FeatureLevel != feature.Current {
+				t.Errorf("got level %d, want %d", h.FeatureLevel, feature.Current)
 			}
 		case <-time.After(clustertest.Patience):
 			t.Error("Health waits for the state")

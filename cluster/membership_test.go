@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/simnet"
 )
@@ -279,7 +280,7 @@ func TestASecondNodeWithOneIDIsRefused(t *testing.T) {
 				stopped := make(chan error, 1)
 				second, err := cluster.Open(cluster.Config{
 					NodeID: first.ID(), PeerBind: "127.0.0.1:0", AskPeers: []string{leader.PeerAddr()}, PeerKeys: clustertest.PeerKeys,
-					APIAddr: "http://second.test", Version: "test", FeatureLevel: fsm.FeatureLevel, Network: c.Network.Host("second"),
+					APIAddr: "http://second.test", Version: "test", FeatureLevel: feature.Current, Network: c.Network.Host("second"),
 					Now: time.Now, Log: clustertest.Logger(t), State: fsm.New(), Fatal: func(err error) { stopped <- err },
 				})
 				if err != nil {
@@ -318,7 +319,7 @@ func TestDataOfANodeThatHasJustJoinedIsRefused(t *testing.T) {
 		c.Wait("the new member to get entries", func() bool { return added.AppliedIndex() > 0 })
 		c.Stop(added.ID())
 		n, err := cluster.Open(cluster.Config{
-			NodeID: "other", PeerBind: "127.0.0.1:0", Network: lonelyHost(), DataDir: c.Dir() + "/n2", FeatureLevel: fsm.FeatureLevel,
+			NodeID: "other", PeerBind: "127.0.0.1:0", Network: lonelyHost(), DataDir: c.Dir() + "/n2", FeatureLevel: feature.Current,
 			Now: time.Now, Log: clustertest.Logger(t), State: fsm.New(),
 		})
 		if err == nil {
@@ -341,7 +342,7 @@ func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 		c.Stop("n1")
 		open := func() (*cluster.Node, error) {
 			return cluster.Open(cluster.Config{
-				NodeID: "renamed", PeerBind: "127.0.0.1:0", Network: lonelyHost(), DataDir: dir, BootstrapExpect: 1, FeatureLevel: fsm.FeatureLevel,
+				NodeID: "renamed", PeerBind: "127.0.0.1:0", Network: lonelyHost(), DataDir: dir, BootstrapExpect: 1, FeatureLevel: feature.Current,
 				APIAddr: "http://renamed.test", Version: "test", Now: time.Now, Log: clustertest.Logger(t), State: fsm.New(),
 			})
 		}

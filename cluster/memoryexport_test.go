@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 type readerFunc func([]byte) (int, error)
@@ -18,7 +19,7 @@ func RestoreWithMemory(state, sent *fsm.State, m Memory) (meanwhile uint64, err 
 	if err := sent.Snapshot().Write(&snapshot); err != nil {
 		return 0, err
 	}
-	a := &adapter{state: state, clock: newLogClock(time.Now), awake: time.Now, understood: fsm.FeatureLevel, memory: func() Memory { return m }}
+	a := &adapter{state: state, clock: newLogClock(time.Now), awake: time.Now, understood: feature.Current, memory: func() Memory { return m }}
 	err = a.Restore(io.NopCloser(readerFunc(func(p []byte) (int, error) {
 		meanwhile = state.Applied()
 		return snapshot.Read(p)

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -113,7 +114,7 @@ func Open(cfg Config) (*Node, error) {
 		n.stores.KeepProgress(ctx, n.log, func() disk.Progress { return disk.Progress{Committed: n.history.committed(), Seen: n.disks.seen.all()} })
 	})
 	n.start(func(ctx context.Context) {
-		n.stores.KeepJournal(ctx, n.log, func() bool { return featureLevelOf(n.cfg.State) >= fsm.LevelOfJournals })
+		n.stores.KeepJournal(ctx, n.log, func() bool { return featureLevelOf(n.cfg.State) >= feature.Journals })
 	})
 	n.start(n.states.hash)
 	n.start((&leaderWatch{peers: n.peers, hasState: n.bootstrap.hasState, log: n.log}).run)

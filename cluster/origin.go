@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -149,7 +150,7 @@ func (d *dataOrigin) identify(ctx context.Context) {
 // grant a lock whose holder the recovery has forgotten.
 func (d *dataOrigin) recordRecovery(ctx context.Context) error {
 	have, own := d.stateIdentity(), d.admission.now().Origin
-	if have.Cluster == "" || own.Recovery == "" || own.Recovery == have.Recovery || featureLevelOf(d.state) < fsm.LevelOfLocks {
+	if have.Cluster == "" || own.Recovery == "" || own.Recovery == have.Recovery || featureLevelOf(d.state) < feature.Locks {
 		return nil
 	}
 	_, err := d.propose(ctx, &command.Identify{ClusterId: have.Cluster, RecoveryId: own.Recovery})

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // waitOrigins waits until all nodes have recorded to which cluster their data belongs, and returns its ID.
@@ -74,7 +75,7 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 			c.Network.Cut("alone", other)
 			c.Network.Cut(other, "alone")
 		}
-		alone, err := cluster.Open(cluster.Config{NodeID: id, PeerBind: c.Addr(id), DataDir: dir, BootstrapExpect: 1, FeatureLevel: fsm.FeatureLevel,
+		alone, err := cluster.Open(cluster.Config{NodeID: id, PeerBind: c.Addr(id), DataDir: dir, BootstrapExpect: 1, FeatureLevel: feature.Current,
 			Network: c.Network.Host("alone"), Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 		if err != nil {
 			t.Fatal(err)

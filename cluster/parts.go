@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/hclogger"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -84,7 +85,7 @@ func (n *Node) makeParts() error {
 
 // announceJump is clockSync.announceJump. Below their feature level there are no locks.
 func (n *Node) announceJump(ctx context.Context, to lease.Time) error {
-	if featureLevelOf(n.cfg.State) < fsm.LevelOfLocks {
+	if featureLevelOf(n.cfg.State) < feature.Locks {
 		return nil
 	}
 	_, err := n.proposer.propose(ctx, &command.AnnounceJump{To: int64(to)})

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/disk"
-	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // startRaft starts raft, with the checks of what it stores and receives.
@@ -64,7 +64,7 @@ func (n *Node) checkLostFiles() error {
 func (n *Node) verifyReceived(entries []*raft.Log) error {
 	for _, e := range entries {
 		err := disk.VerifyEntry(e)
-		if err == nil || errors.Is(err, disk.ErrNoChecksum) && featureLevelOf(n.cfg.State) < fsm.LevelOfChecksums {
+		if err == nil || errors.Is(err, disk.ErrNoChecksum) && featureLevelOf(n.cfg.State) < feature.Checksums {
 			continue
 		}
 		return fmt.Errorf("node %s has received a damaged entry: %w", n.cfg.NodeID, err)

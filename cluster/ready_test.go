@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // TestANewClusterHasItsLevelWhenItIsReady: the first request, and the first duty, which may create the root token, find every feature
@@ -18,10 +19,10 @@ func TestANewClusterHasItsLevelWhenItIsReady(t *testing.T) {
 		size   int
 		lowest uint32 // the level of n1
 	}{
-		"one node":        {1, fsm.FeatureLevel},
-		"three nodes":     {3, fsm.FeatureLevel},
-		"five nodes":      {5, fsm.FeatureLevel},
-		"one lower level": {3, fsm.FeatureLevel - 1},
+		"one node":        {1, feature.Current},
+		"three nodes":     {3, feature.Current},
+		"five nodes":      {5, feature.Current},
+		"one lower level": {3, feature.Current - 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -75,7 +76,7 @@ func TestANewClusterIsReadyWithoutAMemberThatIsDown(t *testing.T) {
 			t.Errorf("the next leader was ready after %v, want at most 100 ms", took)
 		}
 		c.Heal()
-		c.Wait("the level", func() bool { return seen(next, (*fsm.View).FeatureLevel) == fsm.FeatureLevel })
+		c.Wait("the level", func() bool { return seen(next, (*fsm.View).FeatureLevel) == feature.Current })
 	})
 }
 
@@ -87,8 +88,8 @@ func TestANewClusterAsksASlowMemberAgain(t *testing.T) {
 		c.Wait("an election", func() bool { return c.Node("n1").IsLeader() || c.Node("n2").IsLeader() })
 		c.Isolate("n3")
 		time.AfterFunc(1500*time.Millisecond, c.Heal)
-		if got := seen(c.WaitLeader(), (*fsm.View).FeatureLevel); got != fsm.FeatureLevel {
-			t.Errorf("ready at level %d, want %d", got, fsm.FeatureLevel)
+		if got := seen(c.WaitLeader(), (*fsm.View).FeatureLevel); got != feature.Current {
+			t.Errorf("ready at level %d, want %d", got, feature.Current)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/snapshot"
 )
@@ -66,7 +67,7 @@ func (r *restore) run(ctx context.Context, state *fsm.State, plan snapshot.Resto
 		return err // otherwise some members would have to stop
 	}
 	// A new cluster is about to reach the level at which a restore remembers where it came from. Only an older member prevents that.
-	if r.understood < fsm.LevelOfDrills || r.awaitLevel(ctx, fsm.LevelOfDrills) != nil {
+	if r.understood < feature.Drills || r.awaitLevel(ctx, feature.Drills) != nil {
 		plan.Previous = ""
 	}
 	order := &restoreOrder{state: state, plan: plan, wanted: ctx.Err, done: make(chan error, 1)}

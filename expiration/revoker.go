@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
@@ -158,7 +159,7 @@ func (a *attempt) fail(ctx context.Context, cause error) {
 		retryAfter = 0
 	}
 	waiting := backend.IsWaiting(cause)
-	a.State.Read(func(v *fsm.View) { waiting = waiting && v.FeatureLevel() >= fsm.LevelOfLockWaits })
+	a.State.Read(func(v *fsm.View) { waiting = waiting && v.FeatureLevel() >= feature.LockWaits })
 	res, err := a.record(ctx, &command.Fail{Id: a.lease.ID, Claim: a.lease.Ending.Claim, Error: lease.CauseText(cause),
 		RetryAfter: int64(retryAfter), Permanent: backend.IsPermanent(cause) && !a.retryAtOnce, Waiting: waiting})
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/expiration"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -50,7 +50,7 @@ func TestWaitingMakesNoLeaseIrrevocable(t *testing.T) {
 		failures.Add(1)
 		return errors.New("down")
 	}
-	waitingRig(t, fsm.LevelOfLockWaits, answer, func(r *rig, id string) {
+	waitingRig(t, feature.LockWaits, answer, func(r *rig, id string) {
 		time.Sleep(3 * time.Hour)
 		if l := r.lease(id); l.Status != lease.Revoking || l.Ending.Attempts < 30 || l.Ending.Error != "a table is locked" {
 			r.t.Errorf("got %s with %+v, want a lease that is tried often and says why it waits", l.Status, l.Ending)
@@ -70,14 +70,14 @@ func TestWaitingMakesNoLeaseIrrevocable(t *testing.T) {
 
 func TestAnIrrevocableLeaseThatOnlyWaitsIsTriedSoon(t *testing.T) {
 	answers := []error{backend.Permanent(errors.New("no owner")), errLocked, nil}
-	waitingRig(t, fsm.LevelOfLockWaits, func(attempt int) error { return answers[attempt-1] }, func(r *rig, id string) {
+	waitingRig(t, feature.LockWaits, func(attempt int) error { return answers[attempt-1] }, func(r *rig, id string) {
 		r.waitGone(id, lease.IrrevocableRetry+10*time.Minute)
 	})
 }
 
 // Members of an earlier level would count the attempt, so the leader does too.
 func TestWaitingCountsBelowItsFeatureLevel(t *testing.T) {
-	waitingRig(t, fsm.LevelOfLockWaits-1, func(int) error { return errLocked }, func(r *rig, id string) {
+	waitingRig(t, feature.LockWaits-1, func(int) error { return errLocked }, func(r *rig, id string) {
 		time.Sleep(30 * time.Minute)
 		_, fails := proposed[*command.Fail](r)
 		if l := r.lease(id); l.Status != lease.Irrevocable || fails[0].Waiting {

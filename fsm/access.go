@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/leasehold/leasehold/fsm/command"
+import (
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
+)
 
 func (c *core) applyPutAudit(r *Result, m *command.PutAudit) {
 	var added bool
@@ -24,7 +27,7 @@ func (s *State) AuditChanges() uint64 { return s.audits.Load() }
 func (c *core) applyPutPolicy(r *Result, m *command.PutPolicy) {
 	if r.Err = c.mounts.CheckOpen(m.Namespace); r.Err == nil {
 		p := &Policy{Namespace: m.Namespace, Name: m.Name, Text: m.Text, Version: c.seq}
-		if c.level >= LevelOfTemplates {
+		if c.level >= feature.Templates {
 			p.AllowSlashes, p.AllowWildcards = m.Templates.GetAllowSlashes(), m.Templates.GetAllowWildcards()
 		}
 		c.policies.Put(p)

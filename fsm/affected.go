@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -34,7 +35,7 @@ func (c *core) checkAtMost(namespace string, k *lease.Criteria, limit int) *leas
 // are decides about a command, so it does not use the plan of a search, which is free to differ between nodes.
 func (c *core) eachCandidate(namespace string, k *lease.Criteria, fn func(*lease.Lease) bool) {
 	q := &searching{c: c, Search: Search{Namespace: namespace, Criteria: *k}}
-	if c.level < levelOfExactIndexes {
+	if c.level < feature.ExactIndexes {
 		prefix, _ := q.pathWith(c.leases.RememberedPath(k.MountID, k.Role))
 		q.below(prefix)(fn)
 		return

@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -100,7 +101,7 @@ func (c *core) applyReserve(r *Result, m *command.Reserve) {
 	c.leases.Insert(l)
 	c.notePressures(r)
 	c.keys.Remember(m.Grant.Idempotency, l.ID, c.now)
-	if c.level >= levelOfCreators {
+	if c.level >= feature.Creators {
 		c.keys.AddCreator(l, m.Grant.Idempotency)
 	}
 	r.Lease = l

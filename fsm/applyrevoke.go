@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -124,7 +125,7 @@ func (c *core) end(rec *leases.Record, cause lease.Cause, job uint64, force bool
 // intent may still be at work. A target that is asked too early reports that there is nothing to destroy, and a credential that
 // is created afterwards would stay for ever. So an intent waits until its creator abandons it, or until its deadline (S8, S12).
 func (c *core) firstAttempt(l *lease.Lease, cause lease.Cause) lease.Time {
-	if l.Status == lease.Pending && cause != lease.CauseAbandoned && c.level >= levelOfWaiting {
+	if l.Status == lease.Pending && cause != lease.CauseAbandoned && c.level >= feature.WaitingIntents {
 		return max(l.ExpireTime, c.now)
 	}
 	return c.now
@@ -146,7 +147,7 @@ func (c *core) retryNow(rec *leases.Record, cause lease.Cause, job uint64, force
 	}
 	switch {
 	case job == 0 || e.CountedBy(job):
-	case e.Job != 0 && c.level >= levelOfOneJob:
+	case e.Job != 0 && c.level >= feature.OneJob:
 		e.OtherJobs = append(slices.Clone(e.OtherJobs), job)
 	default:
 		c.jobs.Leave(&e, job, c.now)
@@ -228,7 +229,7 @@ func (c *core) applyFail(r *Result, m *command.Fail) {
 	if mount, ok := c.mounts.Get(l.MountID); ok {
 		quick = mount.Config.WithDefaults().RevokeAttempts
 	}
-	if m.Waiting && c.level >= LevelOfLockWaits {
+	if m.Waiting && c.level >= feature.LockWaits {
 		e.Waits++
 	} else if l.Status == lease.Irrevocable || m.Permanent || e.Attempts-int(e.Waits) >= quick {
 		if l.Status != lease.Irrevocable && !m.Permanent {
@@ -241,7 +242,7 @@ func (c *core) applyFail(r *Result, m *command.Fail) {
 	l.Ending = &e
 	c.jobs.CountFailure(&l, c.now)
 	event := journal.RevokeFailed
-	if l.Status == lease.Irrevocable && rec.Lease.Status != lease.Irrevocable && c.level >= levelOfIrrevocableEvents {
+	if l.Status == lease.Irrevocable && rec.Lease.Status != lease.Irrevocable && c.level >= feature.IrrevocableEvents {
 		event = journal.Irrevocable
 	}
 	c.replace(rec, &l)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -43,7 +44,7 @@ func newMillion(b *testing.B) *world {
 	buildMillion.Do(func() {
 		before := heap()
 		theMillion = newWorld(b)
-		theMillion.must(&command.SetFeatureLevel{Level: fsm.FeatureLevel})
+		theMillion.must(&command.SetFeatureLevel{Level: feature.Current})
 		fill(theMillion, million)
 		theMillion.log = nil
 		perLease = float64(heap()-before) / million
@@ -107,7 +108,7 @@ func processorTime() time.Duration {
 
 func BenchmarkIssue(b *testing.B) {
 	w := newWorld(b)
-	w.must(&command.SetFeatureLevel{Level: fsm.FeatureLevel})
+	w.must(&command.SetFeatureLevel{Level: feature.Current})
 	benchApply(b, w, func(i int) fsm.Command {
 		return &command.Issue{Grant: grant(fmt.Sprintf("locks/b/%012d", i), rootHash, time.Hour)}
 	})
@@ -138,7 +139,7 @@ func BenchmarkRevokeAmongManyPlain(b *testing.B) {
 // BenchmarkSweep: the largest step of a job over plain leases, which is the longest time for which one entry delays the others.
 func BenchmarkSweep(b *testing.B) {
 	w := newWorld(b)
-	w.must(&command.SetFeatureLevel{Level: fsm.FeatureLevel})
+	w.must(&command.SetFeatureLevel{Level: feature.Current})
 	n := b.N * fsm.MaxSweep
 	for i := 0; i < n; i += fsm.MaxSweep {
 		var cmds []fsm.Command

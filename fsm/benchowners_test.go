@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // benchAccounts is the number of display names and of roles' logins in the benchmarks of searches.
@@ -59,7 +60,7 @@ func (o *ownersWorld) get(b *testing.B, make func(w *world, i int) fsm.Command) 
 	o.build.Do(func() {
 		before := heap()
 		o.w = newWorld(b)
-		o.w.must(mountCommand(loginMount, "", "auth/up/", "login"), &command.SetFeatureLevel{Level: fsm.FeatureLevel})
+		o.w.must(mountCommand(loginMount, "", "auth/up/", "login"), &command.SetFeatureLevel{Level: feature.Current})
 		for i := range benchAccounts {
 			o.w.must(benchLogin(fmt.Sprintf("t%d", i), i))
 		}

@@ -17,7 +17,7 @@ func SizeOf(cmd Command) int { return proto.Size(cmd) }
 // commandType is one row of the table of commands.
 type commandType struct {
 	number byte   // in the log: never reused, and its meaning never changes
-	level  uint32 // the feature level that introduced it; see FeatureLevel
+	level  uint32 // the feature level that introduced it; see package feature
 	new    func() Command
 	apply  func(c *core, r *Result, cmd Command)
 }

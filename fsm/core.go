@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/table/policies"
 	"github.com/leasehold/leasehold/fsm/table/quotas"
 	"github.com/leasehold/leasehold/fsm/table/tokens"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -68,7 +69,7 @@ func newCore(host *State) *core {
 	c.entries, c.audits, c.locks = entries.New(&c.sealed), audits.New(&c.sealed), locks.New(&c.sealed)
 	c.leases = leases.New(leases.Lookups{
 		Token: c.tokens.Get, Mount: c.mounts.Get, Requester: c.requester, LoginNamespace: c.mounts.LoginNamespace,
-		RemembersPaths: func() bool { return c.level < levelOfExactIndexes },
+		RemembersPaths: func() bool { return c.level < feature.ExactIndexes },
 	}, &c.sealed)
 	c.recordTypes = c.listRecordTypes()
 	return c

@@ -6,6 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -84,7 +85,7 @@ func (c *core) applyAbandon(r *Result, m *command.Abandon) {
 	c.keys.CreatorDone(rec.Lease, c.now)
 	r.Lease = rec.Lease
 	// Only the first creator has the lease's own number as its fence, so no other has been at the target.
-	if m.NothingCreated && c.level >= LevelOfNothingCreated && pending && !m.Open && m.Fence == rec.Lease.Seq {
+	if m.NothingCreated && c.level >= feature.NothingCreated && pending && !m.Open && m.Fence == rec.Lease.Seq {
 		c.removeRevoked(rec, journal.Revoked, "")
 	}
 }
@@ -114,7 +115,7 @@ func (c *core) waitForCreators(rec *leases.Record) bool {
 // leaseOfKey returns the lease that the key's first call created, or nil if the key is new or missing. It clears the fields of k
 // that the cluster's level does not have.
 func (c *core) leaseOfKey(k *command.Idempotency) (*lease.Lease, *lease.Error) {
-	if k != nil && c.level < LevelOfShortLivedKeys {
+	if k != nil && c.level < feature.ShortLivedKeys {
 		k.Ttl, k.Attempt = 0, 0
 	}
 	id, err := c.keys.Attempt(k, c.now)

@@ -30,7 +30,7 @@
 //
 // # Order
 //
-// Each command has one row in commands.go with its number, feature level and function. The levels are listed in feature.go.
+// Each command has one row in commands.go with its number, feature level and function. The levels are listed in package feature.
 //
 // Every command gets a sequence number, independent of the entry that contains it, so two commands in the same entry also have an
 // order. A revocation job covers what is older than the command that opened it. Closing a namespace or disabling a mount also

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/quotas"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -36,7 +37,7 @@ func (c *core) naiveUse(q *Quota, now lease.Time) (n int) {
 		in := c.naivelyIn(q, l.Namespace)
 		// Only logins with a role are followed into other namespaces. The API refuses such a quota without one.
 		// The root namespace is below none, although histories also give its leases to tokens of other namespaces.
-		if t := c.tokens.Get(l.Owner); t != nil && ofLogins && role != "" && c.level >= levelOfNames && l.Namespace != "" {
+		if t := c.tokens.Get(l.Owner); t != nil && ofLogins && role != "" && c.level >= feature.Names && l.Namespace != "" {
 			in = c.mounts.LoginNamespace(t) == q.Namespace
 		}
 		byStatus := l.Ending == nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -50,7 +51,7 @@ func (c *core) openJob(sel lease.Selector, cause lease.Cause, force bool) *lease
 // needs a new job. A token ends only once, and tidy jobs skip leases that have ended. A paused job would hold back the leases that
 // were issued below its prefix since.
 func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease.Job {
-	if c.level < levelOfOneJob {
+	if c.level < feature.OneJob {
 		return nil
 	}
 	var ids []uint64
@@ -68,7 +69,7 @@ func (c *core) openFor(sel lease.Selector, cause lease.Cause, force bool) *lease
 	}
 	for _, id := range slices.Backward(ids) {
 		j := c.jobs.Edit(id)
-		if j == nil || j.Paused && sel.Kind == lease.SelectPrefix && c.level >= levelOfFirmPauses {
+		if j == nil || j.Paused && sel.Kind == lease.SelectPrefix && c.level >= feature.FirmPauses {
 			continue
 		}
 		if j.State != lease.JobFinished && j.Cause == cause && j.Force == force {

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -71,7 +72,7 @@ func (j *journals) keepHistory(m *command.KeepHistory) *lease.Error {
 
 // note records in the journal of events what happened to a lease.
 func (c *core) note(kind journal.Kind, l *lease.Lease) {
-	if c.level < LevelOfRequesters {
+	if c.level < feature.Requesters {
 		return
 	}
 	rec := c.describe(l)
@@ -92,7 +93,7 @@ func (c *core) noteEvent(rec *journal.Record) {
 // noteGone records that a lease is gone, with everything that is known about it. Leases with a target have ended before; the
 // others end now, by cause.
 func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind, warning string) {
-	if c.level < LevelOfRequesters {
+	if c.level < feature.Requesters {
 		return
 	}
 	rec := c.describe(l)
@@ -100,7 +101,7 @@ func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind, wa
 	if l.Ending == nil {
 		rec.Cause, rec.Ended = cause, c.now
 	}
-	if warning != "" && c.level >= levelOfWarnings {
+	if warning != "" && c.level >= feature.Warnings {
 		rec.Error, rec.Warned = warning, true
 	}
 	c.noteEvent(&rec)
@@ -109,7 +110,7 @@ func (c *core) noteGone(l *lease.Lease, cause lease.Cause, kind journal.Kind, wa
 
 // noteMount records that a mount was frozen or thawed.
 func (c *core) noteMount(kind journal.Kind, m *lease.Mount, reason string) {
-	if c.level >= LevelOfRequesters {
+	if c.level >= feature.Requesters {
 		c.noteEvent(&journal.Record{Seq: c.seq, Time: c.now, Kind: kind, ID: m.Path, Namespace: m.Namespace, Mount: m.Path, Error: reason})
 	}
 }

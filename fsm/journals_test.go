@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -53,7 +54,7 @@ func (w *world) claimed(id string) uint64 {
 
 func TestJournalsTellWhatBecameOfLeases(t *testing.T) {
 	w := newWorld(t)
-	w.must(&command.SetFeatureLevel{Level: fsm.FeatureLevel})
+	w.must(&command.SetFeatureLevel{Level: feature.Current})
 	w.token("app", "", time.Hour)
 	w.issue("locks/a", "app", time.Hour)
 	w.target("db/b", "app", time.Minute)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -27,7 +28,7 @@ func (c *core) grantTTL(l *lease.Lease, issued lease.Time, want time.Duration) (
 
 // sourceWith returns the Source that l has under the limits that a renewal brings, if it brings any.
 func (c *core) sourceWith(l *lease.Lease, role *command.RoleLimits) *lease.Source {
-	if role == nil || c.level < LevelOfRoleLimits {
+	if role == nil || c.level < feature.RoleLimits {
 		return l.Source
 	}
 	next := *l.Source

@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // A member of an earlier level does not know the field, so it must have no effect until all do.
 func TestTheLimitsOfARoleWaitForTheirLevel(t *testing.T) {
-	for level, want := range map[uint32]time.Duration{fsm.LevelOfRoleLimits - 1: 10 * time.Minute, fsm.LevelOfRoleLimits: time.Minute} {
+	for level, want := range map[uint32]time.Duration{feature.RoleLimits - 1: 10 * time.Minute, feature.RoleLimits: time.Minute} {
 		w := newWorld(t)
 		w.must(&command.SetFeatureLevel{Level: level})
 		w.target("db/creds/app/1", rootHash, time.Hour)
@@ -30,7 +30,7 @@ func TestTheLimitsOfARoleWaitForTheirLevel(t *testing.T) {
 
 func TestLeasesUnderChangedLimitsShareThem(t *testing.T) {
 	w := newWorld(t)
-	w.must(&command.SetFeatureLevel{Level: fsm.LevelOfRoleLimits})
+	w.must(&command.SetFeatureLevel{Level: feature.RoleLimits})
 	ids := []string{"db/creds/app/1", "db/creds/app/2"}
 	for _, id := range ids {
 		w.target(id, rootHash, time.Hour)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -72,7 +73,7 @@ func TestS28_LocksFollowTheirModel(t *testing.T) {
 	for seed := range uint64(30) {
 		chance := rand.New(rand.NewPCG(seed, 28))
 		w, m := newWorld(t), &lockModel{limit: 1 + chance.IntN(3)}
-		w.must(&command.SetFeatureLevel{Level: fsm.LevelOfLocks}, lockMountCommand())
+		w.must(&command.SetFeatureLevel{Level: feature.Locks}, lockMountCommand())
 		tokens, highest := map[string]uint64{}, uint64(0)
 		for step := range 150 {
 			w.advance(time.Duration(chance.IntN(4)*chance.IntN(4)) * time.Second)

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table"
 	"github.com/leasehold/leasehold/fsm/table/locks"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -130,7 +131,7 @@ func (c *core) locksBelow(prefix string) (found []locks.Lock) {
 
 // forgetLocks follows a restore or a recovery, which may have lost grants, renewals and releases. known is the state from before.
 func (c *core) forgetLocks(known *core) {
-	if c.level < LevelOfLocks {
+	if c.level < feature.Locks {
 		return
 	}
 	c.locks.Forget(c.now, &known.locks)

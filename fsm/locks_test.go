@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -40,7 +41,7 @@ func release(id, caller string) *command.Revoke {
 // lockWorld returns a world in which the token t holds mutex/a with the lease a/1.
 func lockWorld(t *testing.T) *world {
 	w := newWorld(t)
-	w.must(&command.SetFeatureLevel{Level: fsm.LevelOfLocks}, &command.Identify{ClusterId: "c1"}, lockMountCommand())
+	w.must(&command.SetFeatureLevel{Level: feature.Locks}, &command.Identify{ClusterId: "c1"}, lockMountCommand())
 	w.token("t", "", 48*time.Hour)
 	w.must(acquire("a/1", "t", 0))
 	return w

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table/mounts"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -24,7 +25,7 @@ func (c *core) applyEnableMount(r *Result, m *command.EnableMount) {
 
 // keepEntries protects what a new mount, which may be nil, will store from the clean-up after an earlier one with its UUID.
 func (c *core) keepEntries(m *lease.Mount) {
-	if m != nil && c.level >= levelOfExactIndexes {
+	if m != nil && c.level >= feature.ExactIndexes {
 		c.entries.KeepMount(m.ID)
 	}
 }

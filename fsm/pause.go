@@ -6,6 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -69,7 +70,7 @@ func (c *core) pausedBy(l *lease.Lease) *lease.Job {
 	if !c.jobs.AnyPaused() || l.Kind != lease.Target {
 		return nil
 	}
-	if c.level < levelOfFirmPauses {
+	if c.level < feature.FirmPauses {
 		return c.jobs.PausedByAll(l.Ending)
 	}
 	var paused *lease.Job

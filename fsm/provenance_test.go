@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // clusterWorld returns a cluster with an ID of its own and one member.
@@ -100,7 +101,7 @@ func TestARepeatedRestoreRemembersAClusterWithoutAnIdentity(t *testing.T) {
 }
 
 func TestARestoreRemembersTheOtherClusterFromItsLevelOn(t *testing.T) {
-	for level, want := range map[uint32]bool{fsm.LevelOfDrills - 1: false, fsm.LevelOfDrills: true} {
+	for level, want := range map[uint32]bool{feature.Drills - 1: false, feature.Drills: true} {
 		w := clusterWorld(t, "b", level)
 		w.mustRestore(w.restore, snapshotOf(t, clusterWorld(t, "a", 7).s), "r1")
 		w.mustRestore(w.restore, snapshotOf(t, w.s), "r2") // a snapshot of the held state forgets nothing

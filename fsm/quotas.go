@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table/mounts"
 	"github.com/leasehold/leasehold/fsm/table/quotas"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -102,7 +103,7 @@ func anyQuota(*Quota) bool { return true }
 // foldsNames reports whether the quotas of a mount hold for a name however they spell it.
 func (c *core) foldsNames(mountID string) bool {
 	m, ok := c.mounts.Get(mountID)
-	return ok && c.level >= levelOfNames && lease.FoldsNames(m.Path)
+	return ok && c.level >= feature.Names && lease.FoldsNames(m.Path)
 }
 
 // quotaOfPath returns the most specific quota for the path of a lease: a path below its mount, the mount, its namespace, an
@@ -146,7 +147,7 @@ func (c *core) quotaOfHolder(l *lease.Lease, owner *lease.Token) *Quota {
 		return nil
 	}
 	home := l.Namespace
-	if c.level >= levelOfNames {
+	if c.level >= feature.Names {
 		home = c.mounts.LoginNamespace(owner)
 	}
 	at := quotas.Place{Namespace: home, MountID: c.mounts.IDAt(home, login.Auth), Role: login.Role}
@@ -166,7 +167,7 @@ func (c *core) used(q *Quota, now lease.Time, enough int) int {
 		return c.usedInNamespaces(q, now, enough)
 	case q.IncludeSecrets:
 		living, guests := c.leases.LivingOfLogin(q.Namespace, lease.Login{Auth: m.Path, Role: role})
-		if c.level < levelOfNames {
+		if c.level < feature.Names {
 			return living
 		}
 		return living + guests

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -198,7 +199,7 @@ func (c *core) applyCommitRestore(r *Result, m *command.CommitRestore) {
 	if r.Err = ready.err; r.Err != nil {
 		return
 	}
-	if c.level >= LevelOfDrills {
+	if c.level >= feature.Drills {
 		if r.Err = ready.core.checkDrill(c, m.Drill); r.Err != nil {
 			return
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -47,7 +48,7 @@ var historyCommands = []struct {
 	{always, 2, func(*history) fsm.Command { return &command.Tick{} }},
 	{always, 2, func(h *history) fsm.Command { return &command.Epoch{Term: h.epoch() + h.Uint64N(2)} }},
 	{always, 4, func(h *history) fsm.Command {
-		return &command.SetFeatureLevel{Level: min(h.v.FeatureLevel()+h.Uint32N(4), fsm.FeatureLevel)}
+		return &command.SetFeatureLevel{Level: min(h.v.FeatureLevel()+h.Uint32N(4), feature.Current)}
 	}},
 	{always, 6, func(h *history) fsm.Command {
 		return &command.ReleaseHold{Restore: oneOf(h, "", h.v.Lineage(), "other")}

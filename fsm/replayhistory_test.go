@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 )
@@ -42,9 +43,9 @@ func newHistory(t *testing.T, chance *rand.Rand, s *fsm.State) *history {
 		sum += row.weight * max(factors[row.topic], row.topic.least())
 		h.weights = append(h.weights, sum)
 	}
-	level := uint32(fsm.FeatureLevel)
+	level := uint32(feature.Current)
 	if h.IntN(3) == 0 {
-		level = 1 + h.Uint32N(fsm.FeatureLevel)
+		level = 1 + h.Uint32N(feature.Current)
 	}
 	h.planned = [][]fsm.Command{{initCommand(), &command.Epoch{Term: 1}, &command.SetFeatureLevel{Level: level},
 		mountCommand(plainMount, "", "locks/", "lease"), mountCommand(targetMnt, "", "db/", "fake"),
@@ -267,7 +268,7 @@ func (h *history) createToken() fsm.Command {
 	t.Policies, t.BoundCidrs = oneOf(h, nil, []string{"a"}, []string{"a", "b"}), oneOf(h, nil, []string{"10.0.0.0/8"})
 	if m.Type == "token" {
 		cmd.MountId, t.Parent = "", oneOf(h, "", rootHash, h.token(), h.token())
-	} else if h.v.FeatureLevel() >= fsm.LevelOfTemplates {
+	} else if h.v.FeatureLevel() >= feature.Templates {
 		t.Identity = &command.TokenIdentity{MountId: m.ID, Name: t.DisplayName, Meta: []*command.Pair{{Key: "role", Value: role}}}
 	}
 	return cmd

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -12,7 +13,7 @@ import (
 // created without a login have nothing to pass on.
 func (c *core) inheritedLogin(parentHash string) *lease.Login {
 	parent := c.tokens.Get(parentHash)
-	if parent == nil || c.level < LevelOfRequesters {
+	if parent == nil || c.level < feature.Requesters {
 		return nil
 	}
 	if parent.Login != nil {
@@ -51,7 +52,7 @@ func (c *core) requester(l *lease.Lease) lease.Requester {
 // rememberRequester returns what has to be stored with a lease that ends, because its token may be gone before it. Leases of one
 // token share the value.
 func (c *core) rememberRequester(l *lease.Lease) *lease.Requester {
-	if c.level < LevelOfRequesters || c.tokens.Get(l.Owner) == nil {
+	if c.level < feature.Requesters || c.tokens.Get(l.Owner) == nil {
 		return nil
 	}
 	return c.leases.SharedRequester(l)
@@ -60,7 +61,7 @@ func (c *core) rememberRequester(l *lease.Lease) *lease.Requester {
 // addressOf returns the client's address in the form in which leases keep it.
 func (c *core) addressOf(raw []byte, owner *lease.Token) *netip.Addr {
 	address, ok := netip.AddrFromSlice(raw)
-	if !ok || c.level < LevelOfRequesters {
+	if !ok || c.level < feature.Requesters {
 		return nil
 	}
 	return c.leases.SharedAddress(address.Unmap(), owner)
@@ -77,7 +78,7 @@ func (v *View) Requester(l *lease.Lease) lease.Origin {
 
 // inheritLogin gives a new token the login of its parent.
 func (c *core) inheritLogin(t *lease.Token) {
-	if t.Login, t.LoginAbove = c.inheritedLogin(t.Parent), 0; t.Login == nil || c.level < levelOfNames {
+	if t.Login, t.LoginAbove = c.inheritedLogin(t.Parent), 0; t.Login == nil || c.level < feature.Names {
 		return
 	}
 	own, _ := c.mounts.Namespace(t.Namespace)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -269,7 +270,7 @@ func selfMatches(l *lease.Lease, k *lease.Criteria) bool {
 
 // homeOf returns the namespace of the login that a lease is counted for.
 func (c *core) homeOf(r *leases.Record) string {
-	if home, guest := c.leases.Home(r); guest && c.level >= levelOfNames {
+	if home, guest := c.leases.Home(r); guest && c.level >= feature.Names {
 		return home
 	}
 	return r.Lease.Namespace

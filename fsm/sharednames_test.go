@@ -7,13 +7,14 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // TestLoginsShareNames: what the tokens of one account have in common is in memory once, also after a restart. Pods log in so often
 // that it would be a large part of the state.
 func TestLoginsShareNames(t *testing.T) {
 	w := newWorld(t)
-	w.must(mountCommand(loginMount, "", "auth/up/", "login"), &command.SetFeatureLevel{Level: fsm.FeatureLevel})
+	w.must(mountCommand(loginMount, "", "auth/up/", "login"), &command.SetFeatureLevel{Level: feature.Current})
 	for _, hash := range []string{"one", "two"} {
 		cmd := loginToken(hash, "", loginMount, "auth/up/login", time.Hour)
 		cmd.Token.DisplayName, cmd.Token.Role = "up-ann", "builders"

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/table/jobs"
 	"github.com/leasehold/leasehold/fsm/table/leases"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -22,7 +23,7 @@ type sweep struct {
 func (s *sweep) run() {
 	for s.budget > 0 {
 		// A new round begins with what has ended before. It would otherwise get the rest of the tree a second time.
-		if s.j.TokenRoot != "" && !(s.j.Unmatched && s.c.level >= levelOfEvenPace) {
+		if s.j.TokenRoot != "" && !(s.j.Unmatched && s.c.level >= feature.EvenPace) {
 			s.tree()
 			continue
 		}
@@ -125,14 +126,14 @@ func (s *sweep) bounds() (prefix, mountID, namespace string, ok bool) {
 	return strings.TrimSuffix(m.Path, "/"), m.ID, m.Namespace, true
 }
 
-// end ends one lease. All jobs that cover it count it. Before levelOfOneJob, only the newest job did, and older ones wait for
+// end ends one lease. All jobs that cover it count it. Before feature.OneJob, only the newest job did, and older ones wait for
 // that job.
 func (s *sweep) end(rec *leases.Record) {
 	l, job := rec.Lease, s.j.ID
 	s.ended++
 	switch e := l.Ending; {
 	case e != nil && e.CountedBy(job): // already
-	case e != nil && e.Job > job && s.c.level < levelOfOneJob:
+	case e != nil && e.Job > job && s.c.level < feature.OneJob:
 		s.c.jobs.WaitFor(s.j, e.Job)
 		job = e.Job
 	default:
@@ -223,7 +224,7 @@ func nextRound(j *lease.Job) { j.Round, j.Unmatched, j.Cursor = j.RepeatedBy, tr
 
 // unmatched retries the next leases, in order of IDs, that the job counts and that the rest of the round will not find.
 func (s *sweep) unmatched() bool {
-	sel, once := s.j.Selector, s.c.level >= levelOfEvenPace
+	sel, once := s.j.Selector, s.c.level >= feature.EvenPace
 	var found []string
 	s.c.jobs.EachUnmatched(s.j.ID, s.j.Cursor, func(id string) bool {
 		if l := s.c.leases.Get(id).Lease; id != s.j.Cursor && (once || jobs.Misses(sel, l) || jobs.IsSuspended(l)) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 const podMount = "m-pods"
@@ -36,7 +37,7 @@ func (w *world) templatesAndLogins() {
 
 func TestOnlyLoginsBringValuesAndSnapshotsKeepThem(t *testing.T) {
 	w := newWorld(t)
-	w.must(&command.SetFeatureLevel{Level: fsm.LevelOfTemplates})
+	w.must(&command.SetFeatureLevel{Level: feature.Templates})
 	w.templatesAndLogins()
 	for _, when := range []string{"from the log", "from a snapshot"} {
 		w.s.Read(func(v *fsm.View) {
@@ -84,7 +85,7 @@ func BenchmarkIdentityMemory(b *testing.B) {
 	uid := func(i int) string { return fmt.Sprintf("%08d-7d1c-4a55-9b0e-3f6a2c8e41d7", i) }
 	heap := func(name func(int) string) float64 {
 		w := newWorld(b)
-		w.must(&command.SetFeatureLevel{Level: fsm.LevelOfTemplates}, mountCommand(podMount, "", "auth/pods/", "login"))
+		w.must(&command.SetFeatureLevel{Level: feature.Templates}, mountCommand(podMount, "", "auth/pods/", "login"))
 		for i := range logins {
 			cmd := loginToken(fmt.Sprint(i), "", podMount, "auth/pods/login", time.Hour)
 			cmd.Token.Meta = []*command.Pair{{Key: "role", Value: "app"}, {Key: "service_account_name", Value: fmt.Sprint("app-", i)},

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -9,7 +10,7 @@ import (
 // returns the same job. The job covers nothing, so a lease that it has not reached yet has not ended.
 func (c *core) applyOpenTidy(r *Result, m *command.OpenTidy) {
 	id := c.jobs.NewestTidy()
-	if c.level < levelOfExactIndexes {
+	if c.level < feature.ExactIndexes {
 		id = c.jobs.LastTidy()
 	}
 	if id != 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/fsm/table/tokens"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -64,7 +65,7 @@ func (c *core) applyCreateToken(r *Result, m *command.CreateToken) {
 // of its parent, whatever its creator sent.
 func (c *core) identityOf(t *lease.Token, mountID string) *lease.Identity {
 	switch parent := c.tokens.Get(t.Parent); {
-	case c.level < LevelOfTemplates, t.Wrapping():
+	case c.level < feature.Templates, t.Wrapping():
 	case parent != nil:
 		return parent.Identity
 	case mountID != "" && t.Identity != nil && t.Identity.MountID() == mountID:

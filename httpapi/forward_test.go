@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/tokens"
@@ -34,7 +35,7 @@ type pair struct {
 func newPair(t *testing.T) *pair {
 	p := &pair{rig: newRig(t), replica: fsm.New()}
 	for _, id := range []string{"n1", "n2", "n3"} { // all others are taken for older ones
-		if _, err := p.Proposer.Propose(t.Context(), &command.PutNode{Id: id, FeatureLevel: fsm.FeatureLevel}); err != nil {
+		if _, err := p.Proposer.Propose(t.Context(), &command.PutNode{Id: id, FeatureLevel: feature.Current}); err != nil {
 			t.Fatal(err)
 		}
 	}

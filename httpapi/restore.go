@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/snapshot"
 )
@@ -92,7 +93,7 @@ func (h *snapshotHandlers) restore(c *call, kind restoreKind) (warnings []string
 		return nil, err
 	}
 	h.state.Read(func(v *fsm.View) {
-		if foreign && v.FeatureLevel() < fsm.LevelOfDrills {
+		if foreign && v.FeatureLevel() < feature.Drills {
 			warnings = append(warnings, "a member of this cluster runs an earlier release, so nothing checks whether the cluster "+
 				"that the snapshot came from still runs: stop it before you release the hold, or its credentials are destroyed")
 		}

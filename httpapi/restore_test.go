@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/snapshot"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -57,7 +57,7 @@ func TestARestoreThatWasNotDoneDisplacesNoSavedState(t *testing.T) {
 
 func TestARestoreSaysWhenNothingGuardsTheOtherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for level, warns := range map[uint32]bool{fsm.LevelOfDrills - 1: true, fsm.LevelOfDrills: false} {
+		for level, warns := range map[uint32]bool{feature.Drills - 1: true, feature.Drills: false} {
 			r := newRigWith(t, lessortest.Options{FeatureLevel: level})
 			got := r.root("POST", forcePath, r.foreign())
 			if text := got.header.Get(client.WarningHeader); got.status != 204 || strings.Contains(text, "nothing checks") != warns {

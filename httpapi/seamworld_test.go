@@ -28,6 +28,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/tokens"
@@ -77,7 +78,7 @@ func (n *seamTenant) fill(text string) string {
 func newSeamWorld(t *testing.T) *seamWorld {
 	w := &seamWorld{rig: newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New(), kv.New(), jwt.New(jwt.Options{Dialer: dialtest.New(t)})}})}
 	for _, id := range []string{"n1", "n2"} {
-		if _, err := w.Proposer.Propose(t.Context(), &command.PutNode{Id: id, FeatureLevel: fsm.FeatureLevel}); err != nil {
+		if _, err := w.Proposer.Propose(t.Context(), &command.PutNode{Id: id, FeatureLevel: feature.Current}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/keylock"
@@ -18,19 +19,12 @@ const (
 	maxOlder = 384
 )
 
-// manyTargetCallsLevel is the feature level from which a leader's peer port accepts maxForwarded calls from each node, and
-// a node limits what it forwards.
-const manyTargetCallsLevel = 3
-
-// multiplexLevel is the feature level from which a member accepts connections that many small requests share.
-const multiplexLevel = 6
-
 // multiplexes returns a function that reports whether a member does that.
 func multiplexes(state *fsm.State) func(id string) bool {
 	return func(id string) (does bool) {
 		state.Read(func(v *fsm.View) {
 			n, known := v.Node(id)
-			does = known && n.FeatureLevel >= multiplexLevel
+			does = known && n.FeatureLevel >= feature.Multiplex
 		})
 		return does
 	}
@@ -91,7 +85,7 @@ func (t *targetCalls) admitInTokensNamespace(c *call) error {
 func (t *targetCalls) isOlder(id string) (older bool) {
 	t.state.Read(func(v *fsm.View) {
 		n, known := v.Node(id)
-		older = known && n.FeatureLevel < manyTargetCallsLevel
+		older = known && n.FeatureLevel < feature.ManyTargetCalls
 	})
 	return older
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
-	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -15,7 +15,7 @@ import (
 // repeated elsewhere. The password returned by the repeat must keep working. On a cluster whose members do not all support
 // attempt numbers, the late call replaces it, as in earlier versions.
 func TestS20_ALateAttemptTakesNothingAway(t *testing.T) {
-	for level, refused := range map[uint32]bool{3: false, fsm.FeatureLevel: true} {
+	for level, refused := range map[uint32]bool{3: false, feature.Current: true} {
 		w := lessortest.NewWith(t, lessortest.Options{FeatureLevel: level})
 		m := w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Hour})
 		attempt := func(n uint32) (*lessor.Issued, error) {

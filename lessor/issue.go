@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/telemetry"
@@ -207,7 +208,7 @@ func (i *issue) create(ctx context.Context, intent *lease.Lease) (*Issued, error
 	}
 	made, err := i.callCreate(ctx, intent, ttl)
 	if err != nil {
-		i.nothingCreated = backend.IsNothingCreated(err) && i.l.replica.FeatureLevel() >= fsm.LevelOfNothingCreated
+		i.nothingCreated = backend.IsNothingCreated(err) && i.l.replica.FeatureLevel() >= feature.NothingCreated
 		return nil, i.rollBack(ctx, lease.UpstreamError(err))
 	}
 	activate, err := i.activation(made, ttl, asked)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/core"
@@ -127,7 +128,7 @@ func hanging(t *testing.T, w *lessortest.World, m *lease.Mount, at *node) (finis
 // TestS1_ALateFirstCallDoesNotEndWhatItsRepeatWasGiven covers a first request that waits for the target while another
 // leader serves the repeated one. Then the first node becomes leader again and completes its request.
 func TestS1_ALateFirstCallDoesNotEndWhatItsRepeatWasGiven(t *testing.T) {
-	for _, level := range []uint32{2, fsm.FeatureLevel} {
+	for _, level := range []uint32{2, feature.Current} {
 		for _, leave := range []bool{true, false} {
 			for _, fences := range []bool{true, false} {
 				t.Run(fmt.Sprintf("level %d/leaves %v/fences %v", level, leave, fences), func(t *testing.T) {
@@ -146,7 +147,7 @@ func TestS1_ALateFirstCallDoesNotEndWhatItsRepeatWasGiven(t *testing.T) {
 					w.Proposer.Elect()
 					if err := finish(leave); err == nil {
 						t.Error("both calls were given a secret of one credential")
-					} else if level == fsm.FeatureLevel {
+					} else if level == feature.Current {
 						lessortest.WantError(t, err, lease.Unavailable, "has taken over")
 					}
 					w.Clock.Advance(lessor.DefaultIntentDeadline)

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 )
@@ -33,7 +34,7 @@ func (l *Lessor) idempotency(r engines.Request, plan *backend.Plan) (*command.Id
 		Key:  digest(r.Mount.Namespace, r.Token.Hash, r.Mount.Path, r.IdempotencyKey),
 		Body: digest(r.Path, string(params)),
 	}
-	if l.replica.FeatureLevel() < fsm.LevelOfShortLivedKeys {
+	if l.replica.FeatureLevel() < feature.ShortLivedKeys {
 		return k, nil // members with an earlier feature level would keep it for a day in any case
 	}
 	if k.Attempt = r.Attempt; r.KeyTTL > 0 {

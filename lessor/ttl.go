@@ -3,8 +3,8 @@ package lessor
 import (
 	"time"
 
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -57,7 +57,7 @@ func (l *Lessor) currentLimits(r toRenew) (lease.Limits, *command.RoleLimits, er
 		}
 		switch {
 		case role == nil || role.MaxTTL == maxTTL: // the target decides about the leases of a deleted role
-		case r.level < fsm.LevelOfRoleLimits: // a lower limit needs nothing but a smaller increment
+		case r.level < feature.RoleLimits: // a lower limit needs nothing but a smaller increment
 			maxTTL = lease.MinLimit(maxTTL, role.MaxTTL)
 		default:
 			maxTTL, changed = role.MaxTTL, &command.RoleLimits{MaxTtl: int64(role.MaxTTL)}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 const (
@@ -27,7 +28,7 @@ func (s *Schedule) ReadRoot(ctx context.Context, req *backend.Request, in *field
 	if s.IsSet() && !s.Paused && req.NoSnapshots {
 		advice = []string{noSnapshots}
 	}
-	return advice, req.RequireLevel(ctx, Level)
+	return advice, req.RequireLevel(ctx, feature.Rotation)
 }
 
 // ShowRoot is Show for the schedule of a connection's own account. As in Vault, the answer always says whether it is paused.

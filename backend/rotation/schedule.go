@@ -12,9 +12,6 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Level is the feature level from which every leader obeys a Schedule.
-const Level = 9
-
 // Schedule has a Period or a Cron. With neither, nothing is ever due.
 type Schedule struct {
 	Period time.Duration `json:"period,omitempty"` // counted from the last rotation

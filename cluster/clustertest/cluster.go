@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/members"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/simnet"
 )
 
@@ -93,7 +94,7 @@ func (c *Cluster) config(id string) cluster.Config {
 		APIAddr:  "http://" + id + ".test",
 		Version:  "test",
 
-		FeatureLevel:      fsm.FeatureLevel,
+		FeatureLevel:      feature.Current,
 		ReconcileInterval: time.Second,
 		Stabilization:     500 * time.Millisecond,
 		Now:               time.Now,

@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
@@ -263,7 +264,7 @@ func clusterConfig(c Config, log *slog.Logger, state *fsm.State, fail func(error
 	conf := cluster.Config{
 		NodeID: c.NodeID, ClusterName: c.ClusterName, PeerBind: c.Listener.ClusterAddress, PeerAdvertise: c.ClusterAddr,
 		GossipBind: c.Gossip.Address, GossipAdvertise: c.Gossip.AdvertiseAddr, RetryJoin: c.Gossip.RetryJoin,
-		BootstrapExpect: c.BootstrapExpect, APIAddr: c.APIAddr, Version: version, FeatureLevel: fsm.FeatureLevel,
+		BootstrapExpect: c.BootstrapExpect, APIAddr: c.APIAddr, Version: version, FeatureLevel: feature.Current,
 		HeartbeatTimeout: c.Storage.HeartbeatTimeout, ElectionTimeout: c.Storage.ElectionTimeout, FixedTimeouts: c.Storage.FixedTimeouts,
 		LeaderLeaseTimeout: c.Storage.LeaderLeaseTimeout, CommitTimeout: c.Storage.CommitTimeout,
 		SnapshotInterval: c.Storage.SnapshotInterval, SnapshotThreshold: uint64(c.Storage.SnapshotThreshold),

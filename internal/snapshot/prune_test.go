@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -35,7 +36,7 @@ func (c *cluster) restore(t *testing.T, from *cluster, commit *command.CommitRes
 	if err := from.state.Snapshot().Pack(&packed); err != nil {
 		t.Fatal(err)
 	}
-	c.apply(t, &command.SetFeatureLevel{Level: fsm.FeatureLevel})
+	c.apply(t, &command.SetFeatureLevel{Level: feature.Current})
 	c.apply(t, &command.StageRestore{Restore: commit.Restore, Data: packed.Bytes()})
 	commit.Parts = 1
 	c.apply(t, commit)

@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/auth/approle"
 	"github.com/leasehold/leasehold/backend/engine/webhook"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -65,7 +65,7 @@ func (w *roleWorld) logIn() *lease.Token {
 // eachLevel runs a test in which something is issued and renewed at the level before that of changed roles, at that level, and
 // across the upgrade. upgrade is called between the two.
 func eachLevel(t *testing.T, name string, test func(w *roleWorld, upgrade func(), upgraded bool)) {
-	const old, now = fsm.LevelOfRoleLimits - 1, fsm.LevelOfRoleLimits
+	const old, now = feature.RoleLimits - 1, feature.RoleLimits
 	for when, levels := range map[string][2]uint32{"before the upgrade": {old, old}, "across it": {old, now}, "after it": {now, now}} {
 		t.Run(name+"/"+when, func(t *testing.T) {
 			w := newRoleWorld(t, levels[0])

@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/periodic"
@@ -81,7 +81,7 @@ func (l *RotationLog) record(ctx context.Context, m *lease.Mount, outcome backen
 		l.audit(e)
 	}
 	// The retries of many roles at a server that is down would displace all other events.
-	if outcome.Err != nil && attempt > 1 || l.replica.FeatureLevel() < fsm.LevelOfRotation {
+	if outcome.Err != nil && attempt > 1 || l.replica.FeatureLevel() < feature.Rotation {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout)

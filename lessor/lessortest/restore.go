@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 // RestoreElsewhere makes the world a new cluster, and restores its former state there. The targets keep what they have.
@@ -32,7 +33,7 @@ func (w *World) RestoreElsewhere(t testing.TB, drill bool) {
 		t.Fatal(err)
 	}
 	id := rand.Text()
-	propose(&command.Epoch{Term: epoch}, &command.SetFeatureLevel{Level: fsm.FeatureLevel},
+	propose(&command.Epoch{Term: epoch}, &command.SetFeatureLevel{Level: feature.Current},
 		&command.StageRestore{Restore: id, Epoch: epoch, Data: packed.Bytes()},
 		&command.CommitRestore{Restore: id, Epoch: epoch, Parts: 1, Drill: drill})
 }

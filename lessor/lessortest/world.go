@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor"
@@ -78,7 +79,7 @@ func NewWith(t testing.TB, o Options) *World {
 	w.Backends = backend.NewRegistry(append(o.Backends, w.Fake, leaseengine.New())...)
 	w.Core = w.NewCore(o.Log)
 	w.Proposer.Elect()
-	w.Proposer.apply(&command.SetFeatureLevel{Level: cmp.Or(o.FeatureLevel, fsm.FeatureLevel)})
+	w.Proposer.apply(&command.SetFeatureLevel{Level: cmp.Or(o.FeatureLevel, feature.Current)})
 	if !o.Uninitialized {
 		if _, err := w.Init(context.Background(), RootToken, "test"); err != nil {
 			t.Fatalf("init: %v", err)

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/replica"
@@ -25,7 +25,7 @@ func (p *Policies) Put(ctx context.Context, ns, name, text string) error {
 
 // PutTemplated is Put for a policy with templates, or with settings for them. It is refused until all members can read it.
 func (p *Policies) PutTemplated(ctx context.Context, ns, name, text string, allow policy.Allow) error {
-	if err := p.replica.AwaitLevel(ctx, fsm.LevelOfTemplates); err != nil {
+	if err := p.replica.AwaitLevel(ctx, feature.Templates); err != nil {
 		return err
 	}
 	return p.put(ctx, ns, name, text, &command.PolicyTemplates{AllowSlashes: allow.Slashes, AllowWildcards: allow.Wildcards})

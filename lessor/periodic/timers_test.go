@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/journal"
 	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 	"github.com/leasehold/leasehold/lessor/periodic"
@@ -275,7 +276,7 @@ func TestARotationThatPanicsIsRetried(t *testing.T) {
 // rotate-root works at every level, and an older member would stop at the command of its event.
 func TestTheEventOfARotationWaitsForItsLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRotating(t, fsm.LevelOfRotation-1, succeeds)
+		r := newRotating(t, feature.Rotation-1, succeeds)
 		r.add("main/a", 1, 5*time.Second)
 		r.lead()
 		r.pass(6)

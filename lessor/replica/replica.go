@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
@@ -112,7 +113,7 @@ func (r *Replica) FeatureLevel() (level uint32) {
 // ClientAddress returns the address of a client for a command that creates a lease. It is empty if it is unknown, or as long as
 // some member would not understand it.
 func (r *Replica) ClientAddress(a netip.Addr) []byte {
-	if !a.IsValid() || r.FeatureLevel() < fsm.LevelOfRequesters {
+	if !a.IsValid() || r.FeatureLevel() < feature.Requesters {
 		return nil
 	}
 	return a.Unmap().AsSlice()

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -66,7 +67,7 @@ func (s *Store) admitLogin(r engines.Request, plan *backend.LoginPlan) (*lease.T
 	if err != nil {
 		return nil, err
 	}
-	if s.replica.FeatureLevel() >= fsm.LevelOfTemplates {
+	if s.replica.FeatureLevel() >= feature.Templates {
 		t.Identity = loginIdentity(r.Mount, plan)
 	}
 	if err := s.replica.CheckMemory(); err != nil && (s.MayFreeMemory == nil || !s.MayFreeMemory(t)) {

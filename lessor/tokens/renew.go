@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
@@ -38,7 +39,7 @@ func (s *Store) Renew(ctx context.Context, t *lease.Token, increment time.Durati
 // limitByTokenRole gives a renewal the current period of the token's role.
 func (s *Store) limitByTokenRole(t *lease.Token, cmd *command.RenewToken) error {
 	period, err := s.roles.period(t)
-	if err == nil && s.replica.FeatureLevel() >= fsm.LevelOfRoleLimits {
+	if err == nil && s.replica.FeatureLevel() >= feature.RoleLimits {
 		cmd.Limits = &command.RoleLimits{Period: int64(period)}
 	}
 	return err
@@ -67,7 +68,7 @@ func (s *Store) limitByLogin(ctx context.Context, t *lease.Token, cmd *command.R
 	}
 	increment := cmp.Or(time.Duration(cmd.Increment), role.TTL, mount.Config.WithDefaults().DefaultTTL)
 	switch {
-	case level >= fsm.LevelOfRoleLimits:
+	case level >= feature.RoleLimits:
 		cmd.Limits = &command.RoleLimits{MaxTtl: int64(role.MaxTTL), Period: int64(role.Period)}
 	case role.MaxTTL > 0 && t.Period <= 0: // a lower limit needs nothing but a smaller increment
 		left := le.IssueTime.Add(role.MaxTTL).Sub(s.replica.Now())

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -150,7 +150,7 @@ func upgradeFrom(t *testing.T, commit string) {
 	eventually(t, "the data of all nodes says to which cluster it belongs", c.identified)
 
 	t.Log("node 3 is started with the old binary")
-	if release.featureLevel(t) == fsm.FeatureLevel {
+	if release.featureLevel(t) == feature.Current {
 		c.roll(l, old, 3)
 		c.moveLeadership(3)
 		l.awaitMore(t)

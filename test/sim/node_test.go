@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/simnet"
@@ -204,7 +205,7 @@ func (s *sim) config(h *host, l *life) cluster.Config {
 		level = slog.LevelInfo
 	}
 	cfg := cluster.Config{
-		NodeID: h.id, PeerBind: addrOf(h.id), APIAddr: "http://" + h.id, Version: "sim", FeatureLevel: fsm.FeatureLevel,
+		NodeID: h.id, PeerBind: addrOf(h.id), APIAddr: "http://" + h.id, Version: "sim", FeatureLevel: feature.Current,
 		SnapshotInterval: 5 * time.Second, SnapshotThreshold: 64, TrailingLogs: 48, CompareInterval: 3 * time.Second,
 		Now: time.Now, Wall: func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) },
 		Log:     slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("node", h.id),

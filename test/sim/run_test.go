@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/mounts"
@@ -109,7 +110,7 @@ func (s *sim) bootstrap() error {
 		}
 	}
 	// Below this feature level, the revocation of an intent does not wait for the call that creates the credential.
-	for level := uint32(0); level < fsm.FeatureLevel; time.Sleep(10 * time.Millisecond) {
+	for level := uint32(0); level < feature.Current; time.Sleep(10 * time.Millisecond) {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("the feature level is %d: %w", level, err)
 		}

@@ -5,12 +5,10 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
-const (
-	aliasMetaField   = "enable_identity_alias_metadata"
-	levelOfAliasMeta = 9 // an older leader would ignore the setting, and drop it with the next write
-)
+const aliasMetaField = "enable_identity_alias_metadata"
 
 var settings = stored.Collection[config]{Prefix: "config", Noun: "config"}
 
@@ -35,7 +33,7 @@ func readConfig(_ context.Context, req *backend.Request, _ string) (*backend.Res
 func writeConfig(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
 	in := configFields.Read(req.Params)
 	if in.Bool(aliasMetaField, false) {
-		if err := req.RequireLevel(ctx, levelOfAliasMeta); err != nil {
+		if err := req.RequireLevel(ctx, feature.CertAliasMetadata); err != nil {
 			return nil, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 )
@@ -19,12 +20,11 @@ import (
 // fetch always wins, so the copy never extends the life of a key.
 
 const (
-	savedKey         = "issuer/keys"
-	levelOfSavedKeys = 10              // an older leader would leave a withdrawn key in the copy
-	saveAfter        = time.Hour       // interval at which unchanged keys are saved again
-	savePause        = 5 * time.Second // between attempts to save that no fetch has caused
-	saveTimeout      = 5 * time.Second
-	saveTries        = 3 // if the copy is changed concurrently
+	savedKey    = "issuer/keys"
+	saveAfter   = time.Hour       // interval at which unchanged keys are saved again
+	savePause   = 5 * time.Second // between attempts to save that no fetch has caused
+	saveTimeout = 5 * time.Second
+	saveTries   = 3 // if the copy is changed concurrently
 )
 
 // savedKeys is a keySet in the store.
@@ -96,7 +96,7 @@ func (i *issuer) saveIfDue() {
 
 // save updates the copy if that is needed. A failure does not fail the request, and is normal on a follower.
 func (i *issuer) save() {
-	if i.fetch == nil || !i.mount.HasLevel(levelOfSavedKeys) {
+	if i.fetch == nil || !i.mount.HasLevel(feature.SavedKeys) {
 		return
 	}
 	var err error

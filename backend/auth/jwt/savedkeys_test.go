@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/lessor/barrier"
@@ -417,12 +418,12 @@ func TestKeysAreSavedAgainAfterTheCopyHasExpired(t *testing.T) {
 }
 
 func TestSavedKeysWaitForTheirFeatureLevel(t *testing.T) {
-	inCluster(t, fsm.LevelOfSavedKeys-1, func(c *cluster) {
+	inCluster(t, feature.SavedKeys-1, func(c *cluster) {
 		c.login(c.a, accepted)
 		if n := len(c.saves()); n > 0 {
 			c.t.Fatalf("keys were saved %d times below their level", n)
 		}
-		if _, err := c.Proposer.Propose(c.t.Context(), &command.SetFeatureLevel{Level: fsm.LevelOfSavedKeys}); err != nil {
+		if _, err := c.Proposer.Propose(c.t.Context(), &command.SetFeatureLevel{Level: feature.SavedKeys}); err != nil {
 			c.t.Fatal(err)
 		}
 		c.stopIssuer()

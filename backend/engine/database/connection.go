@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -29,8 +30,6 @@ const (
 
 const (
 	skipImportField = "skip_static_role_import_rotation"
-	// levelOfSkippedImport is the feature level of that field. An older leader would drop it, and rotate an account that is in use.
-	levelOfSkippedImport = 10
 )
 
 // connections have the same path in a mount as in its store.
@@ -120,7 +119,7 @@ func updateConnection(ctx context.Context, store backend.Store, name string, cha
 // level returns the feature level from which every leader obeys the connection's settings.
 func (c *connection) level(d dialect) uint32 {
 	if c.SkipImportRotation {
-		return max(d.level(), levelOfSkippedImport)
+		return max(d.level(), feature.SkippedImport)
 	}
 	return d.level()
 }

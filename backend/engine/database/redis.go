@@ -11,15 +11,13 @@ import (
 
 	"github.com/leasehold/leasehold/backend/engine/database/redis"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/feature"
 )
-
-// levelOfRedis is the first feature level whose members can delete the users of Redis.
-const levelOfRedis = 8
 
 // redisDialect is the dialect of Redis and Valkey. docs/redis.md describes it.
 type redisDialect struct{}
 
-func (redisDialect) level() uint32                { return levelOfRedis }
+func (redisDialect) level() uint32                { return feature.Redis }
 func (redisDialect) maxName() int                 { return 100 }
 func (redisDialect) resolve(c *connection) string { return c.URL }
 func (redisDialect) user(c *connection) string    { return c.Username }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
-	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/backend/stored"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -128,7 +128,7 @@ func (b *Backend) tryStaticRole(ctx context.Context, req *backend.Request, name 
 	if err != nil {
 		return nil, err
 	}
-	if err := req.RequireLevel(ctx, rotation.Level); err != nil {
+	if err := req.RequireLevel(ctx, feature.Rotation); err != nil {
 		return nil, err
 	}
 	s, claim := requestedRotation(req, name, r), b.newClaim(req)

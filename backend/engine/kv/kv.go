@@ -22,6 +22,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -33,9 +34,6 @@ const (
 	MaxValue = 255 << 10
 	// levelStep is the number of keys per read of the store: each read blocks the writers of the state.
 	levelStep = 1000
-	// levelOfVersions is the first feature level with version 2. Members with an earlier level would serve its mounts as version 1,
-	// which has other paths and would show the stored records.
-	levelOfVersions = 4
 )
 
 // Backend is the engine. It is safe for concurrent use.
@@ -54,7 +52,7 @@ func (b *Backend) Spec() *backend.Spec {
 		CheckOptions: b.CheckMount, ChangeOptions: b.ChangeOptions, API: b, Exists: b.Exists,
 		Variants: []*backend.Spec{{
 			Type: "kv", Aliases: []string{"kv-v2"}, Options: map[string]string{versionOption: "2"},
-			Level: levelOfVersions, API: b.versioned, Exists: b.versioned.Exists,
+			Level: feature.KVVersions, API: b.versioned, Exists: b.versioned.Exists,
 		}},
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	leaseengine "github.com/leasehold/leasehold/backend/engine/lease"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -20,7 +21,6 @@ const (
 	defaultTTL = 15 * time.Second
 	defaultMax = time.Minute
 	maxData    = 4 << 10 // bytes of JSON. Every waiter keeps its data, and every read shows that of all holders
-	level      = 8       // of the cluster
 )
 
 // Backend is the engine. It has no state and is safe for concurrent use.
@@ -31,7 +31,7 @@ func New() *Backend { return &Backend{routes} }
 
 // Spec declares the engine.
 func (b *Backend) Spec() *backend.Spec {
-	return &backend.Spec{Type: lease.LockType, API: b, Level: level, Configure: configure}
+	return &backend.Spec{Type: lease.LockType, API: b, Level: feature.Locks, Configure: configure}
 }
 
 // configure keeps the maximum of a mount low: a place can be blocked for that long, and after a restore all are.

@@ -15,10 +15,8 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/feature"
 )
-
-// featureLevel is the first level at which all members can delete the users.
-const featureLevel = 8
 
 // Options are the dependencies of a Backend.
 type Options struct {
@@ -42,7 +40,7 @@ func New(opts Options) *Backend {
 // Spec declares the engine.
 func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{
-		Type: "rabbitmq", Level: featureLevel, API: b,
+		Type: "rabbitmq", Level: feature.RabbitMQ, API: b,
 		Target: b, Limits: limitsOf, Inventory: b.Inventory, Accounts: b, Close: b.clients.close,
 		Tasks:    []backend.Task{{Name: "confirm the password", Timeout: rotateTimeout, Run: b.confirmPassword}},
 		Rotators: []backend.Rotator{b.rootRotator()},

@@ -3,7 +3,7 @@ package redis_test
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
 )
 
 func TestAHostWithAPortIsExplained(t *testing.T) {
@@ -15,7 +15,7 @@ func TestAHostWithAPortIsExplained(t *testing.T) {
 }
 
 func TestAScheduleWaitsForItsFeatureLevel(t *testing.T) {
-	_, err := emptyMount(t, fsm.LevelOfRotation-1).try("config/main", params{"plugin_name": "redis-database-plugin", "host": "localhost",
+	_, err := emptyMount(t, feature.Rotation-1).try("config/main", params{"plugin_name": "redis-database-plugin", "host": "localhost",
 		"username": "a", "password": "a", "verify_connection": false, "rotation_period": "1h"})
 	wantText(t, err, "feature level 9")
 }

@@ -1,0 +1,72 @@
+// Package feature lists the feature levels, and names what each one brought. It imports nothing, so every package can use it.
+//
+// The cluster's level is in the log. It is raised only when all members support the new level, and no command above it is proposed
+// before (T30). A rule that changed has a name here, because below its level a node must decide as the older members do. So has a
+// setting that an older leader would ignore. The commands of each level are in fsm/commands.go.
+package feature
+
+// Current is the highest level that this build supports. It grows by one with every release that adds commands or changes what one
+// does.
+const Current = 10
+
+// The feature levels, with what each brought.
+const (
+	// Level 1: leases, tokens, revocation jobs, mounts with their entries, policies and namespaces.
+
+	// Level 2: autopilot, join tokens, audit devices and restores.
+
+	WaitingIntents = 2 // a revoked intent waits for its creator, instead of being due at once
+
+	// Level 3: resuming, completing and abandoning an intent.
+
+	Creators        = 3 // an Idempotency-Key records whether its lease became active, and who may be creating the credential
+	OneJob          = 3 // a repeated revocation continues the open job, and all jobs that cover a lease count it, not only the newest
+	ManyTargetCalls = 3 // a leader's peer port accepts many forwarded calls from each node, and a node limits what it forwards
+
+	// Level 4: the cluster's identity, comparing states, leaps of fencing indexes, and changing the seal key.
+
+	ShortLivedKeys = 4 // an Idempotency-Key may have a lifetime and an attempt number
+	KVVersions     = 4 // kv version 2; an older member would serve its mounts as version 1, and show the stored records
+
+	// Level 5: quotas, revoking the results of a search, and the pace of jobs.
+
+	Requesters = 5 // leases record the address of their client, and events and history are kept
+
+	// Level 6: no commands.
+
+	Journals  = 6 // the end of a node's raft log may be in a journal, where an older release would not look for it
+	EvenPace  = 6 // a job whose pace changes schedules each of its leases once, whatever its selector
+	Multiplex = 6 // a member accepts connections that many small requests share
+
+	// Level 7: no commands.
+
+	Checksums         = 7 // members write and verify checksums of log entries and of their files
+	LockWaits         = 7 // an attempt that only had to wait, for example for a lock, uses up none of the quick attempts
+	NothingCreated    = 7 // an intent whose only creator never reached the target is removed at once
+	RoleLimits        = 7 // a renewal brings the current limits of its role, which is sealed and which the state machine cannot read
+	ExactIndexes      = 7 // every index that a command consults follows from the state, not from how that came about
+	FirmPauses        = 7 // a pause holds the leases of its job whoever else revokes them, and no later ones of its prefix
+	IrrevocableEvents = 7 // the failure that makes a lease irrevocable is an event of its own kind
+	Names             = 7 // a login includes its leases in namespaces below, and quotas hold for any spelling of a name
+
+	// Level 8: extending leases during a restore hold, and resuming the comparison with targets after a restore.
+
+	Drills     = 8 // a restore can be a drill, which never calls a target, and records where the state comes from
+	Locks      = 8 // the lock engine and its commands; a revocation names its caller, and a restore or a recovery holds locks back
+	MaxHolders = 8 // every leader obeys a role's max_holders
+	RabbitMQ   = 8 // every member can delete the users of RabbitMQ
+	Redis      = 8 // every member can delete the users of Redis
+
+	// Level 9: templates in policies, password policies and the record of a rotation.
+
+	Rotation          = 9 // engines store static roles and schedules, which an older leader would ignore
+	Templates         = 9 // policies may have templates, and the tokens of logins keep the values for them
+	PasswordPolicies  = 9 // a setting may name a password policy, which an older leader would ignore
+	CertAliasMetadata = 9 // cert logins have enable_identity_alias_metadata, which an older leader would ignore and then drop
+
+	// Level 10: no commands.
+
+	SkippedImport = 10 // skip_static_role_import_rotation of a connection; an older leader would rotate an account that is in use
+	SavedKeys     = 10 // the leader stores the keys of JWT issuers, in which an older leader would leave a withdrawn key
+	Warnings      = 10 // events and history have the warning of a revocation
+)
