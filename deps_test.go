@@ -113,6 +113,9 @@ var allowedImports = map[string][]string{
 	"internal/testseed":      {},
 	"backend/backendtest":    {"internal/lease", "backend", "internal/seal", "internal/dial", "internal/simnet", "internal/testseed"},
 
+	// The contract of the database engine and its dialects do not import the engine.
+	"backend/engine/database/dialect": {"backend/field", "internal/dial"},
+
 	"scripts":  {},
 	"examples": {},
 	"test":     {"internal/lease", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy", "lessor", "expiration", "cluster", "httpapi", "test", "internal/dial", "internal/simnet", "internal/server"},

@@ -1,0 +1,79 @@
+package dialect
+
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrorClass is the meaning of a server's error. An error with a Code that is not Temporary counts as a refusal, which only an
+// operator can resolve.
+type ErrorClass struct {
+	Code      string // the server's error code, such as "SQLSTATE 42501"; "" if the server did not respond
+	Reason    string // describes the error without the server's words; "" if only the code does
+	Permanent bool   // a quick retry does not help: permissions, syntax and other things that an operator must fix
+	Login     bool   // the account or its password was refused
+	Temporary bool   // may resolve itself: locks, lack of resources, a server that stops or is a standby
+	Locked    bool   // it waited too long for another session's lock
+	Busy      bool   // a concurrent change of the same rows of the catalog: a retry may succeed
+	AtLimit   bool   // too many connections, which may be the limit of one account
+}
+
+// NeedsOperator reports whether statements failed with an error that only an operator can fix.
+func NeedsOperator(d Dialect, err error) bool {
+	class := d.Classify(err)
+	return errors.As(err, new(*OperatorError)) || class.Code != "" && !class.Temporary
+}
+
+// Cause describes an error without the server's message (T24, malicious targets).
+func Cause(d Dialect, err error) string {
+	switch class := d.Classify(err); {
+	case class.Reason != "":
+		return class.Reason
+	case class.Login:
+		return fmt.Sprintf("the database refuses the connection's account (%s)", class.Code)
+	case class.Code != "":
+		return fmt.Sprintf("the database returned an error (%s)", class.Code)
+	}
+	return "no connection to the database"
+}
+
+// ErrAbsent is the error for a login or account that does not exist.
+var ErrAbsent = errors.New("the login does not exist")
+
+// OperatorError is an error in the role's statements or in the permissions, which an operator has to fix. Callers of the API see
+// its text.
+type OperatorError struct{ Err error }
+
+func (e *OperatorError) Error() string { return e.Err.Error() }
+func (e *OperatorError) Unwrap() error { return e.Err }
+
+// WaitError is the error of a drop that has to wait for something other than a lock, while the server itself works.
+type WaitError struct{ Err error }
+
+func (e *WaitError) Error() string { return e.Err.Error() }
+func (e *WaitError) Unwrap() error { return e.Err }
+
+// Unsent marks an error that came before anything was sent that changes the server. After a Create that fails with it, the engine
+// does not drop the login.
+type Unsent struct{ Err error }
+
+func (e *Unsent) Error() string { return e.Err.Error() }
+func (e *Unsent) Unwrap() error { return e.Err }
+
+// ConnectError marks an error from opening a connection: whatever its code, no statement can reach the server.
+type ConnectError struct{ Err error }
+
+func (e *ConnectError) Error() string { return e.Err.Error() }
+func (e *ConnectError) Unwrap() error { return e.Err }
+
+// Unattributed is the outcome of ending a user's sessions if everything worked, but a session is left whose user is not known. The
+// engine finishes, with Text as a warning.
+type Unattributed struct {
+	Text string
+	// Minor means that nothing but a lack of information points to the session.
+	Minor bool
+	// AtDrop has the sessions when the login was dropped. The engine passes it to SessionTracker.EndSessionsOf.
+	AtDrop OlderSessions
+}
+
+func (u *Unattributed) Error() string { return u.Text }

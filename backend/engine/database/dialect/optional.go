@@ -1,0 +1,70 @@
+package dialect
+
+import (
+	"context"
+	"io"
+)
+
+// Validator is a Dialect that refuses or warns of settings beyond those that Parse and Adopt refuse. Its texts are for callers of
+// the API, and begin with the field that is at fault, if there is one.
+type Validator interface {
+	// CheckConnection returns an error for a connection that cannot work.
+	CheckConnection(c *Connection) error
+	// CheckRole checks the creation statements of a role that is written. If its connection does not exist yet, they may be those of
+	// another dialect. emptyList means that they were sent as a text with an empty list.
+	CheckRole(creation []string, emptyList bool) (advice []string, err error)
+	// CheckIssue returns an error if a role must not create logins at c. Its text follows the name of the role.
+	CheckIssue(c *Connection, creation []string) error
+	// CheckAccount returns an error if a static role must not have an account at c. It is called at each write of either.
+	CheckAccount(c *Connection, username string) error
+	// CheckNewAccounts checks the accounts of a static role that is new at c.
+	CheckNewAccounts(c *Connection, usernames []string) (advice []string, err error)
+}
+
+// PasswordChecker is a Dialect that cannot take every password. The scripts are its own, and may be nil.
+type PasswordChecker interface {
+	// CheckAlphabet returns an error if a password of these characters might not stay text in the scripts or in the dialect's own
+	// statements, or might not log in.
+	CheckAlphabet(c *Connection, alphabet string, scripts []Script) error
+	// CheckPassword returns an error unless a password of valid characters reaches the server unchanged.
+	CheckPassword(c *Connection, password string, scripts []Script) error
+}
+
+// Hasher is a Dialect that takes password_authentication=scram-sha-256.
+type Hasher interface {
+	// Verifier returns what is sent instead of a password, so that the server's logs do not contain that.
+	Verifier(random io.Reader, password string) (string, error)
+}
+
+// Reassigner is a Dialect that takes reassign_owned_to: its Drop gives what a login owns to Login.Owner.
+type Reassigner interface {
+	// CheckOwner checks whom a role names as that owner, in the field or in its revocation statements. account is the connection's,
+	// "" if that does not exist yet.
+	CheckOwner(owner, account string, revocation []string) (advice []string, err error)
+}
+
+// Retainer is a Dialect whose rotation statements can keep the old password.
+type Retainer interface {
+	// Retains reports whether they do so. PasswordChange.Retain is then set, unless the overlap is skipped.
+	Retains(statements []string) bool
+}
+
+// AccountAdviser is a Server at which the default statements of a static role may leave an old password valid.
+type AccountAdviser interface {
+	// AccountAdvice returns a warning if they would for this account; otherwise, and after an error, "".
+	AccountAdvice(ctx context.Context, username string) string
+}
+
+// SessionTracker is a Server whose Drop may return *Unattributed. The engine keeps Login.Mark and Login.Older with the lease, and
+// looks again before the next holder of the role gets a login.
+type SessionTracker interface {
+	// EndSessionsOf ends the sessions of a login that was dropped earlier. The error may be *Unattributed.
+	EndSessionsOf(ctx context.Context, l *Login) error
+}
+
+// OlderSessions are the sessions that a server had before a login was created or dropped there. The zero value rules out none.
+// Leases store it.
+type OlderSessions struct {
+	Server string `json:"server"` // identifies the server until it restarts
+	LastID uint64 `json:"last_id"`
+}

@@ -1,0 +1,129 @@
+package dialect
+
+import (
+	"context"
+	"strings"
+	"time"
+)
+
+// Server is a limited pool of connections to the server of one Connection. Its methods are safe for concurrent use and end with
+// their context. Their errors may contain secrets, which the engine removes. After an error other than *Unsent, a change may have
+// been made.
+type Server interface {
+	Logins
+	Accounts
+	// Ping returns an error unless the server accepts the connection's account.
+	Ping(ctx context.Context) error
+	// Check returns what keeps the connection's account from creating, closing and dropping logins and from ending their sessions,
+	// each with its remedy. It changes nothing.
+	Check(ctx context.Context) (problems []string, err error)
+	// Close is called once, when no call is in progress.
+	Close()
+}
+
+// Logins is what a Server does for leases. Each call can be repeated, and a Create that was abandoned must not take effect after a
+// Drop that follows it, unless the Server implements Nodes.
+type Logins interface {
+	// Create creates a login, or gives an existing one a new password and expiry. The warnings are for the caller of the API.
+	Create(ctx context.Context, l *Login) (warnings []string, err error)
+	// Renew moves the expiry of a login if it has one, and never to an earlier time. The error is ErrAbsent if it does not exist.
+	Renew(ctx context.Context, l *Login) error
+	// Drop disables a login, ends its sessions and drops it, with the statements of l if there are any. An absent login is success.
+	// The error may be *Unattributed.
+	Drop(ctx context.Context, l *Login) error
+	// Names returns the names of logins that contain mark, sorted: at most limit of them, beginning after the name after. A server
+	// without pages returns all of them at once, and none if after is set.
+	Names(ctx context.Context, mark, after string, limit int) ([]string, error)
+}
+
+// Accounts is what a Server does for static roles, whose accounts it never creates or drops.
+type Accounts interface {
+	// Inspect reports whether an account can have two passwords at once. The error is ErrAbsent if it does not exist.
+	Inspect(ctx context.Context, username string) (twoPasswords bool, err error)
+	// SetPassword gives an account a password. It can be repeated. The error is ErrAbsent if the account does not exist.
+	SetPassword(ctx context.Context, change *PasswordChange) error
+	// DiscardOldPassword leaves an account with one password: with TwoPasswords the primary one, and with ManyPasswords that of
+	// change. With OnePassword it does nothing.
+	DiscardOldPassword(ctx context.Context, change *PasswordChange) error
+	// EndSessions ends the sessions of an account whose password has been changed. The error may be *Unattributed.
+	EndSessions(ctx context.Context, username string) error
+	// Accepts logs in with a new connection. If the server refuses the password, the error is of the class Login.
+	Accepts(ctx context.Context, login Credential) error
+}
+
+// Login describes the login of a lease for one call.
+type Login struct {
+	Name     string
+	Secret   string    // for Create: the password, or its verifier (see Hasher)
+	Until    time.Time // the end of the lease
+	Script   Script    // the role's statements for this call; may be nil
+	Rollback Script    // for Create: the role's rollback statements
+	Living   bool      // for Create: the lease is active, so the login only needs a new password
+
+	Owner  string // for Drop: gets what the login owns (see Reassigner); "": its group
+	Orphan bool   // for Drop: the login belongs to no lease
+	Faulty error  // for Drop: why the role's statements cannot be used; the login must be disabled all the same
+
+	// These are for a SessionTracker.
+	Mark   string        // the cluster's; may be ""
+	Older  OlderSessions // Create may set it, and Drop gets it back
+	AtDrop OlderSessions // set for a login that was dropped earlier
+}
+
+// Values returns the values of the placeholders.
+func (l *Login) Values() map[string]string {
+	return map[string]string{"name": l.Name, "username": l.Name, "password": l.Secret, "expiration": l.Expiration()}
+}
+
+// Expiration returns the expiry of the login in Vault's format. It is rounded up to whole seconds, so that the login does not
+// expire before its lease.
+func (l *Login) Expiration() string {
+	return l.Until.Add(time.Second - 1).UTC().Truncate(time.Second).Format("2006-01-02 15:04:05-0700")
+}
+
+// PlainName returns a name or a mark as it is with plain_usernames, in the form that needs no quotes in SQL.
+func PlainName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "-", "_")) }
+
+// Credential is an account with a password. Static roles store it.
+type Credential struct {
+	Username string `json:"username"`
+	Password string `json:"password,omitempty"`
+}
+
+// PasswordChange is a change of the password of a static role's account.
+type PasswordChange struct {
+	Credential
+	Secret string   // the password or its verifier, for statements
+	Steps  []string // the role's statements, rendered; none: the default
+
+	// Retain keeps the old password valid: with TwoPasswords the primary one becomes the second. Without it, the account is left with
+	// only the new password.
+	Retain bool
+	// Current, if set, is made the primary one of TwoPasswords first: it may be the second one, which both calls drop.
+	Current string
+	// KeepCurrent makes a discard fail if the server refuses to make Current the primary password, instead of risking its loss.
+	KeepCurrent bool
+
+	// Commit must be called before anything is changed, while the account is locked at the server until the change is done. Its error
+	// is returned, and nothing is changed then. It fails on a deposed leader, and the next leader needs the same lock, so no change
+	// can arrive after a later one. Only a Server that implements Nodes needs no lock.
+	Commit func() error
+
+	// SetPassword sets the following.
+	Effect Effect
+	Advice []string // about what keeps an old password
+}
+
+// Effect is what a change that the server has refused did to the account. Not every server rolls statements back.
+type Effect int
+
+// The effects.
+const (
+	NoEffect Effect = iota
+	UnknownEffect
+	PartlyChanged   // some hosts of the user have the new password, and others an old one
+	PasswordChanged // no host has the old one
+)
+
+// Changed reports whether the new password is known to be set somewhere.
+func (e Effect) Changed() bool { return e == PartlyChanged || e == PasswordChanged }

@@ -1,0 +1,51 @@
+package dialect
+
+import (
+	"fmt"
+	"strings"
+)
+
+// URLParser is a Dialect that reads connection_url. For others, the account is that of the fields username and password.
+type URLParser interface {
+	// Adopt checks the URL of c, and moves an account in it to Username and Password. The error never contains the URL.
+	Adopt(c *Connection) error
+	// MayNameAccount is false for a URL whose User would be a default of the driver.
+	MayNameAccount(url string) bool
+	// Resolve returns the URL of c without options of other drivers, and with the username filled in where {{username}} is only a
+	// part of a value. Nodes of feature level 6 understand only this form.
+	Resolve(c *Connection) string
+	// User returns the name with which the account logs in; "" if the URL is invalid.
+	User(c *Connection) string
+}
+
+// These stand for {{username}} and {{password}} while a driver parses a URL. The engine puts the placeholders back in errors.
+const (
+	UserToken     = "leasehold_username"
+	PasswordToken = "leasehold_password"
+)
+
+// AdoptAccount moves "user:password" from a URL to the fields of c, and returns the text that replaces it in the URL.
+func (c *Connection) AdoptAccount(account string, unescape func(string) (string, error)) (string, error) {
+	user, password, both := strings.Cut(account, ":")
+	take := func(text, name string, field *string) (string, error) {
+		if text == "" || strings.Contains(text, "{{") {
+			return text, nil
+		}
+		plain, err := unescape(text)
+		switch {
+		case err != nil:
+			return "", fmt.Errorf("its %s has a %% that is not followed by a valid escape: "+
+				"write {{%s}} in its place, and the %s into that field", name, name, name)
+		case *field != "" && *field != plain:
+			return "", fmt.Errorf("its %s is not that of the field: write {{%s}} in its place", name, name)
+		}
+		*field = plain
+		return "{{" + name + "}}", nil
+	}
+	user, err := take(user, "username", &c.Username)
+	if err != nil || !both {
+		return user, err
+	}
+	password, err = take(password, "password", &c.Password)
+	return user + ":" + password, err
+}
