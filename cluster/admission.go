@@ -32,10 +32,6 @@ type admission struct {
 	admitted chan struct{} // closed when the node may take entries
 	judged   chan struct{} // closed when it is known whether the disk was set back
 	asked    chan struct{} // cap 1: receives a value when another leader or candidate has sent a request that was refused
-	// inspect returns an error if a leader sends entries of another history.
-	inspect func([]*raft.Log) error
-	// prepare may change a request before raft gets it.
-	prepare func(request any)
 
 	change serial // serializes writes of the identity; guards store
 	store  disk.IdentityStore
@@ -47,8 +43,7 @@ type admission struct {
 }
 
 func newAdmission() *admission {
-	return &admission{admitted: make(chan struct{}), judged: make(chan struct{}), asked: make(chan struct{}, 1),
-		inspect: func([]*raft.Log) error { return nil }, prepare: func(any) {}}
+	return &admission{admitted: make(chan struct{}), judged: make(chan struct{}), asked: make(chan struct{}, 1)}
 }
 
 // open reads the disk's identity, or creates one. empty means that the disk has no raft data. renewed means that an operator has
@@ -244,36 +239,6 @@ func (a *admission) noteAsker(header raft.RPCHeader) {
 	case a.asked <- struct{}{}:
 	default:
 	}
-}
-
-// pass forwards the messages that raft may process, until done is closed.
-func (a *admission) pass(from <-chan raft.RPC, done <-chan struct{}) <-chan raft.RPC {
-	to := make(chan raft.RPC)
-	go func() {
-		for {
-			select {
-			case rpc := <-from:
-				if a.refuse(rpc) {
-					continue
-				}
-				if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && len(req.Entries) > 0 {
-					if err := a.inspect(req.Entries); err != nil {
-						refuseRPC(rpc, err)
-						continue
-					}
-				}
-				a.prepare(rpc.Command)
-				select {
-				case to <- rpc:
-				case <-done:
-					return
-				}
-			case <-done:
-				return
-			}
-		}
-	}()
-	return to
 }
 
 // votingStable is raft's stable store, and prevents the node from voting for itself before it may vote. That could happen because

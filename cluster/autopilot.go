@@ -42,7 +42,7 @@ type autopilotDuty struct {
 	log           *slog.Logger
 	autopilotLog  hclog.Logger
 
-	view atomic.Pointer[autopilotView] // nil while this node does not lead
+	view *atomic.Pointer[autopilotView] // nil while this node does not lead
 }
 
 // run is the leader's duty to turn non-voters into voters once they have been healthy, up to date and in contact for long enough.

@@ -44,7 +44,7 @@ type compaction struct {
 	log      *slog.Logger
 	problems *health.Problems
 
-	cleared  atomic.Uint64                 // see clearDisk
+	cleared  *atomic.Uint64                // see clearDisk
 	clearing struct{ clear, index uint64 } // used by clearDisk only
 }
 

@@ -19,7 +19,7 @@
 //   - Gossip is only a hint about which nodes to ask. The membership is changed only by the leader, after a request between nodes
 //     on the peer port (join.go, admit.go).
 //
-// Node connects small types, each with one task; parts.go shows the dependencies of each. The packages below this one:
+// Node connects small types, each with one task; parts.go creates them in the order of their dependencies. The packages below this one:
 //
 //	transport    raft's messages over the peer port
 //	disk         the log, the vote, snapshots, and further records of the node

@@ -63,7 +63,7 @@ func (n *Node) AskKeyring(ctx context.Context, member, leader string, key []byte
 
 // CompareStates judges members' states, each given by its hash and the build that computed it, and returns whose state differs.
 func CompareStates(states map[string][2]string) map[string]bool {
-	c := stateCheck{log: slog.New(slog.DiscardHandler)}
+	c := stateCheck{stateHashes: new(stateHashes), log: slog.New(slog.DiscardHandler)}
 	var servers []raft.Server
 	reports := make(map[string]stateReport)
 	for id, s := range states {
@@ -138,7 +138,7 @@ func (n *Node) Journals() bool {
 }
 
 // Inspect returns why the node would refuse an entry from a leader.
-func (n *Node) Inspect(e *raft.Log) error { return n.admission.inspect([]*raft.Log{e}) }
+func (n *Node) Inspect(e *raft.Log) error { return n.inspectEntries([]*raft.Log{e}) }
 
 // TransferTarget returns the voter to which this node would hand its leadership now.
 func (n *Node) TransferTarget() string {

@@ -68,7 +68,7 @@ func (f *featureLevels) establish(ctx context.Context) error {
 	if _, err := f.step(ctx); err != nil {
 		return err
 	}
-	f.origin.identify(ctx)
+	f.origin.identify(ctx, f.proposer)
 	return nil
 }
 
@@ -113,7 +113,7 @@ func (f *featureLevels) raise(ctx context.Context) error {
 				f.log.Debug("leadership not recorded", "err", err)
 			}
 		}
-		f.origin.identify(ctx)
+		f.origin.identify(ctx, f.proposer)
 		if featureLevelOf(f.state) < f.understood {
 			pause = min(pause, retry) // more members may be joining
 		}

@@ -101,7 +101,7 @@ func (n *Node) checkVote() error {
 }
 
 func (n *Node) checkStates() error {
-	found := n.states.found()
+	found := n.hashes.found()
 	differing := slices.DeleteFunc(slices.Sorted(maps.Keys(found)), func(id string) bool { return !found[id] || !n.isMember(id) })
 	if len(differing) == 0 || !n.IsLeader() {
 		return nil

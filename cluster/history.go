@@ -187,8 +187,7 @@ func (n *Node) openHistory(recovered bool) error {
 		return fmt.Errorf("this node stopped itself earlier and must not continue with its data: %s", why)
 	}
 	n.history = &history{state: n.cfg.State, logs: n.stores.Log, stop: n.stopForGood}
-	n.disks.history, n.leading.history, n.membership.history = n.history, n.history, n.history
-	n.admission.inspect, n.admission.prepare = n.history.repeated, n.allowNewCandidate
+	n.disks = &diskReports{peers: n.peers, admission: n.admission, history: n.history, stores: n.stores}
 	noted, err := n.stores.LoadProgress()
 	if err != nil {
 		return err

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,9 +37,8 @@ type dutyList struct {
 	changed chan struct{} // closed when list grows
 }
 
-func (d *dutyList) init(list []Duty) {
-	d.list = append([]Duty(nil), list...)
-	d.changed = make(chan struct{})
+func newDutyList(list []Duty) *dutyList {
+	return &dutyList{list: append([]Duty(nil), list...), changed: make(chan struct{})}
 }
 
 // from returns the duties after the first n, and a channel that is closed when there are more.
@@ -61,29 +59,26 @@ func (d *dutyList) add(duty Duty) {
 // leading makes this node serve as the leader whenever raft has elected it.
 type leading struct {
 	*peers
-	state      *fsm.State
-	clock      *logClock
-	clocks     *clockSync
-	proposer   *proposer
-	transfer   *transfer
-	restore    *restore
-	membership *membership
-	age        *stateAge
-	history    *history
-	origin     *dataOrigin
-	levels     *featureLevels
-	problems   *health.Problems
-	record     fsm.Node      // this node's record as it should be in the state
-	own        []Duty        // of the node itself
-	duties     dutyList      // registered by other packages
-	changed    chan struct{} // cap 1: receives a token when IsLeader has changed without raft
-	log        *slog.Logger
+	state       *fsm.State
+	clock       *logClock
+	clocks      *clockSync
+	proposer    *proposer
+	transfer    *transfer
+	restore     *restore
+	membership  *membership
+	age         *stateAge
+	leaderships *leadershipLog
+	origin      *dataOrigin
+	levels      *featureLevels
+	problems    *health.Problems
+	record      fsm.Node      // this node's record as it should be in the state
+	own         []Duty        // of the node itself
+	duties      *dutyList     // registered by other packages
+	changed     chan struct{} // cap 1: receives a token when IsLeader has changed without raft
+	log         *slog.Logger
 
-	term atomic.Pointer[leadership] // nil unless ready
+	term *atomic.Pointer[leadership] // nil unless ready
 }
-
-// ready reports whether this node leads and its state contains everything that earlier leaders committed.
-func (l *leading) ready() bool { return l.IsLeader() && l.term.Load() != nil }
 
 // monitor starts and ends leaderships as raft reports them. The channel holds only the latest value, so a true after a true means
 // that a loss of leadership in between was missed.
@@ -163,11 +158,7 @@ func (l *leading) serve(leading context.Context) error {
 	l.clock.lead(l.clocks.coldStart(ctx))
 	var proposing sync.WaitGroup
 	l.proposer.begin()
-	proposing.Add(1)
-	go func() {
-		defer proposing.Done()
-		l.proposer.run(ctx)
-	}()
+	proposing.Go(func() { l.proposer.run(ctx) })
 	begun := l.age.now()
 	err := l.takeOver(ctx, term)
 	if err == nil {
@@ -213,7 +204,7 @@ func (l *leading) barrier(ctx context.Context) error {
 func (l *leading) takeOver(ctx context.Context, term uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, takeoverLimit)
 	defer cancel()
-	if err := l.origin.recordRecovery(ctx); err != nil {
+	if err := l.origin.recordRecovery(ctx, l.proposer); err != nil {
 		return fmt.Errorf("record the recovery: %w", err)
 	}
 	if err := l.nameLineage(ctx); err != nil {
@@ -228,7 +219,7 @@ func (l *leading) takeOver(ctx context.Context, term uint64) error {
 	if err := l.levels.establish(ctx); err != nil {
 		return fmt.Errorf("establish the feature level: %w", err)
 	}
-	return l.recordLeadership(ctx, term)
+	return l.leaderships.record(ctx, term)
 }
 
 // runDuties runs the node's own duties and the registered ones until ctx ends or one of them returns.
@@ -236,15 +227,13 @@ func (l *leading) runDuties(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var running sync.WaitGroup
 	run := func(d Duty) {
-		running.Add(1)
-		go func() {
-			defer running.Done()
+		running.Go(func() {
 			err := d(ctx)
 			if err == nil {
 				err = errors.New("a duty ended by itself")
 			}
 			cancel(err)
-		}()
+		})
 	}
 	for _, d := range l.own {
 		run(d)
@@ -276,27 +265,6 @@ func (l *leading) nameLineage(ctx context.Context) error {
 	l.state.Read(func(v *fsm.View) { lineage = v.Lineage() })
 	if _, err := l.proposer.propose(ctx, &command.Lineage{Restore: lineage}); err != nil {
 		return fmt.Errorf("name lineage %q: %w", lineage, err)
-	}
-	return nil
-}
-
-// recordLeadership records in the state where this leadership began in the log. Repeating it has no effect.
-func (l *leading) recordLeadership(ctx context.Context, term uint64) error {
-	if featureLevelOf(l.state) < fsm.LevelOf(&command.Leadership{}) {
-		return nil
-	}
-	last := int(l.raft.LastIndex())
-	index := uint64(sort.Search(last, func(i int) bool {
-		e, found := l.history.entry(uint64(i))
-		return found && e.term >= term
-	}))
-	first, found := l.history.entry(index)
-	if !found || first.term != term {
-		return nil
-	}
-	_, err := l.proposer.propose(ctx, &command.Leadership{Term: term, First: first.index, Appended: first.appended})
-	if err != nil {
-		return fmt.Errorf("record where the leadership began: %w", err)
 	}
 	return nil
 }

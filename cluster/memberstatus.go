@@ -103,8 +103,8 @@ type memberStatus struct {
 	health    func() Health
 	healthy   func() bool
 	record    fsm.Node // this node's record as it should be in the state
-	disks     *diskCheck
-	states    *stateCheck
+	disks     *diskReports
+	hashes    *stateHashes
 	cleared   *atomic.Uint64
 	pilot     *atomic.Pointer[autopilotView]
 	ready     func() bool
@@ -128,7 +128,7 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	report := memberReport{
 		ID: s.self, PeerAddr: s.peerAddr, Version: s.record.Version, Term: s.raft.CurrentTerm(), Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(),
-		Contact: last, Wall: s.wall().UnixNano(), SealKeys: keys, Cleared: s.cleared.Load(), Disk: s.disks.report(), Seen: s.disks.seen.all(), State: s.states.own.Load(),
+		Contact: last, Wall: s.wall().UnixNano(), SealKeys: keys, Cleared: s.cleared.Load(), Disk: s.disks.report(), Seen: s.disks.seen.all(), State: s.hashes.own.Load(),
 	}
 	report.APIAddr, report.FeatureLevel = s.record.APIAddr, s.record.FeatureLevel
 	report.HoldsLevel, report.OtherSide = s.holdsLevel, s.split.met()
@@ -183,7 +183,7 @@ func (s *memberStatus) view(ctx context.Context) []Member {
 func (s *memberStatus) askOne(ctx context.Context, server raft.Server) Member {
 	record := recordOf(s.state, string(server.ID))
 	m := Member{ID: string(server.ID), PeerAddr: string(server.Address), APIAddr: record.APIAddr, Version: record.Version, Role: RoleNonVoter}
-	m.StateDiffers = s.states.found()[m.ID]
+	m.StateDiffers = s.hashes.found()[m.ID]
 	self := m.ID == s.self
 	switch {
 	case m.ID == s.LeaderID():
@@ -311,7 +311,7 @@ func (s *memberStatus) processQuestion(ctx context.Context, body []byte) (questi
 	if caller, known := peer.Caller(ctx); known && !s.isMember(caller) {
 		return memberQuestion{}
 	}
-	s.states.checkAgainst(question.State)
+	s.hashes.checkAgainst(question.State)
 	s.last.merge(question.Last, s.now())
 	if question.Seen != nil {
 		s.disks.seen.keep(s.servers())

@@ -124,7 +124,7 @@ func (n nodeMetrics) collectPeers(c chan<- prometheus.Metric) {
 	for _, s := range state.Servers {
 		head = max(head, s.LastIndex) // measured at the same time as the others; this node's log has grown since
 	}
-	differs := n.states.found()
+	differs := n.hashes.found()
 	for _, s := range state.Servers {
 		c <- gauge(descDiffers, boolean(differs[s.ID]), s.ID)
 		c <- gauge(descPeerLag, float64(head-s.LastIndex), s.ID)

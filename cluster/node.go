@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/gossip"
-	"github.com/leasehold/leasehold/cluster/hclogger"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
@@ -42,17 +42,20 @@ type Node struct {
 	awake     *awake.Clock
 	age       *stateAge
 	history   *history
+	disks     *diskReports
 	transport transport.Transport
-	proposer  *proposer
+	term      atomic.Pointer[leadership] // nil unless this node is ready to lead; written by leading
 
+	proposer   *proposer
 	reads      *readIndex
 	clocks     *clockSync
 	transfer   *transfer
 	failover   *fastFailover
 	silence    *silenceWatch
 	status     *memberStatus
-	states     *stateCheck
-	disks      *diskCheck
+	hashes     *stateHashes
+	stateCheck *stateCheck
+	diskCheck  *diskCheck
 	yield      *diskYield
 	guard      *memoryGuard
 	bootstrap  *bootstrap
@@ -62,7 +65,6 @@ type Node struct {
 	tokens     *joinTokens
 	keyrings   *gossip.Rotation
 	autopilot  *autopilotDuty
-	levels     *featureLevels
 	survey     *survey
 	split      *split
 	compaction *compaction
@@ -89,11 +91,9 @@ func Open(cfg Config) (*Node, error) {
 	n.awake = awake.NewClock(cfg.Now, cfg.StallLimit/watchdogChecks)
 	n.age = &stateAge{now: cfg.Now, applied: cfg.State.Applied}
 	n.ctx, n.cancel = context.WithCancel(awake.NewContext(context.Background(), n.awake))
-	for _, open := range []func() error{n.openStores, n.openPeerPort, n.makeParts, n.openRaft, func() error { return n.bootstrap.atStart() }, n.openGossip} {
-		if err := open(); err != nil {
-			n.Close()
-			return nil, err
-		}
+	if err := n.open(); err != nil {
+		n.Close()
+		return nil, err
 	}
 	n.watchProblems()
 	if cfg.Metrics != nil {
@@ -107,16 +107,14 @@ func Open(cfg Config) (*Node, error) {
 	n.start(n.yield.run)
 	n.start(n.reads.refreshAge)
 	n.start(n.watchMemory)
-	n.start(n.disks.ask)
+	n.start(n.diskCheck.ask)
 	n.start(newFirstElection(n).run)
 	n.start(func(ctx context.Context) { n.stores.KeepClock(ctx, n.log, n.readClock) })
-	n.start(func(ctx context.Context) {
-		n.stores.KeepProgress(ctx, n.log, func() disk.Progress { return disk.Progress{Committed: n.history.committed(), Seen: n.disks.seen.all()} })
-	})
+	n.start(func(ctx context.Context) { n.stores.KeepProgress(ctx, n.log, n.disks.progress) })
 	n.start(func(ctx context.Context) {
 		n.stores.KeepJournal(ctx, n.log, func() bool { return featureLevelOf(n.cfg.State) >= feature.Journals })
 	})
-	n.start(n.states.hash)
+	n.start(n.stateCheck.hash)
 	n.start((&leaderWatch{peers: n.peers, hasState: n.bootstrap.hasState, log: n.log}).run)
 	n.start(n.joining.run)
 	n.start(n.joining.catchUp)
@@ -132,13 +130,34 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
+// open opens the disk and the port, starts raft on them, and creates the parts that use raft.
+func (n *Node) open() (err error) {
+	if err := n.openStores(); err != nil {
+		return err
+	}
+	if err := n.openPeerPort(); err != nil {
+		return err
+	}
+	var found startupState
+	if found.clock, err = n.stores.LoadClock(n.log); err != nil {
+		return err
+	}
+	if found.cleared, err = n.stores.Cleared(); err != nil {
+		return err
+	}
+	if found.fresh, err = n.openRaft(); err != nil {
+		return err
+	}
+	n.makeParts(found)
+	if err := n.bootstrap.atStart(); err != nil {
+		return err
+	}
+	return n.openGossip()
+}
+
 // start runs work until the node closes.
 func (n *Node) start(work func(context.Context)) {
-	n.wg.Add(1)
-	go func() {
-		defer n.wg.Done()
-		work(n.ctx)
-	}()
+	n.wg.Go(func() { work(n.ctx) })
 }
 
 func (n *Node) openStores() error {
@@ -149,15 +168,14 @@ func (n *Node) openStores() error {
 		return err
 	}
 	n.adapter = &adapter{state: n.cfg.State, clock: n.clock, fatal: n.fatal, closing: n.ctx.Done(), understood: n.cfg.FeatureLevel,
-		memory: n.cfg.Memory, awake: n.awake.Now}
-	n.peers.index, n.adapter.applied = &n.adapter.membership, n.cfg.Applied
+		memory: n.cfg.Memory, awake: n.awake.Now, applied: n.cfg.Applied}
+	n.peers.index = &n.adapter.membership
 	return nil
 }
 
 func (n *Node) openPeerPort() (err error) {
 	n.origin = &dataOrigin{nodeID: n.cfg.NodeID, dir: n.cfg.DataDir, state: n.cfg.State, admission: n.admission, log: n.log,
-		servers: n.servers, fatal: n.fatal,
-		propose: func(ctx context.Context, cmd fsm.Command) (fsm.Result, error) { return n.proposer.propose(ctx, cmd) }}
+		servers: n.servers, fatal: n.fatal}
 	n.split = &split{own: n.origin.Identity, now: n.cfg.Now, lastMet: make(map[string]time.Time)}
 	n.port, err = peer.Listen(n.ctx, peer.Config{
 		NodeID: n.cfg.NodeID, ClusterName: n.cfg.ClusterName, Bind: n.cfg.PeerBind, Advertise: n.cfg.PeerAdvertise, Network: n.cfg.Network,
@@ -169,49 +187,6 @@ func (n *Node) openPeerPort() (err error) {
 	}
 	n.peerAddr = n.port.Addr()
 	n.calls = peer.NewClient(n.port.Dial, n.cfg.Now)
-	return nil
-}
-
-func (n *Node) openRaft() error {
-	logger := hclogger.New(n.cfg.Log, "raft")
-	n.transport = transport.New(transport.Config{
-		NodeID: n.cfg.NodeID, Port: n.port, Admit: n.admission.pass, Verify: n.verifySent, Log: logger.Named("net"),
-		TakeoverLimit: n.cfg.HeartbeatTimeout, // no other node can be elected before this time
-	})
-	rc := n.cfg.raftConfig(logger)
-	recovered, err := n.recoverPeers(rc)
-	if err != nil {
-		return err
-	}
-	if err := n.stores.CheckOwner(n.cfg.NodeID, n.cfg.DataDir); err != nil {
-		return err
-	}
-	state, err := raft.HasExistingState(n.stores.Log, n.stores.Stable, n.stores.Snapshots)
-	if err != nil {
-		return fmt.Errorf("look for raft state: %w", err)
-	}
-	n.bootstrap.fresh = !state
-	if err := n.admission.open(n.stores.Identity, n.cfg.NodeID, n.bootstrap.fresh, recovered); err != nil {
-		return err
-	}
-	if err := n.openHistory(recovered); err != nil {
-		return err
-	}
-	if n.admission.now().Cluster == "" {
-		if n.origin.logged, err = clusterInLog(n.stores.Log); err != nil {
-			return err
-		}
-	}
-	if err := n.startRaft(rc); err != nil {
-		return fmt.Errorf("start raft: %w", err)
-	}
-	n.history.raft.Store(n.raft)
-	n.proposer.log, n.failover.transport = n.raft, n.transport
-	n.proposer.appliedAt = n.adapter.appliedAt
-	n.log.Debug("raft is up", "peer_addr", n.peerAddr, "fresh", n.bootstrap.fresh,
-		"heartbeat", rc.HeartbeatTimeout, "election", rc.ElectionTimeout, "leader_lease", rc.LeaderLeaseTimeout,
-		"commit", rc.CommitTimeout, "snapshot_interval", rc.SnapshotInterval,
-		"snapshot_threshold", rc.SnapshotThreshold, "trailing_logs", rc.TrailingLogs)
 	return nil
 }
 
@@ -334,7 +309,7 @@ func (n *Node) Now() lease.Time { return n.clock.Now() }
 func (n *Node) State() *fsm.State { return n.cfg.State }
 
 // Ready reports whether this node leads and its state contains everything that earlier leaders committed.
-func (n *Node) Ready() bool { return n.leading.ready() }
+func (n *Node) Ready() bool { return n.IsLeader() && n.term.Load() != nil }
 
 // ID returns this node's ID.
 func (n *Node) ID() string { return n.cfg.NodeID }

@@ -49,7 +49,6 @@ type dataOrigin struct {
 	log         *slog.Logger
 	logged      []string // cluster IDs in the log, used if the disk has no record of the origin
 	servers     func() []raft.Server
-	propose     func(context.Context, fsm.Command) (fsm.Result, error)
 	fatal       func(error)
 }
 
@@ -118,7 +117,7 @@ func (d *dataOrigin) stateCluster() (id string) {
 }
 
 // identify is the leader's part: it gives the cluster its ID when all members support that.
-func (d *dataOrigin) identify(ctx context.Context) {
+func (d *dataOrigin) identify(ctx context.Context, p *proposer) {
 	if !d.AllIntroduce() {
 		return
 	}
@@ -139,7 +138,7 @@ func (d *dataOrigin) identify(ctx context.Context) {
 	if want == have {
 		return
 	}
-	if _, err := d.propose(ctx, &command.Identify{ClusterId: want.Cluster, RecoveryId: want.Recovery}); err != nil {
+	if _, err := p.propose(ctx, &command.Identify{ClusterId: want.Cluster, RecoveryId: want.Recovery}); err != nil {
 		d.log.Debug("the cluster was not identified", "err", err)
 		return
 	}
@@ -148,12 +147,12 @@ func (d *dataOrigin) identify(ctx context.Context) {
 
 // recordRecovery writes a recovery to the log that the state does not know yet. That comes before all else, because any command may
 // grant a lock whose holder the recovery has forgotten.
-func (d *dataOrigin) recordRecovery(ctx context.Context) error {
+func (d *dataOrigin) recordRecovery(ctx context.Context, p *proposer) error {
 	have, own := d.stateIdentity(), d.admission.now().Origin
 	if have.Cluster == "" || own.Recovery == "" || own.Recovery == have.Recovery || featureLevelOf(d.state) < feature.Locks {
 		return nil
 	}
-	_, err := d.propose(ctx, &command.Identify{ClusterId: have.Cluster, RecoveryId: own.Recovery})
+	_, err := p.propose(ctx, &command.Identify{ClusterId: have.Cluster, RecoveryId: own.Recovery})
 	return err
 }
 

@@ -65,6 +65,9 @@ type entryLog interface {
 	Apply(entry []byte, timeout time.Duration) raft.ApplyFuture
 }
 
+// applyTimes returns when an entry was applied, if that is known.
+type applyTimes func(index uint64) (begun, ended time.Time, known bool)
+
 // proposer packs waiting commands into log entries. It first takes a free slot, and then all commands that have been queued in
 // the meantime. So batches form automatically under load, and a single command does not have to wait. Commands enter the log in
 // the order in which they were queued.
@@ -73,11 +76,10 @@ type entryLog interface {
 // unanswered only if enough commands are waiting. With fewer, it is better to wait and pack more commands into fewer entries.
 // With more, the processors can work on one batch while the other waits for the disks.
 type proposer struct {
-	log   entryLog
-	clock *logClock
-	level func() uint32 // returns the cluster's feature level
-	// appliedAt returns when an entry was applied, for traces. May be nil.
-	appliedAt func(index uint64) (begun, ended time.Time, known bool)
+	log       entryLog
+	clock     *logClock
+	level     func() uint32 // returns the cluster's feature level
+	appliedAt applyTimes    // for traces; may be nil
 	slots     chan struct{}
 	freed     chan struct{} // receives a token when a slot becomes free
 	crowd     chan struct{} // receives a token when the queue reaches secondEntryAt
@@ -92,17 +94,18 @@ type proposer struct {
 	open bool
 }
 
-func newProposer(log entryLog, clock *logClock, level func() uint32) *proposer {
+func newProposer(log entryLog, clock *logClock, level func() uint32, appliedAt applyTimes) *proposer {
 	return &proposer{
-		log:   log,
-		clock: clock,
-		level: level,
-		slots: make(chan struct{}, maxOutstanding),
-		freed: make(chan struct{}, 1),
-		crowd: make(chan struct{}, 1),
-		delay: newCommitDelay(),
-		queue: make(chan *proposal, maxQueued),
-		gone:  make(chan struct{}),
+		log:       log,
+		clock:     clock,
+		level:     level,
+		appliedAt: appliedAt,
+		slots:     make(chan struct{}, maxOutstanding),
+		freed:     make(chan struct{}, 1),
+		crowd:     make(chan struct{}, 1),
+		delay:     newCommitDelay(),
+		queue:     make(chan *proposal, maxQueued),
+		gone:      make(chan struct{}),
 	}
 }
 

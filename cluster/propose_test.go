@@ -70,7 +70,7 @@ func policy(i, size int) *command.PutPolicy {
 
 // runProposer starts a proposer inside a synctest bubble and stops it at the end of the test.
 func runProposer(t *testing.T, log entryLog) *proposer {
-	p := newProposer(log, newLogClock(time.Now), func() uint32 { return feature.Current })
+	p := newProposer(log, newLogClock(time.Now), func() uint32 { return feature.Current }, nil)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	p.begin()
@@ -209,7 +209,7 @@ func TestProposerQueueIsBounded(t *testing.T) {
 func TestProposerEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newStillLog()
-		p := newProposer(log, newLogClock(time.Now), func() uint32 { return feature.Current })
+		p := newProposer(log, newLogClock(time.Now), func() uint32 { return feature.Current }, nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		p.begin()
 		var wg sync.WaitGroup
@@ -315,7 +315,7 @@ func TestS19_UnknownEntryStopsTheNode(t *testing.T) {
 
 func BenchmarkPack(b *testing.B) {
 	log := instantLog{}
-	p := newProposer(log, newLogClock(time.Now), func() uint32 { return feature.Current })
+	p := newProposer(log, newLogClock(time.Now), func() uint32 { return feature.Current }, nil)
 	ctx, cancel := context.WithCancel(b.Context())
 	p.begin()
 	go p.run(ctx)
@@ -351,7 +351,7 @@ func TestT30_NoCommandAboveTheLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var level atomic.Uint32
 		log := newStillLog()
-		p := newProposer(log, newLogClock(time.Now), level.Load)
+		p := newProposer(log, newLogClock(time.Now), level.Load, nil)
 		p.begin()
 		ctx, cancel := context.WithCancel(t.Context())
 		go p.run(ctx)

@@ -29,9 +29,9 @@ func (n *Node) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Result 
 // refusesWrites returns why this node cannot propose anything now, nil if it can.
 func (n *Node) refusesWrites() error {
 	switch {
-	case n.leading.term.Load() != nil && n.stores.Full():
+	case n.term.Load() != nil && n.stores.Full():
 		return errDiskFull
-	case n.leading.term.Load() != nil:
+	case n.term.Load() != nil:
 		return nil
 	case n.IsLeader():
 		return errNotReady

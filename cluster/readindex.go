@@ -45,7 +45,7 @@ type readIndex struct {
 }
 
 func newReadIndex(n *Node) *readIndex {
-	r := &readIndex{peers: n.peers, ctx: n.ctx, state: n.cfg.State, clock: n.clock, admission: n.admission, term: &n.leading.term,
+	r := &readIndex{peers: n.peers, ctx: n.ctx, state: n.cfg.State, clock: n.clock, admission: n.admission, term: &n.term,
 		now: n.cfg.Now, hold: n.cfg.ForwardHold}
 	r.leaderReads.run = n.age.recording(r.confirmRound)
 	r.localReads.run = n.age.recording(r.askLeaderRound)

@@ -166,7 +166,7 @@ func (r *restore) finish(ctx context.Context) {
 	if order == nil {
 		return
 	}
-	p := newProposer(r.raft, r.clock, r.level)
+	p := newProposer(r.raft, r.clock, r.level, nil)
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	p.begin()

@@ -40,37 +40,49 @@ type stateReport struct {
 	Build string `json:"build"` // two builds may encode the same state differently
 }
 
-// stateCheck compares the members' states. It is safe for concurrent use.
-type stateCheck struct {
-	*peers
-	state    *fsm.State
-	status   *memberStatus
-	proposer *proposer
-	interval time.Duration
-	now      func() time.Time
-	stop     func(error) // stops this node for good
-	log      *slog.Logger
-
-	own atomic.Pointer[stateReport] // nil: none yet
+// stateHashes holds the results of the last comparison. It is safe for concurrent use.
+type stateHashes struct {
+	stop func(error)                 // stops this node for good
+	own  atomic.Pointer[stateReport] // nil: none yet
 
 	mu      sync.Mutex // guards differs
 	differs map[string]bool
 }
 
-func (c *stateCheck) record(id string, differs bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.differs == nil {
-		c.differs = make(map[string]bool)
+func (h *stateHashes) record(id string, differs bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.differs == nil {
+		h.differs = make(map[string]bool)
 	}
-	c.differs[id] = differs
+	h.differs[id] = differs
 }
 
 // found returns the members whose states differed at the last comparison.
-func (c *stateCheck) found() map[string]bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return maps.Clone(c.differs)
+func (h *stateHashes) found() map[string]bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return maps.Clone(h.differs)
+}
+
+// checkAgainst stops this node if its state differs from the majority's at the same index.
+func (h *stateHashes) checkAgainst(right *stateReport) {
+	own := h.own.Load()
+	if right != nil && own != nil && own.Index == right.Index && own.Build == right.Build && own.Hash != right.Hash {
+		h.stop(errDiffers)
+	}
+}
+
+// stateCheck compares the members' states. It is safe for concurrent use.
+type stateCheck struct {
+	*peers
+	*stateHashes
+	state    *fsm.State
+	status   *memberStatus
+	proposer *proposer
+	interval time.Duration
+	now      func() time.Time
+	log      *slog.Logger
 }
 
 // buildID identifies the build: it is the hash of the running program.
@@ -204,13 +216,5 @@ func (c *stateCheck) judge(ctx context.Context, servers []raft.Server, states ma
 		if err != nil {
 			c.log.Warn("the member was not informed", "id", s.ID, "err", err)
 		}
-	}
-}
-
-// checkAgainst stops this node if its state differs from the majority's at the same index.
-func (c *stateCheck) checkAgainst(right *stateReport) {
-	own := c.own.Load()
-	if right != nil && own != nil && own.Index == right.Index && own.Build == right.Build && own.Hash != right.Hash {
-		c.stop(errDiffers)
 	}
 }

@@ -1,0 +1,108 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/disk"
+)
+
+// diskReports holds what this node knows about its own disk and those of the other members. diskCheck compares them.
+type diskReports struct {
+	*peers
+	admission *admission
+	history   *history
+	stores    *disk.Stores
+
+	seen    seenDisks
+	started disk.Report // of this node, when it was started
+}
+
+// report returns the state of this node's own disk, the zero value if it must not be taken into account.
+func (d *diskReports) report() disk.Report {
+	id := d.admission.now()
+	if !d.admission.votes() || id.Status != disk.StatusMember {
+		return disk.Report{}
+	}
+	return disk.Report{Disk: id.Disk, CountID: id.CountID, StartID: id.StartID, Starts: id.Starts, Term: d.raft.CurrentTerm(), Index: d.history.committed()}
+}
+
+// start records the state of the disk when the node starts. It reports whether the log has lost its end: then entries are missing
+// that, according to the same disk, were committed.
+func (d *diskReports) start(committed uint64) (lost bool, err error) {
+	last, err := d.stores.Log.LastIndex()
+	if err != nil {
+		return false, fmt.Errorf("read last index of the log: %w", err)
+	}
+	list, err := d.stores.Snapshots.List()
+	if err != nil {
+		return false, fmt.Errorf("list snapshots: %w", err)
+	}
+	if len(list) > 0 {
+		last = max(last, list[0].Index)
+		d.history.snap = entryID{index: list[0].Index, term: list[0].Term}
+		d.index.raise(list[0].ConfigurationIndex)
+	}
+	term, err := d.stores.Term()
+	if err != nil {
+		return false, err
+	}
+	id := d.admission.now()
+	d.started = disk.Report{Disk: id.Disk, CountID: id.CountID, StartID: id.StartID, Starts: id.Starts, Term: term, Index: last}
+	var newest raft.Log
+	if d.stores.Log.GetLog(last, &newest) == nil {
+		committed = max(committed, decodePredecessor(newest.Extensions).committed)
+	}
+	d.history.before = min(max(committed, d.history.snap.index), last)
+	return committed > last, nil
+}
+
+// progress returns what this node must remember across a restart.
+func (d *diskReports) progress() disk.Progress {
+	return disk.Progress{Committed: d.history.committed(), Seen: d.seen.all()}
+}
+
+// seenDisks holds what a node knows about the members' disks. It is safe for concurrent use.
+type seenDisks struct {
+	mu    sync.Mutex // guards disks
+	disks map[string]disk.Report
+}
+
+// add merges reports. Older ones than those that are known have no effect.
+func (s *seenDisks) add(seen map[string]disk.Report) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.disks == nil {
+		s.disks = make(map[string]disk.Report)
+	}
+	for id, d := range seen {
+		if d.Disk != "" && !d.Behind(s.disks[id]) {
+			s.disks[id] = d
+		}
+	}
+}
+
+func (s *seenDisks) of(id string) disk.Report {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.disks[id]
+}
+
+func (s *seenDisks) all() map[string]disk.Report {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.disks)
+}
+
+// keep removes all reports except those of the given members. Without members, which a node does not know at first, it keeps all.
+func (s *seenDisks) keep(servers []raft.Server) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.disks, func(id string, _ disk.Report) bool {
+		return len(servers) > 0 && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id })
+	})
+}

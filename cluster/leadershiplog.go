@@ -1,0 +1,39 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"sort"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+)
+
+// leadershipLog keeps the list of leaderships in the state, by which history tells two histories apart.
+type leadershipLog struct {
+	*peers
+	state    *fsm.State
+	history  *history
+	proposer *proposer
+}
+
+// record records in the state where this leadership began in the log. Repeating it has no effect.
+func (l *leadershipLog) record(ctx context.Context, term uint64) error {
+	if featureLevelOf(l.state) < fsm.LevelOf(&command.Leadership{}) {
+		return nil
+	}
+	last := int(l.raft.LastIndex())
+	index := uint64(sort.Search(last, func(i int) bool {
+		e, found := l.history.entry(uint64(i))
+		return found && e.term >= term
+	}))
+	first, found := l.history.entry(index)
+	if !found || first.term != term {
+		return nil
+	}
+	_, err := l.proposer.propose(ctx, &command.Leadership{Term: term, First: first.index, Appended: first.appended})
+	if err != nil {
+		return fmt.Errorf("record where the leadership began: %w", err)
+	}
+	return nil
+}
