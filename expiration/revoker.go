@@ -138,6 +138,10 @@ func (a *attempt) finish(ctx context.Context) {
 	cmd := &command.Finish{Id: a.lease.ID, Claim: a.lease.Ending.Claim, Warning: warning, Minor: a.warning.Minor}
 	if _, err := a.record(ctx, cmd); err != nil {
 		a.unrecorded(err)
+		if warning != "" { // if the command is in the log after all, no other leader makes an attempt that would tell
+			a.Log.Warn("credential destroyed with a warning",
+				append(a.facts(), "external_name", a.lease.ExternalName(), "warning", warning)...)
+		}
 		return
 	}
 	a.metrics.settled(*a, resultDestroyed, a.Now())
