@@ -1,0 +1,68 @@
+//go:build integration
+
+package database_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+)
+
+// leftover returns a session whose login has been dropped, like one that was inside a stored program during its revocation.
+func (s *statics) leftover() (alive func() bool) {
+	l := s.lease("app")
+	alive = s.open(l.shown)
+	s.srv.Exec(s.t, "DROP USER '"+l.username+"'@'%'")
+	return alive
+}
+
+func TestANewClusterEndsNoLeftoverSessionOfTheOldOne(t *testing.T) {
+	for name, plain := range map[string]bool{"names with dashes": false, "plain names": true} {
+		t.Run(name, func(t *testing.T) {
+			old, fresh := newStatics(t, "mariadb"), newStatics(t, "mariadb")
+			for _, s := range []*statics{old, fresh} {
+				s.write("config/main", fields{"plain_usernames": plain})
+				s.write("roles/app", fields{"db_name": "main", "creation_statements": creation["mariadb"]})
+			}
+			oldLeftover, ownLeftover, oldLease := old.leftover(), fresh.leftover(), old.lease("app")
+			oldSession := old.open(oldLease.shown)
+
+			fresh.revokeLease(fresh.lease("app"))
+			eventually(t, "the end of the new cluster's own leftover", func() bool { return !ownLeftover() })
+			if leftover, living := oldLeftover(), oldSession(); !leftover || !living {
+				t.Fatalf("the old cluster's leftover is open: %v, the session of its lease: %v; want both", leftover, living)
+			}
+
+			old.revokeLease(oldLease)
+			eventually(t, "the end of the old cluster's leftover", func() bool { return !oldLeftover() })
+		})
+	}
+}
+
+// The login is gone when the watch for its sessions begins. The end of the call's context stands for a lost leadership, and for a
+// timeout during a pause of the process.
+func TestADropThatIsAbandonedLeavesItsWarningToTheNextLeader(t *testing.T) {
+	p := newPrograms(t, dbtest.StartMariaDB(t))
+	p.write("roles/app", fields{"max_holders": "1"})
+	l := p.issue("app")
+	hidden := p.call(t, l.name, l.password, "CALL plain()")
+
+	ctx, abandon := context.WithCancel(t.Context())
+	first := make(chan error, 1)
+	go func() { first <- l.destroy(ctx) }()
+	eventually(t, "the drop of the login", func() bool { return len(living(t, p.kind, p.srv, l.name)) == 0 })
+	abandon()
+	if err := <-first; err == nil && l.dropWarning.Text == "" { // on a slow machine the watch may have ended by itself
+		t.Error("the abandoned drop reports a success without a warning")
+	}
+
+	p.engine = newEngine(t)
+	must(t, l.destroy(t.Context()))
+	wantPart(t, l.dropWarning.Text, "session "+hidden.id)
+	if got := p.issue("app").warnings; len(got) != 1 {
+		t.Errorf("the next holder got the warnings %q, want one about %s", got, l.name)
+	}
+	p.openGate(t)
+	<-hidden.done
+}
