@@ -132,9 +132,9 @@ func TestLogin(t *testing.T) {
 	user := func(c *client.Client) (*client.Secret, error) { return c.LoginUserpass(ctx, "users/", "ann", "p<w") }
 	role := func(c *client.Client) (*client.Secret, error) { return c.LoginAppRole(ctx, "approle", "r", "s") }
 	for _, test := range []struct {
-		name, want, answer, err string
-		status                  int
-		do                      func(*client.Client) (*client.Secret, error)
+		name, want, resp, err string
+		status                int
+		do                    func(*client.Client) (*client.Secret, error)
 	}{
 		{"userpass", `PUT /v1/auth/users/login/ann {"password":"p\u003cw"}`, auth, "", 200, user},
 		{"approle", `PUT /v1/auth/approle/login {"role_id":"r","secret_id":"s"}`, auth, "", 200, role},
@@ -152,7 +152,7 @@ func TestLogin(t *testing.T) {
 				t.Errorf("%s: the login bore the token %q, want none", test.name, token)
 			}
 			w.WriteHeader(test.status)
-			io.WriteString(w, test.answer)
+			io.WriteString(w, test.resp)
 		})
 		secret, err := test.do(c)
 		switch {
@@ -164,7 +164,7 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-const wrapAnswer = `{"request_id":"","data":null,"wrap_info":{"token":"hvs.wrap","accessor":"acc","ttl":90,
+const wrapResponse = `{"request_id":"","data":null,"wrap_info":{"token":"hvs.wrap","accessor":"acc","ttl":90,
 	"creation_time":"2026-01-02T03:04:05.6Z","creation_path":"sys/wrapping/wrap","wrapped_accessor":"acc2"}}`
 
 // A request to wrap sends the TTL; an unwrap response is never wrapped itself.
@@ -216,7 +216,7 @@ func TestWrapping(t *testing.T) {
 			if got := r.Header.Get("X-Vault-Wrap-TTL"); got != test.ttl {
 				t.Errorf("%s: got X-Vault-Wrap-TTL %q, want %q", test.name, got, test.ttl)
 			}
-			io.WriteString(w, wrapAnswer)
+			io.WriteString(w, wrapResponse)
 		})
 		if err := test.do(c.WithWrapTTL(time.Hour)); err != nil {
 			t.Errorf("%s: %v", test.name, err)

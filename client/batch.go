@@ -21,8 +21,8 @@ const (
 	maxRefusedTokens = 1000
 	// singlesAtOnce is how many are sent at the same time then.
 	singlesAtOnce = 16
-	// noRoomInBatch begins the error of an item beyond the budget for the answers of a batch.
-	noRoomInBatch = "the answers of this batch are larger than"
+	// batchBudgetExceeded begins the error of an item beyond the budget for the responses of a batch.
+	batchBudgetExceeded = "the answers of this batch are larger than"
 )
 
 // batching is shared by all copies of a Client.
@@ -85,7 +85,7 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 		return c.oneByOne(ctx, items), nil
 	}
 	c = c.WithWrapTTL(0)
-	answer, err := call[LeaseBatchResults](ctx, c, request{
+	resp, err := call[LeaseBatchResults](ctx, c, request{
 		method: http.MethodPost, path: "sys/leases/batch", body: LeaseBatch{Items: items}, key: newLeaseKey(keyTTL),
 	})
 	switch CodeOf(err) {
@@ -105,7 +105,7 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 	if err != nil {
 		return nil, err
 	}
-	results := answer.Data.Results
+	results := resp.Data.Results
 	if len(results) != len(items) {
 		return nil, fmt.Errorf("the server responded to %d items of %d", len(results), len(items))
 	}
@@ -117,16 +117,16 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 			}
 		}
 	}
-	c.repeatUnanswered(ctx, items, results)
+	c.resendOverBudget(ctx, items, results)
 	return results, nil
 }
 
-// repeatUnanswered sends the items again for whose answers the batch had no room, and replaces their results.
-func (c *Client) repeatUnanswered(ctx context.Context, items []BatchItem, results []BatchResult) {
+// resendOverBudget sends the items again whose responses exceeded the batch's budget, and replaces their results.
+func (c *Client) resendOverBudget(ctx context.Context, items []BatchItem, results []BatchResult) {
 	var again []BatchItem
 	var at []int
 	for i := range results {
-		if r := &results[i]; r.Status == http.StatusRequestEntityTooLarge && len(r.Errors) > 0 && strings.HasPrefix(r.Errors[0], noRoomInBatch) {
+		if r := &results[i]; r.Status == http.StatusRequestEntityTooLarge && len(r.Errors) > 0 && strings.HasPrefix(r.Errors[0], batchBudgetExceeded) {
 			again, at = append(again, items[i]), append(at, i)
 		}
 	}

@@ -22,7 +22,7 @@ type batchServer struct {
 	mu              sync.Mutex // guards the fields below
 	old             bool
 	refusal         int // the status for batches of the token "t"; 0 for none
-	room            int // for how many answers; 0 for all
+	capacity        int // for how many responses; 0 for all
 	batches, single int
 }
 
@@ -56,7 +56,7 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		if results[i] = renewed(item["lease_id"]); item["lease_id"] == "gone" {
 			results[i] = `{"status":400,"errors":["lease not found"]}`
 		}
-		if s.room > 0 && i >= s.room {
+		if s.capacity > 0 && i >= s.capacity {
 			results[i] = `{"status":413,"errors":["the answers of this batch are larger than 16 MiB: nothing was done"]}`
 		}
 	}
@@ -101,7 +101,7 @@ func TestBatch(t *testing.T) {
 
 // TestBatchRepeatsItemsWithoutRoom also checks that a refusal of one token's batches says nothing about another's.
 func TestBatchRepeatsItemsWithoutRoom(t *testing.T) {
-	s := &batchServer{room: 2, refusal: 403}
+	s := &batchServer{capacity: 2, refusal: 403}
 	c, ids := s.client(t), []string{"a", "b", "c", "d", "e"}
 	for _, by := range []*client.Client{c, c.WithToken("other")} {
 		results, err := by.Batch(t.Context(), client.BatchOfRenewals(0, ids...))
@@ -139,7 +139,7 @@ func TestRenewersWhoseBatchIsRefused(t *testing.T) {
 	}
 }
 
-// TestRenewersJoin: renewals that are due at about the same time are sent together, and each Renewer gets its own answer.
+// TestRenewersJoin: renewals that are due at about the same time are sent together, and each Renewer gets its own response.
 func TestRenewersJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &batchServer{}

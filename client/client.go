@@ -156,19 +156,19 @@ func (p Page) query() url.Values {
 // call sends r and decodes the envelope of the response. Without an error the envelope is never nil: a response
 // without a body gives an empty one.
 func call[T any](ctx context.Context, c *Client, r request) (*Envelope[T], error) {
-	answer, err := c.do(ctx, r)
+	resp, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	envelope := &Envelope[T]{job: answer.header.Get(JobHeader), RequestID: answer.header.Get(RequestIDHeader)}
-	if len(strings.TrimSpace(string(answer.body))) == 0 {
-		envelope.Warnings = answer.header.Values(WarningHeader)
+	envelope := &Envelope[T]{job: resp.header.Get(JobHeader), RequestID: resp.header.Get(RequestIDHeader)}
+	if len(strings.TrimSpace(string(resp.body))) == 0 {
+		envelope.Warnings = resp.header.Values(WarningHeader)
 		return envelope, nil
 	}
-	if err := answer.decode(envelope); err != nil {
+	if err := resp.decode(envelope); err != nil {
 		return nil, err
 	}
-	envelope.raw = answer.body
+	envelope.raw = resp.body
 	if envelope.LeaseID != "" {
 		envelope.path = r.path
 	}
@@ -176,24 +176,24 @@ func call[T any](ctx context.Context, c *Client, r request) (*Envelope[T], error
 }
 
 // below joins a path and a name. It refuses an empty name, because the request would then apply to the path itself.
-func below(place, name string) (string, error) {
+func below(parent, name string) (string, error) {
 	if strings.Trim(name, "/") == "" {
-		return "", fmt.Errorf("%w: nothing is named below %q", ErrPath, place)
+		return "", fmt.Errorf("%w: nothing is named below %q", ErrPath, parent)
 	}
-	return join(place, name), nil
+	return join(parent, name), nil
 }
 
 // join joins two paths. Slashes at the ends of the first do not matter, as in locate.
-func join(place, name string) string { return strings.Trim(place, "/") + "/" + name }
+func join(parent, name string) string { return strings.Trim(parent, "/") + "/" + name }
 
 // bare sends r and decodes a response that has no envelope.
 func bare[T any](ctx context.Context, c *Client, r request) (*T, error) {
-	answer, err := c.do(ctx, r)
+	resp, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	value := new(T)
-	return value, answer.decode(value)
+	return value, resp.decode(value)
 }
 
 // decode reads the body as one JSON value. Numbers of unknown type stay json.Number, so that they lose no digits.

@@ -10,16 +10,16 @@ import (
 // or without a leader is no error: see the fields and the status, which is 200 on the leader, 429 on a follower, 501
 // before initialization and otherwise 503.
 func (c *Client) Health(ctx context.Context) (health *Health, status int, err error) {
-	answer, err := c.do(ctx, request{method: http.MethodGet, path: "sys/health", any: true})
+	resp, err := c.do(ctx, request{method: http.MethodGet, path: "sys/health", any: true})
 	if err != nil {
 		return nil, 0, err
 	}
 	var shape map[string]json.RawMessage
-	if json.Unmarshal(answer.body, &shape) != nil || shape["initialized"] == nil {
-		return nil, answer.status, errorOf(answer.method, answer.url, nil, answer.status, answer.header, answer.body)
+	if json.Unmarshal(resp.body, &shape) != nil || shape["initialized"] == nil {
+		return nil, resp.status, errorOf(resp.method, resp.url, nil, resp.status, resp.header, resp.body)
 	}
 	health = new(Health)
-	return health, answer.status, answer.decode(health)
+	return health, resp.status, resp.decode(health)
 }
 
 // Leader returns the current leader.

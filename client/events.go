@@ -64,7 +64,7 @@ func (f EventFilter) query() url.Values {
 // last event, without loss or repetition. If the cluster has dropped events in between, there is one of the type EventGap.
 //
 // The loop ends with an error: when ctx ends, when the cluster refuses the request, as it does after the end of the token, and if no
-// node answers at the beginning. Once there was an answer, it tries for ever. The caller sees the events of leases that it may list,
+// node answers at the beginning. Once there was a response, it tries for ever. The caller sees the events of leases that it may list,
 // and of those that its own token requested.
 func (c *Client) Events(ctx context.Context, filter EventFilter) iter.Seq2[LeaseEvent, error] {
 	return func(yield func(LeaseEvent, error) bool) {
@@ -98,7 +98,7 @@ func (c *Client) Events(ctx context.Context, filter EventFilter) iter.Seq2[Lease
 			if another || answered && time.Since(began) > longestWait {
 				continue
 			}
-			if sleep(ctx, backoff(failures/len(c.nodes.bases), requested)) != nil {
+			if sleep(ctx, retryDelay(failures/len(c.nodes.bases), requested)) != nil {
 				yield(LeaseEvent{}, ctx.Err())
 				return
 			}
@@ -120,8 +120,8 @@ var errStopped = errors.New("stopped")
 type eventStream struct {
 	client  *Client
 	request request
-	last    string // ID of the last event, or of the place where the stream was
-	begun   bool   // there was an answer
+	last    string // ID of the last event, or of the stream's last position
+	begun   bool   // there was a response
 	yield   func(LeaseEvent, error) bool
 }
 

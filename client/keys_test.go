@@ -27,10 +27,10 @@ func TestKeysOfCallsThatLease(t *testing.T) {
 		}
 		for path, call := range calls {
 			for _, own := range []string{"", "mine"} {
-				var keys, told []string
+				var keys, reported []string
 				config := client.Config{Address: "http://a,http://b", Transport: wire(func(r *http.Request) (*http.Response, error) {
 					keys = append(keys, r.Header.Get("Idempotency-Key"))
-					told = append(told, fmt.Sprint(r.Header.Get("Idempotency-Key-Attempt"), " ", r.Header.Get("Idempotency-Key-TTL")))
+					reported = append(reported, fmt.Sprint(r.Header.Get("Idempotency-Key-Attempt"), " ", r.Header.Get("Idempotency-Key-TTL")))
 					if len(keys) < 4 {
 						return nil, io.ErrUnexpectedEOF
 					}
@@ -50,8 +50,8 @@ func TestKeysOfCallsThatLease(t *testing.T) {
 					want = []string{" ", " ", " ", " ", " "}
 				}
 				made := want[0] != " "
-				if !reflect.DeepEqual(told, want) || keys[0] != keys[3] || (keys[3] == keys[4]) == made || !made && keys[0] != own {
-					t.Errorf("%s, with the caller's key %q: got keys %q, %q, want %q", path, own, keys, told, want)
+				if !reflect.DeepEqual(reported, want) || keys[0] != keys[3] || (keys[3] == keys[4]) == made || !made && keys[0] != own {
+					t.Errorf("%s, with the caller's key %q: got keys %q, %q, want %q", path, own, keys, reported, want)
 				}
 			}
 		}

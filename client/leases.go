@@ -80,13 +80,13 @@ func (c *Client) RevokeLease(ctx context.Context, id string, how Revocation) err
 // RevokePrefix revokes every lease below a prefix, or the one lease with exactly that ID. It returns the ID of the
 // revocation job, or "" if there was nothing to queue.
 func (c *Client) RevokePrefix(ctx context.Context, prefix string, how Revocation) (job string, err error) {
-	answer, err := c.do(ctx, request{
+	resp, err := c.do(ctx, request{
 		method: http.MethodPut, path: "sys/leases/revoke-prefix/" + prefix, body: how.body(),
 	})
 	if err != nil {
 		return "", err
 	}
-	return answer.header.Get(JobHeader), nil
+	return resp.header.Get(JobHeader), nil
 }
 
 // RevokeForce removes every lease below a prefix, even if its secret could not be destroyed. Such secrets are left
@@ -124,17 +124,17 @@ func (c *Client) Revoke(ctx context.Context, target string, o RevokeOptions) (Re
 	return c.revoke(ctx, r)
 }
 
-// revoke sends a revocation and returns what the headers of its answer say.
+// revoke sends a revocation and returns what the headers of its response say.
 func (c *Client) revoke(ctx context.Context, r request) (Revoked, error) {
-	answer, err := c.do(ctx, r)
+	resp, err := c.do(ctx, r)
 	if err != nil {
 		return Revoked{}, err
 	}
-	leases, err := strconv.Atoi(answer.header.Get(RevokedHeader))
+	leases, err := strconv.Atoi(resp.header.Get(RevokedHeader))
 	if err != nil {
 		leases = -1
 	}
-	return Revoked{Job: answer.header.Get(JobHeader), Leases: leases, Warning: answer.header.Get(WarningHeader)}, nil
+	return Revoked{Job: resp.header.Get(JobHeader), Leases: leases, Warning: resp.header.Get(WarningHeader)}, nil
 }
 
 // TidyLeases starts a job that revokes the leases whose token is gone; the response's Job is its ID. While such a job

@@ -12,7 +12,7 @@ import (
 
 // Errors of locks. errors.Is finds them in the error of a call, and in the cause of a HeldLock's context.
 var (
-	ErrLockHeld     = errors.New("lock is held")          // others have every place, or the places are blocked
+	ErrLockHeld     = errors.New("lock is held")          // others have every slot, or the slots are blocked
 	ErrLockLost     = errors.New("the lock is lost")      // its lease has ended, or could not be renewed in time
 	ErrLockReleased = errors.New("the lock was released") // by Release
 	ErrNotALock     = errors.New("the path is not below a mount of type lock")
@@ -35,7 +35,7 @@ type LockConfig struct {
 }
 
 // Semaphore is a name that a limited number of callers may hold at once. They get it in the order of their arrival. It is safe for
-// concurrent use; each acquisition needs a place of its own, also within one process.
+// concurrent use; each acquisition needs a slot of its own, also within one process.
 //
 // Nothing stops a holder that was paused from going on after its deadline, unless the resource checks the fencing token.
 // docs/locks.md shows how.
@@ -51,7 +51,7 @@ type Semaphore struct {
 	unanswered []*leaseKey // of acquisitions that were given up and may have been granted; the next ones take them over
 }
 
-// Lock is a Semaphore with one place.
+// Lock is a Semaphore with one slot.
 type Lock struct{ *Semaphore }
 
 // Lock returns the lock at a path below a mount of type "lock", such as "locks/jobs/nightly". It sends nothing.
@@ -59,22 +59,22 @@ func (c *Client) Lock(path string, config LockConfig) *Lock {
 	return &Lock{c.Semaphore(path, 1, config)}
 }
 
-// Semaphore returns the semaphore with limit places at a path below a mount of type "lock". All its users must give the same limit.
+// Semaphore returns the semaphore with limit slots at a path below a mount of type "lock". All its users must give the same limit.
 // It sends nothing.
 func (c *Client) Semaphore(path string, limit int, config LockConfig) *Semaphore {
 	return &Semaphore{c: c.WithWrapTTL(0), path: strings.Trim(path, "/"), limit: limit, config: config}
 }
 
-// Acquire waits for a place until ctx ends, also through failures of the cluster. ctx limits only the wait: the place is held and
+// Acquire waits for a slot until ctx ends, also through failures of the cluster. ctx limits only the wait: the slot is held and
 // renewed until Release, which the caller must call also after the lock was lost.
 //
 // If ctx ends, Acquire takes up to a second more to leave the queue.
 func (s *Semaphore) Acquire(ctx context.Context) (*HeldLock, error) { return s.acquire(ctx, longPoll) }
 
-// TryAcquire is Acquire without waiting: it returns an error that is ErrLockHeld if no place is free.
+// TryAcquire is Acquire without waiting: it returns an error that is ErrLockHeld if no slot is free.
 func (s *Semaphore) TryAcquire(ctx context.Context) (*HeldLock, error) { return s.acquire(ctx, 0) }
 
-// Do waits for a place, calls work, and releases the place when work has returned or panicked. The context of work ends with ctx, and
+// Do waits for a slot, calls work, and releases the slot when work has returned or panicked. The context of work ends with ctx, and
 // before the lease can end. If the lock was lost before work returned, the error is ErrLockLost even if work reports none.
 func (s *Semaphore) Do(ctx context.Context, work func(context.Context, *HeldLock) error) (err error) {
 	held, err := s.Acquire(ctx)
@@ -93,10 +93,10 @@ func (s *Semaphore) Do(ctx context.Context, work func(context.Context, *HeldLock
 	return work(heldContext{both, held}, held)
 }
 
-// Resume takes back a place that an earlier process held and has saved, if its lease is still valid. Otherwise the error is
-// ErrLockLost. That process must have ended: the cluster cannot tell the two apart. Release needs the token that acquired the place.
+// Resume takes back a slot that an earlier process held and has saved, if its lease is still valid. Otherwise the error is
+// ErrLockLost. That process must have ended: the cluster cannot tell the two apart. Release needs the token that acquired the slot.
 //
-// Delete the saved lease before calling Release. A release that got no response may still arrive, and would free a resumed place.
+// Delete the saved lease before calling Release. A release that got no response may still arrive, and would free a resumed slot.
 func (s *Semaphore) Resume(ctx context.Context, saved LockLease) (*HeldLock, error) {
 	if !strings.HasSuffix("/"+s.path, "/"+path.Dir(saved.ID)) { // the path may begin with a namespace
 		return nil, fmt.Errorf("resume %s: the lease %q belongs to another name", s.path, saved.ID)
@@ -132,14 +132,14 @@ func (s *Semaphore) revoke(ctx context.Context, leaseID string) {
 	s.releases.end(leaseID, s.c.forLease(s.path, leaseID).noRetries().RevokeLease(ctx, leaseID, Waiting))
 }
 
-// pause reports a failed attempt and waits before the next one: briefly, because a waiter keeps its place for only some seconds.
+// pause reports a failed attempt and waits before the next one: briefly, because a waiter keeps its position for only some seconds.
 func (s *Semaphore) pause(ctx context.Context, n int, err error) error {
 	s.report(err)
 	var requested time.Duration
 	if refused, ok := errors.AsType[*Error](err); ok && refused.Code == Limited {
 		requested = refused.RetryAfter
 	}
-	return sleep(ctx, backoff(min(n, 2), requested))
+	return sleep(ctx, retryDelay(min(n, 2), requested))
 }
 
 func (s *Semaphore) report(err error) {

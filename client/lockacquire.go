@@ -26,7 +26,7 @@ type lockRequest struct {
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
-// acquisition is the calls for one place. They have one idempotency key, so that a repeat finds the place in the queue, or the lease
+// acquisition is the calls for one slot. They have one idempotency key, so that a repeat finds its position in the queue, or the lease
 // whose response was lost, and does not wait behind it.
 type acquisition struct {
 	*Semaphore
@@ -89,7 +89,7 @@ func (s *Semaphore) newAcquisition() *acquisition {
 	return &acquisition{Semaphore: s, key: key, pending: true}
 }
 
-// attempt makes one call for the place, and renews a grant of which too little may be left.
+// attempt makes one call for the slot, and renews a grant of which too little may be left.
 func (a *acquisition) attempt(ctx context.Context, wait time.Duration) (*HeldLock, error) {
 	sent := readClock()
 	granted, err := a.ask(ctx, wait)
@@ -106,7 +106,7 @@ func (a *acquisition) attempt(ctx context.Context, wait time.Duration) (*HeldLoc
 	if replayed || term.left() < term.ttl/2 {
 		if term, err = a.renew(ctx, granted.LeaseID); leaseGone(err) {
 			a.key, a.pending = newLeaseKey(keyTTL), false
-			a.revoke(ctx, granted.LeaseID) // frees its place if that is blocked
+			a.revoke(ctx, granted.LeaseID) // frees its slot if that is blocked
 			return nil, fmt.Errorf("%w: %v", errRepeat, err)
 		} else if err != nil {
 			return nil, err

@@ -18,14 +18,14 @@ const (
 	shortestRelease = 2 * time.Second
 )
 
-// LockLease identifies a place that is held. A program that saves it can Resume after a restart.
+// LockLease identifies a slot that is held. A program that saves it can Resume after a restart.
 type LockLease struct {
 	ID           string `json:"lease_id"`
 	FencingToken uint64 `json:"fencing_token"`
 	Slot         int    `json:"slot"`
 }
 
-// HeldLock is a place in a Lock, a Semaphore or an Election. It is renewed until it is released or lost, and never after that. The
+// HeldLock is a slot in a Lock, a Semaphore or an Election. It is renewed until it is released or lost, and never after that. The
 // Client's token must stay valid meanwhile; KeepTokenRenewed renews it. A HeldLock is safe for concurrent use.
 type HeldLock struct {
 	s       *Semaphore
@@ -39,7 +39,7 @@ type HeldLock struct {
 	failure error // of the last renewal, nil if that succeeded
 }
 
-// hold starts to renew a place. Its context has the values of ctx.
+// hold starts to renew a slot. Its context has the values of ctx.
 func (s *Semaphore) hold(ctx context.Context, lease LockLease, first term) *HeldLock {
 	h := &HeldLock{s: s, lease: lease, term: first}
 	h.ctx, h.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -63,21 +63,21 @@ func (h *HeldLock) Err() error {
 // a token lower than one that it has seen for the same Slot.
 func (h *HeldLock) FencingToken() uint64 { return h.lease.FencingToken }
 
-// Slot is the number of the place, from 0 to the limit less one.
+// Slot returns the slot's number, from 0 to the limit minus one.
 func (h *HeldLock) Slot() int { return h.lease.Slot }
 
 // Lease returns what Resume needs.
 func (h *HeldLock) Lease() LockLease { return h.lease }
 
-// Deadline is the time until which nobody else gets the place, unless it is released or an operator breaks the lock. Each renewal
+// Deadline is the time until which nobody else gets the slot, unless it is released or an operator breaks the lock. Each renewal
 // moves it.
 func (h *HeldLock) Deadline() time.Time {
 	now := time.Now()
 	return now.Add(h.currentTerm().left())
 }
 
-// Release ends the context and gives the place to the next waiter, so call it only when the work has stopped. It retries through
-// failures of the cluster until the deadline; after an error the place is free when its lease runs out. Further calls return the
+// Release ends the context and gives the slot to the next waiter, so call it only when the work has stopped. It retries through
+// failures of the cluster until the deadline; after an error the slot is free when its lease runs out. Further calls return the
 // result of the first.
 func (h *HeldLock) Release() error { return h.release() }
 

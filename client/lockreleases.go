@@ -3,7 +3,7 @@ package client
 import "sync"
 
 // releases tracks the leases whose release was sent and is not confirmed. Such a lease must never be held again: the request may only
-// be delayed, and would then free the place under its holder. The zero value is ready, and safe for concurrent use.
+// be delayed, and would then free the slot under its holder. The zero value is ready, and safe for concurrent use.
 type releases struct {
 	mu     sync.Mutex      // guards failed
 	failed map[string]bool // by lease ID; false while a request is in progress

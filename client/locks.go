@@ -30,7 +30,7 @@ func (c *Client) WaitLock(ctx context.Context, path string, index uint64, wait t
 	return state, err
 }
 
-// ListLocks lists the names below a prefix that have holders, waiters or blocked places, in all mounts of the namespace. It needs sudo.
+// ListLocks lists the names below a prefix that have holders, waiters or blocked slots, in all mounts of the namespace. It needs sudo.
 func (c *Client) ListLocks(ctx context.Context, prefix string, page Page) (*Envelope[LockList], error) {
 	query := page.query()
 	query.Del("list")
@@ -40,9 +40,9 @@ func (c *Client) ListLocks(ctx context.Context, prefix string, page Page) (*Enve
 	return call[LockList](ctx, c, request{method: http.MethodGet, path: "sys/locks", query: query})
 }
 
-// BreakLock frees the place with a fencing token at once, although its holder may still be at work. It needs sudo.
+// BreakLock frees the slot with a fencing token at once, although its holder may still be at work. It needs sudo.
 //
-// With the token 0 it frees all places of the name. That call is not retried once it may have arrived, because a second one would
+// With the token 0 it frees all slots of the name. That call is not retried once it may have arrived, because a second one would
 // break the lock of the next holder.
 func (c *Client) BreakLock(ctx context.Context, path string, fencingToken uint64) (*Envelope[LocksBroken], error) {
 	target, err := below("sys/locks/break", strings.Trim(path, "/"))

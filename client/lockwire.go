@@ -6,7 +6,7 @@ import "time"
 // request, less a margin of at least 2 % of the TTL.
 type LockGrant struct {
 	FencingToken uint64 `json:"fencing_token"` // higher than that of every earlier grant
-	Slot         int    `json:"slot"`          // which of the places it is, from 0
+	Slot         int    `json:"slot"`          // numbered from 0
 	Limit        int    `json:"limit"`
 	TTLMS        int64  `json:"ttl_ms"`
 	WaitedMS     int64  `json:"waited_ms"`
@@ -31,7 +31,7 @@ type LockState struct {
 	NoGrantsUntil *time.Time `json:"no_grants_until,omitempty"`
 }
 
-// LockHolder is the holder of a place.
+// LockHolder is the holder of a slot.
 type LockHolder struct {
 	Slot         int               `json:"slot"`
 	FencingToken uint64            `json:"fencing_token"`
@@ -42,14 +42,14 @@ type LockHolder struct {
 	ExpireTime   time.Time         `json:"expire_time"`
 }
 
-// BlockedPlace is a place whose lease has ended without a release. Its holder may be at work until the end that it was last told.
+// BlockedPlace is a slot whose lease has ended without a release. Its holder may be at work until the end that it was last told.
 type BlockedPlace struct {
 	Slot         int       `json:"slot"`
 	FencingToken uint64    `json:"fencing_token"`
 	Until        time.Time `json:"until"`
 }
 
-// LockWaiter is a request that waits for a place.
+// LockWaiter is a request that waits for a slot.
 type LockWaiter struct {
 	DisplayName string    `json:"display_name"` // of its token
 	Since       time.Time `json:"since"`        // its last call
@@ -63,5 +63,5 @@ type LockList struct {
 
 // LocksBroken is the result of breaking a lock.
 type LocksBroken struct {
-	Broken int `json:"broken"` // places that were held or blocked
+	Broken int `json:"broken"` // slots that were held or blocked
 }

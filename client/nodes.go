@@ -110,16 +110,16 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 	if len(c.nodes.bases) == 1 {
 		return ctx, stop
 	}
-	patience := longestSilence
+	timeout := longestSilence
 	if end, ok := ctx.Deadline(); ok { // leaves time for the other nodes
-		patience = max(min(patience, time.Until(end)/time.Duration(2*len(c.nodes.bases))), shortestSilence)
+		timeout = max(min(timeout, time.Until(end)/time.Duration(2*len(c.nodes.bases))), shortestSilence)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
-	timer := time.AfterFunc(patience, func() {
+	timer := time.AfterFunc(timeout, func() {
 		defer close(done)
-		for c.alive(ctx, base, patience) {
-			if sleep(ctx, patience) != nil {
+		for c.alive(ctx, base, timeout) {
+			if sleep(ctx, timeout) != nil {
 				return
 			}
 		}

@@ -118,7 +118,7 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 func TestASilentNodeIsLeft(t *testing.T) {
 	for _, test := range []struct {
 		name    string
-		patient time.Duration // the caller's timeout
+		timeout time.Duration // the caller's timeout
 		limit   time.Duration // AttemptTimeout
 		alive   bool
 		takes   time.Duration // time of the first node's response
@@ -145,7 +145,7 @@ func TestASilentNodeIsLeft(t *testing.T) {
 					return respond(200, `{}`), nil
 				}}
 				c := newClient(t, client.Config{Address: "http://a,http://b,http://c", AttemptTimeout: test.limit, Transport: cluster})
-				ctx, cancel := context.WithTimeout(t.Context(), test.patient)
+				ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
 				defer cancel()
 				begin := time.Now()
 				if _, err := c.RenewLease(ctx, "x", 0); err != nil {

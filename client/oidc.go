@@ -35,18 +35,18 @@ func (c *Client) BeginBrowserLogin(ctx context.Context, mount, role, redirectURI
 	type address struct {
 		URL string `json:"auth_url"`
 	}
-	answer, err := call[address](ctx, c.WithToken("").WithWrapTTL(0), request{method: http.MethodPut, path: l.path + "auth_url", body: in})
+	resp, err := call[address](ctx, c.WithToken("").WithWrapTTL(0), request{method: http.MethodPut, path: l.path + "auth_url", body: in})
 	if err != nil {
 		return nil, err
 	}
-	if answer.Data.URL == "" {
+	if resp.Data.URL == "" {
 		return nil, ErrNoBrowserLogin
 	}
-	u, err := url.Parse(answer.Data.URL)
+	u, err := url.Parse(resp.Data.URL)
 	if err != nil {
 		return nil, redact(err)
 	}
-	l.URL, l.State = answer.Data.URL, u.Query().Get("state")
+	l.URL, l.State = resp.Data.URL, u.Query().Get("state")
 	return l, nil
 }
 

@@ -9,21 +9,21 @@ import (
 
 // LeaseQuota limits how many leases live at the same time.
 type LeaseQuota struct {
-	Type        string `json:"type,omitempty"` // "lease-count"; only in answers
-	Name        string `json:"name,omitempty"` // only in answers
+	Type        string `json:"type,omitempty"` // "lease-count"; only in responses
+	Name        string `json:"name,omitempty"` // only in responses
 	Path        string `json:"path"`           // "" is the whole cluster; "team/" a namespace; "database" a mount; or a path below it
 	Role        string `json:"role"`           // of logins; Path is then the auth method
 	Inheritable bool   `json:"inheritable"`    // the namespaces below use it too
 	MaxLeases   int    `json:"max_leases"`
 	// IncludeSecrets makes a quota for a role also count and limit what is leased with the tokens of its logins.
 	IncludeSecrets bool `json:"include_secrets"`
-	Counter        int  `json:"counter"` // leases that live; only in answers
+	Counter        int  `json:"counter"` // leases that live; only in responses
 }
 
 // RateQuota limits requests. Durations are in seconds.
 type RateQuota struct {
-	Type          string  `json:"type,omitempty"` // "rate-limit"; only in answers
-	Name          string  `json:"name,omitempty"` // only in answers
+	Type          string  `json:"type,omitempty"` // "rate-limit"; only in responses
+	Name          string  `json:"name,omitempty"` // only in responses
 	Path          string  `json:"path"`           // as in LeaseQuota, and with a "*" at the end for all that begin with it
 	Role          string  `json:"role"`           // of logins; Path is then the auth method
 	Inheritable   bool    `json:"inheritable"`

@@ -250,7 +250,7 @@ func (r *Renewer) once(ctx context.Context) (*Secret, error) {
 	return secret, nil
 }
 
-// errNoAnswer is the error of a successful response without a lease.
+// errEmptyResponse is the error of a successful response without a lease.
 var errEmptyResponse = errors.New("the renewal returned an empty response")
 
 // take records what was granted. The time counts from the request, because the server's clock kept running while the

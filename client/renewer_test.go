@@ -39,8 +39,8 @@ func (s *leaseServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	granted := min(s.ttl, s.max-time.Since(s.issued))
-	answer, _ := json.Marshal(client.Secret{LeaseID: "a/b", Renewable: true, LeaseDuration: int64(granted / time.Second)})
-	return respond(200, string(answer)), nil
+	resp, _ := json.Marshal(client.Secret{LeaseID: "a/b", Renewable: true, LeaseDuration: int64(granted / time.Second)})
+	return respond(200, string(resp)), nil
 }
 
 func (s *leaseServer) keep(t *testing.T, ctx context.Context, config client.RenewerConfig) *client.Renewer {
@@ -57,18 +57,18 @@ func (s *leaseServer) keep(t *testing.T, ctx context.Context, config client.Rene
 // A lease of ten minutes is renewed every 6 to 6⅔ minutes, until the Renewer is stopped.
 func TestRenewerRenewsAtTwoThirds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		told := 0
+		reported := 0
 		server := &leaseServer{ttl: 10 * time.Minute, max: 1000 * time.Hour}
 		r := server.keep(t, t.Context(), client.RenewerConfig{
-			Increment: 5 * time.Minute, OnRenew: func(*client.Secret) { told++ },
+			Increment: 5 * time.Minute, OnRenew: func(*client.Secret) { reported++ },
 		})
 		time.Sleep(time.Hour)
 		r.Stop()
 		if err := r.Err(); err != nil {
 			t.Errorf("Err after Stop: got %v, want nil", err)
 		}
-		if n := len(server.renewals); n != 9 || told != 9 {
-			t.Errorf("got %d renewals and %d calls in an hour, want 9 and 9", n, told)
+		if n := len(server.renewals); n != 9 || reported != 9 {
+			t.Errorf("got %d renewals and %d calls in an hour, want 9 and 9", n, reported)
 		}
 		last := time.Duration(0)
 		for i, at := range server.renewals {
@@ -173,10 +173,10 @@ func TestRenewerGivesUp(t *testing.T) {
 // tenth of the TTL is left, even if no node responds at all.
 func TestRenewerTellsOfFailuresAndOfTheEndInTime(t *testing.T) {
 	for name, fail := range map[string]func(*http.Request) (*http.Response, error){
-		"no leader":            answering(503, `{"errors":["no leader"]}`),
-		"a limit":              answering(429, `{"errors":["slow down"]}`),
-		"the target is down":   answering(400, `{"errors":["failed to renew entry: resp: (*logical.Response)(nil) err: dial tcp: refused"]}`),
-		"a proxy with no node": answering(404, `<h1>404 default backend</h1>`),
+		"no leader":            responding(503, `{"errors":["no leader"]}`),
+		"a limit":              responding(429, `{"errors":["slow down"]}`),
+		"the target is down":   responding(400, `{"errors":["failed to renew entry: resp: (*logical.Response)(nil) err: dial tcp: refused"]}`),
+		"a proxy with no node": responding(404, `<h1>404 default backend</h1>`),
 		"nobody listens":       func(*http.Request) (*http.Response, error) { return nil, errors.New("connection refused") },
 		"nobody answers": func(r *http.Request) (*http.Response, error) {
 			<-r.Context().Done()
@@ -186,10 +186,10 @@ func TestRenewerTellsOfFailuresAndOfTheEndInTime(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newClient(t, client.Config{Transport: wire(fail), MaxRetries: client.NoRetries})
-				var told []error
+				var reported []error
 				start := time.Now()
 				r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: "a/b", Renewable: true, LeaseDuration: 600},
-					client.RenewerConfig{OnError: func(err error) { told = append(told, err) }})
+					client.RenewerConfig{OnError: func(err error) { reported = append(reported, err) }})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -197,10 +197,10 @@ func TestRenewerTellsOfFailuresAndOfTheEndInTime(t *testing.T) {
 				if took := time.Since(start); took != 9*time.Minute || !errors.Is(err, client.ErrEnding) {
 					t.Errorf("got %v after %v, want ErrEnding after 9m", err, took)
 				}
-				if n := len(told); n < 2 || n > 40 {
+				if n := len(reported); n < 2 || n > 40 {
 					t.Fatalf("OnError was called %d times, want some dozens at most, and more than one", n)
 				}
-				if last := told[len(told)-1]; !strings.Contains(err.Error(), last.Error()) {
+				if last := reported[len(reported)-1]; !strings.Contains(err.Error(), last.Error()) {
 					t.Errorf("got %v, want the last failure in it: %v", err, last)
 				}
 			})
@@ -317,7 +317,7 @@ func TestRenewerOfTokens(t *testing.T) {
 	})
 }
 
-// answering is a server that always sends the same response.
-func answering(status int, body string) func(*http.Request) (*http.Response, error) {
+// responding is a server that always sends the same response.
+func responding(status int, body string) func(*http.Request) (*http.Response, error) {
 	return func(*http.Request) (*http.Response, error) { return respond(status, body), nil }
 }

@@ -27,9 +27,9 @@ func repeatable(status int) bool {
 	return status >= http.StatusInternalServerError
 }
 
-// backoff is the wait before retry number n, counted from 0. Half of it is random, so that clients that failed
+// retryDelay is the wait before retry number n, counted from 0. Half of it is random, so that clients that failed
 // together do not retry together.
-func backoff(n int, requested time.Duration) time.Duration {
+func retryDelay(n int, requested time.Duration) time.Duration {
 	wait := min(firstWait<<min(n, 16), longestWait)
 	wait = wait/2 + rand.N(wait/2)
 	if requested > 0 {

@@ -19,9 +19,9 @@ import (
 	"time"
 )
 
-// maxAnswer limits, in bytes, the response that is read into memory. A list at the server's limit of 100,000 lease
+// maxResponseBytes limits, in bytes, the response that is read into memory. A list at the server's limit of 100,000 lease
 // IDs is about a tenth of it.
-const maxAnswer = 128 << 20
+const maxResponseBytes = 128 << 20
 
 // request is one call, before it is sent.
 type request struct {
@@ -40,13 +40,13 @@ type request struct {
 	unrepeatable bool // a second request would do harm, so there is none once the first may have arrived
 }
 
-// answeredOnce are calls that are not retried once they may have arrived. The server returns their secrets only once,
+// returnedOnce are calls that are not retried once they may have arrived. The server returns their secrets only once,
 // and the response to a second request would be a false alarm.
-var answeredOnce = []string{"sys/wrapping/unwrap", "sys/wrapping/rewrap", "sys/init"}
+var returnedOnce = []string{"sys/wrapping/unwrap", "sys/wrapping/rewrap", "sys/init"}
 
 func (r request) once() bool {
 	path := strings.Trim(r.path, "/")
-	return r.unrepeatable || r.stream != nil || r.method != http.MethodGet && slices.ContainsFunc(answeredOnce, func(end string) bool {
+	return r.unrepeatable || r.stream != nil || r.method != http.MethodGet && slices.ContainsFunc(returnedOnce, func(end string) bool {
 		return path == end || strings.HasSuffix(path, "/"+end) // below a namespace
 	})
 }
@@ -96,7 +96,7 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 		if refused, ok := errors.AsType[*Error](err); ok {
 			requested = refused.RetryAfter
 		}
-		if sleep(ctx, backoff(n, requested)) != nil {
+		if sleep(ctx, retryDelay(n, requested)) != nil {
 			return nil, fmt.Errorf("%w (gave up: %w)", err, ctx.Err())
 		}
 	}
@@ -159,12 +159,12 @@ func (c *Client) attempt(ctx context.Context, r request, base *url.URL, body []b
 		return nil, err
 	}
 	defer got.Body.Close()
-	read, err := io.ReadAll(io.LimitReader(got.Body, maxAnswer+1))
+	read, err := io.ReadAll(io.LimitReader(got.Body, maxResponseBytes+1))
 	if err != nil {
 		return nil, &noResponse{is: Uncertain, err: fmt.Errorf("%s %s: read response: %w", r.method, shown(target), err)}
 	}
-	if len(read) > maxAnswer {
-		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: request it in pages", r.method, shown(target), maxAnswer)
+	if len(read) > maxResponseBytes {
+		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: request it in pages", r.method, shown(target), maxResponseBytes)
 	}
 	if isError(r, got.StatusCode, read) {
 		return nil, errorOf(r.method, shown(target), target.Query(), got.StatusCode, got.Header, read)
@@ -182,13 +182,13 @@ func isError(r request, status int, body []byte) bool {
 		return false
 	}
 	if status == http.StatusNotFound && r.method == http.MethodGet {
-		var told struct {
+		var envelope struct {
 			Data     json.RawMessage `json:"data"`
 			Warnings []string        `json:"warnings"`
 		}
-		if json.Unmarshal(body, &told) == nil {
-			hasData := len(told.Data) > 0 && string(told.Data) != "null"
-			return !hasData && len(told.Warnings) == 0
+		if json.Unmarshal(body, &envelope) == nil {
+			hasData := len(envelope.Data) > 0 && string(envelope.Data) != "null"
+			return !hasData && len(envelope.Warnings) == 0
 		}
 	}
 	return true

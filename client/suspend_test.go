@@ -14,7 +14,7 @@ func TestSuspensionCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 15 * time.Second
 		const grant = `{"lease_id":"locks/a/1","lease_duration":15,"renewable":true,"data":{"fencing_token":1,"limit":1,"ttl_ms":15000}}`
-		c := newClient(t, client.Config{Transport: wire(answering(200, grant))})
+		c := newClient(t, client.Config{Transport: wire(responding(200, grant))})
 		hold := func(name string) *client.HeldLock {
 			held, err := c.Lock(name, client.LockConfig{}).Acquire(t.Context())
 			if err != nil || held.Err() != nil {

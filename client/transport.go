@@ -19,8 +19,8 @@ import (
 // When an idle HTTP/2 connection is pinged, and when it is closed without a reply. Otherwise calls would keep failing
 // on a dead connection while new connections would work.
 const (
-	pingAfter  = 10 * time.Second
-	pingAnswer = 5 * time.Second
+	pingAfter   = 10 * time.Second
+	pingTimeout = 5 * time.Second
 )
 
 // filesLookedAt is how often the files of a TLSConfig are checked for changes, while there are requests.
@@ -173,7 +173,7 @@ func (t TLSConfig) transport(files tlsFiles) (*http.Transport, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = config
 	transport.ForceAttemptHTTP2 = true
-	transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingAnswer}
+	transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout}
 	transport.MaxIdleConnsPerHost = 100 // a program with many renewers reuses its connections
 	return transport, nil
 }

@@ -59,7 +59,7 @@ type LeaseBatch struct {
 	Items []BatchItem `json:"items"`
 }
 
-// BatchResult is the answer to one item, with the fields that the answer to the call of its own has.
+// BatchResult is the response to one item. It has the same fields as the response to a separate call.
 type BatchResult struct {
 	Status        int             `json:"status"`                   // as of the call of its own
 	LeaseID       string          `json:"lease_id,omitempty"`       // issue and renew
@@ -73,7 +73,7 @@ type BatchResult struct {
 	Errors        []string  `json:"errors,omitempty"`     // why it was refused or failed, with a status of 400 and above
 }
 
-// LeaseBatchResults are the answers to a batch, in the order of its items.
+// LeaseBatchResults are the responses to a batch, in the order of its items.
 type LeaseBatchResults struct {
 	Results []BatchResult `json:"results"`
 }

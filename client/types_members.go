@@ -10,7 +10,7 @@ type HAStatus struct {
 }
 
 // HANode is a member as the leader sees it. Vault does not have the fields from NodeID on. If the member did not answer, Version,
-// Term, AppliedIndex and LastIndex are from its last answer, 0 or empty if there is none.
+// Term, AppliedIndex and LastIndex are from its last response, 0 or empty if there is none.
 type HANode struct {
 	Hostname       string     `json:"hostname"`
 	APIAddress     string     `json:"api_address"`

@@ -137,7 +137,7 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 	begun := a.awake()
 	a.busySince.Store(&begun)
 	defer a.busySince.Store(nil)
-	dropped := a.makeRoom()
+	dropped := a.dropStateIfMemoryIsLow()
 	if err := a.state.Restore(r); err != nil {
 		err = fmt.Errorf("restore snapshot: %w", err)
 		if dropped {
@@ -163,9 +163,9 @@ func (a *adapter) outstanding() time.Duration {
 	return 0
 }
 
-// makeRoom drops the state if the node has no memory for a second one, and reports whether it did. Until a snapshot is restored, the
+// dropStateIfMemoryIsLow drops the state if the node has no memory for a second one, and reports whether it did. Until a snapshot is restored, the
 // node then answers like one that has just joined.
-func (a *adapter) makeRoom() (dropped bool) {
+func (a *adapter) dropStateIfMemoryIsLow() (dropped bool) {
 	if a.memory == nil || a.state.Applied() == 0 || !a.memory().reaches(twoStatesShare) {
 		return false
 	}

@@ -212,7 +212,7 @@ func (a *admission) refuse(rpc raft.RPC) bool {
 		why = errors.New(id.Stopped)
 	}
 	if from, ok := rpc.Command.(raft.WithRPCHeader); ok {
-		a.noteAsker(from.GetRPCHeader())
+		a.noteCaller(from.GetRPCHeader())
 	}
 	refuseRPC(rpc, why)
 	return true
@@ -227,7 +227,7 @@ func refuseRPC(rpc raft.RPC, why error) {
 	}()
 }
 
-func (a *admission) noteAsker(header raft.RPCHeader) {
+func (a *admission) noteCaller(header raft.RPCHeader) {
 	by := peer.Addr{ID: string(header.ID), Addr: string(header.Addr)}
 	a.mu.Lock()
 	defer a.mu.Unlock()

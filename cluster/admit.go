@@ -61,15 +61,15 @@ func (m *membership) serve(ctx context.Context, body []byte) ([]byte, error) {
 	defer cancel()
 	m.change.Lock()
 	defer m.change.Unlock()
-	answer := joinResponse{Done: true, Origin: m.admission.now().Origin}
+	resp := joinResponse{Done: true, Origin: m.admission.now().Origin}
 	err := m.admit(ctx, req)
 	if err == nil && req.Empty {
-		answer.Since, err = m.removeVote(ctx, req.ID)
+		resp.Since, err = m.removeVote(ctx, req.ID)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(answer)
+	return json.Marshal(resp)
 }
 
 // admit adds the asking node as a non-voter until it has caught up, or updates a member's address. The caller holds the lock on
@@ -92,7 +92,7 @@ func (m *membership) admit(ctx context.Context, req joinRequest) error {
 		}
 	}
 	if current == nil && req.WasMember {
-		// The node stops when it gets this answer, so the answer must not come from a deposed leader.
+		// The node stops when it gets this response, so the response must not come from a deposed leader.
 		if _, err := m.reads.leaderReads.join(ctx); err != nil {
 			return err
 		}

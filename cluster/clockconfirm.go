@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	clockStateLimit = time.Second // for the members' answers
+	clockStateLimit = time.Second // for the members' responses
 	// confirmLife is how far log time may have advanced since an operator read it.
 	confirmLife = 5 * time.Minute
 )

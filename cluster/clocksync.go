@@ -108,7 +108,7 @@ func (s *clockSync) watchForJump(ctx context.Context) error {
 	}
 }
 
-// clockRound holds the voters' answers about the time. All differences are relative to this node's log time.
+// clockRound holds the voters' responses about the time. All differences are relative to this node's log time.
 type clockRound struct {
 	ahead time.Duration // of the median of their wall clocks
 	agree bool          // a majority of all voters agrees on it
@@ -130,12 +130,12 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	servers := s.servers()
-	type memberAnswer struct {
-		*clockResponse // nil: no answer
+	type memberResponse struct {
+		*clockResponse // nil: no response
 		id             string
 		voter          bool
 	}
-	answers := make(chan memberAnswer, len(servers))
+	responses := make(chan memberResponse, len(servers))
 	asked, heard := 0, 0
 	var offsets []time.Duration
 	for _, server := range servers {
@@ -155,18 +155,18 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 		}
 		asked++
 		go func() {
-			answer, err := s.ask(ctx, addrOf(server))
+			resp, err := s.ask(ctx, addrOf(server))
 			if err != nil {
-				answer = nil
+				resp = nil
 			}
-			answers <- memberAnswer{answer, string(server.ID), server.Suffrage == raft.Voter}
+			responses <- memberResponse{resp, string(server.ID), server.Suffrage == raft.Voter}
 		}()
 	}
 	for range asked {
-		answer := <-answers
-		member := MemberClock{ID: answer.id, Voter: answer.voter, Answered: answer.clockResponse != nil}
+		resp := <-responses
+		member := MemberClock{ID: resp.id, Voter: resp.voter, Answered: resp.clockResponse != nil}
 		if member.Answered {
-			member.Ahead = answer.wall
+			member.Ahead = resp.wall
 		}
 		round.members = append(round.members, member)
 		if !member.Answered {
@@ -174,22 +174,22 @@ func (s *clockSync) askAll(ctx context.Context, limit time.Duration) (round cloc
 		}
 		heard++
 		switch { // a member whose disk was emptied has no vote until it has caught up
-		case !answer.voter && answer.estimate != nil:
-			round.nonVoterEstimates = append(round.nonVoterEstimates, answer.estimate.ahead)
+		case !resp.voter && resp.estimate != nil:
+			round.nonVoterEstimates = append(round.nonVoterEstimates, resp.estimate.ahead)
 			continue
-		case !answer.voter:
-			round.withoutReading = append(round.withoutReading, answer.wall)
+		case !resp.voter:
+			round.withoutReading = append(round.withoutReading, resp.wall)
 			continue
 		}
-		offsets = append(offsets, answer.wall)
-		if answer.known && (!round.known || answer.log > round.logAhead) {
-			round.known, round.logAhead = true, answer.log
+		offsets = append(offsets, resp.wall)
+		if resp.known && (!round.known || resp.log > round.logAhead) {
+			round.known, round.logAhead = true, resp.log
 		}
-		if answer.estimate != nil {
-			answer.estimate.wall = answer.wall
-			round.estimates = append(round.estimates, *answer.estimate)
+		if resp.estimate != nil {
+			resp.estimate.wall = resp.wall
+			round.estimates = append(round.estimates, *resp.estimate)
 		} else {
-			round.withoutReading = append(round.withoutReading, answer.wall)
+			round.withoutReading = append(round.withoutReading, resp.wall)
 		}
 	}
 	round.ahead, round.agree = agreement(offsets, round.voters, s.skew)
@@ -206,7 +206,7 @@ const (
 	wantEstimate = 1 << 62
 )
 
-// clockAnswer is a node's answer to peer.VerbClock: how far its wall clock, and its log time if known, are ahead of the caller's
+// clockResponse is a node's response to peer.VerbClock: how far its wall clock, and its log time if known, are ahead of the caller's
 // log time.
 type clockResponse struct {
 	wall, log time.Duration
@@ -224,16 +224,16 @@ func (s *clockSync) ask(ctx context.Context, to peer.Addr) (*clockResponse, erro
 	}
 	body := binary.BigEndian.AppendUint64(nil, term)
 	body = binary.BigEndian.AppendUint64(body, uint64(warm))
-	answer, err := s.calls.Call(ctx, to, peer.VerbClock, body)
+	resp, err := s.calls.Call(ctx, to, peer.VerbClock, body)
 	if err != nil {
 		return nil, err
 	}
-	times := make([]lease.Time, len(answer)/8)
-	if len(answer) != 8 && len(answer) != 16 && len(answer) != 32 {
+	times := make([]lease.Time, len(resp)/8)
+	if len(resp) != 8 && len(resp) != 16 && len(resp) != 32 {
 		return nil, errShortCall
 	}
 	for i := range times {
-		times[i] = lease.Time(binary.BigEndian.Uint64(answer[8*i:]))
+		times[i] = lease.Time(binary.BigEndian.Uint64(resp[8*i:]))
 	}
 	middle := before.Add(s.clock.Now().Sub(before) / 2)
 	found := &clockResponse{wall: times[0].Sub(middle)}
@@ -246,7 +246,7 @@ func (s *clockSync) ask(ctx context.Context, to peer.Addr) (*clockResponse, erro
 	return found, nil
 }
 
-// serve answers a leader's peer.VerbClock. The answer contains the wall clock, then log time, which is zero if it was not
+// serve answers a leader's peer.VerbClock. The response contains the wall clock, then log time, which is zero if it was not
 // requested or is not known here, and the reading from before the start if it was requested and exists.
 func (s *clockSync) serve(ctx context.Context, body []byte) ([]byte, error) {
 	if len(body) != 16 {
@@ -265,14 +265,14 @@ func (s *clockSync) serve(ctx context.Context, body []byte) ([]byte, error) {
 	if logTime && !s.clock.cold() {
 		log = s.clock.known()
 	}
-	answer := binary.BigEndian.AppendUint64(nil, uint64(wall))
+	resp := binary.BigEndian.AppendUint64(nil, uint64(wall))
 	if estimate && s.before != nil {
-		answer = binary.BigEndian.AppendUint64(answer, uint64(log))
-		answer = binary.BigEndian.AppendUint64(answer, uint64(s.before.LogTime))
-		return binary.BigEndian.AppendUint64(answer, uint64(s.before.At(wall))), nil
+		resp = binary.BigEndian.AppendUint64(resp, uint64(log))
+		resp = binary.BigEndian.AppendUint64(resp, uint64(s.before.LogTime))
+		return binary.BigEndian.AppendUint64(resp, uint64(s.before.At(wall))), nil
 	}
 	if log != 0 {
-		answer = binary.BigEndian.AppendUint64(answer, uint64(log))
+		resp = binary.BigEndian.AppendUint64(resp, uint64(log))
 	}
-	return answer, nil
+	return resp, nil
 }

@@ -11,7 +11,7 @@ import (
 const (
 	coldClockLimit = 300 * time.Millisecond
 	coldClockWait  = 10 * time.Second // for voters that do not answer yet
-	// shortDowntime is the longest downtime for which the answers of a majority are enough. For a longer one, the leader waits for
+	// shortDowntime is the longest downtime for which the responses of a majority are enough. For a longer one, the leader waits for
 	// the other voters.
 	shortDowntime = time.Minute
 	// longDowntime is the longest downtime that log time accepts without the agreement of all voters.
@@ -122,7 +122,7 @@ func (s *clockSync) coldStart(ctx context.Context) lease.Time {
 	return s.clock.Now().Add(down.passed)
 }
 
-// mayLearn reports whether more answers could improve the result of a cold start.
+// mayLearn reports whether more responses could improve the result of a cold start.
 func (s *clockSync) mayLearn(round clockRound, logged lease.Time) bool {
 	if round.known || round.all {
 		return false

@@ -23,7 +23,7 @@ import (
 const (
 	// disksInterval is how often the leader checks the members' disks, and sends the results to all members.
 	disksInterval = 2 * time.Second
-	// askedLimit is how long a starting node waits for further answers after the first one.
+	// askedLimit is how long a starting node waits for further responses after the first one.
 	askedLimit = 500 * time.Millisecond
 	askedPause = 50 * time.Millisecond
 )
@@ -47,17 +47,17 @@ func (d *diskCheck) ask(ctx context.Context) {
 	defer asked.Wait()
 	defer enough()
 	voters := d.otherVoters()
-	answers := make(chan string, len(voters)+1)
+	responders := make(chan string, len(voters)+1)
 	silent := make(map[string]bool)
 	for _, s := range voters {
 		silent[string(s.ID)] = true
-		asked.Go(func() { d.askUntilAnswered(asking, func() raft.Server { return s }, answers) })
+		asked.Go(func() { d.askUntilResponse(asking, func() raft.Server { return s }, responders) })
 	}
-	asked.Go(func() { d.askUntilAnswered(asking, d.caller, answers) })
+	asked.Go(func() { d.askUntilResponse(asking, d.caller, responders) })
 	var limit <-chan time.Time
 	for len(silent) > 0 {
 		select {
-		case id := <-answers:
+		case id := <-responders:
 			delete(silent, id)
 			if limit == nil {
 				limit = time.After(askedLimit)
@@ -77,11 +77,11 @@ func (d *diskCheck) caller() raft.Server {
 	return raft.Server{ID: raft.ServerID(by.ID), Address: raft.ServerAddress(by.Addr)}
 }
 
-// askUntilAnswered asks the node that whom returns, again and again, and sends the ID of the one that has answered.
-func (d *diskCheck) askUntilAnswered(ctx context.Context, whom func() raft.Server, answers chan<- string) {
+// askUntilResponse asks the node that whom returns, again and again, and sends the ID of the one that has answered.
+func (d *diskCheck) askUntilResponse(ctx context.Context, whom func() raft.Server, responders chan<- string) {
 	for ctx.Err() == nil {
 		if s := whom(); s.ID != "" && string(s.ID) != d.self && d.askOne(ctx, s) {
-			answers <- string(s.ID)
+			responders <- string(s.ID)
 			return
 		}
 		select {
@@ -91,15 +91,15 @@ func (d *diskCheck) askUntilAnswered(ctx context.Context, whom func() raft.Serve
 	}
 }
 
-// askOne asks a node about this node's disk, and reports whether the answer counts. A leader's answer also has its leaderships,
+// askOne asks a node about this node's disk, and reports whether the response counts. A leader's response also has its leaderships,
 // which show whether the cluster has lost what this node had applied.
 func (d *diskCheck) askOne(ctx context.Context, s raft.Server) bool {
-	question, err := json.Marshal(memberQuestion{Leaderships: true})
+	request, err := json.Marshal(memberRequest{Leaderships: true})
 	if err != nil {
 		d.fatal(err)
 		return false
 	}
-	report, err := d.status.ask(ctx, s, question)
+	report, err := d.status.ask(ctx, s, request)
 	if err != nil {
 		return lease.CodeOf(err) == lease.Unsupported // an earlier release, which does not know this request
 	}
@@ -133,7 +133,7 @@ func (d *diskCheck) run(ctx context.Context) error {
 		servers := d.servers()
 		d.seen.add(map[string]disk.Report{d.self: d.report()})
 		d.seen.keep(servers)
-		body, err := json.Marshal(memberQuestion{Seen: d.seen.all(), Last: d.status.lastOf(servers)})
+		body, err := json.Marshal(memberRequest{Seen: d.seen.all(), Last: d.status.lastOf(servers)})
 		if err != nil {
 			return err
 		}

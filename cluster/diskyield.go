@@ -21,7 +21,7 @@ import (
 // merely slow. And it has the other voters probe theirs: if all share a disk, these writes hang too.
 //
 // The others may also have elected another leader by themselves, as after an outage of the network that the disk depends on. Raft
-// cannot notice that either, so the new leader says it in its answer.
+// cannot notice that either, so the new leader says it in its response.
 
 // The times of diskYield, in steps of half a heartbeat time-out.
 const (
@@ -33,8 +33,8 @@ const (
 
 var errDiskUnfit = lease.Errorf(lease.Unavailable, "this node's disk is not fit to take over")
 
-// probeAnswer is the answer to VerbProbeDisk of a node whose disk works, or that leads.
-type probeAnswer struct {
+// probeResponse is the response to VerbProbeDisk of a node whose disk works, or that leads.
+type probeResponse struct {
 	Term      uint64 `json:"term"`
 	LastIndex uint64 `json:"last_index"`
 	Leads     bool   `json:"leads,omitempty"`
@@ -117,7 +117,7 @@ func (y *diskYield) handOver(ctx context.Context, term uint64, hangs func() bool
 // releases do not know the call, and do not count. If a voter leads in a later term, it returns that one.
 func (y *diskYield) probeOthers(ctx context.Context, term uint64) (best raft.Server, ok, leads bool) {
 	type result struct {
-		probeAnswer
+		probeResponse
 		server   raft.Server
 		answered bool
 	}
@@ -129,7 +129,7 @@ func (y *diskYield) probeOthers(ctx context.Context, term uint64) (best raft.Ser
 		go func() {
 			r := result{server: s}
 			body, err := y.calls.Call(ctx, addrOf(s), peer.VerbProbeDisk, nil)
-			r.answered = err == nil && json.Unmarshal(body, &r.probeAnswer) == nil
+			r.answered = err == nil && json.Unmarshal(body, &r.probeResponse) == nil
 			results <- r
 		}()
 	}
@@ -176,7 +176,7 @@ func (y *diskYield) standAside(ctx context.Context, term uint64, successor raft.
 // serve answers VerbProbeDisk. A disk that passes now but is often slow would only pass the leadership on again.
 func (y *diskYield) serve(ctx context.Context, _ []byte) ([]byte, error) {
 	if y.IsLeader() {
-		return json.Marshal(probeAnswer{Term: y.raft.CurrentTerm(), Leads: true})
+		return json.Marshal(probeResponse{Term: y.raft.CurrentTerm(), Leads: true})
 	}
 	if err := peer.CheckCaller(ctx, y.LeaderID()); err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func (y *diskYield) serve(ctx context.Context, _ []byte) ([]byte, error) {
 	select {
 	case err := <-y.stores.Probe():
 		if err == nil {
-			return json.Marshal(probeAnswer{Term: y.raft.CurrentTerm(), LastIndex: y.raft.LastIndex()})
+			return json.Marshal(probeResponse{Term: y.raft.CurrentTerm(), LastIndex: y.raft.LastIndex()})
 		}
 	case <-time.After(stepsToPass * y.step):
 	case <-ctx.Done():

@@ -124,8 +124,8 @@ func (n *Node) SaveAsJoining(index uint64) error {
 
 // AskForAdmission sends this node's join request to another node, and reports whether that has admitted it.
 func (n *Node) AskForAdmission(ctx context.Context, other *Node) (bool, error) {
-	answer, err := n.joining.request(ctx, peer.Addr{ID: other.ID(), Addr: other.PeerAddr()})
-	return answer.Done, err
+	resp, err := n.joining.request(ctx, peer.Addr{ID: other.ID(), Addr: other.PeerAddr()})
+	return resp.Done, err
 }
 
 // MustRejoin reports whether the node counts as empty or set back.

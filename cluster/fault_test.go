@@ -83,7 +83,7 @@ func startStubborn(t *testing.T) (c *clustertest.Cluster, old *cluster.Node) {
 }
 
 // TestS6_OldLeaderThatBelievesToLead: an old leader that still believes that it leads answers no read after its successor has
-// written. The cases cut both directions, only its requests, or only the answers.
+// written. The cases cut both directions, only its requests, or only the responses.
 func TestS6_OldLeaderThatBelievesToLead(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -127,7 +127,7 @@ func TestS6_LateAnswersDoNotConfirmALeader(t *testing.T) {
 			c.Cut(id, "n1")
 		}
 		early := make(chan error, 1)
-		go func() { // sends requests, whose answers are held back
+		go func() { // sends requests, whose responses are held back
 			_, err := old.ReadIndex(within(t, 5*time.Second))
 			early <- err
 		}()

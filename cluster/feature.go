@@ -187,7 +187,7 @@ func (f *featureLevels) common() (level uint32, higher bool) {
 	return level, higher
 }
 
-// featureLevel returns the cluster's feature level, as this node has applied it.
+// featureLevelOf returns the cluster's feature level, as this node has applied it.
 func featureLevelOf(s *fsm.State) (level uint32) {
 	s.Read(func(v *fsm.View) { level = v.FeatureLevel() })
 	return level

@@ -44,7 +44,7 @@ func TestT7_TheSealKeyProvesWithoutCertificates(t *testing.T) {
 }
 
 // TestT30_EarlierReleasesDoNotIntroduceThemselves: a node that does not introduce itself runs an earlier release. It is served as
-// long as members may run such a release. After that, the answer tells it to upgrade, and it stops.
+// long as members may run such a release. After that, the response tells it to upgrade, and it stops.
 func TestT30_EarlierReleasesDoNotIntroduceThemselves(t *testing.T) {
 	t.Parallel()
 	for _, level := range []uint32{3, 4} {
@@ -59,14 +59,14 @@ func TestT30_EarlierReleasesDoNotIntroduceThemselves(t *testing.T) {
 				defer conn.Close()
 				conn.SetDeadline(time.Now().Add(10 * time.Second))
 				fmt.Fprint(conn, "C")
-				outcome, answer, err := ask(conn, callTerm, "")
+				outcome, resp, err := ask(conn, callTerm, "")
 				switch {
 				case err != nil:
 					t.Error(err)
 				case level == 3 && outcome != 0:
-					t.Errorf("got outcome %d and %q, want an answer", outcome, answer)
-				case level == 4 && (outcome != byte(lease.Denied) || !strings.Contains(answer, "run a newer leasehold on this node")):
-					t.Errorf("got outcome %d and %q, want a refusal that says what to do", outcome, answer)
+					t.Errorf("got outcome %d and %q, want an answer", outcome, resp)
+				case level == 4 && (outcome != byte(lease.Denied) || !strings.Contains(resp, "run a newer leasehold on this node")):
+					t.Errorf("got outcome %d and %q, want a refusal that says what to do", outcome, resp)
 				}
 			})
 		})

@@ -37,11 +37,11 @@ type joinRequest struct {
 	WasMember bool `json:"was_member"`
 	// JoinToken is only needed by nodes that are not members yet.
 	JoinToken string `json:"join_token,omitempty"`
-	// Empty is set if the node's disk was emptied. It takes no entries until the answer confirms that it has no vote.
+	// Empty is set if the node's disk was emptied. It takes no entries until the response confirms that it has no vote.
 	Empty bool `json:"empty,omitempty"`
 }
 
-// joinAnswer is the answer to a joinRequest: either the node is a member, or the answer names the leader to ask.
+// joinResponse is the response to a joinRequest: either the node is a member, or the response names the leader to ask.
 type joinResponse struct {
 	Done     bool   `json:"done"`
 	Leader   string `json:"leader,omitempty"` // the leader's address
@@ -194,20 +194,20 @@ func (j *joining) leaderless() bool {
 	return !ok || last > leaderlessLimit
 }
 
-// recordAdmission records that this node may take entries, according to the answer to its joinRequest.
-func (j *joining) recordAdmission(answer joinResponse) error {
+// recordAdmission records that this node may take entries, according to the response to its joinRequest.
+func (j *joining) recordAdmission(resp joinResponse) error {
 	if !j.admission.now().MustRejoin() {
 		return nil
 	}
 	if err := j.stores.SetOwner(j.self); err != nil { // before the first entry, so that no other node can start with it
 		return err
 	}
-	if err := j.admission.setOrigin(answer.Origin); err != nil {
+	if err := j.admission.setOrigin(resp.Origin); err != nil {
 		return err
 	}
 	switch {
-	case answer.Since > 0:
-		return j.admission.become(disk.StatusJoining, answer.Since)
+	case resp.Since > 0:
+		return j.admission.become(disk.StatusJoining, resp.Since)
 	}
 	// Either the only other voter has everything that this node ever acknowledged, or the leader runs an earlier release, which
 	// does not remove votes.

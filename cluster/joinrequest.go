@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// ask asks possible leaders to make this node a member. Gossip only determines which nodes are asked. Their answers name the
+// ask asks possible leaders to make this node a member. Gossip only determines which nodes are asked. Their responses name the
 // leader according to raft.
 func (j *joining) ask(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, changeLimit)
@@ -33,7 +33,7 @@ func (j *joining) ask(ctx context.Context) (bool, error) {
 			continue
 		}
 		asked[to] = true
-		answer, err := j.request(ctx, to)
+		resp, err := j.request(ctx, to)
 		var refused *lease.Error
 		switch {
 		case errors.As(err, &refused) && refused.Code == lease.Denied:
@@ -43,11 +43,11 @@ func (j *joining) ask(ctx context.Context) (bool, error) {
 			return false, err // the leader has answered, so no other node is asked
 		case err != nil:
 			last = fmt.Errorf("ask %s who leads: %w", to.Addr, err)
-		case answer.Done:
-			return true, j.recordAdmission(answer)
-		case answer.Leader != "":
-			targets = append([]peer.Addr{{ID: answer.LeaderID, Addr: answer.Leader}}, targets...)
-		case answer.Empty && to.ID != "":
+		case resp.Done:
+			return true, j.recordAdmission(resp)
+		case resp.Leader != "":
+			targets = append([]peer.Addr{{ID: resp.LeaderID, Addr: resp.Leader}}, targets...)
+		case resp.Empty && to.ID != "":
 			empty = append(empty, to.ID)
 		}
 	}
@@ -110,8 +110,8 @@ func (j *joining) request(ctx context.Context, to peer.Addr) (joinResponse, erro
 	if err != nil {
 		return joinResponse{}, err
 	}
-	var answer joinResponse
-	return answer, json.Unmarshal(reply, &answer)
+	var resp joinResponse
+	return resp, json.Unmarshal(reply, &resp)
 }
 
 // ownToken returns the join token for this node's request. A former member sends none, because it needs none.

@@ -14,7 +14,7 @@ type lastReport struct {
 	LastIndex uint64        `json:"last_index"`
 	Version   string        `json:"version"`
 	Memory    Memory        `json:"memory,omitzero"`
-	Ago       time.Duration `json:"ago"` // since the answer; clocks of different machines cannot be compared
+	Ago       time.Duration `json:"ago"` // since the response; clocks of different machines cannot be compared
 }
 
 // lastReports holds the latest report of each member. It is safe for concurrent use.
@@ -25,7 +25,7 @@ type lastReports struct {
 
 type datedReport struct {
 	lastReport           // without Ago
-	at         time.Time // of the answer, by this node's monotonic clock
+	at         time.Time // of the response, by this node's monotonic clock
 }
 
 // add records a report that arrived at now.

@@ -84,28 +84,28 @@ func (w *leaderWatch) logNoLeader(ctx context.Context) {
 		return
 	}
 	var silent []string
-	voters, answer := 0, 0
+	voters, resp := 0, 0
 	for _, s := range w.servers() {
 		ctx, cancel := context.WithTimeout(ctx, memberLimit)
-		answers := string(s.ID) == w.self
-		if !answers {
+		responses := string(s.ID) == w.self
+		if !responses {
 			_, err := w.calls.Call(ctx, addrOf(s), peer.VerbMember, nil)
-			answers = err == nil
+			responses = err == nil
 		}
 		cancel()
-		if !answers {
+		if !responses {
 			silent = append(silent, string(s.ID))
 		}
 		if s.Suffrage == raft.Voter {
 			voters++
-			if answers {
-				answer++
+			if responses {
+				resp++
 			}
 		}
 	}
 	switch {
 	case ctx.Err() != nil || w.LeaderID() != "":
-	case answer > voters/2:
+	case resp > voters/2:
 		w.log.Warn("no leader, although a majority of the members responds", "silent", silent)
 	default:
 		w.log.Error("no leader, and no majority of the members responds: nothing can be written until one does", "silent", silent,

@@ -35,7 +35,7 @@ type Member struct {
 	Answered                    bool
 	Term, Applied, LastIndex    uint64
 	Lag                         uint64        // number of entries of the leader's log, or of the longest known one, that it has not applied
-	LastContact                 time.Duration // to the leader or, if it did not answer now, since its last answer
+	LastContact                 time.Duration // to the leader or, if it did not answer now, since its last response
 	EverHeard                   bool          // LastContact is valid
 	RoundTrip                   time.Duration // of the request
 	ClockSkew                   time.Duration // its wall clock minus that of the node that asked
@@ -47,7 +47,7 @@ type Member struct {
 	Health                      Health // if it answered
 }
 
-// memberReport is a member's answer to VerbMember. Durations are in nanoseconds.
+// memberReport is a member's response to VerbMember. Durations are in nanoseconds.
 type memberReport struct {
 	ID        string        `json:"id"`
 	PeerAddr  string        `json:"peer_addr"`
@@ -79,8 +79,8 @@ type memberReport struct {
 	Leaderships []fsm.Leadership `json:"leaderships,omitempty"` // in its state at Applied; only the leader sends them, if asked
 }
 
-// memberQuestion is an optional body of VerbMember.
-type memberQuestion struct {
+// memberRequest is an optional body of VerbMember.
+type memberRequest struct {
 	Seen map[string]disk.Report `json:"seen,omitempty"`
 	// Last is what the members said when they last answered the leader.
 	Last map[string]lastReport `json:"last,omitempty"`
@@ -117,7 +117,7 @@ type memberStatus struct {
 
 // serve answers VerbMember. Earlier builds neither send nor expect reports about disks.
 func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
-	question := s.processQuestion(ctx, body)
+	request := s.processRequest(ctx, body)
 	last, ok := s.lastContact(s.now())
 	if !ok {
 		last = unreachable
@@ -133,10 +133,10 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 	report.APIAddr, report.FeatureLevel = s.record.APIAddr, s.record.FeatureLevel
 	report.HoldsLevel, report.OtherSide = s.holdsLevel, s.split.met()
 	report.Health, report.Memory = new(s.health()), s.memory()
-	if question.CallsAfter != nil && s.targetCalls != nil {
-		report.TargetCalls = s.targetCalls.Share(*question.CallsAfter)
+	if request.CallsAfter != nil && s.targetCalls != nil {
+		report.TargetCalls = s.targetCalls.Share(*request.CallsAfter)
 	}
-	if question.Leaderships && s.ready() {
+	if request.Leaderships && s.ready() {
 		s.state.Read(func(v *fsm.View) { report.Leaderships = v.Leaderships() })
 	}
 	return json.Marshal(report)
@@ -266,14 +266,14 @@ func recordOf(state *fsm.State, id string) (node fsm.Node) {
 }
 
 // ask asks a member, which may be this node, for its status.
-func (s *memberStatus) ask(ctx context.Context, server raft.Server, question []byte) (report memberReport, err error) {
+func (s *memberStatus) ask(ctx context.Context, server raft.Server, request []byte) (report memberReport, err error) {
 	ctx, cancel := context.WithTimeout(ctx, memberLimit)
 	defer cancel()
 	var body []byte
 	if string(server.ID) == s.self {
-		body, err = s.serve(ctx, question)
+		body, err = s.serve(ctx, request)
 	} else {
-		body, err = s.calls.Call(ctx, addrOf(server), peer.VerbMember, question)
+		body, err = s.calls.Call(ctx, addrOf(server), peer.VerbMember, request)
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &report)
@@ -302,28 +302,28 @@ func (s *memberStatus) askEach(ctx context.Context, servers []raft.Server) []mem
 	return slices.DeleteFunc(reports, func(r memberReport) bool { return r.ID == "" })
 }
 
-// processQuestion uses what a leader has sent with its request, and returns the request. What a node sends that is no member is
+// processRequest uses what a leader has sent with its request, and returns the request. What a node sends that is no member is
 // ignored.
-func (s *memberStatus) processQuestion(ctx context.Context, body []byte) (question memberQuestion) {
-	if len(body) == 0 || json.Unmarshal(body, &question) != nil {
-		return memberQuestion{}
+func (s *memberStatus) processRequest(ctx context.Context, body []byte) (request memberRequest) {
+	if len(body) == 0 || json.Unmarshal(body, &request) != nil {
+		return memberRequest{}
 	}
 	if caller, known := peer.Caller(ctx); known && !s.isMember(caller) {
-		return memberQuestion{}
+		return memberRequest{}
 	}
-	s.hashes.checkAgainst(question.State)
-	s.last.merge(question.Last, s.now())
-	if question.Seen != nil {
+	s.hashes.checkAgainst(request.State)
+	s.last.merge(request.Last, s.now())
+	if request.Seen != nil {
 		s.disks.seen.keep(s.servers())
-		s.disks.seen.add(question.Seen)
+		s.disks.seen.add(request.Seen)
 	}
-	return question
+	return request
 }
 
 // serveStats answers VerbStats.
 func (s *memberStatus) serveStats(context.Context, []byte) ([]byte, error) {
 	last, ok := s.lastContact(s.now())
-	// The answer has no other way to tell leaders of every release that this node cannot be counted on. A voter that may not vote
+	// The response has no other way to tell leaders of every release that this node cannot be counted on. A voter that may not vote
 	// yet would only weaken the majority.
 	if !ok || !s.healthy() || !s.disks.admission.votes() {
 		last = unreachable

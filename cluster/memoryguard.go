@@ -35,11 +35,11 @@ type memoryGuard struct {
 
 // voterMemory is what the leader knows about the memory of a voter.
 type voterMemory struct {
-	server   raft.Server
-	reported Memory
-	answers  bool // reported is its answer to the last question
-	full     bool // it has reached refuseShare, and has not been below resumeShare since
-	asking   bool
+	server     raft.Server
+	reported   Memory
+	responsive bool // reported is its response to the last request
+	full       bool // it has reached refuseShare, and has not been below resumeShare since
+	asking     bool
 
 	// counted is how much of what was admitted the report includes. It becomes next when the voter has applied nextIndex.
 	counted, next, nextIndex uint64
@@ -112,7 +112,7 @@ func (g *memoryGuard) estimate(v *voterMemory) Memory {
 	if own := g.voter(raft.ServerID(g.self)); own != nil && own != v && own.reported.Limit > 0 {
 		m.Used = min(m.Used, g.estimate(own).Used)
 	}
-	if v.answers {
+	if v.responsive {
 		m.Used = max(m.Used, v.reported.Used)
 	}
 	return m
@@ -185,11 +185,11 @@ func (g *memoryGuard) due(servers []raft.Server) (due []*voterMemory) {
 	return due
 }
 
-// record takes a voter's answer, or notes that there was none.
+// record takes a voter's response, or notes that there was none.
 func (g *memoryGuard) record(v *voterMemory, report memberReport, answered bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if v.asking, v.answers = false, answered; answered {
+	if v.asking, v.responsive = false, answered; answered {
 		v.reported = report.Memory
 		if report.Applied >= v.nextIndex {
 			v.counted = v.next

@@ -61,7 +61,7 @@ func fillLargest(v reflect.Value) {
 // TestTheLargestMessagesFitIntoAFrame covers the calls whose size varies, with fields that are added later. It is in the package
 // because the messages are not exported. The other calls carry a few numbers, a list of founders, or at most gossip.MaxKeys keys.
 func TestTheLargestMessagesFitIntoAFrame(t *testing.T) {
-	for _, message := range []any{&memberReport{}, &memberQuestion{}, &joinRequest{}, &joinResponse{}, &peer.Addr{}} {
+	for _, message := range []any{&memberReport{}, &memberRequest{}, &joinRequest{}, &joinResponse{}, &peer.Addr{}} {
 		fillLargest(reflect.ValueOf(message).Elem())
 		text, err := json.Marshal(message)
 		if err != nil || len(text) > peer.MaxBody/2 {

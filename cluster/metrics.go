@@ -21,15 +21,15 @@ var (
 
 // Metrics of this node and, on the leader, of the other members.
 var (
-	descLeads     = prometheus.NewDesc("leasehold_is_leader", "1 on the node that leads and serves as the leader, else 0.", nil, nil)
-	descHasLeader = prometheus.NewDesc("leasehold_has_leader", "1 if this node knows of a leader, else 0.", nil, nil)
-	descTerm      = prometheus.NewDesc("leasehold_raft_term", "This node's raft term.", nil, nil)
-	descApplied   = prometheus.NewDesc("leasehold_raft_applied_index", "Raft index of the last entry that this node has applied.", nil, nil)
-	descCommitted = prometheus.NewDesc("leasehold_raft_commit_index", "Last raft index that this node knows to be committed.", nil, nil)
-	descLast      = prometheus.NewDesc("leasehold_raft_last_index", "Last raft index in this node's log.", nil, nil)
-	descContact   = prometheus.NewDesc("leasehold_leader_contact_seconds", "Time since this node heard from the leader; 0 on the leader, -1 before the first time.", nil, nil)
-	descAge       = prometheus.NewDesc("leasehold_state_age_seconds", "Time since this node's state was last known to be current; -1 until it has caught up.", nil, nil)
-	descPatience  = prometheus.NewDesc("leasehold_leader_patience_seconds", "How long the leader may be silent before this "+
+	descLeads        = prometheus.NewDesc("leasehold_is_leader", "1 on the node that leads and serves as the leader, else 0.", nil, nil)
+	descHasLeader    = prometheus.NewDesc("leasehold_has_leader", "1 if this node knows of a leader, else 0.", nil, nil)
+	descTerm         = prometheus.NewDesc("leasehold_raft_term", "This node's raft term.", nil, nil)
+	descApplied      = prometheus.NewDesc("leasehold_raft_applied_index", "Raft index of the last entry that this node has applied.", nil, nil)
+	descCommitted    = prometheus.NewDesc("leasehold_raft_commit_index", "Last raft index that this node knows to be committed.", nil, nil)
+	descLast         = prometheus.NewDesc("leasehold_raft_last_index", "Last raft index in this node's log.", nil, nil)
+	descContact      = prometheus.NewDesc("leasehold_leader_contact_seconds", "Time since this node heard from the leader; 0 on the leader, -1 before the first time.", nil, nil)
+	descAge          = prometheus.NewDesc("leasehold_state_age_seconds", "Time since this node's state was last known to be current; -1 until it has caught up.", nil, nil)
+	descSilenceLimit = prometheus.NewDesc("leasehold_leader_patience_seconds", "How long the leader may be silent before this "+
 		"node starts an election.", nil, nil)
 	descLogTime  = prometheus.NewDesc("leasehold_log_time_seconds", "Log time, which decides when leases end, in seconds since 1970.", nil, nil)
 	descOffset   = prometheus.NewDesc("leasehold_log_time_offset_seconds", "Log time minus this node's wall clock; 0 before log time is known.", nil, nil)
@@ -70,7 +70,7 @@ type nodeMetrics struct{ *Node }
 // Describe implements prometheus.Collector.
 func (n nodeMetrics) Describe(c chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descLeads, descHasLeader, descTerm, descApplied, descCommitted, descLast, descContact,
-		descPatience, descAge,
+		descSilenceLimit, descAge,
 		descLogTime, descOffset, descConfirm, descQueue, descDiskFull, descProblem, descGossip, descTolerance, descPeerLag, descDiffers, descPeerWell} {
 		c <- d
 	}
@@ -80,7 +80,7 @@ func (n nodeMetrics) Describe(c chan<- *prometheus.Desc) {
 func (n nodeMetrics) Collect(c chan<- prometheus.Metric) {
 	c <- gauge(descLeads, boolean(n.Ready()))
 	c <- gauge(descHasLeader, boolean(n.LeaderID() != ""))
-	c <- gauge(descPatience, n.silence.patience().Seconds())
+	c <- gauge(descSilenceLimit, n.silence.limit().Seconds())
 	c <- gauge(descTerm, float64(n.Term()))
 	c <- gauge(descApplied, float64(n.AppliedIndex()))
 	c <- gauge(descCommitted, float64(n.CommitIndex()))

@@ -66,7 +66,7 @@ func (d *dataOrigin) Identity() peer.Identity {
 func (d *dataOrigin) AllIntroduce() bool { return featureLevelOf(d.state) >= levelOfOrigin }
 
 // TooOld implements peer.Data. A node that asks to join, which every node does that has no contact to the leader, stops with this
-// reason. A node of feature level 1 would take any refusal for its removal, so it gets an answer with which it continues to ask,
+// reason. A node of feature level 1 would take any refusal for its removal, so it gets a response with which it continues to ask,
 // and logs the reason.
 func (d *dataOrigin) TooOld(call []byte) *lease.Error {
 	var req joinRequest

@@ -337,7 +337,7 @@ func (p *proposer) dequeued(prop *proposal) *proposal {
 	return prop
 }
 
-// deliver waits for raft's answer and gives each command its own result.
+// deliver waits for raft's response and gives each command its own result.
 func (p *proposer) deliver(batch []*proposal, future raft.ApplyFuture, handed time.Time) {
 	answered := make(chan error, 1)
 	go func() { answered <- awaitFuture(future, p.gone) }()

@@ -32,7 +32,7 @@ type stillLog struct {
 
 type stillEntry struct {
 	data   []byte
-	answer chan error
+	done   chan error
 	result any
 }
 
@@ -41,7 +41,7 @@ func newStillLog() *stillLog {
 }
 
 func (l *stillLog) Apply(data []byte, _ time.Duration) raft.ApplyFuture {
-	e := &stillEntry{data: data, answer: make(chan error, 1)}
+	e := &stillEntry{data: data, done: make(chan error, 1)}
 	l.entries <- e
 	return e
 }
@@ -56,11 +56,11 @@ func (l *stillLog) commit(t *testing.T) []fsm.Result {
 		t.Fatal(err)
 	}
 	e.result = results
-	e.answer <- nil
+	e.done <- nil
 	return results
 }
 
-func (e *stillEntry) Error() error  { return <-e.answer }
+func (e *stillEntry) Error() error  { return <-e.done }
 func (e *stillEntry) Response() any { return e.result }
 func (e *stillEntry) Index() uint64 { return 0 }
 
@@ -230,11 +230,11 @@ func TestProposerEnds(t *testing.T) {
 		if _, err := p.propose(t.Context(), policy(9, 1)); !errors.Is(err, errNotLeader) {
 			t.Errorf("after the end: got %v, want %v", err, errNotLeader)
 		}
-		(<-log.entries).answer <- raft.ErrLeadershipLost
+		(<-log.entries).done <- raft.ErrLeadershipLost
 		second := <-log.entries
 		p.close() // raft has not answered this entry
 		wg.Wait()
-		second.answer <- nil
+		second.done <- nil
 		for i, got := range codes {
 			want := lease.Uncertain
 			if i == len(codes)-1 {

@@ -89,10 +89,10 @@ func (p *proposer) groups(ctx context.Context, cmds []fsm.Command, results []fsm
 		}
 		last := len(groups) - 1
 		if last < 0 || len(groups[last].results) == maxGroupCommands || groups[last].prop.size+len(framed) > maxBatchBytes {
-			room := min(len(cmds)-i, maxGroupCommands)
+			capacity := min(len(cmds)-i, maxGroupCommands)
 			groups = append(groups, group{
-				prop:    &proposal{framed: make([][]byte, 0, room), done: make(chan outcome, 1)},
-				results: make([]*fsm.Result, 0, room),
+				prop:    &proposal{framed: make([][]byte, 0, capacity), done: make(chan outcome, 1)},
+				results: make([]*fsm.Result, 0, capacity),
 			})
 			last++
 		}

@@ -137,7 +137,7 @@ func (r *readIndex) confirmedPoint(lead *leadership) (readPoint, error) {
 func (r *readIndex) confirm(ctx context.Context, term uint64) error {
 	need, asked := 1, 0
 	servers := r.servers()
-	answers := make(chan bool, len(servers))
+	responses := make(chan bool, len(servers))
 	voters, agreed := 0, 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -151,13 +151,13 @@ func (r *readIndex) confirm(ctx context.Context, term uint64) error {
 		asked++
 		go func() {
 			body, err := r.calls.Call(ctx, addrOf(s), peer.VerbTerm, nil)
-			answers <- err == nil && len(body) == 8 && binary.BigEndian.Uint64(body) <= term
+			responses <- err == nil && len(body) == 8 && binary.BigEndian.Uint64(body) <= term
 		}()
 	}
 	need = voters/2 + 1
 	for ; agreed < need && asked > 0; asked-- {
 		select {
-		case yes := <-answers:
+		case yes := <-responses:
 			if yes {
 				agreed++
 			}
@@ -171,7 +171,7 @@ func (r *readIndex) confirm(ctx context.Context, term uint64) error {
 	return nil
 }
 
-// serveTerm answers VerbTerm. Raft raises its term before it votes. So if the answer is not above the caller's term, this node
+// serveTerm answers VerbTerm. Raft raises its term before it votes. So if the response is not above the caller's term, this node
 // has not voted for a later leader.
 func (r *readIndex) serveTerm(context.Context, []byte) ([]byte, error) {
 	if !r.admission.votes() { // the node may have voted in a later term before its disk was emptied
@@ -180,7 +180,7 @@ func (r *readIndex) serveTerm(context.Context, []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, r.raft.CurrentTerm()), nil
 }
 
-// askLeaderRound is a follower's round: one request to the leader. It contains this node's answer to VerbTerm, if it has one, and its
+// askLeaderRound is a follower's round: one request to the leader. It contains this node's response to VerbTerm, if it has one, and its
 // address. Leaders of earlier releases ignore that.
 func (r *readIndex) askLeaderRound(ctx context.Context) (readPoint, error) {
 	leader := r.leaderAddr()

@@ -89,20 +89,20 @@ func (m *membership) mayRemove(ctx context.Context, id string) error {
 func (m *membership) silentOf(ctx context.Context, servers []raft.Server) (silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, memberLimit)
 	defer cancel()
-	answers := make([]chan error, len(servers))
+	responses := make([]chan error, len(servers))
 	for i, s := range servers {
-		answers[i] = make(chan error, 1)
+		responses[i] = make(chan error, 1)
 		if string(s.ID) == m.self {
-			answers[i] <- nil
+			responses[i] <- nil
 			continue
 		}
 		go func() {
 			_, err := m.calls.Call(ctx, addrOf(s), peer.VerbTerm, nil)
-			answers[i] <- err
+			responses[i] <- err
 		}()
 	}
 	for i, s := range servers {
-		if err := <-answers[i]; err != nil {
+		if err := <-responses[i]; err != nil {
 			silent = append(silent, string(s.ID))
 		}
 	}

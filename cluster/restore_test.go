@@ -207,7 +207,7 @@ const why = "leader killed in a restore"
 // moment is the point at which the leader is cut off: nothing that it stores or sends afterwards reaches another node.
 type moment struct {
 	name     string
-	on       string // "leader" or "follower": the node whose disk has just stored the entry; "": after the caller got the answer
+	on       string // "leader" or "follower": the node whose disk has just stored the entry; "": after the caller got the response
 	part     int    // number of the part, 0: the entry that commits the restore
 	survivor bool   // one of the others stays down until the leader has returned
 }
@@ -292,11 +292,11 @@ func (m moment) play(t *testing.T) {
 		c.Stop(other)
 	}
 	leading.Store(&id)
-	answer := make(chan error, 1)
-	go func() { answer <- leader.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: why}) }()
+	resp := make(chan error, 1)
+	go func() { resp <- leader.Restore(within(t, 20*time.Second), state(), snapshot.Restore{Reason: why}) }()
 	var err error
 	if m.on == "" {
-		err = <-answer
+		err = <-resp
 		strike()
 	} else {
 		<-struck
@@ -304,7 +304,7 @@ func (m moment) play(t *testing.T) {
 	c.Kill(id)
 	c.Rejoin(id)
 	if m.on != "" {
-		err = <-answer
+		err = <-resp
 	}
 	if !m.survivor {
 		mustPut(t, c.WaitLeader(), "q", "without it")
@@ -317,7 +317,7 @@ func (m moment) play(t *testing.T) {
 	m.check(t, c, id, err)
 }
 
-// check compares the nodes with each other, and with the answer that the leader of the restore gave.
+// check compares the nodes with each other, and with the response that the leader of the restore gave.
 func (m moment) check(t *testing.T, c *clustertest.Cluster, id string, err error) {
 	c.WaitApplied()
 	want := "new" // this existed before the restore

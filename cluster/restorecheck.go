@@ -19,7 +19,7 @@ import (
 // probeLimit is how long a member may take to try the audit devices of a snapshot.
 const probeLimit = 5 * time.Second
 
-// auditProbe is an audit device in the body of VerbProbeAudit. The answer lists why devices cannot be used.
+// auditProbe is an audit device in the body of VerbProbeAudit. The response lists why devices cannot be used.
 type auditProbe struct {
 	Path    string            `json:"path"`
 	Type    string            `json:"type"`

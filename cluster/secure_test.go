@@ -195,8 +195,8 @@ func frame(kind byte, body string) []byte {
 	return append(b, body...)
 }
 
-// ask makes one call on a connection. It returns the outcome, 0 for success, and the answer.
-func ask(conn net.Conn, kind byte, body string) (outcome byte, answer string, err error) {
+// ask makes one call on a connection. It returns the outcome, 0 for success, and the response.
+func ask(conn net.Conn, kind byte, body string) (outcome byte, resp string, err error) {
 	if _, err := conn.Write(frame(kind, body)); err != nil {
 		return 0, "", err
 	}
@@ -261,8 +261,8 @@ func TestT7_StrangersAreRefused(t *testing.T) {
 			for range 2 {
 				for _, proto := range []byte("RCH") {
 					conn := s.dial(leader, tt.own, proto)
-					if outcome, answer, err := ask(conn, callTerm, ""); err == nil {
-						t.Errorf("%s, protocol %c: got outcome %d and %q, want to be cut off", tt.name, proto, outcome, answer)
+					if outcome, resp, err := ask(conn, callTerm, ""); err == nil {
+						t.Errorf("%s, protocol %c: got outcome %d and %q, want to be cut off", tt.name, proto, outcome, resp)
 					}
 				}
 			}
@@ -294,8 +294,8 @@ func TestT7_NoPlainTextAndNoOldTLS(t *testing.T) {
 		defer conn.Close()
 		conn.SetDeadline(time.Now().Add(10 * time.Second))
 		_, _ = conn.Write([]byte("C"))
-		if outcome, answer, err := ask(conn, callTerm, ""); err == nil && outcome == 0 {
-			t.Errorf("in plain text: got %q", answer)
+		if outcome, resp, err := ask(conn, callTerm, ""); err == nil && outcome == 0 {
+			t.Errorf("in plain text: got %q", resp)
 		}
 		s.Wait("the reason", func() bool { return s.log.count("does not speak TLS") == 1 })
 		if conn, err := s.handshake(leader, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}); err == nil {

@@ -38,9 +38,9 @@ func TestT9_APeerSpeaksForItselfAlone(t *testing.T) {
 			{"found", callFounders, "\"n1\" \"127.0.0.1:1\"\n\"n2\" \"127.0.0.1:2\"\n"},
 		} {
 			conn := s.dial(leader, s.node("n8"), 'C')
-			outcome, answer, err := ask(conn, tt.call, tt.body)
-			if err != nil || outcome == 0 || !strings.Contains(answer, "n8") {
-				t.Errorf("%s for another: got outcome %d, %q, %v, want a refusal that names n8", tt.name, outcome, answer, err)
+			outcome, resp, err := ask(conn, tt.call, tt.body)
+			if err != nil || outcome == 0 || !strings.Contains(resp, "n8") {
+				t.Errorf("%s for another: got outcome %d, %q, %v, want a refusal that names n8", tt.name, outcome, resp, err)
 			}
 		}
 		cfg, err := leader.Members()

@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/silence"
 )
 
-// pollLimit is how long the other voters have to agree that the leader is silent. A later answer is outdated, and shows that not only
+// pollLimit is how long the other voters have to agree that the leader is silent. A later response is outdated, and shows that not only
 // the leader is slow.
 const pollLimit = 60 * time.Millisecond
 
@@ -163,18 +163,18 @@ func (w *silenceWatch) poll(ctx context.Context, voters []raft.Server, term uint
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer time.AfterFunc(pollLimit, cancel).Stop()
-	answers := make([]silence.Witness, len(voters))
+	responses := make([]silence.Witness, len(voters))
 	var calls sync.WaitGroup
 	for i, s := range voters {
 		calls.Go(func() {
 			body, err := w.calls.Call(ctx, addrOf(s), peer.VerbSilence, binary.BigEndian.AppendUint64(nil, term))
 			if err == nil && len(body) == 8 {
-				answers[i] = silence.Witness{ID: string(s.ID), LastIndex: binary.BigEndian.Uint64(body)}
+				responses[i] = silence.Witness{ID: string(s.ID), LastIndex: binary.BigEndian.Uint64(body)}
 			}
 		})
 	}
 	calls.Wait()
-	return slices.DeleteFunc(answers, func(a silence.Witness) bool { return a.ID == "" })
+	return slices.DeleteFunc(responses, func(a silence.Witness) bool { return a.ID == "" })
 }
 
 // serve answers VerbSilence: with the last index of this node's log if it agrees, otherwise with nothing.
@@ -207,9 +207,9 @@ func (w *silenceWatch) next() time.Duration {
 	return w.detector.Next()
 }
 
-// patience returns how long the leader may be silent at present.
-func (w *silenceWatch) patience() time.Duration {
+// limit returns how long the leader may be silent at present.
+func (w *silenceWatch) limit() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.detector.Patience()
+	return w.detector.Limit()
 }

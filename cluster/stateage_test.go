@@ -167,7 +167,7 @@ func TestS32_APauseCounts(t *testing.T) {
 		c.Network.Delay(leader.ID(), follower.ID(), 20*time.Millisecond)
 		read := make(chan error, 1)
 		go func() { _, err := follower.ReadIndex(t.Context()); read <- err }()
-		time.Sleep(10 * time.Millisecond) // the leader's answer is on its way
+		time.Sleep(10 * time.Millisecond) // the leader's response is on its way
 
 		clock.pause(time.Minute)
 		if age := leader.StateAge(); age < time.Minute {

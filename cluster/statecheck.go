@@ -209,9 +209,9 @@ func (c *stateCheck) judge(ctx context.Context, servers []raft.Server, states ma
 			continue
 		}
 		c.log.Error("a member's state differs from that of the others: it is taken out of service", "id", s.ID, "index", report.Index)
-		question, err := json.Marshal(memberQuestion{State: right})
+		request, err := json.Marshal(memberRequest{State: right})
 		if err == nil {
-			_, err = c.status.ask(ctx, s, question)
+			_, err = c.status.ask(ctx, s, request)
 		}
 		if err != nil {
 			c.log.Warn("the member was not informed", "id", s.ID, "err", err)

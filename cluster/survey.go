@@ -90,10 +90,10 @@ func (s *survey) askAll(ctx context.Context, targets []peer.Addr) []memberReport
 	reports := make([]memberReport, len(targets))
 	var wg sync.WaitGroup
 	for i, to := range targets {
-		question, _ := json.Marshal(memberQuestion{CallsAfter: new(s.callsUntil[to.ID])}) // a number always encodes
+		request, _ := json.Marshal(memberRequest{CallsAfter: new(s.callsUntil[to.ID])}) // a number always encodes
 		wg.Go(func() {
 			var report memberReport
-			body, err := s.calls.Call(ctx, to, peer.VerbMember, question)
+			body, err := s.calls.Call(ctx, to, peer.VerbMember, request)
 			if err == nil && json.Unmarshal(body, &report) == nil && report.ID == to.ID {
 				reports[i] = report
 			}

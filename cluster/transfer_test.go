@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 )
 
-// TestL2_ATransferTargetThatIsCutOffStopsNobody: the next leader is cut off before its answer arrives. The old leader does not wait long
-// for the answer, because raft refuses all writes in the meantime, even if the old leader is elected again.
+// TestL2_ATransferTargetThatIsCutOffStopsNobody: the next leader is cut off before its response arrives. The old leader does not wait long
+// for the response, because raft refuses all writes in the meantime, even if the old leader is elected again.
 func TestL2_ATransferTargetThatIsCutOffStopsNobody(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -20,7 +20,7 @@ func TestL2_ATransferTargetThatIsCutOffStopsNobody(t *testing.T) {
 		for _, n := range c.Nodes() {
 			if n != old {
 				others = append(others, n)
-				c.Network.Delay(n.ID(), old.ID(), 100*time.Millisecond) // the next leader takes over before its answer arrives
+				c.Network.Delay(n.ID(), old.ID(), 100*time.Millisecond) // the next leader takes over before its response arrives
 			}
 		}
 		var next, third *cluster.Node
@@ -48,7 +48,7 @@ func TestL2_ATransferTargetThatIsCutOffStopsNobody(t *testing.T) {
 			}
 			return old.Ready() && put(within(t, time.Second), old, "p", "new") == nil
 		})
-		if took := time.Since(cut); took > 8*time.Second { // the connection would wait 10 s for the answer
+		if took := time.Since(cut); took > 8*time.Second { // the connection would wait 10 s for the response
 			t.Errorf("the old leader took writes again after %v", took)
 		}
 	})

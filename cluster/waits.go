@@ -14,7 +14,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// cancelAfter limits calls whose answers may well come later. After a missed deadline, the connection would count as dead, and be
+// cancelAfter limits calls whose responses may well come later. After a missed deadline, the connection would count as dead, and be
 // closed with all other calls on it.
 func cancelAfter(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -100,7 +100,7 @@ func (a *auditor) recordResponse(c *call, resp *response, status int, body []byt
 		out.Data = body
 	}
 	if a.devices.Response(a.entry(c, true), out) != nil {
-		a.metrics.answersUnrecorded.Add(1)
+		a.metrics.responsesUnrecorded.Add(1)
 		return errNotAudited
 	}
 	return nil
@@ -126,7 +126,7 @@ func (a *auditor) recordRefusal(c *call, f failure) failure {
 		}
 		if err == nil {
 			if err = a.devices.Response(record, &audit.Response{Status: f.status, Error: text}); err != nil {
-				a.metrics.answersUnrecorded.Add(1)
+				a.metrics.responsesUnrecorded.Add(1)
 			}
 		}
 	}

@@ -62,9 +62,9 @@ func TestS26_WhatALostAnswerHandsOutIsTakenBack(t *testing.T) {
 }
 
 func testLostAnswers(t *testing.T, fault auditFault) {
-	for _, c := range lostAnswers {
+	for _, c := range lostResponses {
 		t.Run(c.what, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { lostAnswer(t, fault, c.before, c.call, 0) })
+			synctest.Test(t, func(t *testing.T) { lostResponse(t, fault, c.before, c.call, 0) })
 		})
 	}
 	t.Run("with a key", func(t *testing.T) {
@@ -72,7 +72,7 @@ func testLostAnswers(t *testing.T, fault auditFault) {
 			key := func(r *rig, _ string) reply {
 				return r.root("POST", "locks/a", `{"ttl":"1h"}`, wrapFor("1m"), header("Idempotency-Key", "k"))
 			}
-			r := lostAnswer(t, fault, nil, key, 1)
+			r := lostResponse(t, fault, nil, key, 1)
 			again := key(r, "")
 			want(t, "the same again", again, 200)
 			bearer, _ := again.object("wrap_info")["token"].(string)
@@ -83,8 +83,8 @@ func testLostAnswers(t *testing.T, fault auditFault) {
 	})
 }
 
-// lostAnswers are the requests to test. before creates what call needs.
-var lostAnswers = []struct {
+// lostResponses are the requests to test. before creates what call needs.
+var lostResponses = []struct {
 	what   string
 	before func(r *rig) string
 	call   func(r *rig, given string) reply
@@ -135,8 +135,8 @@ func (r *rig) rewrapped(bearer string) reply {
 	return r.root("POST", "sys/wrapping/rewrap", `{"token":"`+bearer+`"}`)
 }
 
-// lostAnswer makes a request during which the audit device fails, and checks the number of new leases that remain.
-func lostAnswer(t *testing.T, fault auditFault, before func(*rig) string, call func(*rig, string) reply, stay int) *rig {
+// lostResponse makes a request during which the audit device fails, and checks the number of new leases that remain.
+func lostResponse(t *testing.T, fault auditFault, before func(*rig) string, call func(*rig, string) reply, stay int) *rig {
 	r := newRig(t)
 	r.Enable("locks/", "lease", lease.MountConfig{})
 	r.Enable("db/", "fake", lease.MountConfig{})

@@ -101,10 +101,10 @@ func (h *batchHandlers) runBatch(c *call) (response, error) {
 	c.nothingProposed = len(texts) == 0
 	parts, err := h.runParts(h.newBatch(c), texts)
 	if err != nil {
-		h.pipeline.room.release(c)
+		h.pipeline.budget.release(c)
 		return response{}, err
 	}
-	return h.answer(c, parts, len(texts), warnings), nil
+	return h.respond(c, parts, len(texts), warnings), nil
 }
 
 // runParts carries out the items, partSize of them at a time. Those that wait for targets run beside the last part, so that they hold
@@ -228,12 +228,12 @@ func (h *batchHandlers) takeTurn(it *batchItem) {
 	defer func() {
 		if fault := recover(); fault != nil {
 			p.logPanic(c, fault)
-			it.answer, it.err = response{}, errInternal
+			it.response, it.err = response{}, errInternal
 		}
 	}()
 	if it.hasTurn = true; c.ctx.Err() != nil {
 		it.err = errBatchTooSlow
-	} else if it.err = (steps{p.targetCalls.admit, p.room.admit}).run(c); it.err == nil {
+	} else if it.err = (steps{p.targetCalls.admit, p.budget.admit}).run(c); it.err == nil {
 		h.carryOut(it)
 	}
 }

@@ -30,12 +30,12 @@ type batchItem struct {
 	// recordsRefusal means that a refusal is worth audit records of its own, even if no valid token was seen.
 	recordsRefusal bool
 	hasTurn        bool  // it runs beside the others, because it may wait for a target
-	charged        int64 // bytes of the batch's budget for answers
+	charged        int64 // bytes of the batch's budget for responses
 
-	answer  response
-	err     error
-	failure failure // err as it is sent
-	header  http.Header
+	response response
+	err      error
+	failure  failure // err as it is sent
+	header   http.Header
 }
 
 // Header implements http.ResponseWriter.
@@ -156,7 +156,7 @@ func (c *call) together() *lessor.Batch {
 // joined takes the result of a call whose handler has returned errJoined.
 func (c *call) joined(a response, err error) { c.item.finish(a, err) }
 
-// finish takes the result of the handler, and settles what its answer costs.
+// finish takes the result of the handler, and settles what its response costs.
 func (it *batchItem) finish(a response, err error) {
 	p, c := it.batch.pipeline, &it.call
 	if a, err = p.conclude(c, a, err); err == nil {
@@ -166,6 +166,6 @@ func (it *batchItem) finish(a response, err error) {
 		}
 	}
 	a.data = nil
-	it.answer, it.err = a, err
-	p.room.settle(it)
+	it.response, it.err = a, err
+	p.budget.settle(it)
 }

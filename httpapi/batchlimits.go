@@ -45,7 +45,7 @@ func (p *pipeline) countItems(c *call) error {
 		return err
 	}
 	x := p.limits.rules()
-	if !x.HasPlaces() {
+	if !x.HasScopedRules() {
 		return nil
 	}
 	texts, _, _ := splitBatch(c.body) // the handler refuses a batch that cannot be read

@@ -30,15 +30,15 @@ func (p *batchPart) shrink() {
 			p.results = append(p.results, ',')
 		}
 		p.results = it.appendResult(p.results)
-		if it.answer.isNew {
-			p.newLeases = append(p.newLeases, newLease{it.call.ns.id, it.answer.leaseID})
+		if it.response.isNew {
+			p.newLeases = append(p.newLeases, newLease{it.call.ns.id, it.response.leaseID})
 		}
 	}
 	p.items = nil
 }
 
-// answer records the remaining results of a batch and returns its response.
-func (h *batchHandlers) answer(c *call, parts []*batchPart, count int, warnings []string) response {
+// respond records the remaining results of a batch and returns its response.
+func (h *batchHandlers) respond(c *call, parts []*batchPart, count int, warnings []string) response {
 	refused, unrecorded := 0, 0
 	for _, part := range parts {
 		h.recordPart(part)
@@ -54,7 +54,7 @@ func (h *batchHandlers) answer(c *call, parts []*batchPart, count int, warnings 
 					h.pipeline.wrapping.RevokeUndelivered(c.ctx, l.namespace, "", l.id)
 				}
 				for i := range part.items {
-					h.pipeline.revokeUndelivered(&part.items[i].call, part.items[i].answer)
+					h.pipeline.revokeUndelivered(&part.items[i].call, part.items[i].response)
 				}
 			}
 		},
@@ -77,17 +77,17 @@ func (h *batchHandlers) recordPart(part *batchPart) {
 func (h *batchHandlers) record(it *batchItem) {
 	p, c := h.pipeline, &it.call
 	if it.err == nil {
-		if it.err = p.audit.recordResponse(c, &it.answer, it.answer.resultStatus(), nil); it.err == nil {
+		if it.err = p.audit.recordResponse(c, &it.response, it.response.resultStatus(), nil); it.err == nil {
 			return
 		}
-		p.revokeUndelivered(c, it.answer)
+		p.revokeUndelivered(c, it.response)
 	}
-	it.answer = response{}
+	it.response = response{}
 	c.unrecorded = c.unrecorded || !c.requestRecorded && !it.isRecorded()
 	it.failure = p.refuse(c, it.err)
 }
 
-// writeResults writes the results bit by bit, so that a large answer is in memory only once.
+// writeResults writes the results bit by bit, so that a large response is in memory only once.
 func writeResults(w io.Writer, parts []*batchPart, count int) error {
 	b := append(make([]byte, 0, min(count*sizePerItem, 2*copyBuffer)+16), `{"results":[`...)
 	for n, part := range parts {
@@ -117,7 +117,7 @@ func writeResults(w io.Writer, parts []*batchPart, count int) error {
 func (it *batchItem) appendResult(b []byte) []byte {
 	b = append(b, `{"status":`...)
 	if it.err == nil {
-		return it.answer.appendResult(b)
+		return it.response.appendResult(b)
 	}
 	b = strconv.AppendInt(b, int64(it.failure.status), 10)
 	if job := it.header[client.JobHeader]; len(job) > 0 {

@@ -16,28 +16,28 @@ const (
 	// These are the bytes of memory that the work on a request takes for each byte of its body, about.
 	bodyFactor  = 8
 	batchFactor = 64
-	// smallWork is the memory up to which a request needs no room, in bytes.
+	// smallWork is the memory up to which a request needs no budget, in bytes.
 	smallWork = 128 << 10
-	// longestTurn is how long a request keeps its room without progress. After that it probably waits for a target or its client,
+	// longestTurn is how long a request keeps its share without progress. After that it probably waits for a target or its client,
 	// and must not hold up others.
 	longestTurn = 3 * time.Second
 )
 
-var errNoBodyRoom = lease.Errorf(lease.Unavailable, "this node is busy with large requests: nothing was done, try again")
+var errBodyBudget = lease.Errorf(lease.Unavailable, "this node is busy with large requests: nothing was done, try again")
 
-// bodyRoom makes large requests take turns, so that the work on them fits a node's memory. It is safe for concurrent use.
-type bodyRoom struct {
+// bodyBudget makes large requests take turns, so that the work on them fits a node's memory. It is safe for concurrent use.
+type bodyBudget struct {
 	size int64 // bytes; 0: no limit
-	room *semaphore.Weighted
+	free *semaphore.Weighted
 }
 
-func newBodyRoom(memoryLimit uint64) *bodyRoom {
+func newBodyBudget(memoryLimit uint64) *bodyBudget {
 	size := int64(memoryLimit / bodyShare)
-	return &bodyRoom{size, semaphore.NewWeighted(size)}
+	return &bodyBudget{size, semaphore.NewWeighted(size)}
 }
 
-// admit makes a request wait for room. Its body has been read, so that a client that sends slowly takes none.
-func (r *bodyRoom) admit(c *call) error {
+// admit makes a request wait for its share of the budget. Its body has been read, so that a client that sends slowly takes none.
+func (r *bodyBudget) admit(c *call) error {
 	work := int64(len(c.body)) * bodyFactor
 	if c.route != nil && c.route.batch {
 		work = int64(len(c.body)) * batchFactor
@@ -45,12 +45,12 @@ func (r *bodyRoom) admit(c *call) error {
 	if work = min(work, r.size); work <= smallWork || c.item != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, roomPatience)
+	ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
 	defer cancel()
-	if r.room.Acquire(ctx, work) != nil {
-		return errNoBodyRoom
+	if r.free.Acquire(ctx, work) != nil {
+		return errBodyBudget
 	}
-	release := sync.OnceFunc(func() { r.room.Release(work) })
+	release := sync.OnceFunc(func() { r.free.Release(work) })
 	c.turn = time.AfterFunc(longestTurn, release)
 	c.atEnd(func() {
 		c.turn.Stop()
@@ -59,7 +59,7 @@ func (r *bodyRoom) admit(c *call) error {
 	return nil
 }
 
-// extendTurn lets a request that has made progress keep its room.
+// extendTurn lets a request that has made progress keep its share.
 func (c *call) extendTurn() {
 	if c.turn != nil {
 		c.turn.Reset(longestTurn)

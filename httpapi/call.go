@@ -79,18 +79,18 @@ type call struct {
 	// limitedIn is the ID of the namespace whose rate limits count the call.
 	limitedIn string
 	// itemsCounted means that rate limits have counted the items of a batch, and refused limitedItems.
-	itemsCounted bool
-	limitedItems itemSet
-	answerBytes  int64       // of the node's room for answers
-	turn         *time.Timer // ends its turn in bodyRoom; nil if it needs none
+	itemsCounted  bool
+	limitedItems  itemSet
+	responseBytes int64       // its share of responseBudget
+	turn          *time.Timer // ends its turn in bodyBudget; nil if it needs none
 	// waitsForTarget means that the call may wait for a target and is counted by targetCalls.
 	waitsForTarget bool
 	// waits means that the call has asked to wait and is counted by waitingCalls.
 	waits bool
 	// forwarded means that another node answered the request.
 	forwarded bool
-	// answered is when a stream without an end began; zero for all other responses, whose duration is measured.
-	answered time.Time
+	// streamBegan is when a stream without an end began; zero for all other responses, whose duration is measured.
+	streamBegan time.Time
 
 	fieldReader *field.Reader
 
@@ -114,7 +114,7 @@ type call struct {
 	confirmed bool
 	// useTaken means that the call has consumed its use of a limited-use token.
 	useTaken bool
-	badToken error           // the answer to an invalid token, once the failure is counted
+	badToken error           // the response to an invalid token, once the failure is counted
 	writes   replica.Witness // of the handler
 }
 

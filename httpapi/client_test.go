@@ -189,8 +189,8 @@ func TestClientKnowsTheErrors(t *testing.T) {
 		if err := c.RevokeLease(ctx, fixed.LeaseID, client.Waiting); err != nil {
 			t.Fatal(err)
 		}
-		if answer, err := c.Delete(ctx, "sys/policies/acl/none", nil); err != nil || answer.RequestID == "" {
-			t.Errorf("an answer without a body: got %+v, %v, want the request's ID", answer, err)
+		if resp, err := c.Delete(ctx, "sys/policies/acl/none", nil); err != nil || resp.RequestID == "" {
+			t.Errorf("an answer without a body: got %+v, %v, want the request's ID", resp, err)
 		}
 	})
 }

@@ -18,7 +18,7 @@ import (
 type lossyTransport struct {
 	next http.RoundTripper
 	path string
-	look func(answer string)
+	look func(resp string)
 	lost bool
 }
 

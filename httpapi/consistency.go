@@ -143,20 +143,20 @@ func (cs *consistency) refresh(c *call) error {
 
 // wantsStale reports whether the query or the header allows a response from this node's own state.
 func (q *request) wantsStale() (bool, error) {
-	wish := ""
+	requested := ""
 	if q.query != nil {
-		wish = q.query.Get("consistency")
+		requested = q.query.Get("consistency")
 	}
-	if wish == "" {
-		wish = q.r.Header.Get(headerConsistency)
+	if requested == "" {
+		requested = q.r.Header.Get(headerConsistency)
 	}
-	switch wish {
+	switch requested {
 	case "", "default":
 		return false, nil
 	case "stale":
 		return true, nil
 	}
-	return false, lease.Errorf(lease.Invalid, `consistency: %q is not known: use "stale" or leave it out`, wish)
+	return false, lease.Errorf(lease.Invalid, `consistency: %q is not known: use "stale" or leave it out`, requested)
 }
 
 // awaitIndex waits for the state that the client has already seen. If that takes too long, it forwards the request to the

@@ -16,7 +16,7 @@
 //	               write acknowledged before
 //	authenticator  looks up the token in that state
 //	authorizer     checks the token's policies for the path, and the lease's owner if a rule requires it
-//	answerRoom     bounds the memory of answers
+//	responseBudget bounds the memory of responses
 //	auditor        records the request and later the response
 //	handler        decodes the parameters, calls the lessor, encodes the result
 //

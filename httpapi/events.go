@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// defaultAhead is how long before their end leases are told as expiring.
+	// defaultAhead is how long before their end leases are reported as expiring.
 	defaultAhead = 10 * time.Minute
 	// logTimeMargin is how far a node stays behind its estimate of log time at least, since entries that are under way have earlier
 	// times.

@@ -44,9 +44,9 @@ func (s *eventStream) run(w http.ResponseWriter) error {
 	s.w, stop = s.h.streams.begin(c, s.h.now)
 	defer stop()
 	headEvents(w)
-	s.wrote = c.answered
+	s.wrote = c.streamBegan
 	s.buf = append(s.buf, "retry: 1000\n"...)
-	s.place()
+	s.writePosition()
 	for s.viewer.refresh() && !tooOld(s.h.node) {
 		looked, happened := s.h.now(), s.h.state.WatchEvents()
 		var renewed <-chan struct{}
@@ -61,7 +61,7 @@ func (s *eventStream) run(w http.ResponseWriter) error {
 		s.add(&batch)
 		if s.at = batch.Next; !batch.More && s.h.now().Sub(s.wrote) >= eventHeartbeat {
 			s.buf = append(s.buf, ":\n"...)
-			s.place()
+			s.writePosition()
 		}
 		if err := s.flush(); err != nil {
 			return nil // the client is gone, or too slow
@@ -100,8 +100,8 @@ func (s *eventStream) wait(looked time.Time, happened, renewed <-chan struct{}) 
 	return true
 }
 
-// place tells the client where the stream is, without an event: what follows may be filtered for a long time.
-func (s *eventStream) place() { s.buf = fmt.Appendf(s.buf, "id: %s\n\n", s.at) }
+// writePosition tells the client where the stream is, without an event: what follows may be filtered for a long time.
+func (s *eventStream) writePosition() { s.buf = fmt.Appendf(s.buf, "id: %s\n\n", s.at) }
 
 // add adds the events of a batch that the client asked for and may see.
 func (s *eventStream) add(b *events.Batch) {

@@ -61,16 +61,16 @@ func MountRows() map[backend.Class]Row {
 // ItemPaths are the paths of the operations of a batch, except issue.
 var ItemPaths = itemPaths
 
-// FillRoom takes all room for answers until free is called.
-func FillRoom(s *Server) (free func()) {
+// FillResponseBudget reserves the whole budget until free is called.
+func FillResponseBudget(s *Server) (free func()) {
 	c := new(call)
-	s.pipeline.room.claim(c, maxNodeAnswers)
-	return func() { s.pipeline.room.release(c) }
+	s.pipeline.budget.claim(c, maxNodeResponseBytes)
+	return func() { s.pipeline.budget.release(c) }
 }
 
-// Room returns the bytes of answers in memory, and whether a request waits for room.
-func Room(s *Server) (used int64, awaited bool) {
-	r := s.pipeline.room
+// ResponseBudget returns the bytes of responses in memory, and whether a request waits for budget.
+func ResponseBudget(s *Server) (used int64, awaited bool) {
+	r := s.pipeline.budget
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.used, r.freed != nil

@@ -65,10 +65,10 @@ type forwardingNode interface {
 
 // forwarder sends requests to the leader that only the leader may serve.
 type forwarder struct {
-	node     forwardingNode
-	now      func() time.Time
-	log      *slog.Logger
-	patience time.Duration // how long to wait for a leader
+	node          forwardingNode
+	now           func() time.Time
+	log           *slog.Logger
+	leaderTimeout time.Duration // how long to wait for a leader
 
 	leaders     leaderWatch
 	small       multiplex.Client         // to the leader's listener for peers, for small requests
@@ -81,8 +81,8 @@ type forwarder struct {
 	dials       chan struct{} // holds an element for each connection that is being opened
 }
 
-func newForwarder(node forwardingNode, understands func(leader string) bool, now func() time.Time, log *slog.Logger, patience time.Duration) *forwarder {
-	f := &forwarder{node: node, understands: understands, now: now, log: log, patience: patience, dials: make(chan struct{}, maxDials)}
+func newForwarder(node forwardingNode, understands func(leader string) bool, now func() time.Time, log *slog.Logger, leaderTimeout time.Duration) *forwarder {
+	f := &forwarder{node: node, understands: understands, now: now, log: log, leaderTimeout: leaderTimeout, dials: make(chan struct{}, maxDials)}
 	f.small.Dial = func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
 	f.waiting.Dial, f.waiting.MaxCalls = f.small.Dial, maxWaiting
 	f.transport, f.targetCalls = f.newTransport(maxPeers), f.newTransport(maxForwarded)
@@ -123,7 +123,7 @@ func (f *forwarder) dialPeer(ctx context.Context, _, addr string) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	turn, stop := context.WithTimeout(ctx, f.patience)
+	turn, stop := context.WithTimeout(ctx, f.leaderTimeout)
 	defer stop()
 	select {
 	case f.dials <- struct{}{}:
@@ -154,7 +154,7 @@ func (c *countingConn) Write(b []byte) (int, error) {
 }
 
 // toLeader returns nil on the leader. On other nodes it forwards or redirects the request to the leader, and returns
-// errAnswered or the reason why that failed.
+// errResponseWritten or the reason why that failed.
 func (f *forwarder) toLeader(c *call) error {
 	c.limitTime(f.now)
 	if f.leads(c) {
@@ -188,7 +188,7 @@ func (f *forwarder) toLeader(c *call) error {
 			}
 		}
 		pause := leaderPause + rand.N(leaderPause)
-		if f.now().Sub(begin)+pause > f.patience {
+		if f.now().Sub(begin)+pause > f.leaderTimeout {
 			return errNoLeader
 		}
 		select {
@@ -278,7 +278,7 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 	}
 	c.forwarded = true
 	f.relay(c, resp)
-	return errAnswered
+	return errResponseWritten
 }
 
 func (f *forwarder) transportFor(c *call) *http.Transport {

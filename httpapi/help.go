@@ -109,7 +109,7 @@ func (ep *endpoint) rootOnly() bool {
 	return slices.ContainsFunc(ep.rows[:], func(row *route) bool { return row != nil && row.rootOnly })
 }
 
-// answerHelp returns the response to a request for help.
-func answerHelp(c *call) response {
+// helpResponse returns the response to a request for help.
+func helpResponse(c *call) response {
 	return response{unenveloped: map[string]any{"help": c.route.help, "openapi": map[string]any{}}}
 }

@@ -56,12 +56,12 @@ func (h *eventHandlers) readHistory(c *call) (response, error) {
 	if known.Lease != nil {
 		kind = known.Status.String()
 	}
-	told := client.LeaseHistory{LeaseEvent: describeRecord(&known.Record, kind), Living: known.Lease != nil, Events: []client.LeaseEvent{}}
+	history := client.LeaseHistory{LeaseEvent: describeRecord(&known.Record, kind), Living: known.Lease != nil, Events: []client.LeaseEvent{}}
 	for i := range known.Events {
 		r := &known.Events[i]
-		told.Events = append(told.Events, describeRecord(r, r.Kind.String()))
+		history.Events = append(history.Events, describeRecord(r, r.Kind.String()))
 	}
-	return response{data: told, mountType: systemType}, nil
+	return response{data: history, mountType: systemType}, nil
 }
 
 // listHistory serves sys/leases/history.

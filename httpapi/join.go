@@ -30,8 +30,8 @@ import (
 // about the response.
 
 const (
-	joinLimit     = 5 * time.Second // for the leader to return its address for peers
-	maxJoinAnswer = 64 << 10        // size of its response in bytes
+	joinLimit       = 5 * time.Second // for the leader to return its address for peers
+	maxJoinResponse = 64 << 10        // size of its response in bytes
 )
 
 // joiningNode is a node that may not belong to a cluster yet.
@@ -135,7 +135,7 @@ func (q leaderQuery) leaderPeer(ctx context.Context, addr, ca string) (string, e
 		}
 	}
 	connect := dial.Func(q.dialer, dial.Options{Check: func(to netip.AddrPort) error { return q.check(to.Addr()) }})
-	asker := &http.Client{
+	httpClient := &http.Client{
 		Transport:     &http.Transport{DialContext: connect, TLSClientConfig: trusted, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -143,13 +143,13 @@ func (q leaderQuery) leaderPeer(ctx context.Context, addr, ca string) (string, e
 	if err != nil {
 		return "", errJoinAddr
 	}
-	resp, err := asker.Do(req)
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return "", noCluster(err)
 	}
 	defer resp.Body.Close()
 	var found client.Leader
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxJoinAnswer)).Decode(&found); err != nil || resp.StatusCode != http.StatusOK {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxJoinResponse)).Decode(&found); err != nil || resp.StatusCode != http.StatusOK {
 		return "", noCluster(fmt.Errorf("the response does not name a leader; its status is %d", resp.StatusCode))
 	}
 	host, port, err := net.SplitHostPort(found.LeaderClusterAddress)

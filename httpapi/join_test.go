@@ -18,12 +18,12 @@ import (
 // foreignNode is a node of another cluster, at a loopback address, that records its requests.
 type foreignNode struct {
 	*httptest.Server
-	asked  atomic.Int64
-	answer http.HandlerFunc
+	asked   atomic.Int64
+	respond http.HandlerFunc
 }
 
-func (r *rig) newForeignNode(answer http.HandlerFunc) *foreignNode {
-	e := &foreignNode{answer: answer}
+func (r *rig) newForeignNode(respond http.HandlerFunc) *foreignNode {
+	e := &foreignNode{respond: respond}
 	t := r.t
 	e.Server = r.dialer.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		e.asked.Add(1)
@@ -31,7 +31,7 @@ func (r *rig) newForeignNode(answer http.HandlerFunc) *foreignNode {
 		if r.Method != "GET" || r.URL.String() != "/v1/sys/leader" || len(body) > 0 || r.Header.Get("X-Vault-Token") != "" {
 			t.Errorf("asked for %s %s with body %q and headers %v", r.Method, r.URL, body, r.Header)
 		}
-		e.answer(w, r)
+		e.respond(w, r)
 	}))
 	e.Start()
 	return e
@@ -110,7 +110,7 @@ func TestT16_JoinTellsNothing(t *testing.T) {
 		r := newLostRig(t)
 		target := r.newForeignNode(leaderAt("10.0.0.1:8201"))
 		other := r.newForeignNode(nil)
-		for what, answer := range map[string]http.HandlerFunc{
+		for what, respond := range map[string]http.HandlerFunc{
 			"a redirect": func(w http.ResponseWriter, q *http.Request) {
 				http.Redirect(w, q, target.URL+"/v1/sys/leader", http.StatusTemporaryRedirect)
 			},
@@ -124,7 +124,7 @@ func TestT16_JoinTellsNothing(t *testing.T) {
 			"metadata, mapped": leaderAt("[::ffff:169.254.169.254]:80"),
 			"a long answer":    text(200, `{"cluster_name":"`+strings.Repeat("HIDDEN", 20000)+`","leader_cluster_address":"10.0.0.1:8201"}`),
 		} {
-			other.answer = answer
+			other.respond = respond
 			a := r.join(other.URL, fromHere)
 			want(t, what, a, 503, noClusterFound)
 			if strings.Contains(a.text, "HIDDEN") || len(a.errors()) != 1 {

@@ -25,7 +25,7 @@ func (cs *consistency) servesAlone(c *call) bool {
 
 // leaderless reports whether this node has known no leader for as long as requests wait for one.
 func (f *forwarder) leaderless() bool {
-	return f.node.LeaderID() == "" && f.leaders.lost(f.now()) >= f.patience
+	return f.node.LeaderID() == "" && f.leaders.lost(f.now()) >= f.leaderTimeout
 }
 
 // markLeaderless marks a response that comes from this node's own state.

@@ -47,8 +47,8 @@ func (w *leaderWatch) bind(ctx context.Context, leader string) (context.Context,
 }
 
 // update records the current leader, "" for none. Requests sent to earlier leaders end after a grace period, or at once if
-// that leader is silent. All requests end if there is no leader for longer than patience.
-func (w *leaderWatch) update(leader string, isSilent func(id string) bool, now time.Time, patience time.Duration) {
+// that leader is silent. All requests end if there is no leader for longer than leaderTimeout.
+func (w *leaderWatch) update(leader string, isSilent func(id string) bool, now time.Time, leaderTimeout time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	grace := leaderGrace
@@ -58,7 +58,7 @@ func (w *leaderWatch) update(leader string, isSilent func(id string) bool, now t
 	case w.lostAt.IsZero():
 		w.lostAt = now
 		return
-	case now.Sub(w.lostAt) < patience:
+	case now.Sub(w.lostAt) < leaderTimeout:
 		return
 	default:
 		grace = 0

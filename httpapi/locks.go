@@ -16,10 +16,10 @@ import (
 
 // These are the limits of a page of locks.
 const (
-	defaultLocks = 100
-	maxLocks     = 500
-	maxPlaces    = 1000 // no further lock is added to a page with so many
-	shownWaiters = 10   // of each lock
+	defaultLocks    = 100
+	maxLocks        = 500
+	maxSlotsPerPage = 1000 // no further lock is added to a page with so many
+	shownWaiters    = 10   // of each lock
 )
 
 // lockHandlers show and break locks. Taking, renewing and releasing one are calls about a lease.
@@ -62,14 +62,14 @@ func (h *lockHandlers) listLocks(c *call) (response, error) {
 	page := client.LockList{Locks: []client.LockState{}}
 	var found []fsm.Lock
 	h.state.Read(func(v *fsm.View) {
-		places := 0
+		slots := 0
 		v.EachLock(c.ns.id, prefix, after, func(path string) bool {
-			if len(found) == limit || places >= maxPlaces {
+			if len(found) == limit || slots >= maxSlotsPerPage {
 				page.Next = found[len(found)-1].Path
 				return false
 			}
 			l := v.Lock(c.ns.id, path, c.now, shownWaiters)
-			found, places = append(found, l), places+len(l.Holders)+len(l.Blocked)
+			found, slots = append(found, l), slots+len(l.Holders)+len(l.Blocked)
 			return true
 		})
 	})

@@ -44,9 +44,9 @@ func (r *rig) awaitWaiters(n int) {
 }
 
 func later(do func() reply) <-chan reply {
-	answer := make(chan reply, 1)
-	go func() { answer <- do() }()
-	return answer
+	resp := make(chan reply, 1)
+	go func() { resp <- do() }()
+	return resp
 }
 
 func TestALockIsHandedOver(t *testing.T) {

@@ -28,7 +28,7 @@ func TestAWaiterLearnsWhyItGetsNothing(t *testing.T) {
 				defer r.Lead()()
 				token := r.policyToken("waiter", `path "mutex/*" { capabilities = ["update"] }`)
 				held := r.issue("mutex/a", lessortest.RootToken, "")
-				answer := later(func() reply { return ask(t, follower, "POST", "mutex/a", token, `{"wait":"50s"}`) })
+				resp := later(func() reply { return ask(t, follower, "POST", "mutex/a", token, `{"wait":"50s"}`) })
 				r.awaitWaiters(1)
 				if got := r.root(c.method, c.path, strings.Replace(c.body, "TOKEN", token, 1)); got.status >= 300 {
 					t.Fatalf("got %d %s", got.status, got.text)
@@ -36,7 +36,7 @@ func TestAWaiterLearnsWhyItGetsNothing(t *testing.T) {
 				if c.status == 403 {
 					r.root("PUT", "sys/leases/revoke/"+held, "")
 				}
-				want(t, "the waiter", <-answer, c.status)
+				want(t, "the waiter", <-resp, c.status)
 			})
 		})
 	}
@@ -164,7 +164,7 @@ func TestLocksOfNamespacesAreApart(t *testing.T) {
 		r.Settle()
 		create()
 		if got := r.root("POST", "mutex/a", "", team); !strings.Contains(got.text, "is blocked until") {
-			t.Errorf("in a namespace that took the path: got %d %s, want the place blocked", got.status, got.text)
+			t.Errorf("in a namespace that took the path: got %d %s, want the slot blocked", got.status, got.text)
 		}
 	})
 }
@@ -214,14 +214,14 @@ func TestWaitersDoNotHoldUpANodeThatStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := lockRig(t)
 		r.issue("mutex/a", lessortest.RootToken, "")
-		answer := later(func() reply { return r.root("POST", "mutex/a", `{"wait":"50s"}`) })
+		resp := later(func() reply { return r.root("POST", "mutex/a", `{"wait":"50s"}`) })
 		r.awaitWaiters(1)
 		ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
 		defer cancel()
 		if err := r.server.Close(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if got := <-answer; got.status < 500 || !strings.Contains(got.text, "interrupted") {
+		if got := <-resp; got.status < 500 || !strings.Contains(got.text, "interrupted") {
 			t.Errorf("got %d %s, want to be told to repeat the call", got.status, got.text)
 		}
 		r.awaitWaiters(0)

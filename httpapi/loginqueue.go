@@ -13,8 +13,8 @@ const (
 	// loginsAtOnce is how many logins of a mount a node processes concurrently; others wait. When a whole platform
 	// restarts, this leaves processor time for requests that cannot wait, such as renewals.
 	loginsAtOnce = 8
-	// loginPatience is how long a login waits before its client is asked to retry.
-	loginPatience = 30 * time.Second
+	// loginQueueTimeout is how long a login waits before its client is asked to retry.
+	loginQueueTimeout = 30 * time.Second
 )
 
 var errTooManyLogins = lease.Errorf(lease.Unavailable, "too many logins at once: nothing was done, try again later")
@@ -32,7 +32,7 @@ func (q *loginQueue) admit(c *call) error {
 	if c.route == nil || c.route.class != backend.Login || c.fromPeer {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, loginPatience)
+	ctx, cancel := context.WithTimeout(c.ctx, loginQueueTimeout)
 	defer cancel()
 	done, err := q.turns.Lock(ctx, c.mount.ID, "")
 	if err != nil {

@@ -45,9 +45,9 @@ func TestLoginsTakeTurns(t *testing.T) {
 			want(t, "a user", r.root("POST", "auth/"+method+"/users/ann", `{"password":"correct horse","token_ttl":"1h"}`), 204)
 		}
 		var wg sync.WaitGroup
-		answers := make(chan reply, logins)
+		responses := make(chan reply, logins)
 		for range logins {
-			wg.Go(func() { answers <- r.call("POST", "auth/slow/login/ann", "", `{"password":"correct horse"}`) })
+			wg.Go(func() { responses <- r.call("POST", "auth/slow/login/ann", "", `{"password":"correct horse"}`) })
 		}
 		synctest.Wait()
 		want(t, "a login elsewhere", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 200)
@@ -57,7 +57,7 @@ func TestLoginsTakeTurns(t *testing.T) {
 		close(slow.release)
 		wg.Wait()
 		for range logins {
-			want(t, "a login that waited", <-answers, 200)
+			want(t, "a login that waited", <-responses, 200)
 		}
 	})
 }

@@ -30,8 +30,8 @@ func (r *rig) logEverything() *bytes.Buffer {
 func TestT12_APanicTellsNoSecret(t *testing.T) {
 	const canary = "CANARY-password"
 	for what, c := range map[string]struct {
-		fault any
-		told  string
+		fault    any
+		reported string
 	}{
 		"a text":    {"cannot log in with " + canary, "a value of type string"},
 		"an error":  {errors.New("cannot log in with " + canary), "a value of type *errors.errorString"},
@@ -52,8 +52,8 @@ func TestT12_APanicTellsNoSecret(t *testing.T) {
 				a := r.root("POST", "db/creds/app", `{"password":"`+canary+`"}`)
 				want(t, "the answer", a, 500, multi("internal error"))
 				said := log.String()
-				if !strings.Contains(said, "panic in a request") || !strings.Contains(said, c.told) || !strings.Contains(said, "fake/script.go") {
-					t.Errorf("want a panic with its place and %q in the log: %s", c.told, said)
+				if !strings.Contains(said, "panic in a request") || !strings.Contains(said, c.reported) || !strings.Contains(said, "fake/script.go") {
+					t.Errorf("want a panic with its place and %q in the log: %s", c.reported, said)
 				}
 				if strings.Contains(said+a.text, "CANARY") {
 					t.Errorf("the secret is there: %s%s", said, a.text)
@@ -83,9 +83,9 @@ func TestT12_LogsTellNoTokenOfAPath(t *testing.T) {
 		if strings.Contains(said, "CANARY") {
 			t.Errorf("the path is there: %s", said[strings.Index(said, "CANARY")-200:][:300])
 		}
-		for _, told := range []string{"path=auth/…", "path=nowhere/…", "path=locks/build/1"} {
-			if !strings.Contains(said, told) {
-				t.Errorf("the log lacks %q: this test shows nothing: %s", told, said)
+		for _, reported := range []string{"path=auth/…", "path=nowhere/…", "path=locks/build/1"} {
+			if !strings.Contains(said, reported) {
+				t.Errorf("the log lacks %q: this test shows nothing: %s", reported, said)
 			}
 		}
 	})

@@ -14,7 +14,7 @@ import (
 // systemTTL is how long leases live if neither a caller, nor a role, nor the mount says anything else.
 var systemTTL = lease.MountConfig{}.WithDefaults().DefaultTTL
 
-// advise adds a warning to an answer without a body, in the header for warnings. Vault answers such requests with 204, and programs rely
+// advise adds a warning to a response without a body, in the header for warnings. Vault answers such requests with 204, and programs rely
 // on that.
 func (c *call) advise(text string) {
 	if c.w == nil { // a part of a batch

@@ -40,7 +40,7 @@ type metrics struct {
 	forwarded prometheus.Counter
 	handled   *telemetry.Sample
 
-	requestsUnrecorded, answersUnrecorded *telemetry.Counter // no audit device accepted them
+	requestsUnrecorded, responsesUnrecorded *telemetry.Counter // no audit device accepted them
 }
 
 func newMetrics(reg *telemetry.Registry) *metrics {
@@ -56,7 +56,7 @@ func newMetrics(reg *telemetry.Registry) *metrics {
 		handled: reg.NewSample("Requests that this node served itself, including those that others forwarded.", "core", "handle_request"),
 	}
 	m.requestsUnrecorded = reg.NewCounter("Requests that no audit device recorded, and that were not carried out.", "audit", "log_request_failure")
-	m.answersUnrecorded = reg.NewCounter("Responses that no audit device recorded, "+
+	m.responsesUnrecorded = reg.NewCounter("Responses that no audit device recorded, "+
 		"and that were not sent.", "audit", "log_response_failure")
 	m.durations.WithLabelValues(metricsPath, http.MethodGet, "200")
 	reg.MustRegister(m.durations, m.forwarded)

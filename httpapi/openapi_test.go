@@ -102,8 +102,8 @@ func TestOpenAPIIsServed(t *testing.T) {
 	})
 }
 
-// checkAnswer compares a response with the document. Responses of paths outside the table must have the general schema.
-func checkAnswer(t testing.TB, req *http.Request, a reply) {
+// checkResponse compares a response with the document. Responses of paths outside the table must have the general schema.
+func checkResponse(t testing.TB, req *http.Request, a reply) {
 	t.Helper()
 	doc, err := spec()
 	if err != nil {

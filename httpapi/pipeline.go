@@ -46,8 +46,8 @@ var (
 	valueRetry   = []string{"1"}
 )
 
-// errAnswered ends the pipeline for a request whose response has already been written.
-var errAnswered = errors.New("answered")
+// errResponseWritten ends the pipeline for a request whose response has already been written.
+var errResponseWritten = errors.New("answered")
 
 // redirect ends the pipeline with a 307.
 type redirect struct{ location string }
@@ -98,7 +98,7 @@ type pipeline struct {
 	targetCalls  *targetCalls
 	waiting      waitingCalls
 	limits       *rateLimiter
-	room         *answerRoom
+	budget       *responseBudget
 	leases       *leaseHandlers
 }
 
@@ -115,7 +115,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		authorize:         newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log),
 		audit:             &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
 		targetCalls:       newTargetCalls(cfg),
-		room:              newAnswerRoom(cfg.MemoryLimit),
+		budget:            newResponseBudget(cfg.MemoryLimit),
 	}
 	p.limits = newRateLimiter(cfg, forward)
 	p.intake = steps{
@@ -126,7 +126,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 	p.arrival = steps{
 		(*call).readWrapping,
 		(*call).readBody,
-		newBodyRoom(cfg.MemoryLimit).admit,
+		newBodyBudget(cfg.MemoryLimit).admit,
 		(*call).readParams,
 		p.limits.admitLogin,
 		p.countItems,
@@ -141,7 +141,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 		p.waiting.admit, // its mount may have been unknown on arrival
 		p.targetCalls.admitInTokensNamespace,
 		(*call).attachCertificates,
-		p.room.admit,
+		p.budget.admit,
 	}
 	return p
 }
@@ -159,7 +159,7 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 	h[headerRequestID] = []string{c.id}
 	begin := p.now()
 	defer c.end()
-	defer p.room.release(c)
+	defer p.budget.release(c)
 	defer func() {
 		if fault := recover(); fault != nil {
 			if fault == http.ErrAbortHandler {
@@ -173,7 +173,7 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 	switch {
 	case err == nil:
 		err = p.respond(c, a)
-	case errors.Is(err, errAnswered):
+	case errors.Is(err, errResponseWritten):
 		p.audit.recordHandOver(c)
 		p.limits.awaitRule(c)
 		err = nil
@@ -181,8 +181,8 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 		p.fail(c, err)
 	}
 	took := p.now().Sub(begin)
-	if !c.answered.IsZero() {
-		took = c.answered.Sub(begin)
+	if !c.streamBegan.IsZero() {
+		took = c.streamBegan.Sub(begin)
 	}
 	p.metrics.observe(c, took)
 	if p.log.Enabled(c.ctx, slog.LevelDebug) {
@@ -245,14 +245,14 @@ func (p *pipeline) run(c *call) (response, error) {
 	}
 	if c.help {
 		p.authenticate.revokeIfUsedUp(c)
-		return answerHelp(c), nil
+		return helpResponse(c), nil
 	}
 	a, err := p.handleConfirmed(c)
 	p.authenticate.revokeIfUsedUp(c)
 	return p.conclude(c, a, err)
 }
 
-// conclude turns the result of a handler into the answer, for a request by itself and for an item of a batch.
+// conclude turns the result of a handler into the response, for a request by itself and for an item of a batch.
 func (p *pipeline) conclude(c *call, a response, err error) (response, error) {
 	if c.leaderless {
 		p.markLeaderless(c, &a)

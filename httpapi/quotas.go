@@ -44,12 +44,12 @@ func (h *quotaHandlers) routes() []route {
 
 var (
 	quotaName  = inPath("name", "The name of the quota.")
-	quotaPlace = []field.Field{quotaName,
+	quotaScope = []field.Field{quotaName,
 		pathField("path", "The scope: empty for the whole cluster, else a namespace, a mount or a path below it."),
 		loginRoleField("role", "Limits the logins with this role; path is then the auth method."),
 		flagField("inheritable", "Whether it also applies to child namespaces."),
 	}
-	leaseQuotaFields = field.NewTable(append(quotaPlace[:len(quotaPlace):len(quotaPlace)],
+	leaseQuotaFields = field.NewTable(append(quotaScope[:len(quotaScope):len(quotaScope)],
 		numberField("max_leases", "The maximum number of leases at the same time."),
 		flagField("include_secrets", "For a role: whether to also count and limit the leases of its logins."),
 		ignored("type"), ignored("counter"))...)
@@ -115,7 +115,7 @@ func (h *quotaHandlers) readLeaseQuota(c *call) (response, error) {
 func (h *quotaHandlers) writeLeaseQuota(c *call) (response, error) {
 	in := c.reader()
 	err := h.rules.Write(c.ctx, fsm.LeaseCount, c.captured, func(q *fsm.Quota, path *string) error {
-		readQuotaPlace(in, q, path)
+		readQuotaScope(in, q, path)
 		q.MaxLeases = in.Int("max_leases", 0)
 		if in.Raw("include_secrets") != nil || q.Role == "" {
 			q.IncludeSecrets = in.Bool("include_secrets", false)
@@ -134,8 +134,8 @@ func (h *quotaHandlers) writeLeaseQuota(c *call) (response, error) {
 	return noContentOrWarnings(append(h.alreadyFull(c), in.Warnings()...)), nil
 }
 
-// readQuotaPlace applies the fields that say what a quota is for, if they were sent.
-func readQuotaPlace(in *field.Reader, q *fsm.Quota, path *string) {
+// readQuotaScope applies the fields that say what a quota is for, if they were sent.
+func readQuotaScope(in *field.Reader, q *fsm.Quota, path *string) {
 	if in.Raw("path") != nil {
 		*path = in.String("path")
 	}
@@ -208,7 +208,7 @@ func changedPaths(in *field.Reader, name string) *command.Paths {
 	return &command.Paths{Paths: in.Strings(name)}
 }
 
-// These limit the answer of sys/quotas/usage.
+// These limit the response of sys/quotas/usage.
 const (
 	usageQuotas = 100
 	usageUsers  = 5

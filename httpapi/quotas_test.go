@@ -141,7 +141,7 @@ func TestRateLimit(t *testing.T) {
 	})
 }
 
-// TestLongLivedLeasesAreWarnedOf: a mount or role whose leases would live for the system's 32 days says so when it is written. The answer
+// TestLongLivedLeasesAreWarnedOf: a mount or role whose leases would live for the system's 32 days says so when it is written. The response
 // keeps Vault's status.
 func TestLongLivedLeasesAreWarnedOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -24,7 +24,7 @@ func (h *quotaHandlers) rateRoutes() []route {
 	}
 }
 
-var rateQuotaFields = field.NewTable(append(quotaPlace[:len(quotaPlace):len(quotaPlace)],
+var rateQuotaFields = field.NewTable(append(quotaScope[:len(quotaScope):len(quotaScope)],
 	field.Field{Name: "rate", Kind: field.Any, Help: "How many requests are allowed in each interval."},
 	durationField("interval", "The length of an interval; default: 1s."),
 	durationField("block_interval", "How long a client is blocked after a refusal."),
@@ -57,7 +57,7 @@ var groupings = []string{"ip", "none", "token", "role", "entity_then_ip", "entit
 func (h *quotaHandlers) writeRateQuota(c *call) (response, error) {
 	in := c.reader()
 	err := h.rules.Write(c.ctx, fsm.RateLimit, c.captured, func(q *fsm.Quota, path *string) error {
-		readQuotaPlace(in, q, path)
+		readQuotaScope(in, q, path)
 		readRates(in, q)
 		q.Interval, q.GroupBy = cmp.Or(q.Interval, time.Second), cmp.Or(q.GroupBy, groupings[0])
 		switch {

@@ -9,50 +9,50 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// These are the budgets for answers that are in memory, in bytes.
+// These are the budgets for responses that are in memory, in bytes.
 const (
-	maxNodeAnswers  = 128 << 20
-	answerShare     = 8 // on a small node, they get this fraction of its memory
-	maxBatchAnswers = 16 << 20
-	// smallAnswer is the size up to which an answer needs no room, so that clients that read slowly cannot hold up everyone.
-	smallAnswer = 64 << 10
-	sizePerItem = 256 // a guess for a result of a batch, without its data
+	maxNodeResponseBytes  = 128 << 20
+	responseShare         = 8 // on a small node, they get this fraction of its memory
+	maxBatchResponseBytes = 16 << 20
+	// smallResponse is the size up to which a response needs no budget, so that clients that read slowly cannot hold up everyone.
+	smallResponse = 64 << 10
+	sizePerItem   = 256 // a guess for a result of a batch, without its data
 )
 
 const (
-	maxBuilding  = 8                // answers that may be large and are being built at the same time
-	roomPatience = 30 * time.Second // how long a request waits for room
+	maxBuilding   = 8                // responses that may be large and are being built at the same time
+	budgetTimeout = 30 * time.Second // how long a request waits for budget
 )
 
 var (
-	errBatchAnswers = lease.Errorf(lease.TooLarge, "the answers of this batch are larger than 16 MiB: nothing was done, send this item in another batch")
-	errNodeAnswers  = lease.Errorf(lease.Limited, "this node has no room for more batch responses: nothing was done, try again")
-	errNoRoom       = lease.Errorf(lease.Unavailable, "this node is busy with large responses: nothing was done, try again")
+	errBatchBudget    = lease.Errorf(lease.TooLarge, "the answers of this batch are larger than 16 MiB: nothing was done, send this item in another batch")
+	errNodeBudget     = lease.Errorf(lease.Limited, "this node has no room for more batch responses: nothing was done, try again")
+	errResponseBudget = lease.Errorf(lease.Unavailable, "this node is busy with large responses: nothing was done, try again")
 )
 
-// answerRoom bounds the memory of the answers that a node is building or sending. A request by itself waits for room and is then
+// responseBudget bounds the memory of the responses that a node is building or sending. A single request waits for budget and is then
 // answered in full. An item of a batch is refused before it is carried out. It is safe for concurrent use.
-type answerRoom struct {
+type responseBudget struct {
 	size     int64         // bytes
-	building chan struct{} // holds an element for each answer that is being built and may be large
+	building chan struct{} // holds an element for each response that is being built and may be large
 
-	mu    sync.Mutex // guards the fields below, call.answerBytes and batchItem.charged
+	mu    sync.Mutex // guards the fields below, call.responseBytes and batchItem.charged
 	used  int64
 	freed chan struct{} // closed when used falls; nil while nobody waits
 }
 
-// newAnswerRoom returns the room of a node with this memory limit; 0 if that is unknown.
-func newAnswerRoom(memoryLimit uint64) *answerRoom {
-	size := int64(maxNodeAnswers)
+// newResponseBudget returns the budget of a node with this memory limit, which is 0 if it is unknown.
+func newResponseBudget(memoryLimit uint64) *responseBudget {
+	size := int64(maxNodeResponseBytes)
 	if memoryLimit > 0 {
-		size = min(size, int64(memoryLimit/answerShare))
+		size = min(size, int64(memoryLimit/responseShare))
 	}
-	return &answerRoom{size: size, building: make(chan struct{}, max(2, maxBuilding*size/maxNodeAnswers))}
+	return &responseBudget{size: size, building: make(chan struct{}, max(2, maxBuilding*size/maxNodeResponseBytes))}
 }
 
-// admit charges an item for the answer that it is expected to have. Renewals and revocations are free: their answers are about as
-// large as their requests, and a lease must not end for want of room.
-func (r *answerRoom) admit(c *call) error {
+// admit charges an item for its expected response. Renewals and revocations are free: their responses are about as
+// large as their requests, and a lease must not end because the budget is used up.
+func (r *responseBudget) admit(c *call) error {
 	it := c.item
 	if it == nil || it.operation == client.BatchRenew || it.operation == client.BatchRevoke {
 		return nil
@@ -61,10 +61,10 @@ func (r *answerRoom) admit(c *call) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch more := size - it.charged; {
-	case of.answerBytes+more > maxBatchAnswers && of.answerBytes > it.charged:
-		return errBatchAnswers
-	case of.answerBytes+more > smallAnswer && r.used+more > r.size:
-		return errNodeAnswers
+	case of.responseBytes+more > maxBatchResponseBytes && of.responseBytes > it.charged:
+		return errBatchBudget
+	case of.responseBytes+more > smallResponse && r.used+more > r.size:
+		return errNodeBudget
 	default:
 		it.charged = size
 		r.add(of, more)
@@ -72,7 +72,7 @@ func (r *answerRoom) admit(c *call) error {
 	return nil
 }
 
-// escapedSize returns how large a JSON text is when an answer repeats it.
+// escapedSize returns how large a JSON text is when a response repeats it.
 func escapedSize(text []byte) int64 {
 	size := len(text)
 	for _, b := range text {
@@ -83,44 +83,44 @@ func escapedSize(text []byte) int64 {
 	return int64(size)
 }
 
-// settle charges an item for the answer that it has. That may exceed the budgets: what was issued has to be delivered.
-func (r *answerRoom) settle(it *batchItem) {
+// settle charges an item for its actual response. That may exceed the budgets: what was issued has to be delivered.
+func (r *responseBudget) settle(it *batchItem) {
 	if it.charged == 0 {
 		return
 	}
-	size := int64(sizePerItem + len(it.answer.encoded))
+	size := int64(sizePerItem + len(it.response.encoded))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(it.batch.call, size-it.charged)
 	it.charged = size
 }
 
-// release returns the room of a request that is over.
-func (r *answerRoom) release(c *call) {
-	if c.answerBytes == 0 {
+// release returns the share of a request that has ended.
+func (r *responseBudget) release(c *call) {
+	if c.responseBytes == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.add(c, -c.answerBytes)
+	r.add(c, -c.responseBytes)
 }
 
 // add changes what a request holds. The caller holds mu.
-func (r *answerRoom) add(c *call, bytes int64) {
-	c.answerBytes += bytes
+func (r *responseBudget) add(c *call, bytes int64) {
+	c.responseBytes += bytes
 	if r.used += bytes; bytes < 0 && r.freed != nil {
 		close(r.freed)
 		r.freed = nil
 	}
 }
 
-// claim makes a request hold room for an answer. If there is none, it returns a channel that is closed when there may be. An answer
+// claim reserves budget for a response. If too little is left, it returns a channel that is closed when some is released. A response
 // of any size fits a node that is nearly idle, and so does one that has been waited for.
-func (r *answerRoom) claim(c *call, size int64) (freed <-chan struct{}) {
+func (r *responseBudget) claim(c *call, size int64) (freed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c.answerBytes > 0 || r.used+size <= r.size || r.used < r.size/4 {
-		r.add(c, size-c.answerBytes)
+	if c.responseBytes > 0 || r.used+size <= r.size || r.used < r.size/4 {
+		r.add(c, size-c.responseBytes)
 		return nil
 	}
 	if r.freed == nil {
@@ -129,25 +129,25 @@ func (r *answerRoom) claim(c *call, size int64) (freed <-chan struct{}) {
 	return r.freed
 }
 
-// await waits until a request holds room for an answer.
-func (r *answerRoom) await(c *call, size int64) error {
-	ctx, cancel := context.WithTimeout(c.ctx, roomPatience)
+// await waits until a request has reserved budget for its response.
+func (r *responseBudget) await(c *call, size int64) error {
+	ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
 	defer cancel()
 	for freed := r.claim(c, size); freed != nil; freed = r.claim(c, size) {
 		select {
 		case <-freed:
 		case <-ctx.Done():
-			return errNoRoom
+			return errResponseBudget
 		}
 	}
 	return nil
 }
 
-// read calls the handler of a request that only reads. A large answer without room is dropped, and built again when there is room.
-func (r *answerRoom) read(c *call, handle func(*call) (response, error)) (response, error) {
+// read calls the handler of a request that only reads. A response that exceeds the budget is dropped, and built again when it fits.
+func (r *responseBudget) read(c *call, handle func(*call) (response, error)) (response, error) {
 	a, err := r.build(c, handle)
 	size := int64(len(a.encoded)) + a.held
-	if err != nil || size <= smallAnswer || r.claim(c, size) == nil {
+	if err != nil || size <= smallResponse || r.claim(c, size) == nil {
 		return a, err
 	}
 	if err := r.await(c, size); err != nil {
@@ -160,16 +160,16 @@ func (r *answerRoom) read(c *call, handle func(*call) (response, error)) (respon
 	return a, err
 }
 
-// build calls a handler and encodes its data. Answers that may be large take turns.
-func (r *answerRoom) build(c *call, handle func(*call) (response, error)) (response, error) {
+// build calls a handler and encodes its data. Responses that may be large take turns.
+func (r *responseBudget) build(c *call, handle func(*call) (response, error)) (response, error) {
 	if c.route.large || c.op == opList || c.op == opScan {
-		ctx, cancel := context.WithTimeout(c.ctx, roomPatience)
+		ctx, cancel := context.WithTimeout(c.ctx, budgetTimeout)
 		defer cancel()
 		select {
 		case r.building <- struct{}{}:
 			defer func() { <-r.building }()
 		case <-ctx.Done():
-			return response{}, errNoRoom
+			return response{}, errResponseBudget
 		}
 	}
 	a, err := handle(c)

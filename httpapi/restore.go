@@ -26,7 +26,7 @@ const (
 // previousKept is how many states from before restores a node keeps.
 const previousKept = 2
 
-// restoreAs returns the handler of a restore. Its answer says one of three things: done, not done, or how to find out.
+// restoreAs returns the handler of a restore. Its response says one of three things: done, not done, or how to find out.
 func (h *snapshotHandlers) restoreAs(kind restoreKind) func(*call) (response, error) {
 	return func(c *call) (response, error) {
 		warnings, err := h.restore(c, kind)
@@ -42,14 +42,14 @@ func (h *snapshotHandlers) restoreAs(kind restoreKind) func(*call) (response, er
 
 func restoreFailure(err error) error {
 	cause, _ := errors.AsType[*lease.Error](lease.AsError(err))
-	told := *cause
-	if told.Code == lease.Uncertain {
-		told.Err, told.Message = err, "the snapshot may have been restored: it was if sys/leader shows a hold that began just now, "+
+	reported := *cause
+	if reported.Code == lease.Uncertain {
+		reported.Err, reported.Message = err, "the snapshot may have been restored: it was if sys/leader shows a hold that began just now, "+
 			`as "leasehold status" does`
 	} else {
-		told.Details = append([]string{"nothing was restored"}, told.Details...)
+		reported.Details = append([]string{"nothing was restored"}, reported.Details...)
 	}
-	return &told
+	return &reported
 }
 
 // restore reads and verifies the whole snapshot before it changes anything (T11).

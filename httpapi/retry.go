@@ -17,7 +17,7 @@ func (p *pipeline) handle(c *call) (response, error) {
 	case c.item != nil: // its batch is repeated as a whole
 		return p.perform(c)
 	case c.route.where != onLeader:
-		return p.room.read(c, p.perform)
+		return p.budget.read(c, p.perform)
 	}
 	begin := p.now()
 	for {
@@ -35,7 +35,7 @@ func (p *pipeline) handle(c *call) (response, error) {
 			return a, err
 		}
 		pause := leaderPause + rand.N(leaderPause)
-		if p.now().Sub(begin)+pause > p.forward.patience {
+		if p.now().Sub(begin)+pause > p.forward.leaderTimeout {
 			return a, err
 		}
 		select {

@@ -285,7 +285,7 @@ func ask(t testing.TB, h http.Handler, method, path, token, body string, edit ..
 	rec := httptest.NewRecorder()
 	h.ServeHTTP(rec, req)
 	a := reply{status: rec.Code, header: rec.Result().Header, text: rec.Body.String()}
-	large := largeAnswer{rec.Code, rec.Header().Get("Content-Type"), a.text}
+	large := largeResponse{rec.Code, rec.Header().Get("Content-Type"), a.text}
 	if body, same := checked.Load(large); same {
 		a.body = body.(map[string]any)
 		return a
@@ -297,21 +297,21 @@ func ask(t testing.TB, h http.Handler, method, path, token, body string, edit ..
 			t.Fatalf("%s %s: the body is no JSON: %v\n%s", method, path, err, a.text)
 		}
 	}
-	checkAnswer(t, req, a)
+	checkResponse(t, req, a)
 	if len(a.text) > 1<<17 && !t.Failed() {
 		checked.Store(large, a.body)
 	}
 	return a
 }
 
-// largeAnswer is an answer such as the API's document, which the tests get hundreds of times. To decode and check it takes long with
+// largeResponse is a response such as the API's document, which the tests get hundreds of times. To decode and check it takes long with
 // the race detector, so that is done once.
-type largeAnswer struct {
+type largeResponse struct {
 	status            int
 	contentType, text string
 }
 
-var checked sync.Map // decoded bodies by largeAnswer; nobody may change them
+var checked sync.Map // decoded bodies by largeResponse; nobody may change them
 
 func header(name, value string) func(*http.Request) {
 	return func(r *http.Request) { r.Header.Set(name, value) }

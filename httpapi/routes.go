@@ -64,7 +64,7 @@ type route struct {
 	// queryOnWrite means that parameters in the query count even if the method is POST.
 	queryOnWrite bool
 	rootOnly     bool          // about the whole cluster: it does not exist in a child namespace
-	large        bool          // its answer may have megabytes, as that of any list may
+	large        bool          // its response may have megabytes, as that of any list may
 	scans        bool          // its list can be recursive
 	unwraps      bool          // a wrapping token may use it to unwrap its response
 	aboutSelf    bool          // about the calling token, which may omit its namespace

@@ -92,7 +92,7 @@ func TestNoChangeIgnoresASafeguard(t *testing.T) {
 	})
 }
 
-// TestRevocationsThatMeetAPausedJob: the answer names the job, nobody waits for it, and later leases are destroyed.
+// TestRevocationsThatMeetAPausedJob: the response names the job, nobody waits for it, and later leases are destroyed.
 func TestRevocationsThatMeetAPausedJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

@@ -59,7 +59,7 @@ var seamRules = []seamRule{
 	{"leader that is deposed", func(x *seamTrial) (string, string) { return x.withoutLeader(func(*node) {}) }},
 }
 
-// outcome compares the status, the commands, the leases that end, and whether the answer has data.
+// outcome compares the status, the commands, the leases that end, and whether the response has data.
 func (x *seamTrial) outcome() (got, want string) {
 	commands := make(map[string]bool)
 	x.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
@@ -96,9 +96,9 @@ func (x *seamTrial) staysInside() (got, want string) {
 		return "a change", "none"
 	case x.changed():
 		x.Settle()
-		for read, answer := range x.shown() {
-			if answer != x.untouched[read] {
-				return fmt.Sprintf("%s shows %.600s", read, answer), fmt.Sprintf("%.600s", x.untouched[read])
+		for read, resp := range x.shown() {
+			if resp != x.untouched[read] {
+				return fmt.Sprintf("%s shows %.600s", read, resp), fmt.Sprintf("%.600s", x.untouched[read])
 			}
 		}
 	case !x.route.RootOnly:

@@ -172,7 +172,7 @@ func (x *seamTrial) sentPath() string {
 	return x.route.oldName + strings.TrimPrefix(x.path(), current)
 }
 
-// send makes the request, and returns its answer. For an item that is its result, unless the whole batch is refused.
+// send makes the request, and returns its response. For an item that is its result, unless the whole batch is refused.
 func (x *seamTrial) send(token string, edit ...func(*http.Request)) reply {
 	method, path, body := x.route.Method, x.sentPath(), ""
 	params := maps.Clone(x.params)

@@ -53,7 +53,7 @@ type seamWorld struct {
 	applied        uint64 // the index of that state
 	count          int
 	auditPath      string
-	reads          []*seamRoute      // whose answers only change with their namespace
+	reads          []*seamRoute      // whose responses only change with their namespace
 	untouched      map[string]string // what the other namespaces show at first
 	untouchedCalls string            // their lastCalls at that time
 }
@@ -105,10 +105,10 @@ func newSeamWorld(t *testing.T) *seamWorld {
 	return w
 }
 
-func (w *seamWorld) start(n *node, patience time.Duration) *httpapi.Server {
+func (w *seamWorld) start(n *node, leaderTimeout time.Duration) *httpapi.Server {
 	quiet := slog.New(slog.DiscardHandler)
 	log := audit.New(audit.Config{Node: n.id, Now: time.Now, Log: quiet, Timeout: lessortest.Patience})
-	s := httpapi.New(httpapi.Config{Audit: log, Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: quiet, ForwardHold: patience})
+	s := httpapi.New(httpapi.Config{Audit: log, Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: quiet, ForwardHold: leaderTimeout})
 	w.t.Cleanup(func() { s.Close(context.Background()); log.Close() })
 	return s
 }
@@ -320,18 +320,18 @@ func (w *seamWorld) sample(row httpapi.Row, rows []httpapi.Row) *seamRoute {
 
 // shown returns what all reads of the table show in the namespaces beside seamHome and above it.
 func (w *seamWorld) shown() map[string]string {
-	answers := make(map[string]string)
+	responses := make(map[string]string)
 	for _, ns := range seamOthers {
 		for _, r := range w.reads {
 			x := &seamTrial{seamWorld: w, route: r, way: wayIn{prefix: ns}, home: w.tenants[ns], nodes: w.patient, params: r.params, addr: "192.0.2.1:1"}
-			answer, _, _ := strings.Cut(content(x.send(lessortest.RootToken)), `,"bytes":`) // the use of the history is that of all
-			answers[fmt.Sprintf("%s %s%s", r.Method, ns, r.Pattern)] = answer
+			resp, _, _ := strings.Cut(content(x.send(lessortest.RootToken)), `,"bytes":`) // the use of the history is that of all
+			responses[fmt.Sprintf("%s %s%s", r.Method, ns, r.Pattern)] = resp
 		}
 	}
-	return answers
+	return responses
 }
 
-// content returns an answer without its ID.
+// content returns a response without its ID.
 func content(got reply) string {
 	return fmt.Sprint(got.status, " ", strings.Replace(got.text, got.header.Get("X-Leasehold-Request-Id"), "", 1))
 }

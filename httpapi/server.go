@@ -70,7 +70,7 @@ type Config struct {
 	UI bool
 	// MaxSnapshot is the maximum size of a snapshot to restore, in bytes. Zero means DefaultMaxSnapshot.
 	MaxSnapshot int64
-	// MemoryLimit is the memory of the node, in bytes. Large requests and answers get a share of it. 0: unknown.
+	// MemoryLimit is the memory of the node, in bytes. Large requests and responses get a share of it. 0: unknown.
 	MemoryLimit uint64
 	// CheckMemory returns an error if some voter has no room for so many more bytes during a restore. May be nil.
 	CheckMemory func(bytes uint64) error
@@ -211,7 +211,7 @@ func (s *Server) watchLeader(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		changed := forward.node.LeaderChanged()
-		forward.leaders.update(s.node.LeaderID(), forward.node.IsSilent, s.now(), forward.patience)
+		forward.leaders.update(s.node.LeaderID(), forward.node.IsSilent, s.now(), forward.leaderTimeout)
 		select {
 		case <-ctx.Done():
 			forward.leaders.endAll()

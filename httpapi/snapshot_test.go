@@ -184,12 +184,12 @@ func TestARestoreIsNotSentToTwoLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		good := p.saved()
-		const told = "the leader changed while the snapshot was being sent: nothing was restored, send it again"
+		const reported = "the leader changed while the snapshot was being sent: nothing was restored, send it again"
 		p.node.change(func(n *node) { n.refuses = lease.ErrNotLeader })
-		want(t, "the leader is deposed when it has read all", p.root("POST", restorePath, good), 503, told)
-		want(t, "the same, through a follower", p.via("POST", restorePath, "root", good), 503, told)
+		want(t, "the leader is deposed when it has read all", p.root("POST", restorePath, good), 503, reported)
+		want(t, "the same, through a follower", p.via("POST", restorePath, "root", good), 503, reported)
 		p.node.change(func(n *node) { n.refuses, n.ready = nil, false })
-		want(t, "the leader is deposed before it reads any", p.via("POST", restorePath, "root", good), 503, told)
+		want(t, "the leader is deposed before it reads any", p.via("POST", restorePath, "root", good), 503, reported)
 		p.wantRestored("in all", 0)
 
 		peers := p.follower.peers

@@ -22,8 +22,8 @@ import (
 
 // These limit the question to a member of the cluster that a snapshot came from.
 const (
-	sourceTimeout   = 5 * time.Second
-	maxSourceAnswer = 64 << 10 // bytes
+	sourceTimeout     = 5 * time.Second
+	maxSourceResponse = 64 << 10 // bytes
 )
 
 // runningSources asks the members of the clusters that a held state came from, and returns those that may still be running.
@@ -35,22 +35,22 @@ func runningSources(ctx context.Context, dialer dial.Dialer, state *fsm.State, h
 	var storage string
 	var own []fsm.Node
 	state.Read(func(v *fsm.View) { storage, own = v.Identity().Cluster, v.Nodes() })
-	answers := make([]string, len(hold.SourceMembers))
+	evidence := make([]string, len(hold.SourceMembers))
 	var asking sync.WaitGroup
 	for i, n := range hold.SourceMembers {
 		asking.Go(func() {
 			switch health, signOfLife := askHealth(ctx, dialer, n.APIAddr); {
 			case signOfLife != "" && !isAmong(ctx, dialer, n.APIAddr, own):
-				answers[i] = signOfLife
+				evidence[i] = signOfLife
 			case health != nil && health.Initialized && !health.Drill && (health.StorageID == "" || health.StorageID != storage):
-				answers[i] = "responds as another running cluster"
+				evidence[i] = "responds as another running cluster"
 			}
 		})
 	}
 	asking.Wait()
 	for i, n := range hold.SourceMembers {
-		if answers[i] != "" {
-			running = append(running, client.SourceMember{NodeID: n.ID, Address: n.APIAddr, Answer: answers[i]})
+		if evidence[i] != "" {
+			running = append(running, client.SourceMember{NodeID: n.ID, Address: n.APIAddr, Answer: evidence[i]})
 		}
 	}
 	return running
@@ -66,9 +66,9 @@ func sourcesRun(running []client.SourceMember) *lease.Error {
 		"for a trial, restore with -drill on a new cluster", strings.Join(found, ", "))
 }
 
-// askHealth returns the answer of sys/health at an address. Without one, signOfLife says why a node may be there all the same; it is
+// askHealth returns the response of sys/health at an address. Without one, signOfLife says why a node may be there all the same; it is
 // "" if nothing suggests that. The two clusters need not share an authority, so the certificate is not verified. That is safe:
-// nothing secret is sent, and an answer can only prevent the release.
+// nothing secret is sent, and a response can only prevent the release.
 func askHealth(ctx context.Context, dialer dial.Dialer, address string) (health *client.Health, signOfLife string) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
@@ -88,15 +88,15 @@ func askHealth(ctx context.Context, dialer dial.Dialer, address string) (health 
 			return new(tls.Certificate), nil
 		},
 	}}
-	var answer struct {
+	var resp struct {
 		client.Health
 		Errors []string `json:"errors"`
 	}
-	switch err := getJSON(ctx, transport, strings.TrimSuffix(address, "/")+apiPrefix+"sys/health", &answer); {
-	case err == nil && len(answer.Errors) > 0:
+	switch err := getJSON(ctx, transport, strings.TrimSuffix(address, "/")+apiPrefix+"sys/health", &resp); {
+	case err == nil && len(resp.Errors) > 0:
 		return nil, "responds, but with an error instead of its health"
 	case err == nil:
-		return &answer.Health, ""
+		return &resp.Health, ""
 	case connected.Load() && ctx.Err() != nil: // a proxy with nothing behind it closes the connection instead
 		return nil, "accepts connections but does not respond, so it may be paused or overloaded"
 	case wantsCertificate.Load():
@@ -116,7 +116,7 @@ func getJSON(ctx context.Context, transport http.RoundTripper, address string, i
 		return err
 	}
 	defer resp.Body.Close()
-	return json.NewDecoder(io.LimitReader(resp.Body, maxSourceAnswer)).Decode(into)
+	return json.NewDecoder(io.LimitReader(resp.Body, maxSourceResponse)).Decode(into)
 }
 
 // isAmong reports whether an address leads to one of the members, under any name.

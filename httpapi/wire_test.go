@@ -215,8 +215,8 @@ func TestHeadersOfEveryAnswer(t *testing.T) {
 				}
 			}
 			id := got.header.Get("X-Leasehold-Request-Id")
-			if told := got.str("request_id"); id == "" || told != "" && told != id {
-				t.Errorf("%s: got the request ID %q in the header, %q in the body", path, id, told)
+			if reported := got.str("request_id"); id == "" || reported != "" && reported != id {
+				t.Errorf("%s: got the request ID %q in the header, %q in the body", path, id, reported)
 			}
 		}
 	})

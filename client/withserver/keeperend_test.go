@@ -40,16 +40,16 @@ func TestKeeperWithoutReplacement(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			told := 0
-			config.OnError = func(err error) { told++ }
+			calls := 0
+			config.OnError = func(err error) { calls++ }
 			start = time.Now()
 			k = c.keep(made.Auth.ClientToken, config)
 			err = k.Err()
 			if left := 2*time.Hour - time.Since(start); !errors.Is(err, client.ErrEnding) || left < 5*time.Minute || left > 7*time.Minute || !c.works(k) {
 				t.Errorf("%s: the token is ending: got %v with %v left, want ErrEnding with about 6m", name, err, left)
 			}
-			if told != 1 {
-				t.Errorf("%s: OnError was called %d times, want once, about the token", name, told)
+			if calls != 1 {
+				t.Errorf("%s: OnError was called %d times, want once, about the token", name, calls)
 			}
 			if err := k.Stop(); err != nil {
 				t.Error(err)

@@ -170,11 +170,11 @@ func newClient(t *testing.T, config client.Config) *client.Client {
 // must writes to a path as root, and fails the test on an error.
 func (c *cluster) must(path string, body any) *client.Secret {
 	c.t.Helper()
-	answer, err := c.client(lessortest.RootToken).Write(c.t.Context(), path, body)
+	resp, err := c.client(lessortest.RootToken).Write(c.t.Context(), path, body)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return answer
+	return resp
 }
 
 // machine creates a login for a machine whose tokens have ttl and a max TTL of limit, and returns a function that
@@ -187,11 +187,11 @@ func (c *cluster) machine(ttl, limit string) func(context.Context, *client.Clien
 	c.must("sys/auth/approle", map[string]any{"type": "approle"})
 	c.must("auth/approle/role/app", map[string]any{"bind_secret_id": false, "secret_id_bound_cidrs": "192.0.2.0/24",
 		"token_policies": "app", "token_ttl": ttl, "token_max_ttl": limit})
-	answer, err := c.client(lessortest.RootToken).Read(c.t.Context(), "auth/approle/role/app/role-id", nil)
+	resp, err := c.client(lessortest.RootToken).Read(c.t.Context(), "auth/approle/role/app/role-id", nil)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	role := answer.Data["role_id"].(string)
+	role := resp.Data["role_id"].(string)
 	return func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 		return c.LoginAppRole(ctx, "approle", role, "")
 	}

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// notesRoom is the room for each of the two records in a notesFile. A member takes some 250 bytes.
-const notesRoom = 16 << 10
+// notesRecordSize is the space for each of the two records in a notesFile. A member takes some 250 bytes.
+const notesRecordSize = 16 << 10
 
 // notesFile is the File with a node's progress, a JSON object. It has room for two records, and each save overwrites the older one,
 // so that a power cut during a write leaves the newer one. Records with odd numbers come first; earlier releases know only that
@@ -38,8 +38,8 @@ func (f *notesFile) Save(text []byte, sync bool) error {
 		if err != nil {
 			return err
 		}
-		if len(content) < 2*notesRoom { // later saves do not change the size, which would need a sync
-			content = make([]byte, 2*notesRoom)
+		if len(content) < 2*notesRecordSize { // later saves do not change the size, which would need a sync
+			content = make([]byte, 2*notesRecordSize)
 			copy(content, encodeRecord(text, 1))
 			return replaceFile(string(f.overwrittenFile), content)
 		}
@@ -62,7 +62,7 @@ func (f *notesFile) saveNext(text []byte, sync bool) (err error) {
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	next := f.newest + 1
-	if _, err := file.WriteAt(encodeRecord(text, next), int64(next+1)%2*notesRoom); err != nil {
+	if _, err := file.WriteAt(encodeRecord(text, next), int64(next+1)%2*notesRecordSize); err != nil {
 		return err
 	}
 	if sync {
@@ -103,7 +103,7 @@ func decodeRecord(content []byte) (text []byte, number uint64) {
 // newestRecord returns nil if neither record is complete.
 func newestRecord(content []byte) (text []byte, number uint64) {
 	first, n := decodeRecord(content)
-	second, m := decodeRecord(content[min(len(content), notesRoom):])
+	second, m := decodeRecord(content[min(len(content), notesRecordSize):])
 	if first != nil && n == 0 { // an earlier release has written it since
 		n = m + 1
 	}

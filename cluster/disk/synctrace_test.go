@@ -46,7 +46,7 @@ func TestS21_EveryAppendIsSynced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told, syncs := 0, 0
+	acknowledged, syncs := 0, 0
 	var journal *regexp.Regexp // a write to the journal, which the kernel syncs because of how the file was opened
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	for lines.Scan() {
@@ -60,14 +60,14 @@ func TestS21_EveryAppendIsSynced(t *testing.T) {
 		case strings.Contains(line, `"opened\n"`):
 			syncs = 0
 		case strings.Contains(line, `"appended\n"`), strings.Contains(line, `"voted\n"`):
-			if told++; syncs == 0 {
-				t.Errorf("the store answered write %d before anything was synced", told)
+			if acknowledged++; syncs == 0 {
+				t.Errorf("the store answered write %d before anything was synced", acknowledged)
 			}
 			syncs = 0
 		}
 	}
-	if told != 2*appends+1 {
-		t.Errorf("saw %d writes answered, want %d:\n%s", told, 2*appends+1, text)
+	if acknowledged != 2*appends+1 {
+		t.Errorf("saw %d writes answered, want %d:\n%s", acknowledged, 2*appends+1, text)
 	}
 }
 

@@ -82,7 +82,7 @@ type request struct {
 	Key    []byte `json:"key,omitempty"` // for install only
 }
 
-// report is a member's answer: its keys after the step.
+// report is a member's response: its keys after the step.
 type report struct {
 	Off     bool     `json:"off,omitempty"` // it does not gossip
 	IDs     []string `json:"ids"`           // hashes of its keys; the first one encrypts

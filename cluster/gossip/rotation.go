@@ -114,13 +114,13 @@ func (r *Rotation) askAll(ctx context.Context, req request) ([]memberKeys, error
 
 func (r *Rotation) askOne(ctx context.Context, member peer.Addr, body []byte) memberKeys {
 	m := memberKeys{id: member.ID}
-	var answer []byte
+	var resp []byte
 	if m.id == r.Self {
-		answer, m.err = r.Serve(ctx, body)
+		resp, m.err = r.Serve(ctx, body)
 	} else {
-		answer, m.err = r.Calls.Call(ctx, member, peer.VerbKeyring, body)
+		resp, m.err = r.Calls.Call(ctx, member, peer.VerbKeyring, body)
 	}
-	if m.err == nil && json.Unmarshal(answer, &m.report) != nil {
+	if m.err == nil && json.Unmarshal(resp, &m.report) != nil {
 		m.err = errors.New("its response is not understood")
 	}
 	return m

@@ -27,7 +27,7 @@ func NewClient(dial func(context.Context, Addr, byte) (net.Conn, error), now fun
 }
 
 // Call makes a call to a node. If the connection breaks before any part of the call was sent, it tries once more. An error with
-// lease.Unavailable means that there was no answer.
+// lease.Unavailable means that there was no response.
 func (c *Client) Call(ctx context.Context, to Addr, v Verb, body []byte) ([]byte, error) {
 	if err := checkSize(body); err != nil {
 		return nil, err
@@ -38,9 +38,9 @@ func (c *Client) Call(ctx context.Context, to Addr, v Verb, body []byte) ([]byte
 		if err != nil {
 			return nil, &lease.Error{Code: lease.Unavailable, Message: "cannot reach node", Err: err}
 		}
-		answer, err := p.call(ctx, begun, v, body)
+		resp, err := p.call(ctx, begun, v, body)
 		if !errors.Is(err, errNotSent) || again {
-			return answer, err
+			return resp, err
 		}
 	}
 }
@@ -98,7 +98,7 @@ type callResponse struct {
 	body    []byte
 }
 
-// clientConn is one connection, with the calls that wait for answers.
+// clientConn is one connection, with the calls that wait for responses.
 type clientConn struct {
 	client *Client
 	up     chan struct{} // closed when connected
@@ -110,8 +110,8 @@ type clientConn struct {
 	conn    net.Conn
 	since   time.Time // when the other node had introduced itself
 	number  uint64
-	heard   uint64    // number of answers so far
-	asked   time.Time // when the first call after the last answer was made; zero if there was none
+	heard   uint64    // number of responses so far
+	asked   time.Time // when the first call after the last response was made; zero if there was none
 	pending map[uint64]chan callResponse
 	err     error
 }
@@ -179,24 +179,24 @@ func (p *clientConn) run(to Addr) {
 			return
 		}
 		p.mu.Lock()
-		answer := p.pending[number]
+		resp := p.pending[number]
 		delete(p.pending, number)
 		p.heard++
 		p.asked = time.Time{}
 		p.mu.Unlock()
-		if answer != nil {
-			answer <- callResponse{outcome, body}
+		if resp != nil {
+			resp <- callResponse{outcome, body}
 		}
 	}
 }
 
 // call makes a call on this connection. begun is when the whole call began.
 func (p *clientConn) call(ctx context.Context, begun time.Time, v Verb, body []byte) ([]byte, error) {
-	answer := make(chan callResponse, 1)
+	resp := make(chan callResponse, 1)
 	p.mu.Lock()
 	p.number++
 	number, heard := p.number, p.heard
-	p.pending[number] = answer
+	p.pending[number] = resp
 	if p.asked.IsZero() {
 		p.asked = p.client.now()
 	}
@@ -219,7 +219,7 @@ func (p *clientConn) call(ctx context.Context, begun time.Time, v Verb, body []b
 		return nil, noResponse(err)
 	}
 	select {
-	case a := <-answer:
+	case a := <-resp:
 		if a.outcome != outcomeOK {
 			return nil, &lease.Error{Code: lease.Code(a.outcome), Message: string(a.body)}
 		}
@@ -240,7 +240,7 @@ const minSilence = 2 * time.Second
 
 // giveUpIfSilent closes a connection on which nothing has arrived since the beginning of a call that timed out. The other machine
 // may be gone, which TCP would notice only after a quarter of an hour. A connection that was made during the call is kept.
-// Otherwise a short call over a slow link, whose time is not enough for both the connection and the answer, would never succeed.
+// Otherwise a short call over a slow link, whose time is not enough for both the connection and the response, would never succeed.
 func (p *clientConn) giveUpIfSilent(heard uint64, begun time.Time) {
 	p.mu.Lock()
 	silent := p.heard == heard && !p.since.After(begun) && p.client.now().Sub(p.asked) >= minSilence

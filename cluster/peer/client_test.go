@@ -59,23 +59,23 @@ func TestACallIsMadeAgainOnlyIfNothingWasSent(t *testing.T) {
 			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
-			answer, err := c.Call(ctx, Addr{ID: "b", Addr: "b:1"}, VerbClock, []byte("what time is it"))
+			resp, err := c.Call(ctx, Addr{ID: "b", Addr: "b:1"}, VerbClock, []byte("what time is it"))
 			if dials != test.dials {
 				t.Errorf("%d connections, want %d", dials, test.dials)
 			}
-			if test.answered && (err != nil || string(answer) != "what time is it") {
-				t.Errorf("got %q, %v", answer, err)
+			if test.answered && (err != nil || string(resp) != "what time is it") {
+				t.Errorf("got %q, %v", resp, err)
 			}
 			var refused *lease.Error
 			if !test.answered && (!errors.As(err, &refused) || refused.Code != lease.Unavailable) {
-				t.Errorf("got %q, %v, want that there was no answer", answer, err)
+				t.Errorf("got %q, %v, want that there was no answer", resp, err)
 			}
 		})
 	}
 }
 
 // TestAShortCallLeavesItsConnectionToTheNext: over a slow link, a short call may not have enough time for both the connection and
-// the answer. The connection is kept for the next call. A connection on which calls get no answer for a while is closed.
+// the response. The connection is kept for the next call. A connection on which calls get no response for a while is closed.
 func TestAShortCallLeavesItsConnectionToTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 200 * time.Millisecond
@@ -172,8 +172,8 @@ func TestAMessageThatIsTooLargeFailsAlone(t *testing.T) {
 			t.Errorf("a call of %d bytes: got %v, want %v", size, err, lease.TooLarge)
 		}
 	}
-	answer, err := c.Call(t.Context(), Addr{}, VerbMember, make([]byte, MaxBody/2))
-	if err != nil || len(answer) != MaxBody || dials.Load() != 1 {
-		t.Errorf("got %d bytes, %v, on connection %d; want %d on the first", len(answer), err, dials.Load(), MaxBody)
+	resp, err := c.Call(t.Context(), Addr{}, VerbMember, make([]byte, MaxBody/2))
+	if err != nil || len(resp) != MaxBody || dials.Load() != 1 {
+		t.Errorf("got %d bytes, %v, on connection %d; want %d on the first", len(resp), err, dials.Load(), MaxBody)
 	}
 }

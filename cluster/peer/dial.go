@@ -38,7 +38,7 @@ func (p *Port) Dial(ctx context.Context, to Addr, proto byte) (net.Conn, error) 
 }
 
 // DialAt connects to a node at exactly this address. When the port's context ends, so do the attempt and the connection.
-// Otherwise raft would wait for an answer until its time-out.
+// Otherwise raft would wait for a response until its time-out.
 func (p *Port) DialAt(ctx context.Context, to Addr, proto byte) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

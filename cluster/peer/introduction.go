@@ -64,7 +64,7 @@ type Data interface {
 	Identity() Identity
 	// AllIntroduce reports whether all members run releases with introductions.
 	AllIntroduce() bool
-	// TooOld returns the answer to the first call of a node that does not introduce itself although all members do.
+	// TooOld returns the response to the first call of a node that does not introduce itself although all members do.
 	TooOld(call []byte) *lease.Error
 	// Mismatch is called when a node that dialled this one was refused because its data belongs to another cluster.
 	Mismatch(other Identity, why error)
@@ -175,12 +175,12 @@ func (p *Port) introduce(ctx context.Context, conn net.Conn, to Addr, proto byte
 	case outcome != outcomeOK:
 		return nil, &mismatchError{string(body)}
 	}
-	var answer introductionMessage
+	var resp introductionMessage
 	var other Identity
-	if err := errors.Join(json.Unmarshal(body, &answer), json.Unmarshal(answer.Claim, &other)); err != nil {
+	if err := errors.Join(json.Unmarshal(body, &resp), json.Unmarshal(resp.Claim, &other)); err != nil {
 		return nil, fmt.Errorf("read the other node's introduction: %w", err)
 	}
-	if err := p.proven(answer.Codes, answering, nonce, answer.Nonce, answer.Claim); err != nil {
+	if err := p.proven(resp.Codes, answering, nonce, resp.Nonce, resp.Claim); err != nil {
 		return nil, err
 	}
 	p.cfg.Introduced(other)
@@ -197,7 +197,7 @@ func (p *Port) introduce(ctx context.Context, conn net.Conn, to Addr, proto byte
 	if err != nil {
 		return nil, err
 	}
-	codes, err := p.codes(dialling, nonce, answer.Nonce, text)
+	codes, err := p.codes(dialling, nonce, resp.Nonce, text)
 	if err == nil {
 		err = sendIntroduction(conn, nil, byte(verbIntroduce), introductionMessage{Claim: text, Codes: codes})
 	}
@@ -256,7 +256,7 @@ func (p *Port) acceptIntroduction(conn net.Conn, proto byte) (net.Conn, byte, er
 		again := bytes.NewReader(appendFrame(nil, number, kind, body))
 		return &identifiedConn{Conn: conn, raw: conn, id: ID(conn), reader: io.MultiReader(again, conn)}, proto, nil
 	}
-	other, err := p.answerIntroduction(conn, body)
+	other, err := p.respondToIntroduction(conn, body)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -271,21 +271,21 @@ func (p *Port) acceptIntroduction(conn net.Conn, proto byte) (net.Conn, byte, er
 	return p.identified(conn, other), other.Proto, nil
 }
 
-// answerIntroduction does the dialled node's part after the first message.
-func (p *Port) answerIntroduction(conn net.Conn, first []byte) (other Identity, err error) {
+// respondToIntroduction does the dialled node's part after the first message.
+func (p *Port) respondToIntroduction(conn net.Conn, first []byte) (other Identity, err error) {
 	var hello, last introductionMessage
 	if err := json.Unmarshal(first, &hello); err != nil {
 		return other, err
 	}
-	answer := introductionMessage{Nonce: make([]byte, nonceSize)}
-	rand.Read(answer.Nonce)
-	if answer.Claim, err = json.Marshal(p.cfg.Data.Identity()); err != nil {
+	resp := introductionMessage{Nonce: make([]byte, nonceSize)}
+	rand.Read(resp.Nonce)
+	if resp.Claim, err = json.Marshal(p.cfg.Data.Identity()); err != nil {
 		return other, err
 	}
-	if answer.Codes, err = p.codes(answering, hello.Nonce, answer.Nonce, answer.Claim); err != nil {
+	if resp.Codes, err = p.codes(answering, hello.Nonce, resp.Nonce, resp.Claim); err != nil {
 		return other, err
 	}
-	if err := sendIntroduction(conn, nil, outcomeOK, answer); err != nil {
+	if err := sendIntroduction(conn, nil, outcomeOK, resp); err != nil {
 		return other, err
 	}
 	_, kind, body, err := readFrame(conn, maxIntroduction)
@@ -298,7 +298,7 @@ func (p *Port) answerIntroduction(conn net.Conn, first []byte) (other Identity, 
 	if err := json.Unmarshal(body, &last); err != nil {
 		return other, err
 	}
-	if err := p.proven(last.Codes, dialling, hello.Nonce, answer.Nonce, last.Claim); err != nil {
+	if err := p.proven(last.Codes, dialling, hello.Nonce, resp.Nonce, last.Claim); err != nil {
 		return other, err
 	}
 	return other, json.Unmarshal(last.Claim, &other)

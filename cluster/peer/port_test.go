@@ -28,8 +28,8 @@ func TestTheNumberOfForwardingConnectionsIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer p.Close()
-		const room = 2
-		p.limits[forwarded] = room
+		const capacity = 2
+		p.limits[forwarded] = capacity
 		p.Serve(nil)
 		dial := func() net.Conn {
 			conn, err := p.DialAt(t.Context(), Addr{ID: "n1", Addr: p.Addr()}, ProtoHTTP)
@@ -39,7 +39,7 @@ func TestTheNumberOfForwardingConnectionsIsBounded(t *testing.T) {
 			t.Cleanup(func() { conn.Close() })
 			return conn
 		}
-		for range room {
+		for range capacity {
 			dial()
 			if _, err := p.HTTP().Accept(); err != nil {
 				t.Fatal(err)

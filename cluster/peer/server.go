@@ -18,8 +18,8 @@ import (
 //
 //	4 bytes length of the rest | 8 bytes number of the call | 1 byte verb or outcome | body
 //
-// The caller chooses the number, and the answer repeats it. A number is never used twice on a connection. So it also serves as a
-// nonce: an answer to an earlier call cannot be mistaken for the answer to this one.
+// The caller chooses the number, and the response repeats it. A number is never used twice on a connection. So it also serves as a
+// nonce: a response to an earlier call cannot be mistaken for the response to this one.
 
 // Verb is the type of a call.
 type Verb byte
@@ -54,7 +54,7 @@ const (
 	slowCalls     = 64 // calls served at the same time per connection, without the quick ones
 )
 
-// outcomeOK in an answer is followed by the result. Any other value is a lease.Code, followed by the message.
+// outcomeOK in a response is followed by the result. Any other value is a lease.Code, followed by the message.
 const outcomeOK byte = 0
 
 func appendFrame(b []byte, number uint64, kind byte, body []byte) []byte {
@@ -117,7 +117,7 @@ func (s *server) serve(conn net.Conn) {
 		cancel()
 		wg.Wait()
 	}()
-	answer := func(number uint64, result []byte, err error) {
+	respond := func(number uint64, result []byte, err error) {
 		outcome := outcomeOK
 		if err == nil {
 			err = checkSize(result)
@@ -144,17 +144,17 @@ func (s *server) serve(conn net.Conn) {
 		h, ok := s.handlers[Verb(kind)]
 		switch {
 		case !ok:
-			answer(number, nil, lease.Errorf(lease.Unsupported, "this node does not know call %d", kind))
+			respond(number, nil, lease.Errorf(lease.Unsupported, "this node does not know call %d", kind))
 		case h.Quick:
 			result, err := h.Serve(ctx, body)
-			answer(number, result, err)
+			respond(number, result, err)
 		default:
 			slots <- struct{}{}
 			wg.Add(1)
 			go func() {
 				defer func() { <-slots; wg.Done() }()
 				result, err := h.Serve(ctx, body)
-				answer(number, result, err)
+				respond(number, result, err)
 			}()
 		}
 	}

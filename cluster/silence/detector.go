@@ -10,9 +10,9 @@ const (
 	Interval = 20 * time.Millisecond
 	// restInterval replaces Interval on a starved machine, where samples decide nothing and take processor time from raft.
 	restInterval = 400 * time.Millisecond
-	// MinPatience is the shortest silence that counts as a failure. It is longer than the 200 ms after which TCP sends a lost packet
+	// MinLimit is the shortest silence that counts as a failure. It is longer than the 200 ms after which TCP sends a lost packet
 	// again.
-	MinPatience = 250 * time.Millisecond
+	MinLimit = 250 * time.Millisecond
 
 	// suspectAfter is the longest time between two heartbeats with raft's default time-outs.
 	suspectAfter = 100 * time.Millisecond
@@ -22,7 +22,7 @@ const (
 	warmUp = time.Second
 )
 
-// The patience is a multiple of the worst that was seen lately. Gaps between messages are remembered for minutes, because their
+// The limit is a multiple of the worst that was seen lately. Gaps between messages are remembered for minutes, because their
 // causes, such as snapshots, come back after minutes. Late samples are the early sign of a starved machine, where the leader may stall
 // for much longer than this node has. They are frequent while that lasts, so they weigh more and are forgotten sooner.
 const (
@@ -49,7 +49,7 @@ const (
 	Trusted Verdict = iota
 	// Suspected means that a heartbeat is missing. The caller asks the leader for a sign of life, and reports it with Answered.
 	Suspected
-	// Silent means that the leader has neither sent nor answered anything for longer than the patience.
+	// Silent means that the leader has neither sent nor answered anything for longer than the limit.
 	Silent
 )
 
@@ -75,8 +75,8 @@ func (d *Detector) Observe(s Sample) Verdict {
 		d.suspected, d.answered = time.Time{}, false
 	}
 	d.last = s
-	patience := d.Patience()
-	if s.Leads || patience >= d.timeout || d.answered || s.At.Sub(s.Contact) < suspectAfter {
+	limit := d.Limit()
+	if s.Leads || limit >= d.timeout || d.answered || s.At.Sub(s.Contact) < suspectAfter {
 		d.suspected = time.Time{}
 		return Trusted
 	}
@@ -84,7 +84,7 @@ func (d *Detector) Observe(s Sample) Verdict {
 		d.suspected = s.At
 	}
 	// The leader has its time to answer even if the suspicion began late.
-	if s.At.Sub(s.Contact) < patience || s.At.Sub(d.suspected) < patience-suspectAfter-Interval {
+	if s.At.Sub(s.Contact) < limit || s.At.Sub(d.suspected) < limit-suspectAfter-Interval {
 		return Suspected
 	}
 	return Silent
@@ -106,7 +106,7 @@ func (d *Detector) learn(s Sample) {
 	// Raft notices a gap only after one to two time-outs, so a leader can survive a shorter one.
 	outage := late+Interval >= d.timeout || gap >= 2*d.timeout
 	// A leader that stalls for so long has failed. If it was not replaced for it, its followers have learned the gap.
-	outage = outage || d.last.Leads && gap >= MinPatience
+	outage = outage || d.last.Leads && gap >= MinLimit
 	elected := s.Leader == "" || s.Leader != d.last.Leader || s.Term != d.last.Term
 	if !outage && !d.last.At.Before(d.settled) {
 		d.late = max(fade(d.late, passed, lateHalfLife), float64(late))
@@ -138,10 +138,10 @@ func (d *Detector) Answered(contact time.Time) {
 	d.answered = d.answered || contact.Equal(d.last.Contact)
 }
 
-// Patience returns how long the leader may be silent. It is raft's time-out if the decision is left to raft.
-func (d *Detector) Patience() time.Duration {
+// Limit returns how long the leader may be silent. It is raft's time-out if the decision is left to raft.
+func (d *Detector) Limit() time.Duration {
 	if d.watched < warmUp || d.last.At.Before(d.settled) {
 		return d.timeout
 	}
-	return min(max(MinPatience, time.Duration(gapFactor*d.gap), time.Duration(lateFactor*d.late)), d.timeout)
+	return min(max(MinLimit, time.Duration(gapFactor*d.gap), time.Duration(lateFactor*d.late)), d.timeout)
 }

@@ -111,11 +111,11 @@ func TestPatienceShowsThatRaftDecides(t *testing.T) {
 	n := newNode()
 	n.hear(5 * time.Second)
 	n.elect("n2")
-	if n.hear(200 * ms); n.Patience() != timeout {
-		t.Errorf("just after an election the patience is %v, want %v", n.Patience(), timeout)
+	if n.hear(200 * ms); n.Limit() != timeout {
+		t.Errorf("just after an election the limit is %v, want %v", n.Limit(), timeout)
 	}
-	if n.hear(time.Second); n.Patience() != silence.MinPatience {
-		t.Errorf("a second later it is %v, want %v", n.Patience(), silence.MinPatience)
+	if n.hear(time.Second); n.Limit() != silence.MinLimit {
+		t.Errorf("a second later it is %v, want %v", n.Limit(), silence.MinLimit)
 	}
 }
 
@@ -128,8 +128,8 @@ func TestAStarvedNodeRestsAndRecovers(t *testing.T) {
 	for end := n.now.At.Add(2 * time.Minute); n.now.At.Before(end); {
 		n.step(n.Next(), true)
 	}
-	if n.Next() != silence.Interval || n.Patience() != silence.MinPatience {
-		t.Errorf("two minutes later: a sample in %v and a patience of %v, want both as at first", n.Next(), n.Patience())
+	if n.Next() != silence.Interval || n.Limit() != silence.MinLimit {
+		t.Errorf("two minutes later: a sample in %v and a limit of %v, want both as at first", n.Next(), n.Limit())
 	}
 }
 
@@ -160,7 +160,7 @@ func TestAWorkingLeaderIsNeverSilent(t *testing.T) {
 				for heard := false; !heard; {
 					heard = n.now.At.Sub(n.now.Contact)+silence.Interval+late >= gap
 					if n.step(silence.Interval+late, heard); n.verdict == silence.Silent {
-						t.Fatalf("%s, seed %d: silent %v before the end, with a patience of %v", name, seed, end.Sub(n.now.At), n.Patience())
+						t.Fatalf("%s, seed %d: silent %v before the end, with a limit of %v", name, seed, end.Sub(n.now.At), n.Limit())
 					}
 				}
 			}

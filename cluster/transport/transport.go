@@ -19,7 +19,7 @@ const (
 	transportPool    = 3                // idle connections kept for each peer
 )
 
-// A heartbeat without an answer is repeated after heartbeatAgain, up to heartbeatTries times in all.
+// A heartbeat without a response is repeated after heartbeatAgain, up to heartbeatTries times in all.
 const (
 	heartbeatTries = transportPool
 	heartbeatAgain = 100 * time.Millisecond
@@ -55,7 +55,7 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 // added to the address and passed to the dial, which compares it with the server's certificate. This also separates the pooled
 // connections of two servers that had the same address one after the other.
 //
-// It sends a heartbeat without an answer once more over another connection, and then over a third. When packets are lost, a
+// It sends a heartbeat without a response once more over another connection, and then over a third. When packets are lost, a
 // connection can stall for longer than a leader may be without contact, with everything after the lost packet. Without this, the
 // leader would sometimes step down for no reason (L10).
 //
@@ -146,25 +146,25 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return len(req.Entries) == 0 && req.PrevLogEntry == 0 && req.PrevLogTerm == 0 && req.LeaderCommitIndex == 0
 }
 
-// heartbeat calls send again, in parallel with earlier calls, until there is an answer or a refusal, or all calls have failed.
+// heartbeat calls send again, in parallel with earlier calls, until there is a response or a refusal, or all calls have failed.
 // Unanswered calls end with their time-out or their connection.
 func (Transport) heartbeat(send func(*raft.AppendEntriesResponse) error, resp *raft.AppendEntriesResponse) error {
-	type answer struct {
+	type result struct {
 		resp raft.AppendEntriesResponse
 		err  error
 	}
-	answers := make(chan answer, heartbeatTries)
+	results := make(chan result, heartbeatTries)
 	ask := func() {
-		var a answer
+		var a result
 		a.err = send(&a.resp)
-		answers <- a
+		results <- a
 	}
 	again := time.NewTicker(heartbeatAgain)
 	defer again.Stop()
 	go ask()
 	for sent, left := 1, 1; ; {
 		select {
-		case a := <-answers:
+		case a := <-results:
 			if left--; a.err == nil {
 				*resp = a.resp
 				return nil

@@ -100,7 +100,7 @@ type specOperation struct {
 	fields       *field.Table // the known parameters
 	bodies       []object
 	bodyMedia    string                   // media type of a body that is not JSON
-	answers      map[string][]oneResponse // successful responses by status; an empty list means that there is no body
+	successes    map[string][]oneResponse // successful responses by status; an empty list means that there is no body
 	media        []string                 // media types of a response that is not, or not always, JSON
 	health       bool                     // error responses have the same schema as successful ones
 	lists, reads bool                     // whether it is used with list=true, and without
@@ -163,7 +163,7 @@ func (d *document) add(path, method, tag, help string, w Shape) *specOperation {
 	}
 	op := d.operations[key+" "+path]
 	if op == nil {
-		op = &specOperation{path: path, method: key, answers: make(map[string][]oneResponse)}
+		op = &specOperation{path: path, method: key, successes: make(map[string][]oneResponse)}
 		d.operations[key+" "+path] = op
 	}
 	if !slices.Contains(op.helps, help) {
@@ -182,7 +182,7 @@ func (d *document) add(path, method, tag, help string, w Shape) *specOperation {
 		op.bodyMedia = w.BodyMedia
 		op.bodies = append(op.bodies, d.body(w.Body))
 	}
-	d.answer(op, method, w)
+	d.describeResponse(op, method, w)
 	return op
 }
 

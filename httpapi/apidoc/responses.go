@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-// oneAnswer is the body of a successful response. engine is the type of the mounts that return it, if other mounts return
+// oneResponse is the body of a successful response. engine is the type of the mounts that return it, if other mounts return
 // another one.
 type oneResponse struct {
 	engine string
@@ -29,8 +29,8 @@ func (w Shape) successStatuses(method string) []string {
 	return []string{"204"}
 }
 
-// answer describes the successful response of an operation. A HEAD has the response of a GET without the body.
-func (d *document) answer(op *specOperation, method string, w Shape) {
+// describeResponse describes the successful response of an operation. A HEAD has the response of a GET without the body.
+func (d *document) describeResponse(op *specOperation, method string, w Shape) {
 	op.health = op.health || reflect.TypeOf(w.Output) == reflect.TypeFor[client.Health]()
 	for _, m := range w.Media {
 		if !slices.Contains(op.media, m) {
@@ -39,7 +39,7 @@ func (d *document) answer(op *specOperation, method string, w Shape) {
 	}
 	for _, token := range w.successStatuses(method) {
 		status, kind := token[:3], token[3:]
-		given := op.answers[status]
+		given := op.successes[status]
 		switch {
 		case method == "HEAD", status == "200" && w.Media != nil && w.Form != Bare && w.Output == nil:
 		case kind == "w":
@@ -50,7 +50,7 @@ func (d *document) answer(op *specOperation, method string, w Shape) {
 		if status == "404" { // nothing may exist at the path
 			given = append(given, oneResponse{"", refTo("ErrorBody")})
 		}
-		op.answers[status] = given
+		op.successes[status] = given
 	}
 }
 
@@ -183,7 +183,7 @@ func (d *document) addDescriptions(fields *field.Table, in any) {
 // responsesOf returns the responses of an operation.
 func (d *document) responsesOf(op *specOperation) object {
 	out := object{}
-	for status, bodies := range op.answers {
+	for status, bodies := range op.successes {
 		response := object{"description": successTexts[status], "headers": headersOf(status)}
 		content := contentOf(op.media...)
 		if len(bodies) > 0 {
@@ -198,12 +198,12 @@ func (d *document) responsesOf(op *specOperation) object {
 		out[status] = object{"$ref": "#/components/responses/" + name}
 	}
 	if op.health {
-		told := object{"description": "The node's health, which is also reflected in the status code; " +
+		health := object{"description": "The node's health, which is also reflected in the status code; " +
 			"or errors.", "headers": headersOf("default")}
 		if op.method != "head" {
-			told["content"] = jsonOf(anyOf([]object{refTo("Health"), refTo("ErrorBody")}))
+			health["content"] = jsonOf(anyOf([]object{refTo("Health"), refTo("ErrorBody")}))
 		}
-		out["429"], out["503"], out["default"] = told, told, told
+		out["429"], out["503"], out["default"] = health, health, health
 	} else if op.method == "head" {
 		for _, status := range []string{"429", "503", "default"} {
 			out[status] = object{"description": "It failed.", "headers": headersOf("default")}

@@ -79,8 +79,8 @@ func (w *world) send(ctx context.Context, path, text string) (int, string, error
 		return 0, "", err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	return resp.StatusCode, string(answer), err
+	got, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(got), err
 }
 
 func echoing(w http.ResponseWriter, r *http.Request) {

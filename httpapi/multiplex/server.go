@@ -46,8 +46,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.remove(c)
-	answer := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n\r\n"
-	if _, err := conn.Write([]byte(answer)); err != nil || conn.SetDeadline(time.Time{}) != nil {
+	resp := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n\r\n"
+	if _, err := conn.Write([]byte(resp)); err != nil || conn.SetDeadline(time.Time{}) != nil {
 		return
 	}
 	c.serve(r.Context())
@@ -182,7 +182,7 @@ func (c *serverConn) begin(ctx context.Context, call uint32, content string) err
 func (c *serverConn) work(in incoming) {
 	w := &recorder{header: make(http.Header)}
 	for more := true; more; in, more = <-c.queue {
-		c.answer(w, in.call, in.request)
+		c.respond(w, in.call, in.request)
 		w.reset()
 		c.mu.Lock()
 		stay := c.idle < maxIdle
@@ -196,8 +196,8 @@ func (c *serverConn) work(in incoming) {
 	}
 }
 
-// answer serves a request.
-func (c *serverConn) answer(w *recorder, call uint32, r *http.Request) {
+// respond serves a request.
+func (c *serverConn) respond(w *recorder, call uint32, r *http.Request) {
 	defer func() {
 		c.mu.Lock()
 		c.calls[call]()

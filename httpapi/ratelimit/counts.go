@@ -205,7 +205,7 @@ func (c *Counts) Merge(node string, list []Shared, now time.Time) []Shared {
 	return sums
 }
 
-// Learn takes the leader's answer to a report.
+// Learn takes the leader's response to a report.
 func (c *Counts) Learn(sums, reported []Shared, now time.Time) {
 	own := make(map[key]int, len(reported))
 	for _, s := range reported {

@@ -23,27 +23,27 @@ type Request struct {
 // Index finds the rules for a request without looking at others. It never changes.
 type Index struct {
 	config   fsm.QuotaConfig
-	rules    map[place][]*fsm.Quota
-	lengths  map[place][]int // lengths of the patterns of a mount or namespace, the longest first
+	rules    map[scope][]*fsm.Quota
+	lengths  map[scope][]int // lengths of the patterns of a mount or namespace, the longest first
 	roles    map[string]bool // UUIDs of auth methods with rules for a role
 	byRole   bool            // some rule counts by role
-	places   bool            // some rule is for less than the whole cluster
+	scoped   bool            // some rule is for less than the whole cluster
 	exempt   map[string]bool // paths, and patterns without their "*"
 	patterns []string        // those of exempt
 }
 
-// place is what a rule is for. The path of a pattern ends in "*".
-type place struct{ namespace, mountID, path, role string }
+// scope is what a rule is for. The path of a pattern ends in "*".
+type scope struct{ namespace, mountID, path, role string }
 
 // NewIndex returns an index of rules.
 func NewIndex(config fsm.QuotaConfig, rules []*fsm.Quota) *Index {
-	x := &Index{config: config, rules: make(map[place][]*fsm.Quota), lengths: make(map[place][]int), roles: make(map[string]bool),
+	x := &Index{config: config, rules: make(map[scope][]*fsm.Quota), lengths: make(map[scope][]int), roles: make(map[string]bool),
 		exempt: make(map[string]bool)}
 	for _, q := range rules {
-		at := place{q.Namespace, q.MountID, q.Path, q.Role}
+		at := scope{q.Namespace, q.MountID, q.Path, q.Role}
 		x.rules[at] = append(x.rules[at], q)
 		if strings.HasSuffix(q.Path, "*") {
-			of := place{namespace: q.Namespace, mountID: q.MountID}
+			of := scope{namespace: q.Namespace, mountID: q.MountID}
 			if n := len(q.Path) - 1; !slices.Contains(x.lengths[of], n) {
 				x.lengths[of] = append(x.lengths[of], n)
 			}
@@ -51,7 +51,7 @@ func NewIndex(config fsm.QuotaConfig, rules []*fsm.Quota) *Index {
 		if q.Role != "" {
 			x.roles[q.MountID] = true
 		}
-		x.places = x.places || at != place{}
+		x.scoped = x.scoped || at != scope{}
 		x.byRole = x.byRole || q.GroupBy == "role"
 	}
 	for _, list := range x.lengths {
@@ -81,8 +81,8 @@ func (x *Index) Config() fsm.QuotaConfig { return x.config }
 // Empty reports whether there are no rules.
 func (x *Index) Empty() bool { return len(x.rules) == 0 }
 
-// HasPlaces reports whether some rule is for a namespace, a mount or a path.
-func (x *Index) HasPlaces() bool { return x.places }
+// HasScopedRules reports whether some rule is for a namespace, a mount or a path.
+func (x *Index) HasScopedRules() bool { return x.scoped }
 
 // NeedsRole reports whether the rules for a login at a mount depend on its role.
 func (x *Index) NeedsRole(mountID string) bool { return x.byRole || x.roles[mountID] }
@@ -104,7 +104,7 @@ func (x *Index) Find(r Request) []*fsm.Quota {
 	}
 	var found []*fsm.Quota
 	decided := false
-	look := func(at place, below bool) {
+	look := func(at scope, below bool) {
 		specific := decided
 		for _, q := range x.rules[at] {
 			if below && !q.Inheritable || slices.Contains(found, q) {
@@ -116,29 +116,29 @@ func (x *Index) Find(r Request) []*fsm.Quota {
 			}
 		}
 	}
-	mount := place{namespace: r.NamespaceID, mountID: r.MountID}
+	mount := scope{namespace: r.NamespaceID, mountID: r.MountID}
 	if r.Role != "" {
-		look(place{r.NamespaceID, r.MountID, "", r.Role}, false)
+		look(scope{r.NamespaceID, r.MountID, "", r.Role}, false)
 	}
 	paths := [...]string{r.Path, r.Canonical}
 	for _, path := range paths {
 		if path != "" {
-			look(place{r.NamespaceID, r.MountID, path, ""}, false)
+			look(scope{r.NamespaceID, r.MountID, path, ""}, false)
 		}
 	}
 	for _, n := range x.lengths[mount] {
 		for _, path := range paths {
 			if n <= len(path) {
-				look(place{r.NamespaceID, r.MountID, path[:n] + "*", ""}, false)
+				look(scope{r.NamespaceID, r.MountID, path[:n] + "*", ""}, false)
 			}
 		}
 	}
 	if r.MountID != "" {
 		look(mount, false)
 	}
-	look(place{namespace: r.NamespaceID}, false)
+	look(scope{namespace: r.NamespaceID}, false)
 	for _, ns := range r.Above {
-		look(place{namespace: ns}, true)
+		look(scope{namespace: ns}, true)
 	}
 	return found
 }
