@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // held is a credential or a token that a Keeper holds.
@@ -104,7 +105,8 @@ func (h *held) giveBack(ctx context.Context) error {
 
 // revoke retries until ctx ends.
 func (h *held) revoke(ctx context.Context) error {
-	for wait := firstWait; ; wait = min(2*wait, longestWait) {
+	delays := backoff.New(firstWait, longestWait)
+	for {
 		err := h.revokeHedged(ctx)
 		denied := CodeOf(err) == Denied
 		switch {
@@ -112,7 +114,7 @@ func (h *held) revoke(ctx context.Context) error {
 			return nil
 		case denied && h.token != nil && h.token.own: // it is revoked together with the token
 			return nil
-		case finalRefusal(err), sleep(ctx, wait/2+rand.N(wait/2)) != nil:
+		case finalRefusal(err), sleep(ctx, jitter(delays.Next())) != nil:
 			return fmt.Errorf("give back %s: %w", h.name(), err)
 		}
 	}

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // Limits of the waits between attempts to replace what a Keeper holds.
@@ -92,8 +93,8 @@ func (k *Keeper) replace(ctx context.Context) error {
 	}
 	for old := k.credential; ; {
 		if k.attempts > 0 {
-			wait := min(firstReplaceWait<<min(k.attempts-1, 16), longestReplaceWait)
-			if sleep(ctx, wait/2+rand.N(wait/2)) != nil {
+			wait := backoff.Delay(firstReplaceWait, longestReplaceWait, k.attempts-1)
+			if sleep(ctx, jitter(wait)) != nil {
 				return nil
 			}
 		}

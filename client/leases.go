@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // IssueRequest requests a lease from a mount of type "lease". Durations are in Go's form ("10m").
@@ -230,7 +232,8 @@ const (
 // WaitJob waits until a revocation job is finished, or until ctx ends, and returns its last known state. It calls
 // progress, unless that is nil, after each poll.
 func (c *Client) WaitJob(ctx context.Context, id string, progress func(*Job)) (*Job, error) {
-	for wait := firstJobWait; ; wait = min(2*wait, longestJobWait) {
+	delays := backoff.New(firstJobWait, longestJobWait)
+	for {
 		found, err := c.Job(ctx, id)
 		if err != nil {
 			return nil, err
@@ -242,7 +245,7 @@ func (c *Client) WaitJob(ctx context.Context, id string, progress func(*Job)) (*
 		if job.State == JobFinished {
 			return job, nil
 		}
-		if err := sleep(ctx, wait); err != nil {
+		if err := sleep(ctx, delays.Next()); err != nil {
 			return job, fmt.Errorf("job %s is not finished: %w", id, err)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // Mounts lists the secrets engines by path; paths end in a slash.
@@ -92,7 +94,8 @@ func (c *Client) Migration(ctx context.Context, id string) (*Envelope[Migration]
 // WaitMigration waits until a move has succeeded or failed, or until ctx ends, and returns its last known state; the
 // status shows the result. It calls progress, unless that is nil, after each poll.
 func (c *Client) WaitMigration(ctx context.Context, id string, progress func(*Migration)) (*Envelope[Migration], error) {
-	for wait := firstJobWait; ; wait = min(2*wait, longestJobWait) {
+	delays := backoff.New(firstJobWait, longestJobWait)
+	for {
 		found, err := c.Migration(ctx, id)
 		if err != nil {
 			return nil, err
@@ -107,7 +110,7 @@ func (c *Client) WaitMigration(ctx context.Context, id string, progress func(*Mi
 		default:
 			return found, fmt.Errorf("migration %s has the unknown status %q", id, status)
 		}
-		if err := sleep(ctx, wait); err != nil {
+		if err := sleep(ctx, delays.Next()); err != nil {
 			return found, fmt.Errorf("migration %s is not finished: %w", id, err)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // ErrEnding is why a Renewer or a Keeper stops early: its lease cannot be renewed, or not any further, or no node has
@@ -213,7 +215,8 @@ func (r *Renewer) waitForEnd(ctx context.Context, ending <-chan time.Time) error
 func (r *Renewer) renewInTime(ctx context.Context) (*Secret, error) {
 	call, cancel := context.WithTimeout(ctx, r.left()-r.grace())
 	defer cancel()
-	for wait := firstRenewWait; ; wait = min(2*wait, longestRenewWait) {
+	delays := backoff.New(firstRenewWait, longestRenewWait)
+	for {
 		secret, err := r.once(call)
 		if err == nil {
 			return secret, nil
@@ -230,7 +233,7 @@ func (r *Renewer) renewInTime(ctx context.Context) (*Secret, error) {
 			return nil, nil
 		case finalRefusal(err):
 			return nil, err
-		case sleep(call, wait/2+rand.N(wait/2)) != nil:
+		case sleep(call, jitter(delays.Next())) != nil:
 			r.unanswered = true
 			return nil, fmt.Errorf("%w: %w", ErrEnding, err)
 		}

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // Limits of the waits between attempts.
@@ -27,11 +29,12 @@ func repeatable(status int) bool {
 	return status >= http.StatusInternalServerError
 }
 
-// retryDelay is the wait before retry number n, counted from 0. Half of it is random, so that clients that failed
-// together do not retry together.
+// jitter makes half of a delay random, so that clients that failed together do not retry together.
+func jitter(delay time.Duration) time.Duration { return delay/2 + rand.N(delay/2) }
+
+// retryDelay is the wait before retry number n, counted from 0.
 func retryDelay(n int, requested time.Duration) time.Duration {
-	wait := min(firstWait<<min(n, 16), longestWait)
-	wait = wait/2 + rand.N(wait/2)
+	wait := jitter(backoff.Delay(firstWait, longestWait, n))
 	if requested > 0 {
 		requested = min(requested, longestRetryAfter)
 		return requested + rand.N(requested/4+1)

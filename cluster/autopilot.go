@@ -302,14 +302,12 @@ func (p *autopilotView) FetchServerStats(ctx context.Context, servers map[raft.S
 		stats = make(map[raft.ServerID]*autopilot.ServerStats, len(servers))
 	)
 	for id, s := range servers {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			found := p.stats(ctx, s)
 			mu.Lock()
 			defer mu.Unlock()
 			stats[id] = found
-		}()
+		})
 	}
 	wg.Wait()
 	return stats

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -81,7 +82,7 @@ type joining struct {
 // run makes this node a member and keeps its addresses in the state up to date.
 func (j *joining) run(ctx context.Context) {
 	changed := j.gossip().Changed()
-	pause := memberPauseMin
+	delays := backoff.New(memberPauseMin, memberPauseMax)
 	var logged repeatedError
 	for {
 		wait := j.interval
@@ -103,19 +104,18 @@ func (j *joining) run(ctx context.Context) {
 		}
 		switch {
 		case !settled:
-			wait = pause
-			pause = min(2*pause, memberPauseMax)
+			wait = delays.Next()
 		default:
-			pause = memberPauseMin
+			delays.Reset()
 			wait = min(wait, leaderlessLimit)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-			pause = memberPauseMin
+			delays.Reset()
 		case <-j.admission.asked:
-			pause = memberPauseMin
+			delays.Reset()
 		case <-time.After(wait):
 		}
 	}

@@ -158,11 +158,9 @@ func (s *memberStatus) view(ctx context.Context) []Member {
 	members := make([]Member, len(servers))
 	var wg sync.WaitGroup
 	for i, server := range servers {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			members[i] = s.askOne(ctx, server)
-		}()
+		})
 	}
 	wg.Wait()
 	head := s.raft.LastIndex()

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/health"
 )
 
@@ -108,7 +109,8 @@ func (a *stateAge) recording(round func(context.Context) (readPoint, error)) fun
 func (r *readIndex) refreshAge(ctx context.Context) {
 	timer := time.NewTimer(ageInterval)
 	defer timer.Stop()
-	for retry := holdPause; ; {
+	retries := backoff.New(holdPause, ageRetry)
+	for {
 		changed, round := r.leaderChanges.next(), r.localReads.run
 		if r.IsLeader() {
 			round = r.leaderReads.run
@@ -118,16 +120,15 @@ func (r *readIndex) refreshAge(ctx context.Context) {
 		_, err := round(limited)
 		cancel()
 		if err == nil {
-			retry = holdPause
+			retries.Reset()
 		} else if r.LeaderID() != "" { // a new leader is ready in a moment
-			timer.Reset(retry)
-			retry = min(2*retry, ageRetry)
+			timer.Reset(retries.Next())
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-			retry = holdPause
+			retries.Reset()
 		case <-timer.C:
 		}
 	}

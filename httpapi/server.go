@@ -232,11 +232,9 @@ func (s *Server) watchLeader(ctx context.Context) {
 func limitConnections(l net.Listener) net.Listener { return netutil.LimitListener(l, maxConns) }
 
 func (s *Server) start(work func()) {
-	s.wg.Add(1)
-	go func() {
-		defer s.wg.Done()
+	s.wg.Go(func() {
 		work()
-	}()
+	})
 }
 
 func (s *Server) listen(l net.Listener, h http.Handler) {

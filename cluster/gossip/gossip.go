@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
@@ -97,18 +98,17 @@ func (d *Discovery) KeepJoined(ctx context.Context, known []string, log *slog.Lo
 	if len(known) == 0 {
 		return
 	}
-	pause := joinPauseMin
+	delays := backoff.New(joinPauseMin, joinPauseMax)
 	for {
 		err := d.join(ctx, known)
 		wait := rejoinPause
 		if d.list.NumMembers() < 2 {
+			wait = delays.Next()
 			if err != nil {
-				log.Info("no other node found yet", "retry_in", pause, "err", err)
+				log.Info("no other node found yet", "retry_in", wait, "err", err)
 			}
-			wait = pause
-			pause = min(2*pause, joinPauseMax)
 		} else {
-			pause = joinPauseMin
+			delays.Reset()
 		}
 		select {
 		case <-ctx.Done():

@@ -101,11 +101,9 @@ func (r *Rotation) askAll(ctx context.Context, req request) ([]memberKeys, error
 	found := make([]memberKeys, len(members))
 	var wg sync.WaitGroup
 	for i, member := range members {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			found[i] = r.askOne(ctx, member, body)
-		}()
+		})
 	}
 	wg.Wait()
 	slices.SortFunc(found, func(a, b memberKeys) int { return strings.Compare(a.id, b.id) })

@@ -106,9 +106,7 @@ func (p *Port) HTTP() net.Listener { return p.http }
 // Serve accepts connections until Close, and answers calls with the handlers.
 func (p *Port) Serve(handlers map[Verb]Handler) {
 	p.calls = &server{handlers: handlers, now: p.cfg.Now}
-	p.wg.Add(1)
-	go func() {
-		defer p.wg.Done()
+	p.wg.Go(func() {
 		for {
 			conn, err := p.listener.Accept()
 			if err == nil {
@@ -122,7 +120,7 @@ func (p *Port) Serve(handlers map[Verb]Handler) {
 				p.cfg.Log.Warn("accept on the peer port", "err", err)
 			}
 		}
-	}()
+	})
 }
 
 // accept starts to serve conn unless the port is closed or full.

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -108,14 +110,14 @@ type server struct {
 func (s *server) serve(conn net.Conn) {
 	ctx, cancel := context.WithCancel(withCaller(context.Background(), conn))
 	var (
-		wg    sync.WaitGroup
-		mu    sync.Mutex // serializes frames
-		slots = make(chan struct{}, slowCalls)
+		slow errgroup.Group // the handlers that may block
+		mu   sync.Mutex     // serializes frames
 	)
+	slow.SetLimit(slowCalls)
 	defer func() {
 		conn.Close()
 		cancel()
-		wg.Wait()
+		slow.Wait()
 	}()
 	respond := func(number uint64, result []byte, err error) {
 		outcome := outcomeOK
@@ -149,13 +151,11 @@ func (s *server) serve(conn net.Conn) {
 			result, err := h.Serve(ctx, body)
 			respond(number, result, err)
 		default:
-			slots <- struct{}{}
-			wg.Add(1)
-			go func() {
-				defer func() { <-slots; wg.Done() }()
+			slow.Go(func() error {
 				result, err := h.Serve(ctx, body)
 				respond(number, result, err)
-			}()
+				return nil
+			})
 		}
 	}
 }
