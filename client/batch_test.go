@@ -53,7 +53,8 @@ func (s *batchServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	results := make([]string, len(in.Items))
 	for i, item := range in.Items {
-		if results[i] = renewed(item["lease_id"]); item["lease_id"] == "gone" {
+		results[i] = renewed(item["lease_id"])
+		if item["lease_id"] == "gone" {
 			results[i] = `{"status":400,"errors":["lease not found"]}`
 		}
 		if s.capacity > 0 && i >= s.capacity {

@@ -146,7 +146,8 @@ func (h *held) revokeHedged(ctx context.Context) error {
 	for open, delay := 1, hedgeDelay; ; {
 		select {
 		case err := <-results:
-			if open--; err == nil || finalRefusal(err) || open == 0 {
+			open--
+			if err == nil || finalRefusal(err) || open == 0 {
 				return err
 			}
 		case <-time.After(delay):

@@ -10,7 +10,8 @@ func TestWaitersDoNotRepeatTheirCallsTogether(t *testing.T) {
 	seen := map[time.Duration]bool{}
 	for range 1000 {
 		wait := spread(longPoll)
-		if seen[wait] = true; wait < longPoll/2 || wait > longPoll || wait%time.Second != 0 {
+		seen[wait] = true
+		if wait < longPoll/2 || wait > longPoll || wait%time.Second != 0 {
 			t.Fatalf("a wait of %v, want whole seconds between half of %v and all of it", wait, longPoll)
 		}
 	}

@@ -139,7 +139,8 @@ func TestASilentNodeIsLeft(t *testing.T) {
 					}
 					ctx, cancel := context.WithTimeout(r.Context(), test.takes)
 					defer cancel()
-					if _, err := hangs(r.WithContext(ctx)); r.Context().Err() != nil {
+					_, err := hangs(r.WithContext(ctx))
+					if r.Context().Err() != nil {
 						return nil, err
 					}
 					return respond(200, `{}`), nil
@@ -206,7 +207,8 @@ func TestDoubtStays(t *testing.T) {
 		for _, addresses := range []string{"http://a", "http://a,http://b"} {
 			n := 0
 			c := newClient(t, client.Config{Address: addresses, Transport: wire(func(*http.Request) (*http.Response, error) {
-				if n++; n == 1 {
+				n++
+				if n == 1 {
 					return nil, io.ErrUnexpectedEOF
 				}
 				return respond(503, `{"errors":["no leader"]}`), nil

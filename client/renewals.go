@@ -74,7 +74,8 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 func (r *renewals) leave(set *renewalSet, by renewer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if set.waiting--; set.waiting > 0 {
+	set.waiting--
+	if set.waiting > 0 {
 		return
 	}
 	set.cancel()

@@ -134,7 +134,8 @@ func (r *Renewer) start(ctx context.Context) {
 	go func() {
 		defer close(r.done)
 		defer r.cancel()
-		if err := r.run(ctx); ctx.Err() == nil {
+		err := r.run(ctx)
+		if ctx.Err() == nil {
 			r.err = err
 		}
 	}()
@@ -265,7 +266,8 @@ func (r *Renewer) take(asked time.Time, secret *Secret) {
 	}
 	granted := time.Duration(seconds) * time.Second
 	tokenTTL, byToken := tokenTTLOf(secret.Warnings)
-	if r.byToken = byToken; byToken {
+	r.byToken = byToken
+	if byToken {
 		granted = min(granted, max(tokenTTL, time.Millisecond)) // zero would mean that it never expires
 	}
 	end := asked.Add(granted)

@@ -109,7 +109,8 @@ func TestRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0
 		c := newClient(t, client.Config{Transport: wire(func(*http.Request) (*http.Response, error) {
-			if calls++; calls < 3 {
+			calls++
+			if calls < 3 {
 				return respond(503, `{}`), nil
 			}
 			return respond(200, `{"data":{"n":1}}`), nil

@@ -123,7 +123,8 @@ func (c *Client) round(ctx context.Context, r request, try func(context.Context,
 		if failure != nil {
 			err = fmt.Errorf("%w (before that: %w)", err, failure)
 		}
-		if failure = err; last {
+		failure = err
+		if last {
 			break
 		}
 		c.nodes.leave(base)

@@ -38,7 +38,8 @@ func (c *compaction) clearDisk() {
 	for i := 0; i < disk.SnapshotsKept && err == nil; i++ { // each new snapshot replaces an older one
 		err = c.raft.Snapshot().Error()
 	}
-	if back := c.raft.ReloadConfig(usual); err == nil {
+	back := c.raft.ReloadConfig(usual)
+	if err == nil {
 		err = back
 	}
 	if err == nil {

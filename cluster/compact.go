@@ -118,7 +118,8 @@ func (c *sinceSnapshot) due(s *fsm.State) bool {
 		other = v.Lineage() != c.lineage || sealChangeOf(v) != c.sealed
 	})
 	limit := max(compactAfter, leases/compactShare) * (100 + c.margin) / 100
-	if c.calm++; commands-c.seen > restCommands {
+	c.calm++
+	if commands-c.seen > restCommands {
 		c.calm = 0
 	}
 	switch {

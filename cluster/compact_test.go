@@ -89,7 +89,8 @@ func TestASnapshotIsDueAfterARestore(t *testing.T) {
 	if !c.due(state) {
 		t.Error("no snapshot is due after a restore")
 	}
-	if c.begin(state); c.due(state) {
+	c.begin(state)
+	if c.due(state) {
 		t.Error("a snapshot is due right after one was taken")
 	}
 }

@@ -50,7 +50,8 @@ func TestS22_ChangedBytesInEveryFile(t *testing.T) {
 			for i := range 10 {
 				mustPut(t, c.WaitLeader(), fmt.Sprint("p", i), fmt.Sprint(round))
 			}
-			if c.WaitApplied(); round < 2 {
+			c.WaitApplied()
+			if round < 2 {
 				_, body, err := c.Node(id).Snapshot()
 				if err != nil {
 					t.Fatal(err)

@@ -39,7 +39,8 @@ func (n *Node) watchDisk(ctx context.Context) {
 		if !sleep(ctx, n.cfg.StallLimit/5) {
 			return
 		}
-		if outstanding := n.stores.Outstanding(); !ended() {
+		outstanding := n.stores.Outstanding()
+		if !ended() {
 			n.fatal(fmt.Errorf("%w for %v: leaving, so that another node can lead", disk.ErrStalled, outstanding.Round(time.Millisecond)))
 			return
 		}

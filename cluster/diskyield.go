@@ -101,7 +101,8 @@ func (y *diskYield) handOver(ctx context.Context, term uint64, hangs func() bool
 			if successor, ok, leads = y.probeOthers(ctx, term); leads {
 				return successor, true
 			}
-			if passed++; !ok {
+			passed++
+			if !ok {
 				passed = 0
 			}
 		case y.elect(successor) == nil:
@@ -139,7 +140,8 @@ func (y *diskYield) probeOthers(ctx context.Context, term uint64) (best raft.Ser
 		case r.answered && r.Leads && r.Term > term:
 			return r.server, false, true
 		case r.answered && !r.Leads && r.Term == term:
-			if working++; r.LastIndex >= longest {
+			working++
+			if r.LastIndex >= longest {
 				best, longest = r.server, r.LastIndex
 			}
 		}

@@ -102,7 +102,8 @@ func (f *featureLevels) raise(ctx context.Context) error {
 		pause, retry := f.interval, levelPause
 		switch raised, err := f.step(ctx); {
 		case errors.Is(err, errLevelHeld):
-			if retry = heldPause; held != err.Error() && ctx.Err() == nil {
+			retry = heldPause
+			if held != err.Error() && ctx.Err() == nil {
 				held = err.Error()
 				f.log.Info("feature level not raised", "reason", held)
 			}

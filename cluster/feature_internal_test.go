@@ -14,7 +14,8 @@ func TestT30_ARollbackIsNoticedDespiteAnEqualVersion(t *testing.T) {
 	if supports(rolledBack, record, feature.Current) {
 		t.Errorf("a build that reports no level is taken to support level %d", feature.Current)
 	}
-	if record.FeatureLevel = 9; !supports(rolledBack, record, 9) {
+	record.FeatureLevel = 9
+	if !supports(rolledBack, record, 9) {
 		t.Error("a build that reports no level is not believed about the level in its record")
 	}
 }

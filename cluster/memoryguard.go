@@ -189,7 +189,8 @@ func (g *memoryGuard) due(servers []raft.Server) (due []*voterMemory) {
 func (g *memoryGuard) record(v *voterMemory, report memberReport, answered bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if v.asking, v.responsive = false, answered; answered {
+	v.asking, v.responsive = false, answered
+	if answered {
 		v.reported = report.Memory
 		if report.Applied >= v.nextIndex {
 			v.counted = v.next

@@ -17,12 +17,14 @@ func TestPacedWorkGetsAQuarterOfTheTime(t *testing.T) {
 				pacedWriter{io.Discard, p, hurry}.Write(nil)
 			}
 		}
-		if workASecond(); slept < 2900*time.Millisecond || slept > 3100*time.Millisecond {
+		workASecond()
+		if slept < 2900*time.Millisecond || slept > 3100*time.Millisecond {
 			t.Errorf("pauses that end %v late: a second of work paused for %v, want about 3 s", late, slept)
 		}
 		close(hurry)
 		slept = 0
-		if workASecond(); slept != 0 {
+		workASecond()
+		if slept != 0 {
 			t.Errorf("work in a hurry paused for %v", slept)
 		}
 	}

@@ -156,7 +156,8 @@ func (p *proposer) enqueue(prop *proposal) error {
 	select {
 	case p.queue <- prop:
 		commands := p.commands.Add(int64(len(prop.framed)))
-		if p.delay.queued(commands); commands >= secondEntryAt {
+		p.delay.queued(commands)
+		if commands >= secondEntryAt {
 			signal(p.crowd)
 		}
 		return nil

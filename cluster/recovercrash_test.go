@@ -62,7 +62,8 @@ func TestS1_ARecoveryThatIsKilled(t *testing.T) {
 				}
 				what := fmt.Sprintf("killed after %d steps, the file put back: %t", steps, putBack)
 				for range 2 {
-					if got := startRecovered(t, c, cfg, dir, what); lineage == "" {
+					got := startRecovered(t, c, cfg, dir, what)
+					if lineage == "" {
 						lineage = got
 					} else if got != lineage {
 						t.Errorf("%s: got the lineage %q, want %q", what, got, lineage)

@@ -130,7 +130,8 @@ func (a *auditor) recordRefusal(c *call, f failure) failure {
 			}
 		}
 	}
-	if c.responseRecorded = true; err != nil {
+	c.responseRecorded = true
+	if err != nil {
 		return describeError(errNotAudited)
 	}
 	return f

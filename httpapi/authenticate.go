@@ -110,7 +110,8 @@ func (a *authenticator) holderOf(c *call, hash string) (h tokenHolder) {
 		return it.batch.holder
 	}
 	a.state.Read(func(v *fsm.View) {
-		if h.find(v, hash, c.now); c.item != nil {
+		h.find(v, hash, c.now)
+		if c.item != nil {
 			c.item.batch.holder, c.item.batch.holderAt = h, v.Index()
 		}
 	})

@@ -31,7 +31,8 @@ func (a *authorizer) authorize(c *call) error {
 		return nil
 	}
 	if c.route != nil && c.route.oneLease != "" {
-		if c.readLeaseID(); c.leaseIDErr != nil {
+		c.readLeaseID()
+		if c.leaseIDErr != nil {
 			return c.leaseIDErr
 		}
 	}

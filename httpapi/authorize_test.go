@@ -355,7 +355,8 @@ func TestALastUseLeasesNothing(t *testing.T) {
 			token := r.NewToken(r.Root(), tokens.Request{Policies: []string{"root"}, TTL: time.Hour, NumUses: 2}).Bearer
 			want(t, "the use before the last", r.call(c[0], c[1], token, ""), 200)
 			got := r.call(c[0], c[1], token, "")
-			if want(t, "the last use", got, 400); !strings.HasPrefix(strings.Join(got.errors(), ""), "Secret cannot be returned; token had one use left") {
+			want(t, "the last use", got, 400)
+			if !strings.HasPrefix(strings.Join(got.errors(), ""), "Secret cannot be returned; token had one use left") {
 				t.Errorf("%s: got %s", c[1], got.text)
 			}
 			want(t, "one use too many", r.call(c[0], c[1], token, ""), 403, "permission denied")

@@ -116,7 +116,8 @@ func (h *batchHandlers) runParts(b *batch, texts [][]byte) (parts []*batchPart, 
 		part := &batchPart{items: make([]batchItem, end-first)}
 		parts, b.together = append(parts, part), h.lessor.NewBatch(len(part.items))
 		waiting := h.admitItems(b, part.items, first, texts[first:end])
-		if apart = append(apart, waiting...); end == len(texts) {
+		apart = append(apart, waiting...)
+		if end == len(texts) {
 			finish = h.runApart(apart)
 		}
 		err := b.together.Run(b.call.ctx)
@@ -231,7 +232,8 @@ func (h *batchHandlers) takeTurn(it *batchItem) {
 			it.response, it.err = response{}, errInternal
 		}
 	}()
-	if it.hasTurn = true; c.ctx.Err() != nil {
+	it.hasTurn = true
+	if c.ctx.Err() != nil {
 		it.err = errBatchTooSlow
 	} else if it.err = (steps{p.targetCalls.admit, p.budget.admit}).run(c); it.err == nil {
 		h.carryOut(it)

@@ -121,7 +121,8 @@ func (l *locator) findIssuing(c *call) {
 	var others []operation // whose routes do something else, as the read of a lock does
 	for _, c.op = range [...]operation{first, second, opWrite} {
 		c.route, c.pathErr = nil, nil
-		if l.find(c); c.route != nil && c.route.class == backend.Issue {
+		l.find(c)
+		if c.route != nil && c.route.class == backend.Issue {
 			return
 		}
 		if c.route != nil {

@@ -64,7 +64,8 @@ func (h *batchHandlers) respond(c *call, parts []*batchPart, count int, warnings
 func (h *batchHandlers) recordPart(part *batchPart) {
 	for i := range part.items {
 		it := &part.items[i]
-		if h.record(it); it.err != nil {
+		h.record(it)
+		if it.err != nil {
 			part.refused++
 		}
 		if it.call.unrecorded {

@@ -216,7 +216,8 @@ type resultantRule struct {
 func (h *capabilityHandlers) resultantACL(c *call) (response, error) {
 	data := resultant{Root: c.acl.Root(), Exact: map[string]resultantRule{}, Glob: map[string]resultantRule{}}
 	for _, m := range c.acl.Rules() {
-		switch path := c.tokenNS.path + m.Pattern; {
+		path := c.tokenNS.path + m.Pattern
+		switch {
 		case m.Exact:
 			data.Exact[path] = describeRule(m)
 		case m.Prefix:

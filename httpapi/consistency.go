@@ -72,7 +72,8 @@ func (cs *consistency) ensure(c *call) error {
 		return err
 	}
 	// The state in which the path was looked up may have been outdated.
-	if cs.locate.locateAgain(c); c.route != nil && c.route.where == onLeader {
+	cs.locate.locateAgain(c)
+	if c.route != nil && c.route.where == onLeader {
 		return cs.onLeader(c)
 	}
 	return nil
@@ -132,7 +133,8 @@ func (cs *consistency) refresh(c *call) error {
 	ready := cs.node.Ready()
 	ctx, span := telemetry.Begin(c.ctx, "read index")
 	c.now, err = cs.node.ReadIndex(ctx)
-	if span.End(err != nil); err != nil {
+	span.End(err != nil)
+	if err != nil {
 		return err
 	}
 	if ready && cs.node.Ready() && cs.node.Term() == term {

@@ -59,7 +59,8 @@ func (s *eventStream) run(w http.ResponseWriter) error {
 			return err
 		}
 		s.add(&batch)
-		if s.at = batch.Next; !batch.More && s.h.now().Sub(s.wrote) >= eventHeartbeat {
+		s.at = batch.Next
+		if !batch.More && s.h.now().Sub(s.wrote) >= eventHeartbeat {
 			s.buf = append(s.buf, ":\n"...)
 			s.writePosition()
 		}

@@ -63,7 +63,8 @@ func TestATokenInThePath(t *testing.T) {
 		}
 		may := r.policyToken("may", `path "auth/token/renew" { capabilities = ["update"] }`)
 		got := r.call("DELETE", "auth/token/renew/"+made.Bearer, may, "")
-		if want(t, "the wrong verb", got, 403); strings.Contains(got.text, made.Bearer) {
+		want(t, "the wrong verb", got, 403)
+		if strings.Contains(got.text, made.Bearer) {
 			t.Errorf("the refusal tells the token: %s", got.text)
 		}
 		want(t, "the calling token", r.root("GET", "auth/token/lookup", ""), 200)
@@ -77,7 +78,8 @@ func TestTheRootNamespaceByName(t *testing.T) {
 		r.namespace("abc12", "team/")
 		for name, mounts := range map[string]string{"root": "", "root/": "", "/root/": "", "root/team": "team/", "root/team/": "team/"} {
 			got := r.root("GET", "sys/mounts", "", inNamespace(name))
-			if want(t, name, got, 200); got.header.Get("X-Vault-Namespace") != mounts {
+			want(t, name, got, 200)
+			if got.header.Get("X-Vault-Namespace") != mounts {
 				t.Errorf("%q: the answer is of namespace %q, want %q", name, got.header.Get("X-Vault-Namespace"), mounts)
 			}
 		}
@@ -119,7 +121,8 @@ func TestNamespacesArePatched(t *testing.T) {
 		merge := contentType("application/merge-patch+json")
 		want(t, "make", r.root("POST", "sys/namespaces/team", `{"custom_metadata":{"a":"b","gone":"x"}}`), 200)
 		got := r.root("PATCH", "sys/namespaces/team", `{"custom_metadata":{"c":1,"gone":null}}`, merge)
-		if want(t, "patch", got, 200); fmt.Sprint(got.data()["custom_metadata"]) != "map[a:b c:1]" {
+		want(t, "patch", got, 200)
+		if fmt.Sprint(got.data()["custom_metadata"]) != "map[a:b c:1]" {
 			t.Errorf("patched: got %s, want a and c", got.text)
 		}
 		if got := r.root("GET", "sys/namespaces/team", ""); fmt.Sprint(got.data()["custom_metadata"]) != "map[a:b c:1]" {
@@ -152,7 +155,8 @@ func TestScan(t *testing.T) {
 		}
 		check := func(what string, got reply, names ...string) {
 			t.Helper()
-			if want(t, what, got, 200); !slices.Equal(keys(got), names) {
+			want(t, what, got, 200)
+			if !slices.Equal(keys(got), names) {
 				t.Errorf("%s: got %q, want %q", what, keys(got), names)
 			}
 		}
@@ -191,7 +195,8 @@ func TestHelpOfWhatLeadsOn(t *testing.T) {
 		for path, has := range map[string]string{"sys": "sys/leases/renew", "sys/": "sys/seal-status", "auth/token": "auth/token/renew-self", "sys/storage": "sys/storage/raft/join",
 			"sys/leases/renew": "          increment  The requested TTL, counted from now.\n"} {
 			got := r.root("GET", path+"?help=1", "")
-			if want(t, path, got, 200); !strings.Contains(got.str("help"), has) {
+			want(t, path, got, 200)
+			if !strings.Contains(got.str("help"), has) {
 				t.Errorf("%s: got %s, want %s in it", path, got.text, has)
 			}
 		}
@@ -213,7 +218,8 @@ func TestWritesWarnOfWhatNobodyReads(t *testing.T) {
 			{"sys/mounts/more", `{"type":"lease","config":{"allowed_policy":"1h"}}`}, {"auth/token/revoke", `{"token":"other","allowed_policy":true}`},
 		} {
 			got := r.root("POST", c[0], c[1])
-			if want(t, c[0], got, 200); !strings.Contains(fmt.Sprint(got.body["warnings"]), "allowed_policy") {
+			want(t, c[0], got, 200)
+			if !strings.Contains(fmt.Sprint(got.body["warnings"]), "allowed_policy") {
 				t.Errorf("%s: got %s, want a warning that names the parameter", c[0], got.text)
 			}
 		}
@@ -240,7 +246,8 @@ func TestSettingsOfMountsAreReadBack(t *testing.T) {
 			}
 		}
 		got := r.root("POST", "sys/mounts/secret", `{"type":"kv-v1","seal_wrap":true,"config":{`+settings+`}}`)
-		if want(t, "enable", got, 200); !strings.Contains(got.text, "without effect here: audit_non_hmac_request_keys") {
+		want(t, "enable", got, 200)
+		if !strings.Contains(got.text, "without effect here: audit_non_hmac_request_keys") {
 			t.Errorf("enable: got %s, want a warning of what has no effect", got.text)
 		}
 		check("enabled", "unauth [user] [a b] [X-A] [X-B] true 0")

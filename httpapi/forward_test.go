@@ -230,7 +230,8 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 				}
 			})
 			want(t, c.method+" "+c.path, a, 504)
-			if mu.Lock(); seen != 1 {
+			mu.Lock()
+			if seen != 1 {
 				t.Errorf("%s %s %s: the leader saw it %d times, want once", c.method, c.path, c.key, seen)
 			}
 			mu.Unlock()

@@ -92,7 +92,8 @@ func (h *holdHandlers) releaseHold(c *call) (response, error) {
 		return response{}, err
 	}
 	hold := restoreHoldIn(h.state)
-	if c.nothingProposed = hold == nil; hold == nil {
+	c.nothingProposed = hold == nil
+	if hold == nil {
 		c.tellUnchanged()
 		return noContent, nil
 	}

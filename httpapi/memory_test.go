@@ -226,7 +226,8 @@ func TestSmallNodeRunsABatchInParts(t *testing.T) {
 			Log: slog.New(slog.DiscardHandler), MemoryLimit: 64 << 20}).Handler()
 		items, paths := make([]string, 1100), make([]string, 1100)
 		for i := range items {
-			if paths[i] = fmt.Sprint("slots/", i); i == 600 {
+			paths[i] = fmt.Sprint("slots/", i)
+			if i == 600 {
 				paths[i] = "db/creds/ci"
 			}
 			items[i] = fmt.Sprintf(`{"operation":"issue","path":%q}`, paths[i])

@@ -185,7 +185,8 @@ func TestMetricsOfManyMounts(t *testing.T) {
 			shown, all := 0.0, -1.0
 			for line := range strings.Lines(text) {
 				var v float64
-				if fmt.Sscan(line[strings.LastIndexByte(line, ' ')+1:], &v); strings.HasPrefix(line, "leasehold_leases{mount=") {
+				fmt.Sscan(line[strings.LastIndexByte(line, ' ')+1:], &v)
+				if strings.HasPrefix(line, "leasehold_leases{mount=") {
 					shown += v
 				} else if strings.HasPrefix(line, "vault_expire_num_leases ") {
 					all = v

@@ -319,7 +319,8 @@ func (h *mountHandlers) visibleMounts(c *call) (response, error) {
 		return h.listPublicMounts(c, list)
 	}
 	for _, m := range h.mountsOf(c) {
-		switch e := (visibleMount{m.Type, m.Description, optionsOf(m)}); {
+		e := (visibleMount{m.Type, m.Description, optionsOf(m)})
+		switch {
 		case isAuth(m):
 			list.Auth[strings.TrimPrefix(m.Path, "auth/")] = e
 		case c.reaches(m.Path):

@@ -40,7 +40,8 @@ func (h *mountHandlers) listPublicMounts(c *call, list visibleMounts) (response,
 		if settingOf(m, keptVisibility) != visibleWithoutLogin {
 			continue
 		}
-		if e := (visibleMount{m.Type, m.Description, optionsOf(m)}); isAuth(m) {
+		e := (visibleMount{m.Type, m.Description, optionsOf(m)})
+		if isAuth(m) {
 			list.Auth[strings.TrimPrefix(m.Path, "auth/")] = e
 		} else {
 			list.Secret[m.Path] = e

@@ -260,7 +260,8 @@ func (p *pipeline) conclude(c *call, a response, err error) (response, error) {
 	if err == nil {
 		p.leases.warnOfPause(c, &a)
 		waited := a.status == http.StatusNoContent
-		if a = c.warnAboutUnread(a); waited {
+		a = c.warnAboutUnread(a)
+		if waited {
 			p.leases.warnOfTarget(c, &a)
 		}
 	}

@@ -132,7 +132,8 @@ func (h *policyHandlers) readPolicyOld(c *call) (response, error) {
 func (h *policyHandlers) writePolicy(c *call) (response, error) {
 	in := c.reader()
 	text := in.String("policy")
-	if rules := in.String("rules"); text == "" { // the parameter's old name
+	rules := in.String("rules")
+	if text == "" { // the parameter's old name
 		text = rules
 	}
 	allow := policy.Allow{Slashes: in.Bool(allowSlashes, false), Wildcards: in.Bool(allowWildcards, false)}

@@ -131,7 +131,8 @@ func (l *rateLimiter) find(c *call, x *rateRules, role string) []*fsm.Quota {
 	r := ratelimit.Request{Namespace: ns.path, NamespaceID: ns.id, Path: c.path, FullPath: c.path, Canonical: c.canonicalPath(), Role: role}
 	mount := c.mount
 	l.state.Read(func(v *fsm.View) {
-		if r.Above = v.NamespacesAbove(ns.id); mount == nil {
+		r.Above = v.NamespacesAbove(ns.id)
+		if mount == nil {
 			mount = v.MountOf(ns.id, c.path) // the table serves auth/token, but rules name it as a mount
 		}
 	})
@@ -154,7 +155,8 @@ func (l *rateLimiter) servingNamespace(c *call) namespace {
 		return c.ns
 	}
 	var holder tokenHolder
-	if l.state.Read(func(v *fsm.View) { holder.find(v, hash, v.Now()) }); c.servedIn(holder.namespace) {
+	l.state.Read(func(v *fsm.View) { holder.find(v, hash, v.Now()) })
+	if c.servedIn(holder.namespace) {
 		return holder.namespace
 	}
 	return c.ns
@@ -211,7 +213,8 @@ func (l *rateLimiter) count(c *call, q *fsm.Quota, role string) ratelimit.Count 
 	case "token", "entity_then_ip", "entity_then_none":
 		n.Group, _ = l.caller(c)
 	case "role":
-		if _, n.Group = l.caller(c); role != "" { // anybody can attempt a login, so it does not count for the role's tokens
+		_, n.Group = l.caller(c)
+		if role != "" { // anybody can attempt a login, so it does not count for the role's tokens
 			n.Group = "login " + c.ns.path + c.mount.Path + " " + role
 		}
 	default:

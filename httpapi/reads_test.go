@@ -28,7 +28,8 @@ func TestEveryFieldThatAHandlerReadsIsInItsTable(t *testing.T) {
 		name := runtime.FuncForPC(reflect.ValueOf(r.serve).Pointer()).Name()
 		name = strings.TrimSuffix(name[strings.LastIndexByte(name, '.')+1:], "-fm") // suffix of a method value
 		w := &walker{source: src, seen: map[string]bool{}}
-		if w.call(name, nil); len(w.unclear) > 0 {
+		w.call(name, nil)
+		if len(w.unclear) > 0 {
 			t.Errorf("%s: %v: a field's name is not to be seen from the source", name, w.unclear)
 		}
 		for _, problem := range w.against(r.input) {

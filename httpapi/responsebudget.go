@@ -108,7 +108,8 @@ func (r *responseBudget) release(c *call) {
 // add changes what a request holds. The caller holds mu.
 func (r *responseBudget) add(c *call, bytes int64) {
 	c.responseBytes += bytes
-	if r.used += bytes; bytes < 0 && r.freed != nil {
+	r.used += bytes
+	if bytes < 0 && r.freed != nil {
 		close(r.freed)
 		r.freed = nil
 	}

@@ -49,7 +49,8 @@ func TestARestoreThatWasNotDoneDisplacesNoSavedState(t *testing.T) {
 			t.Errorf("the directory has %s, and had %s", after, before)
 		}
 		r.node.change(func(n *node) { n.refuses = lease.Errorf(lease.Uncertain, "the leader was lost") })
-		if restore(); saved() == before {
+		restore()
+		if saved() == before {
 			t.Error("a restore that may have happened has not kept the state from before")
 		}
 	})

@@ -52,7 +52,8 @@ func (h *leaseHandlers) warnOfPause(c *call, a *response) {
 	if text == "" {
 		return
 	}
-	if a.warnings = append(a.warnings, text); !a.hasBody() {
+	a.warnings = append(a.warnings, text)
+	if !a.hasBody() {
 		c.advise(text)
 	}
 }
@@ -69,7 +70,8 @@ func (h *leaseHandlers) warnOfTarget(c *call, a *response) {
 	}
 	text := "lease " + id + " is revoked, but " + w.Text
 	c.advise(text)
-	if a.warnings = append(a.warnings, text); !w.Minor {
+	a.warnings = append(a.warnings, text)
+	if !w.Minor {
 		a.status, a.enveloped, a.mountType = 0, true, c.auditMount().Type
 	}
 }

@@ -112,7 +112,8 @@ func TestRevocationsThatMeetAPausedJob(t *testing.T) {
 				t.Errorf("%s: got %d %v, want a warning", c.path, got.status, got.header)
 			}
 			says(t, c.path, r.root("PUT", c.path, "{"+c.params+`"sync":true}`), 409, paused)
-			if r.Settle(); len(r.Fake.Living()) != 1 || r.Lease(old) == nil {
+			r.Settle()
+			if len(r.Fake.Living()) != 1 || r.Lease(old) == nil {
 				t.Fatalf("%s: %v are left, want the paused one", c.path, r.Fake.Living())
 			}
 		}

@@ -47,7 +47,8 @@ func (w *recursiveList) list(dir string) error {
 	req := w.call.mountRequest()
 	req.Path = strings.Trim(req.Path+"/"+dir, "/")
 	for after := ""; !w.full(); {
-		if w.lists++; w.lists > maxScanned {
+		w.lists++
+		if w.lists > maxScanned {
 			w.cut = len(w.keys) > 0 // without a key there is no start for the next page
 			return nil
 		}

@@ -236,7 +236,8 @@ func (x *seamTrial) rateLimit(path string) (got, want string) {
 func (x *seamTrial) quota() (got, want string) {
 	token := x.tokenWith(x.rule(allRights)) // whoever may change a quota is exempt
 	x.must("", "POST", "sys/quotas/lease-count/full", fmt.Sprintf(`{"path":%q,"max_leases":1}`, x.home.path))
-	if got = fmt.Sprint(overQuota(x.send(token))); x.route.item == "issue" {
+	got = fmt.Sprint(overQuota(x.send(token)))
+	if x.route.item == "issue" {
 		want = "true"
 	}
 	return got, want

@@ -177,14 +177,16 @@ func (x *seamTrial) send(token string, edit ...func(*http.Request)) reply {
 	method, path, body := x.route.Method, x.sentPath(), ""
 	params := maps.Clone(x.params)
 	if x.way.item {
-		if params["operation"] = x.route.item; x.route.item == "issue" {
+		params["operation"] = x.route.item
+		if x.route.item == "issue" {
 			params["path"] = path
 		}
 		method, path = "POST", "sys/leases/batch"
 	}
 	if method == "POST" || method == "PATCH" {
 		text, _ := json.Marshal(params)
-		if body = x.home.fill(string(text)); x.mangle != nil {
+		body = x.home.fill(string(text))
+		if x.mangle != nil {
 			body = x.mangle(body)
 		}
 	} else if len(params) > 0 {

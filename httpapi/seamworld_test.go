@@ -310,7 +310,8 @@ func (w *seamWorld) sample(row httpapi.Row, rows []httpapi.Row) *seamRoute {
 	maps.Copy(r.params, given.params)
 	for _, f := range row.Fields {
 		if guess := seamGuesses[f.Kind]; guess != nil && row.Leader && !row.Open && w.tryPlain(r).status == http.StatusBadRequest {
-			if r.params[f.Name] = guess; w.tryPlain(r).status == http.StatusBadRequest {
+			r.params[f.Name] = guess
+			if w.tryPlain(r).status == http.StatusBadRequest {
 				delete(r.params, f.Name)
 			}
 		}

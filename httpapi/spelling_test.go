@@ -55,7 +55,8 @@ func (c *cell) refused(b *bearer, got reply) bool {
 // checkRefusal checks that a caller without a valid token gets no information, and that others see the path that was refused.
 func (m *matrix) checkRefusal(c *cell, b *bearer, got reply) {
 	m.t.Helper()
-	switch list := got.errors(); {
+	list := got.errors()
+	switch {
 	case got.status != http.StatusForbidden || !isDenied(got):
 	case b.invalid:
 		want(m.t, b.name, got, 403, "permission denied")
@@ -93,7 +94,8 @@ func TestT5_EveryPathInANamespace(t *testing.T) {
 					{"/unit/inner/", c.path}, {"unit", "inner/" + c.path}, {"", "unit/inner/" + c.path}, {"", "unit%2Finner%2F" + strings.ReplaceAll(c.path, "/", "%2f")},
 				} {
 					got := send(b, form[0], form[1])
-					if asked++; got.status != plain.status || isDenied(got) && got.text != plain.text {
+					asked++
+					if got.status != plain.status || isDenied(got) && got.text != plain.text {
 						t.Errorf("token %q, %s in %q: got %d %s, want %d %s", b.name, form[1], form[0], got.status, got.text, plain.status, plain.text)
 					}
 				}

@@ -65,7 +65,8 @@ func (s *streams) leave(holder string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.all--
-	if s.byHolder[holder]--; s.byHolder[holder] == 0 {
+	s.byHolder[holder]--
+	if s.byHolder[holder] == 0 {
 		delete(s.byHolder, holder)
 	}
 }

@@ -55,7 +55,8 @@ func (t *targetCalls) admit(c *call) error {
 	if key == "" {
 		return nil
 	}
-	if c.waitsForTarget = true; c.item != nil && !c.item.hasTurn {
+	c.waitsForTarget = true
+	if c.item != nil && !c.item.hasTurn {
 		return nil
 	}
 	bound := t.forwarded

@@ -129,7 +129,8 @@ func (h *tokenHandlers) tokenRequest(c *call) (tokens.Request, error) {
 		DisplayName: in.String("display_name"), Meta: in.StringMap("meta"), EntityAlias: in.String("entity_alias"),
 		ClientAddr: c.clientAddr(),
 	}
-	if old := in.Duration("lease"); req.TTL == 0 { // the name of ttl in old clients
+	old := in.Duration("lease")
+	if req.TTL == 0 { // the name of ttl in old clients
 		req.TTL = old
 	}
 	if in.Has("renewable") {

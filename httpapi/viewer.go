@@ -65,7 +65,8 @@ func (v *viewer) lists(path string) bool {
 	if !known {
 		at := strings.TrimSuffix(v.call.policyPrefix()+"sys/leases/lookup/"+path, "/")
 		d := v.acl.Check(policy.Request{Path: at, Capability: policy.List, Sudo: true})
-		if may = d.Allowed && !d.OwnOnly; len(v.visible) >= maxVisible {
+		may = d.Allowed && !d.OwnOnly
+		if len(v.visible) >= maxVisible {
 			clear(v.visible)
 		}
 		v.visible[path] = may

@@ -34,7 +34,8 @@ func (w *waitingCalls) admit(c *call) error {
 	if c.item != nil {
 		return errWaitInBatch
 	}
-	if c.waits = true; c.fromPeer {
+	c.waits = true
+	if c.fromPeer {
 		return nil
 	}
 	c.atEnd(func() { w.count.Add(-1) })

@@ -129,7 +129,8 @@ func TestKeeperStopsInItsFunctions(t *testing.T) {
 				c.Fake.Inject(fake.Fault{Action: fake.Renew, Times: 1})
 			} else {
 				config.Fetch = func(ctx context.Context, c *client.Client) (*client.Secret, error) {
-					if fetches++; fetches == 2 {
+					fetches++
+					if fetches == 2 {
 						stop()
 					}
 					return fetch(ctx, c)

@@ -53,7 +53,8 @@ func TestKeeperReplacesTheTokenThatLimitsItsCredential(t *testing.T) {
 		time.Sleep(150 * time.Second)
 		c.wantMade(2, 2)
 		for range 600 {
-			if time.Sleep(time.Second); !c.works(k) {
+			time.Sleep(time.Second)
+			if !c.works(k) {
 				t.Fatal("the credential does not work")
 			}
 		}

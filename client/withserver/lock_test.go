@@ -187,7 +187,8 @@ func TestDo(t *testing.T) {
 			<-ctx.Done()
 			return nil
 		})
-		if state := c.lockState(); !errors.Is(err, client.ErrLockLost) {
+		state := c.lockState()
+		if !errors.Is(err, client.ErrLockLost) {
 			t.Errorf("work that ignores the loss: got %v and %+v, want ErrLockLost", err, state)
 		}
 	})

@@ -44,7 +44,8 @@ func (l *raftLog) GetLog(index uint64, entry *raft.Log) error {
 	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	if err := l.fail(err); !l.running.Load() {
+	err = l.fail(err)
+	if !l.running.Load() {
 		return err
 	}
 	*entry = raft.Log{Index: index, Type: raft.LogNoop}

@@ -19,7 +19,8 @@ func (l *failingLog) write(left *int, write func() error) error {
 	if *left == 0 {
 		return write()
 	}
-	if *left--; l.effect {
+	*left--
+	if l.effect {
 		return errors.Join(write(), syscall.EIO)
 	}
 	return syscall.EIO

@@ -95,7 +95,8 @@ func TestADeletedSnapshotIsReplaced(t *testing.T) {
 		if f.SnapshotDamaged(9) {
 			t.Fatalf("a snapshot is due before %s is deleted", path)
 		}
-		if must(t, os.RemoveAll(path)); !f.SnapshotDamaged(9) {
+		must(t, os.RemoveAll(path))
+		if !f.SnapshotDamaged(9) {
 			t.Fatalf("no snapshot is due after %s was deleted", path)
 		}
 		storeSnapshot(t, f.Stores, 9, 1, "new")
@@ -143,7 +144,8 @@ func TestS22_ADamagedSnapshotAtTheStart(t *testing.T) {
 				if f.SnapshotDamaged(5) || !f.SnapshotDamaged(6) {
 					t.Error("a new snapshot is not due from the index of the damaged one")
 				}
-				if storeSnapshot(t, f.Stores, 7, 1, "new"); f.SnapshotDamaged(7) {
+				storeSnapshot(t, f.Stores, 7, 1, "new")
+				if f.SnapshotDamaged(7) {
 					t.Error("another snapshot is due")
 				}
 				aside := filepath.Join(dir, setAsideName, file)

@@ -60,7 +60,8 @@ func TestS21_EveryAppendIsSynced(t *testing.T) {
 		case strings.Contains(line, `"opened\n"`):
 			syncs = 0
 		case strings.Contains(line, `"appended\n"`), strings.Contains(line, `"voted\n"`):
-			if acknowledged++; syncs == 0 {
+			acknowledged++
+			if syncs == 0 {
 				t.Errorf("the store answered write %d before anything was synced", acknowledged)
 			}
 			syncs = 0

@@ -28,7 +28,8 @@ func newNode() *node {
 
 // step takes a sample after d, in which the leader was heard or not.
 func (n *node) step(d time.Duration, heard bool) {
-	if n.now.At = n.now.At.Add(d); heard {
+	n.now.At = n.now.At.Add(d)
+	if heard {
 		n.now.Contact = n.now.At
 	}
 	n.verdict = n.Observe(n.now)
@@ -61,7 +62,8 @@ func (n *node) leadWithStall(d time.Duration) {
 // freeze returns after which silence the verdict is Silent, or 0 if raft gives up first.
 func (n *node) freeze() time.Duration {
 	for n.now.At.Sub(n.now.Contact) < timeout {
-		if n.step(silence.Interval, false); n.verdict == silence.Silent {
+		n.step(silence.Interval, false)
+		if n.verdict == silence.Silent {
 			return n.now.At.Sub(n.now.Contact)
 		}
 	}
@@ -111,10 +113,12 @@ func TestPatienceShowsThatRaftDecides(t *testing.T) {
 	n := newNode()
 	n.hear(5 * time.Second)
 	n.elect("n2")
-	if n.hear(200 * ms); n.Limit() != timeout {
+	n.hear(200 * ms)
+	if n.Limit() != timeout {
 		t.Errorf("just after an election the limit is %v, want %v", n.Limit(), timeout)
 	}
-	if n.hear(time.Second); n.Limit() != silence.MinLimit {
+	n.hear(time.Second)
+	if n.Limit() != silence.MinLimit {
 		t.Errorf("a second later it is %v, want %v", n.Limit(), silence.MinLimit)
 	}
 }
@@ -122,7 +126,8 @@ func TestPatienceShowsThatRaftDecides(t *testing.T) {
 func TestAStarvedNodeRestsAndRecovers(t *testing.T) {
 	n := newNode()
 	n.hear(5 * time.Second)
-	if n.step(80*ms, true); n.Next() <= silence.Interval {
+	n.step(80*ms, true)
+	if n.Next() <= silence.Interval {
 		t.Errorf("after a stall, the next sample is due in %v, want a rest", n.Next())
 	}
 	for end := n.now.At.Add(2 * time.Minute); n.now.At.Before(end); {
@@ -159,7 +164,8 @@ func TestAWorkingLeaderIsNeverSilent(t *testing.T) {
 				gap, late := play(rng)
 				for heard := false; !heard; {
 					heard = n.now.At.Sub(n.now.Contact)+silence.Interval+late >= gap
-					if n.step(silence.Interval+late, heard); n.verdict == silence.Silent {
+					n.step(silence.Interval+late, heard)
+					if n.verdict == silence.Silent {
 						t.Fatalf("%s, seed %d: silent %v before the end, with a limit of %v", name, seed, end.Sub(n.now.At), n.Limit())
 					}
 				}
@@ -185,7 +191,8 @@ func TestOneWitnessStands(t *testing.T) {
 		}
 		for i, self := range all {
 			if silence.Stands(self, append(all[:i:i], all[i+1:]...), voters) {
-				if standing++; self.LastIndex != longest {
+				standing++
+				if self.LastIndex != longest {
 					t.Errorf("seed %d: of %v, %v stands, whose log is behind", seed, all, self)
 				}
 			}

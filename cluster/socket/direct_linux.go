@@ -48,7 +48,8 @@ func (t *transfer) call(trap, fd uintptr) {
 	rest := t.buf[t.done:]
 	for {
 		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), maxDirect)))
-		if t.errno = errno; errno == 0 {
+		t.errno = errno
+		if errno == 0 {
 			t.done += int(n)
 		}
 		if errno != syscall.EINTR {

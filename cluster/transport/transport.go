@@ -165,7 +165,8 @@ func (Transport) heartbeat(send func(*raft.AppendEntriesResponse) error, resp *r
 	for sent, left := 1, 1; ; {
 		select {
 		case a := <-results:
-			if left--; a.err == nil {
+			left--
+			if a.err == nil {
 				*resp = a.resp
 				return nil
 			}

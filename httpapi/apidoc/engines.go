@@ -216,7 +216,8 @@ func (s *schemas) output(t *field.Table) object {
 			}
 			return schema
 		}
-		if properties[f.Name] = describe(f.Help); !f.Optional {
+		properties[f.Name] = describe(f.Help)
+		if !f.Optional {
 			required = append(required, f.Name)
 		}
 		if f.AliasesShown {

@@ -114,7 +114,8 @@ func (d *document) envelope(data object, w Shape) object {
 	default:
 		fields["wrap_info"] = onlyNull()
 	}
-	if fields["auth"] = onlyNull(); w.Form == NewToken {
+	fields["auth"] = onlyNull()
+	if w.Form == NewToken {
 		fields["auth"] = refTo("Auth")
 	}
 	if w.engine != "" {

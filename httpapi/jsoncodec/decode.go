@@ -48,7 +48,8 @@ func DecodeObject(data []byte) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.space(); d.at != len(data) {
+	d.space()
+	if d.at != len(data) {
 		return nil, fmt.Errorf("more than one JSON value: send one object; there is extra data at byte %d", d.at)
 	}
 	obj, _ := v.(map[string]any) // nil for null
@@ -112,7 +113,8 @@ func (d *decoder) value() (any, error) {
 	}
 	switch c := d.data[d.at]; {
 	case c == '{' || c == '[':
-		if d.depth++; d.depth > maxDepth {
+		d.depth++
+		if d.depth > maxDepth {
 			return nil, fmt.Errorf("nested deeper than %d levels", maxDepth)
 		}
 		defer func() { d.depth-- }()
@@ -150,7 +152,8 @@ func (d *decoder) object() (any, error) {
 		return obj, nil
 	}
 	for {
-		if d.space(); d.at == len(d.data) || d.data[d.at] != '"' {
+		d.space()
+		if d.at == len(d.data) || d.data[d.at] != '"' {
 			return nil, d.invalid()
 		}
 		name, err := d.text()
@@ -198,7 +201,8 @@ func (d *decoder) list() (any, error) {
 // text reads a string. A string without escapes, which is nearly every one, is copied directly. A byte-order mark at its
 // beginning comes from the file that a client has read, and is removed.
 func (d *decoder) text() (string, error) {
-	if d.strings++; d.strings > MaxStrings {
+	d.strings++
+	if d.strings > MaxStrings {
 		return "", fmt.Errorf("more than %d strings", MaxStrings)
 	}
 	start, escaped := d.at, false

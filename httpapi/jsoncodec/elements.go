@@ -19,7 +19,8 @@ func Elements(data []byte, name string, limit int) (elements [][]byte, unknown [
 		if !first && !d.take(',') {
 			return nil, nil, d.invalid()
 		}
-		if d.space(); d.at == len(data) || data[d.at] != '"' {
+		d.space()
+		if d.at == len(data) || data[d.at] != '"' {
 			return nil, nil, d.invalid()
 		}
 		member, err := d.text()
@@ -43,7 +44,8 @@ func Elements(data []byte, name string, limit int) (elements [][]byte, unknown [
 			return nil, nil, err
 		}
 	}
-	if d.space(); d.at != len(data) {
+	d.space()
+	if d.at != len(data) {
 		return nil, nil, fmt.Errorf("more than one JSON value: send one object; there is extra data at byte %d", d.at)
 	}
 	if !found {
@@ -104,7 +106,8 @@ func (d *decoder) skip() ([]byte, error) {
 			if c == ',' {
 				break
 			}
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				d.at++
 				return d.data[start:d.at], nil
 			}

@@ -57,7 +57,8 @@ func AppendMembers(b, object []byte, without map[string]bool) []byte {
 			b = appendMember(b, object[start:i], without)
 			start = i + 1
 		case ch == '}' || ch == ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return appendMember(b, object[start:i], without)
 			}
 		}

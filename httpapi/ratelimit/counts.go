@@ -132,7 +132,8 @@ func (c *Counts) tidy(now time.Time) {
 		if w.over(now) && !now.Before(w.blocked) {
 			delete(c.windows, k)
 		}
-		if n++; n >= tidyStep {
+		n++
+		if n >= tidyStep {
 			return
 		}
 	}
@@ -177,7 +178,8 @@ func (c *Counts) Merge(node string, list []Shared, now time.Time) []Shared {
 		}
 		w := c.windows[key{s.Rule, s.Seq, s.Group}]
 		if w == nil {
-			if c.tidy(now); len(c.windows) >= maxWindows {
+			c.tidy(now)
+			if len(c.windows) >= maxWindows {
 				continue
 			}
 			if c.windows == nil {
