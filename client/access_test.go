@@ -22,18 +22,24 @@ func TestAccessRequests(t *testing.T) {
 		`POST /v1/sys/auth/users {"type":"userpass","description":"d","config":{"options":null,"default_lease_ttl":"","max_lease_ttl":"","force_no_cache":false},"local":false,"seal_wrap":false,"external_entropy_access":false,"options":null}`: func(c *client.Client) error {
 			return c.EnableAuth(ctx, "users/", client.MountInput{Type: "userpass", Description: "d"})
 		},
-		`GET /v1/sys/auth`:                    func(c *client.Client) error { _, err := c.ListAuth(ctx); return err },
-		`GET /v1/sys/mounts/auth/users/tune`:  func(c *client.Client) error { _, err := c.AuthTuning(ctx, "users/"); return err },
-		`DELETE /v1/sys/auth/users`:           func(c *client.Client) error { return c.DisableAuth(ctx, "users/") },
-		`GET /v1/auth/token/roles?list=true`:  func(c *client.Client) error { _, err := c.TokenRoles(ctx); return err },
-		`GET /v1/auth/token/roles/ci`:         func(c *client.Client) error { _, err := c.TokenRole(ctx, "ci"); return err },
-		`DELETE /v1/auth/token/roles/ci`:      func(c *client.Client) error { return c.DeleteTokenRole(ctx, "ci") },
-		`DELETE /v1/sys/namespaces/team`:      func(c *client.Client) error { _, err := c.DeleteNamespace(ctx, "team/"); return err },
-		`GET /v1/sys/namespaces/team`:         func(c *client.Client) error { _, err := c.Namespace(ctx, "team"); return err },
-		`GET /v1/kv/a/b`:                      func(c *client.Client) error { _, err := c.KVGet(ctx, "kv", "a/b"); return err },
-		`DELETE /v1/kv/a/b`:                   func(c *client.Client) error { return c.KVDelete(ctx, "kv/", "a/b") },
-		`GET /v1/kv/a?list=true`:              func(c *client.Client) error { _, err := c.KVList(ctx, "kv/", "a/", client.Page{}); return err },
-		`GET /v1/kv?list=true`:                func(c *client.Client) error { _, err := c.KVList(ctx, "kv", "", client.Page{}); return err },
+		`GET /v1/sys/auth`:                   func(c *client.Client) error { _, err := c.ListAuth(ctx); return err },
+		`GET /v1/sys/mounts/auth/users/tune`: func(c *client.Client) error { _, err := c.AuthTuning(ctx, "users/"); return err },
+		`DELETE /v1/sys/auth/users`:          func(c *client.Client) error { return c.DisableAuth(ctx, "users/") },
+		`GET /v1/auth/token/roles?list=true`: func(c *client.Client) error { _, err := c.TokenRoles(ctx); return err },
+		`GET /v1/auth/token/roles/ci`:        func(c *client.Client) error { _, err := c.TokenRole(ctx, "ci"); return err },
+		`DELETE /v1/auth/token/roles/ci`:     func(c *client.Client) error { return c.DeleteTokenRole(ctx, "ci") },
+		`DELETE /v1/sys/namespaces/team`:     func(c *client.Client) error { _, err := c.DeleteNamespace(ctx, "team/"); return err },
+		`GET /v1/sys/namespaces/team`:        func(c *client.Client) error { _, err := c.Namespace(ctx, "team"); return err },
+		`GET /v1/kv/a/b`:                     func(c *client.Client) error { _, err := c.KVGet(ctx, "kv", "a/b"); return err },
+		`DELETE /v1/kv/a/b`:                  func(c *client.Client) error { return c.KVDelete(ctx, "kv/", "a/b") },
+		`GET /v1/kv/a?list=true`: func(c *client.Client) error {
+			_, err := c.KVList(ctx, "kv/", "a/", client.Page{})
+			return err
+		},
+		`GET /v1/kv?list=true`: func(c *client.Client) error {
+			_, err := c.KVList(ctx, "kv", "", client.Page{})
+			return err
+		},
 		`GET /v1/sys/internal/ui/mounts/kv/a`: func(c *client.Client) error { _, err := c.MountAt(ctx, "kv/a"); return err },
 		`PUT /v1/kv/a {"k":"v"}`:              func(c *client.Client) error { return c.KVPut(ctx, "kv", "a", map[string]any{"k": "v"}) },
 		`PUT /v1/sys/wrapping/unwrap {"token":"w"}`: func(c *client.Client) error {
@@ -87,7 +93,8 @@ func TestAccessRequests(t *testing.T) {
 func TestPatchIsAMergePatch(t *testing.T) {
 	c := newServer(t, func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		if r.Method != "PATCH" || r.Header.Get("Content-Type") != "application/merge-patch+json" || string(body) != `{"data":null}` || err != nil {
+		if r.Method != "PATCH" || r.Header.Get("Content-Type") != "application/merge-patch+json" ||
+			string(body) != `{"data":null}` || err != nil {
 			t.Errorf("got %s %s, %v", r.Method, body, r.Header)
 		}
 		w.WriteHeader(http.StatusNoContent)
@@ -195,12 +202,18 @@ func TestWrapping(t *testing.T) {
 		}},
 		{"Read", `GET /v1/a`, "1h0m0s", func(c *client.Client) error { _, err := c.Read(ctx, "a", nil); return err }},
 		{"Read unwrapped", `GET /v1/a`, "", func(c *client.Client) error { _, err := c.WithWrapTTL(0).Read(ctx, "a", nil); return err }},
-		{"Unwrap", `PUT /v1/sys/wrapping/unwrap {"token":"w"}`, "", func(c *client.Client) error { _, err := c.Unwrap(ctx, "w"); return err }},
+		{"Unwrap", `PUT /v1/sys/wrapping/unwrap {"token":"w"}`, "", func(c *client.Client) error {
+			_, err := c.Unwrap(ctx, "w")
+			return err
+		}},
 		{"LookupWrapping", `POST /v1/sys/wrapping/lookup {"token":"w"}`, "", func(c *client.Client) error {
 			_, err := c.LookupWrapping(ctx, "w")
 			return err
 		}},
-		{"Rewrap", `POST /v1/sys/wrapping/rewrap {"token":"w"}`, "", func(c *client.Client) error { _, err := c.Rewrap(ctx, "w"); return err }},
+		{"Rewrap", `POST /v1/sys/wrapping/rewrap {"token":"w"}`, "", func(c *client.Client) error {
+			_, err := c.Rewrap(ctx, "w")
+			return err
+		}},
 		{"Login", `PUT /v1/auth/approle/login {"role_id":"r"}`, "1h0m0s", func(c *client.Client) error {
 			secret, err := c.LoginAppRole(ctx, "approle", "r", "")
 			if err == nil && secret.WrapInfo == nil {

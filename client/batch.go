@@ -126,7 +126,8 @@ func (c *Client) resendOverBudget(ctx context.Context, items []BatchItem, result
 	var again []BatchItem
 	var at []int
 	for i := range results {
-		if r := &results[i]; r.Status == http.StatusRequestEntityTooLarge && len(r.Errors) > 0 && strings.HasPrefix(r.Errors[0], batchBudgetExceeded) {
+		r := &results[i]
+		if r.Status == http.StatusRequestEntityTooLarge && len(r.Errors) > 0 && strings.HasPrefix(r.Errors[0], batchBudgetExceeded) {
 			again, at = append(again, items[i]), append(at, i)
 		}
 	}
@@ -171,9 +172,12 @@ func (c *Client) single(ctx context.Context, item BatchItem) BatchResult {
 			secret, err = leased(ctx, c, request{method: http.MethodPost, path: item.Path, body: item.Parameters})
 		}
 	case BatchRenew, BatchLookup, BatchRevoke:
-		secret, err = call[map[string]any](ctx, c, request{method: http.MethodPut, path: "sys/leases/" + item.Operation, body: item.alone()})
+		secret, err = call[map[string]any](ctx, c,
+			request{method: http.MethodPut, path: "sys/leases/" + item.Operation, body: item.alone()})
 	default:
-		err = &Error{StatusCode: http.StatusBadRequest, Code: Invalid, Errors: []string{fmt.Sprintf("operation: %q is not known", item.Operation)}}
+		err = &Error{
+			StatusCode: http.StatusBadRequest, Code: Invalid, Errors: []string{fmt.Sprintf("operation: %q is not known", item.Operation)},
+		}
 	}
 	return resultOf(secret, err)
 }

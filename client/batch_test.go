@@ -79,10 +79,12 @@ func TestBatch(t *testing.T) {
 		c := s.client(t)
 		items := client.BatchOfRenewals(time.Hour, "a", "gone", "b")
 		results, err := c.Batch(t.Context(), items)
-		if err != nil || len(results) != 3 || results[0].LeaseID != "a" || results[2].Err() != nil || !errors.Is(results[1].Err(), client.ErrLeaseNotFound) {
+		if err != nil || len(results) != 3 || results[0].LeaseID != "a" ||
+			results[2].Err() != nil || !errors.Is(results[1].Err(), client.ErrLeaseNotFound) {
 			t.Fatalf("got %+v, %v", results, err)
 		}
-		if many, err := c.Batch(t.Context(), client.BatchOfRenewals(0, slices.Repeat([]string{"a"}, 900)...)); err != nil || len(many) != 900 || s.batches != 4 {
+		if many, err := c.Batch(t.Context(), client.BatchOfRenewals(0, slices.Repeat([]string{"a"}, 900)...)); err != nil ||
+			len(many) != 900 || s.batches != 4 {
 			t.Errorf("too large for one request: got %d results with %d batches, %v", len(many), s.batches, err)
 		}
 		s.batches, s.old = 0, true

@@ -30,7 +30,9 @@ func (c *Client) CapabilitiesAccessor(ctx context.Context, accessor string, path
 	return c.capabilities(ctx, "sys/capabilities-accessor", capabilitiesRequest{Accessor: accessor}, paths)
 }
 
-func (c *Client) capabilities(ctx context.Context, at string, in capabilitiesRequest, paths []string) (*Envelope[map[string][]string], error) {
+func (c *Client) capabilities(
+	ctx context.Context, at string, in capabilitiesRequest, paths []string,
+) (*Envelope[map[string][]string], error) {
 	in.Paths = paths
 	if len(paths) == 1 {
 		in.Path, in.Paths = paths[0], nil

@@ -68,7 +68,9 @@ func (f EventFilter) query() url.Values {
 // and of those that its own token requested.
 func (c *Client) Events(ctx context.Context, filter EventFilter) iter.Seq2[LeaseEvent, error] {
 	return func(yield func(LeaseEvent, error) bool) {
-		r := request{method: http.MethodGet, path: "sys/leases/events", query: filter.query(), header: http.Header{"Accept": {"text/event-stream"}}}
+		r := request{
+			method: http.MethodGet, path: "sys/leases/events", query: filter.query(), header: http.Header{"Accept": {"text/event-stream"}},
+		}
 		if err := check(ctx, r); err != nil {
 			yield(LeaseEvent{}, err)
 			return

@@ -19,7 +19,8 @@ func clusterForExamples() *httptest.Server {
 		case "/v1/lease/jobs/nightly":
 			io.WriteString(w, `{"lease_id":"lease/jobs/nightly/0YC32","renewable":true,"lease_duration":600,"data":{}}`)
 		case "/v1/database/creds/app":
-			io.WriteString(w, `{"lease_id":"database/creds/app/0YC33","renewable":true,"lease_duration":3600,"data":{"username":"v-app-1"}}`)
+			io.WriteString(w,
+				`{"lease_id":"database/creds/app/0YC33","renewable":true,"lease_duration":3600,"data":{"username":"v-app-1"}}`)
 		case "/v1/auth/token/lookup-self":
 			io.WriteString(w, `{"data":{"ttl":86400,"renewable":true}}`)
 		case "/v1/sys/leases/revoke/database/creds/app/0YC33":

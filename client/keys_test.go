@@ -30,7 +30,8 @@ func TestKeysOfCallsThatLease(t *testing.T) {
 				var keys, reported []string
 				config := client.Config{Address: "http://a,http://b", Transport: wire(func(r *http.Request) (*http.Response, error) {
 					keys = append(keys, r.Header.Get("Idempotency-Key"))
-					reported = append(reported, fmt.Sprint(r.Header.Get("Idempotency-Key-Attempt"), " ", r.Header.Get("Idempotency-Key-TTL")))
+					reported = append(reported,
+						fmt.Sprint(r.Header.Get("Idempotency-Key-Attempt"), " ", r.Header.Get("Idempotency-Key-TTL")))
 					if len(keys) < 4 {
 						return nil, io.ErrUnexpectedEOF
 					}

@@ -124,7 +124,8 @@ func (a *acquisition) ask(ctx context.Context, wait time.Duration) (*Envelope[Lo
 	if wait > 0 {
 		body.Wait = wait.String()
 	}
-	granted, err := call[LockGrant](ctx, a.c.noRetries().waiting(wait), request{method: http.MethodPost, path: a.path, body: body, key: a.key})
+	granted, err := call[LockGrant](ctx, a.c.noRetries().waiting(wait),
+		request{method: http.MethodPost, path: a.path, body: body, key: a.key})
 	switch code := CodeOf(err); {
 	case err == nil && (granted.LeaseID == "" || granted.Data.FencingToken == 0):
 		if granted.LeaseID != "" {

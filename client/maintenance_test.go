@@ -52,7 +52,8 @@ func TestCareRequests(t *testing.T) {
 // No request is sent that would apply to all leases, or to no migration.
 func TestCareNeedsATarget(t *testing.T) {
 	c := newServer(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("got %s, want no request", r.URL) })
-	if _, err := c.RetryRevocations(context.Background(), client.RetryRequest{}); err == nil || !strings.Contains(err.Error(), "specify what to retry") {
+	_, err := c.RetryRevocations(context.Background(), client.RetryRequest{})
+	if err == nil || !strings.Contains(err.Error(), "specify what to retry") {
 		t.Errorf("RetryRevocations of nothing: got %v, want an error that says so", err)
 	}
 	if _, err := c.Migration(context.Background(), ""); !errors.Is(err, client.ErrPath) {
@@ -114,7 +115,8 @@ func TestWaitMigration(t *testing.T) {
 		} {
 			asked := 0
 			c := newServerInMemory(t, func(w http.ResponseWriter, _ *http.Request) {
-				io.WriteString(w, `{"data":{"migration_id":"7","migration_info":{"source_mount":"db/","status":"`+test.statuses[asked]+`"}}}`)
+				io.WriteString(w,
+					`{"data":{"migration_id":"7","migration_info":{"source_mount":"db/","status":"`+test.statuses[asked]+`"}}}`)
 				asked++
 			})
 			var seen []string

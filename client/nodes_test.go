@@ -214,7 +214,8 @@ func TestDoubtStays(t *testing.T) {
 				return respond(503, `{"errors":["no leader"]}`), nil
 			})})
 			_, err := c.Write(t.Context(), "a", nil)
-			if refused, ok := errors.AsType[*client.Error](err); client.CodeOf(err) != client.Uncertain || !ok || refused.StatusCode != 503 {
+			refused, ok := errors.AsType[*client.Error](err)
+			if client.CodeOf(err) != client.Uncertain || !ok || refused.StatusCode != 503 {
 				t.Errorf("%s: got %v of code %v, want the last answer, and uncertain", addresses, err, client.CodeOf(err))
 			}
 		}

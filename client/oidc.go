@@ -53,7 +53,8 @@ func (c *Client) BeginBrowserLogin(ctx context.Context, mount, role, redirectURI
 // Finish completes the login with the code from the redirect. See Login for the result.
 func (l *BrowserLogin) Finish(ctx context.Context, code string) (*Secret, error) {
 	query := url.Values{"state": {l.State}, "code": {code}, "client_nonce": {l.Nonce}}
-	secret, err := call[map[string]any](ctx, l.client.WithToken(""), request{method: http.MethodGet, path: l.path + "callback", query: query})
+	secret, err := call[map[string]any](ctx, l.client.WithToken(""),
+		request{method: http.MethodGet, path: l.path + "callback", query: query})
 	if err == nil && secret.Auth == nil && secret.WrapInfo == nil {
 		err = errors.New("log in: the response contains no token")
 	}

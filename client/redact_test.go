@@ -72,7 +72,8 @@ func TestErrorsShowNoQuery(t *testing.T) {
 				if e, ok := errors.AsType[*url.Error](err); ok {
 					text += e.URL
 				}
-				if strings.Contains(text, "SECRET") || strings.Contains(text, login.Nonce) || !strings.Contains(text, "/v1/auth/oidc/oidc/callback") {
+				if strings.Contains(text, "SECRET") || strings.Contains(text, login.Nonce) ||
+					!strings.Contains(text, "/v1/auth/oidc/oidc/callback") {
 					t.Errorf("got %q, want the path without the query", text)
 				}
 			})

@@ -173,9 +173,10 @@ func TestRenewerGivesUp(t *testing.T) {
 // tenth of the TTL is left, even if no node responds at all.
 func TestRenewerTellsOfFailuresAndOfTheEndInTime(t *testing.T) {
 	for name, fail := range map[string]func(*http.Request) (*http.Response, error){
-		"no leader":            responding(503, `{"errors":["no leader"]}`),
-		"a limit":              responding(429, `{"errors":["slow down"]}`),
-		"the target is down":   responding(400, `{"errors":["failed to renew entry: resp: (*logical.Response)(nil) err: dial tcp: refused"]}`),
+		"no leader": responding(503, `{"errors":["no leader"]}`),
+		"a limit":   responding(429, `{"errors":["slow down"]}`),
+		"the target is down": responding(400,
+			`{"errors":["failed to renew entry: resp: (*logical.Response)(nil) err: dial tcp: refused"]}`),
 		"a proxy with no node": responding(404, `<h1>404 default backend</h1>`),
 		"nobody listens":       func(*http.Request) (*http.Response, error) { return nil, errors.New("connection refused") },
 		"nobody answers": func(r *http.Request) (*http.Response, error) {
@@ -217,7 +218,8 @@ func TestRenewerOfWhatIsRenewedNoMore(t *testing.T) {
 			server.fail = func(int) *http.Response { return respond(400, `{"errors":["`+text+`"]}`) }
 			r := server.keep(t, t.Context(), client.RenewerConfig{})
 			if err := r.Err(); err != client.ErrEnding || time.Since(server.issued) != 9*time.Minute || len(server.renewals) != 1 {
-				t.Errorf("%s: got %v after %v and %d renewals, want ErrEnding after 9m and 1", text, err, time.Since(server.issued), len(server.renewals))
+				t.Errorf("%s: got %v after %v and %d renewals, want ErrEnding after 9m and 1",
+					text, err, time.Since(server.issued), len(server.renewals))
 			}
 		})
 	}
@@ -275,7 +277,8 @@ func TestRenewerOfNothing(t *testing.T) {
 	for want, secret := range map[string]*client.Secret{
 		"nil": nil, "neither a lease nor a token": {}, "wrapped": {WrapInfo: &client.WrapInfo{Token: "x"}},
 	} {
-		if r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{}); err == nil || r != nil || !strings.Contains(err.Error(), want) {
+		r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{})
+		if err == nil || r != nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v and %v, want no Renewer and %q", r, err, want)
 		}
 	}

@@ -70,7 +70,8 @@ func (s Search) query(how SearchOptions) url.Values {
 	query := url.Values{}
 	for name, value := range map[string]string{
 		"prefix": s.Prefix, "mount": s.Mount, "role": s.Role, "accessor": s.Accessor, "display_name": s.DisplayName, "auth": s.Auth,
-		"address": s.Address, "label": s.Label, "status": how.Status, "expires_before": how.ExpiresBefore, "expires_after": how.ExpiresAfter,
+		"address": s.Address, "label": s.Label, "status": how.Status,
+		"expires_before": how.ExpiresBefore, "expires_after": how.ExpiresAfter,
 		"issued_before": how.IssuedBefore, "issued_after": how.IssuedAfter, "sort": how.Sort, "fields": strings.Join(how.Fields, ","),
 		"after": how.After,
 	} {

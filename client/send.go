@@ -165,7 +165,8 @@ func (c *Client) attempt(ctx context.Context, r request, base *url.URL, body []b
 		return nil, &noResponse{is: Uncertain, err: fmt.Errorf("%s %s: read response: %w", r.method, shown(target), err)}
 	}
 	if len(read) > maxResponseBytes {
-		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: request it in pages", r.method, shown(target), maxResponseBytes)
+		return nil, fmt.Errorf("%s %s: the response is longer than %d bytes: request it in pages",
+			r.method, shown(target), maxResponseBytes)
 	}
 	if isError(r, got.StatusCode, read) {
 		return nil, errorOf(r.method, shown(target), target.Query(), got.StatusCode, got.Header, read)
@@ -213,10 +214,12 @@ func (c *Client) send(ctx context.Context, r request, target *url.URL, body []by
 		return nil, fmt.Errorf("%s %s: redirected nowhere: %w", r.method, shown(target), redact(err))
 	}
 	if target.Scheme == "https" && next.Scheme != "https" {
-		return nil, fmt.Errorf("%s %s: redirected from https to %s, which would show the token: refused", r.method, shown(target), shown(next))
+		return nil, fmt.Errorf("%s %s: redirected from https to %s, which would show the token: refused",
+			r.method, shown(target), shown(next))
 	}
 	if c.onlyKnown && !c.nodes.serve(next, r.path) {
-		return nil, fmt.Errorf("%s %s: redirected to %s, which is not among the server's addresses: refused", r.method, shown(target), shown(next))
+		return nil, fmt.Errorf("%s %s: redirected to %s, which is not among the server's addresses: refused",
+			r.method, shown(target), shown(next))
 	}
 	if r.stream != nil {
 		return nil, fmt.Errorf("%s %s: redirected to %s, but the request body cannot be sent again: "+

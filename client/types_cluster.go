@@ -68,8 +68,9 @@ type TargetStatus struct {
 
 // TargetCall is a call to a target. Followers learn of it within a few seconds.
 type TargetCall struct {
-	Kind   string    `json:"kind"`   // "issue", "renew", "revoke", "rotate", "list" or "check"
-	Result string    `json:"result"` // "ok", "failed", "canceled" before a response, or "refused" if the target works but rejected this call
+	Kind string `json:"kind"` // "issue", "renew", "revoke", "rotate", "list" or "check"
+	// "ok", "failed", "canceled" before a response, or "refused" if the target works but rejected this call
+	Result string    `json:"result"`
 	Time   time.Time `json:"time"`
 	Error  string    `json:"error,omitempty"`
 	// Connection is its path within the mount, such as "config/main", if the engine can have several.

@@ -28,9 +28,10 @@ type HANode struct {
 	Answered     bool   `json:"answered"`
 	Term         uint64 `json:"term"`
 	AppliedIndex uint64 `json:"applied_index"`
-	LastIndex    uint64 `json:"last_index"`   // of its log
-	Lag          uint64 `json:"lag"`          // entries of the leader's log that it has not applied; without a leader, of the longest log
-	LastContact  string `json:"last_contact"` // time since it last heard from the leader or, if it did not answer, since it last did; "never"
+	LastIndex    uint64 `json:"last_index"` // of its log
+	Lag          uint64 `json:"lag"`        // entries of the leader's log that it has not applied; without a leader, of the longest log
+	// time since it last heard from the leader or, if it did not answer, since it last did; "never"
+	LastContact string `json:"last_contact"`
 
 	LogTimeOffsetMillis int64 `json:"log_time_offset_ms"` // log time, which decides when leases expire, minus its wall clock
 	StateDiffers        bool  `json:"state_differs"`      // from that of the other members, at the last comparison

@@ -163,8 +163,8 @@ func (a *adapter) outstanding() time.Duration {
 	return 0
 }
 
-// dropStateIfMemoryIsLow drops the state if the node has no memory for a second one, and reports whether it did. Until a snapshot is restored, the
-// node then answers like one that has just joined.
+// dropStateIfMemoryIsLow drops the state if the node has no memory for a second one, and reports whether it did. Until a snapshot is
+// restored, the node then answers like one that has just joined.
 func (a *adapter) dropStateIfMemoryIsLow() (dropped bool) {
 	if a.memory == nil || a.state.Applied() == 0 || !a.memory().reaches(twoStatesShare) {
 		return false

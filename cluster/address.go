@@ -27,7 +27,8 @@ func (m *membership) reach(ctx context.Context, to peer.Addr) error {
 	switch {
 	case err != nil:
 		return &lease.Error{Code: lease.Invalid, Err: err,
-			Message: "node " + to.ID + " cannot be reached at " + to.Addr + ", its cluster_addr: correct the address, or allow the connection"}
+			Message: "node " + to.ID + " cannot be reached at " + to.Addr + ", its cluster_addr: " +
+				"correct the address, or allow the connection"}
 	case report.ID != to.ID:
 		return lease.Errorf(lease.Invalid, "at %s, the cluster_addr of node %s, node %s responds: correct it", to.Addr, to.ID, report.ID)
 	}

@@ -18,7 +18,8 @@ import (
 // catches up, and gets its vote back like any new member. The bootstrap servers of a new cluster are exempt.
 
 var (
-	errEmptied = errors.New("that node's disk is empty or was rolled back: it does not vote or accept entries until a leader, elected by the others, has readmitted it")
+	errEmptied = errors.New("that node's disk is empty or was rolled back: " +
+		"it does not vote or accept entries until a leader, elected by the others, has readmitted it")
 	// errStarting is the error for requests that arrive before the node knows whether its disk was set back.
 	errStarting = errors.New("that node has just started, and no other member has reported its last log index yet")
 	// errNoOwnVote prevents raft from voting for this node.

@@ -88,7 +88,8 @@ func (m *membership) admit(ctx context.Context, req joinRequest) error {
 		case string(s.ID) == req.ID:
 			current = &s
 		case string(s.Address) == req.PeerAddr:
-			return lease.Errorf(lease.Invalid, "address %s belongs to node %s: remove that one first, or give this one its node_id", req.PeerAddr, s.ID)
+			return lease.Errorf(lease.Invalid, "address %s belongs to node %s: remove that one first, or give this one its node_id",
+				req.PeerAddr, s.ID)
 		}
 	}
 	if current == nil && req.WasMember {

@@ -187,7 +187,9 @@ func (p stablePromoter) CalculatePromotionsAndDemotions(cfg *autopilot.Config, s
 // FilterFailedServerRemovals implements autopilot.Promoter. Autopilot itself counts all voters that would remain, including dead
 // ones. This version requires that at least the minimum quorum of them is healthy, which is the case when the replacements of the
 // dead voters can already vote.
-func (p stablePromoter) FilterFailedServerRemovals(cfg *autopilot.Config, state *autopilot.State, failed *autopilot.FailedServers) *autopilot.FailedServers {
+func (p stablePromoter) FilterFailedServerRemovals(
+	cfg *autopilot.Config, state *autopilot.State, failed *autopilot.FailedServers,
+) *autopilot.FailedServers {
 	if healthyVoters(state) < int(cfg.MinQuorum) {
 		failed.FailedVoters = nil
 	}
@@ -290,7 +292,9 @@ func (p *autopilotView) KnownServers() map[raft.ServerID]*autopilot.Server {
 }
 
 // FetchServerStats implements autopilot.ApplicationIntegration.
-func (p *autopilotView) FetchServerStats(ctx context.Context, servers map[raft.ServerID]*autopilot.Server) map[raft.ServerID]*autopilot.ServerStats {
+func (p *autopilotView) FetchServerStats(
+	ctx context.Context, servers map[raft.ServerID]*autopilot.Server,
+) map[raft.ServerID]*autopilot.ServerStats {
 	if !p.checked.Swap(true) {
 		var cancel context.CancelFunc
 		ctx, cancel = cancelAfter(ctx, firstCheckLimit)

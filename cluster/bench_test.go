@@ -49,7 +49,9 @@ func benchPropose(b *testing.B, clients int, disk bool) {
 	c := clustertest.Start(b, 3, clustertest.Options{Disk: disk, TCP: true})
 	n := c.WaitLeader()
 	ctx := within(b, time.Minute)
-	cmd := &command.PutPolicy{Name: "p", Text: "a text of the size that a lease has, more or less, which is a hundred bytes and some more to fill it up"}
+	cmd := &command.PutPolicy{
+		Name: "p", Text: "a text of the size that a lease has, more or less, which is a hundred bytes and some more to fill it up",
+	}
 	b.SetParallelism(max(clients/2, 1))
 	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {

@@ -22,7 +22,8 @@ func TestBootstrapServers(t *testing.T) {
 		{"a fourth has a cluster", []gossip.Node{node("a", 3, false), node("b", 3, false), node("c", 3, false), node("d", 0, true)}, ""},
 		{"one expects another number", []gossip.Node{node("a", 3, false), node("b", 3, false), node("c", 2, false)}, ""},
 		{"one too many", []gossip.Node{node("a", 3, false), node("b", 3, false), node("c", 3, false), node("d", 3, false)}, ""},
-		{"a fourth that only joins", []gossip.Node{node("a", 3, false), node("b", 3, false), node("c", 3, false), node("d", 0, false)}, "a b c"},
+		{"a fourth that only joins",
+			[]gossip.Node{node("a", 3, false), node("b", 3, false), node("c", 3, false), node("d", 0, false)}, "a b c"},
 		{"nobody", nil, ""},
 	}
 	for _, tt := range tests {

@@ -40,7 +40,11 @@ func TestWhatAReplacedSealKeyOpensLeavesTheDisk(t *testing.T) {
 		do(&command.PutEntry{MountId: "m-token", Key: "config", Value: entry})
 		do(&command.UseSealKey{Seen: old, Keyring: []byte("under another key"), DataKey: 2})
 		anew := sealedBy(2, "what nobody can read")
-		do(&command.Reseal{Values: []*command.Resealed{{Kind: uint32(fsm.SealedEntry), Id: "m-token", Key: "config", Seen: []byte(seal.Mark(entry)), Value: anew}}})
+		do(&command.Reseal{
+			Values: []*command.Resealed{
+				{Kind: uint32(fsm.SealedEntry), Id: "m-token", Key: "config", Seen: []byte(seal.Mark(entry)), Value: anew},
+			},
+		})
 		c.Wait("all disks are cleared", func() bool {
 			members, err := c.WaitLeader().AskMembers(t.Context())
 			change := seen(c.WaitLeader(), (*fsm.View).Cluster).SealChange
@@ -71,7 +75,8 @@ func TestWhatAReplacedSealKeyOpensLeavesTheDisk(t *testing.T) {
 		c.Wipe("n2")
 		c.Restart("n2")
 		c.Wait("the member that lost its disk has all", func() bool {
-			return bytes.Equal(seen(c.Node("n2"), func(v *fsm.View) []byte { value, _ := v.Entry("m-token", "config"); return value }), anew)
+			return bytes.Equal(seen(c.Node("n2"), func(v *fsm.View) []byte { value, _ := v.Entry("m-token", "config"); return value }),
+				anew)
 		})
 	})
 }

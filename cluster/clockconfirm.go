@@ -102,7 +102,9 @@ func (s *clockSync) confirm(ctx context.Context, from lease.Time, by time.Durati
 	s.clock.advanceTo(state.LogTime.Add(by))
 	// Every entry carries log time. This one changes nothing else.
 	if err := s.writeEntry(ctx); err != nil {
-		return &lease.Error{Code: lease.Uncertain, Message: "it is not known whether log time has advanced: check the clocks again", Err: err}
+		return &lease.Error{
+			Code: lease.Uncertain, Message: "it is not known whether log time has advanced: check the clocks again", Err: err,
+		}
 	}
 	return nil
 }

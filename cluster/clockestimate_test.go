@@ -43,7 +43,8 @@ func TestS2_TheLeastOfTheVotersClocksCounts(t *testing.T) {
 		}
 		got := round.judge(at(0), 2*s)
 		if got.passed != tt.passed || got.doubt != tt.doubt || (got.doubt > 0) != (got.reason != "") {
-			t.Errorf("%s: got %v passed and %v in doubt (%q), want %v and %v", tt.name, got.passed, got.doubt, got.reason, tt.passed, tt.doubt)
+			t.Errorf("%s: got %v passed and %v in doubt (%q), want %v and %v",
+				tt.name, got.passed, got.doubt, got.reason, tt.passed, tt.doubt)
 		}
 	}
 }

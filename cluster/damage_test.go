@@ -103,8 +103,8 @@ func TestS22_DamageThatIsNotRepairedHere(t *testing.T) {
 				if err := tt.damage(dir); err != nil {
 					t.Fatal(err)
 				}
-				n, err := cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", Network: lonelyHost(), FeatureLevel: feature.Current,
-					Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
+				n, err := cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0",
+					Network: lonelyHost(), FeatureLevel: feature.Current, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 				if err == nil {
 					n.Close()
 					t.Fatal("the node started")
@@ -126,7 +126,8 @@ func TestDataOfAClusterOfOneIsNotThatOfThree(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		dir, host := t.TempDir(), lonelyHost()
 		open := func(expect int) (*cluster.Node, error) {
-			return cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0", Network: host, PeerAdvertise: "127.0.0.1:1", BootstrapExpect: expect,
+			return cluster.Open(cluster.Config{NodeID: "n1", DataDir: dir, PeerBind: "127.0.0.1:0",
+				Network: host, PeerAdvertise: "127.0.0.1:1", BootstrapExpect: expect,
 				GossipBind: gossipAddr(0), GossipNetwork: clustertest.Gossip(host), Dialer: dialtest.New(t),
 				FeatureLevel: feature.Current, Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 		}

@@ -28,7 +28,8 @@ func (d *diskReports) report() disk.Report {
 	if !d.admission.votes() || id.Status != disk.StatusMember {
 		return disk.Report{}
 	}
-	return disk.Report{Disk: id.Disk, CountID: id.CountID, StartID: id.StartID, Starts: id.Starts, Term: d.raft.CurrentTerm(), Index: d.history.committed()}
+	return disk.Report{Disk: id.Disk, CountID: id.CountID, StartID: id.StartID,
+		Starts: id.Starts, Term: d.raft.CurrentTerm(), Index: d.history.committed()}
 }
 
 // start records the state of the disk when the node starts. It reports whether the log has lost its end: then entries are missing

@@ -103,7 +103,8 @@ func TestL8_ALeaderWhoseDiskHangsYieldsAndFollowsAgain(t *testing.T) {
 		c.WaitApplied()
 		mustGet(t, old, "a", "after")
 		if err := c.Fatal(old.ID()); err != nil || !old.Health().Healthy || next.Term() != term {
-			t.Errorf("after the disk is back: error %v, %+v, term %d; want a healthy follower in term %d", err, old.Health(), next.Term(), term)
+			t.Errorf("after the disk is back: error %v, %+v, term %d; want a healthy follower in term %d",
+				err, old.Health(), next.Term(), term)
 		}
 		if err := old.Stand(); err != nil {
 			t.Fatal(err)

@@ -79,7 +79,9 @@ type dyingSnapshots struct {
 	*death
 }
 
-func (s dyingSnapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s dyingSnapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	var sink raft.SnapshotSink
 	err := s.step(func() (err error) {
 		sink, err = s.SnapshotStore.Create(version, index, term, c, at, t)
@@ -133,5 +135,6 @@ func knowMore(dir, node string) error {
 	}
 	id.Stopped = "a test says so"
 	far := disk.Report{Disk: id.Disk, CountID: id.CountID, StartID: id.StartID, Starts: id.Starts + 1, Term: 1000, Index: 1_000_000}
-	return errors.Join(s.Identity.Save(id), s.SaveProgress(disk.Progress{Committed: far.Index, Seen: map[string]disk.Report{node: far}}, true))
+	return errors.Join(s.Identity.Save(id),
+		s.SaveProgress(disk.Progress{Committed: far.Index, Seen: map[string]disk.Report{node: far}}, true))
 }

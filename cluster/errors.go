@@ -35,13 +35,19 @@ func proposalError(err error) *lease.Error {
 	case errors.Is(err, errClockJump):
 		return &lease.Error{Code: lease.Unavailable, Message: "the leader is giving up leadership", Err: err}
 	case errors.Is(err, raft.ErrLeadershipLost):
-		return &lease.Error{Code: lease.Uncertain, Message: "leadership was lost while the write was being committed: it may have happened", Err: err}
+		return &lease.Error{
+			Code: lease.Uncertain, Message: "leadership was lost while the write was being committed: it may have happened", Err: err,
+		}
 	case errors.Is(err, raft.ErrRaftShutdown):
-		return &lease.Error{Code: lease.Uncertain, Message: "the node stopped while the write was being committed: it may have happened", Err: err}
+		return &lease.Error{
+			Code: lease.Uncertain, Message: "the node stopped while the write was being committed: it may have happened", Err: err,
+		}
 	case errors.Is(err, raft.ErrAbortedByRestore):
 		return &lease.Error{Code: lease.Conflict, Message: "the state was replaced by a restored snapshot", Err: err}
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		return &lease.Error{Code: lease.Uncertain, Message: "the write was not committed in time: it may have happened or may still happen", Err: err}
+		return &lease.Error{
+			Code: lease.Uncertain, Message: "the write was not committed in time: it may have happened or may still happen", Err: err,
+		}
 	}
 	return &lease.Error{Code: lease.Uncertain, Message: "the write failed while being committed: it may have happened", Err: err}
 }

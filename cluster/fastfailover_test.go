@@ -21,7 +21,8 @@ func TestL1_ACrashedLeaderIsReplacedAtOnce(t *testing.T) {
 			c.Kill(leader.ID())
 			next := c.WaitLeaderOtherThan(leader.ID())
 			if took := time.Since(begun); took >= heartbeat {
-				t.Errorf("%s leads %s after the end of %s, want less than the heartbeat time-out of %s", next.ID(), took, leader.ID(), heartbeat)
+				t.Errorf("%s leads %s after the end of %s, want less than the heartbeat time-out of %s",
+					next.ID(), took, leader.ID(), heartbeat)
 			}
 			mustGet(t, next, "a", leader.ID())
 			c.Restart(leader.ID())

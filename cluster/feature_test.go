@@ -75,7 +75,8 @@ func TestT30_ATooOldNodeStops(t *testing.T) {
 		c.Stop("n3")
 		c.Restart("n3")
 		c.Wait("n3 stops", func() bool { return c.Fatal("n3") != nil })
-		if got, want := c.Fatal("n3").Error(), "feature level 2 and this build understands up to 1: run a newer leasehold"; !strings.Contains(got, want) {
+		got, want := c.Fatal("n3").Error(), "feature level 2 and this build understands up to 1: run a newer leasehold"
+		if !strings.Contains(got, want) {
 			t.Errorf("n3 stops with %q, want %q in it", got, want)
 		}
 	})
@@ -103,7 +104,8 @@ func TestAMemberHoldsTheFeatureLevel(t *testing.T) {
 			time.Sleep(30 * time.Second)
 			for _, n := range c.Nodes() {
 				if h := n.Health(); h.FeatureLevel != level || !slices.Equal(h.LevelHeldBy, holders) {
-					t.Fatalf("%s: %s has level %d, held by %v, want %d, held by %v", when, n.ID(), h.FeatureLevel, h.LevelHeldBy, level, holders)
+					t.Fatalf("%s: %s has level %d, held by %v, want %d, held by %v",
+						when, n.ID(), h.FeatureLevel, h.LevelHeldBy, level, holders)
 				}
 			}
 		}
@@ -154,7 +156,8 @@ func TestTheFeatureLevelWaitsForAMemberThatIsDown(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			for _, n := range nodes {
 				if h := n.Health(); h.FeatureLevel != level || !slices.Equal(h.LevelWaitsFor, awaited) {
-					t.Fatalf("%s: %s has level %d, waiting for %v, want %d and %v", when, n.ID(), h.FeatureLevel, h.LevelWaitsFor, level, awaited)
+					t.Fatalf("%s: %s has level %d, waiting for %v, want %d and %v",
+						when, n.ID(), h.FeatureLevel, h.LevelWaitsFor, level, awaited)
 				}
 			}
 		}

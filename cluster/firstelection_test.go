@@ -12,7 +12,8 @@ import (
 func TestL1_NodesThatAllStartWaitForNoLeader(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
-		c := clustertest.Start(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.HeartbeatTimeout = 2 * clustertest.Patience }})
+		c := clustertest.Start(t, 3,
+			clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.HeartbeatTimeout = 2 * clustertest.Patience }})
 		leader := c.WaitLeader()
 		waitOrigins(c)
 		mustPut(t, leader, "a", "before")

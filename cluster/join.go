@@ -24,7 +24,8 @@ const (
 	changeLimit     = 10 * time.Second // for a change of membership
 )
 
-var errRemoved = errors.New("this node was removed from the cluster, and its data is kept: to let it join again, start it with an empty storage.path and a join token")
+var errRemoved = errors.New("this node was removed from the cluster, and its data is kept: " +
+	"to let it join again, start it with an empty storage.path and a join token")
 
 // joinRequest is a node's request to become a member under its address, or to update its address. It is repeated until the state
 // contains the node with that address.

@@ -19,8 +19,8 @@ func TestT16_WhatANodeIsToldOf(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
 		var ahead atomic.Int64
-		n, err := cluster.Open(cluster.Config{NodeID: "n4", PeerBind: "127.0.0.1:0", Network: lonelyHost(), State: fsm.New(), Log: clustertest.Logger(t),
-			Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }})
+		n, err := cluster.Open(cluster.Config{NodeID: "n4", PeerBind: "127.0.0.1:0", Network: lonelyHost(),
+			State: fsm.New(), Log: clustertest.Logger(t), Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -265,7 +265,8 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 		mate := k.others(leader)[0]
 		k.readOnly(mate.ID(), true)
 		ring, err := leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Install, text)
-		if err != nil || len(ring.Warnings) != 1 || !strings.HasPrefix(ring.Warnings[0], mate.ID()+" ") || !strings.Contains(ring.Warnings[0], "keys of "+mate.ID()+": read-only file system") {
+		if err != nil || len(ring.Warnings) != 1 || !strings.HasPrefix(ring.Warnings[0], mate.ID()+" ") ||
+			!strings.Contains(ring.Warnings[0], "keys of "+mate.ID()+": read-only file system") {
 			t.Errorf("install where %s cannot write: %q, %v, want one warning of it", mate.ID(), ring.Warnings, err)
 		}
 		if got, want := counted(ring), old+" 3/3, "+fresh+" 3/0"; got != want {
@@ -335,7 +336,8 @@ func TestT8_KeyringIsTheLeaders(t *testing.T) {
 		if err := mate.AskKeyring(within(t, 5*time.Second), ids[1], leader.ID(), key); code(err) != lease.Invalid {
 			t.Errorf("another in the leader's name: got %v, want %v", err, lease.Invalid)
 		}
-		if err := mate.AskKeyring(within(t, 5*time.Second), ids[1], mate.ID(), key); code(err) != lease.Unavailable || !strings.Contains(err.Error(), "only the leader can change") {
+		err := mate.AskKeyring(within(t, 5*time.Second), ids[1], mate.ID(), key)
+		if code(err) != lease.Unavailable || !strings.Contains(err.Error(), "only the leader can change") {
 			t.Errorf("another in its own name: got %v, want %v", err, lease.Unavailable)
 		}
 		if _, err := leader.ChangeGossipKeyring(within(t, 5*time.Second), gossip.Remove, "0a1b2c3d"); code(err) != lease.Conflict {

@@ -30,7 +30,8 @@ type datedReport struct {
 
 // add records a report that arrived at now.
 func (l *lastReports) add(r memberReport, now time.Time) {
-	l.merge(map[string]lastReport{r.ID: {Term: r.Term, Applied: r.Applied, LastIndex: r.LastIndex, Version: r.Version, Memory: r.Memory}}, now)
+	last := lastReport{Term: r.Term, Applied: r.Applied, LastIndex: r.LastIndex, Version: r.Version, Memory: r.Memory}
+	l.merge(map[string]lastReport{r.ID: last}, now)
 }
 
 // merge records reports that another node has sent. Those that are older than the known ones have no effect.

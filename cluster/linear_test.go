@@ -281,12 +281,15 @@ func TestTheCheckerFindsPlantedFaults(t *testing.T) {
 		want bool
 	}{
 		{"in order", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, renew, gen(1)), op(4, 5, lookup, seen(1))}, true},
-		{"an unknown revoke that happened", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 99, revoke, leaseOutput{unknown: true}), op(4, 5, lookup, leaseOutput{})}, true},
-		{"an unknown revoke that did not", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 99, revoke, leaseOutput{unknown: true}), op(4, 5, lookup, seen(0))}, true},
+		{"an unknown revoke that happened", []porcupine.Operation{op(0, 1, issue, gen(0)),
+			op(2, 99, revoke, leaseOutput{unknown: true}), op(4, 5, lookup, leaseOutput{})}, true},
+		{"an unknown revoke that did not",
+			[]porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 99, revoke, leaseOutput{unknown: true}), op(4, 5, lookup, seen(0))}, true},
 		{"a stale read", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, renew, gen(1)), op(4, 5, lookup, seen(0))}, false},
 		{"a lost renewal", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, renew, gen(1)), op(4, 5, renew, gen(1))}, false},
 		{"a lost lease", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, lookup, leaseOutput{})}, false},
-		{"a renewal after a revocation", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, revoke, leaseOutput{}), op(4, 5, renew, gen(1))}, false},
+		{"a renewal after a revocation",
+			[]porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, revoke, leaseOutput{}), op(4, 5, renew, gen(1))}, false},
 		{"two live leases of one ID", []porcupine.Operation{op(0, 1, issue, gen(0)), op(2, 3, issue, gen(0))}, false},
 	}
 	for _, tt := range tests {

@@ -166,8 +166,8 @@ func (g *gossipers) start(i, expect int) *cluster.Node {
 	host := g.network.Host(id)
 	cfg := cluster.Config{
 		NodeID: id, ClusterName: g.t.Name(), PeerBind: "127.0.0.1:0", Network: host, GossipNetwork: clustertest.Gossip(host),
-		GossipBind: g.seeds[i], GossipKeys: [][]byte{g.key}, RetryJoin: g.seeds, BootstrapExpect: expect, Dialer: dialtest.Simulated(g.network, id),
-		APIAddr: "http://" + id + ".test", Version: "test",
+		GossipBind: g.seeds[i], GossipKeys: [][]byte{g.key}, RetryJoin: g.seeds,
+		BootstrapExpect: expect, Dialer: dialtest.Simulated(g.network, id), APIAddr: "http://" + id + ".test", Version: "test",
 		Stabilization:     300 * time.Millisecond,
 		ReconcileInterval: time.Second, PeerKeys: clustertest.PeerKeys,
 		Now: time.Now, Log: clustertest.Logger(g.t), State: fsm.New(),
@@ -313,7 +313,8 @@ func TestASecondNodeWithOneIDIsRefused(t *testing.T) {
 func TestDataOfANodeThatHasJustJoinedIsRefused(t *testing.T) {
 	t.Parallel()
 	clustertest.Bubble(t, func(t *testing.T) {
-		c := clustertest.Start(t, 1, clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) { cfg.ReconcileInterval = time.Minute }})
+		c := clustertest.Start(t, 1,
+			clustertest.Options{Disk: true, Configure: func(cfg *cluster.Config) { cfg.ReconcileInterval = time.Minute }})
 		c.WaitLeader()
 		added := c.Join()
 		c.Wait("the new member to get entries", func() bool { return added.AppliedIndex() > 0 })
@@ -342,7 +343,8 @@ func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 		c.Stop("n1")
 		open := func() (*cluster.Node, error) {
 			return cluster.Open(cluster.Config{
-				NodeID: "renamed", PeerBind: "127.0.0.1:0", Network: lonelyHost(), DataDir: dir, BootstrapExpect: 1, FeatureLevel: feature.Current,
+				NodeID: "renamed", PeerBind: "127.0.0.1:0", Network: lonelyHost(),
+				DataDir: dir, BootstrapExpect: 1, FeatureLevel: feature.Current,
 				APIAddr: "http://renamed.test", Version: "test", Now: time.Now, Log: clustertest.Logger(t), State: fsm.New(),
 			})
 		}

@@ -127,8 +127,10 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 		keys = s.sealKeys()
 	}
 	report := memberReport{
-		ID: s.self, PeerAddr: s.peerAddr, Version: s.record.Version, Term: s.raft.CurrentTerm(), Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(),
-		Contact: last, Wall: s.wall().UnixNano(), SealKeys: keys, Cleared: s.cleared.Load(), Disk: s.disks.report(), Seen: s.disks.seen.all(), State: s.hashes.own.Load(),
+		ID: s.self, PeerAddr: s.peerAddr, Version: s.record.Version, Term: s.raft.CurrentTerm(),
+		Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(),
+		Contact: last, Wall: s.wall().UnixNano(), SealKeys: keys, Cleared: s.cleared.Load(),
+		Disk: s.disks.report(), Seen: s.disks.seen.all(), State: s.hashes.own.Load(),
 	}
 	report.APIAddr, report.FeatureLevel = s.record.APIAddr, s.record.FeatureLevel
 	report.HoldsLevel, report.OtherSide = s.holdsLevel, s.split.met()
@@ -180,7 +182,9 @@ func (s *memberStatus) view(ctx context.Context) []Member {
 // askOne asks one member.
 func (s *memberStatus) askOne(ctx context.Context, server raft.Server) Member {
 	record := recordOf(s.state, string(server.ID))
-	m := Member{ID: string(server.ID), PeerAddr: string(server.Address), APIAddr: record.APIAddr, Version: record.Version, Role: RoleNonVoter}
+	m := Member{
+		ID: string(server.ID), PeerAddr: string(server.Address), APIAddr: record.APIAddr, Version: record.Version, Role: RoleNonVoter,
+	}
 	m.StateDiffers = s.hashes.found()[m.ID]
 	self := m.ID == s.self
 	switch {
@@ -248,8 +252,11 @@ func (s *memberStatus) recall(m *Member) {
 // lastOf returns what the members last said, and what this node has to say now.
 func (s *memberStatus) lastOf(servers []raft.Server) map[string]lastReport {
 	now := s.now()
-	s.last.add(memberReport{ID: s.self, Version: s.record.Version, Term: s.raft.CurrentTerm(), Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(),
-		Memory: s.memory()}, now)
+	own := memberReport{
+		ID: s.self, Version: s.record.Version,
+		Term: s.raft.CurrentTerm(), Applied: s.state.Applied(), LastIndex: s.raft.LastIndex(), Memory: s.memory(),
+	}
+	s.last.add(own, now)
 	present := make(map[string]bool, len(servers))
 	for _, server := range servers {
 		present[string(server.ID)] = true

@@ -51,7 +51,8 @@ func TestLeaderRefusesForTheSmallestVoter(t *testing.T) {
 			})
 		}
 		await(96, false, false)
-		if got := c.Node(id).Health(); !slices.ContainsFunc(got.Problems, func(p health.Problem) bool { return p.Kind == health.MemoryLow }) {
+		got := c.Node(id).Health()
+		if !slices.ContainsFunc(got.Problems, func(p health.Problem) bool { return p.Kind == health.MemoryLow }) {
 			t.Errorf("got %+v, want low memory among the problems", got)
 		}
 		await(83, false, true) // it was full, and is not yet far enough below

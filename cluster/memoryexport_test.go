@@ -19,7 +19,9 @@ func RestoreWithMemory(state, sent *fsm.State, m Memory) (meanwhile uint64, err 
 	if err := sent.Snapshot().Write(&snapshot); err != nil {
 		return 0, err
 	}
-	a := &adapter{state: state, clock: newLogClock(time.Now), awake: time.Now, understood: feature.Current, memory: func() Memory { return m }}
+	a := &adapter{
+		state: state, clock: newLogClock(time.Now), awake: time.Now, understood: feature.Current, memory: func() Memory { return m },
+	}
 	err = a.Restore(io.NopCloser(readerFunc(func(p []byte) (int, error) {
 		meanwhile = state.Applied()
 		return snapshot.Read(p)

@@ -58,7 +58,8 @@ func (n *Node) CheckMemory(bytes uint64) error {
 	defer n.guard.mu.Unlock()
 	for _, v := range n.guard.voters {
 		if m := n.guard.estimate(v); (Memory{Used: m.Used + bytes, Limit: m.Limit}).reaches(reserveShare) {
-			return lease.Errorf(lease.TooLarge, "node %q has too little memory: it uses %s, and this needs about %d MiB more: raise its limit",
+			return lease.Errorf(lease.TooLarge,
+				"node %q has too little memory: it uses %s, and this needs about %d MiB more: raise its limit",
 				v.server.ID, m, bytes>>20).WithCode(lease.CodeMemoryLow)
 		}
 	}
@@ -199,6 +200,7 @@ func (g *memoryGuard) record(v *voterMemory, report memberReport, answered bool)
 	v.full = answered && (v.reported.reaches(refuseShare) || v.full && v.reported.reaches(resumeShare))
 	if id, m := g.firstAt(refuseShare); id != "" && (g.warned.IsZero() || g.now().Sub(g.warned) >= memoryReminder) {
 		g.warned = g.now()
-		g.log.Error("new leases, tokens and data are refused because a voter is low on memory: "+memoryAdvice, "id", id, "memory", m.String())
+		g.log.Error("new leases, tokens and data are refused because a voter is low on memory: "+memoryAdvice,
+			"id", id, "memory", m.String())
 	}
 }

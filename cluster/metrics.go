@@ -21,28 +21,40 @@ var (
 
 // Metrics of this node and, on the leader, of the other members.
 var (
-	descLeads        = prometheus.NewDesc("leasehold_is_leader", "1 on the node that leads and serves as the leader, else 0.", nil, nil)
-	descHasLeader    = prometheus.NewDesc("leasehold_has_leader", "1 if this node knows of a leader, else 0.", nil, nil)
-	descTerm         = prometheus.NewDesc("leasehold_raft_term", "This node's raft term.", nil, nil)
-	descApplied      = prometheus.NewDesc("leasehold_raft_applied_index", "Raft index of the last entry that this node has applied.", nil, nil)
-	descCommitted    = prometheus.NewDesc("leasehold_raft_commit_index", "Last raft index that this node knows to be committed.", nil, nil)
-	descLast         = prometheus.NewDesc("leasehold_raft_last_index", "Last raft index in this node's log.", nil, nil)
-	descContact      = prometheus.NewDesc("leasehold_leader_contact_seconds", "Time since this node heard from the leader; 0 on the leader, -1 before the first time.", nil, nil)
-	descAge          = prometheus.NewDesc("leasehold_state_age_seconds", "Time since this node's state was last known to be current; -1 until it has caught up.", nil, nil)
+	descLeads     = prometheus.NewDesc("leasehold_is_leader", "1 on the node that leads and serves as the leader, else 0.", nil, nil)
+	descHasLeader = prometheus.NewDesc("leasehold_has_leader", "1 if this node knows of a leader, else 0.", nil, nil)
+	descTerm      = prometheus.NewDesc("leasehold_raft_term", "This node's raft term.", nil, nil)
+	descApplied   = prometheus.NewDesc("leasehold_raft_applied_index",
+		"Raft index of the last entry that this node has applied.", nil, nil)
+	descCommitted = prometheus.NewDesc("leasehold_raft_commit_index", "Last raft index that this node knows to be committed.", nil, nil)
+	descLast      = prometheus.NewDesc("leasehold_raft_last_index", "Last raft index in this node's log.", nil, nil)
+	descContact   = prometheus.NewDesc("leasehold_leader_contact_seconds",
+		"Time since this node heard from the leader; 0 on the leader, -1 before the first time.", nil, nil)
+	descAge = prometheus.NewDesc("leasehold_state_age_seconds",
+		"Time since this node's state was last known to be current; -1 until it has caught up.", nil, nil)
 	descSilenceLimit = prometheus.NewDesc("leasehold_leader_patience_seconds", "How long the leader may be silent before this "+
 		"node starts an election.", nil, nil)
-	descLogTime  = prometheus.NewDesc("leasehold_log_time_seconds", "Log time, which decides when leases end, in seconds since 1970.", nil, nil)
-	descOffset   = prometheus.NewDesc("leasehold_log_time_offset_seconds", "Log time minus this node's wall clock; 0 before log time is known.", nil, nil)
-	descConfirm  = prometheus.NewDesc("leasehold_log_time_unconfirmed_seconds", "Time that an operator can confirm and add to log time, as the leader reports: see \"leasehold operator clock\".", nil, nil)
+	descLogTime = prometheus.NewDesc("leasehold_log_time_seconds",
+		"Log time, which decides when leases end, in seconds since 1970.", nil, nil)
+	descOffset = prometheus.NewDesc("leasehold_log_time_offset_seconds",
+		"Log time minus this node's wall clock; 0 before log time is known.", nil, nil)
+	descConfirm = prometheus.NewDesc("leasehold_log_time_unconfirmed_seconds",
+		"Time that an operator can confirm and add to log time, as the leader reports: see \"leasehold operator clock\".", nil, nil)
 	descQueue    = prometheus.NewDesc("leasehold_proposal_queue", "Commands that are waiting to be written to the log.", nil, nil)
 	descDiskFull = prometheus.NewDesc("leasehold_disk_full", "1 while this node takes no writes because its disk is full.", nil, nil)
-	descProblem  = prometheus.NewDesc("leasehold_problem", "1 while this node has a problem of this kind, else 0: see \"leasehold status\".", []string{"kind"}, nil)
-	descGossip   = prometheus.NewDesc("leasehold_gossip_members", "Nodes that gossip knows to be alive, including this one; "+
+	descProblem  = prometheus.NewDesc("leasehold_problem",
+		"1 while this node has a problem of this kind, else 0: see \"leasehold status\".", []string{"kind"}, nil)
+	descGossip = prometheus.NewDesc("leasehold_gossip_members", "Nodes that gossip knows to be alive, including this one; "+
 		"0 without gossip.", nil, nil)
-	descTolerance = prometheus.NewDesc("leasehold_failure_tolerance", "Voters that may fail before a majority is lost, as the leader sees it; 0 elsewhere.", nil, nil)
-	descPeerLag   = prometheus.NewDesc("leasehold_peer_lag_entries", "Entries of the leader's log that a member does not have, as the leader reports, also for itself.", []string{"peer"}, nil)
-	descDiffers   = prometheus.NewDesc("leasehold_peer_state_differs", "1 if a member's state differed from that of the others when they were last compared, as the leader reports.", []string{"peer"}, nil)
-	descPeerWell  = prometheus.NewDesc("leasehold_peer_healthy", "1 if the leader finds a member healthy, else 0, as the leader reports.", []string{"peer"}, nil)
+	descTolerance = prometheus.NewDesc("leasehold_failure_tolerance",
+		"Voters that may fail before a majority is lost, as the leader sees it; 0 elsewhere.", nil, nil)
+	descPeerLag = prometheus.NewDesc("leasehold_peer_lag_entries",
+		"Entries of the leader's log that a member does not have, as the leader reports, also for itself.", []string{"peer"}, nil)
+	descDiffers = prometheus.NewDesc("leasehold_peer_state_differs",
+		"1 if a member's state differed from that of the others when they were last compared, as the leader reports.",
+		[]string{"peer"}, nil)
+	descPeerWell = prometheus.NewDesc("leasehold_peer_healthy",
+		"1 if the leader finds a member healthy, else 0, as the leader reports.", []string{"peer"}, nil)
 )
 
 // register adds the metrics of the node to the registry.
@@ -71,7 +83,8 @@ type nodeMetrics struct{ *Node }
 func (n nodeMetrics) Describe(c chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descLeads, descHasLeader, descTerm, descApplied, descCommitted, descLast, descContact,
 		descSilenceLimit, descAge,
-		descLogTime, descOffset, descConfirm, descQueue, descDiskFull, descProblem, descGossip, descTolerance, descPeerLag, descDiffers, descPeerWell} {
+		descLogTime, descOffset, descConfirm, descQueue, descDiskFull, descProblem,
+		descGossip, descTolerance, descPeerLag, descDiffers, descPeerWell} {
 		c <- d
 	}
 }

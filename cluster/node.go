@@ -328,8 +328,8 @@ func (n *Node) openGossip() error {
 	}
 	var err error
 	n.gossip, err = gossip.Open(gossip.Config{
-		NodeID: n.cfg.NodeID, ClusterName: n.cfg.ClusterName, Bind: n.cfg.GossipBind, Advertise: n.cfg.GossipAdvertise, PeerAddr: n.peerAddr,
-		Keys: n.cfg.GossipKeys, SaveKeys: n.cfg.SaveGossipKeys, Self: n.gossiped, Log: n.cfg.Log,
+		NodeID: n.cfg.NodeID, ClusterName: n.cfg.ClusterName, Bind: n.cfg.GossipBind, Advertise: n.cfg.GossipAdvertise,
+		PeerAddr: n.peerAddr, Keys: n.cfg.GossipKeys, SaveKeys: n.cfg.SaveGossipKeys, Self: n.gossiped, Log: n.cfg.Log,
 		Dialer: n.cfg.Dialer, Network: n.cfg.GossipNetwork,
 	})
 	if err != nil {

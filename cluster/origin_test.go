@@ -75,8 +75,8 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 			c.Network.Cut("alone", other)
 			c.Network.Cut(other, "alone")
 		}
-		alone, err := cluster.Open(cluster.Config{NodeID: id, PeerBind: c.Addr(id), DataDir: dir, BootstrapExpect: 1, FeatureLevel: feature.Current,
-			Network: c.Network.Host("alone"), Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
+		alone, err := cluster.Open(cluster.Config{NodeID: id, PeerBind: c.Addr(id), DataDir: dir, BootstrapExpect: 1,
+			FeatureLevel: feature.Current, Network: c.Network.Host("alone"), Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -132,7 +132,9 @@ func (n *Node) makeLeading(clockBefore *disk.ClockReading) {
 
 // ownRecord returns this node's record as it should be in the state.
 func (n *Node) ownRecord() fsm.Node {
-	return fsm.Node{ID: n.cfg.NodeID, PeerAddr: n.peerAddr, APIAddr: n.cfg.APIAddr, Version: n.cfg.Version, FeatureLevel: n.cfg.FeatureLevel}
+	return fsm.Node{
+		ID: n.cfg.NodeID, PeerAddr: n.peerAddr, APIAddr: n.cfg.APIAddr, Version: n.cfg.Version, FeatureLevel: n.cfg.FeatureLevel,
+	}
 }
 
 func (n *Node) featureLevel() uint32 { return featureLevelOf(n.cfg.State) }

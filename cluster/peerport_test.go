@@ -97,7 +97,10 @@ func TestPeerPortCutsStrangers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Start(t, 1, clustertest.Options{})
 		leader := c.WaitLeader()
-		for _, words := range []string{"GET / HTTP/1.1\r\n\r\n", "\x00", "C\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff", "C\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00"} {
+		for _, words := range []string{
+			"GET / HTTP/1.1\r\n\r\n", "\x00", "C\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff",
+			"C\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00",
+		} {
 			conn, err := dialPeerPort(t, c, leader)
 			if err != nil {
 				t.Fatal(err)

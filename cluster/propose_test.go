@@ -359,7 +359,8 @@ func TestT30_NoCommandAboveTheLevel(t *testing.T) {
 		newer := &command.SetAutopilot{}
 		level.Store(fsm.LevelOf(newer) - 1)
 		_, err := p.propose(ctx, newer)
-		if e, ok := errors.AsType[*lease.Error](err); !ok || e.Code != lease.Unavailable || !strings.Contains(e.Message, "upgrade them all") {
+		e, ok := errors.AsType[*lease.Error](err)
+		if !ok || e.Code != lease.Unavailable || !strings.Contains(e.Message, "upgrade them all") {
 			t.Errorf("got %v, want Unavailable and what to do", err)
 		}
 		if len(log.entries) > 0 {

@@ -47,7 +47,8 @@ func (n *Node) recoverPeers(rc *raft.Config) (recovered bool, err error) {
 		in = in || string(s.ID) == n.cfg.NodeID && s.Suffrage == raft.Voter
 	}
 	if !in {
-		return false, fmt.Errorf("%s does not name this node, %q, as a voter: a node that is not to be a member must not be started", path, n.cfg.NodeID)
+		return false, fmt.Errorf("%s does not name this node, %q, as a voter: a node that is not to be a member must not be started",
+			path, n.cfg.NodeID)
 	}
 	n.log.Warn("recovering the cluster: this node's log counts as committed", "file", path, "servers", configuration.Servers)
 	var broken error

@@ -113,8 +113,8 @@ func TestPeersRecoveryRefusesWhatItCannotUse(t *testing.T) {
 			fmt.Sprintf(`[{"id":%q,"address":"127.0.0.1:1","non_voter":true}]`, id): "cannot be used",
 		} {
 			file := writePeers(t, dirs[id], text)
-			_, err := cluster.Open(cluster.Config{NodeID: id, DataDir: dirs[id], PeerBind: "127.0.0.1:0", Network: lonelyHost(), Now: time.Now,
-				Log: clustertest.Logger(t), State: fsm.New()})
+			_, err := cluster.Open(cluster.Config{NodeID: id, DataDir: dirs[id],
+				PeerBind: "127.0.0.1:0", Network: lonelyHost(), Now: time.Now, Log: clustertest.Logger(t), State: fsm.New()})
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %q", text, err, want)
 			}

@@ -43,7 +43,8 @@ func TestNoRemovalTakesTheMajorityAway(t *testing.T) {
 			t.Fatalf("the removal of one of two healthy voters: %v", err)
 		}
 		mustPut(t, leader, "p", "served alone")
-		if err := leader.RemovePeer(within(t, 5*time.Second), leader.ID()); code(err) != lease.Conflict || !strings.Contains(err.Error(), "last voter") {
+		if err := leader.RemovePeer(within(t, 5*time.Second), leader.ID()); code(err) != lease.Conflict ||
+			!strings.Contains(err.Error(), "last voter") {
 			t.Errorf("removal of the last voter: got %v, want a refusal that says so", err)
 		}
 		mustPut(t, leader, "p", "served still")

@@ -32,7 +32,9 @@ type authority struct {
 
 func newAuthority(t testing.TB) authority {
 	t.Helper()
-	a, err := cert.NewAuthority(cert.AuthorityRequest{Cluster: clusterName, Lifetime: 240 * time.Hour, Now: time.Now().Add(-72 * time.Hour)})
+	a, err := cert.NewAuthority(cert.AuthorityRequest{
+		Cluster: clusterName, Lifetime: 240 * time.Hour, Now: time.Now().Add(-72 * time.Hour),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -255,7 +257,8 @@ func TestT7_StrangersAreRefused(t *testing.T) {
 			{"another cluster", "names no node of cluster blue", s.issue(cert.Request{Node: "n2", Cluster: "red"})},
 			{"a client of the API", "names no node of cluster blue", s.issue(cert.Request{Client: "ann"})},
 			{"ended", "has expired or is not yet valid", s.issue(cert.Request{Node: "n2", Now: past, Lifetime: time.Hour})},
-			{"not begun", "has expired or is not yet valid", s.issue(cert.Request{Node: "n2", Now: time.Now().Add(3 * time.Hour), Lifetime: time.Hour})},
+			{"not begun", "has expired or is not yet valid",
+				s.issue(cert.Request{Node: "n2", Now: time.Now().Add(3 * time.Hour), Lifetime: time.Hour})},
 		}
 		for _, tt := range tests {
 			for range 2 {
@@ -320,7 +323,8 @@ func TestT7_TheAnsweringNodeMustBeTheOneThatWasMeant(t *testing.T) {
 		leader := s.WaitLeader()
 		mustPut(t, leader, "p", "meanwhile")
 		index := leader.AppliedIndex()
-		if _, err := leader.DialPeer(within(t, 2*time.Second), "n2"); err == nil || !strings.Contains(err.Error(), "belongs to node n3, not to n2") {
+		_, err := leader.DialPeer(within(t, 2*time.Second), "n2")
+		if err == nil || !strings.Contains(err.Error(), "belongs to node n3, not to n2") {
 			t.Errorf("dial n2: got %v, want the other certificate to be named", err)
 		}
 		if n2.AppliedIndex() >= index {

@@ -191,7 +191,8 @@ func (c *stateCheck) judge(ctx context.Context, servers []raft.Server, states ma
 	}
 	if right == nil {
 		if differ {
-			c.log.Error("the states of the members differ, and no majority has the same: it cannot be determined which is right", "states", states)
+			c.log.Error("the states of the members differ, and no majority has the same: it cannot be determined which is right",
+				"states", states)
 			for id := range states {
 				c.record(id, true)
 			}

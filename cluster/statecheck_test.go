@@ -45,7 +45,8 @@ func TestS18_AStateThatDiffersIsFound(t *testing.T) {
 					}
 				}})
 				mustPut(t, c.WaitLeader(), "p", "text")
-				for end := time.Now().Add(clustertest.Patience); c.Fatal("n3") == nil && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+				for end := time.Now().Add(clustertest.Patience); c.Fatal("n3") == nil &&
+					time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 					if l := c.Leader(); l != nil && leads != (l.ID() == "n3") {
 						_ = l.StepDown(within(t, time.Second))
 					}

@@ -274,7 +274,8 @@ func TestWhatIsKeptIsBounded(t *testing.T) {
 			t.Fatal("got denied, want allowed")
 		}
 	}
-	if n := len(r.acls.lists) + len(r.acls.sets.current) + len(r.acls.sets.previous) + len(r.acls.parsed.current) + len(r.acls.parsed.previous); n > 80 {
+	if n := len(r.acls.lists) + len(r.acls.sets.current) + len(r.acls.sets.previous) +
+		len(r.acls.parsed.current) + len(r.acls.parsed.previous); n > 80 {
 		t.Errorf("%d lists, sets and policies are kept, want a few dozen", n)
 	}
 }
@@ -311,7 +312,9 @@ func BenchmarkAuthorize(b *testing.B) {
 	r := newACLRig(b)
 	carried := []int{1, 10, 1000}
 	for i, token := range r.thousandPolicies(carried...) {
-		for name, path := range map[string]string{"exact": "db-0/creds/role-25", "prefix": "kv-0/app-60/x/y", "plus": "kv-0/x/service-90/y"} {
+		for name, path := range map[string]string{
+			"exact": "db-0/creds/role-25", "prefix": "kv-0/app-60/x/y", "plus": "kv-0/x/service-90/y",
+		} {
 			b.Run(fmt.Sprintf("%d of 1000 policies/%s", carried[i], name), func(b *testing.B) {
 				row := &route{path: "<mount>"}
 				r.acls.get(token) // the first request after a change compiles: see BenchmarkCompile

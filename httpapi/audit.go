@@ -91,8 +91,8 @@ func (a *auditor) recordResponse(c *call, resp *response, status int, body []byt
 		return err
 	}
 	c.responseRecorded = true
-	out := &audit.Response{Status: status, LeaseID: resp.leaseID, Warnings: resp.warnings, List: c.op == opList || c.op == opScan, Data: resp.encoded,
-		Auth: auditAuth(resp.auth), Wrap: auditWrap(resp.wrap)}
+	out := &audit.Response{Status: status, LeaseID: resp.leaseID, Warnings: resp.warnings,
+		List: c.op == opList || c.op == opScan, Data: resp.encoded, Auth: auditAuth(resp.auth), Wrap: auditWrap(resp.wrap)}
 	switch {
 	case resp.payload != nil:
 		auditRaw(out, body)

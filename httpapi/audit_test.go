@@ -80,14 +80,20 @@ func TestT13_EveryCallIsAudited(t *testing.T) {
 			status                    int
 		}{
 			{"POST", "sys/leases/renew", "", `{"lease_id":"x"}`, 403}, {"POST", "sys/leases/renew", "CANARY-bad", `{"lease_id":"x"}`, 403},
-			{"GET", "sys/mounts", token, "", 403}, {"GET", "sys/nothing", lessortest.RootToken, "", 404}, {"DELETE", "sys/mounts", lessortest.RootToken, "", 405},
-			{"POST", "locks/a", token, `{"password":"CANARY-cut`, 400}, {"POST", "locks/a/", token, "", 400}, {"GET", "locks//a", token, "", 307},
-			{"GET", "sys/leases/lookup?list=maybe", token, "", 400}, {"POST", "sys/leases/lookup", lessortest.RootToken, `{"lease_id":"` + id + `"}`, 200},
-			{"LIST", "sys/leases/lookup/locks", lessortest.RootToken, "", 200}, {"POST", "locks/x", token, `{"data":{"secret":"CANARY-kv","pin":987654321}}`, 200},
+			{"GET", "sys/mounts", token, "", 403}, {"GET", "sys/nothing", lessortest.RootToken, "", 404},
+			{"DELETE", "sys/mounts", lessortest.RootToken, "", 405},
+			{"POST", "locks/a", token, `{"password":"CANARY-cut`, 400},
+			{"POST", "locks/a/", token, "", 400}, {"GET", "locks//a", token, "", 307},
+			{"GET", "sys/leases/lookup?list=maybe", token, "", 400},
+			{"POST", "sys/leases/lookup", lessortest.RootToken, `{"lease_id":"` + id + `"}`, 200},
+			{"LIST", "sys/leases/lookup/locks", lessortest.RootToken, "", 200},
+			{"POST", "locks/x", token, `{"data":{"secret":"CANARY-kv","pin":987654321}}`, 200},
 			{"POST", "auth/token/create", lessortest.RootToken, `{"policies":["mine"]}`, 200},
-			{"POST", "auth/token/lookup", lessortest.RootToken, `{"token":"` + token + `"}`, 200}, {"GET", "team/sys/mounts", lessortest.RootToken, "", 200},
+			{"POST", "auth/token/lookup", lessortest.RootToken, `{"token":"` + token + `"}`, 200},
+			{"GET", "team/sys/mounts", lessortest.RootToken, "", 200},
 			{"POST", "sys/audit-hash/file", lessortest.RootToken, `{"input":"CANARY-data"}`, 200}, {"PUT", "sys/init", "", "", 400},
-			{"POST", "sys/wrapping/unwrap", "", `{"token":"CANARY-wrap"}`, 403}, {"PUT", "sys/leases/revoke", lessortest.RootToken, `{"lease_id":"` + id + `"}`, 202},
+			{"POST", "sys/wrapping/unwrap", "", `{"token":"CANARY-wrap"}`, 403},
+			{"PUT", "sys/leases/revoke", lessortest.RootToken, `{"lease_id":"` + id + `"}`, 202},
 			{"GET", "sys/storage/raft/snapshot", lessortest.RootToken, "", 200},
 		} {
 			before, _ := auditLines(t, file)
@@ -100,7 +106,8 @@ func TestT13_EveryCallIsAudited(t *testing.T) {
 			}
 			path, _, _ := strings.Cut(strings.TrimPrefix(c.path, "team/"), "?")
 			for _, l := range lines {
-				if l.Request.ID == "" || l.Request.ID != lines[0].Request.ID || strings.Trim(l.Request.Path, "/") != strings.Trim(path, "/") ||
+				if l.Request.ID == "" || l.Request.ID != lines[0].Request.ID ||
+					strings.Trim(l.Request.Path, "/") != strings.Trim(path, "/") ||
 					l.Request.Remote_Address != "192.0.2.1" || l.Leasehold.Node != "n1" || l.Leasehold.Via != "n1" {
 					t.Errorf("%s: %+v", what, l)
 				}
@@ -270,10 +277,12 @@ func TestAuditPaths(t *testing.T) {
 		want(t, "LIST of none", r.root("LIST", "sys/audit", ""), 404)
 		for _, c := range []struct{ path, body, want string }{
 			{"file", `{"type":"nope"}`, `unknown backend type: "nope"`}, {"file", `{}`, `unknown backend type: ""`},
-			{"file", `{"type":"file"}`, `"file_path" is required`}, {"file", `{"type":"file","options":{"file_path":"/none/a"}}`, `unable to open "/none/a"`},
+			{"file", `{"type":"file"}`, `"file_path" is required`},
+			{"file", `{"type":"file","options":{"file_path":"/none/a"}}`, `unable to open "/none/a"`},
 			{"fi le", `{"type":"file",` + options + `}`, "invalid audit path"},
 		} {
-			if a := r.root("PUT", "sys/audit/"+strings.ReplaceAll(c.path, " ", "%20"), c.body); a.status != 400 || !strings.Contains(fmt.Sprint(a.errors()), c.want) {
+			a := r.root("PUT", "sys/audit/"+strings.ReplaceAll(c.path, " ", "%20"), c.body)
+			if a.status != 400 || !strings.Contains(fmt.Sprint(a.errors()), c.want) {
 				t.Errorf("%s: got %d %s, want %q", c.body, a.status, a.text, c.want)
 			}
 		}
@@ -282,7 +291,8 @@ func TestAuditPaths(t *testing.T) {
 		want(t, "below", r.root("POST", "sys/audit/file/x", `{"type":"file",`+options+`}`), 400, "path already in use")
 		a := r.root("GET", "sys/audit", "")
 		got, _ := json.Marshal(a.data()["file/"])
-		shown := `{"description":"all of it","local":true,"options":{"file_path":"` + file + `","mode":"0640"},"path":"file/","type":"file"}`
+		shown := `{"description":"all of it","local":true,"options":{"file_path":"` +
+			file + `","mode":"0640"},"path":"file/","type":"file"}`
 		if string(got) != shown || a.body["file/"] == nil {
 			t.Errorf("got %s, want %s, at the top too", a.text, shown)
 		}

@@ -24,14 +24,17 @@ type auditHandlers struct {
 
 func (h *auditHandlers) routes() []route {
 	return []route{
-		{path: "sys/audit", operation: read, access: sudo, input: field.Paging, output: auditDevices{}, form: apidoc.AtTop, serve: h.listAudit, help: "Lists the audit devices."},
-		{path: "sys/audit", operation: list, access: sudo, input: field.Paging, output: client.KeyList{}, serve: h.listAudit, help: "Lists the audit devices."},
-		{path: "sys/audit/{path}", operation: write, where: onLeader, access: sudo, input: newDeviceFields, body: client.AuditInput{}, serve: h.enableAudit,
-			help: "Enables an audit device on all nodes: type, description, options, local."},
-		{path: "sys/audit/{path}", operation: remove, where: onLeader, access: sudo, input: field.NewTable(devicePath), serve: h.disableAudit, help: "Disables an audit device."},
+		{path: "sys/audit", operation: read, access: sudo, input: field.Paging, output: auditDevices{},
+			form: apidoc.AtTop, serve: h.listAudit, help: "Lists the audit devices."},
+		{path: "sys/audit", operation: list, access: sudo, input: field.Paging, output: client.KeyList{},
+			serve: h.listAudit, help: "Lists the audit devices."},
+		{path: "sys/audit/{path}", operation: write, where: onLeader, access: sudo, input: newDeviceFields, body: client.AuditInput{},
+			serve: h.enableAudit, help: "Enables an audit device on all nodes: type, description, options, local."},
+		{path: "sys/audit/{path}", operation: remove, where: onLeader, access: sudo, input: field.NewTable(devicePath),
+			serve: h.disableAudit, help: "Disables an audit device."},
 		{path: "sys/audit-hash/{path}", operation: write,
-			input: field.NewTable(devicePath, textField("input", "The value to hash.")).Named("AuditHash"), output: client.AuditHash{}, form: apidoc.AtTop, serve: h.auditHash,
-			help: "Returns the hash of a value in the records of an audit device: input."},
+			input: field.NewTable(devicePath, textField("input", "The value to hash.")).Named("AuditHash"), output: client.AuditHash{},
+			form: apidoc.AtTop, serve: h.auditHash, help: "Returns the hash of a value in the records of an audit device: input."},
 	}
 }
 

@@ -24,7 +24,8 @@ func multi(text string) string { return "1 error occurred:\n\t* " + text + "\n\n
 // sample returns a path that a row of the route table serves.
 func sample(row httpapi.Row) string {
 	for pattern, rest := range map[string]string{
-		"sys/mounts/*/tune": "locks", "sys/mounts/*": "new", "sys/auth/*/tune": "token", "sys/auth/*": "new", "sys/namespaces/*": "team", "sys/policies/acl/*": "app", "sys/policy/*": "app", "sys/leases/jobs/*": "1",
+		"sys/mounts/*/tune": "locks", "sys/mounts/*": "new", "sys/auth/*/tune": "token", "sys/auth/*": "new",
+		"sys/namespaces/*": "team", "sys/policies/acl/*": "app", "sys/policy/*": "app", "sys/leases/jobs/*": "1",
 		"auth/token/create/*": "ci", "auth/token/roles/*": "ci",
 	} {
 		if row.Path == pattern {
@@ -49,13 +50,16 @@ func TestEveryRouteIsDocumented(t *testing.T) {
 		shown := row.Path
 		for pattern, name := range map[string]string{
 			"sys/mounts/*/tune": "sys/mounts/:path/tune", "sys/mounts/*/freeze": "sys/mounts/:path/freeze",
-			"sys/mounts/*/thaw": "sys/mounts/:path/thaw", "sys/remount/status/*": "sys/remount/status/:id", "sys/mounts/*": "sys/mounts/:path", "sys/internal/ui/mounts/*": "sys/internal/ui/mounts/:path",
+			"sys/mounts/*/thaw": "sys/mounts/:path/thaw", "sys/remount/status/*": "sys/remount/status/:id",
+			"sys/mounts/*": "sys/mounts/:path", "sys/internal/ui/mounts/*": "sys/internal/ui/mounts/:path",
 			"sys/quotas/lease-count/*": "sys/quotas/lease-count/:name", "sys/quotas/rate-limit/*": "sys/quotas/rate-limit/:name",
 			"sys/locks/break/*": "sys/locks/break/:path", "sys/audit/*": "sys/audit/:path", "sys/audit-hash/*": "sys/audit-hash/:path",
 			"sys/auth/*/tune": "sys/auth/:path/tune", "sys/auth/*": "sys/auth/:path", "sys/namespaces/*": "sys/namespaces/:path",
 			"sys/policies/acl/*": "sys/policies/acl/:name", "sys/policy/*": "sys/policy/:name", "sys/leases/jobs/*": "sys/leases/jobs/:id",
-			"sys/policies/password/*": "sys/policies/password/:name", "sys/policies/password/*/generate": "sys/policies/password/:name/generate",
-			"sys/pprof/*": "sys/pprof/:name", "auth/token/create/*": "auth/token/create/:name", "auth/token/roles/*": "auth/token/roles/:name",
+			"sys/policies/password/*":          "sys/policies/password/:name",
+			"sys/policies/password/*/generate": "sys/policies/password/:name/generate",
+			"sys/pprof/*":                      "sys/pprof/:name",
+			"auth/token/create/*":              "auth/token/create/:name", "auth/token/roles/*": "auth/token/roles/:name",
 		} {
 			if shown == pattern {
 				shown = name
@@ -140,7 +144,8 @@ func TestBearerHeader(t *testing.T) {
 			vault, authorization string
 			status               int
 		}{
-			{"", "Bearer root", 200}, {"", "bearer root", 403}, {"", "root", 403}, {"root", "Bearer wrong", 200}, {"wrong", "Bearer root", 403},
+			{"", "Bearer root", 200}, {"", "bearer root", 403}, {"", "root", 403},
+			{"root", "Bearer wrong", 200}, {"wrong", "Bearer root", 403},
 			{"", "Bearer  root ", 200}, {"", "Basic dTpw", 403},
 		} {
 			got := r.call("GET", "auth/token/lookup-self", c.vault, "", header("Authorization", c.authorization))
@@ -230,8 +235,10 @@ func TestT29_OwnLeasesOnly(t *testing.T) {
 		child := r.NewToken(mine.Token, tokens.Request{Policies: []string{"issue", "default"}, TTL: time.Hour})
 		stranger := r.NewToken(r.Root(), tokens.Request{Policies: []string{"issue", "default"}, TTL: time.Hour})
 		ids := map[string]string{
-			"own": r.issue("locks/a", mine.Bearer, ""), "the child's": r.issue("locks/a", child.Bearer, ""), "a stranger's": r.issue("locks/a", stranger.Bearer, ""),
-			"root's": r.issue("locks/a", "root", ""), "no lease": "locks/a/none", "odd": "../x", "its own token's": mine.Lease.ID, "the stranger's token's": stranger.Lease.ID,
+			"own": r.issue("locks/a", mine.Bearer, ""), "the child's": r.issue("locks/a", child.Bearer, ""),
+			"a stranger's": r.issue("locks/a", stranger.Bearer, ""),
+			"root's":       r.issue("locks/a", "root", ""), "no lease": "locks/a/none", "odd": "../x",
+			"its own token's": mine.Lease.ID, "the stranger's token's": stranger.Lease.ID,
 		}
 		allowed := []string{"own", "the child's", "its own token's"}
 		for path, text := range map[string]string{
@@ -254,7 +261,8 @@ func TestT29_OwnLeasesOnly(t *testing.T) {
 			}
 		}
 		// The child cannot use leases of its parent.
-		want(t, "lookup by the child", r.call("PUT", "sys/leases/lookup", child.Bearer, `{"lease_id":"`+ids["own"]+`"}`), 400, "invalid lease")
+		want(t, "lookup by the child",
+			r.call("PUT", "sys/leases/lookup", child.Bearer, `{"lease_id":"`+ids["own"]+`"}`), 400, "invalid lease")
 		// A rule with lease_scope grants nothing on a path that does not act on a single lease.
 		scoped := r.policyToken("scoped", `path "sys/leases/tidy" {
 		capabilities = ["update"]
@@ -272,7 +280,8 @@ func TestT29_WritesDoNotTellWhatIsThere(t *testing.T) {
 		r.Enable("secret/", "kv", lease.MountConfig{})
 		want(t, "a value", r.root("POST", "secret/x1", `{"a":1}`), 204)
 		for caps, differ := range map[string]bool{
-			"": false, `"read", "list", "delete", "sudo"`: false, `"deny"`: false, `"create"`: true, `"update"`: true, `"create", "update"`: false,
+			"": false, `"read", "list", "delete", "sudo"`: false, `"deny"`: false,
+			`"create"`: true, `"update"`: true, `"create", "update"`: false,
 		} {
 			rules := `path "other" { capabilities = ["update"] }`
 			if caps != "" {
@@ -330,7 +339,8 @@ func TestARefusedLastUseEndsWhatTheTokenLeased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
-		want(t, "policy", r.root("PUT", "sys/policies/acl/locker", `{"policy":"path \"locks/*\" { capabilities = [\"create\", \"update\"] }"}`), 204)
+		want(t, "policy",
+			r.root("PUT", "sys/policies/acl/locker", `{"policy":"path \"locks/*\" { capabilities = [\"create\", \"update\"] }"}`), 204)
 		token := r.NewToken(r.Root(), tokens.Request{Policies: []string{"locker"}, TTL: time.Hour, NumUses: 2}).Bearer
 		id := r.issue("locks/a", token, "")
 		want(t, "the last use", r.call("GET", "sys/mounts", token, ""), 403)

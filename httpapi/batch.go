@@ -54,8 +54,8 @@ func partSizeFor(memoryLimit uint64) int {
 func (h *batchHandlers) routes() []route {
 	return []route{
 		{path: "sys/leases/batch", operation: write, where: onLeader, access: unlessDenied,
-			input: batchFields, body: client.LeaseBatch{}, output: client.LeaseBatchResults{}, serve: h.runBatch, aboutSelf: true, batch: true,
-			help: "Issues, renews, looks up and revokes many leases: items."},
+			input: batchFields, body: client.LeaseBatch{}, output: client.LeaseBatchResults{},
+			serve: h.runBatch, aboutSelf: true, batch: true, help: "Issues, renews, looks up and revokes many leases: items."},
 	}
 }
 
@@ -192,7 +192,8 @@ func splitBatch(body []byte) (texts [][]byte, warnings []string, err error) {
 	case err != nil:
 		return nil, nil, lease.Errorf(lease.Invalid, decodePrefix+"%s", err)
 	case slices.Contains(unknown, "preview"), slices.Contains(unknown, "at_most"):
-		return nil, nil, lease.Invalidf("nothing was done: a batch takes neither preview nor at_most: set preview in each item that revokes")
+		return nil, nil, lease.Invalidf("nothing was done: a batch takes neither preview nor at_most: " +
+			"set preview in each item that revokes")
 	case len(unknown) > 0:
 		warnings = []string{"Endpoint ignored these unrecognized parameters: [" + strings.Join(unknown, " ") + "]"}
 	}

@@ -81,7 +81,8 @@ path "sys/leases/lookup" { capabilities = ["update"] }`)
 					t.Errorf("%s: status %d, alone %d: %v %s", items[i], status, alone.status, got, alone.text)
 				}
 				for _, name := range []string{"errors", "warnings", "renewable", "lease_duration"} {
-					if a, b := got[name], alone.body[name]; !reflect.DeepEqual(a, b) && (a != nil || name == "errors" || name == "warnings") {
+					a, b := got[name], alone.body[name]
+					if !reflect.DeepEqual(a, b) && (a != nil || name == "errors" || name == "warnings") {
 						t.Errorf("%s: %s %v, alone %v", items[i], name, a, b)
 					}
 				}
@@ -155,9 +156,11 @@ func TestS26_AnItemThatIsNotRecordedIsNotAnswered(t *testing.T) {
 		r.enableCollector(`"socket_type":"udp"`)
 		r.auditStep.Store(int64(time.Second)) // the device's pause after a failure is over at once
 
-		a := r.root("POST", "sys/leases/batch", `{"items":[{"operation":"lookup","lease_id":"`+large+`"},{"operation":"lookup","lease_id":"`+small+`"}]}`)
+		a := r.root("POST", "sys/leases/batch",
+			`{"items":[{"operation":"lookup","lease_id":"`+large+`"},{"operation":"lookup","lease_id":"`+small+`"}]}`)
 		want(t, "the batch", a, 200)
-		if !strings.Contains(a.text, `"results":[{"status":500,`) || !strings.Contains(a.text, `},{"status":200,`) || strings.Contains(a.text, "CANARY") {
+		if !strings.Contains(a.text, `"results":[{"status":500,`) ||
+			!strings.Contains(a.text, `},{"status":200,`) || strings.Contains(a.text, "CANARY") {
 			t.Errorf("got %.300s, want 500 without the data, and 200", a.text)
 		}
 	})

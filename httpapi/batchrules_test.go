@@ -38,7 +38,9 @@ func TestRateLimitsCountItemsOnce(t *testing.T) {
 		p := newPair(t)
 		p.namespace("ns1", "team/")
 		want(t, "mount", p.root("POST", "team/sys/mounts/locks", `{"type":"lease"}`), 204)
-		for name, rule := range map[string]string{"mount": `"path":"locks","rate":20`, "team": `"path":"team","rate":2`, "all": `"rate":5`} {
+		for name, rule := range map[string]string{
+			"mount": `"path":"locks","rate":20`, "team": `"path":"team","rate":2`, "all": `"rate":5`,
+		} {
 			want(t, name, p.root("POST", "sys/quotas/rate-limit/"+name, `{`+rule+`,"interval":"1h"}`), 204)
 		}
 		p.sync()
@@ -90,12 +92,14 @@ func TestT13_ItemsThatCostNothingAreOnlyCounted(t *testing.T) {
 		}{
 			{holder(0), batchOf(100, `{}`, `7`, `{"operation":"issue"}`, `{"operation":"renew"}`, `{"operation":"lookup","lease_id":7}`),
 				"map[400:500]", 2, "map[items:500 refused:500 unrecorded:500]"},
-			{holder(2), batchOf(3000, `{"operation":"revoke","lease_id":"a"}`), "map[403:3000]", 6, "map[items:3000 refused:3000 unrecorded:2998]"},
+			{holder(2), batchOf(3000, `{"operation":"revoke","lease_id":"a"}`),
+				"map[403:3000]", 6, "map[items:3000 refused:3000 unrecorded:2998]"},
 		} {
 			before, _ := auditLines(t, file)
 			got := itemStatuses(t, r.call("POST", "sys/leases/batch", c.token, c.body))
 			lines, _ := auditLines(t, file)
-			if record := fmt.Sprint(lines[len(lines)-1].Response.Data); got != c.statuses || len(lines)-len(before) != c.lines || record != c.record {
+			record := fmt.Sprint(lines[len(lines)-1].Response.Data)
+			if got != c.statuses || len(lines)-len(before) != c.lines || record != c.record {
 				t.Errorf("got %s, %d lines and %s, want %s, %d and %s", got, len(lines)-len(before), record, c.statuses, c.lines, c.record)
 			}
 		}
@@ -117,7 +121,8 @@ func TestT21_TheAnswersOfABatchHaveABudget(t *testing.T) {
 		a := quickAsk(r.server.Handler(), "POST", "sys/leases/batch", "root", batchOf(200, lookup, renew))
 		served, refused := strings.Count(a.text, `{"status":200,`), strings.Count(a.text, `{"status":413,`)
 		if len(a.text) > 17<<20 || served != 200+43 || refused != 200-43 {
-			t.Errorf("got %d bytes, %d items served and %d refused; want 16 MiB, all renewals and 43 look-ups", len(a.text), served, refused)
+			t.Errorf("got %d bytes, %d items served and %d refused; want 16 MiB, all renewals and 43 look-ups",
+				len(a.text), served, refused)
 		}
 
 		free := httpapi.FillResponseBudget(r.server)

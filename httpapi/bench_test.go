@@ -56,7 +56,8 @@ func BenchmarkIssue(b *testing.B) { benchmark(b, "locks/build/42", `{"ttl":"1h"}
 
 // BenchmarkIssueWithRestrictedParameters is BenchmarkIssue with a rule that restricts parameters.
 func BenchmarkIssueWithRestrictedParameters(b *testing.B) {
-	benchmarkUnder(b, "locks/build/42", `{"ttl":"1h","renewable":false}`, false, `denied_parameters = { "ttl" = ["720h", "30d"], "labels" = [] }`)
+	benchmarkUnder(b, "locks/build/42", `{"ttl":"1h","renewable":false}`,
+		false, `denied_parameters = { "ttl" = ["720h", "30d"], "labels" = [] }`)
 }
 
 // BenchmarkLookupOfAThousandPolicies is BenchmarkLookupOwn in a cluster with 1,000 policies of 100 rules, with tokens that

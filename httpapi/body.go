@@ -125,7 +125,8 @@ func (c *call) addQuery(query url.Values) error {
 		value, fields := fromQuery[name], c.route.input
 		other, both := c.params[name]
 		if both && c.op != opRead && c.op != opList && !reflect.DeepEqual(fields.Value(name, other), fields.Value(name, value)) {
-			return lease.Invalidf("nothing was done: %q has one value in the query and another in the body: send it once", field.CleanText(name))
+			return lease.Invalidf("nothing was done: %q has one value in the query and another in the body: send it once",
+				field.CleanText(name))
 		}
 		if c.params == nil {
 			c.params = make(map[string]any)

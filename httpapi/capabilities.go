@@ -29,15 +29,17 @@ type capabilityHandlers struct {
 func (h *capabilityHandlers) routes() []route {
 	return []route{
 		{path: "sys/capabilities-self", operation: write,
-			input: field.NewTable(tokenField, askedPath, askedPaths), body: capabilitiesRequest{}, output: capabilities{}, form: apidoc.AtTop, serve: h.capabilitiesSelf,
-			help: "Returns the capabilities of the calling token: path or paths."},
+			input: field.NewTable(tokenField, askedPath, askedPaths), body: capabilitiesRequest{}, output: capabilities{},
+			form: apidoc.AtTop, serve: h.capabilitiesSelf, help: "Returns the capabilities of the calling token: path or paths."},
 		{path: "sys/capabilities", operation: write,
-			input: field.NewTable(tokenField, askedPath, askedPaths), body: capabilitiesRequest{}, output: capabilities{}, form: apidoc.AtTop, serve: h.capabilitiesOf,
-			help: "Returns the capabilities of a token: token, path or paths."},
+			input: field.NewTable(tokenField, askedPath, askedPaths), body: capabilitiesRequest{}, output: capabilities{},
+			form: apidoc.AtTop, serve: h.capabilitiesOf, help: "Returns the capabilities of a token: token, path or paths."},
 		{path: "sys/capabilities-accessor", operation: write,
-			input: field.NewTable(accessorField, askedPath, askedPaths), body: capabilitiesRequest{}, output: capabilities{}, form: apidoc.AtTop, serve: h.capabilitiesAccessor,
+			input: field.NewTable(accessorField, askedPath, askedPaths), body: capabilitiesRequest{},
+			output: capabilities{}, form: apidoc.AtTop, serve: h.capabilitiesAccessor,
 			help: "Returns the capabilities of the token with an accessor: accessor, path or paths."},
-		{path: "sys/internal/ui/resultant-acl", operation: read, output: resultant{}, serve: h.resultantACL, help: "Returns all rules of the calling token's policies."},
+		{path: "sys/internal/ui/resultant-acl", operation: read, output: resultant{},
+			serve: h.resultantACL, help: "Returns all rules of the calling token's policies."},
 	}
 }
 

@@ -12,12 +12,15 @@ import (
 func TestGoldenCapabilities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTranscript(t)
-		s.policyToken("app", `path "db/creds/+" { capabilities = ["read"] } path "db/*" { capabilities = ["list"] } path "db/config" { policy = "deny" }`)
+		s.policyToken("app",
+			`path "db/creds/+" { capabilities = ["read"] } path "db/*" { capabilities = ["list"] } path "db/config" { policy = "deny" }`)
 		made := s.NewToken(s.Root(), tokens.Request{Policies: []string{"app", "default"}, TTL: time.Hour})
 		token, accessor := s.name(made.Bearer, "made"), s.name(made.Token.Accessor, "its accessor")
 		s.say("root itself", "POST", "sys/capabilities-self", `{"paths":["sys/mounts","x"]}`)
-		s.sayAs(token, "a token itself, as the stock client asks", "POST", "sys/capabilities-self", `{"path":"db/creds/ci","token":"`+token+`"}`)
-		s.say("of a token", "POST", "sys/capabilities", `{"token":"`+token+`","paths":["db/creds/ci","/db/x","db/config","sys/mounts","auth/token/lookup-self"]}`)
+		s.sayAs(token, "a token itself, as the stock client asks", "POST",
+			"sys/capabilities-self", `{"path":"db/creds/ci","token":"`+token+`"}`)
+		s.say("of a token", "POST", "sys/capabilities",
+			`{"token":"`+token+`","paths":["db/creds/ci","/db/x","db/config","sys/mounts","auth/token/lookup-self"]}`)
 		s.say("of one path", "POST", "sys/capabilities", `{"token":"`+token+`","path":"db/creds/ci"}`)
 		s.say("of a list in one text", "PUT", "sys/capabilities", `{"token":"`+token+`","paths":"db/creds/ci,db/config"}`)
 		s.say("by accessor", "POST", "sys/capabilities-accessor", `{"accessor":"`+accessor+`","paths":["db/creds/ci","nope"]}`)

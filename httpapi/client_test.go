@@ -75,7 +75,8 @@ func TestClientAndServerAgree(t *testing.T) {
 	}
 	found, err := c.LookupLease(ctx, issued.LeaseID)
 	must("lookup", err)
-	if l := found.Data; l.ID != issued.LeaseID || l.TTL != 7200 || l.Status != client.StatusActive || l.Data["host"] != "ci" || l.LastRenewalTime == nil {
+	l := found.Data
+	if l.ID != issued.LeaseID || l.TTL != 7200 || l.Status != client.StatusActive || l.Data["host"] != "ci" || l.LastRenewalTime == nil {
 		t.Errorf("lookup: got %+v", found.Data)
 	}
 	keys, err := c.ListLeases(ctx, "locks", client.Page{})

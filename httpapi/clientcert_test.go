@@ -34,8 +34,8 @@ func certRig(t *testing.T) (r *rig, der []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "web"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "web"}, NotBefore: time.Now().Add(-time.Hour),
+		NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	if der, err = x509.CreateCertificate(rand.Reader, template, template, key.Public(), key); err != nil {
 		t.Fatal(err)
 	}
@@ -56,15 +56,17 @@ func TestACertificateThatWasNotPassedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, der := certRig(t)
 		by := func(value string) reply {
-			return ask(t, r.server.PeerHandler(), "PUT", "auth/cert/login", "", `{"name":"web"}`, header("X-Leasehold-Entry-Node", "n3"), func(r *http.Request) {
-				if value != "" {
-					r.Header.Set("X-Leasehold-Client-Cert", value)
-				}
-			})
+			return ask(t, r.server.PeerHandler(), "PUT", "auth/cert/login", "",
+				`{"name":"web"}`, header("X-Leasehold-Entry-Node", "n3"), func(r *http.Request) {
+					if value != "" {
+						r.Header.Set("X-Leasehold-Client-Cert", value)
+					}
+				})
 		}
 		want(t, "a certificate", by(base64.StdEncoding.EncodeToString(der)), 200)
 		want(t, "an older node", by(""), 400, "no client certificate found",
-			"the node n3, which the client reached, runs an older version that does not forward certificates: log in through another node until it is upgraded")
+			"the node n3, which the client reached, runs an older version that does not forward certificates: "+
+				"log in through another node until it is upgraded")
 		want(t, "no certificate", by("none: because"), 400, "no client certificate found", "because")
 		want(t, "nonsense", by("nonsense"), 400, "no client certificate found", "what the node n3 has forwarded is not a certificate")
 	})
@@ -75,16 +77,24 @@ func TestCertificatesOfProxies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, der := certRig(t)
 		b64 := base64.StdEncoding.EncodeToString(der)
-		values := map[string]string{"URL": strings.ReplaceAll(url.PathEscape(inPEM(der)), "+", "%2B"), "BASE64": b64 + "," + b64, "RFC9440": ":" + b64 + ":"}
+		values := map[string]string{
+			"URL": strings.ReplaceAll(url.PathEscape(inPEM(der)), "+", "%2B"), "BASE64": b64 + "," + b64, "RFC9440": ":" + b64 + ":",
+		}
 		for _, encoding := range httpapi.CertificateEncodings() {
-			server := httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-				ProxyCertificate: httpapi.ProxyCertificate{Header: "client-cert", Encoding: encoding, Proxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}})
+			server := httpapi.New(httpapi.Config{Node: r.node, Operator: r.node, State: r.State,
+				Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
+				ProxyCertificate: httpapi.ProxyCertificate{
+					Header: "client-cert", Encoding: encoding, Proxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
+				}})
 			t.Cleanup(func() { server.Close(context.Background()) })
 			login := func(from string, values ...string) reply {
-				return ask(t, server.Handler(), "PUT", "auth/cert/login", "", "{}", func(r *http.Request) { r.RemoteAddr, r.Header["Client-Cert"] = from, values })
+				return ask(t, server.Handler(), "PUT", "auth/cert/login", "", "{}", func(r *http.Request) {
+					r.RemoteAddr, r.Header["Client-Cert"] = from, values
+				})
 			}
 			want(t, encoding, login("10.1.2.3:4", values[encoding]), 200)
-			want(t, encoding+" from elsewhere", login("192.0.2.1:4", values[encoding]), 400, "no client certificate found", "the request came without TLS: log in over https")
+			want(t, encoding+" from elsewhere", login("192.0.2.1:4", values[encoding]), 400,
+				"no client certificate found", "the request came without TLS: log in over https")
 			want(t, encoding+" twice", login("10.1.2.3:4", values[encoding], values[encoding]), 400, "no client certificate found",
 				"the header client-cert was sent 2 times: configure the proxy to replace what clients send")
 			want(t, encoding+" empty", login("10.1.2.3:4", ""), 400, "no client certificate found")

@@ -55,7 +55,9 @@ func TestS20_ALostAnswerMakesOneLogin(t *testing.T) {
 				if renewed {
 					wire.look = func(string) {
 						ids := r.leases(true)
-						id := ids[slices.IndexFunc(ids, func(id string) bool { return strings.HasPrefix(id, "db/") && r.Lease(id).Generation == 0 })]
+						id := ids[slices.IndexFunc(ids, func(id string) bool {
+							return strings.HasPrefix(id, "db/") && r.Lease(id).Generation == 0
+						})]
 						if _, _, err := r.Lessor.Renew(t.Context(), "", id, 0); err != nil {
 							t.Error(err)
 						}

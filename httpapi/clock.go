@@ -33,7 +33,8 @@ type clockHandlers struct {
 
 func (h *clockHandlers) routes() []route {
 	return []route{
-		{path: "sys/storage/raft/clock", operation: read, where: onLeader, access: sudo, input: clockFields, query: []string{}, output: client.ClockStatus{}, serve: h.clock,
+		{path: "sys/storage/raft/clock", operation: read, where: onLeader, access: sudo,
+			input: clockFields, query: []string{}, output: client.ClockStatus{}, serve: h.clock,
 			help: "Compares log time with the members' clocks, and counts the leases that would expire if it advanced: by."},
 		{path: "sys/storage/raft/clock", operation: write, where: onLeader, access: open,
 			input: clockChangeFields, body: client.ClockRequest{}, output: client.ClockStatus{}, serve: h.confirmClock,
@@ -46,7 +47,8 @@ var (
 	clockFields = field.NewTable(durationField("by", "Count the leases that would expire if log time advanced by this much; default: "+
 		"the time that is waiting for confirmation."))
 	clockChangeFields = field.NewTable(numberField("log_time_ms", "Log time when the request was made, in milliseconds since 1970."),
-		numberField("by_ms", "By how many milliseconds to advance log time from there."), textField("proof", "A proof that the caller has the seal key, in base64."))
+		numberField("by_ms", "By how many milliseconds to advance log time from there."),
+		textField("proof", "A proof that the caller has the seal key, in base64."))
 )
 
 // clock serves sys/storage/raft/clock.

@@ -65,7 +65,8 @@ func TestClockRequests(t *testing.T) {
 				t.Errorf("%s: got %d %s, want %d and %q", tt.name, got.status, got.text, tt.status, tt.want)
 			}
 		}
-		if got := r.call("POST", "sys/storage/raft/clock", "", body(request, 5000)); got.status != 200 || fmt.Sprint(got.data()["ending"]) != "1" {
+		got := r.call("POST", "sys/storage/raft/clock", "", body(request, 5000))
+		if got.status != 200 || fmt.Sprint(got.data()["ending"]) != "1" {
 			t.Errorf("without a token: got %d %s", got.status, got.text)
 		}
 		r.node.change(func(n *node) {

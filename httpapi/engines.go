@@ -31,8 +31,8 @@ type mountRoutes struct {
 }
 
 func newEngineHandlers(cfg *Config, a *authorizer, failures *failureLimiter) *engineHandlers {
-	return &engineHandlers{engines: cfg.Core.Router, lessor: cfg.Core.Lessor, tokens: cfg.Core.Tokens, state: cfg.State, failures: failures, log: cfg.Log,
-		locks: newLockHandlers(cfg, a)}
+	return &engineHandlers{engines: cfg.Core.Router, lessor: cfg.Core.Lessor,
+		tokens: cfg.Core.Tokens, state: cfg.State, failures: failures, log: cfg.Log, locks: newLockHandlers(cfg, a)}
 }
 
 func (h *engineHandlers) routes() *mountRoutes {
@@ -172,11 +172,13 @@ func (h *engineHandlers) login(c *call) (response, error) {
 		return response{}, errNoNamespace
 	}
 	made, err := h.tokens.Login(c.ctx, c.mountRequest())
-	if code := lease.CodeOf(err); (code == lease.Denied || code == lease.Invalid) && h.failures.exceeded(c.clientAddr(), loginFailureWeight) {
+	code := lease.CodeOf(err)
+	if (code == lease.Denied || code == lease.Invalid) && h.failures.exceeded(c.clientAddr(), loginFailureWeight) {
 		return response{}, errTooManyFailures
 	}
 	if err != nil {
 		return response{}, err
 	}
-	return response{isNew: true, auth: describeNewToken(h.state, made.Token, made.Lease).auth(made.Bearer), warnings: made.Warnings, mountType: c.mount.Type}, nil
+	return response{isNew: true, auth: describeNewToken(h.state, made.Token, made.Lease).auth(made.Bearer),
+		warnings: made.Warnings, mountType: c.mount.Type}, nil
 }

@@ -52,8 +52,8 @@ func newEventHandlers(cfg *Config, p *pipeline) *eventHandlers {
 
 func (h *eventHandlers) routes() []route {
 	return append([]route{
-		{path: "sys/leases/events", operation: read, input: eventFields, media: []string{"text/event-stream"}, serve: h.watch, endless: true,
-			help: "Streams what happens to leases, as server-sent events."},
+		{path: "sys/leases/events", operation: read, input: eventFields, media: []string{"text/event-stream"},
+			serve: h.watch, endless: true, help: "Streams what happens to leases, as server-sent events."},
 	}, h.historyRoutes()...)
 }
 

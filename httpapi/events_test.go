@@ -96,7 +96,8 @@ func (s *stream) wants(events ...string) {
 		if e == nil {
 			s.t.Fatalf("the stream ended before %q", want)
 		}
-		if got := strings.TrimSpace(e.Type + " " + max(e.LeaseID, e.Mount)); e.LeaseID != "" && got != want || e.LeaseID == "" && !strings.HasPrefix(want, e.Type) {
+		got := strings.TrimSpace(e.Type + " " + max(e.LeaseID, e.Mount))
+		if e.LeaseID != "" && got != want || e.LeaseID == "" && !strings.HasPrefix(want, e.Type) {
 			s.t.Fatalf("got %q, want %q", got, want)
 		}
 	}

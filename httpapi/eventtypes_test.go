@@ -90,7 +90,8 @@ func TestEveryDocumentedEventOccurs(t *testing.T) {
 		sees("forgotten", login)
 
 		for kind, failed := range map[string]bool{"rotated": false, "rotate_failed": true} {
-			if _, err := r.Proposer.Propose(t.Context(), &command.NoteRotation{MountId: db.ID, Path: "config/main", Failed: failed}); err != nil {
+			_, err := r.Proposer.Propose(t.Context(), &command.NoteRotation{MountId: db.ID, Path: "config/main", Failed: failed})
+			if err != nil {
 				t.Fatal(err)
 			}
 			sees(kind, "db/config/main")

@@ -40,9 +40,10 @@ func Rows() []Row {
 		for op := range opCount {
 			if r.operation&(1<<op) != 0 {
 				rows = append(rows, Row{Path: r.label(), Method: methods[op], Capability: op.capability(), Sudo: r.access == sudo,
-					Open: r.access == open, AnyToken: r.access == unlessDenied || r.access == anyToken || r.access == optionalToken, Anybody: r.access == optionalToken, Leader: r.where == onLeader, RootOnly: r.rootOnly,
-					Opens: r.unwraps, OneLease: r.oneLease != "", OfSelf: r.aboutSelf, Folds: r.lowerCase, Canonical: r.canonical, Help: r.help,
-					Pattern: r.path, Local: r.where == thisNode, Streamed: r.stream, Fields: r.input.Fields()})
+					Open: r.access == open, AnyToken: r.access == unlessDenied || r.access == anyToken || r.access == optionalToken,
+					Anybody: r.access == optionalToken, Leader: r.where == onLeader, RootOnly: r.rootOnly,
+					Opens: r.unwraps, OneLease: r.oneLease != "", OfSelf: r.aboutSelf, Folds: r.lowerCase, Canonical: r.canonical,
+					Help: r.help, Pattern: r.path, Local: r.where == thisNode, Streamed: r.stream, Fields: r.input.Fields()})
 			}
 		}
 	}

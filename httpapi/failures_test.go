@@ -22,7 +22,8 @@ func guarded(t *testing.T) *rig {
 	t.Helper()
 	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New()}})
 	r.server = httpapi.New(httpapi.Config{
-		Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: r.Clock.Wall, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
+		Node: r.node, Operator: r.node, State: r.State, Core: r.Core,
+		Now: r.Clock.Wall, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
 	})
 	return r
 }
@@ -50,10 +51,11 @@ func TestT2_FailuresAreBoundedByAddress(t *testing.T) {
 			t.Errorf("got Retry-After %q, want 1", h)
 		}
 		for what, got := range map[string]reply{
-			"without a token":                  r.call("GET", "sys/mounts", "", "", from("192.0.2.7:2")),
-			"the same address, mapped":         fail("[::ffff:192.0.2.7]:2"),
-			"a wrapping token looked up":       r.call("POST", "sys/wrapping/lookup", "", `{"token":"lhs.guess"}`, from("192.0.2.7:2")),
-			"one looked up in no namespace":    r.call("POST", "sys/wrapping/lookup", "", `{"token":"lhs.guess"}`, from("192.0.2.7:2"), inNamespace("no")),
+			"without a token":            r.call("GET", "sys/mounts", "", "", from("192.0.2.7:2")),
+			"the same address, mapped":   fail("[::ffff:192.0.2.7]:2"),
+			"a wrapping token looked up": r.call("POST", "sys/wrapping/lookup", "", `{"token":"lhs.guess"}`, from("192.0.2.7:2")),
+			"one looked up in no namespace": r.call("POST", "sys/wrapping/lookup",
+				"", `{"token":"lhs.guess"}`, from("192.0.2.7:2"), inNamespace("no")),
 			"on a path that is not there":      r.call("GET", "sys/none", "lhs.guess", "", from("192.0.2.7:2")),
 			"in a namespace that is not there": r.call("GET", "sys/mounts", "lhs.guess", "", from("192.0.2.7:2"), inNamespace("no")),
 		} {
@@ -104,7 +106,8 @@ func TestT2_NetworksOfIPv6CountAsOne(t *testing.T) {
 			addr := fmt.Sprintf("[2001:db8:0:1::%x]:1", i+1)
 			want(t, addr, r.call("GET", "sys/mounts", "lhs.guess", "", from(addr)), 403)
 		}
-		want(t, "a further address of the network", r.call("GET", "sys/mounts", "lhs.guess", "", from("[2001:db8:0:1:ffff::]:1")), 429, tooMany)
+		want(t, "a further address of the network",
+			r.call("GET", "sys/mounts", "lhs.guess", "", from("[2001:db8:0:1:ffff::]:1")), 429, tooMany)
 		want(t, "with a zone", r.call("GET", "sys/mounts", "lhs.guess", "", from("[2001:db8:0:1::1%eth0]:1")), 429, tooMany)
 		want(t, "the next network", r.call("GET", "sys/mounts", "lhs.guess", "", from("[2001:db8:0:2::1]:1")), 403)
 	})
@@ -169,7 +172,8 @@ func TestT29_LoginsFailAlike(t *testing.T) {
 		want(t, "spend it", r.call("PUT", "auth/"+n.auth+"/login", "", body(proof.RoleID, "spent-by-now")), 200)
 		seen := map[string]string{}
 		for what, text := range map[string]string{
-			"no such role": body("unknown", proof.SecretID), "a wrong secret": body(proof.RoleID, "unknown"), "both wrong": body("unknown", "unknown"),
+			"no such role":   body("unknown", proof.SecretID),
+			"a wrong secret": body(proof.RoleID, "unknown"), "both wrong": body("unknown", "unknown"),
 			"a destroyed secret": body(proof.RoleID, "once-was-good"), "a spent secret": body(proof.RoleID, "spent-by-now"),
 			"a role's name for its ID": body("ci", proof.SecretID),
 		} {

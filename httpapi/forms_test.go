@@ -192,7 +192,8 @@ func TestHelpOfWhatLeadsOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.namespace("abc12", "team/")
-		for path, has := range map[string]string{"sys": "sys/leases/renew", "sys/": "sys/seal-status", "auth/token": "auth/token/renew-self", "sys/storage": "sys/storage/raft/join",
+		for path, has := range map[string]string{"sys": "sys/leases/renew", "sys/": "sys/seal-status",
+			"auth/token": "auth/token/renew-self", "sys/storage": "sys/storage/raft/join",
 			"sys/leases/renew": "          increment  The requested TTL, counted from now.\n"} {
 			got := r.root("GET", path+"?help=1", "")
 			want(t, path, got, 200)
@@ -213,9 +214,11 @@ func TestWritesWarnOfWhatNobodyReads(t *testing.T) {
 		r := newRig(t)
 		want(t, "a token", r.root("POST", "auth/token/create", `{"id":"other"}`), 200)
 		for _, c := range [][2]string{
-			{"auth/token/roles/ci", `{"allowed_policy":"dev"}`}, {"sys/policies/acl/p", `{"policy":"path \"x\" { policy = \"read\" }","allowed_policy":1}`},
+			{"auth/token/roles/ci", `{"allowed_policy":"dev"}`},
+			{"sys/policies/acl/p", `{"policy":"path \"x\" { policy = \"read\" }","allowed_policy":1}`},
 			{"sys/mounts/locks", `{"type":"lease","allowed_policy":1}`}, {"sys/mounts/locks/tune", `{"allowed_policy":"1h"}`},
-			{"sys/mounts/more", `{"type":"lease","config":{"allowed_policy":"1h"}}`}, {"auth/token/revoke", `{"token":"other","allowed_policy":true}`},
+			{"sys/mounts/more", `{"type":"lease","config":{"allowed_policy":"1h"}}`},
+			{"auth/token/revoke", `{"token":"other","allowed_policy":true}`},
 		} {
 			got := r.root("POST", c[0], c[1])
 			want(t, c[0], got, 200)
@@ -237,7 +240,8 @@ func TestSettingsOfMountsAreReadBack(t *testing.T) {
 			t.Helper()
 			config := r.root("GET", "sys/mounts/secret", "").data()["config"].(map[string]any)
 			got := ""
-			for _, name := range []string{"listing_visibility", "audit_non_hmac_request_keys", "audit_non_hmac_response_keys", "passthrough_request_headers",
+			for _, name := range []string{"listing_visibility", "audit_non_hmac_request_keys",
+				"audit_non_hmac_response_keys", "passthrough_request_headers",
 				"allowed_response_headers", "force_no_cache", "default_lease_ttl"} {
 				got += fmt.Sprint(config[name], " ")
 			}
@@ -252,13 +256,16 @@ func TestSettingsOfMountsAreReadBack(t *testing.T) {
 		}
 		check("enabled", "unauth [user] [a b] [X-A] [X-B] true 0")
 		mount := r.root("GET", "sys/mounts/secret", "").data()
-		if mount["type"] != "kv" || fmt.Sprint(mount["options"]) != "map[version:1]" || mount["seal_wrap"] != true || mount["local"] != false {
+		if mount["type"] != "kv" || fmt.Sprint(mount["options"]) != "map[version:1]" ||
+			mount["seal_wrap"] != true || mount["local"] != false {
 			t.Errorf("got %v, want kv of version 1, wrapped and not local", mount)
 		}
-		want(t, "tune something else", r.root("POST", "sys/mounts/secret/tune", `{"default_lease_ttl":"1h","options":{"version":"1"}}`), 204)
+		want(t, "tune something else",
+			r.root("POST", "sys/mounts/secret/tune", `{"default_lease_ttl":"1h","options":{"version":"1"}}`), 204)
 		check("the rest stays", "unauth [user] [a b] [X-A] [X-B] true 3600")
 		want(t, "tune", r.root("POST", "sys/mounts/secret/tune",
-			`{"listing_visibility":"hidden","audit_non_hmac_request_keys":[],"audit_non_hmac_response_keys":null,"force_no_cache":false}`), 204)
+			`{"listing_visibility":"hidden","audit_non_hmac_request_keys":[],"audit_non_hmac_response_keys":null,"force_no_cache":false}`),
+			204)
 		check("tuned", "hidden <nil> <nil> [X-A] [X-B] false 3600")
 		want(t, "no such visibility", r.root("POST", "sys/mounts/secret/tune", `{"listing_visibility":"seen"}`), 400)
 		want(t, "version 2", r.root("POST", "sys/mounts/two", `{"type":"kv-v2"}`), 204)
@@ -303,7 +310,8 @@ func TestBodiesAsTheyAreSaved(t *testing.T) {
 		}
 		const plain = `{"a":"ü"}`
 		for what, body := range map[string]string{
-			"a mark": "\ufeff" + plain, "UTF-16": wide(plain), "a mark in a text": `{"a":"` + "\ufeff" + `ü"}`, "an escaped one": `{"a":"\ufeffü"}`,
+			"a mark": "\ufeff" + plain, "UTF-16": wide(plain),
+			"a mark in a text": `{"a":"` + "\ufeff" + `ü"}`, "an escaped one": `{"a":"\ufeffü"}`,
 		} {
 			want(t, what, r.root("POST", "secret/x", body), 204)
 			if got := r.root("GET", "secret/x", "").data()["a"]; got != "ü" {
@@ -311,11 +319,13 @@ func TestBodiesAsTheyAreSaved(t *testing.T) {
 			}
 		}
 		got := r.root("POST", "secret/x", "{\"a\":\"\xfc\"}")
-		want(t, "Latin-1", got, 400, "failed to decode JSON input: the body is not in UTF-8 but, by the byte 0xFC on line 1, seems to be in ISO 8859-1 or Windows-1252: save it as UTF-8")
+		want(t, "Latin-1", got, 400, "failed to decode JSON input: the body is not in UTF-8 but, "+
+			"by the byte 0xFC on line 1, seems to be in ISO 8859-1 or Windows-1252: save it as UTF-8")
 
 		form := contentType("application/x-www-form-urlencoded") // as curl's -d announces for all data
 		for _, body := range []string{"// what ci gets\n" + plain, "```json\n" + plain + "\n```"} {
-			if got := r.root("POST", "auth/token/create", body, form); got.status != 400 || !strings.Contains(got.text, "neither a form nor a JSON object") {
+			got := r.root("POST", "auth/token/create", body, form)
+			if got.status != 400 || !strings.Contains(got.text, "neither a form nor a JSON object") {
 				t.Errorf("%q: got %d %s, want it refused", body, got.status, got.text)
 			}
 		}
@@ -323,7 +333,8 @@ func TestBodiesAsTheyAreSaved(t *testing.T) {
 		// Old Macs end lines with a carriage return, which would make the whole policy a comment.
 		const rules = "# what ci may do\rpath \"sys/mounts\" {\r  capabilities = [\"read\"]\r}\r"
 		for what, text := range map[string]string{
-			"old line ends": rules, "and a mark": "\ufeff" + rules, "in base64 and UTF-16": base64.StdEncoding.EncodeToString([]byte(wide(rules))),
+			"old line ends": rules, "and a mark": "\ufeff" + rules,
+			"in base64 and UTF-16": base64.StdEncoding.EncodeToString([]byte(wide(rules))),
 		} {
 			want(t, what, r.root("PUT", "sys/policies/acl/ci", policyBody(text)), 204)
 			token := r.NewToken(r.Root(), tokens.Request{Policies: []string{"ci"}, TTL: time.Hour}).Bearer

@@ -81,8 +81,12 @@ type forwarder struct {
 	dials       chan struct{} // holds an element for each connection that is being opened
 }
 
-func newForwarder(node forwardingNode, understands func(leader string) bool, now func() time.Time, log *slog.Logger, leaderTimeout time.Duration) *forwarder {
-	f := &forwarder{node: node, understands: understands, now: now, log: log, leaderTimeout: leaderTimeout, dials: make(chan struct{}, maxDials)}
+func newForwarder(
+	node forwardingNode, understands func(leader string) bool, now func() time.Time, log *slog.Logger, leaderTimeout time.Duration,
+) *forwarder {
+	f := &forwarder{
+		node: node, understands: understands, now: now, log: log, leaderTimeout: leaderTimeout, dials: make(chan struct{}, maxDials),
+	}
 	f.small.Dial = func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
 	f.waiting.Dial, f.waiting.MaxCalls = f.small.Dial, maxWaiting
 	f.transport, f.targetCalls = f.newTransport(maxPeers), f.newTransport(maxForwarded)

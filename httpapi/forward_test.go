@@ -109,7 +109,8 @@ func TestForwardedWrites(t *testing.T) {
 func TestACallerThatGoesAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
-		for what, ask := range map[string]func(string, string, string, string, ...func(*http.Request)) reply{"at the leader": p.call, "at a follower": p.via} {
+		for what, ask := range map[string]func(string, string, string, string, ...func(*http.Request)) reply{"at the leader": p.call,
+			"at a follower": p.via} {
 			ctx, cancel := context.WithCancel(t.Context())
 			answered := make(chan struct{})
 			p.node.change(func(n *node) {
@@ -153,7 +154,8 @@ func TestT6_InternalHeadersOfClientsAreIgnored(t *testing.T) {
 			"at the leader": p.root("POST", "locks/x", "", forged), "through the follower": p.via("POST", "locks/x", "root", "", forged),
 			"without a token": p.call("POST", "locks/x", "", "", forged),
 		} {
-			if strings.Contains(a.text, "forged") || what == "without a token" && a.status != 403 || what != "without a token" && a.status != 200 {
+			if strings.Contains(a.text, "forged") || what == "without a token" && a.status != 403 ||
+				what != "without a token" && a.status != 200 {
 				t.Errorf("%s: got %d %s", what, a.status, a.text)
 			}
 		}
@@ -201,7 +203,8 @@ func TestS25_ARequestThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		for _, c := range []struct{ leader, method, path, key string }{
-			{"n3", "GET", "db/creds/r", ""}, {"n3", "POST", "locks/x", ""}, {"n3", "POST", "locks/x", "idempotency-key"}, {"n3", "DELETE", "sys/mounts/x", ""},
+			{"n3", "GET", "db/creds/r", ""}, {"n3", "POST", "locks/x", ""},
+			{"n3", "POST", "locks/x", "idempotency-key"}, {"n3", "DELETE", "sys/mounts/x", ""},
 			{"older", "POST", "locks/x", ""}, {"older", "POST", "locks/x", "idempotency-key"},
 		} {
 			var mu sync.Mutex

@@ -17,15 +17,18 @@ func FuzzRequest(f *testing.F) {
 	r.Enable("locks/", "lease", lease.MountConfig{})
 	for _, seed := range [][3]string{
 		{"PUT", "sys/leases/lookup", `{"lease_id":"a"}`}, {"LIST", "sys/leases/lookup/locks/", ""}, {"GET", "sys/leases/../x", ""},
-		{"POST", "locks/a/b", `{"ttl":"1h","labels":{"a":"b"}}`}, {"PUT", "sys/leases/revoke/%2e%2e/x", "lease_id=x"}, {"DELETE", "sys/mounts/x", ""},
-		{"GET", "sys/leases?type=irrevocable&limit=-1", ""}, {"POST", "auth/token/create", `{"ttl":-1}`}, {"PUT", "sys/policies/acl/x", `{"policy":"path"}`},
+		{"POST", "locks/a/b", `{"ttl":"1h","labels":{"a":"b"}}`},
+		{"PUT", "sys/leases/revoke/%2e%2e/x", "lease_id=x"}, {"DELETE", "sys/mounts/x", ""},
+		{"GET", "sys/leases?type=irrevocable&limit=-1", ""}, {"POST", "auth/token/create", `{"ttl":-1}`},
+		{"PUT", "sys/policies/acl/x", `{"policy":"path"}`},
 		{"POST", "sys/capabilities-self", `{"paths":[1,{}]}`}, {"POST", "sys/mounts/x/tune", `{"options":[1]}`},
 	} {
 		f.Add(seed[0], seed[1], seed[2])
 	}
 	f.Fuzz(func(t *testing.T, method, path, body string) {
 		target, err := url.Parse("/v1/" + path)
-		if err != nil || target.Host != "" || strings.Contains(path, "revoke") && strings.Contains(path, "token") || strings.Contains(path, "tidy") ||
+		if err != nil || target.Host != "" || strings.Contains(path, "revoke") && strings.Contains(path, "token") ||
+			strings.Contains(path, "tidy") ||
 			strings.Contains(path, "force") || strings.Contains(body, "sync") || strings.Contains(path, "sync") {
 			return // these revoke the token or wait for the leader's duties
 		}

@@ -131,7 +131,8 @@ func (s *transcript) sayAs(token, what, method, path, body string) reply {
 func TestGoldenLookup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTranscript(t)
-		id := s.name(s.issue("locks/build/42", "root", `{"ttl":"1h","labels":{"team":"core"},"data":{"host":"ci-7"},"keep_data":true}`), "lease")
+		id := s.name(s.issue("locks/build/42", "root", `{"ttl":"1h","labels":{"team":"core"},"data":{"host":"ci-7"},"keep_data":true}`),
+			"lease")
 		s.say("a lease", "POST", "sys/leases/lookup", `{"lease_id":"`+id+`"}`)
 		s.say("with PUT", "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`)
 		s.say("a lease that never expires", "PUT", "sys/leases/lookup", `{"lease_id":"`+s.Root().LeaseID+`"}`)
@@ -187,7 +188,8 @@ func TestGoldenRenew(t *testing.T) {
 		s.say("no ID", "PUT", "sys/leases/renew", "")
 		s.say("an unknown lease", "PUT", "sys/leases/renew", `{"lease_id":"locks/a/none"}`)
 		s.say("a slash at the end", "PUT", "sys/leases/renew/", "")
-		s.say("a token's lease", "PUT", "sys/leases/renew", `{"lease_id":"`+s.NewToken(s.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Lease.ID+`"}`)
+		s.say("a token's lease", "PUT", "sys/leases/renew",
+			`{"lease_id":"`+s.NewToken(s.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Lease.ID+`"}`)
 		s.say("a lease without an end", "PUT", "sys/leases/renew", `{"lease_id":"`+s.Root().LeaseID+`"}`)
 		fixed := s.name(s.issue("locks/b", "root", `{"renewable":false}`), "fixed lease")
 		s.say("6.39: a lease that cannot be renewed", "PUT", "sys/leases/renew/"+fixed, "")
@@ -286,7 +288,8 @@ func TestGoldenIrrevocable(t *testing.T) {
 func TestGoldenTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTranscript(t)
-		s.say("create", "POST", "auth/token/create", `{"policies":["default"],"ttl":"1h0m0s","explicit_max_ttl":"0s","period":"0s","display_name":"ci","num_uses":0,"renewable":true,"type":"service","entity_alias":"","meta":{"team":"core"}}`)
+		s.say("create", "POST", "auth/token/create",
+			`{"policies":["default"],"ttl":"1h0m0s","explicit_max_ttl":"0s","period":"0s","display_name":"ci","num_uses":0,"renewable":true,"type":"service","entity_alias":"","meta":{"team":"core"}}`)
 		made := s.NewToken(s.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour})
 		token, accessor := s.name(made.Bearer, "made"), s.name(made.Token.Accessor, "its accessor")
 		s.say("create an orphan", "POST", "auth/token/create-orphan", `{"ttl":"10m","policies":"default"}`)
@@ -314,12 +317,14 @@ func TestGoldenTokens(t *testing.T) {
 func TestGoldenMountsAndPolicies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTranscript(t)
-		s.say("enable as the stock client does", "POST", "sys/mounts/hold", `{"type":"lease","description":"d","config":{"options":null,"default_lease_ttl":"0s","max_lease_ttl":"0s","force_no_cache":false},"local":false,"seal_wrap":false,"external_entropy_access":false,"options":null}`)
+		s.say("enable as the stock client does", "POST", "sys/mounts/hold",
+			`{"type":"lease","description":"d","config":{"options":null,"default_lease_ttl":"0s","max_lease_ttl":"0s","force_no_cache":false},"local":false,"seal_wrap":false,"external_entropy_access":false,"options":null}`)
 		s.say("the path is in use", "POST", "sys/mounts/hold", `{"type":"lease"}`)
 		s.say("an unknown type", "POST", "sys/mounts/aws", `{"type":"aws"}`)
 		s.say("list", "GET", "sys/mounts", "")
 		s.say("list the auth methods", "GET", "sys/auth", "")
-		s.say("tune", "POST", "sys/mounts/hold/tune", `{"options":null,"default_lease_ttl":"10m0s","max_lease_ttl":"1h0m0s","force_no_cache":false}`)
+		s.say("tune", "POST", "sys/mounts/hold/tune",
+			`{"options":null,"default_lease_ttl":"10m0s","max_lease_ttl":"1h0m0s","force_no_cache":false}`)
 		s.say("read the tuning", "GET", "sys/mounts/hold/tune", "")
 		s.say("more than the maximum", "POST", "sys/mounts/hold/tune", `{"default_lease_ttl":36000,"max_lease_ttl":3600}`)
 		s.say("tune what is not there", "POST", "sys/mounts/a/tune", `{"default_lease_ttl":1}`)
@@ -365,11 +370,13 @@ func TestGoldenCluster(t *testing.T) {
 		s.say("remove nobody", "POST", "sys/storage/raft/remove-peer", `{}`)
 		s.say("how members are", "GET", "sys/ha-status", "")
 		s.say("autopilot's settings", "GET", "sys/storage/raft/autopilot/configuration", "")
-		s.say("cleanup without a quorum", "POST", "sys/storage/raft/autopilot/configuration", `{"cleanup_dead_servers":true,"min_quorum":2}`)
+		s.say("cleanup without a quorum", "POST", "sys/storage/raft/autopilot/configuration",
+			`{"cleanup_dead_servers":true,"min_quorum":2}`)
 		s.say("cleanup too soon", "POST", "sys/storage/raft/autopilot/configuration", `{"dead_server_last_contact_threshold":"1s"}`)
 		s.say("an empty setting", "POST", "sys/storage/raft/autopilot/configuration", `{"max_trailing_logs":0}`)
 		s.say("no such thing", "POST", "sys/storage/raft/autopilot/configuration", `{"disable_upgrade_migration":true}`)
-		s.say("cleanup", "POST", "sys/storage/raft/autopilot/configuration", `{"cleanup_dead_servers":true,"dead_server_last_contact_threshold":"10m","min_quorum":3,"max_trailing_logs":500,"last_contact_threshold":"5s","server_stabilization_time":"20s"}`)
+		s.say("cleanup", "POST", "sys/storage/raft/autopilot/configuration",
+			`{"cleanup_dead_servers":true,"dead_server_last_contact_threshold":"10m","min_quorum":3,"max_trailing_logs":500,"last_contact_threshold":"5s","server_stabilization_time":"20s"}`)
 		s.say("the others stay", "POST", "sys/storage/raft/autopilot/configuration", `{"min_quorum":5}`)
 		s.say("autopilot's settings now", "GET", "sys/storage/raft/autopilot/configuration", "")
 		s.say("autopilot's state", "GET", "sys/storage/raft/autopilot/state", "")
@@ -382,7 +389,8 @@ func TestGoldenCluster(t *testing.T) {
 		s.say("no gossip key", "POST", "sys/storage/raft/gossip-keyring/install", `{}`)
 		s.say("use it", "POST", "sys/storage/raft/gossip-keyring/use", `{"key":"0a1b2c3d"}`)
 		s.say("remove the primary", "POST", "sys/storage/raft/gossip-keyring/remove", `{"key":"0a1b2c3d"}`)
-		s.say("join, as a member", "POST", "sys/storage/raft/join", `{"leader_api_addr":"http://n1:8200","leader_ca_cert":"","retry":false}`)
+		s.say("join, as a member", "POST", "sys/storage/raft/join",
+			`{"leader_api_addr":"http://n1:8200","leader_ca_cert":"","retry":false}`)
 		s.say("step down", "PUT", "sys/step-down", "")
 		s.say("help", "GET", "sys/leases/count?help=1", "")
 		s.say("help of what cannot be read", "GET", "sys/leases/renew?help=1", "")

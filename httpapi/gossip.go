@@ -21,8 +21,8 @@ type gossipHandlers struct {
 
 func (h *gossipHandlers) routes() []route {
 	return []route{
-		{path: "sys/storage/raft/gossip-keyring", operation: read, where: onLeader, access: sudo, output: client.GossipKeyring{}, serve: h.gossipKeyring,
-			help: "Lists the members' gossip keys by fingerprint."},
+		{path: "sys/storage/raft/gossip-keyring", operation: read, where: onLeader,
+			access: sudo, output: client.GossipKeyring{}, serve: h.gossipKeyring, help: "Lists the members' gossip keys by fingerprint."},
 		{path: "sys/storage/raft/gossip-keyring/install", operation: write, where: onLeader, access: sudo,
 			input: field.NewTable(gossipKey).Named("GossipKey"), output: client.GossipKeyring{}, serve: h.installGossipKey, slow: true,
 			help: "Installs a gossip key on all members, for decryption: key."},

@@ -50,11 +50,13 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 		namespaces:   &namespaceHandlers{state: state, namespaces: core.Namespaces},
 		wrapping:     &wrappingHandlers{wrapping: core.Wrapping, failures: failures},
 		maintenance:  &maintenanceHandlers{state: state, lessor: core.Lessor, mounts: core.Mounts, reconciler: core.Reconciler},
-		status:       &statusHandlers{node: node, state: state, now: cfg.Now, version: cfg.Version, leading: leading, condition: cfg.Health},
-		rootTokens:   &rootTokenHandlers{core: core, log: cfg.Log},
-		members:      &memberHandlers{node: cfg.Operator},
-		gossip:       &gossipHandlers{node: cfg.Operator},
-		join:         &joinHandlers{node: cfg.Operator, dialer: cfg.Dialer, log: cfg.Log},
+		status: &statusHandlers{
+			node: node, state: state, now: cfg.Now, version: cfg.Version, leading: leading, condition: cfg.Health,
+		},
+		rootTokens: &rootTokenHandlers{core: core, log: cfg.Log},
+		members:    &memberHandlers{node: cfg.Operator},
+		gossip:     &gossipHandlers{node: cfg.Operator},
+		join:       &joinHandlers{node: cfg.Operator, dialer: cfg.Dialer, log: cfg.Log},
 		snapshots: &snapshotHandlers{node: cfg.Operator, nodeID: node.ID(), state: state, barrier: core.Barrier,
 			sealKey: core.SealKeyChange, now: cfg.Now, log: cfg.Log, maxSize: cfg.MaxSnapshot, checkMemory: cfg.CheckMemory,
 			sent: cfg.SnapshotSent, previousDir: cfg.PreviousDir, restoring: make(chan struct{}, 1)},
@@ -71,10 +73,13 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 
 // routes returns the table of all paths outside mounts. The help text has the same order.
 func (h *handlers) routes() []route {
-	return slices.Concat(h.leases.routes(), h.batch.routes(), h.events.routes(), h.tokens.routes(), h.policies.routes(), h.capabilities.routes(), h.mounts.routes(),
+	return slices.Concat(h.leases.routes(), h.batch.routes(), h.events.routes(),
+		h.tokens.routes(), h.policies.routes(), h.capabilities.routes(), h.mounts.routes(),
 		h.namespaces.routes(), h.wrapping.routes(), h.locks.routes(), h.maintenance.routes(), h.passwords.routes(),
-		inRoot(h.status.routes()), inRoot(h.rootTokens.routes()), inRoot(h.members.routes()), inRoot(h.gossip.routes()), inRoot(h.join.routes()),
+		inRoot(h.status.routes()), inRoot(h.rootTokens.routes()),
+		inRoot(h.members.routes()), inRoot(h.gossip.routes()), inRoot(h.join.routes()),
 		inRoot(h.snapshots.routes()), inRoot(h.hold.routes()), inRoot(h.sealKey.routes()), inRoot(h.clock.routes()),
-		inRoot(h.metrics.routes()), inRoot(h.audit.routes()), inRoot(h.quotas.routes()), inRoot(h.quotas.rateRoutes()), inRoot(h.profiles.routes()),
+		inRoot(h.metrics.routes()), inRoot(h.audit.routes()), inRoot(h.quotas.routes()),
+		inRoot(h.quotas.rateRoutes()), inRoot(h.profiles.routes()),
 		h.spec.routes())
 }

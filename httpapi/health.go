@@ -49,11 +49,12 @@ func (h *statusHandlers) routes() []route {
 			query:  []string{"standbyok boolean", "perfstandbyok boolean", "activecode integer", "standbycode integer", "voter boolean"},
 			output: client.Health{}, form: apidoc.Bare, serve: h.health,
 			help: "Returns this node's health as a status code."},
-		{path: "sys/leader", operation: read, where: thisNode, access: open, output: client.Leader{}, form: apidoc.Bare, serve: h.leader, help: "Returns the leader."},
-		{path: "sys/seal-status", operation: read, where: thisNode, access: open, output: client.SealStatus{}, form: apidoc.Bare, serve: h.sealStatus,
-			help: "Returns whether this node can decrypt its data."},
-		{path: "sys/init", operation: read, where: thisNode, access: open, output: client.InitStatus{}, form: apidoc.Bare, serve: h.initStatus,
-			help: "Returns whether the cluster is initialized."},
+		{path: "sys/leader", operation: read, where: thisNode, access: open, output: client.Leader{},
+			form: apidoc.Bare, serve: h.leader, help: "Returns the leader."},
+		{path: "sys/seal-status", operation: read, where: thisNode, access: open,
+			output: client.SealStatus{}, form: apidoc.Bare, serve: h.sealStatus, help: "Returns whether this node can decrypt its data."},
+		{path: "sys/init", operation: read, where: thisNode, access: open,
+			output: client.InitStatus{}, form: apidoc.Bare, serve: h.initStatus, help: "Returns whether the cluster is initialized."},
 	}
 }
 
@@ -159,7 +160,8 @@ func (h *statusHandlers) leader(*call) (response, error) {
 	self := h.node.Ready()
 	shown := client.Leader{
 		HAEnabled: true, IsSelf: self, LeaderAddress: h.node.LeaderAPIAddr(), Health: h.condition(),
-		RaftCommittedIndex: h.node.CommitIndex(), RaftAppliedIndex: h.node.AppliedIndex(), Hold: describeHold(restoreHoldIn(h.state)), Drill: h.state.IsDrill(),
+		RaftCommittedIndex: h.node.CommitIndex(), RaftAppliedIndex: h.node.AppliedIndex(),
+		Hold: describeHold(restoreHoldIn(h.state)), Drill: h.state.IsDrill(),
 	}
 	if self {
 		shown.ActiveTime = h.leading.in(h.node.Term(), h.now()).UTC()

@@ -69,7 +69,8 @@ func TestWhoIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.node.change(func(n *node) { n.leader, n.ready, n.waiting = "", false, "1 of 3 nodes were found" })
-		want(t, "init", r.call("PUT", "sys/init", "", "{}"), 503, "no cluster has been formed yet, 1 of 3 nodes were found: nothing was done")
+		want(t, "init", r.call("PUT", "sys/init", "", "{}"), 503,
+			"no cluster has been formed yet, 1 of 3 nodes were found: nothing was done")
 		r.node.change(func(n *node) { n.waiting = "" })
 		want(t, "without a leader", r.call("PUT", "sys/init", "", "{}"), 503, "the cluster has no leader: nothing was done, try again")
 	})

@@ -21,8 +21,8 @@ type specHandlers struct {
 func (h *specHandlers) routes() []route {
 	return []route{
 		{path: specPath, operation: read, access: anyToken,
-			input: field.NewTable(ignored("generic_mount_paths")), query: []string{"generic_mount_paths boolean"}, form: apidoc.Bare, serve: h.openAPI,
-			help: "Describes this API as an OpenAPI document."},
+			input: field.NewTable(ignored("generic_mount_paths")), query: []string{"generic_mount_paths boolean"},
+			form: apidoc.Bare, serve: h.openAPI, help: "Describes this API as an OpenAPI document."},
 	}
 }
 
@@ -47,7 +47,8 @@ func specOf(table []route) func() ([]byte, error) {
 			for _, method := range apidoc.Methods {
 				if r.supports(method) {
 					described = append(described, apidoc.Route{Path: r.path, Method: method, Input: r.input, Help: r.help,
-						Open: r.access == open || r.access == optionalToken, Probe: r.access == open, Sudo: r.access == sudo, Shape: r.shape()})
+						Open:  r.access == open || r.access == optionalToken,
+						Probe: r.access == open, Sudo: r.access == sudo, Shape: r.shape()})
 				}
 			}
 		}
@@ -61,7 +62,9 @@ func (r *route) shape() apidoc.Shape {
 	if query == nil && r.operation&^(read|list) == 0 {
 		query = apidoc.QueryOf(r.input)
 	}
-	return apidoc.Shape{Body: r.body, BodyMedia: r.bodyMedia, Query: query, Output: r.output, Form: r.form, Media: r.media, Statuses: r.statuses}
+	return apidoc.Shape{
+		Body: r.body, BodyMedia: r.bodyMedia, Query: query, Output: r.output, Form: r.form, Media: r.media, Statuses: r.statuses,
+	}
 }
 
 var methodVerbs = map[string]operation{"LIST": opList, "GET": opRead, "POST": opWrite, "DELETE": opDelete, "PATCH": opPatch}

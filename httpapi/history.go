@@ -18,13 +18,16 @@ const (
 	defaultHistory = 100
 )
 
-var errNoHistory = &lease.Error{Code: lease.NotFound, Message: "this lease is unknown: it never existed, it ended before the history begins, or it belongs to someone else"}
+var errNoHistory = &lease.Error{
+	Code:    lease.NotFound,
+	Message: "this lease is unknown: it never existed, it ended before the history begins, or it belongs to someone else",
+}
 
 func (h *eventHandlers) historyRoutes() []route {
 	return []route{
 		{path: "sys/leases/history", operation: read, access: unlessDenied, large: true,
-			input: field.NewTable(append([]field.Field{pageAfter, pageLimit}, recordFilter...)...), output: client.HistoryPage{}, serve: h.listHistory,
-			help: "Lists leases that have ended, newest first."},
+			input:  field.NewTable(append([]field.Field{pageAfter, pageLimit}, recordFilter...)...),
+			output: client.HistoryPage{}, serve: h.listHistory, help: "Lists leases that have ended, newest first."},
 		{path: "sys/leases/history/config", operation: read, access: sudo, rootOnly: true,
 			output: client.HistoryConfig{}, serve: h.readHistoryConfig,
 			help: "Reads how long the history of leases is kept, and its maximum size."},
@@ -56,7 +59,9 @@ func (h *eventHandlers) readHistory(c *call) (response, error) {
 	if known.Lease != nil {
 		kind = known.Status.String()
 	}
-	history := client.LeaseHistory{LeaseEvent: describeRecord(&known.Record, kind), Living: known.Lease != nil, Events: []client.LeaseEvent{}}
+	history := client.LeaseHistory{
+		LeaseEvent: describeRecord(&known.Record, kind), Living: known.Lease != nil, Events: []client.LeaseEvent{},
+	}
 	for i := range known.Events {
 		r := &known.Events[i]
 		history.Events = append(history.Events, describeRecord(r, r.Kind.String()))

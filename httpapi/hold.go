@@ -32,7 +32,8 @@ func (h *holdHandlers) routes() []route {
 		{path: "sys/storage/raft/hold", operation: remove, where: onLeader, access: sudo, input: field.NewTable(restore, force),
 			query: []string{"restore string", "force boolean"}, serve: h.releaseHold, bodyOnRead: true,
 			help: "Releases the hold, so that credentials of ended leases are destroyed."},
-		{path: "sys/storage/raft/hold/preview", operation: read, access: sudo, output: client.ReleasePreview{}, serve: h.preview, slow: true,
+		{path: "sys/storage/raft/hold/preview", operation: read, access: sudo,
+			output: client.ReleasePreview{}, serve: h.preview, slow: true,
 			help: "Returns what the release of the hold would end, and whether the cluster that the snapshot came from still responds."},
 		{path: "sys/storage/raft/hold/extend", operation: write, where: onLeader, access: sudo, input: field.NewTable(restore),
 			output: client.LeaseExtension{}, serve: h.extend, slow: true,
@@ -78,7 +79,8 @@ func describeConnections(tried []*engines.Connection) *client.ConnectionTest {
 		case c.Err == nil:
 			test.Working++
 		default:
-			test.Failing = append(test.Failing, client.FailingConnection{Namespace: c.Namespace, Path: c.Path, Error: lease.ErrorText(c.Err)})
+			test.Failing = append(test.Failing,
+				client.FailingConnection{Namespace: c.Namespace, Path: c.Path, Error: lease.ErrorText(c.Err)})
 		}
 	}
 	return test

@@ -59,7 +59,9 @@ func TestAReleaseAsksTheMembersOfTheSnapshotsCluster(t *testing.T) {
 				r.RestoreElsewhere(t, false)
 				propose(&command.Identify{ClusterId: "new"})
 				if tt.own {
-					propose(&command.PutNode{Id: "n1", ApiAddr: strings.Replace(member.URL, r.network.Host("server").IP().String(), "server", 1)})
+					propose(&command.PutNode{
+						Id: "n1", ApiAddr: strings.Replace(member.URL, r.network.Host("server").IP().String(), "server", 1),
+					})
 				}
 				want(t, "release", r.root("DELETE", "sys/storage/raft/hold", ""), tt.status)
 				want(t, "by force", r.root("DELETE", "sys/storage/raft/hold?force=true", ""), 204)

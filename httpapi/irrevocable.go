@@ -15,8 +15,8 @@ import (
 func (h *leaseHandlers) irrevocableRoutes() []route {
 	return []route{
 		{path: "sys/leases/count", operation: read,
-			input: field.NewTable(countedType, includeChildren), query: irrevocableQuery, output: client.LeaseCount{}, serve: h.countLeases, bodyOnRead: true,
-			help: "Counts leases by mount: type=irrevocable, include_child_namespaces."},
+			input: field.NewTable(countedType, includeChildren), query: irrevocableQuery, output: client.LeaseCount{},
+			serve: h.countLeases, bodyOnRead: true, help: "Counts leases by mount: type=irrevocable, include_child_namespaces."},
 		{path: "sys/leases", operation: read, access: sudo, large: true,
 			input: irrevocableFields, query: irrevocableQuery, output: client.IrrevocableList{}, serve: h.listIrrevocable, bodyOnRead: true,
 			help: "Lists leases that could not be revoked: type=irrevocable, limit, include_child_namespaces."},
@@ -62,7 +62,8 @@ func (h *leaseHandlers) countLeases(c *call) (response, error) {
 const defaultIrrevocable = 10_000
 
 // listCut begins with Vault's text. The rest of that text is replaced, because it names a parameter that does not exist.
-const listCut = "Command halted because many irrevocable leases were found. Only the first %d of %d are listed: set limit=none to list them all."
+const listCut = "Command halted because many irrevocable leases were found. " +
+	"Only the first %d of %d are listed: set limit=none to list them all."
 
 // listIrrevocable serves sys/leases.
 func (h *leaseHandlers) listIrrevocable(c *call) (response, error) {

@@ -159,7 +159,8 @@ type question struct{ method, path, body string }
 // byLease contains all paths and aliases that accept a lease ID or a prefix.
 var byLease = []question{
 	{"POST", "sys/leases/lookup", `{"lease_id":"V"}`},
-	{"PUT", "sys/leases/renew", `{"lease_id":"V","increment":7200}`}, {"PUT", "sys/leases/renew/V", ""}, {"PUT", "sys/leases/renew/x", `{"lease_id":"V"}`},
+	{"PUT", "sys/leases/renew", `{"lease_id":"V","increment":7200}`},
+	{"PUT", "sys/leases/renew/V", ""}, {"PUT", "sys/leases/renew/x", `{"lease_id":"V"}`},
 	{"PUT", "sys/renew", `{"lease_id":"V"}`}, {"PUT", "sys/renew/V", ""},
 	{"PUT", "sys/leases/revoke", `{"lease_id":"V"}`}, {"PUT", "sys/leases/revoke", `{"lease_id":"V","sync":true}`},
 	{"PUT", "sys/leases/revoke/V", ""}, {"PUT", "sys/leases/revoke/x", `{"lease_id":"V","sync":true}`},
@@ -174,7 +175,8 @@ var questions = map[string][]question{
 	"lease": byLease, "login": byLease, "target": byLease,
 	"prefix": {
 		{"LIST", "sys/leases/lookup/V", ""}, {"GET", "sys/leases/lookup/V/?list=1", ""}, {"PUT", "sys/leases/revoke-prefix/V", ""},
-		{"PUT", "sys/leases/revoke-prefix/V", `{"sync":true}`}, {"PUT", "sys/leases/revoke-force/V", ""}, {"PUT", "sys/revoke-prefix/V", ""}, {"PUT", "sys/revoke-force/V", ""},
+		{"PUT", "sys/leases/revoke-prefix/V", `{"sync":true}`}, {"PUT", "sys/leases/revoke-force/V", ""},
+		{"PUT", "sys/revoke-prefix/V", ""}, {"PUT", "sys/revoke-force/V", ""},
 	},
 	"bearer": {
 		{"POST", "auth/token/lookup", `{"token":"V"}`}, {"PUT", "auth/token/renew", `{"token":"V","increment":7200}`},
@@ -184,24 +186,31 @@ var questions = map[string][]question{
 	},
 	"accessor": {
 		{"POST", "auth/token/lookup-accessor", `{"accessor":"V"}`}, {"POST", "auth/token/renew-accessor", `{"accessor":"V"}`},
-		{"POST", "auth/token/revoke-accessor", `{"accessor":"V"}`}, {"POST", "sys/capabilities-accessor", `{"accessor":"V","path":"locks/a"}`},
+		{"POST", "auth/token/revoke-accessor", `{"accessor":"V"}`},
+		{"POST", "sys/capabilities-accessor", `{"accessor":"V","path":"locks/a"}`},
 	},
 	"wrapping": {
-		{"POST", "sys/wrapping/lookup", `{"token":"V"}`}, {"POST", "sys/wrapping/rewrap", `{"token":"V"}`}, {"POST", "sys/wrapping/unwrap", `{"token":"V"}`},
+		{"POST", "sys/wrapping/lookup", `{"token":"V"}`}, {"POST", "sys/wrapping/rewrap", `{"token":"V"}`},
+		{"POST", "sys/wrapping/unwrap", `{"token":"V"}`},
 		{"POST", "auth/token/lookup", `{"token":"V"}`}, {"POST", "auth/token/revoke", `{"token":"V"}`},
 	},
 	"policy": {
-		{"GET", "sys/policies/acl/V", ""}, {"GET", "sys/policy/V", ""}, {"DELETE", "sys/policies/acl/V", ""}, {"DELETE", "sys/policy/V", ""},
+		{"GET", "sys/policies/acl/V", ""}, {"GET", "sys/policy/V", ""},
+		{"DELETE", "sys/policies/acl/V", ""}, {"DELETE", "sys/policy/V", ""},
 		{"GET", "sys/policies/password/V", ""}, {"GET", "sys/policies/password/V/generate", ""}, {"DELETE", "sys/policies/password/V", ""},
 	},
 	"mount": {
-		{"GET", "sys/mounts/V", ""}, {"GET", "sys/mounts/V/tune", ""}, {"POST", "sys/mounts/V/tune", `{"default_lease_ttl":"7s"}`}, {"DELETE", "sys/mounts/V", ""},
-		{"GET", "sys/internal/ui/mounts/V", ""}, {"GET", "sys/internal/ui/mounts/V/x", ""}, {"POST", "V/x", ""}, {"GET", "V/x", ""}, {"LIST", "V", ""},
+		{"GET", "sys/mounts/V", ""}, {"GET", "sys/mounts/V/tune", ""},
+		{"POST", "sys/mounts/V/tune", `{"default_lease_ttl":"7s"}`}, {"DELETE", "sys/mounts/V", ""},
+		{"GET", "sys/internal/ui/mounts/V", ""}, {"GET", "sys/internal/ui/mounts/V/x", ""},
+		{"POST", "V/x", ""}, {"GET", "V/x", ""}, {"LIST", "V", ""},
 	},
 	"auth": {
-		{"GET", "sys/auth/V", ""}, {"GET", "sys/auth/V/tune", ""}, {"POST", "sys/auth/V/tune", `{"default_lease_ttl":"7s"}`}, {"DELETE", "sys/auth/V", ""},
+		{"GET", "sys/auth/V", ""}, {"GET", "sys/auth/V/tune", ""},
+		{"POST", "sys/auth/V/tune", `{"default_lease_ttl":"7s"}`}, {"DELETE", "sys/auth/V", ""},
 		{"GET", "sys/mounts/auth/V/tune", ""}, {"POST", "sys/mounts/auth/V/tune", `{"default_lease_ttl":"7s"}`},
-		{"GET", "sys/internal/ui/mounts/auth/V", ""}, {"POST", "auth/V/login", `{"role_id":"x","secret_id":"y"}`}, {"LIST", "auth/V/role", ""},
+		{"GET", "sys/internal/ui/mounts/auth/V", ""},
+		{"POST", "auth/V/login", `{"role_id":"x","secret_id":"y"}`}, {"LIST", "auth/V/role", ""},
 	},
 	"job": {{"GET", "sys/leases/jobs/V", ""}},
 	"role": {
@@ -254,7 +263,8 @@ func (r *rig) findAtHome(home *tenant) {
 				continue
 			}
 			ask := func(name string) string {
-				return r.call(q.method, strings.ReplaceAll(q.path, "V", name), home.admin, strings.ReplaceAll(q.body, "V", name), inNamespace(home.path)).seen(name)
+				return r.call(q.method, strings.ReplaceAll(q.path, "V", name), home.admin,
+					strings.ReplaceAll(q.body, "V", name), inNamespace(home.path)).seen(name)
 			}
 			found = found || ask(name[0]) != ask(name[1])
 		}

@@ -40,7 +40,8 @@ func TestT4_NothingIsFoundFromAnotherNamespace(t *testing.T) {
 							}
 							there, never := ask(name[0]), ask(name[1])
 							if there != never {
-								t.Errorf("%s %s for a %s of %q, by %s of %q:\ngot  %s\nwant %s", q.method, q.path, what, home.path, who, from.path, there, never)
+								t.Errorf("%s %s for a %s of %q, by %s of %q:\ngot  %s\nwant %s",
+									q.method, q.path, what, home.path, who, from.path, there, never)
 							}
 							asked++
 						}

@@ -115,8 +115,10 @@ type leaderQuery struct {
 }
 
 var (
-	errNoCluster = lease.Errorf(lease.Unavailable, "leader_api_addr does not name a node of a cluster that has a leader: check that it can be reached from this node")
-	errJoinAddr  = lease.Errorf(lease.Invalid, "leader_api_addr must be the URL of a node of the cluster and nothing more, such as \"http://10.0.0.1:8200\"")
+	errNoCluster = lease.Errorf(lease.Unavailable,
+		"leader_api_addr does not name a node of a cluster that has a leader: check that it can be reached from this node")
+	errJoinAddr = lease.Errorf(lease.Invalid,
+		"leader_api_addr must be the URL of a node of the cluster and nothing more, such as \"http://10.0.0.1:8200\"")
 )
 
 // leaderPeer asks the node at an API address. The cause of an error is only for this node's log: the caller must not learn

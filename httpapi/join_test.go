@@ -79,7 +79,8 @@ func TestT16_JoinReachesNodesOnly(t *testing.T) {
 		r := newLostRig(t)
 		other := r.newForeignNode(leaderAt("10.0.0.1:8201"))
 		r.node.change(func(n *node) { n.lost = false })
-		if a := r.join(other.URL, fromHere); a.status != 200 || a.text != "{\"joined\":true}\n" || other.asked.Load() != 0 || len(r.asks()) != 0 {
+		a := r.join(other.URL, fromHere)
+		if a.status != 200 || a.text != "{\"joined\":true}\n" || other.asked.Load() != 0 || len(r.asks()) != 0 {
 			t.Errorf("a node with state: %d %q, asked %d times, asks %v", a.status, a.text, other.asked.Load(), r.asks())
 		}
 		r.node.change(func(n *node) { n.lost = true })
@@ -87,18 +88,23 @@ func TestT16_JoinReachesNodesOnly(t *testing.T) {
 		if other.asked.Load() != 0 {
 			t.Error("a caller on another machine had this machine's loopback address called")
 		}
-		if a := r.join(other.URL+"/", fromHere); a.status != 200 || a.text != "{\"joined\":false}\n" || fmt.Sprint(r.asks()) != "[10.0.0.1:8201]" {
+		if a := r.join(other.URL+"/", fromHere); a.status != 200 ||
+			a.text != "{\"joined\":false}\n" || fmt.Sprint(r.asks()) != "[10.0.0.1:8201]" {
 			t.Errorf("a good address: %d %q, asks %v", a.status, a.text, r.asks())
 		}
 		asked := other.asked.Load()
-		for _, addr := range []string{"", "n1:8200", "ftp://n1", "http://", "http://:8200", "http://u:p@n1:8200", "http://n1/other", "http://n1?a=b",
-			"http://n1#f", "http://n1:0", "http://n1:65536", strings.Replace(other.URL, "127", "u@127", 1), other.URL + "/v1/x", other.URL + "?x"} {
-			want(t, addr, r.join(addr, fromHere), 400, "leader_api_addr must be the URL of a node of the cluster and nothing more, such as \"http://10.0.0.1:8200\"")
+		for _, addr := range []string{"", "n1:8200", "ftp://n1", "http://",
+			"http://:8200", "http://u:p@n1:8200", "http://n1/other", "http://n1?a=b",
+			"http://n1#f", "http://n1:0", "http://n1:65536",
+			strings.Replace(other.URL, "127", "u@127", 1), other.URL + "/v1/x", other.URL + "?x"} {
+			want(t, addr, r.join(addr, fromHere), 400,
+				"leader_api_addr must be the URL of a node of the cluster and nothing more, such as \"http://10.0.0.1:8200\"")
 		}
 		if got := other.asked.Load(); got != asked {
 			t.Errorf("%d requests for addresses that are none", got-asked)
 		}
-		want(t, "a certificate that is none", r.call("POST", "sys/storage/raft/join", "", `{"leader_api_addr":"https://n1","leader_ca_cert":"x"}`), 400,
+		want(t, "a certificate that is none",
+			r.call("POST", "sys/storage/raft/join", "", `{"leader_api_addr":"https://n1","leader_ca_cert":"x"}`), 400,
 			"leader_ca_cert contains no PEM certificate")
 	})
 }
@@ -122,7 +128,8 @@ func TestT16_JoinTellsNothing(t *testing.T) {
 			"no host":          leaderAt(":8201"),
 			"metadata":         leaderAt("169.254.169.254:80"),
 			"metadata, mapped": leaderAt("[::ffff:169.254.169.254]:80"),
-			"a long answer":    text(200, `{"cluster_name":"`+strings.Repeat("HIDDEN", 20000)+`","leader_cluster_address":"10.0.0.1:8201"}`),
+			"a long answer": text(200,
+				`{"cluster_name":"`+strings.Repeat("HIDDEN", 20000)+`","leader_cluster_address":"10.0.0.1:8201"}`),
 		} {
 			other.respond = respond
 			a := r.join(other.URL, fromHere)

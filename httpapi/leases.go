@@ -37,7 +37,8 @@ type leaseHandlers struct {
 
 func (h *leaseHandlers) routes() []route {
 	renamed := []route{ // they also have their first paths, without "leases/"
-		{path: "sys/leases/renew", operation: write, where: onLeader, oneLease: "renew", input: renewFields, body: client.LeaseRequest{}, statuses: "200", serve: h.renewLease,
+		{path: "sys/leases/renew", operation: write, where: onLeader, oneLease: "renew",
+			input: renewFields, body: client.LeaseRequest{}, statuses: "200", serve: h.renewLease,
 			output: new(client.LockRenewal), help: "Extends a lease: lease_id, increment (from now)."},
 		{path: "sys/leases/renew/{lease_id}", operation: write, where: onLeader, oneLease: "renew",
 			input: renewFields, body: client.LeaseRequest{}, statuses: "200", serve: h.renewLease,
@@ -55,22 +56,23 @@ func (h *leaseHandlers) routes() []route {
 			serve: h.revokePrefix, preview: capturedPrefix, slow: true, slowIfSync: true,
 			help: "Revokes all leases below a prefix: sync (wait until their credentials are destroyed)."},
 		{path: "sys/leases/revoke-force/{prefix}", operation: write, where: onLeader, access: sudo,
-			input: prefixOnly, output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeForce, preview: capturedPrefix, slow: true,
-			help: "Revokes all leases below a prefix, even if their credentials cannot be destroyed."},
+			input: prefixOnly, output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeForce,
+			preview: capturedPrefix, slow: true, help: "Revokes all leases below a prefix, even if their credentials cannot be destroyed."},
 	}
 	return slices.Concat([]route{
 		{path: "sys/leases/lookup", operation: write, oneLease: "lookup",
-			input: field.NewTable(leaseID), body: client.LeaseRequest{}, output: client.LeaseLookup{}, form: apidoc.AtTop, serve: h.lookupLease,
-			help: "Describes a lease: lease_id."},
+			input: field.NewTable(leaseID), body: client.LeaseRequest{},
+			output: client.LeaseLookup{}, form: apidoc.AtTop, serve: h.lookupLease, help: "Describes a lease: lease_id."},
 		{path: "sys/leases/lookup", operation: list, access: sudo, input: leaseList, output: client.LeaseList{}, serve: h.listLeases,
 			help: "Lists one level of lease IDs: after, limit, details."},
-		{path: "sys/leases/lookup/{prefix}", operation: list, access: sudo, input: leaseList, output: client.LeaseList{}, serve: h.listLeases,
-			help: "Lists one level of lease IDs below a prefix: after, limit, details."},
+		{path: "sys/leases/lookup/{prefix}", operation: list, access: sudo, input: leaseList,
+			output: client.LeaseList{}, serve: h.listLeases, help: "Lists one level of lease IDs below a prefix: after, limit, details."},
 	}, renamed, []route{
 		{path: "sys/leases/revoke-search", operation: write, where: onLeader, access: sudo,
 			input: revokeSearchFields, statuses: queued, serve: h.revokeFound, slow: true, slowIfSync: true, queryOnWrite: true,
 			help: "Revokes all leases that match a search: its criteria, sync (wait until the credentials are destroyed)."},
-		{path: "sys/leases/tidy", operation: write, where: onLeader, statuses: "202w", serve: h.tidyLeases, help: "Revokes leases whose token no longer exists."},
+		{path: "sys/leases/tidy", operation: write, where: onLeader, statuses: "202w",
+			serve: h.tidyLeases, help: "Revokes leases whose token no longer exists."},
 	}, h.irrevocableRoutes(), h.searchRoutes(), h.statsRoutes(), h.jobRoutes(), oldPaths(renamed))
 }
 
@@ -151,8 +153,8 @@ func (h *leaseHandlers) keyInfo(c *call, keys []string) map[string]client.LeaseI
 		}
 		if found, err := h.lessor.Lookup(c.ns.id, id, c.now); err == nil {
 			l := describeLease(found, c.now)
-			info[key] = client.LeaseInfo{Status: l.Status, IssueTime: l.IssueTime, ExpireTime: l.ExpireTime, TTL: l.TTL, Renewable: l.Renewable,
-				Requester: l.Requester}
+			info[key] = client.LeaseInfo{Status: l.Status, IssueTime: l.IssueTime,
+				ExpireTime: l.ExpireTime, TTL: l.TTL, Renewable: l.Renewable, Requester: l.Requester}
 		}
 	}
 	return info

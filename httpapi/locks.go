@@ -33,13 +33,15 @@ type lockHandlers struct {
 }
 
 func newLockHandlers(cfg *Config, a *authorizer) *lockHandlers {
-	return &lockHandlers{lessor: cfg.Core.Lessor, authorizer: a, barrier: cfg.Core.Barrier, state: cfg.State, node: cfg.Node, now: cfg.Node.Now}
+	return &lockHandlers{
+		lessor: cfg.Core.Lessor, authorizer: a, barrier: cfg.Core.Barrier, state: cfg.State, node: cfg.Node, now: cfg.Node.Now,
+	}
 }
 
 func (h *lockHandlers) routes() []route {
 	return []route{
-		{path: "sys/locks", operation: read, access: sudo, input: lockListFields, output: client.LockList{}, large: true, serve: h.listLocks,
-			help: "Lists the locks that are in use, with their holders and waiters: prefix, after, limit."},
+		{path: "sys/locks", operation: read, access: sudo, input: lockListFields, output: client.LockList{}, large: true,
+			serve: h.listLocks, help: "Lists the locks that are in use, with their holders and waiters: prefix, after, limit."},
 		{path: "sys/locks/break/{path}", operation: write, where: onLeader, access: sudo, input: breakFields, output: client.LocksBroken{},
 			queryOnWrite: true, serve: h.breakLock,
 			help: "Frees a lock immediately, even if its holders may still be running: fencing_token (only that slot)."},
@@ -55,7 +57,9 @@ var (
 // listLocks serves sys/locks.
 func (h *lockHandlers) listLocks(c *call) (response, error) {
 	in := c.reader()
-	prefix, after, limit := strings.TrimPrefix(in.String("prefix"), "/"), in.String("after"), min(cmp.Or(in.Limit(), defaultLocks), maxLocks)
+	prefix := strings.TrimPrefix(in.String("prefix"), "/")
+	after := in.String("after")
+	limit := min(cmp.Or(in.Limit(), defaultLocks), maxLocks)
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}

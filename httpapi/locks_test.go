@@ -27,7 +27,9 @@ func lockRig(t *testing.T) (*rig, http.Handler) {
 		t.Fatal(err)
 	}
 	n := r.newFollower(r.State, r.server.PeerHandler())
-	follower := httpapi.New(httpapi.Config{Node: n, Operator: n, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	follower := httpapi.New(httpapi.Config{
+		Node: n, Operator: n, State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+	})
 	t.Cleanup(func() { follower.Close(context.Background()) })
 	want(t, "mount", r.root("POST", "sys/mounts/mutex", `{"type":"lock"}`), 204)
 	return r, follower.Handler()
@@ -130,7 +132,9 @@ func TestLocksRefuseWhatIsPastTheirLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := lockRig(t)
 		r.issue("mutex/a", lessortest.RootToken, "")
-		for _, body := range []string{`{"limit":2}`, `{"limit":0}`, `{"wait":"51s"}`, `{"data":{"a":"` + strings.Repeat("x", 4096) + `"}}`} {
+		for _, body := range []string{
+			`{"limit":2}`, `{"limit":0}`, `{"wait":"51s"}`, `{"data":{"a":"` + strings.Repeat("x", 4096) + `"}}`,
+		} {
 			want(t, body[:11], r.root("POST", "mutex/a", body), 400)
 		}
 		want(t, "a high maximum", r.root("POST", "sys/mounts/mutex/tune", `{"max_lease_ttl":"11m"}`), 400)

@@ -131,7 +131,8 @@ func TestEverySpellingOfANameIsOneLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := lockRig(t)
 		r.issue("mutex/jobs/a", lessortest.RootToken, "")
-		for _, path := range []string{"mutex/jobs/a/", "mutex/jobs//a", "mutex//jobs/a", "mutex/jobs%2Fa", "mutex/jobs/%61", "mutex/jobs/./a",
+		for _, path := range []string{"mutex/jobs/a/", "mutex/jobs//a",
+			"mutex//jobs/a", "mutex/jobs%2Fa", "mutex/jobs/%61", "mutex/jobs/./a",
 			"mutex/jobs/b/../a", "mutex/jobs/a?limit=2"} {
 			if got := r.root("POST", path, ""); got.status == 200 {
 				t.Errorf("%s: got %s, want no second holder", path, got.text)
@@ -193,7 +194,8 @@ func TestALockWithAWrappedAnswerOrALimitedToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := lockRig(t)
 		limited := func(uses int) string {
-			return r.root("POST", "auth/token/create", fmt.Sprintf(`{"num_uses":%d}`, uses)).body["auth"].(map[string]any)["client_token"].(string)
+			return r.root("POST", "auth/token/create",
+				fmt.Sprintf(`{"num_uses":%d}`, uses)).body["auth"].(map[string]any)["client_token"].(string)
 		}
 		want(t, "with the last use", r.call("POST", "mutex/a", limited(1), ""), 400)
 		token := limited(2)

@@ -16,7 +16,8 @@ func newLoginRig(t *testing.T) *rig {
 	t.Helper()
 	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{userpass.New()}})
 	want(t, "enable", r.root("POST", "sys/auth/userpass", `{"type":"userpass"}`), 204)
-	want(t, "a user", r.root("POST", "auth/userpass/users/ann", `{"password":"correct horse","token_policies":"dev","token_ttl":"1h","token_max_ttl":"2h"}`), 204)
+	want(t, "a user", r.root("POST", "auth/userpass/users/ann",
+		`{"password":"correct horse","token_policies":"dev","token_ttl":"1h","token_max_ttl":"2h"}`), 204)
 	return r
 }
 
@@ -94,11 +95,14 @@ func TestAuthMountsHaveTheirOwnPaths(t *testing.T) {
 			t.Errorf("tune without sudo: got %d %s, want it denied", got.status, got.text)
 		}
 		want(t, "reading takes none", r.call("GET", "sys/mounts/auth/userpass", plain, ""), 200)
-		want(t, "tune", r.root("POST", "sys/mounts/auth/userpass/tune", `{"default_lease_ttl":"1h","user_lockout_config":{"lockout_threshold":"2","lockout_counter_reset_duration":"1m"}}`), 204)
-		if options := r.root("GET", "sys/auth/userpass", "").data()["options"]; fmt.Sprint(options) != "map[lockout_counter_reset:1m lockout_threshold:2]" {
+		want(t, "tune", r.root("POST", "sys/mounts/auth/userpass/tune",
+			`{"default_lease_ttl":"1h","user_lockout_config":{"lockout_threshold":"2","lockout_counter_reset_duration":"1m"}}`), 204)
+		options := r.root("GET", "sys/auth/userpass", "").data()["options"]
+		if fmt.Sprint(options) != "map[lockout_counter_reset:1m lockout_threshold:2]" {
 			t.Errorf("got options %v, want those of the lock-out", options)
 		}
-		want(t, "a bad lock-out", r.root("POST", "sys/mounts/auth/userpass/tune", `{"user_lockout_config":{"lockout_threshold":"none"}}`), 400)
+		want(t, "a bad lock-out",
+			r.root("POST", "sys/mounts/auth/userpass/tune", `{"user_lockout_config":{"lockout_threshold":"none"}}`), 400)
 		for i := range 3 {
 			status := 400
 			if i == 2 {
@@ -106,7 +110,8 @@ func TestAuthMountsHaveTheirOwnPaths(t *testing.T) {
 			}
 			want(t, "a wrong password", r.call("POST", "auth/userpass/login/ann", "", `{"password":"wrong"}`), status)
 		}
-		want(t, "the right password while locked", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 403, "permission denied")
+		want(t, "the right password while locked",
+			r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 403, "permission denied")
 	})
 }
 

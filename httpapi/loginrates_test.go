@@ -24,7 +24,8 @@ func TestTheRateOfARoleIsThatOfOneLogin(t *testing.T) {
 		made := r.call("POST", "team/auth/token/create", above, `{"policies":"default"}`)
 		want(t, "a child", made, 200)
 		child := made.body["auth"].(map[string]any)["client_token"].(string)
-		want(t, "a rule", r.root("POST", "sys/quotas/rate-limit/q", `{"rate":2,"interval":"1h","group_by":"role","secondary_rate":100}`), 204)
+		want(t, "a rule",
+			r.root("POST", "sys/quotas/rate-limit/q", `{"rate":2,"interval":"1h","group_by":"role","secondary_rate":100}`), 204)
 
 		for _, status := range []int{400, 400, 429} {
 			want(t, "a wrong password", r.call("POST", "auth/userpass/login/Ann", "", `{"password":"no"}`), status)

@@ -19,8 +19,8 @@ import (
 func (r *rig) logEverything() *bytes.Buffer {
 	log := new(bytes.Buffer)
 	r.server = httpapi.New(httpapi.Config{
-		Audit: r.audits["n1"], Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Version: "1.2.3", ForwardHold: 300 * time.Millisecond,
-		Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Audit: r.audits["n1"], Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now, Version: "1.2.3",
+		ForwardHold: 300 * time.Millisecond, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
 	return log
 }
@@ -52,7 +52,8 @@ func TestT12_APanicTellsNoSecret(t *testing.T) {
 				a := r.root("POST", "db/creds/app", `{"password":"`+canary+`"}`)
 				want(t, "the answer", a, 500, multi("internal error"))
 				said := log.String()
-				if !strings.Contains(said, "panic in a request") || !strings.Contains(said, c.reported) || !strings.Contains(said, "fake/script.go") {
+				if !strings.Contains(said, "panic in a request") ||
+					!strings.Contains(said, c.reported) || !strings.Contains(said, "fake/script.go") {
 					t.Errorf("want a panic with its place and %q in the log: %s", c.reported, said)
 				}
 				if strings.Contains(said+a.text, "CANARY") {
@@ -70,7 +71,9 @@ func TestT12_LogsTellNoTokenOfAPath(t *testing.T) {
 		r := newRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
 		log := r.logEverything()
-		for _, path := range []string{"auth/token/lookup/CANARY", "auth/token/renew/CANARY", "auth/token/revoke/CANARY", "nowhere/CANARY", "sys/CANARY"} {
+		for _, path := range []string{
+			"auth/token/lookup/CANARY", "auth/token/renew/CANARY", "auth/token/revoke/CANARY", "nowhere/CANARY", "sys/CANARY",
+		} {
 			for _, method := range []string{"GET", "POST", "DELETE", "LIST"} {
 				if a := r.root(method, path, ""); a.status < 400 && !strings.HasPrefix(path, "auth/token/") {
 					t.Errorf("%s %s is served: %d", method, path, a.status)

@@ -29,14 +29,16 @@ func (h *maintenanceHandlers) routes() []route {
 			input: reconcileFields, body: client.ReconcileRequest{}, output: client.Reconciliation{}, serve: h.reconcile, slow: true,
 			help: "Compares a mount's leases with the objects at its target: mount, fix (destroy objects without a lease)."},
 		{path: "sys/leases/retry", operation: write, where: onLeader, access: sudo,
-			input: retryFields, body: client.RetryRequest{}, output: client.RetryCount{}, statuses: "202b", serve: h.retryLeases, slow: true,
-			help: "Retries failed revocations now: lease_id, prefix, mount, error (a part of its text)."},
+			input: retryFields, body: client.RetryRequest{}, output: client.RetryCount{}, statuses: "202b",
+			serve: h.retryLeases, slow: true, help: "Retries failed revocations now: lease_id, prefix, mount, error (a part of its text)."},
 		{path: "sys/mounts/{path}/freeze", operation: write, where: onLeader, access: sudo, input: freezeFields, serve: h.freezeMount,
 			help: "Stops the destruction of a mount's credentials: reason, duration (0: until it is thawed)."},
-		{path: "sys/mounts/{path}/thaw", operation: write, where: onLeader, access: sudo, input: mountPathOnly, serve: h.thawMount, help: "Ends a freeze."},
-		{path: "sys/remount", operation: write, where: onLeader, access: sudo, input: remountFields, output: client.Migration{}, form: apidoc.AtTop, serve: h.remount,
-			help: "Revokes all leases of a mount and moves it to another path: from, to."},
-		{path: "sys/remount/status/{path}", operation: read, output: client.Migration{}, serve: h.remountStatus, help: "Returns the progress of a remount."},
+		{path: "sys/mounts/{path}/thaw", operation: write, where: onLeader, access: sudo,
+			input: mountPathOnly, serve: h.thawMount, help: "Ends a freeze."},
+		{path: "sys/remount", operation: write, where: onLeader, access: sudo, input: remountFields, output: client.Migration{},
+			form: apidoc.AtTop, serve: h.remount, help: "Revokes all leases of a mount and moves it to another path: from, to."},
+		{path: "sys/remount/status/{path}", operation: read, output: client.Migration{},
+			serve: h.remountStatus, help: "Returns the progress of a remount."},
 	}
 }
 
@@ -47,7 +49,8 @@ var (
 		pathField("mount", "The mount of the leases."), textField("error", "A part of the error message."))
 	freezeFields = field.NewTable(mountPath, textField("reason", "The reason, which others can read."),
 		durationField("duration", "The duration of the freeze; 0: until the mount is thawed.")).Named("Freeze")
-	remountFields = field.NewTable(pathField("from", "The current path of the mount."), pathField("to", "The new path of the mount.")).Named("Remount")
+	remountFields = field.NewTable(pathField("from", "The current path of the mount."),
+		pathField("to", "The new path of the mount.")).Named("Remount")
 )
 
 // reconcile serves sys/leases/reconcile.
@@ -101,7 +104,8 @@ func (h *maintenanceHandlers) retryLeases(c *call) (response, error) {
 		return response{}, err
 	}
 	c.nothingProposed = n == 0
-	return response{status: 202, data: client.RetryCount{LeaseCount: n}, warnings: append(warnings, in.Warnings()...), mountType: systemType}, nil
+	return response{status: 202, data: client.RetryCount{LeaseCount: n},
+		warnings: append(warnings, in.Warnings()...), mountType: systemType}, nil
 }
 
 // freezeMount serves sys/mounts/:path/freeze.

@@ -48,7 +48,8 @@ func cells(auth, login string, inRoot bool) []cell {
 		"sys/leases/revoke-prefix": "sys/revoke-prefix", "sys/leases/revoke-force": "sys/revoke-force",
 	}
 	bodies := map[string]string{
-		"sys/leases/lookup": `{"lease_id":"locks/a/x"}`, "sys/leases/renew": `{"lease_id":"locks/a/x"}`, "sys/renew": `{"lease_id":"locks/a/x"}`,
+		"sys/leases/lookup": `{"lease_id":"locks/a/x"}`,
+		"sys/leases/renew":  `{"lease_id":"locks/a/x"}`, "sys/renew": `{"lease_id":"locks/a/x"}`,
 		"sys/leases/revoke": `{"lease_id":"locks/a/x"}`, "sys/revoke": `{"lease_id":"locks/a/x"}`,
 		"auth/token/create": `{"type":"batch"}`, "auth/token/create-orphan": `{"type":"batch"}`,
 	}
@@ -57,8 +58,8 @@ func cells(auth, login string, inRoot bool) []cell {
 		if row.RootOnly && !inRoot {
 			continue
 		}
-		c := cell{method: row.Method, path: sample(row), capability: row.Capability, sudo: row.Sudo, open: row.Open, anyToken: row.AnyToken, optionalToken: row.Anybody,
-			opens: row.Opens, folds: row.Folds, home: row.OfSelf || row.OneLease}
+		c := cell{method: row.Method, path: sample(row), capability: row.Capability, sudo: row.Sudo, open: row.Open,
+			anyToken: row.AnyToken, optionalToken: row.Anybody, opens: row.Opens, folds: row.Folds, home: row.OfSelf || row.OneLease}
 		if row.Method == "POST" {
 			c.body = bodies[row.Path]
 		}
@@ -99,7 +100,8 @@ func cells(auth, login string, inRoot bool) []cell {
 		{method: "POST", path: "auth/people/users/bob", body: `{"token_ttl":"abc"}`, capability: policy.Update, folds: true},
 		{method: "POST", path: "auth/people/users/none", body: `{}`, capability: policy.Create, folds: true},
 		{method: "DELETE", path: "auth/people/users/none", capability: policy.Delete, folds: true},
-		{method: "POST", path: "auth/people/users/bob/policies", body: `{"token_policies":"x"}`, capability: policy.Update, also: "auth/people/users/BOB/policies"},
+		{method: "POST", path: "auth/people/users/bob/policies", body: `{"token_policies":"x"}`,
+			capability: policy.Update, also: "auth/people/users/BOB/policies"},
 		{method: "GET", path: "nope/x", capability: policy.Read},
 		{method: "GET", path: "sys/nope", capability: policy.Read},
 		{method: "DELETE", path: "sys/leases/lookup", capability: policy.Delete},
@@ -113,8 +115,10 @@ func cells(auth, login string, inRoot bool) []cell {
 // byDefault contains what the default policy grants. For leases it grants access to the caller's own ones; any other lease
 // gets the response for an unknown one, as for callers with access to all.
 var byDefault = map[string]bool{
-	"GET auth/token/lookup-self": true, "POST auth/token/renew-self": true, "POST auth/token/revoke-self": true, "POST sys/capabilities-self": true,
-	"GET sys/internal/ui/resultant-acl": true, "POST sys/wrapping/wrap": true, "POST sys/wrapping/lookup": true, "POST sys/wrapping/unwrap": true,
+	"GET auth/token/lookup-self": true, "POST auth/token/renew-self": true,
+	"POST auth/token/revoke-self": true, "POST sys/capabilities-self": true,
+	"GET sys/internal/ui/resultant-acl": true, "POST sys/wrapping/wrap": true,
+	"POST sys/wrapping/lookup": true, "POST sys/wrapping/unwrap": true,
 	"POST sys/leases/lookup": true, "POST sys/leases/renew": true, "POST sys/renew": true,
 }
 
@@ -161,7 +165,10 @@ type matrix struct {
 // newMatrix returns a matrix for the namespace at path, which it creates if necessary, with the resources that the cells use.
 func newMatrix(t *testing.T, path string) (*matrix, []cell) {
 	t.Helper()
-	m := &matrix{rig: newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New(), kv.New(), userpass.New()}}), live: make(map[string]string)}
+	m := &matrix{
+		rig:  newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New(), kv.New(), userpass.New()}}),
+		live: make(map[string]string),
+	}
 	for i, end := range slashes(path) {
 		m.namespace(fmt.Sprint("above", i), path[:end+1])
 	}
@@ -195,8 +202,11 @@ func (m *matrix) invalidTokens() []*bearer {
 	want(m.t, "spend", m.call("GET", "sys/mounts", spent, ""), 200)
 	bound := m.boundToken("10.0.0.0/8", "root")
 	var list []*bearer
-	for name, token := range map[string]string{"none": "", "unknown": "lhs.unknown", "expired": short, "revoked": revoked, "spent": spent, "bound to another network": bound} {
-		list = append(list, &bearer{name: name, make: func() string { return token }, may: func(c *cell) bool { return c.open || c.optionalToken && token == "" }, invalid: true})
+	for name, token := range map[string]string{
+		"none": "", "unknown": "lhs.unknown", "expired": short, "revoked": revoked, "spent": spent, "bound to another network": bound,
+	} {
+		list = append(list, &bearer{name: name, make: func() string { return token },
+			may: func(c *cell) bool { return c.open || c.optionalToken && token == "" }, invalid: true})
 	}
 	return list
 }
@@ -237,7 +247,10 @@ func (m *matrix) validTokens() []*bearer {
 		}, may: func(c *cell) bool {
 			return c.open || c.anyToken || byDefault[c.name()]
 		}},
-		&bearer{name: "wrapping", make: func() string { return m.wrapped("GET", "sys/policy", "root", "") }, may: func(c *cell) bool { return c.open || c.opens }},
+		&bearer{
+			name: "wrapping", make: func() string { return m.wrapped("GET", "sys/policy", "root", "") },
+			may: func(c *cell) bool { return c.open || c.opens },
+		},
 		&bearer{name: "of a child namespace", wide: true, may: func(c *cell) bool { return c.open || c.home }, make: func() string {
 			return m.NewToken(m.Root(), tokens.Request{Namespace: "beside", Policies: []string{"root"}, TTL: time.Hour}).Bearer
 		}},
@@ -246,7 +259,8 @@ func (m *matrix) validTokens() []*bearer {
 
 // token creates a token that has only the policy of its kind.
 func (m *matrix) token(b *bearer, uses int) string {
-	return m.NewToken(m.Root(), tokens.Request{Namespace: b.home, Policies: []string{b.policy}, NoDefaultPolicy: true, TTL: time.Hour, NumUses: uses}).Bearer
+	return m.NewToken(m.Root(),
+		tokens.Request{Namespace: b.home, Policies: []string{b.policy}, NoDefaultPolicy: true, TTL: time.Hour, NumUses: uses}).Bearer
 }
 
 // boundToken creates a token that is bound to a network, as logins can.
@@ -261,7 +275,8 @@ func (m *matrix) boundToken(network, name string) string {
 		const path = "auth/token/create"
 		tok := &lease.Token{Hash: hash, Accessor: "of-" + hash[:20], Path: path, Policies: []string{name}, BoundCIDRs: []string{network},
 			LeaseID: lease.NewID(path, "h"+hash, "")}
-		if _, err := m.Proposer.Propose(m.t.Context(), &command.CreateToken{Token: fsm.TokenRecord(tok), Ttl: int64(time.Hour)}); err != nil {
+		_, err := m.Proposer.Propose(m.t.Context(), &command.CreateToken{Token: fsm.TokenRecord(tok), Ttl: int64(time.Hour)})
+		if err != nil {
 			m.t.Fatal(err)
 		}
 	}

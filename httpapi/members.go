@@ -24,7 +24,8 @@ type memberNode interface {
 	Members() (members.List, error)
 	RemovePeer(ctx context.Context, id string) error
 	StepDown(ctx context.Context) error
-	// HAStatus asks all members for their status, and also works on a node that knows of no leader. Autopilot returns the result of the leader's last check.
+	// HAStatus asks all members for their status, and also works on a node that knows of no leader. Autopilot returns the result of the
+	// leader's last check.
 	HAStatus(ctx context.Context) ([]client.HANode, error)
 	Autopilot() (client.AutopilotState, error)
 	// AutopilotSettings returns the settings with defaults filled in.
@@ -41,21 +42,23 @@ type memberHandlers struct {
 
 func (h *memberHandlers) routes() []route {
 	return []route{
-		{path: "sys/step-down", operation: write, where: onLeader, access: sudo, serve: h.stepDown, help: "Transfers leadership to another node."},
-		{path: "sys/storage/raft/configuration", operation: read, output: client.RaftConfiguration{}, serve: h.raftConfiguration, leaderless: true,
-			help: "Lists the members of the cluster."},
-		{path: "sys/storage/raft/remove-peer", operation: write, where: onLeader, input: removePeerFields, body: removePeerInput{}, serve: h.removePeer, slow: true,
-			help: "Removes a member from the cluster: server_id."},
-		{path: "sys/ha-status", operation: read, where: onLeader, output: client.HAStatus{}, form: apidoc.AtTop, serve: h.haStatus, leaderless: true,
-			help: "Describes each member: role, term, applied index, lag, last contact, version."},
-		{path: "sys/storage/raft/autopilot/configuration", operation: read, output: client.AutopilotConfig{}, serve: h.readAutopilot, leaderless: true,
-			help: "Reads the settings for the automatic maintenance of members."},
-		{path: "sys/storage/raft/autopilot/configuration", operation: write, where: onLeader, input: autopilotFields, body: client.AutopilotInput{}, serve: h.writeAutopilot,
+		{path: "sys/step-down", operation: write, where: onLeader, access: sudo,
+			serve: h.stepDown, help: "Transfers leadership to another node."},
+		{path: "sys/storage/raft/configuration", operation: read,
+			output: client.RaftConfiguration{}, serve: h.raftConfiguration, leaderless: true, help: "Lists the members of the cluster."},
+		{path: "sys/storage/raft/remove-peer", operation: write, where: onLeader, input: removePeerFields,
+			body: removePeerInput{}, serve: h.removePeer, slow: true, help: "Removes a member from the cluster: server_id."},
+		{path: "sys/ha-status", operation: read, where: onLeader, output: client.HAStatus{}, form: apidoc.AtTop,
+			serve: h.haStatus, leaderless: true, help: "Describes each member: role, term, applied index, lag, last contact, version."},
+		{path: "sys/storage/raft/autopilot/configuration", operation: read, output: client.AutopilotConfig{},
+			serve: h.readAutopilot, leaderless: true, help: "Reads the settings for the automatic maintenance of members."},
+		{path: "sys/storage/raft/autopilot/configuration", operation: write, where: onLeader,
+			input: autopilotFields, body: client.AutopilotInput{}, serve: h.writeAutopilot,
 			help: "Changes the settings for the automatic maintenance of members: cleanup_dead_servers, min_quorum and others."},
-		{path: "sys/storage/raft/autopilot/state", operation: read, where: onLeader, output: client.AutopilotState{}, serve: h.autopilotState,
-			help: "Returns which members are healthy, and how many can fail."},
-		{path: "sys/storage/raft/join-token", operation: write, where: onLeader, access: sudo, input: joinTokenFields, output: client.JoinToken{}, serve: h.createJoinToken,
-			help: "Creates a token with which one node can join once: node_id, ttl."},
+		{path: "sys/storage/raft/autopilot/state", operation: read, where: onLeader,
+			output: client.AutopilotState{}, serve: h.autopilotState, help: "Returns which members are healthy, and how many can fail."},
+		{path: "sys/storage/raft/join-token", operation: write, where: onLeader, access: sudo, input: joinTokenFields,
+			output: client.JoinToken{}, serve: h.createJoinToken, help: "Creates a token with which one node can join once: node_id, ttl."},
 	}
 }
 
@@ -163,7 +166,8 @@ func (h *memberHandlers) createJoinToken(c *call) (response, error) {
 	node, ttl := in.String("node_id"), in.Duration("ttl")
 	switch {
 	case in.Err() != nil:
-	case node == "" || len(node) > maxNodeID || strings.Trim(node, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") != "":
+	case node == "" || len(node) > maxNodeID ||
+		strings.Trim(node, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") != "":
 		in.Failf("node_id must name the node that may join: 1 to %d letters, digits, dots, dashes and underscores", maxNodeID)
 	case in.Has("ttl") && (ttl <= 0 || ttl > fsm.JoinTokenMaxTTL):
 		in.Failf("ttl is %s: a join token lives for more than 0s and at most %s", ttl, fsm.JoinTokenMaxTTL)

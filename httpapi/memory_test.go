@@ -43,7 +43,8 @@ func newMemoryRig(t *testing.T) (*rig, *switchedMemory) {
 	memory := new(switchedMemory)
 	r := newRigWith(t, lessortest.Options{Memory: memory, Backends: []backend.Backend{approle.New(), kv.New()}})
 	for _, step := range [][2]string{
-		{"sys/mounts/slots", `{"type":"lease"}`}, {"sys/mounts/db", `{"type":"fake"}`}, {"sys/mounts/kv", `{"type":"kv","options":{"version":"2"}}`},
+		{"sys/mounts/slots", `{"type":"lease"}`}, {"sys/mounts/db", `{"type":"fake"}`},
+		{"sys/mounts/kv", `{"type":"kv","options":{"version":"2"}}`},
 		{"sys/auth/approle", `{"type":"approle"}`}, {"kv/data/a", `{"data":{"k":"v"}}`}, {"sys/policies/acl/p", `{"policy":"# empty"}`},
 	} {
 		if a := r.root("POST", step[0], step[1]); a.status/100 != 2 {
@@ -96,7 +97,8 @@ func TestLowMemoryRefusesOnlyGrowth(t *testing.T) {
 		}
 
 		issue, renew := `{"operation":"issue","path":"slots/b"}`, `{"operation":"renew",`+id[1:]
-		a := r.root("POST", "sys/leases/batch", `{"items":[`+strings.Join([]string{issue, renew, issue, `{"operation":"revoke",` + id[1:]}, ",")+`]}`)
+		a := r.root("POST", "sys/leases/batch",
+			`{"items":[`+strings.Join([]string{issue, renew, issue, `{"operation":"revoke",` + id[1:]}, ",")+`]}`)
 		var statuses []any
 		for _, result := range a.data()["results"].([]any) {
 			statuses = append(statuses, result.(map[string]any)["status"])
@@ -154,7 +156,8 @@ func TestWhatFreesMemoryIsServedWithoutAReserve(t *testing.T) {
 			{"DELETE", "sys/policies/acl/p"},
 			{"DELETE", "auth/token/roles/ci"},
 			{"POST", "auth/approle/role/ci/secret-id/destroy", fmt.Sprintf(`{"secret_id":%q}`, first["secret_id"])},
-			{"POST", "auth/approle/role/ci/secret-id-accessor/destroy", fmt.Sprintf(`{"secret_id_accessor":%q}`, second["secret_id_accessor"])},
+			{"POST", "auth/approle/role/ci/secret-id-accessor/destroy",
+				fmt.Sprintf(`{"secret_id_accessor":%q}`, second["secret_id_accessor"])},
 			{"DELETE", "auth/approle/role/ci"},
 			{"POST", "auth/approle/tidy/secret-id"},
 			{"POST", "sys/leases/tidy"},
@@ -203,7 +206,8 @@ func TestLowMemoryAdmitsTheLoginsOfOperators(t *testing.T) {
 			name := fmt.Sprint("r", i)
 			r.policyToken(name, fmt.Sprintf("path %q { capabilities = %s }", c.path, c.capabilities))
 			r.root("POST", "auth/approle/role/"+name, fmt.Sprintf(`{"role_id":%q,"token_policies":%[1]q,"secret_id_num_uses":1}`, name))
-			login := fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, name, r.root("POST", "auth/approle/role/"+name+"/secret-id", "").data()["secret_id"])
+			login := fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`,
+				name, r.root("POST", "auth/approle/role/"+name+"/secret-id", "").data()["secret_id"])
 			memory.full.Store(true)
 			a := r.call("POST", "auth/approle/login", "", login)
 			memory.full.Store(false)
@@ -222,8 +226,8 @@ func TestSmallNodeRunsABatchInParts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newMemoryRig(t)
-		small := httpapi.New(httpapi.Config{Audit: r.audits["n1"], Node: r.node, Operator: r.node, State: r.State, Core: r.Core, Now: time.Now,
-			Log: slog.New(slog.DiscardHandler), MemoryLimit: 64 << 20}).Handler()
+		small := httpapi.New(httpapi.Config{Audit: r.audits["n1"], Node: r.node, Operator: r.node,
+			State: r.State, Core: r.Core, Now: time.Now, Log: slog.New(slog.DiscardHandler), MemoryLimit: 64 << 20}).Handler()
 		items, paths := make([]string, 1100), make([]string, 1100)
 		for i := range items {
 			paths[i] = fmt.Sprint("slots/", i)

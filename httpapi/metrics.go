@@ -55,7 +55,8 @@ func newMetrics(reg *telemetry.Registry) *metrics {
 		}),
 		handled: reg.NewSample("Requests that this node served itself, including those that others forwarded.", "core", "handle_request"),
 	}
-	m.requestsUnrecorded = reg.NewCounter("Requests that no audit device recorded, and that were not carried out.", "audit", "log_request_failure")
+	m.requestsUnrecorded = reg.NewCounter("Requests that no audit device recorded, and that were not carried out.",
+		"audit", "log_request_failure")
 	m.responsesUnrecorded = reg.NewCounter("Responses that no audit device recorded, "+
 		"and that were not sent.", "audit", "log_response_failure")
 	m.durations.WithLabelValues(metricsPath, http.MethodGet, "200")
@@ -67,7 +68,9 @@ func newMetrics(reg *telemetry.Registry) *metrics {
 func registerAuditMetrics(reg *telemetry.Registry, log *audit.Log) {
 	reg.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "leasehold_audit_events_pending",
-			Help: "Audit events of expiries and revocations that this node has not recorded yet."}, func() float64 { return float64(log.Stats().EventsPending) }),
+			Help: "Audit events of expiries and revocations that this node has not recorded yet."}, func() float64 {
+			return float64(log.Stats().EventsPending)
+		}),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "leasehold_audit_events_lost_total",
 			Help: "Audit events that this node dropped because no device accepted them and the queue was full."},
 			func() float64 { return float64(log.Stats().EventsLost) }))
@@ -141,8 +144,8 @@ type metricsHandlers struct {
 func (h *metricsHandlers) routes() []route {
 	return []route{
 		{path: metricsPath, operation: read, where: thisNode,
-			input: field.NewTable(textField("format", "prometheus; default: as requested by the header Accept.")), form: apidoc.Bare, media: []string{"text/plain", "application/openmetrics-text"},
-			serve: h.readMetrics, leaderless: true,
+			input: field.NewTable(textField("format", "prometheus; default: as requested by the header Accept.")),
+			form:  apidoc.Bare, media: []string{"text/plain", "application/openmetrics-text"}, serve: h.readMetrics, leaderless: true,
 			help: "Returns this node's metrics, as JSON or, with format=prometheus, for Prometheus."},
 	}
 }
@@ -168,5 +171,6 @@ func (h *metricsHandlers) readMetrics(c *call) (response, error) {
 		shown, err := h.registry.Display(h.now())
 		return response{unenveloped: shown}, err
 	}
-	return response{}, lease.Errorf(lease.Invalid, "metric response format %q unknown: use prometheus, or leave format out for JSON", format)
+	return response{}, lease.Errorf(lease.Invalid,
+		"metric response format %q unknown: use prometheus, or leave format out for JSON", format)
 }

@@ -43,10 +43,13 @@ func TestMetricsNeedATokenThatMayReadThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := measured(t, false)
 		want(t, "without a token", r.call("GET", "sys/metrics", "", ""), 403)
-		want(t, "with the default policy", r.call("GET", "sys/metrics", r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer, ""), 403)
-		want(t, "with read", r.call("GET", "sys/metrics", r.policyToken("scrape", `path "sys/metrics" { capabilities = ["read"] }`), ""), 200)
+		want(t, "with the default policy", r.call("GET", "sys/metrics",
+			r.NewToken(r.Root(), tokens.Request{Policies: []string{"default"}, TTL: time.Hour}).Bearer, ""), 403)
+		want(t, "with read",
+			r.call("GET", "sys/metrics", r.policyToken("scrape", `path "sys/metrics" { capabilities = ["read"] }`), ""), 200)
 		want(t, "with a method that it has not", r.root("POST", "sys/metrics", "{}"), 405)
-		if a := r.root("GET", "sys/metrics?format=xml", ""); a.status != 400 || !strings.Contains(a.text, `metric response format \"xml\" unknown`) {
+		a := r.root("GET", "sys/metrics?format=xml", "")
+		if a.status != 400 || !strings.Contains(a.text, `metric response format \"xml\" unknown`) {
 			t.Errorf("an unknown format: got %d %s", a.status, a.text)
 		}
 	})
@@ -78,7 +81,8 @@ func TestMetricsFollowTheState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := measured(t, true)
 		text := func() string { return r.call("GET", "sys/metrics?format=prometheus", "", "").text }
-		wantLines(t, text(), `leasehold_leases{mount="locks/",status="active"} 0`, `leasehold_leases{mount="locks/",status="irrevocable"} 0`,
+		wantLines(t, text(), `leasehold_leases{mount="locks/",status="active"} 0`,
+			`leasehold_leases{mount="locks/",status="irrevocable"} 0`,
 			"vault_expire_num_irrevocable_leases 0", `leasehold_jobs{state="revoking"} 0`, `leasehold_mount_frozen{mount="locks/"} 0`,
 			"leasehold_restore_held 0", "vault_expire_register_count 0", "leasehold_forwarded_total 0")
 		before := gaugeOf(t, r, "vault.expire.num_leases", nil)

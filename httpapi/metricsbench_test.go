@@ -40,7 +40,8 @@ func BenchmarkMetricsMillion(b *testing.B) {
 			path := fmt.Sprintf("m%02d/team%d", n%mounts, n%1000)
 			var err error
 			framed[i], err = fsm.EncodeCommand(&command.Issue{Grant: &command.Grant{
-				Id: fmt.Sprintf("%s/%024d", path, n), MountId: ids[n%mounts], Path: path, Owner: owner, Ttl: int64(time.Duration(1+n%700) * time.Hour),
+				Id: fmt.Sprintf("%s/%024d", path, n), MountId: ids[n%mounts], Path: path,
+				Owner: owner, Ttl: int64(time.Duration(1+n%700) * time.Hour),
 			}})
 			if err != nil {
 				b.Fatal(err)

@@ -16,7 +16,9 @@ import (
 // These settings of mounts exist in Vault but have no effect here. They are stored with the mount's options and returned
 // unchanged, because Terraform would otherwise try to correct them on every run.
 var (
-	keptLists = []string{"audit_non_hmac_request_keys", "audit_non_hmac_response_keys", "passthrough_request_headers", "allowed_response_headers"}
+	keptLists = []string{
+		"audit_non_hmac_request_keys", "audit_non_hmac_response_keys", "passthrough_request_headers", "allowed_response_headers",
+	}
 	keptFlags = []string{"local", "seal_wrap", "external_entropy_access"}
 )
 

@@ -44,7 +44,10 @@ var mountFields = field.NewTable(inPath("path", "The path at which to mount it."
 	field.Field{Name: "type", Kind: field.Text, Canonical: all.CanonicalType, Help: "The type of the engine or auth method."},
 	textField("description", "A description."),
 	textsField("options", "Options of the type, by name."),
-	field.Field{Name: "config", Kind: field.Object, Fields: field.NewTable(append(configFields, ignored("options"))...), Help: "The settings of the mount."},
+	field.Field{
+		Name: "config", Kind: field.Object, Fields: field.NewTable(append(configFields, ignored("options"))...),
+		Help: "The settings of the mount.",
+	},
 	flagField("local", "Stored and shown, without effect."), flagField("seal_wrap", "Stored and shown, without effect."),
 	flagField("external_entropy_access", "Stored and shown, without effect.")).WithImplied(lockoutInOptions)
 

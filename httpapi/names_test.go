@@ -31,7 +31,8 @@ func TestANameMeansOneThing(t *testing.T) {
   denied_parameters = { "auth" = ["auth/userpass/ANN"], "role" = ["ann"], "mount" = ["auth/userpass"], "display_name" = ["userpass-ann"],
     "prefix" = ["auth/userpass/login/ann"], "label" = ["team:core"], "address" = ["10.0.0.1"] }
 }`)
-		spellings := []string{"auth=userpass/Ann", "auth=/auth/userpass/ANN/", "role=Ann", "role=Ann&mount=auth/userpass", "mount=/auth/userpass/",
+		spellings := []string{"auth=userpass/Ann", "auth=/auth/userpass/ANN/",
+			"role=Ann", "role=Ann&mount=auth/userpass", "mount=/auth/userpass/",
 			fmt.Sprint("mount=", accessor), "prefix=/auth/userpass/login/Ann", "display_name=userpass-Ann"}
 		for _, query := range spellings {
 			token := r.logIn("auth/userpass/login/Ann")
@@ -77,10 +78,13 @@ path "sys/quotas/*" {
   denied_parameters = { "role" = ["ann"], "path" = ["auth/userpass/login/ann"] }
 }`)
 		want(t, "a user", r.call("GET", "auth/userpass/users/ann", token, ""), 403)
-		for _, fields := range []string{`"path":"auth/userpass","role":"ANN"`, `"path":"/auth/userpass/login/Ann/"`, `"path":"auth/userpass/login/ann/*"`} {
+		for _, fields := range []string{
+			`"path":"auth/userpass","role":"ANN"`, `"path":"/auth/userpass/login/Ann/"`, `"path":"auth/userpass/login/ann/*"`,
+		} {
 			want(t, fields, r.call("POST", "sys/quotas/lease-count/q", token, `{"max_leases":1,`+fields+`}`), 403)
 		}
-		want(t, "another role", r.call("POST", "sys/quotas/lease-count/q", token, `{"max_leases":1,"path":"auth/userpass","role":"Bob"}`), 204)
+		want(t, "another role",
+			r.call("POST", "sys/quotas/lease-count/q", token, `{"max_leases":1,"path":"auth/userpass","role":"Bob"}`), 204)
 	})
 }
 
@@ -90,7 +94,8 @@ func TestQuotasForANameWithCapitals(t *testing.T) {
 		r := newLoginRig(t)
 		for kind, places := range map[string][]string{
 			"lease-count": {`"max_leases":1,"path":"auth/userpass","role":"Ann"`, `"max_leases":1,"path":"auth/userpass/login/Ann"`},
-			"rate-limit":  {`"rate":1,"interval":"1h","path":"auth/userpass","role":"Ann"`, `"rate":1,"interval":"1h","path":"auth/userpass/login/A*"`},
+			"rate-limit": {`"rate":1,"interval":"1h","path":"auth/userpass","role":"Ann"`,
+				`"rate":1,"interval":"1h","path":"auth/userpass/login/A*"`},
 		} {
 			for _, fields := range places {
 				want(t, fields, r.root("POST", "sys/quotas/"+kind+"/q", "{"+fields+"}"), 204)
@@ -113,7 +118,8 @@ func TestAWriteOfSomeFieldsKeepsAQuotasOthers(t *testing.T) {
 		want(t, "raise", r.root("POST", leases, `{"max_leases":9,"path":null}`), 204)
 		says(t, "raised", r.root("GET", leases, ""), 200, `"path":"auth/userpass/","role":"ann"`, `"max_leases":9,"include_secrets":true`)
 		want(t, "to the cluster", r.root("POST", leases, `{"path":"","role":"","max_leases":9}`), 204)
-		says(t, "the cluster", r.root("GET", leases, ""), 200, `"path":"","role":"","inheritable":true,"max_leases":9,"include_secrets":false`)
+		says(t, "the cluster", r.root("GET", leases, ""), 200,
+			`"path":"","role":"","inheritable":true,"max_leases":9,"include_secrets":false`)
 		want(t, "to a namespace", r.root("POST", leases, `{"path":"team","max_leases":9}`), 204)
 		says(t, "a namespace", r.root("GET", leases, ""), 200, `"path":"team/","role":"","inheritable":false`)
 

@@ -39,7 +39,10 @@ func TestNamespacePaths(t *testing.T) {
 				t.Errorf("%s: the lease was not revoked", what)
 			}
 		}
-		for _, form := range [][2]string{{"c", "a/"}, {"a/c", "a/c/"}, {"A", "c/"}, {"", "A/C/"}, {"", "a/C/"}, {"a/c/c", ""}, {"a//c", ""}, {"", "c/"}, {"..", "a/c/"}, {"a/../a", "c/"}} {
+		for _, form := range [][2]string{
+			{"c", "a/"}, {"a/c", "a/c/"}, {"A", "c/"}, {"", "A/C/"}, {"", "a/C/"},
+			{"a/c/c", ""}, {"a//c", ""}, {"", "c/"}, {"..", "a/c/"}, {"a/../a", "c/"},
+		} {
 			what := fmt.Sprintf("header %q and path %q", form[0], form[1])
 			if got := r.call("GET", form[1]+"sys/mounts", c.admin, "", inNamespace(form[0])); got.status != 403 && got.status != 404 {
 				t.Errorf("%s: got %d %s, want it refused", what, got.status, got.text)
@@ -96,7 +99,8 @@ func TestNamespacesAndMountsDoNotOverlap(t *testing.T) {
 		// A repeated request only replaces the metadata of the namespace.
 		again := r.root("POST", "sys/namespaces/a", `{"custom_metadata":{"owner":"core"}}`)
 		want(t, "again", again, 200)
-		if again.data()["id"] != tenants["a/"].id || fmt.Sprint(r.root("GET", "sys/namespaces/a", "").data()["custom_metadata"]) != "map[owner:core]" {
+		if again.data()["id"] != tenants["a/"].id ||
+			fmt.Sprint(r.root("GET", "sys/namespaces/a", "").data()["custom_metadata"]) != "map[owner:core]" {
 			t.Errorf("got %s, want the same namespace with new metadata", again.text)
 		}
 	})
@@ -128,7 +132,10 @@ func TestDeletingANamespace(t *testing.T) {
 		}
 
 		// Everything is unusable at once.
-		for who, token := range map[string]string{"administrator": b.admin, "root": b.owner, "a token": b.bearer, "who logged in": member, "a child": below, "a wrapping token": b.wrapping} {
+		for who, token := range map[string]string{
+			"administrator": b.admin, "root": b.owner, "a token": b.bearer,
+			"who logged in": member, "a child": below, "a wrapping token": b.wrapping,
+		} {
 			for _, path := range []string{"sys/mounts", "auth/token/lookup-self", "sys/wrapping/unwrap"} {
 				got, unknown := r.call("POST", path, token, "", in), r.call("POST", path, "lhs.unknown", "", in)
 				if got.text != unknown.text || got.status != unknown.status || got.status/100 != 4 {
@@ -146,8 +153,10 @@ func TestDeletingANamespace(t *testing.T) {
 			want(t, "renew the "+what, r.root("PUT", "sys/leases/renew", `{"lease_id":"`+id+`"}`, in), 400)
 		}
 		for _, c := range [][3]string{
-			{"POST", "locks/x", ""}, {"GET", "db/creds/ci", ""}, {"POST", "sys/mounts/more", `{"type":"lease"}`}, {"POST", "auth/token/create", ""},
-			{"PUT", "sys/policies/acl/more", policyBody(adminPolicy)}, {"POST", "sys/namespaces/more", ""}, {"PUT", "auth/" + b.auth + "/login", login},
+			{"POST", "locks/x", ""}, {"GET", "db/creds/ci", ""},
+			{"POST", "sys/mounts/more", `{"type":"lease"}`}, {"POST", "auth/token/create", ""},
+			{"PUT", "sys/policies/acl/more", policyBody(adminPolicy)},
+			{"POST", "sys/namespaces/more", ""}, {"PUT", "auth/" + b.auth + "/login", login},
 			{"PUT", "sys/wrapping/wrap", `{"a":1}`},
 		} {
 			if got := r.root(c[0], c[1], c[2], in, wrapFor("60")); got.status/100 != 4 {
@@ -247,8 +256,10 @@ func TestThePathIsLookedUpInTheStateThatIsUsed(t *testing.T) {
 			method, path, token string
 			without, with       int // expected status with and without the namespace
 		}{
-			{"POST", "team/locks/x", lower, 404, 200}, {"POST", "team/locks/x", "root", 404, 200}, {"POST", "team/locks/x", other, 403, 403},
-			{"GET", "team/sys/mounts", lower, 404, 200}, {"GET", "team/sys/mounts", other, 403, 403}, {"GET", "team/sys/mounts", "", 403, 403},
+			{"POST", "team/locks/x", lower, 404, 200}, {"POST", "team/locks/x", "root", 404, 200},
+			{"POST", "team/locks/x", other, 403, 403},
+			{"GET", "team/sys/mounts", lower, 404, 200}, {"GET", "team/sys/mounts", other, 403, 403},
+			{"GET", "team/sys/mounts", "", 403, 403},
 			{"GET", "team/sys/storage/raft/configuration", lower, 404, 404}, {"DELETE", "team/sys/mounts/none", "root", 404, 204},
 		} {
 			what := c.method + " " + c.path + " by " + c.token

@@ -23,7 +23,8 @@ func (h *engineHandlers) handleWithoutToken(c *call) (response, error) {
 		return response{}, err
 	}
 	if resp.Withheld != nil {
-		h.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(), "client", c.addr, "reason", oneLine(resp.Withheld.Error(), maxReason))
+		h.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(),
+			"client", c.addr, "reason", oneLine(resp.Withheld.Error(), maxReason))
 	}
 	return response{enveloped: true, data: orNull(resp.Data), warnings: resp.Warnings, mountType: c.mount.Type}, nil
 }

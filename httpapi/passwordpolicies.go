@@ -29,8 +29,8 @@ func (h *passwordPolicyHandlers) routes() []route {
 			help: "Generates a password from a password policy."},
 		{path: one, operation: read, input: passwordPolicyNameOnly, output: passwordPolicyText{}, serve: h.readPasswordPolicy,
 			help: "Reads a password policy."},
-		{path: one, operation: write, where: onLeader, input: passwordPolicyFields, body: passwordPolicyText{}, serve: h.writePasswordPolicy,
-			help: "Writes a password policy: policy (HCL or JSON)."},
+		{path: one, operation: write, where: onLeader, input: passwordPolicyFields,
+			body: passwordPolicyText{}, serve: h.writePasswordPolicy, help: "Writes a password policy: policy (HCL or JSON)."},
 		{path: one, operation: remove, where: onLeader, input: passwordPolicyNameOnly, serve: h.deletePasswordPolicy,
 			help: "Deletes a password policy."},
 	}

@@ -106,16 +106,18 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 	forward := newForwarder(cfg.Node, multiplexes(cfg.State), cfg.Now, cfg.Log, cfg.ForwardHold)
 	locate := &locator{state: cfg.State, engines: cfg.Core.Router}
 	p := &pipeline{
-		node: cfg.Node, state: cfg.State, engines: cfg.Core.Router, wrapping: cfg.Core.Wrapping, now: cfg.Now, log: cfg.Log, metrics: m, tracer: cfg.Tracer,
-		forward:           forward,
+		node: cfg.Node, state: cfg.State, engines: cfg.Core.Router, wrapping: cfg.Core.Wrapping,
+		now: cfg.Now, log: cfg.Log, metrics: m, tracer: cfg.Tracer, forward: forward,
 		locate:            locate,
 		initializesItself: cfg.InitializesItself,
 		consistency:       &consistency{node: cfg.Node, state: cfg.State, forward: forward, locate: locate},
-		authenticate:      &authenticator{state: cfg.State, barrier: cfg.Core.Barrier, tokens: cfg.Core.Tokens, log: cfg.Log, forward: forward, failures: failures},
-		authorize:         newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log),
-		audit:             &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
-		targetCalls:       newTargetCalls(cfg),
-		budget:            newResponseBudget(cfg.MemoryLimit),
+		authenticate: &authenticator{
+			state: cfg.State, barrier: cfg.Core.Barrier, tokens: cfg.Core.Tokens, log: cfg.Log, forward: forward, failures: failures,
+		},
+		authorize:   newAuthorizer(cfg.State, cfg.Core.Router, cfg.Log),
+		audit:       &auditor{devices: cfg.Audit, state: cfg.State, stored: cfg.Core.AuditDevices, log: cfg.Log, metrics: m},
+		targetCalls: newTargetCalls(cfg),
+		budget:      newResponseBudget(cfg.MemoryLimit),
 	}
 	p.limits = newRateLimiter(cfg, forward)
 	p.intake = steps{
@@ -339,7 +341,8 @@ func (s *resource) loggedError(err error) any {
 func (p *pipeline) fail(c *call, err error) {
 	h := c.w.Header()
 	var to *redirect
-	if errors.As(err, &to) && p.audit.recordRefusal(c, failure{status: http.StatusTemporaryRedirect}).status == http.StatusTemporaryRedirect {
+	if errors.As(err, &to) &&
+		p.audit.recordRefusal(c, failure{status: http.StatusTemporaryRedirect}).status == http.StatusTemporaryRedirect {
 		h["Location"] = []string{to.location}
 		delete(h, "Content-Type")
 		c.w.WriteHeader(http.StatusTemporaryRedirect)

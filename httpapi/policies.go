@@ -24,20 +24,23 @@ type policyHandlers struct {
 
 func (h *policyHandlers) routes() []route {
 	return []route{
-		{path: "sys/policies/acl", operation: list, input: field.Paging, output: client.KeyList{}, serve: h.listPolicies, help: "Lists the names of policies."},
-		{path: "sys/policies/acl/{name}", operation: read, input: policyNameOnly, output: policyText{}, serve: h.readPolicy, lowerCase: true, help: "Reads a policy."},
-		{path: "sys/policies/acl/{name}", operation: write, where: onLeader, input: policyFields, body: policyInput{}, serve: h.writePolicy, lowerCase: true,
-			help: "Writes a policy: policy (HCL or JSON)."},
-		{path: "sys/policies/acl/{name}", operation: remove, where: onLeader, input: policyNameOnly, serve: h.deletePolicy, lowerCase: true, help: "Deletes a policy."},
-		{path: "sys/policy", operation: list | read, canonical: "sys/policies/acl", output: oldPolicies{}, form: apidoc.AtTop, serve: h.listPoliciesOld,
-			help: "The old name of sys/policies/acl."},
+		{path: "sys/policies/acl", operation: list, input: field.Paging, output: client.KeyList{},
+			serve: h.listPolicies, help: "Lists the names of policies."},
+		{path: "sys/policies/acl/{name}", operation: read, input: policyNameOnly, output: policyText{},
+			serve: h.readPolicy, lowerCase: true, help: "Reads a policy."},
+		{path: "sys/policies/acl/{name}", operation: write, where: onLeader, input: policyFields,
+			body: policyInput{}, serve: h.writePolicy, lowerCase: true, help: "Writes a policy: policy (HCL or JSON)."},
+		{path: "sys/policies/acl/{name}", operation: remove, where: onLeader, input: policyNameOnly,
+			serve: h.deletePolicy, lowerCase: true, help: "Deletes a policy."},
+		{path: "sys/policy", operation: list | read, canonical: "sys/policies/acl",
+			output: oldPolicies{}, form: apidoc.AtTop, serve: h.listPoliciesOld, help: "The old name of sys/policies/acl."},
 		{path: "sys/policy/{name}", operation: read, canonical: "sys/policies/acl",
 			input: policyNameOnly, output: client.Policy{}, form: apidoc.AtTop, serve: h.readPolicyOld, lowerCase: true,
 			help: "Reads a policy, by its old path."},
-		{path: "sys/policy/{name}", operation: write, where: onLeader, canonical: "sys/policies/acl", input: policyFields, body: policyInput{}, serve: h.writePolicy, lowerCase: true,
-			help: "Writes a policy, by its old path."},
-		{path: "sys/policy/{name}", operation: remove, where: onLeader, canonical: "sys/policies/acl", input: policyNameOnly, serve: h.deletePolicy, lowerCase: true,
-			help: "Deletes a policy, by its old path."},
+		{path: "sys/policy/{name}", operation: write, where: onLeader, canonical: "sys/policies/acl",
+			input: policyFields, body: policyInput{}, serve: h.writePolicy, lowerCase: true, help: "Writes a policy, by its old path."},
+		{path: "sys/policy/{name}", operation: remove, where: onLeader, canonical: "sys/policies/acl",
+			input: policyNameOnly, serve: h.deletePolicy, lowerCase: true, help: "Deletes a policy, by its old path."},
 	}
 }
 
@@ -175,7 +178,8 @@ func (h *policyHandlers) unknownMounts(c *call, p *policy.Policy) (warnings []st
 		case m.Path == mounts.TokenPath:
 			warnings = append(warnings, fmt.Sprintf("the templates that name %q never have a value: only logins have values", m.Name))
 		case m.Path == "" && !known[m.Name]:
-			warnings = append(warnings, fmt.Sprintf("no auth method of this namespace has the accessor %q: name one by its path instead", m.Name))
+			warnings = append(warnings,
+				fmt.Sprintf("no auth method of this namespace has the accessor %q: name one by its path instead", m.Name))
 		case m.Path != "" && !known[m.Path]:
 			warnings = append(warnings, fmt.Sprintf("no auth method is enabled at %q: until then its templates have no value", m.Path))
 		}

@@ -50,10 +50,12 @@ type profileHandlers struct {
 
 func (h *profileHandlers) routes() []route {
 	return []route{
-		{path: pprofPath, operation: read | list, where: thisNode, access: sudo, input: field.Paging, output: client.KeyList{}, serve: h.listProfiles,
-			help: "Lists the profiles of this node's process, if enable_pprof is set."},
-		{path: pprofPath + "/{name}", operation: read, where: thisNode, access: sudo, input: profileFields, media: []string{"application/octet-stream", "text/plain"}, serve: h.profile,
-			help: "Returns a profile of this node's process for Go's pprof tool, if enable_pprof is set: seconds (default: 30 for profile, 1 for trace), debug."},
+		{path: pprofPath, operation: read | list, where: thisNode, access: sudo, input: field.Paging,
+			output: client.KeyList{}, serve: h.listProfiles, help: "Lists the profiles of this node's process, if enable_pprof is set."},
+		{path: pprofPath + "/{name}", operation: read, where: thisNode, access: sudo, input: profileFields,
+			media: []string{"application/octet-stream", "text/plain"}, serve: h.profile,
+			help: "Returns a profile of this node's process for Go's pprof tool, " +
+				"if enable_pprof is set: seconds (default: 30 for profile, 1 for trace), debug."},
 	}
 }
 
@@ -78,7 +80,8 @@ func (h *profileHandlers) profile(c *call) (response, error) {
 		return response{}, errPprofOff
 	}
 	if !slices.Contains(profileNames(), c.captured) {
-		return response{}, lease.Errorf(lease.NotFound, "there is no profile %q: the profiles are %s", c.captured, strings.Join(profileNames(), ", "))
+		return response{}, lease.Errorf(lease.NotFound, "there is no profile %q: the profiles are %s",
+			c.captured, strings.Join(profileNames(), ", "))
 	}
 	in := c.reader()
 	seconds, debug := in.Int("seconds", 0), in.Int("debug", 0)
@@ -86,7 +89,8 @@ func (h *profileHandlers) profile(c *call) (response, error) {
 		return response{}, err
 	}
 	if seconds < 0 || seconds > maxProfile {
-		return response{}, lease.Errorf(lease.Invalid, "seconds: %d is out of range: use 1 to %d, and take several profiles of a longer time", seconds, maxProfile)
+		return response{}, lease.Errorf(lease.Invalid,
+			"seconds: %d is out of range: use 1 to %d, and take several profiles of a longer time", seconds, maxProfile)
 	}
 	take := pprof.Handler(c.captured).ServeHTTP
 	switch c.captured {

@@ -38,7 +38,8 @@ func TestPreview(t *testing.T) {
 		if fmt.Sprint(got.data()["leases"]) != "0" || strings.Contains(got.text, ids["bot"]) {
 			t.Errorf("a prefix in place of a lease's ID: got %s, want no leases", got.text)
 		}
-		want(t, "a batch", r.root("POST", "sys/leases/batch", `{"items":[{"operation":"revoke","lease_id":"`+ids["bot"]+`","preview":true}]}`), 200)
+		want(t, "a batch",
+			r.root("POST", "sys/leases/batch", `{"items":[{"operation":"revoke","lease_id":"`+ids["bot"]+`","preview":true}]}`), 200)
 		want(t, "a spelling that is no flag", r.root("PUT", "sys/leases/revoke-prefix/locks?preview=perhaps", ""), 400)
 		if left := names(t, r.root("GET", "sys/leases/search?status=active&mount=locks", ""), ids); left != "bot ci ci2" {
 			t.Errorf("%q are left, want all", left)

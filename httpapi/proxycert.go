@@ -26,9 +26,13 @@ type ProxyCertificate struct {
 
 // encodings maps the names of encodings to functions that decode the header.
 var encodings = map[string]func(value string) ([]*x509.Certificate, error){
-	"URL":     readURL,                                                                                           // nginx: $ssl_client_escaped_cert
-	"BASE64":  func(value string) ([]*x509.Certificate, error) { return decodeChain(strings.Split(value, ",")) }, // Traefik: passTLSClientCert
-	"RFC9440": readRFC9440,                                                                                       // Client-Cert and Client-Cert-Chain
+	"URL":     readURL,     // nginx: $ssl_client_escaped_cert
+	"BASE64":  readBase64,  // Traefik: passTLSClientCert
+	"RFC9440": readRFC9440, // Client-Cert and Client-Cert-Chain
+}
+
+func readBase64(value string) ([]*x509.Certificate, error) {
+	return decodeChain(strings.Split(value, ","))
 }
 
 // CertificateEncodings returns the names of the supported encodings.
@@ -103,11 +107,16 @@ func (p ProxyCertificate) read(values, rest []string) *backend.ClientChain {
 		return &backend.ClientChain{Why: fmt.Sprintf("the header %s was sent %d times: "+
 			"configure the proxy to replace what clients send", p.Header, len(values))}
 	case len(values) == 0 || strings.TrimSpace(values[0]) == "":
-		return &backend.ClientChain{Why: "the proxy forwarded none in the header " + p.Header + ": the client presented none, or the proxy did not ask for one"}
+		return &backend.ClientChain{
+			Why: "the proxy forwarded none in the header " + p.Header + ": the client presented none, or the proxy did not ask for one",
+		}
 	}
 	chain, err := encodings[p.Encoding](values[0])
 	if err != nil {
-		return &backend.ClientChain{Why: fmt.Sprintf("the value that the proxy forwarded in the header %s is not a certificate in the encoding %s", p.Header, p.Encoding)}
+		return &backend.ClientChain{
+			Why: fmt.Sprintf("the value that the proxy forwarded in the header %s is not a certificate in the encoding %s",
+				p.Header, p.Encoding),
+		}
 	}
 	if p.Encoding == "RFC9440" && len(rest) > 0 {
 		if more, err := readRFC9440(strings.Join(rest, ",")); err == nil { // intermediates prove nothing

@@ -27,18 +27,21 @@ const (
 
 func (h *quotaHandlers) routes() []route {
 	return []route{
-		{path: "sys/quotas/config", operation: read, output: client.QuotaConfig{}, serve: h.readConfig, help: "Reads the settings of all quotas."},
-		{path: "sys/quotas/config", operation: write, where: onLeader, input: quotaConfigFields, body: client.QuotaConfigInput{}, serve: h.writeConfig,
-			help: "Changes the settings of all quotas. Omitted settings stay the same."},
+		{path: "sys/quotas/config", operation: read, output: client.QuotaConfig{},
+			serve: h.readConfig, help: "Reads the settings of all quotas."},
+		{path: "sys/quotas/config", operation: write, where: onLeader, input: quotaConfigFields, body: client.QuotaConfigInput{},
+			serve: h.writeConfig, help: "Changes the settings of all quotas. Omitted settings stay the same."},
 		{path: "sys/quotas/usage", operation: read, input: field.NewTable(pageLimit), output: client.QuotaUsage{}, serve: h.usage,
 			help: "Lists the lease quotas with their usage and their largest users, fullest first."},
-		{path: leaseQuotaPath, operation: list, input: field.Paging, output: client.KeyList{}, serve: h.listQuotas(fsm.LeaseCount), help: "Lists the names of the lease quotas."},
-		{path: leaseQuotaPath + "/{path}", operation: read, input: field.NewTable(quotaName), output: client.LeaseQuota{}, serve: h.readLeaseQuota,
-			help: "Reads a lease quota with the current number of leases."},
-		{path: leaseQuotaPath + "/{path}", operation: write, where: onLeader, input: leaseQuotaFields, body: client.LeaseQuota{}, serve: h.writeLeaseQuota,
+		{path: leaseQuotaPath, operation: list, input: field.Paging, output: client.KeyList{},
+			serve: h.listQuotas(fsm.LeaseCount), help: "Lists the names of the lease quotas."},
+		{path: leaseQuotaPath + "/{path}", operation: read, input: field.NewTable(quotaName),
+			output: client.LeaseQuota{}, serve: h.readLeaseQuota, help: "Reads a lease quota with the current number of leases."},
+		{path: leaseQuotaPath + "/{path}", operation: write, where: onLeader,
+			input: leaseQuotaFields, body: client.LeaseQuota{}, serve: h.writeLeaseQuota,
 			help: "Writes a lease quota: max_leases, path, role, inheritable, include_secrets. Omitted fields stay the same."},
-		{path: leaseQuotaPath + "/{path}", operation: remove, where: onLeader, input: field.NewTable(quotaName), serve: h.removeQuota(fsm.LeaseCount),
-			help: "Deletes a lease quota."},
+		{path: leaseQuotaPath + "/{path}", operation: remove, where: onLeader,
+			input: field.NewTable(quotaName), serve: h.removeQuota(fsm.LeaseCount), help: "Deletes a lease quota."},
 	}
 }
 
@@ -57,7 +60,9 @@ var (
 		flagField("enable_rate_limit_audit_logging", "Whether the audit log contains requests that a rate limit refused."),
 		flagField("enable_rate_limit_response_headers", "Whether responses contain the number of remaining requests."),
 		field.Field{Name: "rate_limit_exempt_paths", Kind: field.Strings, Help: "Paths without a rate limit, in any namespace."},
-		field.Field{Name: "absolute_rate_limit_exempt_paths", Kind: field.Strings, Help: "The same paths, including the path of the namespace."},
+		field.Field{
+			Name: "absolute_rate_limit_exempt_paths", Kind: field.Strings, Help: "The same paths, including the path of the namespace.",
+		},
 		numberField("warn_at", "The usage, in percent, at which a lease quota starts to warn."))
 )
 
@@ -152,7 +157,10 @@ func (h *quotaHandlers) alreadyFull(c *call) (warnings []string) {
 	h.state.Read(func(v *fsm.View) {
 		if q := v.Quota(fsm.LeaseCount, c.captured); q != nil {
 			if used := v.QuotaUse(q, c.now); used >= q.MaxLeases {
-				warnings = []string{"there are " + strconv.Itoa(used) + " leases already: none is revoked, and new ones are refused until enough have ended"}
+				warnings = []string{
+					"there are " + strconv.Itoa(used) + " leases already: " +
+						"none is revoked, and new ones are refused until enough have ended",
+				}
 			}
 		}
 	})
@@ -164,7 +172,8 @@ func (h *quotaHandlers) readConfig(*call) (response, error) {
 	var conf fsm.QuotaConfig
 	h.state.Read(func(v *fsm.View) { conf = v.QuotaConfig() })
 	return response{data: client.QuotaConfig{AuditRefusals: conf.AuditRefusals, ResponseHeaders: conf.ResponseHeaders,
-		ExemptPaths: notNil(conf.ExemptPaths), AbsoluteExemptPaths: notNil(conf.AbsoluteExemptPaths), WarnAt: conf.WarnAt}, mountType: systemType}, nil
+		ExemptPaths: notNil(conf.ExemptPaths), AbsoluteExemptPaths: notNil(conf.AbsoluteExemptPaths),
+		WarnAt: conf.WarnAt}, mountType: systemType}, nil
 }
 
 func notNil(list []string) []string {

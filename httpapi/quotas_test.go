@@ -40,7 +40,8 @@ func TestQuotaOfLeases(t *testing.T) {
 			}
 		}
 		full := r.call("POST", "locks/build", token, `{"ttl":"1h"}`)
-		says(t, "beyond", full, 429, `1 error occurred:\n\t* request path \"locks/build\": lease count quota exceeded\n\n`, `allows 3 leases below \"locks/\"`,
+		says(t, "beyond", full, 429, `1 error occurred:\n\t* request path \"locks/build\": lease count quota exceeded\n\n`,
+			`allows 3 leases below \"locks/\"`,
 			"sys/quotas/lease-count/team")
 		if full.header.Get("Retry-After") == "" {
 			t.Error("the refusal has no Retry-After")
@@ -48,7 +49,8 @@ func TestQuotaOfLeases(t *testing.T) {
 		says(t, "root", r.root("POST", "locks/build", `{"ttl":"1h"}`), 200)
 		got := r.root("GET", "sys/quotas/lease-count/team", "")
 		says(t, "read", got, 200)
-		if text := fmt.Sprint(got.data()); text != "map[counter:4 include_secrets:false inheritable:false max_leases:3 name:team path:locks/ role: type:lease-count]" {
+		if text := fmt.Sprint(got.data()); text != "map[counter:4 include_secrets:false "+
+			"inheritable:false max_leases:3 name:team path:locks/ role: type:lease-count]" {
 			t.Errorf("the quota is %s", text)
 		}
 		usage := r.root("GET", "sys/quotas/usage", "")
@@ -61,8 +63,10 @@ func TestQuotaOfLeases(t *testing.T) {
 		says(t, "for logins", r.root("POST", "sys/quotas/lease-count/logins", `{"path":"auth/userpass","role":"ann","max_leases":1}`), 204)
 		login := func() reply { return r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`) }
 		says(t, "a login", login(), 200)
-		says(t, "another", login(), 429, `request path \"auth/userpass/login/ann\": lease count quota exceeded`, `logins with the role \"ann\"`)
-		says(t, "let her change it", r.root("PUT", "sys/policies/acl/dev", `{"policy":"path \"sys/quotas/lease-count/logins\" { capabilities = [\"update\"] }"}`), 204)
+		says(t, "another", login(), 429, `request path \"auth/userpass/login/ann\": lease count quota exceeded`,
+			`logins with the role \"ann\"`)
+		says(t, "let her change it", r.root("PUT", "sys/policies/acl/dev",
+			`{"policy":"path \"sys/quotas/lease-count/logins\" { capabilities = [\"update\"] }"}`), 204)
 		says(t, "whoever may change it", login(), 200)
 		says(t, "delete", r.root("DELETE", "sys/quotas/lease-count/logins", ""), 204)
 		says(t, "delete again", r.root("DELETE", "sys/quotas/lease-count/logins", ""), 204)
@@ -96,7 +100,8 @@ func TestQuotaInput(t *testing.T) {
 
 		says(t, "one setting", r.root("POST", "sys/quotas/config", `{"enable_rate_limit_response_headers":true}`), 204)
 		says(t, "another", r.root("POST", "sys/quotas/config", `{"warn_at":50}`), 204)
-		says(t, "the others are as they were", r.root("GET", "sys/quotas/config", ""), 200, `"enable_rate_limit_response_headers":true`, `"sys/health"`, `"warn_at":50`)
+		says(t, "the others are as they were", r.root("GET", "sys/quotas/config", ""), 200,
+			`"enable_rate_limit_response_headers":true`, `"sys/health"`, `"warn_at":50`)
 		says(t, "no exceptions", r.root("POST", "sys/quotas/config", `{"rate_limit_exempt_paths":[]}`), 204)
 		says(t, "none", r.root("GET", "sys/quotas/config", ""), 200, `"rate_limit_exempt_paths":[]`)
 		says(t, "misspelt", r.root("POST", "sys/quotas/config", `{"warnat":70}`), 200, "unrecognized parameters: [warnat]")
@@ -109,7 +114,8 @@ func TestRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLoginRig(t)
 		r.Enable("locks/", "lease", lease.MountConfig{})
-		one, other := r.policyToken("one", `path "locks/*" { capabilities = ["create", "update"] }`), r.policyToken("two", `path "locks/*" { capabilities = ["create", "update"] }`)
+		one := r.policyToken("one", `path "locks/*" { capabilities = ["create", "update"] }`)
+		other := r.policyToken("two", `path "locks/*" { capabilities = ["create", "update"] }`)
 		says(t, "headers", r.root("POST", "sys/quotas/config", `{"enable_rate_limit_response_headers":true}`), 204)
 		says(t, "write", r.root("POST", "sys/quotas/rate-limit/all", `{"rate":1.4,"interval":"1h","block_interval":"2h"}`), 204)
 		says(t, "the first", r.call("POST", "locks/x", one, `{"ttl":"1h"}`), 200)
@@ -119,23 +125,29 @@ func TestRateLimit(t *testing.T) {
 			t.Errorf("a blocked client gets %v, want Retry-After alone, 7200", refused.header)
 		}
 		says(t, "health", r.call("GET", "sys/health", "", ""), 200)
-		says(t, "read it", r.root("GET", "sys/quotas/rate-limit/all", ""), 200, `"rate":1.4,"interval":3600,"block_interval":7200,"group_by":"ip"`, `"inheritable":true`)
+		says(t, "read it", r.root("GET", "sys/quotas/rate-limit/all", ""), 200,
+			`"rate":1.4,"interval":3600,"block_interval":7200,"group_by":"ip"`, `"inheritable":true`)
 		says(t, "delete it", r.root("DELETE", "sys/quotas/rate-limit/all", ""), 204)
 
 		says(t, "by token", r.root("POST", "sys/quotas/rate-limit/t", `{"path":"locks","rate":2,"interval":60,"group_by":"token"}`), 204)
 		for _, token := range []string{one, other} {
 			for left := 1; left >= -1; left-- {
 				got := r.call("POST", "locks/x", token, `{"ttl":"1h"}`)
-				if status := map[bool]int{true: 200, false: 429}[left >= 0]; got.status != status || got.header.Get("X-Ratelimit-Remaining") != fmt.Sprint(max(left, 0)) {
+				status := map[bool]int{true: 200, false: 429}[left >= 0]
+				if got.status != status || got.header.Get("X-Ratelimit-Remaining") != fmt.Sprint(max(left, 0)) {
 					t.Errorf("%d left: got %d with %v", left, got.status, got.header)
 				}
 			}
 		}
-		says(t, "for a login role", r.root("POST", "sys/quotas/rate-limit/ann", `{"path":"auth/userpass/","role":"ann","rate":1,"interval":60}`), 204)
+		says(t, "for a login role",
+			r.root("POST", "sys/quotas/rate-limit/ann", `{"path":"auth/userpass/","role":"ann","rate":1,"interval":60}`), 204)
 		says(t, "ann", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 200)
-		says(t, "ann again", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`), 429, "rate limit quota exceeded")
+		says(t, "ann again", r.call("POST", "auth/userpass/login/ann", "", `{"password":"correct horse"}`),
+			429, "rate limit quota exceeded")
 		says(t, "bob", r.call("POST", "auth/userpass/login/bob", "", `{"password":"x"}`), 400)
-		for _, body := range []string{`{}`, `{"rate":0}`, `{"rate":"NaN"}`, `{"rate":-1}`, `{"rate":1,"group_by":"hat"}`, `{"rate":1,"path":"nope/"}`} {
+		for _, body := range []string{
+			`{}`, `{"rate":0}`, `{"rate":"NaN"}`, `{"rate":-1}`, `{"rate":1,"group_by":"hat"}`, `{"rate":1,"path":"nope/"}`,
+		} {
 			says(t, body, r.root("POST", "sys/quotas/rate-limit/bad", body), 400, "invalid")
 		}
 	})

@@ -298,7 +298,8 @@ func (l *rateLimiter) send(ctx context.Context, leader string, report []ratelimi
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+hex.EncodeToString([]byte(leader))+exchangePath, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost,
+		"http://"+hex.EncodeToString([]byte(leader))+exchangePath, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

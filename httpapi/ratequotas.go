@@ -16,11 +16,16 @@ import (
 // rateRoutes are the rows for quotas of requests.
 func (h *quotaHandlers) rateRoutes() []route {
 	return []route{
-		{path: rateQuotaPath, operation: list, input: field.Paging, output: client.KeyList{}, serve: h.listQuotas(fsm.RateLimit), help: "Lists the names of the rate limits."},
-		{path: rateQuotaPath + "/{path}", operation: read, input: field.NewTable(quotaName), output: client.RateQuota{}, serve: h.readRateQuota, help: "Reads a rate limit."},
-		{path: rateQuotaPath + "/{path}", operation: write, where: onLeader, input: rateQuotaFields, body: client.RateQuota{}, serve: h.writeRateQuota,
-			help: "Writes a rate limit: rate, interval, block_interval, path, role, inheritable, group_by, secondary_rate, cluster, additive."},
-		{path: rateQuotaPath + "/{path}", operation: remove, where: onLeader, input: field.NewTable(quotaName), serve: h.removeQuota(fsm.RateLimit), help: "Deletes a rate limit."},
+		{path: rateQuotaPath, operation: list, input: field.Paging, output: client.KeyList{},
+			serve: h.listQuotas(fsm.RateLimit), help: "Lists the names of the rate limits."},
+		{path: rateQuotaPath + "/{path}", operation: read, input: field.NewTable(quotaName),
+			output: client.RateQuota{}, serve: h.readRateQuota, help: "Reads a rate limit."},
+		{path: rateQuotaPath + "/{path}", operation: write, where: onLeader,
+			input: rateQuotaFields, body: client.RateQuota{}, serve: h.writeRateQuota,
+			help: "Writes a rate limit: rate, interval, block_interval, path, " +
+				"role, inheritable, group_by, secondary_rate, cluster, additive."},
+		{path: rateQuotaPath + "/{path}", operation: remove, where: onLeader, input: field.NewTable(quotaName),
+			serve: h.removeQuota(fsm.RateLimit), help: "Deletes a rate limit."},
 	}
 }
 

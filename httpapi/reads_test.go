@@ -84,7 +84,8 @@ func parseSource(t *testing.T) *source {
 		for _, d := range file.Decls {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
-				if of := receiver(d); slices.Contains([]string{"", "call", "request", "resource"}, of) || strings.HasSuffix(of, "Handlers") {
+				of := receiver(d)
+				if slices.Contains([]string{"", "call", "request", "resource"}, of) || strings.HasSuffix(of, "Handlers") {
 					s.functions[d.Name.Name] = d
 				}
 			case *ast.GenDecl:

@@ -77,7 +77,8 @@ func (c *call) warnAboutUnread(a response) response {
 }
 
 func (a *response) hasBody() bool {
-	return a.enveloped || a.data != nil || a.list != nil || a.unenveloped != nil || a.auth != nil || a.wrap != nil || a.payload != nil || a.leaseID != ""
+	return a.enveloped || a.data != nil || a.list != nil || a.unenveloped != nil ||
+		a.auth != nil || a.wrap != nil || a.payload != nil || a.leaseID != ""
 }
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}

@@ -25,7 +25,8 @@ const (
 )
 
 var (
-	errBatchBudget    = lease.Errorf(lease.TooLarge, "the answers of this batch are larger than 16 MiB: nothing was done, send this item in another batch")
+	errBatchBudget = lease.Errorf(lease.TooLarge,
+		"the answers of this batch are larger than 16 MiB: nothing was done, send this item in another batch")
 	errNodeBudget     = lease.Errorf(lease.Limited, "this node has no room for more batch responses: nothing was done, try again")
 	errResponseBudget = lease.Errorf(lease.Unavailable, "this node is busy with large responses: nothing was done, try again")
 )

@@ -44,7 +44,8 @@ func restoreFailure(err error) error {
 	cause, _ := errors.AsType[*lease.Error](lease.AsError(err))
 	reported := *cause
 	if reported.Code == lease.Uncertain {
-		reported.Err, reported.Message = err, "the snapshot may have been restored: it was if sys/leader shows a hold that began just now, "+
+		reported.Err = err
+		reported.Message = "the snapshot may have been restored: it was if sys/leader shows a hold that began just now, " +
 			`as "leasehold status" does`
 	} else {
 		reported.Details = append([]string{"nothing was restored"}, reported.Details...)
@@ -70,7 +71,9 @@ func (h *snapshotHandlers) restore(c *call, kind restoreKind) (warnings []string
 	if warnings, err = h.check(c.ctx, archive, kind); err != nil {
 		return nil, err
 	}
-	plan := snapshot.Restore{Reason: "restored from the snapshot of " + archive.Manifest.Created.Format(time.RFC3339), Drill: kind == restoreDrill}
+	plan := snapshot.Restore{
+		Reason: "restored from the snapshot of " + archive.Manifest.Created.Format(time.RFC3339), Drill: kind == restoreDrill,
+	}
 	if h.previousDir != "" {
 		var file string
 		if file, err = h.savePrevious(); err != nil {
@@ -84,7 +87,8 @@ func (h *snapshotHandlers) restore(c *call, kind restoreKind) (warnings []string
 	if h.state.IsDrill() && !plan.Drill {
 		warnings = append(warnings, "this cluster is still a drill and never calls a target: for a real restore, start a new cluster")
 	}
-	h.log.Warn("a snapshot is about to be restored", "request_id", c.id, "cluster_id", archive.Manifest.ClusterID, "index", archive.Meta.Index,
+	h.log.Warn("a snapshot is about to be restored", "request_id", c.id,
+		"cluster_id", archive.Manifest.ClusterID, "index", archive.Meta.Index,
 		"created", archive.Manifest.Created, "force", kind == restoreForced, "drill", plan.Drill, "previous", plan.Previous)
 	foreign := archive.Manifest.ClusterID != clusterIn(h.state).ID
 	state := archive.State

@@ -42,11 +42,14 @@ func TestTheRulesInForceNameWholePaths(t *testing.T) {
 		path "+/b" { policy = "deny" } path "sys/internal/ui/resultant-acl" { policy = "read" }`); err != nil {
 			t.Fatal(err)
 		}
-		token := r.NewToken(r.Root(), tokens.Request{Namespace: "abc12", Policies: []string{"app"}, NoDefaultPolicy: true, TTL: time.Hour}).Bearer
+		token := r.NewToken(r.Root(),
+			tokens.Request{Namespace: "abc12", Policies: []string{"app"}, NoDefaultPolicy: true, TTL: time.Hour}).Bearer
 		for _, ns := range []string{"team", "team/inner"} {
 			got := r.call("GET", "sys/internal/ui/resultant-acl", token, "", inNamespace(ns))
 			want(t, ns, got, 200)
-			for paths, names := range map[string][]string{"exact_paths": {"team/a", "team/sys/internal/ui/resultant-acl"}, "glob_paths": {"team/inner/", "team/+/b"}} {
+			for paths, names := range map[string][]string{
+				"exact_paths": {"team/a", "team/sys/internal/ui/resultant-acl"}, "glob_paths": {"team/inner/", "team/+/b"},
+			} {
 				listed, _ := got.data()[paths].(map[string]any)
 				for _, name := range names {
 					if listed[name] == nil || len(listed) != len(names) {

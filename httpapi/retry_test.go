@@ -90,7 +90,8 @@ func TestHandoverInTheMiddleOfALogin(t *testing.T) {
 		} {
 			path := "auth/machines/role/" + role
 			want(t, "role", r.root("POST", path, fmt.Sprintf(`{"secret_id_num_uses":%d}`, c.uses)), 204)
-			proof := fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`, r.root("GET", path+"/role-id", "").data()["role_id"], r.root("POST", path+"/secret-id", "").data()["secret_id"])
+			proof := fmt.Sprintf(`{"role_id":%q,"secret_id":%q}`,
+				r.root("GET", path+"/role-id", "").data()["role_id"], r.root("POST", path+"/secret-id", "").data()["secret_id"])
 			refused := false
 			r.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
 				if _, ok := cmd.(*command.CreateToken); ok && !refused {

@@ -28,7 +28,8 @@ func TestRevocationsTellHowMany(t *testing.T) {
 			{"revoke-prefix/locks/b", 202, "2"},
 		} {
 			if got := r.root("PUT", "sys/leases/"+q.path, ""); got.status != q.status || got.header.Get("X-Leasehold-Revoked") != q.count {
-				t.Errorf("%s: got %d with %q, want %d with %s", q.path, got.status, got.header.Get("X-Leasehold-Revoked"), q.status, q.count)
+				t.Errorf("%s: got %d with %q, want %d with %s",
+					q.path, got.status, got.header.Get("X-Leasehold-Revoked"), q.status, q.count)
 			}
 		}
 	})

@@ -20,7 +20,10 @@ func TestARevocationTellsWhatTheTargetCouldNotConfirm(t *testing.T) {
 		for _, c := range []struct {
 			warning lease.Warning
 			status  int
-		}{{lease.Warning{Text: "a session is left"}, 200}, {lease.Warning{Text: "a session is left", Minor: true}, 204}, {lease.Warning{}, 204}} {
+		}{
+			{lease.Warning{Text: "a session is left"}, 200},
+			{lease.Warning{Text: "a session is left", Minor: true}, 204}, {lease.Warning{}, 204},
+		} {
 			r.Fake.Warn(c.warning)
 			for _, route := range []string{"revoke", "revoke-prefix"} {
 				id := r.Issue(m, "creds/a", r.Root(), nil).Lease.ID
@@ -34,7 +37,8 @@ func TestARevocationTellsWhatTheTargetCouldNotConfirm(t *testing.T) {
 					t.Errorf("%s: got the header %q and the body %s, want the warning %q", what, header, got.text, text)
 				}
 				history := ask(t, r.server.Handler(), "GET", "sys/leases/history/"+id, "root", "")
-				if strings.Contains(history.text, `"reason":"a session is left"`) != (text != "") || strings.Contains(history.text, "revoke_error") {
+				if strings.Contains(history.text, `"reason":"a session is left"`) != (text != "") ||
+					strings.Contains(history.text, "revoke_error") {
 					t.Errorf("%s: the history is %s", what, history.text)
 				}
 			}
@@ -78,7 +82,8 @@ func TestTheWarningOfARevocationInANamespaceReachesEveryCaller(t *testing.T) {
 			const item = `{"operation":"revoke","sync":true,"lease_id":%q}`
 			results := r.results(lessortest.RootToken, fmt.Sprintf(item+","+item, first, second), team)
 			for i, warning := range []string{ofFirst, ofSecond} {
-				if got, want := fmt.Sprint(results[i]["status"], results[i]["warnings"]), fmt.Sprintf("%d[%s]", status, warning); got != want {
+				got, want := fmt.Sprint(results[i]["status"], results[i]["warnings"]), fmt.Sprintf("%d[%s]", status, warning)
+				if got != want {
 					t.Errorf("item %d of a batch: got %s, want %s", i, got, want)
 				}
 			}

@@ -19,8 +19,8 @@ type rootTokenHandlers struct {
 
 func (h *rootTokenHandlers) routes() []route {
 	return []route{
-		{path: "sys/init", operation: write, where: onLeader, access: open, output: client.InitResponse{}, form: apidoc.Bare, serve: h.initialize,
-			help: "Initializes the cluster and returns the root token."},
+		{path: "sys/init", operation: write, where: onLeader, access: open, output: client.InitResponse{},
+			form: apidoc.Bare, serve: h.initialize, help: "Initializes the cluster and returns the root token."},
 		{path: "sys/generate-root", operation: write, where: onLeader, access: open,
 			input: rootTokenFields, body: client.RootRequest{}, output: client.RootToken{}, serve: h.generateRoot,
 			help: "Creates a root token for a holder of the seal key: nonce, time, proof."},
@@ -28,7 +28,8 @@ func (h *rootTokenHandlers) routes() []route {
 }
 
 var rootTokenFields = field.NewTable(textField("nonce", "A random value that makes the request unique, in base64."),
-	numberField("time", "When the request was made, in seconds since 1970."), textField("proof", "A proof that the caller has the seal key, in base64."))
+	numberField("time", "When the request was made, in seconds since 1970."),
+	textField("proof", "A proof that the caller has the seal key, in base64."))
 
 // generateRoot serves sys/generate-root. Instead of a token it requires a proof of the seal key.
 func (h *rootTokenHandlers) generateRoot(c *call) (response, error) {

@@ -40,7 +40,8 @@ func TestEmptyAndConflictingCriteriaRevokeNothing(t *testing.T) {
 		if left := names(t, r.root("GET", "sys/leases/search?status=active&mount=locks", ""), ids); left != "bot ci ci2" {
 			t.Errorf("%q are left, want all", left)
 		}
-		want(t, "the same in both", r.root("POST", "sys/leases/revoke-search?prefix=locks/&at_most=3", `{"prefix":"locks","at_most":3}`), 202)
+		want(t, "the same in both",
+			r.root("POST", "sys/leases/revoke-search?prefix=locks/&at_most=3", `{"prefix":"locks","at_most":3}`), 202)
 	})
 }
 
@@ -135,7 +136,9 @@ func TestAPrefixIgnoresNoCriterion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, ids := newSearchRig(t)
 		for _, path := range []string{"sys/leases/revoke-prefix/locks", "sys/revoke-prefix/locks", "sys/leases/revoke-force/locks"} {
-			for _, name := range []string{"prefix", "mount", "role", "accessor", "display_name", "auth", "address", "label", "issued_before"} {
+			for _, name := range []string{
+				"prefix", "mount", "role", "accessor", "display_name", "auth", "address", "label", "issued_before",
+			} {
 				says(t, name, r.root("PUT", path, `{"preview":true,"`+name+`":"locks/a"}`), 400, "does not narrow", name)
 				says(t, name, r.root("PUT", path+"?preview=true&"+name+"=locks/a", ""), 400, "does not narrow", name)
 			}

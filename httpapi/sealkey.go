@@ -26,10 +26,10 @@ func (h *sealKeyHandlers) routes() []route {
 		{path: "sys/seal-key", operation: read, where: onLeader, access: sudo, output: client.SealKeyStatus{}, serve: h.sealKey,
 			help: "Returns the current seal key, the keys that the members have, and the progress of a change."},
 		{path: "sys/seal-key/use", operation: write, where: onLeader, access: sudo,
-			input: field.NewTable(textField("key", "The fingerprint of the seal key.")).Named("SealKey"), output: client.SealKeyStatus{}, serve: h.useSealKey, slow: true,
-			help: "Changes to a seal key that all members have, and re-encrypts everything: key."},
-		{path: "sys/seal-key/finish", operation: write, where: onLeader, access: sudo, output: client.SealKeyStatus{}, serve: h.finishSealKey, slow: true,
-			help: "Completes the change of the seal key when no member needs the old one."},
+			input: field.NewTable(textField("key", "The fingerprint of the seal key.")).Named("SealKey"), output: client.SealKeyStatus{},
+			serve: h.useSealKey, slow: true, help: "Changes to a seal key that all members have, and re-encrypts everything: key."},
+		{path: "sys/seal-key/finish", operation: write, where: onLeader, access: sudo, output: client.SealKeyStatus{},
+			serve: h.finishSealKey, slow: true, help: "Completes the change of the seal key when no member needs the old one."},
 	}
 }
 
@@ -43,8 +43,8 @@ func (h *sealKeyHandlers) sealKey(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	shown := client.SealKeyStatus{Key: status.Key, State: string(status.State), Total: max(status.Change.Total, status.Left), Left: status.Left,
-		Members: []client.SealKeyMember{}}
+	shown := client.SealKeyStatus{Key: status.Key, State: string(status.State),
+		Total: max(status.Change.Total, status.Left), Left: status.Left, Members: []client.SealKeyMember{}}
 	if since := status.Change.Since; since != 0 {
 		at := since.Std().UTC()
 		shown.Changed = &at

@@ -27,7 +27,9 @@ func TestSealKeyRoutes(t *testing.T) {
 		}
 		members := func(cleared uint64, keys ...string) {
 			r.node.change(func(n *node) {
-				n.sealKeys = []barrier.SealKeyMember{{ID: "n1", Answered: true, Keys: keys, Cleared: cleared}, {ID: "n2", Answered: true, Keys: keys, Cleared: cleared}}
+				n.sealKeys = []barrier.SealKeyMember{
+					{ID: "n1", Answered: true, Keys: keys, Cleared: cleared}, {ID: "n2", Answered: true, Keys: keys, Cleared: cleared},
+				}
 			})
 		}
 		state := func(what, want string) {
@@ -56,7 +58,8 @@ func TestSealKeyRoutes(t *testing.T) {
 			t.Fatal(err)
 		}
 		members(0, r.SealKey.ID(), anew.ID())
-		if got := r.root("POST", "sys/seal-key/use", `{"key":" `+strings.ToUpper(anew.ID())+`"}`); got.status != 200 || got.data()["key"] != anew.ID() {
+		if got := r.root("POST", "sys/seal-key/use", `{"key":" `+strings.ToUpper(anew.ID())+`"}`); got.status != 200 ||
+			got.data()["key"] != anew.ID() {
 			t.Fatalf("use: got %d %s", got.status, got.text)
 		}
 		state("after use", "sealing")

@@ -149,7 +149,8 @@ func (x *seamTrial) expected(admitted bool) string {
 func (x *seamTrial) underPolicy(policy string, admitted bool) (got, want string) {
 	token := x.tokenWith(policy)
 	path := x.sentPath()
-	says := x.must(x.home.path, "POST", "sys/capabilities", fmt.Sprintf(`{"token":%q,"path":%q}`, token, path)).data()["capabilities"].([]any)
+	says := x.must(x.home.path, "POST", "sys/capabilities",
+		fmt.Sprintf(`{"token":%q,"path":%q}`, token, path)).data()["capabilities"].([]any)
 	granted := !slices.Contains(says, "deny") && (!x.route.Sudo || slices.Contains(says, "sudo"))
 	if got = verdict(x.send(token)); x.expected(granted) != got {
 		got += fmt.Sprint(", while capabilities are ", says)
@@ -220,7 +221,8 @@ func (x *seamTrial) wrapping() (got, want string) {
 // rateLimit checks that a limit of two admits two requests, and that the other node has counted none of them.
 func (x *seamTrial) rateLimit(path string) (got, want string) {
 	token := x.holder(x.home, "admin", 0).Bearer
-	x.must("", "POST", fmt.Sprint("sys/quotas/rate-limit/r", x.count), fmt.Sprintf(`{"path":%q,"rate":2,"interval":"1h"}`, x.home.path+path))
+	x.must("", "POST", fmt.Sprint("sys/quotas/rate-limit/r", x.count),
+		fmt.Sprintf(`{"path":%q,"rate":2,"interval":"1h"}`, x.home.path+path))
 	x.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.LoseBefore }) // so that each request meets the same state
 	var limited []bool
 	for i := range 4 {
@@ -257,7 +259,8 @@ func (x *seamTrial) audited() (got, want string) {
 	lines, text := auditLines(x.t, x.auditPath)
 	for _, l := range lines {
 		if l.Request.ID == id {
-			got += fmt.Sprintf("%s of %q %s %v; ", l.Type, l.Request.Namespace.Path, l.Request.Path, slices.Sorted(maps.Keys(l.Request.Data)))
+			got += fmt.Sprintf("%s of %q %s %v; ",
+				l.Type, l.Request.Namespace.Path, l.Request.Path, slices.Sorted(maps.Keys(l.Request.Data)))
 		}
 	}
 	for _, secret := range []string{x.home.admin, x.home.values["$token"], x.home.values["$wrapping"]} {

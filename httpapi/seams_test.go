@@ -77,7 +77,8 @@ func excepts(rule string, r *seamRoute, used map[int]bool) bool {
 	for i, e := range seamExceptions {
 		method, path, _ := strings.Cut(e.route, " ")
 		prefix, wide := strings.CutSuffix(path, "*")
-		if strings.HasPrefix(rule, e.rule) && (method == "*" || method == r.Method) && (r.Pattern == path || wide && strings.HasPrefix(r.Pattern, prefix)) {
+		if strings.HasPrefix(rule, e.rule) && (method == "*" || method == r.Method) &&
+			(r.Pattern == path || wide && strings.HasPrefix(r.Pattern, prefix)) {
 			used[i] = true
 			return true
 		}

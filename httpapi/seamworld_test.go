@@ -76,7 +76,10 @@ func (n *seamTenant) fill(text string) string {
 }
 
 func newSeamWorld(t *testing.T) *seamWorld {
-	w := &seamWorld{rig: newRigWith(t, lessortest.Options{Backends: []backend.Backend{approle.New(), kv.New(), jwt.New(jwt.Options{Dialer: dialtest.New(t)})}})}
+	w := &seamWorld{
+		rig: newRigWith(t,
+			lessortest.Options{Backends: []backend.Backend{approle.New(), kv.New(), jwt.New(jwt.Options{Dialer: dialtest.New(t)})}}),
+	}
 	for _, id := range []string{"n1", "n2"} {
 		if _, err := w.Proposer.Propose(t.Context(), &command.PutNode{Id: id, FeatureLevel: feature.Current}); err != nil {
 			t.Fatal(err)
@@ -108,7 +111,9 @@ func newSeamWorld(t *testing.T) *seamWorld {
 func (w *seamWorld) start(n *node, leaderTimeout time.Duration) *httpapi.Server {
 	quiet := slog.New(slog.DiscardHandler)
 	log := audit.New(audit.Config{Node: n.id, Now: time.Now, Log: quiet, Timeout: lessortest.Patience})
-	s := httpapi.New(httpapi.Config{Audit: log, Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: quiet, ForwardHold: leaderTimeout})
+	s := httpapi.New(httpapi.Config{
+		Audit: log, Node: n, Operator: n, State: w.State, Core: w.Core, Now: time.Now, Log: quiet, ForwardHold: leaderTimeout,
+	})
 	w.t.Cleanup(func() { s.Close(context.Background()); log.Close() })
 	return s
 }
@@ -143,13 +148,16 @@ func (w *seamWorld) must(ns, method, path, body string, edit ...func(*http.Reque
 
 // holder returns a new token of a namespace with one policy.
 func (w *seamWorld) holder(n *seamTenant, policy string, uses int) *tokens.Created {
-	return w.NewToken(w.Root(), tokens.Request{Namespace: n.id, Policies: []string{policy}, NoDefaultPolicy: true, TTL: time.Hour, NumUses: uses})
+	return w.NewToken(w.Root(),
+		tokens.Request{Namespace: n.id, Policies: []string{policy}, NoDefaultPolicy: true, TTL: time.Hour, NumUses: uses})
 }
 
 func (w *seamWorld) populate(ns string) *seamTenant {
 	n := &seamTenant{path: ns}
 	w.State.Read(func(v *fsm.View) { n.id = v.NamespaceByPath(ns).ID })
-	for path, kind := range map[string]string{"mounts/locks": "lease", "mounts/db": "fake", "mounts/secret": "kv", "auth/apps": "approle", "auth/sso": "jwt"} {
+	for path, kind := range map[string]string{
+		"mounts/locks": "lease", "mounts/db": "fake", "mounts/secret": "kv", "auth/apps": "approle", "auth/sso": "jwt",
+	} {
 		w.must(ns, "POST", "sys/"+path, `{"type":"`+kind+`"}`)
 	}
 	w.must(ns, "POST", "sys/namespaces/team", "")
@@ -163,7 +171,8 @@ func (w *seamWorld) populate(ns string) *seamTenant {
 	other := w.holder(n, "app", 0)
 	n.admin = w.holder(n, "admin", 0).Bearer
 	n.leases = map[string]string{
-		"$lease": w.must(ns, "POST", "locks/a", `{"ttl":"1h"}`).str("lease_id"), "$spare": w.must(ns, "POST", "locks/b", `{"ttl":"1h"}`).str("lease_id"),
+		"$lease":  w.must(ns, "POST", "locks/a", `{"ttl":"1h"}`).str("lease_id"),
+		"$spare":  w.must(ns, "POST", "locks/b", `{"ttl":"1h"}`).str("lease_id"),
 		"$target": w.must(ns, "GET", "db/creds/app", "").str("lease_id"), "$login": other.Lease.ID,
 	}
 	w.must(ns, "GET", "db/creds/gone", "")
@@ -324,7 +333,8 @@ func (w *seamWorld) shown() map[string]string {
 	responses := make(map[string]string)
 	for _, ns := range seamOthers {
 		for _, r := range w.reads {
-			x := &seamTrial{seamWorld: w, route: r, way: wayIn{prefix: ns}, home: w.tenants[ns], nodes: w.patient, params: r.params, addr: "192.0.2.1:1"}
+			x := &seamTrial{seamWorld: w, route: r, way: wayIn{prefix: ns},
+				home: w.tenants[ns], nodes: w.patient, params: r.params, addr: "192.0.2.1:1"}
 			resp, _, _ := strings.Cut(content(x.send(lessortest.RootToken)), `,"bytes":`) // the use of the history is that of all
 			responses[fmt.Sprintf("%s %s%s", r.Method, ns, r.Pattern)] = resp
 		}

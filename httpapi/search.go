@@ -16,12 +16,12 @@ import (
 func (h *leaseHandlers) searchRoutes() []route {
 	return []route{
 		{path: "sys/leases/preview", operation: read | write, access: sudo, queryOnWrite: true,
-			input: previewFields, query: apidoc.QueryOf(previewFields), body: client.Search{}, output: client.RevocationPreview{}, serve: h.previewRevocation,
-			help: "Shows what a revocation of the leases that match a search would end. Revokes nothing."},
+			input: previewFields, query: apidoc.QueryOf(previewFields), body: client.Search{}, output: client.RevocationPreview{},
+			serve: h.previewRevocation, help: "Shows what a revocation of the leases that match a search would end. Revokes nothing."},
 		{path: "sys/leases/search", operation: read, access: sudo, large: true,
 			input: searchFields, output: client.FoundLeases{}, media: []string{"text/csv", "application/x-ndjson"}, serve: h.searchLeases,
-			help: "Finds leases: prefix, mount, role, accessor, display_name, auth, address, label, status, expires_before, expires_after, " +
-				"issued_before, issued_after, sort, after, limit, fields, format."},
+			help: "Finds leases: prefix, mount, role, accessor, display_name, auth, address, label, status, " +
+				"expires_before, expires_after, issued_before, issued_after, sort, after, limit, fields, format."},
 	}
 }
 
@@ -49,7 +49,8 @@ var (
 		textField("format", "json, ndjson or csv."))...)
 	previewFields      = field.NewTable(criteriaFields...)
 	revokeSearchFields = field.NewTable(append(slices.Clone(criteriaFields), syncField,
-		numberField("at_most", "The maximum number of leases to revoke. If there are more, none is revoked. 0: no limit."))...).Named("RevokeSearch")
+		numberField("at_most",
+			"The maximum number of leases to revoke. If there are more, none is revoked. 0: no limit."))...).Named("RevokeSearch")
 )
 
 // These are the default and the maximum number of leases on a page, in JSON and in the formats that are written line by line.
@@ -116,7 +117,8 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 	}
 	warnings := in.Warnings()
 	if found.Next != "" && len(found.Leases) < limit {
-		warnings = append(warnings, "no index covers this search, and it has not scanned all leases yet: continue with 'after' set to 'next'")
+		warnings = append(warnings,
+			"no index covers this search, and it has not scanned all leases yet: continue with 'after' set to 'next'")
 	}
 	if format != "json" {
 		return response{held: int64(len(found.Leases)) * sizePerItem, stream: func(w http.ResponseWriter) error {
@@ -139,8 +141,10 @@ func (h *leaseHandlers) searchLeases(c *call) (response, error) {
 func describeFound(f *lessor.FoundLease, now lease.Time) *client.FoundLease {
 	l := f.Lease
 	d := &client.FoundLease{ID: l.ID, Mount: f.Mount, Role: l.Role, Status: f.EffectiveStatus.String(), IssueTime: timeOrNil(l.IssueTime),
-		ExpireTime: timeOrNil(l.ExpireTime), TTL: int64(l.Remaining(now).Seconds()), Renewals: int(l.Generation), LastRenewal: timeOrNil(l.LastRenewal),
-		Renewable: f.EffectiveStatus == lease.Active && l.Renewable && l.ExpireTime != 0, Labels: l.Labels(), Requester: describeRequester(f.From)}
+		ExpireTime: timeOrNil(l.ExpireTime), TTL: int64(l.Remaining(now).Seconds()),
+		Renewals: int(l.Generation), LastRenewal: timeOrNil(l.LastRenewal),
+		Renewable: f.EffectiveStatus == lease.Active && l.Renewable && l.ExpireTime != 0,
+		Labels:    l.Labels(), Requester: describeRequester(f.From)}
 	if f.EffectiveStatus != lease.Active {
 		d.TTL = min(d.TTL, 0)
 	}

@@ -28,7 +28,8 @@ func newSearchRig(t *testing.T) (*rig, map[string]string) {
 		t.Fatal(err)
 	}
 	want(t, "enable", r.root("POST", "sys/auth/approle", `{"type":"approle"}`), 204)
-	want(t, "role", r.root("POST", "auth/approle/role/ci", `{"bind_secret_id":false,"token_bound_cidrs":["0.0.0.0/0"],"token_policies":"all"}`), 204)
+	want(t, "role",
+		r.root("POST", "auth/approle/role/ci", `{"bind_secret_id":false,"token_bound_cidrs":["0.0.0.0/0"],"token_policies":"all"}`), 204)
 	roleID, _ := r.root("GET", "auth/approle/role/ci/role-id", "").data()["role_id"].(string)
 	ids := map[string]string{}
 	issue := func(name, path, token, body, address string) {
@@ -107,9 +108,11 @@ func TestSearch(t *testing.T) {
 			}
 		}
 		for query, message := range map[string]string{
-			"status=dead":                         `status: "dead" is unknown: use one of any, pending, active, revoking, irrevocable, ended`,
-			"format=xml":                          `format: "xml" is unknown: use one of json, ndjson, csv`,
-			"sort=ttl":                            `sort: "ttl" is unknown: use one of id, issue_time, expire_time, -id, -issue_time, -expire_time`,
+			"status=dead": `status: "dead" is unknown: ` +
+				`use one of any, pending, active, revoking, irrevocable, ended`,
+			"format=xml": `format: "xml" is unknown: use one of json, ndjson, csv`,
+			"sort=ttl": `sort: "ttl" is unknown: ` +
+				`use one of id, issue_time, expire_time, -id, -issue_time, -expire_time`,
 			"expires_before=soon":                 `expires_before: "soon" is not a time`,
 			"mount=none":                          `mount: no mount at "none"`,
 			"auth=none/x":                         `auth: no auth method at "none/x"`,
@@ -153,12 +156,15 @@ func TestSearchFormats(t *testing.T) {
 		r, ids := newSearchRig(t)
 		a := r.root("GET", "sys/leases/search?mount=locks&format=csv&fields=id,display_name,labels,ttl&limit=3&sort=issue_time", "")
 		rows, err := csv.NewReader(strings.NewReader(a.text)).ReadAll()
-		if err != nil || len(rows) != 4 || fmt.Sprint(rows[0]) != "[id display_name labels ttl]" || rows[1][0] != ids["ci"] || rows[1][2] != "team:core" ||
+		if err != nil || len(rows) != 4 || fmt.Sprint(rows[0]) != "[id display_name labels ttl]" ||
+			rows[1][0] != ids["ci"] || rows[1][2] != "team:core" ||
 			!strings.HasPrefix(a.header.Get("Content-Type"), "text/csv") || a.header.Get(client.NextHeader) == "" {
 			t.Errorf("csv: %v %v\n%s", err, a.header, a.text)
 		}
-		lines := strings.Split(strings.TrimSpace(r.root("GET", "sys/leases/search?label=x:1&format=ndjson&fields=id,accessor,status", "").text), "\n")
-		if want := fmt.Sprintf(`{"id":%q,"status":"active","requester":{"accessor":`, ids["bot"]); len(lines) != 1 || !strings.HasPrefix(lines[0], want) {
+		lines := strings.Split(
+			strings.TrimSpace(r.root("GET", "sys/leases/search?label=x:1&format=ndjson&fields=id,accessor,status", "").text), "\n")
+		want := fmt.Sprintf(`{"id":%q,"status":"active","requester":{"accessor":`, ids["bot"])
+		if len(lines) != 1 || !strings.HasPrefix(lines[0], want) {
 			t.Errorf("ndjson: got %q, want one line with %s", lines, want)
 		}
 	})
@@ -218,7 +224,8 @@ func TestCountsByGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newSearchRig(t)
 		for by, expected := range map[string]string{
-			"display_name": "[{approle 4} {token-bot 4}", "auth": "[{auth/token/ 5} {auth/approle/ci 4}]", "mount": "[{locks/ 4}", "role": "[{ci 2 auth/approle/} {deploy 1 db/}]",
+			"display_name": "[{approle 4} {token-bot 4}", "auth": "[{auth/token/ 5} {auth/approle/ci 4}]",
+			"mount": "[{locks/ 4}", "role": "[{ci 2 auth/approle/} {deploy 1 db/}]",
 			"label:team": "[{core 2} {=cmd() 1}]",
 		} {
 			var got []string

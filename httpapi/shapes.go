@@ -104,8 +104,8 @@ func (d tokenDetails) auth(bearer string) *client.Auth {
 	t := d.token
 	return &client.Auth{
 		ClientToken: bearer, Accessor: t.Accessor, Policies: t.Policies, TokenPolicies: t.Policies, Metadata: t.Meta,
-		LeaseDuration: seconds(d.lease.Remaining(max(d.lease.LastRenewal, d.lease.IssueTime))), Renewable: t.Renewable && d.lease.ExpireTime != 0,
-		TokenType: "service", Orphan: d.orphan, NumUses: max(t.NumUses, 0),
+		LeaseDuration: seconds(d.lease.Remaining(max(d.lease.LastRenewal, d.lease.IssueTime))),
+		Renewable:     t.Renewable && d.lease.ExpireTime != 0, TokenType: "service", Orphan: d.orphan, NumUses: max(t.NumUses, 0),
 	}
 }
 

@@ -47,15 +47,18 @@ type snapshotHandlers struct {
 
 func (h *snapshotHandlers) routes() []route {
 	return []route{
-		{path: "sys/internal/state-hash", operation: read, where: thisNode, access: sudo, output: client.StateHash{}, form: apidoc.Bare, serve: h.stateHash,
-			help: "Returns the last entry that this node has applied, and the hash of its state."},
-		{path: "sys/storage/raft/snapshot", operation: read, access: sudo, media: []string{"application/gzip"}, serve: h.snapshot, slow: true,
-			help: "Returns a snapshot of the whole state, as a gzipped tar archive."},
-		{path: "sys/storage/raft/snapshot", operation: write, where: onLeader, access: sudo, bodyMedia: "application/gzip", serve: h.restoreAs(restoreOwn), slow: true, stream: true,
+		{path: "sys/internal/state-hash", operation: read, where: thisNode, access: sudo, output: client.StateHash{},
+			form: apidoc.Bare, serve: h.stateHash, help: "Returns the last entry that this node has applied, and the hash of its state."},
+		{path: "sys/storage/raft/snapshot", operation: read, access: sudo, media: []string{"application/gzip"},
+			serve: h.snapshot, slow: true, help: "Returns a snapshot of the whole state, as a gzipped tar archive."},
+		{path: "sys/storage/raft/snapshot", operation: write, where: onLeader, access: sudo,
+			bodyMedia: "application/gzip", serve: h.restoreAs(restoreOwn), slow: true, stream: true,
 			help: "Replaces the whole state with a snapshot of this cluster, and holds revocations."},
-		{path: "sys/storage/raft/snapshot-force", operation: write, where: onLeader, access: sudo, bodyMedia: "application/gzip", serve: h.restoreAs(restoreForced), slow: true, stream: true,
+		{path: "sys/storage/raft/snapshot-force", operation: write, where: onLeader, access: sudo,
+			bodyMedia: "application/gzip", serve: h.restoreAs(restoreForced), slow: true, stream: true,
 			help: "Replaces the whole state with a snapshot of any cluster with a known seal key, and holds revocations."},
-		{path: "sys/storage/raft/snapshot-drill", operation: write, where: onLeader, access: sudo, bodyMedia: "application/gzip", serve: h.restoreAs(restoreDrill), slow: true, stream: true,
+		{path: "sys/storage/raft/snapshot-drill", operation: write, where: onLeader, access: sudo,
+			bodyMedia: "application/gzip", serve: h.restoreAs(restoreDrill), slow: true, stream: true,
 			help: "Replaces the whole state with a snapshot of another cluster, as a drill: this cluster never calls a target again."},
 	}
 }

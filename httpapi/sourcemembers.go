@@ -61,9 +61,10 @@ func sourcesRun(running []client.SourceMember) *lease.Error {
 	for _, m := range running {
 		found = append(found, m.NodeID+" at "+m.Address+" "+m.Answer)
 	}
-	return lease.Errorf(lease.Conflict, "the hold was not released, because the cluster that the snapshot came from may still be running: %s. "+
-		"This copy would destroy credentials that are in use there. Stop that cluster, or release with -force if it is safe; "+
-		"for a trial, restore with -drill on a new cluster", strings.Join(found, ", "))
+	return lease.Errorf(lease.Conflict,
+		"the hold was not released, because the cluster that the snapshot came from may still be running: %s. "+
+			"This copy would destroy credentials that are in use there. Stop that cluster, or release with -force if it is safe; "+
+			"for a trial, restore with -drill on a new cluster", strings.Join(found, ", "))
 }
 
 // askHealth returns the response of sys/health at an address. Without one, signOfLife says why a node may be there all the same; it is

@@ -91,17 +91,21 @@ func TestT5_EveryPathInANamespace(t *testing.T) {
 					t.Errorf("token %q: got %d %s, want allowed: %t", b.name, plain.status, plain.text, b.may(&c))
 				}
 				for _, form := range [][2]string{
-					{"/unit/inner/", c.path}, {"unit", "inner/" + c.path}, {"", "unit/inner/" + c.path}, {"", "unit%2Finner%2F" + strings.ReplaceAll(c.path, "/", "%2f")},
+					{"/unit/inner/", c.path}, {"unit", "inner/" + c.path}, {"", "unit/inner/" + c.path},
+					{"", "unit%2Finner%2F" + strings.ReplaceAll(c.path, "/", "%2f")},
 				} {
 					got := send(b, form[0], form[1])
 					asked++
 					if got.status != plain.status || isDenied(got) && got.text != plain.text {
-						t.Errorf("token %q, %s in %q: got %d %s, want %d %s", b.name, form[1], form[0], got.status, got.text, plain.status, plain.text)
+						t.Errorf("token %q, %s in %q: got %d %s, want %d %s",
+							b.name, form[1], form[0], got.status, got.text, plain.status, plain.text)
 					}
 				}
 				for _, form := range [][2]string{
-					{"UNIT/INNER", c.path}, {"unit/INNER", c.path}, {"unit", "INNER/" + c.path}, {"", "Unit/Inner/" + c.path}, {"inner", c.path}, {"", "inner/" + c.path},
-					{"unit/inner/unit", c.path}, {"unit/inner", "unit/inner/" + c.path}, {"", "unit%252Finner/" + c.path}, {"unit%2Finner", c.path}, {"beside", "unit/inner/" + c.path},
+					{"UNIT/INNER", c.path}, {"unit/INNER", c.path}, {"unit", "INNER/" + c.path},
+					{"", "Unit/Inner/" + c.path}, {"inner", c.path}, {"", "inner/" + c.path},
+					{"unit/inner/unit", c.path}, {"unit/inner", "unit/inner/" + c.path},
+					{"", "unit%252Finner/" + c.path}, {"unit%2Finner", c.path}, {"beside", "unit/inner/" + c.path},
 				} {
 					if got := send(b, form[0], form[1]); got.status/100 != 4 {
 						t.Errorf("token %q, %s in %q: got %d %s, want it refused", b.name, form[1], form[0], got.status, got.text)
@@ -117,7 +121,9 @@ func TestT5_EveryPathInANamespace(t *testing.T) {
 // residents returns the kinds of tokens in a namespace. For the namespace and each one above it there are rules that match
 // the path as its policies see it, and rules that would only match elsewhere.
 func (m *matrix) residents() []*bearer {
-	homes := []struct{ name, id, below string }{{"its own", "above1", ""}, {"its parent's", "above0", "inner/"}, {"the root's", "", "unit/inner/"}}
+	homes := []struct{ name, id, below string }{
+		{"its own", "above1", ""}, {"its parent's", "above0", "inner/"}, {"the root's", "", "unit/inner/"},
+	}
 	var list []*bearer
 	add := func(b *bearer) {
 		b.policy = fmt.Sprint("p", len(list))
@@ -135,7 +141,8 @@ func (m *matrix) residents() []*bearer {
 		}})
 		for _, other := range homes {
 			if other.id != h.id {
-				add(&bearer{name: h.name + " with rules as of " + other.name, home: h.id, rule: at(grant(allVerbs+`, "sudo"`), other.below), may: only(0, false)})
+				add(&bearer{name: h.name + " with rules as of " + other.name, home: h.id,
+					rule: at(grant(allVerbs+`, "sudo"`), other.below), may: only(0, false)})
 			}
 		}
 		root := &bearer{name: h.name + " root", home: h.id, may: func(*cell) bool { return true }}
@@ -181,7 +188,8 @@ func spellings(c *cell) []spelling {
 		{what: "encoded twice", path: strings.Replace(c.path+"/x", "/", "%252F", 1), stranger: true},
 		{what: "upper case", path: strings.ToUpper(c.path), stranger: true},
 		{what: "the first part in upper case", path: strings.ToUpper(first) + c.path[len(first):], stranger: true},
-		{what: "the last part in upper case", path: c.path[:len(c.path)-len(last)] + strings.ToUpper(last), same: c.folds, stranger: !c.folds && last != strings.ToUpper(last)},
+		{what: "the last part in upper case", path: c.path[:len(c.path)-len(last)] + strings.ToUpper(last),
+			same: c.folds, stranger: !c.folds && last != strings.ToUpper(last)},
 		{what: "less", path: strings.TrimSuffix(c.path[:len(c.path)-1], "/"), stranger: true},
 		{what: "more", path: c.path + "x", stranger: true},
 		{what: "a slash encoded twice at the end", path: c.path + "%252F", stranger: true},

@@ -15,7 +15,8 @@ func (h *leaseHandlers) statsRoutes() []route {
 	return []route{
 		{path: "sys/leases/stats", operation: read, access: sudo, large: true,
 			input: statsFields, output: client.LeaseStats{}, serve: h.leaseStats,
-			help: "Counts leases by status, by expiry and by path segment: prefix, after, limit, mounts; by counts them by display_name, auth, role, mount or label:KEY."},
+			help: "Counts leases by status, by expiry and by path segment: prefix, after, " +
+				"limit, mounts; by counts them by display_name, auth, role, mount or label:KEY."},
 	}
 }
 
@@ -63,7 +64,9 @@ func (h *leaseHandlers) leaseStats(c *call) (response, error) {
 
 // describeAll returns the counts of a prefix, without its children.
 func (h *leaseHandlers) describeAll(found *lessor.Stats) client.LeaseStats {
-	out := client.LeaseStats{Prefix: found.Prefix, Node: h.nodeID, PathStats: describeStats(found.PathStats), Sweeping: found.SweepingTokenJobs}
+	out := client.LeaseStats{
+		Prefix: found.Prefix, Node: h.nodeID, PathStats: describeStats(found.PathStats), Sweeping: found.SweepingTokenJobs,
+	}
 	begin := int64(0)
 	for i, n := range found.Expiring {
 		span := client.ExpirySpan{After: begin, Leases: n}

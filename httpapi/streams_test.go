@@ -34,10 +34,12 @@ func (s *stream) ends(why string) {
 func TestAStreamIsAuthorizedLikeARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, at := eventRig(t)
-		token := r.policyToken("watcher", fmt.Sprintf(watchesAll, `allowed_parameters = { "types" = ["issued", "revoked"], "prefix" = ["locks"] }`))
+		token := r.policyToken("watcher",
+			fmt.Sprintf(watchesAll, `allowed_parameters = { "types" = ["issued", "revoked"], "prefix" = ["locks"] }`))
 		s := follow(t, at, token, "?type=issued,revoked&prefix=locks/", "")
 		s.wants("issued " + r.issue("locks/a", lessortest.RootToken, ""))
-		if err := r.Policies.Put(t.Context(), "", "watcher", fmt.Sprintf(watchesAll, `denied_parameters = { "types" = ["revoked"] }`)); err != nil {
+		err := r.Policies.Put(t.Context(), "", "watcher", fmt.Sprintf(watchesAll, `denied_parameters = { "types" = ["revoked"] }`))
+		if err != nil {
 			t.Fatal(err)
 		}
 		r.issue("locks/b", lessortest.RootToken, "")

@@ -26,7 +26,9 @@ func TestT24_TheTargetsWordsAreForTheLog(t *testing.T) {
 		words := "out of\x1b[31m rooms\n" + strings.Repeat("ü", 400)
 		for code, status := range map[lease.Code]int{lease.Upstream: 502, lease.Invalid: 400} {
 			log.Reset()
-			r.Fake.Inject(fake.Fault{Action: fake.Create, Times: 1, Err: &lease.Error{Code: code, Message: "the service answered", Err: errors.New(words)}})
+			r.Fake.Inject(fake.Fault{
+				Action: fake.Create, Times: 1, Err: &lease.Error{Code: code, Message: "the service answered", Err: errors.New(words)},
+			})
 			got := ask(t, server.Handler(), "GET", "db/creds/a", "root", "")
 			want(t, code.String(), got, status, "the service answered")
 			if strings.Contains(got.text, "rooms") {

@@ -19,7 +19,9 @@ func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
 		metrics := func() string { return r.call("GET", "sys/metrics?format=prometheus", "", "").text }
 		wantStatus := func(call string, down bool) {
 			t.Helper()
-			shown := []map[string]any{r.root("GET", "sys/mounts/target", "").data(), r.root("GET", "sys/mounts", "").data()["target/"].(map[string]any)}
+			shown := []map[string]any{
+				r.root("GET", "sys/mounts/target", "").data(), r.root("GET", "sys/mounts", "").data()["target/"].(map[string]any),
+			}
 			for _, m := range r.root("GET", "sys/leases/stats?mounts=true", "").data()["mounts"].([]any) {
 				if m := m.(map[string]any); m["path"] == "target/" {
 					shown = append(shown, m)
@@ -36,7 +38,8 @@ func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
 			}
 			wantLines(t, metrics(), `leasehold_backend_up{mount="target/"} `+map[bool]string{true: "0", false: "1"}[down])
 			_, result, known := strings.Cut(call, " ")
-			if series := `leasehold_backend_last_call_timestamp_seconds{mount="target/",result="` + result; strings.Contains(metrics(), series) != known {
+			series := `leasehold_backend_last_call_timestamp_seconds{mount="target/",result="` + result
+			if strings.Contains(metrics(), series) != known {
 				t.Errorf("after the call %q, the series %s exists: %v", call, series, !known)
 			}
 		}
@@ -62,7 +65,8 @@ func TestMountsShowTheLastCallToTheirTarget(t *testing.T) {
 		}
 		wantStatus("issue refused", false)
 
-		if m := r.root("GET", "sys/mounts/locks", "").data(); m["target"] != nil || strings.Contains(metrics(), `leasehold_backend_up{mount="locks/"}`) {
+		if m := r.root("GET", "sys/mounts/locks", "").data(); m["target"] != nil ||
+			strings.Contains(metrics(), `leasehold_backend_up{mount="locks/"}`) {
 			t.Errorf("a mount without a target has the status %v, or a series of leasehold_backend_up", m["target"])
 		}
 	})

@@ -110,7 +110,8 @@ func TestAPolicyMustAllowSlashesAndWildcards(t *testing.T) {
 			r.wantWrites("a slash with "+allow, slash, "kv/a/b/x", allow == "slashes")
 			r.wantWrites("a + with "+allow, plus, "kv/any/x", allow == "wildcards")
 			for _, path := range []string{"sys/policies/acl/team", "sys/policy/team"} {
-				if got := r.root("GET", path, ""); !strings.Contains(got.text, field) || allow == "" && strings.Contains(got.text, "allow_") {
+				got := r.root("GET", path, "")
+				if !strings.Contains(got.text, field) || allow == "" && strings.Contains(got.text, "allow_") {
 					t.Errorf("%s: got %s, want %q", path, got.text, field)
 				}
 			}
@@ -172,7 +173,9 @@ func TestTemplatesWaitForTheFeatureLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTeamRig(t, 8)
 		want(t, "braces in a comment", r.writeTeamPolicy("# "+team+"\npath \"a\" {}", ""), 204)
-		for _, got := range []reply{r.writeTeamPolicy(teamText, ""), r.writeTeamPolicy(`path "a" {}`, `,"allow_slashes_in_identity_templates":true`)} {
+		for _, got := range []reply{
+			r.writeTeamPolicy(teamText, ""), r.writeTeamPolicy(`path "a" {}`, `,"allow_slashes_in_identity_templates":true`),
+		} {
 			if got.status != 503 || !strings.Contains(got.text, "feature level 9") {
 				t.Errorf("got %d %s, want it refused for the level", got.status, got.text)
 			}

@@ -35,11 +35,13 @@ func TestT5_TenantsReachNothingOfTheCluster(t *testing.T) {
 					} else {
 						want(t, what, byHeader, 404, multi("unsupported path"))
 					}
-					want(t, what+", by path", r.call(row.Method, n.path+row.Path, token, `{"server_id":"n2"}`), 404, multi("unsupported path"))
+					want(t, what+", by path", r.call(row.Method, n.path+row.Path, token, `{"server_id":"n2"}`),
+						404, multi("unsupported path"))
 					if token == "root" || row.Open {
 						continue
 					}
-					want(t, what+", in the root namespace", r.call(row.Method, row.Path, token, `{"server_id":"n2"}`), 403, multi("permission denied"))
+					want(t, what+", in the root namespace",
+						r.call(row.Method, row.Path, token, `{"server_id":"n2"}`), 403, multi("permission denied"))
 				}
 				want(t, row.Path+" by nobody, by path", r.call(row.Method, n.path+row.Path, "", ""), 403, "permission denied")
 				if !served {
@@ -108,8 +110,10 @@ func TestTenantsListOnlyTheirOwn(t *testing.T) {
 		r, tenants := tenancy(t)
 		for path, n := range tenants {
 			for _, list := range [][2]string{
-				{"GET", "sys/mounts"}, {"GET", "sys/auth"}, {"GET", "sys/internal/ui/mounts"}, {"LIST", "sys/policies/acl"}, {"LIST", "sys/leases/lookup"},
-				{"GET", "sys/leases/jobs"}, {"LIST", "auth/token/accessors"}, {"GET", "sys/policy"}, {"LIST", "sys/leases/lookup/auth/token/create"},
+				{"GET", "sys/mounts"}, {"GET", "sys/auth"}, {"GET", "sys/internal/ui/mounts"},
+				{"LIST", "sys/policies/acl"}, {"LIST", "sys/leases/lookup"},
+				{"GET", "sys/leases/jobs"}, {"LIST", "auth/token/accessors"},
+				{"GET", "sys/policy"}, {"LIST", "sys/leases/lookup/auth/token/create"},
 			} {
 				got := r.call(list[0], list[1], n.admin, "", inNamespace(path))
 				if got.status == 404 && strings.Contains(got.text, "unsupported path") {
@@ -178,7 +182,9 @@ func TestIncludeChildNamespaces(t *testing.T) {
 				all = append(all, own(p)...)
 			}
 			slices.Sort(all)
-			for query, ids := range map[string][]string{"": own(path), "&include_child_namespaces=false": own(path), "&include_child_namespaces=true": all} {
+			for query, ids := range map[string][]string{
+				"": own(path), "&include_child_namespaces=false": own(path), "&include_child_namespaces=true": all,
+			} {
 				count := r.call("GET", "sys/leases/count?type=irrevocable"+query, tenants[path].admin, "", inNamespace(path))
 				if n := fmt.Sprint(count.data()["lease_count"]); n != fmt.Sprint(len(ids)) {
 					t.Errorf("count in %q with %q: got %s, want %d", path, query, n, len(ids))
@@ -240,7 +246,8 @@ func TestTokensOfOtherNamespaces(t *testing.T) {
 		want(t, "its root at home", r.call("GET", "sys/mounts", bearer, "", in), 200)
 		want(t, "its root below", r.call("GET", "a/c/sys/mounts", bearer, ""), 200)
 		for _, elsewhere := range []string{"", "b"} {
-			want(t, "its root in "+elsewhere, r.call("GET", "sys/mounts", bearer, "", inNamespace(elsewhere)), 403, multi("permission denied"))
+			want(t, "its root in "+elsewhere, r.call("GET", "sys/mounts", bearer, "", inNamespace(elsewhere)),
+				403, multi("permission denied"))
 		}
 		// Revoking a parent token also revokes the tokens that it created in namespaces below.
 		parent := r.NewToken(r.Root(), tokens.Request{Policies: []string{"root"}, TTL: time.Hour})

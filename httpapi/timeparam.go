@@ -62,7 +62,8 @@ func timeOf(in *field.Reader, name string, now lease.Time) lease.Time {
 	}
 	at, ok := parseTime(text, now)
 	if !ok {
-		in.Failf("%s: %q is not a time: expected something like 2026-01-31T15:04:05Z, seconds since 1970, or +1h and -2h from now", name, lease.Printable(text))
+		in.Failf("%s: %q is not a time: expected something like 2026-01-31T15:04:05Z, seconds since 1970, or +1h and -2h from now",
+			name, lease.Printable(text))
 	}
 	return at
 }

@@ -37,7 +37,8 @@ func TestAccessorsAreThoseOfLivingTokensPageByPage(t *testing.T) {
 		r.namespace("abc12", "team/")
 		living := map[string][]string{"": {r.Root().Accessor}}
 		put := func(ns string, i int, parent string) {
-			tok := &lease.Token{Hash: fmt.Sprint("hash-", ns, i), Accessor: fmt.Sprintf("acc-%04d-%s", i, ns), Namespace: ns, Parent: parent, Policies: []string{"default"},
+			tok := &lease.Token{Hash: fmt.Sprint("hash-", ns, i), Accessor: fmt.Sprintf("acc-%04d-%s", i, ns),
+				Namespace: ns, Parent: parent, Policies: []string{"default"},
 				Path: "auth/token/create", LeaseID: lease.NewID("auth/token/create", fmt.Sprint("h", i), ns)}
 			ttl := time.Minute
 			if i%7 == 0 {
@@ -82,7 +83,8 @@ func TestAccessorsAreThoseOfLivingTokensPageByPage(t *testing.T) {
 					after = next
 				}
 				if !slices.Equal(got, want) {
-					t.Errorf("namespace %q, limit %d: got %d accessors, want %d: those of its living tokens", path, limit, len(got), len(want))
+					t.Errorf("namespace %q, limit %d: got %d accessors, want %d: those of its living tokens",
+						path, limit, len(got), len(want))
 				}
 			}
 		}

@@ -22,16 +22,22 @@ var roleFields = []string{"token_period", "token_explicit_max_ttl", "token_bound
 func (h *tokenHandlers) roleRoutes() []route {
 	return []route{
 		{path: "auth/token/create/{name}", operation: write, where: onLeader,
-			input: field.NewTable(append(newTokenFields, roleName)...), body: client.TokenCreateRequest{}, form: apidoc.NewToken, serve: h.createRoleToken,
-			help: "Creates a token with a role, which can allow policies that the caller does not have. Parameters as for auth/token/create."},
-		{path: "auth/token/roles", operation: list, input: field.Paging, output: client.KeyList{}, serve: h.listTokenRoles, help: "Lists the names of token roles: after, limit."},
-		{path: "auth/token/roles/{name}", operation: read, input: field.NewTable(roleName), output: shownRole{}, serve: h.readTokenRole, help: "Reads a token role."},
+			input: field.NewTable(append(newTokenFields, roleName)...),
+			body:  client.TokenCreateRequest{}, form: apidoc.NewToken, serve: h.createRoleToken,
+			help: "Creates a token with a role, which can allow policies that the caller does not have. " +
+				"Parameters as for auth/token/create."},
+		{path: "auth/token/roles", operation: list, input: field.Paging, output: client.KeyList{},
+			serve: h.listTokenRoles, help: "Lists the names of token roles: after, limit."},
+		{path: "auth/token/roles/{name}", operation: read, input: field.NewTable(roleName),
+			output: shownRole{}, serve: h.readTokenRole, help: "Reads a token role."},
 		{path: "auth/token/roles/{name}", operation: write, where: onLeader,
 			input: field.NewTable(tokenRoleFields()...).WithImplied(namesByGlob), body: client.TokenRoleInput{}, serve: h.writeTokenRole,
-			help: "Creates or changes a token role: allowed_policies, disallowed_policies, allowed_policies_glob, disallowed_policies_glob, " +
+			help: "Creates or changes a token role: allowed_policies, " +
+				"disallowed_policies, allowed_policies_glob, disallowed_policies_glob, " +
 				"orphan, renewable, path_suffix, token_period, token_explicit_max_ttl, token_num_uses, token_no_default_policy, " +
 				"token_bound_cidrs, token_type."},
-		{path: "auth/token/roles/{name}", operation: remove, where: onLeader, input: field.NewTable(roleName), serve: h.deleteTokenRole, help: "Deletes a token role."},
+		{path: "auth/token/roles/{name}", operation: remove, where: onLeader, input: field.NewTable(roleName),
+			serve: h.deleteTokenRole, help: "Deletes a token role."},
 	}
 }
 
@@ -170,7 +176,8 @@ func (h *tokenHandlers) writeTokenRole(c *call) (response, error) {
 	var warnings []string
 	for _, old := range oldRoleFields {
 		if in := c.reader(); in.Sent(old) && in.Sent("token_"+old) {
-			warnings = append(warnings, fmt.Sprintf("Both 'token_%s' and deprecated '%s' value supplied, ignoring the deprecated value", old, old))
+			warnings = append(warnings,
+				fmt.Sprintf("Both 'token_%s' and deprecated '%s' value supplied, ignoring the deprecated value", old, old))
 		}
 	}
 	if len(warnings) == 0 {

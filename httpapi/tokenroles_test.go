@@ -16,16 +16,19 @@ func TestGoldenTokenRoles(t *testing.T) {
 		s := newTranscript(t)
 		s.say("there are none", "LIST", "auth/token/roles", "")
 		s.say("read one that is not there", "GET", "auth/token/roles/ci", "")
-		s.say("make one", "POST", "auth/token/roles/ci", `{"allowed_policies":"dev,ops","disallowed_policies":["root"],"allowed_policies_glob":["dev-*"],`+
-			`"orphan":true,"path_suffix":"v1","token_period":"30m","token_num_uses":5,"token_bound_cidrs":["192.0.2.0/24","10.0.0.0/8"],"token_type":"service"}`)
+		s.say("make one", "POST", "auth/token/roles/ci",
+			`{"allowed_policies":"dev,ops","disallowed_policies":["root"],"allowed_policies_glob":["dev-*"],`+
+				`"orphan":true,"path_suffix":"v1","token_period":"30m","token_num_uses":5,"token_bound_cidrs":["192.0.2.0/24","10.0.0.0/8"],"token_type":"service"}`)
 		s.say("read it", "GET", "auth/token/roles/ci", "")
-		s.say("change some of it", "PUT", "auth/token/roles/ci", `{"renewable":false,"token_num_uses":0,"token_no_default_policy":true,"token_explicit_max_ttl":7200}`)
+		s.say("change some of it", "PUT", "auth/token/roles/ci",
+			`{"renewable":false,"token_num_uses":0,"token_no_default_policy":true,"token_explicit_max_ttl":7200}`)
 		s.say("the rest stays", "GET", "auth/token/roles/ci", "")
 		s.say("one of few words", "POST", "auth/token/roles/plain", `{}`)
 		s.say("read it", "GET", "auth/token/roles/plain", "")
 		s.say("old names", "POST", "auth/token/roles/old", `{"period":60,"explicit_max_ttl":"1h","bound_cidrs":"10.0.0.0/8"}`)
 		s.say("are shown again", "GET", "auth/token/roles/old", "")
-		s.say("old and new names, and what means nothing here", "POST", "auth/token/roles/old", `{"period":60,"token_period":120,"token_ttl":"1h"}`)
+		s.say("old and new names, and what means nothing here", "POST",
+			"auth/token/roles/old", `{"period":60,"token_period":120,"token_ttl":"1h"}`)
 		s.say("the new one counts", "GET", "auth/token/roles/old", "")
 		s.say("list", "LIST", "auth/token/roles", "")
 		s.say("list as the Go client does", "GET", "auth/token/roles?list=true", "")
@@ -53,7 +56,8 @@ func TestTokensByRole(t *testing.T) {
 		r := newRig(t)
 		r.Lead()
 		want(t, "policy", r.root("PUT", "sys/policies/acl/dev", policyBody(`path "sys/mounts" { capabilities = ["read"] }`)), 204)
-		want(t, "role", r.root("POST", "auth/token/roles/ci", `{"allowed_policies":["dev"],"orphan":true,"path_suffix":"v1","token_bound_cidrs":["192.0.2.0/24"]}`), 204)
+		want(t, "role", r.root("POST", "auth/token/roles/ci",
+			`{"allowed_policies":["dev"],"orphan":true,"path_suffix":"v1","token_bound_cidrs":["192.0.2.0/24"]}`), 204)
 		caller := r.policyToken("caller", `path "auth/token/create/ci" { capabilities = ["update"] }`)
 		want(t, "without the role", r.call("POST", "auth/token/create", caller, `{"policies":["dev"]}`), 403)
 		want(t, "by another role", r.call("POST", "auth/token/create/other", caller, `{"policies":["dev"]}`), 403)
@@ -61,7 +65,8 @@ func TestTokensByRole(t *testing.T) {
 		want(t, "by the role", made, 200)
 		auth, _ := made.body["auth"].(map[string]any)
 		token := auth["client_token"].(string)
-		if tok := r.Token(token); !slices.Equal(tok.Policies, []string{"default", "dev"}) || tok.Role != "ci" || !tok.Orphan() || auth["orphan"] != true {
+		tok := r.Token(token)
+		if !slices.Equal(tok.Policies, []string{"default", "dev"}) || tok.Role != "ci" || !tok.Orphan() || auth["orphan"] != true {
 			t.Errorf("got %+v, %s", tok, made.text)
 		}
 		want(t, "it is used", r.call("GET", "sys/mounts", token, "", from("192.0.2.9:1")), 200)
@@ -106,7 +111,8 @@ func TestT5_RolesAreNoWayToRoot(t *testing.T) {
 			want(t, body+" with sudo", r.call("POST", "auth/token/create/any", sudo, body), 200)
 		}
 		// Rules about parameters also apply to roles.
-		checked := r.policyToken("checked", `path "auth/token/roles/*" { capabilities = ["update"] denied_parameters = { "allowed_policies" = ["admin*"] } }`)
+		checked := r.policyToken("checked",
+			`path "auth/token/roles/*" { capabilities = ["update"] denied_parameters = { "allowed_policies" = ["admin*"] } }`)
 		want(t, "allowed", r.call("POST", "auth/token/roles/x", checked, `{"allowed_policies":["dev"]}`), 204)
 		want(t, "denied", r.call("POST", "auth/token/roles/x", checked, `{"allowed_policies":["dev","admin-1"]}`), 403)
 	})
@@ -120,7 +126,8 @@ func TestTokenRolesOfTenants(t *testing.T) {
 		r.Lead()
 		for path, n := range tenants {
 			in := inNamespace(path)
-			want(t, "write in "+path, r.call("POST", "auth/token/roles/of-all", n.admin, fmt.Sprintf(`{"allowed_policies":[%q]}`, n.policy), in), 204)
+			want(t, "write in "+path,
+				r.call("POST", "auth/token/roles/of-all", n.admin, fmt.Sprintf(`{"allowed_policies":[%q]}`, n.policy), in), 204)
 			want(t, "write in "+path, r.call("POST", "auth/token/roles/of-"+n.policy, n.admin, `{}`, in), 204)
 		}
 		for path, n := range tenants {
@@ -163,7 +170,8 @@ func TestTokenRolesOfTenants(t *testing.T) {
 			}
 			auth, _ := got.body["auth"].(map[string]any)
 			tok := r.Token(auth["client_token"].(string))
-			if tok.Parent != admin.Token.Hash || tok.Namespace != tenants["a/"].id || !slices.Equal(tok.Policies, []string{"default", tenants["a/"].policy}) {
+			if tok.Parent != admin.Token.Hash || tok.Namespace != tenants["a/"].id ||
+				!slices.Equal(tok.Policies, []string{"default", tenants["a/"].policy}) {
 				t.Errorf("from above: got %+v, want a child of the caller with the role's policies", tok)
 			}
 		}

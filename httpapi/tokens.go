@@ -34,22 +34,23 @@ func (h *tokenHandlers) routes() []route {
 	return slices.Concat([]route{
 		{path: "auth/token/create", operation: write, where: onLeader,
 			input: field.NewTable(newTokenFields...), body: client.TokenCreateRequest{}, form: apidoc.NewToken, serve: h.createToken,
-			help: "Creates a child of the calling token: ttl, explicit_max_ttl, period, policies, num_uses, no_parent, meta, display_name."},
+			help: "Creates a child of the calling token: ttl, explicit_max_ttl, " +
+				"period, policies, num_uses, no_parent, meta, display_name."},
 		{path: "auth/token/create-orphan", operation: write, where: onLeader,
 			input: field.NewTable(newTokenFields...), body: client.TokenCreateRequest{}, form: apidoc.NewToken, serve: h.createToken,
 			help: "Creates a token without a parent."},
 	}, h.roleRoutes(), []route{
 		{path: "auth/token/accessors", operation: list, access: sudo, input: field.Paging, output: client.KeyList{}, serve: h.listAccessors,
 			help: "Lists the accessors of the namespace's tokens: after, limit."},
-		{path: "auth/token/lookup-self", operation: read | write, body: client.TokenRequest{}, output: client.TokenLookup{}, serve: h.lookupSelf, aboutSelf: true,
-			help: "Describes the calling token."},
-		{path: "auth/token/lookup", operation: read | write, input: field.NewTable(tokenField), body: client.TokenRequest{}, output: client.TokenLookup{}, serve: h.lookupToken,
-			help: "Describes a token: token; default: the calling one."},
-		{path: "auth/token/lookup-accessor", operation: write, input: field.NewTable(accessorField), body: client.TokenRequest{}, output: client.TokenLookup{}, serve: h.lookupAccessor,
-			help: "Describes the token with an accessor: accessor."},
+		{path: "auth/token/lookup-self", operation: read | write, body: client.TokenRequest{},
+			output: client.TokenLookup{}, serve: h.lookupSelf, aboutSelf: true, help: "Describes the calling token."},
+		{path: "auth/token/lookup", operation: read | write, input: field.NewTable(tokenField), body: client.TokenRequest{},
+			output: client.TokenLookup{}, serve: h.lookupToken, help: "Describes a token: token; default: the calling one."},
+		{path: "auth/token/lookup-accessor", operation: write, input: field.NewTable(accessorField), body: client.TokenRequest{},
+			output: client.TokenLookup{}, serve: h.lookupAccessor, help: "Describes the token with an accessor: accessor."},
 		{path: "auth/token/renew-self", operation: write, where: onLeader,
-			input: field.NewTable(tokenField, increment), body: client.TokenRequest{}, form: apidoc.NewToken, serve: h.renewSelf, aboutSelf: true,
-			help: "Extends the calling token: increment."},
+			input: field.NewTable(tokenField, increment), body: client.TokenRequest{},
+			form: apidoc.NewToken, serve: h.renewSelf, aboutSelf: true, help: "Extends the calling token: increment."},
 		{path: "auth/token/renew", operation: write, where: onLeader,
 			input: field.NewTable(tokenField, increment), body: client.TokenRequest{}, form: apidoc.NewToken, serve: h.renewToken,
 			help: "Extends a token: token, increment."},
@@ -57,19 +58,21 @@ func (h *tokenHandlers) routes() []route {
 			input: field.NewTable(accessorField, increment), body: client.TokenRequest{}, form: apidoc.NewToken, serve: h.renewAccessor,
 			help: "Extends the token with an accessor: accessor, increment."},
 		{path: "auth/token/revoke-self", operation: write, where: onLeader,
-			input: field.NewTable(previewField), output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeSelf, aboutSelf: true, preview: h.ownAccessor,
-			help: "Revokes the calling token, its children and all their leases."},
+			input: field.NewTable(previewField), output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeSelf,
+			aboutSelf: true, preview: h.ownAccessor, help: "Revokes the calling token, its children and all their leases."},
 		{path: "auth/token/revoke", operation: write, where: onLeader,
-			input: field.NewTable(tokenField, previewField), body: client.TokenRequest{}, output: client.RevocationPreview{}, statuses: doneOrPreview,
-			serve: h.revokeToken, preview: h.accessorOfBearer,
+			input: field.NewTable(tokenField, previewField), body: client.TokenRequest{},
+			output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeToken, preview: h.accessorOfBearer,
 			help: "Revokes a token, its children and all their leases: token."},
 		{path: "auth/token/revoke-accessor", operation: write, where: onLeader,
-			input: field.NewTable(accessorField, previewField), body: client.TokenRequest{}, output: client.RevocationPreview{}, statuses: doneOrPreview,
-			serve: h.revokeAccessor, preview: givenAccessor,
+			input: field.NewTable(accessorField, previewField), body: client.TokenRequest{},
+			output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeAccessor, preview: givenAccessor,
 			help: "Revokes the token with an accessor, its children and all their leases: accessor."},
-		{path: "auth/token/tidy", operation: write, where: onLeader, statuses: "202w", serve: h.tidyTokens, help: "Revokes leases whose token no longer exists, like sys/leases/tidy."},
+		{path: "auth/token/tidy", operation: write, where: onLeader, statuses: "202w", serve: h.tidyTokens,
+			help: "Revokes leases whose token no longer exists, like sys/leases/tidy."},
 		{path: "auth/token/revoke-orphan", operation: write, where: onLeader, access: sudo,
-			input: field.NewTable(tokenField, previewField), body: client.TokenRequest{}, serve: h.revokeOrphan, preview: noPreview("a token that is revoked without its children"),
+			input: field.NewTable(tokenField, previewField), body: client.TokenRequest{},
+			serve: h.revokeOrphan, preview: noPreview("a token that is revoked without its children"),
 			help: "Revokes a token and its leases, but not its children: token."},
 	})
 }
@@ -245,7 +248,8 @@ func (h *tokenHandlers) renew(c *call, t *lease.Token, bearer string) (response,
 	if err != nil {
 		return response{}, err
 	}
-	return response{auth: describeNewToken(h.state, t, l).auth(bearer), mountType: tokenType, warnings: append(warnings, in.Warnings()...)}, nil
+	return response{auth: describeNewToken(h.state, t, l).auth(bearer),
+		mountType: tokenType, warnings: append(warnings, in.Warnings()...)}, nil
 }
 
 // renewSelf serves auth/token/renew-self.

@@ -42,8 +42,10 @@ func TestUIPaths(t *testing.T) {
 			want         int
 		}{
 			{with, "GET", "/", 307}, {with, "GET", "/ui", 307}, {with, "GET", "/ui/nothing.js", 404}, {with, "GET", "/ui/../ui.go", 404},
-			{with, "GET", "/ui/js/../index.html", 404}, {with, "POST", "/ui/", 405}, {with, "DELETE", "/", 405}, {with, "GET", "/v1/sys/leader", 200},
-			{without, "GET", "/", 404}, {without, "GET", "/ui", 404}, {without, "GET", "/ui/", 404}, {without, "GET", "/v1/sys/leader", 200},
+			{with, "GET", "/ui/js/../index.html", 404}, {with, "POST", "/ui/", 405},
+			{with, "DELETE", "/", 405}, {with, "GET", "/v1/sys/leader", 200},
+			{without, "GET", "/", 404}, {without, "GET", "/ui", 404},
+			{without, "GET", "/ui/", 404}, {without, "GET", "/v1/sys/leader", 200},
 		} {
 			w := fetch(c.h, c.method, c.path)
 			if w.Code != c.want {

@@ -61,10 +61,13 @@ func TestLeniency(t *testing.T) {
 			{"null as the CLI's -f sends it", "", "null", 400, "lease_id must be specified", ""},
 			{"a null ID", "", `{"lease_id":null}`, 400, "lease_id must be specified", ""},
 			{"a number for an ID", "", `{"lease_id":1}`, 400, "invalid lease ID", ""},
-			{"an array", "", `[1]`, 400, "failed to decode JSON input: json: cannot unmarshal array into Go value of type map[string]interface {}", ""},
-			{"a string", "", `"x"`, 400, "failed to decode JSON input: json: cannot unmarshal string into Go value of type map[string]interface {}", ""},
+			{"an array", "", `[1]`, 400,
+				"failed to decode JSON input: json: cannot unmarshal array into Go value of type map[string]interface {}", ""},
+			{"a string", "", `"x"`, 400,
+				"failed to decode JSON input: json: cannot unmarshal string into Go value of type map[string]interface {}", ""},
 			{"cut short", "", `{"lease_id":"a`, 400, "failed to decode JSON input: unexpected EOF", ""},
-			{"6: a second value", "", increment("1") + `{}`, 400, fmt.Sprintf("failed to decode JSON input: more than one JSON value: send one object; there is extra data at byte %d", len(increment("1"))), ""},
+			{"6: a second value", "", increment("1") + `{}`, 400, fmt.Sprintf("failed to decode JSON input: "+
+				"more than one JSON value: send one object; there is extra data at byte %d", len(increment("1"))), ""},
 			{"a name twice", "", `{"lease_id":"a","lease_id":"b"}`, 400, `failed to decode JSON input: "lease_id" appears twice`, ""},
 			{"escapes", "", `{"\u006cease_id":"` + strings.ReplaceAll(id, "/", `\/`) + `"}`, 200, "", "3600"},
 		} {
@@ -163,7 +166,8 @@ func TestT15_PathsAreDecodedOnceAndNeverCleaned(t *testing.T) {
 			want(t, path, got, 404)
 		}
 		want(t, "an escaped slash is a slash", r.root("PUT", "sys/leases/renew/"+strings.ReplaceAll(id, "/", "%2F"), ""), 200)
-		want(t, "an escape is not decoded twice", r.root("PUT", "sys/leases/renew/"+strings.ReplaceAll(id, "/", "%252F"), ""), 400, "lease not found")
+		want(t, "an escape is not decoded twice",
+			r.root("PUT", "sys/leases/renew/"+strings.ReplaceAll(id, "/", "%252F"), ""), 400, "lease not found")
 	})
 }
 
@@ -188,7 +192,8 @@ func TestT21_BodyLimits(t *testing.T) {
 			got := r.root("PUT", "sys/leases/lookup", c.body)
 			want(t, c.what, got, c.status)
 			text := strings.Join(got.errors(), "")
-			if fits := text == "lease_id must be specified"; fits != strings.HasPrefix(c.what, "as ") && !strings.HasPrefix(c.what, "many") {
+			fits := text == "lease_id must be specified"
+			if fits != strings.HasPrefix(c.what, "as ") && !strings.HasPrefix(c.what, "many") {
 				t.Errorf("%s: got %q", c.what, text)
 			}
 			streamed := r.root("PUT", "sys/leases/lookup", c.body, func(req *http.Request) { req.ContentLength = -1 })
@@ -197,7 +202,8 @@ func TestT21_BodyLimits(t *testing.T) {
 			}
 		}
 		want(t, "too many query parameters", r.root("GET", "sys/mounts?"+strings.Repeat("a&", 1001), ""), 413)
-		want(t, "a body shorter than it says", r.root("PUT", "sys/leases/lookup", "{}", func(req *http.Request) { req.ContentLength = 10 }), 400)
+		want(t, "a body shorter than it says",
+			r.root("PUT", "sys/leases/lookup", "{}", func(req *http.Request) { req.ContentLength = 10 }), 400)
 	})
 }
 
@@ -207,7 +213,8 @@ func TestHeadersOfEveryAnswer(t *testing.T) {
 		for _, path := range []string{"sys/mounts", "sys/nothing", "sys/health", "nope/x"} {
 			got := r.root("GET", path, "")
 			for name, value := range map[string]string{
-				"Cache-Control": "no-store", "Strict-Transport-Security": "max-age=31536000; includeSubDomains", "Content-Type": "application/json",
+				"Cache-Control": "no-store", "Strict-Transport-Security": "max-age=31536000; includeSubDomains",
+				"Content-Type":  "application/json",
 				"X-Vault-Index": fmt.Sprint(r.State.Applied()),
 			} {
 				if h := got.header.Get(name); h != value {
@@ -249,7 +256,9 @@ func TestHealthStatuses(t *testing.T) {
 		}
 		check("leader", "", 200)
 		check("leader with its own code", "?activecode=299", 299)
-		check("the stock client's question", "?uninitcode=299&sealedcode=299&standbycode=299&drsecondarycode=299&performancestandbycode=299&removedcode=299&haunhealhty=299&standbyok=true", 200)
+		check("the stock client's question",
+			"?uninitcode=299&sealedcode=299&standbycode=299&drsecondarycode=299&performancestandbycode=299"+
+				"&removedcode=299&haunhealhty=299&standbyok=true", 200)
 		check("no number", "?standbycode=x", 400)
 		check("a bad flag", "?standbyok=x", 400)
 		check("no status", "?activecode=99999", 400)
@@ -421,7 +430,8 @@ func TestIdempotencyKeyOfAClient(t *testing.T) {
 		r := newRig(t)
 		r.Enable("db/", "fake", lease.MountConfig{})
 		attempt := func(n string) reply {
-			return r.root("GET", "db/creds/a", "", header("Idempotency-Key", "k"), header("Idempotency-Key-TTL", "10m"), header("Idempotency-Key-Attempt", n))
+			return r.root("GET", "db/creds/a", "", header("Idempotency-Key", "k"),
+				header("Idempotency-Key-TTL", "10m"), header("Idempotency-Key-Attempt", n))
 		}
 		want(t, "the second attempt comes first", attempt("2"), 200)
 		want(t, "the first one after it", attempt("1"), 503, "a later call with this Idempotency-Key has taken over: try again")

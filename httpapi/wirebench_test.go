@@ -30,7 +30,8 @@ func BenchmarkLookupOverTCP(b *testing.B) {
 	}
 	defer conn.Close()
 	body := `{"lease_id":"` + id + `"}`
-	request := fmt.Appendf(nil, "PUT /v1/sys/leases/lookup HTTP/1.1\r\nHost: x\r\nX-Vault-Token: root\r\nX-Vault-Request: true\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	request := fmt.Appendf(nil, "PUT /v1/sys/leases/lookup HTTP/1.1\r\nHost: x\r\nX-Vault-Token: "+
+		"root\r\nX-Vault-Request: true\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 	in := bufio.NewReader(conn)
 	b.ReportAllocs()
 	begin := cpu(b)

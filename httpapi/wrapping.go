@@ -35,7 +35,8 @@ func (c *call) readWrapping() error {
 // lease or token in it is revoked.
 func (p *pipeline) wrap(c *call, a response) (response, error) {
 	if a.stream != nil {
-		return response{}, lease.Errorf(lease.Invalid, "this response is a stream and cannot be wrapped: send the request without X-Vault-Wrap-TTL")
+		return response{}, lease.Errorf(lease.Invalid,
+			"this response is a stream and cannot be wrapped: send the request without X-Vault-Wrap-TTL")
 	}
 	if !a.hasBody() || a.wrap != nil || a.payload != nil {
 		return a, nil

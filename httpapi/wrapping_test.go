@@ -83,11 +83,13 @@ func TestWrappingEveryKindOfAnswer(t *testing.T) {
 			got := r.root(c.method, c.path, c.body, wrapFor("90s"))
 			want(t, c.what, got, 200)
 			info := got.object("wrap_info")
-			if strings.Contains(got.text, "canary") || got.body["data"] != nil || got.body["auth"] != nil || got.str("lease_id") != "" || got.str("request_id") != "" {
+			if strings.Contains(got.text, "canary") || got.body["data"] != nil ||
+				got.body["auth"] != nil || got.str("lease_id") != "" || got.str("request_id") != "" {
 				t.Errorf("%s: got %s, want nothing but wrap_info", c.what, got.text)
 			}
 			path, _, _ := strings.Cut(c.path, "?")
-			if fmt.Sprint(info["ttl"]) != "90" || info["creation_path"] != path || info["accessor"] == "" || info["creation_time"] != "2030-01-02T03:04:05Z" {
+			if fmt.Sprint(info["ttl"]) != "90" || info["creation_path"] != path ||
+				info["accessor"] == "" || info["creation_time"] != "2030-01-02T03:04:05Z" {
 				t.Errorf("%s: got wrap_info %v", c.what, info)
 			}
 			bearer, _ := info["token"].(string)
@@ -117,7 +119,8 @@ func TestWrappedTokensAreNamedByAccessor(t *testing.T) {
 		if made, _ := opened.object("auth")["accessor"].(string); made == "" || made != accessor {
 			t.Errorf("got wrapped_accessor %q, want the new token's, %q", accessor, made)
 		}
-		if other := r.root("GET", "sys/mounts", "", wrapFor("60")).object("wrap_info"); other["wrapped_accessor"] != nil && other["wrapped_accessor"] != "" {
+		other := r.root("GET", "sys/mounts", "", wrapFor("60")).object("wrap_info")
+		if other["wrapped_accessor"] != nil && other["wrapped_accessor"] != "" {
 			t.Errorf("got wrap_info %v of an answer without a token, want no wrapped_accessor", other)
 		}
 	})
@@ -134,7 +137,8 @@ func TestWrappedSecretIDsAreNamedByAccessor(t *testing.T) {
 		if made := r.unwrap(info["token"].(string)).data()["secret_id_accessor"]; accessor == "" || made != accessor {
 			t.Errorf("got wrapped_accessor %q, want the secret_id's, %q", accessor, made)
 		}
-		if info := r.root("GET", "auth/approle/role/ci/role-id", "", wrapFor("60")).object("wrap_info"); info["wrapped_accessor"] != nil && info["wrapped_accessor"] != "" {
+		if info := r.root("GET", "auth/approle/role/ci/role-id", "", wrapFor("60")).object("wrap_info"); info["wrapped_accessor"] != nil &&
+			info["wrapped_accessor"] != "" {
 			t.Errorf("got wrap_info %v of a role_id, want no wrapped_accessor", info)
 		}
 	})
@@ -173,7 +177,8 @@ func TestWrappingLeavesErrorsAndEmptyAnswersAlone(t *testing.T) {
 			{"a refusal", "POST", "sys/leases/renew", "root", `{"lease_id":"locks/none"}`, "60", 400, "lease not found"},
 			{"a refusal by its engine", "POST", "locks/a", "root", `{"ttl":"abc"}`, "60", 400, ""},
 			{"a stream", "GET", "sys/storage/raft/snapshot", "root", "", "60", 400, ""},
-			{"no time at all", "GET", "sys/mounts", "root", "", "zz", 400, `error parsing X-Vault-Wrap-TTL header: time: invalid duration "zz"`},
+			{"no time at all", "GET", "sys/mounts", "root", "", "zz", 400,
+				`error parsing X-Vault-Wrap-TTL header: time: invalid duration "zz"`},
 			{"a negative time", "GET", "sys/mounts", "root", "", "-5", 400, ""},
 			{"a fraction", "GET", "sys/mounts", "root", "", "1.5", 400, ""},
 			{"a bad time is told before the token is looked at", "GET", "sys/mounts", "", "", "zz", 400, ""},
@@ -232,18 +237,25 @@ func TestUnwrapByTheTokenItself(t *testing.T) {
 			token, body func(w string) string
 			status      int
 		}{
-			"as the caller's own":                  {func(w string) string { return w }, func(string) string { return "" }, 200},
-			"as the caller's own, named again":     {func(w string) string { return w }, bodyOf, 200},
-			"by the default policy":                {func(string) string { return plain }, bodyOf, 200},
-			"by no policy":                         {func(string) string { return none }, bodyOf, 403},
-			"by nobody":                            {func(string) string { return "" }, bodyOf, 403},
-			"without naming it":                    {func(string) string { return plain }, func(string) string { return "" }, 400},
-			"of another kind":                      {func(string) string { return "root" }, func(string) string { return bodyOf(plain) }, 400},
-			"by another wrapping token":            {func(string) string { return r.wrapped("GET", "sys/mounts", "root", "") }, bodyOf, 403},
-			"of nothing known":                     {func(string) string { return "root" }, func(string) string { return bodyOf("lhs.unknown") }, 400},
-			"by its accessor, which is no secret":  {func(string) string { return "root" }, func(w string) string { return bodyOf(r.Token(w).Accessor) }, 400},
-			"by the hash that the state keeps":     {func(string) string { return "root" }, func(w string) string { return bodyOf(r.Token(w).Hash) }, 400},
-			"in upper case, which is another text": {func(string) string { return "root" }, func(w string) string { return bodyOf(strings.ToUpper(w)) }, 400},
+			"as the caller's own":              {func(w string) string { return w }, func(string) string { return "" }, 200},
+			"as the caller's own, named again": {func(w string) string { return w }, bodyOf, 200},
+			"by the default policy":            {func(string) string { return plain }, bodyOf, 200},
+			"by no policy":                     {func(string) string { return none }, bodyOf, 403},
+			"by nobody":                        {func(string) string { return "" }, bodyOf, 403},
+			"without naming it":                {func(string) string { return plain }, func(string) string { return "" }, 400},
+			"of another kind": {func(string) string { return "root" },
+				func(string) string { return bodyOf(plain) }, 400},
+			"by another wrapping token": {func(string) string {
+				return r.wrapped("GET", "sys/mounts", "root", "")
+			}, bodyOf, 403},
+			"of nothing known": {func(string) string { return "root" },
+				func(string) string { return bodyOf("lhs.unknown") }, 400},
+			"by its accessor, which is no secret": {func(string) string { return "root" },
+				func(w string) string { return bodyOf(r.Token(w).Accessor) }, 400},
+			"by the hash that the state keeps": {func(string) string { return "root" },
+				func(w string) string { return bodyOf(r.Token(w).Hash) }, 400},
+			"in upper case, which is another text": {func(string) string { return "root" },
+				func(w string) string { return bodyOf(strings.ToUpper(w)) }, 400},
 		} {
 			w := r.wrapped("GET", "sys/mounts", "root", "")
 			got := r.call("PUT", "sys/wrapping/unwrap", c.token(w), c.body(w))
@@ -279,7 +291,8 @@ func TestWrappingLookup(t *testing.T) {
 			"with a broken token": r.call("POST", "sys/wrapping/lookup", "wrong", `{"token":"`+w+`"}`),
 		} {
 			want(t, what, got, 200)
-			if d := got.data(); d["creation_path"] != "sys/mounts" || fmt.Sprint(d["creation_ttl"]) != "60" || d["creation_time"] != "2030-01-02T03:04:05Z" {
+			d := got.data()
+			if d["creation_path"] != "sys/mounts" || fmt.Sprint(d["creation_ttl"]) != "60" || d["creation_time"] != "2030-01-02T03:04:05Z" {
 				t.Errorf("%s: got %v", what, d)
 			}
 			if strings.Contains(got.text, w) || strings.Contains(got.text, `"data":{"auth`) {
@@ -294,7 +307,8 @@ func TestWrappingLookup(t *testing.T) {
 		} {
 			want(t, what, got, 400, badWrapping)
 		}
-		want(t, "nothing given", r.call("POST", "sys/wrapping/lookup", "", ""), 400, `missing "token" value in input: give the wrapping token`)
+		want(t, "nothing given", r.call("POST", "sys/wrapping/lookup", "", ""),
+			400, `missing "token" value in input: give the wrapping token`)
 		want(t, "after all that", r.unwrap(w), 200)
 	})
 }
@@ -347,7 +361,8 @@ func TestWrap(t *testing.T) {
 		}
 		empty := r.unwrap(r.wrapped("POST", "sys/wrapping/wrap", plain, ""))
 		want(t, "nothing wrapped", empty, 200)
-		want(t, "more than one command holds", r.root("POST", "sys/wrapping/wrap", `{"a":"`+strings.Repeat("x", tokens.MaxWrapped)+`"}`, wrapFor("60")), 413)
+		want(t, "more than one command holds",
+			r.root("POST", "sys/wrapping/wrap", `{"a":"`+strings.Repeat("x", tokens.MaxWrapped)+`"}`, wrapFor("60")), 413)
 		none := r.policyToken("none", `path "x" { capabilities = ["read"] }`)
 		want(t, "without a policy", r.call("POST", "sys/wrapping/wrap", none, `{"a":1}`, wrapFor("60")), 403)
 	})

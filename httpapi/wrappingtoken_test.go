@@ -38,7 +38,10 @@ func TestWrappingTokensOpenAndDoNothingElse(t *testing.T) {
 				try(row.Method, sample(row))
 			}
 		}
-		for _, c := range [][2]string{{"POST", "locks/a"}, {"GET", "db/creds/ci"}, {"GET", "nope/x"}, {"GET", "sys/nothing"}, {"POST", "sys/wrapping/unwrap/x"}, {"GET", "sys/wrapping/unwrap"}} {
+		for _, c := range [][2]string{
+			{"POST", "locks/a"}, {"GET", "db/creds/ci"}, {"GET", "nope/x"}, {"GET", "sys/nothing"},
+			{"POST", "sys/wrapping/unwrap/x"}, {"GET", "sys/wrapping/unwrap"},
+		} {
 			try(c[0], c[1])
 		}
 		if tok := r.Token(w); tok == nil || tok.NumUses != 1 {
@@ -72,7 +75,8 @@ func TestWrappingTokensAsTokens(t *testing.T) {
 			t.Errorf("lookup-accessor: got %v", d)
 		}
 		for path, text := range map[string]string{
-			"auth/token/renew": "lease is not renewable", "auth/token/renew-accessor": "lease is not renewable", "sys/leases/renew": "lease is not renewable",
+			"auth/token/renew": "lease is not renewable", "auth/token/renew-accessor": "lease is not renewable",
+			"sys/leases/renew": "lease is not renewable",
 		} {
 			want(t, path, r.root("POST", path, body), 400, text)
 		}
@@ -123,7 +127,8 @@ func TestWrappingTokensAreNotMade(t *testing.T) {
 		} {
 			want(t, c.method+" "+c.path+" "+c.body, r.root(c.method, c.path, c.body), 400)
 		}
-		forged := r.root("POST", "auth/token/create", `{"policies":["root"],"path":"sys/wrapping/wrap","creation_path":"sys/wrapping/wrap","num_uses":1,
+		forged := r.root("POST", "auth/token/create",
+			`{"policies":["root"],"path":"sys/wrapping/wrap","creation_path":"sys/wrapping/wrap","num_uses":1,
 		"meta":{"creation_path":"sys/mounts"},"display_name":"wrapping","type":"service"}`)
 		want(t, "a path forged", forged, 200)
 		bearer, _ := forged.object("auth")["client_token"].(string)
@@ -166,10 +171,14 @@ func TestWrappingTTLsOfPolicies(t *testing.T) {
 			{`max_wrapping_ttl = "2m"`, "", false}, {`max_wrapping_ttl = "2m"`, "1", true}, {"", "", true}, {"", "1h", true},
 		} {
 			token := rule(c.bounds)
-			for _, q := range [][2]string{{"GET", "db/config"}, {"GET", "db/creds/ci"}, {"POST", "locks/a"}, {"LIST", "sys/policies/acl"}, {"GET", "sys/policies/acl?list=1"}} {
+			for _, q := range [][2]string{
+				{"GET", "db/config"}, {"GET", "db/creds/ci"}, {"POST", "locks/a"},
+				{"LIST", "sys/policies/acl"}, {"GET", "sys/policies/acl?list=1"},
+			} {
 				got := r.call(q[0], q[1], token, "", wrapFor(c.ttl))
 				if isDenied(got) == c.allowed || c.allowed && got.status != 200 {
-					t.Errorf("%s %s with %q for %q: got %d %s, want allowed: %t", q[0], q[1], c.bounds, c.ttl, got.status, got.text, c.allowed)
+					t.Errorf("%s %s with %q for %q: got %d %s, want allowed: %t",
+						q[0], q[1], c.bounds, c.ttl, got.status, got.text, c.allowed)
 				}
 				if wrapped := got.body["wrap_info"] != nil; wrapped != (c.allowed && c.ttl != "") {
 					t.Errorf("%s %s with %q for %q: wrapped is %t", q[0], q[1], c.bounds, c.ttl, wrapped)
@@ -275,7 +284,8 @@ func TestWrappingStaysInItsNamespace(t *testing.T) {
 				}
 				want(t, what, r.unwrap(w, inNamespace(elsewhere)), status, text...)
 				if home != elsewhere {
-					want(t, what+" by itself", r.call("POST", elsewhere+"sys/wrapping/unwrap", w, ""), map[bool]int{true: 400, false: 403}[strings.HasPrefix(elsewhere, home)])
+					want(t, what+" by itself", r.call("POST", elsewhere+"sys/wrapping/unwrap", w, ""),
+						map[bool]int{true: 400, false: 403}[strings.HasPrefix(elsewhere, home)])
 					want(t, what+", then at home by its path", r.call("POST", home+"sys/wrapping/unwrap", w, ""), 200)
 				}
 			}
@@ -307,7 +317,8 @@ func TestWrappingThroughAFollower(t *testing.T) {
 			for i := range 12 {
 				wg.Go(func() {
 					node := [2]http.Handler{p.server.Handler(), p.second.Handler()}[i%2]
-					if got := ask(t, node, "PUT", "sys/wrapping/unwrap", "root", `{"token":"`+w+`"}`); got.status == 200 && got.body["wrap_info"] == nil {
+					got := ask(t, node, "PUT", "sys/wrapping/unwrap", "root", `{"token":"`+w+`"}`)
+					if got.status == 200 && got.body["wrap_info"] == nil {
 						won.Add(1)
 					} else if got.status != 400 {
 						t.Errorf("got %d %s", got.status, got.text)

@@ -36,7 +36,8 @@ func TestKeeperWithoutReplacement(t *testing.T) {
 		// The lease expires with its token, which cannot be extended.
 		for name, config := range map[string]client.KeeperConfig{"": {}, "without replacement": {NoReplace: true}} {
 			no := false
-			made, err := c.client(lessortest.RootToken).CreateToken(t.Context(), client.TokenCreateRequest{TTL: "2h", Renewable: &no, Policies: []string{"app"}})
+			made, err := c.client(lessortest.RootToken).CreateToken(t.Context(),
+				client.TokenCreateRequest{TTL: "2h", Renewable: &no, Policies: []string{"app"}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -45,7 +46,8 @@ func TestKeeperWithoutReplacement(t *testing.T) {
 			start = time.Now()
 			k = c.keep(made.Auth.ClientToken, config)
 			err = k.Err()
-			if left := 2*time.Hour - time.Since(start); !errors.Is(err, client.ErrEnding) || left < 5*time.Minute || left > 7*time.Minute || !c.works(k) {
+			left := 2*time.Hour - time.Since(start)
+			if !errors.Is(err, client.ErrEnding) || left < 5*time.Minute || left > 7*time.Minute || !c.works(k) {
 				t.Errorf("%s: the token is ending: got %v with %v left, want ErrEnding with about 6m", name, err, left)
 			}
 			if calls != 1 {
@@ -160,11 +162,14 @@ func TestKeepFails(t *testing.T) {
 			"Fetch is missing":            {Login: login},
 			"permission denied":           {Login: login, Fetch: reads("db/creds/other")},
 			"neither a lease nor a token": {Login: login, Fetch: reads("auth/token/lookup-self")},
-			"the secret is nil":           {Login: login, Fetch: func(context.Context, *client.Client) (*client.Secret, error) { return nil, nil }},
+			"the secret is nil": {Login: login,
+				Fetch: func(context.Context, *client.Client) (*client.Secret, error) { return nil, nil }},
 			"get a token: missing secret_id": {Login: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
 				return c.LoginAppRole(ctx, "approle", "x", "")
 			}, Fetch: fetch},
-			"get a token: the response contains n": {Login: func(context.Context, *client.Client) (*client.Secret, error) { return nil, nil }, Fetch: fetch},
+			"get a token: the response contains n": {Login: func(context.Context, *client.Client) (*client.Secret, error) {
+				return nil, nil
+			}, Fetch: fetch},
 		} {
 			k, err := c.client("").Keep(t.Context(), config)
 			if k != nil || err == nil || !strings.Contains(err.Error(), want) {
@@ -184,7 +189,8 @@ func TestKeeperSparesATokenWithFewUses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, time.Hour, 24*time.Hour)
 		c.machine("2h", "24h")
-		made, err := c.client(lessortest.RootToken).CreateToken(t.Context(), client.TokenCreateRequest{TTL: "24h", NumUses: 12, Policies: []string{"app"}})
+		made, err := c.client(lessortest.RootToken).CreateToken(t.Context(),
+			client.TokenCreateRequest{TTL: "24h", NumUses: 12, Policies: []string{"app"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -206,7 +212,8 @@ func TestKeeperOfTokens(t *testing.T) {
 		c := newCluster(t, time.Hour, 24*time.Hour)
 		root := c.client(lessortest.RootToken)
 		file := func() string {
-			made, err := root.CreateToken(t.Context(), client.TokenCreateRequest{TTL: "3h", ExplicitMaxTTL: "6h", Policies: []string{"root"}})
+			made, err := root.CreateToken(t.Context(),
+				client.TokenCreateRequest{TTL: "3h", ExplicitMaxTTL: "6h", Policies: []string{"root"}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -31,10 +31,12 @@ func TestKeeperPlansByTheEndOfTheToken(t *testing.T) {
 			secret, _ := k.Secret(t.Context())
 			found, err := k.Client().LookupLease(t.Context(), secret.LeaseID)
 			if err != nil || secret.LeaseDuration != 3600 || found.Data.TokenTTL != 180 || len(found.Warnings) != 1 {
-				t.Errorf("%s: got %d s, and the look-up %+v, %v; want 3600 s, and 180 s with a warning", name, secret.LeaseDuration, found, err)
+				t.Errorf("%s: got %d s, and the look-up %+v, %v; want 3600 s, and 180 s with a warning",
+					name, secret.LeaseDuration, found, err)
 			}
 			err = k.Err()
-			if left := 3*time.Minute - time.Since(start); !errors.Is(err, client.ErrEnding) || left < 15*time.Second || left > 20*time.Second {
+			left := 3*time.Minute - time.Since(start)
+			if !errors.Is(err, client.ErrEnding) || left < 15*time.Second || left > 20*time.Second {
 				t.Errorf("%s: got %v with %v left, want ErrEnding with about 18s", name, err, left)
 			}
 			c.wantMade(1, 1)

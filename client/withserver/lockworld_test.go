@@ -75,7 +75,8 @@ func losingResponses(r *http.Request, pass http.RoundTripper) (*http.Response, e
 
 func responding(status int, body string) fault {
 	return func(*http.Request, http.RoundTripper) (*http.Response, error) {
-		return &http.Response{StatusCode: status, Header: http.Header{"Retry-After": {"1"}}, Body: io.NopCloser(strings.NewReader(body))}, nil
+		return &http.Response{StatusCode: status, Header: http.Header{"Retry-After": {"1"}},
+			Body: io.NopCloser(strings.NewReader(body))}, nil
 	}
 }
 

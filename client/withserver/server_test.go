@@ -63,7 +63,9 @@ func (n lead) AppliedIndex() uint64                              { return n.c.St
 // newCluster must be called inside a bubble. Leases of db/ have ttl, and can be renewed up to limit.
 func newCluster(t *testing.T, ttl, limit time.Duration) *cluster {
 	t.Helper()
-	c := &cluster{World: lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{approle.New(), lock.New()}}), t: t, synced: time.Now()}
+	c := &cluster{
+		World: lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{approle.New(), lock.New()}}), t: t, synced: time.Now(),
+	}
 	log := audit.New(audit.Config{Node: "n1", Now: time.Now, Log: slog.New(slog.DiscardHandler)})
 	c.handler = httpapi.New(httpapi.Config{Audit: log, Node: lead{c: c}, State: c.State, Core: c.Core, Now: time.Now,
 		Log: slog.New(slog.DiscardHandler), Version: "1.2.3"}).Handler()

@@ -54,7 +54,8 @@ func (w *journalWorld) reopen(t *rapid.T) {
 func (w *journalWorld) entries(t *rapid.T, from uint64, n int) (made []*raft.Log) {
 	for i := range n {
 		made = append(made, &raft.Log{Index: from + uint64(i), Term: w.term, Type: raft.LogCommand, AppendedAt: time.Unix(5, 6),
-			Data: rapid.SliceOfN(rapid.Byte(), 1, 200).Draw(t, "data"), Extensions: rapid.SliceOfN(rapid.Byte(), 0, 3).Draw(t, "extensions")})
+			Data:       rapid.SliceOfN(rapid.Byte(), 1, 200).Draw(t, "data"),
+			Extensions: rapid.SliceOfN(rapid.Byte(), 0, 3).Draw(t, "extensions")})
 	}
 	return made
 }

@@ -118,7 +118,8 @@ func (c *pageCheck) elements(page, from, to []byte) error {
 		}
 		next += key + value
 		keys[i] = page[start : start+key]
-		if bytes.Compare(keys[i], from) < 0 || to != nil && bytes.Compare(keys[i], to) >= 0 || i > 0 && bytes.Compare(keys[i-1], keys[i]) >= 0 {
+		if bytes.Compare(keys[i], from) < 0 || to != nil && bytes.Compare(keys[i], to) >= 0 ||
+			i > 0 && bytes.Compare(keys[i-1], keys[i]) >= 0 {
 			return errors.New("its keys are not in order")
 		}
 		switch {

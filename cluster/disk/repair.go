@@ -66,7 +66,8 @@ func (s *Stores) repairLog(snapshot *raft.SnapshotMeta) error {
 func (s *Stores) checkReplaceable(snapshot *raft.SnapshotMeta, from uint64, why error) error {
 	var own raft.Log
 	first, err := s.Log.FirstIndex()
-	complete := err == nil && first <= from+1 && s.Log.GetLog(snapshot.Index, &own) == nil && own.Term == snapshot.Term && !isPlaceholder(&own)
+	complete := err == nil && first <= from+1 && s.Log.GetLog(snapshot.Index, &own) == nil &&
+		own.Term == snapshot.Term && !isPlaceholder(&own)
 	for _, index := range s.breaks {
 		complete = complete && (index <= from || index > snapshot.Index)
 	}

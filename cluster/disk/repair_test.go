@@ -69,8 +69,8 @@ func mustStartFollower(t *testing.T, dir string) *follower {
 }
 
 func (f *follower) install(index, term uint64, text string) error {
-	req := &raft.InstallSnapshotRequest{RPCHeader: leaderHeader, SnapshotVersion: 1, Term: leaderTerm, LastLogIndex: index, LastLogTerm: term,
-		Configuration: raft.EncodeConfiguration(raft.Configuration{}), Size: int64(len(text))}
+	req := &raft.InstallSnapshotRequest{RPCHeader: leaderHeader, SnapshotVersion: 1, Term: leaderTerm,
+		LastLogIndex: index, LastLogTerm: term, Configuration: raft.EncodeConfiguration(raft.Configuration{}), Size: int64(len(text))}
 	return f.from.InstallSnapshot("follower", "follower", req, new(raft.InstallSnapshotResponse), strings.NewReader(text))
 }
 

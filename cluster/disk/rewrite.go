@@ -27,7 +27,8 @@ func rewriteLog(path string, log *slog.Logger) error {
 	done, err := tryRewriteLog(path)
 	switch {
 	case err != nil:
-		log.Warn("the log file was not rewritten: its free pages may hold data that the replaced seal key can decrypt", "path", path, "err", err)
+		log.Warn("the log file was not rewritten: its free pages may hold data that the replaced seal key can decrypt",
+			"path", path, "err", err)
 	case done:
 		log.Info("the log file was rewritten without data that the replaced seal key can decrypt", "path", path)
 	}

@@ -46,13 +46,15 @@ func (s *Stores) NewRaft(rc *raft.Config, p Parts) (r *raft.Raft, err error) {
 func (s *Stores) Recover(rc *raft.Config, state raft.ConfigurationStore, transport raft.Transport, members raft.Configuration) error {
 	if s.snapshotMissing() {
 		return fmt.Errorf("%s lacks the snapshot that %s continues, so most of this node's state is gone: put the directory back, "+
-			"recover with another node that has all its files, or restore a backup in a new cluster", filepath.Join(s.dir, snapshotsName), s.logPath())
+			"recover with another node that has all its files, or restore a backup in a new cluster",
+			filepath.Join(s.dir, snapshotsName), s.logPath())
 	}
 	if err := s.dropOutdatedEnd(); err != nil {
 		return err
 	}
 	logs := &raftLog{}
-	err := raft.RecoverCluster(rc, &repairingState{ConfigurationStore: state, stores: s, logs: logs}, s.Log, s.Stable, s.Snapshots, transport, members)
+	err := raft.RecoverCluster(rc, &repairingState{ConfigurationStore: state, stores: s, logs: logs},
+		s.Log, s.Stable, s.Snapshots, transport, members)
 	if cause := logs.failed.Load(); cause != nil {
 		return *cause
 	}

@@ -205,7 +205,8 @@ func (s *Stores) CheckOwner(node, dir string) error {
 	if id, found, err := s.Identity.Load(); err == nil && found && id.Node == node {
 		return damaged(s.logPath(), fmt.Sprintf("it belongs to node %q, but %s to %q", owner, identityFileName, node))
 	}
-	return fmt.Errorf("node_id: the data in %s belongs to node %q, not to %q: use an empty directory, or that node_id if no other node has it",
+	return fmt.Errorf("node_id: the data in %s belongs to node %q, not to %q: "+
+		"use an empty directory, or that node_id if no other node has it",
 		dir, owner, node)
 }
 

@@ -45,7 +45,9 @@ func TestGossipAddresses(t *testing.T) {
 		{":8301", "no..such..name:8301", "0.0.0.0:8301", ":8301"},
 		{"127.0.0.1:8301", "no..such..name:8301", "127.0.0.1:8301", ":8301"},
 	} {
-		cfg := Config{Dialer: dialtest.New(t), Bind: tt.bind, Advertise: tt.advertise, PeerAddr: "127.0.0.9:8201", Log: slog.New(slog.DiscardHandler)}
+		cfg := Config{
+			Dialer: dialtest.New(t), Bind: tt.bind, Advertise: tt.advertise, PeerAddr: "127.0.0.9:8201", Log: slog.New(slog.DiscardHandler),
+		}
 		mc := memberlist.DefaultLANConfig()
 		if err := cfg.setAddresses(mc); err != nil {
 			t.Errorf("%s: %v", tt.bind, err)
@@ -54,7 +56,8 @@ func TestGossipAddresses(t *testing.T) {
 		bind := net.JoinHostPort(mc.BindAddr, strconv.Itoa(mc.BindPort))
 		advertise := net.JoinHostPort(mc.AdvertiseAddr, strconv.Itoa(mc.AdvertisePort))
 		if bind != tt.wantBind || advertise != tt.wantAdvertise {
-			t.Errorf("%s with %q: got %s, told to others %s; want %s, %s", tt.bind, tt.advertise, bind, advertise, tt.wantBind, tt.wantAdvertise)
+			t.Errorf("%s with %q: got %s, told to others %s; want %s, %s",
+				tt.bind, tt.advertise, bind, advertise, tt.wantBind, tt.wantAdvertise)
 		}
 	}
 	cfg := Config{Dialer: dialtest.New(t), Bind: "127.0.0.1:8301", Advertise: "0.0.0.0:8301", Log: slog.New(slog.DiscardHandler)}

@@ -53,7 +53,8 @@ func (c Config) setAddresses(mc *memberlist.Config) error {
 	_, unresolved := errors.AsType[*net.DNSError](err)
 	switch {
 	case unresolved: // a pod's name appears in the DNS only after the pod has started
-		c.Log.With("component", "cluster").Warn("this node's name does not resolve yet: gossip advertises an address of this machine instead",
+		log := c.Log.With("component", "cluster")
+		log.Warn("this node's name does not resolve yet: gossip advertises an address of this machine instead",
 			"name", advertise, "err", err)
 		if everywhere {
 			mc.BindAddr = "0.0.0.0" // memberlist then chooses a private address itself

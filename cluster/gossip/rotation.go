@@ -134,7 +134,8 @@ func (r *Rotation) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	if leader := r.Leader(); leader != req.Leader {
-		return nil, lease.Errorf(lease.Unavailable, "only the leader can change the keyring: %q asked, and this node follows %q", req.Leader, leader)
+		return nil, lease.Errorf(lease.Unavailable, "only the leader can change the keyring: %q asked, and this node follows %q",
+			req.Leader, leader)
 	}
 	if r.Keyring() == nil {
 		return json.Marshal(report{Off: true})
@@ -192,7 +193,8 @@ func order(step Step, text string, found []memberKeys) (request, error) {
 	case step == Use && len(lack) > 0:
 		return req, lease.Errorf(lease.Conflict, "the key %s is not on %s: install it first", shortKeyID(req.ID), strings.Join(lack, ", "))
 	case step == Remove && len(encrypt) > 0:
-		return req, lease.Errorf(lease.Conflict, "the key %s is the primary key of %s: use another first", shortKeyID(req.ID), strings.Join(encrypt, ", "))
+		return req, lease.Errorf(lease.Conflict, "the key %s is the primary key of %s: use another first",
+			shortKeyID(req.ID), strings.Join(encrypt, ", "))
 	}
 	return req, nil
 }
@@ -248,7 +250,8 @@ func summary(found []memberKeys) Summary {
 		case m.err != nil:
 			ring.Warnings = append(ring.Warnings, fmt.Sprintf("%s: %s", m.id, m.err))
 		case m.report.Unsaved != "":
-			ring.Warnings = append(ring.Warnings, fmt.Sprintf("%s has the keys only in memory, and loses them when it restarts: %s", m.id, m.report.Unsaved))
+			ring.Warnings = append(ring.Warnings,
+				fmt.Sprintf("%s has the keys only in memory, and loses them when it restarts: %s", m.id, m.report.Unsaved))
 		}
 		for i, id := range m.report.IDs {
 			if counts[id] == nil {

@@ -49,7 +49,9 @@ var worthLogging = []string{
 // catches up. Others are repeated by the leader's raft several times a second, about a member that is down or an election without
 // a winner, which the cluster logs once.
 var harmless = []string{
-	"no known peers, aborting election", "heartbeat timeout reached, starting election", "Election timeout reached", "failed to get previous log", "appendEntries rejected, sending older logs", // raft
+	// raft
+	"no known peers, aborting election", "heartbeat timeout reached, starting election", "Election timeout reached",
+	"failed to get previous log", "appendEntries rejected, sending older logs",
 	"failed to heartbeat to", "failed to appendEntries to", "failed to contact", "failed to make requestVote RPC",
 	"Refuting an alive message", "Refuting a suspect message", "Refuting a dead message", // gossip, after a restart
 }

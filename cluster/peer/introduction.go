@@ -95,8 +95,8 @@ func (c Identity) mismatch(other Identity) error {
 	case c.Cluster == other.Cluster:
 		return nil
 	}
-	return &mismatchError{fmt.Sprintf("node %s has the data of cluster %s, and this one (%s) that of cluster %s: see \"Data of another cluster\" in "+
-		"docs/recovery.md", other.Node, other.dataOf(), c.Node, c.dataOf())}
+	return &mismatchError{fmt.Sprintf("node %s has the data of cluster %s, and this one (%s) that of cluster %s: "+
+		"see \"Data of another cluster\" in docs/recovery.md", other.Node, other.dataOf(), c.Node, c.dataOf())}
 }
 
 func (c Identity) dataOf() string {

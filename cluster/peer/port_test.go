@@ -23,7 +23,10 @@ func (earlier) Mismatch(Identity, error)   {}
 // TestTheNumberOfForwardingConnectionsIsBounded: a connection above the limit is closed, and the others are not affected.
 func TestTheNumberOfForwardingConnectionsIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, err := Listen(t.Context(), Config{NodeID: "n1", Bind: "127.0.0.1:0", Network: simnet.New(1).Host("n1"), Data: earlier{}, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+		p, err := Listen(t.Context(), Config{
+			NodeID: "n1", Bind: "127.0.0.1:0", Network: simnet.New(1).Host("n1"),
+			Data: earlier{}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -124,7 +124,9 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress
 }
 
 // AppendEntries implements raft.Transport.
-func (t Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t Transport) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	if isHeartbeat(req) {
 		err := t.heartbeat(func(resp *raft.AppendEntriesResponse) error {
 			return retryStale(func() error { return t.NetworkTransport.AppendEntries(id, pin(id, to), req, resp) })
@@ -194,17 +196,23 @@ func retryStale(call func() error) error {
 }
 
 // RequestVote implements raft.Transport.
-func (t Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t Transport) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	return retryStale(func() error { return t.NetworkTransport.RequestVote(id, pin(id, to), req, resp) })
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (t Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t Transport) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	return retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, pin(id, to), req, resp) })
 }
 
 // InstallSnapshot implements raft.Transport.
-func (t Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t Transport) InstallSnapshot(
+	id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	t.awaitReturn(id)
 	return t.NetworkTransport.InstallSnapshot(id, pin(id, to), req, resp, data)
 }

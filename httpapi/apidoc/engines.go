@@ -42,7 +42,9 @@ func listEngines() []engineRoute {
 const changed = "200w 204"
 
 // methodOf maps operations to HTTP methods.
-var methodOf = map[backend.Operation]string{backend.Read: "GET", backend.List: "LIST", backend.Write: "POST", backend.Patch: "PATCH", backend.Delete: "DELETE"}
+var methodOf = map[backend.Operation]string{
+	backend.Read: "GET", backend.List: "LIST", backend.Write: "POST", backend.Patch: "PATCH", backend.Delete: "DELETE",
+}
 
 // MountName returns the name under which the paths of a mount are documented.
 func MountName(m *lease.Mount) string {
@@ -105,7 +107,9 @@ func schemaName(engine, path string, t *field.Table) string {
 	return name
 }
 
-var queryTypes = map[field.Kind]string{field.Text: "string", field.Duration: "string", field.Strings: "string", field.Int: "integer", field.Bool: "boolean"}
+var queryTypes = map[field.Kind]string{
+	field.Text: "string", field.Duration: "string", field.Strings: "string", field.Int: "integer", field.Bool: "boolean",
+}
 
 // QueryOf returns the parameters in the query of a request without a body, as Shape has them.
 func QueryOf(input *field.Table) []string {

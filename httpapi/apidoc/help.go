@@ -65,7 +65,9 @@ func EngineHelp(engine, path string, fields func(method string) *field.Table) st
 	}
 	texts := make([]string, len(order))
 	for i, shown := range order {
-		slices.SortStableFunc(lines[shown], func(a, b MethodHelp) int { return slices.Index(Methods, a.Method) - slices.Index(Methods, b.Method) })
+		slices.SortStableFunc(lines[shown], func(a, b MethodHelp) int {
+			return slices.Index(Methods, a.Method) - slices.Index(Methods, b.Method)
+		})
 		texts[i] = PathHelp(shown, lines[shown])
 	}
 	return "A mount of type " + engine + ".\n\n" + strings.Join(texts, "\n")

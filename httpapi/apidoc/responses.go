@@ -258,8 +258,10 @@ func (d *document) commonResponses() object {
 	later := headersOf("default")
 	later["Retry-After"] = object{"$ref": "#/components/headers/RetryAfter"}
 	return object{
-		"Failed": object{"description": "The request failed. The errors give the reasons.", "headers": headersOf("default"), "content": failure},
-		"Busy":   object{"description": "Too many requests: try again later.", "headers": later, "content": failure},
+		"Failed": object{
+			"description": "The request failed. The errors give the reasons.", "headers": headersOf("default"), "content": failure,
+		},
+		"Busy": object{"description": "Too many requests: try again later.", "headers": later, "content": failure},
 		"Unavailable": object{"description": "There is no leader, or this node is shutting down. Nothing was changed: try again later.",
 			"headers": later, "content": failure},
 		"Redirect": object{"description": "The leader serves the request, or the path has another form: repeat the request at Location.",
@@ -273,18 +275,25 @@ func commonHeaders() object {
 		"Index": object{"description": "The index of the state that the response was read from. " +
 			"A request with this header is not served from an older state.",
 			"required": true, "schema": object{"type": "integer", "minimum": 0}},
-		"RequestID":  object{"description": "The ID of the request in logs and audit records.", "required": true, "schema": object{"type": "string"}},
-		"ErrorCode":  object{"description": "Identifies some errors for programs.", "schema": object{"type": "string"}},
-		"NoStore":    object{"required": true, "schema": object{"type": "string", "enum": []string{"no-store"}}},
-		"Job":        object{"description": "The ID of the revocation job that was started.", "schema": object{"type": "integer", "minimum": 1}},
-		"RetryAfter": object{"description": "The number of seconds to wait.", "required": true, "schema": object{"type": "integer", "minimum": 1}},
+		"RequestID": object{
+			"description": "The ID of the request in logs and audit records.", "required": true, "schema": object{"type": "string"},
+		},
+		"ErrorCode": object{"description": "Identifies some errors for programs.", "schema": object{"type": "string"}},
+		"NoStore":   object{"required": true, "schema": object{"type": "string", "enum": []string{"no-store"}}},
+		"Job": object{
+			"description": "The ID of the revocation job that was started.", "schema": object{"type": "integer", "minimum": 1},
+		},
+		"RetryAfter": object{
+			"description": "The number of seconds to wait.", "required": true, "schema": object{"type": "integer", "minimum": 1},
+		},
 	}
 }
 
 // headersOf returns the headers of a response with this status.
 func headersOf(status string) object {
 	headers := object{"X-Vault-Index": object{"$ref": "#/components/headers/Index"},
-		"Cache-Control": object{"$ref": "#/components/headers/NoStore"}, "X-Leasehold-Request-Id": object{"$ref": "#/components/headers/RequestID"}}
+		"Cache-Control":          object{"$ref": "#/components/headers/NoStore"},
+		"X-Leasehold-Request-Id": object{"$ref": "#/components/headers/RequestID"}}
 	if status != "default" {
 		headers[client.JobHeader] = object{"$ref": "#/components/headers/Job"}
 	} else {

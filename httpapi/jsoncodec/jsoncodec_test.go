@@ -15,14 +15,16 @@ func TestDecodeObject(t *testing.T) {
 	for in, want := range map[string]string{
 		`{"a":[1,{"b":null}],"c":{},"d":"x\u00e9","e":true,"f":false}`: "",
 		` {} `: "", "": "", "  ": "", "null": "",
-		`nul`: "invalid character at byte 0", `nullx`: "more than one JSON value: send one object; there is extra data at byte 4", `{"a" 1}`: "invalid character at byte 5",
+		`nul`: "invalid character at byte 0", `nullx`: "more than one JSON value: send one object; there is extra data at byte 4",
+		`{"a" 1}`:  "invalid character at byte 5",
 		`{"a":1,}`: "invalid character at byte 7", `{,}`: "invalid character at byte 1", `{"a":[1,]}`: "invalid character at byte 8",
 		`{"a":01}`: "invalid number at byte 5", `{"a":1e}`: "invalid number at byte 5", `{"a":-}`: "invalid number at byte 5",
 		`{"a":tru}`: "invalid character at byte 8", `{"a":"\x"}`: "invalid escape in the string at byte 5",
 		"{\"a\":\"\n\"}": "invalid character at byte 6", "{\"a\":\"\xff\"}": "not valid UTF-8", `{"a":`: "unexpected EOF",
 		`{"a":1`: "unexpected EOF", `{"a":"x\`: "unexpected EOF", `{"x":{"a":1,"a":2}}`: `"a" appears twice`,
 		`{"a":` + strings.Repeat("1", 65) + `}`: "the number at byte 5 has more than 64 characters",
-		`{"a":` + strings.Repeat("[", 5000):     "nested deeper than 32 levels", `true`: "json: cannot unmarshal bool into Go value of type map[string]interface {}",
+		`{"a":` + strings.Repeat("[", 5000):     "nested deeper than 32 levels",
+		`true`:                                  "json: cannot unmarshal bool into Go value of type map[string]interface {}",
 	} {
 		got := ""
 		if _, err := jsoncodec.DecodeObject([]byte(in)); err != nil {
@@ -37,7 +39,10 @@ func TestDecodeObject(t *testing.T) {
 // FuzzDecodeObject compares the decoder with the standard one. Accepted objects must have the same meaning there, and
 // refused ones must be invalid there, exceed a limit or contain a duplicate name.
 func FuzzDecodeObject(f *testing.F) {
-	for _, s := range []string{`{}`, `{"a":[1,{"b":null}]}`, `{"a":1,"a":2}`, `{"a":"\ud800\u00e9"}`, `{"a":1e400}`, `{"a":[1,]}`, `null`, ` {"a" : true , "b":false } `, `{"a":-0.5E+3}`, `{"":""}{}`} {
+	for _, s := range []string{
+		`{}`, `{"a":[1,{"b":null}]}`, `{"a":1,"a":2}`, `{"a":"\ud800\u00e9"}`, `{"a":1e400}`,
+		`{"a":[1,]}`, `null`, ` {"a" : true , "b":false } `, `{"a":-0.5E+3}`, `{"":""}{}`,
+	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -52,7 +57,8 @@ func FuzzDecodeObject(f *testing.F) {
 			}
 			return
 		}
-		bounds := strings.Contains(err.Error(), "twice") || strings.Contains(err.Error(), "more than") || strings.Contains(err.Error(), "deeper") || strings.Contains(err.Error(), "UTF-8")
+		bounds := strings.Contains(err.Error(), "twice") || strings.Contains(err.Error(), "more than") ||
+			strings.Contains(err.Error(), "deeper") || strings.Contains(err.Error(), "UTF-8")
 		if !bounds && stdErr == nil {
 			t.Fatalf("%q: refused with %v, which the standard decoder takes for %v", data, err, want)
 		}

@@ -120,7 +120,8 @@ func TestAResponseHasNothingOfTheOneBefore(t *testing.T) {
 	})
 	for _, size := range []int{10, maxKept + 1, 200 << 10, 10} { // also larger than the buffers of both readers
 		text := strings.Repeat("x", size)
-		if status, got, err := w.send(t.Context(), "/", text); err != nil || status != http.StatusTeapot || got != `POST / ["one" "two"]  `+text {
+		status, got, err := w.send(t.Context(), "/", text)
+		if err != nil || status != http.StatusTeapot || got != `POST / ["one" "two"]  `+text {
 			t.Errorf("%d bytes: got %d, %d bytes, %v", size, status, len(got), err)
 		}
 		if status, got, err := w.send(t.Context(), "/nothing", ""); err != nil || status != http.StatusOK || got != "" {
@@ -250,7 +251,8 @@ func FuzzDecode(f *testing.F) {
 		}
 		text, _ := io.ReadAll(got.Body)
 		again, err := decodeRequest(string(encodeRequest(nil, &got, text)))
-		if err != nil || again.Method != got.Method || again.URL.RequestURI() != got.URL.RequestURI() || len(again.Header) != len(got.Header) {
+		if err != nil || again.Method != got.Method ||
+			again.URL.RequestURI() != got.URL.RequestURI() || len(again.Header) != len(got.Header) {
 			t.Errorf("decoded %+v, and encoded again %+v, %v", got, again, err)
 		}
 	})

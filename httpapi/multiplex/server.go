@@ -40,8 +40,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer conn.Close()
-	c := &serverConn{out: newFrameWriter(conn), in: rw.Reader, remote: r.RemoteAddr, next: s.next, calls: make(map[uint32]context.CancelFunc),
-		queue: make(chan incoming)}
+	c := &serverConn{out: newFrameWriter(conn), in: rw.Reader, remote: r.RemoteAddr,
+		next: s.next, calls: make(map[uint32]context.CancelFunc), queue: make(chan incoming)}
 	if !s.add(c) {
 		return
 	}

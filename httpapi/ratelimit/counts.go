@@ -70,7 +70,9 @@ func (c *Counts) Take(counts []Count, now time.Time) Decision {
 	best := Decision{Allowed: true, Remaining: math.MaxInt}
 	for _, n := range counts {
 		w, limit := c.window(n, now), n.limit()
-		left := Decision{Allowed: true, Rule: n.Rule, Limit: limit, Remaining: limit - w.used - w.others, Reset: w.start.Add(w.interval).Sub(now)}
+		left := Decision{
+			Allowed: true, Rule: n.Rule, Limit: limit, Remaining: limit - w.used - w.others, Reset: w.start.Add(w.interval).Sub(now),
+		}
 		switch {
 		case now.Before(w.blocked):
 			left.Allowed, left.Blocked, left.Reset = false, true, w.blocked.Sub(now)

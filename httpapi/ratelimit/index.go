@@ -89,7 +89,8 @@ func (x *Index) NeedsRole(mountID string) bool { return x.byRole || x.roles[moun
 
 // exempted reports whether a request has no limit. Quotas themselves never have one, so that nobody is locked out.
 func (x *Index) exempted(r Request) bool {
-	if r.FullPath == "sys/quotas" || strings.HasPrefix(r.FullPath, "sys/quotas/") || x.exempt["*/"+r.FullPath] || x.exempt[r.Namespace+r.FullPath] {
+	if r.FullPath == "sys/quotas" || strings.HasPrefix(r.FullPath, "sys/quotas/") ||
+		x.exempt["*/"+r.FullPath] || x.exempt[r.Namespace+r.FullPath] {
 		return true
 	}
 	return slices.ContainsFunc(x.patterns, func(p string) bool {

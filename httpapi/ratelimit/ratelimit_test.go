@@ -13,13 +13,17 @@ import (
 // TestWhichRulesCount: the most specific rule decides alone, and additive ones hold besides.
 func TestWhichRulesCount(t *testing.T) {
 	rule := func(name, ns, mount, path, role string) *fsm.Quota {
-		return &fsm.Quota{Kind: fsm.RateLimit, Name: name, Namespace: ns, MountID: mount, Path: path, Role: role, Rate: 1, Interval: time.Second}
+		return &fsm.Quota{
+			Kind: fsm.RateLimit, Name: name, Namespace: ns, MountID: mount, Path: path, Role: role, Rate: 1, Interval: time.Second,
+		}
 	}
 	all, team, extra := rule("all", "", "", "", ""), rule("team", "t", "", "", ""), rule("extra", "", "kv", "", "")
 	all.Inheritable, team.Inheritable, extra.Additive = true, true, true
-	x := ratelimit.NewIndex(fsm.QuotaConfig{ExemptPaths: []string{"sys/health"}, AbsoluteExemptPaths: []string{"t/free/*"}}, []*fsm.Quota{all, team, extra,
-		rule("mount", "", "kv", "", ""), rule("exact", "", "kv", "app/x", ""), rule("glob", "", "kv", "app/*", ""), rule("long", "", "kv", "app/x*", ""),
-		rule("role", "", "jwt", "", "ci"), rule("jwt", "", "jwt", "", ""), rule("sub", "s", "", "", "")})
+	x := ratelimit.NewIndex(fsm.QuotaConfig{ExemptPaths: []string{"sys/health"}, AbsoluteExemptPaths: []string{"t/free/*"}},
+		[]*fsm.Quota{all, team, extra,
+			rule("mount", "", "kv", "", ""), rule("exact", "", "kv", "app/x", ""),
+			rule("glob", "", "kv", "app/*", ""), rule("long", "", "kv", "app/x*", ""),
+			rule("role", "", "jwt", "", "ci"), rule("jwt", "", "jwt", "", ""), rule("sub", "s", "", "", "")})
 	for _, c := range []struct {
 		r    ratelimit.Request
 		want string
@@ -36,8 +40,10 @@ func TestWhichRulesCount(t *testing.T) {
 		{ratelimit.Request{Path: "sys/leases/lookup", FullPath: "sys/leases/lookup"}, "all"},
 		{ratelimit.Request{Namespace: "t/", NamespaceID: "t", Above: []string{""}, MountID: "m", Path: "a", FullPath: "kv/a"}, "team"},
 		{ratelimit.Request{Namespace: "t/", NamespaceID: "t", Above: []string{""}, MountID: "m", Path: "a", FullPath: "free/a"}, ""},
-		{ratelimit.Request{Namespace: "t/s/", NamespaceID: "s", Above: []string{"t", ""}, MountID: "m", Path: "a", FullPath: "kv/a"}, "sub"},
-		{ratelimit.Request{Namespace: "t/u/", NamespaceID: "u", Above: []string{"t", ""}, MountID: "m", Path: "a", FullPath: "kv/a"}, "team"},
+		{ratelimit.Request{Namespace: "t/s/", NamespaceID: "s", Above: []string{"t", ""}, MountID: "m", Path: "a", FullPath: "kv/a"},
+			"sub"},
+		{ratelimit.Request{Namespace: "t/u/", NamespaceID: "u", Above: []string{"t", ""}, MountID: "m", Path: "a", FullPath: "kv/a"},
+			"team"},
 	} {
 		var names []string
 		for _, q := range x.Find(c.r) {

@@ -54,7 +54,8 @@ func bundle(texts map[string][]byte, name string) ([]byte, error) {
 		if line := otherLine.Find(text); line != nil {
 			return fmt.Errorf("%s: %q is in no form that is known here", name, line)
 		}
-		fmt.Fprintf(&all, "// %s\nconst %s = (() => {\n%s\nreturn { %s };\n})();\n", name, moduleName(name), text, strings.Join(exports, ", "))
+		fmt.Fprintf(&all, "// %s\nconst %s = (() => {\n%s\nreturn { %s };\n})();\n",
+			name, moduleName(name), text, strings.Join(exports, ", "))
 		done[name] = true
 		return nil
 	}

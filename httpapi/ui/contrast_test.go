@@ -58,7 +58,8 @@ func TestContrast(t *testing.T) {
 		for _, p := range pairs {
 			for _, back := range p.backs {
 				if got := contrast(t, colours[p.front], colours[back]); got < p.least {
-					t.Errorf("%s: %s %s on %s %s has a contrast of %.2f, want %.1f", name, p.front, colours[p.front], back, colours[back], got, p.least)
+					t.Errorf("%s: %s %s on %s %s has a contrast of %.2f, want %.1f",
+						name, p.front, colours[p.front], back, colours[back], got, p.least)
 				}
 			}
 		}

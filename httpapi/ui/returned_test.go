@@ -17,7 +17,9 @@ func TestReturn(t *testing.T) {
 		"/ui/vault/auth/oidc/oidc/callback":                                "/ui/#/signed-in?",
 	} {
 		w := fetch(h, "GET", path)
-		if got := w.Header().Get("Location"); w.Code != http.StatusSeeOther || got != want || w.Header().Get("Cache-Control") != "no-store" || w.Header().Get("Referrer-Policy") != "no-referrer" {
+		got := w.Header().Get("Location")
+		if w.Code != http.StatusSeeOther || got != want || w.Header().Get("Cache-Control") != "no-store" ||
+			w.Header().Get("Referrer-Policy") != "no-referrer" {
 			t.Errorf("%s: %d to %q, want %q; %v", path, w.Code, got, want, w.Header())
 		}
 	}

@@ -79,7 +79,8 @@ func TestFiles(t *testing.T) {
 			t.Errorf("%s unpacked: %d bytes, %v, want %d", name, len(plain), err, len(text))
 		}
 	})
-	if w := fetch(h, "GET", "/ui/"); w.Code != 200 || !strings.Contains(w.Body.String(), "<!doctype html>") || w.Header().Get("Content-Type") != "text/html; charset=utf-8" {
+	if w := fetch(h, "GET", "/ui/"); w.Code != 200 || !strings.Contains(w.Body.String(), "<!doctype html>") ||
+		w.Header().Get("Content-Type") != "text/html; charset=utf-8" {
 		t.Errorf("/ui/ answers %d %s", w.Code, w.Header().Get("Content-Type"))
 	}
 	if w := fetch(h, "GET", "/ui/", "Accept-Encoding", "gzip;q=0"); w.Header().Get("Content-Encoding") != "" {
@@ -113,7 +114,9 @@ func TestVersions(t *testing.T) {
 			t.Errorf("%s of another version: %d, Cache-Control %q, %d bytes", m[2], other.Code, got, other.Body.Len())
 		}
 	}
-	for _, path := range []string{version + "/index.html", version + "/", version, version + "/none.js", version + "/" + version + "/style.css"} {
+	for _, path := range []string{
+		version + "/index.html", version + "/", version, version + "/none.js", version + "/" + version + "/style.css",
+	} {
 		if w := fetch(h, "GET", "/ui/"+path); w.Code != 404 {
 			t.Errorf("/ui/%s: %d, want 404", path, w.Code)
 		}
@@ -135,7 +138,8 @@ func TestOneScript(t *testing.T) {
 
 // TestNeedsNobody checks that the page only uses this node, and contains nothing that its content policy forbids.
 func TestNeedsNobody(t *testing.T) {
-	forbidden := regexp.MustCompile(`(?i)https?://|//cdn|<style|\sstyle="|\son[a-z]+="|<script>|innerHTML|outerHTML|insertAdjacentHTML|document\.write|eval\(|new Function|@import|localStorage\.setItem\([^)]*token`)
+	forbidden := regexp.MustCompile(
+		`(?i)https?://|//cdn|<style|\sstyle="|\son[a-z]+="|<script>|innerHTML|outerHTML|insertAdjacentHTML|document\.write|eval\(|new Function|@import|localStorage\.setItem\([^)]*token`)
 	own := strings.NewReplacer("http://www.w3.org/2000/svg", "") // a name that is never requested
 	eachFile(t, func(name, text string) {
 		for i, line := range strings.Split(own.Replace(text), "\n") {
