@@ -47,18 +47,14 @@ func newRole(r *request) (*role, error) {
 
 // read applies the fields that were sent; null and the empty value clear a field.
 func (r *role) read(in *field.Reader) {
-	if in.Has("bind_secret_id") {
-		r.BindSecretID = in.Bool("bind_secret_id", true)
-	}
+	field.Update(in, "bind_secret_id", &r.BindSecretID)
 	if in.Has("secret_id_bound_cidrs") {
 		r.BoundCIDRs = readCIDRs(in, "secret_id_bound_cidrs")
 	}
 	if in.Has("secret_id_num_uses") {
 		r.SecretIDNumUses = readUses(in, "secret_id_num_uses", 0)
 	}
-	if in.Has("secret_id_ttl") {
-		r.SecretIDTTL = in.Duration("secret_id_ttl")
-	}
+	field.Update(in, "secret_id_ttl", &r.SecretIDTTL)
 	if in.Has("role_id") {
 		r.RoleID, r.WrittenID = readID(in, "role_id"), in.AsWritten("role_id")
 	}

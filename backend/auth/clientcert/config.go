@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/feature"
 )
@@ -38,12 +39,8 @@ func writeConfig(ctx context.Context, req *backend.Request, _ string) (*backend.
 		}
 	}
 	err := settings.Update(ctx, req.Store, "", func(c *config, _ bool) error {
-		if in.Has("disable_binding") {
-			c.Unbound = in.Bool("disable_binding", false)
-		}
-		if in.Has(aliasMetaField) {
-			c.AliasMeta = in.Bool(aliasMetaField, false)
-		}
+		field.Update(in, "disable_binding", &c.Unbound)
+		field.Update(in, aliasMetaField, &c.AliasMeta)
 		return in.Err()
 	})
 	if err != nil {

@@ -58,11 +58,8 @@ var rules = map[string]func(*x509.Certificate) []string{
 
 // Read applies the fields that were sent; null and the empty value clear a field.
 func (r *role) Read(in *field.Reader) {
-	for name, to := range map[string]*string{"certificate": &r.Certificate, "display_name": &r.DisplayName} {
-		if in.Has(name) {
-			*to = in.String(name)
-		}
-	}
+	field.Update(in, "certificate", &r.Certificate)
+	field.Update(in, "display_name", &r.DisplayName)
 	allowed := maps.Clone(r.Allowed)
 	for _, name := range slices.Sorted(maps.Keys(rules)) {
 		if !in.Has(name) {

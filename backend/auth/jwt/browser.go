@@ -85,9 +85,7 @@ func (r *browserRole) read(in *field.Reader) {
 			checkTexts(in, name, *to...)
 		}
 	}
-	if in.Has("max_age") {
-		r.MaxAge = in.Duration("max_age")
-	}
+	field.Update(in, "max_age", &r.MaxAge)
 	for _, uri := range r.RedirectURIs {
 		if err := checkRedirect(uri); err != nil {
 			in.Failf("allowed_redirect_uris: %q %s", field.CleanText(uri), err)

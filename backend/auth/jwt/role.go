@@ -60,19 +60,13 @@ func (r *role) Read(in *field.Reader) {
 			checkTexts(in, name, *texts[name])
 		}
 	}
-	if in.Has("user_claim_json_pointer") {
-		r.UserClaimPointer = in.Bool("user_claim_json_pointer", false)
-	}
+	field.Update(in, "user_claim_json_pointer", &r.UserClaimPointer)
 	if in.Has("bound_audiences") {
 		r.BoundAudiences = in.Strings("bound_audiences")
 		checkTexts(in, "bound_audiences", r.BoundAudiences...)
 	}
-	if in.Has("bound_claims") {
-		r.BoundClaims = in.Object("bound_claims")
-	}
-	if in.Has("claim_mappings") {
-		r.ClaimMappings = in.StringMap("claim_mappings")
-	}
+	field.Update(in, "bound_claims", &r.BoundClaims)
+	field.Update(in, "claim_mappings", &r.ClaimMappings)
 	for name, to := range map[string]*time.Duration{"expiration_leeway": &r.ExpirationLeeway, "not_before_leeway": &r.NotBeforeLeeway,
 		"clock_skew_leeway": &r.ClockSkewLeeway} {
 		if in.Has(name) {

@@ -36,17 +36,10 @@ func newRole() *role { return &role{Source: sourceUID} }
 
 // Read applies the fields that were sent; null and the empty value clear a field.
 func (r *role) Read(in *field.Reader) {
-	for name, to := range map[string]*[]string{"bound_service_account_names": &r.Names, "bound_service_account_namespaces": &r.Namespaces} {
-		if in.Has(name) {
-			*to = in.Strings(name)
-		}
-	}
-	if in.Has("audience") {
-		r.Audience = in.String("audience")
-	}
-	if in.Has("alias_name_source") {
-		r.Source = in.String("alias_name_source")
-	}
+	field.Update(in, "bound_service_account_names", &r.Names)
+	field.Update(in, "bound_service_account_namespaces", &r.Namespaces)
+	field.Update(in, "audience", &r.Audience)
+	field.Update(in, "alias_name_source", &r.Source)
 	r.Written = r.Written.Update(in)
 	r.Params.Read(in)
 	checkList(in, "bound_service_account_names", r.Names)

@@ -111,30 +111,17 @@ func (r *role) read(in *field.Reader) {
 			r.Types = []string{kind}
 		}
 	}
-	for name, list := range map[string]*[]string{
-		"policy_arns": &r.PolicyARNs, "role_arns": &r.RoleARNs, "iam_groups": &r.Groups,
-	} {
-		if in.Has(name) {
-			*list = in.Strings(name)
-		}
-	}
-	for name, tags := range map[string]*map[string]string{"iam_tags": &r.Tags, "session_tags": &r.SessionTags} {
-		if in.Has(name) {
-			*tags = in.StringMap(name)
-		}
-	}
-	for name, text := range map[string]*string{
-		"external_id": &r.ExternalID, "user_path": &r.UserPath, "permissions_boundary_arn": &r.Boundary, "mfa_serial_number": &r.MFASerial,
-	} {
-		if in.Has(name) {
-			*text = in.String(name)
-		}
-	}
-	for name, ttl := range map[string]*time.Duration{"default_sts_ttl": &r.DefaultTTL, "max_sts_ttl": &r.MaxTTL} {
-		if in.Has(name) {
-			*ttl = in.Duration(name)
-		}
-	}
+	field.Update(in, "policy_arns", &r.PolicyARNs)
+	field.Update(in, "role_arns", &r.RoleARNs)
+	field.Update(in, "iam_groups", &r.Groups)
+	field.Update(in, "iam_tags", &r.Tags)
+	field.Update(in, "session_tags", &r.SessionTags)
+	field.Update(in, "external_id", &r.ExternalID)
+	field.Update(in, "user_path", &r.UserPath)
+	field.Update(in, "permissions_boundary_arn", &r.Boundary)
+	field.Update(in, "mfa_serial_number", &r.MFASerial)
+	field.Update(in, "default_sts_ttl", &r.DefaultTTL)
+	field.Update(in, "max_sts_ttl", &r.MaxTTL)
 	if in.Sent("policy_document") {
 		r.PolicyDocument = readPolicy(in, "policy_document")
 	}

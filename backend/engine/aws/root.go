@@ -153,17 +153,12 @@ func (r *root) read(in *field.Reader) (warnings []string) {
 		}
 		r.AccessKey, r.SecretKey = id, secret
 	}
-	for name, text := range map[string]*string{
-		"region": &r.Region, "iam_endpoint": &r.IAMEndpoint, "sts_endpoint": &r.STSEndpoint, "username_template": &r.NameTemplate,
-	} {
-		if in.Has(name) {
-			*text = in.String(name)
-		}
-	}
+	field.Update(in, "region", &r.Region)
+	field.Update(in, "iam_endpoint", &r.IAMEndpoint)
+	field.Update(in, "sts_endpoint", &r.STSEndpoint)
+	field.Update(in, "username_template", &r.NameTemplate)
 	r.Written = r.Written.Update(in)
-	if in.Has("max_retries") {
-		r.MaxRetries = in.Int("max_retries", sdkRetries)
-	}
+	field.Update(in, "max_retries", &r.MaxRetries)
 	return warnings
 }
 

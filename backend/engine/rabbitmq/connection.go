@@ -116,14 +116,12 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ s
 }
 
 func (c *connection) read(in *field.Reader) {
-	for name, text := range map[string]*string{
-		"connection_uri": &c.URI, "username": &c.Username, "password": &c.Password, "ca_cert": &c.CA,
-		"username_template": &c.NameTemplate, "password_policy": &c.PasswordPolicy,
-	} {
-		if in.Has(name) {
-			*text = in.String(name)
-		}
-	}
+	field.Update(in, "connection_uri", &c.URI)
+	field.Update(in, "username", &c.Username)
+	field.Update(in, "password", &c.Password)
+	field.Update(in, "ca_cert", &c.CA)
+	field.Update(in, "username_template", &c.NameTemplate)
+	field.Update(in, "password_policy", &c.PasswordPolicy)
 	c.Unverified = !in.Bool("verify_connection", true)
 	c.Written = c.Written.Update(in)
 }

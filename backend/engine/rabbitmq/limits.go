@@ -24,9 +24,7 @@ func (l *limits) read(in *field.Reader, name string, now lease.Time) {
 	if ttl := in.Duration(name); in.Has(name) && ttl != l.Default {
 		l.Default, l.DefaultSince = ttl, now
 	}
-	if in.Has("max_ttl") {
-		l.Max = in.Duration("max_ttl")
-	}
+	field.Update(in, "max_ttl", &l.Max)
 	if l.Max > 0 && l.Default > l.Max {
 		in.Failf("%s: %v is longer than max_ttl %v: make it shorter, or max_ttl longer", name, l.Default, l.Max)
 	}

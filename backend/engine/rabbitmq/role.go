@@ -83,9 +83,7 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 
 // read applies the fields that were sent; the empty value clears a field.
 func (g *grant) read(in *field.Reader) {
-	if in.Has("tags") {
-		g.Tags = in.String("tags")
-	}
+	field.Update(in, "tags", &g.Tags)
 	var err error
 	if in.Has("vhosts") {
 		if g.Vhosts, err = parseEach(in.Object("vhosts"), parseVhost); err != nil {

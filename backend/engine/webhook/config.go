@@ -93,19 +93,11 @@ func (c *config) edit(in *field.Reader) error {
 		checkAllowedHosts(in, c.AllowedHosts)
 	}
 	for _, f := range c.pems() {
-		if in.Has(f.name) {
-			*f.text = in.String(f.name)
-		}
+		field.Update(in, f.name, f.text)
 	}
-	if in.Has("tls_server_name") {
-		c.ServerName = in.String("tls_server_name")
-	}
-	if in.Has("timeout") {
-		c.Timeout = in.Duration("timeout")
-	}
-	if in.Has("max_answer") {
-		c.MaxAnswer = in.Int("max_answer", 0)
-	}
+	field.Update(in, "tls_server_name", &c.ServerName)
+	field.Update(in, "timeout", &c.Timeout)
+	field.Update(in, "max_answer", &c.MaxAnswer)
 	c.check(in)
 	return in.Err()
 }

@@ -155,25 +155,13 @@ func deleteRole(ctx context.Context, req *backend.Request, name string) (*backen
 // read applies the fields that were sent; the empty value clears a field.
 func (r *role) read(in *field.Reader) {
 	for _, u := range r.urls() {
-		if in.Has(u.field) {
-			*u.url = in.String(u.field)
-		}
+		field.Update(in, u.field, u.url)
 	}
-	if in.Has("secret") {
-		r.Secret = in.String("secret")
-	}
-	if in.Has("default_ttl") {
-		r.DefaultTTL = in.Duration("default_ttl")
-	}
-	if in.Has("max_ttl") {
-		r.MaxTTL = in.Duration("max_ttl")
-	}
-	if in.Has("renewable") {
-		r.Renewable = in.Bool("renewable", true)
-	}
-	if in.Has("params") {
-		r.Params = in.Object("params")
-	}
+	field.Update(in, "secret", &r.Secret)
+	field.Update(in, "default_ttl", &r.DefaultTTL)
+	field.Update(in, "max_ttl", &r.MaxTTL)
+	field.Update(in, "renewable", &r.Renewable)
+	field.Update(in, "params", &r.Params)
 }
 
 func (r *role) check(in *field.Reader, cfg *config, req *backend.Request) {
