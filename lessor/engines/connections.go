@@ -4,8 +4,9 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
@@ -36,9 +37,9 @@ type Connection struct {
 func (r *Router) TryConnections(ctx context.Context) ([]*Connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, tryAllTimeout)
 	defer cancel()
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	slots := make(chan struct{}, maxTries)
+	var tries errgroup.Group
+	tries.SetLimit(maxTries)
+	defer tries.Wait() // each Connection has its own error
 	var all []*Connection
 	for _, m := range r.allMounts() {
 		b := r.backends.Of(m.Mount)
@@ -53,12 +54,10 @@ func (r *Router) TryConnections(ctx context.Context) ([]*Connection, error) {
 		for _, path := range paths {
 			c := &Connection{Namespace: m.namespacePath, Path: m.Path + path}
 			all = append(all, c)
-			slots <- struct{}{}
-			wg.Go(func() {
-				defer func() { <-slots }()
+			tries.Go(func() error {
 				one, cancel := context.WithTimeout(ctx, tryTimeout)
 				defer cancel()
-				_ = r.backends.Calls().Observe(one, m.ID, backend.CallCheck, func(one context.Context) error {
+				return r.backends.Calls().Observe(one, m.ID, backend.CallCheck, func(one context.Context) error {
 					err := b.Accounts.TryConnection(one, store, path)
 					if c.Tested = err == nil || ctx.Err() == nil; !c.Tested {
 						return errUntested

@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/test/failover/history"
 	"github.com/leasehold/leasehold/test/harness"
@@ -133,28 +134,15 @@ func (l *load) level(ctx context.Context, path string) ([]string, error) {
 
 // lookUpAll looks each lease up on every node, or until one node reports that it is gone.
 func (l *load) lookUpAll(ctx context.Context, all []*entry) error {
-	entries := make(chan *entry)
-	failed := make(chan error, auditors)
-	var wg sync.WaitGroup
-	for i := range auditors {
-		wg.Go(func() {
-			for e := range entries {
-				if err := l.lookUp(ctx, e, i); err != nil {
-					failed <- err
-					for range entries { // drain the channel, so that the sender does not block
-					}
-					return
-				}
-			}
-		})
+	lookups, failed := errgroup.WithContext(context.Background())
+	lookups.SetLimit(auditors)
+	for i, e := range all {
+		if failed.Err() != nil {
+			break
+		}
+		lookups.Go(func() error { return l.lookUp(ctx, e, i) })
 	}
-	for _, e := range all {
-		entries <- e
-	}
-	close(entries)
-	wg.Wait()
-	close(failed)
-	return <-failed
+	return lookups.Wait()
 }
 
 func (l *load) lookUp(ctx context.Context, e *entry, first int) error {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // hangingTarget is a fault of a target, not of a node: the target accepts calls and does not answer them.
@@ -128,14 +130,14 @@ func (r *Run) judge(there, leader *renewals) {
 func (r *Run) connect(ctx context.Context, node, count int) []*caller {
 	const atOnce = 8
 	callers := make([]*caller, count)
-	var connecting sync.WaitGroup
-	for first := range atOnce {
-		connecting.Go(func() {
-			for i := first; i < count; i += atOnce {
-				callers[i] = newCaller(r.cluster, r.begin)
-				callers[i].http.Timeout = time.Minute
-				callers[i].send(ctx, node, http.MethodGet, "sys/health", "") // after a failure, the first call connects
-			}
+	var connecting errgroup.Group
+	connecting.SetLimit(atOnce)
+	for i := range callers {
+		connecting.Go(func() error {
+			callers[i] = newCaller(r.cluster, r.begin)
+			callers[i].http.Timeout = time.Minute
+			callers[i].send(ctx, node, http.MethodGet, "sys/health", "") // after a failure, the first call connects
+			return nil
 		})
 	}
 	connecting.Wait()

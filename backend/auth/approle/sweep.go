@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -122,32 +123,15 @@ func (m deletedRole) gone(store backend.Store) (bool, error) {
 
 // deleteAll deletes keys, up to atOnce of them concurrently, and returns the first error.
 func deleteAll(ctx context.Context, store backend.Store, keys []string) error {
-	work := make(chan string)
-	errs := make(chan error, atOnce)
-	var workers sync.WaitGroup
-	for range min(atOnce, len(keys)) {
-		workers.Go(func() {
-			var first error
-			for key := range work {
-				if first == nil {
-					first = store.Delete(ctx, key)
-				}
-			}
-			errs <- first
-		})
-	}
+	deletes, failed := errgroup.WithContext(context.Background()) // a failure starts no more deletes, and cancels none
+	deletes.SetLimit(atOnce)
 	for _, key := range keys {
-		work <- key
-	}
-	close(work)
-	workers.Wait()
-	close(errs)
-	for err := range errs {
-		if err != nil {
-			return err
+		if failed.Err() != nil {
+			break
 		}
+		deletes.Go(func() error { return store.Delete(ctx, key) })
 	}
-	return nil
+	return deletes.Wait()
 }
 
 // sweepAlong removes some secret_ids after the work of a request. It ignores errors, because that work has succeeded and the next
