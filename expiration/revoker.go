@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"runtime/debug"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
@@ -197,7 +197,8 @@ func (a *attempt) fail(ctx context.Context, cause error) {
 // anyway.
 func (a *attempt) record(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
 	end := a.Now().Add(a.timeout)
-	for pause := firstPause; ; pause = min(2*pause, longPause) {
+	pauses := backoff.New(firstPause, longPause)
+	for {
 		res, err := a.commit(ctx, cmd)
 		if err == nil || !isUnknown(err) || a.Now() >= end {
 			return res, err
@@ -205,7 +206,7 @@ func (a *attempt) record(ctx context.Context, cmd fsm.Command) (fsm.Result, erro
 		select {
 		case <-ctx.Done():
 			return res, err
-		case <-time.After(pause):
+		case <-time.After(pauses.Next()):
 		}
 	}
 }
@@ -222,9 +223,8 @@ func (a *attempt) facts() []any {
 	return []any{"lease_id", a.lease.ID, "mount", path, "cause", a.lease.Ending.Cause, "attempt", a.lease.Ending.Attempts + 1}
 }
 
-// backoff returns the pause before the next attempt if failures attempts failed before the last one. It grows exponentially up to
-// a maximum, with full jitter (chance in [0, 1)), so that leases which failed together are not retried together.
-func backoff(conf lease.MountConfig, failures int, chance float64) time.Duration {
-	pause := float64(conf.RevokeBackoff) * math.Pow(2, float64(min(failures, 60)))
-	return time.Duration(chance * min(pause, float64(conf.RevokeBackoffMax)))
+// jitteredPause returns the pause before the next attempt if failures attempts failed before the last one. It grows exponentially up
+// to a maximum, with full jitter (chance in [0, 1)), so that leases which failed together are not retried together.
+func jitteredPause(conf lease.MountConfig, failures int, chance float64) time.Duration {
+	return time.Duration(chance * float64(backoff.Delay(conf.RevokeBackoff, conf.RevokeBackoffMax, failures)))
 }

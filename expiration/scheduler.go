@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
@@ -127,8 +128,8 @@ type run struct {
 
 	unrecordedEnds []chan struct{} // see expectEnds
 
-	pause time.Duration // the current pause, 0 while proposals succeed
-	until lease.Time    // nothing new is proposed before this time
+	failures int        // proposals in a row that had no effect
+	until    lease.Time // nothing new is proposed before this time
 }
 
 // settle processes the outcomes of all tasks that have ended by now, beginning with first.
@@ -217,11 +218,11 @@ func isUnknown(err error) bool {
 // applied: the next plan looks at the state.
 func (r *run) pace(well bool) {
 	if well {
-		r.pause = 0
+		r.failures = 0
 		return
 	}
-	r.pause = min(max(2*r.pause, firstPause), longPause)
-	r.until = r.Now().Add(r.pause)
+	r.until = r.Now().Add(backoff.Delay(firstPause, longPause, r.failures))
+	r.failures++
 }
 
 func (r *run) expire(ctx context.Context, refs []*command.Ref) {

@@ -85,7 +85,7 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 		}
 	case out.verdict == inconclusive:
 		if probe {
-			t.ProbeAt = now.Add(backoff(conf, t.pauses, chance)) // it proved nothing: the pause does not grow
+			t.ProbeAt = now.Add(jitteredPause(conf, t.pauses, chance)) // it proved nothing: the pause does not grow
 		}
 	case t.Open && probe && !t.early:
 		t.failed(out)
@@ -156,8 +156,8 @@ func (t *Target) idle(now lease.Time) bool {
 		(len(t.Calls) == 0 || t.Calls[len(t.Calls)-1] <= now.Add(-time.Second))
 }
 
-// retryPause returns the pause after an attempt that failed with err: that of backoff, or the one that the target requests if it
+// retryPause returns the pause after an attempt that failed with err: that of jitteredPause, or the one that the target requests if it
 // is longer.
 func retryPause(conf lease.MountConfig, failures int, chance float64, err error) time.Duration {
-	return max(backoff(conf, failures, chance), min(backend.RequestedPause(err), maxRequestedPause))
+	return max(jitteredPause(conf, failures, chance), min(backend.RequestedPause(err), maxRequestedPause))
 }

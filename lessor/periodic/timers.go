@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/awake"
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -253,6 +254,6 @@ func (t *timers) finish(o outcome) {
 
 // retryPause takes up to a half off by the account's path, so that accounts that have failed together do not come back together.
 func (t *timers) retryPause(a *account) time.Duration {
-	pause := min(firstRetryPause<<min(a.failures-1, 20), cmp.Or(t.rotator.MaxRetryPause, defaultRetryPause))
+	pause := backoff.Delay(firstRetryPause, cmp.Or(t.rotator.MaxRetryPause, defaultRetryPause), a.failures-1)
 	return pause - pause/2048*time.Duration(crc32.ChecksumIEEE([]byte(a.path))%1024)
 }

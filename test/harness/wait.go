@@ -3,6 +3,8 @@ package harness
 import (
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // WaitLimit ends a wait of a test that hangs. It is no statement about speed.
@@ -26,11 +28,12 @@ func Eventually(t testing.TB, what string, holds func() bool) {
 // Poll is Eventually for callers that have no test or report more about a failure. It returns false after WaitLimit.
 func Poll(holds func() bool) bool {
 	deadline := time.Now().Add(WaitLimit)
-	for pause := firstPause; !holds(); pause = min(2*pause, longestPause) {
+	pauses := backoff.New(firstPause, longestPause)
+	for !holds() {
 		if time.Now().After(deadline) {
 			return false
 		}
-		time.Sleep(pause)
+		time.Sleep(pauses.Next())
 	}
 	return true
 }

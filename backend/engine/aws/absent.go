@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 const (
@@ -69,10 +70,10 @@ func (u *user) listed(ctx context.Context) (found bool, err error) {
 func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leaseData) error {
 	age := u.b.now().Sub(k.Planned)
 	if age < settleTime {
-		wait := absentPause << min(max(d.Attempt-1, 0), 5)
+		wait := backoff.Delay(absentPause, settleTime, d.Attempt-1)
 		return backend.RetryAfter(
 			fmt.Errorf("IAM has no user %s, which was requested %v ago: it counts as absent after %v", u.name, age.Round(time.Second), settleTime),
-			min(wait, max(settleTime-age, time.Second), settleTime))
+			min(wait, max(settleTime-age, time.Second)))
 	}
 	if k.Account == "" {
 		return nil
