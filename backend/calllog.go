@@ -164,7 +164,8 @@ func (l *CallLog) Merge(shared []byte) (newest lease.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, call := range calls {
-		if newest = max(newest, call.Time); call.Time > l.last[call.MountID][call.Connection].Time {
+		newest = max(newest, call.Time)
+		if call.Time > l.last[call.MountID][call.Connection].Time {
 			l.put(call)
 		}
 	}
@@ -195,7 +196,8 @@ func (l *CallLog) prune() {
 			continue // replaced or removed meanwhile
 		}
 		l.size--
-		if delete(ofMount, call.Connection); len(ofMount) == 0 {
+		delete(ofMount, call.Connection)
+		if len(ofMount) == 0 {
 			delete(l.last, call.MountID)
 		}
 	}

@@ -71,7 +71,8 @@ func (l *CallLog) Observe(ctx context.Context, mountID, kind string, work func(c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, connection := range c.used {
-		if at := (callee{mountID, connection}); i < len(c.used)-1 {
+		at := callee{mountID, connection}
+		if i < len(c.used)-1 {
 			l.record(at, kind, CallOK, nil)
 		} else {
 			l.note(ctx, watch, at, kind, err)

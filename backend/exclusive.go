@@ -58,7 +58,8 @@ func ReadMaxHolders(ctx context.Context, req *Request, in *field.Reader, old int
 
 // InTurn reads WaitField, and returns Plan.Exclusive for a role. It is nil if maxHolders is 0.
 func InTurn(in *field.Reader, maxHolders int) *Exclusive {
-	if wait := ReadWait(in); maxHolders > 0 {
+	wait := ReadWait(in)
+	if maxHolders > 0 {
 		return &Exclusive{Limit: maxHolders, Wait: wait}
 	}
 	return nil

@@ -118,7 +118,8 @@ func post(t *testing.T, url, body, signed string) (int, object) {
 		t.Fatal(err)
 	}
 	var answer object
-	if dec := json.NewDecoder(bytes.NewReader(text)); resp.StatusCode == http.StatusOK {
+	dec := json.NewDecoder(bytes.NewReader(text))
+	if resp.StatusCode == http.StatusOK {
 		if err := dec.Decode(&answer); err != nil {
 			t.Fatalf("%s: answered %q: %v", body, text, err)
 		}

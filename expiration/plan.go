@@ -119,7 +119,8 @@ func roundRobin(queues []mountQueue, take func(from mountQueue, l *lease.Lease) 
 		some = false
 		for _, l := range queues {
 			if round < len(l.leases) {
-				if some = true; !take(l, l.leases[round]) {
+				some = true
+				if !take(l, l.leases[round]) {
 					return
 				}
 			}

@@ -196,7 +196,8 @@ func TestPlanRetries(t *testing.T) {
 		"the mount is known no more": func(b *expiration.InProgress) { b.Targets = map[string]*expiration.Target{"x": {Open: true}} },
 	} {
 		b := expiration.InProgress{Targets: map[string]*expiration.Target{"a": {Open: true}}, Claiming: true}
-		if change(&b); p.plan(&b).Retry != nil {
+		change(&b)
+		if p.plan(&b).Retry != nil {
 			t.Errorf("%s: one is made due", what)
 		}
 	}
@@ -234,7 +235,8 @@ func TestPlanReports(t *testing.T) {
 		p.do(&command.SetMountHealth{Epoch: 1, Id: "a", Error: c.down})
 		got := ""
 		if r := p.plan(&expiration.InProgress{Targets: map[string]*expiration.Target{"a": c.target}, Reporting: c.busy}).Report; r != nil {
-			if got = "up"; c.down == "" {
+			got = "up"
+			if c.down == "" {
 				got = "down"
 			}
 			if r.Id != "a" {

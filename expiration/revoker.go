@@ -47,7 +47,8 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 		a.finish(ctx)
 		return out
 	}
-	switch out.err = err; {
+	out.err = err
+	switch {
 	case backend.IsWaiting(err):
 		out.verdict = answers
 	case reached && !backend.IsPermanent(err) && !backend.IsStale(err):

@@ -105,7 +105,8 @@ func (r *run) retry(ctx context.Context, step *Retry) {
 	}
 	r.busy.Retrying = true
 	r.propose(ctx, step.Cmd, func(_ fsm.Result, err error) {
-		if r.busy.Retrying = false; err == nil {
+		r.busy.Retrying = false
+		if err == nil {
 			done()
 		}
 	})

@@ -123,17 +123,21 @@ func TestAFrozenMountCausesNoWakeUp(t *testing.T) {
 	}
 	w.target("db/creds/1", rootHash, time.Hour)
 	w.target("db/creds/2", rootHash, time.Hour)
-	if w.must(&command.Revoke{Ids: []string{"db/creds/1"}}); !roused() {
+	w.must(&command.Revoke{Ids: []string{"db/creds/1"}})
+	if !roused() {
 		t.Error("a revoked lease causes no wake-up")
 	}
 	w.must(&command.FreezeMount{Id: targetMnt})
-	if w.must(&command.Revoke{Ids: []string{"db/creds/2"}}); roused() {
+	w.must(&command.Revoke{Ids: []string{"db/creds/2"}})
+	if roused() {
 		t.Error("a revoked lease of a frozen mount causes a wake-up")
 	}
-	if w.must(&command.ThawMount{Id: targetMnt}); !roused() {
+	w.must(&command.ThawMount{Id: targetMnt})
+	if !roused() {
 		t.Error("the thaw causes no wake-up")
 	}
-	if w.must(&command.ThawMount{Id: targetMnt}); roused() {
+	w.must(&command.ThawMount{Id: targetMnt})
+	if roused() {
 		t.Error("a thaw of what is not frozen causes a wake-up")
 	}
 }

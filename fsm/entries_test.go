@@ -64,7 +64,8 @@ func TestEntryLevelAgainstEveryKey(t *testing.T) {
 				got = append(got, key)
 				return true
 			})
-			if slices.Sort(living); !slices.Equal(got, living) {
+			slices.Sort(living)
+			if !slices.Equal(got, living) {
 				t.Errorf("seed %d: entries %q, want %q", seed, got, living)
 			}
 			for _, prefix := range []string{"", "a/", "a/x/", "a//", "b/", "b/c/", "b/c/d/", "role/", "/", "none/"} {

@@ -33,7 +33,8 @@ func (c *core) checkTokens(fail *failures) {
 		if t.Parent != "" && (c.tokens.Get(t.Parent) == nil || !lists(c.tokens.Children, t.Parent, t.Hash)) {
 			fail.add("token %s outlives its parent, or is not among its children", t.Hash)
 		}
-		if key := fmt.Sprintf("%q", t.Policies); len(t.Policies) > 0 {
+		key := fmt.Sprintf("%q", t.Policies)
+		if len(t.Policies) > 0 {
 			if shared[key] = cmp.Or(shared[key], &t.Policies[0]); shared[key] != &t.Policies[0] {
 				fail.add("token %s has a list of policies of its own: %s", t.Hash, key)
 			}

@@ -42,7 +42,8 @@ func (c *core) checkLeases(fail *failures) {
 	if listed = slices.Collect(c.leases.Irrevocable); !slices.Equal(listed, irrevocable) {
 		fail.add("%d leases are listed as irrevocable, want %d in order", len(listed), len(irrevocable))
 	}
-	if slices.Sort(claimed); !slices.Equal(c.leases.Claimed(), claimed) {
+	slices.Sort(claimed)
+	if !slices.Equal(c.leases.Claimed(), claimed) {
 		fail.add("claimed: got %v, want %v", c.leases.Claimed(), claimed)
 	}
 	*fail = append(*fail, c.leases.Check(c.mounts.Thawed, func(id string) bool {
@@ -81,7 +82,8 @@ func (c *core) checkCounts(fail *failures) {
 			ofOwner.add(l.Owner, l)
 		}
 		oldest[l.MountID] = min(cmp.Or(oldest[l.MountID], l.IssueTime), l.IssueTime)
-		if hour := lease.Time(time.Hour); l.Status == lease.Active && l.ExpireTime != 0 {
+		hour := lease.Time(time.Hour)
+		if l.Status == lease.Active && l.ExpireTime != 0 {
 			ends[max(l.ExpireTime.Add(time.Hour/2)/hour*hour, 1)]++
 		}
 	}
@@ -95,7 +97,8 @@ func (c *core) checkCounts(fail *failures) {
 		}
 	}
 	got := map[lease.Time]int{}
-	if c.leases.ExpiriesByHour(func(hour lease.Time, n int) { got[hour] = n }); !maps.Equal(got, ends) {
+	c.leases.ExpiriesByHour(func(hour lease.Time, n int) { got[hour] = n })
+	if !maps.Equal(got, ends) {
 		fail.add("leases by their ends: got %v, want %v", got, ends)
 	}
 }
@@ -190,7 +193,8 @@ func (c *core) checkJobs(fail *failures) {
 	ofPrefix, finished, tidy := map[[2]string][]uint64{}, 0, uint64(0)
 	for _, j := range slices.Backward(slices.Collect(c.jobs.Descend)) {
 		if j.State == lease.JobFinished {
-			if finished++; j.Left() != 0 || j.Finished == 0 || len(j.Successors) > 0 {
+			finished++
+			if j.Left() != 0 || j.Finished == 0 || len(j.Successors) > 0 {
 				fail.add("job %d is finished: %+v", j.ID, j)
 			}
 			continue
@@ -200,11 +204,13 @@ func (c *core) checkJobs(fail *failures) {
 			paused = append(paused, j)
 		}
 		if j.State == lease.JobSweeping {
-			if sweeping = append(sweeping, j); j.Selector.Kind == lease.SelectOwnerless {
+			sweeping = append(sweeping, j)
+			if j.Selector.Kind == lease.SelectOwnerless {
 				tidy = j.ID
 			}
 		}
-		if key := [2]string{j.Selector.Namespace, j.Selector.Value}; j.Selector.Kind == lease.SelectPrefix {
+		key := [2]string{j.Selector.Namespace, j.Selector.Value}
+		if j.Selector.Kind == lease.SelectPrefix {
 			ofPrefix[key] = append(ofPrefix[key], j.ID)
 		}
 		for _, id := range j.Successors {
@@ -251,7 +257,8 @@ func (c *core) checkLeasesOfJobs(fail *failures) {
 			fail.add("job %d: %d left and %d failed, want %d and %d", j.ID, j.Left(), j.Failed, len(counted[j.ID]), failed)
 		}
 		got := slices.Collect(func(yield func(string) bool) { c.jobs.EachUnmatched(j.ID, "", yield) })
-		if slices.Sort(want); !slices.Equal(got, want) ||
+		slices.Sort(want)
+		if !slices.Equal(got, want) ||
 			c.jobs.HasSuspended(j.ID) != slices.ContainsFunc(counted[j.ID], jobs.IsSuspended) {
 			fail.add("job %d has the unmatched leases %v, want %v, or is wrong about suspended ones", j.ID, got, want)
 		}

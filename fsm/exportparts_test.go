@@ -116,7 +116,8 @@ func TestAHashReleasesWhatItFroze(t *testing.T) {
 	s.core.recordTypes = append(s.core.recordTypes, recordType{freeze: func() table.Frozen {
 		return table.Frozen{Records: table.List().Records, Release: func() { released = true }}
 	}})
-	if s.Hash(); !released {
+	s.Hash()
+	if !released {
 		t.Error("the records are still frozen")
 	}
 }

@@ -53,7 +53,8 @@ func naiveStats(leases []counted, prefix string, now lease.Time) Stats {
 			continue
 		}
 		l.addTo(&out.PathStats)
-		if at := l.ExpireTime.Sub(second); l.ExpireTime != 0 && l.status == lease.Active {
+		at := l.ExpireTime.Sub(second)
+		if l.ExpireTime != 0 && l.status == lease.Active {
 			span := 0
 			for span < len(ExpirySpans) && at > ExpirySpans[span] {
 				span++

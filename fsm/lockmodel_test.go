@@ -101,7 +101,8 @@ func TestS28_LocksFollowTheirModel(t *testing.T) {
 				}
 			}
 			slices.Sort(got)
-			if slices.Sort(want); !slices.Equal(got, want) || len(got)+len(l.Blocked) != len(m.places) || l.Waiters != len(m.queue) {
+			slices.Sort(want)
+			if !slices.Equal(got, want) || len(got)+len(l.Blocked) != len(m.places) || l.Waiters != len(m.queue) {
 				t.Fatalf("seed %d step %d: got %+v, want %+v", seed, step, l, m)
 			}
 			if chance.IntN(40) == 0 {

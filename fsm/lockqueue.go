@@ -25,7 +25,8 @@ func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 	name := c.lockName(m.Grant.Namespace, m.Grant.Path)
 	c.settle(name)
 	if l, err := c.newLease(r, m.Grant, lease.Plain); l == nil {
-		if r.Err = err; r.Repeated {
+		r.Err = err
+		if r.Repeated {
 			c.repeatGrant(r, m)
 		}
 		return
@@ -51,7 +52,8 @@ func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 		c.locks.Touch(name)
 		r.Waiting = true
 	default:
-		if r.Err = c.refusal(l, m); earlier != nil {
+		r.Err = c.refusal(l, m)
+		if earlier != nil {
 			c.keepTicket(w)
 		}
 	}
@@ -129,7 +131,8 @@ func (c *core) grant(r *Result, l locks.Lock, w *locks.Waiter) {
 	}
 	g := w.Request.Grant
 	granted, err := c.newLease(r, g, lease.Plain)
-	if r.Err = err; granted == nil {
+	r.Err = err
+	if granted == nil {
 		return
 	}
 	source := *granted.Source
@@ -225,7 +228,8 @@ func (c *core) settle(name string) {
 		case c.hasRoom(l, w.Request):
 			c.dismiss(w)
 			var r Result // the caller of one that is refused asks again, and learns why
-			if c.grant(&r, l, w); r.Err != nil && r.Err.Code == lease.Limited {
+			c.grant(&r, l, w)
+			if r.Err != nil && r.Err.Code == lease.Limited {
 				c.keepTicket(w)
 			}
 		default:
@@ -251,7 +255,8 @@ func (c *core) dismissWaitersOf(mountID string) {
 
 // endWait removes a waiter whose time is over, or whose caller has left. One with a key is away first.
 func (c *core) endWait(w *locks.Waiter) {
-	if c.dismiss(w); !w.Away {
+	c.dismiss(w)
+	if !w.Away {
 		c.keepTicket(w)
 	}
 }

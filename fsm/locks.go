@@ -179,7 +179,8 @@ func (c *core) applyTuneMount(r *Result, m *command.TuneMount) {
 
 func (c *core) applyIdentify(r *Result, m *command.Identify) {
 	before := c.identity.Recovery
-	if r.Err = c.identity.set(m); c.identity.Recovery != before {
+	r.Err = c.identity.set(m)
+	if c.identity.Recovery != before {
 		c.forgetLocks(c)
 	}
 }

@@ -83,7 +83,8 @@ func (m *model) compareConfig(v *fsm.View) error {
 	for _, n := range m.namespaces {
 		wantPaths = append(wantPaths, fmt.Sprint(n.path, n.closed))
 	}
-	if slices.Sort(wantPaths); !slices.Equal(paths, wantPaths) {
+	slices.Sort(wantPaths)
+	if !slices.Equal(paths, wantPaths) {
 		return fmt.Errorf("namespaces %q, want %q", paths, wantPaths)
 	}
 	for id := range m.mounts {

@@ -27,7 +27,8 @@ func (m *model) applyCreator(cmd fsm.Command, r fsm.Result) error {
 		return wantErr(r, m.complete(c))
 	case *command.Abandon:
 		want := m.notCreator(c.Id, c.Fence)
-		if l := m.leases[c.Id]; want == "" {
+		l := m.leases[c.Id]
+		if want == "" {
 			if !c.Open || m.effectiveStatus(l) != lease.Pending {
 				m.abandon(l)
 			}

@@ -246,7 +246,8 @@ func (m *model) end(l *mLease, force bool) {
 			l.next, l.nextKnown = m.now, true
 		}
 		if m.awaitsCreator(l) {
-			if l.next = l.expires; l.destroyAgainAt != 0 {
+			l.next = l.expires
+			if l.destroyAgainAt != 0 {
 				l.next = l.destroyAgainAt
 			}
 		}

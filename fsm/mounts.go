@@ -56,7 +56,8 @@ func selectMount(m *lease.Mount) lease.Selector {
 // moved, or while its namespace is being deleted: that completes after the thaw, when no leases are left.
 func (c *core) applyFreezeMount(r *Result, m *command.FreezeMount) {
 	mount, err := c.mounts.Find(m.Id)
-	if r.Err = err; err != nil {
+	r.Err = err
+	if err != nil {
 		return
 	}
 	if r.Err = checkFreeze(m); r.Err != nil {
@@ -109,7 +110,8 @@ func (c *core) applySetMountHealth(r *Result, m *command.SetMountHealth) {
 // revocation failed are tried again at once.
 func (c *core) applyMoveMount(r *Result, m *command.MoveMount) {
 	mount, err := c.mounts.Find(m.Id)
-	if r.Err = err; err != nil {
+	r.Err = err
+	if err != nil {
 		return
 	}
 	switch closed := c.mounts.CheckOpen(mount.Namespace); {

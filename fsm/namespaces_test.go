@@ -43,7 +43,8 @@ func TestNamespaceAtAgainstEveryNamespace(t *testing.T) {
 		}
 		w := newWorld(t)
 		for i := range 12 {
-			if p := path(4); i%2 == 0 {
+			p := path(4)
+			if i%2 == 0 {
 				w.one(createNamespace(fmt.Sprintf("n%d", i), p+"/"))
 			} else if lease.CheckPath(p) == nil {
 				w.one(&command.PutNamespace{Id: fmt.Sprintf("n%d", i), Path: p + "/"})
@@ -70,7 +71,8 @@ func TestNamespaceAtAgainstEveryNamespace(t *testing.T) {
 						want = append(want, ns.Path)
 					}
 				}
-				if slices.Sort(want); !slices.Equal(below, want) {
+				slices.Sort(want)
+				if !slices.Equal(below, want) {
 					t.Errorf("seed %d: below %q: %q, want %q", seed, base.Path, below, want)
 				}
 			}

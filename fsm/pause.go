@@ -151,7 +151,8 @@ type pauseScan struct {
 
 // look reports whether to go on.
 func (s *pauseScan) look(l *lease.Lease) bool {
-	if s.looked++; s.wanted(l) {
+	s.looked++
+	if s.wanted(l) {
 		s.found = s.v.PausedBy(l)
 	}
 	return s.found == nil && s.looked < maxPauseScan

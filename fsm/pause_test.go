@@ -27,7 +27,8 @@ func TestAPauseHoldsItsLeasesAndNoOthers(t *testing.T) {
 				w := levelFive(t, 3)
 				w.must(&command.SetFeatureLevel{Level: 7})
 				paused := w.must(openPrefix("db/creds/app"))[0].Job.ID
-				if w.must(&command.PaceJob{Job: paused, Paused: true}); swept {
+				w.must(&command.PaceJob{Job: paused, Paused: true})
+				if swept {
 					w.sweep(paused, 2)
 				}
 				w.target("db/creds/app/3", rootHash, time.Hour)

@@ -55,7 +55,8 @@ func TestNothingEndsADrill(t *testing.T) {
 		{"a plain restore", func() { w.mustRestore(w.restore, backup, "r3") }},
 		{"a restore of the state from before", func() { w.mustRestore(w.restore, own, "r4") }},
 	} {
-		if step.do(); !w.s.IsDrill() {
+		step.do()
+		if !w.s.IsDrill() {
 			t.Errorf("no drill after %s", step.name)
 		}
 	}
@@ -160,7 +161,8 @@ func TestAnExtensionGivesBackTheTimeSinceTheSnapshot(t *testing.T) {
 		}
 	}
 	w.check()
-	if w.must(&command.ReleaseHold{}); w.one(&command.ExtendLeases{Restore: "r1"}).Err == nil {
+	w.must(&command.ReleaseHold{})
+	if w.one(&command.ExtendLeases{Restore: "r1"}).Err == nil {
 		t.Error("leases were extended without a hold")
 	}
 }

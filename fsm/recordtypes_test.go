@@ -52,7 +52,8 @@ func TestAllReplicatedStateHasARow(t *testing.T) {
 		h := newHistory(t, rand.New(rand.NewPCG(seed, 4)), s)
 		for i := range historyLength {
 			cmds := h.next()
-			if apply(s, entry(t, h.now, cmds...)); i%10 == 0 {
+			apply(s, entry(t, h.now, cmds...))
+			if i%10 == 0 {
 				look(s)
 			}
 		}

@@ -181,7 +181,8 @@ func TestEveryLimitIsShrunk(t *testing.T) {
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
 			if spec, ok := n.(*ast.ValueSpec); ok && limit.MatchString(spec.Names[0].Name) {
-				if found++; !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, spec.Names[0].Name) }) {
+				found++
+				if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, spec.Names[0].Name) }) {
 					t.Errorf("%s: %s is neither shrunk in exportlimits_test.go nor listed in unshrunk", name, spec.Names[0].Name)
 				}
 			}

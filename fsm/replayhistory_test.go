@@ -99,15 +99,19 @@ func (h *history) planRestore() {
 	snapshot := snapshotOf(h.t, h.s)
 	if h.saved != nil {
 		snapshot, h.saved = h.saved, snapshot
-	} else if h.saved = snapshot; h.IntN(3) > 0 {
-		return
+	} else {
+		h.saved = snapshot
+		if h.IntN(3) > 0 {
+			return
+		}
 	}
 	var epoch uint64
 	h.s.Read(func(v *fsm.View) { epoch = v.Epoch() })
 	for _, cmd := range restoreCommands(h.t, snapshot, h.fresh("r"), epoch, 1000) {
 		h.planned = append(h.planned, []fsm.Command{cmd})
 	}
-	if last := len(h.planned) - 1; h.IntN(2) == 0 { // a commit that is not alone is not unpacked ahead
+	last := len(h.planned) - 1
+	if h.IntN(2) == 0 { // a commit that is not alone is not unpacked ahead
 		h.planned[last] = append(h.planned[last], &command.ReleaseHold{})
 	}
 }

@@ -314,7 +314,8 @@ func TestS23_TheHoldIsReplicated(t *testing.T) {
 			t.Errorf("a copy holds %+v", h)
 		}
 	})
-	if w.must(&command.ReleaseHold{}); hashOf(w.s) == held {
+	w.must(&command.ReleaseHold{})
+	if hashOf(w.s) == held {
 		t.Error("the hash does not show the hold")
 	}
 	w.s.Read(func(v *fsm.View) {
@@ -336,7 +337,8 @@ func TestReleasingRousesTheLeader(t *testing.T) {
 	if r := w.one(&command.ReleaseHold{Restore: "r2"}); r.Err == nil || r.Err.Code != lease.Conflict || len(w.s.WakeUps()) > 0 {
 		t.Errorf("a release of another restore: %v", r.Err)
 	}
-	if w.must(&command.ReleaseHold{Restore: "r1"}); len(w.s.WakeUps()) == 0 {
+	w.must(&command.ReleaseHold{Restore: "r1"})
+	if len(w.s.WakeUps()) == 0 {
 		t.Error("the leader is not roused")
 	}
 }

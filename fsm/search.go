@@ -230,7 +230,8 @@ func (q *searching) byID() {
 	prefix, _ := q.path() // a lease beside the path may lie between two leases below it: "a/b-c" and "a/b/c"
 	from := max(q.After.ID, prefix)
 	if q.Descending {
-		if from = prefix + "\xff"; q.After.ID != "" {
+		from = prefix + "\xff"
+		if q.After.ID != "" {
 			from = min(from, q.After.ID)
 		}
 	}

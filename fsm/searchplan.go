@@ -114,7 +114,8 @@ func (q *searching) ofPrincipals() []*leases.Principal {
 	}
 	of, looked := []*leases.Principal{}, 0
 	q.c.leases.Principals(q.Namespace, q.DisplayName, login, func(p *leases.Principal) bool {
-		if looked++; p.Matches("", login) {
+		looked++
+		if p.Matches("", login) {
 			of = append(of, p)
 		}
 		return looked <= q.budget

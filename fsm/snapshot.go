@@ -100,7 +100,8 @@ func (sn *Snapshot) Hash(rest func() (proceed bool)) string {
 	sum := sha256.New()
 	rw := &recordWriter{w: sum, rest: rest}
 	sn.header.Index = 0
-	if rw.writeAll(sn.parts); rw.err != nil {
+	rw.writeAll(sn.parts)
+	if rw.err != nil {
 		return ""
 	}
 	return hex.EncodeToString(sum.Sum(nil))

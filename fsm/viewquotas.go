@@ -94,7 +94,8 @@ func (v *View) quotaUsersBy(q *Quota, now lease.Time, limit int,
 	}
 	used := c.used(q, now, 0)
 	for who, n := range found {
-		if who.Leases = n; step > 1 {
+		who.Leases = n
+		if step > 1 {
 			who.Leases = max(1, n*used/living)
 		}
 		users = append(users, who)

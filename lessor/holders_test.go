@@ -195,7 +195,8 @@ func TestARepeatKeepsItsTurnAndItsCredential(t *testing.T) {
 		w.end(first)
 		w.holds(repeat, last)
 		again := w.ask(0, "key")
-		if w.holds(again, last); again.got.Lease.ID != repeat.got.Lease.ID {
+		w.holds(again, last)
+		if again.got.Lease.ID != repeat.got.Lease.ID {
 			w.t.Errorf("the key has the leases %s and %s", repeat.got.Lease.ID, again.got.Lease.ID)
 		}
 	})

@@ -37,7 +37,8 @@ func (l *Lessor) idempotency(r engines.Request, plan *backend.Plan) (*command.Id
 	if l.replica.FeatureLevel() < feature.ShortLivedKeys {
 		return k, nil // members with an earlier feature level would keep it for a day in any case
 	}
-	if k.Attempt = r.Attempt; r.KeyTTL > 0 {
+	k.Attempt = r.Attempt
+	if r.KeyTTL > 0 {
 		k.Ttl = int64(max(r.KeyTTL, l.intentDeadline)) // an intent never outlives its key
 	}
 	return k, nil

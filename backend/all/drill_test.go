@@ -21,7 +21,8 @@ func TestNoEngineReachesItsTargetInADrill(t *testing.T) {
 		}
 		s := registry.Of(&lease.Mount{Type: b.Spec().Type})
 		check := func(call string, err error) {
-			if refused++; !errors.Is(err, lease.ErrDrill) {
+			refused++
+			if !errors.Is(err, lease.ErrDrill) {
 				t.Errorf("%s, %s: got %v, want that this is a drill", s.Type, call, err)
 			}
 		}

@@ -110,7 +110,8 @@ func (r Roles[T, R]) write(ctx context.Context, req *backend.Request, name strin
 	var warnings []string
 	err := r.items.Update(ctx, req.Store, name, func(role *T, _ bool) error {
 		in := r.read(req.Params)
-		if R(role).Read(in); in.Err() == nil {
+		R(role).Read(in)
+		if in.Err() == nil {
 			warnings = append(in.Warnings(), R(role).Warnings(req.Mount)...)
 		}
 		return in.Err()

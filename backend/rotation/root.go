@@ -22,7 +22,8 @@ const noSnapshots = "each scheduled rotation makes the credentials in all earlie
 
 // ReadRoot is Read for the schedule of a connection's own account. It also checks the feature level, and returns advice for the answer.
 func (s *Schedule) ReadRoot(ctx context.Context, req *backend.Request, in *field.Reader) (advice []string, err error) {
-	if s.Read(in, 0, req.Now); in.Err() != nil || *s == (Schedule{}) {
+	s.Read(in, 0, req.Now)
+	if in.Err() != nil || *s == (Schedule{}) {
 		return nil, in.Err()
 	}
 	if s.IsSet() && !s.Paused && req.NoSnapshots {

@@ -81,10 +81,12 @@ func TestRefusals(t *testing.T) {
 func TestOnlyAChangeMovesTheDate(t *testing.T) {
 	s, _ := written(params{"rotation_period": "1h"})
 	later := monday.Add(3 * time.Hour)
-	if s.Read(table.Read(params{"rotation_period": "3600"}), 0, later); s.Next != monday.Add(time.Hour) {
+	s.Read(table.Read(params{"rotation_period": "3600"}), 0, later)
+	if s.Next != monday.Add(time.Hour) {
 		t.Errorf("the same period moved the date to %s", s.Next)
 	}
-	if s.Read(table.Read(params{"rotation_period": "2h"}), monday, later); s.Next != monday.Add(2*time.Hour) {
+	s.Read(table.Read(params{"rotation_period": "2h"}), monday, later)
+	if s.Next != monday.Add(2*time.Hour) {
 		t.Errorf("a new period gives %s, want it to count from the last rotation", s.Next)
 	}
 }
@@ -112,7 +114,8 @@ func TestWhenARotationBegins(t *testing.T) {
 			t.Errorf("%s: got the TTL %s, planned %v, due %v; want %s and due %v", name, ttl, planned, c.s.IsDue(now), c.ttl, c.due)
 		}
 	}
-	if weekly.Rotated(saturday.Add(20 * day)); weekly.Next != saturday.Add(21*day) {
+	weekly.Rotated(saturday.Add(20 * day))
+	if weekly.Next != saturday.Add(21*day) {
 		t.Errorf("after an outage the next date is %s, want the missed ones left out", weekly.Next)
 	}
 }
@@ -148,7 +151,8 @@ func TestAnAcceptedScheduleKeepsFiring(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		if accepted++; s.Next <= monday || s.After(s.Next) <= s.Next {
+		accepted++
+		if s.Next <= monday || s.After(s.Next) <= s.Next {
 			t.Errorf("%q has the dates %s and %s", text, s.Next, s.After(s.Next))
 		}
 	}

@@ -33,7 +33,8 @@ func TestWhateverChangesIsFoundInTime(t *testing.T) {
 				delete(entries, id)
 			case what < 4:
 				next := *e.Lease
-				if next.ExpireTime = soon(); chance.IntN(10) == 0 {
+				next.ExpireTime = soon()
+				if chance.IntN(10) == 0 {
 					next.ExpireTime = 0
 				}
 				x.Replace(e, &next)

@@ -127,7 +127,8 @@ func TestJournalKeepsWithinItsLimits(t *testing.T) {
 	j := journal.New(limit)
 	for n := range 20_000 {
 		r := sample(n)
-		if j.Append(&r); j.Bytes() > limit+64<<10 {
+		j.Append(&r)
+		if j.Bytes() > limit+64<<10 {
 			t.Fatalf("%d bytes after record %d", j.Bytes(), n)
 		}
 	}
@@ -135,7 +136,8 @@ func TestJournalKeepsWithinItsLimits(t *testing.T) {
 	if last := all[len(all)-1]; last.Number != 20_000 || len(all) < 2000 {
 		t.Errorf("%d records are left, up to %d", len(all), last.Number)
 	}
-	if j.SetLimit(1); len(j.Parts(0)) != 1 {
+	j.SetLimit(1)
+	if len(j.Parts(0)) != 1 {
 		t.Errorf("%d parts within one byte", len(j.Parts(0)))
 	}
 	j.DropBefore(begin + 20_000*second)

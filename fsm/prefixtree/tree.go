@@ -175,8 +175,11 @@ func (t *Tree) prune(n *Node) {
 		if n.detached {
 			delete(t.detached, n)
 			parent.dropDetached(n)
-		} else if parent.children.Delete(n.name); parent.children.Len() == 0 {
-			parent.children = nil
+		} else {
+			parent.children.Delete(n.name)
+			if parent.children.Len() == 0 {
+				parent.children = nil
+			}
 		}
 		n = parent
 	}
@@ -188,7 +191,8 @@ func (n *Node) dropDetached(child *Node) {
 		n.detachedChildren[child.name] = left
 		return
 	}
-	if delete(n.detachedChildren, child.name); len(n.detachedChildren) == 0 {
+	delete(n.detachedChildren, child.name)
+	if len(n.detachedChildren) == 0 {
 		n.detachedChildren = nil
 	}
 }
@@ -220,7 +224,8 @@ func (t *Tree) Detach(namespace string, g Group, path string) {
 	if !ok {
 		return
 	}
-	if n.parent.children.Delete(n.name); n.parent.children.Len() == 0 {
+	n.parent.children.Delete(n.name)
+	if n.parent.children.Len() == 0 {
 		n.parent.children = nil
 	}
 	t.addDetached(n)

@@ -90,7 +90,8 @@ func KeepSorted[T cmp.Ordered](ids []T, id T, present bool) []T {
 // Count adds delta to the count of a key and returns the sum. The map keeps no zeros.
 func Count[K comparable](counts map[K]int, key K, delta int) int {
 	n := counts[key] + delta
-	if counts[key] = n; n == 0 {
+	counts[key] = n
+	if n == 0 {
 		delete(counts, key)
 	}
 	return n

@@ -244,7 +244,8 @@ func (d *device) resume(last []byte) error {
 func (d *device) note(err error) {
 	switch {
 	case err != nil:
-		if d.ready = false; d.fault == nil {
+		d.ready = false
+		if d.fault == nil {
 			d.log.Error("an audit device is not accepting records", "err", err)
 		}
 		d.tried = d.now()

@@ -164,7 +164,8 @@ func (l *Log) deliverEvents(devices []*device, batch []Event) bool {
 			r := l.records.Get().(*record)
 			ln := line{d, r.text[:0]}
 			ln.event(&batch[k], l.cfg.Node)
-			if r.text = ln.b; d.put(r) != nil {
+			r.text = ln.b
+			if d.put(r) != nil {
 				r.free()
 				break
 			}

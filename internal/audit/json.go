@@ -90,7 +90,8 @@ func (c *jsonHasher) space() {
 
 // next skips white space and returns the next byte, 0 at the end.
 func (c *jsonHasher) next() byte {
-	if c.space(); c.at < len(c.in) {
+	c.space()
+	if c.at < len(c.in) {
 		return c.in[c.at]
 	}
 	return 0
@@ -162,7 +163,8 @@ func (c *jsonHasher) members(b []byte, end byte) []byte {
 			}
 		}
 		before := c.at
-		if b = c.value(b, name); c.at == before {
+		b = c.value(b, name)
+		if c.at == before {
 			return append(b, end) // not JSON, again
 		}
 	}
@@ -177,7 +179,8 @@ func (c *jsonHasher) text() string {
 			c.at++
 		}
 	}
-	if c.at = min(c.at+1, len(c.in)); !escaped {
+	c.at = min(c.at+1, len(c.in))
+	if !escaped {
 		return string(c.in[min(start+1, c.at-1) : c.at-1])
 	}
 	var s string

@@ -194,7 +194,8 @@ func (l *Log) deliver(devices []*device, encode func(line) []byte, failed func(*
 			if !hanging || !taken {
 				err = to.await(to.r, timeout)
 			}
-			if taken = taken || err == nil; err != nil {
+			taken = taken || err == nil
+			if err != nil {
 				failed(to.device)
 			}
 		}

@@ -113,8 +113,8 @@ func (s *settings) common(options map[string]string) error {
 
 func (s *settings) file(options map[string]string) error {
 	s.path = options["file_path"]
-	if old := options["path"]; s.path == "" {
-		s.path = old
+	if s.path == "" {
+		s.path = options["path"] // its old name
 	}
 	if s.path == "" {
 		return errors.New(`"file_path" is required: the path of a file on each node, "stdout" or "discard"`)

@@ -42,7 +42,8 @@ func TestSetDataCopiesOnce(t *testing.T) {
 		want := strings.Repeat("x", size)
 		l, sealed := &Lease{ID: "locks/a/1", Data: "old"}, []byte(want)
 		allocations := testing.AllocsPerRun(10, func() { l.SetData(sealed) })
-		if clear(sealed); l.ID != "locks/a/1" || l.Data != want || allocations > 1 {
+		clear(sealed)
+		if l.ID != "locks/a/1" || l.Data != want || allocations > 1 {
 			t.Errorf("%d bytes: got %q and %q with %v allocations", size, l.ID, l.Data, allocations)
 		}
 	}

@@ -112,7 +112,8 @@ func (c MountConfig) Check() *Error {
 	for _, s := range MountNumbers {
 		names, negative = append(names, s.Name), negative || *s.Of(&c) < 0
 	}
-	if last := len(names) - 1; negative {
+	if negative {
+		last := len(names) - 1
 		return Errorf(Invalid, "%s and %s cannot be negative", strings.Join(names[:last], ", "), names[last])
 	}
 	full := c.WithDefaults()

@@ -334,7 +334,8 @@ func (r *rule) mentionsList() bool { return r.granted&(List|Deny) != 0 }
 // Explain returns one sentence that says why the request was refused, for a caller who may know its own policies. It is
 // empty if the request was allowed.
 func (d Decision) Explain(path string) string {
-	switch why := d.explainRule(path); {
+	why := d.explainRule(path)
+	switch {
 	case d.Gap == Gap{}:
 		return why
 	case d.Gap.Rule == d.Rule:

@@ -102,7 +102,8 @@ func (s ends) follow(body []byte, path string, wildcards bool) (plus int, some b
 		default:
 			s.gap(path, body[i] == wideGap, wildcards)
 		}
-		if i++; slices.Max(s) == 0 {
+		i++
+		if slices.Max(s) == 0 {
 			return plus, false
 		}
 	}
@@ -127,7 +128,8 @@ func isSegment(body []byte, i int) bool {
 func (s ends) literal(text []byte, path string) {
 	for end := len(path); end >= 0; end-- {
 		start := end - len(text)
-		if s[end] = 0; start >= 0 && s[start] != 0 && path[start:end] == string(text) {
+		s[end] = 0
+		if start >= 0 && s[start] != 0 && path[start:end] == string(text) {
 			s[end] = s[start]
 		}
 	}
@@ -140,7 +142,8 @@ func (s ends) segment(path string) {
 		if s[at] != 0 {
 			open = max(open, int16(s.wild(at)+1))
 		}
-		if s[at] = 0; at == len(path) || path[at] == '/' {
+		s[at] = 0
+		if at == len(path) || path[at] == '/' {
 			s[at], open = open, 0
 		}
 	}

@@ -163,7 +163,8 @@ func isNumber(s string) bool {
 		return false
 	}
 	if strings.HasPrefix(s, ".") {
-		if s = s[1:]; !digits() {
+		s = s[1:]
+		if !digits() {
 			return false
 		}
 	}

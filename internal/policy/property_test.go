@@ -174,7 +174,8 @@ func TestDecisionsAreThoseOfANaiveReference(t *testing.T) {
 			}
 			// If several required parameters are absent, another one may be named.
 			turned := other.Check(req)
-			if turned.Parameter = got.Parameter; turned != got {
+			turned.Parameter = got.Parameter
+			if turned != got {
 				t.Fatalf("%+v: got %+v, with the policies in another order %+v\nrules %+v", req, got, turned, []policy.Rule(ref))
 			}
 			if got, want := a.Capabilities(req.Path), ref.capabilities(req.Path); !slices.Equal(got, want) {

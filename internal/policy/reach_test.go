@@ -76,7 +76,8 @@ func TestReachesIsThatSomePathIsGranted(t *testing.T) {
 		for i := range rapid.IntRange(1, 6).Draw(t, "rules") {
 			pattern := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "", "+", "+"}), 0, 3).Draw(t, "pattern")
 			r := drawRule(t, strings.Join(pattern, "/"))
-			if r.Line = i + 1; rapid.Bool().Draw(t, "nothing") {
+			r.Line = i + 1
+			if rapid.Bool().Draw(t, "nothing") {
 				r.Capabilities = rapid.SampledFrom([]policy.Capability{policy.Deny, 0, policy.List}).Draw(t, "little")
 			}
 			rules = append(rules, r)

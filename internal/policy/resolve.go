@@ -131,7 +131,8 @@ func (v *verdict) effective() (r rule, ok bool) {
 		}
 		if replaces, _ := d.effect(v.rule); replaces {
 			r.granted &= d.Capabilities
-			if r.unscoped &= d.Capabilities; d.Own {
+			r.unscoped &= d.Capabilities
+			if d.Own {
 				r.unscoped = 0
 			}
 		}

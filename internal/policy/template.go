@@ -133,7 +133,8 @@ func (a *ACL) filled() (complete, incomplete []Rule) {
 		for _, t := range group {
 			pattern, gap := t.fill(nil, &a.login)
 			r := *t.Rule
-			if r.template = nil; gap != (Gap{}) {
+			r.template = nil
+			if gap != (Gap{}) {
 				incomplete = append(incomplete, r)
 				continue
 			}

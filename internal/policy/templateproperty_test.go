@@ -46,7 +46,8 @@ func (ref *templated) add(r policy.Rule, allow policy.Allow, values map[string]s
 	if strings.Contains(path, "+*") && !strings.ContainsAny(path, "?!") {
 		path = fill(true)
 	}
-	if r.Path = path; strings.ContainsAny(path, "?!") {
+	r.Path = path
+	if strings.ContainsAny(path, "?!") {
 		ref.dropped = append(ref.dropped, droppedRule{r, allow})
 	} else {
 		ref.known = append(ref.known, r)

@@ -86,9 +86,9 @@ func LoadKeyFile(path string) (keys StaticKeys, warnings []string, err error) {
 	if keys, err = parseStaticKeys(string(text)); err != nil {
 		return nil, nil, fmt.Errorf("seal key file %q%w", path, err)
 	}
-	if mode := info.Mode().Perm(); textfile.Exposed(info) {
+	if textfile.Exposed(info) {
 		warnings = append(warnings, fmt.Sprintf("seal key file %q is accessible to users other than its owner (mode %04o): "+
-			"chmod 600 it", path, mode))
+			"chmod 600 it", path, info.Mode().Perm()))
 	}
 	return keys, warnings, nil
 }

@@ -195,7 +195,8 @@ func (s *Schedule) work(ctx context.Context) {
 		s.note(func(c *condition) { c.attempt = new(awake.Start(ctx)) })
 		wait, err := s.saveIfDue(ctx, present)
 		s.note(func(c *condition) {
-			if c.attempt, c.failure = nil, nil; ctx.Err() == nil {
+			c.attempt, c.failure = nil, nil
+			if ctx.Err() == nil {
 				c.failure = err
 			}
 		})

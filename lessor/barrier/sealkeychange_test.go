@@ -62,7 +62,8 @@ func resealed(t *testing.T, w *lessortest.World, l *core.Core) {
 	ended := make(chan error, 1)
 	go func() { ended <- l.Resealer.Run(ctx) }()
 	for left := 1; left > 0; time.Sleep(time.Millisecond) {
-		if w.State.Read(func(v *fsm.View) { left = v.Outdated() }); ctx.Err() != nil {
+		w.State.Read(func(v *fsm.View) { left = v.Outdated() })
+		if ctx.Err() != nil {
 			t.Fatalf("%d values are left", left)
 		}
 	}

@@ -32,7 +32,8 @@ func read(t *testing.T, f *events.Feed, p events.Position, ahead time.Duration) 
 			if e.Expiring {
 				kind = "expiring"
 			}
-			if lines = append(lines, kind+" "+e.ID); i == 0 { // the client leaves after one event, and comes back
+			lines = append(lines, kind+" "+e.ID)
+			if i == 0 { // the client leaves after one event, and comes back
 				if p, err = events.ParsePosition(e.After.String()); err != nil {
 					t.Fatal(err)
 				}

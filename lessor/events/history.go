@@ -70,7 +70,8 @@ func latestOf(parts []journal.Part, namespace, id string, limit int) (found []jo
 		}); err != nil {
 			return nil, err
 		}
-		if slices.Reverse(found[begin:]); len(found) >= limit {
+		slices.Reverse(found[begin:])
+		if len(found) >= limit {
 			return found[:limit], nil
 		}
 	}

@@ -259,7 +259,8 @@ func (req TuneRequest) applyOptions(old map[string]string) map[string]string {
 		}
 	}
 	for name, value := range req.SetOptions {
-		if delete(next, name); value != "" {
+		delete(next, name)
+		if value != "" {
 			next[name] = value
 		}
 	}

@@ -122,7 +122,8 @@ func (n *Namespaces) Patch(ctx context.Context, parent, name string, change map[
 		metadata = make(map[string]string)
 	}
 	for key, value := range change {
-		if delete(metadata, key); value != nil {
+		delete(metadata, key)
+		if value != nil {
 			metadata[key] = *value
 		}
 	}

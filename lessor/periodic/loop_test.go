@@ -169,7 +169,8 @@ func TestNoRoundBeginsOrGoesOnAgainstAnObstacle(t *testing.T) {
 				if end == nil {
 					return
 				}
-				if end(); r.pass(2) == 0 {
+				end()
+				if r.pass(2) == 0 {
 					t.Errorf("%s: no round began after its end", name)
 				}
 			})
@@ -203,7 +204,8 @@ func TestWorkThatFailsIsReportedWhileItDoes(t *testing.T) {
 		})
 		want := func(when, text string) {
 			t.Helper()
-			if r.pass(6); fmt.Sprint(r.Periodic.Failing()) != text {
+			r.pass(6)
+			if fmt.Sprint(r.Periodic.Failing()) != text {
 				t.Errorf("%s: got %v, want %s", when, r.Periodic.Failing(), text)
 			}
 		}

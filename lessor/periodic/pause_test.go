@@ -56,7 +56,8 @@ func TestL16_ARotationThatFailsInAPauseIsRepeatedAndNoProblem(t *testing.T) {
 			if err := r.Periodic.Failing(); (err == nil) != paused || recorded == paused {
 				t.Errorf("paused %v: got the problem %v, and a last call: %v", paused, err, recorded)
 			}
-			if r.wait(5*time.Second, time.Second); len(r.starts("a/")) != 2 {
+			r.wait(5*time.Second, time.Second)
+			if len(r.starts("a/")) != 2 {
 				t.Errorf("paused %v: got %d attempts, want 2", paused, len(r.starts("a/")))
 			}
 		})

@@ -93,7 +93,8 @@ func (s *schedule) scan(ctx context.Context, inherited bool) {
 func (s *schedule) noteChanges(ctx context.Context) {
 	for id := range s.takeChanged() {
 		var m *lease.Mount
-		if s.replica.Read(func(v *fsm.View) { m = v.Mount(id) }); m != nil {
+		s.replica.Read(func(v *fsm.View) { m = v.Mount(id) })
+		if m != nil {
 			s.track(m, false, true)
 			s.trackRotators(ctx, m, true)
 		}
@@ -112,7 +113,8 @@ func (s *schedule) track(m *lease.Mount, inherited, changed bool) {
 			e = &entry{key: k, last: s.replica.Now(), next: j.First(m, inherited)}
 			s.entries[k] = e
 		}
-		if e.path = m.Path; j.Every != nil {
+		e.path = m.Path
+		if j.Every != nil {
 			e.every = j.Every(m)
 		}
 		if changed && j.OnChange {
@@ -198,7 +200,8 @@ func (s *schedule) finish(r result) {
 		r.next = earlier(r.next, s.replica.Now().Add(retryAfter))
 		return
 	case r.err != nil:
-		if r.next = earlier(r.next, s.replica.Now().Add(retryAfter)); !r.failing {
+		r.next = earlier(r.next, s.replica.Now().Add(retryAfter))
+		if !r.failing {
 			s.log.Warn("periodic work failed", "work", r.job.Name, "mount", r.path, "err", lease.CauseText(r.err))
 		}
 	case r.failing:

@@ -241,13 +241,15 @@ func (t *timers) finish(o outcome) {
 	} else if o.err != nil && a.failures == 0 {
 		t.log.Warn("a rotation failed", "mount", t.mount.Path, "path", a.path, "err", causeOf(o.err))
 	}
-	if a.running, a.err = false, o.err; o.err == nil {
+	a.running, a.err = false, o.err
+	if o.err == nil {
 		a.failures, a.notBefore = 0, a.began.Add(minPause)
 	} else {
 		a.failures++
 		a.notBefore = t.replica.Now().Add(t.retryPause(a))
 	}
-	if t.read(a); o.err != nil && a.due.Date > a.began { // what has failed was other work, and must not delay that date
+	t.read(a)
+	if o.err != nil && a.due.Date > a.began { // what has failed was other work, and must not delay that date
 		a.notBefore = min(a.notBefore, max(a.due.Date, t.replica.Now().Add(firstRetryPause)))
 	}
 }

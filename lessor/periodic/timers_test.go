@@ -156,7 +156,8 @@ func TestNoRotationBeginsAgainstAnObstacle(t *testing.T) {
 				return
 			}
 			end()
-			if r.pass(3); len(r.starts("")) != 1 || r.Periodic.Overdue() != nil {
+			r.pass(3)
+			if len(r.starts("")) != 1 || r.Periodic.Overdue() != nil {
 				t.Errorf("%s: got %d rotations after its end, want 1; overdue is %v", name, len(r.starts("")), r.Periodic.Overdue())
 			}
 		})
@@ -170,7 +171,8 @@ func TestAMoveThatDoesNotEndLeavesRotationsOverdue(t *testing.T) {
 		r.lead()
 		r.Issue(r.mount, "creds/a", r.Root(), nil) // holds up the move until it is destroyed
 		r.propose(&command.MoveMount{Id: r.mount.ID, Path: "other/"})
-		if r.pass(75); len(r.starts("")) != 0 || !strings.Contains(fmt.Sprint(r.Periodic.Overdue()), "being moved") {
+		r.pass(75)
+		if len(r.starts("")) != 0 || !strings.Contains(fmt.Sprint(r.Periodic.Overdue()), "being moved") {
 			t.Errorf("got %d rotations, and overdue is %v", len(r.starts("")), r.Periodic.Overdue())
 		}
 	})
@@ -183,7 +185,8 @@ func TestOtherWorkThatFailsDoesNotDelayADate(t *testing.T) {
 		date := r.checkAt.Add(40 * time.Second)
 		r.add("main/a", 1, 40*time.Second)
 		r.lead()
-		if r.pass(40); !slices.Contains(r.starts(""), date) {
+		r.pass(40)
+		if !slices.Contains(r.starts(""), date) {
 			t.Errorf("got runs at %v, want one at %v", r.starts(""), date)
 		}
 	})
@@ -235,7 +238,8 @@ func TestAFailingRotationIsRetriedAndReported(t *testing.T) {
 		r.add("main/a", 1, time.Hour)
 		r.lead()
 		r.Clock.Advance(time.Hour)
-		if r.pass(30); fmt.Sprint(r.Periodic.Failing()) != "db/main/a0: refused" || r.Periodic.OverdueCount() != 0 {
+		r.pass(30)
+		if fmt.Sprint(r.Periodic.Failing()) != "db/main/a0: refused" || r.Periodic.OverdueCount() != 0 {
 			t.Errorf("at first: failing is %v, overdue %v", r.Periodic.Failing(), r.Periodic.Overdue())
 		}
 		r.pass(90)
@@ -244,7 +248,8 @@ func TestAFailingRotationIsRetriedAndReported(t *testing.T) {
 			t.Errorf("later: overdue is %s", text)
 		}
 		close(repaired)
-		if r.pass(31); r.Periodic.Overdue() != nil || r.Periodic.Failing() != nil {
+		r.pass(31)
+		if r.Periodic.Overdue() != nil || r.Periodic.Failing() != nil {
 			t.Errorf("after the repair: failing is %v, overdue %v", r.Periodic.Failing(), r.Periodic.Overdue())
 		}
 		want := []string{"rotate_failed db/main/a0 app scheduled refused", "rotated db/main/a0 app scheduled"}
@@ -267,7 +272,8 @@ func TestARotationThatPanicsIsRetried(t *testing.T) {
 		r := newRotating(t, 0, func(context.Context, string) error { panic("boom") })
 		r.add("main/a", 1, 5*time.Second)
 		r.lead()
-		if r.pass(10); len(r.starts("")) < 2 {
+		r.pass(10)
+		if len(r.starts("")) < 2 {
 			t.Errorf("got %d attempts", len(r.starts("")))
 		}
 	})

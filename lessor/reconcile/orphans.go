@@ -71,7 +71,8 @@ func (r *Reconciler) destroyOrphan(ctx context.Context, report *Report, it backe
 		r.log.Warn("an orphan was destroyed", "mount", report.Mount.Path, "name", it.ExternalName, "cause", string(lease.CauseOrphan))
 		return
 	}
-	if report.Failed++; report.Error == "" {
+	report.Failed++
+	if report.Error == "" {
 		report.Error = lease.ErrorText(err)
 	}
 	r.log.Warn("an orphan could not be destroyed", "mount", report.Mount.Path, "name", it.ExternalName, "err", lease.CauseText(err))
@@ -90,7 +91,8 @@ func (s *firstSeen) update(mountID string, names []string, now lease.Time) map[s
 	defer s.mu.Unlock()
 	old, next := s.at[mountID], make(map[string]lease.Time, len(names))
 	for _, name := range names {
-		if next[name] = now; old[name] != 0 {
+		next[name] = now
+		if old[name] != 0 {
 			next[name] = old[name]
 		}
 	}

@@ -180,7 +180,8 @@ func (r *Reconciler) reconcileMount(ctx context.Context, m *lease.Mount, fix boo
 // recordClean tells the log that a comparison has left no orphan, if roles with max_holders wait for that.
 func (r *Reconciler) recordClean(ctx context.Context, m *lease.Mount, begun uint64) (err error) {
 	awaited := false
-	if r.replica.Read(func(v *fsm.View) { awaited = v.MayHideHolders(m.ID) }); awaited {
+	r.replica.Read(func(v *fsm.View) { awaited = v.MayHideHolders(m.ID) })
+	if awaited {
 		_, err = r.replica.Propose(ctx, &command.TargetClean{MountId: m.ID, Begun: begun})
 	}
 	return err

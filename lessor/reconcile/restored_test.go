@@ -34,7 +34,8 @@ func TestAfterARestoreFromAnotherClusterOrphansWaitForAnOperator(t *testing.T) {
 				step(2 * time.Hour)
 			}
 		}
-		if compareAndWait(false); !w.Lives(first) {
+		compareAndWait(false)
+		if !w.Lives(first) {
 			t.Fatal("an orphan was destroyed although the operator only looked")
 		}
 		compareAndWait(true)

@@ -28,7 +28,8 @@ func (r *Replica) TargetLeases(m *lease.Mount) iter.Seq[*lease.Lease] {
 					if !strings.HasPrefix(le.ID, m.Path) {
 						return false
 					}
-					if from = le.ID + "\x00"; le.MountID == m.ID && le.Kind == lease.Target {
+					from = le.ID + "\x00"
+					if le.MountID == m.ID && le.Kind == lease.Target {
 						page = append(page, le)
 					}
 					looked++

@@ -61,7 +61,8 @@ func frozenMountOfJob(v *fsm.View, j *lease.Job, now lease.Time) *lease.Mount {
 			looked++
 			return !held && looked < maxFrozenScan
 		}
-		if v.Attempts(m.ID, 0, "", look); !held {
+		v.Attempts(m.ID, 0, "", look)
+		if !held {
 			v.Forced(m.ID, now, look)
 		}
 		if held {

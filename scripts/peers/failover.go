@@ -100,7 +100,8 @@ func (f *freezable) write(ctx context.Context, through []leaseClient) error {
 			}
 		})
 	}
-	if calls.Wait(); !acknowledged.Load() {
+	calls.Wait()
+	if !acknowledged.Load() {
 		return fmt.Errorf("no write was acknowledged: %w", ctx.Err())
 	}
 	return nil

@@ -55,7 +55,8 @@ func (s *setting) startLeasehold(ctx context.Context, binary string) (*leasehold
 		node := command(binary, "server", fmt.Sprint("-node-id=n", i), "-bootstrap-expect=3", "-log-level=error", "-storage-path="+home,
 			"-listener-address="+api, "-listener-cluster-address="+listens, "-cluster-addr="+reached, "-seal-key-file="+keyFile,
 			"-gossip-address="+gossip[i], "-gossip-retry-join="+strings.Join(gossip, ","), "-gossip-key-file="+keyFile)
-		if ca, cert, key := s.certificate(i); s.production {
+		ca, cert, key := s.certificate(i)
+		if s.production {
 			node.Args = append(node.Args, "-listener-tls-cert-file="+cert, "-listener-tls-key-file="+key,
 				"-cluster-tls-ca-file="+ca, "-cluster-tls-cert-file="+cert, "-cluster-tls-key-file="+key)
 		}

@@ -104,7 +104,8 @@ func (s *setting) address() string {
 
 // peerAddress returns the address at which a node listens for other nodes, and the one at which they reach it.
 func (s *setting) peerAddress() (listens, reached string, err error) {
-	if listens = s.address(); s.delay == 0 {
+	listens = s.address()
+	if s.delay == 0 {
 		return listens, listens, nil
 	}
 	l, err := net.Listen("tcp", s.address())

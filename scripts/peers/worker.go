@@ -130,7 +130,8 @@ func (w *worker) take(ctx context.Context) (turn, error) {
 	if err != nil {
 		return t, err
 	}
-	if t.release = held.Release; w.way == fencedLock {
+	t.release = held.Release
+	if w.way == fencedLock {
 		t.token = held.FencingToken()
 	}
 	return t, nil

@@ -91,7 +91,8 @@ func (c *clone) startTerminal(command string, texts []string) (stop func() strin
 		return printed()
 	}
 	c.t.Cleanup(func() {
-		if out := stop(); c.t.Failed() {
+		out := stop()
+		if c.t.Failed() {
 			c.t.Logf("%s\n%s", command, out)
 		}
 	})

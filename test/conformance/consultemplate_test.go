@@ -124,7 +124,8 @@ func TestConsulTemplateFollowsAStaticRole(t *testing.T) {
 	}
 	defer func() {
 		_ = run.Process.Signal(os.Interrupt)
-		if err := run.Wait(); t.Failed() {
+		err := run.Wait()
+		if t.Failed() {
 			t.Logf("consul-template: %v\n%s", err, said.String())
 		}
 	}()

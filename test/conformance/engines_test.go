@@ -26,7 +26,8 @@ func runSteps(t *testing.T, at func(int) sdk, steps []step) {
 	for _, s := range steps {
 		var got *secret
 		var err error
-		switch c := at(0); s.verb {
+		c := at(0)
+		switch s.verb {
 		case "w":
 			_, err = c.Write(s.path, s.params)
 		case "d":

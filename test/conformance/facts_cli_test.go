@@ -97,7 +97,8 @@ func TestFact21_ADeadServerIsExitCodeTwo(t *testing.T) {
 	} {
 		cmd := exec.Command(cluster.Bin, args...)
 		cmd.Env = append(cluster.Env(), nobody, "VAULT_MAX_RETRIES=0")
-		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 2 {
+		out, _ := cmd.CombinedOutput()
+		if cmd.ProcessState.ExitCode() != 2 {
 			t.Errorf("%v: exit code %d, want 2\n%s", args, cmd.ProcessState.ExitCode(), out)
 		}
 	}

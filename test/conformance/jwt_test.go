@@ -93,7 +93,8 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 				return send(t, request{node: node, method: "PUT", path: "/v1/auth/" + path + "/login", token: anonymous, body: map[string]any{"jwt": token}})
 			}
 			login(1).want(200)
-			if issuer.Silence(true); away == "gone" {
+			issuer.Silence(true)
+			if away == "gone" {
 				issuer.Stop()
 			}
 			asked := issuer.Asked()
@@ -108,7 +109,8 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 			if r := login(2).want(503); r.header.Get("Retry-After") == "" {
 				t.Errorf("%s: without Retry-After", r.body)
 			}
-			if issuer.Silence(false); away == "gone" {
+			issuer.Silence(false)
+			if away == "gone" {
 				issuer.Restart(t)
 			}
 			login(3).want(200)

@@ -222,7 +222,8 @@ func TestListsByPages(t *testing.T) {
 			t.Fatalf("a page has %d keys, want at most 10", len(keys))
 		}
 		got = append(got, keys...)
-		if after = keys[len(keys)-1]; len(keys) == 10 {
+		after = keys[len(keys)-1]
+		if len(keys) == 10 {
 			r.wantGet("data.next", after)
 		}
 	}

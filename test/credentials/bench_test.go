@@ -110,7 +110,8 @@ func (e *engine) fillAt(b *testing.B, workers, n int, role string) []*credential
 	list, lead := make([]*credential, n), e.leader()
 	inParallel(b, workers, n, func(i int) error {
 		c, r := e.ask(b.Context(), lead, role, 0)
-		if list[i] = c; c == nil {
+		list[i] = c
+		if c == nil {
 			return fmt.Errorf("a login: got %v", r)
 		}
 		return nil

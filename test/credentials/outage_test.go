@@ -53,7 +53,8 @@ func TestTargetDownWhileLeasesExpire(t *testing.T) {
 	back := time.Now()
 	limit := pause + harness.WaitLimit + time.Duration(n)*100*time.Millisecond
 	for _, e := range []*engine{hung, dead} {
-		if e.awaitGone(t, time.Until(back.Add(limit))); !t.Failed() {
+		e.awaitGone(t, time.Until(back.Add(limit)))
+		if !t.Failed() {
 			t.Logf("all %d logins of %s were gone within %s of the server's return", len(fill[e]), e.path, time.Since(back))
 		}
 		step := max(1, len(fill[e])/50)

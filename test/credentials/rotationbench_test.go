@@ -45,7 +45,8 @@ func BenchmarkRotationDelay(b *testing.B) {
 	const delay = "leasehold_rotation_delay_seconds"
 	count, p99 := sample(metrics, delay+"_count"), math.Inf(1)
 	for _, m := range regexp.MustCompile(delay+`_bucket\{le="([\d.]+)"\}`).FindAllStringSubmatch(metrics, -1) {
-		if bound, _ := strconv.ParseFloat(m[1], 64); sample(metrics, m[0]) >= 0.99*count {
+		bound, _ := strconv.ParseFloat(m[1], 64)
+		if sample(metrics, m[0]) >= 0.99*count {
 			p99 = min(p99, bound)
 		}
 	}

@@ -180,7 +180,8 @@ func (l *load) lookup(ctx context.Context, me, node int, lease *entry) history.S
 			l.unexpected(history.Lookup, node, lease.id, a)
 			return ""
 		}
-		if e.Seen = history.Revoking; got.Data.Status == "active" {
+		e.Seen = history.Revoking
+		if got.Data.Status == "active" {
 			e.Seen, e.End, e.Renewed = history.Active, l.at(got.Data.End), l.at(got.Data.Renewed)
 		}
 	}

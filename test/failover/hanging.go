@@ -37,7 +37,8 @@ type renewals struct {
 }
 
 func (r *renewals) add(a answer) {
-	if r.took = append(r.took, a.back-a.call); !a.good() {
+	r.took = append(r.took, a.back-a.call)
+	if !a.good() {
 		r.failed = append(r.failed, a)
 	}
 }

@@ -293,7 +293,8 @@ func (c *Contract) Summary() string {
 	documented, ops := 0, c.operations()
 	for _, name := range slices.Sorted(maps.Keys(ops)) {
 		for _, status := range ops[name] {
-			if documented++; !seen[answered{name, status}] {
+			documented++
+			if !seen[answered{name, status}] {
 				never = append(never, name+": "+status)
 			}
 		}

@@ -110,7 +110,8 @@ func (c *Contract) place(x *exchange) place {
 func (at *place) find(templates []*template, path string, fits func(*template) bool) {
 	for _, t := range templates {
 		if found := t.pattern.FindStringSubmatch(path); found != nil && fits(t) {
-			if at.template = t; len(found) == 2 {
+			at.template = t
+			if len(found) == 2 {
 				at.rest = found[1]
 			}
 			return

@@ -148,7 +148,8 @@ func readRequests(client io.Reader, node io.Writer, asked chan<- *exchange) {
 		if err == nil {
 			_, err = io.Copy(io.Discard, req.Body)
 		}
-		if close(x.read); err != nil {
+		close(x.read)
+		if err != nil {
 			close(asked)
 			return
 		}

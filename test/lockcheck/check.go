@@ -173,7 +173,8 @@ func (a *Acquisition) stays() (stays []stay) {
 			continue
 		}
 		s := stay{from: call.Back - call.Waited, until: call.Sent + call.Waited, granted: call.Outcome == Granted}
-		if s.queued = s.from; len(stays) > 0 && s.from < kept {
+		s.queued = s.from
+		if len(stays) > 0 && s.from < kept {
 			before := stays[len(stays)-1]
 			s.queued, s.resumed = before.queued, before.resumed || lost
 		}

@@ -129,7 +129,8 @@ func (c *cluster) await(what string, condition func() (ok bool, got string)) {
 		if ok {
 			return
 		}
-		if c.checkAlive(); time.Now().After(end) {
+		c.checkAlive()
+		if time.Now().After(end) {
 			c.t.Fatalf("%s: still got %.500s", what, got)
 		}
 	}

@@ -96,7 +96,8 @@ func (c *cluster) fillUp(f filling, through ...int) (stored int) {
 	for quiet := 0; quiet < 15; {
 		c.await("the cluster to stay full", func() (bool, string) {
 			if status, text := c.send(through[0], rootToken, "POST", "slots/probe", `{"ttl":"1s"}`); strings.Contains(text, refusal) {
-				if quiet++; status != http.StatusServiceUnavailable {
+				quiet++
+				if status != http.StatusServiceUnavailable {
 					c.t.Fatalf("got %d %s, want 503", status, text)
 				}
 				return quiet >= 15, text

@@ -109,7 +109,8 @@ func TestPausedLeader(t *testing.T) {
 	}
 	if r := c.lookup(old, renewed); r.status == 200 {
 		var ttl struct{ TTL int }
-		if decode(t, r.body, &ttl); ttl.TTL < 3700 {
+		decode(t, r.body, &ttl)
+		if ttl.TTL < 3700 {
 			t.Errorf("the old leader shows a ttl of %d s of a lease that was renewed for 7200 s", ttl.TTL)
 		}
 	}

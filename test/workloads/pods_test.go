@@ -215,7 +215,8 @@ func (p *pods) await(pod string, probe *corev1.Probe) {
 func (p *pods) serve(pod, address string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if delete(p.ready, pod); address != "" {
+	delete(p.ready, pod)
+	if address != "" {
 		p.ready[pod] = address
 	}
 }

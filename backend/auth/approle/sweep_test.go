@@ -329,7 +329,8 @@ func TestLateSecretIDsGo(t *testing.T) {
 		<-gate.reached
 		r.must(del, "role/ci", nil)
 		close(gate.open)
-		if err := <-answer; crash {
+		err := <-answer
+		if crash {
 			checkError(t, err, lease.Uncertain, errCrash.Message)
 		} else {
 			checkError(t, err, lease.NotFound, `role "ci" does not exist`)

@@ -153,7 +153,8 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 			t.Errorf("%s: the log gets %q, want %q in it", name, whole, test.reason)
 		}
 		answer := err.(*lease.Error).Message
-		if answers[answer] = true; len(answers) > 1 {
+		answers[answer] = true
+		if len(answers) > 1 {
 			t.Errorf("%s: the answer tells roles apart: %v", name, answers)
 		}
 	}

@@ -82,7 +82,8 @@ func signingKey(id string) jose.JSONWebKey {
 func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch base := "http://" + r.Host; {
+	base := "http://" + r.Host
+	switch {
 	case c.down, r.URL.Path == "/token":
 		w.WriteHeader(http.StatusBadGateway)
 	case r.URL.Path == "/keys":
@@ -351,7 +352,8 @@ func TestForgedTokensDoNotFillTheLog(t *testing.T) {
 				before := len(c.saves())
 				for n := range 120 {
 					c.pass(time.Minute)
-					if c.publish(c.a, other); n%4 == 0 {
+					c.publish(c.a, other)
+					if n%4 == 0 {
 						c.publish(other, c.a)
 					}
 					if test.flaps && n%2 == 1 {

@@ -103,7 +103,8 @@ func TestAFullSlotOfShortLocks(t *testing.T) {
 			t.Errorf("the lock of %d was dropped", i)
 		}
 	}
-	if s.Fail("first", 2); s.Locked("first", 2) {
+	s.Fail("first", 2)
+	if s.Locked("first", 2) {
 		t.Error("the first name was not dropped")
 	}
 }

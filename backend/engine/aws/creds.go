@@ -84,7 +84,8 @@ func limitUser(plan *backend.Plan, store backend.Store) error {
 	if err != nil {
 		return err
 	}
-	if plan.Renewable = true; l != nil {
+	plan.Renewable = true
+	if l != nil {
 		plan.DefaultTTL, plan.MaxTTL = l.Default, l.Max
 	}
 	return nil
@@ -94,7 +95,8 @@ func limitUser(plan *backend.Plan, store backend.Store) error {
 func limitSTS(plan *backend.Plan, in *field.Reader, r *role) {
 	plan.DefaultTTL, plan.MaxTTL = r.DefaultTTL, r.MaxTTL
 	if plan.DefaultTTL == 0 {
-		if plan.DefaultTTL = DefaultSTSTTL; r.MaxTTL > 0 {
+		plan.DefaultTTL = DefaultSTSTTL
+		if r.MaxTTL > 0 {
 			plan.DefaultTTL = min(DefaultSTSTTL, r.MaxTTL)
 		}
 	}

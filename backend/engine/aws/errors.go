@@ -77,7 +77,8 @@ func newFailure(action string, err error, secrets []string) *failure {
 		f.reason = fmt.Sprintf("AWS responded with %s to %s", f.code, action)
 		var answer *smithyhttp.ResponseError
 		f.denied = errors.As(err, &answer) && answer.HTTPStatusCode() >= 400 && answer.HTTPStatusCode() < 500
-		if message = api.ErrorMessage(); slices.Contains(signatureCodes, f.code) {
+		message = api.ErrorMessage()
+		if slices.Contains(signatureCodes, f.code) {
 			message = ""
 		}
 		if f.pause = askedPause(err); f.pause == 0 && throttled(f.code) {
@@ -93,7 +94,8 @@ func newFailure(action string, err error, secrets []string) *failure {
 		f.reason, message = action+" was not sent to AWS", err.Error()
 	}
 	f.detail = backend.Scrub(message, secrets)
-	if f.text = f.reason; f.detail != "" {
+	f.text = f.reason
+	if f.detail != "" {
 		f.text += ": " + f.detail
 	}
 	f.text = strings.ToValidUTF8(cut(f.text, backend.MaxErrorText), "")

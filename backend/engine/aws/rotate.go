@@ -70,7 +70,8 @@ func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, _ string
 	} else {
 		outcome.Warnings = req.RootRotated(ctx)
 	}
-	if req.ReportRotation(ctx, outcome); outcome.Err != nil {
+	req.ReportRotation(ctx, outcome)
+	if outcome.Err != nil {
 		return nil, outcome.Err
 	}
 	return &backend.Response{Data: map[string]any{"access_key": s.root.AccessKey}, Advice: outcome.Warnings}, nil

@@ -245,7 +245,8 @@ func TestRotatingFailsNoRevocation(t *testing.T) {
 					if err == nil {
 						err = m.destroy(t.Context(), m.engine, l)
 					}
-					if before := ended.Add(1) - 1; err != nil && !errors.Is(err, context.Canceled) {
+					before := ended.Add(1) - 1
+					if err != nil && !errors.Is(err, context.Canceled) {
 						t.Errorf("after %d: %v", before, err)
 					}
 				}

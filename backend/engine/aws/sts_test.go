@@ -167,7 +167,8 @@ func TestSTSFaults(t *testing.T) {
 				if err := m.destroy(t.Context(), m.engine, l); err != nil {
 					t.Errorf("destroy: %v", err)
 				}
-				if items := m.inventory; kind == awstest.FailBefore {
+				items := m.inventory
+				if kind == awstest.FailBefore {
 					m.server.Heal()
 					if len(items()) != 0 {
 						t.Error("the inventory lists something")

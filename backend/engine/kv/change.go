@@ -154,7 +154,8 @@ func sweep(ctx context.Context, r *request, m *metadata) error {
 			return cleanupError{err}
 		}
 		for _, entry := range entries {
-			if after = entry; named[entry] {
+			after = entry
+			if named[entry] {
 				continue
 			}
 			if err := r.Store.Delete(ctx, below+entry); err != nil {

@@ -208,7 +208,8 @@ func level(store backend.Store, prefix, after string, want int) ([]string, error
 			return nil, err
 		}
 		for _, key := range some {
-			if after = key; key != "/" {
+			after = key
+			if key != "/" {
 				keys = append(keys, key)
 			}
 		}

@@ -89,7 +89,8 @@ func (m *metadata) version(number int) *version {
 // add adds a version with value, and drops the oldest ones if there are too many.
 func (m *metadata) add(value []byte, now lease.Time, s *settings) {
 	m.Current++
-	if m.Updated = now; m.Created == 0 {
+	m.Updated = now
+	if m.Created == 0 {
 		m.Created = now
 	}
 	m.Versions = append(m.Versions, &version{Number: m.Current, Created: now, Deleted: m.deletion(now, s), value: value})

@@ -59,7 +59,8 @@ func (b *Backend) check(ctx context.Context, req *backend.Request, _ string) (*b
 	if err = s.checkAccount(ctx); err == nil {
 		vhosts, err = s.names(ctx, "vhosts")
 	}
-	if s.reportCheck(ctx, req, err); err != nil {
+	s.reportCheck(ctx, req, err)
+	if err != nil {
 		problems = []string{string(explain(err))}
 	} else if problems, err = s.checkVhosts(ctx, req.Store, vhosts); err != nil {
 		return nil, err

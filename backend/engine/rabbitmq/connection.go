@@ -76,7 +76,8 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, _ s
 		in, before := connectionFields.Read(req.Params), *c
 		force := in.Bool("force", false)
 		c.read(in)
-		if c.check(in); in.Err() != nil {
+		c.check(in)
+		if in.Err() != nil {
 			return in.Err()
 		}
 		warnings, err := checkMove(req, before.URI, c.URI, force)

@@ -39,7 +39,8 @@ func TestAWrongConnectionIsExplained(t *testing.T) {
 	} {
 		p := params{"connection_uri": srv.URL, "username": rabbittest.User, "password": rabbittest.Password}
 		maps.Copy(p, test.p)
-		if _, err := newMount(t).try("config/connection", p); test.want != "" {
+		_, err := newMount(t).try("config/connection", p)
+		if test.want != "" {
 			wantError(t, err, lease.Invalid, test.want)
 		} else if err != nil {
 			t.Errorf("%v: %v", test.p["connection_uri"], err)

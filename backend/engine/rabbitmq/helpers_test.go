@@ -96,7 +96,8 @@ func (m *mount) try(path string, p params) (*backend.Response, error) {
 func (m *mount) write(path string, p params) string {
 	m.Helper()
 	resp, err := m.try(path, p)
-	if must(m.T, err); resp == nil {
+	must(m.T, err)
+	if resp == nil {
 		return ""
 	}
 	return strings.Join(append(resp.Warnings, resp.Advice...), "\n")

@@ -26,7 +26,8 @@ func TestOnlyChecksOfStoredSettingsAreRecorded(t *testing.T) {
 		var passed []bool
 		req := m.request(backend.Write, path, p)
 		req.Checked = func(_ context.Context, _ string, err error) { passed = append(passed, err == nil) }
-		if _, err := m.engine.Handle(t.Context(), req); !slices.Equal(passed, want) {
+		_, err := m.engine.Handle(t.Context(), req)
+		if !slices.Equal(passed, want) {
 			t.Errorf("%s: got the checks %v and the error %v, want %v", what, passed, err, want)
 		}
 	}

@@ -20,14 +20,16 @@ func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 		m.passwords["odd"] += fmt.Sprintf("rule \"charset\" { charset = %q, min-chars = 1 }\n", string(c))
 	}
 	m.write("config/connection", params{"password_policy": "odd"})
-	if m.write("config/rotate-root", nil); m.hasFirstPassword() {
+	m.write("config/rotate-root", nil)
+	if m.hasFirstPassword() {
 		t.Error("the old password still works")
 	}
 	if stored, _, _ := m.store.Get("config/connection"); !strings.Contains(string(stored), "😀") {
 		t.Error("the account's password is not of the policy")
 	}
 	l := m.issue("app")
-	if l.wantLogin(true); strings.Trim(chars, l.password) != "" {
+	l.wantLogin(true)
+	if strings.Trim(chars, l.password) != "" {
 		t.Errorf("the password %q lacks some of %q", l.password, chars)
 	}
 

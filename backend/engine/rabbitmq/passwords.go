@@ -68,7 +68,8 @@ func (c *connection) removeCandidate(k candidate) {
 // confirm records the password that the broker has accepted. The former one becomes a candidate, and the others stay: the request
 // of an earlier rotation may still arrive.
 func (c *connection) confirm(password string) {
-	if c.Unconfirmed = false; password == c.Password {
+	c.Unconfirmed = false
+	if password == c.Password {
 		return
 	}
 	c.removeCandidate(candidate{c.account(), password})

@@ -67,7 +67,8 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 	var resp *backend.Response
 	err := roles.Update(ctx, req.Store, name, func(r *role, exists bool) error {
 		in := roleFields.Read(req.Params)
-		if r.Limits.read(in, "default_ttl", req.Now); !exists {
+		r.Limits.read(in, "default_ttl", req.Now)
+		if !exists {
 			r.Limits.DefaultSince = req.Now
 		}
 		r.read(in)

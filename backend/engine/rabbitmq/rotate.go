@@ -231,12 +231,14 @@ func (b *Backend) confirmPassword(ctx context.Context, r *backend.Round) (lease.
 	}
 	defer done()
 	err = s.checkAccount(ctx)
-	if s.reportCheck(ctx, r.Request, err); err != nil {
+	s.reportCheck(ctx, r.Request, err)
+	if err != nil {
 		return 0, s.failure("confirm the password", err)
 	}
 	changed := false
 	err = connections.Update(ctx, r.Store, "", func(c *connection, _ bool) error {
-		if changed = false; c.account() != s.conn.account() || !slices.Equal(c.passwords(), s.conn.passwords()) {
+		changed = false
+		if c.account() != s.conn.account() || !slices.Equal(c.passwords(), s.conn.passwords()) {
 			return stored.ErrKeep // that write begins another round
 		}
 		changed = c.Password != s.password

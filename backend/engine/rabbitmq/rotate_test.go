@@ -33,7 +33,8 @@ func (m *mount) confirm() {
 	var calls atomic.Int64
 	m.proxy.Plant(rabbittest.When(func(*http.Request) bool { return calls.Add(1) > 0 }, rabbittest.Pass))
 	defer m.proxy.Heal()
-	if must(m.T, m.engine.Accounts.TryConnection(m.Context(), m.store, "config/connection")); calls.Load() != 1 {
+	must(m.T, m.engine.Accounts.TryConnection(m.Context(), m.store, "config/connection"))
+	if calls.Load() != 1 {
 		m.Errorf("a login takes %d calls, want 1", calls.Load())
 	}
 }
@@ -47,7 +48,8 @@ func TestRotateRoot(t *testing.T) {
 	}
 	must(t, l.destroy())
 	var got struct{ Tags []string }
-	if m.srv.Must(t, http.MethodGet, "users/"+m.account, nil, &got); strings.Join(got.Tags, ",") != "administrator,monitoring" {
+	m.srv.Must(t, http.MethodGet, "users/"+m.account, nil, &got)
+	if strings.Join(got.Tags, ",") != "administrator,monitoring" {
 		t.Errorf("the account has the tags %q", got.Tags)
 	}
 }
@@ -55,7 +57,8 @@ func TestRotateRoot(t *testing.T) {
 func TestScheduledRotateRoot(t *testing.T) {
 	t.Parallel()
 	m := connected(t)
-	if backendtest.ScheduledRoot(t, m.engine, "config/connection", m.request); m.hasFirstPassword() {
+	backendtest.ScheduledRoot(t, m.engine, "config/connection", m.request)
+	if m.hasFirstPassword() {
 		t.Error("the old password still works")
 	}
 }
@@ -154,7 +157,8 @@ func TestAChangeThatArrivesLate(t *testing.T) {
 	wantError(t, err, lease.Upstream, "both are kept")
 	m.confirm()
 	m.write("config/connection", params{"password": firstPassword})
-	if (<-late)(httptest.NewRecorder()); m.hasFirstPassword() {
+	(<-late)(httptest.NewRecorder())
+	if m.hasFirstPassword() {
 		t.Fatal("the change did not arrive")
 	}
 	m.works()

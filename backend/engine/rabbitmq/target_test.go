@@ -117,7 +117,8 @@ func TestARepeatedRequestReplacesOnlyThePassword(t *testing.T) {
 	l.wantLogin(true)
 	before.wantLogin(false)
 	var got struct{ Tags []string }
-	if m.srv.Must(t, http.MethodGet, "users/"+l.intent.ExternalName, nil, &got); len(got.Tags) != 1 {
+	m.srv.Must(t, http.MethodGet, "users/"+l.intent.ExternalName, nil, &got)
+	if len(got.Tags) != 1 {
 		t.Errorf("got the tags %q, want management", got.Tags)
 	}
 	must(t, l.destroy())
@@ -140,7 +141,8 @@ func TestAWrongRoleIsExplained(t *testing.T) {
 		m.write("roles/wrong", params{"vhosts": vhosts})
 		l := m.intend("wrong")
 		err := l.create()
-		if wantError(t, err, lease.Upstream, want); backend.IsNothingCreated(err) {
+		wantError(t, err, lease.Upstream, want)
+		if backend.IsNothingCreated(err) {
 			t.Errorf("%v is marked as if the user had not been created", err)
 		}
 		must(t, l.destroy())
@@ -167,7 +169,8 @@ func TestAProxyThatDecodesSlashesIsNamed(t *testing.T) {
 			t.Errorf("%s: the check says %q", name, got)
 		}
 		l := m.intend("app")
-		if err := l.create(); name == "nginx" {
+		err := l.create()
+		if name == "nginx" {
 			wantError(t, err, lease.Upstream, "decodes or refuses %2F")
 		}
 		must(t, l.destroy())
@@ -211,11 +214,13 @@ func TestAnAccountWithoutRights(t *testing.T) {
 		m.srv.PutUser(t, m.account, firstPassword, tags)
 		const want = "lacks the tag administrator"
 		err := l.destroy()
-		if wantError(t, err, lease.Upstream, want); !backend.IsPermanent(err) {
+		wantError(t, err, lease.Upstream, want)
+		if !backend.IsPermanent(err) {
 			t.Errorf("%v is not permanent", err)
 		}
 		err = m.intend("app").create()
-		if wantError(t, err, lease.Upstream, want); !backend.IsNothingCreated(err) {
+		wantError(t, err, lease.Upstream, want)
+		if !backend.IsNothingCreated(err) {
 			t.Errorf("%v is not marked as having created nothing", err)
 		}
 		_, err = m.try("config/connection", params{"password": firstPassword})

@@ -214,7 +214,8 @@ func TestClientsAreKeptPerConfigAndBounded(t *testing.T) {
 	if len(c.recent) != maxClients {
 		t.Errorf("%d clients are kept, want %d", len(c.recent), maxClients)
 	}
-	if c.close(); len(c.recent) != 0 {
+	c.close()
+	if len(c.recent) != 0 {
 		t.Error("clients are left after close")
 	}
 }

@@ -105,7 +105,8 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 		r.Dev = req.DevMode
 		in := roleFields.Read(req.Params)
 		defaultTTL := r.DefaultTTL
-		if r.read(in); r.DefaultTTL != defaultTTL {
+		r.read(in)
+		if r.DefaultTTL != defaultTTL {
 			r.DefaultSince = req.Now
 		}
 		if r.MaxHolders, err = backend.ReadMaxHolders(ctx, req, in, r.MaxHolders); err != nil {

@@ -154,7 +154,8 @@ func (s *service) work(action, name string, expire time.Time, half bool) int {
 		if th == nil {
 			return http.StatusNotFound
 		}
-		if th.grants = false; !half {
+		th.grants = false
+		if !half {
 			delete(s.objects, name)
 		}
 	}

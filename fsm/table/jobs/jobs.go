@@ -153,11 +153,13 @@ func (t *Table) index(j *lease.Job) {
 	case lease.SelectPrefix:
 		t.indexPrefix(j)
 	case lease.SelectFound:
-		if delete(t.searching, j.ID); sweeping {
+		delete(t.searching, j.ID)
+		if sweeping {
 			t.searching[j.ID] = j.Selector
 		}
 	case lease.SelectOwnerless:
-		if include(t.tidying, j.ID, sweeping); sweeping {
+		include(t.tidying, j.ID, sweeping)
+		if sweeping {
 			t.lastTidy = j.ID
 		} else if t.lastTidy == j.ID {
 			t.lastTidy = 0

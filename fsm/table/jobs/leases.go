@@ -23,7 +23,8 @@ func (t *Table) indexPrefix(j *lease.Job) {
 	swept := len(of.sweeping)
 	of.open = table.KeepSorted(of.open, j.ID, j.State != lease.JobFinished)
 	of.sweeping = table.KeepSorted(of.sweeping, j.ID, j.State == lease.JobSweeping)
-	if t.byPrefix[key] = of; len(of.open) == 0 {
+	t.byPrefix[key] = of
+	if len(of.open) == 0 {
 		delete(t.byPrefix, key)
 	}
 	switch {
@@ -174,7 +175,8 @@ func (t *Table) RemoveLease(l *lease.Lease) {
 			table.Count(t.suspended, id, -1)
 		}
 		if ids := t.unmatched[id]; ids != nil {
-			if ids.Delete(l.ID); ids.Len() == 0 {
+			ids.Delete(l.ID)
+			if ids.Len() == 0 {
 				delete(t.unmatched, id)
 			}
 		}

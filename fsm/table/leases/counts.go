@@ -59,7 +59,8 @@ func bump[K comparable](m map[K]*lease.Tally, key K, s lease.Status, delta int) 
 		t = new(lease.Tally)
 		m[key] = t
 	}
-	if t[s] += delta; delta < 0 && t.Total() == 0 {
+	t[s] += delta
+	if delta < 0 && t.Total() == 0 {
 		delete(m, key)
 	}
 }

@@ -20,7 +20,8 @@ func TestFrozenLeasesEnd(t *testing.T) {
 	if got := kept(); got != 1 {
 		t.Fatalf("old values are kept for %d readers, want only for the snapshot that is in use", got)
 	}
-	if held.Release(); kept() != 0 {
+	held.Release()
+	if kept() != 0 {
 		t.Fatal("old values are kept for a snapshot that was released")
 	}
 	all.Freeze(&mu)

@@ -116,7 +116,8 @@ func (ps *principals) remove(r *Record) {
 	p := r.Principal()
 	p.remove(r)
 	p.add(r.Lease, -1)
-	if p.name.add(-1); p.name.in.count == 0 {
+	p.name.add(-1)
+	if p.name.in.count == 0 {
 		delete(ps.names, p.namespace)
 	}
 	if p.count > 0 {

@@ -177,8 +177,10 @@ func (ws *walks) Pop() any {
 // each calls fn with the records on all ways, in the order in which their leases were created or back, until it returns false.
 func (ws walks) each(fn func(*Record) bool) {
 	ws = slices.DeleteFunc(ws, func(w walk) bool { return w.at == nil })
-	for heap.Init(&ws); len(ws) > 0 && fn(ws[0].record()); {
-		if ws[0].next(); ws[0].at == nil {
+	heap.Init(&ws)
+	for len(ws) > 0 && fn(ws[0].record()) {
+		ws[0].next()
+		if ws[0].at == nil {
 			heap.Pop(&ws)
 		} else {
 			heap.Fix(&ws, 0)

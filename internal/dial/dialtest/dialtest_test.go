@@ -59,7 +59,8 @@ func (r *recorder) Errorf(string, ...any) { r.failed = true }
 func TestABlockedAddressFailsTheTest(t *testing.T) {
 	r := &recorder{TB: t}
 	_, _ = dialtest.New(r).Dial(t.Context(), "udp", "192.0.2.1:9", dial.Options{})
-	if r.cleanup(); !r.failed {
+	r.cleanup()
+	if !r.failed {
 		t.Error("the test passed")
 	}
 }

@@ -223,7 +223,8 @@ func (c *Checker) forget() {
 	}
 	for group, calls := range c.groups {
 		calls = slices.DeleteFunc(calls, func(e Event) bool { return e.Outcome != Unknown })
-		if c.groups[group] = calls; len(calls) == 0 || !c.hasLeases(group) {
+		c.groups[group] = calls
+		if len(calls) == 0 || !c.hasLeases(group) {
 			delete(c.groups, group)
 		}
 	}

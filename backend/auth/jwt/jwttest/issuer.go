@@ -157,7 +157,8 @@ func (i *Issuer) Fill(c Claims) Claims {
 	now := time.Now()
 	filled := Claims{"iss": i.URL, "iat": now.Unix(), "exp": now.Add(5 * time.Minute).Unix()}
 	for name, value := range c {
-		if filled[name] = value; value == nil {
+		filled[name] = value
+		if value == nil {
 			delete(filled, name)
 		}
 	}
