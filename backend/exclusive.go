@@ -12,7 +12,7 @@ import (
 // Exclusive makes a planned lease one of a limited number at its path. With Plan.Target, it limits the leases of the role.
 type Exclusive struct {
 	Limit int
-	Wait  time.Duration // for a place
+	Wait  time.Duration // for a slot
 }
 
 // Holders asks for the holders of the lock at a request's path.

@@ -203,7 +203,7 @@ func (c *core) renew(r *Result, rec *leases.Record, increment time.Duration, rol
 	l.Generation++
 	c.replace(rec, &l)
 	if l.IsLock() {
-		c.extendPlace(&l)
+		c.extendSlot(&l)
 	}
 	c.note(journal.Renewed, &l)
 	for _, a := range c.host.activity.of(l.MountID) {

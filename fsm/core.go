@@ -94,7 +94,7 @@ func (c *core) remove(r *leases.Record) {
 	c.jobs.RemoveLease(l)
 	c.leases.Remove(r)
 	if l.IsLock() {
-		c.blockPlace(l.ID)
+		c.blockSlot(l.ID)
 	} else if l.Kind == lease.Target {
 		c.credentialGone(l)
 	}

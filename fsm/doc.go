@@ -52,8 +52,8 @@
 //
 // # Locks
 //
-// A lock is a lease that holds a place of a name. Requests that wait for a place are state too, and have no lease yet. After every
-// command the places that have become free go to the oldest waiters. A place is freed early only by its holder or by BreakLock: if
+// A lock is a lease that holds a slot of a name. Requests that wait for a slot are state too, and have no lease yet. After every
+// command the slots that have become free go to the oldest waiters. A slot is freed early only by its holder or by BreakLock: if
 // anything else ends the lease, it stays blocked until the highest end that the lease ever had.
 //
 // # Restores

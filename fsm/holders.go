@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// A role with max_holders uses the queue of a lock, but has no places: each of its leases counts until it is removed, which is when
+// A role with max_holders uses the queue of a lock, but has no slots: each of its leases counts until it is removed, which is when
 // its target has confirmed that the credential is destroyed. So no clock decides when the next holder may begin.
 
 // forCredential reports whether a request is for a lease of such a role, and not for a lock.
@@ -38,7 +38,7 @@ func (c *core) credentialGone(l *lease.Lease) {
 	}
 }
 
-// roleRefusal says why a request for a credential gets no place.
+// roleRefusal says why a request for a credential gets no slot.
 func (c *core) roleRefusal(m *command.Acquire) *lease.Error {
 	g := m.Grant
 	mount, _ := c.mounts.Get(g.MountId)

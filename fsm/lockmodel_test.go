@@ -16,33 +16,33 @@ import (
 
 // lockModel is one semaphore as its users see it: who may believe to hold it, and who waits.
 type lockModel struct {
-	limit  int
-	places []modelPlace
-	queue  []modelPlace
+	limit int
+	slots []modelSlot
+	queue []modelSlot
 }
 
-type modelPlace struct {
+type modelSlot struct {
 	id    string
-	until lease.Time // of the place or the wait
+	until lease.Time // of the slot or the wait
 	ended bool       // by somebody else
 }
 
 // settle is what has happened by now.
 func (m *lockModel) settle(now lease.Time) {
-	over := func(p modelPlace) bool { return p.until <= now }
-	m.places, m.queue = slices.DeleteFunc(m.places, over), slices.DeleteFunc(m.queue, over)
-	for ; len(m.queue) > 0 && len(m.places) < m.limit; m.queue = m.queue[1:] {
-		m.places = append(m.places, modelPlace{id: m.queue[0].id, until: now.Add(lockTTL)})
+	over := func(p modelSlot) bool { return p.until <= now }
+	m.slots, m.queue = slices.DeleteFunc(m.slots, over), slices.DeleteFunc(m.queue, over)
+	for ; len(m.queue) > 0 && len(m.slots) < m.limit; m.queue = m.queue[1:] {
+		m.slots = append(m.slots, modelSlot{id: m.queue[0].id, until: now.Add(lockTTL)})
 	}
 }
 
 // step makes up a command, and follows it.
 func (m *lockModel) step(chance *rand.Rand, now lease.Time, id string) fsm.Command {
 	switch n := chance.IntN(10); {
-	case n < 5 || len(m.places) == 0:
+	case n < 5 || len(m.slots) == 0:
 		wait := time.Duration(chance.IntN(3)) * 25 * time.Second
-		if len(m.places) < m.limit || wait > 0 {
-			m.queue = append(m.queue, modelPlace{id: id, until: now.Add(max(wait, 1))})
+		if len(m.slots) < m.limit || wait > 0 {
+			m.queue = append(m.queue, modelSlot{id: id, until: now.Add(max(wait, 1))})
 		}
 		cmd := acquire(id, rootHash, wait)
 		cmd.Limit = uint32(m.limit)
@@ -52,7 +52,7 @@ func (m *lockModel) step(chance *rand.Rand, now lease.Time, id string) fsm.Comma
 		id, m.queue = m.queue[i].id, slices.Concat(m.queue[:i], m.queue[i+1:])
 		return &command.Leave{Id: "mutex/" + id}
 	}
-	p := &m.places[chance.IntN(len(m.places))]
+	p := &m.slots[chance.IntN(len(m.slots))]
 	switch chance.IntN(4) {
 	case 0:
 		p.ended = true
@@ -78,7 +78,7 @@ func TestS28_LocksFollowTheirModel(t *testing.T) {
 		for step := range 150 {
 			w.advance(time.Duration(chance.IntN(4)*chance.IntN(4)) * time.Second)
 			expire := &command.Expire{Epoch: 1}
-			for _, p := range m.places {
+			for _, p := range m.slots {
 				if l := w.lease("mutex/" + p.id); l != nil {
 					expire.Leases = append(expire.Leases, &command.Ref{Id: l.ID, Generation: uint64(l.Generation)})
 				}
@@ -87,22 +87,22 @@ func TestS28_LocksFollowTheirModel(t *testing.T) {
 			w.do(expire, m.step(chance, w.now, fmt.Sprint("a/", step)))
 			m.settle(w.now)
 			var got, want []string
-			l, before, slots := w.lockAt("mutex/a"), highest, map[int]bool{}
+			l, before, taken := w.lockAt("mutex/a"), highest, map[int]bool{}
 			for _, h := range l.Holders {
-				if known, ok := tokens[h.LeaseID]; ok && known != h.FencingToken || !ok && h.FencingToken <= before || slots[h.Slot] {
-					t.Fatalf("seed %d step %d: %+v after the fencing token %d", seed, step, h.LockPlace, before)
+				if known, ok := tokens[h.LeaseID]; ok && known != h.FencingToken || !ok && h.FencingToken <= before || taken[h.Number] {
+					t.Fatalf("seed %d step %d: %+v after the fencing token %d", seed, step, h.LockSlot, before)
 				}
 				got, highest = append(got, h.LeaseID), max(highest, h.FencingToken)
-				tokens[h.LeaseID], slots[h.Slot] = h.FencingToken, true
+				tokens[h.LeaseID], taken[h.Number] = h.FencingToken, true
 			}
-			for _, p := range m.places {
+			for _, p := range m.slots {
 				if !p.ended {
 					want = append(want, "mutex/"+p.id)
 				}
 			}
 			slices.Sort(got)
 			slices.Sort(want)
-			if !slices.Equal(got, want) || len(got)+len(l.Blocked) != len(m.places) || l.Waiters != len(m.queue) {
+			if !slices.Equal(got, want) || len(got)+len(l.Blocked) != len(m.slots) || l.Waiters != len(m.queue) {
 				t.Fatalf("seed %d step %d: got %+v, want %+v", seed, step, l, m)
 			}
 			if chance.IntN(40) == 0 {

@@ -16,7 +16,7 @@ var (
 	lockDueStep      = 256    // locks, and as many waiters, whose time is processed after one command
 )
 
-// applyAcquire grants a place, or puts the request into the queue (r.Waiting), or refuses it. A request never overtakes a waiter.
+// applyAcquire grants a slot, or puts the request into the queue (r.Waiting), or refuses it. A request never overtakes a waiter.
 func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 	if m.Grant == nil || m.Limit < 1 || m.Limit > lease.MaxLockLimit {
 		r.Err = lease.Errorf(lease.Invalid, "limit: a lock has between 1 and %d holders", lease.MaxLockLimit)
@@ -59,10 +59,10 @@ func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 	}
 }
 
-// checkAcquire returns why a request can neither have a place nor wait. earlier is the waiter with its key, or nil.
+// checkAcquire returns why a request can neither have a slot nor wait. earlier is the waiter with its key, or nil.
 func (c *core) checkAcquire(l locks.Lock, w, earlier *locks.Waiter) *lease.Error {
 	m := w.Request
-	if _, _, used := c.locks.PlaceOf(w.ID()); used || c.locks.Waiter(w.ID()) != nil {
+	if _, _, used := c.locks.SlotOf(w.ID()); used || c.locks.Waiter(w.ID()) != nil {
 		return lease.Errorf(lease.Conflict, "lease ID %q is in use", w.ID())
 	}
 	if earlier != nil {
@@ -82,7 +82,7 @@ func (c *core) checkAcquire(l locks.Lock, w, earlier *locks.Waiter) *lease.Error
 	case l.Limit != 0 && l.Limit != int(m.Limit) && !forCredential(m):
 		return lease.Errorf(lease.Invalid, "limit: %q is in use with a limit of %d, not %d: all holders of a lock must use the same limit",
 			m.Grant.Path, l.Limit, m.Limit).WithCode(lease.CodeLockLimitMismatch)
-	case w.Until <= c.now, earlier != nil && !earlier.Away, c.hasRoom(locks.Lock{Limit: int(m.Limit), Places: l.Places}, m):
+	case w.Until <= c.now, earlier != nil && !earlier.Away, c.hasRoom(locks.Lock{Limit: int(m.Limit), Slots: l.Slots}, m):
 	case c.locks.Queued(l.Name) >= maxWaitersOfName:
 		return tooMany("this name", maxWaitersOfName)
 	case earlier == nil && c.locks.WaiterCount() >= maxWaiters:
@@ -92,37 +92,37 @@ func (c *core) checkAcquire(l locks.Lock, w, earlier *locks.Waiter) *lease.Error
 }
 
 // repeatGrant completes the result for a key that has its lease. A lease from before a restore or a recovery is not handed out: the
-// history that was lost may have taken it back and given its place to another.
+// history that was lost may have taken it back and given its slot to another.
 func (c *core) repeatGrant(r *Result, m *command.Acquire) {
-	l, p, placed := c.locks.PlaceOf(r.Lease.ID)
+	l, p, hasSlot := c.locks.SlotOf(r.Lease.ID)
 	switch {
 	case forCredential(m) && c.provenance.hidesHolders(m.Grant.MountId), r.Lease.IsLock() && !r.Lease.Renewable:
 		r.Lease, r.Repeated, r.Err = nil, false, c.refusal(l, m)
 	case forCredential(m):
-	case !placed:
+	case !hasSlot:
 		r.Lease, r.Repeated, r.Err = nil, false, lease.Errorf(lease.Conflict, "this Idempotency-Key was used for another request")
 	default:
 		p.Repeated = true
 		c.locks.Put(l.With(p))
-		r.Place = &p
+		r.Slot = &p
 	}
 }
 
-// hasRoom reports whether a lock has a place for a request now.
+// hasRoom reports whether a lock has a slot for a request now.
 func (c *core) hasRoom(l locks.Lock, m *command.Acquire) bool {
 	if forCredential(m) {
 		return c.roleHasRoom(m)
 	}
-	return len(l.Places) < l.Limit && c.grantsFrom(m) <= c.now
+	return len(l.Slots) < l.Limit && c.grantsFrom(m) <= c.now
 }
 
-// grantsFrom returns the time before which a request gets no place, even if one is free.
+// grantsFrom returns the time before which a request gets no slot, even if one is free.
 func (c *core) grantsFrom(m *command.Acquire) lease.Time {
 	mount, _ := c.mounts.Get(m.Grant.MountId)
 	return c.noGrantsUntil(mount)
 }
 
-// grant gives a waiter a lease and a place of l. Its token, its mount and the quotas are checked in this same step.
+// grant gives a waiter a lease and a slot of l. Its token, its mount and the quotas are checked in this same step.
 func (c *core) grant(r *Result, l locks.Lock, w *locks.Waiter) {
 	c.seq++ // one command can grant many leases, and no two have the same number
 	if forCredential(w.Request) {
@@ -145,21 +145,21 @@ func (c *core) grant(r *Result, l locks.Lock, w *locks.Waiter) {
 	c.notePressures(r)
 	c.noteIssued(granted)
 	c.keys.Remember(g.Idempotency, granted.ID, c.now)
-	r.Place = &locks.Place{Slot: l.FreeSlot(), FencingToken: c.locks.NextToken(c.now), LeaseID: granted.ID, Owner: granted.Owner,
+	r.Slot = &locks.Slot{Number: l.FreeSlot(), FencingToken: c.locks.NextToken(c.now), LeaseID: granted.ID, Owner: granted.Owner,
 		Until: granted.ExpireTime, Waited: c.now.Sub(w.Arrived), Ticket: w.Ticket}
-	c.holdersChanged(l.With(*r.Place))
+	c.holdersChanged(l.With(*r.Slot))
 }
 
-// refusal says why a request gets no place. It names the place that ends first.
+// refusal says why a request gets no slot. It names the slot that ends first.
 func (c *core) refusal(l locks.Lock, m *command.Acquire) *lease.Error {
 	if forCredential(m) {
 		return c.roleRefusal(m)
 	}
 	why := fmt.Sprintf("after a restore or a recovery, no lock is granted until any that the cluster has forgotten have expired, at %s",
 		c.grantsFrom(m))
-	if len(l.Places) >= max(l.Limit, 1) && c.grantsFrom(m) <= c.now {
-		first := l.Places[0]
-		for _, p := range l.Places {
+	if len(l.Slots) >= max(l.Limit, 1) && c.grantsFrom(m) <= c.now {
+		first := l.Slots[0]
+		for _, p := range l.Slots {
 			if p.Until < first.Until {
 				first = p
 			}
@@ -177,15 +177,15 @@ func (c *core) refusal(l locks.Lock, m *command.Acquire) *lease.Error {
 	return &lease.Error{Code: lease.Conflict, ErrorCode: lease.CodeLockHeld, Message: "lock is held", Details: []string{why}}
 }
 
-// holder returns the lease of a place if it is valid at now, else nil.
-func (c *core) holder(p locks.Place, now lease.Time) *lease.Lease {
+// holder returns the lease of a slot if it is valid at now, else nil.
+func (c *core) holder(p locks.Slot, now lease.Time) *lease.Lease {
 	if rec := c.leases.Get(p.LeaseID); rec != nil && !p.Blocked && c.effectiveStatus(rec.Lease, now) == lease.Active {
 		return rec.Lease
 	}
 	return nil
 }
 
-// settleLocks follows every command. It processes what is due, and gives the places that have become free to waiters. So a release
+// settleLocks follows every command. It processes what is due, and gives the slots that have become free to waiters. So a release
 // and the next grant are one log entry.
 func (c *core) settleLocks() {
 	for range lockDueStep {
@@ -207,7 +207,7 @@ func (c *core) settleLocks() {
 	}
 }
 
-// settle frees the places of a lock whose time is over, and serves its queue.
+// settle frees the slots of a lock whose time is over, and serves its queue.
 func (c *core) settle(name string) {
 	old := c.locks.Get(name)
 	if old.Limit == 0 {
@@ -218,7 +218,7 @@ func (c *core) settle(name string) {
 	if w := c.locks.First(name); w != nil && c.grantsFrom(w.Request) > c.now {
 		l.RetryAt = c.grantsFrom(w.Request)
 	}
-	if len(l.Places) != len(old.Places) || l.RetryAt != old.RetryAt || len(l.Places) == 0 {
+	if len(l.Slots) != len(old.Slots) || l.RetryAt != old.RetryAt || len(l.Slots) == 0 {
 		c.putFreed(old, l)
 	}
 	for w := c.locks.First(name); w != nil; w = c.locks.First(name) {
@@ -280,7 +280,7 @@ func (c *core) applyLeave(_ *Result, m *command.Leave) {
 		return
 	}
 	c.dropUnclaimedIntent(m.Id)
-	l, p, ok := c.locks.PlaceOf(m.Id)
+	l, p, ok := c.locks.SlotOf(m.Id)
 	if !ok || p.Repeated {
 		return
 	}
@@ -297,7 +297,7 @@ func (c *core) applyLeave(_ *Result, m *command.Leave) {
 }
 
 // handOverWaiters begins a leadership. The calls that waited have ended with the last one, and only those with a key can come back.
-// It cannot wait for the Epoch: the Lineage before it already grants the places that have run out during the election.
+// It cannot wait for the Epoch: the Lineage before it already grants the slots that have run out during the election.
 func (c *core) handOverWaiters() {
 	back := c.now.Add(lease.LockAbsence)
 	for _, w := range c.locks.Waiters() {

@@ -12,10 +12,10 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// A holder trusts its own clock until the end that it was last told. So its place is free before that end only if the holder says so
+// A holder trusts its own clock until the end that it was last told. So its slot is free before that end only if the holder says so
 // itself, or if an operator breaks the lock on purpose.
 
-// lockName returns the name of the lock at a path of a namespace. It has the namespace's path and not its ID, so that a blocked place
+// lockName returns the name of the lock at a path of a namespace. It has the namespace's path and not its ID, so that a blocked slot
 // outlasts the namespace too.
 func (c *core) lockName(namespace, path string) string {
 	if ns, ok := c.mounts.Namespace(namespace); ok {
@@ -31,13 +31,13 @@ func (c *core) holdersChanged(l locks.Lock) {
 	c.host.watch.lockChanged(l.Name)
 }
 
-// free frees the places of a lock for which drop is true.
-func (c *core) free(l locks.Lock, drop func(locks.Place) bool) {
+// free frees the slots of a lock for which drop is true.
+func (c *core) free(l locks.Lock, drop func(locks.Slot) bool) {
 	c.putFreed(l, l.Without(drop))
 	c.locks.Touch(l.Name)
 }
 
-// putFreed stores next, which is l without some of its places.
+// putFreed stores next, which is l without some of its slots.
 func (c *core) putFreed(l, next locks.Lock) {
 	if holders(next) != holders(l) {
 		c.holdersChanged(next)
@@ -47,48 +47,48 @@ func (c *core) putFreed(l, next locks.Lock) {
 }
 
 func holders(l locks.Lock) (n int) {
-	for i := range l.Places {
-		if !l.Places[i].Blocked {
+	for i := range l.Slots {
+		if !l.Slots[i].Blocked {
 			n++
 		}
 	}
 	return n
 }
 
-// release frees the place of a lease, which may be gone, if caller is the token that took it.
+// release frees the slot of a lease, which may be gone, if caller is the token that took it.
 func (c *core) release(leaseID, caller string) {
-	if l, p, ok := c.locks.PlaceOf(leaseID); ok && p.Owner == caller {
-		c.free(l, func(p locks.Place) bool { return p.LeaseID == leaseID })
+	if l, p, ok := c.locks.SlotOf(leaseID); ok && p.Owner == caller {
+		c.free(l, func(p locks.Slot) bool { return p.LeaseID == leaseID })
 	}
 }
 
-// blockPlace is called for the lease of a lock that is removed. If it still has its place, the holder has not released it.
-func (c *core) blockPlace(leaseID string) {
-	if l, p, ok := c.locks.PlaceOf(leaseID); ok {
+// blockSlot is called for the lease of a lock that is removed. If it still has its slot, the holder has not released it.
+func (c *core) blockSlot(leaseID string) {
+	if l, p, ok := c.locks.SlotOf(leaseID); ok {
 		p.Blocked = true
 		c.holdersChanged(l.With(p))
 		c.locks.Touch(l.Name)
 	}
 }
 
-// extendPlace follows the renewal of a lock. One that shortens the lease takes nothing back: its answer may be lost.
-func (c *core) extendPlace(renewed *lease.Lease) {
-	if l, p, ok := c.locks.PlaceOf(renewed.ID); ok && renewed.ExpireTime > p.Until {
+// extendSlot follows the renewal of a lock. One that shortens the lease takes nothing back: its answer may be lost.
+func (c *core) extendSlot(renewed *lease.Lease) {
+	if l, p, ok := c.locks.SlotOf(renewed.ID); ok && renewed.ExpireTime > p.Until {
 		p.Until = renewed.ExpireTime
 		c.locks.Put(l.With(p))
 	}
 }
 
-// applyBreakLock ends the leases of a lock and frees their places at once, and counts these.
+// applyBreakLock ends the leases of a lock and frees their slots at once, and counts these.
 func (c *core) applyBreakLock(r *Result, m *command.BreakLock) {
 	l := c.locks.Get(c.lockName(m.Namespace, m.Path))
-	meant := func(p locks.Place) bool { return m.FencingToken == 0 || p.FencingToken == m.FencingToken }
+	meant := func(p locks.Slot) bool { return m.FencingToken == 0 || p.FencingToken == m.FencingToken }
 	c.free(l, meant)
 	at := c.mounts.At(m.Namespace, m.Path)
 	if at != nil && at.Type != lease.LockType && m.FencingToken == 0 && c.restoreHold == nil && c.admitHolders(at.ID) {
 		r.Count++ // the way out for a target that cannot be compared
 	}
-	for _, p := range l.Places {
+	for _, p := range l.Slots {
 		if !meant(p) {
 			continue
 		}
@@ -99,7 +99,7 @@ func (c *core) applyBreakLock(r *Result, m *command.BreakLock) {
 	}
 }
 
-// moveLocks blocks at the new path of a mount without leases what is blocked at the old one. The old places stay, for a mount that
+// moveLocks blocks at the new path of a mount without leases what is blocked at the old one. The old slots stay, for a mount that
 // takes the old path.
 func (c *core) moveLocks(m *lease.Mount) {
 	c.dismissWaitersOf(m.ID)
@@ -109,8 +109,8 @@ func (c *core) moveLocks(m *lease.Mount) {
 		if l.Limit == 0 || old.Limit < l.Limit {
 			l.Limit = old.Limit
 		}
-		for _, p := range old.Places {
-			if !slices.ContainsFunc(l.Places, func(q locks.Place) bool { return q.FencingToken == p.FencingToken }) {
+		for _, p := range old.Slots {
+			if !slices.ContainsFunc(l.Slots, func(q locks.Slot) bool { return q.FencingToken == p.FencingToken }) {
 				p.LeaseID, p.Owner = "", ""
 				l = l.With(p)
 			}
@@ -140,7 +140,7 @@ func (c *core) forgetLocks(known *core) {
 		c.dismiss(w)
 	}
 	for _, l := range c.locksBelow("") {
-		for _, p := range l.Places {
+		for _, p := range l.Slots {
 			if rec := c.leases.Get(p.LeaseID); rec != nil && !p.Blocked {
 				next := *rec.Lease
 				next.Renewable = false

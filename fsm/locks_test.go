@@ -75,7 +75,7 @@ func (w *world) wantFreeAfter(d time.Duration, m *command.Acquire) fsm.Result {
 	return w.must(m)[0]
 }
 
-func TestS29_OnlyTheHolderFreesItsPlaceEarly(t *testing.T) {
+func TestS29_OnlyTheHolderFreesItsSlotEarly(t *testing.T) {
 	revoke := release("a/1", rootHash)
 	for name, end := range map[string]func(w *world, next *command.Grant){
 		"another token": func(w *world, _ *command.Grant) { w.must(revoke) },
@@ -119,7 +119,7 @@ func TestS29_ALockIsBrokenOnPurpose(t *testing.T) {
 	w.must(acquire("a/2", rootHash, time.Minute))
 	for _, want := range []int{1, 0} { // done twice, it does not hit the successor
 		if r := w.one(&command.BreakLock{Path: "mutex/a", FencingToken: first}); r.Count != want {
-			t.Errorf("%d places were broken, want %d", r.Count, want)
+			t.Errorf("%d slots were broken, want %d", r.Count, want)
 		}
 		w.wantHolder("a/2")
 	}
@@ -139,7 +139,7 @@ func TestS30_ForgottenLocksRunOut(t *testing.T) {
 				t.Errorf("renewal: got %v, want it refused", r.Err)
 			}
 			w.must(&command.TuneMount{Id: lockMount, Config: fsm.ConfigRecord(lease.MountConfig{MaxTTL: time.Second})})
-			if got := w.wantFreeAfter(time.Minute, acquire("unknown/1", rootHash, 0)).Place.FencingToken; got <= before {
+			if got := w.wantFreeAfter(time.Minute, acquire("unknown/1", rootHash, 0)).Slot.FencingToken; got <= before {
 				t.Errorf("fencing token %d after %d", got, before)
 			}
 			w.must(acquire("a/2", rootHash, 0))

@@ -58,7 +58,7 @@ func TestAMountThatIsEnabledDuringAHoldWaitsForAComparison(t *testing.T) {
 	w.must(&command.TargetClean{MountId: targetMnt, Begun: w.one(&command.Tick{}).Seq}, acquireCredential("2"))
 }
 
-func TestBreakingOnePlaceAdmitsNoHolderOfARole(t *testing.T) {
+func TestBreakingOneSlotAdmitsNoHolderOfARole(t *testing.T) {
 	w := lockWorld(t)
 	w.must(&command.Identify{ClusterId: "c1", RecoveryId: "r"}, &command.BreakLock{Path: "db/creds/migrate", FencingToken: 7})
 	w.wantHeld(acquireCredential("1"))

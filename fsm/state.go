@@ -51,7 +51,7 @@ type Result struct {
 	Job      *lease.Job   // OpenJob, OpenTidy, RevokeToken, DisableMount, MoveMount, CloseNamespace, and Revoke of a token's lease
 	Cap      *lease.Cap   // the limit that shortened the grant
 	Quotas   []*QuotaUse  // the quotas that the new lease leaves nearly or entirely full
-	Place    *LockPlace   // Acquire: that of the Lease
+	Slot     *LockSlot    // Acquire: that of the Lease
 	Waiting  bool         // Acquire: the request is in the queue
 	Repeated bool         // the result existed already: the Lease of the idempotency key, or the open tidy Job
 	Count    int          // of the leases that ended (Expire, Revoke, Sweep), are due (RetryRevocations) or are covered (OpenJob)

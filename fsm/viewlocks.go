@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// LockPlace is a place of a lock that is held or blocked.
-type LockPlace = locks.Place
+// LockSlot is a slot of a lock that is held or blocked.
+type LockSlot = locks.Slot
 
 // Lock describes a name of a lock mount at one time.
 type Lock struct {
@@ -17,15 +17,15 @@ type Lock struct {
 	// Index differs whenever the holders do. It is never 0.
 	Index         uint64
 	Holders       []LockHolder // by slot
-	Blocked       []LockPlace
+	Blocked       []LockSlot
 	Waiters       int
 	Queue         []LockWaiter // the first of them
 	NoGrantsUntil lease.Time   // after a restore or a recovery; else 0
 }
 
-// LockHolder is a place with its valid lease.
+// LockHolder is a slot with its valid lease.
 type LockHolder struct {
-	LockPlace
+	LockSlot
 	Lease       *lease.Lease
 	DisplayName string // of its token
 }
@@ -44,7 +44,7 @@ func (v *View) Lock(namespace, path string, now lease.Time, waiters int) Lock {
 	c := v.c
 	l := c.locks.Get(c.lockName(namespace, path))
 	out := Lock{Path: path, Limit: l.Limit, Index: unheldIndex, Waiters: c.locks.Queued(l.Name)}
-	for _, p := range l.Places {
+	for _, p := range l.Slots {
 		if held := c.holder(p, now); held != nil {
 			out.Holders, out.Index = append(out.Holders, LockHolder{p, held, c.requester(held).DisplayName}), l.Changed
 		} else if p.Until > now {
@@ -83,9 +83,9 @@ func (v *View) EachLock(namespace, prefix, after string, fn func(path string) bo
 	}
 }
 
-// LockPlace returns the place of a lease, nil if it has none.
-func (v *View) LockPlace(leaseID string) *LockPlace {
-	if _, p, ok := v.c.locks.PlaceOf(leaseID); ok {
+// LockSlot returns the slot of a lease, nil if it has none.
+func (v *View) LockSlot(leaseID string) *LockSlot {
+	if _, p, ok := v.c.locks.SlotOf(leaseID); ok {
 		return &p
 	}
 	return nil
@@ -97,10 +97,10 @@ func (v *View) Waits(leaseID string) bool {
 	return w != nil && !w.Away
 }
 
-// LockCounts returns the numbers of all places that are held and blocked, and of all waiters.
+// LockCounts returns the numbers of all slots that are held and blocked, and of all waiters.
 func (v *View) LockCounts() (held, blocked, waiting int) { return v.c.locks.Counts() }
 
-// LocksDue returns when time alone frees a place or ends a wait, 0 if it never does. Any command from then on does that.
+// LocksDue returns when time alone frees a slot or ends a wait, 0 if it never does. Any command from then on does that.
 func (v *View) LocksDue() lease.Time { return v.c.locks.NextDue() }
 
 // WatchLock is WatchLease for the holders of the lock at a path of a namespace.

@@ -145,12 +145,12 @@ func (h *lockHandlers) describeLock(l fsm.Lock) (client.LockState, error) {
 		if err != nil {
 			return out, err
 		}
-		out.Holders = append(out.Holders, client.LockHolder{Slot: held.Slot, FencingToken: held.FencingToken, Data: data,
+		out.Holders = append(out.Holders, client.LockHolder{Slot: held.Number, FencingToken: held.FencingToken, Data: data,
 			Labels: held.Lease.Labels(), DisplayName: held.DisplayName,
 			IssueTime: held.Lease.IssueTime.Std(), ExpireTime: held.Lease.ExpireTime.Std()})
 	}
 	for _, p := range l.Blocked {
-		out.Blocked = append(out.Blocked, client.BlockedPlace{Slot: p.Slot, FencingToken: p.FencingToken, Until: p.Until.Std()})
+		out.Blocked = append(out.Blocked, client.BlockedPlace{Slot: p.Number, FencingToken: p.FencingToken, Until: p.Until.Std()})
 	}
 	for _, w := range l.Queue {
 		out.Queue = append(out.Queue, client.LockWaiter{DisplayName: w.DisplayName, Since: w.Since.Std()})

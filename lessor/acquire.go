@@ -20,11 +20,11 @@ const (
 var errWaitCutOff = lease.Errorf(lease.Uncertain, "the wait was interrupted, and a lease may have been granted: "+
 	"repeat the call with the same Idempotency-Key. An unclaimed lease expires on its own")
 
-// acquired is a lease with a place, as one call got it.
+// acquired is a lease with a slot, as one call got it.
 type acquired struct {
 	plan     *plannedIssue
 	lease    *lease.Lease // an intent if the plan has a target; nil if its role has lost max_holders meanwhile
-	place    *fsm.LockPlace
+	slot     *fsm.LockSlot
 	waited   time.Duration // by this call
 	from     lease.Time    // the end of that wait, from which its caller may count
 	warnings []string
@@ -39,14 +39,14 @@ func (l *Lessor) takeLock(ctx context.Context, r engines.Request, p *plannedIssu
 	l.metrics.lockWait.Observe(got.waited.Seconds())
 	left := got.lease.Remaining(got.from)
 	out := l.issued(p.mount, got.lease, map[string]any{
-		"fencing_token": got.place.FencingToken, "slot": got.place.Slot, "limit": p.plan.Exclusive.Limit,
+		"fencing_token": got.slot.FencingToken, "slot": got.slot.Number, "limit": p.plan.Exclusive.Limit,
 		"ttl_ms": left.Milliseconds(), "waited_ms": (got.waited - got.waited/fastShare).Milliseconds(),
 	}, got.from, p.plan.Warnings, got.warnings)
 	out.Duration = left // not rounded up
 	return out, nil
 }
 
-// acquire gets a lease with a place, and waits for it as long as the plan allows. If a wait ends without a lease, it asks again: the
+// acquire gets a lease with a slot, and waits for it as long as the plan allows. If a wait ends without a lease, it asks again: the
 // state machine then says why, or puts the request back into the queue.
 func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue) (*acquired, error) {
 	wait := p.plan.Exclusive.Wait
@@ -61,7 +61,7 @@ func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue
 		switch {
 		case err != nil:
 		case !res.Waiting:
-			got = &acquired{lease: res.Lease, place: res.Place, from: res.Now, warnings: append(res.Cap.Warnings(), warnings...)}
+			got = &acquired{lease: res.Lease, slot: res.Slot, from: res.Now, warnings: append(res.Cap.Warnings(), warnings...)}
 		default:
 			got, err = l.awaitGrant(ctx, p.grant.Id, wait)
 		}
@@ -140,14 +140,14 @@ func (l *Lessor) awaitGrant(ctx context.Context, id string, wait time.Duration) 
 
 // grantOf returns the valid lease that a waiter was granted, or nil.
 func grantOf(v *fsm.View, id string, now lease.Time) *acquired {
-	le, place := v.Lease(id), v.LockPlace(id)
+	le, slot := v.Lease(id), v.LockSlot(id)
 	if le != nil && le.Kind == lease.Target {
 		return &acquired{lease: le}
 	}
-	if le == nil || place == nil || v.EffectiveStatus(le, max(now, v.Now())) != lease.Active {
+	if le == nil || slot == nil || v.EffectiveStatus(le, max(now, v.Now())) != lease.Active {
 		return nil
 	}
-	got := &acquired{lease: le, place: place, waited: place.Waited, from: max(le.IssueTime, le.LastRenewal)}
+	got := &acquired{lease: le, slot: slot, waited: slot.Waited, from: max(le.IssueTime, le.LastRenewal)}
 	if ttl := le.Remaining(got.from); le.Generation == 0 && ttl < le.TTL {
 		got.warnings = (&lease.Cap{Wanted: le.TTL, Limit: ttl}).Warnings()
 	}
@@ -163,8 +163,8 @@ func (l *Lessor) leave(ctx context.Context, g *command.Grant) {
 	}
 }
 
-// BreakLock ends the leases of the lock at a path and frees their places at once, although the holders may still be at work. A
-// fencing token other than 0 limits that to one place. It returns the number of places.
+// BreakLock ends the leases of the lock at a path and frees their slots at once, although the holders may still be at work. A
+// fencing token other than 0 limits that to one slot. It returns the number of slots.
 func (l *Lessor) BreakLock(ctx context.Context, ns, path string, fencingToken uint64) (int, error) {
 	if err := lease.CheckPath(path); err != nil {
 		return 0, lease.Invalidf("invalid path: %v", err)

@@ -143,7 +143,7 @@ func TestTheNextHolderWaitsUntilTheCredentialIsDestroyed(t *testing.T) {
 	})
 }
 
-func TestAFailedCreationKeepsItsPlaceUntilItIsRolledBack(t *testing.T) {
+func TestAFailedCreationKeepsItsSlotUntilItIsRolledBack(t *testing.T) {
 	inTurns(t, func(w *turns) {
 		w.target.Inject(fake.Fault{Action: fake.Create, Stage: fake.After, Times: 1})
 		if w.ask(0, "").err == nil {

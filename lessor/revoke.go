@@ -57,7 +57,7 @@ func (l *Lessor) RevokeLease(ctx context.Context, caller, ns, id string, sync bo
 func (l *Lessor) revocationOf(caller, ns, id string) fsm.Command {
 	cmd := &command.Revoke{Ids: []string{id}, Namespace: ns, Cause: string(lease.CauseRevoked)}
 	l.replica.Read(func(v *fsm.View) {
-		if v.LockPlace(id) != nil { // then all members know the field
+		if v.LockSlot(id) != nil { // then all members know the field
 			cmd.Caller = caller
 		}
 	})

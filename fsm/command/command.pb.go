@@ -2616,7 +2616,7 @@ func (x *Fail) GetWaiting() bool {
 	return false
 }
 
-// Acquire makes an active lease that holds a place of the name at its path, at once or when its turn comes.
+// Acquire makes an active lease that holds a slot of the name at its path, at once or when its turn comes.
 type Acquire struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Grant *Grant                 `protobuf:"bytes,1,opt,name=grant,proto3" json:"grant,omitempty"`
@@ -2763,12 +2763,12 @@ func (x *Leave) GetIdempotency() *Idempotency {
 	return nil
 }
 
-// BreakLock ends the leases of a name, and frees their places without waiting for the holders.
+// BreakLock ends the leases of a name, and frees their slots without waiting for the holders.
 type BreakLock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	FencingToken  uint64                 `protobuf:"varint,3,opt,name=fencing_token,json=fencingToken,proto3" json:"fencing_token,omitempty"` // of the one place that is meant; 0: all
+	FencingToken  uint64                 `protobuf:"varint,3,opt,name=fencing_token,json=fencingToken,proto3" json:"fencing_token,omitempty"` // of the one slot that is meant; 0: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

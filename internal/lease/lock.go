@@ -7,7 +7,7 @@ const LockType = "lock"
 
 // The limits of locks.
 const (
-	// MaxLockTTL is the longest grant or renewal. It bounds how long a place is blocked, and how long nothing is granted after a restore.
+	// MaxLockTTL is the longest grant or renewal. It bounds how long a slot is blocked, and how long nothing is granted after a restore.
 	MaxLockTTL   = 10 * time.Minute
 	MaxLockLimit = 1024             // holders of one name
 	MaxLockWait  = 50 * time.Second // of one call: Vault's clients give up after 60 s

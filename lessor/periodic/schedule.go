@@ -46,8 +46,8 @@ type entry struct {
 
 type result struct {
 	*entry
-	wish lease.Time
-	err  error
+	nextRun lease.Time
+	err     error
 }
 
 // earlier returns the earlier of two times, where 0 means never.
@@ -178,9 +178,9 @@ func (s *schedule) startDue(ctx context.Context) time.Duration {
 		e.last, e.next, e.running = now, 0, true
 		s.running[e.job]++
 		s.runs.Go(func() {
-			wish, err := s.run(ctx, e.job, m, lineage)
+			nextRun, err := s.run(ctx, e.job, m, lineage)
 			select {
-			case s.done <- result{e, wish, err}:
+			case s.done <- result{e, nextRun, err}:
 			case <-ctx.Done():
 			}
 		})
@@ -191,10 +191,10 @@ func (s *schedule) startDue(ctx context.Context) time.Duration {
 // finish records the end of a run. Only the first of a series of failures is logged.
 func (s *schedule) finish(r result) {
 	s.running[r.job]--
-	if r.wish != 0 {
-		r.wish = max(r.wish, r.last.Add(minPause))
+	if r.nextRun != 0 {
+		r.nextRun = max(r.nextRun, r.last.Add(minPause))
 	}
-	r.running, r.next = false, earlier(r.next, r.wish)
+	r.running, r.next = false, earlier(r.next, r.nextRun)
 	switch {
 	case errors.Is(r.err, errPaused):
 		r.next = earlier(r.next, s.replica.Now().Add(retryAfter))

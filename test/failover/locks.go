@@ -10,7 +10,7 @@ import (
 )
 
 // contender returns a client that contends for a lock through random nodes. It does not pause for audits, which would have to wait for
-// its place to run out.
+// its slot to run out.
 func (l *load) contender(id int, rng *rand.Rand) *lockcheck.Contender {
 	return &lockcheck.Contender{
 		ID: id, RootToken: l.c.Token(), Rand: rng, Now: l.now,

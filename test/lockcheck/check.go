@@ -12,7 +12,7 @@ import (
 const (
 	RuleLimit  = "S28 S29 (holders)" // by their own clock, never more holders than the limit, and never two in one slot
 	RuleTokens = "S28 (tokens)"      // a later grant has a higher token
-	RuleOrder  = "S31"               // nobody gets a place while one who came earlier waits
+	RuleOrder  = "S31"               // nobody gets a slot while one who came earlier waits
 	RuleAPI    = "API"
 )
 

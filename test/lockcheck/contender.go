@@ -16,7 +16,7 @@ import (
 // Mount is the path at which a run must enable a mount of type lock.
 const Mount = "locks"
 
-// Contenders is how many a run should have: four for a lock, and four for a semaphore with two places.
+// Contenders is how many a run should have: four for a lock, and four for a semaphore with two slots.
 const Contenders = 8
 
 const (
@@ -93,7 +93,7 @@ func (c *Contender) createToken(ctx context.Context) {
 	}
 }
 
-// acquire asks for a place, and reports whether it got one. One time in twelve it hangs up while it waits.
+// acquire asks for a slot, and reports whether it got one. One time in twelve it hangs up while it waits.
 func (c *Contender) acquire(ctx context.Context, a *Acquisition) bool {
 	if c.Rand.IntN(12) == 0 {
 		var cancel context.CancelFunc
@@ -134,7 +134,7 @@ func (c *Contender) ask(ctx context.Context, a *Acquisition) (again bool) {
 		a.Lease, a.Token, a.Slot = got.LeaseID, got.Data.FencingToken, got.Data.Slot
 		a.Until = call.Sent + call.Waited + lessMargin(got.Data.TTLMS)
 	default:
-		a.Unexpected = fmt.Sprintf("a request for a place was answered with %d %.200s", r.Status, r.Body)
+		a.Unexpected = fmt.Sprintf("a request for a slot was answered with %d %.200s", r.Status, r.Body)
 	}
 	a.Calls = append(a.Calls, call)
 	return again
@@ -144,7 +144,7 @@ func lessMargin(millis int64) time.Duration {
 	return time.Duration(millis) * time.Millisecond * 98 / 100
 }
 
-// hold relies on a place for a while. Unless it releases it, it does so until the deadline, whatever happens to the lease.
+// hold relies on a slot for a while. Unless it releases it, it does so until the deadline, whatever happens to the lease.
 func (c *Contender) hold(ctx context.Context, a *Acquisition) {
 	a.Ending = RanOut
 	for c.pause(ctx, 200*time.Millisecond); c.Rand.IntN(3) == 0 && c.Now() < a.Until; c.pause(ctx, 600*time.Millisecond) {

@@ -1,6 +1,6 @@
 // Package lockcheck has clients that contend for locks, and checks what they saw. The simulation and the runs with real nodes share it.
 //
-// A Contender records one Acquisition for each time that it asks for a place. Check needs nothing but these records: it knows neither
+// A Contender records one Acquisition for each time that it asks for a slot. Check needs nothing but these records: it knows neither
 // the cluster's state nor its time.
 package lockcheck
 
@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Outcome is what a caller knows about one call for a place.
+// Outcome is what a caller knows about one call for a slot.
 type Outcome string
 
 // Outcomes.
@@ -29,7 +29,7 @@ const (
 	Evicted  Ending = "evicted" // somebody else revoked the lease, and did not tell the holder
 )
 
-// Call is one request for a place. All times are those of the clients' clock, counted from the start of the run.
+// Call is one request for a slot. All times are those of the clients' clock, counted from the start of the run.
 type Call struct {
 	Sent    time.Duration `json:"sent"`
 	Back    time.Duration `json:"back"`
@@ -37,7 +37,7 @@ type Call struct {
 	Waited  time.Duration `json:"waited,omitempty"` // in the queue, at least
 }
 
-// Acquisition is the calls for one place and, if the last one was granted, the time for which its holder relied on it.
+// Acquisition is the calls for one slot and, if the last one was granted, the time for which its holder relied on it.
 type Acquisition struct {
 	Client int    `json:"client"`
 	Name   string `json:"name"`
@@ -55,7 +55,7 @@ type Acquisition struct {
 }
 
 func (a *Acquisition) String() string {
-	return fmt.Sprintf("client %d, calls %v, token %d, slot %d, %s at %v", a.Client, a.Calls, a.Token, a.Slot, a.Ending, a.Until)
+	return fmt.Sprintf("client %d, calls %v, token %d, slot %d, %s at %v", a.Client, a.Calls, a.Token, a.Number, a.Ending, a.Until)
 }
 
 func (a *Acquisition) last() Call    { return a.Calls[len(a.Calls)-1] }
@@ -64,7 +64,7 @@ func (a *Acquisition) granted() bool { return a.last().Outcome == Granted }
 // held reports whether the grant arrived before its deadline.
 func (a *Acquisition) held() bool { return a.granted() && a.last().Back < a.Until }
 
-// grantedAfter returns a time before which the place was not granted. A call that has not waited may repeat an earlier one's grant.
+// grantedAfter returns a time before which the slot was not granted. A call that has not waited may repeat an earlier one's grant.
 func (a *Acquisition) grantedAfter() time.Duration {
 	if c := a.last(); c.Waited > 0 {
 		return c.Sent + c.Waited

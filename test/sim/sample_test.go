@@ -109,8 +109,8 @@ func writeResult(w io.Writer, r fsm.Result) {
 	if r.Err != nil {
 		fmt.Fprint(w, r.Err.Code, r.Err.Message)
 	}
-	if r.Place != nil {
-		fmt.Fprint(w, r.Place.Slot, r.Place.FencingToken)
+	if r.Slot != nil {
+		fmt.Fprint(w, r.Slot.Number, r.Slot.FencingToken)
 	}
 	if r.Job != nil {
 		fmt.Fprint(w, r.Job.ID, r.Job.State, r.Job.Total, r.Job.Done)

@@ -256,14 +256,14 @@ func TestReducedMotion(t *testing.T) {
 		})()`)
 	}
 	if got := moves(); got != "pulse 0s, none 0.3s" {
-		t.Errorf("without the wish: %s, want a pulse and a transition", got)
+		t.Errorf("without reduced motion: %s, want a pulse and a transition", got)
 	}
 	p.run(chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
 		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}})
 		return err
 	}))
 	if got := moves(); got != "none 0s, none 0s" {
-		t.Errorf("with the wish: %s, want nothing that moves", got)
+		t.Errorf("with reduced motion: %s, want nothing that moves", got)
 	}
 	p.logIn(cluster.Token)
 	p.sees("What expires next")

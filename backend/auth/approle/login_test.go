@@ -50,7 +50,7 @@ func TestALoginEarnsWhatRoleAndSecretIDSay(t *testing.T) {
 	got, err = r.login(roleID, plain)
 	if err != nil || got.DisplayName != "team-machines" || !reflect.DeepEqual(got.BoundCIDRs, []string{"192.0.2.0/24"}) ||
 		!reflect.DeepEqual(got.Meta, map[string]string{"role_name": "ci"}) {
-		t.Errorf("without wishes, at another path: got %+v, %v", got, err)
+		t.Errorf("without options, at another path: got %+v, %v", got, err)
 	}
 }
 

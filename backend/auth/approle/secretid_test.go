@@ -69,7 +69,7 @@ func TestASecretIDIsMadeShownListedAndDestroyed(t *testing.T) {
 	}
 }
 
-func TestASecretIDWithoutWishesIsTheRoles(t *testing.T) {
+func TestASecretIDWithoutOptionsFollowsItsRole(t *testing.T) {
 	r := newRig(t)
 	r.role("limited", params{"secret_id_num_uses": 40, "secret_id_ttl": "10m"})
 	r.role("free", nil)

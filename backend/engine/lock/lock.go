@@ -2,7 +2,7 @@
 //
 //	POST locks/nightly {"ttl": "15s", "wait": "30s", "data": {"host": "ci-7"}}
 //
-// A read tells who holds it. The engine only reads requests: the places and the queue are in the state machine.
+// A read tells who holds it. The engine only reads requests: the slots and the queue are in the state machine.
 package lock
 
 import (
@@ -34,7 +34,7 @@ func (b *Backend) Spec() *backend.Spec {
 	return &backend.Spec{Type: lease.LockType, API: b, Level: feature.Locks, Configure: configure}
 }
 
-// configure keeps the maximum of a mount low: a place can be blocked for that long, and after a restore all are.
+// configure keeps the maximum of a mount low: a slot can be blocked for that long, and after a restore all are.
 func configure(c *lease.MountConfig) error {
 	if c.MaxTTL == 0 {
 		c.MaxTTL = max(defaultMax, c.DefaultTTL)
@@ -57,7 +57,7 @@ var (
 	grantFields = field.NewTable(
 		field.Field{Name: "fencing_token", Kind: field.Int, Help: "The fencing token, which is higher than that of every earlier grant."},
 		field.Field{Name: "slot", Kind: field.Int, Help: "The number of the slot, starting at 0."},
-		field.Field{Name: "limit", Kind: field.Int, Help: "The number of places."},
+		field.Field{Name: "limit", Kind: field.Int, Help: "The number of slots."},
 		field.Field{Name: "waited_ms", Kind: field.Int, Help: "The minimum time that this call waited, in milliseconds."},
 		field.Field{Name: "ttl_ms", Kind: field.Int, Help: "How long the lease lasts from the end of that wait, in milliseconds."},
 	)
@@ -74,7 +74,7 @@ var routes = backend.NewRouteTable([]backend.Route{
 		Help: "Returns the holders of a lock, or waits for a change: index, wait."},
 })
 
-// Prepare reads a request for a place.
+// Prepare reads a request for a slot.
 func (*Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Plan, error) {
 	if err := leaseengine.CheckName(req); err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func (t *Table) Forget(now lease.Time, known *Table) {
 	t.common.ForgottenAt = now
 	t.ExtendForgotten(known.common.ForgottenUntil)
 	for l := range known.From("") {
-		for _, p := range l.Places {
+		for _, p := range l.Slots {
 			t.ExtendForgotten(p.Until)
 		}
 	}
@@ -66,9 +66,9 @@ func (t *Table) Advance(from, to lease.Time) {
 	}
 	move(&t.common.ForgottenAt, &t.common.ForgottenUntil)
 	for _, l := range t.byName.Values() {
-		l.Places = slices.Clone(l.Places)
-		for i := range l.Places {
-			move(&l.Places[i].Until)
+		l.Slots = slices.Clone(l.Slots)
+		for i := range l.Slots {
+			move(&l.Slots[i].Until)
 		}
 		move(&l.RetryAt)
 		t.store(l)

@@ -1,5 +1,5 @@
 // Package locks is the table of names that only so many leases may hold at a time, and of the requests that wait for them. A lock is
-// stored by its path and not by its mount, because a place can stay blocked after the mount is gone.
+// stored by its path and not by its mount, because a slot can stay blocked after the mount is gone.
 package locks
 
 import (
@@ -13,22 +13,22 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// expiryGrace is how long after its end a place waits for the removal of its lease. That normally frees it, so that the end of one
+// expiryGrace is how long after its end a slot waits for the removal of its lease. That normally frees it, so that the end of one
 // holder is recorded before the grant to the next. But no lease is removed during a restore hold.
 const expiryGrace = time.Second
 
-// Lock is a name with its places. It is stored while it has places or waiters.
+// Lock is a name with its slots. It is stored while it has slots or waiters.
 type Lock struct {
 	Name    string // table.Key of the namespace's path and the path in it
 	Limit   int
 	Changed uint64     // number of the last command that changed who holds it
-	Places  []Place    // by slot
+	Slots   []Slot     // by number
 	RetryAt lease.Time // when its waiters may get what they were refused for a time; 0: there is no such time
 }
 
-// Place is one of the places of a lock that is not free.
-type Place struct {
-	Slot         int
+// Slot is a slot of a lock that is held or blocked.
+type Slot struct {
+	Number       int // from 0
 	FencingToken uint64
 	LeaseID      string        // "" for the copy that a moved mount took along
 	Owner        string        // hash of the token that can release it
@@ -39,7 +39,7 @@ type Place struct {
 	Repeated     bool          // a second call has been given its lease
 }
 
-func (p *Place) due() lease.Time {
+func (p *Slot) due() lease.Time {
 	if p.Blocked {
 		return p.Until
 	}
@@ -49,46 +49,46 @@ func (p *Place) due() lease.Time {
 // due returns when time alone changes something about the lock, 0 if it never does.
 func (l *Lock) due() lease.Time {
 	first := l.RetryAt
-	for i := range l.Places {
-		if at := l.Places[i].due(); first == 0 || at < first {
+	for i := range l.Slots {
+		if at := l.Slots[i].due(); first == 0 || at < first {
 			first = at
 		}
 	}
 	return first
 }
 
-// Without returns a copy of l without the places for which drop is true.
-func (l Lock) Without(drop func(Place) bool) Lock {
-	l.Places = slices.DeleteFunc(slices.Clone(l.Places), drop)
+// Without returns a copy of l without the slots for which drop is true.
+func (l Lock) Without(drop func(Slot) bool) Lock {
+	l.Slots = slices.DeleteFunc(slices.Clone(l.Slots), drop)
 	return l
 }
 
-// WithoutDue returns a copy of l without the places whose time is over at now.
+// WithoutDue returns a copy of l without the slots whose time is over at now.
 func (l Lock) WithoutDue(now lease.Time) Lock {
-	return l.Without(func(p Place) bool { return p.due() <= now })
+	return l.Without(func(p Slot) bool { return p.due() <= now })
 }
 
-// With returns a copy of l with a place. It replaces one with the same fencing token.
-func (l Lock) With(p Place) Lock {
-	at, found := slices.BinarySearchFunc(l.Places, p, func(a, b Place) int {
-		return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.FencingToken, b.FencingToken))
+// With returns a copy of l with a slot. It replaces one with the same fencing token.
+func (l Lock) With(p Slot) Lock {
+	at, found := slices.BinarySearchFunc(l.Slots, p, func(a, b Slot) int {
+		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.FencingToken, b.FencingToken))
 	})
-	rest := l.Places[at:]
+	rest := l.Slots[at:]
 	if found {
 		rest = rest[1:]
 	}
-	l.Places = slices.Concat(l.Places[:at], []Place{p}, rest)
+	l.Slots = slices.Concat(l.Slots[:at], []Slot{p}, rest)
 	return l
 }
 
-// FreeSlot returns the lowest slot without a place.
-func (l Lock) FreeSlot() (slot int) {
-	for _, p := range l.Places {
-		if p.Slot == slot {
-			slot++
+// FreeSlot returns the lowest number of a free slot.
+func (l Lock) FreeSlot() (number int) {
+	for _, p := range l.Slots {
+		if p.Number == number {
+			number++
 		}
 	}
-	return slot
+	return number
 }
 
 // deadline is an item of an index by time.
@@ -107,9 +107,9 @@ type Table struct {
 	common Common
 
 	byName        ordered.Map[string, Lock]
-	byLease       map[string]string // the name of a lock by the lease IDs of its places
+	byLease       map[string]string // the name of a lock by the lease IDs of its slots
 	due           ordered.Tree[deadline]
-	held, blocked int // places
+	held, blocked int // slots
 
 	waiters    ordered.Map[string, *Waiter] // by ID
 	byKey      map[string]*Waiter           // by Idempotency-Key
@@ -137,19 +137,19 @@ func (t *Table) Get(name string) Lock {
 	return l
 }
 
-// PlaceOf returns the place of a lease, which may be gone, and its lock.
-func (t *Table) PlaceOf(leaseID string) (Lock, Place, bool) {
+// SlotOf returns the slot of a lease, which may be gone, and its lock.
+func (t *Table) SlotOf(leaseID string) (Lock, Slot, bool) {
 	name, ok := t.byLease[leaseID]
 	if !ok {
-		return Lock{}, Place{}, false
+		return Lock{}, Slot{}, false
 	}
 	l := t.Get(name)
-	return l, l.Places[slices.IndexFunc(l.Places, func(p Place) bool { return p.LeaseID == leaseID })], true
+	return l, l.Slots[slices.IndexFunc(l.Slots, func(p Slot) bool { return p.LeaseID == leaseID })], true
 }
 
-// Put stores a lock, or removes it if it has neither places nor waiters.
+// Put stores a lock, or removes it if it has neither slots nor waiters.
 func (t *Table) Put(l Lock) {
-	if len(l.Places) > 0 || t.queued[l.Name] > 0 {
+	if len(l.Slots) > 0 || t.queued[l.Name] > 0 {
 		t.store(l)
 	} else if old, was := t.byName.Delete(l.Name); was {
 		t.index(old, Lock{Name: l.Name})
@@ -161,7 +161,7 @@ func (t *Table) store(l Lock) {
 	t.index(old, l)
 }
 
-// index brings the indexes from one value of a lock to the next. Places that both begin or end with cost nothing.
+// index brings the indexes from one value of a lock to the next. Slots that both begin or end with cost nothing.
 func (t *Table) index(old, next Lock) {
 	if from, to := old.due(), next.due(); from != to {
 		t.due.Delete(deadline{from, next.Name})
@@ -169,8 +169,8 @@ func (t *Table) index(old, next Lock) {
 			t.due.Set(deadline{to, next.Name})
 		}
 	}
-	gone, added := old.Places, next.Places
-	same := func(a, b *Place) bool {
+	gone, added := old.Slots, next.Slots
+	same := func(a, b *Slot) bool {
 		return a.FencingToken == b.FencingToken && a.Blocked == b.Blocked && a.LeaseID == b.LeaseID
 	}
 	for len(gone) > 0 && len(added) > 0 && same(&gone[0], &added[0]) {
@@ -191,7 +191,7 @@ func (t *Table) index(old, next Lock) {
 	}
 }
 
-func (t *Table) count(p Place, delta int) {
+func (t *Table) count(p Slot, delta int) {
 	if p.Blocked {
 		t.blocked += delta
 	} else {
@@ -199,7 +199,7 @@ func (t *Table) count(p Place, delta int) {
 	}
 }
 
-// Counts returns the numbers of places that are held and blocked, and of waiters that are not away.
+// Counts returns the numbers of slots that are held and blocked, and of waiters that are not away.
 func (t *Table) Counts() (held, blocked, waiting int) { return t.held, t.blocked, t.queues.Len() }
 
 // From returns the locks from a name on, in order. The table must not change meanwhile.

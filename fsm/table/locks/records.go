@@ -33,8 +33,8 @@ func (t *Table) LoadCommon(m *command.LockCommon) {
 func (t *Table) Freeze() table.Frozen {
 	return table.Freeze(t.byName, func(_ string, l Lock) *command.Lock {
 		m := &command.Lock{Name: l.Name, Limit: uint32(l.Limit), Changed: l.Changed, RetryAt: int64(l.RetryAt)}
-		for _, p := range l.Places {
-			m.Places = append(m.Places, &command.LockPlace{Slot: uint32(p.Slot), FencingToken: p.FencingToken, LeaseId: p.LeaseID,
+		for _, p := range l.Slots {
+			m.Places = append(m.Places, &command.LockPlace{Slot: uint32(p.Number), FencingToken: p.FencingToken, LeaseId: p.LeaseID,
 				Owner: p.Owner, Until: int64(p.Until), Blocked: p.Blocked, Waited: int64(p.Waited), Ticket: p.Ticket, Repeated: p.Repeated})
 		}
 		return m
@@ -45,7 +45,7 @@ func (t *Table) Freeze() table.Frozen {
 func (t *Table) Load(m *command.Lock) {
 	l := Lock{Name: m.Name, Limit: int(m.Limit), Changed: m.Changed, RetryAt: lease.Time(m.RetryAt)}
 	for _, p := range m.Places {
-		l.Places = append(l.Places, Place{Slot: int(p.Slot), FencingToken: p.FencingToken, LeaseID: p.LeaseId, Owner: p.Owner,
+		l.Slots = append(l.Slots, Slot{Number: int(p.Number), FencingToken: p.FencingToken, LeaseID: p.LeaseId, Owner: p.Owner,
 			Until: lease.Time(p.Until), Blocked: p.Blocked, Waited: time.Duration(p.Waited), Ticket: p.Ticket, Repeated: p.Repeated})
 	}
 	t.store(l)

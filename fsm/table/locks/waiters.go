@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Waiter is a request for a place. It gets a lease only with the place.
+// Waiter is a request for a slot. It gets a lease only with the slot.
 type Waiter struct {
 	Name    string     // of the lock
 	Ticket  uint64     // number of the command with which it first arrived; the lowest is served first

@@ -21,7 +21,7 @@ const (
 	Revoke Verb = "revoke"
 	Prefix Verb = "revoke-prefix"
 	List   Verb = "list"
-	Lock   Verb = "lock" // all calls for one place of a lock, and how long it was held
+	Lock   Verb = "lock" // all calls for one slot of a lock, and how long it was held
 
 	Made      Verb = "made"      // the target created a credential
 	Destroyed Verb = "destroyed" // the target destroyed it; recorded only once
