@@ -35,7 +35,7 @@ const (
 	Issue
 	// Login makes a token for a caller who has none: the leader serves it, without a check of policies.
 	Login
-	// Open answers a caller who has no token, for example at the start of a login through a browser: any node serves it, without
+	// Open responds to a caller who has no token, for example at the start of a login through a browser: any node serves it, without
 	// a check of policies.
 	Open
 )
@@ -200,37 +200,37 @@ func (r *Request) RequireLevel(ctx context.Context, level uint32) error {
 	return r.AwaitLevel(ctx, level)
 }
 
-// Response is the answer of Handle.
+// Response is the response of Handle.
 type Response struct {
 	Data     map[string]any
 	Warnings []string
-	// Advice has warnings that do not change the status: an answer without Data and Warnings stays a 204, on which Vault's clients
-	// rely, and has them in a header. In any other answer they follow the Warnings.
+	// Advice has warnings that do not change the status: a response without Data and Warnings stays a 204, on which Vault's clients
+	// rely, and has them in a header. In any other response they follow the Warnings.
 	Advice []string
 	// Duration is shown as lease_duration although there is no lease: it is the interval at which to read again.
 	Duration time.Duration
-	// Gone makes the answer a 404 although it has data: it describes something that was deleted or never existed.
+	// Gone makes the response a 404 although it has data: it describes something that was deleted or never existed.
 	Gone bool
 	// Accessor identifies a secret in Data without revealing it. A wrapped response shows it as wrapped_accessor.
 	Accessor string
 	// Holders, in place of Data, has the caller told who holds the lock at the request's path.
 	Holders *Holders
-	// Withheld is the reason why the answer to an Open is incomplete. It goes to the server's log, not to the caller.
+	// Withheld is the reason why the response to an Open is incomplete. It goes to the server's log, not to the caller.
 	Withheld error
 }
 
 // Plan is the result of Prepare: how to carry out a request of class Issue.
 type Plan struct {
-	Path       string // start of the lease ID: a path within the mount, usually req.Path
-	Role       string
-	TTL        time.Duration // requested by the caller; 0: DefaultTTL
-	DefaultTTL time.Duration // the role's; 0: the mount's
-	MaxTTL     time.Duration // the role's; 0: the mount's
-	Renewable  bool
-	Labels     map[string]string
-	Answer     map[string]any // data of the answer if nothing is created outside
-	Keep       []byte         // stored encrypted with the lease and shown to its owner; may be nil
-	Exclusive  *Exclusive     // nil: the path may have any number of leases
+	Path         string // start of the lease ID: a path within the mount, usually req.Path
+	Role         string
+	TTL          time.Duration // requested by the caller; 0: DefaultTTL
+	DefaultTTL   time.Duration // the role's; 0: the mount's
+	MaxTTL       time.Duration // the role's; 0: the mount's
+	Renewable    bool
+	Labels       map[string]string
+	ResponseData map[string]any // data of the response if nothing is created outside
+	Keep         []byte         // stored encrypted with the lease and shown to its owner; may be nil
+	Exclusive    *Exclusive     // nil: the path may have any number of leases
 	// Target means that an object is created outside: the lessor commits an intent and calls Create. Internal is stored encrypted
 	// with the intent, so that Destroy works even after the role and the configuration have been deleted.
 	Target   bool

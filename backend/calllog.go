@@ -100,7 +100,7 @@ func (l *CallLog) record(at callee, kind, result string, err error) {
 		return
 	}
 	call := Call{MountID: at.mountID, Connection: at.connection, Kind: kind, Result: result, Time: l.now()}
-	call.CallerLeft = result == CallCanceled || errors.Is(err, errUnanswered)
+	call.CallerLeft = result == CallCanceled || errors.Is(err, errNoResponse)
 	if err != nil {
 		call.Error = lease.ErrorText(err)
 	}

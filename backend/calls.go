@@ -35,8 +35,8 @@ const (
 // before the engine does.
 const longWait = 3 * time.Second
 
-// errUnanswered is the error of such an issuance.
-var errUnanswered = errors.New("the target had not responded when the caller gave up")
+// errNoResponse is the error of such an issuance.
+var errNoResponse = errors.New("the target had not responded when the caller gave up")
 
 type contactKey struct{}
 
@@ -114,7 +114,7 @@ func (l *CallLog) note(ctx context.Context, watch awake.Stopwatch, at callee, ki
 	case err == nil || !errors.Is(ctx.Err(), context.Canceled):
 		l.record(at, kind, resultOf(err), err)
 	case kind == CallIssue && watch.Elapsed() >= longWait:
-		l.record(at, kind, CallFailed, errUnanswered)
+		l.record(at, kind, CallFailed, errNoResponse)
 	default:
 		l.record(at, kind, CallCanceled, nil)
 	}

@@ -22,7 +22,7 @@ func Advised(warnings, advice []string) *Response {
 	return &Response{Warnings: warnings, Advice: advice}
 }
 
-// ListKeys answers a LIST request with the engine's keys below a prefix, in pages; nil if there are none.
+// ListKeys responds to a LIST request with the engine's keys below a prefix, in pages; nil if there are none.
 func ListKeys(req *Request, prefix string) (*Response, error) {
 	names, err := req.Store.List(prefix)
 	if err != nil {

@@ -17,7 +17,7 @@ type Route struct {
 	Operation Operation
 	Class     Class        // zero: Query for a Read or List, else Change
 	Input     *field.Table // the parameters; nil: there are none
-	// Output has the fields of the answer's data. It may include fields that answers do not show, so that it can also be the
+	// Output has the fields of the response's data. It may include fields that responses do not show, so that it can also be the
 	// Input of another operation. Nil: there is no data, or Class or Operation determine it (Login, List).
 	Output *field.Table
 	// Statuses are the status codes of success, if they differ from the default: 200 with data or a warning, else 204.

@@ -47,16 +47,16 @@ func TestCalls(t *testing.T) {
 			{thing("revoke", "lh-a-2", 9), 200, 1},
 			{thing("revoke", "lh-a-3", 9), 200, 0},
 		} {
-			status, answer := send(t, url, step.call)
+			status, response := send(t, url, step.call)
 			if held := list(t, url); status != step.want || len(held) != step.held {
 				t.Errorf("%v: answered %d and holds %v; want %d and %d things", step.call, status, held, step.want, step.held)
 			}
 			if step.call["action"] != "issue" || status != http.StatusOK {
 				continue
 			}
-			data, _ := answer["data"].(map[string]any)
-			if data["login"] != step.call["external_name"] || len(answer) != 1 || data["password"] == nil || seen[data["password"]] {
-				t.Errorf("%v: answered %v, want the login and a new password", step.call, answer)
+			data, _ := response["data"].(map[string]any)
+			if data["login"] != step.call["external_name"] || len(response) != 1 || data["password"] == nil || seen[data["password"]] {
+				t.Errorf("%v: answered %v, want the login and a new password", step.call, response)
 			}
 			seen[data["password"]] = true
 		}

@@ -173,19 +173,19 @@ func (w *wire) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 	case backendtest.HangBefore:
 		w.hang(r, healed)
 	}
-	status, answer := w.forward(r, body)
+	status, response := w.forward(r, body)
 	switch fault {
 	case backendtest.Twice:
-		status, answer = w.forward(r, body)
+		status, response = w.forward(r, body)
 	case backendtest.FailAfter:
-		status, answer = http.StatusInternalServerError, nil
-	case backendtest.LoseAnswer:
+		status, response = http.StatusInternalServerError, nil
+	case backendtest.LoseResponse:
 		panic(http.ErrAbortHandler)
 	case backendtest.HangAfter:
 		w.hang(r, healed)
 	}
 	out.WriteHeader(status)
-	_, _ = out.Write(answer)
+	_, _ = out.Write(response)
 }
 
 func (w *wire) forward(r *http.Request, body []byte) (int, []byte) {
@@ -201,11 +201,11 @@ func (w *wire) forward(r *http.Request, body []byte) (int, []byte) {
 		return http.StatusBadGateway, nil
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	response, err := io.ReadAll(resp.Body)
 	if err != nil {
 		w.t.Errorf("read the sample's answer: %v", err)
 	}
-	return resp.StatusCode, answer
+	return resp.StatusCode, response
 }
 
 // hang sends no response until the caller disconnects or the fault is healed, and then closes the connection.

@@ -117,14 +117,14 @@ func post(t *testing.T, url, body, signed string) (int, object) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var answer object
+	var response object
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if resp.StatusCode == http.StatusOK {
-		if err := dec.Decode(&answer); err != nil {
+		if err := dec.Decode(&response); err != nil {
 			t.Fatalf("%s: answered %q: %v", body, text, err)
 		}
 	}
-	return resp.StatusCode, answer
+	return resp.StatusCode, response
 }
 
 // send sends a call as Leasehold does.
@@ -141,14 +141,14 @@ func send(t *testing.T, url string, call object) (int, object) {
 func list(t *testing.T, url string) (items []object) {
 	t.Helper()
 	for after := ""; ; {
-		status, answer := send(t, url, object{"action": "inventory", "mark": "lh", "after": after, "limit": 2})
+		status, response := send(t, url, object{"action": "inventory", "mark": "lh", "after": after, "limit": 2})
 		if status != http.StatusOK {
 			t.Fatalf("inventory: answered %d", status)
 		}
-		for _, item := range answer["items"].([]any) {
+		for _, item := range response["items"].([]any) {
 			items = append(items, item.(map[string]any))
 		}
-		if answer["more"] == false {
+		if response["more"] == false {
 			return items
 		}
 		after = items[len(items)-1]["external_name"].(string)

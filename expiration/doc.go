@@ -13,10 +13,10 @@
 //     target as a fencing index (S13, S14). Every outcome contains the number of its claim, so a late outcome from an older
 //     leader changes nothing.
 //   - A mount whose target fails or hangs delays only its own leases (L7, L12). It has its own slots, each call has a deadline,
-//     and mounts take turns. A mount may have a rate, which holds in every second. A call that is not answered soon no longer
+//     and mounts take turns. A mount may have a rate, which holds in every second. A call that gets no response soon no longer
 //     occupies a worker; the number of such calls is limited too.
 //   - While a target is down, its leases only have to wait (L5). After five failures in a row the circuit breaker of its mount
-//     opens. The target is then probed with one call at a time, at most five minutes apart, until it answers. Then everything
+//     opens. The target is then probed with one call at a time, at most five minutes apart, until it responds. Then everything
 //     that waits becomes due at once, irrevocable leases too. Only failures of the target count: not permanent errors, not errors
 //     before the call, and not failures of leases that are irrevocable already. The state records whether a breaker is open
 //     (lease.Mount.Down), so that the next leader begins with a probe.

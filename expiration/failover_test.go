@@ -80,7 +80,7 @@ func TestS14_ALateWorkerChangesNothing(t *testing.T) {
 }
 
 // TestUnknownOutcomesAreNeverGuessedAt: a proposal either did not happen or may have happened. The loop pauses, looks at the
-// state and continues. The lost answers in this test belong to commands that were applied and to others that were not.
+// state and continues. The lost responses in this test belong to commands that were applied and to others that were not.
 func TestUnknownOutcomesAreNeverGuessedAt(t *testing.T) {
 	bubble(t, func(r *rig) {
 		const n = 40

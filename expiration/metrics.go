@@ -104,7 +104,7 @@ func (m *metrics) label(v *fsm.View, mount *lease.Mount) string {
 	return m.mounts.Bound(path)
 }
 
-// began records that an attempt at a lease begins at now. The returned function must be called when the target has answered.
+// began records that an attempt at a lease begins at now. The returned function must be called when the target has responded.
 func (m *metrics) began(a attempt, now lease.Time) (ended func(now lease.Time)) {
 	if e := a.lease.Ending; e.Attempts == 0 && e.Cause == lease.CauseExpired {
 		m.lag.Observe(lag(a.lease, now))

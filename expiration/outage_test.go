@@ -105,7 +105,7 @@ func TestL5_WhereAllIsIrrevocableTheTargetIsStillProbed(t *testing.T) {
 }
 
 // TestAfterAnOutageAllIsTriedAgain: leases that became irrevocable long before an outage, and others that wait for a late
-// attempt, are tried again when the target answers after the outage.
+// attempt, are tried again when the target responds after the outage.
 func TestAfterAnOutageAllIsTriedAgain(t *testing.T) {
 	bubble(t, func(r *rig) {
 		const n = 3000 // more than fit into one command

@@ -20,7 +20,7 @@ const (
 	claimTimeoutGrace = 10 * time.Second // time between the deadline of the last call and the time-out of its claim
 )
 
-// Limits of slow calls, which are calls that a target does not answer soon. They occupy no worker, so that hanging targets do not
+// Limits of slow calls, which are calls that a target does not respond soon. They occupy no worker, so that hanging targets do not
 // delay working ones.
 const (
 	slowAfter = 250 * time.Millisecond // a call counts as slow after this time
@@ -220,7 +220,7 @@ func mountConfig(v *fsm.View, id string) lease.MountConfig {
 
 // planSweeps plans the next step for each of the oldest jobs that are still marking leases. They share the budget, so that a single
 // large job is fast and many small ones run side by side. A single job may be two steps ahead: both are packed into one log entry
-// then, or the second is ready when the first is answered.
+// then, or the second is ready when the first returns.
 func planSweeps(v *fsm.View, busy *InProgress) []*command.Sweep {
 	jobs, ahead, outstanding := v.SweepingJobs(MaxSweeps), 1, 0
 	if len(jobs) == 1 {

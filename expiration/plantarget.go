@@ -84,7 +84,7 @@ func due(now lease.Time, v *fsm.View, busy *InProgress, mount string, limit int)
 	return found
 }
 
-// probe returns the lease for the next probe of a target that does not answer, nil for none. It prefers a lease that was never
+// probe returns the lease for the next probe of a target that does not respond, nil for none. It prefers a lease that was never
 // tried. Any other lease has to wait until t.ProbeAt.
 func probe(now lease.Time, v *fsm.View, busy *InProgress, mount string, t *Target) *lease.Lease {
 	if now < t.ProbeAt && t.UntriedFailed {
@@ -120,7 +120,7 @@ func waits(l *lease.Lease, now lease.Time) bool {
 	return l != nil && l.Ending != nil && l.Ending.Claim == 0 && l.Ending.NextAttempt <= now
 }
 
-// planTargets plans for targets that do not answer, and for those that answer again.
+// planTargets plans for targets that do not respond, and for those that respond again.
 func planTargets(todo *Todo, now lease.Time, v *fsm.View, busy *InProgress) {
 	for _, id := range slices.Sorted(maps.Keys(busy.Targets)) {
 		t, m := busy.Targets[id], v.Mount(id)

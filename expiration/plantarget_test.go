@@ -71,7 +71,7 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 	}
 }
 
-// TestPlanClaimsInTheOrderOfBecomingDue: if the target answers, leases revoked by force and others are claimed in the order in
+// TestPlanClaimsInTheOrderOfBecomingDue: if the target responds, leases revoked by force and others are claimed in the order in
 // which they became due.
 func TestPlanClaimsInTheOrderOfBecomingDue(t *testing.T) {
 	p := newPlanner(t, fakeMount("a", lease.MountConfig{RevokeConcurrency: 3}))

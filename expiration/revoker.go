@@ -43,14 +43,14 @@ func (r *run) revoke(ctx context.Context, a attempt) (out outcome) {
 		return out // leadership is lost, so nothing more may be proposed; the next leader claims the lease again
 	}
 	if err == nil {
-		out.verdict = answers
+		out.verdict = works
 		a.finish(ctx)
 		return out
 	}
 	out.err = err
 	switch {
 	case backend.IsWaiting(err):
-		out.verdict = answers
+		out.verdict = works
 	case reached && !backend.IsPermanent(err) && !backend.IsStale(err):
 		out.verdict = fails
 	}
@@ -112,7 +112,7 @@ type attempt struct {
 	mount       *lease.Mount
 	label       string // the mount's label in metrics
 	timeout     time.Duration
-	retryAtOnce bool          // try again at once, whatever the target answered
+	retryAtOnce bool          // try again at once, whatever the target returned
 	warning     lease.Warning // of a call that succeeded
 
 	earlierEnds []chan struct{} // see expectEnds

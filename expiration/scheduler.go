@@ -260,7 +260,7 @@ func (r *run) sweep(ctx context.Context, sweep *command.Sweep) {
 	})
 }
 
-// claim proposes attempts and starts a worker for each that is granted. If the answer is lost, the claimed leases are due again
+// claim proposes attempts and starts a worker for each that is granted. If the response is lost, the claimed leases are due again
 // when the claim times out or a new leader takes over.
 func (r *run) claim(ctx context.Context, claims []Claim, timeout time.Duration) {
 	cmd := &command.Claim{Epoch: r.Epoch(), Timeout: int64(timeout)}

@@ -27,7 +27,7 @@ type Target struct {
 	UntriedFailed    bool       // the last failure was of a lease that had never been tried
 	RequestedRetries []string   // IDs of leases to be tried out of turn
 
-	// Recovering is set when the target answers again and waiting leases are made due in steps. From and After are the position
+	// Recovering is set when the target responds again and waiting leases are made due in steps. From and After are the position
 	// of the last step; see fsm.View.Attempts.
 	Recovering bool
 	From       lease.Time
@@ -48,7 +48,7 @@ type verdict uint8
 
 const (
 	inconclusive verdict = iota // nothing: the target was not reached, or it refuses only this lease, permanently
-	answers                     // the target works
+	works                       // the target works
 	fails                       // as far as can be known, the target does not work
 )
 
@@ -77,10 +77,10 @@ func (t *Target) noteOutcome(now lease.Time, out outcome, chance float64) change
 	}
 	conf := out.mount.Config.WithDefaults()
 	switch {
-	case out.verdict == answers:
+	case out.verdict == works:
 		t.failures = 0
 		if t.Open {
-			t.answered(now)
+			t.responded(now)
 			return closed
 		}
 	case out.verdict == inconclusive:
@@ -117,8 +117,8 @@ func (t *Target) failed(out outcome) {
 	t.err = lease.CauseText(out.err)
 }
 
-// answered closes the circuit breaker, and starts to make all waiting leases due.
-func (t *Target) answered(now lease.Time) {
+// responded closes the circuit breaker, and starts to make all waiting leases due.
+func (t *Target) responded(now lease.Time) {
 	*t = Target{Calls: t.Calls, Recovering: true, From: now}
 }
 

@@ -35,7 +35,7 @@ func (r *run) updateTargets(now lease.Time, v *fsm.View, requested map[string][]
 			continue
 		}
 		if r.busy.Mounts[id] == 0 && v.MountCounts(id).Of(lease.Revoking)+v.MountCounts(id).Of(lease.Irrevocable) == 0 {
-			t.answered(now)
+			t.responded(now)
 			continue
 		}
 		t.RequestedRetries = append(t.RequestedRetries, requested[id]...)
@@ -112,7 +112,7 @@ func (r *run) retry(ctx context.Context, step *Retry) {
 	})
 }
 
-// report records in the state that a target has stopped or started to answer.
+// report records in the state that a target has stopped or started to respond.
 func (r *run) report(ctx context.Context, health *command.SetMountHealth) {
 	health.Epoch = r.Epoch()
 	r.busy.Reporting = true

@@ -18,22 +18,22 @@ import (
 // scripted is a backend whose Destroy returns what a function gives for the number of the attempt.
 type scripted struct {
 	*fake.Backend
-	answer func(attempt int) error
+	response func(attempt int) error
 }
 
 func (s scripted) Destroy(_ context.Context, d *backend.Destruction) error {
-	return s.answer(d.Attempt)
+	return s.response(d.Attempt)
 }
 
 var errLocked = backend.Waiting(errors.New("a table is locked"))
 
 // waitingRig runs a leader at a feature level, with one lease that ends at once.
-func waitingRig(t *testing.T, level uint32, answer func(attempt int) error, test func(r *rig, id string)) {
+func waitingRig(t *testing.T, level uint32, response func(attempt int) error, test func(r *rig, id string)) {
 	bubble(t, func(r *rig) {
 		r.must(&command.SetFeatureLevel{Level: level})
 		r.target("a/creds/1", time.Second)
 		defer r.lead(2, func(cfg *expiration.Config) {
-			cfg.Backends = backend.NewRegistry(r.backend.With(scripted{r.backend, answer}))
+			cfg.Backends = backend.NewRegistry(r.backend.With(scripted{r.backend, response}))
 		})()
 		test(r, "a/creds/1")
 	})
@@ -43,14 +43,14 @@ func waitingRig(t *testing.T, level uint32, answer func(attempt int) error, test
 func TestWaitingMakesNoLeaseIrrevocable(t *testing.T) {
 	var failures atomic.Int32
 	var unlocked atomic.Bool
-	answer := func(int) error {
+	response := func(int) error {
 		if !unlocked.Load() {
 			return errLocked
 		}
 		failures.Add(1)
 		return errors.New("down")
 	}
-	waitingRig(t, feature.LockWaits, answer, func(r *rig, id string) {
+	waitingRig(t, feature.LockWaits, response, func(r *rig, id string) {
 		time.Sleep(3 * time.Hour)
 		if l := r.lease(id); l.Status != lease.Revoking || l.Ending.Attempts < 30 || l.Ending.Error != "a table is locked" {
 			r.t.Errorf("got %s with %+v, want a lease that is tried often and says why it waits", l.Status, l.Ending)
@@ -69,8 +69,8 @@ func TestWaitingMakesNoLeaseIrrevocable(t *testing.T) {
 }
 
 func TestAnIrrevocableLeaseThatOnlyWaitsIsTriedSoon(t *testing.T) {
-	answers := []error{backend.Permanent(errors.New("no owner")), errLocked, nil}
-	waitingRig(t, feature.LockWaits, func(attempt int) error { return answers[attempt-1] }, func(r *rig, id string) {
+	responses := []error{backend.Permanent(errors.New("no owner")), errLocked, nil}
+	waitingRig(t, feature.LockWaits, func(attempt int) error { return responses[attempt-1] }, func(r *rig, id string) {
 		r.waitGone(id, lease.IrrevocableRetry+10*time.Minute)
 	})
 }

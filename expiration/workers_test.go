@@ -107,7 +107,7 @@ func TestS24_HangingCallsEndWithTheLeadership(t *testing.T) {
 	})
 }
 
-// TestWorkersAreBoundedInAll: the total number of calls that are answered soon is limited, whatever the mounts allow, and mounts
+// TestWorkersAreBoundedInAll: the total number of calls that return soon is limited, whatever the mounts allow, and mounts
 // get fair shares. Slow calls make room for others, up to the limits of their mounts.
 func TestWorkersAreBoundedInAll(t *testing.T) {
 	bubble(t, func(r *rig) {

@@ -271,7 +271,7 @@ func (c *core) keepTicket(w *locks.Waiter) {
 		Request: &command.Acquire{Grant: &command.Grant{Id: g.Id, MountId: g.MountId, Idempotency: g.Idempotency}}})
 }
 
-// applyLeave takes back an Acquire whose caller gets no answer. A lease that it was granted is released, unless another call knows it.
+// applyLeave takes back an Acquire whose caller gets no response. A lease that it was granted is released, unless another call knows it.
 func (c *core) applyLeave(_ *Result, m *command.Leave) {
 	if w := c.locks.Waiter(m.Id); w != nil {
 		if !w.Away {

@@ -71,7 +71,7 @@ func (c *core) blockSlot(leaseID string) {
 	}
 }
 
-// extendSlot follows the renewal of a lock. One that shortens the lease takes nothing back: its answer may be lost.
+// extendSlot follows the renewal of a lock. One that shortens the lease takes nothing back: its response may be lost.
 func (c *core) extendSlot(renewed *lease.Lease) {
 	if l, p, ok := c.locks.SlotOf(renewed.ID); ok && renewed.ExpireTime > p.Until {
 		p.Until = renewed.ExpireTime

@@ -24,7 +24,7 @@ func (w *world) wantHeld(m *command.Acquire) {
 	}
 }
 
-// A caller that never got its answer repeats its key. In the history that was lost, its grant was taken back and another one made.
+// A caller that never got its response repeats its key. In the history that was lost, its grant was taken back and another one made.
 func TestS30_ARepeatGetsNoGrantFromBeforeTheLoss(t *testing.T) {
 	for name, forget := range map[string]func(w *world){
 		"recovery": func(w *world) { w.must(&command.Identify{ClusterId: "c1", RecoveryId: "r"}) },

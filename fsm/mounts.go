@@ -96,7 +96,7 @@ func (c *core) applyThawMount(r *Result, m *command.ThawMount) {
 	}
 }
 
-// applySetMountHealth records whether a mount's target answers, as the leader found out. It does nothing if the mount is gone.
+// applySetMountHealth records whether a mount's target responds, as the leader found out. It does nothing if the mount is gone.
 func (c *core) applySetMountHealth(r *Result, m *command.SetMountHealth) {
 	if m.Epoch != c.epoch {
 		r.Err = lease.ErrStaleEpoch
@@ -180,7 +180,7 @@ func (v *View) MountByAccessor(accessor string) *lease.Mount {
 	return nil
 }
 
-// DownMounts returns the mounts of all namespaces whose targets do not answer, by UUID.
+// DownMounts returns the mounts of all namespaces whose targets do not respond, by UUID.
 func (v *View) DownMounts() []*lease.Mount {
 	return v.c.mounts.Where(func(m *lease.Mount) bool { return m.Down != nil })
 }

@@ -1,7 +1,7 @@
 // Package lessor carries out requests for leases. Each operation has a file: issue, renew, revoke, lookup, list, tidy.
 //
 // A Lessor makes few decisions. It determines everything that is not deterministic (random IDs, sealed blobs, a backend's
-// answer), puts it into a command, proposes that and returns the result. The rules are in the state machine, where the
+// response), puts it into a command, proposes that and returns the result. The rules are in the state machine, where the
 // order of the log decides every race. Operations that write are called on the leader. Lookup, List, the counts and the
 // jobs read this node's state; the caller ensures that it is as fresh as promised.
 //

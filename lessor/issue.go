@@ -104,7 +104,7 @@ func (l *Lessor) issuedAtOnce(p *plannedIssue, res fsm.Result, warnings []string
 	if res.Repeated {
 		now = res.Now
 	}
-	return l.issued(p.mount, res.Lease, p.plan.Answer, now, p.plan.Warnings, res.Cap.Warnings(), warnings)
+	return l.issued(p.mount, res.Lease, p.plan.ResponseData, now, p.plan.Warnings, res.Cap.Warnings(), warnings)
 }
 
 // grant converts a plan to the form that is put into a command.
@@ -219,7 +219,7 @@ func (i *issue) create(ctx context.Context, intent *lease.Lease) (*Issued, error
 	if err != nil {
 		return nil, i.activationFailed(ctx, err)
 	}
-	if res.Lease.Status != lease.Active { // it ended meanwhile, and is destroyed now that the target has answered
+	if res.Lease.Status != lease.Active { // it ended meanwhile, and is destroyed now that the target has responded
 		return nil, i.endedDuringIssue()
 	}
 	return i.l.issued(i.r.Mount, res.Lease, made.Data, res.Lease.IssueTime, i.plan.Warnings, made.Warnings, cut.Warnings()), nil

@@ -107,10 +107,10 @@ func hanging(t *testing.T, w *lessortest.World, m *lease.Mount, at *node) (finis
 	before := len(w.Fake.Calls(fake.Create))
 	until := make(chan struct{})
 	w.Fake.Inject(fake.Fault{Action: fake.Create, Times: 1, Until: until})
-	answer := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		_, err := at.Issue(ctx, keyed(w, m, "creds/ci", nil))
-		answer <- err
+		done <- err
 	}()
 	if err := w.Fake.Wait(lessortest.Patient(t), func([]fake.Call) bool { return len(w.Fake.Calls(fake.Create)) > before }); err != nil {
 		t.Fatal(err)
@@ -121,7 +121,7 @@ func hanging(t *testing.T, w *lessortest.World, m *lease.Mount, at *node) (finis
 		} else {
 			close(until)
 		}
-		return <-answer
+		return <-done
 	}
 }
 

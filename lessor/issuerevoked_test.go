@@ -43,12 +43,12 @@ func TestS8_WhatIsRevokedInTheMakingIsDestroyed(t *testing.T) {
 				w.owner = w.NewToken(w.Root(), tokens.Request{}).Token
 				w.Fake.IgnoreFences()
 				release := w.Fake.Hang(fake.Create)
-				answer := make(chan error, 1)
+				done := make(chan error, 1)
 				r := w.Request(w.mount, backend.Read, "creds/ci")
 				r.Token = w.owner
 				go func() {
 					_, err := w.Lessor.Issue(context.Background(), r)
-					answer <- err
+					done <- err
 				}()
 				if err := w.Fake.Wait(lessortest.Patient(t), func(c []fake.Call) bool { return len(c) == 1 }); err != nil {
 					t.Fatal(err)
@@ -63,7 +63,7 @@ func TestS8_WhatIsRevokedInTheMakingIsDestroyed(t *testing.T) {
 					w.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.Refuse })
 				}
 				release()
-				if err := <-answer; err == nil {
+				if err := <-done; err == nil {
 					t.Error("got a credential that was revoked")
 				}
 				if creator == "dies" {

@@ -81,7 +81,7 @@ func (l *Lessor) RevocationWarning(ns string, jobID uint64, leaseID string) (id 
 	return id, w
 }
 
-// maxLookForAny limits how long FoundNothing holds up the answer to a revocation.
+// maxLookForAny limits how long FoundNothing holds up the response to a revocation.
 const maxLookForAny = 2 * time.Second
 
 // FoundNothing reports whether the job that RevokeFound has opened for these criteria is known to cover no issued lease. A lease

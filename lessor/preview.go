@@ -33,7 +33,7 @@ type Preview struct {
 	Logins                []Group // by method and role
 	Oldest, Newest        lease.Time
 	Examples              []string       // lease IDs
-	Waiting               []*lease.Mount // mounts of these leases whose targets do not answer, or that are frozen
+	Waiting               []*lease.Mount // mounts of these leases whose targets do not respond, or that are frozen
 	Duration              time.Duration  // how long it takes to destroy the credentials, by earlier revocations and limits; 0: unknown
 }
 

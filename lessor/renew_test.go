@@ -268,7 +268,7 @@ func TestS3_RenewThatComesTooLateIsRefusedByTheLog(t *testing.T) {
 	checkNoOrphans(t, w)
 }
 
-// TestRenewOfALeaseThatIsRevokedMeanwhile checks that the answer speaks of the lease, not of a target that no longer has the
+// TestRenewOfALeaseThatIsRevokedMeanwhile checks that the response speaks of the lease, not of a target that no longer has the
 // credential or refuses the outdated call.
 func TestRenewOfALeaseThatIsRevokedMeanwhile(t *testing.T) {
 	for _, refusal := range []error{errors.New("409 Conflict"), backend.ErrRefused} {

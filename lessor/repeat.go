@@ -167,7 +167,7 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key created has ended", le.ID)
 }
 
-// reissueDone returns the entry that records that the target has answered for a lease that was already active.
+// reissueDone returns the entry that records that the target has responded for a lease that was already active.
 func (i *issue) reissueDone(made *backend.Created) (fsm.Command, error) {
 	if !i.l.supportsIssueFencing() {
 		return &command.Tick{}, nil

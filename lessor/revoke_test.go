@@ -54,7 +54,7 @@ func TestRevokeUnknown(t *testing.T) {
 	}
 }
 
-func TestS15_RevokeSyncAnswersWhenGone(t *testing.T) {
+func TestS15_RevokeSyncRespondsWhenGone(t *testing.T) {
 	w := lessortest.New(t)
 	m := w.Enable("db", "fake", lease.MountConfig{})
 	locks := w.Enable("locks", "lease", lease.MountConfig{})

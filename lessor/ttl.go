@@ -18,7 +18,7 @@ const commitSlack = 3 * time.Second
 // targetExpiry returns the wall time at which a target should end a credential that lasts for ttl from now.
 func (l *Lessor) targetExpiry(ttl time.Duration) time.Time { return l.wall().Add(ttl).Add(targetSlack) }
 
-// remainingTTL returns the TTL that a lease may still get once its target has answered. ttl counts from asked, when the
+// remainingTTL returns the TTL that a lease may still get once its target has responded. ttl counts from asked, when the
 // target was called; limit is the target's own shorter limit, zero for none. The result is zero or less if no time is left.
 func remainingTTL(ttl, limit time.Duration, asked, now lease.Time) time.Duration {
 	took := now.Sub(asked)

@@ -27,7 +27,7 @@ import (
 // Terraform compares what it reads with what it wrote, and plans a change for each difference. So these tests write every field of
 // every path that can be written and read, with values in the form in which Vault returns them.
 
-// notReadBack are the fields that a table does not mark as WriteOnly, and that no answer has a value for.
+// notReadBack are the fields that a table does not mark as WriteOnly, and that no response has a value for.
 var notReadBack = []string{
 	"password", "private_key", // secrets
 	"force", // about one call

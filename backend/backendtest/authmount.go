@@ -46,7 +46,7 @@ func (m *AuthMount[M]) Handle(op backend.Operation, path string, params map[stri
 	return m.Spec.Handle(context.Background(), m.Request(op, path, params))
 }
 
-// Must calls Handle, ends the test on an error, and returns the answer, which may be nil.
+// Must calls Handle, ends the test on an error, and returns the response, which may be nil.
 func (m *AuthMount[M]) Must(op backend.Operation, path string, params map[string]any) *backend.Response {
 	m.Helper()
 	resp, err := m.Handle(op, path, params)

@@ -27,14 +27,14 @@ type Fault uint8
 
 // The faults.
 const (
-	FailBefore Fault = iota + 1 // an error; the call is not carried out
-	FailHalf                    // an error after half of the steps (FailBefore if a call has one step)
-	LoseAnswer                  // the call is carried out, and the answer is lost
-	HangBefore                  // no answer; the call is not carried out
-	HangAfter                   // no answer; the call is carried out
+	FailBefore   Fault = iota + 1 // an error; the call is not carried out
+	FailHalf                      // an error after half of the steps (FailBefore if a call has one step)
+	LoseResponse                  // the call is carried out, and the response is lost
+	HangBefore                    // no response; the call is not carried out
+	HangAfter                     // no response; the call is carried out
 	// The other faults are optional: a harness lists them in Also.
 	FailAfter // an error; the call is carried out
-	Twice     // every request arrives twice, and the second answer is returned
+	Twice     // every request arrives twice, and the second response is returned
 )
 
 func (f Fault) String() string {
@@ -45,7 +45,7 @@ func (f Fault) String() string {
 func (f Fault) hangs() bool { return f == HangBefore || f == HangAfter }
 
 // faults are the faults that every harness must support.
-var faults = []Fault{FailBefore, FailHalf, LoseAnswer, HangBefore, HangAfter}
+var faults = []Fault{FailBefore, FailHalf, LoseResponse, HangBefore, HangAfter}
 
 // Harness is a backend with its own target.
 type Harness struct {

@@ -104,13 +104,13 @@ func harness(b *fake.Backend) *backendtest.Harness {
 		Living: b.Living, Until: b.Until, Heal: b.Heal, Forget: func() {}, Secrets: []string{"canary"},
 		Plant: func(f backendtest.Fault) {
 			b.Inject(map[backendtest.Fault]fake.Fault{
-				backendtest.FailBefore: {},
-				backendtest.FailHalf:   {Stage: fake.Half},
-				backendtest.LoseAnswer: {Stage: fake.After},
-				backendtest.HangBefore: {Until: never},
-				backendtest.HangAfter:  {Until: never, Stage: fake.After},
-				backendtest.FailAfter:  {Stage: fake.After},
-				backendtest.Twice:      {Stage: fake.Twice},
+				backendtest.FailBefore:   {},
+				backendtest.FailHalf:     {Stage: fake.Half},
+				backendtest.LoseResponse: {Stage: fake.After},
+				backendtest.HangBefore:   {Until: never},
+				backendtest.HangAfter:    {Until: never, Stage: fake.After},
+				backendtest.FailAfter:    {Stage: fake.After},
+				backendtest.Twice:        {Stage: fake.Twice},
 			}[f])
 		},
 		Also:   []backendtest.Fault{backendtest.FailAfter, backendtest.Twice},

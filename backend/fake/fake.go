@@ -3,7 +3,7 @@
 //
 //	b := fake.New()
 //	b.Inject(fake.Fault{Action: fake.Destroy, Times: 2})             // fail twice, then work
-//	b.Inject(fake.Fault{Action: fake.Create, Stage: fake.After})     // do the work, lose the answer
+//	b.Inject(fake.Fault{Action: fake.Create, Stage: fake.After})     // do the work, lose the response
 //	release := b.Hang(fake.Destroy)                                  // until released or cancelled
 //	err := b.Wait(ctx, func(calls []fake.Call) bool { return len(calls) == 3 })
 //

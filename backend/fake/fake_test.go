@@ -39,13 +39,13 @@ func TestConformance(t *testing.T) {
 
 func plant(b *fake.Backend, f backendtest.Fault, never <-chan struct{}) {
 	b.Inject(map[backendtest.Fault]fake.Fault{
-		backendtest.FailBefore: {},
-		backendtest.FailHalf:   {Stage: fake.Half},
-		backendtest.LoseAnswer: {Stage: fake.After},
-		backendtest.FailAfter:  {Stage: fake.After},
-		backendtest.Twice:      {Stage: fake.Twice},
-		backendtest.HangBefore: {Until: never},
-		backendtest.HangAfter:  {Until: never, Stage: fake.After},
+		backendtest.FailBefore:   {},
+		backendtest.FailHalf:     {Stage: fake.Half},
+		backendtest.LoseResponse: {Stage: fake.After},
+		backendtest.FailAfter:    {Stage: fake.After},
+		backendtest.Twice:        {Stage: fake.Twice},
+		backendtest.HangBefore:   {Until: never},
+		backendtest.HangAfter:    {Until: never, Stage: fake.After},
 	}[f])
 }
 

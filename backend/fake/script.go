@@ -30,8 +30,8 @@ type Stage uint8
 const (
 	Before Stage = iota // before any work
 	Half                // after half of the steps (like Before for Renew and Inventory, which have one step)
-	After               // after the work; the answer is lost
-	Twice               // the call arrives twice and is carried out twice; the second answer is returned
+	After               // after the work; the response is lost
+	Twice               // the call arrives twice and is carried out twice; the second response is returned
 )
 
 // Errors of the target.

@@ -25,7 +25,7 @@
 // A Reader keeps the first error. It panics if the code reads a field that the table does not have, or with another kind. So a
 // table has exactly the fields that are read, and other code can rely on it. Policies compare a parameter with the value that
 // would be stored for it (Table.Names, Table.Value). Fields and Find are for code that describes fields or looks for a misspelt
-// one. The schemas of the OpenAPI document are from the same tables, including those of answers: see the last part of Field. An
+// one. The schemas of the OpenAPI document are from the same tables, including those of responses: see the last part of Field. An
 // engine's backend.RouteTable assigns the tables to paths; the tables of the API's own routes are in package httpapi.
 //
 // A write that changes only the fields that were sent has one call of Update for each:

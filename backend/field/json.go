@@ -108,7 +108,7 @@ func FormatJSON(v any) ([]byte, error) {
 }
 
 // CheckText returns an error if s could forge a line or hide a part of itself where it is printed: control characters, line and
-// paragraph separators, changes of writing direction, bytes that are not UTF-8 (T14, forged lines in logs and answers).
+// paragraph separators, changes of writing direction, bytes that are not UTF-8 (T14, forged lines in logs and responses).
 func CheckText(s string) error {
 	if !utf8.ValidString(s) {
 		return errors.New("not valid UTF-8")

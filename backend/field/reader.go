@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease/spelling"
 )
 
-// MaxPage is the maximum number of keys in one answer to a LIST.
+// MaxPage is the maximum number of keys in one response to a LIST.
 const MaxPage = 100_000
 
 // Reader reads the parameters of one request. After the first error every method returns a zero value or the default, and Err
@@ -249,7 +249,7 @@ func bracket(names []string) string {
 func (r *Reader) Limit() int { return max(r.Int("limit", 0), 0) }
 
 // Page returns the part of a sorted list of keys that the parameters "after" and "limit" select. The result is the data of a LIST
-// answer, with "next" if there are more keys. It is nil if no keys are left, which Vault answers with 404.
+// response, with "next" if there are more keys. It is nil if no keys are left, which Vault answers with 404.
 func (r *Reader) Page(keys []string) (data map[string]any, warnings []string) {
 	after, limit := r.String("after"), r.Limit()
 	if r.err != nil {

@@ -24,7 +24,7 @@ const (
 	Any                      // any JSON, stored as it was sent
 	Leeway                   // a Duration in which any negative value means "none"; it is stored as -1s
 	Numbers                  // a Set of whole numbers, which are read as texts
-	Objects                  // objects by key, each with Fields; only in answers
+	Objects                  // objects by key, each with Fields; only in responses
 )
 
 // Field describes a parameter.
@@ -51,21 +51,21 @@ type Field struct {
 	// Globs means that the texts are patterns in which "*" matches any text, so that each covers all names that match it.
 	Globs bool
 
-	// The following describes the field in answers. Answers do not contain fields that are InPath or have For.
+	// The following describes the field in responses. Responses do not contain fields that are InPath or have For.
 
-	// WriteOnly means that answers never contain the field.
+	// WriteOnly means that responses never contain the field.
 	WriteOnly bool
-	// Optional means that answers contain the field only if it is set.
+	// Optional means that responses contain the field only if it is set.
 	Optional bool
-	// Nullable means that the field may be null in answers.
+	// Nullable means that the field may be null in responses.
 	Nullable bool
-	// ShownAs is the Kind in answers, if it differs: a Duration may be shown as Text.
+	// ShownAs is the Kind in responses, if it differs: a Duration may be shown as Text.
 	ShownAs Kind
-	// AliasesShown means that answers also contain the field under an alias, if it was last sent under that.
+	// AliasesShown means that responses also contain the field under an alias, if it was last sent under that.
 	AliasesShown bool
 }
 
-// Trimmed returns a Text that is stored without white space at its ends. Written keeps it for answers.
+// Trimmed returns a Text that is stored without white space at its ends. Written keeps it for responses.
 func Trimmed(name, help string) Field {
 	return Field{Name: name, Kind: Text, Normal: strings.TrimSpace, Help: help}
 }

@@ -26,7 +26,7 @@ func (w Written) Update(in *Reader) Written {
 	return next
 }
 
-// Show puts the written texts into the data of an answer, and returns it.
+// Show puts the written texts into the data of a response, and returns it.
 func (w Written) Show(data map[string]any) map[string]any {
 	for name, text := range w {
 		data[name] = text

@@ -67,7 +67,7 @@ func NewHTTPClient(t *http.Transport) *http.Client {
 	t.Proxy = nil
 	t.TLSClientConfig.MinVersion = tls.VersionTLS12
 	t.ForceAttemptHTTP2 = true
-	t.DisableCompression = true // a small compressed answer could exceed its limit
+	t.DisableCompression = true // a small compressed response could exceed its limit
 	t.MaxResponseHeaderBytes = maxHeaderBytes
 	t.IdleConnTimeout = idleTimeout
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -140,7 +140,7 @@ type Response struct {
 	Body   []byte
 }
 
-// Do makes a call and reads the answer. An answer longer than limit bytes is an error. Errors contain the host, but never the
+// Do makes a call and reads the response. A response longer than limit bytes is an error. Errors contain the host, but never the
 // rest of the URL.
 func (c *Client) Do(req *http.Request, limit int) (*Response, error) {
 	if _, err := Parse(req.URL.String()); err != nil {

@@ -25,7 +25,7 @@ const maxName = 128 // bytes
 type Role[T any] interface {
 	*T
 	Read(in *field.Reader)                // applies the fields that were sent, and checks the whole role
-	Data(name string) map[string]any      // the role as answers show it
+	Data(name string) map[string]any      // the role as responses show it
 	Warnings(mount *lease.Mount) []string // about settings that are valid but rarely intended
 	Limits() backend.LoginLimits          // of the tokens that logins get
 }

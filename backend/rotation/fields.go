@@ -93,7 +93,7 @@ func (s Schedule) check(in *field.Reader, now lease.Time) {
 	}
 }
 
-// Show adds the fields that are set to the data of an answer, and returns it.
+// Show adds the fields that are set to the data of a response, and returns it.
 func (s Schedule) Show(data map[string]any) map[string]any {
 	if s.Period > 0 {
 		data["rotation_period"] = int64(s.Period / time.Second)

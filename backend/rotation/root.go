@@ -20,7 +20,7 @@ const (
 const noSnapshots = "each scheduled rotation makes the credentials in all earlier snapshots useless, and no snapshots are scheduled: " +
 	"set storage.snapshot_dir, so that one is saved after each rotation"
 
-// ReadRoot is Read for the schedule of a connection's own account. It also checks the feature level, and returns advice for the answer.
+// ReadRoot is Read for the schedule of a connection's own account. It also checks the feature level, and returns advice for the response.
 func (s *Schedule) ReadRoot(ctx context.Context, req *backend.Request, in *field.Reader) (advice []string, err error) {
 	s.Read(in, 0, req.Now)
 	if in.Err() != nil || *s == (Schedule{}) {
@@ -32,7 +32,7 @@ func (s *Schedule) ReadRoot(ctx context.Context, req *backend.Request, in *field
 	return advice, req.RequireLevel(ctx, feature.Rotation)
 }
 
-// ShowRoot is Show for the schedule of a connection's own account. As in Vault, the answer always says whether it is paused.
+// ShowRoot is Show for the schedule of a connection's own account. As in Vault, the response always says whether it is paused.
 func (s Schedule) ShowRoot(data map[string]any) map[string]any {
 	data["disable_automated_rotation"] = s.Paused
 	return s.Show(data)

@@ -63,7 +63,7 @@ func (s Schedule) IsDue(now lease.Time) bool {
 	return at != 0 && at <= now
 }
 
-// Due returns the answer of a backend.Rotator for an account that has nothing else to do.
+// Due returns the result of a backend.Rotator for an account that has nothing else to do.
 func (s Schedule) Due(now lease.Time) backend.Due {
 	if s.Paused {
 		return backend.Due{}

@@ -9,7 +9,7 @@
 //
 //	table := field.NewTable(tokenparams.Fields("policies", "ttl")...) // with the deprecated names that it accepts
 //	u.Read(table.Read(params)) // only what was sent changes
-//	data := u.Data()              // for a read's answer
+//	data := u.Data()              // for a read's response
 //	plan := u.Plan()              // for a login; the method adds Role, DisplayName, Meta and Alias
 //
 // The package reads no clock and does no I/O.
@@ -47,10 +47,10 @@ type Params struct {
 	NoDefaultPolicy bool          `json:"token_no_default_policy,omitempty"`
 	BoundCIDRs      []string      `json:"token_bound_cidrs,omitempty"` // addresses and networks in their shortest form
 	Type            string        `json:"token_type,omitempty"`        // service, default-service; "": default
-	// WrittenPolicies and WrittenCIDRs are the lists as answers show them, if that differs from the form above.
+	// WrittenPolicies and WrittenCIDRs are the lists as responses show them, if that differs from the form above.
 	WrittenPolicies []string `json:"written_policies,omitempty"`
 	WrittenCIDRs    []string `json:"written_cidrs,omitempty"`
-	// Old has the deprecated names under which fields were last sent: answers then show these fields under both names.
+	// Old has the deprecated names under which fields were last sent: responses then show these fields under both names.
 	Old []string `json:"old_names,omitempty"`
 }
 
@@ -222,7 +222,7 @@ func ReadType(in *field.Reader, name string) string {
 	return ""
 }
 
-// Data returns the fields for answers: durations in whole seconds, and lists that are never null. The caller may change the map
+// Data returns the fields for responses: durations in whole seconds, and lists that are never null. The caller may change the map
 // and its lists.
 func (p *Params) Data() map[string]any {
 	seconds := func(d time.Duration) int64 { return int64(d / time.Second) }

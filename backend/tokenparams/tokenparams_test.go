@@ -122,7 +122,7 @@ func TestOldNames(t *testing.T) {
 	if !reflect.DeepEqual(data["policies"], []string{"x"}) || !reflect.DeepEqual(p.Policies, []string{"x"}) {
 		t.Errorf("policies: got %v", data)
 	}
-	// If both names are sent, the current one applies, and answers show both, as in Vault.
+	// If both names are sent, the current one applies, and responses show both, as in Vault.
 	if err := read(&p, object(t, `{"policies": "y", "token_policies": "z"}`), allOld...); err != nil {
 		t.Fatal(err)
 	}

@@ -71,10 +71,10 @@ func serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no call", http.StatusBadRequest)
 		return
 	}
-	status, answer := attempt(c)
+	status, response := attempt(c)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	if err := json.NewEncoder(w).Encode(answer); err != nil {
+	if err := json.NewEncoder(w).Encode(response); err != nil {
 		log.Print(err)
 	}
 }
@@ -82,11 +82,11 @@ func serve(w http.ResponseWriter, r *http.Request) {
 type object map[string]any
 
 // attempt is act, but also returns a response if act panics.
-func attempt(c call) (status int, answer object) {
+func attempt(c call) (status int, response object) {
 	defer func() {
 		if fault := recover(); fault != nil {
 			log.Printf("%s %s: %v\n%s", c.Action, c.Name, fault, debug.Stack())
-			status, answer = http.StatusInternalServerError, object{"error": "a fault of the service: see its log"}
+			status, response = http.StatusInternalServerError, object{"error": "a fault of the service: see its log"}
 		}
 	}()
 	return act(c, time.Now())

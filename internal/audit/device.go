@@ -131,8 +131,8 @@ func (d *device) run() {
 		case <-d.wake:
 		case <-tick.C:
 			d.saveHead()
-		case answer := <-d.reopened:
-			answer <- d.reopen()
+		case result := <-d.reopened:
+			result <- d.reopen()
 		}
 		d.mu.Lock()
 		list, closed, gone := d.queue, d.closed, d.gone
@@ -189,7 +189,7 @@ func (d *device) write(list []*record) {
 }
 
 // prepare opens the sink if necessary. Shortly after a failure it returns the same error without another attempt, so that
-// waiting callers get an answer.
+// waiting callers get a result.
 func (d *device) prepare() error {
 	if d.ready {
 		return nil
@@ -281,18 +281,18 @@ func (d *device) saveHead() {
 
 // askReopen asks the writer to reopen its sink, and waits for it up to the timeout.
 func (d *device) askReopen(timeout time.Duration) error {
-	answer := make(chan error, 1)
+	result := make(chan error, 1)
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
-	case d.reopened <- answer:
+	case d.reopened <- result:
 	case <-d.ended:
 		return nil
 	case <-timer.C:
 		return errTimeout
 	}
 	select {
-	case err := <-answer:
+	case err := <-result:
 		return err
 	case <-timer.C:
 		return errTimeout

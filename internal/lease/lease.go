@@ -113,7 +113,7 @@ type Request struct {
 type Ending struct {
 	Cause       Cause
 	Since       Time
-	Force       bool     // remove the lease after one attempt, whatever the backend answers
+	Force       bool     // remove the lease after one attempt, whatever the backend returns
 	Paced       bool     // a job's pace has set NextAttempt; 0 then means that the job is paused
 	Waits       int32    // those of the Attempts that only had to wait, and do not count towards irrevocable
 	Job         uint64   // the revocation job that counts it, 0: none

@@ -37,7 +37,7 @@ type Mount struct {
 	// MovingTo is, on a tainted mount, the path that it gets when it has no leases left; "" if it is removed.
 	MovingTo string
 	Frozen   *Frozen     // nil: credentials of ended leases are destroyed as usual
-	Down     *TargetDown // nil: as far as the leader knows, its target answers
+	Down     *TargetDown // nil: as far as the leader knows, its target responds
 }
 
 // MaxFreezeReason is the maximum length, in characters, of the reason for a freeze.
@@ -51,7 +51,7 @@ type Frozen struct {
 	Until  Time // zero: until it is thawed
 }
 
-// TargetDown is set while a mount's target does not answer, which means that the leader's circuit breaker is open.
+// TargetDown is set while a mount's target does not respond, which means that the leader's circuit breaker is open.
 type TargetDown struct {
 	Since Time
 	Error string

@@ -53,7 +53,7 @@ func (ref reference) check(req policy.Request) policy.Decision {
 	return d
 }
 
-// capabilities returns the answer of sys/capabilities.
+// capabilities returns the response of sys/capabilities.
 func (ref reference) capabilities(path string) []string {
 	pattern, found := ref.pattern(strings.TrimLeft(path, "/"), strings.HasSuffix(path, "/"))
 	all, _ := ref.merged(pattern)

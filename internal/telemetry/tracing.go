@@ -134,7 +134,7 @@ func BeginBackend(ctx context.Context, verb, mountType string) (context.Context,
 	return ctx, span
 }
 
-// BeginCall is Begin for a request that another node answers. It adds the trace to the request's headers.
+// BeginCall is Begin for a request that another node serves. It adds the trace to the request's headers.
 func BeginCall(ctx context.Context, name string, h http.Header) (context.Context, Span) {
 	parent := trace.SpanFromContext(ctx)
 	if !parent.IsRecording() {
@@ -156,7 +156,7 @@ func (s Span) Name(name string) {
 }
 
 // Set sets an attribute. Attributes are names of routes, verbs, types and nodes, and numbers: never a path, a lease, a
-// token or the answer of a target.
+// token or the response of a target.
 func (s Span) Set(key, value string) {
 	if s.On() {
 		s.span.SetAttributes(attribute.String(key, value))

@@ -18,7 +18,7 @@ const (
 	tryTimeout    = 4 * time.Second
 	tryAllTimeout = 8 * time.Second
 	maxTries      = 16 // at a time
-	// snapshotWait is how long the answer to a rotation waits for its snapshot.
+	// snapshotWait is how long the response to a rotation waits for its snapshot.
 	snapshotWait = 10 * time.Second
 )
 

@@ -7,7 +7,7 @@
 //	w.Clock.Advance(time.Hour)
 //	w.Settle()                                 // does what the leader's duties would have done by now
 //
-// The proposer can refuse, lose its answer, or crash; see Outcome. Only Lead starts a goroutine and nothing reads a real
+// The proposer can refuse, lose its response, or crash; see Outcome. Only Lead starts a goroutine and nothing reads a real
 // clock, so everything works inside testing/synctest.
 package lessortest
 

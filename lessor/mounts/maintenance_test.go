@@ -175,9 +175,9 @@ func TestS15_WaitingCallsDoNotWaitForAThaw(t *testing.T) {
 							t.Error(err)
 						}
 					}
-					answer := make(chan error, 1)
+					done := make(chan error, 1)
 					if late {
-						go func() { answer <- call(t, w, l.ID) }()
+						go func() { done <- call(t, w, l.ID) }()
 						synctest.Wait()
 						if w.Lease(l.ID).Ending == nil && jobs(w) == 0 {
 							t.Fatal("the call has not begun to revoke")
@@ -187,9 +187,9 @@ func TestS15_WaitingCallsDoNotWaitForAThaw(t *testing.T) {
 					} else {
 						freeze()
 						w.Lead()
-						answer <- call(t, w, l.ID)
+						done <- call(t, w, l.ID)
 					}
-					err := <-answer
+					err := <-done
 					lessortest.WantError(t, err, lease.Conflict, "the disk is full")
 					if until := w.Clock.Now().Std().Year(); err != nil && !strings.Contains(err.Error(), fmt.Sprint("until ", until)) {
 						t.Errorf("got %v; want the end of the freeze in it", err)

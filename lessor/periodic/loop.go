@@ -41,7 +41,7 @@ type Job struct {
 	First func(m *lease.Mount, inherited bool) lease.Time
 	// Every returns the longest time between the beginnings of two runs; 0 or nil: there is no limit.
 	Every func(*lease.Mount) time.Duration
-	// Run does the work, and returns when to run next; 0: at the usual time. allowed returns an error once it must stop.
+	// Run does the work, and returns when to run next; 0: only Every decides. allowed returns an error once it must stop.
 	Run func(ctx context.Context, m *lease.Mount, allowed func() error) (next lease.Time, err error)
 	// Forget, which may be nil, drops what the job remembers about mounts that are gone. When the leadership ends, all are.
 	Forget func(gone func(mountID string) bool)

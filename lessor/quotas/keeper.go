@@ -104,7 +104,7 @@ func (k *Keeper) exempt(r LeaseRequest, quota string) bool {
 	return false
 }
 
-// Warnings returns what the answer says about quotas that the new lease leaves nearly full. The log says it once.
+// Warnings returns what the response says about quotas that the new lease leaves nearly full. The log says it once.
 func (k *Keeper) Warnings(res fsm.Result) (texts []string) {
 	for _, u := range res.Quotas {
 		texts = append(texts, fmt.Sprintf("the quota %q is %d %% used: %d of %d leases. When it is full, new leases are refused",

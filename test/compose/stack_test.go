@@ -75,7 +75,7 @@ func (s *stack) send(node int, method, path string, body any) (int, map[string]a
 	return resp.StatusCode, decoded
 }
 
-// call repeats a request while the cluster cannot answer it, as during an election.
+// call repeats a request while the cluster cannot respond to it, as during an election.
 func (s *stack) call(node int, method, path string, body any) (status int, decoded map[string]any) {
 	s.t.Helper()
 	s.eventually(fmt.Sprintf("%s answers %s %s", service(node), method, path), func() bool {

@@ -72,8 +72,8 @@ func TestAccessErrors(t *testing.T) {
 	}
 }
 
-// TestAccessAnswers checks calls that succeed although there was nothing to do, and the accepted forms of headers.
-func TestAccessAnswers(t *testing.T) {
+// TestAccessResponses checks calls that succeed although there was nothing to do, and the accepted forms of headers.
+func TestAccessResponses(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
 		ask := func(method, path string, body any, header map[string]string) *reply {
 			return send(t, request{node: node, method: method, path: "/v1/" + path, body: body, header: header})

@@ -29,7 +29,7 @@ func must[T any](t *testing.T) func(T, error) T {
 	}
 }
 
-// refused fails the test unless err is an answer of the server with the given status.
+// refused fails the test unless err is a response of the server with the given status.
 func refused(t *testing.T, c sdk, err error, status int) {
 	t.Helper()
 	if err == nil || c.Status(err) != status {

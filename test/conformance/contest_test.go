@@ -12,7 +12,7 @@ import (
 type contest struct {
 	calls  int
 	wins   int
-	status int // status of the answer to calls that come too late
+	status int // status of the response to calls that come too late
 }
 
 // run makes the calls at the same time, spread over all nodes. prepare creates what they compete for, and returns the call. Exactly
@@ -31,7 +31,7 @@ func (q contest) run(t *testing.T, at func(int) sdk, prepare func() func(c sdk) 
 // race returns the number of successful calls, and any error other than the expected refusal.
 func (q contest) race(at func(int) sdk, try func(c sdk) error) (won int, odd error) {
 	var all sync.WaitGroup
-	begin, answers := make(chan struct{}), make(chan error, q.calls)
+	begin, responses := make(chan struct{}), make(chan error, q.calls)
 	for i := range q.calls {
 		c := at(i%3 + 1)
 		all.Go(func() {
@@ -40,13 +40,13 @@ func (q contest) race(at func(int) sdk, try func(c sdk) error) (won int, odd err
 			if c.Status(err) == q.status {
 				err = errTooLate
 			}
-			answers <- err
+			responses <- err
 		})
 	}
 	close(begin)
 	all.Wait()
-	close(answers)
-	for err := range answers {
+	close(responses)
+	for err := range responses {
 		switch err {
 		case nil:
 			won++

@@ -38,7 +38,7 @@ const noSealKey = "these nodes keep their seal key; test/process has three that 
 
 const noGossipKey = "these nodes gossip without a key; cmd/leasehold has three that change theirs, and httpapi holds the answer against the document"
 
-// judgeContract returns exit code 1 if an answer did not match the OpenAPI document. If all tests ran, it also does so if an
+// judgeContract returns exit code 1 if a response did not match the OpenAPI document. If all tests ran, it also does so if an
 // operation of the document was not seen.
 func judgeContract() (code int) {
 	cluster.Untap()

@@ -121,7 +121,7 @@ func TestEveryPathOfAWS(t *testing.T) {
 			{"r", aws + "/config/lease", nil}, {"w", aws + "/config/rotate-root", nil},
 			{"w", aws + "/roles/user", map[string]any{"credential_type": "iam_user", "policy_document": policy}},
 			{"w", aws + "/roles/session", map[string]any{"credential_type": "session_token"}},
-			{"w", aws + "/roles/old", map[string]any{"policy": policy}}, // the answer has a warning
+			{"w", aws + "/roles/old", map[string]any{"policy": policy}}, // the response has a warning
 			{"r", aws + "/roles/user", nil}, {"l", aws + "/roles", nil},
 			{"r", aws + "/creds/user", nil}, {"w", aws + "/creds/user", map[string]any{"ttl": "10m"}},
 			{"r", aws + "/sts/session", nil}, {"w", aws + "/sts/session", map[string]any{"ttl": "20m"}},

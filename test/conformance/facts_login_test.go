@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// login logs in without a client library and returns the answer.
+// login logs in without a client library and returns the response.
 func login(t testing.TB, p loginData) *reply {
 	t.Helper()
 	return send(t, request{method: "PUT", path: "/v1/" + p.path, body: p.params, token: anonymous}).want(200)

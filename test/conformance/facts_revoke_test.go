@@ -13,7 +13,7 @@ import (
 
 func TestFact02_RevokeOfAnUnknownLease(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
-		// By default sync is false, and the answer is 202. With sync it is 204, as upstream.
+		// By default sync is false, and the response is 202. With sync it is 204, as upstream.
 		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/revoke/secret/foo/1234"}).want(202)
 		r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/revoke/secret/foo/1234", body: `{"sync":true}`}).want(204)
 		if r.body != "" {
@@ -111,7 +111,7 @@ func TestFact32_ATokensEndDoesNotWaitForTheService(t *testing.T) {
 	for range 3 {
 		send(t, request{method: "GET", path: "/v1/" + path + "/creds/ci", token: token}).want(200)
 	}
-	// This is answered although no call to the target can complete.
+	// This returns although no call to the target can complete.
 	call(t, "PUT", "auth/token/revoke", map[string]any{"token": token}).want(204)
 	eventually(t, "three calls at once", func() bool { return most.Load() == 3 })
 	close(release)

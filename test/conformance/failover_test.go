@@ -142,7 +142,7 @@ func (l *load) look(node int, rec *record) {
 	}
 }
 
-// check judges the answer to a lookup.
+// check judges the response to a lookup.
 func check(rec *record, r *reply) error {
 	s := seen{alive: r.status == 200 && r.get("data.status") == "active"}
 	if s.alive {

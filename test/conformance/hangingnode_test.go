@@ -14,7 +14,7 @@ import (
 )
 
 // TestS20_AHangingNodeCostsNothing pauses one node after the other, and so also the leader. Like on a stuck machine, its
-// connections stay open and nothing answers. A program with Leasehold's own client knows all addresses, that of the paused node
+// connections stay open and nothing responds. A program with Leasehold's own client knows all addresses, that of the paused node
 // first. It can still renew its lease, and gets exactly one login. This stays so when the node resumes and handles the call that
 // it had already received. (S20)
 func TestS20_AHangingNodeCostsNothing(t *testing.T) {

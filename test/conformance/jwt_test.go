@@ -80,7 +80,7 @@ func TestClientsLogInWithAPlatformsToken(t *testing.T) {
 func second(_ *secret, err error) error { return err }
 
 // TestAnIssuerThatIsAway: while the issuer cannot be reached, tokens that were signed with known keys still work. If no key is
-// known, the answer is one after which clients retry.
+// known, the response is one after which clients retry.
 func TestAnIssuerThatIsAway(t *testing.T) {
 	t.Parallel()
 	for _, away := range []string{"silent", "gone"} {

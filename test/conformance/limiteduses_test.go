@@ -15,14 +15,14 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-// limitedUse is something with a limited number of uses: a secret_id, a token, or a wrapped answer. It counts the outcomes of its
+// limitedUse is something with a limited number of uses: a secret_id, a token, or a wrapped response. It counts the outcomes of its
 // calls.
 type limitedUse struct {
 	kind    string
 	uses    int
 	ask     request
-	refusal int                 // status of the answer when no use is left
-	check   func(*reply) string // returns what is wrong with an answer, or ""
+	refusal int                 // status of the response when no use is left
+	check   func(*reply) string // returns what is wrong with a response, or ""
 
 	mu sync.Mutex // guards the fields below
 	outcomes
@@ -34,33 +34,33 @@ func (r *limitedUse) call(node int) {
 	q := r.ask
 	q.node = node
 	sent := time.Now()
-	answer, err := q.by(briefClient)
+	response, err := q.by(briefClient)
 	back := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED), err == nil && answer.status == 429,
+	case errors.Is(err, syscall.ECONNREFUSED), err == nil && response.status == 429,
 		// The use of a token is counted before the rest of the call, which may then fail for lack of a leader.
-		err == nil && answer.status == 503 && r.kind != "call":
+		err == nil && response.status == 503 && r.kind != "call":
 		r.noEffect++
-	case err != nil, answer.status >= 500:
+	case err != nil, response.status >= 500:
 		r.unknown++
-	case answer.status == r.refusal:
+	case response.status == r.refusal:
 		r.refused++
 		if r.ended.IsZero() {
 			r.ended = back
 		}
-	case answer.status == 200:
+	case response.status == 200:
 		r.had++
 		r.revived = r.revived || !r.ended.IsZero() && sent.After(r.ended)
-		if token, _ := answer.get("auth.client_token").(string); token != "" {
+		if token, _ := response.get("auth.client_token").(string); token != "" {
 			r.tokens = append(r.tokens, token)
 		}
-		if wrong := r.check(answer); wrong != "" {
+		if wrong := r.check(response); wrong != "" {
 			r.wrong = wrong
 		}
 	default:
-		r.wrong = fmt.Sprintf("%s: %d %s", answer.asked, answer.status, answer.body)
+		r.wrong = fmt.Sprintf("%s: %d %s", response.asked, response.status, response.body)
 	}
 }
 

@@ -160,7 +160,7 @@ func TestClientsUserpass(t *testing.T) {
 	})
 }
 
-// TestClientsWrongLogins: all reasons for a failed login get the same answer.
+// TestClientsWrongLogins: all reasons for a failed login get the same response.
 func TestClientsWrongLogins(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path, roles := authMethod(t, "userpass", map[string]string{"lockout_disable": "true"}), authMethod(t, "approle", nil)
@@ -236,7 +236,7 @@ func TestClientsLockOut(t *testing.T) {
 }
 
 // TestLockOutUnderARace: many clients guess passwords at the same time on all nodes. Only as many as the threshold allows get the
-// answer that the password is wrong.
+// response that the password is wrong.
 func TestLockOutUnderARace(t *testing.T) {
 	const threshold = 5
 	path := authMethod(t, "userpass", map[string]string{"lockout_threshold": fmt.Sprint(threshold), "lockout_duration": "1h"})

@@ -23,7 +23,7 @@ var (
 	steady  = true // the leader of cluster changes only when a test changes it
 )
 
-// contract checks all answers, whichever client they are for.
+// contract checks all responses, whichever client they are for.
 var contract = new(harness.Contract)
 
 func TestMain(m *testing.M) {
@@ -84,7 +84,7 @@ var turn atomic.Uint64
 
 func nextNode() int { return int(turn.Add(1)) % len(cluster.Nodes) }
 
-// reply is an answer.
+// reply is a response.
 type reply struct {
 	t      testing.TB
 	asked  string
@@ -175,7 +175,7 @@ func (q request) acrossElections() (r *reply, err error) {
 	return r, err
 }
 
-// send sends a request, and fails the test if there is no answer.
+// send sends a request, and fails the test if there is no response.
 func send(t testing.TB, q request) *reply {
 	t.Helper()
 	do := q.do
@@ -196,7 +196,7 @@ func call(t testing.TB, method, path string, body any) *reply {
 	return send(t, request{method: method, path: "/v1/" + path, body: body})
 }
 
-// want fails the test unless the answer has the given status.
+// want fails the test unless the response has the given status.
 func (r *reply) want(status int) *reply {
 	r.t.Helper()
 	if r.status != status {
@@ -205,7 +205,7 @@ func (r *reply) want(status int) *reply {
 	return r
 }
 
-// wantError fails the test unless the answer contains exactly this one error, or an empty list for "".
+// wantError fails the test unless the response contains exactly this one error, or an empty list for "".
 func (r *reply) wantError(status int, text string) *reply {
 	r.t.Helper()
 	r.want(status)
@@ -238,7 +238,7 @@ func mustJSON(v any) []byte {
 	return text
 }
 
-// get returns the value at a dotted path in the answer, or nil if there is none.
+// get returns the value at a dotted path in the response, or nil if there is none.
 func (r *reply) get(path string) any {
 	var at any = r.object
 	for _, key := range strings.Split(path, ".") {

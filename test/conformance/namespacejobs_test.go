@@ -63,7 +63,7 @@ func TestChildrensIrrevocableLeases(t *testing.T) {
 	}
 }
 
-// TestDeletingANamespace: when the call is answered, everything in the namespace has stopped working. The revocation job can be
+// TestDeletingANamespace: when the call returns, everything in the namespace has stopped working. The revocation job can be
 // read in the parent namespace, through any node. When it has finished, the name is free again.
 func TestDeletingANamespace(t *testing.T) {
 	release := make(chan struct{})

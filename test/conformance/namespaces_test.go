@@ -101,7 +101,7 @@ func unknownInOthers(t *testing.T, at func(int) sdk, home, lease string, elsewhe
 		refused(t, c, err, 400)
 		for _, revoke := range []func(string) error{c.Revoke, c.RevokePrefix, c.RevokeForce,
 			func(id string) error { return c.RevokeWith(id, false, false, true) }} {
-			ok(t, revoke(lease)) // the same answer as for a lease that does not exist
+			ok(t, revoke(lease)) // the same response as for a lease that does not exist
 		}
 	}
 	for node := 1; node <= 3; node++ {
@@ -111,7 +111,7 @@ func unknownInOthers(t *testing.T, at func(int) sdk, home, lease string, elsewhe
 	}
 }
 
-// TestClientsTenants: tokens, policies, logins, accessors and wrapped answers work only in their own namespace.
+// TestClientsTenants: tokens, policies, logins, accessors and wrapped responses work only in their own namespace.
 func TestClientsTenants(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		s := must[*secret](t)

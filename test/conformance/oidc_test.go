@@ -30,7 +30,7 @@ func staff(t testing.TB, kind string, provider *jwttest.Provider, role map[strin
 	for name, value := range role {
 		fields[name] = value
 	}
-	call(t, "POST", "auth/"+path+"/role/staff", fields).want(200) // the answer has a warning: groups grant no policies
+	call(t, "POST", "auth/"+path+"/role/staff", fields).want(200) // the response has a warning: groups grant no policies
 	return path
 }
 

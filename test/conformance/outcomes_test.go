@@ -15,7 +15,7 @@ type outcomes struct {
 	noEffect int       // calls that certainly took no use: the node says so or was not reached
 	ended    time.Time // when the first refusal arrived
 	revived  bool      // a call that was sent after that refusal succeeded
-	wrong    string    // an answer that must not occur
+	wrong    string    // a response that must not occur
 }
 
 // verdict returns what is wrong with the outcomes of calls that continued until the first refusal, or "". The failover test

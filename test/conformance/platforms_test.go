@@ -11,7 +11,7 @@ import (
 )
 
 // platformClients are the programs that log workloads in, with the requests that they send, as their sources have them, and what they
-// need in the answers. The first login's token is that of the requests after it.
+// need in the responses. The first login's token is that of the requests after it.
 var platformClients = []row{
 	{command: "the agent of Vault and OpenBao, and its injector", requests: []sent{
 		{"GET", "sys/health?standbycode=299&sealedcode=299&uninitcode=299&performancestandbycode=299&drsecondarycode=299", "", 0, "initialized:b sealed:b version:s"},

@@ -35,7 +35,7 @@ func TestClientsDenials(t *testing.T) {
 			data          map[string]any
 		}{
 			{base + "/x", `no policy has a rule for "BASE/x", which needs create,update`, value},
-			// If neither create nor update is granted, the answer does not show whether the value exists.
+			// If neither create nor update is granted, the response does not show whether the value exists.
 			{base + "/read/x", `the policy rule for "BASE/read/*" does not grant create,update on "BASE/read/x"`, value},
 			{base + "/read/there", `the policy rule for "BASE/read/*" does not grant create,update on "BASE/read/there"`, value},
 			{base + "/there", `the policy rule for "BASE/there" does not grant update on "BASE/there"`, value},

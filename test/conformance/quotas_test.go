@@ -29,7 +29,7 @@ func operator(t testing.TB, node int) *api.Logical {
 	return openVault(t, node).(*vaultClient).c.Logical()
 }
 
-// leaseOnce asks for a lease without retries, and returns the error and the headers of the answer.
+// leaseOnce asks for a lease without retries, and returns the error and the headers of the response.
 func leaseOnce(t testing.TB, c *api.Client, path string) (refused *api.ResponseError, header http.Header) {
 	t.Helper()
 	c.SetCheckRetry(func(_ context.Context, resp *http.Response, err error) (bool, error) {

@@ -9,17 +9,17 @@ import (
 	"testing"
 )
 
-// row is a command of the stock command line, with the recorded requests that it sends and what it needs in the answers. The
+// row is a command of the stock command line, with the recorded requests that it sends and what it needs in the responses. The
 // requests are unchanged except for the names in capitals.
 type row struct {
 	command  string
 	requests []sent
 	nobody   bool   // sends no token
-	wrapTTL  string // TTL with which the command asks for wrapped answers
+	wrapTTL  string // TTL with which the command asks for wrapped responses
 	issue    string // the feature that this command needs; if set, nothing is sent
 }
 
-// sent is a request (method, path below /v1/, and body) with the status and the fields that the answer must have. A field is a
+// sent is a request (method, path below /v1/, and body) with the status and the fields that the response must have. A field is a
 // dotted path with a type: s is a string, n a number, b a bool, l a list, m a map, and 0 is null.
 type sent struct {
 	method, path, body string
@@ -156,7 +156,7 @@ var stock = []row{
 	// TestS23_ALostClusterComesBack, in test/process, restores a valid snapshot.
 	{command: "operator raft snapshot restore", requests: []sent{
 		{"POST", "sys/storage/raft/snapshot", "no archive", 400, "errors:l"}, {"POST", "sys/storage/raft/snapshot-force", "no archive", 400, "errors:l"}}},
-	// Commands without a counterpart here get the answer of an unknown path.
+	// Commands without a counterpart here get the response of an unknown path.
 	{command: "operator seal, unseal, key-status", requests: []sent{
 		{"PUT", "sys/seal", "", 404, "errors:l"}, {"PUT", "sys/unseal", `{"key":"x","reset":false,"migrate":false}`, 404, "errors:l"}, {"GET", "sys/key-status", "", 404, "errors:l"}}},
 	{command: "audit list, enable, disable", issue: "audit"},
@@ -266,8 +266,8 @@ func TestRaftConfigurationTypes(t *testing.T) {
 	}
 }
 
-// TestSnapshotAnswer checks the answer that the command line saves as a snapshot.
-func TestSnapshotAnswer(t *testing.T) {
+// TestSnapshotResponse checks the response that the command line saves as a snapshot.
+func TestSnapshotResponse(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
 		r := send(t, request{node: node, method: "GET", path: "/v1/sys/storage/raft/snapshot"}).want(200)
 		if got := r.header.Get("Content-Type"); got != "application/gzip" {

@@ -10,7 +10,7 @@ import (
 )
 
 // sdk is a Go client of another project, reduced to the calls that clients_test.go makes. Each adapter only calls the client's
-// methods of the same name. It returns answers in the JSON form of the client's own types.
+// methods of the same name. It returns responses in the JSON form of the client's own types.
 type sdk interface {
 	Write(path string, data map[string]any) (*secret, error)
 	Read(path string) (*secret, error)
@@ -57,7 +57,7 @@ type sdk interface {
 	ListAuth() (map[string]any, error)
 	DisableAuth(path string) error
 
-	// Wrap makes the client ask for wrapped answers on one path from now on.
+	// Wrap makes the client ask for wrapped responses on one path from now on.
 	Wrap(path, ttl string)
 	Unwrap(token string) (*secret, error)
 
@@ -72,7 +72,7 @@ type sdk interface {
 	Snapshot(io.Writer) error
 	RestoreSnapshot(archive io.Reader, force bool) error
 
-	// Watch starts a LifetimeWatcher with the answer to an issue or to the creation of a token. It returns the renewals when the
+	// Watch starts a LifetimeWatcher with the response to an issue or to the creation of a token. It returns the renewals when the
 	// watcher is done.
 	Watch(read func(sdk) (*secret, error)) (*watched, error)
 
@@ -81,10 +81,10 @@ type sdk interface {
 	SetNamespace(string)
 	WithNamespace(string) sdk // returns another client, for that namespace
 	AddHeader(name, value string)
-	Status(error) int // status of the server's answer, or 0 if the error is not an answer
+	Status(error) int // status of the server's response, or 0 if the error is not a response
 }
 
-// secret is an answer as both clients decode it.
+// secret is a response as both clients decode it.
 type secret struct {
 	LeaseID       string         `json:"lease_id"`
 	LeaseDuration int            `json:"lease_duration"`

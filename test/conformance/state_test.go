@@ -22,13 +22,13 @@ func TestExpiryAtItsSecondOnEveryNode(t *testing.T) {
 		for node := 1; node <= 3; node++ {
 			asked := logTime(t)
 			r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: map[string]any{"lease_id": id}})
-			answered := logTime(t)
+			responded := logTime(t)
 			active := r.status != 400 && r.want(200).get("data.status") == "active"
 			if active && asked.After(latest) {
 				t.Fatalf("node %d: still active %v after its end", node, asked.Sub(latest))
 			}
-			if !active && answered.Before(earliest) {
-				t.Fatalf("node %d: ended %v before its end", node, earliest.Sub(answered))
+			if !active && responded.Before(earliest) {
+				t.Fatalf("node %d: ended %v before its end", node, earliest.Sub(responded))
 			}
 			all = all && r.status == 400
 		}

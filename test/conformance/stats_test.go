@@ -26,11 +26,11 @@ func statsOf(t testing.TB, node int, prefix string) (map[string]any, error) {
 	return data, nil
 }
 
-// wantStats waits until a node answers. That first answer must be right; there is no retry for outdated counts.
+// wantStats waits until a node responds. That first response must be right; there is no retry for outdated counts.
 func wantStats(t *testing.T, node int, prefix string, total int, byChild map[string]int) map[string]any {
 	t.Helper()
 	var data map[string]any
-	eventually(t, fmt.Sprintf("node %d counts", node), func() (answered bool) {
+	eventually(t, fmt.Sprintf("node %d counts", node), func() (responded bool) {
 		var err error
 		data, err = statsOf(t, node, prefix)
 		return err == nil
@@ -49,7 +49,7 @@ func wantStats(t *testing.T, node int, prefix string, total int, byChild map[str
 }
 
 // TestStatsAgreeOnAllNodes: every node counts all leases that were acknowledged before the call. This also holds for the first
-// answer after the leader was killed that had acknowledged the last of them. (S5)
+// response after the leader was killed that had acknowledged the last of them. (S5)
 func TestStatsAgreeOnAllNodes(t *testing.T) {
 	prefix := mount(t, "lease", nil)
 	want := map[string]int{"a/": 0, "b/": 0}

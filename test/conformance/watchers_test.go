@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestClientsFollowRedirects: if a request forbids forwarding, a follower answers with a redirect, and the client follows it.
+// TestClientsFollowRedirects: if a request forbids forwarding, a follower responds with a redirect, and the client follows it.
 func TestClientsFollowRedirects(t *testing.T) {
 	path := mount(t, "lease", nil)
 	withEach(t, func(t *testing.T, at func(int) sdk) {

@@ -231,7 +231,7 @@ func TestOldPaths(t *testing.T) {
 	})
 }
 
-// TestNoForwarding: if a request forbids forwarding, a follower's answer names the leader.
+// TestNoForwarding: if a request forbids forwarding, a follower's response names the leader.
 func TestNoForwarding(t *testing.T) {
 	lead := leader(t)
 	onEachNode(t, func(t *testing.T, node int) {

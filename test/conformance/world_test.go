@@ -78,7 +78,7 @@ func gone(t testing.TB, id string) bool {
 	return r.status == 400 && strings.Contains(r.body, "invalid lease")
 }
 
-// newToken creates a token with the root token, and returns the answer.
+// newToken creates a token with the root token, and returns the response.
 func newToken(t testing.TB, params map[string]any) *reply {
 	t.Helper()
 	return newTokenBy(t, "", params)
@@ -115,21 +115,21 @@ type hook struct {
 
 const hookSecret = "a signing key for tests"
 
-// service is the service of a webhook mount. It checks what every call must contain, records the calls, and gives the answers
+// service is the service of a webhook mount. It checks what every call must contain, records the calls, and gives the responses
 // that the test sets.
 type service struct {
 	t      testing.TB
 	server *httptest.Server
 
-	mu     sync.Mutex
-	calls  []hook
-	fences map[string]uint64 // highest fencing index by lease
-	answer func(hook) (status int, body string)
+	mu       sync.Mutex
+	calls    []hook
+	fences   map[string]uint64 // highest fencing index by lease
+	response func(hook) (status int, body string)
 }
 
-func newService(t testing.TB, answer func(hook) (int, string)) *service {
+func newService(t testing.TB, response func(hook) (int, string)) *service {
 	t.Helper()
-	s := &service{t: t, answer: answer, fences: make(map[string]uint64)}
+	s := &service{t: t, response: response, fences: make(map[string]uint64)}
 	s.server = httptest.NewServer(s)
 	t.Cleanup(s.server.Close)
 	return s
@@ -155,9 +155,9 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	s.fences[c.LeaseID] = c.Fence
 	s.calls = append(s.calls, c)
-	answer := s.answer
+	response := s.response
 	s.mu.Unlock()
-	status, text := answer(c)
+	status, text := response(c)
 	w.WriteHeader(status)
 	io.WriteString(w, text)
 }
@@ -173,11 +173,11 @@ func (s *service) checkSignature(header string, body []byte) {
 	}
 }
 
-// set changes the answers of the service.
-func (s *service) set(answer func(hook) (int, string)) {
+// set changes the responses of the service.
+func (s *service) set(response func(hook) (int, string)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answer = answer
+	s.response = response
 }
 
 // of returns the calls of one action for leases whose IDs begin with prefix.
@@ -193,7 +193,7 @@ func (s *service) of(action, prefix string) []hook {
 	return out
 }
 
-// healthy is the answer of a service that works.
+// healthy is the response of a service that works.
 func healthy(c hook) (int, string) {
 	if c.Action == "issue" {
 		return 200, `{"data":{"login":"` + c.ExternalName + `"},"internal":{"id":"` + c.ExternalName + `"}}`
@@ -201,7 +201,7 @@ func healthy(c hook) (int, string) {
 	return 204, ""
 }
 
-// refusing returns a function that refuses revocations with a status and a text, and answers other calls like healthy.
+// refusing returns a function that refuses revocations with a status and a text, and responds to other calls like healthy.
 func refusing(status int, text string) func(hook) (int, string) {
 	return func(c hook) (int, string) {
 		if c.Action == "revoke" {

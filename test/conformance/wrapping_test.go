@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// wrap makes a client's request with a wrapped answer, and returns that answer and the wrapping token.
+// wrap makes a client's request with a wrapped response, and returns that response and the wrapping token.
 func wrap(t *testing.T, c sdk, path, ttl string, data map[string]any) (*secret, string) {
 	t.Helper()
 	c.Wrap(path, ttl)
@@ -126,7 +126,7 @@ func TestClientsWrapEverything(t *testing.T) {
 }
 
 // TestClientsRacingUnwraps: many clients unwrap the same token at the same time on different nodes, and only one succeeds.
-// Rewrapping the answer counts as one of these attempts.
+// Rewrapping the response counts as one of these attempts.
 func TestClientsRacingUnwraps(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		for round := range 8 {

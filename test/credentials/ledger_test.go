@@ -22,7 +22,7 @@ import (
 // leader.
 const shortIntents = "LEASEHOLD_INTENT_DEADLINE=5s"
 
-// ledger records what clients on all nodes were answered while leaders were killed.
+// ledger records the responses that clients on all nodes got while leaders were killed.
 type ledger struct {
 	*engine
 	stop chan struct{}

@@ -51,7 +51,7 @@ func (e *engine) open(t *testing.T, c *credential) *dbtest.Session {
 	return s
 }
 
-// wantEnded checks that a session was ended. It is called after the answer that its login is gone.
+// wantEnded checks that a session was ended. It is called after the response that its login is gone.
 func wantEnded(t *testing.T, s *dbtest.Session) {
 	t.Helper()
 	if err := s.PingContext(t.Context()); err == nil {
@@ -103,7 +103,7 @@ func renewed(t *testing.T, e *engine) {
 	awaitEnded(t, session)
 }
 
-// revoked revokes a login. The answer comes when the login is gone.
+// revoked revokes a login. The response comes when the login is gone.
 func revoked(t *testing.T, e *engine) {
 	c, other := e.issue(t, 2, "revoked", 0), e.issue(t, 3, "revoked", 0)
 	session := e.open(t, c)

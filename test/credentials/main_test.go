@@ -128,7 +128,7 @@ func (c *cluster) logged(texts ...string) int {
 	return n
 }
 
-// reply is a node's answer. With a status of 0 there was none, and err is the reason.
+// reply is a node's response. With a status of 0 there was none, and err is the reason.
 type reply struct {
 	status int
 	body   string
@@ -137,10 +137,10 @@ type reply struct {
 
 func (r reply) String() string { return fmt.Sprintf("%d %s (%v)", r.status, r.body, r.err) }
 
-// known reports whether the outcome is known. A call without an answer, or with a 5xx, may have had its effect or not.
+// known reports whether the outcome is known. A call without a response, or with a 5xx, may have had its effect or not.
 func (r reply) known() bool { return r.err == nil && r.status < 500 }
 
-// into decodes the answer into v.
+// into decodes the response into v.
 func (r reply) into(t testing.TB, v any) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(r.body), v); err != nil {

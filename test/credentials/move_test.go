@@ -47,12 +47,12 @@ func TestMountMovesWhileItsLeaderIsKilled(t *testing.T) {
 
 	harness.Eventually(t, "the mount has moved", func() bool {
 		r := c.send(lead%3+1, "GET", "sys/remount/status/"+begun.Data.ID, "")
-		var answer struct {
+		var response struct {
 			Data struct {
 				Info struct{ Status string } `json:"migration_info"`
 			}
 		}
-		return r.status == http.StatusOK && json.Unmarshal([]byte(r.body), &answer) == nil && answer.Data.Info.Status == "success"
+		return r.status == http.StatusOK && json.Unmarshal([]byte(r.body), &response) == nil && response.Data.Info.Status == "success"
 	})
 	if left := e.inventory(t, "app"); len(left) > 0 {
 		t.Errorf("%d logins outlived the move: %v", len(left), left)

@@ -15,14 +15,14 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-// distantBroker starts a server whose answers take 30 ms, and mounts the engine for it.
+// distantBroker starts a server whose responses take 30 ms, and mounts the engine for it.
 func (c *cluster) distantBroker() *broker {
 	srv := rabbittest.Start(c.t)
 	proxy := rabbittest.NewProxy(c.t, srv)
 	proxy.Start()
 	proxy.Plant(func(w http.ResponseWriter, _ *http.Request, forward func(http.ResponseWriter)) {
 		forward(w)
-		time.Sleep(30 * time.Millisecond) // the short answer is sent when this returns
+		time.Sleep(30 * time.Millisecond) // the short response is sent when this returns
 	})
 	b := c.broker(srv, proxy.URL)
 	b.proxy = proxy
@@ -145,17 +145,17 @@ func (b *broker) killedRotation(t *testing.T) {
 			close(changed)
 			<-r.Context().Done()
 		})))
-	answered := make(chan reply, 1)
-	go func() { answered <- b.send(lead, "POST", "rabbitmq/config/rotate-root", "") }()
+	responded := make(chan reply, 1)
+	go func() { responded <- b.send(lead, "POST", "rabbitmq/config/rotate-root", "") }()
 	select {
 	case <-changed:
-	case r := <-answered:
+	case r := <-responded:
 		t.Fatalf("the rotation: got %v", r)
 	}
 	b.proxy.Heal()
 	b.strike(lead)
 	b.script("start", strconv.Itoa(lead))
-	<-answered
+	<-responded
 	harness.Eventually(t, "the next leader deletes a user", func() bool {
 		return b.send(1, "POST", "sys/leases/revoke", `{"lease_id":"`+c.id+`","sync":true}`).status == http.StatusNoContent
 	})

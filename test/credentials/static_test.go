@@ -23,7 +23,7 @@ import (
 // reconnectEvery is the pause between the logins of a client, and between its attempts to read.
 const reconnectEvery = 250 * time.Millisecond
 
-// staticLogin is an answer of static-creds.
+// staticLogin is a response of static-creds.
 type staticLogin struct {
 	Username, Password string
 	TTL                int
@@ -43,13 +43,13 @@ type staticClients struct {
 func (g *staticClients) read(ctx context.Context, role string) *staticLogin {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	var answer struct{ Data *staticLogin }
+	var response struct{ Data *staticLogin }
 	if r := g.sendWithin(ctx, int(g.reads.Add(1))%len(g.Nodes)+1, "GET", "db/static-creds/"+role, ""); r.status == http.StatusOK {
-		if err := json.Unmarshal([]byte(r.body), &answer); err != nil {
+		if err := json.Unmarshal([]byte(r.body), &response); err != nil {
 			g.t.Errorf("%s: %v", role, err)
 		}
 	}
-	return answer.Data
+	return response.Data
 }
 
 // follow reads as consul-template does: a second after the ttl, and again soon after an error or a ttl of 0. A failed login does not

@@ -140,14 +140,14 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 	out, ended := d.start(t, cmd)
 	user := func(other string) (name string) {
 		harness.Eventually(t, fmt.Sprintf("the service has another login than %q", other), func() bool {
-			answer, err := http.Get("http://127.0.0.1:8590/")
+			response, err := http.Get("http://127.0.0.1:8590/")
 			if err != nil {
 				return false
 			}
-			defer answer.Body.Close()
-			text, err := io.ReadAll(answer.Body)
+			defer response.Body.Close()
+			text, err := io.ReadAll(response.Body)
 			name = string(text)
-			return err == nil && answer.StatusCode == http.StatusOK && name != other
+			return err == nil && response.StatusCode == http.StatusOK && name != other
 		})
 		return name
 	}

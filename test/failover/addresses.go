@@ -15,7 +15,7 @@ const (
 	newAddresses   = "new addresses of all members"
 )
 
-// misspellAddresses is a Strike that restarts all nodes except one with a cluster_addr at which nobody answers. They must remain
+// misspellAddresses is a Strike that restarts all nodes except one with a cluster_addr at which nobody responds. They must remain
 // reachable, also after the mistake was corrected.
 func (r *Run) misspellAddresses(ctx context.Context, node int) (func() error, error) {
 	return r.reconfigure(ctx, [][]int{{node%3 + 1}, {(node+1)%3 + 1}}, func(node int, config string) string {

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-// callTimeout is how long a client waits for an answer.
+// callTimeout is how long a client waits for a response.
 const callTimeout = 4 * time.Second
 
 // caller sends requests to any node, and never repeats one.
@@ -47,9 +47,9 @@ func (c *caller) at(text string) time.Duration {
 	return t.Sub(c.begin.Round(0))
 }
 
-// answer is the result of a request. A status of 0 means that no answer came. If idle is set as well, the request was not sent
+// response is the result of a request. A status of 0 means that no response came. If idle is set as well, the request was not sent
 // either.
-type answer struct {
+type response struct {
 	call, back time.Duration
 	status     int
 	header     http.Header
@@ -59,12 +59,12 @@ type answer struct {
 }
 
 // send sends one request with the root token, unless the headers have another.
-func (c *caller) send(ctx context.Context, node int, method, path, body string, headers ...string) (a answer) {
+func (c *caller) send(ctx context.Context, node int, method, path, body string, headers ...string) (a response) {
 	a.call = c.now()
 	defer func() { a.back = c.now() }()
 	req, err := http.NewRequestWithContext(ctx, method, c.c.API(node)+"/v1/"+path, strings.NewReader(body))
 	if err != nil {
-		return answer{err: err, idle: true}
+		return response{err: err, idle: true}
 	}
 	req.GetBody = nil // otherwise the transport may repeat the request by itself
 	req.Header.Set("X-Vault-Token", c.c.Token())
@@ -85,7 +85,7 @@ func (c *caller) send(ctx context.Context, node int, method, path, body string, 
 }
 
 // setUp sends a request that is not part of the history and may take effect twice, and repeats it across elections.
-func (c *caller) setUp(ctx context.Context, node int, method, path, body string) (a answer) {
+func (c *caller) setUp(ctx context.Context, node int, method, path, body string) (a response) {
 	patient := *c
 	patient.http = &http.Client{Transport: c.http.Transport, Timeout: harness.WaitLimit}
 	harness.AcrossElections(harness.EvenIfDone, func() string {
@@ -96,24 +96,24 @@ func (c *caller) setUp(ctx context.Context, node int, method, path, body string)
 }
 
 // done reports whether a request of setUp has had its effect. An interrupted attempt may have enabled a mount already.
-func (a answer) done() bool { return a.good() || a.contains("path is already in use") }
+func (a response) done() bool { return a.good() || a.contains("path is already in use") }
 
 // didNothing reports whether the call certainly had no effect: it was not sent, or the node says so.
-func (a answer) didNothing() bool {
+func (a response) didNothing() bool {
 	return a.idle || a.status == http.StatusServiceUnavailable || a.status == http.StatusTooManyRequests ||
 		a.status == http.StatusPreconditionFailed
 }
 
 // unknown reports whether the outcome is unknown: the call may have had its effect or not.
-func (a answer) unknown() bool { return !a.didNothing() && (a.status == 0 || a.status >= 500) }
+func (a response) unknown() bool { return !a.didNothing() && (a.status == 0 || a.status >= 500) }
 
-func (a answer) good() bool { return a.status >= 200 && a.status < 300 }
+func (a response) good() bool { return a.status >= 200 && a.status < 300 }
 
 // decode decodes the body into v. On an error, v may be unchanged.
-func (a answer) decode(v any) error { return json.Unmarshal(a.body, v) }
+func (a response) decode(v any) error { return json.Unmarshal(a.body, v) }
 
 // contains reports whether the body contains one of the texts.
-func (a answer) contains(texts ...string) bool {
+func (a response) contains(texts ...string) bool {
 	for _, text := range texts {
 		if strings.Contains(string(a.body), text) {
 			return true

@@ -49,7 +49,7 @@ func (l *load) issue(me, node int, group string, rng *rand.Rand, tries int) {
 	}
 }
 
-func (l *load) issued(e history.Event, a answer, short bool) {
+func (l *load) issued(e history.Event, a response, short bool) {
 	var got struct {
 		ID   string `json:"lease_id"`
 		Span int    `json:"lease_duration"`
@@ -109,7 +109,7 @@ func (l *load) prefix(me, node int, group string, sync bool) {
 }
 
 // end records a call that ends leases. A synchronous revocation may fail at the target; the lease is then still being revoked.
-func (l *load) end(e history.Event, a answer) {
+func (l *load) end(e history.Event, a response) {
 	l.rec.countAttempt(a)
 	e.Call, e.Back, e.Outcome = a.call, a.back, history.Unknown
 	switch {
@@ -143,8 +143,8 @@ func (l *load) list(me, node int, group string) {
 	l.rec.add(e)
 }
 
-// keysOf returns the names in the answer to a list. A 404 is an empty list.
-func keysOf(a answer) ([]string, bool) {
+// keysOf returns the names in the response to a list. A 404 is an empty list.
+func keysOf(a response) ([]string, bool) {
 	if a.status == http.StatusNotFound {
 		return nil, true
 	}
@@ -157,7 +157,7 @@ func keysOf(a answer) ([]string, bool) {
 	return got.Data.Keys, err == nil && a.status == http.StatusOK && len(got.Data.Keys) > 0
 }
 
-// lookup looks up a lease and returns its status, or "" if the answer does not show it.
+// lookup looks up a lease and returns its status, or "" if the response does not show it.
 func (l *load) lookup(ctx context.Context, me, node int, lease *entry) history.Status {
 	a := l.send(ctx, node, http.MethodPut, "sys/leases/lookup", fmt.Sprintf(`{"lease_id":%q}`, lease.id))
 	if me > 0 {

@@ -146,7 +146,7 @@ func probe(c Cluster) *http.Client {
 	}}
 }
 
-// health returns the status code of a node's health endpoint, or 0 if the node does not answer.
+// health returns the status code of a node's health endpoint, or 0 if the node does not respond.
 func health(ctx context.Context, c Cluster, client *http.Client, node int) int {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.API(node)+"/v1/sys/health", nil)
 	if err != nil {

@@ -174,7 +174,7 @@ func (c *envNodes) strike(name string, node int) (heal func()) {
 	return nil
 }
 
-// envReply is a node's answer. A status of 0 means that none came.
+// envReply is a node's response. A status of 0 means that none came.
 type envReply struct {
 	status int
 	body   string

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// hangingTarget is a fault of a target, not of a node: the target accepts calls and does not answer them.
+// hangingTarget is a fault of a target, not of a node: the target accepts calls and does not respond to them.
 const hangingTarget = "hanging target under load"
 
 // The calls through one node that wait for the hanging target at any time. Their number is fixed, so that it does not depend on
@@ -33,10 +33,10 @@ const (
 // renewals are the results of the renewals through one node.
 type renewals struct {
 	took   []time.Duration
-	failed []answer
+	failed []response
 }
 
-func (r *renewals) add(a answer) {
+func (r *renewals) add(a response) {
 	r.took = append(r.took, a.back-a.call)
 	if !a.good() {
 		r.failed = append(r.failed, a)

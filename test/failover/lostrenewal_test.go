@@ -36,9 +36,9 @@ func (l *lossyProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	r.Body.Close()
-	answer := fmt.Sprintf(`{"lease_id":%q,"lease_duration":%d,"renewable":true}`, asked.Lease, asked.Increment)
+	response := fmt.Sprintf(`{"lease_id":%q,"lease_duration":%d,"renewable":true}`, asked.Lease, asked.Increment)
 	return &http.Response{
-		StatusCode: http.StatusOK, Header: http.Header{}, Request: r, Body: io.NopCloser(bytes.NewReader([]byte(answer))),
+		StatusCode: http.StatusOK, Header: http.Header{}, Request: r, Body: io.NopCloser(bytes.NewReader([]byte(response))),
 	}, nil
 }
 

@@ -107,7 +107,7 @@ func newQuotaRace(t *testing.T, c Cluster) *quotaRace {
 }
 
 // want sends a request with the root token, and fails the test if it is refused.
-func (r *quotaRace) want(method, path, body string) answer {
+func (r *quotaRace) want(method, path, body string) response {
 	r.t.Helper()
 	a := r.setUp(r.ctx, 1, method, path, body)
 	if !a.done() {

@@ -23,7 +23,7 @@ type recorder struct {
 	acked     map[history.Verb]int
 	unknown   int
 	calls     int // attempts of clients, also those without effect
-	missed    int // those of them without an answer that shows the outcome
+	missed    int // those of them without a response that shows the outcome
 	writeGaps writeGaps
 }
 
@@ -62,7 +62,7 @@ func (r *recorder) add(e history.Event) {
 }
 
 // countAttempt counts a client's attempt.
-func (r *recorder) countAttempt(a answer) {
+func (r *recorder) countAttempt(a response) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.calls++
@@ -97,7 +97,7 @@ func (r *recorder) watch(from time.Duration) {
 	r.writeGaps = writeGaps{since: from, last: from}
 }
 
-// struck records that the strike is complete. A write that was acknowledged earlier may have been answered by the struck node.
+// struck records that the strike is complete. A write that was acknowledged earlier may have been served by the struck node.
 func (r *recorder) struck(now time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

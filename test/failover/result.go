@@ -22,7 +22,7 @@ type Result struct {
 	Violations int       `json:"violations"` // found in its rounds
 	Unknown    int       `json:"unknown"`    // calls of unknown outcome
 	Calls      int       `json:"calls"`      // attempts of clients, also those without effect
-	Missed     int       `json:"missed"`     // those of them without an answer that shows the outcome
+	Missed     int       `json:"missed"`     // those of them without a response that shows the outcome
 	// Both are in milliseconds. Failover is the time from a strike at the leader, or from the start of all nodes, to the first
 	// acknowledged write that began after it. Gaps are the longest times without an acknowledged write, from a strike until the
 	// cluster is healthy again.

@@ -45,7 +45,7 @@ func (r *Run) file(f faults.Fault, before counts, stock stockCalls, first, gap t
 	res.Calls += now.calls - before.calls
 	res.Missed += now.missed - before.missed
 	res.Gaps = append(res.Gaps, milliseconds(gap))
-	// A leader that may keep its leadership answers at once, and one that stops first hands over. For both, the gap is what
+	// A leader that may keep its leadership responds at once, and one that stops first hands over. For both, the gap is what
 	// matters.
 	if measuresNextWrite(f) && !f.Keeps && f.Name != stopLeader && first > 0 {
 		res.Failover = append(res.Failover, milliseconds(first))

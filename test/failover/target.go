@@ -139,7 +139,7 @@ func (t *target) act(c call) (status int, e history.Event) {
 	t.fences[c.Name] = c.Fence
 	_, there := t.things[c.Name]
 	switch {
-	case c.Action == "issue" && there: // the answer to the first call was lost
+	case c.Action == "issue" && there: // the response to the first call was lost
 		return http.StatusOK, e
 	case c.Action == "issue":
 		t.things[c.Name] = c.Lease

@@ -148,8 +148,8 @@ func (l *load) pruner(me int, t *target, rng *rand.Rand) {
 	}
 }
 
-// unexpected records an answer that no fault explains.
-func (l *load) unexpected(verb history.Verb, node int, id string, a answer) {
+// unexpected records a response that no fault explains.
+func (l *load) unexpected(verb history.Verb, node int, id string, a response) {
 	l.rec.violate("API", "%s of %s at node %d was answered with %d %.200s", verb, id, node, a.status, a.body)
 }
 

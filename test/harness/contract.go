@@ -20,7 +20,7 @@ const (
 	maxShown  = 1500 // bytes of a body in a report
 )
 
-// Contract compares the answers that pass through taps with the OpenAPI document that the nodes themselves serve: status,
+// Contract compares the responses that pass through taps with the OpenAPI document that the nodes themselves serve: status,
 // headers, content type and body. It also records which parts of the document were seen.
 //
 // It needs only the document and the traffic. It learns the type of each mount from the requests that enable and move mounts.
@@ -30,9 +30,9 @@ type Contract struct {
 
 	mu         sync.Mutex           // guards the fields below
 	mounts     map[string]string    // type by full path, with the namespace and without leading and trailing slashes
-	answers    int                  // that were checked
-	outside    int                  // answers to paths outside of the API
-	seen       map[seenKey]struct{} // operations with the statuses of their answers
+	checked    int                  // that were checked
+	outside    int                  // responses to paths outside of the API
+	seen       map[seenKey]struct{} // operations with the statuses of their responses
 	faults     []string
 	reported   map[string]bool // faults that were reported; each kind is reported once
 	unreported int             // number of faults that were not reported
@@ -83,7 +83,7 @@ func (c *Contract) use(doc *openapi3.T) {
 	c.mounts, c.seen, c.reported = make(map[string]string), make(map[seenKey]struct{}), make(map[string]bool)
 }
 
-// judge compares one answer with the document and records the result.
+// judge compares one response with the document and records the result.
 func (c *Contract) judge(x *exchange) {
 	if !strings.HasPrefix(x.request.URL.Path, "/v1/") {
 		c.mu.Lock()
@@ -100,7 +100,7 @@ func (c *Contract) judge(x *exchange) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.answers++
+	c.checked++
 	if at.operation != nil && err == nil {
 		c.seen[key] = struct{}{}
 	}
@@ -124,7 +124,7 @@ func cut(body []byte) string {
 	return strings.TrimSpace(string(body))
 }
 
-// check returns what is wrong with an answer, or nil.
+// check returns what is wrong with a response, or nil.
 func (c *Contract) check(x *exchange, at place) error {
 	if x.long {
 		return errors.New("it is too long to be checked")
@@ -139,7 +139,7 @@ func (c *Contract) check(x *exchange, at place) error {
 	case at.operation == nil && x.status < 400:
 		return errors.New("the document has no such operation")
 	case at.operation == nil && at.engine == "kv-v2" && x.status == http.StatusNotFound && strings.Contains(string(x.body), `"warnings":["`):
-		return c.body(x, c.doc.Components.Schemas["AnyAnswer"]) // a path of kv version 1: the answer names the right path
+		return c.body(x, c.doc.Components.Schemas["AnyAnswer"]) // a path of kv version 1: the response names the right path
 	case at.operation == nil:
 		return c.refusal(x)
 	case x.request.Header.Get("X-Vault-Wrap-Ttl") != "" && x.status == http.StatusOK && isWrapped(x.body):
@@ -164,7 +164,7 @@ func isWrapped(body []byte) bool {
 	return json.Unmarshal(body, &envelope) == nil && len(envelope.WrapInfo) > 0 && string(envelope.WrapInfo) != "null"
 }
 
-// refusal checks an error answer to a path or a method that does not exist.
+// refusal checks an error response to a path or a method that does not exist.
 func (c *Contract) refusal(x *exchange) error {
 	if x.request.Method == http.MethodHead {
 		return nil
@@ -242,7 +242,7 @@ func checkJSON(body []byte, schema *openapi3.Schema) error {
 	return schema.VisitJSON(value, brief)
 }
 
-// Faults returns the answers that do not match the document.
+// Faults returns the responses that do not match the document.
 func (c *Contract) Faults() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -284,21 +284,21 @@ func (c *Contract) Unseen(exempt map[string]string) []string {
 func (c *Contract) Summary() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	type answered struct{ operation, status string }
-	seen := make(map[answered]bool)
+	type operationStatus struct{ operation, status string }
+	seen := make(map[operationStatus]bool)
 	for k := range c.seen {
-		seen[answered{k.operation(), strconv.Itoa(k.status)}] = true
+		seen[operationStatus{k.operation(), strconv.Itoa(k.status)}] = true
 	}
 	var never []string
 	documented, ops := 0, c.operations()
 	for _, name := range slices.Sorted(maps.Keys(ops)) {
 		for _, status := range ops[name] {
 			documented++
-			if !seen[answered{name, status}] {
+			if !seen[operationStatus{name, status}] {
 				never = append(never, name+": "+status)
 			}
 		}
 	}
 	return fmt.Sprintf("OpenAPI: %d answers judged, %d outside the API; of %d operations with %d statuses of success %d were seen. Never seen:\n\t%s",
-		c.answers, c.outside, len(ops), documented, documented-len(never), strings.Join(never, "\n\t"))
+		c.checked, c.outside, len(ops), documented, documented-len(never), strings.Join(never, "\n\t"))
 }

@@ -58,7 +58,7 @@ func templatesOf(doc *openapi3.T) []*template {
 	return all
 }
 
-// place is the place of an answer in the document. template and operation are nil if the document does not have it.
+// place is the place of a response in the document. template and operation are nil if the document does not have it.
 type place struct {
 	template  *template
 	operation *openapi3.Operation
@@ -71,7 +71,7 @@ type place struct {
 // tokenInPath matches a path that ends with a token. It belongs to the same operation as the path without the token.
 var tokenInPath = regexp.MustCompile(`(^|/)(auth/token/(?:lookup|renew|revoke|revoke-orphan))/.+$`)
 
-// place finds the operation of an answer.
+// place finds the operation of a response.
 func (c *Contract) place(x *exchange) place {
 	namespace, _ := strings.CutPrefix(strings.Trim(x.request.Header.Get("X-Vault-Namespace"), "/")+"/", "root/")
 	full := strings.Trim(namespace+strings.Trim(strings.TrimPrefix(x.request.URL.Path, "/v1/"), "/"), "/")
@@ -159,7 +159,7 @@ func (c *Contract) learn(x *exchange, at place) {
 	}
 	select {
 	case <-x.read:
-	default: // an answer before the request was read is a refusal
+	default: // a response before the request was read is a refusal
 		return
 	}
 	if json.Unmarshal(x.sent, &in) != nil {

@@ -114,7 +114,7 @@ func (c *Cluster) Tap(contract *Contract) error {
 	return nil
 }
 
-// Untap removes the taps. When it returns, all answers have been checked, and c.Nodes has the nodes' own addresses again.
+// Untap removes the taps. When it returns, all responses have been checked, and c.Nodes has the nodes' own addresses again.
 func (c *Cluster) Untap() {
 	for _, t := range c.taps {
 		t.close()
@@ -191,8 +191,8 @@ func (c *Cluster) Do(i int, method, path, body string) (int, string, error) {
 		return 0, "", err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	return resp.StatusCode, string(answer), err
+	respBody, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(respBody), err
 }
 
 // Leader waits until a node leads, and returns its index. Unless the nodes are Steady, another one may lead a moment later.

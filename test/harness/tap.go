@@ -13,11 +13,11 @@ import (
 
 // The most that a tap keeps in memory of one exchange, in bytes. Longer messages still pass through.
 const (
-	maxHeld = 64 << 20 // of a JSON answer: ten times the longest list
+	maxHeld = 64 << 20 // of a JSON response: ten times the longest list
 	maxSent = 64 << 10 // of a request body
 )
 
-// tap is a proxy between clients and one node. It forwards every byte unchanged in both directions, and has each answer checked
+// tap is a proxy between clients and one node. It forwards every byte unchanged in both directions, and has each response checked
 // before the client gets its end.
 //
 // Each connection of a client has its own connection to the node, and both end together. So a node that is dead, stopped or
@@ -36,7 +36,7 @@ type tap struct {
 	wg     sync.WaitGroup
 }
 
-// exchange is a request and its answer.
+// exchange is a request and its response.
 type exchange struct {
 	request *http.Request
 	sent    []byte        // the beginning of the request body
@@ -44,7 +44,7 @@ type exchange struct {
 
 	status int
 	header http.Header
-	body   []byte // of a JSON answer
+	body   []byte // of a JSON response
 	isJSON bool
 	long   bool // the response is longer than maxHeld, and body is nil
 }
@@ -71,7 +71,7 @@ func (t *tap) accept() {
 	}
 }
 
-// close closes all connections and waits until all answers have been checked.
+// close closes all connections and waits until all responses have been checked.
 func (t *tap) close() {
 	t.listener.Close()
 	t.mu.Lock()
@@ -125,12 +125,12 @@ func (t *tap) serve(client net.Conn) {
 			_ = tcp.CloseWrite()
 		}
 	})
-	t.answers(&held{from: node, to: client}, asked)
+	t.relayResponses(&held{from: node, to: client}, asked)
 }
 
 // readRequests forwards what the client sends, and sends each request to asked after its header was read. It closes asked when
 // the client sends something else than a request. Bytes are forwarded only after they were parsed, so a request is always known
-// before the node answers it.
+// before the node responds to it.
 func readRequests(client io.Reader, node io.Writer, asked chan<- *exchange) {
 	h := &held{from: client, to: node}
 	defer func() { _ = h.flush() }()
@@ -190,9 +190,9 @@ func (h *held) flush() error {
 	return err
 }
 
-// answers reads the node's answers, has them checked and forwards them. It returns when the node or the client has closed the
+// relayResponses reads the node's responses, has them checked and forwards them. It returns when the node or the client has closed the
 // connection.
-func (t *tap) answers(h *held, asked <-chan *exchange) {
+func (t *tap) relayResponses(h *held, asked <-chan *exchange) {
 	defer func() { _ = h.flush() }()
 	in := bufio.NewReader(h)
 	for {
@@ -201,20 +201,20 @@ func (t *tap) answers(h *held, asked <-chan *exchange) {
 		}
 		x := next(asked)
 		if x == nil {
-			// The client sent no valid request, so the node's answer is forwarded without a check.
+			// The client sent no valid request, so the node's response is forwarded without a check.
 			h.passThrough = true
 			if h.flush() == nil {
 				_, _ = io.Copy(io.Discard, in)
 			}
 			return
 		}
-		if t.answer(h, in, x) != nil || h.flush() != nil {
+		if t.relayResponse(h, in, x) != nil || h.flush() != nil {
 			return
 		}
 	}
 }
 
-// next returns the request that is being answered, or nil if the client sent no valid request.
+// next returns the request that is being served, or nil if the client sent no valid request.
 func next(asked <-chan *exchange) *exchange {
 	select {
 	case x := <-asked:
@@ -224,10 +224,10 @@ func next(asked <-chan *exchange) *exchange {
 	}
 }
 
-// answer reads one answer. After an error the connection cannot be used any more.
-func (t *tap) answer(h *held, in *bufio.Reader, x *exchange) error {
+// relayResponse reads one response. After an error the connection cannot be used any more.
+func (t *tap) relayResponse(h *held, in *bufio.Reader, x *exchange) error {
 	resp, err := http.ReadResponse(in, x.request)
-	for err == nil && resp.StatusCode < 200 { // an interim answer, such as "100 Continue"
+	for err == nil && resp.StatusCode < 200 { // an interim response, such as "100 Continue"
 		if err = h.flush(); err == nil {
 			resp, err = http.ReadResponse(in, x.request)
 		}
@@ -245,7 +245,7 @@ func (t *tap) answer(h *held, in *bufio.Reader, x *exchange) error {
 		}
 	}
 	if err != nil {
-		return err // the node died before the end of its answer, which does not count
+		return err // the node died before the end of its response, which does not count
 	}
 	t.judge(x)
 	if !x.isJSON || x.long { // the rest is not checked

@@ -52,20 +52,20 @@ func tapped(t *testing.T, c *Contract, node http.HandlerFunc) (address string, s
 	return tap.url(), srv
 }
 
-// envelope returns an answer of the API with the given data.
+// envelope returns a response of the API with the given data.
 func envelope(data, mountType string) string {
 	return `{"request_id":"x","lease_id":"","renewable":false,"lease_duration":0,"data":` + data +
 		`,"wrap_info":null,"warnings":null,"auth":null,"mount_type":"` + mountType + `"}`
 }
 
-// nodeAnswer is an answer that a node gives in a test.
-type nodeAnswer struct {
+// nodeResponse is a response that a node gives in a test.
+type nodeResponse struct {
 	status int
 	body   string
 	edit   func(http.Header)
 }
 
-func (a nodeAnswer) write(w http.ResponseWriter) {
+func (a nodeResponse) write(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Vault-Index", "7")
@@ -98,67 +98,67 @@ func ask(t *testing.T, method, url, body string, header http.Header) (int, strin
 	return resp.StatusCode, string(text)
 }
 
-// TestContract: answers that match the document pass, and all others are reported with what is wrong.
+// TestContract: responses that match the document pass, and all others are reported with what is wrong.
 func TestContract(t *testing.T) {
 	role := `{"db_name":"a","credential_type":"password","default_ttl":1,"max_ttl":2,"creation_statements":[],` +
 		`"revocation_statements":[],"renew_statements":[],"rollback_statements":[]}`
 	count := `{"lease_count":0,"total_count":0,"counts":{}}`
 	cases := []struct {
 		name, method, path string
-		answer             nodeAnswer
-		fault              string // part of the expected fault; "": the answer is right
+		response           nodeResponse
+		fault              string // part of the expected fault; "": the response is right
 	}{
-		{"data of the right shape", "GET", "sys/leases/count?type=irrevocable", nodeAnswer{200, envelope(count, "system"), nil}, ""},
-		{"a list by GET", "GET", "sys/leases/lookup/a?list=true", nodeAnswer{200, envelope(`{"keys":["a/b"]}`, "system"), nil}, ""},
-		{"a field of another type", "GET", "sys/leases/count", nodeAnswer{200, envelope(`{"lease_count":"0","total_count":0,"counts":{}}`, "system"), nil}, "lease_count"},
-		{"a field too many", "GET", "sys/leases/count", nodeAnswer{200, envelope(`{"lease_count":0,"total_count":0,"counts":{},"more":1}`, "system"), nil}, "more"},
-		{"a field too few", "GET", "sys/leases/count", nodeAnswer{200, envelope(`{"lease_count":0,"counts":{}}`, "system"), nil}, "total_count"},
-		{"no data", "GET", "sys/leases/count", nodeAnswer{200, envelope(`null`, "system"), nil}, "data"},
-		{"no envelope", "GET", "sys/leases/count", nodeAnswer{200, count, nil}, "is unsupported"},
-		{"no JSON", "GET", "sys/leases/count", nodeAnswer{200, `{"request`, nil}, "unexpected end"},
-		{"another type of content", "GET", "sys/leases/count", nodeAnswer{200, "x", func(h http.Header) { h.Set("Content-Type", "text/html") }}, "text/html"},
-		{"no index", "GET", "sys/leases/count", nodeAnswer{200, envelope(count, "system"), func(h http.Header) { h.Del("X-Vault-Index") }}, "X-Vault-Index"},
-		{"an index that is none", "GET", "sys/leases/count", nodeAnswer{200, envelope(count, "system"), func(h http.Header) { h.Set("X-Vault-Index", "x") }}, "X-Vault-Index"},
-		{"to be kept", "GET", "sys/leases/count", nodeAnswer{200, envelope(count, "system"), func(h http.Header) { h.Set("Cache-Control", "max-age=1") }}, "Cache-Control"},
-		{"a status that is not there", "PUT", "sys/step-down", nodeAnswer{200, envelope(`null`, "system"), nil}, "not have the status"},
-		{"a body where there is none", "PUT", "sys/leases/revoke", nodeAnswer{202, `{}`, nil}, "there is a body"},
-		{"nothing to say", "PUT", "sys/leases/revoke", nodeAnswer{202, "", nil}, ""},
-		{"errors", "PUT", "sys/leases/renew", nodeAnswer{400, `{"errors":["lease not found"]}`, nil}, ""},
-		{"errors of another shape", "PUT", "sys/leases/renew", nodeAnswer{400, `{"error":"lease not found"}`, nil}, "error"},
-		{"busy without a word when to come again", "PUT", "sys/leases/renew", nodeAnswer{429, `{"errors":[]}`, nil}, "Retry-After"},
-		{"busy", "PUT", "sys/leases/renew", nodeAnswer{429, `{"errors":[]}`, func(h http.Header) { h.Set("Retry-After", "1") }}, ""},
-		{"a redirect", "PUT", "sys/leases/renew", nodeAnswer{307, "", func(h http.Header) { h.Set("Location", "/") }}, ""},
-		{"success of what is not there", "GET", "sys/nothing", nodeAnswer{200, envelope(`null`, "system"), nil}, "no such operation"},
-		{"success by a method that is not there", "DELETE", "sys/leases/count", nodeAnswer{204, "", nil}, "no such operation"},
-		{"failure of what is not there", "GET", "sys/nothing", nodeAnswer{404, `{"errors":["unsupported path"]}`, nil}, ""},
-		{"help", "GET", "sys/leases/renew?help=1", nodeAnswer{200, `{"help":"x","openapi":{}}`, nil}, ""},
-		{"empty help", "GET", "sys/leases/renew?help=1", nodeAnswer{200, `{"help":"","openapi":{}}`, nil}, "help"},
-		{"a mount's", "GET", "logins/deep/roles/a", nodeAnswer{200, envelope(role, "database"), nil}, ""},
-		{"a mount's, in a namespace", "GET", "team/other/roles/a", nodeAnswer{200, envelope(`{"issue_url":1}`, "webhook"), nil}, "issue_url"},
-		{"a mount's, of another type", "GET", "logins/deep/roles/a", nodeAnswer{200, envelope(role, "aws"), nil}, "mount_type"},
-		{"a mount's that was moved", "GET", "moved/roles/a", nodeAnswer{200, envelope(`{}`, "database"), nil}, "db_name"},
-		{"a mount's that has no such path", "GET", "logins/deep/sts/a", nodeAnswer{200, envelope(role, "database"), nil}, "no such operation"},
-		{"nobody's", "GET", "nobody/roles/a", nodeAnswer{200, envelope(role, "database"), nil}, "no such operation"},
+		{"data of the right shape", "GET", "sys/leases/count?type=irrevocable", nodeResponse{200, envelope(count, "system"), nil}, ""},
+		{"a list by GET", "GET", "sys/leases/lookup/a?list=true", nodeResponse{200, envelope(`{"keys":["a/b"]}`, "system"), nil}, ""},
+		{"a field of another type", "GET", "sys/leases/count", nodeResponse{200, envelope(`{"lease_count":"0","total_count":0,"counts":{}}`, "system"), nil}, "lease_count"},
+		{"a field too many", "GET", "sys/leases/count", nodeResponse{200, envelope(`{"lease_count":0,"total_count":0,"counts":{},"more":1}`, "system"), nil}, "more"},
+		{"a field too few", "GET", "sys/leases/count", nodeResponse{200, envelope(`{"lease_count":0,"counts":{}}`, "system"), nil}, "total_count"},
+		{"no data", "GET", "sys/leases/count", nodeResponse{200, envelope(`null`, "system"), nil}, "data"},
+		{"no envelope", "GET", "sys/leases/count", nodeResponse{200, count, nil}, "is unsupported"},
+		{"no JSON", "GET", "sys/leases/count", nodeResponse{200, `{"request`, nil}, "unexpected end"},
+		{"another type of content", "GET", "sys/leases/count", nodeResponse{200, "x", func(h http.Header) { h.Set("Content-Type", "text/html") }}, "text/html"},
+		{"no index", "GET", "sys/leases/count", nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Del("X-Vault-Index") }}, "X-Vault-Index"},
+		{"an index that is none", "GET", "sys/leases/count", nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Set("X-Vault-Index", "x") }}, "X-Vault-Index"},
+		{"to be kept", "GET", "sys/leases/count", nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Set("Cache-Control", "max-age=1") }}, "Cache-Control"},
+		{"a status that is not there", "PUT", "sys/step-down", nodeResponse{200, envelope(`null`, "system"), nil}, "not have the status"},
+		{"a body where there is none", "PUT", "sys/leases/revoke", nodeResponse{202, `{}`, nil}, "there is a body"},
+		{"nothing to say", "PUT", "sys/leases/revoke", nodeResponse{202, "", nil}, ""},
+		{"errors", "PUT", "sys/leases/renew", nodeResponse{400, `{"errors":["lease not found"]}`, nil}, ""},
+		{"errors of another shape", "PUT", "sys/leases/renew", nodeResponse{400, `{"error":"lease not found"}`, nil}, "error"},
+		{"busy without a word when to come again", "PUT", "sys/leases/renew", nodeResponse{429, `{"errors":[]}`, nil}, "Retry-After"},
+		{"busy", "PUT", "sys/leases/renew", nodeResponse{429, `{"errors":[]}`, func(h http.Header) { h.Set("Retry-After", "1") }}, ""},
+		{"a redirect", "PUT", "sys/leases/renew", nodeResponse{307, "", func(h http.Header) { h.Set("Location", "/") }}, ""},
+		{"success of what is not there", "GET", "sys/nothing", nodeResponse{200, envelope(`null`, "system"), nil}, "no such operation"},
+		{"success by a method that is not there", "DELETE", "sys/leases/count", nodeResponse{204, "", nil}, "no such operation"},
+		{"failure of what is not there", "GET", "sys/nothing", nodeResponse{404, `{"errors":["unsupported path"]}`, nil}, ""},
+		{"help", "GET", "sys/leases/renew?help=1", nodeResponse{200, `{"help":"x","openapi":{}}`, nil}, ""},
+		{"empty help", "GET", "sys/leases/renew?help=1", nodeResponse{200, `{"help":"","openapi":{}}`, nil}, "help"},
+		{"a mount's", "GET", "logins/deep/roles/a", nodeResponse{200, envelope(role, "database"), nil}, ""},
+		{"a mount's, in a namespace", "GET", "team/other/roles/a", nodeResponse{200, envelope(`{"issue_url":1}`, "webhook"), nil}, "issue_url"},
+		{"a mount's, of another type", "GET", "logins/deep/roles/a", nodeResponse{200, envelope(role, "aws"), nil}, "mount_type"},
+		{"a mount's that was moved", "GET", "moved/roles/a", nodeResponse{200, envelope(`{}`, "database"), nil}, "db_name"},
+		{"a mount's that has no such path", "GET", "logins/deep/sts/a", nodeResponse{200, envelope(role, "database"), nil}, "no such operation"},
+		{"nobody's", "GET", "nobody/roles/a", nodeResponse{200, envelope(role, "database"), nil}, "no such operation"},
 	}
 	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) { checkContract(t, c.method, c.path, c.answer, c.fault) })
+		t.Run(c.name, func(t *testing.T) { checkContract(t, c.method, c.path, c.response, c.fault) })
 	}
 }
 
-// checkContract lets a node give an answer. The answer must reach the client unchanged, and Contract must report the given fault.
-func checkContract(t *testing.T, method, path string, given nodeAnswer, fault string) {
+// checkContract lets a node give a response. The response must reach the client unchanged, and Contract must report the given fault.
+func checkContract(t *testing.T, method, path string, given nodeResponse, fault string) {
 	t.Helper()
 	contract := newContract(t)
-	answer := nodeAnswer{204, "", nil}
-	address, _ := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) { answer.write(w) })
+	response := nodeResponse{204, "", nil}
+	address, _ := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) { response.write(w) })
 	ask(t, "POST", address+"/v1/sys/mounts/logins/deep", `{"type":"database"}`, nil)
 	ask(t, "POST", address+"/v1/sys/mounts/other", `{"type":"webhook"}`, http.Header{"X-Vault-Namespace": {"team/"}})
-	answer = nodeAnswer{200, strings.Replace(envelope(`{"migration_id":"1","migration_info":{"source_mount":"","status":""}}`, "system"), "{", `{"migration_id":"1",`, 1), nil}
+	response = nodeResponse{200, strings.Replace(envelope(`{"migration_id":"1","migration_info":{"source_mount":"","status":""}}`, "system"), "{", `{"migration_id":"1",`, 1), nil}
 	ask(t, "POST", address+"/v1/sys/remount", `{"from":"logins/deep/","to":"moved/"}`, nil)
 	if faults := contract.Faults(); len(faults) > 0 {
 		t.Fatal(faults)
 	}
-	answer = given
+	response = given
 	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	req, _ := http.NewRequest(method, address+"/v1/"+path, nil)
 	resp, err := client.Do(req)
@@ -182,7 +182,7 @@ func checkContract(t *testing.T, method, path string, given nodeAnswer, fault st
 func TestContractUnseen(t *testing.T) {
 	contract := newContract(t)
 	status, body := 403, `{"errors":["permission denied"]}`
-	address, _ := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) { nodeAnswer{status, body, nil}.write(w) })
+	address, _ := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) { nodeResponse{status, body, nil}.write(w) })
 	missing := func(exempt map[string]string) bool {
 		return strings.Contains(strings.Join(contract.Unseen(exempt), "\n"), "POST /sys/step-down")
 	}
@@ -208,10 +208,10 @@ func TestContractUnseen(t *testing.T) {
 	}
 }
 
-// TestTapOfADeadNode: the tap gives no answer in place of the node.
+// TestTapOfADeadNode: the tap gives no response in place of the node.
 func TestTapOfADeadNode(t *testing.T) {
 	contract := newContract(t)
-	address, srv := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) { nodeAnswer{204, "", nil}.write(w) })
+	address, srv := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) { nodeResponse{204, "", nil}.write(w) })
 	ask(t, "PUT", address+"/v1/sys/step-down", "", nil)
 	srv.Close() // also closes the tap's open connection
 	for range 2 {
@@ -222,8 +222,8 @@ func TestTapOfADeadNode(t *testing.T) {
 	}
 }
 
-// TestTapOfANodeThatDiesOverAnAnswer: the client gets only what the node sent, and the incomplete answer is not checked.
-func TestTapOfANodeThatDiesOverAnAnswer(t *testing.T) {
+// TestTapOfANodeThatDiesDuringAResponse: the client gets only what the node sent, and the incomplete response is not checked.
+func TestTapOfANodeThatDiesDuringAResponse(t *testing.T) {
 	contract := newContract(t)
 	address, _ := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -244,7 +244,7 @@ func TestTapOfANodeThatDiesOverAnAnswer(t *testing.T) {
 	}
 }
 
-// TestTapStreams: answers other than JSON are forwarded at once, and large messages pass unchanged in both directions.
+// TestTapStreams: responses other than JSON are forwarded at once, and large messages pass unchanged in both directions.
 func TestTapStreams(t *testing.T) {
 	contract := newContract(t)
 	step := make(chan bool)
@@ -283,7 +283,7 @@ func TestTapStreams(t *testing.T) {
 	}
 }
 
-// TestTapOfWhatIsNoHTTP: the node answers as it would without the tap, and closes the connection.
+// TestTapOfWhatIsNoHTTP: the node responds as it would without the tap, and closes the connection.
 func TestTapOfWhatIsNoHTTP(t *testing.T) {
 	address, _ := tapped(t, newContract(t), func(http.ResponseWriter, *http.Request) {})
 	conn, err := net.Dial("tcp", strings.TrimPrefix(address, "http://"))

@@ -55,7 +55,7 @@ type Acquisition struct {
 }
 
 func (a *Acquisition) String() string {
-	return fmt.Sprintf("client %d, calls %v, token %d, slot %d, %s at %v", a.Client, a.Calls, a.Token, a.Number, a.Ending, a.Until)
+	return fmt.Sprintf("client %d, calls %v, token %d, slot %d, %s at %v", a.Client, a.Calls, a.Token, a.Slot, a.Ending, a.Until)
 }
 
 func (a *Acquisition) last() Call    { return a.Calls[len(a.Calls)-1] }

@@ -92,7 +92,7 @@ func start(t *testing.T, limits ...int) *cluster {
 	return c
 }
 
-// send returns the status 0 if there is no answer.
+// send returns the status 0 if there is no response.
 func (c *cluster) send(node int, token, method, path, body string) (status int, text string) {
 	req, err := http.NewRequest(method, c.urls[node%len(c.urls)]+"/v1/"+path, strings.NewReader(body))
 	if err != nil {
@@ -104,11 +104,11 @@ func (c *cluster) send(node int, token, method, path, body string) (status int, 
 		return 0, err.Error()
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	respBody, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return 0, err.Error()
 	}
-	return resp.StatusCode, string(answer)
+	return resp.StatusCode, string(respBody)
 }
 
 // must repeats a request of root until it succeeds.

@@ -25,7 +25,7 @@ type filling struct {
 	clients int
 	size    int // fewer bytes than one item takes, which bounds the run if nothing is refused
 	request func(n int) (path, body string)
-	counts  string // occurs in an answer once for each item that was stored
+	counts  string // occurs in a response once for each item that was stored
 	free    func(c *cluster)
 }
 

@@ -45,7 +45,7 @@ func TestHostileRequests(t *testing.T) {
 
 var requestID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}`)
 
-// wrongTokens checks that a missing, an invalid and a revoked token all get the same answer.
+// wrongTokens checks that a missing, an invalid and a revoked token all get the same response.
 func wrongTokens(t *testing.T, c *cluster, id string) {
 	revoked := c.must(200, 1, "POST", "auth/token/create", `{"ttl":"1h"}`).field("auth.client_token")
 	c.must(204, 1, "POST", "auth/token/revoke", `{"token":"`+revoked+`"}`)
@@ -53,15 +53,15 @@ func wrongTokens(t *testing.T, c *cluster, id string) {
 	for i, token := range []string{"hvs.none", revoked, strings.Repeat("x", 4000), "\u00e9"} {
 		for node := range c.Nodes {
 			r := c.send(node+1, "PUT", "sys/leases/lookup", `{"lease_id":"`+id+`"}`, header("X-Vault-Token", token))
-			answer := requestID.ReplaceAllString(r.body, "")
-			if r.status != 403 || !strings.Contains(answer, "permission denied") {
+			response := requestID.ReplaceAllString(r.body, "")
+			if r.status != 403 || !strings.Contains(response, "permission denied") {
 				t.Errorf("token %d at node %d: got %v, want 403 permission denied", i, node+1, r)
 			}
 			if first == "" {
-				first = answer
+				first = response
 			}
-			if answer != first {
-				t.Errorf("token %d at node %d: got %q, want %q as for the others", i, node+1, answer, first)
+			if response != first {
+				t.Errorf("token %d at node %d: got %q, want %q as for the others", i, node+1, response, first)
 			}
 		}
 	}
@@ -176,17 +176,17 @@ func hostileBodies(t *testing.T, c *cluster, _ string) {
 		}
 	}
 	// The header announces four gibibytes. The node reads none of it and reserves no memory.
-	answer := sendRaw(t, c, 1, "POST /v1/slots/x HTTP/1.1\r\nHost: x\r\nX-Vault-Token: "+c.Token+"\r\nContent-Length: 4294967296\r\n\r\n")
-	if !strings.HasPrefix(answer, "HTTP/1.1 413 ") {
-		t.Errorf("4 GiB announced: got %q, want 413", answer)
+	response := sendRaw(t, c, 1, "POST /v1/slots/x HTTP/1.1\r\nHost: x\r\nX-Vault-Token: "+c.Token+"\r\nContent-Length: 4294967296\r\n\r\n")
+	if !strings.HasPrefix(response, "HTTP/1.1 413 ") {
+		t.Errorf("4 GiB announced: got %q, want 413", response)
 	}
-	answer = sendRaw(t, c, 2, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Large: "+strings.Repeat("x", 64<<10)+"\r\n\r\n")
-	if !strings.HasPrefix(answer, "HTTP/1.1 431 ") {
-		t.Errorf("64 KiB of headers: got %.80q, want 431", answer)
+	response = sendRaw(t, c, 2, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Large: "+strings.Repeat("x", 64<<10)+"\r\n\r\n")
+	if !strings.HasPrefix(response, "HTTP/1.1 431 ") {
+		t.Errorf("64 KiB of headers: got %.80q, want 431", response)
 	}
 }
 
-// sendRaw sends raw bytes to a node's API and returns the first line of the answer, or "" if the node closes the connection
+// sendRaw sends raw bytes to a node's API and returns the first line of the response, or "" if the node closes the connection
 // without one.
 func sendRaw(t *testing.T, c *cluster, node int, text string) string {
 	t.Helper()
@@ -249,18 +249,18 @@ func hostileConnections(t *testing.T, c *cluster, id string) {
 		}
 	}
 	begin := time.Now()
-	if answer := sendRaw(t, c, 1, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Slow: "); strings.HasPrefix(answer, "HTTP/1.1 2") {
-		t.Errorf("a header that does not end: got %q", answer)
+	if response := sendRaw(t, c, 1, "GET /v1/sys/health HTTP/1.1\r\nHost: x\r\nX-Slow: "); strings.HasPrefix(response, "HTTP/1.1 2") {
+		t.Errorf("a header that does not end: got %q", response)
 	}
 	if took := time.Since(begin); took < 2*time.Second {
 		t.Errorf("a header that does not end was cut off after %v, want about 5 s", took)
 	}
 }
 
-// deadWebhook checks that a webhook service that does not answer delays no other engine.
+// deadWebhook checks that a webhook service that does not respond delays no other engine.
 func deadWebhook(t *testing.T, c *cluster, _ string) {
 	addr := harness.Refused(t)
-	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but nothing answers
+	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but nothing responds
 	if err != nil {
 		t.Fatal(err)
 	}

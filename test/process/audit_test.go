@@ -54,7 +54,7 @@ func records(t *testing.T, files ...string) (list []recorded, text []byte) {
 
 // TestT13_AuditOfThreeNodes: each call is recorded once, by the leader, with the node that forwarded it. SIGHUP makes all nodes
 // open a new file. The hash chains continue across a rotation, a killed node and a change of leader. The log distinguishes leases
-// that expired from those that somebody revoked, and it contains no secret. While its disk is full, no call is answered, but
+// that expired from those that somebody revoked, and it contains no secret. While its disk is full, no call is served, but
 // leases still end. (T13)
 func TestT13_AuditOfThreeNodes(t *testing.T) {
 	t.Parallel()

@@ -25,7 +25,7 @@ func (s canaries) add(t *testing.T, name, secret string) string {
 	return secret
 }
 
-// wantFailure sends a request that must fail, with an answer that contains no canary.
+// wantFailure sends a request that must fail, with a response that contains no canary.
 func (c *cluster) wantFailure(t *testing.T, secrets canaries, node int, method, path, body string) {
 	t.Helper()
 	r := c.send(node, method, path, body)
@@ -235,7 +235,7 @@ func (c *cluster) plantLogins(t *testing.T, secrets canaries) {
 	login("auth/machines/login", `{"role_id":"`+role+`","secret_id":"`+secrets.plant("wrong secret ID")+`"}`, 400)
 }
 
-// plantKept stores values and wraps answers, also in a namespace.
+// plantKept stores values and wraps responses, also in a namespace.
 func (c *cluster) plantKept(t *testing.T, secrets canaries) {
 	t.Helper()
 	value := secrets.plant("value in kv")

@@ -136,11 +136,11 @@ func (c *cluster) plantPaths(t *testing.T, secrets canaries) {
 }
 
 // plantWebhookFaults lets a service fail in ways that expose secrets: those that it received, those that it created, and those in
-// unexpected places of an answer.
+// unexpected places of a response.
 func (c *cluster) plantWebhookFaults(t *testing.T, secrets canaries) {
 	t.Helper()
 	made, internal := secrets.plant("password in an answer that is cut"), secrets.plant("what a failing service gets back")
-	answers := map[string]func(w http.ResponseWriter){
+	responses := map[string]func(w http.ResponseWriter){
 		"/issue": func(w http.ResponseWriter) {
 			fmt.Fprintf(w, `{"data":{"password":"x"},"internal":{"id":%q}}`, internal)
 		},
@@ -152,8 +152,8 @@ func (c *cluster) plantWebhookFaults(t *testing.T, secrets canaries) {
 		"/redirect": func(w http.ResponseWriter) { w.Header().Set("Location", "/"+made); w.WriteHeader(307) },
 	}
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if answer := answers[r.URL.Path]; answer != nil {
-			answer(w)
+		if response := responses[r.URL.Path]; response != nil {
+			response(w)
 			return
 		}
 		var call struct{ Internal map[string]string }
@@ -260,8 +260,8 @@ func (c *cluster) plantNodes(t *testing.T, secrets canaries) {
 	eventually(t, "node 4 votes", func() bool { _, voter := c.membership("n4"); return voter })
 }
 
-// scanAnswers searches the answers to every read that is allowed for a caller who may see the configuration but no secrets.
-func (c *cluster) scanAnswers(t *testing.T, secrets canaries) {
+// scanResponses searches the responses to every read that is allowed for a caller who may see the configuration but no secrets.
+func (c *cluster) scanResponses(t *testing.T, secrets canaries) {
 	t.Helper()
 	rules := `path "secret/*" { capabilities = ["deny"] }
 		path "*" { capabilities = ["read", "list", "sudo"] }`

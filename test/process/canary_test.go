@@ -53,9 +53,9 @@ func keyPair(t *testing.T) (cert, key string) {
 const visible = "not-a-secret-at-all"
 
 // TestT1_T10_T12_T13_T24_NoSecretGetsOut plants a known value in every secret field: tokens, the nodes' own keys, a webhook's
-// signing and client keys, its service's answers, stored data, and those of canary_engines_test.go and canary_outputs_test.go. It
+// signing and client keys, its service's responses, stored data, and those of canary_engines_test.go and canary_outputs_test.go. It
 // then searches for all of them in every file of every node, in debug logs, in a downloaded snapshot, in metrics, traces,
-// profiles and the audit log, and in the nodes' answers to other callers. (T1, T10, T12, T13, T24)
+// profiles and the audit log, and in the nodes' responses to other callers. (T1, T10, T12, T13, T24)
 func TestT1_T10_T12_T13_T24_NoSecretGetsOut(t *testing.T) {
 	t.Parallel()
 	secrets := make(canaries)
@@ -74,7 +74,7 @@ func TestT1_T10_T12_T13_T24_NoSecretGetsOut(t *testing.T) {
 	c.plantMistakes(t, secrets)
 	c.plantNodes(t, secrets)
 	c.awaitSameState(1, 2, 3, 4)
-	c.scanAnswers(t, secrets)
+	c.scanResponses(t, secrets)
 	c.scan(t, secrets)
 	out.scan(t, c, secrets)
 	for node := range c.Nodes {

@@ -95,15 +95,15 @@ func TestPausedLeader(t *testing.T) {
 		trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { count() }}
 		to <- c.send(old, method, path, body, func(r *http.Request) { *r = *r.WithContext(httptrace.WithClientTrace(r.Context(), trace)) })
 	}
-	answers, late := make(chan reply, 8), make(chan reply, 1)
-	for range cap(answers) {
-		go queue(answers, "PUT", "sys/leases/lookup", `{"lease_id":"`+revoked+`"}`)
+	responses, late := make(chan reply, 8), make(chan reply, 1)
+	for range cap(responses) {
+		go queue(responses, "PUT", "sys/leases/lookup", `{"lease_id":"`+revoked+`"}`)
 	}
 	go queue(late, "POST", "slots/late", `{"ttl":"1h"}`)
-	eventually(t, "the requests are sent", func() bool { return int(sent.Load()) == cap(answers)+cap(late) })
+	eventually(t, "the requests are sent", func() bool { return int(sent.Load()) == cap(responses)+cap(late) })
 	c.script("resume", fmt.Sprint(old))
-	for range cap(answers) {
-		if r := <-answers; r.status == 200 {
+	for range cap(responses) {
+		if r := <-responses; r.status == 200 {
 			t.Errorf("the old leader shows a lease that was revoked before it was asked: %v", r)
 		}
 	}
@@ -156,7 +156,7 @@ func TestRestartOfAll(t *testing.T) {
 	c.awaitSameState(1, 2, 3)
 }
 
-// TestMinority: a node that is cut off from the others answers with an error instead of hanging, whether it led or followed.
+// TestMinority: a node that is cut off from the others responds with an error instead of hanging, whether it led or followed.
 func TestMinority(t *testing.T) {
 	t.Parallel()
 	c := startWithDefaults(t, 3)

@@ -45,7 +45,7 @@ func TestT9_JoinByTheCommandLine(t *testing.T) {
 	}
 	eventually(t, "node 4 votes", func() bool { _, voter := c.membership("n4"); return voter })
 	var members string
-	harness.Poll(func() bool { // a member that stalls does not answer in time
+	harness.Poll(func() bool { // a member that stalls does not respond in time
 		members, err = c.cli(3, "operator", "members")
 		return !strings.Contains(members, "no answer")
 	})

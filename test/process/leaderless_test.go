@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-// TestWithoutMajority stops two of three nodes. The last one still answers the metrics and the members, to tokens that are valid by
+// TestWithoutMajority stops two of three nodes. The last one still serves the metrics and the members, to tokens that are valid by
 // its own state, and refuses everything else. So a Prometheus with the documented configuration notices that there is no leader.
 func TestWithoutMajority(t *testing.T) {
 	t.Parallel()
@@ -164,7 +164,7 @@ func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 	return p
 }
 
-// get returns the data of an answer of Prometheus' API, "" if there is none.
+// get returns the data of a response of Prometheus' API, "" if there is none.
 func (p prometheus) get(path string) string {
 	resp, err := api.Get("http://" + p.address + "/api/v1/" + path)
 	if err != nil {

@@ -37,7 +37,7 @@ func TestFourthNode(t *testing.T) {
 	if log := c.log(4); !strings.HasSuffix(strings.TrimSpace(log), "Error: "+message) {
 		t.Errorf("the log of the removed node: got %q, want it to end with %q", log[max(0, len(log)-300):], message)
 	}
-	_, _ = c.Script("start", "4") // it may exit before or after it answers
+	_, _ = c.Script("start", "4") // it may exit before or after it responds
 	eventually(t, "node 4 ends again", func() bool { return c.pid(4) == 0 })
 	if got := strings.Count(c.log(4), "Error: "+message); got != 2 {
 		t.Errorf("node 4 said that it was removed %d times, want 2", got)

@@ -94,7 +94,7 @@ func (c *cluster) refused(reason string, args ...string) {
 	}
 }
 
-// reply is a node's answer. With a status of 0 there was none, and err is the reason.
+// reply is a node's response. With a status of 0 there was none, and err is the reason.
 type reply struct {
 	status int
 	header http.Header
@@ -157,7 +157,7 @@ func (c *cluster) call(node int, method, path, body string, edit ...func(*http.R
 	return r
 }
 
-// must is call for a request that must be answered with the given status.
+// must is call for a request that must return the given status.
 func (c *cluster) must(status, node int, method, path, body string) reply {
 	c.t.Helper()
 	r := c.call(node, method, path, body)

@@ -28,7 +28,7 @@ type sealKeyChange struct {
 	*cluster
 	l         *load
 	old, anew *seal.StaticKey
-	secrets   map[string]string // expected text in the answer, by GET path
+	secrets   map[string]string // expected text in the response, by GET path
 	login     string
 }
 
@@ -142,11 +142,11 @@ func (c *sealKeyChange) distributeKeys(keys ...*seal.StaticKey) {
 }
 
 func (c *sealKeyChange) status() client.SealKeyStatus {
-	var answer client.Envelope[client.SealKeyStatus]
+	var response client.Envelope[client.SealKeyStatus]
 	if r := c.send(1, "GET", "sys/seal-key", ""); r.status == 200 {
-		decode(c.t, r.body, &answer)
+		decode(c.t, r.body, &response)
 	}
-	return answer.Data
+	return response.Data
 }
 
 // loseLeader kills the leader, and starts it again when another node serves.

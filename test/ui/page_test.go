@@ -226,7 +226,7 @@ path "sys/leases/stats" { capabilities = ["read", "sudo"] }`)
 		poor.sees("No permission")
 	}
 	poor.expect("status of 400")
-	poor.goTo("lease/" + id) // the same answer as for a lease that does not exist, so that nobody learns of the leases of others
+	poor.goTo("lease/" + id) // the same response as for a lease that does not exist, so that nobody learns of the leases of others
 	poor.sees("There is no such lease", "or this token may not see it")
 }
 

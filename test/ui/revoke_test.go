@@ -61,7 +61,7 @@ func TestPreview(t *testing.T) {
 	p.press(".jobs", "Resume")
 	p.until("its end", `[...document.querySelectorAll("tr[data-job]")].some((r) => r.textContent.includes("ahead"))`)
 
-	// A node of an earlier version has no previews. It answers as this one does for a path that it does not know.
+	// A node of an earlier version has no previews. It responds as this one does for a path that it does not know.
 	lease()
 	js[bool](p, `(globalThis.fetch = ((send) => (to, how) => send(String(to).replace("leases/preview", "leases/prophecy"), how))(fetch), true)`)
 	p.goTo("leases/ahead")

@@ -21,16 +21,16 @@ func issueAs(t testing.TB, token, path, ttl string) string {
 		t.Fatal(err)
 	}
 	r.Header.Set("X-Vault-Token", token)
-	answer, err := http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	var made struct {
 		ID string `json:"lease_id"`
 	}
-	if err := json.NewDecoder(answer.Body).Decode(&made); err != nil || made.ID == "" {
-		t.Fatalf("%s: %s and no lease, %v", path, answer.Status, err)
+	if err := json.NewDecoder(response.Body).Decode(&made); err != nil || made.ID == "" {
+		t.Fatalf("%s: %s and no lease, %v", path, response.Status, err)
 	}
 	return made.ID
 }

@@ -106,7 +106,7 @@ func (p *tab) fault(format string, args ...any) {
 	p.faults = append(p.faults, text)
 }
 
-// expect allows faults that contain one of the texts. For example, Chromium logs each answer that is not a success.
+// expect allows faults that contain one of the texts. For example, Chromium logs each response that is not a success.
 func (p *tab) expect(parts ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -73,7 +73,7 @@ type target struct {
 	revoked int
 }
 
-// refusal is the answer of a target that refuses. NAME in its text stands for the name of the credential.
+// refusal is the response of a target that refuses. NAME in its text stands for the name of the credential.
 type refusal struct {
 	status int
 	text   string

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestStatusWithoutLeader: while a node answers but has no leader, the line below the navigation says so, also on the view that this
+// TestStatusWithoutLeader: while a node responds but has no leader, the line below the navigation says so, also on the view that this
 // node can still fill by itself.
 func TestStatusWithoutLeader(t *testing.T) {
 	p := newTab(t, cluster.Nodes[0])

@@ -14,8 +14,8 @@
 // read the same entry directly, and the last use, which removes the entry, is a single log entry.
 //
 // What the package guarantees:
-//   - Only a keyed hash of a secret_id is stored (T1, stolen tokens). All wrong credentials get the same answer after the same
-//     steps (T2, guessed tokens; T29, answers that reveal what exists).
+//   - Only a keyed hash of a secret_id is stored (T1, stolen tokens). All wrong credentials get the same response after the same
+//     steps (T2, guessed tokens; T29, responses that reveal what exists).
 //   - A secret_id with n uses allows at most n logins, however many are concurrent: each use is a conditional write. A use whose
 //     outcome is unknown counts as used.
 //   - Nothing is left behind forever: secret_ids with a time limit expire by themselves. Those of deleted roles are removed in

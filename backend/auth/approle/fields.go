@@ -55,7 +55,7 @@ var (
 	)...).Named("ApproleSecretIDInfo")
 )
 
-// hidden is a field that answers do not show.
+// hidden is a field that responses do not show.
 func hidden(f field.Field) field.Field {
 	f.WriteOnly = true
 	return f

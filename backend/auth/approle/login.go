@@ -24,7 +24,7 @@ var (
 // credentials are the parameters of a login.
 type credentials struct {
 	roleID, secretID string
-	refusal          *lease.Error // the answer if anything is wrong with them
+	refusal          *lease.Error // the response if anything is wrong with them
 }
 
 func readCredentials(req *backend.Request) (*credentials, error) {
@@ -40,7 +40,7 @@ func readCredentials(req *backend.Request) (*credentials, error) {
 	case p.roleID == "":
 		return nil, errNoRoleID
 	case p.secretID == "":
-		// Some roles need no secret_id. Every refused login without one gets this error, so that the answer does not reveal
+		// Some roles need no secret_id. Every refused login without one gets this error, so that the response does not reveal
 		// whether the role exists.
 		p.refusal = errNoSecretID
 	}

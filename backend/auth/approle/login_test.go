@@ -223,7 +223,7 @@ func kind(key string) string {
 	return kind
 }
 
-// All wrong credentials get the same answer after the same steps (T2, guessed tokens; T29, answers that reveal what exists).
+// All wrong credentials get the same response after the same steps (T2, guessed tokens; T29, responses that reveal what exists).
 func TestT29_WrongProofsAreOfOneKind(t *testing.T) {
 	r := newRig(t)
 	empty := newRig(t)

@@ -55,7 +55,7 @@ func (r *rig) handle(op backend.Operation, path string, p params) (*backend.Resp
 	return r.method.Handle(context.Background(), r.request(op, path, p))
 }
 
-// must calls handle, fails the test on an error, and returns the answer's data.
+// must calls handle, fails the test on an error, and returns the response's data.
 func (r *rig) must(op backend.Operation, path string, p params) params {
 	r.Helper()
 	resp, err := r.handle(op, path, p)

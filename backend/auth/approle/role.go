@@ -93,7 +93,7 @@ func readID(in *field.Reader, name string) string {
 	return id
 }
 
-// shown returns the role as answers show it.
+// shown returns the role as responses show it.
 func (r *role) shown() map[string]any {
 	data := map[string]any{
 		"bind_secret_id":        r.BindSecretID,
@@ -181,7 +181,7 @@ func only(params map[string]any, names ...string) map[string]any {
 // maxTTL returns the mount's maximum TTL.
 func maxTTL(mount *lease.Mount) time.Duration { return mount.Config.WithDefaults().MaxTTL }
 
-// listLevel answers a LIST of the keys below prefix, in pages if requested.
+// listLevel responds to a LIST of the keys below prefix, in pages if requested.
 func listLevel(r *request, prefix string) (*backend.Response, error) {
 	in := r.in
 	after, asked := in.String("after"), in.Limit()
@@ -199,13 +199,13 @@ func listLevel(r *request, prefix string) (*backend.Response, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	answer := &backend.Response{Data: map[string]any{"keys": keys}, Warnings: in.Warnings()}
+	response := &backend.Response{Data: map[string]any{"keys": keys}, Warnings: in.Warnings()}
 	if more {
-		answer.Data["next"] = keys[len(keys)-1]
+		response.Data["next"] = keys[len(keys)-1]
 		if limit != asked {
-			answer.Warnings = append(answer.Warnings,
+			response.Warnings = append(response.Warnings,
 				fmt.Sprintf("only the first %d keys are listed: page with 'after' and 'limit'", field.MaxPage))
 		}
 	}
-	return answer, nil
+	return response, nil
 }

@@ -65,7 +65,7 @@ func (s *secretID) put(ctx context.Context, r *backend.Request, key string, seen
 	return r.Store.CompareAndSwap(ctx, key, seen, value, ttl)
 }
 
-// shown returns the data that answers show for an accessor.
+// shown returns the data that responses show for an accessor.
 func (s *secretID) shown(accessor string) map[string]any {
 	metadata := maps.Clone(s.Metadata)
 	if metadata == nil {

@@ -321,15 +321,15 @@ func TestLateSecretIDsGo(t *testing.T) {
 		if crash {
 			slow.use = &crashingStore{Store: gate, left: 1}
 		}
-		answer := make(chan error)
+		done := make(chan error)
 		go func() {
 			_, err := slow.handle(write, "role/ci/secret-id", nil)
-			answer <- err
+			done <- err
 		}()
 		<-gate.reached
 		r.must(del, "role/ci", nil)
 		close(gate.open)
-		err := <-answer
+		err := <-done
 		if crash {
 			checkError(t, err, lease.Uncertain, errCrash.Message)
 		} else {

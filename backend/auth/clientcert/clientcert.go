@@ -10,7 +10,7 @@
 // What the package guarantees:
 //   - A certificate is accepted only from the client's own connection (backend.ClientChain), and only while it is valid.
 //   - What a caller without a token learns depends only on the certificate that was presented, never on whether a role exists or
-//     what it requires (T29, answers that reveal what exists). The reason is in the server's log.
+//     what it requires (T29, responses that reveal what exists). The reason is in the server's log.
 //   - A token is renewed only over a connection with the same certificate, and only while that certificate could still log in.
 package clientcert
 

@@ -21,7 +21,7 @@ import (
 // have it.
 const metaFingerprint = "certificate_sha256"
 
-// refusal is the only answer to a certificate that no role accepts. It combines two texts of Vault, because the second alone
+// refusal is the only response to a certificate that no role accepts. It combines two texts of Vault, because the second alone
 // would reveal that the role exists.
 const refusal = "invalid certificate or no client certificate supplied: no chain matching all constraints could be found for this login certificate"
 

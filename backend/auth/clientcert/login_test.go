@@ -105,23 +105,23 @@ func TestLoginWithoutAName(t *testing.T) {
 	}
 }
 
-// A refused certificate gets the same answer whether or not the role exists (T29, answers that reveal what exists).
+// A refused certificate gets the same response whether or not the role exists (T29, responses that reveal what exists).
 func TestT29_RefusedCertificates(t *testing.T) {
 	r, ca := newRig(t), authority(t, nil, "CA")
 	r.Must(backend.Write, "certs/web", params{"certificate": ca.pem(), "allowed_common_names": "x"})
 	r.Must(backend.Write, "certs/pinned", params{"certificate": issue(t, ca, web(t)).pem()})
-	answers := map[string]bool{}
+	responses := map[string]bool{}
 	for _, client := range []*issuer{issue(t, ca, web(t)), issue(t, nil, web(t))} {
 		for _, role := range []string{"web", "pinned", "unknown", ""} {
 			_, err := r.login(role, client)
 			backendtest.Refused(t, err, lease.Invalid, stranger)
 			var e *lease.Error
 			errors.As(err, &e)
-			answers[e.Message+strings.Join(e.Details, "")] = true
+			responses[e.Message+strings.Join(e.Details, "")] = true
 		}
 	}
-	if len(answers) != 1 {
-		t.Errorf("got %d answers, want one: %v", len(answers), answers)
+	if len(responses) != 1 {
+		t.Errorf("got %d answers, want one: %v", len(responses), responses)
 	}
 }
 

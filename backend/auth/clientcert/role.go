@@ -190,7 +190,7 @@ func parseOID(text string) (asn1.ObjectIdentifier, error) {
 	return oid, nil
 }
 
-// Data returns the role as answers show it.
+// Data returns the role as responses show it.
 func (r *role) Data(name string) map[string]any {
 	list := func(l []string) []string { return append([]string{}, l...) }
 	data := r.Params.Data()

@@ -47,7 +47,7 @@ func (c *browserConfig) check(in *field.Reader, discovery string) {
 	}
 }
 
-// data returns the fields that answers show: all but the secret.
+// data returns the fields that responses show: all but the secret.
 func (c *browserConfig) data() map[string]any {
 	return map[string]any{"oidc_client_id": c.ClientID, "oidc_response_mode": c.ResponseMode,
 		"oidc_response_types": append([]string{}, c.ResponseTypes...), "namespace_in_state": c.NamespaceInState}

@@ -186,7 +186,7 @@ func TestBegunLoginsLeaveNothing(t *testing.T) {
 
 // TestRulesForPeople checks that a person whom the role refuses gets no information about its rules.
 func TestRulesForPeople(t *testing.T) {
-	const answer = "error validating claims: there is no such role, or the token does not meet its rules"
+	const response = "error validating claims: there is no such role, or the token does not meet its rules"
 	for name, test := range map[string]struct {
 		role  params
 		world func(*jwttest.World)
@@ -211,7 +211,7 @@ func TestRulesForPeople(t *testing.T) {
 				p.provider.Change(test.world)
 			}
 			_, err := p.end(in)
-			if why := backendtest.Refused(t, err, lease.Invalid, answer); !strings.Contains(why, test.why) {
+			if why := backendtest.Refused(t, err, lease.Invalid, response); !strings.Contains(why, test.why) {
 				t.Errorf("the log has %s, want %s", why, test.why)
 			}
 		})

@@ -11,7 +11,7 @@ import (
 )
 
 // explain tells an operator whether a login would succeed, and why not. Unlike a login it requires a token of this server with
-// access to the path, so the answer may contain the role's rules. It issues nothing. A login through a browser is explained by
+// access to the path, so the response may contain the role's rules. It issues nothing. A login through a browser is explained by
 // its redirect address before it begins, and by the parameters of the callback at its end.
 func (b *Backend) explain(ctx context.Context, req *backend.Request, _ string) (*backend.Response, error) {
 	i, err := b.issuer(req)

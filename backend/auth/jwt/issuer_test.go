@@ -19,7 +19,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// source is an issuer whose answers a test determines.
+// source is an issuer whose responses a test determines.
 type source struct {
 	asked int
 	takes time.Duration

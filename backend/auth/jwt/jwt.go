@@ -19,8 +19,8 @@
 //   - A token is accepted only if a key of the configured issuer has signed it with an asymmetric algorithm, whatever its header
 //     contains.
 //   - What a caller without a token of this server learns depends only on the token that was sent and on the issuer, never on
-//     whether a role exists or what it requires (T29, answers that reveal what exists). The reason is in the server's log, and in
-//     the answer of "explain".
+//     whether a role exists or what it requires (T29, responses that reveal what exists). The reason is in the server's log, and in
+//     the response of "explain".
 //   - The issuer's keys are fetched rarely and by one call at a time, however many forged tokens arrive. While the issuer is
 //     unavailable, the known keys stay valid for a day, also on the next leader (savedkeys.go).
 //   - The keys are fetched over https, from the host that an operator has configured or that the issuer's own document names, and

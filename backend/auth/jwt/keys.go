@@ -19,8 +19,8 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 )
 
-// maxAnswer limits an issuer's document, in bytes.
-const maxAnswer = 1 << 20
+// maxResponse limits an issuer's document, in bytes.
+const maxResponse = 1 << 20
 
 // keyring has public keys. It never changes.
 type keyring []jose.JSONWebKey
@@ -58,7 +58,7 @@ var errAllWithdrawn = errors.New("the issuer publishes no public signing key")
 // discover fetches the issuer's document and the keys at the address in it.
 func (i *issuer) discover(ctx context.Context) (*keySet, error) {
 	base := strings.TrimSuffix(i.DiscoveryURL, "/")
-	text, err := i.client.Get(ctx, base+"/.well-known/openid-configuration", maxAnswer)
+	text, err := i.client.Get(ctx, base+"/.well-known/openid-configuration", maxResponse)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (i *issuer) discover(ctx context.Context) (*keySet, error) {
 
 // fetchKeys fetches a JSON Web Key Set. Everything but public keys for signatures is left out.
 func (i *issuer) fetchKeys(ctx context.Context, address string) (keyring, error) {
-	text, err := i.client.Get(ctx, address, maxAnswer)
+	text, err := i.client.Get(ctx, address, maxResponse)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func readPublicKey(block *pem.Block) (any, error) {
 	return key, nil
 }
 
-// maxQuoted limits the text of another system in an answer, in bytes.
+// maxQuoted limits the text of another system in a response, in bytes.
 const maxQuoted = 256
 
 func cut(text string) string {

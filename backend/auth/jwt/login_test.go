@@ -142,7 +142,7 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 			`claim "ref" does not match any associated bound claim values: it is "refs/heads/main", and the role requires "refs/tags/*"`},
 		"type": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims": params{"run_id": json.Number("29")}}, `write it in bound_claims as the token does: "29"`},
 	}
-	answers := map[string]bool{}
+	responses := map[string]bool{}
 	for name, test := range roles {
 		if test.role != nil {
 			r.Must(backend.Write, "role/"+name, test.role)
@@ -152,10 +152,10 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 		if !strings.Contains(whole, test.reason) {
 			t.Errorf("%s: the log gets %q, want %q in it", name, whole, test.reason)
 		}
-		answer := err.(*lease.Error).Message
-		answers[answer] = true
-		if len(answers) > 1 {
-			t.Errorf("%s: the answer tells roles apart: %v", name, answers)
+		response := err.(*lease.Error).Message
+		responses[response] = true
+		if len(responses) > 1 {
+			t.Errorf("%s: the answer tells roles apart: %v", name, responses)
 		}
 	}
 	// A caller who fulfils the rules may learn that only the address is wrong.

@@ -106,14 +106,14 @@ func (i *issuer) exchange(ctx context.Context, p *provider, s *loginState, code 
 	if byHeader {
 		req.SetBasicAuth(url.QueryEscape(i.ClientID), url.QueryEscape(i.ClientSecret)) // RFC 6749, 2.3.1
 	}
-	a, err := i.client.Do(req, maxAnswer)
+	a, err := i.client.Do(req, maxResponse)
 	if err != nil {
 		return nil, err
 	}
 	return &tokenResponse{a}, nil
 }
 
-// tokenAnswer is the answer of a token_endpoint.
+// tokenResponse is the response of a token_endpoint.
 type tokenResponse struct{ *outgoing.Response }
 
 func (a *tokenResponse) refusal() string {
@@ -126,7 +126,7 @@ func (a *tokenResponse) refusal() string {
 	return body.Error
 }
 
-// err returns an error answer for the server's log.
+// err returns an error response for the server's log.
 func (a *tokenResponse) err() error {
 	return fmt.Errorf("its token_endpoint responds with %d: %s", a.Status, field.CleanText(cut(string(a.Body))))
 }
@@ -146,7 +146,7 @@ func (i *issuer) withUserInfo(ctx context.Context, p *provider, g *grant, c clai
 		return c, errors.New("its userinfo_endpoint is not a URL")
 	}
 	req.Header.Set("Authorization", "Bearer "+g.Access)
-	a, err := i.client.Do(req, maxAnswer)
+	a, err := i.client.Do(req, maxResponse)
 	if err != nil {
 		return c, err
 	}

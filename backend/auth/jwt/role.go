@@ -65,7 +65,7 @@ func (r *role) Read(in *field.Reader) {
 		r.BoundAudiences = in.Strings("bound_audiences")
 		checkTexts(in, "bound_audiences", r.BoundAudiences...)
 	}
-	field.Update(in, "bound_claims", &r.BoundClaims)
+	field.Update(in, "bound_claims", (*map[string]any)(&r.BoundClaims))
 	field.Update(in, "claim_mappings", &r.ClaimMappings)
 	for name, to := range map[string]*time.Duration{"expiration_leeway": &r.ExpirationLeeway, "not_before_leeway": &r.NotBeforeLeeway,
 		"clock_skew_leeway": &r.ClockSkewLeeway} {
@@ -143,7 +143,7 @@ func (r *role) Warnings(mount *lease.Mount) []string {
 	return warnings
 }
 
-// Data returns the role as answers show it.
+// Data returns the role as responses show it.
 func (r *role) Data(string) map[string]any {
 	data := r.Params.Data()
 	maps.Copy(data, map[string]any{

@@ -10,9 +10,9 @@
 // What the package guarantees:
 //   - Each login is verified by the API server (TokenReview), so the token of a deleted pod is refused.
 //   - A caller without a token learns what is wrong with the token that was sent, but never whether a role exists or which
-//     accounts it accepts (T29, answers that reveal what exists). The reason is in the server's log.
+//     accounts it accepts (T29, responses that reveal what exists). The reason is in the server's log.
 //   - Faults that can be found without the API server cause no call to it. The number of concurrent calls is limited.
-//   - While the API server is unavailable, the answer is an error that clients retry.
+//   - While the API server is unavailable, the response is an error that clients retry.
 package kubernetes
 
 import (

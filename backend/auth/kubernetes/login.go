@@ -21,7 +21,7 @@ const maxToken = 64 << 10
 // signedBy has the signature algorithms of service account tokens.
 var signedBy = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.ES256, jose.ES384, jose.ES512}
 
-// denied returns the only answer for errors that depend on the role or on the API server; reason is for the log.
+// denied returns the only response for errors that depend on the role or on the API server; reason is for the log.
 func denied(reason error) error {
 	return &lease.Error{Code: lease.Denied, Message: lease.ErrDenied.Message, Err: reason}
 }

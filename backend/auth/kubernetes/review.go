@@ -18,13 +18,13 @@ import (
 // Limits of one call.
 const (
 	reviewTimeout = 10 * time.Second
-	maxAnswer     = 256 << 10 // bytes
+	maxResponse   = 256 << 10 // bytes
 	maxWords      = 256       // bytes of the API server's messages in the log
 )
 
 const reviewPath = "/apis/authentication.k8s.io/v1/tokenreviews"
 
-// review is a TokenReview, both as request and as answer.
+// review is a TokenReview, both as request and as response.
 type review struct {
 	APIVersion string       `json:"apiVersion"`
 	Kind       string       `json:"kind"`
@@ -47,7 +47,7 @@ type reviewStatus struct {
 	} `json:"user"`
 }
 
-// errUnavailable returns the answer while the API server is unavailable.
+// errUnavailable returns the response while the API server is unavailable.
 func errUnavailable(reason error) error {
 	return &lease.Error{Code: lease.Unavailable, Err: reason, Message: "the Kubernetes API server cannot review the token at the moment: try again"}
 }
@@ -79,7 +79,7 @@ func (b *Backend) review(ctx context.Context, c *config, r *role, token string, 
 	return status.confirm(spec.Audiences, who)
 }
 
-// confirm compares the answer of the API server with the claims of the token.
+// confirm compares the response of the API server with the claims of the token.
 func (s *reviewStatus) confirm(asked []string, who account) error {
 	switch {
 	case s.Error != "":
@@ -121,7 +121,7 @@ func (b *Backend) ask(ctx context.Context, c *config, spec reviewSpec, bearer st
 	}
 	req.Header.Set("Authorization", "Bearer "+bearer)
 	req.Header.Set("Content-Type", "application/json")
-	answer, err := client.Do(req, maxAnswer)
+	response, err := client.Do(req, maxResponse)
 	if err != nil {
 		return nil, err
 	}
@@ -129,15 +129,15 @@ func (b *Backend) ask(ctx context.Context, c *config, spec reviewSpec, bearer st
 		Message string `json:"message"`
 	}
 	switch {
-	case answer.Status == http.StatusUnauthorized || answer.Status == http.StatusForbidden:
-		_ = json.Unmarshal(answer.Body, &failure)
-		return nil, &reviewerError{answer.Status, cleanText(failure.Message)}
-	case answer.Status/100 != 2:
-		_ = json.Unmarshal(answer.Body, &failure)
-		return nil, fmt.Errorf("the API server responds with %d %s", answer.Status, cleanText(failure.Message))
+	case response.Status == http.StatusUnauthorized || response.Status == http.StatusForbidden:
+		_ = json.Unmarshal(response.Body, &failure)
+		return nil, &reviewerError{response.Status, cleanText(failure.Message)}
+	case response.Status/100 != 2:
+		_ = json.Unmarshal(response.Body, &failure)
+		return nil, fmt.Errorf("the API server responds with %d %s", response.Status, cleanText(failure.Message))
 	}
 	var reviewed review
-	if err := json.Unmarshal(answer.Body, &reviewed); err != nil {
+	if err := json.Unmarshal(response.Body, &reviewed); err != nil {
 		return nil, errors.New("the API server's response is not a TokenReview")
 	}
 	return &reviewed.Status, nil

@@ -68,7 +68,7 @@ func checkList(in *field.Reader, name string, list []string) {
 	}
 }
 
-// Data returns the role as answers show it.
+// Data returns the role as responses show it.
 func (r *role) Data(string) map[string]any {
 	data := r.Params.Data()
 	maps.Copy(data, map[string]any{"bound_service_account_names": r.Names, "bound_service_account_namespaces": r.Namespaces,

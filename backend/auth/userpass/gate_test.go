@@ -48,11 +48,11 @@ func TestTheQueueIsBounded(t *testing.T) {
 
 		ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 		defer stop()
-		answers := make(chan error, 1+userpass.MaxWaiting)
-		for range cap(answers) {
+		responses := make(chan error, 1+userpass.MaxWaiting)
+		for range cap(responses) {
 			go func() {
 				_, err := w.b.Login(ctx, req)
-				answers <- err
+				responses <- err
 			}()
 		}
 		synctest.Wait() // one request compares, all others wait
@@ -64,22 +64,22 @@ func TestTheQueueIsBounded(t *testing.T) {
 
 		stop()
 		for range userpass.MaxWaiting {
-			err := <-answers
+			err := <-responses
 			wantError(t, "one who gave up waiting", err, lease.Unavailable, "the request timed out before anything was done")
 			if !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v, want one that wraps the context's", err)
 			}
 		}
 		close(release)
-		<-answers // the request that compared
-		for range cap(answers) {
+		<-responses // the request that compared
+		for range cap(responses) {
 			go func() {
 				_, err := w.b.Login(context.Background(), req)
-				answers <- err
+				responses <- err
 			}()
 		}
-		for range cap(answers) {
-			if err := <-answers; err != nil {
+		for range cap(responses) {
+			if err := <-responses; err != nil {
 				t.Errorf("afterwards there is room for as many again: %v", err)
 			}
 		}

@@ -126,7 +126,7 @@ func TestCheckMount(t *testing.T) {
 }
 
 // TestNobodyLearnsWhoExists runs the same random history for an existing user and for an unknown one, with failed logins for
-// other names in between: all answers are equal.
+// other names in between: all responses are equal.
 func TestNobodyLearnsWhoExists(t *testing.T) {
 	for seed := range uint64(5) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -154,7 +154,7 @@ func TestNobodyLearnsWhoExists(t *testing.T) {
 	}
 }
 
-// TestRacingFailuresLockExactly checks that of a hundred concurrent wrong passwords, five get the answer that they are wrong. All
+// TestRacingFailuresLockExactly checks that of a hundred concurrent wrong passwords, five get the response that they are wrong. All
 // others get ErrDenied, whatever their password, even if it was compared.
 func TestRacingFailuresLockExactly(t *testing.T) {
 	for _, name := range []string{"alice", "nobody"} {

@@ -53,7 +53,7 @@ func (b *Backend) authenticate(ctx context.Context, req *backend.Request, count 
 		return nil, err
 	}
 	if matched && !tokenparams.Permits(u.BoundCIDRs, req.ClientAddr) {
-		// The password was right, so this is not counted as a failure. The answer is the same as for a locked name.
+		// The password was right, so this is not counted as a failure. The response is the same as for a locked name.
 		return nil, lease.ErrDenied
 	}
 	if err := count.record(ctx, matched); err != nil {

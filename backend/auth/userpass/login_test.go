@@ -41,8 +41,8 @@ func TestLoginEarnsTheTokenOfTheUser(t *testing.T) {
 	wantError(t, "a password that is a list", err, lease.Invalid, `Field validation failed: error converting input for field "password"`)
 }
 
-// TestFailuresAreAlike checks that all failures get the same answer after the same work, even if one user of the mount has a hash
-// with a higher cost than the others (T29, answers that reveal what exists).
+// TestFailuresAreAlike checks that all failures get the same response after the same work, even if one user of the mount has a hash
+// with a higher cost than the others (T29, responses that reveal what exists).
 func TestFailuresAreAlike(t *testing.T) {
 	w := newWorld(t)
 	w.mount.Options = map[string]string{"lockout_disable": "true"} // other tests cover the lock-out

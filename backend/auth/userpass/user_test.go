@@ -120,7 +120,7 @@ func TestUserIsMadeReadChangedListedAndDeleted(t *testing.T) {
 	w.want("another user", "bob", "other", in, 1)
 }
 
-// TestNothingShowsThePassword checks that neither answers nor the store contain the password, and that answers do not contain the
+// TestNothingShowsThePassword checks that neither responses nor the store contain the password, and that responses do not contain the
 // hash.
 func TestNothingShowsThePassword(t *testing.T) {
 	w := newWorld(t)

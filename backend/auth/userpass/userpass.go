@@ -7,9 +7,9 @@
 // Paths, fields and texts are Vault's. docs/userpass.md is the page for operators.
 //
 // What the package guarantees:
-//   - Only a bcrypt hash of a password is stored, encrypted like all data of a mount, and no answer contains it.
-//   - A wrong password, a missing one and an unknown user get the same answer after the same work, and count alike towards a
-//     lock-out (T29, answers that reveal what exists). Nothing that a caller without a token sees depends on whether a user
+//   - Only a bcrypt hash of a password is stored, encrypted like all data of a mount, and no response contains it.
+//   - A wrong password, a missing one and an unknown user get the same response after the same work, and count alike towards a
+//     lock-out (T29, responses that reveal what exists). Nothing that a caller without a token sees depends on whether a user
 //     exists.
 //   - After the configured number of failures a name is locked for a time. The number is exact, however many logins are
 //     concurrent and on whichever node: the caller learns the result of a comparison only if the name was not locked by then.

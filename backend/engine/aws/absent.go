@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// settleTime is how long after the request the answer "no such user" is not accepted: the user may exist or still be created
+	// settleTime is how long after the request the response "no such user" is not accepted: the user may exist or still be created
 	// without IAM having replicated it.
 	settleTime = 5 * time.Minute
 	// absentPause is the first pause before another attempt with a user that may still appear; it doubles each time.
@@ -66,7 +66,7 @@ func (u *user) listed(ctx context.Context) (found bool, err error) {
 	return found, err
 }
 
-// provenAbsent returns nil if the answer "no such user" is reliable.
+// provenAbsent returns nil if the response "no such user" is reliable.
 func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leaseData) error {
 	age := u.b.now().Sub(k.Planned)
 	if age < settleTime {

@@ -14,7 +14,7 @@
 //     switch to the new key by themselves.
 //   - STS credentials cannot be revoked: their leases end when they expire, are not renewable, and a revocation does nothing at
 //     AWS.
-//   - Every call ends with its context, and after callTimeout at the latest. The size of answers is limited.
+//   - Every call ends with its context, and after callTimeout at the latest. The size of responses is limited.
 //   - No error contains a key, and none is longer than 256 bytes (T12, no secrets in errors). A lease stores names and key IDs,
 //     never a secret.
 package aws

@@ -30,7 +30,7 @@ const (
 	dialTimeout    = 5 * time.Second
 	idleTimeout    = time.Minute
 	maxRetryPause  = 3 * time.Second
-	maxAnswer      = 1 << 20 // bytes
+	maxResponse    = 1 << 20 // bytes
 	maxConnections = 64      // per host
 	maxClients     = 32      // cached, one per config
 )
@@ -78,13 +78,13 @@ func newClients(dialer dial.Dialer) *clients {
 
 func (c *clients) close() { c.transport.CloseIdleConnections() }
 
-// bounded limits every answer to maxAnswer bytes.
+// bounded limits every response to maxResponse bytes.
 type bounded struct{ next http.RoundTripper }
 
 func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := b.next.RoundTrip(r)
 	if err == nil {
-		resp.Body = &boundedBody{resp.Body, maxAnswer}
+		resp.Body = &boundedBody{resp.Body, maxResponse}
 	}
 	return resp, err
 }
@@ -96,7 +96,7 @@ type boundedBody struct {
 
 func (b *boundedBody) Read(p []byte) (int, error) {
 	if b.left <= 0 {
-		return 0, fmt.Errorf("the response is longer than %d bytes", maxAnswer)
+		return 0, fmt.Errorf("the response is longer than %d bytes", maxResponse)
 	}
 	n, err := b.ReadCloser.Read(p[:min(len(p), b.left)])
 	b.left -= n
@@ -186,7 +186,7 @@ func newRetryer(maxRetries int) awssdk.Retryer {
 	})
 }
 
-// withoutRepeats makes the SDK retry a call only if AWS reports that it was not carried out. Otherwise a lost answer could cause
+// withoutRepeats makes the SDK retry a call only if AWS reports that it was not carried out. Otherwise a lost response could cause
 // a second access key.
 func withoutRepeats(o *iam.Options) {
 	attempts := o.Retryer.MaxAttempts()

@@ -28,13 +28,13 @@ func TestConformance(t *testing.T) {
 			Living:  m.names,
 			Plant: func(f backendtest.Fault) {
 				m.server.Plant(map[backendtest.Fault]awstest.Fault{
-					backendtest.FailBefore: {Kind: awstest.FailBefore},
-					backendtest.FailHalf:   {Kind: awstest.FailBefore, Skip: 4},
-					backendtest.LoseAnswer: {Kind: awstest.Drop},
-					backendtest.HangBefore: {Kind: awstest.HangBefore},
-					backendtest.HangAfter:  {Kind: awstest.HangAfter},
-					backendtest.FailAfter:  {Kind: awstest.FailAfter},
-					backendtest.Twice:      {Kind: awstest.Twice},
+					backendtest.FailBefore:   {Kind: awstest.FailBefore},
+					backendtest.FailHalf:     {Kind: awstest.FailBefore, Skip: 4},
+					backendtest.LoseResponse: {Kind: awstest.Drop},
+					backendtest.HangBefore:   {Kind: awstest.HangBefore},
+					backendtest.HangAfter:    {Kind: awstest.HangAfter},
+					backendtest.FailAfter:    {Kind: awstest.FailAfter},
+					backendtest.Twice:        {Kind: awstest.Twice},
 				}[f])
 			},
 			Also: []backendtest.Fault{backendtest.FailAfter, backendtest.Twice},

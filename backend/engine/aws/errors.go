@@ -47,7 +47,7 @@ var requestCodes = []string{codeAbsent, codeLimit, "MalformedPolicyDocument", "P
 // failure is a failed call to AWS. Its text contains no secret, has one line and a limited length.
 type failure struct {
 	action string // "iam:CreateUser"
-	code   string // AWS's error code; "" without a valid answer
+	code   string // AWS's error code; "" without a valid response
 	denied bool   // AWS reports that the call was not carried out
 	text   string
 	reason string        // for the caller of the API
@@ -75,8 +75,8 @@ func newFailure(action string, err error, secrets []string) *failure {
 	case errors.As(err, &api):
 		f.code = strings.ToValidUTF8(cut(backend.Scrub(api.ErrorCode(), secrets), maxCode), "")
 		f.reason = fmt.Sprintf("AWS responded with %s to %s", f.code, action)
-		var answer *smithyhttp.ResponseError
-		f.denied = errors.As(err, &answer) && answer.HTTPStatusCode() >= 400 && answer.HTTPStatusCode() < 500
+		var httpErr *smithyhttp.ResponseError
+		f.denied = errors.As(err, &httpErr) && httpErr.HTTPStatusCode() >= 400 && httpErr.HTTPStatusCode() < 500
 		message = api.ErrorMessage()
 		if slices.Contains(signatureCodes, f.code) {
 			message = ""
@@ -123,11 +123,11 @@ func withoutURL(err error) error {
 	return err
 }
 
-// askedPause returns the pause that the answer requests, in seconds or milliseconds. It is limited, because the user exists as
+// askedPause returns the pause that the response requests, in seconds or milliseconds. It is limited, because the user exists as
 // long as its destruction waits.
 func askedPause(err error) time.Duration {
-	var answer *smithyhttp.ResponseError
-	if !errors.As(err, &answer) || answer.Response == nil || answer.Response.Response == nil {
+	var httpErr *smithyhttp.ResponseError
+	if !errors.As(err, &httpErr) || httpErr.Response == nil || httpErr.Response.Response == nil {
 		return 0
 	}
 	read := func(header http.Header, name string, unit time.Duration) time.Duration {
@@ -137,7 +137,7 @@ func askedPause(err error) time.Duration {
 		}
 		return min(time.Duration(n)*unit, lease.IrrevocableRetry)
 	}
-	header := answer.Response.Header
+	header := httpErr.Response.Header
 	return max(read(header, "Retry-After", time.Second), read(header, "X-Amz-Retry-After", time.Millisecond))
 }
 
@@ -210,7 +210,7 @@ func callerError(err error) error {
 	return e
 }
 
-// destroyError returns the error of a destruction. No answer of AWS is final: permissions can be restored, limits raised, keys
+// destroyError returns the error of a destruction. No response of AWS is final: permissions can be restored, limits raised, keys
 // replaced.
 func destroyError(err error) error {
 	f, ok := errors.AsType[*failure](err)

@@ -173,9 +173,9 @@ func TestARefusedDestructionIsTriedAgain(t *testing.T) {
 	})
 }
 
-// TestASecondKeyIsNotMadeBecauseAnAnswerWasLost checks that the SDK does not repeat CreateAccessKey, as it does other calls,
-// after a lost answer.
-func TestASecondKeyIsNotMadeBecauseAnAnswerWasLost(t *testing.T) {
+// TestASecondKeyIsNotMadeBecauseAResponseWasLost checks that the SDK does not repeat CreateAccessKey, as it does other calls,
+// after a lost response.
+func TestASecondKeyIsNotMadeBecauseAResponseWasLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
 		m.write("config/root", map[string]any{"max_retries": 3})
@@ -201,8 +201,8 @@ func TestASecondKeyIsNotMadeBecauseAnAnswerWasLost(t *testing.T) {
 	})
 }
 
-// The size of an answer and the time to read it are limited, whatever AWS sends (T24, malicious targets).
-func TestT24_MaliciousAnswers(t *testing.T) {
+// The size of a response and the time to read it are limited, whatever AWS sends (T24, malicious targets).
+func TestT24_MaliciousResponses(t *testing.T) {
 	for name, kind := range map[string]awstest.Kind{
 		"no answer that is understood": awstest.Garbage, "an answer without an end": awstest.Flood, "a redirect": awstest.Redirect,
 	} {

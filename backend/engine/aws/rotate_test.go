@@ -325,7 +325,7 @@ func TestARotationThatStoppedWithACandidate(t *testing.T) {
 	})
 }
 
-// A snapshot from before a rotation has a deleted key: the answer warns, and after a restore the key is found not to work.
+// A snapshot from before a rotation has a deleted key: the response warns, and after a restore the key is found not to work.
 func TestRotationOutdatesSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)

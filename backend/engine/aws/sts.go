@@ -15,7 +15,7 @@ import (
 )
 
 // createSTS requests credentials that live as long as the lease, or shorter if STS limits them. They cannot be listed at AWS
-// later: if the answer is lost, nobody has the credentials.
+// later: if the response is lost, nobody has the credentials.
 func (s *session) createSTS(ctx context.Context, in *backend.Intent, k *leaseData) (*backend.Created, error) {
 	if in.TTL < minSTSTTL {
 		return nil, lease.Errorf(lease.Invalid, "the resulting TTL is %v, and the minimum of STS is %v: "+
@@ -66,7 +66,7 @@ type response struct {
 	metadata middleware.Metadata
 }
 
-// serverTime returns AWS's time at the answer. The TTL of credentials is computed with it, because this node's clock may differ.
+// serverTime returns AWS's time at the response. The TTL of credentials is computed with it, because this node's clock may differ.
 func (s *session) serverTime(m middleware.Metadata) time.Time {
 	if at, ok := awsmiddleware.GetServerTime(m); ok && !at.IsZero() {
 		return at

@@ -162,7 +162,7 @@ func (u *user) deleteSpareKeys(ctx context.Context, living bool) (left string, e
 	})
 }
 
-// makeKey creates the user's access key. The SDK does not repeat the call after a lost answer. A key that was created then is
+// makeKey creates the user's access key. The SDK does not repeat the call after a lost response. A key that was created then is
 // deleted with the user.
 func (u *user) makeKey(ctx context.Context) (key *types.AccessKey, err error) {
 	err = u.untilFound(ctx, func() error {

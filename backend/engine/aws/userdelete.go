@@ -14,7 +14,7 @@ import (
 const deleteRounds = 3
 
 // delete removes everything from the user and deletes it. IAM's lists may lag behind, so it removes both what they contain and
-// what the lease has stored. DeleteUser decides: it refuses while something is left, and only its answer says that there is no
+// what the lease has stored. DeleteUser decides: it refuses while something is left, and only its response says that there is no
 // such user.
 func (u *user) delete(ctx context.Context, k *leaseData) error {
 	var err, denied error

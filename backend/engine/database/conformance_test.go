@@ -35,7 +35,7 @@ func (s steps) plant(p *dbtest.Proxy, f backendtest.Fault) {
 		p.Plant(dbtest.Fault{})
 	case backendtest.FailHalf:
 		p.Plant(dbtest.Fault{At: s.half})
-	case backendtest.LoseAnswer:
+	case backendtest.LoseResponse:
 		p.Plant(dbtest.Fault{At: s.last, After: true})
 	case backendtest.HangBefore:
 		p.Plant(dbtest.Fault{Hang: true})

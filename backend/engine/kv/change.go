@@ -180,7 +180,7 @@ func (v *version) load(r *request) (value map[string]any, ok bool, err error) {
 	return value, true, nil
 }
 
-// written returns the answer to a successful write. If old values could not be removed, it only warns, because the next write to
+// written returns the response to a successful write. If old values could not be removed, it only warns, because the next write to
 // the secret removes them.
 func written(data map[string]any, err error, warnings ...string) (*backend.Response, error) {
 	var left cleanupError
@@ -193,7 +193,7 @@ func written(data map[string]any, err error, warnings ...string) (*backend.Respo
 	return &backend.Response{Data: data, Warnings: warnings}, nil
 }
 
-// removed returns the answer to a request that removes values. If some could not be removed, it is an error.
+// removed returns the response to a request that removes values. If some could not be removed, it is an error.
 func removed(err error) (*backend.Response, error) {
 	var left cleanupError
 	if errors.As(err, &left) {

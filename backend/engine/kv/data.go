@@ -45,7 +45,7 @@ func plainNumber(text string) string {
 	return text
 }
 
-// readVersion returns the requested version; show converts its value for the answer's field name. If the version was dropped by a
+// readVersion returns the requested version; show converts its value for the response's field name. If the version was dropped by a
 // concurrent write before its value was read, readVersion starts again.
 func readVersion(ctx context.Context, r *request, name string, show func(value map[string]any) any) (*backend.Response, error) {
 	number := r.in.Int("version", 0)

@@ -111,7 +111,7 @@ func (*Backend) Route(op backend.Operation, _ string) (backend.Class, error) {
 
 var errUnsupported = lease.Errorf(lease.Unsupported, "unsupported operation")
 
-// Handle serves all requests. Writes and deletes have no data in their answer.
+// Handle serves all requests. Writes and deletes have no data in their response.
 func (*Backend) Handle(ctx context.Context, req *backend.Request) (*backend.Response, error) {
 	if err := checkPath(req); err != nil {
 		return nil, err

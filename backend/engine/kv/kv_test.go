@@ -36,7 +36,7 @@ func (m *mount) handle(op backend.Operation, path string, params map[string]any)
 	return m.Handle(context.Background(), m.request(op, path, params))
 }
 
-// write writes a value and checks that the answer is empty.
+// write writes a value and checks that the response is empty.
 func (m *mount) write(t testing.TB, path string, value map[string]any) {
 	t.Helper()
 	if resp, err := m.handle(backend.Write, path, value); resp != nil || err != nil {
@@ -44,7 +44,7 @@ func (m *mount) write(t testing.TB, path string, value map[string]any) {
 	}
 }
 
-// read returns the answer, nil if there is no value, and fails the test on an error.
+// read returns the response, nil if there is no value, and fails the test on an error.
 func (m *mount) read(t testing.TB, path string) *backend.Response {
 	t.Helper()
 	resp, err := m.handle(backend.Read, path, nil)

@@ -196,7 +196,7 @@ func checkPage(t *rapid.T, m *mount, folder, after string, limit int, all []stri
 	}
 }
 
-// walkPages reads all pages with the values of "next" in the answers.
+// walkPages reads all pages with the values of "next" in the responses.
 func walkPages(t *rapid.T, m *mount, folder string, limit int, want []string) {
 	var got []string
 	params := map[string]any{"limit": fmt.Sprint(limit)}

@@ -126,19 +126,19 @@ func (v *version) gone(now lease.Time) bool {
 
 func (v *version) deleted(now lease.Time) bool { return v.Deleted != 0 && v.Deleted <= now }
 
-// describe returns the data of a version for answers.
+// describe returns the data of a version for responses.
 func (v *version) describe() map[string]any {
 	return map[string]any{"created_time": timeText(v.Created), "deletion_time": timeText(v.Deleted), "destroyed": v.Destroyed}
 }
 
-// describeVersion returns the data for answers about a single version, which include the custom metadata.
+// describeVersion returns the data for responses about a single version, which include the custom metadata.
 func (m *metadata) describeVersion(v *version) map[string]any {
 	data := v.describe()
 	data["version"], data["custom_metadata"] = v.Number, m.custom()
 	return data
 }
 
-// custom returns the custom metadata for answers.
+// custom returns the custom metadata for responses.
 func (m *metadata) custom() any {
 	if len(m.Custom) == 0 {
 		return nil

@@ -40,7 +40,7 @@ func newVersioned() *Versioned {
 	return v
 }
 
-// The status codes of routes that answer 404 with data for a deleted version, and of routes that may warn although they take no
+// The status codes of routes that return 404 with data for a deleted version, and of routes that may warn although they take no
 // parameters.
 var (
 	orGone  = []int{http.StatusOK, http.StatusNotFound}
@@ -132,7 +132,7 @@ var commands = map[backend.Operation]string{
 	backend.Read: "get", backend.List: "list", backend.Write: "put", backend.Patch: "patch", backend.Delete: "delete",
 }
 
-// correct returns the answer to a path in the form of version 1. Command lines show its warning.
+// correct returns the response to a path in the form of version 1. Command lines show its warning.
 func (v *Versioned) correct(req *backend.Request) *backend.Response {
 	text := "Non-listing operations on the root of a K/V v2 mount are not supported."
 	if _, _, err := v.Find(req.Operation, req.Path+"/x"); v.misspelt("", err) {

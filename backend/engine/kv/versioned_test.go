@@ -45,7 +45,7 @@ func (s *secrets) ask(op backend.Operation, path, body string) (*backend.Respons
 	return handle(s.World, s.mount, op, path, params)
 }
 
-// wants compares an answer's data with JSON, in which "*" matches any text; "" means no answer.
+// wants compares a response's data with JSON, in which "*" matches any text; "" means no response.
 func (s *secrets) wants(what string, resp *backend.Response, err error, want string) {
 	s.t.Helper()
 	if err != nil || want == "" {
@@ -96,7 +96,7 @@ func (s *secrets) must(op backend.Operation, path, body, want string) {
 	s.wants(fmt.Sprintf("operation %d on %s %s", op, path, body), resp, err, want)
 }
 
-// gone checks that the answer is a 404 with the data of a deleted version.
+// gone checks that the response is a 404 with the data of a deleted version.
 func (s *secrets) gone(path, body string) {
 	s.t.Helper()
 	resp, err := s.ask(backend.Read, path, body)

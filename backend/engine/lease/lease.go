@@ -65,15 +65,15 @@ func (*Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Plan,
 	}
 	in := fields.Read(req.Params)
 	plan := &backend.Plan{
-		Path:      req.Path,
-		TTL:       in.Duration("ttl"),
-		MaxTTL:    in.Duration("max_ttl"),
-		Renewable: in.Bool("renewable", true),
-		Labels:    ReadLabels(in),
-		Answer:    in.Object("data"),
+		Path:         req.Path,
+		TTL:          in.Duration("ttl"),
+		MaxTTL:       in.Duration("max_ttl"),
+		Renewable:    in.Bool("renewable", true),
+		Labels:       ReadLabels(in),
+		ResponseData: in.Object("data"),
 	}
 	keep := in.Bool("keep_data", false)
-	kept := EncodeData(in, plan.Answer, MaxData)
+	kept := EncodeData(in, plan.ResponseData, MaxData)
 	if err := in.Err(); err != nil {
 		return nil, err
 	}

@@ -47,8 +47,8 @@ func TestPrepareReadsEveryField(t *testing.T) {
 	}
 	want := &backend.Plan{
 		Path: "build/42", TTL: 10 * time.Minute, MaxTTL: 2 * time.Hour,
-		Labels: map[string]string{"team": "core", "n": "3"},
-		Answer: data, Keep: []byte(`{"host":"ci-7","n":12,"tag":"<a&b>"}`),
+		Labels:       map[string]string{"team": "core", "n": "3"},
+		ResponseData: data, Keep: []byte(`{"host":"ci-7","n":12,"tag":"<a&b>"}`),
 		Warnings: []string{"Endpoint ignored these unrecognized parameters: [ant zebra]"},
 	}
 	if !reflect.DeepEqual(got, want) {
@@ -68,8 +68,8 @@ func TestPrepareOfNothingIsARenewableLeaseWithTheMountsLimits(t *testing.T) {
 
 func TestDataIsKeptOnlyOnRequest(t *testing.T) {
 	got, err := prepare("x", map[string]any{"data": map[string]any{"a": "b"}})
-	if err != nil || got.Keep != nil || got.Answer["a"] != "b" {
-		t.Errorf("got keep %q, answer %v, error %v; want the answer alone", got.Keep, got.Answer, err)
+	if err != nil || got.Keep != nil || got.ResponseData["a"] != "b" {
+		t.Errorf("got keep %q, answer %v, error %v; want the answer alone", got.Keep, got.ResponseData, err)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 const (
 	verifyTimeout = 10 * time.Second
-	maxProblems   = 20 // in the answer of a check
+	maxProblems   = 20 // in the response of a check
 )
 
 // verify tests a connection before it is stored. A password that was written must work by itself.
@@ -121,7 +121,7 @@ func (s *session) checkVhosts(ctx context.Context, store backend.Store, existing
 // reach reads a virtual host that exists.
 func (s *session) reach(ctx context.Context, vhost string) error {
 	var shown struct{ Name string }
-	err := s.get(ctx, path("vhosts", vhost)+"?columns=name", maxAnswer, &shown)
+	err := s.get(ctx, path("vhosts", vhost)+"?columns=name", maxResponse, &shown)
 	if err == nil && shown.Name != vhost {
 		err = notTheAPI
 	}

@@ -24,11 +24,11 @@ func faultsCounting(hangs *atomic.Int64) map[backendtest.Fault]rabbittest.Fault 
 		backendtest.FailHalf: rabbittest.When(func(r *http.Request) bool {
 			return r.Method != http.MethodPut || !strings.HasPrefix(r.URL.Path, "/api/users/")
 		}, rabbittest.Status(http.StatusInternalServerError)),
-		backendtest.LoseAnswer: rabbittest.After(rabbittest.Drop),
-		backendtest.HangBefore: hang,
-		backendtest.HangAfter:  rabbittest.After(hang),
-		backendtest.FailAfter:  rabbittest.After(rabbittest.Status(http.StatusBadGateway)),
-		backendtest.Twice:      rabbittest.After(rabbittest.Pass),
+		backendtest.LoseResponse: rabbittest.After(rabbittest.Drop),
+		backendtest.HangBefore:   hang,
+		backendtest.HangAfter:    rabbittest.After(hang),
+		backendtest.FailAfter:    rabbittest.After(rabbittest.Status(http.StatusBadGateway)),
+		backendtest.Twice:        rabbittest.After(rabbittest.Pass),
 	}
 }
 

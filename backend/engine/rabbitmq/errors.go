@@ -27,26 +27,26 @@ const (
 		"(nginx: proxy_pass without a path)"
 )
 
-// answer is a response of the management API. As an error, it is one that was not expected.
-type answer struct {
+// response is a response of the management API. As an error, it is one that was not expected.
+type response struct {
 	status int
 	body   []byte
 }
 
-func (a *answer) Error() string { return fmt.Sprintf("status %d: %s", a.status, a.body) }
+func (a *response) Error() string { return fmt.Sprintf("status %d: %s", a.status, a.body) }
 
-func (a *answer) says(text string) bool { return bytes.Contains(a.body, []byte(text)) }
+func (a *response) says(text string) bool { return bytes.Contains(a.body, []byte(text)) }
 
-// lacksTag reports whether the password was right. RabbitMQ answers 401 for missing rights too.
-func (a *answer) lacksTag() bool {
+// lacksTag reports whether the password was right. RabbitMQ returns 401 for missing rights too.
+func (a *response) lacksTag() bool {
 	return a.status == http.StatusUnauthorized && (a.says("Not administrator user") || a.says("Not management user"))
 }
 
-func (a *answer) refusesLogin() bool { return a.status == http.StatusUnauthorized && !a.lacksTag() }
+func (a *response) refusesLogin() bool { return a.status == http.StatusUnauthorized && !a.lacksTag() }
 
-// statusOf returns the status of an unexpected answer, 0 for other errors.
+// statusOf returns the status of an unexpected response, 0 for other errors.
 func statusOf(err error) int {
-	if a, ok := errors.AsType[*answer](err); ok {
+	if a, ok := errors.AsType[*response](err); ok {
 		return a.status
 	}
 	return 0
@@ -57,7 +57,7 @@ func explain(err error) explained {
 	if e, ok := errors.AsType[explained](err); ok {
 		return e
 	}
-	if a, ok := errors.AsType[*answer](err); ok {
+	if a, ok := errors.AsType[*response](err); ok {
 		return a.explain()
 	}
 	timeout, ok := errors.AsType[net.Error](err)
@@ -74,7 +74,7 @@ func explain(err error) explained {
 	return "no connection to the broker"
 }
 
-func (a *answer) explain() explained {
+func (a *response) explain() explained {
 	switch {
 	case a.lacksTag():
 		return notAdministrator

@@ -5,7 +5,7 @@
 //
 // What the package guarantees:
 //   - Every call to the broker can be repeated, and so can the creation and the destruction of a user.
-//   - A user counts as gone only if RabbitMQ itself says so: a proxy answers 404 too.
+//   - A user counts as gone only if RabbitMQ itself says so: a proxy returns 404 too.
 //   - A password of the connection is stored before the broker gets it, so a rotation can stop anywhere (see rotate.go).
 //   - The broker gets only the hash of a leased password. No error for a caller contains the broker's text, and none at all a
 //     password (T12, no secrets in errors; T24, malicious targets).

@@ -170,7 +170,7 @@ func sameBroker(ctx context.Context, a, b *session) (bool, error) {
 	defer cancel()
 	var ids [2]struct{ Value string }
 	for i, s := range []*session{a, b} {
-		if err := s.get(ctx, "global-parameters/internal_cluster_id", maxAnswer, &ids[i]); err != nil {
+		if err := s.get(ctx, "global-parameters/internal_cluster_id", maxResponse, &ids[i]); err != nil {
 			return false, err
 		}
 	}

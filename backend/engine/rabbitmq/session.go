@@ -18,10 +18,10 @@ import (
 	"github.com/leasehold/leasehold/backend"
 )
 
-// Limits of answers, in bytes.
+// Limits of responses, in bytes.
 const (
-	maxAnswer = 64 << 10
-	maxList   = 32 << 20 // several hundred thousand names
+	maxResponse = 64 << 10
+	maxList     = 32 << 20 // several hundred thousand names
 )
 
 // session makes the calls of one piece of work to the management API. It is not safe for concurrent use.
@@ -65,7 +65,7 @@ func path(collection string, names ...string) string {
 	return collection
 }
 
-// get reads an answer of at most limit bytes into v.
+// get reads a response of at most limit bytes into v.
 func (s *session) get(ctx context.Context, path string, limit int64, v any) error {
 	a, err := s.call(ctx, http.MethodGet, path, nil, limit)
 	if err != nil {
@@ -77,7 +77,7 @@ func (s *session) get(ctx context.Context, path string, limit int64, v any) erro
 	return nil
 }
 
-// change makes a PUT with body, or a DELETE without one. RabbitMQ never answers these with 200, but a web server might.
+// change makes a PUT with body, or a DELETE without one. RabbitMQ never responds to these with 200, but a web server might.
 func (s *session) change(ctx context.Context, method, path string, body any) error {
 	var data []byte
 	var err error
@@ -86,7 +86,7 @@ func (s *session) change(ctx context.Context, method, path string, body any) err
 			return err
 		}
 	}
-	a, err := s.call(ctx, method, path, data, maxAnswer)
+	a, err := s.call(ctx, method, path, data, maxResponse)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (s *session) change(ctx context.Context, method, path string, body any) err
 }
 
 // call tries the passwords until the broker accepts one. After a refusal it reads them again, since a rotation may be in progress.
-func (s *session) call(ctx context.Context, method, path string, body []byte, limit int64) (*answer, error) {
+func (s *session) call(ctx context.Context, method, path string, body []byte, limit int64) (*response, error) {
 	var refused []string
 	for {
 		a, err := s.send(ctx, method, path, body, limit)
@@ -118,7 +118,7 @@ func (s *session) call(ctx context.Context, method, path string, body []byte, li
 	}
 }
 
-func (s *session) send(ctx context.Context, method, path string, body []byte, limit int64) (*answer, error) {
+func (s *session) send(ctx context.Context, method, path string, body []byte, limit int64) (*response, error) {
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { s.sent.Add(1) }})
 	req, err := http.NewRequestWithContext(ctx, method, s.conn.URI+"/api/"+path, bytes.NewReader(body))
 	if err != nil {
@@ -148,7 +148,7 @@ func (s *session) send(ctx context.Context, method, path string, body []byte, li
 	if int64(len(data)) > limit {
 		return nil, explained(fmt.Sprintf("the broker's response is longer than %d bytes", limit))
 	}
-	return &answer{resp.StatusCode, data}, nil
+	return &response{resp.StatusCode, data}, nil
 }
 
 // scrub returns a text from outside without the account's passwords.
@@ -182,10 +182,10 @@ func splitTags(text string) tags {
 	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(", \t\r\n", r) })
 }
 
-// checkAccount returns an error unless RabbitMQ answers, and knows the account as an administrator.
+// checkAccount returns an error unless RabbitMQ responds, and knows the account as an administrator.
 func (s *session) checkAccount(ctx context.Context) error {
 	var u user
-	switch err := s.get(ctx, "whoami", maxAnswer, &u); {
+	switch err := s.get(ctx, "whoami", maxResponse, &u); {
 	case err != nil:
 		return err
 	case u.Name == "":
@@ -199,9 +199,9 @@ func (s *session) checkAccount(ctx context.Context) error {
 // lookUp returns nil if RabbitMQ has no such user.
 func (s *session) lookUp(ctx context.Context, name string) (*user, error) {
 	u := new(user)
-	switch err := s.get(ctx, path("users", name), maxAnswer, u); {
+	switch err := s.get(ctx, path("users", name), maxResponse, u); {
 	case statusOf(err) == http.StatusNotFound:
-		return nil, s.checkAccount(ctx) // a proxy or a wrong base path answers 404 too
+		return nil, s.checkAccount(ctx) // a proxy or a wrong base path returns 404 too
 	case err != nil:
 		return nil, err
 	case u.Name != name:

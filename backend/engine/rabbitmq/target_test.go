@@ -40,7 +40,7 @@ func TestAUserHasExactlyTheRightsOfItsRole(t *testing.T) {
 	publish := func(ch *amqp.Channel, key string) error {
 		closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 		must(t, ch.PublishWithContext(t.Context(), "amq.topic", key, false, false, amqp.Publishing{}))
-		if ch.Qos(1, 0, false) != nil { // a publication has no answer of its own
+		if ch.Qos(1, 0, false) != nil { // a publication has no response of its own
 			return <-closed
 		}
 		return nil
@@ -232,7 +232,7 @@ func TestAnAccountWithoutRights(t *testing.T) {
 	}
 }
 
-// RabbitMQ answers a listing with 500 if a user is deleted meanwhile. Here a listing takes as long as one of very many users.
+// RabbitMQ responds to a listing with 500 if a user is deleted meanwhile. Here a listing takes as long as one of very many users.
 func TestUsersAreListedWhileLeasesEnd(t *testing.T) {
 	t.Parallel()
 	m := connected(t)

@@ -171,7 +171,7 @@ func TestPrepare(t *testing.T) {
 	})
 	plan := m.prepare("ci", map[string]any{"ttl": "10m", "params": map[string]any{"who": "me"}, "name": "other", "zoo": 1})
 	if plan.Path != "creds/ci" || plan.Role != "ci" || plan.TTL.String() != "10m0s" || plan.DefaultTTL.String() != "1h0m0s" ||
-		plan.MaxTTL.String() != "24h0m0s" || !plan.Renewable || !plan.Target || plan.Answer != nil || plan.Keep != nil {
+		plan.MaxTTL.String() != "24h0m0s" || !plan.Renewable || !plan.Target || plan.ResponseData != nil || plan.Keep != nil {
 		t.Errorf("got %+v", plan)
 	}
 	wantWarnings := []string{
@@ -241,7 +241,7 @@ func TestForeignInternalIsPermanent(t *testing.T) {
 // A redirect, as to a metadata service, is the usual way to bypass a list of hosts.
 func TestT16_RedirectsAreNotFollowed(t *testing.T) {
 	var calls atomic.Int32
-	m := answering(t, func(w http.ResponseWriter, r *http.Request) {
+	m := responding(t, func(w http.ResponseWriter, r *http.Request) {
 		calls.Add(1)
 		http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 	})

@@ -34,7 +34,7 @@ const (
 	inventory = "inventory"
 )
 
-// maxErrorBody limits how much of an error answer is read, in bytes.
+// maxErrorBody limits how much of an error response is read, in bytes.
 const maxErrorBody = 4 << 10
 
 // call is the body of a call for one lease.
@@ -94,7 +94,7 @@ func (b *Backend) post(ctx context.Context, cfg *config, k *leaseData, rawURL st
 	return b.send(ctx, cfg, k, rawURL, c.Action, c, headers)
 }
 
-// send makes a call that is signed with the role's secret, and reads the answer. The config limits its duration and size.
+// send makes a call that is signed with the role's secret, and reads the response. The config limits its duration and size.
 func (b *Backend) send(
 	ctx context.Context, cfg *config, k *leaseData, rawURL, action string, message any, headers map[string]string,
 ) (*response, error) {

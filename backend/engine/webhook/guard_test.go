@@ -272,7 +272,7 @@ func TestScrub(t *testing.T) {
 	}
 }
 
-func FuzzAnswer(f *testing.F) {
+func FuzzResponse(f *testing.F) {
 	for _, s := range []string{
 		``, `{}`, `{"data":{"a":1},"internal":{"b":[]},"ttl":60}`, `{"ttl":1e3}`, `{"ttl":-1}`, `{"ttl":99999999999999999999}`,
 		`{"data":null,"internal":null,"ttl":null}`, `{"data":[]}`, `{"x":1}`, `[]`, `{"data":{"a":1},"data":{}}`,

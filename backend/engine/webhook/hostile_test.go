@@ -19,9 +19,9 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// Services with endless answers, with a very large Content-Length, and with answers that break off (T24, malicious targets). They
+// Services with endless responses, with a very large Content-Length, and with responses that break off (T24, malicious targets). They
 // are on real sockets, whose buffers slow an endless writer down.
-func TestT24_HostileAnswers(t *testing.T) {
+func TestT24_HostileResponses(t *testing.T) {
 	chunk := []byte(strings.Repeat("a", 32<<10))
 	forever := func(w http.ResponseWriter, r *http.Request) {
 		for r.Context().Err() == nil {
@@ -64,7 +64,7 @@ func TestT24_HostileAnswers(t *testing.T) {
 	}
 	for name, handler := range handlers {
 		t.Run(name, func(t *testing.T) {
-			m := answering(t, handler)
+			m := responding(t, handler)
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			if made, err := m.engine.Create(ctx, m.intent(m.prepare("ci", nil))); err == nil || len(err.Error()) > 512 {
@@ -76,14 +76,14 @@ func TestT24_HostileAnswers(t *testing.T) {
 		})
 	}
 	for _, name := range []string{"sends endless headers", "sends hints for ever", "speaks no HTTP", "closes at once", "closes in a line"} {
-		m := answering(t, handlers[name])
+		m := responding(t, handlers[name])
 		if err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal)); err == nil || backend.IsPermanent(err) {
 			t.Errorf("revoke, %s: got %v, want an error that is tried again", name, err)
 		}
 	}
 	// For a revoke, only the status matters.
 	for _, name := range []string{"streams for ever", "promises a gigabyte", "stops early"} {
-		m := answering(t, handlers[name])
+		m := responding(t, handlers[name])
 		if err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal)); err != nil {
 			t.Errorf("revoke, %s: %v", name, err)
 		}
@@ -104,7 +104,7 @@ func raw(speak func(net.Conn)) http.HandlerFunc {
 
 func TestTheConfigsTimeoutHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := answeringVia(t, dialtest.InMemory(), func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		m := respondingVia(t, dialtest.InMemory(), func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		m.write("config", map[string]any{"timeout": "1s"})
 		err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal))
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "did not respond in time") || backend.IsPermanent(err) {
@@ -113,10 +113,10 @@ func TestTheConfigsTimeoutHolds(t *testing.T) {
 	})
 }
 
-// Each part of an answer may be slow, but the time for the whole answer is limited (T24, malicious targets).
-func TestT24_AnAnswerThatTrickles(t *testing.T) {
+// Each part of a response may be slow, but the time for the whole response is limited (T24, malicious targets).
+func TestT24_AResponseThatTrickles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := answeringVia(t, dialtest.InMemory(), func(w http.ResponseWriter, r *http.Request) {
+		m := respondingVia(t, dialtest.InMemory(), func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Length", "1000")
 			for r.Context().Err() == nil {
 				if _, err := io.WriteString(w, " "); err != nil {
@@ -142,11 +142,11 @@ func TestT24_AnAnswerThatTrickles(t *testing.T) {
 	})
 }
 
-// An answer is limited to 64 KiB unless the mount's config has another limit (T16, calls to internal addresses).
-func TestT16_AnswersAreCutAt64KiB(t *testing.T) {
+// A response is limited to 64 KiB unless the mount's config has another limit (T16, calls to internal addresses).
+func TestT16_ResponsesAreCutAt64KiB(t *testing.T) {
 	const head, tail = `{"data":{"a":"`, `"}}`
 	for _, size := range []int{webhook.DefaultMaxAnswer, webhook.DefaultMaxAnswer + 1} {
-		m := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		m := responding(t, func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, head+strings.Repeat("x", size-len(head)-len(tail))+tail)
 		})
 		_, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))

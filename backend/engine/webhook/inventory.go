@@ -17,7 +17,7 @@ import (
 const (
 	MaxInventory = 1_000_000 // names of one role
 	MaxName      = 256       // bytes of one name
-	itemBytes    = 160       // length of the answer that is expected per item
+	itemBytes    = 160       // length of the response that is expected per item
 )
 
 // inventoryQuery is the body of an inventory call.
@@ -30,7 +30,7 @@ type inventoryQuery struct {
 	Limit  int            `json:"limit"`
 }
 
-// page is the answer to an inventory call.
+// page is the response to an inventory call.
 type page struct {
 	items []backend.Item
 	last  string // last name on the page; After of the question if the page is empty
@@ -132,7 +132,7 @@ func (b *Backend) ask(ctx context.Context, cfg *config, k *leaseData, url string
 	}
 	a, err := b.send(ctx, cfg, k, url, inventory, ask, nil)
 	if err != nil {
-		return nil, unanswered(inventory, err, k)
+		return nil, noResponseError(inventory, err, k)
 	}
 	if v := verdictOf(a.status); v != accepted {
 		return nil, a.fault(inventory, v, k)

@@ -1,13 +1,13 @@
 package webhook
 
-// This test is inside the package because it reads answers without a call.
+// This test is inside the package because it reads responses without a call.
 
 import (
 	"strings"
 	"testing"
 )
 
-// FuzzInventory checks that whatever a service answers, the next question begins with a later name, and no names of other
+// FuzzInventory checks that whatever a service returns, the next question begins with a later name, and no names of other
 // clusters are reported.
 func FuzzInventory(f *testing.F) {
 	for _, s := range []string{

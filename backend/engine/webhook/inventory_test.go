@@ -34,14 +34,14 @@ func names(items []backend.Item) (names []string) {
 	return names
 }
 
-// listing returns a mount whose service answers inventory calls with the result of answer.
-func listing(t *testing.T, answer func(body string, r *http.Request) string) *mount {
+// listing returns a mount whose service responds to inventory calls with the result of response.
+func listing(t *testing.T, response func(body string, r *http.Request) string) *mount {
 	srv := startPlain(t, dialtest.New(t), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			t.Error(err)
 		}
-		io.WriteString(w, answer(string(body), r))
+		io.WriteString(w, response(string(body), r))
 	}))
 	t.Cleanup(srv.Close)
 	return forService(t, srv)
@@ -94,9 +94,9 @@ func TestInventoryIsAskedForPageByPage(t *testing.T) {
 }
 
 // If an incomplete list were accepted, existing objects would seem to be gone.
-func TestInventoryAnswersThatAreNotUnderstood(t *testing.T) {
+func TestInventoryResponsesThatAreNotUnderstood(t *testing.T) {
 	long := strings.Repeat("x", webhook.MaxName+1)
-	for answer, want := range map[string]string{
+	for response, want := range map[string]string{
 		``:                                 "has no list of items",
 		`{}`:                               "has no list of items",
 		`{"items":null}`:                   "has no list of items",
@@ -118,15 +118,15 @@ func TestInventoryAnswersThatAreNotUnderstood(t *testing.T) {
 		`{"items":[{"external_name":"a","created":"2027-01-15 09:00:00"}]}`: "has a created",
 		`{"items":[{"external_name":"a"}` + strings.Repeat(" ", 70_000):     "longer than max_answer",
 	} {
-		m := listing(t, func(string, *http.Request) string { return answer })
+		m := listing(t, func(string, *http.Request) string { return response })
 		_, err := m.inventory()
 		var e *lease.Error
 		if !errors.As(err, &e) || e.Code != lease.Upstream || !strings.Contains(err.Error(), want) {
-			t.Errorf("%.70s: got %v, want an upstream error with %q", answer, err, want)
+			t.Errorf("%.70s: got %v, want an upstream error with %q", response, err, want)
 		}
 	}
 	for _, status := range []int{204, 301, 400, 401, 403, 404, 410, 422, 500, 503} {
-		m := answering(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+		m := responding(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 		_, err := m.inventory()
 		var e *lease.Error
 		if !errors.As(err, &e) || e.Code != lease.Upstream {
@@ -220,7 +220,7 @@ func TestInventoryOfAllRolesOrNone(t *testing.T) {
 func TestInventoryOverAStaleConnection(t *testing.T) {
 	var mu sync.Mutex // guards the variables below
 	from, calls := map[string]int{}, 0
-	m := answering(t, func(w http.ResponseWriter, r *http.Request) {
+	m := responding(t, func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		calls++

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// noAnswer is the error of a call without an answer.
+// noResponse is the error of a call without a response.
 type noResponse struct {
 	how string // how the call ended, also for the caller of the API; "" if unknown
 	err error
@@ -19,7 +19,7 @@ type noResponse struct {
 func (e *noResponse) Error() string { return e.err.Error() }
 func (e *noResponse) Unwrap() error { return e.err }
 
-// newNoAnswer describes how a call to a host ended without an answer. For the operator it matters whether the service is slow,
+// newNoResponse describes how a call to a host ended without a response. For the operator it matters whether the service is slow,
 // has crashed or is not running.
 func newNoResponse(host string, err error) *noResponse {
 	var name *net.DNSError

@@ -14,7 +14,7 @@ import (
 // as the lease.
 const MaxInternal = 64 << 10
 
-// created reads the answer to issue: {"data": {…}, "internal": {…}, "ttl": n}. All fields are optional, others are errors. Errors
+// created reads the response to issue: {"data": {…}, "internal": {…}, "ttl": n}. All fields are optional, others are errors. Errors
 // contain the names of fields, never values.
 func (a *response) created(k *leaseData, asked time.Duration) (*backend.Created, error) {
 	obj, err := a.object()
@@ -43,7 +43,7 @@ func (a *response) created(k *leaseData, asked time.Duration) (*backend.Created,
 	return out, nil
 }
 
-// renewed reads the answer to renew: {"ttl": n}, which is optional. Other fields are ignored, because the renewal has succeeded.
+// renewed reads the response to renew: {"ttl": n}, which is optional. Other fields are ignored, because the renewal has succeeded.
 func (a *response) renewed(asked time.Duration) (time.Duration, error) {
 	obj, err := a.object()
 	if err != nil {

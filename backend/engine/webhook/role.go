@@ -127,7 +127,7 @@ func writeRole(ctx context.Context, req *backend.Request, name string) (*backend
 }
 
 // warnMoved warns about leases whose revocation now calls another URL. If the service there does not know their objects, it
-// answers 404, which counts as destroyed. before is the former role, nil if there was none.
+// returns 404, which counts as destroyed. before is the former role, nil if there was none.
 func (r *role) warnMoved(req *backend.Request, name string, before *role) []string {
 	if before == nil || before.RevokeURL == r.RevokeURL || req.Live == nil {
 		return nil

@@ -26,8 +26,8 @@ const (
 	handle = "internal-handle-of-the-thing"
 )
 
-// service behaves as docs/webhook.md requires: it checks the signature and the fencing index, repeats the answer to an issue, and
-// answers a revoke of an unknown name with success.
+// service behaves as docs/webhook.md requires: it checks the signature and the fencing index, repeats the response to an issue, and
+// responds to a revoke of an unknown name with success.
 type service struct {
 	t   *testing.T
 	srv *httptest.Server
@@ -123,7 +123,7 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case backendtest.HangAfter:
 		hang(r, healed)
 		return
-	case backendtest.LoseAnswer:
+	case backendtest.LoseResponse:
 		panic(http.ErrAbortHandler)
 	}
 	w.WriteHeader(status)
@@ -194,7 +194,7 @@ func (s *service) inventory(
 	}
 }
 
-// hang waits until the client is gone or the fault is healed, and then aborts the answer.
+// hang waits until the client is gone or the fault is healed, and then aborts the response.
 func hang(r *http.Request, healed <-chan struct{}) {
 	select {
 	case <-r.Context().Done():

@@ -58,7 +58,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	c.setEnd(in.TTL, in.ExpireTime)
 	a, err := b.post(ctx, cfg, k, k.Role.IssueURL, c)
 	if err != nil {
-		return nil, unanswered(issue, err, k)
+		return nil, noResponseError(issue, err, k)
 	}
 	if v := verdictOf(a.status); v != accepted {
 		return nil, a.fault(issue, v, k)
@@ -101,7 +101,7 @@ func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration,
 	c.setEnd(r.TTL, r.ExpireTime)
 	a, err := b.post(ctx, cfg, k, k.Role.RenewURL, c)
 	if err != nil {
-		return 0, unanswered(renew, err, k)
+		return 0, noResponseError(renew, err, k)
 	}
 	if v := verdictOf(a.status); v != accepted {
 		return 0, a.fault(renew, v, k)
@@ -157,7 +157,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	return err
 }
 
-// destroyError returns the error of a revoke call without an answer: permanent if an operator must change the configuration,
+// destroyError returns the error of a revoke call without a response: permanent if an operator must change the configuration,
 // otherwise one that is retried soon.
 func destroyError(err error, k *leaseData) error {
 	text := scrubbed{backend.Scrub(revoke+": "+err.Error(), secretsOf(k)), err}
@@ -169,8 +169,8 @@ func destroyError(err error, k *leaseData) error {
 	return text
 }
 
-// unanswered returns the error of an issue, renew or inventory call without an answer.
-func unanswered(action string, err error, k *leaseData) error {
+// noResponseError returns the error of an issue, renew or inventory call without a response.
+func noResponseError(action string, err error, k *leaseData) error {
 	message := fmt.Sprintf("the service did not respond to %s", action)
 	var noResponse *noResponse
 	if errors.As(err, &noResponse) {
@@ -184,7 +184,7 @@ func unanswered(action string, err error, k *leaseData) error {
 	return &lease.Error{Code: lease.Upstream, Message: message, Err: scrubbed{backend.Scrub(err.Error(), secretsOf(k)), err}}
 }
 
-// misunderstood returns the error of a call with a successful status and an invalid answer.
+// misunderstood returns the error of a call with a successful status and an invalid response.
 func misunderstood(action string, err error, k *leaseData) error {
 	return &lease.Error{
 		Code:    lease.Upstream,
@@ -193,8 +193,8 @@ func misunderstood(action string, err error, k *leaseData) error {
 	}
 }
 
-// fault returns the error of an issue, renew or inventory call that was answered with a failure. The caller of the API gets the
-// status and the user_message; the rest of the answer is for the log.
+// fault returns the error of an issue, renew or inventory call whose response is a failure. The caller of the API gets the
+// status and the user_message; the rest of the response is for the log.
 func (a *response) fault(action string, v verdict, k *leaseData) error {
 	e := &lease.Error{
 		Code:    lease.Upstream,
@@ -214,8 +214,8 @@ func (a *response) fault(action string, v verdict, k *leaseData) error {
 	return e
 }
 
-// explain returns the failure with the service's answer, without secrets. The answer to an issue that failed half-way is left
-// out, because it may contain a secret that is unknown here. The answer to a refused issue is included, because nothing was
+// explain returns the failure with the service's response, without secrets. The response to an issue that failed half-way is left
+// out, because it may contain a secret that is unknown here. The response to a refused issue is included, because nothing was
 // created.
 func (a *response) explain(action string, v verdict, k *leaseData) error {
 	text := fmt.Sprintf("%s: %s responded with %s%s", action, a.host, statusText(a.status), remedy(a.status))

@@ -3,14 +3,14 @@
 //
 // A mount has one config (the allowed hosts and the settings for calls) and roles (the URLs, and the key that signs the calls).
 // The service creates the object for a lease at creds/<role>. To find it again, the service gets the external name and the
-// "internal" data of its own answer. docs/webhook.md is the page for authors of such services.
+// "internal" data of its own response. docs/webhook.md is the page for authors of such services.
 //
 // What the package guarantees:
 //   - Only hosts in the mount's config are called, and only over https, except for loopback. The address is checked when the
 //     connection is opened, after DNS, so a name that resolves to another address cannot lead to a forbidden one (T16, calls to
 //     internal addresses). There are no redirects and no proxies.
 //   - Every call is signed. It has the fencing index, and the same Idempotency-Key at every attempt (T17, forged calls).
-//   - Whatever the service answers, the size and the time of the answer are limited. The caller of the API sees nothing of it but
+//   - Whatever the service returns, the size and the time of the response are limited. The caller of the API sees nothing of it but
 //     a user_message, without control characters and with at most backend.MaxErrorText bytes (T24, malicious targets).
 //   - The data of a lease is enough to revoke it: this works after the role has been deleted.
 //   - An inventory is either complete or an error: if a role has no inventory_url, the mount has no inventory.
@@ -138,11 +138,11 @@ func mergeParams(in *field.Reader, fixed map[string]any) map[string]any {
 type leaseData struct {
 	Role     role            `json:"role"`
 	Params   map[string]any  `json:"params,omitempty"`
-	Internal json.RawMessage `json:"internal,omitempty"` // the service's data in its answer to issue
+	Internal json.RawMessage `json:"internal,omitempty"` // the service's data in its response to issue
 	Dev      bool            `json:"dev,omitempty"`
 }
 
-// newLeaseData returns the data of a lease before the service has answered.
+// newLeaseData returns the data of a lease before the service has responded.
 func newLeaseData(r role, params map[string]any, dev bool) *leaseData {
 	r.Params, r.InventoryURL, r.DefaultSince = nil, "", 0 // params has the role's Params, and leases do not need the others
 	return &leaseData{Role: r, Params: params, Dev: dev}

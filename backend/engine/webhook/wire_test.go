@@ -84,15 +84,15 @@ func TestWhatIsSent(t *testing.T) {
 	}
 }
 
-// answering returns a mount whose service gives the same answer to every call.
-func answering(t *testing.T, answer http.HandlerFunc) *mount {
-	return answeringVia(t, dialtest.New(t), answer)
+// responding returns a mount whose service gives the same response to every call.
+func responding(t *testing.T, response http.HandlerFunc) *mount {
+	return respondingVia(t, dialtest.New(t), response)
 }
 
-func answeringVia(t *testing.T, dialer *dialtest.Dialer, answer http.HandlerFunc) *mount {
+func respondingVia(t *testing.T, dialer *dialtest.Dialer, response http.HandlerFunc) *mount {
 	return forServiceVia(t, dialer, startPlain(t, dialer, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body) // the server notices only then that the client is gone
-		answer(w, r)
+		response(w, r)
 	})))
 }
 
@@ -118,7 +118,7 @@ func TestStatusTable(t *testing.T) {
 	}
 	for _, test := range tests {
 		for _, status := range test.statuses {
-			m := answering(t, func(w http.ResponseWriter, r *http.Request) {
+			m := responding(t, func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("Location", "/elsewhere")
 				if r.URL.Path == "/elsewhere" {
 					status = http.StatusOK
@@ -180,7 +180,7 @@ func TestRetryAfter(t *testing.T) {
 	}
 	for _, test := range tests {
 		for _, status := range []int{http.StatusServiceUnavailable, http.StatusTooManyRequests} {
-			m := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+			m := responding(t, func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Retry-After", test.header)
 				w.WriteHeader(status)
 			})
@@ -193,7 +193,7 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
-func TestAnswersToIssue(t *testing.T) {
+func TestResponsesToIssue(t *testing.T) {
 	long := strings.Repeat("x", webhook.MaxInternal)
 	tests := []struct {
 		name, body string
@@ -223,7 +223,7 @@ func TestAnswersToIssue(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			m := answering(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, test.body) })
+			m := responding(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, test.body) })
 			m.write("config", map[string]any{"max_answer": 131072})
 			got, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
 			if test.err != "" {
@@ -243,12 +243,12 @@ func TestAnswersToIssue(t *testing.T) {
 	}
 }
 
-func TestAnswersToRenew(t *testing.T) {
+func TestResponsesToRenew(t *testing.T) {
 	for body, want := range map[string]time.Duration{
 		``: 0, `{}`: 0, `{"ttl":60}`: time.Minute, `{"ttl":7200}`: 0, `{"ttl":60,"status":"fine"}`: time.Minute,
 		`{"ttl":0}`: -1, `[]`: -1, `ok`: -1,
 	} {
-		m := answering(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })
+		m := responding(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })
 		got, err := m.engine.Renew(t.Context(), m.renewal(m.prepare("ci", nil).Internal))
 		if want < 0 && (err == nil || errors.Is(err, backend.ErrRefused)) || want >= 0 && (err != nil || got != want) {
 			t.Errorf("%s: got %v, %v; want %v", body, got, err, want)
@@ -256,9 +256,9 @@ func TestAnswersToRenew(t *testing.T) {
 	}
 }
 
-// The answer of a service may contain secrets that it was sent (T12, no secrets in errors).
+// The response of a service may contain secrets that it was sent (T12, no secrets in errors).
 func TestT12_ErrorsAreScrubbedAndCut(t *testing.T) {
-	m := answering(t, func(w http.ResponseWriter, r *http.Request) {
+	m := responding(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/issue" {
 			fmt.Fprintf(w, `{"internal":{"deep":[{"handle":%q}]}}`, handle)
 			return
@@ -337,7 +337,7 @@ func TestT24_WhatTheServiceSaysToCallers(t *testing.T) {
 		{302, ``, "the service responded with 302 Found to issue, and redirects are not followed: give the role the final URL"},
 		{401, ``, "the service responded with 401 Unauthorized to issue: compare its key with the role's secret, and its clock with this node's"},
 	} {
-		m := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		m := responding(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(test.status)
 			io.WriteString(w, test.body)
 		})
@@ -350,10 +350,10 @@ func TestT24_WhatTheServiceSaysToCallers(t *testing.T) {
 }
 
 // Slow, crashed and missing services get different errors, for callers and in the log.
-func TestHowACallWasNotAnswered(t *testing.T) {
+func TestWhyACallGotNoResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dialer := dialtest.InMemory()
-		slow := answeringVia(t, dialer, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		slow := respondingVia(t, dialer, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		slow.write("config", map[string]any{"timeout": "1s"})
 		gone := startPlain(t, dialer, http.NotFoundHandler())
 		gone.Close()
@@ -366,7 +366,7 @@ func TestHowACallWasNotAnswered(t *testing.T) {
 			caller, logs string
 		}{
 			{slow, "the service did not respond to issue in time", "did not respond in time"},
-			{answeringVia(t, dialer, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
+			{respondingVia(t, dialer, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
 				"the service did not respond to issue: it closed the connection, as a process that crashes does", "closed the connection without a response"},
 			{forServiceVia(t, dialer, gone), "the service did not respond to issue: nothing is listening at its address", "connection refused"},
 			{stranger, "the service did not respond to issue: its certificate is not trusted", "certificate"},

@@ -45,7 +45,7 @@ func (t *Table) Freeze() table.Frozen {
 func (t *Table) Load(m *command.Lock) {
 	l := Lock{Name: m.Name, Limit: int(m.Limit), Changed: m.Changed, RetryAt: lease.Time(m.RetryAt)}
 	for _, p := range m.Places {
-		l.Slots = append(l.Slots, Slot{Number: int(p.Number), FencingToken: p.FencingToken, LeaseID: p.LeaseId, Owner: p.Owner,
+		l.Slots = append(l.Slots, Slot{Number: int(p.Slot), FencingToken: p.FencingToken, LeaseID: p.LeaseId, Owner: p.Owner,
 			Until: lease.Time(p.Until), Blocked: p.Blocked, Waited: time.Duration(p.Waited), Ticket: p.Ticket, Repeated: p.Repeated})
 	}
 	t.store(l)

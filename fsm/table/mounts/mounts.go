@@ -215,7 +215,7 @@ func (t *Table) SetFrozen(m *lease.Mount, frozen *lease.Frozen) *lease.Mount {
 	return t.put(&next)
 }
 
-// SetHealth records why a mount's target does not answer, or that it does if failure is "".
+// SetHealth records why a mount's target does not respond, or that it does if failure is "".
 func (t *Table) SetHealth(m *lease.Mount, failure string, now lease.Time) *lease.Mount {
 	next := *m
 	next.Down = &lease.TargetDown{Since: now, Error: lease.CutError(failure)}

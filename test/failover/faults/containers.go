@@ -82,7 +82,7 @@ func (k *Containers) disconnect(c Cluster, node int) (func() error, error) {
 }
 
 // The rules of a partition apply in the namespace of the struck node. A one-way partition drops the connections that one side
-// opens, including the answers, and its datagrams. Those of the other side still work.
+// opens, including the responses, and its datagrams. Those of the other side still work.
 
 func isolated(others []string) []string {
 	return []string{"add rule %s heard ip saddr " + set(others) + " counter drop", "add rule %s said ip daddr " + set(others) + " counter drop"}

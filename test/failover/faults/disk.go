@@ -51,7 +51,7 @@ func (d *disk) unmount() error {
 	}
 }
 
-// freeze blocks every write and sync until thaw, like a disk that no longer answers.
+// freeze blocks every write and sync until thaw, like a disk that no longer responds.
 func (d *disk) freeze() error { return run("fsfreeze", "--freeze", d.root()) }
 func (d *disk) thaw() error   { return run("fsfreeze", "--unfreeze", d.root()) }
 
@@ -132,12 +132,12 @@ func (p *Processes) fill(c Cluster, node int) (func() error, error) {
 const startLimit = time.Minute
 
 // startAgain makes sure that a node runs. After a fault, a process may be about to exit. So startAgain waits until the node
-// either answers or has exited, and in the second case starts it.
+// either responds or has exited, and in the second case starts it.
 func startAgain(c Cluster, node int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
 	defer cancel()
 	for c.Pid(node) != 0 {
-		if answers(ctx, c.API(node)) {
+		if responds(ctx, c.API(node)) {
 			return nil
 		}
 		select {
@@ -149,8 +149,8 @@ func startAgain(c Cluster, node int) error {
 	return c.Start(ctx, node)
 }
 
-// answers reports whether the node's API answers at all.
-func answers(ctx context.Context, api string) bool {
+// responds reports whether the node's API responds at all.
+func responds(ctx context.Context, api string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, api+"/v1/sys/health", nil)

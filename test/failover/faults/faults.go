@@ -44,7 +44,7 @@ type Cluster interface {
 	Pid(node int) int
 	// Leader returns the node that leads. It waits for one until ctx ends.
 	Leader(ctx context.Context) (int, error)
-	// Start starts a stopped node with its data, and returns when its API answers.
+	// Start starts a stopped node with its data, and returns when its API responds.
 	Start(ctx context.Context, node int) error
 	// Kill sends SIGKILL to a node and returns when it is gone.
 	Kill(ctx context.Context, node int) error

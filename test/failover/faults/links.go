@@ -10,7 +10,7 @@ import (
 const (
 	flapPeriod = time.Second
 	lossShare  = 30                     // per cent of the packets, each way
-	linkDelay  = 100 * time.Millisecond // each way, so that an answer takes 200 ms longer
+	linkDelay  = 100 * time.Millisecond // each way, so that a response takes 200 ms longer
 )
 
 // faults returns the faults of the network.

@@ -147,7 +147,7 @@ func (n *network) packets(percent int, links ...link) *ruleSet {
 	return h
 }
 
-// calls drops the connections that were opened along the links, including the answers, and the datagrams. Connections opened in
+// calls drops the connections that were opened along the links, including the responses, and the datagrams. Connections opened in
 // the other direction still work.
 func (n *network) calls(links ...link) *ruleSet {
 	h := &ruleSet{}

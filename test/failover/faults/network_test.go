@@ -89,7 +89,7 @@ func TestPartitions(t *testing.T) {
 		calls, datagrams []link // the links on which they are lost
 	}{
 		{"symmetric", n.isolation(1), around1, around1},
-		{"deaf", n.deaf(1), around1, to1}, // a call needs its answer
+		{"deaf", n.deaf(1), around1, to1}, // a call needs its response
 		{"unreachable", n.unreachable(1), to1, to1},
 		{"mute", n.mute(1), from1, from1},
 		{"bridge", n.bridge(1), []link{{1, 3}, {3, 1}}, []link{{1, 3}, {3, 1}}},
@@ -179,7 +179,7 @@ func TestLoss(t *testing.T) {
 	r.recovers()
 }
 
-// TestDelay: an answer takes two delays longer, also on connections that existed before.
+// TestDelay: a response takes two delays longer, also on connections that existed before.
 func TestDelay(t *testing.T) {
 	r := newRig(t, 2)
 	r.recovers()

@@ -28,7 +28,7 @@ type leaseRecord struct {
 	id     string
 	from   state
 	name   string        // of its credential; "" if it has none
-	since  time.Duration // when its issue was answered
+	since  time.Duration // when its issue returned
 	events []Event
 }
 
@@ -89,7 +89,7 @@ func (c *Checker) Add(e Event) []Violation {
 	return nil
 }
 
-// about adds an event to its lease. Events of a lease that no client knows yet are kept until the next audit, because the answer
+// about adds an event to its lease. Events of a lease that no client knows yet are kept until the next audit, because the response
 // to the issue may come later.
 func (c *Checker) about(e Event) {
 	if l := c.known[e.Lease]; l != nil {

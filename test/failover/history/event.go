@@ -60,17 +60,17 @@ type Event struct {
 	Lease   string        `json:"lease,omitempty"`
 	Group   string        `json:"group,omitempty"` // the prefix that contains the lease, or that the call names
 	Call    time.Duration `json:"call"`
-	Back    time.Duration `json:"back"` // when the answer came or, if the outcome is unknown, when the client gave up
+	Back    time.Duration `json:"back"` // when the response came or, if the outcome is unknown, when the client gave up
 	Outcome Outcome       `json:"outcome,omitempty"`
 
 	Span    time.Duration `json:"span,omitempty"`    // TTL of an issue, increment of a renewal
-	Sync    bool          `json:"sync,omitempty"`    // a revocation that is answered after the target destroyed the credential
+	Sync    bool          `json:"sync,omitempty"`    // a revocation that returns after the target destroyed the credential
 	Seen    Status        `json:"seen,omitempty"`    // result of a lookup
 	End     time.Duration `json:"end,omitempty"`     // expire_time in a lookup
 	Renewed time.Duration `json:"renewed,omitempty"` // last_renewal in a lookup
 	Key     string        `json:"key,omitempty"`     // Idempotency-Key of an issue; the target gets it too
 	Name    string        `json:"name,omitempty"`    // name of a credential at the target
-	Keys    []string      `json:"keys,omitempty"`    // leases in the answer to a list
+	Keys    []string      `json:"keys,omitempty"`    // leases in the response to a list
 
 	Lock *lockcheck.Acquisition `json:"lock,omitempty"`
 

@@ -85,7 +85,7 @@ func (s state) renewed(e Event) state {
 	return s
 }
 
-// revoked handles an acknowledged revocation. Revoking an unknown lease is not an error. A synchronous revocation is answered
+// revoked handles an acknowledged revocation. Revoking an unknown lease is not an error. A synchronous revocation returns
 // when the target is done. It is modelled as two steps (see linearizable), and with e.Sync set this is the second.
 func (s state) revoked(e Event) (bool, state) {
 	if s.phase == none {

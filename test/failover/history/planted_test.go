@@ -65,7 +65,7 @@ func (l *buggyStore) bugShows(b bug) bool {
 
 func (l *buggyStore) live(h *held) bool { return !h.gone && l.now < h.end }
 
-// call records a call that began shortly before now and was answered shortly after.
+// call records a call that began shortly before now and returned shortly after.
 func (l *buggyStore) call(e history.Event) {
 	around := func() time.Duration { return time.Duration(l.rng.IntN(int(8 * time.Millisecond))) }
 	e.Client, e.Node = 1+l.rng.IntN(6), 1+l.rng.IntN(3)

@@ -26,7 +26,7 @@ type Issuer struct {
 	URL string
 
 	server *httptest.Server
-	hold   chan struct{} // blocks the answers of a silent issuer; closed at the end
+	hold   chan struct{} // blocks the responses of a silent issuer; closed at the end
 	people *Provider     // nil: no logins through a browser
 
 	mu     sync.Mutex // guards the fields below
@@ -110,7 +110,7 @@ func (i *Issuer) Rotate() {
 	i.keys = []jose.JSONWebKey{{Key: key, KeyID: fmt.Sprintf("key-%d", i.made), Algorithm: string(jose.RS256), Use: "sig"}}
 }
 
-// Silence makes the issuer accept calls without an answer, or answer again.
+// Silence makes the issuer accept calls without a response, or respond again.
 func (i *Issuer) Silence(silent bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

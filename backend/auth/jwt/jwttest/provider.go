@@ -116,16 +116,16 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 			strings.ReplaceAll(r.URL.RequestURI(), "&", "&amp;") + `&amp;pressed=1">Sign in as Ann</a>`))
 		return
 	}
-	answer := back.Query()
-	answer.Set("state", asked.Get("state"))
+	response := back.Query()
+	response.Set("state", asked.Get("state"))
 	if p.world.Refusal != "" {
-		answer.Set("error", p.world.Refusal)
+		response.Set("error", p.world.Refusal)
 	} else {
 		name := rand.Text()
 		p.codes[name] = &code{asked: asked}
-		answer.Set("code", name)
+		response.Set("code", name)
 	}
-	back.RawQuery = answer.Encode()
+	back.RawQuery = response.Encode()
 	http.Redirect(w, r, back.String(), http.StatusFound)
 }
 

@@ -21,7 +21,7 @@ import (
 
 type params = map[string]any
 
-// Server answers TokenReviews as the documentation of Kubernetes describes: it verifies the tokens that it has issued, and
+// Server responds to TokenReviews as the documentation of Kubernetes describes: it verifies the tokens that it has issued, and
 // whether the caller may ask.
 type Server struct {
 	*httptest.Server
@@ -31,7 +31,7 @@ type Server struct {
 
 	mu    sync.Mutex // guards the fields below
 	pods  map[string]params
-	Down  int // status code of each answer; 0: as usual
+	Down  int // status code of each response; 0: as usual
 	Asked int // calls so far
 }
 
@@ -71,7 +71,7 @@ func (s *Server) Remove(token string) {
 	delete(s.pods, token)
 }
 
-// ServeHTTP answers a TokenReview.
+// ServeHTTP responds to a TokenReview.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -137,7 +137,7 @@ func (c *cli) run(key awstest.Key, token string, args ...string) (string, error)
 	return end.Output, nil
 }
 
-// get runs a command as the operator and returns the value at a path of its answer.
+// get runs a command as the operator and returns the value at a path of its response.
 func (c *cli) get(path string, args ...string) any {
 	c.Helper()
 	out, err := c.run(c.server.Key, "", args...)
@@ -194,7 +194,7 @@ func open(t *testing.T) *cli {
 
 const readOnly = "arn:aws:iam::aws:policy/ReadOnlyAccess"
 
-// The life of a user, as the aws command sees it: it has its own code for signatures, and reads answers by AWS's own description
+// The life of a user, as the aws command sees it: it has its own code for signatures, and reads responses by AWS's own description
 // of the API.
 func TestUsersByTheCommand(t *testing.T) {
 	c := open(t)

@@ -16,14 +16,14 @@ const (
 	FailBefore Kind = iota + 1 // 500; the call is not carried out
 	FailAfter                  // 500; the call is carried out
 	Drop                       // the connection is closed; the call is carried out
-	HangBefore                 // no answer until Heal; the call is not carried out
-	HangAfter                  // no answer until Heal; the call is carried out
+	HangBefore                 // no response until Heal; the call is not carried out
+	HangAfter                  // no response until Heal; the call is carried out
 	Throttle                   // refused temporarily; the call is not carried out
 	Deny                       // not allowed; the call is not carried out
-	Garbage                    // 200 with an invalid answer; the call is carried out
-	Flood                      // 200 with an endless answer; the call is carried out
+	Garbage                    // 200 with an invalid response; the call is carried out
+	Flood                      // 200 with an endless response; the call is carried out
 	Redirect                   // 307 to the server itself; the call is not carried out
-	Twice                      // the call is carried out twice, and the second answer is returned
+	Twice                      // the call is carried out twice, and the second response is returned
 )
 
 func (k Kind) before() bool {
@@ -64,7 +64,7 @@ func (s *Server) Plant(f Fault) {
 	s.faults = append(s.faults, &planted{Fault: f})
 }
 
-// Say sets the message in the answers of faults.
+// Say sets the message in the responses of faults.
 func (s *Server) Say(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +104,7 @@ func (s *Server) meet(action string) met {
 	return found
 }
 
-// spoil answers a call according to its fault.
+// spoil responds to a call according to its fault.
 func (s *Server) spoil(w http.ResponseWriter, r *http.Request, f met, healed <-chan struct{}) {
 	switch f.kind {
 	case FailBefore, FailAfter:

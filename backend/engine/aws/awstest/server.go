@@ -1,10 +1,10 @@
 // Package awstest simulates IAM and STS on loopback: an HTTP server that accepts the requests of the query APIs, stores users,
-// keys, policies and groups, and answers in XML as AWS does. It is for tests of code without an AWS account.
+// keys, policies and groups, and responds in XML as AWS does. It is for tests of code without an AWS account.
 //
 // It is as strict as AWS: it verifies signatures (version 4) with the secret of the key, refuses deleted keys, ignores case in
 // the comparison of names, allows a user two keys, and deletes a user only if nothing belongs to it. On request it also has the
 // faults of AWS: reads that lag behind writes, users and keys that are not yet replicated, throttling, calls that fail before or
-// after they are carried out, lost answers, calls that hang.
+// after they are carried out, lost responses, calls that hang.
 //
 // The package's own test uses the aws command, which is independent of this project.
 package awstest
@@ -67,7 +67,7 @@ type Lags struct {
 	Keys  time.Duration // time until a new access key is accepted
 }
 
-// moment is the account from a time on. An account that was used for an answer is never changed: every change makes a copy.
+// moment is the account from a time on. An account that was used for a response is never changed: every change makes a copy.
 type moment struct {
 	at      time.Time
 	account *account
@@ -263,7 +263,7 @@ func (c *call) authorize(a action) *apiError {
 	return errorf(http.StatusForbidden, "AccessDenied", "User: %s is not authorized to perform: %s:%s", c.caller.arn, a.service, c.action)
 }
 
-// write answers a call.
+// write responds to a call.
 func (s *Server) write(w http.ResponseWriter, action string, result *element, failure *apiError) {
 	s.mu.Lock()
 	date := s.now()
@@ -279,10 +279,10 @@ func (s *Server) write(w http.ResponseWriter, action string, result *element, fa
 			text("RequestId", id)).String())
 		return
 	}
-	answer := node(action + "Response")
+	response := node(action + "Response")
 	if result != nil {
-		answer.children = append(answer.children, node(action+"Result", result.children...))
+		response.children = append(response.children, node(action+"Result", result.children...))
 	}
-	answer.children = append(answer.children, node("ResponseMetadata", text("RequestId", id)))
-	io.WriteString(w, answer.String())
+	response.children = append(response.children, node("ResponseMetadata", text("RequestId", id)))
+	io.WriteString(w, response.String())
 }

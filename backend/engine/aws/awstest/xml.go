@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// element is an XML element of an answer.
+// element is an XML element of a response.
 type element struct {
 	name     string
 	text     string
@@ -43,7 +43,7 @@ func (e *element) write(b *strings.Builder) {
 	b.WriteString("</" + e.name + ">")
 }
 
-// apiError is an error answer.
+// apiError is an error response.
 type apiError struct {
 	status        int
 	code, message string

@@ -16,10 +16,10 @@ func TestConformance(t *testing.T) {
 	srv := dbtest.StartRedisWithACLFile(t)
 	change := []string{"SETUSER", "DELUSER", "WHOAMI"}
 	faults := map[backendtest.Fault]dbtest.Fault{
-		backendtest.FailHalf:   {At: []string{"SAVE", "WHOAMI"}},
-		backendtest.LoseAnswer: {At: change, After: true},
-		backendtest.HangBefore: {Hang: true},
-		backendtest.HangAfter:  {At: change, After: true, Hang: true},
+		backendtest.FailHalf:     {At: []string{"SAVE", "WHOAMI"}},
+		backendtest.LoseResponse: {At: change, After: true},
+		backendtest.HangBefore:   {Hang: true},
+		backendtest.HangAfter:    {At: change, After: true, Hang: true},
 	}
 	backendtest.Run(t, func(t *testing.T) *backendtest.Harness {
 		proxy := dbtest.StartProxy(t, srv.Addr)

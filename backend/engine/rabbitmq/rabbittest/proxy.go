@@ -81,12 +81,12 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, body []byte) err
 	return nil
 }
 
-// Status returns a Fault that answers with a status, and forwards nothing.
+// Status returns a Fault that responds with a status, and forwards nothing.
 func Status(status int) Fault {
 	return func(w http.ResponseWriter, _ *http.Request, _ func(http.ResponseWriter)) { w.WriteHeader(status) }
 }
 
-// Hang is a Fault that neither forwards nor answers.
+// Hang is a Fault that neither forwards nor responds.
 func Hang(_ http.ResponseWriter, r *http.Request, _ func(http.ResponseWriter)) { <-r.Context().Done() }
 
 // Drop is a Fault that closes the connection.
@@ -95,7 +95,7 @@ func Drop(http.ResponseWriter, *http.Request, func(http.ResponseWriter)) { panic
 // Pass is a Fault that does no harm.
 func Pass(w http.ResponseWriter, _ *http.Request, forward func(http.ResponseWriter)) { forward(w) }
 
-// After returns a Fault that lets the broker carry out the call, discards the answer and continues with f.
+// After returns a Fault that lets the broker carry out the call, discards the response and continues with f.
 func After(f Fault) Fault {
 	return func(w http.ResponseWriter, r *http.Request, forward func(http.ResponseWriter)) {
 		forward(httptest.NewRecorder())

@@ -190,7 +190,7 @@ func (s *Server) CanLogIn(user, password string) (bool, error) {
 
 var client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 
-// Call calls a path below /api/ as User. in is the body, and out gets the answer; both may be nil.
+// Call calls a path below /api/ as User. in is the body, and out gets the response; both may be nil.
 func (s *Server) Call(ctx context.Context, method, path string, in, out any) error {
 	var body []byte
 	if in != nil {
