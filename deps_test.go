@@ -102,7 +102,11 @@ var allowedImports = map[string][]string{
 
 	"cmd/leasehold/importer": {"internal/lease", "client", "internal/policy", "backend"},
 	"cmd/leasehold": {"internal/lease", "internal/lease/charset", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy", "lessor", "expiration", "cluster", "internal/cert",
-		"httpapi", "internal/snapshot", "internal/telemetry", "internal/textfile", "internal/health", "cmd/leasehold", "internal/dial", "internal/composekeys"},
+		"httpapi", "internal/snapshot", "internal/telemetry", "internal/textfile", "internal/health", "cmd/leasehold", "internal/dial", "internal/composekeys",
+		"internal/config", "internal/server"},
+	"internal/config":        {"internal/cert", "internal/lease/charset", "internal/telemetry", "internal/textfile", "backend/tokenparams", "httpapi", "lessor"},
+	"internal/server":        {"internal", "client", "fsm", "backend", "lessor", "expiration", "cluster", "httpapi"},
+	"internal/cert/certtest": {"internal/cert"},
 	"internal/awake":         {},
 	"internal/backoff":       {},
 	"internal/feature":       {},
@@ -189,7 +193,7 @@ var restricted = []struct {
 	{"github.com/labstack/echo", []string{"httpapi"}},
 	{"github.com/tidwall/btree", []string{"fsm/ordered", "fsm/prefixtree"}},
 	{"google.golang.org/protobuf", []string{"fsm"}},
-	{"github.com/hashicorp/hcl", []string{"internal/policy", "cmd/leasehold"}},
+	{"github.com/hashicorp/hcl", []string{"internal/policy", "internal/config", "cmd/leasehold"}},
 	{"github.com/spf13/cobra", []string{"cmd/leasehold"}},
 	{"golang.org/x/term", []string{"cmd/leasehold/cli"}},
 	{"go.yaml.in/yaml", []string{"cmd/leasehold"}},
@@ -206,7 +210,7 @@ var restricted = []struct {
 	{"github.com/hashicorp/go-metrics", []string{"internal/telemetry"}},
 	{"github.com/armon/go-metrics", nil},
 	{"go.opentelemetry.io", []string{"internal/telemetry"}},
-	{"github.com/prometheus", []string{"internal/telemetry", "internal/snapshot", "lessor", "expiration", "cluster", "httpapi", "cmd/leasehold"}},
+	{"github.com/prometheus", []string{"internal/telemetry", "internal/snapshot", "lessor", "expiration", "cluster", "httpapi", "internal/server"}},
 	{"github.com/coreos/go-systemd", []string{"cmd/leasehold"}},
 }
 

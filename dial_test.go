@@ -58,7 +58,7 @@ func TestTheServerConnectsOnlyThroughItsDialer(t *testing.T) {
 			}
 		}
 	}
-	if want := []string{"cmd/leasehold/wire.go: " + module + "internal/dial.System"}; !slices.Equal(found, want) {
+	if want := []string{"cmd/leasehold/serve.go: " + module + "internal/dial.System"}; !slices.Equal(found, want) {
 		t.Errorf("got %q, want only %q: use the node's dial.Dialer", found, want)
 	}
 }

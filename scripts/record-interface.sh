@@ -8,7 +8,10 @@ commit=$(tail -n 1 scripts/upgrade-from)
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$commit" | tar -x -C "$source"
-cp cmd/leasehold/compat*_test.go "$source/cmd/leasehold"
+if [[ ! -e "$source/cmd/leasehold/compat_test.go" ]]; then # a release from before these tests gets those that first recorded it
+  recorded=$(git log -1 --format=%H -- "cmd/leasehold/testdata/released/${commit:0:7}")
+  git archive "$recorded" 'cmd/leasehold/compat*_test.go' | tar -x -C "$source"
+fi
 cp scripts/tools.{mod,sum} "$source/scripts"
 
 record=$source/record

@@ -87,7 +87,7 @@ func failingTarget(t *testing.T, w *seriesWatch) {
 	}))
 	t.Cleanup(target.Close)
 	p := newPKI(t)
-	p.issue("n1", cert.Request{Node: "n1"})
+	p.Write("n1", cert.Request{Node: "n1"})
 	s := watchServer(t, w, p.client(""), p.secured()...)
 	w.await("leasehold_is_leader", equal(1))
 	w.await("vault_raft_state_candidate", above(0))

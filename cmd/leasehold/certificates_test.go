@@ -14,67 +14,29 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/cert/certtest"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
-// pki is a certificate authority with the certificates that it has issued, in a directory.
+// pki is a certificate authority for servers and their clients.
 type pki struct {
-	t   *testing.T
-	dir string
-	*cert.Authority
+	t *testing.T
+	certtest.PKI
 }
 
-func newPKI(t *testing.T) pki {
-	t.Helper()
-	a, err := cert.NewAuthority(cert.AuthorityRequest{Cluster: "leasehold", Lifetime: 10 * day, Now: time.Now().Add(-5 * day)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := pki{t, t.TempDir(), a}
-	certPEM, keyPEM, err := a.PEM()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.writeConfig("ca.pem", certPEM)
-	p.writeConfig("ca-key.pem", keyPEM)
-	return p
-}
-
-func (p pki) path(name string) string { return filepath.Join(p.dir, name) }
-
-func (p pki) writeConfig(name string, text []byte) {
-	p.t.Helper()
-	if err := os.WriteFile(p.path(name), text, 0o600); err != nil {
-		p.t.Fatal(err)
-	}
-}
-
-// issue writes name.pem and name-key.pem.
-func (p pki) issue(name string, req cert.Request) {
-	p.t.Helper()
-	req.Cluster = "leasehold"
-	if req.Now.IsZero() {
-		req.Now, req.Lifetime = time.Now(), day
-	}
-	certPEM, keyPEM, err := p.Issue(req)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.writeConfig(name+".pem", certPEM)
-	p.writeConfig(name+"-key.pem", keyPEM)
-}
+func newPKI(t *testing.T) pki { return pki{t, certtest.New(t)} }
 
 // client trusts the authority, and presents the certificate own unless that is "".
 func (p pki) client(own string) *http.Client {
 	p.t.Helper()
 	roots := x509.NewCertPool()
-	text, err := os.ReadFile(p.path("ca.pem"))
+	text, err := os.ReadFile(p.Path("ca.pem"))
 	if err != nil || !roots.AppendCertsFromPEM(text) {
 		p.t.Fatal(err)
 	}
 	conf := &tls.Config{RootCAs: roots}
 	if own != "" {
-		pair, err := tls.LoadX509KeyPair(p.path(own+".pem"), p.path(own+"-key.pem"))
+		pair, err := tls.LoadX509KeyPair(p.Path(own+".pem"), p.Path(own+"-key.pem"))
 		if err != nil {
 			p.t.Fatal(err)
 		}
@@ -86,12 +48,12 @@ func (p pki) client(own string) *http.Client {
 // secured returns the flags of a node with TLS in a cluster of one.
 func (p pki) secured() []string {
 	args, _ := single(p.t, key(1))
-	return append(args, "-node-id=n1", "-listener-tls-cert-file="+p.path("n1.pem"), "-listener-tls-key-file="+p.path("n1-key.pem"),
-		"-cluster-tls-ca-file="+p.path("ca.pem"), "-cluster-tls-cert-file="+p.path("n1.pem"), "-cluster-tls-key-file="+p.path("n1-key.pem"))
+	return append(args, "-node-id=n1", "-listener-tls-cert-file="+p.Path("n1.pem"), "-listener-tls-key-file="+p.Path("n1-key.pem"),
+		"-cluster-tls-ca-file="+p.Path("ca.pem"), "-cluster-tls-cert-file="+p.Path("n1.pem"), "-cluster-tls-key-file="+p.Path("n1-key.pem"))
 }
 
 // awaitURL returns the API's URL from the server's output.
-func (s *server) awaitURL() string {
+func (s *process) awaitURL() string {
 	s.t.Helper()
 	return s.awaitMatch(`api +(https?://\S+) `)[1]
 }
@@ -117,7 +79,7 @@ func askHealth(c *http.Client, url string) (*http.Response, bool, error) {
 // says so. The same binary reaches it, as the health check of a container does.
 func TestT7_TheAPIUnderTLS(t *testing.T) {
 	p := newPKI(t)
-	p.issue("n1", cert.Request{Node: "n1"})
+	p.Write("n1", cert.Request{Node: "n1"})
 	s := startServer(t, p.secured()...)
 	url := s.awaitURL()
 	s.awaitMatch(`\n  tls     api 1\.3, until \S+ \S+; peers 1\.3, both sides, until`)
@@ -144,7 +106,7 @@ func TestT7_TheAPIUnderTLS(t *testing.T) {
 		t.Errorf("in plain http: got %d %s, want 400", status, body)
 	}
 	eventuallyServes(t, c, url)
-	status := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + p.path("ca.pem")}, "status")
+	status := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + p.Path("ca.pem")}, "status")
 	if code := status.awaitEnd(); code != 0 || !strings.Contains(status.output(), "Sealed") {
 		t.Errorf("leasehold status: got %d\n%s", code, status.output())
 	}
@@ -172,7 +134,7 @@ func eventuallyServes(t *testing.T, c *http.Client, url string) {
 func TestT7_CertificatesAreReloaded(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
-	p.issue("n1", cert.Request{Node: "n1"})
+	p.Write("n1", cert.Request{Node: "n1"})
 	s := startServer(t, append(p.secured(), "-log-format=json")...)
 	url := s.awaitMatch(`"api":"(https://\S+) `)[1]
 	serial := func(c *http.Client) string {
@@ -186,7 +148,7 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 	kept := p.client("")
 	first := serial(kept)
 
-	p.writeConfig("n1.pem", []byte("broken"))
+	p.WriteFile("n1.pem", []byte("broken"))
 	s.hangUp()
 	s.awaitMatch(`"level":"ERROR","msg":"a certificate was not replaced: the previous one stays in use".*"setting":"listener.tls_cert_file"`)
 	s.awaitMatch(`"level":"ERROR","msg":"a certificate was not replaced: the previous one stays in use".*"setting":"cluster_tls.cert_file"`)
@@ -194,7 +156,7 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 		t.Error("a broken file changed the certificate")
 	}
 
-	p.issue("n1", cert.Request{Node: "n1"})
+	p.Write("n1", cert.Request{Node: "n1"})
 	s.hangUp()
 	s.awaitMatch(`"msg":"a certificate was replaced".*"setting":"listener.tls_cert_file"`)
 	s.awaitMatch(`"msg":"a certificate was replaced".*"setting":"cluster_tls.cert_file"`)
@@ -206,11 +168,11 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 		t.Errorf("the connection of before: got %v, used again: %v", err, reused)
 	}
 
-	p.issue("n1", cert.Request{Node: "n1"})
+	p.Write("n1", cert.Request{Node: "n1"})
 	harness.Eventually(t, "a changed file is noticed without a signal", func() bool { return serial(p.client("")) != second })
 }
 
-func (s *server) hangUp() {
+func (s *process) hangUp() {
 	s.t.Helper()
 	if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		s.t.Fatal(err)
@@ -220,8 +182,8 @@ func (s *server) hangUp() {
 // SIGHUP reads the log level again; an invalid configuration file has no effect.
 func TestSIGHUPReadsTheLogLevelAgain(t *testing.T) {
 	p := newPKI(t)
-	p.issue("n1", cert.Request{Node: "n1"})
-	file := p.path("level.hcl")
+	p.Write("n1", cert.Request{Node: "n1"})
+	file := p.Path("level.hcl")
 	write := func(text string) {
 		t.Helper()
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -248,10 +210,10 @@ func TestSIGHUPReadsTheLogLevelAgain(t *testing.T) {
 // response.
 func TestT7_ClientsMustShowACertificate(t *testing.T) {
 	p, other := newPKI(t), newPKI(t)
-	p.issue("n1", cert.Request{Node: "n1"})
-	p.issue("ann", cert.Request{Client: "ann"})
-	other.issue("eve", cert.Request{Client: "eve"})
-	s := startServer(t, append(p.secured(), "-listener-tls-client-ca-file="+p.path("ca.pem"))...)
+	p.Write("n1", cert.Request{Node: "n1"})
+	p.Write("ann", cert.Request{Client: "ann"})
+	other.Write("eve", cert.Request{Client: "eve"})
+	s := startServer(t, append(p.secured(), "-listener-tls-client-ca-file="+p.Path("ca.pem"))...)
 	url := s.awaitURL()
 	s.awaitMatch(`tls     api 1\.3 with clients' certificates`)
 	if _, _, err := askHealth(p.client("ann"), url); err != nil {
@@ -270,19 +232,19 @@ func TestT7_ClientsMustShowACertificate(t *testing.T) {
 // A node does not start with invalid certificates, and names the setting.
 func TestUnusableCertificates(t *testing.T) {
 	p := newPKI(t)
-	p.issue("n1", cert.Request{Node: "n1"})
-	p.issue("n2", cert.Request{Node: "n2"})
-	p.issue("ended", cert.Request{Node: "n1", Now: time.Now().Add(-3 * day), Lifetime: day})
+	p.Write("n1", cert.Request{Node: "n1"})
+	p.Write("n2", cert.Request{Node: "n2"})
+	p.Write("ended", cert.Request{Node: "n1", Now: time.Now().Add(-3 * day), Lifetime: day})
 	for name, tt := range map[string]struct{ flag, file, want string }{
 		"missing":     {"-listener-tls-cert-file", "none.pem", "listener.tls_cert_file: open "},
 		"another key": {"-listener-tls-key-file", "n2-key.pem", "private key does not match"},
 		"ended":       {"-listener-tls-cert-file", "ended.pem", "private key does not match"},
 		"no PEM":      {"-cluster-tls-ca-file", "n1-key.pem", "contains no PEM certificate"},
 	} {
-		t.Run(name, func(t *testing.T) { refused(t, append(p.secured(), tt.flag+"="+p.path(tt.file)), tt.want) })
+		t.Run(name, func(t *testing.T) { refused(t, append(p.secured(), tt.flag+"="+p.Path(tt.file)), tt.want) })
 	}
 	refused(t, append(p.secured(), "-node-id=n2"), "cluster_tls.cert_file: ", "the certificate belongs to node n1, not to n2")
-	refused(t, append(p.secured(), "-listener-tls-cert-file="+p.path("ended.pem"), "-listener-tls-key-file="+p.path("ended-key.pem")),
+	refused(t, append(p.secured(), "-listener-tls-cert-file="+p.Path("ended.pem"), "-listener-tls-key-file="+p.Path("ended-key.pem")),
 		"listener.tls_cert_file: ", "is valid from", "create another certificate")
 }
 

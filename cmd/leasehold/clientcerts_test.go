@@ -31,7 +31,7 @@ const (
 // tlsNodes are three nodes with TLS that trust a proxy.
 type tlsNodes struct {
 	pki
-	nodes []*server
+	nodes []*process
 	urls  []string
 }
 
@@ -41,17 +41,17 @@ func startTLSNodes(t *testing.T) *tlsNodes {
 	for range 3 {
 		gossip = append(gossip, clustertest.FreeAddr(t))
 	}
-	c.writeConfig("gossip.key", []byte(base64.StdEncoding.EncodeToString([]byte("a gossip key of thirty-two bytes"))))
+	c.WriteFile("gossip.key", []byte(base64.StdEncoding.EncodeToString([]byte("a gossip key of thirty-two bytes"))))
 	for i := range 3 {
 		id := fmt.Sprintf("n%d", i+1)
-		c.issue(id, cert.Request{Node: id})
+		c.Write(id, cert.Request{Node: id})
 		args, _ := single(t, key(1))
 		c.nodes = append(c.nodes, startSteady(t, nil, append(args, "-node-id="+id, "-bootstrap-expect=3", "-bootstrap-root-token=root-of-three",
-			"-listener-tls-cert-file="+c.path(id+".pem"), "-listener-tls-key-file="+c.path(id+"-key.pem"),
+			"-listener-tls-cert-file="+c.Path(id+".pem"), "-listener-tls-key-file="+c.Path(id+"-key.pem"),
 			"-listener-x-forwarded-for-client-cert-header="+proxyHeader, "-listener-x-forwarded-for-client-cert-header-decoders=URL",
 			"-listener-x-forwarded-for-authorized-addrs="+proxyAddr,
-			"-cluster-tls-ca-file="+c.path("ca.pem"), "-cluster-tls-cert-file="+c.path(id+".pem"), "-cluster-tls-key-file="+c.path(id+"-key.pem"),
-			"-gossip-address="+gossip[i], "-gossip-key-file="+c.path("gossip.key"), "-gossip-retry-join="+strings.Join(gossip, ","))...))
+			"-cluster-tls-ca-file="+c.Path("ca.pem"), "-cluster-tls-cert-file="+c.Path(id+".pem"), "-cluster-tls-key-file="+c.Path(id+"-key.pem"),
+			"-gossip-address="+gossip[i], "-gossip-key-file="+c.Path("gossip.key"), "-gossip-retry-join="+strings.Join(gossip, ","))...))
 	}
 	for i, n := range c.nodes {
 		c.urls = append(c.urls, n.awaitURL())
@@ -68,9 +68,9 @@ func (p pki) vault(url, own, token string) *vault.Client {
 	p.t.Helper()
 	conf := vault.DefaultConfig()
 	conf.Address, conf.MaxRetries = url, 0
-	of := &vault.TLSConfig{CACert: p.path("ca.pem")}
+	of := &vault.TLSConfig{CACert: p.Path("ca.pem")}
 	if own != "" {
-		of.ClientCert, of.ClientKey = p.path(own+".pem"), p.path(own+"-key.pem")
+		of.ClientCert, of.ClientKey = p.Path(own+".pem"), p.Path(own+"-key.pem")
 	}
 	if err := conf.ConfigureTLS(of); err != nil {
 		p.t.Fatal(err)
@@ -87,7 +87,7 @@ func (p pki) vault(url, own, token string) *vault.Client {
 func (p pki) asked(url string, sessions tls.ClientSessionCache) (asked, resumed bool) {
 	p.t.Helper()
 	roots := x509.NewCertPool()
-	text, err := os.ReadFile(p.path("ca.pem"))
+	text, err := os.ReadFile(p.Path("ca.pem"))
 	if err != nil || !roots.AppendCertsFromPEM(text) {
 		p.t.Fatal(err)
 	}
@@ -123,10 +123,10 @@ func wants(t *testing.T, err error, texts ...string) {
 // TestLoginsByCertificate: machines log in through each of three nodes, two of which forward the certificate.
 func TestLoginsByCertificate(t *testing.T) {
 	c := startTLSNodes(t)
-	c.issue("web", cert.Request{Client: "web-1"})
-	c.issue("other", cert.Request{Client: "web-2"})
-	c.issue("db", cert.Request{Client: "db"})
-	authority, err := os.ReadFile(c.path("ca.pem"))
+	c.Write("web", cert.Request{Client: "web-1"})
+	c.Write("other", cert.Request{Client: "web-2"})
+	c.Write("db", cert.Request{Client: "db"})
+	authority, err := os.ReadFile(c.Path("ca.pem"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,8 +202,8 @@ func (c *tlsNodes) logsIn(url, own string) (tokens []string) {
 		}
 		tokens = append(tokens, a.ClientToken)
 	}
-	tool := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + c.path("ca.pem"), "HOME=" + t.TempDir()}, "login", "-method=cert", "-client-cert="+c.path(own+".pem"),
-		"-client-key="+c.path(own+"-key.pem"), "-name=web", "-token-only")
+	tool := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + c.Path("ca.pem"), "HOME=" + t.TempDir()}, "login", "-method=cert", "-client-cert="+c.Path(own+".pem"),
+		"-client-key="+c.Path(own+"-key.pem"), "-name=web", "-token-only")
 	if code := tool.awaitEnd(); code != 0 {
 		t.Errorf("leasehold login: got %d\n%s", code, tool.output())
 	}
@@ -215,7 +215,7 @@ func (c *tlsNodes) logsIn(url, own string) (tokens []string) {
 func (c *tlsNodes) refusesOthers(at, token string) {
 	t := c.t
 	t.Helper()
-	text, err := os.ReadFile(c.path("web.pem"))
+	text, err := os.ReadFile(c.Path("web.pem"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -264,9 +264,9 @@ proxy_pass https://nodes; proxy_ssl_protocols TLSv1.3; proxy_bind %s;
 proxy_ssl_certificate %[2]s; proxy_ssl_certificate_key %[3]s;
 proxy_set_header %[5]s $ssl_client_escaped_cert;
 }}}
-`, addr, c.path("n1.pem"), c.path("n1-key.pem"), proxyAddr, proxyHeader)
-	c.writeConfig("nginx.conf", []byte(conf))
-	nginx := exec.Command("nginx", "-p", dir, "-c", c.path("nginx.conf"))
+`, addr, c.Path("n1.pem"), c.Path("n1-key.pem"), proxyAddr, proxyHeader)
+	c.WriteFile("nginx.conf", []byte(conf))
+	nginx := exec.Command("nginx", "-p", dir, "-c", c.Path("nginx.conf"))
 	var log strings.Builder
 	nginx.Stdout, nginx.Stderr = &log, &log
 	if err := nginx.Start(); err != nil {

@@ -14,7 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/server"
 )
 
 // newNode has the options of "cluster add".
@@ -177,15 +179,10 @@ func (n newNode) model(folders []nodeFolder) (nodeFolder, error) {
 type nodeFolder struct {
 	member
 	path         string
-	config       Config
-	origins      map[string]origin // of the settings in its file
-	seal, gossip []byte            // the text of the key files
-	names        []string          // in its certificate
-}
-
-func (f nodeFolder) sets(key string) bool {
-	_, given := f.origins[key]
-	return given
+	config       config.Config
+	sets         func(key string) bool // reports whether its file sets a key
+	seal, gossip []byte                // the text of the key files
+	names        []string              // in its certificate
 }
 
 // readNodeFolders returns at least one folder.
@@ -212,17 +209,17 @@ func readNodeFolders(dir string) (folders []nodeFolder, err error) {
 }
 
 func readNodeFolder(path string) (f nodeFolder, err error) {
-	l, err := loadConfig(defaultConfig(), filepath.Join(path, "leasehold.hcl"), nil, nil)
+	l, err := config.Load(config.Default(), filepath.Join(path, "leasehold.hcl"), nil, nil)
 	if err != nil {
 		return f, err
 	}
-	host, _ := splitAddr(l.config.ClusterAddr)
-	f = nodeFolder{member: member{ID: l.config.NodeID, Host: host}, path: path, config: l.config, origins: l.origins}
+	host, _ := config.SplitAddr(l.Config.ClusterAddr)
+	f = nodeFolder{member: member{ID: l.Config.NodeID, Host: host}, path: path, config: l.Config, sets: l.Sets}
 	sealKeys, _, err := seal.LoadKeyFile(filepath.Join(path, "seal.key"))
 	if err != nil {
 		return f, err
 	}
-	gossipKeys, err := loadGossipKeys(filepath.Join(path, "gossip", "gossip.key"))
+	gossipKeys, err := server.LoadGossipKeys(filepath.Join(path, "gossip", "gossip.key"))
 	if err != nil {
 		return f, err
 	}
@@ -230,6 +227,6 @@ func readNodeFolder(path string) (f nodeFolder, err error) {
 	if err != nil {
 		return f, err
 	}
-	f.seal, f.gossip, f.names = []byte(sealKeys.Encode().Reveal()), encodeGossipKeys(gossipKeys), cert.ExtraNames(chain[0])
+	f.seal, f.gossip, f.names = []byte(sealKeys.Encode().Reveal()), server.EncodeGossipKeys(gossipKeys), cert.ExtraNames(chain[0])
 	return f, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/gossip"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
@@ -103,22 +104,22 @@ authority, and a copy of the seal key, without which no backup can be restored.`
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.out, "out", "cluster", "folder to create")
-	f.StringVar(&c.Name, "cluster-name", defaultConfig().ClusterName, "cluster_name of the nodes")
+	f.StringVar(&c.Name, "cluster-name", config.Default().ClusterName, "cluster_name of the nodes")
 	f.StringArrayVar(&c.names, "name", nil, "additional DNS name or IP address of the API, such as that of a load balancer; "+
 		"may be repeated")
 	f.IntVar(&days, "days", certDays, "validity of the nodes' certificates in days")
 	f.StringVar(&c.Dir, "config-dir", packageConfigDir, "where the folder will be on the node")
-	f.StringVar(&c.Data, "data-dir", defaultConfig().Storage.Path, "where the node keeps its data")
-	f.StringVar(&snapshotDir, "snapshot-dir", packageSnapshotDir, "where the leader saves scheduled snapshots; empty: none")
+	f.StringVar(&c.Data, "data-dir", config.Default().Storage.Path, "where the node keeps its data")
+	f.StringVar(&snapshotDir, "snapshot-dir", config.PackageSnapshotDir, "where the leader saves scheduled snapshots; empty: none")
 	return cmd
 }
 
 // packageConfigDir is where the Debian package expects a node's folder.
 const packageConfigDir = "/etc/leasehold"
 
-// hasPackagePaths reports whether the nodes are laid out as by the Debian package, which also makes packageSnapshotDir.
+// hasPackagePaths reports whether the nodes are laid out as by the Debian package, which also makes config.PackageSnapshotDir.
 func (c *newCluster) hasPackagePaths() bool {
-	return filepath.Clean(c.Dir) == packageConfigDir && filepath.Clean(c.Data) == defaultConfig().Storage.Path
+	return filepath.Clean(c.Dir) == packageConfigDir && filepath.Clean(c.Data) == config.Default().Storage.Path
 }
 
 func checkNodeDir(dir string) error {
@@ -136,9 +137,9 @@ func (c *newCluster) scheduleSnapshots(dir string) error {
 	switch err := checkNodeDir(dir); {
 	case err != nil:
 		return fmt.Errorf("-snapshot-dir: %w, or an empty value for no scheduled snapshots", err)
-	case inside(c.Data, dir):
+	case config.Inside(c.Data, dir):
 		return fmt.Errorf("-snapshot-dir %q is inside -data-dir, and would be lost together with it: name a directory elsewhere", dir)
-	case inside(dir, c.Dir):
+	case config.Inside(dir, c.Dir):
 		return fmt.Errorf("-snapshot-dir %q would contain the seal key, which is in -config-dir: name a directory elsewhere", dir)
 	}
 	c.Shared = sharedSettings{"storage.snapshot_dir": dir}
@@ -154,10 +155,10 @@ func (c *newCluster) describeSchedule() string {
 }
 
 func parseMembers(args []string, clusterName string) ([]member, error) {
-	if len(args) > maxVoters {
-		return nil, fmt.Errorf("%d nodes are too many: a cluster has 1 to %d voters, preferably 3 or 5", len(args), maxVoters)
+	if len(args) > config.MaxVoters {
+		return nil, fmt.Errorf("%d nodes are too many: a cluster has 1 to %d voters, preferably 3 or 5", len(args), config.MaxVoters)
 	}
-	if !isName(clusterName) {
+	if !config.IsName(clusterName) {
 		return nil, fmt.Errorf("-cluster-name %q is not a valid name: use letters, digits, dots, dashes and underscores", clusterName)
 	}
 	var members []member
@@ -167,9 +168,9 @@ func parseMembers(args []string, clusterName string) ([]member, error) {
 		switch ip := net.ParseIP(m.Host); {
 		case !given || id == "" || host == "":
 			return nil, cli.Usagef("%q is not NODE=HOST: write the node's name and its address, as in \"n1=n1.example.com\".", arg)
-		case !isName(id):
+		case !config.IsName(id):
 			return nil, fmt.Errorf("%q cannot be the name of a node: use letters, digits, dots, dashes and underscores", id)
-		case ip == nil && !isName(m.Host):
+		case ip == nil && !config.IsName(m.Host):
 			return nil, fmt.Errorf("%q is neither a DNS name nor an IP address: leave out scheme and port, which are always 8200, 8201 and 8301", host)
 		case ip != nil && ip.IsUnspecified():
 			return nil, fmt.Errorf("%q cannot be reached by others: give the address of node %s", host, id)

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/internal/config"
 )
 
 // These comparisons compute for long in one goroutine, so they run without the race detector.
@@ -183,8 +184,8 @@ func (o offer) addCommands(cmd *cobra.Command) {
 }
 
 func (o offer) addSettings() {
-	for _, s := range settings {
-		o.add("setting "+s.key, reflect.TypeOf(s.into(&Config{})).Elem().Kind().String())
+	for _, s := range config.Settings {
+		o.add("setting "+s.Key, reflect.TypeOf(s.Field(&config.Config{})).Elem().Kind().String())
 	}
 }
 

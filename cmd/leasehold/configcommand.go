@@ -2,23 +2,13 @@ package main
 
 import (
 	"fmt"
-	"reflect"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/internal/config"
 )
-
-const redacted = "(hidden)"
-
-// shownSetting is a setting as "leasehold config" prints it.
-type shownSetting struct {
-	Value  any    `json:"value"`
-	Source string `json:"source"`         // default, file, environment or flag
-	From   string `json:"from,omitempty"` // the file and line, the variable, or the flag
-}
 
 func configCommand() *cobra.Command {
 	var from sources
@@ -37,15 +27,15 @@ configuration has errors, it lists them instead.
 			if err != nil {
 				return err
 			}
-			for _, name := range l.unknown {
-				fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+unknownVariable(name))
+			for _, name := range l.Unknown {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+config.UnknownVariable(name))
 			}
-			shown := make(map[string]shownSetting, len(settings))
+			shown := make(map[string]config.Shown, len(config.Settings))
 			rows := [][]string{{"Setting", "Value", "Source"}}
-			for _, s := range settings {
-				one := l.shown(s, from.dev)
-				shown[s.key] = one
-				rows = append(rows, []string{s.key, inTable(one.Value), strings.TrimSpace(one.Source + " " + one.From)})
+			for _, s := range config.Settings {
+				one := l.Show(s)
+				shown[s.Key] = one
+				rows = append(rows, []string{s.Key, inTable(one.Value), strings.TrimSpace(one.Source + " " + one.From)})
 			}
 			return cli.Print(cmd, rows, shown)
 		},
@@ -53,45 +43,6 @@ configuration has errors, it lists them instead.
 	from.register(cmd)
 	cmd.Flags().String("format", "", "table, json or yaml (VAULT_FORMAT; default table)")
 	return cmd
-}
-
-// shown returns a setting with its source. With -dev some defaults differ.
-func (l *loader) shown(s setting, dev bool) shownSetting {
-	one := shownSetting{Value: plainValue(&l.config, s), Source: "default"}
-	key := s.key
-	if key == "bootstrap_root_token" && l.config.DevRootTokenID != "" { // it takes that setting's place
-		key, one.Value = devRootTokenID, l.config.DevRootTokenID
-	}
-	if s.secret() && one.Value != "" {
-		one.Value = redacted
-	}
-	standard := defaultConfig()
-	switch o, given := l.origins[key]; {
-	case given && strings.HasPrefix(o.name, "-"):
-		one.Source, one.From = "flag", o.name
-	case given && o.name != "":
-		one.Source, one.From = "environment", o.name
-	case given:
-		one.Source, one.From = "file", fmt.Sprintf("%s:%d", l.file, o.at.Start.Line)
-	case dev && !derived[s.key] && !reflect.DeepEqual(one.Value, plainValue(&standard, s)):
-		one.Source, one.From = "flag", "-dev"
-	}
-	return one
-}
-
-// derived are the settings whose default is derived from others.
-var derived = map[string]bool{"api_addr": true, "cluster_addr": true}
-
-// plainValue returns the value of a setting: text, a number, a boolean or a list.
-func plainValue(c *Config, s setting) any {
-	switch p := s.into(c).(type) {
-	case *time.Duration:
-		return p.String()
-	case *[]string:
-		return append([]string{}, *p...) // an empty list, not null
-	default:
-		return reflect.ValueOf(p).Elem().Interface()
-	}
 }
 
 func inTable(value any) string {

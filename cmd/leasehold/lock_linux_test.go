@@ -25,18 +25,18 @@ func TestTheCommandIsDeadBeforeTheNextHolderRuns(t *testing.T) {
 	t.Parallel()
 	var cases sync.WaitGroup // they mostly wait, so all run at once, whatever -parallel allows
 	defer cases.Wait()
-	for name, hurt := range map[string]func(t *testing.T, holder, node *server, env []string){
-		"leasehold is stopped": func(_ *testing.T, holder, _ *server, _ []string) { _ = holder.cmd.Process.Signal(syscall.SIGSTOP) },
-		"leasehold is killed":  func(_ *testing.T, holder, _ *server, _ []string) { _ = holder.cmd.Process.Kill() },
-		"leasehold and its watchdog are killed": func(t *testing.T, holder, _ *server, _ []string) {
+	for name, hurt := range map[string]func(t *testing.T, holder, node *process, env []string){
+		"leasehold is stopped": func(_ *testing.T, holder, _ *process, _ []string) { _ = holder.cmd.Process.Signal(syscall.SIGSTOP) },
+		"leasehold is killed":  func(_ *testing.T, holder, _ *process, _ []string) { _ = holder.cmd.Process.Kill() },
+		"leasehold and its watchdog are killed": func(t *testing.T, holder, _ *process, _ []string) {
 			_ = syscall.Kill(watchdogOf(t, holder), syscall.SIGKILL)
 			_ = holder.cmd.Process.Kill()
 		},
-		"the lease is revoked": func(t *testing.T, holder, _ *server, env []string) {
+		"the lease is revoked": func(t *testing.T, holder, _ *process, env []string) {
 			startTool(t, env, "lease", "revoke", "-prefix", "locks").awaitEnd()
 			wantLost(t, holder)
 		},
-		"the cluster is silent, and there is no watchdog": func(t *testing.T, holder, node *server, _ []string) {
+		"the cluster is silent, and there is no watchdog": func(t *testing.T, holder, node *process, _ []string) {
 			_ = syscall.Kill(watchdogOf(t, holder), syscall.SIGKILL)
 			_ = node.cmd.Process.Signal(syscall.SIGSTOP)
 			wantLost(t, holder)
@@ -104,7 +104,7 @@ func killAll(pids []string) {
 	}
 }
 
-func wantLost(t *testing.T, holder *server) {
+func wantLost(t *testing.T, holder *process) {
 	t.Helper()
 	if code := holder.awaitEnd(); code != 2 || !strings.Contains(holder.output(), "the lock is lost") {
 		t.Errorf("the holder exits with %d, want 2 and the reason:\n%s", code, holder.output())
@@ -112,7 +112,7 @@ func wantLost(t *testing.T, holder *server) {
 }
 
 // watchdogOf finds the watchdog among the children of a "leasehold lock".
-func watchdogOf(t *testing.T, holder *server) int {
+func watchdogOf(t *testing.T, holder *process) int {
 	t.Helper()
 	statuses, _ := filepath.Glob("/proc/[0-9]*/status")
 	for _, file := range statuses {

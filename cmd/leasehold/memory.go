@@ -2,16 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"math"
-	"regexp"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,11 +13,8 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/internal/config"
 )
-
-// minMemoryLimit is the lowest limit that test/memory fills and empties again. The program, the events and the history stay
-// whatever is revoked, and can fill a smaller node by themselves. Tests lower it.
-var minMemoryLimit uint64 = 128 << 20
 
 const (
 	// collectorFloor is the lowest limit that the garbage collector is run by: below it, the node would do little but collect.
@@ -50,9 +41,9 @@ type memoryMeter struct {
 }
 
 // openMemoryMeter finds the limit, and keeps the garbage collector within it until ctx ends.
-func openMemoryMeter(ctx context.Context, c Config, log *slog.Logger) *memoryMeter {
+func openMemoryMeter(ctx context.Context, c config.Config, log *slog.Logger) *memoryMeter {
 	m := &memoryMeter{log: log}
-	m.setting, _ = parseMemoryLimit(c.MemoryLimit) // Validate has checked it
+	m.setting, _ = config.ParseMemoryLimit(c.MemoryLimit) // Validate has checked it
 	m.followLimit()
 	go m.run(ctx)
 	return m
@@ -96,9 +87,9 @@ func (m *memoryMeter) followLimit() {
 // logMemoryLimit only warns of a limit that is too small. Refusing it would stop a node whose container was made smaller.
 func logMemoryLimit(log *slog.Logger, limit uint64, source string) {
 	log.Info("memory limit", "mib", limit>>20, "source", source)
-	if limit < minMemoryLimit {
+	if limit < config.MinMemoryLimit {
 		log.Warn("the memory limit is too small: once this node is full, it may stay full whatever is revoked; raise the limit",
-			"mib", limit>>20, "minimum_mib", minMemoryLimit>>20, "source", source)
+			"mib", limit>>20, "minimum_mib", config.MinMemoryLimit>>20, "source", source)
 	}
 }
 
@@ -127,35 +118,4 @@ func (m *memoryMeter) read() cluster.Memory {
 	live, gaps, limit := value(0), value(1), m.limit.Load()
 	beside := value(2) - gaps - value(3) - value(4) - value(5) // stacks, and the runtime's own tables
 	return cluster.Memory{Used: programBytes + beside + live + gaps - min(gaps, limit/100*gapPercent), Limit: limit}
-}
-
-var sizePattern = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([kmgt])(i?)(b?)|b?)$`)
-
-// parseMemoryLimit reads a size as Go, Docker, systemd or Kubernetes write it; "" is 0. Only "MB" and the like are powers of 1000.
-func parseMemoryLimit(text string) (uint64, error) {
-	if text == "" {
-		return 0, nil
-	}
-	parts := sizePattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
-	if parts == nil {
-		return 0, errors.New(`is not a size: write a number with a unit, such as "512MiB" or "2GiB"`)
-	}
-	bytes, _ := strconv.ParseFloat(parts[1], 64) // too large a number is infinite
-	if unit := parts[2]; unit != "" {
-		base := 1024.0
-		if parts[3] == "" && parts[4] != "" {
-			base = 1000
-		}
-		bytes *= math.Pow(base, float64(strings.Index("kmgt", unit)+1))
-	}
-	if bytes < float64(minMemoryLimit) {
-		return 0, fmt.Errorf(`is less than the "%dMiB" that a node needs; a number without a unit means bytes`, minMemoryLimit>>20)
-	}
-	return uint64(min(bytes, 1<<62)), nil
-}
-
-func (c *checker) memory() {
-	if _, err := parseMemoryLimit(c.MemoryLimit); err != nil {
-		c.fault("memory_limit", "%q %s", c.MemoryLimit, err)
-	}
 }

@@ -9,8 +9,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/server"
 )
 
 const (
@@ -82,7 +81,7 @@ func (m *manager) stop(reason string) {
 // readyTimeout in any case: the first nodes of a cluster are not ready before the others run, and an operator who
 // starts them in sequence must be able to continue. If the unit has WatchdogSec, watch sends keep-alives while the
 // node's state can be read; systemd restarts a node that has locked up.
-func (m *manager) watch(ctx context.Context, n *node) {
+func (m *manager) watch(ctx context.Context, n *server.Node) {
 	watchdog, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		m.log.Warn("the service manager's watchdog cannot be notified", "err", err)
@@ -97,7 +96,7 @@ func (m *manager) watch(ctx context.Context, n *node) {
 	defer readyTimer.Stop()
 	started := false
 	for quick := 10 * time.Millisecond; ; {
-		status, serves := n.currentStatus()
+		status, serves := n.Status()
 		switch {
 		case started:
 			m.setStatus(status)
@@ -124,27 +123,5 @@ func (m *manager) watch(ctx context.Context, n *node) {
 				started = true
 			}
 		}
-	}
-}
-
-// currentStatus returns a short status, and whether the node is ready: it is the leader, or has caught up with the
-// leader. It reads the state, so it blocks while the state is locked.
-func (n *node) currentStatus() (status string, serves bool) {
-	initialized := false
-	n.state.Read(func(v *fsm.View) { initialized = v.Cluster().Initialized })
-	leader := n.cluster.LeaderID()
-	switch {
-	case n.cluster.Ready() && !initialized:
-		return "leading an uninitialized cluster: run leasehold operator init", true
-	case n.cluster.Ready():
-		return "leads", true
-	case n.cluster.IsLeader():
-		return "takes the lead", false
-	case leader == "":
-		return "waiting for a leader", false
-	case n.cluster.StateAge() > health.MaxStateAge:
-		return "follows " + leader + ", catching up", false
-	default:
-		return "follows " + leader, true
 	}
 }

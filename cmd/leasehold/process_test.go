@@ -19,6 +19,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -27,14 +28,14 @@ const asLeasehold = "TEST_AS_LEASEHOLD"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asLeasehold) != "" {
-		minMemoryLimit = collectorFloor // so that fullMemory has little to fill
+		config.MinMemoryLimit = collectorFloor // so that fullMemory has little to fill
 		os.Exit(run(os.Args[1:]))
 	}
 	testscript.Main(m, map[string]func(){"leasehold": func() { os.Exit(run(os.Args[1:])) }})
 }
 
-// server is a process of leasehold: a node, or any other command.
-type server struct {
+// process is a process of leasehold: a node, or any other command.
+type process struct {
 	t    testing.TB
 	cmd  *exec.Cmd
 	done chan struct{} // closed when it has ended
@@ -45,13 +46,13 @@ type server struct {
 }
 
 // startServer runs "leasehold server" with args, and collects its standard output and standard error.
-func startServer(t testing.TB, args ...string) *server {
+func startServer(t testing.TB, args ...string) *process {
 	t.Helper()
 	return startTool(t, nil, append([]string{"server"}, args...)...)
 }
 
 // startTool runs leasehold with any arguments and additional environment variables.
-func startTool(t testing.TB, env []string, args ...string) *server {
+func startTool(t testing.TB, env []string, args ...string) *process {
 	t.Helper()
 	return startProcess(t, leaseholdCommand(env, args...))
 }
@@ -69,9 +70,9 @@ func leaseholdCommand(env []string, args ...string) *exec.Cmd {
 }
 
 // startProcess runs a command until it ends, or the test does.
-func startProcess(t testing.TB, cmd *exec.Cmd) *server {
+func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 	t.Helper()
-	s := &server{t: t, cmd: cmd, done: make(chan struct{})}
+	s := &process{t: t, cmd: cmd, done: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = s, s
 	cmd.WaitDelay = harness.WaitLimit // a child that it leaves behind keeps the output open
 	if err := cmd.Start(); err != nil {
@@ -96,20 +97,20 @@ func startProcess(t testing.TB, cmd *exec.Cmd) *server {
 }
 
 // Write implements io.Writer.
-func (s *server) Write(p []byte) (int, error) {
+func (s *process) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.Write(p)
 }
 
-func (s *server) output() string {
+func (s *process) output() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.String()
 }
 
 // awaitMatch waits until the output matches and returns the submatches.
-func (s *server) awaitMatch(pattern string) []string {
+func (s *process) awaitMatch(pattern string) []string {
 	s.t.Helper()
 	re := regexp.MustCompile(pattern)
 	harness.Poll(func() bool { return s.ended() || re.MatchString(s.output()) })
@@ -120,7 +121,7 @@ func (s *server) awaitMatch(pattern string) []string {
 	return found
 }
 
-func (s *server) ended() bool {
+func (s *process) ended() bool {
 	select {
 	case <-s.done:
 		return true
@@ -130,7 +131,7 @@ func (s *server) ended() bool {
 }
 
 // awaitEnd returns the exit code. A process that hangs is made to print its goroutines.
-func (s *server) awaitEnd() int {
+func (s *process) awaitEnd() int {
 	s.t.Helper()
 	select {
 	case <-s.done:
@@ -193,7 +194,7 @@ func single(t *testing.T, key string) (args []string, dir string) {
 func key(fill byte) string { return base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{fill}, 32)) }
 
 // serves waits until a single server is initialized and returns its address.
-func (s *server) serves() string {
+func (s *process) serves() string {
 	s.t.Helper()
 	addr := s.awaitMatch(`listening on (127\.0\.0\.1:\d+)`)[1]
 	initialized := func() bool {

@@ -12,7 +12,7 @@ import (
 )
 
 // auditing starts a -dev server with an audit file, and returns a function that makes requests with the root token.
-func auditing(t *testing.T, file string) (*server, func(method, path, body string) int) {
+func auditing(t *testing.T, file string) (*process, func(method, path, body string) int) {
 	t.Helper()
 	s := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0", "-dev-root-token-id=root")
 	url := s.awaitMatch(`export VAULT_ADDR=(\S+)\n`)[1]
@@ -109,4 +109,16 @@ func TestProfilesOfAServer(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAReloadRefusesTheSettingsOfAnotherNode(t *testing.T) {
+	t.Parallel()
+	p := newPKI(t)
+	args, _ := single(t, key(1))
+	p.WriteFile("node.hcl", []byte(`cluster_name = "blue"`))
+	s := startServer(t, append(args, "-config="+p.Path("node.hcl"))...)
+	s.serves()
+	p.WriteFile("node.hcl", []byte(`cluster_name = "green"`))
+	s.hangUp()
+	s.awaitMatch(`level=ERROR msg="the settings were not reloaded".*of cluster green, but this is node \S+ of cluster blue`)
 }

@@ -11,7 +11,7 @@ func TestAReleaseWaitsForAPausedCluster(t *testing.T) {
 	// In a process group of its own, it stays stopped when the tests are stopped and continued.
 	node := leaseholdCommand(nil, append([]string{"server"}, args...)...)
 	node.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	old, next := &site{server: startProcess(t, node)}, newSite(t)
+	old, next := &site{process: startProcess(t, node)}, newSite(t)
 	old.addr = old.serves()
 	next.says(0, "restored and held", snapshotCommand+"restore -force "+old.backUp())
 	if err := old.cmd.Process.Signal(syscall.SIGSTOP); err != nil {

@@ -14,7 +14,7 @@ import (
 
 // site is a cluster of one node. All sites have the same seal key.
 type site struct {
-	*server
+	*process
 	args      []string
 	dir, addr string
 }
@@ -23,7 +23,7 @@ func newSite(t *testing.T, flags ...string) *site {
 	s := new(site)
 	s.args, s.dir = single(t, key(7))
 	s.args = append(s.args, flags...)
-	s.server = startServer(t, s.args...)
+	s.process = startServer(t, s.args...)
 	s.addr = s.serves()
 	return s
 }
@@ -82,7 +82,7 @@ func TestADrillNeverCallsATarget(t *testing.T) {
 	if err := os.RemoveAll(backups); err != nil { // so a snapshot is due
 		t.Fatal(err)
 	}
-	drill.server = startServer(t, drill.args...)
+	drill.process = startServer(t, drill.args...)
 	drill.addr = drill.serves()
 	drill.awaitMatch("this cluster is a drill")
 	drill.says(0, `(?m)^Drill +\w`, "status")

@@ -32,7 +32,7 @@ func TestASignalEndsTheWaitsOfRun(t *testing.T) {
 
 // runUntilItHangs starts "leasehold run" with a server that issues a lease, unless that is "", and neither renews nor revokes it. It
 // returns when a request for a path with the prefix hangs.
-func runUntilItHangs(t *testing.T, lease, prefix string) *server {
+func runUntilItHangs(t *testing.T, lease, prefix string) *process {
 	t.Helper()
 	var hangs atomic.Bool
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

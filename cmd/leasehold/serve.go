@@ -12,13 +12,18 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/cluster/disk"
-	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/cluster/socket"
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/server"
+	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
 // newLogger makes the logger of the settings. Its level can be changed.
-func newLogger(c Config, w io.Writer) (*slog.Logger, *slog.LevelVar) {
+func newLogger(c config.Config, w io.Writer) (*slog.Logger, *slog.LevelVar) {
 	level := new(slog.LevelVar)
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // Validate has checked it
 	options := &slog.HandlerOptions{Level: level}
@@ -39,20 +44,19 @@ func (w escaping) Write(lines []byte) (int, error) {
 	return len(lines), nil
 }
 
-// reloader handles SIGHUP: it reads the log level, the seal keys and the certificates again, and reopens the audit
-// files, which may have been moved away. All other settings need a restart.
+// reloader handles SIGHUP: it reads the log level again, and has the node read its files. All other settings need a restart.
 type reloader struct {
-	reread  func() (Config, error)
-	running Config // as read at the start
+	reread  func() (config.Config, error)
+	running config.Config // as read at the start
 	level   *slog.LevelVar
 	manager *manager
 }
 
 // run handles SIGHUP and watches the certificates until ctx ends.
-func (r reloader) run(ctx context.Context, n *node, hangup <-chan os.Signal) {
-	asked := make(chan chan<- struct{})
+func (r reloader) run(ctx context.Context, n *server.Node, log *slog.Logger, hangup <-chan os.Signal) {
+	files := server.NewReloader(n)
 	var wg sync.WaitGroup
-	wg.Go(func() { n.certs.watch(ctx, n.log, asked) })
+	wg.Go(func() { files.Run(ctx) })
 	defer wg.Wait()
 	for {
 		select {
@@ -60,41 +64,46 @@ func (r reloader) run(ctx context.Context, n *node, hangup <-chan os.Signal) {
 			return
 		case <-hangup:
 		}
-		r.manager.reload(func() { r.reload(ctx, n, asked) })
+		r.manager.reload(func() { files.Reload(ctx, r.reloadSettings(log)) })
 	}
 }
 
-// reload reads everything again, and returns when that is done.
-func (r reloader) reload(ctx context.Context, n *node, asked chan<- chan<- struct{}) {
+func (r reloader) reloadSettings(log *slog.Logger) error {
 	c, err := r.reread()
-	n.problems.Report(health.ReloadFailed, "settings", err)
 	if err != nil {
-		n.log.Error("the settings were not reloaded", "err", err)
-	} else if was := r.level.Level(); r.level.UnmarshalText([]byte(c.LogLevel)) == nil {
-		n.log.Info("reloading", "log_level", c.LogLevel, "was", was)
-		if changed := changedSettings(r.running, c); len(changed) > 0 {
-			n.log.Warn("some changed settings only take effect after a restart: restart this node to use them", "settings", strings.Join(changed, ", "))
-		}
+		log.Error("the settings were not reloaded", "err", err)
+		return err
 	}
-	n.rereadKeys()
-	if err := n.audit.Reopen(); err != nil {
-		n.log.Error("an audit device could not be reopened", "err", err)
-	} else if n.audit.Enabled() {
-		n.log.Info("audit files were reopened")
+	was := r.level.Level()
+	_ = r.level.UnmarshalText([]byte(c.LogLevel)) // Validate has checked it
+	log.Info("reloading", "log_level", c.LogLevel, "was", was)
+	if changed := config.Changed(r.running, c); len(changed) > 0 {
+		log.Warn("some changed settings only take effect after a restart: restart this node to use them",
+			"settings", strings.Join(changed, ", "))
 	}
-	done := make(chan struct{})
-	select {
-	case asked <- done:
-		<-done
-	case <-ctx.Done():
-	}
+	return nil
+}
+
+// openNode starts a node on this machine. fail ends the process with a reason.
+func openNode(ctx context.Context, c config.Config, log *slog.Logger, fail func(error)) (*server.Node, error) {
+	opened := make(chan struct{})
+	defer close(opened)
+	go tuneCollector(ctx, opened)
+	metrics := telemetry.New(c.Telemetry.MetricsPrefix)
+	metrics.AddProcess(version)
+	metrics.AddLibraries()
+	dialer := dial.System()
+	return server.Open(ctx, c, server.Machine{
+		Version: version, Log: log, Dialer: dialer, Listen: socket.Listen, Wall: wall, Memory: openMemoryMeter(ctx, c, log).read,
+		Metrics: metrics, Backends: all.List(dialer), Fail: fail,
+	})
 }
 
 // stopGrace limits an orderly stop: finish requests, transfer leadership, close the stores.
 const stopGrace = 25 * time.Second
 
 // serve runs a node until ctx ends, or until the node itself has a fatal error.
-func serve(ctx context.Context, c Config, log *slog.Logger, reload reloader, stdout io.Writer) error {
+func serve(ctx context.Context, c config.Config, log *slog.Logger, reload reloader, stdout io.Writer) error {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
@@ -107,10 +116,10 @@ func serve(ctx context.Context, c Config, log *slog.Logger, reload reloader, std
 		return err
 	}
 	var beside sync.WaitGroup
-	beside.Go(func() { reload.run(ctx, n, hangup) })
+	beside.Go(func() { reload.run(ctx, n, log, hangup) })
 	beside.Go(func() { reload.manager.watch(ctx, n) })
 	defer beside.Wait()
-	if err := n.announce(ctx, stdout); err != nil {
+	if err := n.Announce(ctx, stdout); err != nil {
 		fail(err)
 	}
 	<-ctx.Done()
@@ -127,7 +136,7 @@ func serve(ctx context.Context, c Config, log *slog.Logger, reload reloader, std
 	}
 	stopping, cancel := context.WithTimeout(context.Background(), stopGrace)
 	defer cancel()
-	if err := n.close(stopping); err != nil {
+	if err := n.Close(stopping); err != nil {
 		log.Error("stopped with an error", "err", err)
 		return err
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/server"
 )
 
 func serverCommand() *cobra.Command {
@@ -26,23 +28,23 @@ With -dev it runs a single node in memory and prints its root token: for trying 
 			if err != nil {
 				return err
 			}
-			config := l.config
-			reread := func() (Config, error) {
+			running := l.Config
+			reread := func() (config.Config, error) {
 				again, err := from.load(cmd)
 				if err != nil {
-					return Config{}, err
+					return config.Config{}, err
 				}
-				if c := again.config; c.NodeID != config.NodeID || c.ClusterName != config.ClusterName {
-					return Config{}, fmt.Errorf("they are those of node %s of cluster %s, but this is node %s of cluster %s",
-						c.NodeID, c.ClusterName, config.NodeID, config.ClusterName)
+				if c := again.Config; c.NodeID != running.NodeID || c.ClusterName != running.ClusterName {
+					return config.Config{}, fmt.Errorf("they are those of node %s of cluster %s, but this is node %s of cluster %s",
+						c.NodeID, c.ClusterName, running.NodeID, running.ClusterName)
 				}
-				return again.config, nil
+				return again.Config, nil
 			}
-			log, level := newLogger(config, cmd.ErrOrStderr())
-			for _, name := range l.unknown {
-				log.Warn("an environment variable is ignored: " + unknownVariable(name))
+			log, level := newLogger(running, cmd.ErrOrStderr())
+			for _, name := range l.Unknown {
+				log.Warn("an environment variable is ignored: " + config.UnknownVariable(name))
 			}
-			return serve(cmd.Context(), config, log, reloader{reread, config, level, &manager{log: log}}, cmd.OutOrStdout())
+			return serve(cmd.Context(), running, log, reloader{reread, running, level, &manager{log: log}}, cmd.OutOrStdout())
 		},
 	}
 	from.register(cmd)
@@ -64,17 +66,14 @@ configuration. Run it as the node's user, who must be able to read the files.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			l, err := loadConfig(defaultConfig(), args[0], os.Environ(), nil)
+			l, err := config.Load(config.Default(), args[0], os.Environ(), nil)
 			if err != nil {
 				return err
 			}
-			for _, name := range l.unknown {
-				fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+unknownVariable(name))
+			for _, name := range l.Unknown {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+config.UnknownVariable(name))
 			}
-			for _, f := range l.config.fileFaults() {
-				l.fault(f.key, f.text)
-			}
-			if err := l.err(); err != nil {
+			if err := l.Report(server.CheckFiles(l.Config)); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Success! %s is a valid configuration.\n", args[0])

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/config"
 )
 
 // sharing says whether "cluster add" gives a new node a setting of the existing ones.
@@ -84,27 +86,27 @@ type sharedSettings map[string]any
 // all folders.
 func settingsOf(sources, all []nodeFolder) (copied sharedSettings, warnings []string) {
 	copied = sharedSettings{}
-	standard := defaultConfig()
-	for _, s := range settings {
-		if sharingOf[s.key] == notCopied {
+	standard := config.Default()
+	for _, s := range config.Settings {
+		if sharingOf[s.Key] == notCopied {
 			continue
 		}
 		differsFrom := func(value any) func(nodeFolder) bool {
-			return func(f nodeFolder) bool { return !reflect.DeepEqual(plainValue(&f.config, s), value) }
+			return func(f nodeFolder) bool { return !reflect.DeepEqual(config.PlainValue(&f.config, s), value) }
 		}
-		value := plainValue(&standard, s)
+		value := config.PlainValue(&standard, s)
 		i := slices.IndexFunc(sources, differsFrom(value))
 		if i < 0 { // naming a default can matter: see Config.Storage.FixedTimeouts
-			i = slices.IndexFunc(sources, func(f nodeFolder) bool { return f.sets(s.key) })
+			i = slices.IndexFunc(sources, func(f nodeFolder) bool { return f.sets(s.Key) })
 		}
 		if i >= 0 {
-			if theirs := plainValue(&sources[i].config, s); sharingOf[s.key] == shared || !slices.ContainsFunc(sources, differsFrom(theirs)) {
-				value, copied[s.key] = theirs, theirs
+			if theirs := config.PlainValue(&sources[i].config, s); sharingOf[s.Key] == shared || !slices.ContainsFunc(sources, differsFrom(theirs)) {
+				value, copied[s.Key] = theirs, theirs
 			}
 		}
 		if i := slices.IndexFunc(all, differsFrom(value)); i >= 0 {
 			warnings = append(warnings, fmt.Sprintf("the nodes differ in %s: the new one gets %s, and %s has %s",
-				s.key, hclValue(value), all[i].path, hclValue(plainValue(&all[i].config, s))))
+				s.Key, hclValue(value), all[i].path, hclValue(config.PlainValue(&all[i].config, s))))
 		}
 	}
 	return copied, warnings
@@ -117,16 +119,16 @@ func (values sharedSettings) In(block string) string {
 		indent = strings.Repeat("  ", 1+strings.Count(block, "."))
 	}
 	var text strings.Builder
-	for _, s := range settings {
-		value, set := values[s.key]
-		if in, name := splitKey(s.key); set && in == block {
+	for _, s := range config.Settings {
+		value, set := values[s.Key]
+		if in, name := config.SplitKey(s.Key); set && in == block {
 			fmt.Fprintf(&text, "\n%s%s = %s", indent, name, hclValue(value))
 		}
 	}
 	return text.String()
 }
 
-// hclValue writes a result of plainValue in HCL, which reads JSON's values, but takes ${ and %{ for templates.
+// hclValue writes a result of config.PlainValue in HCL, which reads JSON's values, but takes ${ and %{ for templates.
 func hclValue(value any) string {
 	text, _ := json.Marshal(value) // never fails for these types
 	return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(string(text))

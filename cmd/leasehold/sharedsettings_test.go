@@ -5,19 +5,20 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/config"
 )
 
 func TestEverySettingSaysWhetherClusterAddCopiesIt(t *testing.T) {
-	for _, s := range settings {
-		if _, decided := sharingOf[s.key]; !decided {
-			t.Errorf("%s needs a row in sharingOf", s.key)
+	for _, s := range config.Settings {
+		if _, decided := sharingOf[s.Key]; !decided {
+			t.Errorf("%s needs a row in sharingOf", s.Key)
 		}
 	}
 	for key := range sharingOf {
-		if _, exists := findSetting(key); !exists {
+		if _, exists := config.Find(key); !exists {
 			t.Errorf("sharingOf has %s, which is not a setting", key)
 		}
 	}
@@ -25,9 +26,9 @@ func TestEverySettingSaysWhetherClusterAddCopiesIt(t *testing.T) {
 
 // A setting in a block that nodeConfig has no place for would be dropped silently.
 func TestEverySharedSettingReachesTheNewNodesFile(t *testing.T) {
-	old := nodeFolder{config: defaultConfig()}
-	for _, s := range settings {
-		switch p := s.into(&old.config).(type) {
+	old := defaultFolder()
+	for _, s := range config.Settings {
+		switch p := s.Field(&old.config).(type) {
 		case *string:
 			*p = `a "b" \ ${c} %{d} $${e} <ü>`
 		case *bool:
@@ -39,7 +40,7 @@ func TestEverySharedSettingReachesTheNewNodesFile(t *testing.T) {
 		case *[]string:
 			*p = []string{"a", "b"}
 		default:
-			t.Fatalf("%s is a %T", s.key, p)
+			t.Fatalf("%s is a %T", s.Key, p)
 		}
 	}
 	c := &newCluster{Name: "c", Dir: "/etc/c", Data: "/data"}
@@ -52,23 +53,27 @@ func TestEverySharedSettingReachesTheNewNodesFile(t *testing.T) {
 	if err := os.WriteFile(file, text.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l := newLoader(defaultConfig())
-	if _, err := l.loadFile(file); err != nil || len(l.faults) > 0 {
-		t.Fatalf("%v %s in\n%s", err, strings.Join(l.faults, "\n"), &text)
+	read, err := config.ReadFile(file)
+	if err != nil {
+		t.Fatalf("%v in\n%s", err, &text)
 	}
-	for _, s := range settings {
-		got, theirs := plainValue(&l.config, s), plainValue(&old.config, s)
-		if want := sharingOf[s.key] != notCopied; reflect.DeepEqual(got, theirs) != want {
-			t.Errorf("%s: got %v from a node with %v, want it copied: %v", s.key, got, theirs, want)
+	for _, s := range config.Settings {
+		got, theirs := config.PlainValue(&read, s), config.PlainValue(&old.config, s)
+		if want := sharingOf[s.Key] != notCopied; reflect.DeepEqual(got, theirs) != want {
+			t.Errorf("%s: got %v from a node with %v, want it copied: %v", s.Key, got, theirs, want)
 		}
 	}
 }
 
 // A forgotten copy would go on holding the level after the operator has let it go.
 func TestClusterAddDoesNotCopyAHoldOfTheFeatureLevel(t *testing.T) {
-	holder := nodeFolder{config: defaultConfig()}
+	holder := defaultFolder()
 	holder.config.HoldFeatureLevel = true
 	if copied, _ := settingsOf([]nodeFolder{holder}, nil); copied["hold_feature_level"] != nil {
 		t.Errorf("got %v", copied)
 	}
+}
+
+func defaultFolder() nodeFolder {
+	return nodeFolder{config: config.Default(), sets: func(string) bool { return false }}
 }

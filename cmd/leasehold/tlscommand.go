@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
@@ -60,7 +61,7 @@ servers.`,
 			if err != nil {
 				return err
 			}
-			if !isName(req.Cluster) {
+			if !config.IsName(req.Cluster) {
 				return fmt.Errorf("-cluster-name %q is not a valid name: give the cluster_name of the nodes", req.Cluster)
 			}
 			req.Lifetime, req.Now = lifetime, time.Now()
@@ -76,7 +77,7 @@ servers.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&req.Cluster, "cluster-name", defaultConfig().ClusterName, "cluster_name of the nodes")
+	f.StringVar(&req.Cluster, "cluster-name", config.Default().ClusterName, "cluster_name of the nodes")
 	f.StringArrayVar(&req.Allow, "allow", nil, "DNS name (including subdomains), address or network that it may certify; may be repeated; default: any")
 	f.IntVar(&days, "days", authorityDays, "validity in days")
 	f.StringVar(&out, "out", "ca", "output path, to which \".pem\" is added for the certificate and \"-key.pem\" for the key")
@@ -105,7 +106,7 @@ listener.tls_client_ca_file is set.`,
 				return cli.Usagef("Missing -node or -client! Give the node_id of a node with -node, or a name with -client.")
 			case req.Client != "" && len(req.Names) > 0:
 				return cli.Usagef("-name is an address of a node, and does not apply to a client: leave it out.")
-			case !isName(req.Node + req.Client):
+			case !config.IsName(req.Node + req.Client):
 				return fmt.Errorf("%q is not a valid name: use letters, digits, dots, dashes and underscores", req.Node+req.Client)
 			}
 			authority, err := readAuthority(ca, caKey)
@@ -125,7 +126,7 @@ listener.tls_client_ca_file is set.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&req.Node, "node", "", "node_id of the node, for a node's certificate")
-	f.StringVar(&req.Cluster, "cluster-name", defaultConfig().ClusterName, "cluster_name of the node")
+	f.StringVar(&req.Cluster, "cluster-name", config.Default().ClusterName, "cluster_name of the node")
 	f.StringArrayVar(&req.Names, "name", nil, "DNS name or IP address at which clients reach the node; may be repeated")
 	f.StringVar(&req.Client, "client", "", "name of the client, for a client's certificate")
 	f.StringVar(&ca, "ca", "ca.pem", "certificate of the authority")

@@ -1,0 +1,403 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclparse"
+	"github.com/zclconf/go-cty/cty"
+	"github.com/zclconf/go-cty/cty/convert"
+
+	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/textfile"
+)
+
+// maxConfigFile limits a configuration file, in bytes.
+const maxConfigFile = 1 << 20
+
+// blockLabels are the blocks of a file that have a type label, as in Vault, with the supported type.
+var blockLabels = map[string]string{"listener": "tcp", "storage": "raft", "seal": "static"}
+
+// Loader combines the sources of a configuration. It continues after a fault, so that all can be reported at once,
+// and records where each value came from, so that faults show the place.
+type Loader struct {
+	Config  Config
+	Unknown []string // LEASEHOLD_ variables that are not settings
+
+	file    string
+	src     []byte
+	origins map[string]origin // by key; none for defaults
+	faults  []string          // with their places
+	faulty  map[string]bool   // keys that have a fault already
+}
+
+// origin is the source of a value: a range of the file, or the name of a variable or flag.
+type origin struct {
+	name string
+	at   hcl.Range
+}
+
+func newLoader(base Config) *Loader {
+	return &Loader{Config: base, origins: make(map[string]origin), faulty: make(map[string]bool)}
+}
+
+// Load combines base, the file, the environment and the flags; later sources take precedence. The error lists
+// all faults.
+func Load(base Config, file string, environ []string, flags map[string]string) (l *Loader, err error) {
+	l = newLoader(base)
+	readable := true
+	if file != "" {
+		if readable, err = l.loadFile(file); err != nil {
+			return nil, err
+		}
+	}
+	l.loadDevEnv(environ)
+	l.loadEnv(environ)
+	for _, s := range Settings {
+		if text, given := flags[s.Key]; given {
+			l.set(s.Key, text, "-"+FlagName(s.Key))
+		}
+	}
+	if address, given := flags[DevListenAddress]; given {
+		l.set("listener.address", address, "-"+FlagName(DevListenAddress))
+	}
+	if token, given := flags[DevRootTokenID]; given {
+		l.Config.DevRootTokenID, l.origins[DevRootTokenID] = token, origin{name: "-" + FlagName(DevRootTokenID)}
+	}
+	for _, key := range []string{"storage.heartbeat_timeout", "storage.election_timeout", "storage.leader_lease_timeout"} {
+		if _, given := l.origins[key]; given {
+			l.Config.Storage.FixedTimeouts = true
+		}
+	}
+	l.Config.complete()
+	if readable { // after a syntax error other settings would only seem to be missing
+		for _, f := range l.Config.Validate() {
+			l.fault(f.Key, f.Text)
+		}
+	}
+	if err := l.err(); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// ReadFile returns the defaults as a file changes them. It checks the names and types of the settings, but not their values.
+func ReadFile(path string) (Config, error) {
+	l := newLoader(Default())
+	if _, err := l.loadFile(path); err != nil {
+		return l.Config, err
+	}
+	return l.Config, l.err()
+}
+
+// Sets reports whether a source has set a key.
+func (l *Loader) Sets(key string) bool {
+	_, given := l.origins[key]
+	return given
+}
+
+// Report returns an error that shows where the value of each faulty setting came from; nil if there are no faults.
+func (l *Loader) Report(faults []Fault) error {
+	for _, f := range faults {
+		l.fault(f.Key, f.Text)
+	}
+	return l.err()
+}
+
+// err returns an error with all recorded faults, nil if there are none.
+func (l *Loader) err() error {
+	switch n := len(l.faults); n {
+	case 0:
+		return nil
+	case 1:
+		return errors.New("the configuration has an error:\n\n" + l.faults[0])
+	default:
+		return fmt.Errorf("the configuration has %d errors:\n\n%s", n, strings.Join(l.faults, "\n"))
+	}
+}
+
+// fault records the fault of a key with the place of its value, unless the key has one already.
+func (l *Loader) fault(key, text string) {
+	if l.faulty[key] {
+		return
+	}
+	l.faulty[key] = true
+	switch o, given := l.origins[key]; {
+	case !given:
+		l.faults = append(l.faults, key+" "+text)
+	case o.name != "":
+		l.faults = append(l.faults, o.name+" "+text)
+	default:
+		l.faults = append(l.faults, l.located(o.at, key+" "+text))
+	}
+}
+
+// located adds the file, line and column of a range to text, then the line itself and a caret below it. A line with a
+// secret is omitted, because faults are copied to logs and bug reports.
+func (l *Loader) located(at hcl.Range, text string) string {
+	start := min(max(at.Start.Byte, 0), len(l.src))
+	begin := bytes.LastIndexByte(l.src[:start], '\n') + 1
+	end := len(l.src)
+	if n := bytes.IndexByte(l.src[start:], '\n'); n >= 0 {
+		end = start + n
+	}
+	if secretLine.Match(l.src[begin:end]) {
+		return fmt.Sprintf("%s:%d:%d: %s", l.file, at.Start.Line, at.Start.Column, text)
+	}
+	indent := strings.Map(func(r rune) rune {
+		if r == '\t' {
+			return r // keeps tabs, so that the caret is aligned
+		}
+		return ' '
+	}, string(l.src[begin:start]))
+	length := len([]rune(string(l.src[start:max(start, min(at.End.Byte, end))])))
+	return fmt.Sprintf("%s:%d:%d: %s\n  %s\n  %s%s", l.file, at.Start.Line, at.Start.Column, text,
+		strings.TrimRight(string(l.src[begin:end]), "\r"), indent, strings.Repeat("^", max(length, 1)))
+}
+
+// loadFile reads an HCL or JSON file. It returns false if the file has syntax errors, and an error if it cannot be
+// read.
+func (l *Loader) loadFile(path string) (bool, error) {
+	text, err := textfile.Read(path, maxConfigFile)
+	if err != nil {
+		return false, fmt.Errorf("read configuration: %w", err)
+	}
+	l.src, l.file = []byte(charset.Lines(string(text))), path
+	parse := hclparse.NewParser().ParseHCL
+	if strings.HasSuffix(path, ".json") || bytes.HasPrefix(bytes.TrimSpace(l.src), []byte("{")) {
+		parse = hclparse.NewParser().ParseJSON
+	}
+	file, diags := parse(l.src, path)
+	if diags.HasErrors() {
+		l.report(diags[:1]) // later errors are often only consequences of the first
+		return false, nil
+	}
+	l.decode(file.Body, "")
+	return true, nil
+}
+
+// report records the errors of the file's parser.
+func (l *Loader) report(diags hcl.Diagnostics) {
+	for _, d := range diags {
+		if d.Severity != hcl.DiagError {
+			continue
+		}
+		text := strings.ReplaceAll(d.Detail, "\n", " ")
+		if text == "" {
+			text = d.Summary
+		}
+		if d.Subject == nil {
+			l.faults = append(l.faults, l.file+": "+text)
+			continue
+		}
+		// The parser itself suggests similar names in the same block.
+		word := strings.Trim(string(d.Subject.SliceBytes(l.src)), `"`)
+		unknown := d.Summary == "Unsupported argument" || d.Summary == "Unsupported block type" || d.Summary == "Extraneous JSON object property"
+		if near := elsewhere(word); unknown && near != "" && !strings.Contains(text, "Did you mean") {
+			text += " Did you mean " + near + "?"
+		}
+		l.faults = append(l.faults, l.located(*d.Subject, text))
+	}
+}
+
+// elsewhere returns where a setting of this name belongs: "path in block storage".
+func elsewhere(word string) string {
+	for _, s := range Settings {
+		block, attr := SplitKey(s.Key)
+		switch {
+		case block != "" && (attr == word || strings.ReplaceAll(s.Key, ".", "_") == word):
+			at := fmt.Sprintf("%q", attr)
+			for path := block; path != ""; {
+				var name string
+				path, name = SplitKey(path)
+				at += fmt.Sprintf(" in block %q", name)
+			}
+			return at
+		case block == "" && s.Key == word:
+			return fmt.Sprintf("%q outside of any block", word)
+		}
+	}
+	return ""
+}
+
+// SplitKey splits the key of a setting, or of a block, into the enclosing block ("": none) and the name in it.
+func SplitKey(key string) (block, name string) {
+	at := strings.LastIndexByte(key, '.')
+	return key[:max(at, 0)], key[at+1:]
+}
+
+// blockIn returns the block directly inside outer ("": the file itself) that is block or contains it; "" if there is
+// none.
+func blockIn(outer, block string) string {
+	if outer != "" {
+		var within bool
+		if block, within = strings.CutPrefix(block, outer+"."); !within {
+			return ""
+		}
+	}
+	name, _, _ := strings.Cut(block, ".")
+	return name
+}
+
+// schemaOf returns the attributes and blocks that a block may have, "" for the file itself.
+func schemaOf(block string) *hcl.BodySchema {
+	schema := new(hcl.BodySchema)
+	var blocks []string
+	for _, s := range Settings {
+		in, attr := SplitKey(s.Key)
+		if in == block {
+			schema.Attributes = append(schema.Attributes, hcl.AttributeSchema{Name: attr})
+			continue
+		}
+		if name := blockIn(block, in); name != "" && !slices.Contains(blocks, name) {
+			blocks = append(blocks, name)
+			head := hcl.BlockHeaderSchema{Type: name}
+			if block == "" && blockLabels[name] != "" {
+				head.LabelNames = []string{"type"}
+			}
+			schema.Blocks = append(schema.Blocks, head)
+		}
+	}
+	return schema
+}
+
+// decode sets the values of a body; block is the key of its block, "" for the file itself.
+func (l *Loader) decode(body hcl.Body, block string) {
+	content, diags := body.Content(schemaOf(block))
+	l.report(diags)
+	for _, s := range Settings { // in the order of the table, which is the same in each run
+		name, attr := SplitKey(s.Key)
+		given := content.Attributes[attr]
+		if name != block || given == nil {
+			continue
+		}
+		l.origins[s.Key] = origin{at: given.Expr.Range()}
+		value, diags := given.Expr.Value(nil)
+		if l.report(diags); diags.HasErrors() {
+			l.faulty[s.Key] = true
+			continue
+		}
+		if err := setFromValue(&l.Config, s.Key, value); err != nil {
+			l.fault(s.Key, err.Error())
+		}
+	}
+	seen := make(map[string]bool)
+	for _, b := range content.Blocks {
+		if want := blockLabels[b.Type]; block == "" && want != "" && b.Labels[0] != want {
+			l.faults = append(l.faults, l.located(b.LabelRanges[0],
+				fmt.Sprintf("%s %q is unknown: the only type is %q", b.Type, b.Labels[0], want)))
+		} else if seen[b.Type] {
+			l.faults = append(l.faults, l.located(b.DefRange, fmt.Sprintf("a second block %q: put its settings into the first", b.Type)))
+		}
+		seen[b.Type] = true
+		l.decode(b.Body, strings.TrimPrefix(block+"."+b.Type, "."))
+	}
+}
+
+func (l *Loader) loadEnv(environ []string) {
+	for _, pair := range environ {
+		name, value, _ := strings.Cut(pair, "=")
+		if !strings.HasPrefix(name, envPrefix) {
+			continue
+		}
+		if i := slices.IndexFunc(Settings, func(s Setting) bool { return envName(s.Key) == name }); i >= 0 {
+			l.set(Settings[i].Key, value, name)
+		} else if !serviceLink.MatchString(pair) {
+			l.Unknown = append(l.Unknown, name)
+		}
+	}
+}
+
+// set sets a key from the text of a variable or flag.
+func (l *Loader) set(key, text, from string) {
+	l.origins[key] = origin{name: from}
+	delete(l.faulty, key) // the fault of an earlier source has been recorded already
+	if err := setFromText(&l.Config, key, text); err != nil {
+		l.fault(key, err.Error())
+	}
+}
+
+var errWantList = errors.New(`must be a list of strings, such as ["10.0.0.2:8301", "10.0.0.3:8301"]`)
+
+func setFromValue(c *Config, key string, v cty.Value) error {
+	if v.IsNull() {
+		return nil
+	}
+	s, _ := Find(key)
+	if list, ok := s.Field(c).(*[]string); ok {
+		if !v.CanIterateElements() {
+			return errWantList
+		}
+		*list = nil
+		for it := v.ElementIterator(); it.Next(); {
+			_, e := it.Element()
+			if e.IsNull() || e.Type() != cty.String {
+				return errWantList
+			}
+			*list = append(*list, e.AsString())
+		}
+		return nil
+	}
+	text, err := convert.Convert(v, cty.String)
+	if err != nil {
+		return errors.New("must be a single value")
+	}
+	return setFromText(c, key, text.AsString())
+}
+
+// setFromText sets a key from its text form in the environment and in flags. Lists are separated by commas; durations
+// are "500ms" or a number of seconds.
+func setFromText(c *Config, key, text string) error {
+	s, ok := Find(key)
+	if !ok {
+		return fmt.Errorf("unknown setting %q", key)
+	}
+	switch p := s.Field(c).(type) {
+	case *string:
+		*p = text
+	case *bool:
+		b, err := strconv.ParseBool(text)
+		if err != nil {
+			return fmt.Errorf("%q is neither true nor false", text)
+		}
+		*p = b
+	case *int:
+		n, err := strconv.Atoi(text)
+		if err != nil {
+			return fmt.Errorf("%q is not a whole number", text)
+		}
+		*p = n
+	case *time.Duration:
+		d, err := time.ParseDuration(text)
+		if seconds, numeric := strconv.ParseInt(text, 10, 32); numeric == nil {
+			d, err = time.Duration(seconds)*time.Second, nil
+		}
+		if err != nil {
+			return fmt.Errorf(`%q is not a duration: write a number with a unit, such as "500ms" or "2s", or a number of seconds`, text)
+		}
+		*p = d
+	case *[]string:
+		*p = nil
+		for _, part := range strings.Split(text, ",") {
+			if part = strings.TrimSpace(part); part != "" {
+				*p = append(*p, part)
+			}
+		}
+	}
+	return nil
+}
+
+func Find(key string) (Setting, bool) {
+	for _, s := range Settings {
+		if s.Key == key {
+			return s, true
+		}
+	}
+	return Setting{}, false
+}

@@ -1,0 +1,58 @@
+package config
+
+import (
+	"regexp"
+	"slices"
+)
+
+// secretSettings are the settings whose values must not appear on a screen or in a log.
+var secretSettings = []string{"bootstrap_root_token", "join_token"}
+
+// secretLine matches a line of a file that sets one of them.
+var secretLine = regexp.MustCompile(`\b(bootstrap_root_token|join_token)\b`)
+
+func (s Setting) secret() bool { return slices.Contains(secretSettings, s.Key) }
+
+// serviceLink matches the variables, with their values, that Kubernetes sets for each service of a namespace. Those of a service
+// named leasehold look like settings.
+var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_HOST=|SERVICE_PORT(_\w+)?=|PORT=(tcp|udp|sctp)://|PORT_\d+_(TCP|UDP|SCTP)(_[A-Z]+)?=)`)
+
+// UnknownVariable returns the message that name is not a setting, with a suggestion.
+func UnknownVariable(name string) string {
+	if near := nearestEnv(name); near != "" {
+		return name + " is not a setting; is " + near + " meant?"
+	}
+	return name + " is not a setting"
+}
+
+// nearestEnv returns the most similar variable, "" if none is similar.
+func nearestEnv(name string) string {
+	best, least := "", 4 // the edit distance must be less
+	for _, s := range Settings {
+		if d := distance(name, envName(s.Key)); d < least {
+			best, least = envName(s.Key), d
+		}
+	}
+	return best
+}
+
+// distance returns the edit distance of two words: the letters to insert, delete or replace.
+func distance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			change := diagonal
+			if a[i] != b[j] {
+				change++
+			}
+			diagonal = row[j+1]
+			row[j+1] = min(change, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}

@@ -1,0 +1,59 @@
+package config
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/tokenparams"
+	"github.com/leasehold/leasehold/httpapi"
+)
+
+// ProxyCertificate returns how proxies forward the certificates of their clients.
+func (c *Config) ProxyCertificate() httpapi.ProxyCertificate {
+	l := c.Listener
+	p := httpapi.ProxyCertificate{Header: l.ClientCertHeader, Encoding: encoding(l.ClientCertDecoders)}
+	for _, text := range l.AuthorizedAddrs {
+		if network, err := tokenparams.ParseCIDR(text); err == nil { // Validate has refused invalid ones
+			p.Proxies = append(p.Proxies, network)
+		}
+	}
+	return p
+}
+
+// encoding returns the first of a list of decoders. Vault and OpenBao also require DER or PEM after it, which has no
+// effect here.
+func encoding(decoders string) string {
+	first, rest, _ := strings.Cut(strings.ToUpper(strings.ReplaceAll(decoders, " ", "")), ",")
+	if rest != "" && rest != "DER" && rest != "PEM" {
+		return ""
+	}
+	return first
+}
+
+var headerName = regexp.MustCompile(`^[A-Za-z0-9-]+$`)
+
+// proxies checks the settings for proxies, which are only useful together.
+func (c *checker) proxies() {
+	const header, decoders, addrs = "listener.x_forwarded_for_client_cert_header", "listener.x_forwarded_for_client_cert_header_decoders", "listener.x_forwarded_for_authorized_addrs"
+	l := c.Listener
+	for _, text := range l.AuthorizedAddrs {
+		if _, err := tokenparams.ParseCIDR(text); err != nil {
+			c.fault(addrs, "%q %s", text, err)
+		}
+	}
+	name := http.CanonicalHeaderKey(l.ClientCertHeader)
+	switch {
+	case l.ClientCertHeader == "" && (l.ClientCertDecoders != "" || len(l.AuthorizedAddrs) > 0):
+		c.fault(header, "is required with the other proxy settings: name the header that holds the certificate; X-Forwarded-For is not read")
+	case l.ClientCertHeader == "":
+	case !headerName.MatchString(name) || strings.HasPrefix(name, "X-Vault-") || strings.HasPrefix(name, "X-Leasehold-") || name == "Authorization":
+		c.fault(header, "%q cannot be used: choose a header that nothing else uses, such as X-Client-Cert", l.ClientCertHeader)
+	case len(l.AuthorizedAddrs) == 0:
+		c.fault(addrs, "is required with %s: list the addresses of the proxies, since others could send any certificate", header)
+	}
+	if known := httpapi.CertificateEncodings(); l.ClientCertHeader != "" && !slices.Contains(known, encoding(l.ClientCertDecoders)) {
+		c.fault(decoders, "%q is not known: choose one of %s", l.ClientCertDecoders, strings.Join(known, ", "))
+	}
+}

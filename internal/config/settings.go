@@ -1,0 +1,113 @@
+package config
+
+import (
+	"reflect"
+	"strings"
+)
+
+// Setting is an entry of the table from which the file, the environment and the flags are read, and with which the
+// documents are compared.
+type Setting struct {
+	Key   string            // "listener.address": attribute address of block listener
+	Field func(*Config) any // returns a pointer to its field
+	Help  string
+}
+
+// Settings is the table. The environment variable of a key is LEASEHOLD_ and the key in capitals, with "__" for the
+// dot; the flag has "-" for the dot and "_".
+var Settings = []Setting{
+	{"node_id", func(c *Config) any { return &c.NodeID }, "stable name of this node"},
+	{"cluster_name", func(c *Config) any { return &c.ClusterName }, "name of the cluster"},
+	{"api_addr", func(c *Config) any { return &c.APIAddr }, "URL at which clients and nodes reach this node's API"},
+	{"cluster_addr", func(c *Config) any { return &c.ClusterAddr }, "host:port at which other nodes reach this node"},
+	{"bootstrap_expect", func(c *Config) any { return &c.BootstrapExpect },
+		"number of nodes that form a new cluster; 0: join an existing one"},
+	{"bootstrap_root_token", func(c *Config) any { return &c.BootstrapRootToken },
+		"root token with which a new cluster initializes itself"},
+	{"bootstrap_root_token_file", func(c *Config) any { return &c.BootstrapRootTokenFile }, "file that contains bootstrap_root_token"},
+	{"join_token", func(c *Config) any { return &c.JoinToken }, "one-time token with which this node joins a cluster"},
+	{"join_token_file", func(c *Config) any { return &c.JoinTokenFile }, "file that contains join_token; " +
+		"read at each attempt, so it may be created later"},
+	{"require_join_token", func(c *Config) any { return &c.RequireJoinToken },
+		"true: new nodes need a join token; default: true unless listener.cluster_address is loopback"},
+	{"max_clock_skew", func(c *Config) any { return &c.MaxClockSkew }, "how far apart the nodes' clocks may be and still agree"},
+	{"forward_hold", func(c *Config) any { return &c.ForwardHold }, "how long a request waits for a leader"},
+	{"intent_deadline", func(c *Config) any { return &c.IntentDeadline },
+		"age at which the leader rolls back an issuance that never completed"},
+	{"memory_limit", func(c *Config) any { return &c.MemoryLimit },
+		"memory limit of the node, such as 2GiB; empty: the limit of its cgroup or machine"},
+	{"hold_feature_level", func(c *Config) any { return &c.HoldFeatureLevel },
+		"true: the cluster's feature level is not raised while this node is a member, so an upgrade can be rolled back"},
+	{"log_level", func(c *Config) any { return &c.LogLevel }, "debug, info, warn or error"},
+	{"log_format", func(c *Config) any { return &c.LogFormat }, "text or json"},
+	{"ui", func(c *Config) any { return &c.UI }, "true: serve the web UI at /ui/"},
+	{"enable_pprof", func(c *Config) any { return &c.EnablePprof },
+		"true: serve profiles of the process at sys/pprof and /debug/pprof, to tokens with sudo"},
+	{"listener.address", func(c *Config) any { return &c.Listener.Address }, "where the API listens"},
+	{"listener.cluster_address", func(c *Config) any { return &c.Listener.ClusterAddress }, "address on which to listen for other nodes"},
+	{"listener.tls_cert_file", func(c *Config) any { return &c.Listener.TLSCertFile },
+		"PEM file of the API's certificate; empty: plain http, on loopback only"},
+	{"listener.tls_key_file", func(c *Config) any { return &c.Listener.TLSKeyFile }, "PEM file of its key"},
+	{"listener.tls_client_ca_file", func(c *Config) any { return &c.Listener.TLSClientCAFile },
+		"PEM file of the CAs of client certificates; if set, every client must present one"},
+	{"listener.x_forwarded_for_client_cert_header", func(c *Config) any { return &c.Listener.ClientCertHeader },
+		"header in which a proxy that terminates TLS forwards client certificates, for auth/cert; empty: none"},
+	{"listener.x_forwarded_for_client_cert_header_decoders", func(c *Config) any { return &c.Listener.ClientCertDecoders },
+		"encoding of that header: URL (nginx), BASE64 (Traefik) or RFC9440"},
+	{"listener.x_forwarded_for_authorized_addrs", func(c *Config) any { return &c.Listener.AuthorizedAddrs },
+		"addresses and networks of the trusted proxies; the header is ignored if others send it"},
+	{"listener.telemetry.unauthenticated_metrics_access", func(c *Config) any { return &c.Listener.Telemetry.UnauthenticatedMetricsAccess },
+		"true: sys/metrics needs no token"},
+	{"cluster_tls.ca_file", func(c *Config) any { return &c.ClusterTLS.CAFile }, "PEM file of the CA that signed the nodes' certificates"},
+	{"cluster_tls.cert_file", func(c *Config) any { return &c.ClusterTLS.CertFile },
+		"PEM file of this node's certificate for the other nodes; empty: plain text, on loopback only"},
+	{"cluster_tls.key_file", func(c *Config) any { return &c.ClusterTLS.KeyFile }, "PEM file of its key"},
+	{"storage.path", func(c *Config) any { return &c.Storage.Path }, "directory of the raft log and snapshots"},
+	{"storage.heartbeat_timeout", func(c *Config) any { return &c.Storage.HeartbeatTimeout }, "time without contact from the leader " +
+		"after which a node starts an election"},
+	{"storage.election_timeout", func(c *Config) any { return &c.Storage.ElectionTimeout }, "how long a candidate waits for votes"},
+	{"storage.leader_lease_timeout", func(c *Config) any { return &c.Storage.LeaderLeaseTimeout }, "how long a leader stays leader " +
+		"without hearing from a majority"},
+	{"storage.commit_timeout", func(c *Config) any { return &c.Storage.CommitTimeout }, "how soon idle followers learn what is committed"},
+	{"storage.snapshot_interval", func(c *Config) any { return &c.Storage.SnapshotInterval },
+		"how often to check whether a raft snapshot is due"},
+	{"storage.snapshot_threshold", func(c *Config) any { return &c.Storage.SnapshotThreshold },
+		"number of new log entries that makes a raft snapshot due"},
+	{"storage.snapshot_max_size", func(c *Config) any { return &c.Storage.SnapshotMaxSize },
+		"largest snapshot that may be restored, in MiB"},
+	{"storage.snapshot_dir", func(c *Config) any { return &c.Storage.SnapshotDir },
+		"directory for the leader's scheduled snapshots; empty: none"},
+	{"storage.snapshot_every", func(c *Config) any { return &c.Storage.SnapshotEvery }, "how often to save a scheduled snapshot"},
+	{"storage.snapshot_keep", func(c *Config) any { return &c.Storage.SnapshotKeep }, "how many scheduled snapshots to keep"},
+	{"storage.trailing_logs", func(c *Config) any { return &c.Storage.TrailingLogs }, "number of log entries to keep after a snapshot"},
+	{"gossip.address", func(c *Config) any { return &c.Gossip.Address }, "address on which gossip listens; empty: no discovery"},
+	{"gossip.advertise_addr", func(c *Config) any { return &c.Gossip.AdvertiseAddr }, "host:port at which others reach gossip"},
+	{"gossip.key_file", func(c *Config) any { return &c.Gossip.KeyFile },
+		"file with the gossip keys, 32 bytes in base64 on each line: the first encrypts, all decrypt"},
+	{"gossip.retry_join", func(c *Config) any { return &c.Gossip.RetryJoin }, "gossip addresses of other nodes, tried until one responds"},
+	{"seal.key_file", func(c *Config) any { return &c.Seal.KeyFile },
+		"file with the 32-byte key that seals secrets at rest, in base64; while it is replaced, one key on each line"},
+	{"telemetry.metrics_prefix", func(c *Config) any { return &c.Telemetry.MetricsPrefix }, "prefix of the metrics that are also in Vault"},
+	{"telemetry.otlp_endpoint", func(c *Config) any { return &c.Telemetry.OTLPEndpoint },
+		"URL of an OpenTelemetry collector that traces are sent to (OTLP over HTTP, or gRPC if " +
+			"OTEL_EXPORTER_OTLP_PROTOCOL says so); empty: none, unless the OTEL_* variables ask for it"},
+}
+
+const envPrefix = "LEASEHOLD_"
+
+func envName(key string) string {
+	return envPrefix + strings.ToUpper(strings.ReplaceAll(key, ".", "__"))
+}
+
+// FlagName returns the name of the flag for a key.
+func FlagName(key string) string { return strings.NewReplacer(".", "-", "_", "-").Replace(key) }
+
+// Changed returns the settings that differ and need a restart, which are all but log_level.
+func Changed(a, b Config) (keys []string) {
+	for _, s := range Settings {
+		if s.Key != "log_level" && !reflect.DeepEqual(PlainValue(&a, s), PlainValue(&b, s)) {
+			keys = append(keys, s.Key)
+		}
+	}
+	return keys
+}

@@ -1,0 +1,56 @@
+package config
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+)
+
+const redacted = "(hidden)"
+
+// Shown is a setting as "leasehold config" prints it.
+type Shown struct {
+	Value  any    `json:"value"`
+	Source string `json:"source"`         // default, file, environment or flag
+	From   string `json:"from,omitempty"` // the file and line, the variable, or the flag
+}
+
+// Show returns a setting with its source. With -dev some defaults differ.
+func (l *Loader) Show(s Setting) Shown {
+	one := Shown{Value: PlainValue(&l.Config, s), Source: "default"}
+	key := s.Key
+	if key == "bootstrap_root_token" && l.Config.DevRootTokenID != "" { // it takes that setting's place
+		key, one.Value = DevRootTokenID, l.Config.DevRootTokenID
+	}
+	if s.secret() && one.Value != "" {
+		one.Value = redacted
+	}
+	standard := Default()
+	switch o, given := l.origins[key]; {
+	case given && strings.HasPrefix(o.name, "-"):
+		one.Source, one.From = "flag", o.name
+	case given && o.name != "":
+		one.Source, one.From = "environment", o.name
+	case given:
+		one.Source, one.From = "file", fmt.Sprintf("%s:%d", l.file, o.at.Start.Line)
+	case l.Config.Dev && !derived[s.Key] && !reflect.DeepEqual(one.Value, PlainValue(&standard, s)):
+		one.Source, one.From = "flag", "-dev"
+	}
+	return one
+}
+
+// derived are the settings whose default is derived from others.
+var derived = map[string]bool{"api_addr": true, "cluster_addr": true}
+
+// PlainValue returns the value of a setting: text, a number, a boolean or a list.
+func PlainValue(c *Config, s Setting) any {
+	switch p := s.Field(c).(type) {
+	case *time.Duration:
+		return p.String()
+	case *[]string:
+		return append([]string{}, *p...) // an empty list, not null
+	default:
+		return reflect.ValueOf(p).Elem().Interface()
+	}
+}

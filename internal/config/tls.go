@@ -1,0 +1,40 @@
+package config
+
+import "github.com/leasehold/leasehold/internal/cert"
+
+// Scheme returns the beginning of the API's URL.
+func (c *Config) Scheme() string {
+	if c.Listener.TLSCertFile != "" {
+		return "https://"
+	}
+	return "http://"
+}
+
+// tls checks that settings which belong together are set together.
+func (c *checker) tls() {
+	l, p := c.Listener, c.ClusterTLS
+	switch {
+	case l.TLSCertFile == "" && l.TLSKeyFile == "" && l.TLSClientCAFile != "":
+		c.fault("listener.tls_client_ca_file", "has no effect without TLS: set listener.tls_cert_file and listener.tls_key_file too")
+	case l.TLSCertFile == "" && l.TLSKeyFile != "":
+		c.fault("listener.tls_cert_file", "is required with listener.tls_key_file: name the certificate of that key")
+	case l.TLSCertFile != "" && l.TLSKeyFile == "":
+		c.fault("listener.tls_key_file", "is required with listener.tls_cert_file: name the key of that certificate")
+	}
+	if p.CAFile == "" && p.CertFile == "" && p.KeyFile == "" {
+		return
+	}
+	for _, f := range []struct{ key, file, what string }{
+		{"cluster_tls.ca_file", p.CAFile, "the authorities that certify nodes"},
+		{"cluster_tls.cert_file", p.CertFile, "this node's certificate"},
+		{"cluster_tls.key_file", p.KeyFile, "the key of this node's certificate"},
+	} {
+		if f.file == "" {
+			c.fault(f.key, "is missing: TLS between nodes needs all of cluster_tls; "+
+				"name the file with %s (\"leasehold tls\" creates them)", f.what)
+		}
+	}
+	if err := cert.CheckNodeName(c.NodeID, c.ClusterName); err != nil && IsName(c.NodeID) && IsName(c.ClusterName) {
+		c.fault("node_id", "%v", err)
+	}
+}

@@ -1,0 +1,152 @@
+package server
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/textfile"
+)
+
+// certificates are the node's certificates for the API and for other nodes. A nil store means no TLS.
+type certificates struct {
+	api, peers *cert.Store
+	watched    []*watchedCert
+}
+
+// certificateFiles are the files of one certificate, by their settings.
+type certificateFiles struct {
+	setting, keySetting string
+	cert.Files
+	check func(*cert.Material) error // nil: none
+	// succeeds is a further condition for replacing the certificate while the node runs; nil: none.
+	succeeds func(current, next *x509.Certificate) error
+}
+
+// apiFiles returns the files of the API's certificate. Its CA verifies client certificates.
+func apiFiles(c *config.Config) certificateFiles {
+	l := c.Listener
+	return certificateFiles{"listener.tls_cert_file", "listener.tls_key_file",
+		cert.Files{Cert: l.TLSCertFile, Key: l.TLSKeyFile, CA: l.TLSClientCAFile}, nil,
+		func(current, next *x509.Certificate) error { return fitsAPI(c, current, next) }}
+}
+
+// fitsAPI returns an error if next is not a certificate of this node's API as much as current is.
+func fitsAPI(c *config.Config, current, next *x509.Certificate) error {
+	if node, err := cert.NodeOf(next.DNSNames, c.ClusterName); err == nil && node != c.NodeID {
+		if was, _ := cert.NodeOf(current.DNSNames, c.ClusterName); was != node {
+			return &cert.NameError{Cluster: c.ClusterName, Want: c.NodeID, Got: []string{node}}
+		}
+	}
+	host := ""
+	if api, err := url.Parse(c.APIAddr); err == nil {
+		host = api.Hostname()
+	}
+	return cert.CheckSuccessor(current, next, host)
+}
+
+// peerFiles returns the files of the certificate for connections to other nodes.
+func peerFiles(c *config.Config) certificateFiles {
+	p := c.ClusterTLS
+	return certificateFiles{"cluster_tls.cert_file", "cluster_tls.key_file",
+		cert.Files{Cert: p.CertFile, Key: p.KeyFile, CA: p.CAFile}, cert.OfNode(c.NodeID, c.ClusterName, time.Now), nil}
+}
+
+// open reads the files; it returns nil if the settings name none.
+func (f certificateFiles) open() (*cert.Store, error) {
+	if f.Cert == "" {
+		return nil, nil
+	}
+	return cert.Open(f.Files, time.Now, f.check)
+}
+
+// openCertificates reads the certificates that the settings name.
+func openCertificates(c config.Config, log *slog.Logger) (all certificates, err error) {
+	for _, one := range []struct {
+		files certificateFiles
+		store **cert.Store
+	}{{apiFiles(&c), &all.api}, {peerFiles(&c), &all.peers}} {
+		f := one.files
+		if *one.store, err = f.open(); err != nil {
+			return all, fmt.Errorf("%s: %w", f.setting, err)
+		}
+		if *one.store == nil {
+			continue
+		}
+		if info, err := os.Stat(f.Key); err == nil && textfile.Exposed(info) {
+			log.Warn("the key can be read by others on this machine: allow only its owner (chmod 600)", "setting", f.keySetting, "path", f.Key)
+		}
+		all.watched = append(all.watched, &watchedCert{Store: *one.store, certificateFiles: f})
+	}
+	return all, nil
+}
+
+// apiConfig returns the TLS configuration of the API, nil for none. Each handshake uses the current certificate and
+// the current authorities for clients. If requested returns true, clients are asked for a certificate, which is
+// optional.
+func (all certificates) apiConfig(requested func() bool) *tls.Config {
+	store := all.api
+	if store == nil {
+		return nil
+	}
+	conf := &tls.Config{
+		MinVersion:     tls.VersionTLS13,
+		NextProtos:     []string{"h2", "http/1.1"},
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return store.Certificate(), nil },
+	}
+	if store.Authorities() == nil {
+		return withClientCerts(conf, requested)
+	}
+	// A resumed session would stay valid after the authority that signed the client's certificate is removed.
+	conf.SessionTicketsDisabled = true
+	conf.ClientAuth = tls.RequireAndVerifyClientCert
+	outer := conf.Clone()
+	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		of := conf.Clone()
+		of.ClientCAs = store.Authorities()
+		return of, nil
+	}
+	return outer
+}
+
+// register adds a metric with the ends of the certificates. It is 0 for what is sent in plain text.
+func (all certificates) register(reg prometheus.Registerer) {
+	for name, store := range map[string]*cert.Store{"listener": all.api, "cluster_tls": all.peers} {
+		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name:        "leasehold_certificate_expiration_timestamp_seconds",
+			Help:        "When this node's certificate for clients (listener) or for other nodes (cluster_tls) expires, in seconds since 1970; 0 without one.",
+			ConstLabels: prometheus.Labels{"certificate": name},
+		}, func() float64 {
+			if store == nil {
+				return 0
+			}
+			return float64(store.End().Unix())
+		}))
+	}
+}
+
+// fact is the line about TLS in the startup block.
+func (all certificates) fact() string {
+	say := func(s *cert.Store, plain, with string) string {
+		if s == nil {
+			return plain
+		}
+		return fmt.Sprintf("%s, until %s", with, s.End().UTC().Format(time.DateTime))
+	}
+	api := "1.3"
+	if all.api != nil && all.api.Authorities() != nil {
+		api = "1.3 with clients' certificates"
+	}
+	if all.api == nil && all.peers == nil {
+		return "off: everything is sent in plain text"
+	}
+	return "api " + say(all.api, "off: plain text on loopback", api) + "; peers " + say(all.peers, "off: plain text on loopback", "1.3, both sides")
+}

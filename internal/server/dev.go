@@ -1,0 +1,31 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/all"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/mounts"
+)
+
+// devMount is the mount of the -dev server for a first lease.
+const devMount = "demo/"
+
+// enableDevMount waits until the single node is the leader and initialized, then enables the mount.
+func (n *Node) enableDevMount(ctx context.Context) error {
+	for {
+		_, err := n.core.Barrier.Keyring()
+		if err == nil {
+			_, err = n.core.Mounts.Enable(ctx, mounts.Request{Path: devMount, Type: all.DemoType, Description: "for a first look"})
+		}
+		if code := lease.CodeOf(err); err == nil || code != 0 && code != lease.Unavailable {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}

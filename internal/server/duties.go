@@ -1,0 +1,38 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/leasehold/leasehold/expiration"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// registerDuties registers the leader's work with the cluster, which runs it only while this node is the leader.
+func (n *Node) registerDuties() {
+	scheduler := expiration.New(expiration.Config{
+		State: n.state, Proposer: n.cluster, Now: n.cluster.Now, Epoch: n.cluster.Term, Backends: n.backends,
+		Secrets: n.core.Barrier, Audit: n.audit, Log: n.log.With("component", "expiration"), Metrics: n.metrics, Tracer: n.tracer,
+		RecoveredMounts: n.core.Lessor.RecoveredMounts,
+	})
+	n.cluster.Register(scheduler.Run)
+	n.cluster.Register(n.core.Periodic.Run)
+	n.cluster.Register(n.core.Resealer.Run)
+	n.cluster.Register(n.core.Lessor.FitHistory(n.cluster.ExhaustedLimit))
+	if n.schedule != nil {
+		n.cluster.Register(n.runSchedule)
+	}
+	if n.rootToken == "" {
+		return
+	}
+	n.cluster.Register(func(ctx context.Context) error {
+		err := n.core.EnsureInit(ctx, n.rootToken, n.config.ClusterName)
+		if lease.CodeOf(err) == lease.Invalid {
+			n.machine.Fail(fmt.Errorf("the root token of the configuration cannot be used: %w", err))
+		} else if err != nil {
+			return fmt.Errorf("initialise: %w", err)
+		}
+		<-ctx.Done()
+		return nil
+	})
+}

@@ -1,0 +1,58 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// CheckFiles opens every file that the settings name, as a start would, and returns the faults that would prevent the
+// start: a missing or unreadable file, another node's certificate, a key of the wrong length.
+func CheckFiles(c config.Config) (faults []config.Fault) {
+	check := func(key string, err error) {
+		if err == nil {
+			return
+		}
+		text := strings.TrimPrefix(err.Error(), key+": ")
+		if errors.Is(err, fs.ErrPermission) {
+			text += "; the node's own user must be able to read it, and this check is best run as that user"
+		}
+		faults = append(faults, config.Fault{Key: key, Text: "cannot be used: " + text})
+	}
+	for _, f := range []certificateFiles{apiFiles(&c), peerFiles(&c)} {
+		_, err := f.open()
+		check(f.setting, err)
+	}
+	if c.Seal.KeyFile != "" {
+		_, _, err := seal.LoadKeyFile(c.Seal.KeyFile)
+		check("seal.key_file", err)
+	}
+	if c.Gossip.KeyFile != "" {
+		_, err := LoadGossipKeys(c.Gossip.KeyFile)
+		check("gossip.key_file", err)
+	}
+	_, err := rootToken(c)
+	check("bootstrap_root_token_file", err)
+	check("storage.path", usableDir(c.Storage.Path))
+	return faults
+}
+
+// usableDir returns why a directory cannot hold data. A missing directory is fine, because the start creates it.
+func usableDir(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !info.IsDir():
+		return fmt.Errorf("%s is not a directory", path)
+	}
+	_, err = os.ReadDir(path)
+	return err
+}

@@ -1,0 +1,78 @@
+package server
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+// watchProblems adds the conditions of the components that do not report to the list themselves.
+func (n *Node) watchProblems() {
+	n.problems.Watch(health.AuditFails, n.audit.Failing)
+	n.problems.Watch(health.AuditAltered, n.audit.Altered)
+	n.problems.Watch(health.OldSealKey, n.core.Resealer.Stuck)
+	n.problems.Watch(health.OrphansRemain, n.core.Reconciler.Undestroyed)
+	n.problems.Watch(health.TargetWorkFails, n.core.Periodic.Failing)
+	n.problems.Watch(health.RotationOverdue, n.core.Periodic.Overdue)
+	if n.schedule != nil {
+		n.problems.Watch(health.BackupFails, n.schedule.Failing)
+	}
+	for _, w := range n.certs.watched {
+		w.problems = &n.problems
+		n.problems.Watch(health.CertificateEnds, w.checkEnd)
+	}
+}
+
+// publicHealth returns what this node tells callers without a token about its condition.
+func (n *Node) publicHealth() *client.NodeHealth {
+	own := n.cluster.Health()
+	shown := &client.NodeHealth{Healthy: own.Healthy, Votes: own.Votes, Problems: []client.Problem{},
+		FeatureLevel: own.FeatureLevel, FeatureLevelHeldBy: own.LevelHeldBy, FeatureLevelWaitsFor: own.LevelWaitsFor}
+	for i, p := range own.Problems {
+		if i == 0 || own.Problems[i-1].Kind != p.Kind {
+			shown.Problems = append(shown.Problems, client.Problem{Kind: string(p.Kind), Summary: p.Summary})
+		}
+	}
+	return shown
+}
+
+// memberHealth returns all that is known of a member's condition; nil if it did not answer.
+func memberHealth(m cluster.Member) *client.NodeHealth {
+	if !m.Answered {
+		return nil
+	}
+	h := m.Health
+	shown := &client.NodeHealth{
+		Healthy: h.Healthy, Votes: h.Votes, Problems: []client.Problem{},
+		FeatureLevel: h.FeatureLevel, FeatureLevelHeldBy: h.LevelHeldBy, FeatureLevelWaitsFor: h.LevelWaitsFor,
+		DiskFreeBytes: h.DiskFree, DiskSizeBytes: h.DiskSize, MemoryUsedBytes: m.Memory.Used, MemoryLimitBytes: m.Memory.Limit,
+		CertificateEnds: h.CertificateEnds.UTC(), LastBackup: h.LastBackup.UTC(),
+	}
+	for _, p := range h.Problems {
+		shown.Problems = append(shown.Problems, client.Problem{Kind: string(p.Kind), Summary: p.Summary, Detail: p.Detail})
+	}
+	return shown
+}
+
+// firstEnd returns when the first of the certificates expires; zero if there are none.
+func (all certificates) firstEnd() (first time.Time) {
+	for _, w := range all.watched {
+		if end := w.End(); first.IsZero() || end.Before(first) {
+			first = end
+		}
+	}
+	return first
+}
+
+// checkEnd returns an error once the certificate should have been replaced. Issuers renew short-lived ones when a third of their
+// life is left, so those get less notice.
+func (w *watchedCert) checkEnd() error {
+	leaf := w.Certificate().Leaf
+	if time.Until(leaf.NotAfter) >= min(certNotice, leaf.NotAfter.Sub(leaf.NotBefore)/4) {
+		return nil
+	}
+	return fmt.Errorf("%s is valid until %s", w.setting, leaf.NotAfter.UTC().Format(time.RFC3339))
+}

@@ -1,0 +1,78 @@
+package server
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// originLook is the time between two looks at whether a restore has changed the cluster's ID.
+const originLook = time.Second
+
+// backupStatus is what a node knows of backups, besides its schedule.
+type backupStatus struct {
+	// origin is a copy of the state's, because a node must report its health while an entry that takes long locks the state.
+	origin atomic.Pointer[fsm.Origin]
+	sent   atomic.Pointer[sentSnapshot] // the last one; nil: none since the start
+}
+
+// sentSnapshot is a snapshot that a client has received.
+type sentSnapshot struct {
+	clusterID string
+	at        time.Time // log time, like that of scheduled snapshots
+}
+
+func (n *Node) noteSnapshotSent() {
+	origin := n.origin()
+	n.backups.origin.Store(&origin)
+	n.backups.sent.Store(&sentSnapshot{origin.ClusterID, n.cluster.Now().Std().Truncate(time.Second)})
+}
+
+// lastBackup returns the log time of this cluster's newest snapshot that this node has in its directory or has sent to a client;
+// zero for none.
+func (n *Node) lastBackup() (last time.Time) {
+	present := n.backups.origin.Load()
+	if present == nil {
+		return last
+	}
+	if sent := n.backups.sent.Load(); sent != nil && sent.clusterID == present.ClusterID {
+		last = sent.at
+	}
+	if n.schedule == nil {
+		return last
+	}
+	if saved := n.schedule.Newest(*present); saved != 0 && saved.Std().After(last) {
+		return saved.Std()
+	}
+	return last
+}
+
+// watchBackups keeps lastBackup up to date and exports it. A node without a schedule exports it too, so that an alert can tell that
+// nothing is saved.
+func (n *Node) watchBackups(ctx context.Context) {
+	go n.followOrigin(ctx)
+	if n.schedule != nil {
+		go n.schedule.Survey(ctx)
+	}
+	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "leasehold_last_backup_timestamp_seconds",
+		Help: "Log time of this cluster's newest snapshot that this node has in its directory or has sent to a client, 0 if there is none.",
+	}, func() float64 { return float64(max(n.lastBackup().Unix(), 0)) }))
+}
+
+func (n *Node) followOrigin(ctx context.Context) {
+	tick := time.NewTicker(originLook)
+	defer tick.Stop()
+	for {
+		n.backups.origin.Store(new(n.origin()))
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}

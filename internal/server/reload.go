@@ -1,0 +1,38 @@
+package server
+
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+// Reloader reads again what a node takes from files while it runs.
+type Reloader struct {
+	node  *Node
+	asked chan chan<- struct{}
+}
+
+// NewReloader returns the Reloader of a node. It needs Run.
+func NewReloader(n *Node) *Reloader { return &Reloader{node: n, asked: make(chan chan<- struct{})} }
+
+// Run watches the files of the certificates until ctx ends.
+func (r *Reloader) Run(ctx context.Context) { r.node.certs.watch(ctx, r.node.log, r.asked) }
+
+// Reload reads the seal keys and the certificates again, and reopens the audit files, which may have been moved away. settingsErr
+// says why the settings could not be read again, and is shown as a problem of the node.
+func (r *Reloader) Reload(ctx context.Context, settingsErr error) {
+	n := r.node
+	n.problems.Report(health.ReloadFailed, "settings", settingsErr)
+	n.rereadKeys()
+	if err := n.audit.Reopen(); err != nil {
+		n.log.Error("an audit device could not be reopened", "err", err)
+	} else if n.audit.Enabled() {
+		n.log.Info("audit files were reopened")
+	}
+	done := make(chan struct{})
+	select {
+	case r.asked <- done:
+		<-done
+	case <-ctx.Done():
+	}
+}

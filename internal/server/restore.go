@@ -1,0 +1,58 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/disk"
+	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/config"
+)
+
+// drillLook is the time between two looks at whether the cluster has become a drill.
+const drillLook = 500 * time.Millisecond
+
+// announceDrill says in this node's log that the cluster is a drill: after the restore, and after each start.
+func (n *Node) announceDrill(ctx context.Context) {
+	tick := time.NewTicker(drillLook)
+	defer tick.Stop()
+	for !n.state.IsDrill() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+	n.log.Warn("this cluster is a drill: it never calls a target and saves no scheduled snapshots")
+}
+
+// runSchedule is the duty that saves scheduled snapshots. A drill may have been given production's settings, and must neither add
+// to its backups nor prune them. Duties begin anew after a restore.
+func (n *Node) runSchedule(ctx context.Context) error {
+	if n.state.IsDrill() {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return n.schedule.Run(ctx)
+}
+
+// probeAudit returns why this node could not use an audit device.
+func (n *Node) probeAudit(kind string, options map[string]string) error {
+	log := audit.New(audit.Config{Node: n.config.NodeID, Dialer: n.machine.Dialer, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+	return errors.Join(log.Probe(audit.Device{Type: kind, Options: options}), log.Close())
+}
+
+// previousDir returns the directory for the states that restores have replaced; "" if no data outlives the process.
+func previousDir(c config.Config) string {
+	if c.DataDir() == "" {
+		return ""
+	}
+	dir := filepath.Join(c.Storage.Path, disk.BeforeRestoreName)
+	if absolute, err := filepath.Abs(dir); err == nil {
+		return absolute
+	}
+	return dir
+}

@@ -1,0 +1,28 @@
+package server
+
+import (
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/health"
+)
+
+// Status returns a short status, and whether the node is ready: it is the leader, or has caught up with the
+// leader. It reads the state, so it blocks while the state is locked.
+func (n *Node) Status() (status string, serves bool) {
+	initialized := false
+	n.state.Read(func(v *fsm.View) { initialized = v.Cluster().Initialized })
+	leader := n.cluster.LeaderID()
+	switch {
+	case n.cluster.Ready() && !initialized:
+		return "leading an uninitialized cluster: run leasehold operator init", true
+	case n.cluster.Ready():
+		return "leads", true
+	case n.cluster.IsLeader():
+		return "takes the lead", false
+	case leader == "":
+		return "waiting for a leader", false
+	case n.cluster.StateAge() > health.MaxStateAge:
+		return "follows " + leader + ", catching up", false
+	default:
+		return "follows " + leader, true
+	}
+}

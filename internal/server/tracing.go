@@ -1,0 +1,35 @@
+package server
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/telemetry"
+)
+
+// traceCloseTimeout limits how long a stopping node waits for its trace collector.
+const traceCloseTimeout = 2 * time.Second
+
+// openTracer connects to a trace collector if the settings or OpenTelemetry's standard variables name one; otherwise
+// it returns nil.
+func (n *Node) openTracer(ctx context.Context) (*telemetry.Tracer, error) {
+	c, log := n.config, n.log.With("component", "tracing")
+	export := telemetry.ReadExportSettings(c.Telemetry.OTLPEndpoint, os.Getenv)
+	for _, warning := range export.Warnings {
+		log.Warn(warning)
+	}
+	if !export.On {
+		return nil, nil
+	}
+	return telemetry.OpenTracer(ctx, telemetry.TracerConfig{Export: export, Node: c.NodeID, Version: n.machine.Version, Log: log})
+}
+
+// closeTracer sends the remaining traces. An unreachable collector does not prevent the stop.
+func (n *Node) closeTracer(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, traceCloseTimeout)
+	defer cancel()
+	if err := n.tracer.Close(ctx); err != nil {
+		n.log.Warn("the last traces were not sent", "component", "tracing", "err", err)
+	}
+}
