@@ -5,30 +5,27 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
-	"github.com/leasehold/leasehold/backend"
-	enginelease "github.com/leasehold/leasehold/backend/engine/lease"
-	"github.com/leasehold/leasehold/backend/engine/lock"
+	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/cluster"
 	clusterdisk "github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/members"
-	"github.com/leasehold/leasehold/expiration"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi"
-	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/server"
 	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/core"
 )
 
@@ -39,6 +36,7 @@ const (
 )
 
 func addrOf(id string) string { return id + ":8300" }
+func apiOf(id string) string  { return "http://" + id + ":8200" }
 
 // host is a node in all its lives.
 type host struct {
@@ -56,23 +54,24 @@ type host struct {
 	leaving, removing, removed atomic.Bool // it is to be removed; an attempt is in progress; one has succeeded
 }
 
-// life is one process of a host, with everything that a server has below its HTTP API.
+// life is one process of a host: a whole server.
 type life struct {
-	sim        *sim
-	host       *host
-	id         string
-	number     int
-	net        *simnet.Host
-	disk       *disk
-	state      *fsm.State
-	node       *cluster.Node
-	core       *core.Core
-	api        http.Handler
-	slow       atomic.Bool   // applying an entry takes long
-	started    chan struct{} // closed when boot has ended
-	schedulers atomic.Int32  // number of schedulers that are running
-	ended      context.Context
-	end        context.CancelFunc
+	sim     *sim
+	host    *host
+	id      string
+	number  int
+	net     *simnet.Host
+	disk    *disk
+	state   *fsm.State
+	server  *server.Node
+	node    *cluster.Node
+	core    *core.Core
+	api     http.Handler
+	slow    atomic.Bool   // applying an entry takes long
+	started chan struct{} // closed when boot has ended
+	leading atomic.Int32  // how often its duties are running
+	ended   context.Context
+	end     context.CancelFunc
 }
 
 func (l *life) gone() bool { return l.ended.Err() != nil }
@@ -91,7 +90,6 @@ type sim struct {
 	start  time.Time
 	net    *simnet.Network
 	target *fake.Backend
-	key    *seal.StaticKey
 	wg     sync.WaitGroup // for lives that are ending
 
 	installs atomic.Int32 // snapshots that nodes received from a leader
@@ -103,6 +101,7 @@ type sim struct {
 	mu     sync.Mutex // guards the fields below
 	rng    *rand.Rand // for latencies; the order of its use does not depend on the seed alone
 	hosts  []*host
+	keys   seal.StaticKeys
 	leases []string          // acknowledged leases, oldest first
 	names  map[string]string // names at the target, by lease
 	hist   history
@@ -148,10 +147,11 @@ func newSim(seed uint64, opts options) (*sim, error) {
 	s.net = simnet.New(seed)
 	s.net.SetLatency(latency)
 	s.hist.Seed, s.hist.Nodes, s.hist.Results, s.machines = seed, opts.nodes, make(map[uint64][]result), opts.nodes
-	var err error
-	if s.key, err = seal.NewStaticKey(newChaCha(seed)); err != nil {
+	key, err := seal.NewStaticKey(newChaCha(seed))
+	if err != nil {
 		return nil, err
 	}
+	s.keys = seal.StaticKeys{key}
 	for i := range opts.nodes {
 		h := &host{id: fmt.Sprintf("n%d", i+1), disk: newDisk(rand.New(rand.NewPCG(seed, 100+uint64(i))))}
 		h.disk.lies, h.disk.forgets = opts.bug == lies, opts.bug == forgets
@@ -199,32 +199,70 @@ func (s *sim) chance(n int) bool {
 	return s.rng.IntN(n) == 0
 }
 
-func (s *sim) config(h *host, l *life) cluster.Config {
-	level := slog.LevelError + 4
+// settings returns the configuration of a host's server.
+func (s *sim) settings(h *host) config.Config {
+	c := config.Default()
+	c.NodeID, c.ClusterName, c.UI, c.IntentDeadline, c.RequireJoinToken = h.id, "sim", false, intentDeadline, "false"
+	c.Listener.Address, c.Listener.ClusterAddress, c.APIAddr = h.id+":8200", addrOf(h.id), apiOf(h.id)
+	c.Storage.Path, c.Storage.FixedTimeouts = "", slices.Contains(s.opts.fixedTimeouts, h.id)
+	c.Storage.TrailingLogs = 100
+	if !s.opts.rareSnapshots {
+		c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = 64, 48
+	}
+	c.Storage.SnapshotInterval = 5 * time.Second
+	return c
+}
+
+// machine returns the simulated machine of a life.
+func (l *life) machine() server.Machine {
+	s, h := l.sim, l.host
+	log := slog.New(slog.DiscardHandler)
 	if os.Getenv("LEASEHOLD_SIM_LOG") != "" {
-		level = slog.LevelInfo
+		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", h.id)
 	}
-	cfg := cluster.Config{
-		NodeID: h.id, PeerBind: addrOf(h.id), APIAddr: "http://" + h.id, Version: "sim", FeatureLevel: feature.Current,
-		SnapshotInterval: 5 * time.Second, SnapshotThreshold: 64, TrailingLogs: 48, CompareInterval: 3 * time.Second,
-		Now: time.Now, Wall: func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) },
-		Log:     slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("node", h.id),
-		State:   l.state,
-		Network: l.net, Stores: l.disk.stores(),
-		Stabilization: 2 * time.Second,
-		PeerKeys:      func() ([][]byte, error) { return [][]byte{[]byte("the key that all nodes share")}, nil },
-		Applied:       l.applied, Fatal: l.exit, FixedTimeouts: slices.Contains(s.opts.fixedTimeouts, h.id),
+	dialer := dialtest.Simulated(s.net, h.id)
+	return server.Machine{
+		Version: "sim", Log: log, Dialer: dialer, Listen: l.net.Listen, Fail: l.exit, SealKeys: s.sealKeys,
+		Wall:          func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) },
+		Memory:        func() cluster.Memory { return cluster.Memory{} },
+		Metrics:       telemetry.New(telemetry.DefaultPrefix),
+		Backends:      append(all.List(dialer), s.target.With(gate{s.target, l})),
+		AdjustCluster: l.adjustCluster,
 	}
-	if s.opts.rareSnapshots {
-		cfg.SnapshotThreshold, cfg.TrailingLogs = 0, 100
-	}
-	for _, other := range s.hosts {
+}
+
+// adjustCluster gives the cluster the simulated network and disk, and lets the run watch it.
+func (l *life) adjustCluster(cfg *cluster.Config) {
+	l.state = cfg.State
+	cfg.Network, cfg.Stores, cfg.Applied = l.net, l.disk.stores(), l.applied
+	cfg.Stabilization, cfg.CompareInterval = 2*time.Second, 3*time.Second
+	cfg.Duties = append(cfg.Duties, l.noteLeadership)
+	for _, other := range l.sim.hosts {
 		cfg.AskPeers = append(cfg.AskPeers, addrOf(other.id)) // a server finds them by gossip
-		if !h.new {
+		if !l.host.new {
 			cfg.Bootstrap = append(cfg.Bootstrap, members.Member{ID: other.id, Address: addrOf(other.id), Voter: true})
 		}
 	}
-	return cfg
+}
+
+// noteLeadership is a duty that records when the node's duties run.
+func (l *life) noteLeadership(ctx context.Context) error {
+	<-l.started
+	if l.gone() {
+		return nil
+	}
+	l.sim.note(event{Action: "lead", Node: l.id, Life: l.number, Gen: l.node.Term(), At: l.sim.since()})
+	l.leading.Add(1)
+	defer l.leading.Add(-1)
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// sealKeys returns the keys that every node has in its file.
+func (s *sim) sealKeys() seal.StaticKeys {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.keys)
 }
 
 // exit ends a life for a reason of its own. A supervisor starts the node again.
@@ -244,14 +282,6 @@ func (l *life) exit(why error) {
 
 func isDamage(err error) bool { return err != nil && strings.Contains(err.Error(), "is damaged") }
 
-// servedNode is a node as its HTTP API sees it. It forwards nothing, because the clients do that.
-type servedNode struct{ *cluster.Node }
-
-// DialPeer implements httpapi.Node.
-func (servedNode) DialPeer(context.Context, string) (net.Conn, error) {
-	return nil, syscall.ECONNREFUSED
-}
-
 // startHost is boot by an operator: a node that says that its disk is damaged gets an empty one.
 func (s *sim) startHost(h *host) error {
 	if !h.reported.Swap(false) || !h.damaged {
@@ -269,7 +299,7 @@ func (s *sim) boot(h *host) error {
 	s.mu.Lock()
 	s.lives++
 	l := &life{
-		sim: s, host: h, id: h.id, number: s.lives, disk: h.disk, state: fsm.New(),
+		sim: s, host: h, id: h.id, number: s.lives, disk: h.disk,
 		net: s.net.Host(h.id), started: make(chan struct{}),
 	}
 	s.mu.Unlock()
@@ -277,30 +307,13 @@ func (s *sim) boot(h *host) error {
 	l.ended, l.end = context.WithCancel(context.Background())
 	l.disk.broken = func() { s.crash(l, true, 2*time.Second) }
 	l.disk.installing = func() { s.installs.Add(1) }
-	cfg := s.config(h, l)
 	var err error
-	if l.node, err = cluster.Open(cfg); err != nil {
+	if l.server, err = server.Open(l.ended, s.settings(h), l.machine()); err != nil {
 		l.net.Kill()
 		l.end()
 		return fmt.Errorf("start %s: %w", h.id, err)
 	}
-	engines := backend.NewRegistry(s.target.With(gate{s.target, l}), enginelease.New(), lock.New())
-	l.core = core.New(core.Config{
-		State: l.state, Proposer: l.node, Now: l.node.Now, Wall: cfg.Wall, Backends: engines, SealKey: s.key,
-		IntentDeadline: intentDeadline, Log: cfg.Log,
-	})
-	l.api = httpapi.New(httpapi.Config{Node: servedNode{l.node}, State: l.state, Core: l.core, Now: time.Now, Log: cfg.Log}).Handler()
-	scheduler := expiration.New(expiration.Config{
-		State: l.state, Proposer: l.node, Now: l.node.Now, Epoch: l.node.Term, Backends: engines, Secrets: l.core.Barrier, Log: cfg.Log,
-		RecoveredMounts: l.core.Lessor.RecoveredMounts,
-	})
-	l.node.Register(func(ctx context.Context) error {
-		s.note(event{Action: "lead", Node: l.id, Life: l.number, Gen: l.node.Term(), At: s.since()})
-		l.schedulers.Add(1)
-		defer l.schedulers.Add(-1)
-		return scheduler.Run(ctx)
-	})
-	l.node.Register(l.core.Periodic.Run)
+	l.node, l.core, l.api = l.server.Cluster(), l.server.Core(), l.server.Handler()
 	s.mu.Lock()
 	h.life, h.back = l, 0
 	s.mu.Unlock()
@@ -329,7 +342,7 @@ func (s *sim) crash(l *life, power bool, back time.Duration) {
 	l.host.disk = l.disk.after()
 	s.mu.Unlock()
 	s.note(event{Action: "crash", Node: l.id, Life: l.number, At: s.since()})
-	s.wg.Go(func() { _ = l.node.Close() }) // its host is dead, so it can no longer send anything
+	s.wg.Go(func() { _ = l.server.Close(l.ended) }) // its host is dead, so it can no longer send anything
 }
 
 // replaceDisk gives a host that is down an empty disk.

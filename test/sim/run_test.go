@@ -258,6 +258,7 @@ func (s *sim) close() {
 		s.wg.Go(func() {
 			s.recordError(l.node.Close())
 			l.end()
+			_ = l.server.Close(l.ended)
 		})
 	}
 	s.wg.Wait()

@@ -27,7 +27,7 @@ func (g gate) pass(ctx context.Context, e event, work func(ctx context.Context) 
 	if g.n.gone() {
 		return errProcessGone
 	}
-	e.Node, e.Life, e.Leading = g.n.id, g.n.number, g.n.schedulers.Load() > 0
+	e.Node, e.Life, e.Leading = g.n.id, g.n.number, g.n.leading.Load() > 0
 	e.At = g.n.sim.since()
 	g.n.sim.note(e)
 	err := work(ctx)
