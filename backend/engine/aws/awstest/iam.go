@@ -61,6 +61,12 @@ var actions = map[string]action{
 	"GetSessionToken":    {"sts", false, getSessionToken},
 }
 
+// Writes reports whether an action may change the account.
+func Writes(name string) bool {
+	a, known := actions[name]
+	return known && !a.reads
+}
+
 var (
 	userName = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)
 	userPath = regexp.MustCompile(`^/([\x21-\x7e]{1,510}/)?$`)

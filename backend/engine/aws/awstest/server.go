@@ -42,7 +42,8 @@ type Server struct {
 	URL string
 	Key Key // of the operator
 
-	srv *httptest.Server
+	srv  *httptest.Server
+	keys func(serial int) Key
 
 	mu       sync.Mutex // guards all below
 	account  *account
@@ -78,17 +79,24 @@ func New() *Server { return NewAccount(httptest.NewUnstartedServer(nil).Listener
 
 // NewAccount is New on a listener, for an account of twelve digits.
 func NewAccount(listener net.Listener, id string) *Server {
-	s := &Server{account: newAccount(id), healed: make(chan struct{}), pageSize: 100}
+	s := NewHandler(id, randomKey)
+	s.srv = &httptest.Server{Listener: listener, Config: &http.Server{Handler: s}}
+	s.srv.Config.ErrorLog = log.New(io.Discard, "", 0) // faults close connections on purpose
+	s.srv.Start()
+	s.URL = s.srv.URL
+	return s
+}
+
+// NewHandler returns a Server that does not listen and must not be closed: the caller passes it requests. keys makes its access
+// keys, and must return another one for each serial number.
+func NewHandler(id string, keys func(serial int) Key) *Server {
+	s := &Server{keys: keys, account: newAccount(id), healed: make(chan struct{}), pageSize: 100}
 	s.Key = s.newKey()
 	now := s.now()
 	s.account.put(&user{
 		account: id, name: Operator, path: "/", id: "AIDAOPERATOR00000001", created: now,
 		keys: []accessKey{{Key: s.Key, created: now.Add(-24 * time.Hour)}},
 	})
-	s.srv = &httptest.Server{Listener: listener, Config: &http.Server{Handler: s}}
-	s.srv.Config.ErrorLog = log.New(io.Discard, "", 0) // faults close connections on purpose
-	s.srv.Start()
-	s.URL = s.srv.URL
 	return s
 }
 
@@ -154,6 +162,10 @@ func (s *Server) now() time.Time { return time.Now().Add(s.skew).UTC().Truncate(
 
 func (s *Server) newKey() Key {
 	s.serial++
+	return s.keys(s.serial)
+}
+
+func randomKey(int) Key {
 	return Key{ID: "AKIA" + rand.Text()[:16], Secret: rand.Text() + rand.Text()[:14]}
 }
 

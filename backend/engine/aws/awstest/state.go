@@ -149,6 +149,16 @@ func (s *Server) Users() []User {
 	return list
 }
 
+// User returns one user, without any lag; the zero value if it does not exist.
+func (s *Server) User(name string) User {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if u := s.account.users[strings.ToLower(name)]; u != nil {
+		return s.show(u)
+	}
+	return User{}
+}
+
 // OperatorKeys returns the operator's keys.
 func (s *Server) OperatorKeys() []Key {
 	s.mu.Lock()
