@@ -1,0 +1,205 @@
+package rabbitmq
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/test/sim/target/httphost"
+)
+
+var vhosts = []string{"/", OtherVhost}
+
+type object = map[string]any
+
+// response has the status and the body, which may be nil.
+type response struct {
+	status int
+	body   any
+}
+
+var notFound = response{http.StatusNotFound, object{"error": "Object Not Found", "reason": "Not Found"}}
+
+func badRequest(reason string) response {
+	return response{http.StatusBadRequest, object{"error": "bad_request", "reason": reason}}
+}
+
+func unauthorized(reason string) response {
+	return response{http.StatusUnauthorized, object{"error": "not_authorized", "reason": reason}}
+}
+
+// stored returns the response to a PUT.
+func stored(existed bool) response {
+	if existed {
+		return response{status: http.StatusNoContent}
+	}
+	return response{status: http.StatusCreated}
+}
+
+func (m *Model) newRoutes() *http.ServeMux {
+	mux := http.NewServeMux()
+	for _, route := range []struct {
+		pattern string
+		serve   func(*http.Request) response
+	}{
+		{whoami, m.whoami},
+		{"GET /api/users", m.listUsers},
+		{"GET /api/users/{user}", m.getUser},
+		{"PUT /api/users/{user}", m.putUser},
+		{"DELETE /api/users/{user}", m.deleteUser},
+		{"PUT /api/permissions/{path...}", m.putPermission},
+		{"PUT /api/topic-permissions/{path...}", m.putTopicPermission},
+		{"DELETE /api/connections/username/{user}", m.closeConnections},
+		{"GET /api/vhosts", listVhosts},
+		{"GET /api/vhosts/{path...}", getVhost},
+		{"GET /api/global-parameters/internal_cluster_id", m.clusterID},
+	} {
+		mux.HandleFunc(route.pattern, func(w http.ResponseWriter, r *http.Request) {
+			resp, allowed := m.authorize(r)
+			if allowed {
+				resp = route.serve(r)
+			}
+			httphost.WriteJSON(w, resp.status, resp.body)
+		})
+	}
+	return mux
+}
+
+const whoami = "GET /api/whoami"
+
+func describe(r *httphost.Request) (what string, writes bool) {
+	return r.Method + " " + r.URL.EscapedPath(), r.Method != http.MethodGet
+}
+
+func (m *Model) serve(w http.ResponseWriter, r *httphost.Request) {
+	m.routes.ServeHTTP(w, r.Request)
+	if r.Call.Writes {
+		m.record(r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:], r.Call) // every such path ends with the user
+	}
+}
+
+func (m *Model) authorize(r *http.Request) (refusal response, allowed bool) {
+	name, password, _ := r.BasicAuth()
+	switch u := m.users[name]; {
+	case u == nil || !matches(u.hash, password):
+		return unauthorized("Login failed"), false
+	case slices.Contains(u.tags, "administrator"):
+		return response{}, true
+	case !slices.Contains(u.tags, "management"):
+		return unauthorized("Not management user"), false
+	}
+	return unauthorized("Not administrator user"), r.Pattern == whoami
+}
+
+func (m *Model) whoami(r *http.Request) response {
+	name, _, _ := r.BasicAuth()
+	return m.showUser(name)
+}
+
+func (m *Model) getUser(r *http.Request) response { return m.showUser(r.PathValue("user")) }
+
+func (m *Model) showUser(name string) response {
+	u := m.users[name]
+	if u == nil {
+		return notFound
+	}
+	return response{http.StatusOK, object{"name": name, "tags": append([]string{}, u.tags...)}}
+}
+
+func (m *Model) listUsers(*http.Request) response { return list(slices.Sorted(maps.Keys(m.users))) }
+
+func listVhosts(*http.Request) response { return list(vhosts) }
+
+func list(names []string) response {
+	items := make([]object, len(names))
+	for i, name := range names {
+		items[i] = object{"name": name}
+	}
+	return response{http.StatusOK, items}
+}
+
+func getVhost(r *http.Request) response {
+	name := r.PathValue("path")
+	if !slices.Contains(vhosts, name) {
+		return notFound
+	}
+	return response{http.StatusOK, object{"name": name}}
+}
+
+func (m *Model) clusterID(*http.Request) response {
+	return response{http.StatusOK, object{"name": "internal_cluster_id", "value": "rabbitmq-cluster-id-" + m.node}}
+}
+
+func (m *Model) putUser(r *http.Request) response {
+	var body struct {
+		Password, Tags string
+		Hash           string `json:"password_hash"`
+	}
+	if json.NewDecoder(r.Body).Decode(&body) != nil {
+		return badRequest("not_json")
+	}
+	if body.Password != "" {
+		body.Hash = hashOf(body.Password)
+	}
+	name := r.PathValue("user")
+	_, existed := m.users[name]
+	m.setUser(name, body.Hash, strings.FieldsFunc(body.Tags, func(c rune) bool { return c == ',' }))
+	return stored(existed)
+}
+
+func (m *Model) deleteUser(r *http.Request) response {
+	name := r.PathValue("user")
+	if m.users[name] == nil {
+		return notFound
+	}
+	delete(m.users, name)
+	return response{status: http.StatusNoContent}
+}
+
+func (m *Model) closeConnections(r *http.Request) response {
+	if u := m.users[r.PathValue("user")]; u != nil {
+		u.sessions = 0
+	}
+	return response{status: http.StatusNoContent}
+}
+
+func (m *Model) putPermission(r *http.Request) response {
+	var p permission
+	vhost, u := m.vhostAndUser(r)
+	switch {
+	case u == nil:
+		return badRequest("vhost_or_user_not_found")
+	case json.NewDecoder(r.Body).Decode(&p) != nil:
+		return badRequest("not_json")
+	}
+	_, existed := u.vhosts[vhost]
+	u.vhosts[vhost] = p
+	return stored(existed)
+}
+
+func (m *Model) putTopicPermission(r *http.Request) response {
+	var body struct{ Exchange, Write, Read string }
+	vhost, u := m.vhostAndUser(r)
+	switch {
+	case u == nil:
+		return badRequest("vhost_or_user_not_found")
+	case json.NewDecoder(r.Body).Decode(&body) != nil:
+		return badRequest("not_json")
+	}
+	key := vhost + " " + body.Exchange
+	_, existed := u.topics[key]
+	u.topics[key] = permission{Write: body.Write, Read: body.Read}
+	return stored(existed)
+}
+
+// vhostAndUser returns a nil user unless both exist. It splits the path itself: a wildcard of ServeMux does not match "%2F".
+func (m *Model) vhostAndUser(r *http.Request) (string, *user) {
+	path := r.PathValue("path")
+	i := strings.LastIndex(path, "/")
+	if i < 0 || !slices.Contains(vhosts, path[:i]) {
+		return "", nil
+	}
+	return path[:i], m.users[path[i+1:]]
+}

@@ -1,0 +1,120 @@
+package webhook
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/test/sim/target"
+	"github.com/leasehold/leasehold/test/sim/target/httphost"
+)
+
+const maxSignatureAge = 5 * time.Minute
+
+// call is the body of a call.
+type call struct {
+	Action string
+	Name   string    `json:"external_name"`
+	Fence  uint64    `json:"fencing_index"`
+	End    time.Time `json:"expire_time"`
+	Params struct{ Scope string }
+
+	// Only in inventory.
+	Mark, After string
+	Limit       int
+}
+
+type object = map[string]any
+
+func describe(r *httphost.Request) (what string, writes bool) {
+	var c call
+	switch err := json.Unmarshal(r.Payload, &c); {
+	case err != nil:
+		return "malformed call", false
+	case c.Action == "inventory":
+		return c.Action, false
+	}
+	return fmt.Sprintf("%s %s, fencing index %d", c.Action, c.Name, c.Fence), true
+}
+
+func (m *Model) serve(w http.ResponseWriter, r *httphost.Request) {
+	var c call
+	switch {
+	case !genuine(r.Header.Get("X-Leasehold-Signature"), r.Payload):
+		httphost.WriteJSON(w, http.StatusUnauthorized, nil)
+	case json.Unmarshal(r.Payload, &c) != nil:
+		httphost.WriteJSON(w, http.StatusBadRequest, nil)
+	case c.Action == "inventory":
+		httphost.WriteJSON(w, http.StatusOK, m.list(c))
+	default:
+		status, body := m.change(c, r.Call)
+		httphost.WriteJSON(w, status, body)
+	}
+}
+
+// genuine reports whether a body has a valid and recent signature.
+func genuine(header string, body []byte) bool {
+	parts := make(map[string]string)
+	for part := range strings.SplitSeq(header, ",") {
+		name, value, _ := strings.Cut(part, "=")
+		parts[name] = value
+	}
+	seconds, err := strconv.ParseInt(parts["t"], 10, 64)
+	if err != nil || time.Since(time.Unix(seconds, 0)).Abs() >= maxSignatureAge {
+		return false
+	}
+	mac := hmac.New(sha256.New, []byte(SigningKey))
+	fmt.Fprintf(mac, "%s.%s", parts["t"], body)
+	return parts["v1"] == hex.EncodeToString(mac.Sum(nil))
+}
+
+// change carries out a call for one lease.
+func (m *Model) change(c call, by target.Call) (status int, body any) {
+	if !m.opts.IgnoreFencing && c.Fence < m.fences[c.Name] {
+		return http.StatusConflict, nil
+	}
+	m.fences[c.Name] = c.Fence
+	switch a := m.accounts[c.Name]; {
+	case c.Action == "issue":
+		if a == nil {
+			a = &account{scope: c.Params.Scope, created: time.Now()}
+			m.accounts[c.Name] = a
+		}
+		a.password, a.end = m.newPassword(), c.End
+		body = object{"data": object{"login": c.Name, "password": a.password}}
+	case a == nil:
+		return http.StatusNotFound, nil
+	case c.Action == "renew":
+		a.end = c.End
+	case c.Action == "revoke":
+		delete(m.accounts, c.Name)
+	default:
+		return http.StatusBadRequest, nil
+	}
+	m.record(c.Name, by)
+	return http.StatusOK, body
+}
+
+// list returns one page of the inventory. Like the example, it does not distinguish roles, and adds the field "end".
+func (m *Model) list(c call) object {
+	items := []object{}
+	for _, name := range slices.Sorted(maps.Keys(m.accounts)) {
+		if !strings.HasPrefix(name, c.Mark+"-") || name <= c.After {
+			continue
+		}
+		if len(items) == c.Limit {
+			return object{"items": items, "more": true}
+		}
+		a := m.accounts[name]
+		items = append(items, object{"external_name": name, "created": a.created.UTC(), "end": a.end})
+	}
+	return object{"items": items, "more": false}
+}
