@@ -26,8 +26,8 @@ func (s Setup) Connection() (path string, fields map[string]any) {
 // Role implements httphost.Setup.
 func (s Setup) Role(name string, variant int) (path string, fields map[string]any) {
 	return "roles/" + name, map[string]any{
-		"issue_url": s.URL + "/issue", "renew_url": s.URL + "/renew", "revoke_url": s.URL + "/revoke", "inventory_url": s.URL + "/inventory",
-		"secret": SigningKey, "params": map[string]any{"scope": s.Rights(variant)},
+		"issue_url": s.URL + "/issue", "renew_url": s.URL + "/renew", "revoke_url": s.URL + "/revoke",
+		"inventory_url": s.URL + "/inventory", "secret": SigningKey, "params": map[string]any{"scope": s.Rights(variant)},
 	}
 }
 
