@@ -20,6 +20,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
 )
 
@@ -56,7 +57,7 @@ type Options struct {
 
 // Run executes one command line, without the program's name, and returns the exit code.
 func Run(ctx context.Context, args []string, options Options) int {
-	if code, ran := runHelper(args); ran {
+	if code, ran := supervise.RunHelper(args); ran {
 		return code
 	}
 	stdout := &checkedWriter{Writer: options.Stdout}

@@ -20,7 +20,7 @@ type confirmFunc func(ctx context.Context, yes bool, about func() string, questi
 
 func newConfirm(conn *connection, out *output, in *input) confirmFunc {
 	return func(ctx context.Context, yes bool, about func() string, question, refused string) error {
-		if yes || conn.isDryRun() || !in.canAsk() || !terminal(out.stderr) {
+		if yes || conn.isDryRun() || !in.canAsk() || !isTerminal(out.stderr) {
 			return nil
 		}
 		agreed, err := askYesNo(ctx, about()+".\n"+question)

@@ -85,7 +85,7 @@ var errEnough = errors.New("enough")
 func listLeases(ctx context.Context, c *client.Client, out *output, prefix string, walk leaseWalk) error {
 	list := newLeaseOutput(out, walk.detailed)
 	p := out.progress()
-	p.shown = p.shown && !terminal(out.stdout) // not needed if the list itself is on the screen
+	p.shown = p.shown && !isTerminal(out.stdout) // not needed if the list itself is on the screen
 	listed := 0
 	err := walk.walk(ctx, c, prefix, func(page []listedLease) error {
 		enough := walk.page.Limit > 0 && listed+len(page) >= walk.page.Limit

@@ -6,13 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
 
 const (
 	// defaultLockKillAfter is short, because it is taken from the time in which the lock can still be renewed.
 	defaultLockKillAfter = 2 * time.Second
-	// killMargin is how long before the deadline SIGKILL is sent, so that the processes are gone by then.
-	killMargin = 200 * time.Millisecond
 	// forever is the wait without -wait.
 	forever = seconds(100 * 365 * 24 * time.Hour)
 )
@@ -109,5 +108,5 @@ func (f *lockFlags) read(cmd *cobra.Command, in *input, args []string) (err erro
 }
 
 func (f *lockFlags) config() client.LockConfig {
-	return client.LockConfig{TTL: f.ttl.duration(), Grace: f.killAfter.duration() + killMargin, Data: f.data, Labels: f.labels}
+	return client.LockConfig{TTL: f.ttl.duration(), Grace: f.killAfter.duration() + supervise.KillMargin, Data: f.data, Labels: f.labels}
 }

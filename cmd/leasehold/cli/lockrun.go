@@ -10,11 +10,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
-
-// groupPoll is how often "lock" looks whether processes of the command are left, since only its own child reports its end.
-const groupPoll = 20 * time.Millisecond
 
 // recentRefusal is how long a refusal still counts as the result of a wait.
 const recentRefusal = time.Second
@@ -26,16 +24,16 @@ const exitTimedOut = 124
 type locker struct {
 	*holder
 	flags    *lockFlags
-	watchdog *watchdog
+	watchdog *supervise.Watchdog
 	held     *client.HeldLock
 }
 
 // run takes the lock, runs the command, and releases the lock once no process of the command is left.
 func (l *locker) run(ctx context.Context) (err error) {
-	if l.watchdog, err = startWatchdog(); err != nil {
+	if l.watchdog, err = supervise.StartWatchdog(); err != nil {
 		return localf(err, "starting the watchdog", "")
 	}
-	defer l.watchdog.stop()
+	defer l.watchdog.Stop()
 	err = l.hold(ctx, l, "taking the lock "+l.flags.name)
 	if refused, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.ErrLockHeld) {
 		fmt.Fprintf(l.out.stderr, "The command was not run: %s: %s\n", l.flags.name, charset.Escape(refused.Reason()))
@@ -53,14 +51,14 @@ func (l *locker) take(ctx context.Context, c *client.Client) (err error) {
 		return err
 	}
 	config := l.flags.config()
-	config.OnError, config.OnRenew = l.reportFailure, l.watchdog.extend
+	config.OnError, config.OnRenew = l.reportFailure, l.watchdog.Extend
 	lock := c.Semaphore(l.flags.name, l.flags.limit, config)
 	if l.flags.wait != forever { // each call spends a use of the token
 		if l.held, err = lock.TryAcquire(limited); err == nil {
 			return nil
 		}
 	}
-	if terminal(l.out.stderr) {
+	if isTerminal(l.out.stderr) {
 		note := time.AfterFunc(time.Second, func() { fmt.Fprintf(l.out.stderr, "Waiting for the lock %s...\n", l.flags.name) })
 		defer note.Stop()
 	}
@@ -100,43 +98,44 @@ func checkLockMount(ctx context.Context, c *client.Client, name string) error {
 
 // execute runs the command until its processes are gone.
 func (l *locker) execute() (code int, gone bool) {
-	defer l.watchdog.stop()
+	defer l.watchdog.Stop()
 	environment := append(os.Environ(), "LOCK_NAME="+l.flags.name, "LOCK_LEASE_ID="+l.held.Lease().ID,
 		"LOCK_FENCING_TOKEN="+strconv.FormatUint(l.held.FencingToken(), 10), "LOCK_SLOT="+strconv.Itoa(l.held.Slot()))
-	g, err := startGroup(l.program, l.flags.command, environment, l.in, l.out)
+	g, err := supervise.StartGroup(l.command(environment))
 	if err != nil {
 		l.rep.report(nil, localf(err, "starting the command", ""))
-		return exitNotRunnable, true
+		return supervise.ExitNotRunnable, true
 	}
-	defer g.close()
-	err = l.watchdog.guard(g.tree, l.held.Deadline())
+	defer g.Close()
+	err = l.watchdog.Guard(g, l.held.Deadline())
 	if err != nil {
 		l.rep.report(nil, localf(err, "starting the watchdog", ""))
 	}
-	g.proceed(err == nil && l.held.Err() == nil)
-	return l.supervise(g)
+	g.Proceed(err == nil && l.held.Err() == nil)
+	return l.attend(g)
 }
 
-// supervise forwards signals to the group, and ends all processes when the lock is lost or the command's own process has ended.
-func (l *locker) supervise(g *processGroup) (code int, gone bool) {
+// attend forwards signals to the group, and ends all processes when the lock is lost or the command's own process has ended.
+func (l *locker) attend(g *supervise.Group) (code int, gone bool) {
 	var (
-		ended, lost = g.ended, l.held.Context().Done()
+		ended, lost = g.Ended(), l.held.Context().Done()
 		kill, poll  <-chan time.Time
 		killed      bool
 	)
 	stop := func() {
 		if kill == nil {
-			g.signal(terminate)
-			kill = time.After(min(l.flags.killAfter.duration(), time.Until(l.held.Deadline())-killMargin))
+			g.Signal(supervise.Terminate)
+			kill = time.After(min(l.flags.killAfter.duration(), time.Until(l.held.Deadline())-supervise.KillMargin))
 		}
 	}
 	for {
 		select {
 		case err := <-ended:
-			ended, code = nil, childCode(err)
-			l.missed = g.interrupted() && code != exitTimedOut && code != signalCode(os.Kill)
+			ended, code = nil, supervise.ExitCode(err)
+			l.missed = g.Interrupted() && code != exitTimedOut && code != supervise.SignalCode(os.Kill)
 		case s := <-l.signals:
-			if g.forward(s); killed && ended == nil && ends(s) {
+			g.Forward(s)
+			if killed && ended == nil && supervise.AsksToEnd(s) {
 				return l.abandon(code), false
 			}
 		case <-lost:
@@ -145,7 +144,7 @@ func (l *locker) supervise(g *processGroup) (code int, gone bool) {
 		case <-poll:
 		}
 		if killed { // each time, since a process outside the group may fork between the search and the signal
-			g.signal(os.Kill)
+			g.Signal(os.Kill)
 		}
 		if err := l.held.Err(); err != nil && lost != nil { // the watchdog may have been first
 			lost = nil
@@ -159,13 +158,13 @@ func (l *locker) supervise(g *processGroup) (code int, gone bool) {
 			code = exitServer
 		}
 		switch {
-		case !g.alive():
+		case !g.Alive():
 			return code, true
 		case killed && time.Since(l.held.Deadline()) > time.Second:
 			return l.abandon(code), false
 		}
 		stop()
-		poll = time.After(groupPoll)
+		poll = time.After(supervise.PollInterval)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/terminal"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
@@ -185,16 +186,17 @@ func (out *output) oneField(secret *client.Secret) error {
 	if s, ok := value.(string); ok {
 		text = s
 	}
-	if terminal(out.stdout) {
+	if isTerminal(out.stdout) {
 		text += "\n"
 	}
 	_, err = io.WriteString(out.stdout, text)
 	return err
 }
 
-func terminal(w any) bool {
+// isTerminal reports whether a stream is a terminal.
+func isTerminal(w any) bool {
 	file, ok := unwrapped(w).(*os.File)
-	return ok && isTerminal(file)
+	return ok && terminal.Is(file)
 }
 
 // table prints rows in columns with four spaces between them, and underlines the first row. An empty cell is printed

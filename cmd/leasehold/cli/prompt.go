@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/terminal"
 )
 
 // canAsk reports whether standard input is a terminal.
-func (in *input) canAsk() bool { return terminal(in.stdin) }
+func (in *input) canAsk() bool { return isTerminal(in.stdin) }
 
 // echo says whether the terminal shows what is typed.
 type echo bool
@@ -31,25 +33,25 @@ func askYesNo(ctx context.Context, question string) (bool, error) {
 
 // askTerminal prompts at the terminal itself, because standard output may be redirected.
 func askTerminal(ctx context.Context, prompt string, typing echo) (string, error) {
-	t, err := openTTY()
+	t, err := terminal.Open()
 	if err != nil {
 		return "", localf(err, "opening the terminal", "the value from a file (KEY=@FILE) or from standard input (KEY=-).")
 	}
-	defer t.close()
+	defer t.Close()
 	if typing == withoutEcho {
-		show, err := t.hide()
+		show, err := t.Hide()
 		if err != nil {
 			return "", localf(err, "turning off terminal echo", "the value from a file (KEY=@FILE).")
 		}
-		defer fmt.Fprintln(t.screen) // Enter was not echoed either
+		defer fmt.Fprintln(t.Screen) // Enter was not echoed either
 		defer show()
 	}
-	fmt.Fprint(t.screen, prompt)
+	fmt.Fprint(t.Screen, prompt)
 	var line string
 	read := make(chan error, 1)
 	go func() { // not every system can interrupt a read of the terminal
 		var err error
-		line, err = readLine(t.keyboard)
+		line, err = terminal.ReadLine(t.Keyboard)
 		read <- err
 	}()
 	select {
@@ -60,7 +62,7 @@ func askTerminal(ctx context.Context, prompt string, typing echo) (string, error
 		return line, nil
 	case <-ctx.Done():
 		if typing == withEcho {
-			fmt.Fprintln(t.screen)
+			fmt.Fprintln(t.Screen)
 		}
 		return "", localf(ctx.Err(), "asking", "")
 	}

@@ -8,13 +8,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Exit codes of "run" for a command that could not be started, as in shells.
-const (
-	exitNotRunnable = 126
-	exitNotFound    = 127
-	exitSignalled   = 128 // plus the signal's number
-)
-
 // What -on-lost does with the command when its lease cannot be renewed any longer.
 const (
 	lostKill   = "kill"

@@ -5,19 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
-
-// sameSignal is the time after the command's end in which a signal may be the one that has ended the command.
-const sameSignal = time.Second
 
 // holding is the lock of "lock" or the lease of "run".
 type holding interface {
@@ -35,9 +31,9 @@ type holder struct {
 	end      time.Time // of the wait
 	noWait   bool      // "run" without wait: it makes each call once
 	signals  chan os.Signal
-	passOn   func(missed bool, result error) // see noteInterrupts
-	missed   bool                            // the command's group got a SIGINT while it had the terminal
-	reported atomic.Value                    // the last reason that was printed
+	passOn   func(missed bool, code int) // see supervise.WatchInterrupts
+	missed   bool                        // the command's group got a SIGINT while it had the terminal
+	reported atomic.Value                // the last reason that was printed
 
 	keeperRenews bool // "run" leaves the caller's own token to its Keeper: a second look-up would spend one of its uses
 
@@ -51,32 +47,39 @@ type holder struct {
 // newHolder finds the command before anything is taken. what is "lock" or "lease".
 func newHolder(auth *authenticator, rep *reporter, flags *holderFlags, what string) (h *holder, err error) {
 	h = &holder{authenticator: auth, rep: rep, shared: flags, end: time.Now().Add(flags.wait.duration()), signals: make(chan os.Signal, 16)}
-	if h.program, err = exec.LookPath(flags.command[0]); err != nil {
-		code := exitNotRunnable
-		if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-			code = exitNotFound
-		}
+	var code int
+	if h.program, code, err = supervise.LookPath(flags.command[0]); err != nil {
 		return nil, rep.withCode(code, localf(err, "finding the command", "its path, or the name of one in PATH. No "+what+" was taken."))
 	}
 	if flags.method == "" && len(flags.login) > 0 {
 		return nil, usagef("Missing -method: the parameters of -login are for a login method, such as kubernetes.")
 	}
-	for _, s := range forwardedSignals {
-		if s != syscall.SIGHUP || !signal.Ignored(s) { // under nohup it stays ignored, and the command inherits that
-			signal.Notify(h.signals, s)
-		}
-	}
-	h.passOn = noteInterrupts(what == "lease")
+	supervise.Notify(h.signals)
+	h.passOn = supervise.WatchInterrupts(what == "lease")
 	if h.c, err = auth.conn.connect(); err == nil {
 		h.c = h.c.WithWrapTTL(0)
 	}
 	return h, err
 }
 
+// command returns the command to run, with the standard streams of this process.
+func (h *holder) command(environment []string) supervise.Command {
+	return supervise.Command{
+		Path: h.program, Args: h.shared.command, Env: environment,
+		Stdin: h.in.stdin, Stdout: unwrapped(h.out.stdout).(io.Writer), Stderr: h.out.stderr,
+	}
+}
+
 // hold returns the command's exit code, or the error that kept it from running.
 func (h *holder) hold(ctx context.Context, it holding, doing string) (err error) {
 	defer signal.Stop(h.signals)
-	defer func() { h.passOn(h.missed, err) }()
+	defer func() {
+		code, ok := errors.AsType[exitCode](err)
+		if !ok {
+			code = -1
+		}
+		h.passOn(h.missed, int(code))
+	}()
 	if err := h.await(ctx, it, doing); err != nil {
 		return err
 	}
@@ -106,19 +109,19 @@ func (h *holder) await(ctx context.Context, it holding, doing string) error {
 	}
 	cancel()
 	if second, err := h.resultOrSignal(done, time.Time{}); second != nil {
-		return exitCode(signalCode(second))
+		return exitCode(supervise.SignalCode(second))
 	} else if err == nil {
 		it.giveBack()
 		h.dropToken()
 	}
-	return h.rep.withCode(signalCode(interrupted), failed(context.Canceled, "%s", doing))
+	return h.rep.withCode(supervise.SignalCode(interrupted), failed(context.Canceled, "%s", doing))
 }
 
 // revoke waits for a revocation until a signal arrives, and reports whether it has succeeded. If not, it prints f with the error.
 func (h *holder) revoke(revoke func() error, f failure) bool {
 	done := make(chan error, 1)
 	go func() { done <- revoke() }()
-	if _, f.err = h.resultOrSignal(done, time.Now().Add(sameSignal)); f.err != nil {
+	if _, f.err = h.resultOrSignal(done, time.Now().Add(supervise.SameSignal)); f.err != nil {
 		h.rep.report(nil, &f)
 	}
 	return f.err == nil
@@ -131,7 +134,7 @@ func (h *holder) resultOrSignal(done <-chan error, from time.Time) (os.Signal, e
 		case err := <-done:
 			return nil, err
 		case s := <-h.signals:
-			if !ignorable(s) && time.Now().After(from) {
+			if !supervise.Ignorable(s) && time.Now().After(from) {
 				return s, context.Canceled
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
 
 // queue is a cluster with one place, which is free from a certain time. Its tokens last a minute from their login or renewal.
@@ -112,7 +113,7 @@ func waitIn(t *testing.T, q *queue, command, method string, wait seconds) (time.
 	h.keeperRenews = command == "run"
 	var it holding = &runner{holder: h, flags: &runFlags{holderFlags: flags, lease: "locks/a", where: "locks/a"}}
 	if command == "lock" {
-		it = &locker{holder: h, flags: &lockFlags{holderFlags: flags, name: "locks/a", limit: 1}, watchdog: &watchdog{}}
+		it = &locker{holder: h, flags: &lockFlags{holderFlags: flags, name: "locks/a", limit: 1}, watchdog: &supervise.Watchdog{}}
 	}
 	err = h.await(t.Context(), it, "waiting")
 	took := time.Since(begin)

@@ -23,7 +23,7 @@ const (
 func (out *output) pretty(w any) bool {
 	_, variable := client.Env("FORMAT")
 	return out.chosen == "" && variable == "" && os.Getenv("NO_COLOR") == "" &&
-		os.Getenv("TERM") != "dumb" && terminal(w)
+		os.Getenv("TERM") != "dumb" && isTerminal(w)
 }
 
 // paint colors text if pretty allows it for w.

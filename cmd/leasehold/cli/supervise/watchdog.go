@@ -1,6 +1,6 @@
 //go:build linux || darwin || freebsd
 
-package cli
+package supervise
 
 import (
 	"bufio"
@@ -25,8 +25,8 @@ const watchdogCheck = 100 * time.Millisecond
 // watchdogKills limits how often the watchdog sends SIGKILL. A process outside the group may fork between the search and the signal.
 const watchdogKills = 50
 
-// runHelper runs the helper process that args name, if they name one.
-func runHelper(args []string) (code int, ran bool) {
+// RunHelper runs the helper process that args name, if they name one.
+func RunHelper(args []string) (code int, ran bool) {
 	switch {
 	case len(args) == 1 && args[0] == watchdogHelper:
 		return runWatchdog(), true
@@ -36,9 +36,9 @@ func runHelper(args []string) (code int, ran bool) {
 	return 0, false
 }
 
-// watchdog is a process that kills the command's processes at the deadline, or when this process is gone. It has a session of its own, so
+// Watchdog is a process that kills the command's processes at the deadline, or when this process is gone. It has a session of its own, so
 // that what stops or kills this process and its group does not reach it. It reads lines of a processTree and a time of sharedClock.
-type watchdog struct {
+type Watchdog struct {
 	stop func()
 
 	mu     sync.Mutex // guards the fields below
@@ -47,7 +47,8 @@ type watchdog struct {
 	killAt time.Duration
 }
 
-func startWatchdog() (*watchdog, error) {
+// StartWatchdog starts the watchdog, which does nothing until Guard is called.
+func StartWatchdog() (*Watchdog, error) {
 	cmd := helperCommand(watchdogHelper)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	orders, err := cmd.StdinPipe()
@@ -61,7 +62,7 @@ func startWatchdog() (*watchdog, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	w := &watchdog{orders: orders, stop: sync.OnceFunc(func() {
+	w := &Watchdog{orders: orders, stop: sync.OnceFunc(func() {
 		_ = cmd.Process.Kill() // it may have ended by itself
 		_ = cmd.Wait()         // reports that kill
 	})}
@@ -72,24 +73,27 @@ func startWatchdog() (*watchdog, error) {
 	return w, nil
 }
 
-// guard tells the watchdog which processes to kill before deadline.
-func (w *watchdog) guard(tree processTree, deadline time.Time) error {
+// Stop ends the watchdog. It may be called more than once.
+func (w *Watchdog) Stop() { w.stop() }
+
+// Guard tells the watchdog which processes to kill before deadline.
+func (w *Watchdog) Guard(g *Group, deadline time.Time) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.tree = tree
+	w.tree = g.tree
 	return w.send(deadline)
 }
 
-// extend moves the deadline.
-func (w *watchdog) extend(deadline time.Time) {
+// Extend moves the deadline.
+func (w *Watchdog) Extend(deadline time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_ = w.send(deadline) // without a watchdog this process still keeps the deadline
 }
 
-func (w *watchdog) send(deadline time.Time) error {
+func (w *Watchdog) send(deadline time.Time) error {
 	now := sharedClock() // first, so that a pause between the two readings makes the time earlier
-	w.killAt = max(w.killAt, now+time.Until(deadline)-killMargin)
+	w.killAt = max(w.killAt, now+time.Until(deadline)-KillMargin)
 	if w.tree.group == 0 {
 		return nil
 	}
@@ -118,22 +122,24 @@ func runWatchdog() int {
 	}()
 	current, open := <-orders
 	if !open {
-		return exitDone
+		return 0
 	}
 	for open && sharedClock() < current.killAt {
 		select {
 		case next, more := <-orders:
-			if open = more; more {
+			open = more
+			if more {
 				current = next
 			}
 		case <-time.After(min(current.killAt-sharedClock(), watchdogCheck)):
 		}
 	}
 	for range watchdogKills {
-		if current.tree.signal(syscall.SIGKILL); !current.tree.alive() {
+		current.tree.signal(syscall.SIGKILL)
+		if !current.tree.alive() {
 			break
 		}
-		time.Sleep(groupPoll)
+		time.Sleep(PollInterval)
 	}
-	return exitDone
+	return 0
 }

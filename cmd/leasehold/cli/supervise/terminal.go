@@ -1,6 +1,6 @@
 //go:build linux || darwin || freebsd
 
-package cli
+package supervise
 
 import (
 	"io"
@@ -11,20 +11,22 @@ import (
 	"syscall"
 	"time"
 	"unsafe"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/terminal"
 )
 
-// foregroundPoll is how often "lock" in the background looks whether it has got the terminal that its command waits for.
+// foregroundPoll is how often "lock" in the background checks whether it now has the terminal that its command waits for.
 const foregroundPoll = 100 * time.Millisecond
 
 // terminalLoan lets a process group use the controlling terminal. Only one group can have the foreground, and the kernel stops the
-// others when they read. A command that is stopped would keep its lock without end.
+// others when they read. A command that is stopped would keep its lock forever.
 type terminalLoan struct {
 	group int
 
 	mu    sync.Mutex // guards the fields below
 	tty   *os.File   // nil if there is none, and after the end
 	lent  bool
-	watch func() bool // see watchInterrupt; nil while nothing watches
+	watch func() bool // see watchGroup; nil while nothing watches
 	typed bool        // a watch has seen a Ctrl-C
 }
 
@@ -72,7 +74,7 @@ func (l *terminalLoan) lend() bool {
 	}
 	signal.Ignore(syscall.SIGTTOU, syscall.SIGTTIN) // in the background this process must go on renewing, and still writes
 	if l.watch == nil {
-		l.watch = watchInterrupt(l.group)
+		l.watch = watchGroup(l.group)
 	}
 	group := int32(l.group)
 	l.lent = terminalGroup(l.tty, syscall.TIOCSPGRP, &group) == nil
@@ -83,11 +85,11 @@ func (l *terminalLoan) lend() bool {
 // pauseWatch keeps a SIGINT that is about to be forwarded from counting as Ctrl-C, also if the command sends it on, as timeout(1) does.
 func (l *terminalLoan) pauseWatch() {
 	l.stopWatch()
-	time.AfterFunc(sameSignal, func() {
+	time.AfterFunc(SameSignal, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.lent && l.watch == nil {
-			l.watch = watchInterrupt(l.group)
+			l.watch = watchGroup(l.group)
 		}
 	})
 }
@@ -133,7 +135,7 @@ func inForeground(file *os.File) bool {
 
 // terminalGroup reads or sets the foreground process group of a terminal.
 func terminalGroup(file *os.File, request uintptr, group *int32) error {
-	return withDescriptor(file, func(fd int) error {
+	return terminal.WithDescriptor(file, func(fd int) error {
 		if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, uintptr(fd), request, uintptr(unsafe.Pointer(group))); errno != 0 {
 			return errno
 		}

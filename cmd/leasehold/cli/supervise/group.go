@@ -1,6 +1,6 @@
 //go:build linux || darwin || freebsd
 
-package cli
+package supervise
 
 import (
 	"fmt"
@@ -19,26 +19,27 @@ type processTree struct {
 	started        uint64 // when the first process was started; 0 if that is not known
 }
 
-// processGroup is a command in a process group of its own. Its first process is this program, which waits at a gate and only then
-// becomes the command: so no instruction of the command runs before the watchdog knows the group.
-type processGroup struct {
+// Group is a command in a process group of its own. Its first process is this program, which waits at a gate and only then
+// becomes the command, so no instruction of the command runs before the watchdog knows the group.
+type Group struct {
 	tree     processTree
-	ended    chan error // the end of the first process
+	ended    chan error
 	gate     *os.File
 	terminal *terminalLoan
 	untie    func()
 }
 
-func startGroup(program string, command, environment []string, in *input, out *output) (*processGroup, error) {
+// StartGroup starts the first process of a group, which waits for Proceed. The caller must call Close.
+func StartGroup(c Command) (*Group, error) {
 	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, err
 	}
 	// The other end is inherited under its own number, which leaves the descriptors that the user passes on as they are.
 	syscall.CloseOnExec(ends[0])
-	g := &processGroup{ended: make(chan error, 1), gate: os.NewFile(uintptr(ends[0]), "gate")}
-	cmd := helperCommand(append([]string{gateHelper, strconv.Itoa(ends[1]), program}, command...)...)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = environment, in.stdin, unwrapped(out.stdout).(io.Writer), out.stderr
+	g := &Group{ended: make(chan error, 1), gate: os.NewFile(uintptr(ends[0]), "gate")}
+	cmd := helperCommand(append([]string{gateHelper, strconv.Itoa(ends[1]), c.Path}, c.Args...)...)
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Env, c.Stdin, c.Stdout, c.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	err = cmd.Start()
 	syscall.Close(ends[1]) // before another child can inherit it
@@ -53,8 +54,11 @@ func startGroup(program string, command, environment []string, in *input, out *o
 	return g, nil
 }
 
-// proceed lets the command start, and waits until it has; or else it ends the first process.
-func (g *processGroup) proceed(start bool) {
+// Ended delivers the result of the first process, for ExitCode.
+func (g *Group) Ended() <-chan error { return g.ended }
+
+// Proceed lets the command start, and waits until it has. If start is false, it ends the first process instead.
+func (g *Group) Proceed(start bool) {
 	defer g.gate.Close()
 	if start {
 		_, _ = g.gate.Write([]byte{1})     // if the process is gone, its end tells why
@@ -62,29 +66,32 @@ func (g *processGroup) proceed(start bool) {
 	}
 }
 
-// signal sends a signal to all processes of the command.
-func (g *processGroup) signal(s os.Signal) { g.tree.signal(s.(syscall.Signal)) }
+// Signal sends a signal to all processes of the command.
+func (g *Group) Signal(s os.Signal) { g.tree.signal(s.(syscall.Signal)) }
 
-// forward passes on a signal to the group. A stopped process acts on one that asks it to end only when it is continued.
-func (g *processGroup) forward(s os.Signal) {
+// Forward passes on a signal to the group. A stopped process acts on one that asks it to end only when it is continued.
+func (g *Group) Forward(s os.Signal) {
 	if s == os.Interrupt {
 		g.terminal.pauseWatch()
 	}
-	if g.tree.signalGroup(s.(syscall.Signal)); ends(s) {
+	g.tree.signalGroup(s.(syscall.Signal))
+	if AsksToEnd(s) {
 		g.tree.signalGroup(syscall.SIGCONT)
 	}
 }
 
-func (g *processGroup) alive() bool { return g.tree.alive() }
+// Alive reports whether any process of the command is left.
+func (g *Group) Alive() bool { return g.tree.alive() }
 
-// interrupted takes the terminal back, so that a later Ctrl-C reaches this process and its caller, and reports whether there was one
+// Interrupted takes the terminal back, so that a later Ctrl-C reaches this process and its caller, and reports whether there was one
 // while the group had it. It must be called when the first process has ended.
-func (g *processGroup) interrupted() bool {
+func (g *Group) Interrupted() bool {
 	g.terminal.end()
 	return g.terminal.stopWatch()
 }
 
-func (g *processGroup) close() {
+// Close takes the terminal back. On Linux it also kills what is left of the group.
+func (g *Group) Close() {
 	g.untie()
 	g.terminal.end()
 }
@@ -93,20 +100,20 @@ func (g *processGroup) close() {
 func runGate(args []string) int {
 	fd, err := strconv.Atoi(args[0])
 	if err != nil {
-		return exitLocal
+		return exitFailed
 	}
 	syscall.CloseOnExec(fd)
 	gate := os.NewFile(uintptr(fd), "gate")
 	defer gate.Close()
 	if n, _ := gate.Read(make([]byte, 1)); n == 0 {
-		return exitNotRunnable
+		return ExitNotRunnable
 	}
 	if inForeground(os.Stdin) {
 		signal.Ignore(syscall.SIGTSTP) // after Ctrl-Z the shell would not get its terminal back, and the lock would stay held
 	}
 	err = syscall.Exec(args[1], args[2:], os.Environ())
 	fmt.Fprintf(os.Stderr, "Error starting the command: %s: %v\n", args[1], err)
-	return exitNotRunnable
+	return ExitNotRunnable
 }
 
 // helperCommand returns a command that runs this program.

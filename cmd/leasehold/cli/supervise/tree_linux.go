@@ -1,4 +1,4 @@
-package cli
+package supervise
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ const maxListings = 5
 type process struct {
 	pid, parent, group int
 	started            uint64 // with pid it identifies a process, since IDs are reused
-	zombie             bool   // in a container without an init process it stays one for ever
+	zombie             bool   // in a container without an init process it stays one forever
 }
 
 // newProcessTree marks the first process of a command, which must not have started another yet.
@@ -53,7 +53,7 @@ func (t processTree) signal(s syscall.Signal) {
 	}
 }
 
-// signalGroup sends a signal to the group, and reports whether a process has got it.
+// signalGroup sends a signal to the group, and reports whether a process received it.
 func (t processTree) signalGroup(s syscall.Signal) bool {
 	return !t.groupReused() && syscall.Kill(-t.group, s) == nil
 }
@@ -70,7 +70,7 @@ func (t processTree) alive() bool {
 	return !listed && t.signalGroup(0) // /proc may hide processes
 }
 
-// groupReused reports whether the group has ended and another process has got its ID.
+// groupReused reports whether the group has ended and another process has taken its ID.
 func (t processTree) groupReused() bool {
 	leader := readProcess(t.group)
 	return t.started != 0 && leader.pid != 0 && leader.started != t.started
@@ -110,7 +110,8 @@ func processesOf(session int) (found []process) {
 			if err != nil || seen[pid] {
 				continue
 			}
-			if seen[pid] = true; sessionOf(pid) != session {
+			seen[pid] = true
+			if sessionOf(pid) != session {
 				continue
 			}
 			if p := readProcess(pid); p.pid != 0 {

@@ -1,9 +1,8 @@
 //go:build linux || darwin || freebsd
 
-package cli
+package supervise
 
 import (
-	"errors"
 	"os"
 	"os/signal"
 	"syscall"
@@ -13,17 +12,17 @@ import (
 // interruptIgnored says that this process was started with SIGINT ignored, as in the background of a script.
 var interruptIgnored = signal.Ignored(os.Interrupt)
 
-// noteInterrupts starts to watch for SIGINT. passOn, called when everything is given back, lets it stop the calling script.
+// WatchInterrupts starts to watch for SIGINT. passOn, called when everything is released, lets it stop the calling script.
 // Ctrl-C always does; a SIGINT from elsewhere only if it has ended the command or the wait. missed says that the terminal has sent it
-// only to the command's group. With keepSuccess, a result of 0 stands: programs such as psql use Ctrl-C to cancel one step.
-func noteInterrupts(keepSuccess bool) (passOn func(missed bool, result error)) {
+// only to the command's group. With keepSuccess, an exit code of 0 stands: programs such as psql use Ctrl-C to cancel one step.
+// code is the exit code of this process, or negative if the command did not run because of an error.
+func WatchInterrupts(keepSuccess bool) (passOn func(missed bool, code int)) {
 	received := make(chan os.Signal, 1)
 	signal.Notify(received, os.Interrupt)
 	watch := watchOwnGroup()
-	return func(missed bool, result error) {
-		code, _ := errors.AsType[exitCode](result)
-		typed := watch() && !(keepSuccess && result == exitCode(0))
-		killed := len(received) > 0 && int(code) == signalCode(os.Interrupt)
+	return func(missed bool, code int) {
+		typed := watch() && !(keepSuccess && code == 0)
+		killed := len(received) > 0 && code == SignalCode(os.Interrupt)
 		if missed && !typed {
 			sent := make(chan os.Signal, 1)
 			signal.Notify(sent, os.Interrupt)

@@ -1,4 +1,5 @@
-package cli
+// Package terminal reads from the terminal of the process, with or without echo, wherever its standard streams lead.
+package terminal
 
 import (
 	"cmp"
@@ -12,18 +13,18 @@ import (
 	"golang.org/x/term"
 )
 
-// isTerminal reports whether file is a terminal. Other devices, such as /dev/null, are not.
-func isTerminal(file *os.File) bool {
+// Is reports whether file is a terminal. Other devices, such as /dev/null, are not.
+func Is(file *os.File) bool {
 	is := false
-	err := withDescriptor(file, func(fd int) error {
+	err := WithDescriptor(file, func(fd int) error {
 		is = term.IsTerminal(fd)
 		return nil
 	})
 	return err == nil && is
 }
 
-// withDescriptor avoids File.Fd, after which Close would not interrupt a read.
-func withDescriptor(file *os.File, do func(fd int) error) error {
+// WithDescriptor calls do with the descriptor of file. It avoids File.Fd, after which Close would not interrupt a read.
+func WithDescriptor(file *os.File, do func(fd int) error) error {
 	raw, err := file.SyscallConn()
 	if err != nil {
 		return err
@@ -33,10 +34,11 @@ func withDescriptor(file *os.File, do func(fd int) error) error {
 	return cmp.Or(err, failed)
 }
 
-// tty is the terminal of the process, wherever its standard streams lead.
-type tty struct{ keyboard, screen *os.File }
+// TTY is the terminal of the process.
+type TTY struct{ Keyboard, Screen *os.File }
 
-func openTTY() (*tty, error) {
+// Open opens the terminal of the process.
+func Open() (*TTY, error) {
 	in, out := "/dev/tty", "/dev/tty"
 	if runtime.GOOS == "windows" {
 		in, out = "CONIN$", "CONOUT$"
@@ -50,25 +52,26 @@ func openTTY() (*tty, error) {
 		keyboard.Close()
 		return nil, err
 	}
-	return &tty{keyboard: keyboard, screen: screen}, nil
+	return &TTY{Keyboard: keyboard, Screen: screen}, nil
 }
 
-func (t *tty) close() {
-	t.screen.Close()
-	go t.keyboard.Close() // on Windows this waits for a read that was given up
+// Close does not wait for a pending read.
+func (t *TTY) Close() {
+	t.Screen.Close()
+	go t.Keyboard.Close() // on Windows this waits for a read that was abandoned
 }
 
-// hide turns off the echo until show is called. It uses raw mode, because term.ReadPassword cannot be interrupted, and
+// Hide turns off the echo until show is called. It uses raw mode, because term.ReadPassword cannot be interrupted, and
 // echoes what is typed between the prompt and its call.
-func (t *tty) hide() (show func(), err error) {
+func (t *TTY) Hide() (show func(), err error) {
 	var before *term.State
-	err = withDescriptor(t.keyboard, func(fd int) (err error) {
+	err = WithDescriptor(t.Keyboard, func(fd int) (err error) {
 		before, err = term.MakeRaw(fd)
 		return err
 	})
 	return func() {
 		// This cannot fail unless the terminal is gone.
-		_ = withDescriptor(t.keyboard, func(fd int) error { return term.Restore(fd, before) })
+		_ = WithDescriptor(t.Keyboard, func(fd int) error { return term.Restore(fd, before) })
 	}, err
 }
 
@@ -81,8 +84,8 @@ const (
 // maxTyped limits, in bytes, the input at a prompt. Terminals do not deliver longer lines.
 const maxTyped = 4096
 
-// readLine returns what is typed up to the end of the line or of the input. Ctrl-C is context.Canceled.
-func readLine(keyboard io.Reader) (string, error) {
+// ReadLine returns what is typed up to the end of the line or of the input. Ctrl-C is context.Canceled.
+func ReadLine(keyboard io.Reader) (string, error) {
 	var line []byte
 	for key := make([]byte, 1); len(line) < maxTyped; {
 		if _, err := io.ReadFull(keyboard, key); err == io.EOF {

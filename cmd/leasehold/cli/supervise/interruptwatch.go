@@ -1,6 +1,6 @@
 //go:build linux || darwin || freebsd
 
-package cli
+package supervise
 
 import (
 	"os"
@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// watchInterrupt puts a process into a group that only SIGINT ends, to learn of a Ctrl-C, which the terminal sends to a whole group.
+// watchGroup puts a process into a group that only SIGINT ends, to learn of a Ctrl-C, which the terminal sends to a whole group.
 // The command's exit code does not tell: it may handle the signal, or exit with 130 for its own reasons. The function that it returns
 // ends the process, and reports whether there was a SIGINT.
 //
 // The process is a shell, which has one thread and so cannot exit past a pending signal. Where there is none, no script is to be stopped.
-func watchInterrupt(group int) (interrupted func() bool) {
+func watchGroup(group int) (interrupted func() bool) {
 	cmd := exec.Command("/bin/sh", "-c", `trap "" HUP QUIT TERM USR1 USR2 TSTP TTIN TTOU; read _`)
 	cmd.Env, cmd.SysProcAttr = []string{}, &syscall.SysProcAttr{Setpgid: true, Pgid: group}
 	input, err := cmd.StdinPipe()
@@ -23,17 +23,17 @@ func watchInterrupt(group int) (interrupted func() bool) {
 	return func() bool {
 		input.Close()
 		_ = cmd.Process.Signal(syscall.SIGCONT) // in case the group was stopped
-		return childCode(cmd.Wait()) == signalCode(syscall.SIGINT)
+		return ExitCode(cmd.Wait()) == SignalCode(syscall.SIGINT)
 	}
 }
 
-// watchOwnGroup is watchInterrupt for the group of this process. It tells Ctrl-C from a SIGINT that was sent to this process alone.
+// watchOwnGroup is watchGroup for the group of this process. It tells Ctrl-C from a SIGINT that was sent to this process alone.
 func watchOwnGroup() (typed func() bool) {
 	tty, err := os.Open("/dev/tty")
 	if err != nil {
 		return func() bool { return false }
 	}
-	interrupted := watchInterrupt(syscall.Getpgrp())
+	interrupted := watchGroup(syscall.Getpgrp())
 	return func() bool {
 		defer tty.Close()
 		return interrupted() && inForeground(tty)

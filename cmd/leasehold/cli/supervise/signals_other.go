@@ -1,0 +1,26 @@
+//go:build !unix
+
+package supervise
+
+import "os"
+
+// forwardedSignals are the signals that are forwarded to a command.
+var forwardedSignals = []os.Signal{os.Interrupt}
+
+// Terminate ends a process; this system has no signal that only requests it.
+var Terminate = os.Kill
+
+// Ignorable reports whether a process ignores the signal by default.
+func Ignorable(os.Signal) bool { return false }
+
+// AsksToEnd reports whether a signal asks its receiver to end.
+func AsksToEnd(os.Signal) bool { return true }
+
+// FromKeyboard reports whether a signal was typed. The terminal then sends it to the command as well.
+func FromKeyboard(_ os.Signal, atTerminal bool) bool { return atTerminal }
+
+// SignalCode is the exit code of a process that was ended by a signal; shells use 130 for an interrupt.
+func SignalCode(os.Signal) int { return exitSignalled + 2 }
+
+// endedBy returns the number of the signal that has ended a process; there are none on this system.
+func endedBy(*os.ProcessState) int { return 0 }
