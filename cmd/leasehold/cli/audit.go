@@ -43,10 +43,9 @@ both:   log_raw, hmac_accessor, elide_list_responses (true or false), prefix`,
 	cmd.Flags().StringVar(&path, "path", "", "path of the device; default: its type")
 	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
 	cmd.Flags().BoolVar(&ask.Local, "local", false, "accepted and displayed; audit devices are always local to each node")
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) == 0 {
-			return usagef("Error enabling audit device: audit type missing. Valid types include 'file' and 'socket'.")
-		}
+	want := Args{Min: 1, Max: Unlimited,
+		Missing: "Error enabling audit device: audit type missing. Valid types include 'file' and 'socket'."}
+	cmd.RunE = conn.withArgs(want, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		data, err := in.parseData(args[1:])
 		if err != nil {
 			return err
@@ -120,7 +119,7 @@ func auditRows(devices map[string]client.AuditDevice, detailed bool) [][]string 
 	return rows
 }
 
-const missingAudit = "Not enough arguments (expected 1, got 0): which audit device?"
+var auditArg = OneArg("which audit device?")
 
 func auditDisableCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
@@ -130,7 +129,7 @@ func auditDisableCommand(conn *connection, out *output) *cobra.Command {
 path hashes values with a different key.`,
 		Example: `  leasehold audit disable file`,
 	}
-	cmd.RunE = conn.atPath(missingAudit, func(cmd *cobra.Command, c *client.Client, path string) error {
+	cmd.RunE = conn.atPath(auditArg, func(cmd *cobra.Command, c *client.Client, path string) error {
 		c, result := out.watch(c)
 		if err := c.DisableAudit(cmd.Context(), path); err != nil {
 			return failed(err, "disabling audit device")
@@ -150,10 +149,8 @@ func auditHashCommand(conn *connection, out *output, in *input) *cobra.Command {
 (standard input) or @FILE, since others can see the command line; a trailing newline is ignored.`,
 		Example: "  leasehold audit hash file - < token",
 	}
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) != 2 {
-			return usagef("Expected 2 arguments, got %d: name the device and the value.", len(args))
-		}
+	want := Args{Min: 2, Max: 2, Hint: "name the device and the value."}
+	cmd.RunE = conn.withArgs(want, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		value, err := in.text(args[1])
 		if err != nil {
 			return err

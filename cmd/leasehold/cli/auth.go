@@ -44,11 +44,8 @@ is auth/TYPE, unless -path says otherwise.`,
 	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
 	optionsFlag(cmd, &options)
 	settings.register(cmd, "its tokens")
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		method, err := oneArg(args, "Not enough arguments (expected 1, got 0): which type of auth method?")
-		if err != nil {
-			return err
-		}
+	want := OneArg("which type of auth method?")
+	cmd.RunE = conn.withArg(want, func(cmd *cobra.Command, c *client.Client, method string) error {
 		ask.Type, ask.Config, ask.Options = method, settings.input(), options
 		at := cleanPath(cmp.Or(path, method))
 		enabled, err := c.WriteAuth(cmd.Context(), at, ask)

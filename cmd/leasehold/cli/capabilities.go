@@ -24,15 +24,16 @@ first argument is an accessor.`,
 	}
 	cmd.Flags().BoolVar(&accessor, "accessor", false, "the first argument is an accessor")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		want := Args{Min: 1, Max: 2, Hint: "at which path?"}
+		if accessor {
+			want = Args{Min: 2, Max: 2, With: "-accessor", Hint: "an accessor and a path."}
+		}
+		if err := want.Check(args); err != nil {
+			return err
+		}
 		var found *client.Envelope[map[string][]string]
 		var err error
 		switch ctx := cmd.Context(); {
-		case len(args) == 0:
-			return usagef("Not enough arguments (expected 1-2, got 0): at which path?")
-		case len(args) > 2:
-			return usagef("Too many arguments (expected 1-2, got %d).", len(args))
-		case accessor && len(args) == 1:
-			return usagef("Not enough arguments with -accessor (expected 2, got 1): an accessor and a path.")
 		case accessor:
 			found, err = c.CapabilitiesAccessor(ctx, args[0], args[1])
 		case len(args) == 2:

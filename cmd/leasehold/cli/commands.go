@@ -2,17 +2,6 @@ package cli
 
 import "github.com/spf13/cobra"
 
-// The functions of this file let the commands of Options.Commands and Options.Audit behave like the CLI's own.
-
-// Usagef returns an error for a wrong command line. The CLI prints it with a hint at the help.
-func Usagef(format string, args ...any) error { return usagef(format, args...) }
-
-// NoArgs is the Args of a command without arguments.
-func NoArgs(_ *cobra.Command, args []string) error { return noArgs(args) }
-
-// Group is the RunE of a command that only has subcommands.
-func Group(cmd *cobra.Command, args []string) error { return group(cmd, args) }
-
 // Print prints rows as a table, with the titles in the first row, or value in the format of the flag -format of cmd
 // or of VAULT_FORMAT.
 func Print(cmd *cobra.Command, rows [][]string, value any) error {
@@ -29,3 +18,9 @@ func Print(cmd *cobra.Command, rows [][]string, value any) error {
 	out.table(rows)
 	return nil
 }
+
+// Usagef returns an error for a wrong command line. The CLI prints it with a hint at the help.
+func Usagef(format string, args ...any) error { return usagef(format, args...) }
+
+// Group is the RunE of a command that only has subcommands.
+func Group(cmd *cobra.Command, args []string) error { return group(cmd, args) }

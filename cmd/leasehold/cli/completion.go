@@ -21,7 +21,7 @@ from the server, if it responds within a second. To load it in each new shell:
 		DisableFlagsInUseLine: true,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		shell, err := oneArg(args, "Not enough arguments (expected 1, got 0): for which shell? bash, zsh, fish or powershell.")
+		shell, err := OneArg("for which shell? bash, zsh, fish or powershell.").First(args)
 		if err != nil {
 			return err
 		}

@@ -63,8 +63,11 @@ func (conn *connection) connect() (*client.Client, error) {
 	return conn.clientOf(config)
 }
 
+// RunE is the type of the field of cobra.Command with that name.
+type RunE = func(cmd *cobra.Command, args []string) error
+
 // run makes a RunE that checks the format and connects before it calls do.
-func (conn *connection) run(do func(cmd *cobra.Command, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+func (conn *connection) run(do func(cmd *cobra.Command, c *client.Client, args []string) error) RunE {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := conn.out.checkFormat(); err != nil {
 			return err
@@ -77,25 +80,35 @@ func (conn *connection) run(do func(cmd *cobra.Command, c *client.Client, args [
 	}
 }
 
-// withoutArgs makes the RunE of a command without arguments.
-func (conn *connection) withoutArgs(do func(cmd *cobra.Command, c *client.Client) error) func(*cobra.Command, []string) error {
+// withArgs is Run for a command that takes these arguments.
+func (conn *connection) withArgs(want Args, do func(cmd *cobra.Command, c *client.Client, args []string) error) RunE {
 	return conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if err := noArgs(args); err != nil {
+		if err := want.Check(args); err != nil {
 			return err
 		}
-		return do(cmd, c)
+		return do(cmd, c, args)
 	})
 }
 
-// atPath makes the RunE of a command whose one argument is a path; missing is the message if there is none.
-func (conn *connection) atPath(missing string, do func(cmd *cobra.Command, c *client.Client, path string) error) func(*cobra.Command, []string) error {
+// withoutArgs is Run for a command without arguments.
+func (conn *connection) withoutArgs(do func(cmd *cobra.Command, c *client.Client) error) RunE {
+	return conn.withArgs(Args{}, func(cmd *cobra.Command, c *client.Client, _ []string) error { return do(cmd, c) })
+}
+
+// withArg is Run for a command with at most one argument, which do gets as Args.First returns it.
+func (conn *connection) withArg(want Args, do func(cmd *cobra.Command, c *client.Client, arg string) error) RunE {
 	return conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		path, err := oneArg(args, missing)
+		arg, err := want.First(args)
 		if err != nil {
 			return err
 		}
-		return do(cmd, c, cleanPath(path))
+		return do(cmd, c, arg)
 	})
+}
+
+// atPath is WithArg for an argument that is a path, which do gets without surrounding slashes.
+func (conn *connection) atPath(want Args, do func(cmd *cobra.Command, c *client.Client, path string) error) RunE {
+	return conn.withArg(want, func(cmd *cobra.Command, c *client.Client, path string) error { return do(cmd, c, cleanPath(path)) })
 }
 
 // clientOf makes a client, or returns an error that explains a wrong address.

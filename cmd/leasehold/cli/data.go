@@ -179,24 +179,6 @@ func queryOf(data map[string]any) url.Values {
 // cleanPath removes surrounding spaces and slashes from a path.
 func cleanPath(path string) string { return strings.Trim(strings.TrimSpace(path), "/") }
 
-// oneArg requires exactly one argument. missing is the message if there is none.
-func oneArg(args []string, missing string) (string, error) {
-	switch {
-	case len(args) == 0 || strings.TrimSpace(args[0]) == "":
-		return "", usagef("%s", missing)
-	case len(args) > 1:
-		return "", usagef("Too many arguments (expected 1, got %d).", len(args))
-	}
-	return strings.TrimSpace(args[0]), nil
-}
-
-func noArgs(args []string) error {
-	if len(args) > 0 {
-		return usagef("Too many arguments (expected 0, got %d).", len(args))
-	}
-	return nil
-}
-
 // rawData returns the data of an envelope as received.
 func rawData[T any](envelope *client.Envelope[T]) (json.RawMessage, error) {
 	var outer struct {

@@ -38,10 +38,7 @@ of the mount; without a mount, those of all database engines.`,
   leasehold database check postgresql main
   leasehold database check postgresql/config/main`,
 	}
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) > 2 {
-			return usagef("Too many arguments (expected 2 at most, got %d).", len(args))
-		}
+	cmd.RunE = conn.withArgs(Args{Max: 2}, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		which, err := connectionsToCheck(cmd.Context(), c, args)
 		if err != nil {
 			return err

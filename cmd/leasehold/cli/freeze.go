@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-const missingEngine = "Not enough arguments (expected 1, got 0): give the engine's path."
+var engineArg = OneArg("give the engine's path.")
 
 func secretsFreezeCommand(conn *connection, out *output) *cobra.Command {
 	var reason string
@@ -26,7 +26,7 @@ The reason is shown in lookups of the waiting leases.`,
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the freeze, shown with the mount")
 	cmd.Flags().Var(&duration, "for", "how long to freeze; default: until it is thawed")
-	cmd.RunE = conn.atPath(missingEngine, func(cmd *cobra.Command, c *client.Client, path string) error {
+	cmd.RunE = conn.atPath(engineArg, func(cmd *cobra.Command, c *client.Client, path string) error {
 		if strings.TrimSpace(reason) == "" {
 			return usagef("Missing -reason! Say why the engine is frozen: others will see it.")
 		}
@@ -51,7 +51,7 @@ func secretsThawCommand(conn *connection, out *output) *cobra.Command {
 the engine's settings allow. If many leases are waiting, set -revoke-rate with "secrets tune" first.`,
 		Example: `  leasehold secrets thaw hooks`,
 	}
-	cmd.RunE = conn.atPath(missingEngine, func(cmd *cobra.Command, c *client.Client, path string) error {
+	cmd.RunE = conn.atPath(engineArg, func(cmd *cobra.Command, c *client.Client, path string) error {
 		c, result := out.watch(c)
 		if err := c.ThawMount(cmd.Context(), path); err != nil {
 			return failed(err, "thawing secrets engine at %s/", path)

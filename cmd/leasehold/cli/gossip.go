@@ -54,11 +54,7 @@ with it.`,
 
 func gossipStepCommand(conn *connection, out *output, in *input, step, short, long, example string) *cobra.Command {
 	cmd := &cobra.Command{Use: step + " KEY", Short: short, Long: long, Example: example}
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		key, err := oneArg(args, "Not enough arguments (expected 1, got 0): which key?")
-		if err != nil {
-			return err
-		}
+	cmd.RunE = conn.withArg(OneArg("which key?"), func(cmd *cobra.Command, c *client.Client, key string) error {
 		if key == "-" {
 			text, err := in.readStdin()
 			if err != nil {

@@ -34,7 +34,7 @@ exists, it keeps its key. The key is not sent anywhere; "install" does that.`,
 			fmt.Fprint(out.stdout, line)
 			return nil
 		}
-		file, err := oneArg(args, "")
+		file, err := OneArg("which file?").First(args)
 		if err != nil {
 			return err
 		}

@@ -16,6 +16,8 @@ type jobsFlags struct {
 	rate                  int // -1: not given
 }
 
+var jobArg = Args{Min: 1, Max: 1, Missing: `Missing ID! Which job? "leasehold lease jobs" lists them.`}
+
 func leaseJobsCommand(conn *connection, out *output) *cobra.Command {
 	flags := jobsFlags{rate: -1}
 	cmd := &cobra.Command{
@@ -37,7 +39,7 @@ to protect the target. Attempts that are already running are allowed to finish.`
 		if len(args) == 0 && flags == (jobsFlags{rate: -1}) {
 			return listJobs(cmd.Context(), c, out)
 		}
-		id, err := oneArg(args, "Missing ID! Which job? \"leasehold lease jobs\" lists them.")
+		id, err := jobArg.First(args)
 		if err != nil {
 			return err
 		}

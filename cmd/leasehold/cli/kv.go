@@ -29,7 +29,7 @@ deleted. A version 2 engine keeps earlier versions of each value.`,
 		kvDestroyCommand(conn, out), kvRollbackCommand(conn, out), kvMetadataCommand(conn, out), kvVersioningCommand(conn, out))
 }
 
-const missingKey = "Not enough arguments (expected 1, got 0): which key?"
+var keyArg = OneArg("which key?")
 
 func mountFlag(cmd *cobra.Command, mount *string) {
 	cmd.Flags().StringVar(mount, "mount", "", "path of the kv engine; without it, the key's path must start with the engine's")
@@ -99,7 +99,7 @@ func (k kvKey) needVersions() error {
 
 // oneKey finds the location of the key that is the only argument.
 func oneKey(ctx context.Context, c *client.Client, conn *connection, mount string, args []string) (kvKey, error) {
-	key, err := oneArg(args, missingKey)
+	key, err := keyArg.First(args)
 	if err != nil {
 		return kvKey{}, err
 	}
@@ -267,12 +267,13 @@ in a slash is a folder.`,
 	}
 	mountFlag(cmd, &mount)
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		prefix := ""
-		if len(args) > 0 || mount == "" {
-			var err error
-			if prefix, err = oneArg(args, "Not enough arguments (expected 1, got 0): give a path, or -mount to list a whole mount."); err != nil {
-				return err
-			}
+		want := OneArg("give a path, or -mount to list a whole mount.")
+		if mount != "" && len(args) == 0 {
+			want = Args{}
+		}
+		prefix, err := want.First(args)
+		if err != nil {
+			return err
 		}
 		at, err := findKey(cmd.Context(), c, conn, mount, prefix)
 		if err != nil {

@@ -23,11 +23,12 @@ func versionsFlag(cmd *cobra.Command, versions *[]string) {
 
 // kvData parses the fields that follow the key.
 func kvData(in *input, args []string) (map[string]any, error) {
-	switch len(args) {
-	case 0:
-		return nil, usagef("Not enough arguments (expected >1, got 0): which key?")
-	case 1:
-		return nil, usagef("Must supply data: FIELD=VALUE, @FILE or -.")
+	want := Args{Min: 2, Max: Unlimited, Hint: "which key?"}
+	if len(args) == 1 {
+		want.Missing = "Must supply data: FIELD=VALUE, @FILE or -."
+	}
+	if err := want.Check(args); err != nil {
+		return nil, err
 	}
 	return in.parseData(args[1:])
 }
@@ -175,7 +176,7 @@ func kvVersionsCommand(conn *connection, out *output, kind, short, long string) 
 	mountFlag(cmd, &mount)
 	versionsFlag(cmd, &versions)
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if _, err := oneArg(args, missingKey); err != nil {
+		if _, err := keyArg.First(args); err != nil {
 			return err
 		}
 		if len(versions) == 0 {
@@ -203,7 +204,7 @@ version 6. It fails if somebody else writes meanwhile.`,
 	mountFlag(cmd, &mount)
 	cmd.Flags().IntVar(&version, "version", 0, "version to roll back to")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if _, err := oneArg(args, missingKey); err != nil {
+		if _, err := keyArg.First(args); err != nil {
 			return err
 		}
 		if version <= 0 {
@@ -240,7 +241,7 @@ func kvVersioningCommand(conn *connection, out *output) *cobra.Command {
 key. This cannot be undone, and clients must use version 2 paths from then on.`,
 		Example: `  leasehold kv enable-versioning secret`,
 	}
-	cmd.RunE = conn.atPath("Not enough arguments (expected 1, got 0): which engine?", func(cmd *cobra.Command, c *client.Client, path string) error {
+	cmd.RunE = conn.atPath(OneArg("which engine?"), func(cmd *cobra.Command, c *client.Client, path string) error {
 		if err := c.TuneMount(cmd.Context(), path, client.MountConfigInput{Options: map[string]string{"version": "2"}}); err != nil {
 			return failed(err, "tuning the engine at %s", path)
 		}

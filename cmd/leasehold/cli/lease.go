@@ -27,7 +27,7 @@ the path that was requested.`,
 		leaseJobsCommand(conn, out), leaseWatchCommand(conn, out), leaseHistoryCommand(conn, out))
 }
 
-const missingID = "Missing ID! Which lease? Give its ID as the argument."
+var idArg = Args{Min: 1, Max: 1, Missing: "Missing ID! Which lease? Give its ID as the argument."}
 
 func leaseLookupCommand(conn *connection, out *output) *cobra.Command {
 	cmd := &cobra.Command{
@@ -39,11 +39,7 @@ frozen or its target is down.`,
 		Example: `  leasehold lease lookup hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2
   leasehold lease lookup -field=ttl hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2`,
 	}
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		id, err := oneArg(args, missingID)
-		if err != nil {
-			return err
-		}
+	cmd.RunE = conn.withArg(idArg, func(cmd *cobra.Command, c *client.Client, id string) error {
 		found, err := c.LookupLease(cmd.Context(), id)
 		if err != nil {
 			return failed(err, "looking up lease id %s", id)
@@ -87,11 +83,7 @@ TTL. The response shows the TTL that was granted, which may be shorter if a maxi
   leasehold lease renew -increment=1h hooks/creds/ci/0YC32hlVYSVDUMa6WYISNrZ2`,
 	}
 	incrementFlag(cmd, &increment)
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		id, err := oneArg(args, missingID)
-		if err != nil {
-			return err
-		}
+	cmd.RunE = conn.withArg(idArg, func(cmd *cobra.Command, c *client.Client, id string) error {
 		return renewLease(cmd, c, out, id, increment.duration())
 	})
 	return out.fieldFlag(cmd)
@@ -167,7 +159,7 @@ is left at the target.`,
 	return cmd
 }
 
-func revokeRunE(conn *connection, out *output, confirm confirmFunc, flags *revokeFlags) func(*cobra.Command, []string) error {
+func revokeRunE(conn *connection, out *output, confirm confirmFunc, flags *revokeFlags) RunE {
 	return conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		how := client.Queued
 		if flags.sync {
@@ -198,7 +190,7 @@ func revokeRunE(conn *connection, out *output, confirm confirmFunc, flags *revok
 		if flags.criteria != (client.Search{}) {
 			return usagef("Add -search to revoke everything that these flags find.")
 		}
-		id, err := oneArg(args, missingID)
+		id, err := idArg.First(args)
 		if err != nil {
 			return err
 		}

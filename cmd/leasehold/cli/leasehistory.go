@@ -35,7 +35,7 @@ API's response.`,
 			}
 			return listHistory(cmd, c, out, filter, page)
 		}
-		id, err := oneArg(args, missingID)
+		id, err := idArg.First(args)
 		if err != nil {
 			return err
 		}

@@ -67,13 +67,8 @@ number of leases. The token needs sudo. JSON and YAML give one page of the API's
 
 // onePrefix returns the optional prefix argument; "" means all leases.
 func onePrefix(args []string) (string, error) {
-	if len(args) > 1 {
-		return "", usagef("Too many arguments (expected 0-1, got %d).", len(args))
-	}
-	if len(args) == 0 {
-		return "", nil
-	}
-	return cleanPath(args[0]), nil
+	prefix, err := Args{Max: 1}.First(args)
+	return cleanPath(prefix), err
 }
 
 func checkPage(page client.Page) error {

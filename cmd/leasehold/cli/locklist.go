@@ -24,11 +24,8 @@ waits until the time shown. It needs sudo on sys/locks; "leasehold read NAME" do
 		Example: `  leasehold lock list
   leasehold lock list -format=json locks/jobs/`,
 	}
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) > 1 {
-			return usagef("Too many arguments (expected 0 or 1, got %d).", len(args))
-		}
-		locks, err := allLocks(cmd.Context(), c, strings.TrimLeft(strings.TrimSpace(strings.Join(args, "")), "/"))
+	cmd.RunE = conn.withArg(Args{Max: 1}, func(cmd *cobra.Command, c *client.Client, prefix string) error {
+		locks, err := allLocks(cmd.Context(), c, strings.TrimLeft(prefix, "/"))
 		switch {
 		case err != nil:
 			return failed(err, "listing locks")
@@ -62,7 +59,7 @@ func allLocks(ctx context.Context, c *client.Client, prefix string) ([]client.Lo
 	}
 }
 
-// lockRows has a row for each place of a name, or one for a name that only has waiters.
+// lockRows has a row for each slot of a name, or one for a name that only has waiters.
 func lockRows(l *client.LockState) (rows [][]string) {
 	add := func(state, holder, token, until string) {
 		rows = append(rows, []string{l.Path, state, holder, token, until, strconv.Itoa(l.Limit), strconv.Itoa(l.Waiters)})
@@ -99,8 +96,8 @@ With -fencing-token, only that slot is freed, and nothing is freed if it has cha
 	}
 	yesFlag(cmd, &yes)
 	cmd.Flags().Uint64Var(&token, "fencing-token", 0, "free only the slot with this token, as shown by \"lock list\"")
-	const missing = `Missing NAME! Which lock? "leasehold lock list" lists them.`
-	cmd.RunE = conn.atPath(missing, func(cmd *cobra.Command, c *client.Client, name string) error {
+	want := Args{Min: 1, Max: 1, Missing: `Missing NAME! Which lock? "leasehold lock list" lists them.`}
+	cmd.RunE = conn.atPath(want, func(cmd *cobra.Command, c *client.Client, name string) error {
 		if token == 0 && cmd.Flags().Changed("fencing-token") {
 			return usagef("Invalid -fencing-token: no grant has the token 0.")
 		}
@@ -119,7 +116,7 @@ With -fencing-token, only that slot is freed, and nothing is freed if it has cha
 		case result.Data.Broken == 1:
 			out.success("Success! Broke the lock: %s", name)
 		default:
-			out.success("Success! Freed %d places of: %s", result.Data.Broken, name)
+			out.success("Success! Freed %d slots of: %s", result.Data.Broken, name)
 		}
 		return nil
 	})

@@ -18,7 +18,7 @@ sets their date.`,
 		Example: "  leasehold man /usr/local/share/man/man1\n  man leasehold-lease-revoke",
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dir, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the output directory.")
+		dir, err := OneArg("give the output directory.").First(args)
 		if err != nil {
 			return err
 		}

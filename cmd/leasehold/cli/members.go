@@ -120,11 +120,8 @@ join_token or in join_token_file.`,
 	}
 	cmd.Flags().Var(&ttl, "ttl", "how long the token is valid")
 	out.fieldFlag(cmd)
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		node, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the new node's ID.")
-		if err != nil {
-			return err
-		}
+	want := OneArg("give the new node's ID.")
+	cmd.RunE = conn.withArg(want, func(cmd *cobra.Command, c *client.Client, node string) error {
 		made, err := c.CreateJoinToken(cmd.Context(), node, time.Duration(ttl))
 		if err != nil {
 			return failed(err, "creating a join token for %s", node)
@@ -145,12 +142,10 @@ cluster_tls it can only join nodes on its own machine.`,
 		Example: `  leasehold operator raft join -address=http://127.0.0.1:8240 http://127.0.0.1:8210`,
 	}
 	cmd.Flags().StringVar(&ca, "leader-ca-cert", "", "CA certificate of the leader's API in PEM, or @file")
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		leader, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the API address of a cluster member.")
-		if err != nil {
-			return err
-		}
+	want := OneArg("give the API address of a cluster member.")
+	cmd.RunE = conn.withArg(want, func(cmd *cobra.Command, c *client.Client, leader string) error {
 		if name, isFile := strings.CutPrefix(ca, "@"); isFile {
+			var err error
 			if ca, err = readFile(name); err != nil {
 				return err
 			}

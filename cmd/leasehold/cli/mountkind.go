@@ -15,15 +15,15 @@ type mountKind struct {
 	below   string // the prefix of its paths
 	leases  string // names what it leased, before a path
 	purpose string // the help of -description
-	missing string // the message if no path is given
+	arg     Args   // its path
 	disable func(c *client.Client, ctx context.Context, path string) error
 }
 
 var (
-	secretsEngine = mountKind{what: "secrets engine", leases: "below ", purpose: "human-readable description", missing: missingEngine,
+	secretsEngine = mountKind{what: "secrets engine", leases: "below ", purpose: "human-readable description", arg: engineArg,
 		disable: (*client.Client).DisableMount}
 	authMethod = mountKind{what: "auth method", below: "auth/", leases: "of tokens below ", purpose: "human-readable description",
-		missing: "Not enough arguments (expected 1, got 0): give the auth method's path.", disable: (*client.Client).DisableAuth}
+		arg: OneArg("give the auth method's path."), disable: (*client.Client).DisableAuth}
 )
 
 // path returns the full path of a mount. The name may omit "auth/".
@@ -37,7 +37,7 @@ func tuneCommand(conn *connection, out *output, kind mountKind, cmd *cobra.Comma
 	var options map[string]string
 	optionsFlag(cmd, &options)
 	cmd.Flags().StringVar(&description, "description", "", kind.purpose)
-	cmd.RunE = conn.atPath(kind.missing, func(cmd *cobra.Command, c *client.Client, path string) error {
+	cmd.RunE = conn.atPath(kind.arg, func(cmd *cobra.Command, c *client.Client, path string) error {
 		written, err := c.WriteTuning(cmd.Context(), kind.below+path, tuned(cmd, settings(), description, options))
 		if err != nil {
 			return failed(err, "tuning %s %s/", kind.what, path)
@@ -54,7 +54,7 @@ func disableCommand(conn *connection, out *output, confirm confirmFunc, kind mou
 	var yes, preview bool
 	yesFlag(cmd, &yes)
 	previewFlag(cmd, &preview)
-	cmd.RunE = conn.atPath(kind.missing, func(cmd *cobra.Command, c *client.Client, path string) error {
+	cmd.RunE = conn.atPath(kind.arg, func(cmd *cobra.Command, c *client.Client, path string) error {
 		at := kind.below + path
 		if preview {
 			return previewRevocation(cmd.Context(), c, out, client.Search{Mount: at})

@@ -35,13 +35,8 @@ run it again to retry at once.`,
 
 // moveCommand adds to cmd what both kinds of move have in common.
 func moveCommand(conn *connection, out *output, kind mountKind, cmd *cobra.Command) *cobra.Command {
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) < 2 {
-			return usagef("Not enough arguments (expected 2, got %d): give the old path and the new path.", len(args))
-		}
-		if len(args) > 2 {
-			return usagef("Too many arguments (expected 2, got %d).", len(args))
-		}
+	want := Args{Min: 2, Max: 2, Hint: "give the old path and the new path."}
+	cmd.RunE = conn.withArgs(want, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		from, to := cleanPath(args[0]), cleanPath(args[1])
 		if from == "" || to == "" {
 			return usagef("A path is empty: give both paths.")

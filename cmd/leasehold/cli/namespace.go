@@ -23,7 +23,7 @@ commands work in the namespace of -namespace or VAULT_NAMESPACE; these manage th
 		namespaceDeleteCommand(conn, out, confirm))
 }
 
-const missingNamespace = "Not enough arguments (expected 1, got 0): which namespace?"
+var namespaceArg = OneArg("which namespace?")
 
 func namespaceCreateCommand(conn *connection, out *output) *cobra.Command {
 	var metadata map[string]string
@@ -35,7 +35,7 @@ func namespaceCreateCommand(conn *connection, out *output) *cobra.Command {
   leasehold namespace create -namespace=blue -custom-metadata=owner=ann tests`,
 	}
 	cmd.Flags().StringToStringVar(&metadata, "custom-metadata", nil, "key=value to store with it; may be repeated")
-	cmd.RunE = conn.atPath(missingNamespace, func(cmd *cobra.Command, c *client.Client, name string) error {
+	cmd.RunE = conn.atPath(namespaceArg, func(cmd *cobra.Command, c *client.Client, name string) error {
 		made, err := c.PutNamespace(cmd.Context(), name, metadata)
 		if err != nil {
 			return failed(err, "creating namespace")
@@ -52,7 +52,7 @@ func namespaceLookupCommand(conn *connection, out *output) *cobra.Command {
 		Long:    `Shows the ID, the path and the metadata of a namespace below the current one.`,
 		Example: `  leasehold namespace lookup blue`,
 	}
-	cmd.RunE = conn.atPath(missingNamespace, func(cmd *cobra.Command, c *client.Client, name string) error {
+	cmd.RunE = conn.atPath(namespaceArg, func(cmd *cobra.Command, c *client.Client, name string) error {
 		found, err := c.Namespace(cmd.Context(), name)
 		if absent(err) {
 			fmt.Fprintln(out.stderr, "Namespace not found")
@@ -175,7 +175,7 @@ shows the number of leases and asks first, unless -yes is given.`,
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is gone, and show the progress")
 	yesFlag(cmd, &yes)
-	cmd.RunE = conn.atPath(missingNamespace, func(cmd *cobra.Command, c *client.Client, name string) error {
+	cmd.RunE = conn.atPath(namespaceArg, func(cmd *cobra.Command, c *client.Client, name string) error {
 		config, err := conn.config()
 		if err != nil {
 			return err

@@ -63,7 +63,7 @@ func oldRenewCommand(conn *connection, out *output) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		id, err := oneArg(args, missingID)
+		id, err := idArg.First(args)
 		if err != nil {
 			return err
 		}

@@ -172,11 +172,7 @@ keeps its data. To let it join again, start it with an empty storage.path.`,
 		Example: `  leasehold operator raft remove-peer n3`,
 	}
 	yesFlag(cmd, &yes)
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		node, err := oneArg(args, "Not enough arguments (expected 1, got 0): which node?")
-		if err != nil {
-			return err
-		}
+	cmd.RunE = conn.withArg(OneArg("which node?"), func(cmd *cobra.Command, c *client.Client, node string) error {
 		about := func() string { return membersWithout(cmd.Context(), c, node) }
 		if err := confirm(cmd.Context(), yes, about, "Permanently remove the node?", "Nothing was removed."); err != nil {
 			return err

@@ -17,7 +17,7 @@ func pathHelpCommand(conn *connection, out *output) *cobra.Command {
 		Long:    `Shows what a path is for and which parameters it takes.`,
 		Example: "  leasehold path-help sys/leases/renew\n  leasehold path-help demo/jobs",
 	}
-	cmd.RunE = conn.atPath("Not enough arguments (expected 1, got 0): which path?", func(cmd *cobra.Command, c *client.Client, path string) error {
+	cmd.RunE = conn.atPath(OneArg("which path?"), func(cmd *cobra.Command, c *client.Client, path string) error {
 		// The response has no envelope: its text is a top-level field.
 		found, err := c.WithWrapTTL(0).Read(cmd.Context(), path, url.Values{"help": {"1"}})
 		if err != nil {
@@ -56,8 +56,8 @@ func printTokenCommand(conn *connection, out *output) *cobra.Command {
 that "login" stored. It does not check whether the token is valid.`,
 		Example: `  curl -H "X-Vault-Token: $(leasehold print token)" $VAULT_ADDR/v1/sys/mounts`,
 	}
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		if err := noArgs(args); err != nil {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := NoArgs(cmd, args); err != nil {
 			return err
 		}
 		config, err := conn.config()

@@ -18,7 +18,7 @@ func policyCommand(conn *connection, out *output, in *input, checkPolicy func(te
 		policyFmtCommand(out, checkPolicy))
 }
 
-const missingPolicy = "Not enough arguments (expected 1, got 0): which policy?"
+var policyArg = OneArg("which policy?")
 
 func policyWriteCommand(conn *connection, out *output, in *input) *cobra.Command {
 	cmd := &cobra.Command{
@@ -32,10 +32,8 @@ tokens. The command warns about misleading rules, such as a deny that never appl
 	var options client.PolicyOptions
 	cmd.Flags().BoolVar(&options.AllowSlashes, "allow-slashes", false, "let the values of templates contain /")
 	cmd.Flags().BoolVar(&options.AllowWildcards, "allow-wildcards", false, "let * and + in the values of templates act as wildcards")
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) != 2 {
-			return usagef("A name and a file are needed (expected 2 arguments, got %d).", len(args))
-		}
+	want := Args{Min: 2, Max: 2, Hint: "give the policy's name and a file."}
+	cmd.RunE = conn.withArgs(want, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		name := strings.ToLower(cleanPath(args[0]))
 		read := in.readStdin
 		if args[1] != "-" {
@@ -63,7 +61,7 @@ func policyReadCommand(conn *connection, out *output) *cobra.Command {
 		Long:    `Prints the text of a policy as it was written.`,
 		Example: `  leasehold policy read app > app.hcl`,
 	}
-	cmd.RunE = conn.atPath(missingPolicy, func(cmd *cobra.Command, c *client.Client, name string) error {
+	cmd.RunE = conn.atPath(policyArg, func(cmd *cobra.Command, c *client.Client, name string) error {
 		name = strings.ToLower(name)
 		policy, err := c.Policy(cmd.Context(), name)
 		if client.CodeOf(err) == client.NotFound {
@@ -115,7 +113,7 @@ func policyDeleteCommand(conn *connection, out *output) *cobra.Command {
 		Long:    `Deletes a policy. Tokens that have it lose the rights that it granted.`,
 		Example: `  leasehold policy delete app`,
 	}
-	cmd.RunE = conn.atPath(missingPolicy, func(cmd *cobra.Command, c *client.Client, name string) error {
+	cmd.RunE = conn.atPath(policyArg, func(cmd *cobra.Command, c *client.Client, name string) error {
 		name = strings.ToLower(name)
 		c, result := out.watch(c)
 		if err := c.DeletePolicy(cmd.Context(), name); err != nil {

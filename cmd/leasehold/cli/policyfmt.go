@@ -20,7 +20,7 @@ such as a deny that never applies.`,
 		Example: `  leasehold policy fmt app.hcl`,
 	}
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		name, err := oneArg(args, "Not enough arguments (expected 1, got 0): which file?")
+		name, err := OneArg("which file?").First(args)
 		if err != nil {
 			return err
 		}

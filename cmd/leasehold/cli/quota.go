@@ -23,6 +23,8 @@ path, or for a login role. A rate limit limits requests.`,
 		quotaDeleteCommand(conn, out), quotaConfigCommand(conn, out, in))
 }
 
+var quotaArg = Args{Min: 1, Max: 1, Missing: `Give the name of one quota; "leasehold quota list" shows them.`}
+
 // quotaPath returns the path of a quota, or of all of a kind if name is "".
 func quotaPath(rate bool, name string) string {
 	kind := "sys/quotas/lease-count"
@@ -134,10 +136,7 @@ func quotaReadCommand(conn *connection, out *output) *cobra.Command {
 		Example: "  leasehold quota read database\n  leasehold quota read -field=counter database",
 	}
 	rateFlag(cmd, &rate)
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) != 1 {
-			return usagef("Give the name of one quota; \"leasehold quota list\" shows them.")
-		}
+	cmd.RunE = conn.withArgs(quotaArg, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		found, err := c.Read(cmd.Context(), quotaPath(rate, args[0]), nil)
 		if absent(err) {
 			return out.nothing(quotaPath(rate, args[0]))
@@ -164,10 +163,9 @@ leases: max_leases, path (default: the cluster), role, include_secrets, inherita
   leasehold quota write -rate logins path=auth/jwt rate=50 interval=1m`,
 	}
 	rateFlag(cmd, &rate)
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) < 2 {
-			return usagef("Give a name and what the quota allows, such as: leasehold quota write database path=database max_leases=5000")
-		}
+	want := Args{Min: 2, Max: Unlimited,
+		Missing: "Give a name and what the quota allows, such as: leasehold quota write database path=database max_leases=5000"}
+	cmd.RunE = conn.withArgs(want, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		data, err := in.parseData(args[1:])
 		if err != nil {
 			return err
@@ -192,10 +190,7 @@ func quotaDeleteCommand(conn *connection, out *output) *cobra.Command {
 		Example: "  leasehold quota delete database\n  leasehold quota delete -rate logins",
 	}
 	rateFlag(cmd, &rate)
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) != 1 {
-			return usagef("Give the name of one quota; \"leasehold quota list\" shows them.")
-		}
+	cmd.RunE = conn.withArgs(quotaArg, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		c, result := out.watch(c)
 		remove := c.DeleteLeaseQuota
 		if rate {

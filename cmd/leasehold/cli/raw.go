@@ -9,6 +9,8 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
+var pathAndData = Args{Min: 1, Max: Unlimited, Hint: "which path?"}
+
 func readCommand(conn *connection, out *output, in *input) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "read PATH [KEY=VALUE...]",
@@ -38,8 +40,8 @@ response has the lease's ID and duration. KEY=VALUE arguments become query param
 
 // pathAndQuery parses the arguments of read and delete.
 func pathAndQuery(in *input, args []string) (path string, query map[string][]string, err error) {
-	if len(args) == 0 {
-		return "", nil, usagef("Not enough arguments (expected at least 1, got 0): which path?")
+	if err := pathAndData.Check(args); err != nil {
+		return "", nil, err
 	}
 	query, err = in.parseQuery(args[1:])
 	return cleanPath(args[0]), query, err
@@ -64,11 +66,8 @@ as KEY=-. Give a whole JSON object as @FILE or as - (standard input).`,
   leasehold write -force sys/leases/tidy`,
 	}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "write without data")
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		switch {
-		case len(args) == 0:
-			return usagef("Not enough arguments (expected 1, got 0): which path?")
-		case len(args) == 1 && !force:
+	cmd.RunE = conn.withArgs(pathAndData, func(cmd *cobra.Command, c *client.Client, args []string) error {
+		if len(args) == 1 && !force {
 			return usagef("Must supply data or use -force.")
 		}
 		path := cleanPath(args[0])
@@ -112,7 +111,7 @@ func listCommand(conn *connection, out *output) *cobra.Command {
 	}
 	cmd.Flags().IntVar(&page.Limit, "limit", 0, "list at most this many")
 	cmd.Flags().StringVar(&page.After, "after", "", "start after this key")
-	cmd.RunE = conn.atPath("Not enough arguments (expected 1, got 0): which path?", func(cmd *cobra.Command, c *client.Client, path string) error {
+	cmd.RunE = conn.atPath(OneArg("which path?"), func(cmd *cobra.Command, c *client.Client, path string) error {
 		return listPath(cmd.Context(), c, out, path, page)
 	})
 	return cmd

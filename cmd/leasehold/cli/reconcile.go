@@ -24,7 +24,7 @@ inventory_url.`,
   leasehold lease reconcile -field=orphan_count db`,
 	}
 	cmd.Flags().BoolVar(&fix, "fix", false, "destroy orphans that are older than two minutes")
-	cmd.RunE = conn.atPath("Not enough arguments (expected 1, got 0): which mount?", func(cmd *cobra.Command, c *client.Client, mount string) error {
+	cmd.RunE = conn.atPath(OneArg("which mount?"), func(cmd *cobra.Command, c *client.Client, mount string) error {
 		found, err := c.Reconcile(cmd.Context(), client.ReconcileRequest{Mount: mount + "/", Fix: fix})
 		if err != nil {
 			return reconcileFailed(err, mount)

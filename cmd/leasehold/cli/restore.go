@@ -39,11 +39,8 @@ so it cannot harm the credentials of the cluster that still runs.`,
 	cmd.Flags().BoolVar(&options.Force, "force", false, "accept a snapshot of another cluster that had the same seal key")
 	cmd.Flags().BoolVar(&options.Drill, "drill", false, "make this cluster a trial copy that never calls a target; cannot be undone")
 	yesFlag(cmd, &yes)
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		name, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the snapshot file.")
-		if err != nil {
-			return err
-		}
+	want := OneArg("give the snapshot file.")
+	cmd.RunE = conn.withArg(want, func(cmd *cobra.Command, c *client.Client, name string) error {
 		file, err := openSnapshot(in, name)
 		if err != nil {
 			return err

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
@@ -23,16 +21,14 @@ them. Leases of a frozen engine wait until it is thawed.`,
 	cmd.Flags().StringVar(&which.Prefix, "prefix", "", "leases below this prefix")
 	cmd.Flags().StringVar(&which.Mount, "mount", "", "leases of the mount at this path")
 	cmd.Flags().StringVar(&which.Error, "error", "", "leases whose last error contains this text")
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		if len(args) > 1 {
-			return usagef("Too many arguments (expected 1 at most, got %d).", len(args))
-		}
+	cmd.RunE = conn.withArgs(Args{Max: 1}, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if err := refuseEmptyCriteria(cmd); err != nil {
 			return err
 		}
 		if len(args) == 1 {
-			if which.LeaseID = strings.TrimSpace(args[0]); which.LeaseID == "" {
-				return usagef(missingID)
+			var err error
+			if which.LeaseID, err = idArg.First(args); err != nil {
+				return err
 			}
 		}
 		which.Prefix, which.Mount = cleanPath(which.Prefix), cleanPath(which.Mount)

@@ -53,7 +53,7 @@ prompted for it, without echo.`,
 	}
 	cmd.Flags().BoolVar(&reset, "reset", false, "forget the shares given so far")
 	cmd.Flags().BoolVar(&migrate, "migrate", false, "the share is for a migration of the seal")
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+	cmd.RunE = conn.withArgs(Args{Max: 1}, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		body, err := unsealBody(cmd, in, args, reset, migrate)
 		if err != nil {
 			return err
@@ -79,12 +79,10 @@ prompted for it, without echo.`,
 // unsealBody makes the request body, with the share from the arguments or from a prompt.
 func unsealBody(cmd *cobra.Command, in *input, args []string, reset, migrate bool) (map[string]any, error) {
 	if reset {
-		return map[string]any{"reset": true}, noArgs(args)
+		return map[string]any{"reset": true}, NoArgs(cmd, args)
 	}
 	key := ""
 	switch {
-	case len(args) > 1:
-		return nil, usagef("Too many arguments (expected 0-1, got %d).", len(args))
 	case len(args) == 1:
 		text, err := in.text(args[0])
 		if err != nil {

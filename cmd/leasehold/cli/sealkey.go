@@ -56,13 +56,9 @@ is refused unless every member has the key. New data is sealed with the new key 
 data is resealed in the background.`,
 		Example: `  leasehold operator seal-key use 4e5f6071`,
 	}
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		key, err := oneArg(args, "Not enough arguments (expected 1, got 0): which key?")
-		if err != nil {
-			return err
-		}
+	cmd.RunE = conn.withArg(OneArg("which key?"), func(cmd *cobra.Command, c *client.Client, key string) error {
 		if len(key) != 8 { // it may be the key itself, which must not be sent
-			return Usagef("Give the fingerprint of the key, 8 hex digits as \"leasehold operator seal-key status\" shows them.")
+			return usagef("Give the fingerprint of the key, 8 hex digits as \"leasehold operator seal-key status\" shows them.")
 		}
 		found, err := c.UseSealKey(cmd.Context(), key)
 		if err != nil {

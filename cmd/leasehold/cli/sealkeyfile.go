@@ -29,7 +29,7 @@ func sealKeyGenerateCommand(out *output) *cobra.Command {
 the file exists, it keeps its key.`,
 		Example: `  leasehold operator seal-key generate new.key`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			file, err := oneArg(args, "Not enough arguments (expected 1, got 0): which file?")
+			file, err := OneArg("which file?").First(args)
 			if err != nil {
 				return err
 			}
@@ -75,12 +75,12 @@ other keys, its owner and its mode. The node reads it at the next reload (SIGHUP
 	}
 	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "seal key file to change")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		from, err := oneArg(args, "Not enough arguments (expected 1, got 0): which file has the new key?")
+		from, err := OneArg("which file has the new key?").First(args)
 		if err != nil {
 			return err
 		}
 		if _, err := seal.ParseStaticKey(from); err == nil && strings.HasSuffix(from, "=") {
-			return Usagef("Give the name of a file, not the key itself.")
+			return usagef("Give the name of a file, not the key itself.")
 		}
 		added, err := readSealKeys(from)
 		if err != nil {
@@ -107,13 +107,9 @@ was in use cannot be restored without it: keep a copy as long as you keep them.`
 		Example: `  leasehold operator seal-key remove 0a1b2c3d`,
 	}
 	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "seal key file to change")
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		id, err := oneArg(args, "Not enough arguments (expected 1, got 0): which key?")
-		if err != nil {
-			return err
-		}
+	cmd.RunE = conn.withArg(OneArg("which key?"), func(cmd *cobra.Command, c *client.Client, id string) error {
 		if !fingerprint.MatchString(id) {
-			return Usagef("Give the fingerprint of the key, 8 hex digits as \"leasehold operator seal-key status\" shows them.")
+			return usagef("Give the fingerprint of the key, 8 hex digits as \"leasehold operator seal-key status\" shows them.")
 		}
 		found, err := c.SealKeyStatus(cmd.Context())
 		if err != nil {

@@ -87,11 +87,8 @@ func secretsEnableCommand(conn *connection, out *output) *cobra.Command {
 	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
 	optionsFlag(cmd, &options)
 	tune.register(cmd)
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		engine, err := oneArg(args, "Not enough arguments (expected 1, got 0): which type of engine?")
-		if err != nil {
-			return err
-		}
+	want := OneArg("which type of engine?")
+	cmd.RunE = conn.withArg(want, func(cmd *cobra.Command, c *client.Client, engine string) error {
 		if version != "" {
 			if options == nil {
 				options = map[string]string{}

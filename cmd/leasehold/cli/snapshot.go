@@ -36,11 +36,8 @@ correct, and only you can read it. Secrets in it stay sealed with the cluster's 
 standard output; the snapshot is complete only if the exit code is 0.`,
 		Example: `  leasehold operator raft snapshot save backup.snap`,
 	}
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
-		name, err := oneArg(args, "Not enough arguments (expected 1, got 0): give the file to save to.")
-		if err != nil {
-			return err
-		}
+	want := OneArg("give the file to save to.")
+	cmd.RunE = conn.withArg(want, func(cmd *cobra.Command, c *client.Client, name string) error {
 		if name == "-" {
 			return failed(c.Snapshot(cmd.Context(), out.stdout), "taking the snapshot")
 		}
@@ -128,7 +125,7 @@ authentic; it does so on restore.`,
 		Example: `  leasehold operator raft snapshot inspect backup.snap`,
 	}
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		name, err := oneArg(args, "Not enough arguments (expected 1, got 0): which file?")
+		name, err := OneArg("which file?").First(args)
 		if err != nil {
 			return err
 		}

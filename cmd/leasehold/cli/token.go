@@ -89,6 +89,14 @@ func createToken(cmd *cobra.Command, c *client.Client, out *output, flags create
 	return out.secret(made.Raw())
 }
 
+// tokenArg describes the argument of a command that acts on the caller's own token if there is none.
+func tokenArg(accessor bool) Args {
+	if accessor {
+		return Args{Min: 1, Max: 1, With: "-accessor"}
+	}
+	return Args{Max: 1}
+}
+
 func tokenLookupCommand(conn *connection, out *output) *cobra.Command {
 	var accessor bool
 	cmd := &cobra.Command{
@@ -103,16 +111,15 @@ func tokenLookupCommand(conn *connection, out *output) *cobra.Command {
 	cmd.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		var found *client.Envelope[client.TokenLookup]
-		var err error
+		token, err := tokenArg(accessor).First(args)
+		if err != nil {
+			return err
+		}
 		switch ctx := cmd.Context(); {
-		case len(args) > 1:
-			return usagef("Too many arguments (expected 0-1, got %d).", len(args))
-		case accessor && len(args) == 0:
-			return usagef("Not enough arguments with -accessor (expected 1, got 0).")
 		case accessor:
-			found, err = c.LookupAccessor(ctx, strings.TrimSpace(args[0]))
+			found, err = c.LookupAccessor(ctx, token)
 		case len(args) == 1:
-			found, err = c.LookupToken(ctx, strings.TrimSpace(args[0]))
+			found, err = c.LookupToken(ctx, token)
 		default:
 			found, err = c.LookupSelf(ctx)
 		}
@@ -140,16 +147,15 @@ TTL. The response shows the TTL that was granted.`,
 	cmd.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
 	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		var renewed *client.Secret
-		var err error
+		token, err := tokenArg(accessor).First(args)
+		if err != nil {
+			return err
+		}
 		switch ctx, increment := cmd.Context(), increment.duration(); {
-		case len(args) > 1:
-			return usagef("Too many arguments (expected 0-1, got %d).", len(args))
-		case accessor && len(args) == 0:
-			return usagef("Not enough arguments with -accessor (expected 1, got 0).")
 		case accessor:
-			renewed, err = c.RenewAccessor(ctx, strings.TrimSpace(args[0]), increment)
+			renewed, err = c.RenewAccessor(ctx, token, increment)
 		case len(args) == 1:
-			renewed, err = c.RenewToken(ctx, strings.TrimSpace(args[0]), increment)
+			renewed, err = c.RenewToken(ctx, token, increment)
 		default:
 			renewed, err = c.RenewSelf(ctx, increment)
 		}
@@ -218,15 +224,18 @@ func checkRevoke(args []string, self, accessor bool, mode string) error {
 	clash := func(one, other string) error {
 		return usagef("Cannot use %s with %s!", one, other)
 	}
-	switch {
-	case mode != "" && mode != "orphan" && mode != "path":
+	if mode != "" && mode != "orphan" && mode != "path" {
 		return usagef("Invalid mode: %s. Use orphan or path.", quote(mode))
-	case self && len(args) > 0:
-		return usagef("Too many arguments with -self (expected 0, got %d).", len(args))
-	case !self && len(args) > 1:
-		return usagef("Too many arguments (expected 1 or -self, got %d).", len(args))
-	case !self && (len(args) == 0 || cleanPath(args[0]) == ""):
-		return usagef("Not enough arguments (expected 1 or -self, got 0).")
+	}
+	want := Args{Min: 1, Max: 1, Or: "-self"}
+	if self {
+		want = Args{With: "-self"}
+	} else if len(args) == 1 && cleanPath(args[0]) == "" {
+		args = nil // an empty path would cover every token
+	}
+	switch err := want.Check(args); {
+	case err != nil:
+		return err
 	case self && accessor:
 		return clash("-self", "-accessor")
 	case self && mode != "":

@@ -20,12 +20,9 @@ somebody else has used it, this command fails and says so.`,
   leasehold unwrap hvs.example
   leasehold unwrap -field=token - < wrapping-token`,
 	}
-	cmd.RunE = conn.run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+	cmd.RunE = conn.withArgs(Args{Max: 1}, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		token := ""
-		switch {
-		case len(args) > 1:
-			return usagef("Too many arguments (expected 0-1, got %d).", len(args))
-		case len(args) == 1:
+		if len(args) == 1 {
 			var err error
 			if token, err = in.text(args[0]); err != nil {
 				return err

@@ -14,8 +14,8 @@ func versionCommand(out *output, version string) *cobra.Command {
 		Short:   "Print the version of this binary",
 		Long:    `Prints the version of this binary, the revision it was built from, and Go's version.`,
 		Example: "  leasehold version",
-		RunE: func(_ *cobra.Command, args []string) error {
-			if err := noArgs(args); err != nil {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := NoArgs(cmd, args); err != nil {
 				return err
 			}
 			return out.line(versionLine(version), map[string]string{"version": version})
