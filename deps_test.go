@@ -98,7 +98,22 @@ var allowedImports = map[string][]string{
 		"internal/health", "cluster/members", "httpapi", "internal/dial", "internal/awake"},
 	"httpapi/apidoc":    {"internal/lease", "client", "backend"},
 	"httpapi/multiplex": {},
-	"cmd/leasehold/cli": {"client", "internal/seal", "internal/lease/charset", "internal/textfile", "cmd/leasehold/importer"},
+
+	"cmd/leasehold/cli":             {"cmd/leasehold/cli", "cmd/leasehold/importer"},
+	"cmd/leasehold/cli/terminal":    {},
+	"cmd/leasehold/cli/supervise":   {"cmd/leasehold/cli/terminal"},
+	"cmd/leasehold/cli/kit":         {"client", "internal/lease/charset", "internal/textfile", "cmd/leasehold/cli/terminal"},
+	"cmd/leasehold/cli/login":       commandImports(),
+	"cmd/leasehold/cli/revocation":  commandImports(),
+	"cmd/leasehold/cli/admincmd":    commandImports("cmd/leasehold/cli/revocation"),
+	"cmd/leasehold/cli/importcmd":   commandImports("cmd/leasehold/importer"),
+	"cmd/leasehold/cli/kvcmd":       commandImports(),
+	"cmd/leasehold/cli/leasecmd":    commandImports("cmd/leasehold/cli/revocation"),
+	"cmd/leasehold/cli/operatorcmd": commandImports("cmd/leasehold/cli/revocation", "internal/seal"),
+	"cmd/leasehold/cli/pathcmd":     commandImports(),
+	"cmd/leasehold/cli/runcmd":      commandImports("cmd/leasehold/cli/login", "cmd/leasehold/cli/supervise"),
+	"cmd/leasehold/cli/shellcmd":    commandImports("cmd/leasehold/cli/login"),
+	"cmd/leasehold/cli/tokencmd":    commandImports("cmd/leasehold/cli/revocation"),
 
 	"cmd/leasehold/importer": {"internal/lease", "client", "internal/policy", "backend"},
 	"cmd/leasehold": {"internal/lease", "internal/lease/charset", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy", "lessor", "expiration", "cluster", "internal/cert",
@@ -127,6 +142,11 @@ var allowedImports = map[string][]string{
 
 // importedByAll are leaf packages that every package may import.
 var importedByAll = []string{"internal/backoff", "internal/feature"}
+
+// commandImports returns what every group of commands may import, and more. No group imports another.
+func commandImports(more ...string) []string {
+	return append(more, "client", "internal/lease/charset", "internal/textfile", "cmd/leasehold/cli/kit")
+}
 
 // rule finds the longest entry of allowedImports that covers a package.
 func rule(pkg string) (string, []string) {
@@ -195,7 +215,7 @@ var restricted = []struct {
 	{"google.golang.org/protobuf", []string{"fsm"}},
 	{"github.com/hashicorp/hcl", []string{"internal/policy", "internal/config", "cmd/leasehold"}},
 	{"github.com/spf13/cobra", []string{"cmd/leasehold"}},
-	{"golang.org/x/term", []string{"cmd/leasehold/cli"}},
+	{"golang.org/x/term", []string{"cmd/leasehold/cli/terminal"}},
 	{"go.yaml.in/yaml", []string{"cmd/leasehold"}},
 	{"golang.org/x/crypto", []string{"backend/auth/userpass", "cmd/leasehold"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/leasehold"}},

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func auditCommand(t *target) *cobra.Command {
@@ -23,7 +23,7 @@ func auditCommand(t *target) *cobra.Command {
 		Long: `Issues leases with and without a file audit device, alternating so that both runs see the same
 machine, and prints both rates and the difference. Every node writes the file.`,
 		Example: "  leasehold bench audit -clients=64 -duration=5s",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := t.leaderFirst(c.Context()); err != nil {
 				return err

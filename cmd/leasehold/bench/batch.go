@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func batchCommand(t *target) *cobra.Command {
@@ -20,7 +20,7 @@ func batchCommand(t *target) *cobra.Command {
 		Use:     "batch",
 		Short:   "Issue, renew, look up and revoke leases in batches",
 		Example: "  leasehold bench batch -size=1000 -clients=4 -duration=5s",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return batches(cmd, t, clients, size, duration)
 		},

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 // target is the cluster to measure.
@@ -33,7 +33,7 @@ func Command() *cobra.Command {
 the two variables that it prints. Leases are issued in a mount of type "lease" that the run enables
 and disables.`,
 		Example: "  leasehold bench ops -clients=64 -duration=10s\n  leasehold bench revoke-prefix -leases=100000",
-		RunE:    cli.Group,
+		RunE:    kit.Group,
 	}
 	f := cmd.PersistentFlags()
 	f.StringSliceVar(&t.addresses, "node", nil, "address of a node, repeatable; the first takes the load (default: VAULT_ADDR)")
@@ -47,12 +47,12 @@ and disables.`,
 		if len(t.addresses) == 0 {
 			addr := os.Getenv("VAULT_ADDR")
 			if addr == "" {
-				return cli.Usagef("No address: set VAULT_ADDR, or pass -node=http://127.0.0.1:8210.")
+				return kit.Usagef("No address: set VAULT_ADDR, or pass -node=http://127.0.0.1:8210.")
 			}
 			t.addresses = strings.Split(addr, ",")
 		}
 		if t.token = os.Getenv("VAULT_TOKEN"); t.token == "" {
-			return cli.Usagef("No token: set VAULT_TOKEN to one that may enable mounts and revoke prefixes.")
+			return kit.Usagef("No token: set VAULT_TOKEN to one that may enable mounts and revoke prefixes.")
 		}
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func expiryCommand(t *target) *cobra.Command {
@@ -22,7 +22,7 @@ func expiryCommand(t *target) *cobra.Command {
 seconds. It polls each node's own state until each probe is gone there. The time is measured from
 the lease's expire_time by this machine's clock, so the nodes' clocks must match it.`,
 		Example: "  leasehold bench expiry -live=100000 -node=http://127.0.0.1:8210 -node=http://127.0.0.1:8220",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return expiry(cmd, t, live, probes) },
 	}
 	cmd.Flags().IntVar(&live, "live", 100_000, "number of background leases")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func failoverCommand(t *target) *cobra.Command {
@@ -26,7 +26,7 @@ the survivors go unacknowledged, then brings the node back and waits until all a
 writer per survivor issues leases continuously. The time runs from the signal until the first write
 that started after it is acknowledged. At the end, every acknowledged lease is looked up.`,
 		Example: "  leasehold bench failover -runs=20 -how=kill",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return failover(cmd, t, runs, script, how) },
 	}
 	cmd.Flags().IntVar(&runs, "runs", 20, "how often")
@@ -40,7 +40,7 @@ var undo = map[string]string{"kill": "start", "stop": "start", "pause": "resume"
 
 func failover(cmd *cobra.Command, t *target, runs int, script, how string) error {
 	if undo[how] == "" {
-		return cli.Usagef(`Invalid -how: %q. Use kill, stop or pause.`, how)
+		return kit.Usagef(`Invalid -how: %q. Use kill, stop or pause.`, how)
 	}
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	if err := t.enable(); err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 // hanging measures a cluster while a target accepts calls and does not respond.
@@ -32,7 +32,7 @@ func hangingCommand(t *target) *cobra.Command {
 rate. Meanwhile other leases are renewed and looked up through the same follower. The nodes must run
 on this machine.`,
 		Example: "  leasehold bench hanging-target -rate=100 -duration=60s",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return h.measure(c) },
 	}
 	f := cmd.Flags()
@@ -48,7 +48,7 @@ func (h *hanging) measure(cmd *cobra.Command) error {
 		return err
 	}
 	if len(h.addresses) < 2 {
-		return cli.Usagef("No follower is known: pass its address with -node.")
+		return kit.Usagef("No follower is known: pass its address with -node.")
 	}
 	follower := *h.target
 	follower.addresses = h.addresses[1:2]

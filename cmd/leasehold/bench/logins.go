@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 // loginLoad measures many simultaneous logins.
@@ -35,7 +35,7 @@ as after the restart of a whole platform. Meanwhile other leases are renewed and
 that is told to retry does so after a second. The tokens are signed beforehand. The pods run in a
 separate process, so that their connections do not delay the renewals.`,
 		Example: "  leasehold bench logins -pods=10000",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return s.measure(c) },
 	}
 	f := cmd.Flags()

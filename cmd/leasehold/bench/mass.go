@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func massCommand(t *target) *cobra.Command {
@@ -19,7 +19,7 @@ func massCommand(t *target) *cobra.Command {
 until no node lists any of the expired ones, and reports how long both took. The nodes' clocks must
 be close to this machine's.`,
 		Example: "  leasehold bench mass-expiry -leases=100000",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return massExpiry(cmd, t, leases, clients)
 		},

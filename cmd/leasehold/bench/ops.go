@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func opsCommand(t *target) *cobra.Command {
@@ -19,7 +19,7 @@ func opsCommand(t *target) *cobra.Command {
 		Use:     "ops",
 		Short:   "Issue, renew, look up and revoke with many clients",
 		Example: "  leasehold bench ops -clients=64 -duration=10s",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return ops(cmd, t, clients, duration, spread)
 		},
@@ -98,7 +98,7 @@ func fillCommand(t *target) *cobra.Command {
 		Use:     "fill",
 		Short:   "Issue many leases and leave them in place",
 		Example: "  leasehold bench fill -leases=1000000",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := t.begin(cmd.Context()); err != nil {
 				return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func prefixCommand(t *target) *cobra.Command {
@@ -17,7 +17,7 @@ func prefixCommand(t *target) *cobra.Command {
 		Use:     "revoke-prefix",
 		Short:   "Revoke a large tree with one call while other leases are renewed",
 		Example: "  leasehold bench revoke-prefix -leases=100000",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return revokePrefix(cmd, t, leases, clients)
 		},

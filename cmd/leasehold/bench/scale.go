@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 // scale measures what grows with the number of leases.
@@ -43,10 +43,10 @@ func scaleCommand(t *target) *cobra.Command {
 		Long: `Fills the local cluster with leases. Then it measures the memory of the nodes (with -pid), the
 restart of a follower, snapshots, kills of the leader, and the revocation of all those leases.`,
 		Example: "  leasehold bench scale -leases=1000000 -data=100",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if s.leases < 1 || s.data != 0 && s.data < len(emptyData) {
-				return cli.Usagef("-leases must be at least 1, and -data 0 or at least %d.", len(emptyData))
+				return kit.Usagef("-leases must be at least 1, and -data 0 or at least %d.", len(emptyData))
 			}
 			s.out, s.nodes = cmd.OutOrStdout(), t.localNodes()
 			t.addresses = slices.Clone(s.nodes)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 // storm has many pods log in at the same moment, each over a connection of its own.
@@ -37,7 +37,7 @@ func stormCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "storm",
 		Short:  "Log in the pods that standard input describes (used by \"bench logins\")",
-		Args:   cli.NoArgs,
+		Args:   kit.NoArgs,
 		Hidden: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var s storm

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 func watchersCommand(t *target) *cobra.Command {
@@ -22,7 +22,7 @@ func watchersCommand(t *target) *cobra.Command {
 		Use:     "watchers",
 		Short:   "Measure renewals at the leader with and without event streams",
 		Example: "  leasehold bench watchers -watchers=200 -rounds=5",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return watchersCost(cmd, t, watchers, clients, rounds, duration)
 		},

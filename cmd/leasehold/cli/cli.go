@@ -1,34 +1,37 @@
 // Package cli implements every subcommand of leasehold except those that start or check a server.
 // It reaches a cluster only through package client, so it could be a separate binary.
 //
-// It behaves like Vault's CLI, so that users and scripts of that can switch without changes: it has
+// It behaves like Vault's CLI, so that its users and scripts can switch without changes: it has
 // the same commands, requests and success messages, long flags with one dash or two, and flags
 // before or after the arguments. Data goes to standard output, messages to standard error. Exit
 // codes: 0 success, 1 wrong usage or a local error, 2 the server refused, failed or was not
 // reachable.
 //
-// Each command has a constructor in its group's file, whose parameters are what it uses, an entry in its group or in
-// addCommands, and a script in testdata.
+// This package only assembles the tree. Each group of commands is a package below it whose name ends in "cmd"; the groups share
+// package kit and do not import each other. The scripts in testdata test them all through Run.
 package cli
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"regexp"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/admincmd"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/importcmd"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kvcmd"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/leasecmd"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/login"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/operatorcmd"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/pathcmd"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/runcmd"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/shellcmd"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/tokencmd"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
-)
-
-// Exit codes.
-const (
-	exitDone   = 0
-	exitLocal  = 1 // wrong usage, or a local error
-	exitServer = 2 // the server refused, failed, or could not be reached
 )
 
 // Options is what Run needs from the process.
@@ -50,9 +53,9 @@ type Options struct {
 	ImportAPI func() importer.API
 	// Audit commands are added to the group of audit commands. Their errors exit with 1.
 	Audit []*cobra.Command
-	// RootRequests and ClockRequests make the requests of commands that take the seal key in the place of a token.
-	RootRequests  RootRequests
-	ClockRequests ClockRequests
+	// RootRequests and ClockRequests make the requests of commands that take the seal key instead of a token.
+	RootRequests  operatorcmd.RootRequests
+	ClockRequests operatorcmd.ClockRequests
 }
 
 // Run executes one command line, without the program's name, and returns the exit code.
@@ -60,30 +63,30 @@ func Run(ctx context.Context, args []string, options Options) int {
 	if code, ran := supervise.RunHelper(args); ran {
 		return code
 	}
-	stdout := &checkedWriter{Writer: options.Stdout}
+	stdout := &kit.CheckedWriter{Writer: options.Stdout}
 	options.Stdout = stdout
 	root, rep := newRoot(options, args)
 	helpOnCommands(root)
-	if isCompletion(args) {
-		root.SetArgs(completionArgs(root, args))
+	if shellcmd.IsCompletion(args) {
+		root.SetArgs(shellcmd.CompletionArgs(root, args))
 	} else {
-		root.SetArgs(longFlags(root, args))
+		root.SetArgs(kit.LongFlags(root, args))
 	}
 	ran, err := root.ExecuteContextC(ctx)
-	code := rep.report(ran, stdout.orWriteError(err))
-	if code == exitDone {
-		code = rep.report(ran, stdout.orWriteError(nil))
+	code := rep.Report(ran, stdout.OrWriteError(err))
+	if code == kit.ExitOK {
+		code = rep.Report(ran, stdout.OrWriteError(nil))
 	}
 	return code
 }
 
-// The help of a subcommand has one line in place of cobra's section for the global flags, which would bury its own.
+// The help of a subcommand has one line instead of cobra's section for the global flags, which would bury its own.
 var inheritedFlags = regexp.MustCompile(`Global Flags:\n\{\{\.InheritedFlags.*?\}\}`)
 
 const globalFlagsLine = `Global Flags: --token, --namespace, --format and the others that "leasehold -help" describes.`
 
 // newRoot makes the tree of commands, and what reports their errors.
-func newRoot(options Options, args []string) (*cobra.Command, *reporter) {
+func newRoot(options Options, args []string) (*cobra.Command, *kit.Reporter) {
 	root := &cobra.Command{
 		Use:   "leasehold",
 		Short: "A replicated lease store that speaks Vault's lease API",
@@ -105,119 +108,81 @@ terminal. It has an engine at demo/.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.ArbitraryArgs, // group reports what is wrong with them
-		RunE:          group,
+		RunE:          kit.Group,
 	}
 	root.SetIn(options.Stdin)
 	root.SetOut(options.Stdout)
 	root.SetErr(options.Stderr)
-	root.SetVersionTemplate(versionLine(options.Version) + "\n")
+	root.SetVersionTemplate(shellcmd.VersionLine(options.Version) + "\n")
 	root.SetUsageTemplate(inheritedFlags.ReplaceAllLiteralString(root.UsageTemplate(), globalFlagsLine))
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
 		// For an unknown command its flags are unknown as well. The error must name the command first.
-		if at, name := firstArgument(root, args); name != "" && at.HasSubCommands() {
-			return group(at, []string{name})
+		if at, name := kit.FirstArgument(root, args); name != "" && at.HasSubCommands() {
+			return kit.Group(at, []string{name})
 		}
-		return usagef("%s", sentence(err.Error()))
+		return kit.Usagef("%s", kit.Sentence(err.Error()))
 	})
 	root.AddGroup(
 		&cobra.Group{ID: "common", Title: "Common commands:"},
 		&cobra.Group{ID: "other", Title: "Other commands:"},
 	)
 	root.SetHelpCommandGroupID("other")
-	root.CompletionOptions.DisableDefaultCmd = true // replaced by completionCommand
+	root.CompletionOptions.DisableDefaultCmd = true // package shellcmd has its own
 
-	out, in := &output{stdout: options.Stdout, stderr: options.Stderr}, &input{stdin: options.Stdin}
-	conn := &connection{out: out, needsSudo: options.NeedsSudo}
-	rep := &reporter{out: out, conn: conn, mountTypes: options.MountTypes}
-	conn.register(root)
+	out, in := &kit.Output{Stdout: options.Stdout, Stderr: options.Stderr}, &kit.Input{Stdin: options.Stdin}
+	conn := kit.NewConnection(out, options.NeedsSudo)
+	rep := kit.NewReporter(conn, out, options.MountTypes)
+	conn.Register(root)
 	addCommands(root, options, conn, out, in, rep)
-	completions(conn, root)
+	shellcmd.RegisterCompletions(conn, root)
 	return root, rep
 }
 
-// addCommands is the list of all commands. Each gets only what it uses:
-//
-//	conn     makes its client from flags, environment and token file
-//	out      prints results and messages in the selected format
-//	in       reads arguments, and the files and standard input that they name
-//	confirm  asks before much is revoked or replaced
-//	auth     logs in
-//	rep      reports an error before the command ends
-func addCommands(root *cobra.Command, options Options, conn *connection, out *output, in *input, rep *reporter) {
-	confirm, auth := newConfirm(conn, out, in), &authenticator{conn: conn, out: out, in: in}
+// addCommands is the list of all commands. Each group gets only those parts of the kit that it uses.
+func addCommands(root *cobra.Command, options Options, conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter) {
+	confirm, auth := kit.NewConfirm(conn, out, in), login.New(conn, out, in)
 	add := func(group string, commands ...*cobra.Command) {
 		for _, cmd := range commands {
 			cmd.GroupID = group
 			root.AddCommand(cmd)
 		}
 	}
+	add("common", pathcmd.Commands(conn, out, in)...)
 	add("common",
-		readCommand(conn, out, in),
-		writeCommand(conn, out, in),
-		listCommand(conn, out),
-		deleteCommand(conn, out, in),
-		loginCommand(conn, out, auth),
-		unwrapCommand(conn, out, in),
-		statusCommand(conn, out, rep),
-		runCommand(rep, auth),
-		lockCommand(conn, out, in, rep, auth, confirm))
+		login.Command(conn, out, auth),
+		operatorcmd.StatusCommand(conn, out, rep),
+		runcmd.RunCommand(conn, out, in, rep, auth),
+		runcmd.LockCommand(conn, out, in, rep, auth, confirm))
 	add("other",
-		leaseCommand(conn, out, in, confirm),
-		tokenCommand(conn, out),
-		oldAuth(conn, out, auth, authCommand(conn, out, confirm)),
-		secretsCommand(conn, out, confirm),
-		kvCommand(conn, out, in),
-		databaseCommand(conn, out),
-		policyCommand(conn, out, in, options.CheckPolicy),
-		auditCommand(conn, out, in, options.Audit),
-		quotaCommand(conn, out, in),
-		namespaceCommand(conn, out, confirm),
-		operatorCommand(conn, out, in, confirm, rep, options.RootRequests, options.ClockRequests),
-		importCommand(conn, out, options.ImportAPI),
-		pathHelpCommand(conn, out),
-		printCommand(conn, out),
-		versionCommand(out, options.Version),
-		completionCommand(out),
-		manCommand(out))
+		leasecmd.Command(conn, out, in, confirm),
+		tokencmd.Command(conn, out),
+		tokencmd.PrintCommand(conn, out),
+		kvcmd.Command(conn, out, in),
+		operatorcmd.Command(conn, out, in, confirm, rep, options.RootRequests, options.ClockRequests),
+		importcmd.Command(conn, out, options.ImportAPI),
+		pathcmd.PathHelpCommand(conn, out))
+	admin := admincmd.Options{Login: login.Command(conn, out, auth), Audit: options.Audit, CheckPolicy: options.CheckPolicy}
+	add("other", admincmd.Commands(conn, out, in, confirm, admin)...)
+	add("other", shellcmd.Commands(out, options.Version)...)
 	add("other", options.Commands...)
-	root.AddCommand(oldCommands(conn, out, in, confirm, rep)...)
+
+	root.AddCommand(leasecmd.OldCommands(conn, out, confirm)...)
+	root.AddCommand(tokencmd.OldCommands(conn, out)...)
+	root.AddCommand(operatorcmd.OldCommands(conn, out, in, rep)...)
+	root.AddCommand(admincmd.OldCommands(conn, out, in, confirm)...)
 }
 
 // helpOnCommands makes "help WORDS..." refuse words that are not a command.
 func helpOnCommands(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
-	help := subcommand(root, "help")
+	help := kit.Subcommand(root, "help")
 	help.Run = nil
 	help.RunE = func(_ *cobra.Command, words []string) error {
 		cmd, rest, err := root.Find(words)
 		if err != nil || len(rest) > 0 {
-			return group(cmd, rest)
+			return kit.Group(cmd, rest)
 		}
 		cmd.InitDefaultHelpFlag()
 		return cmd.Help()
 	}
-}
-
-// group is the RunE of a command that only has subcommands.
-func group(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		cmd.SetOut(cmd.ErrOrStderr())
-		return errors.Join(cmd.Help(), exitCode(exitLocal))
-	}
-	if hint := instead(cmd.CommandPath(), args[0]); hint != "" {
-		return usagef("Leasehold does not have Vault's command %s. %s", quote(args[0]), hint)
-	}
-	message := "Unknown command " + quote(args[0]) + " for " + quote(cmd.CommandPath()) + "."
-	cmd.SuggestionsMinimumDistance = 2
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		message += " Did you mean " + quote(near[0]) + "?"
-	}
-	return usagef("%s", message)
-}
-
-// newGroup makes a command that only has subcommands.
-func newGroup(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, Long: long, Example: example, RunE: group}
-	cmd.AddCommand(commands...)
-	return cmd
 }

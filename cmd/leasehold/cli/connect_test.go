@@ -1,9 +1,14 @@
-package cli
+package cli_test
 
-// This test is inside the package, because a request to the default address may reach another program's server.
+import (
+	"testing"
 
-import "testing"
+	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// This test does not run a command, because a request to the default address may reach another program's server.
 func TestAddressSource(t *testing.T) {
 	for _, test := range []struct{ name, flag, variable, want string }{
 		{"flag", "http://n1:1", "http://n2:2", "http://n1:1 (from the flag -address)"},
@@ -13,8 +18,12 @@ func TestAddressSource(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Setenv("VAULT_ADDR", test.variable)
 			t.Setenv("BAO_ADDR", "")
-			conn := connection{flags: globals{address: test.flag}}
-			if got := conn.addressSource(); got != test.want {
+			conn, root := kit.NewConnection(&kit.Output{}, nil), &cobra.Command{}
+			conn.Register(root)
+			if err := root.PersistentFlags().Set("address", test.flag); err != nil {
+				t.Fatal(err)
+			}
+			if got := conn.AddressSource(); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})

@@ -1,7 +1,14 @@
 package cli
 
-import "time"
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/shellcmd"
+)
 
 // WaitForExtras makes this process wait for responses that it normally goes without if they are late, so that a stall does not change
 // what it prints.
-func WaitForExtras() { completeTimeout, lastLook = time.Minute, time.Minute }
+func WaitForExtras() {
+	shellcmd.CompletionTimeout, revocation.JobLookupTimeout = time.Minute, time.Minute
+}

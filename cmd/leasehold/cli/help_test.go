@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
 // eachCommand calls do with every visible command of the CLI and its path.
@@ -82,15 +84,15 @@ func TestCommandPage(t *testing.T) {
 // Each command in absentCommands is really absent, its group exists, and its hint names existing commands.
 func TestAbsentCommands(t *testing.T) {
 	root, _ := newRoot(Options{}, nil)
-	for path, hint := range absentCommands {
+	for path, hint := range kit.AbsentCommands {
 		words := strings.Fields(path)
 		group, name := root, words[len(words)-1]
 		for _, word := range words[:len(words)-1] {
-			if group = subcommand(group, word); group == nil {
+			if group = kit.Subcommand(group, word); group == nil {
 				t.Fatalf("%s: there is no group %s", path, word)
 			}
 		}
-		if subcommand(group, name) != nil {
+		if kit.Subcommand(group, name) != nil {
 			t.Errorf("%s is there", path)
 		}
 		for _, quoted := range regexp.MustCompile(`"leasehold ([a-z -]+)`).FindAllStringSubmatch(hint, -1) {

@@ -1,19 +1,18 @@
-package cli
+package cli_test
 
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 )
 
-// The test is in the package because it interrupts the command at an exact point.
+// The test runs the command in its own process, because it interrupts the command at an exact point.
 func TestARestoreSaysDoneNotDoneOrHowToFindOut(t *testing.T) {
 	t.Parallel()
 	const notDone, unknown = "Nothing was restored", "may have been restored"
@@ -21,7 +20,7 @@ func TestARestoreSaysDoneNotDoneOrHowToFindOut(t *testing.T) {
 		name       string
 		status     int // 0: the command is interrupted
 		body, want string
-		early      bool // the answer does not wait for the end of the file
+		early      bool // the response does not wait for the end of the file
 	}{
 		{name: "done", status: 204, want: "is restored and held"},
 		{name: "refused", status: 400, body: `{"errors":["no"]}`, want: notDone},
@@ -46,21 +45,15 @@ func TestARestoreSaysDoneNotDoneOrHowToFindOut(t *testing.T) {
 			w.WriteHeader(tt.status)
 			io.WriteString(w, tt.body)
 		}))
-		c, err := client.New(client.Config{Address: node.URL})
-		if err != nil {
-			t.Fatal(err)
-		}
 		file := io.Reader(strings.NewReader("snapshot"))
 		if tt.early {
 			file = endlessFile{}
 		}
 		var said bytes.Buffer
-		err = restoreSnapshot(ctx, c, &output{stdout: &said, stderr: &said}, file, client.RestoreOptions{})
-		if f, ok := errors.AsType[*failure](err); ok {
-			said.WriteString(f.outcome)
-		}
-		if !strings.Contains(said.String(), tt.want) || (err == nil) != (tt.status == 204) {
-			t.Errorf("%s: got %q and %v, want %q", tt.name, said.String(), err, tt.want)
+		args := []string{"operator", "raft", "snapshot", "restore", "-address=" + node.URL, "-token=hvs.test", "-"}
+		code := cli.Run(ctx, args, cli.Options{Stdin: file, Stdout: &said, Stderr: &said})
+		if !strings.Contains(said.String(), tt.want) || (code == 0) != (tt.status == 204) {
+			t.Errorf("%s: got %q and exit code %d, want %q", tt.name, said.String(), code, tt.want)
 		}
 		interrupt()
 		node.Close()

@@ -1,0 +1,32 @@
+// Package admincmd has the commands that configure what a cluster offers: secrets engines, auth methods, policies, audit devices,
+// quotas and namespaces.
+package admincmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// Options is what some of the commands need beside the kit.
+type Options struct {
+	// Login is a "login" command for the old spelling "auth TOKEN". It must not be in the tree of commands.
+	Login *cobra.Command
+	// Audit are further commands of the group "audit".
+	Audit []*cobra.Command
+	// CheckPolicy returns warnings about a policy's text, or an error if the text is not a valid policy.
+	CheckPolicy func(text string) (warnings []string, err error)
+}
+
+// Commands returns the commands that configure a cluster.
+func Commands(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, options Options) []*cobra.Command {
+	return []*cobra.Command{
+		secretsCommand(conn, out, confirm),
+		oldAuth(conn, out, options.Login, authCommand(conn, out, confirm)),
+		databaseCommand(conn, out),
+		policyCommand(conn, out, in, options.CheckPolicy),
+		auditCommand(conn, out, in, options.Audit),
+		quotaCommand(conn, out, in),
+		namespaceCommand(conn, out, confirm),
+	}
+}

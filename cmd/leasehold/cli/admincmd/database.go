@@ -1,0 +1,127 @@
+package admincmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+func databaseCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	return kit.NewGroup("database", "Check the connections of database engines",
+		`Connections and roles of the database engine are written with "leasehold write". These commands
+inspect the servers behind them.`,
+		`  leasehold database check postgresql main`,
+		databaseCheckCommand(conn, out))
+}
+
+// checkedConnection is the result for one connection.
+type checkedConnection struct {
+	Connection string   `json:"connection"`
+	Ready      bool     `json:"ready"`
+	Problems   []string `json:"problems"`
+}
+
+func databaseCheckCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "check [MOUNT [CONNECTION]]",
+		Short: "Check that a connection's account can create and end logins",
+		Long: `Checks whether the account of a connection can create, disable and drop logins, and see and end
+their sessions. Each missing privilege is printed with the statement that grants it, and the exit
+code is then 2. Nothing is changed in the database. Without a connection, it checks all connections
+of the mount; without a mount, those of all database engines.`,
+		Example: `  leasehold database check
+  leasehold database check postgresql main
+  leasehold database check postgresql/config/main`,
+	}
+	cmd.RunE = conn.WithArgs(kit.Args{Max: 2}, func(cmd *cobra.Command, c *client.Client, args []string) error {
+		which, err := connectionsToCheck(cmd.Context(), c, args)
+		if err != nil {
+			return err
+		}
+		if len(which) == 0 {
+			return out.NotFound("the connections of database engines")
+		}
+		var results []checkedConnection
+		for _, one := range which {
+			result := checkedConnection{Connection: one.mount + "/config/" + one.name, Problems: []string{}}
+			switch answer, err := c.Write(cmd.Context(), one.mount+"/check/"+one.name, nil); {
+			case err != nil && len(which) == 1:
+				return kit.Failed(err, "checking %s", result.Connection)
+			case err != nil: // the others are still checked
+				result.Problems = append(result.Problems, err.Error())
+			default:
+				result.Ready, result.Problems = answer.Data["ready"] == true, append(result.Problems, answer.Warnings...)
+			}
+			results = append(results, result)
+		}
+		return printChecks(out, results)
+	})
+	return cmd
+}
+
+type databaseConnection struct{ mount, name string }
+
+// connectionsToCheck returns the connections that the arguments select.
+func connectionsToCheck(ctx context.Context, c *client.Client, args []string) (which []databaseConnection, err error) {
+	var mounts []string
+	switch len(args) {
+	case 2:
+		return []databaseConnection{{kit.CleanPath(args[0]), kit.CleanPath(args[1])}}, nil
+	case 1:
+		if mount, name, ok := strings.Cut(kit.CleanPath(args[0]), "/config/"); ok {
+			return []databaseConnection{{mount, name}}, nil
+		}
+		mounts = []string{kit.CleanPath(args[0])}
+	default:
+		all, err := c.Mounts(ctx)
+		if err != nil {
+			return nil, kit.Failed(err, "listing the engines")
+		}
+		for path, m := range all.Data {
+			if m.Type == "database" {
+				mounts = append(mounts, kit.CleanPath(path))
+			}
+		}
+		slices.Sort(mounts)
+	}
+	for _, mount := range mounts {
+		list, err := c.List(ctx, mount+"/config", client.Page{})
+		if kit.IsAbsent(err) {
+			continue
+		}
+		if err != nil {
+			return nil, kit.Failed(err, "listing the connections of %s", mount)
+		}
+		for _, name := range list.Data.Keys {
+			which = append(which, databaseConnection{mount, name})
+		}
+	}
+	return which, nil
+}
+
+func printChecks(out *kit.Output, results []checkedConnection) (err error) {
+	if slices.ContainsFunc(results, func(r checkedConnection) bool { return !r.Ready }) {
+		err = kit.ExitCode(kit.ExitServer)
+	}
+	if out.Format() != kit.FormatTable {
+		if failed := out.Value(results); failed != nil {
+			return failed
+		}
+		return err
+	}
+	for _, r := range results {
+		if r.Ready {
+			out.Success("Success! %s can create and end logins.", r.Connection)
+			continue
+		}
+		fmt.Fprintf(out.Stdout, "%s is not ready.\n", r.Connection)
+		out.Warn(r.Problems)
+	}
+	return err
+}

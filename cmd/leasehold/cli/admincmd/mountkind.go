@@ -1,0 +1,78 @@
+package admincmd
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+)
+
+// mountKind is what the same commands for secrets engines and for auth methods differ in.
+type mountKind struct {
+	what    string   // as Vault's CLI calls it
+	below   string   // the prefix of its paths
+	leases  string   // names what it leased, before a path
+	purpose string   // the help of -description
+	arg     kit.Args // its path
+	disable func(c *client.Client, ctx context.Context, path string) error
+}
+
+var (
+	secretsEngine = mountKind{what: "secrets engine", leases: "below ", purpose: "human-readable description", arg: engineArg,
+		disable: (*client.Client).DisableMount}
+	authMethod = mountKind{what: "auth method", below: "auth/", leases: "of tokens below ", purpose: "human-readable description",
+		arg: kit.OneArg("give the auth method's path."), disable: (*client.Client).DisableAuth}
+)
+
+// path returns the full path of a mount. The name may omit "auth/".
+func (kind mountKind) path(name string) string {
+	return kind.below + strings.TrimPrefix(name, kind.below) + "/"
+}
+
+// tuneCommand adds to cmd what both kinds of tuning have in common. settings returns the values of its other flags.
+func tuneCommand(conn *kit.Connection, out *kit.Output, kind mountKind, cmd *cobra.Command, settings func() client.MountConfigInput) *cobra.Command {
+	var description string
+	var options map[string]string
+	optionsFlag(cmd, &options)
+	cmd.Flags().StringVar(&description, "description", "", kind.purpose)
+	cmd.RunE = conn.AtPath(kind.arg, func(cmd *cobra.Command, c *client.Client, path string) error {
+		written, err := c.WriteTuning(cmd.Context(), kind.below+path, tuned(cmd, settings(), description, options))
+		if err != nil {
+			return kit.Failed(err, "tuning %s %s/", kind.what, path)
+		}
+		out.Warn(written.Warnings)
+		out.Success("Success! Tuned the %s at: %s/", kind.what, path)
+		return nil
+	})
+	return cmd
+}
+
+// disableCommand adds to cmd what both kinds of disabling have in common. question follows the number of leases.
+func disableCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, kind mountKind, question string, cmd *cobra.Command) *cobra.Command {
+	var yes, preview bool
+	kit.YesFlag(cmd, &yes)
+	revocation.PreviewFlag(cmd, &preview)
+	cmd.RunE = conn.AtPath(kind.arg, func(cmd *cobra.Command, c *client.Client, path string) error {
+		at := kind.below + path
+		if preview {
+			return revocation.Preview(cmd.Context(), c, out, client.Search{Mount: at})
+		}
+		about := func() string { return revocation.LeasesBelow(cmd.Context(), c, at, kind.leases+at) }
+		if err := confirm(cmd.Context(), yes, about, question, "Nothing was disabled."); err != nil {
+			return err
+		}
+		watched, result := out.WatchOutcome(c)
+		disable := func() error { return kind.disable(watched, cmd.Context(), path) }
+		if err := revocation.Follow(cmd.Context(), c, out, "mount:"+at+"/", disable); err != nil {
+			return kit.Failed(err, "disabling %s at %s/", kind.what, path)
+		}
+		result.Report("Success! Disabled the %s (if it existed) at: %s/",
+			"Nothing was disabled: there is no %s at %s/.", kind.what, path)
+		return nil
+	})
+	return cmd
+}

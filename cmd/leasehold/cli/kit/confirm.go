@@ -1,0 +1,31 @@
+package kit
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+// YesFlag adds the flag that skips the confirmation to a command that revokes or replaces much.
+func YesFlag(cmd *cobra.Command, yes *bool) {
+	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask for confirmation on a terminal")
+}
+
+// ConfirmFunc asks for confirmation at a terminal before a command revokes or replaces much. about returns a description
+// of the extent; refused is the message that nothing was done. Scripts and dry runs are not asked.
+type ConfirmFunc func(ctx context.Context, yes bool, about func() string, question, refused string) error
+
+func NewConfirm(conn *Connection, out *Output, in *Input) ConfirmFunc {
+	return func(ctx context.Context, yes bool, about func() string, question, refused string) error {
+		if yes || conn.IsDryRun() || !in.CanAsk() || !IsTerminal(out.Stderr) {
+			return nil
+		}
+		agreed, err := askYesNo(ctx, about()+".\n"+question)
+		if err == nil && !agreed {
+			fmt.Fprintln(out.Stderr, refused)
+			return ExitCode(ExitLocal)
+		}
+		return err
+	}
+}

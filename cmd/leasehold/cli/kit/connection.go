@@ -1,0 +1,204 @@
+package kit
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// globals are the flags that every command has, except -format.
+type globals struct {
+	address, token, namespace string
+	wrapTTL                   Seconds
+	tls                       client.TLSConfig
+	header                    []string
+	outputCurl, outputPolicy  bool // show the request, or the policy that it needs, instead of sending it
+}
+
+// Connection makes the client of a command from flags, environment and token file.
+type Connection struct {
+	flags     globals
+	out       *Output                  // has the format, which is checked before a command connects
+	needsSudo func(*http.Request) bool // reports whether the API requires sudo for a request
+}
+
+// NewConnection returns a connection whose flags are set by Register. needsSudo is only called for -output-policy.
+func NewConnection(out *Output, needsSudo func(*http.Request) bool) *Connection {
+	return &Connection{out: out, needsSudo: needsSudo}
+}
+
+// Register adds the flags that every command has to root.
+func (conn *Connection) Register(root *cobra.Command) {
+	g := &conn.flags
+	flags := root.PersistentFlags()
+	flags.StringVar(&g.address, "address", "", "address of a node, or of several, separated by commas (VAULT_ADDR; default "+client.DefaultAddress+")")
+	flags.StringVar(&g.token, "token", "", "token to use (VAULT_TOKEN; then the one stored by \"login\"). Visible to other users of this machine: prefer the variable")
+	flags.StringVar(&g.namespace, "namespace", "", "namespace to work in, also spelled -ns (VAULT_NAMESPACE)")
+	flags.StringVar(&g.namespace, "ns", "", "same as -namespace")
+	flags.Var(&g.wrapTTL, "wrap-ttl", "wrap the response: return a one-time token for \"unwrap\", valid for this long (VAULT_WRAP_TTL)")
+	flags.StringVar(&g.tls.CACert, "ca-cert", "", "PEM file of the CA to trust (VAULT_CACERT)")
+	flags.StringVar(&g.tls.CAPath, "ca-path", "", "directory of CA files to trust (VAULT_CAPATH)")
+	flags.StringVar(&g.tls.ClientCert, "client-cert", "", "PEM file of the client certificate (VAULT_CLIENT_CERT)")
+	flags.StringVar(&g.tls.ClientKey, "client-key", "", "PEM file of the client certificate's key (VAULT_CLIENT_KEY)")
+	flags.StringVar(&g.tls.ServerName, "tls-server-name", "", "name to expect in the server's certificate (VAULT_TLS_SERVER_NAME)")
+	flags.BoolVar(&g.tls.SkipVerify, "tls-skip-verify", false, "accept any certificate: insecure, for tests only (VAULT_SKIP_VERIFY)")
+	flags.StringArrayVar(&g.header, "header", nil, "key=value: header to send; may be repeated")
+	flags.StringVar(&conn.out.chosen, "format", "", "table, json or yaml (VAULT_FORMAT; default table)")
+	flags.BoolVar(&g.outputCurl, "output-curl-string", false, "print the equivalent curl command, without the token, instead of sending the request")
+	flags.BoolVar(&g.outputPolicy, "output-policy", false, "print the policy that the request needs, instead of sending it")
+	_ = flags.MarkHidden("ns") // cannot fail: the flag was registered above
+}
+
+// Connect makes the client from flags, environment and token file, in this order of precedence.
+func (conn *Connection) Connect() (*client.Client, error) {
+	config, err := conn.Config()
+	if err != nil {
+		return nil, err
+	}
+	return conn.ClientOf(config)
+}
+
+// RunE is the type of the field of cobra.Command with that name.
+type RunE = func(cmd *cobra.Command, args []string) error
+
+// Run makes a RunE that checks the format and connects before it calls do.
+func (conn *Connection) Run(do func(cmd *cobra.Command, c *client.Client, args []string) error) RunE {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := conn.out.CheckFormat(); err != nil {
+			return err
+		}
+		c, err := conn.Connect()
+		if err != nil {
+			return err
+		}
+		return do(cmd, c, args)
+	}
+}
+
+// WithArgs is Run for a command that takes these arguments.
+func (conn *Connection) WithArgs(want Args, do func(cmd *cobra.Command, c *client.Client, args []string) error) RunE {
+	return conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		if err := want.Check(args); err != nil {
+			return err
+		}
+		return do(cmd, c, args)
+	})
+}
+
+// WithoutArgs is Run for a command without arguments.
+func (conn *Connection) WithoutArgs(do func(cmd *cobra.Command, c *client.Client) error) RunE {
+	return conn.WithArgs(Args{}, func(cmd *cobra.Command, c *client.Client, _ []string) error { return do(cmd, c) })
+}
+
+// WithArg is Run for a command with at most one argument, which do gets as Args.First returns it.
+func (conn *Connection) WithArg(want Args, do func(cmd *cobra.Command, c *client.Client, arg string) error) RunE {
+	return conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		arg, err := want.First(args)
+		if err != nil {
+			return err
+		}
+		return do(cmd, c, arg)
+	})
+}
+
+// AtPath is WithArg for an argument that is a path, which do gets without surrounding slashes.
+func (conn *Connection) AtPath(want Args, do func(cmd *cobra.Command, c *client.Client, path string) error) RunE {
+	return conn.WithArg(want, func(cmd *cobra.Command, c *client.Client, path string) error { return do(cmd, c, CleanPath(path)) })
+}
+
+// ClientOf makes a client, or returns an error that explains a wrong address.
+func (conn *Connection) ClientOf(config client.Config) (*client.Client, error) {
+	c, err := client.New(config)
+	if err == nil {
+		return c, nil
+	}
+	if _, wrong := client.New(client.Config{Address: config.Address, Transport: http.DefaultTransport}); wrong != nil {
+		what := fmt.Errorf("%s is not a URL: write http://host:port or https://host:port", conn.AddressSource())
+		if strings.Contains(config.Address, ",") || strings.Count(config.Address, ":") > 2 { // several addresses: name the wrong one
+			what = fmt.Errorf("%s: %w", conn.AddressSource(), wrong)
+		}
+		return nil, Local(what, "setting up the connection", "an address such as http://127.0.0.1:8200 for -address or VAULT_ADDR.")
+	}
+	return nil, Local(err, "setting up the connection", "the connection flags and their variables are listed under \"Global Flags\" in -help.")
+}
+
+func (conn *Connection) Config() (client.Config, error) {
+	config, err := client.ConfigFromEnv()
+	if err != nil {
+		return config, Local(err, "reading the environment", "Correct or unset the variable.")
+	}
+	if config.MaxRetries == 0 {
+		config.MaxRetries = client.NoRetries // do not retry: a person or a script should see the failure at once
+	}
+	g := &conn.flags
+	for _, set := range []struct{ flag, into *string }{
+		{&g.address, &config.Address},
+		{&g.token, &config.Token},
+		{&g.namespace, &config.Namespace},
+		{&g.tls.CACert, &config.TLS.CACert},
+		{&g.tls.CAPath, &config.TLS.CAPath},
+		{&g.tls.ClientCert, &config.TLS.ClientCert},
+		{&g.tls.ClientKey, &config.TLS.ClientKey},
+		{&g.tls.ServerName, &config.TLS.ServerName},
+	} {
+		if *set.flag != "" {
+			*set.into = *set.flag
+		}
+	}
+	if g.wrapTTL != 0 {
+		config.WrapTTL = g.wrapTTL.Wire()
+	}
+	config.TLS.SkipVerify = config.TLS.SkipVerify || g.tls.SkipVerify
+	if config.Token == "" {
+		if config.Token, err = storedToken(); err != nil {
+			return config, Local(err, "reading the stored token", "Store another with \"leasehold login\", or set VAULT_TOKEN.")
+		}
+	}
+	config.Header = http.Header{}
+	for _, header := range g.header {
+		name, value, ok := strings.Cut(header, "=")
+		if !ok || name == "" {
+			return config, Usagef("The header %s is not of the form key=value.", Quote(header))
+		}
+		config.Header.Add(name, value)
+	}
+	return config, conn.configureDryRun(&config)
+}
+
+// address returns the effective address.
+func (conn *Connection) address() string {
+	value, _ := client.Env("ADDR")
+	return cmp.Or(conn.flags.address, value, client.DefaultAddress)
+}
+
+// AddressSource describes the address and where it was set.
+func (conn *Connection) AddressSource() string {
+	if conn.flags.address != "" {
+		return conn.flags.address + " (from the flag -address)"
+	}
+	if value, variable := client.Env("ADDR"); variable != "" {
+		return value + " (from the variable " + variable + ")"
+	}
+	return client.DefaultAddress + " (the default; neither -address nor VAULT_ADDR is set)"
+}
+
+// tokenSource describes where the token was set.
+func (conn *Connection) tokenSource() string {
+	if conn.flags.token != "" {
+		return "the token came from the flag -token"
+	}
+	if _, variable := client.Env("TOKEN"); variable != "" {
+		return "the token came from the variable " + variable
+	}
+	if token, err := storedToken(); err == nil && token != "" {
+		return "the token came from ~/" + TokenFileName
+	}
+	return noToken
+}
+
+const noToken = "no token was sent"

@@ -1,0 +1,104 @@
+package kit
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// LongFlags gives each long flag with one dash the two dashes that the parser needs. It reads the line as the parser
+// does, down the tree of commands, past the values of flags, up to a bare "--", so that it does not change values
+// that look like flags.
+func LongFlags(root *cobra.Command, args []string) []string {
+	root.InitDefaultHelpFlag()
+	root.InitDefaultVersionFlag()
+	cmd, positional := root, false
+	out := make([]string, 0, len(args))
+	for i := 0; i < len(args); i++ {
+		arg := args[i]
+		if arg == "--" {
+			return append(out, args[i:]...)
+		}
+		if len(arg) < 2 || arg[0] != '-' {
+			if next := Subcommand(cmd, arg); next != nil && !positional {
+				cmd = next
+				cmd.InitDefaultHelpFlag()
+			} else {
+				positional = true
+			}
+			out = append(out, arg)
+			continue
+		}
+		name, _, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		known, takesValue := lookupFlag(cmd, name)
+		if isLong(cmd, arg, name, known) {
+			arg = "-" + arg
+		}
+		out = append(out, arg)
+		if takesValue && !hasValue && i+1 < len(args) {
+			i++
+			out = append(out, args[i])
+		}
+	}
+	return out
+}
+
+// isLong reports whether arg is a long flag with one dash. An unknown flag counts as long unless it could be a group
+// of short ones, so that the error message shows its full name.
+func isLong(cmd *cobra.Command, arg, name string, known bool) bool {
+	if strings.HasPrefix(arg, "--") || len(name) < 2 {
+		return false
+	}
+	if known {
+		return true
+	}
+	for _, letter := range name {
+		if letter > 'z' || cmd.Flags().ShorthandLookup(string(letter)) == nil {
+			return name[0] >= 'a' && name[0] <= 'z'
+		}
+	}
+	return false
+}
+
+// FirstArgument reads the line like longFlags. It returns the last command in it and the first argument after that,
+// "" if there is none.
+func FirstArgument(root *cobra.Command, args []string) (*cobra.Command, string) {
+	cmd := root
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		arg := args[i]
+		if len(arg) < 2 || arg[0] != '-' {
+			next := Subcommand(cmd, arg)
+			if next == nil {
+				return cmd, arg
+			}
+			cmd = next
+			continue
+		}
+		name, _, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		if _, takesValue := lookupFlag(cmd, name); takesValue && !hasValue {
+			i++
+		}
+	}
+	return cmd, ""
+}
+
+func Subcommand(cmd *cobra.Command, name string) *cobra.Command {
+	for _, c := range cmd.Commands() {
+		if c.Name() == name || c.HasAlias(name) {
+			return c
+		}
+	}
+	return nil
+}
+
+// lookupFlag reports whether cmd has a flag of this name, and whether the next argument is its value.
+func lookupFlag(cmd *cobra.Command, name string) (known, takesValue bool) {
+	flag := cmd.Flags().Lookup(name)
+	if len(name) == 1 {
+		flag = cmd.Flags().ShorthandLookup(name)
+	}
+	if flag == nil {
+		flag = cmd.Root().PersistentFlags().Lookup(name)
+	}
+	return flag != nil, flag != nil && flag.NoOptDefVal == ""
+}

@@ -1,0 +1,84 @@
+package kit
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// FormatDuration formats a duration as Vault does, without units that are zero.
+func FormatDuration(d time.Duration) string {
+	text := d.String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if i := strings.Index(text, "h0m"); i > 0 {
+		text = text[:i+1] + text[i+3:]
+	}
+	return text
+}
+
+// FormatTime formats a time to the second, in its own time zone.
+func FormatTime(t time.Time) string { return t.Format(time.RFC3339) }
+
+func HumanSeconds(n int64) string { return FormatDuration(time.Duration(n) * time.Second) }
+
+// Thousands formats a count with separators.
+func Thousands(n int) string {
+	text := strconv.Itoa(n)
+	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
+func FormatSize(bytes int64) string {
+	for unit, name := range []string{"B", "KiB", "MiB", "GiB"} {
+		if part := float64(bytes) / float64(int64(1)<<(10*unit)); part < 1024 || name == "GiB" {
+			return strconv.FormatFloat(part, 'f', min(unit, 1), 64) + " " + name
+		}
+	}
+	return ""
+}
+
+// FormatFrozen describes a freeze for a table cell; "" if there is none.
+func FormatFrozen(f *client.Frozen) string {
+	if f == nil {
+		return ""
+	}
+	until := "it is thawed"
+	if f.Until != nil {
+		until = FormatTime(*f.Until)
+	}
+	return "since " + FormatTime(f.Since) + " until " + until + ": " + f.Reason
+}
+
+// FormatTargetDown describes a target that does not respond for a table cell; "" if it does. target may be nil.
+func FormatTargetDown(d *client.TargetDown, target *client.TargetStatus) string {
+	if d == nil {
+		return ""
+	}
+	text := "since " + FormatTime(d.Since) + ": " + d.Error
+	if target != nil && len(target.DownConnections) > 0 {
+		text = strings.Join(target.DownConnections, ", ") + " " + text
+	}
+	return text
+}
+
+// RequesterName names a requester by its login, as -auth takes it: "approle/ci". A display name does not identify anyone, since all
+// AppRole clients share one; it only stands in where there is no role, as for plain tokens.
+func RequesterName(r *client.Requester) string {
+	switch {
+	case r == nil:
+		return ""
+	case r.AuthRole != "":
+		return LoginName(r.Auth + r.AuthRole)
+	}
+	return cmp.Or(r.DisplayName, LoginName(r.Auth), r.Accessor)
+}
+
+// LoginName shortens the path of an auth method, with or without a role after it.
+func LoginName(path string) string { return strings.TrimSuffix(strings.TrimPrefix(path, "auth/"), "/") }

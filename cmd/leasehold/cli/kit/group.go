@@ -1,0 +1,31 @@
+package kit
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+)
+
+// Group is the RunE of a command that only has subcommands.
+func Group(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		cmd.SetOut(cmd.ErrOrStderr())
+		return errors.Join(cmd.Help(), ExitCode(ExitLocal))
+	}
+	if hint := absentHint(cmd.CommandPath(), args[0]); hint != "" {
+		return Usagef("Leasehold does not have Vault's command %s. %s", Quote(args[0]), hint)
+	}
+	message := "Unknown command " + Quote(args[0]) + " for " + Quote(cmd.CommandPath()) + "."
+	cmd.SuggestionsMinimumDistance = 2
+	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
+		message += " Did you mean " + Quote(near[0]) + "?"
+	}
+	return Usagef("%s", message)
+}
+
+// NewGroup makes a command that only has subcommands.
+func NewGroup(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short, Long: long, Example: example, RunE: Group}
+	cmd.AddCommand(commands...)
+	return cmd
+}

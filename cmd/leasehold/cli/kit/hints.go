@@ -1,0 +1,154 @@
+package kit
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// hint returns what to try after a refusal, by its error code or else by its class.
+func (rep *Reporter) hint(e *client.Error) string {
+	if hint := rep.specificHint(e); hint != "" {
+		return hint
+	}
+	switch e.Code {
+	case client.Denied:
+		return rep.hintOfDenial(e)
+	case client.NotFound:
+		return "check the path; \"leasehold secrets list\" shows what is mounted."
+	case client.Unsupported:
+		return "another command for this path: read, write, list or delete."
+	case client.Conflict:
+		return "again once the cause above is resolved."
+	case client.TooLarge:
+		return "a smaller request."
+	case client.Limited:
+		return "again in a moment, or with fewer requests at once."
+	case client.Unavailable:
+		return "again in a moment; \"leasehold status\" shows whether the cluster has a leader. Nothing was changed."
+	case client.Uncertain:
+		return "check whether it took effect before you repeat it: the cluster lost its leader in the meantime."
+	case client.Upstream, client.Internal:
+		return "the node's log for details; the engine's target may be down."
+	}
+	return "correct the request; \"leasehold path-help " + pathOf(e) + "\" lists the parameters."
+}
+
+func pathOf(e *client.Error) string {
+	target, err := url.Parse(e.URL)
+	if err != nil {
+		return "PATH"
+	}
+	_, path, _ := strings.Cut(target.Path, "/v1/")
+	return path
+}
+
+func (rep *Reporter) hintOfDenial(e *client.Error) string {
+	from := rep.conn.tokenSource()
+	switch {
+	case from == noToken:
+		return "log in with \"leasehold login\", or set VAULT_TOKEN: " + from + "."
+	case pathOf(e) == "auth/token/lookup-self":
+		return "log in again with \"leasehold login\": the token is invalid or has expired (" + from + ")."
+	}
+	return "\"leasehold token lookup\" shows what the token may do (" + from + "); \"leasehold login\" logs in with another."
+}
+
+// hints say what to try after the errors that have a code.
+var hints = map[client.ErrorCode]string{
+	client.CodeNamespaceNotFound: `check -namespace and VAULT_NAMESPACE; "leasehold namespace list" lists the child namespaces.`,
+	client.CodeMountNotVisible: `"leasehold secrets list": there may be no mount at that path. Or the token has no access to it: ` +
+		`"leasehold token capabilities PATH".`,
+	client.CodePathInUse: `another -path; "leasehold secrets list" and "leasehold auth list" ` +
+		`show the paths in use.`,
+	client.CodeMountNotFound:  `"leasehold secrets list" and "leasehold auth list" show what is mounted where.`,
+	client.CodeTokenNotFound:  "another token: this one is invalid or has expired.",
+	client.CodeNotInitialized: "the command above, once for the whole cluster; it prints the root token.",
+	client.CodeNoCluster:      "start the missing nodes; each node logs which others it can see.",
+	client.CodeAlreadyInitialized: `the root token that was shown at initialization; ` +
+		`"leasehold operator init -status" only checks.`,
+	client.CodeNoOtherVoter: `"leasehold operator members": ` +
+		`the leader can only hand over to another healthy voter, and there is none.`,
+	client.CodeMemberNotFound: `"leasehold operator raft list-peers" shows the members' names.`,
+	client.CodeMemoryLow:      `"leasehold operator members" shows the memory use and limit of each node.`,
+	client.CodeGossipDisabled: "set gossip.address and gossip.key_file on every node and restart it.",
+	client.CodeFingerprintInvalid: `"leasehold operator seal-key status" shows the fingerprints of the ` +
+		`keys that the nodes have.`,
+	client.CodeLeaseQuotaExceeded: `revoke leases that are not needed: "leasehold quota list" shows the largest users of each quota.`,
+	client.CodeAtMostExceeded:     "the same command with -preview instead of -at-most, to see what it covers.",
+	client.CodeLeaseNotFound:      whatIsLeased,
+	client.CodeLeaseExpired:       whatIsLeased,
+	client.CodeLeaseNotRenewable:  "a new one: this one cannot be extended.",
+	client.CodeMaxTTLReached:      "a new one: this one cannot be extended.",
+	client.CodeLeaseIrrevocable: `"leasehold lease lookup" shows the error; ` +
+		`remove its cause, then revoke again with -sync.`,
+	client.CodeRenewalFailed: "fix the target, then renew again: the lease is unchanged.",
+	client.CodeRevocationFailed: `fix the target: the lease is invalid, and its revocation is retried. ` +
+		`"leasehold lease lookup ID" shows the last error and the next attempt.`,
+	client.CodeWrappingTokenMissing: "the wrapping token as the argument: your own token is not one.",
+}
+
+const whatIsLeased = `"leasehold lease list PREFIX" shows the leases that exist; this one may have ended.`
+
+// specificHint returns what to try after one specific error, "" if there is no advice for it.
+func (rep *Reporter) specificHint(e *client.Error) string {
+	if e.ErrorCode == client.CodeMountTypeUnknown {
+		types, methods := rep.mountTypes()
+		if strings.HasPrefix(pathOf(e), "sys/auth/") {
+			types = methods
+		}
+		return "one of the available types: " + strings.Join(types, ", ") + "."
+	}
+	// Renewals and revocations quote this error as that of the target, under their own codes.
+	if strings.Contains(strings.Join(e.Errors, "\n"), "this cluster is a drill") {
+		return "the same command against the real cluster, with -address or VAULT_ADDR: a drill stays a drill."
+	}
+	// This response comes from net/http, before any handler could give it a code.
+	if target, err := url.Parse(e.URL); err == nil && strings.Contains(e.Body, "HTTP request to an HTTPS server") {
+		return "the same address with https://, as in: export VAULT_ADDR=https://" + target.Host
+	}
+	return hints[e.ErrorCode]
+}
+
+// unreachable explains an error without a response. It always names the address and where it was set, because a wrong
+// address is the usual cause.
+func (rep *Reporter) unreachable(err error) (what, try string) {
+	at := rep.conn.AddressSource()
+	other := "name another node with -address or VAULT_ADDR."
+	_, wrongName := errors.AsType[x509.HostnameError](err)
+	outdated, invalid := errors.AsType[x509.CertificateInvalidError](err)
+	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
+	_, foreign := errors.AsType[tls.RecordHeaderError](err)
+	_, name := errors.AsType[*net.DNSError](err)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "nothing is listening at " + at + ".", "start a node (\"leasehold server -dev\"), or " + other
+	case foreign || errors.Is(err, http.ErrSchemeMismatch):
+		return at + " speaks plain http, not https.", "the same address with http://, as in: export VAULT_ADDR=" + plainAddress(rep.conn.address())
+	case wrongName:
+		return "the certificate of " + at + " is for another name.", "one of its names in the address, or with -tls-server-name or VAULT_TLS_SERVER_NAME."
+	case invalid && outdated.Reason == x509.Expired:
+		return "the certificate of " + at + " has expired or is not valid yet.", "check this machine's clock; if it is right, renew the node's certificate (\"leasehold tls cert create\")."
+	case strings.Contains(err.Error(), "tls: certificate required"):
+		return at + " requires a client certificate.", "-client-cert and -client-key, or VAULT_CLIENT_CERT and VAULT_CLIENT_KEY."
+	case certificate:
+		return "the certificate of " + at + " is not trusted.", "-ca-cert or VAULT_CACERT with the authority that signed it."
+	case name:
+		return "the host name in " + at + " cannot be resolved.", other
+	case errors.Is(err, context.DeadlineExceeded) || os.IsTimeout(err):
+		return at + " did not respond in time.", "\"leasehold status\" to see whether the cluster has a leader; VAULT_CLIENT_TIMEOUT to wait longer. The request may have taken effect: check before you repeat it."
+	}
+	return "no valid response from " + at + ".", other
+}
+
+// plainAddress returns an address, or a list of them, with http instead of https.
+func plainAddress(address string) string { return strings.ReplaceAll(address, "https://", "http://") }

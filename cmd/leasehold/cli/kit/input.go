@@ -1,0 +1,178 @@
+package kit
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/textfile"
+)
+
+// maxInput limits, in bytes, what is read from standard input or a file. The server accepts no larger body.
+const maxInput = 32 << 20
+
+// Input reads the arguments of a command, and what they refer to: standard input and files.
+type Input struct {
+	Stdin io.Reader
+	kept  map[string]string // what streams have yielded, by argument; nil before keepStreams
+}
+
+// KeepStreams makes standard input and pipes yield the same text each time, for arguments that are read again.
+func (in *Input) KeepStreams() {
+	if in.kept == nil {
+		in.kept = map[string]string{}
+	}
+}
+
+// ParseData reads arguments of the forms key=value, key=@file, key=- (standard input), @file and - (a JSON object). A
+// repeated key becomes a list; "\@" escapes a leading "@" in a value.
+func (in *Input) ParseData(args []string) (map[string]any, error) {
+	data := map[string]any{}
+	for _, arg := range args {
+		key, value, isPair := strings.Cut(arg, "=")
+		if !isPair || strings.HasPrefix(arg, "@") {
+			object, err := in.Object(arg)
+			if err != nil {
+				return nil, err
+			}
+			for k, v := range object {
+				merge(data, k, v)
+			}
+			continue
+		}
+		if key == "" {
+			return nil, Usagef("Invalid key/value pair %s: the key is missing.", Quote(arg))
+		}
+		text, err := in.Text(value)
+		if err != nil {
+			return nil, err
+		}
+		merge(data, key, text)
+	}
+	return data, nil
+}
+
+// merge adds a value; a second value for the same key makes a list.
+func merge(data map[string]any, key string, value any) {
+	switch old := data[key].(type) {
+	case nil:
+		data[key] = value
+	case []any:
+		data[key] = append(old, value)
+	default:
+		data[key] = []any{old, value}
+	}
+}
+
+// Object reads an argument that contains a whole JSON object.
+func (in *Input) Object(arg string) (map[string]any, error) {
+	if arg != "-" && !strings.HasPrefix(arg, "@") {
+		return nil, Usagef("Invalid key/value pair %s: format must be key=value.", Quote(arg))
+	}
+	text, err := in.source(arg)
+	if err != nil {
+		return nil, err
+	}
+	var object map[string]any
+	if err := Decode([]byte(text), &object); err != nil {
+		return nil, Local(fmt.Errorf("not a JSON object: %w", err), "reading "+arg, "an object such as {\"key\": \"value\"}.")
+	}
+	return object, nil
+}
+
+// Text resolves a value: standard input, a file, or the value itself.
+func (in *Input) Text(value string) (string, error) {
+	switch {
+	case value == "-", strings.HasPrefix(value, "@"):
+		return in.source(value)
+	case strings.HasPrefix(value, `\@`):
+		return value[1:], nil
+	}
+	return value, nil
+}
+
+// source reads "-" or "@file".
+func (in *Input) source(arg string) (text string, err error) {
+	if text, ok := in.kept[arg]; ok {
+		return text, nil
+	}
+	stream := arg == "-"
+	if stream {
+		text, err = in.ReadStdin()
+	} else if text, err = ReadFile(arg[1:]); err == nil {
+		info, _ := os.Stat(arg[1:]) // nil if it is being replaced
+		stream = info != nil && !info.Mode().IsRegular()
+	}
+	if stream && err == nil && in.kept != nil {
+		in.kept[arg] = text
+	}
+	return text, err
+}
+
+// ReadStdin reads text from standard input.
+func (in *Input) ReadStdin() (string, error) {
+	content, err := io.ReadAll(io.LimitReader(in.Stdin, maxInput+1))
+	if err == nil && len(content) > maxInput {
+		err = fmt.Errorf("longer than %d bytes", maxInput)
+	}
+	if err != nil {
+		return "", Local(err, "reading standard input", "")
+	}
+	text, err := charset.Decode(content)
+	if err != nil {
+		return "", Local(fmt.Errorf("standard input %w", err), "reading standard input", "")
+	}
+	return string(text), nil
+}
+
+func ReadFile(name string) (string, error) {
+	text, err := textfile.Read(name, maxInput)
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return "", Local(err, "reading a file", "check the name and that you may read it.")
+	}
+	if err != nil {
+		return "", Local(err, "reading "+name, "")
+	}
+	return string(text), nil
+}
+
+// OneLine resolves a value as text does. It removes the line ending that files and standard input have, because that
+// is not part of a password.
+func (in *Input) OneLine(value string) (string, error) {
+	text, err := in.Text(value)
+	if value == "-" || strings.HasPrefix(value, "@") {
+		text = strings.TrimRight(text, "\r\n")
+	}
+	return text, err
+}
+
+// ParseQuery reads arguments as parseData does, as query parameters.
+func (in *Input) ParseQuery(args []string) (url.Values, error) {
+	data, err := in.ParseData(args)
+	if err != nil {
+		return nil, err
+	}
+	return QueryOf(data), nil
+}
+
+func QueryOf(data map[string]any) url.Values {
+	query := url.Values{}
+	for key, value := range data {
+		values, ok := value.([]any)
+		if !ok {
+			values = []any{value}
+		}
+		for _, v := range values {
+			query.Add(key, fmt.Sprint(v))
+		}
+	}
+	return query
+}
+
+// CleanPath removes surrounding spaces and slashes from a path.
+func CleanPath(path string) string { return strings.Trim(strings.TrimSpace(path), "/") }

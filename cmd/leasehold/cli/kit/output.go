@@ -1,0 +1,196 @@
+package kit
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/terminal"
+)
+
+// The formats of -format.
+const (
+	FormatTable = "table"
+	FormatJSON  = "json"
+	FormatYAML  = "yaml"
+)
+
+// Output prints the results and messages of a command in the selected format.
+type Output struct {
+	Stdout, Stderr io.Writer
+	chosen         string // the format of the flag -format
+	Field          string // of the flag -field, for the commands that print one secret
+}
+
+// Format returns the format selected by flag or environment.
+func (out *Output) Format() string {
+	if out.chosen != "" {
+		return out.chosen
+	}
+	if value, variable := client.Env("FORMAT"); variable != "" {
+		return value
+	}
+	return FormatTable
+}
+
+func (out *Output) CheckFormat() error {
+	switch out.Format() {
+	case FormatTable, FormatJSON, FormatYAML:
+		return nil
+	}
+	return Usagef("Invalid output format: %s. Use table, json or yaml.", Quote(out.Format()))
+}
+
+func (out *Output) FieldFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&out.Field, "field", "", "print only this field's raw value")
+	return cmd
+}
+
+// Success reports that a command without output is done. In a format for programs it writes to standard error.
+func (out *Output) Success(format string, args ...any) {
+	to := out.Stdout
+	if out.Format() != FormatTable {
+		to = out.Stderr
+	}
+	text := fmt.Sprintf(format, args...)
+	if rest, ok := strings.CutPrefix(text, "Success!"); ok {
+		text = out.Paint(to, Green, "Success!") + rest
+	}
+	fmt.Fprintln(to, text)
+}
+
+// Secret prints a response with its envelope, or the selected field.
+func (out *Output) Secret(raw []byte) error {
+	var secret client.Secret
+	if err := Decode(raw, &secret); err != nil {
+		return Local(err, "reading the response", "")
+	}
+	if out.Field != "" {
+		return out.OneField(&secret)
+	}
+	if out.Format() != FormatTable {
+		return out.JSON(raw)
+	}
+	out.secretTable(&secret)
+	return nil
+}
+
+// secretTable prints a response as a table, and its warnings separately.
+func (out *Output) secretTable(secret *client.Secret) {
+	out.Warn(secret.Warnings)
+	if rows := secretRows(secret); len(rows) > 0 {
+		for _, row := range rows {
+			row[1] = out.WithRelativeTime(row[0], row[1])
+		}
+		out.Table(append([][]string{{"Key", "Value"}}, rows...))
+	}
+}
+
+// JSON prints a JSON value in the selected format, which must not be table.
+func (out *Output) JSON(raw []byte) error {
+	if out.Format() == FormatYAML {
+		return WriteYAML(out.Stdout, raw)
+	}
+	var indented bytes.Buffer
+	if err := json.Indent(&indented, raw, "", "  "); err != nil {
+		return Local(err, "reading the response", "")
+	}
+	_, err := fmt.Fprintf(out.Stdout, "%s\n", bytes.TrimSpace(indented.Bytes()))
+	return err
+}
+
+// Line prints a result that needs no server: as text, or as fields in a format for programs.
+func (out *Output) Line(text string, fields map[string]string) error {
+	if err := out.CheckFormat(); err != nil {
+		return err
+	}
+	if out.Format() != FormatTable {
+		return out.Value(fields)
+	}
+	_, err := fmt.Fprintln(out.Stdout, text)
+	return err
+}
+
+// Value is value for a Go value.
+func (out *Output) Value(v any) error {
+	raw, err := Encode(v)
+	if err != nil {
+		return Local(err, "writing the response", "")
+	}
+	return out.JSON(raw)
+}
+
+func (out *Output) Keys(keys []string, header string) error {
+	if out.Format() != FormatTable {
+		return out.Value(keys)
+	}
+	if header == "" {
+		for _, key := range keys {
+			fmt.Fprintln(out.Stdout, key)
+		}
+		return nil
+	}
+	rows := [][]string{{header}}
+	for _, key := range keys {
+		rows = append(rows, []string{key})
+	}
+	out.Table(rows)
+	return nil
+}
+
+// NotFound reports that there is no value at path, and returns the exit code for that.
+func (out *Output) NotFound(path string) error {
+	if out.Format() == FormatJSON {
+		fmt.Fprintln(out.Stdout, "{}")
+	}
+	fmt.Fprintf(out.Stderr, "No value found at %s\n", path)
+	return ExitCode(ExitServer)
+}
+
+func (out *Output) Warn(warnings []string) {
+	if len(warnings) == 0 {
+		return
+	}
+	fmt.Fprintf(out.Stderr, "%s The following warnings were returned from the server:\n\n", out.Paint(out.Stderr, Yellow, "WARNING!"))
+	for _, warning := range warnings {
+		fmt.Fprintf(out.Stderr, "  * %s\n\n", warning)
+	}
+}
+
+// OneField prints one field: text as it is, other values as JSON. It adds a newline only on a terminal, so that a
+// file contains exactly the value.
+func (out *Output) OneField(secret *client.Secret) error {
+	value, ok := fieldOf(secret, out.Field)
+	if !ok {
+		return Local(fmt.Errorf("field %s not present in secret", Quote(out.Field)), "printing the field",
+			"the same command without -field, which shows all fields.")
+	}
+	raw, err := Encode(value)
+	if err != nil {
+		return Local(err, "printing the field", "")
+	}
+	if out.Format() != FormatTable {
+		return out.JSON(raw)
+	}
+	text := string(raw)
+	if s, ok := value.(string); ok {
+		text = s
+	}
+	if IsTerminal(out.Stdout) {
+		text += "\n"
+	}
+	_, err = io.WriteString(out.Stdout, text)
+	return err
+}
+
+// IsTerminal reports whether a stream is a terminal.
+func IsTerminal(w any) bool {
+	file, ok := Unwrapped(w).(*os.File)
+	return ok && terminal.Is(file)
+}

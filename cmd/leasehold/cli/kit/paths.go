@@ -1,0 +1,60 @@
+package kit
+
+import (
+	"context"
+	"errors"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// IsAbsent reports whether the server has found nothing and sent no message about it.
+func IsAbsent(err error) bool {
+	refused, ok := errors.AsType[*client.Error](err)
+	return ok && refused.Code == client.NotFound && len(refused.Errors) == 0
+}
+
+// WritePath writes body to a path and prints the response.
+func WritePath(ctx context.Context, c *client.Client, out *Output, path string, body any) error {
+	secret, err := c.Write(ctx, path, body)
+	if err != nil {
+		return Failed(err, "writing data to %s", path)
+	}
+	if len(secret.Raw()) == 0 {
+		out.Warn(secret.Warnings)
+		out.Success("Success! Data written to: %s", path)
+		return nil
+	}
+	return out.Secret(secret.Raw())
+}
+
+// ListPath prints the keys below a path.
+func ListPath(ctx context.Context, c *client.Client, out *Output, path string, page client.Page) error {
+	list, err := c.List(ctx, path, page)
+	if IsAbsent(err) || err == nil && list.WrapInfo == nil && len(list.Data.Keys) == 0 {
+		return out.NotFound(path)
+	}
+	if err != nil {
+		return Failed(err, "listing %s", path)
+	}
+	if list.WrapInfo != nil {
+		return out.Secret(list.Raw())
+	}
+	out.Warn(list.Warnings)
+	return out.Keys(list.Data.Keys, "Keys")
+}
+
+// DeletePath sends DELETE for a path and prints the response.
+func DeletePath(ctx context.Context, c *client.Client, out *Output, path string, query map[string][]string) error {
+	c, result := out.WatchOutcome(c)
+	secret, err := c.Delete(ctx, path, query)
+	if err != nil {
+		return Failed(err, "deleting %s", path)
+	}
+	if len(secret.Raw()) > 0 {
+		return out.Secret(secret.Raw())
+	}
+	out.Warn(secret.Warnings)
+	result.Report("Success! Data deleted (if it existed) at: %s",
+		"Nothing was deleted: there is nothing at %s.", path)
+	return nil
+}

@@ -1,0 +1,96 @@
+package kit
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// The width and the update interval of a progress line.
+const (
+	barWidth     = 24 // characters
+	drawInterval = 100 * time.Millisecond
+)
+
+// Progress is a line on the terminal that shows the progress of long work. If standard error is not a terminal,
+// nothing is printed. It is not safe for concurrent use.
+type Progress struct {
+	to    io.Writer
+	shown bool
+	drawn time.Time // time of the last update
+	line  string    // the latest text, printed or not
+
+	began     time.Time // of the job, as this process saw it, and how many leases were done then
+	beganDone int
+}
+
+// StartProgress starts a progress line; end finishes it.
+func (out *Output) StartProgress() *Progress {
+	return &Progress{to: out.Stderr, shown: out.pretty(out.Stderr)}
+}
+
+// Show updates the progress. A total of 0 means that it is unknown; then there is no bar.
+func (p *Progress) Show(done, total int64, format string, args ...any) {
+	if !p.shown {
+		return
+	}
+	p.line = fmt.Sprintf(format, args...)
+	if total > 0 {
+		part := min(max(done, 0), total)
+		full := int(part * barWidth / total)
+		p.line = fmt.Sprintf("[%s%s] %3d%%  %s", strings.Repeat("#", full), strings.Repeat("-", barWidth-full), part*100/total, p.line)
+	}
+	if now := time.Now(); now.Sub(p.drawn) >= drawInterval {
+		p.drawn = now
+		p.draw()
+	}
+}
+
+// Visible reports whether the progress line is shown.
+func (p *Progress) Visible() bool { return p.shown }
+
+// Hide turns the progress line off.
+func (p *Progress) Hide() { p.shown = false }
+
+func (p *Progress) draw() { fmt.Fprintf(p.to, "\r%s\x1b[K", p.line) }
+
+// End leaves the last text on the screen.
+func (p *Progress) End() {
+	if p.shown && p.line != "" {
+		p.draw()
+		fmt.Fprintln(p.to)
+	}
+}
+
+func (p *Progress) Job(j *client.Job) {
+	now := time.Now()
+	if p.began.IsZero() {
+		p.began, p.beganDone = now, j.Done
+	}
+	p.Show(int64(j.Done), int64(j.Total), "%s: %d found, %d done, %d failed and being retried%s", j.State, j.Total, j.Done, j.Failed,
+		describePace(j, j.Done-p.beganDone, now.Sub(p.began)))
+}
+
+// describePace returns the rate of a job of which done leases went in a time, and how long it will take if that goes on.
+func describePace(j *client.Job, done int, in time.Duration) string {
+	switch {
+	case j.State == client.JobFinished:
+		return ""
+	case j.Paused:
+		return ", paused"
+	case done <= 0 || in < time.Second:
+		return ""
+	}
+	rate := float64(done) / in.Seconds()
+	text := fmt.Sprintf(", %.0f/s", rate)
+	if rate < 10 {
+		text = fmt.Sprintf(", %.1f/s", rate)
+	}
+	if j.State == client.JobRevoking && j.Left > 0 {
+		text += fmt.Sprintf(", about %s left", RoundDuration(time.Duration(float64(j.Left)/rate*float64(time.Second))))
+	}
+	return text
+}

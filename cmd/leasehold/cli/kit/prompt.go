@@ -1,0 +1,69 @@
+package kit
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/terminal"
+)
+
+// CanAsk reports whether standard input is a terminal.
+func (in *Input) CanAsk() bool { return IsTerminal(in.Stdin) }
+
+// Echo says whether the terminal shows what is typed.
+type Echo bool
+
+const (
+	WithEcho    Echo = true
+	withoutEcho Echo = false
+)
+
+// AskSecret prompts for a line at the terminal without echo.
+func AskSecret(ctx context.Context, prompt string) (string, error) {
+	return AskTerminal(ctx, prompt, withoutEcho)
+}
+
+// askYesNo asks a question at the terminal. Any answer but "y" or "yes" means no.
+func askYesNo(ctx context.Context, question string) (bool, error) {
+	typed, err := AskTerminal(ctx, question+" (yes/no): ", WithEcho)
+	answer := strings.ToLower(strings.TrimSpace(typed))
+	return answer == "y" || answer == "yes", err
+}
+
+// AskTerminal prompts at the terminal itself, because standard output may be redirected.
+func AskTerminal(ctx context.Context, prompt string, typing Echo) (string, error) {
+	t, err := terminal.Open()
+	if err != nil {
+		return "", Local(err, "opening the terminal", "the value from a file (KEY=@FILE) or from standard input (KEY=-).")
+	}
+	defer t.Close()
+	if typing == withoutEcho {
+		show, err := t.Hide()
+		if err != nil {
+			return "", Local(err, "turning off terminal echo", "the value from a file (KEY=@FILE).")
+		}
+		defer fmt.Fprintln(t.Screen) // Enter was not echoed either
+		defer show()
+	}
+	fmt.Fprint(t.Screen, prompt)
+	var line string
+	read := make(chan error, 1)
+	go func() { // not every system can interrupt a read of the terminal
+		var err error
+		line, err = terminal.ReadLine(t.Keyboard)
+		read <- err
+	}()
+	select {
+	case err := <-read:
+		if err != nil {
+			return "", Local(err, "reading from the terminal", "")
+		}
+		return line, nil
+	case <-ctx.Done():
+		if typing == WithEcho {
+			fmt.Fprintln(t.Screen)
+		}
+		return "", Local(ctx.Err(), "asking", "")
+	}
+}

@@ -1,0 +1,83 @@
+package kit
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+// Color is the number of a color in a terminal's control sequence; "" is the default color.
+type Color string
+
+const (
+	Plain  Color = ""
+	Red    Color = "31"
+	Green  Color = "32"
+	Yellow Color = "33"
+)
+
+// pretty reports whether output to w may have colors, progress bars and relative times. That is the case only on a
+// terminal, without -format and without NO_COLOR.
+func (out *Output) pretty(w any) bool {
+	_, variable := client.Env("FORMAT")
+	return out.chosen == "" && variable == "" && os.Getenv("NO_COLOR") == "" &&
+		os.Getenv("TERM") != "dumb" && IsTerminal(w)
+}
+
+// Paint colors text if pretty allows it for w.
+func (out *Output) Paint(w any, c Color, text string) string {
+	if c == Plain || !out.pretty(w) {
+		return text
+	}
+	return "\x1b[" + string(c) + "m" + text + "\x1b[0m"
+}
+
+// StatusColor returns the color for the status of a lease, which is printed in words too.
+func StatusColor(status string) Color {
+	switch status {
+	case client.StatusIrrevocable:
+		return Red
+	case client.StatusRevoking:
+		return Yellow
+	}
+	return Plain
+}
+
+// relativeTime formats a time relative to now: "in 4m", "2d ago".
+func relativeTime(from, t time.Time) string {
+	d := t.Sub(from).Round(time.Second)
+	if d < 0 {
+		return RoundDuration(-d) + " ago"
+	}
+	return "in " + RoundDuration(d)
+}
+
+// RoundDuration formats a duration in its largest unit. It rounds down, so that it never shows more time than is
+// left.
+func RoundDuration(d time.Duration) string {
+	switch {
+	case d < time.Minute:
+		return fmt.Sprintf("%ds", int(d.Seconds()))
+	case d < time.Hour:
+		return fmt.Sprintf("%dm", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%dh", int(d.Hours()))
+	}
+	return fmt.Sprintf("%dd", int(d.Hours()/24))
+}
+
+// WithRelativeTime adds the relative time to a time in a table, on a terminal.
+func (out *Output) WithRelativeTime(key, text string) string {
+	switch key {
+	case "expire_time", "last_renewal", "last_renewal_time", "next_attempt", "next_expiry", "issue_time":
+	default:
+		return text
+	}
+	t, err := time.Parse(time.RFC3339Nano, text)
+	if err != nil || !out.pretty(out.Stdout) {
+		return text
+	}
+	return text + " (" + relativeTime(time.Now(), t) + ")"
+}

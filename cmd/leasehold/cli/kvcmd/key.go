@@ -1,0 +1,99 @@
+package kvcmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+var keyArg = kit.OneArg("which key?")
+
+func mountFlag(cmd *cobra.Command, mount *string) {
+	cmd.Flags().StringVar(mount, "mount", "", "path of the kv engine; without it, the key's path must start with the engine's")
+}
+
+// kvKey is the location of a key.
+type kvKey struct {
+	mount, key string
+	versioned  bool // the mount is of version 2
+}
+
+// path returns the key's path in the API; in a mount of version 2 it is below kind.
+func (k kvKey) path(kind string) string {
+	if !k.versioned {
+		kind = ""
+	}
+	return kit.CleanPath(strings.Join(slices.DeleteFunc([]string{k.mount, kind, k.key}, func(part string) bool { return part == "" }), "/"))
+}
+
+// findKey finds the location of a key. It gets the mount and its version from the server, because version 2 has other
+// paths and another format for keys.
+func findKey(ctx context.Context, c *client.Client, conn *kit.Connection, mount, key string) (kvKey, error) {
+	at, ask := kvKey{mount: kit.CleanPath(mount), key: kit.CleanPath(key)}, kit.CleanPath(mount)
+	if ask == "" {
+		ask = at.key
+	}
+	if conn.IsDryRun() { // a dry run shows the next request, so this one must be sent
+		var err error
+		if c, err = conn.WithoutDryRun().Connect(); err != nil {
+			return at, err
+		}
+	}
+	found, err := c.WithWrapTTL(0).MountAt(ctx, ask)
+	switch {
+	case client.CodeOf(err) == client.NotFound, err != nil && conn.IsDryRun(): // no such API on an old server, or no server in a dry run
+		return at, nil
+	case err != nil:
+		return at, kit.Failed(err, "asking which mount serves %s", ask)
+	}
+	at.versioned = found.Data.Options["version"] == "2"
+	if at.mount == "" {
+		at.mount, at.key = splitMount(at.key, kit.CleanPath(found.Data.Path))
+	}
+	return at, nil
+}
+
+// splitMount splits a path into that of its mount and the rest. The path may begin with names of namespaces.
+func splitMount(path, mount string) (string, string) {
+	if mount == "" {
+		return "", path
+	}
+	before, rest, found := strings.Cut("/"+path+"/", "/"+mount+"/")
+	if !found {
+		return "", path
+	}
+	return kit.CleanPath(before + "/" + mount), kit.CleanPath(rest)
+}
+
+// needVersions returns an error for a mount of version 1.
+func (k kvKey) needVersions() error {
+	if k.versioned {
+		return nil
+	}
+	return kit.Local(errors.New("it is a version 1 engine, which keeps no versions"), "using the mount of "+k.path(""),
+		"\"leasehold kv enable-versioning\" upgrades a mount to version 2.")
+}
+
+// oneKey finds the location of the key that is the only argument.
+func oneKey(ctx context.Context, c *client.Client, conn *kit.Connection, mount string, args []string) (kvKey, error) {
+	key, err := keyArg.First(args)
+	if err != nil {
+		return kvKey{}, err
+	}
+	return findKey(ctx, c, conn, mount, key)
+}
+
+// versionsOnly is oneKey for a command that only version 2 supports.
+func versionsOnly(ctx context.Context, c *client.Client, conn *kit.Connection, mount string, args []string) (kvKey, error) {
+	at, err := oneKey(ctx, c, conn, mount, args)
+	if err != nil {
+		return at, err
+	}
+	return at, at.needVersions()
+}

@@ -1,0 +1,120 @@
+package leasecmd
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+func leaseHistoryCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var filter client.LeaseFilter
+	page := client.Page{}
+	cmd := &cobra.Command{
+		Use:   "history [ID]",
+		Short: "Show the history of leases that have ended",
+		Long: `Shows what happened to a lease: who requested it, its renewals, why it ended, failed attempts to
+destroy it, and when it was removed. Without an ID it lists removed leases, newest first. The
+cluster keeps this for 7 days unless it is configured otherwise. JSON and YAML give one page of the
+API's response.`,
+		Example: `  leasehold lease history database/creds/app/0YC32hlVYSVDUMa6WYISNrZ2
+  leasehold lease history -prefix=database/creds
+  leasehold lease history -auth=kubernetes/builds -limit=1000`,
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&filter.Prefix, "prefix", "", "list leases below this prefix")
+	requesterFlags(flags, &filter.Auth, &filter.DisplayName, &filter.Accessor, &filter.Address, &filter.Mount, &filter.Role)
+	flags.IntVar(&page.Limit, "limit", 100, "list at most this many")
+	flags.StringVar(&page.After, "after", "", "continue a list: the value of next from the previous page")
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		if filter != (client.LeaseFilter{}) || len(args) == 0 {
+			if len(args) > 0 {
+				return kit.Usagef("Give the ID of one lease, or -prefix and other filters, not both.")
+			}
+			return listHistory(cmd, c, out, filter, page)
+		}
+		id, err := idArg.First(args)
+		if err != nil {
+			return err
+		}
+		found, err := c.LeaseHistory(cmd.Context(), kit.CleanPath(id))
+		if err != nil {
+			return kit.Failed(err, "looking up the history of lease %s", id)
+		}
+		if out.Field != "" || out.Format() != kit.FormatTable {
+			return out.Secret(found.Raw())
+		}
+		printHistory(out, &found.Data)
+		return nil
+	})
+	return out.FieldFlag(cmd)
+}
+
+// printHistory prints what is known of one lease, and its events.
+func printHistory(out *kit.Output, h *client.LeaseHistory) {
+	from := client.Requester{}
+	if h.Requester != nil {
+		from = *h.Requester
+	}
+	rows := [][]string{{"Key", "Value"}, {"lease_id", h.LeaseID}, {"status", h.Type}, {"requested by", kit.RequesterName(h.Requester)},
+		{"display name", from.DisplayName}, {"accessor", from.Accessor}, {"address", from.Address}, {"issued", localTime(h.IssueTime)},
+		{"renewals", fmt.Sprint(h.Renewals)}, {"last renewal", localTime(h.LastRenewal)}, {"expires", localTime(h.ExpireTime)},
+		{"ended", localTime(h.EndTime)}, {"cause", h.Cause}, {"failed attempts", fmt.Sprint(h.Attempts)}, {"last error", h.RevokeError}}
+	if !h.Living {
+		rows = append(rows, []string{"gone", localTime(&h.Time)})
+	}
+	out.Table(rows)
+	if len(h.Events) == 0 {
+		return
+	}
+	rows = [][]string{{"Time", "Event", "Details"}}
+	for i := range h.Events {
+		e := &h.Events[i]
+		rows = append(rows, []string{localTime(&e.Time), e.Type, eventDetails(e)})
+	}
+	fmt.Fprintln(out.Stdout)
+	out.Table(rows)
+}
+
+func localTime(t *time.Time) string {
+	if t == nil || t.IsZero() {
+		return ""
+	}
+	return t.Local().Format(time.DateTime)
+}
+
+// listHistory prints leases that are gone, page by page until there are as many as were asked for.
+func listHistory(cmd *cobra.Command, c *client.Client, out *kit.Output, filter client.LeaseFilter, page client.Page) error {
+	if err := checkPage(page); err != nil {
+		return err
+	}
+	rows := [][]string{{"Gone", "Lease", "Event", "Cause", "Requested by", "Issued"}}
+	for want := page.Limit; ; {
+		found, err := c.History(cmd.Context(), filter, page)
+		if err != nil {
+			return kit.Failed(err, "listing removed leases")
+		}
+		if out.Field != "" || out.Format() != kit.FormatTable {
+			return out.Secret(found.Raw())
+		}
+		for i := range found.Data.Leases {
+			e := &found.Data.Leases[i]
+			rows = append(rows, []string{localTime(&e.Time), e.LeaseID, e.Type, e.Cause, kit.RequesterName(e.Requester), localTime(e.IssueTime)})
+		}
+		page.After = found.Data.Next
+		if page.Limit = want - len(rows) + 1; page.After == "" || page.Limit <= 0 {
+			break
+		}
+	}
+	if len(rows) == 1 {
+		return out.NotFound("sys/leases/history")
+	}
+	out.Table(rows)
+	if page.After != "" {
+		fmt.Fprintf(out.Stderr, "There are more: -after=%s\n", page.After)
+	}
+	return nil
+}

@@ -1,0 +1,236 @@
+package leasecmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+const (
+	// listPage is the number of keys in each request.
+	listPage = 1000
+	// lookupsAtOnce limits the concurrent requests of -detailed.
+	lookupsAtOnce = 8
+)
+
+// leaseWalk has the options of "lease list": which leases to visit, and with which details.
+type leaseWalk struct {
+	page      client.Page // Limit is for the whole walk, 0 for none
+	recursive bool
+	detailed  bool
+}
+
+// listedLease is one entry of a list: a lease, or a prefix with leases below it.
+type listedLease struct {
+	id   string // complete; a prefix ends in a slash
+	data json.RawMessage
+	client.LeaseLookup
+}
+
+func (l *listedLease) isPrefix() bool { return strings.HasSuffix(l.id, "/") }
+
+func leaseListCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var walk leaseWalk
+	var irrevocable bool
+	cmd := &cobra.Command{
+		Use:   "list [PREFIX]",
+		Short: "List the leases below a prefix",
+		Long: `Lists the IDs of the leases directly below a prefix. A name that ends in a slash is a folder;
+-recursive lists those too. -detailed looks each lease up, as does -field with any field but id.
+JSON and YAML give a list of IDs, or of lookups with -detailed. The output is streamed, so any
+number of leases can be listed. The token needs sudo. -irrevocable lists all leases whose revocation
+has failed repeatedly, with the last error.`,
+		Example: `  leasehold lease list
+  leasehold lease list -detailed hooks/creds/ci
+  leasehold lease list -recursive -field=id hooks > leases
+  leasehold lease list -limit=100 -after=0YC32hlVYSVDUMa6WYISNrZ2 demo/jobs`,
+	}
+	flags := cmd.Flags()
+	flags.BoolVarP(&walk.recursive, "recursive", "r", false, "list all levels, not only the first")
+	flags.BoolVar(&walk.detailed, "detailed", false, "also show the status and the times of each lease")
+	flags.BoolVar(&irrevocable, "irrevocable", false, "list the leases that could not be destroyed, and why")
+	flags.IntVar(&walk.page.Limit, "limit", 0, "list at most this many")
+	flags.StringVar(&walk.page.After, "after", "", "start after this key, the last part of an ID")
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		prefix, err := onePrefix(args)
+		if err == nil {
+			err = checkPage(walk.page)
+		}
+		switch {
+		case err != nil:
+			return err
+		case irrevocable && (prefix != "" || walk.recursive || walk.detailed || walk.page.After != "" || out.Field != ""):
+			return kit.Usagef("With -irrevocable, give only -limit and -format.")
+		case irrevocable:
+			return listIrrevocable(cmd.Context(), c, out, walk.page.Limit)
+		case walk.recursive && walk.page.After != "":
+			return kit.Usagef("Cannot use -after with -recursive: -after names a key within one level.")
+		}
+		walk.detailed = walk.detailed || out.Field != "" && out.Field != "id"
+		return listLeases(cmd.Context(), c.WithWrapTTL(0), out, prefix, walk)
+	})
+	cmd.Flags().StringVar(&out.Field, "field", "", "print only this field of each lease, one per line")
+	return cmd
+}
+
+var errEnough = errors.New("enough")
+
+func listLeases(ctx context.Context, c *client.Client, out *kit.Output, prefix string, walk leaseWalk) error {
+	list := newLeaseOutput(out, walk.detailed)
+	p := out.StartProgress()
+	if kit.IsTerminal(out.Stdout) { // the list itself shows the progress
+		p.Hide()
+	}
+	listed := 0
+	err := walk.walk(ctx, c, prefix, func(page []listedLease) error {
+		enough := walk.page.Limit > 0 && listed+len(page) >= walk.page.Limit
+		if enough {
+			page = page[:walk.page.Limit-listed]
+		}
+		if walk.detailed {
+			var err error
+			if page, err = lookupAll(ctx, c, page); err != nil {
+				return err
+			}
+		}
+		listed += len(page)
+		if err := list.write(page); err != nil {
+			return kit.Local(err, "writing the list", "")
+		}
+		p.Show(0, 0, "%s listed", kit.Thousands(listed))
+		if enough {
+			return errEnough
+		}
+		return nil
+	})
+	p.End()
+	if err != nil && !errors.Is(err, errEnough) {
+		return errors.Join(kit.Failed(err, "listing leases below %s", describePrefix(prefix)), list.abort())
+	}
+	if listed == 0 {
+		return out.NotFound(strings.TrimSuffix("sys/leases/lookup/"+prefix, "/"))
+	}
+	return list.end()
+}
+
+// walk calls visit with each page of the leases below prefix, in the order of their IDs. For an empty prefix it does
+// not call visit.
+func (w leaseWalk) walk(ctx context.Context, c *client.Client, prefix string, visit func([]listedLease) error) error {
+	if prefix != "" {
+		prefix += "/"
+	}
+	limit := listPage
+	if w.page.Limit > 0 {
+		limit = min(limit, w.page.Limit)
+	}
+	for after, more := w.page.After, true; more; {
+		list, err := c.ListLeases(ctx, prefix, client.Page{After: after, Limit: limit})
+		if kit.IsAbsent(err) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		var leases []listedLease
+		for _, key := range list.Data.Keys {
+			if !w.recursive || !strings.HasSuffix(key, "/") {
+				leases = append(leases, listedLease{id: prefix + key})
+				continue
+			}
+			if err := visitSome(leases, visit); err != nil {
+				return err
+			}
+			leases = nil
+			if err := (leaseWalk{recursive: true}).walk(ctx, c, prefix+strings.TrimSuffix(key, "/"), visit); err != nil {
+				return err
+			}
+		}
+		if err := visitSome(leases, visit); err != nil {
+			return err
+		}
+		after, more = list.Data.Next, list.Data.Next != ""
+	}
+	return nil
+}
+
+func visitSome(leases []listedLease, visit func([]listedLease) error) error {
+	if len(leases) == 0 {
+		return nil
+	}
+	return visit(leases)
+}
+
+// lookupAll looks up each lease of a page, several at a time, and omits those that no longer exist.
+func lookupAll(ctx context.Context, c *client.Client, page []listedLease) ([]listedLease, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	errs := make([]error, len(page))
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, lookupsAtOnce)
+	for i := range page {
+		if page[i].isPrefix() {
+			continue
+		}
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			if errs[i] = page[i].lookup(ctx, c); errs[i] != nil && client.CodeOf(errs[i]) != client.Invalid {
+				cancel() // stops the other look-ups
+			}
+		})
+	}
+	wg.Wait()
+	there := page[:0]
+	var first error
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			there = append(there, page[i])
+		case client.CodeOf(err) == client.Invalid: // it has expired since it was listed
+		case first == nil || errors.Is(first, context.Canceled):
+			first = err
+		}
+	}
+	return there, first
+}
+
+func (l *listedLease) lookup(ctx context.Context, c *client.Client) error {
+	found, err := c.LookupLease(ctx, l.id)
+	if err != nil {
+		return err
+	}
+	l.LeaseLookup = found.Data
+	l.data, err = kit.RawData(found)
+	return err
+}
+
+// fieldText returns one field of a lease as -field prints it.
+func (l *listedLease) fieldText(name string) (string, error) {
+	if name == "id" {
+		return l.id, nil
+	}
+	if l.isPrefix() {
+		return "", nil
+	}
+	var fields map[string]any
+	if err := kit.Decode(l.data, &fields); err != nil {
+		return "", err
+	}
+	value, ok := fields[name]
+	if text, isText := value.(string); isText {
+		return text, nil
+	}
+	if !ok {
+		return "", fmt.Errorf("field %s is not in the lookup of %s", kit.Quote(name), l.id)
+	}
+	raw, err := kit.Encode(value)
+	return string(raw), err
+}

@@ -1,0 +1,198 @@
+package leasecmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// criteriaFlags adds the flags that select leases, except the prefix, which is an argument.
+func criteriaFlags(flags *pflag.FlagSet, s *client.Search) {
+	requesterFlags(flags, &s.Auth, &s.DisplayName, &s.Accessor, &s.Address, &s.Mount, &s.Role)
+	flags.StringVar(&s.Label, "label", "", "with this label, as key:value")
+}
+
+// requesterFlags adds the flags that select leases by who requested them and where.
+func requesterFlags(flags *pflag.FlagSet, auth, displayName, accessor, address, mount, role *string) {
+	flags.StringVar(auth, "auth", "", "from this login: an auth method, or method and role (kubernetes/builds)")
+	flags.StringVar(displayName, "display-name", "", "requested by tokens with this display name")
+	flags.StringVar(accessor, "accessor", "", "requested by the token with this accessor")
+	flags.StringVar(address, "address", "", "requested from this IP address or network")
+	flags.StringVar(mount, "mount", "", "issued by the engine or auth method at this path")
+	flags.StringVar(role, "role", "", "of this role")
+}
+
+// refuseEmptyCriteria returns an error if a flag that narrows a command was given without a value, as by a shell variable that is not
+// set. Requests leave empty criteria out, so the command would act on more leases than were meant.
+func refuseEmptyCriteria(cmd *cobra.Command) error {
+	for _, name := range []string{"auth", "display-name", "accessor", "address", "mount", "role", "label", "prefix", "error"} {
+		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && kit.CleanPath(f.Value.String()) == "" {
+			return kit.Usagef("-%s has no value, so nothing was done: give one, or leave the flag out.", name)
+		}
+	}
+	return nil
+}
+
+func leaseSearchCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var which client.Search
+	var how client.SearchOptions
+	cmd := &cobra.Command{
+		Use:   "search [PREFIX]",
+		Short: "Find leases by requester, expiry, labels and more",
+		Long: `Finds leases, and shows who requested them. A lease must match every flag that you give. A time is
+written as 2026-01-31T15:04:05Z, in seconds since 1970, or from now: +1h, -2d. -sort=expire_time
+lists the next leases to expire first; a leading minus reverses the order. The token needs sudo on
+sys/leases/search. JSON and YAML give a list of the API's results, -field one of their fields per
+line.
+
+"lease revoke -search" revokes what the same flags find.`,
+		Example: `  leasehold lease search -auth=kubernetes/builds
+  leasehold lease search -sort=expire_time -expires-before=+1h database/creds
+  leasehold lease search -address=10.1.0.0/16 -issued-after=-30m
+  leasehold lease search -label=team:core -field=id -limit=0 > leases`,
+	}
+	flags := cmd.Flags()
+	criteriaFlags(flags, &which)
+	flags.StringVar(&how.Status, "status", "", "active, pending, revoking or irrevocable; \"ended\" matches the last two")
+	flags.StringVar(&how.ExpiresBefore, "expires-before", "", "ending before this time")
+	flags.StringVar(&how.ExpiresAfter, "expires-after", "", "ending after this time")
+	flags.StringVar(&how.IssuedBefore, "issued-before", "", "issued before this time")
+	flags.StringVar(&how.IssuedAfter, "issued-after", "", "issued after this time")
+	flags.StringVar(&how.Sort, "sort", "", "id, issue_time or expire_time; a leading minus (-id) reverses the order")
+	flags.IntVar(&how.Limit, "limit", listPage, "show at most this many; 0: all")
+	flags.StringVar(&out.Field, "field", "", "print only this field of each lease, one per line")
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+		if which.Prefix, err = onePrefix(args); err != nil {
+			return err
+		}
+		if err := checkPage(how.Page); err != nil {
+			return err
+		}
+		found, more, err := findLeases(cmd.Context(), c.WithWrapTTL(0), which, how)
+		if err != nil {
+			return kit.Failed(err, "searching leases")
+		}
+		if err := printFound(out, found); err != nil {
+			return err
+		}
+		if more {
+			fmt.Fprintf(out.Stderr, "These are the first %s. There may be more: set -limit.\n", kit.Thousands(len(found)))
+		}
+		return nil
+	})
+	return cmd
+}
+
+// findLeases returns the first how.Limit leases that match, all if that is 0, and whether there may be more.
+func findLeases(ctx context.Context, c *client.Client, which client.Search, how client.SearchOptions) (found []client.FoundLease, more bool, err error) {
+	limit := how.Limit
+	for {
+		how.Limit = listPage
+		if limit > 0 {
+			how.Limit = min(limit-len(found), listPage)
+		}
+		page, err := c.SearchLeases(ctx, which, how)
+		if err != nil {
+			return nil, false, err
+		}
+		found = append(found, page.Data.Leases...)
+		if how.After = page.Data.Next; how.After == "" || len(found) == limit && limit > 0 {
+			return found, how.After != "", nil
+		}
+	}
+}
+
+func printFound(out *kit.Output, found []client.FoundLease) error {
+	if out.Field != "" {
+		return printFoundField(out, found)
+	}
+	if out.Format() != kit.FormatTable {
+		return out.Value(slices.Concat([]client.FoundLease{}, found))
+	}
+	if len(found) == 0 {
+		fmt.Fprintln(out.Stderr, "No lease was found.")
+		return nil
+	}
+	rows := [][]string{{"Lease", "Status", "TTL", "Requester", "Login", "Address"}}
+	for _, l := range found {
+		row := []string{l.ID, l.Status, kit.HumanSeconds(l.TTL), "", "", ""}
+		if l.ExpireTime == nil {
+			row[2] = "∞"
+		}
+		if r := l.Requester; r != nil {
+			row[3], row[4], row[5] = r.DisplayName, r.Auth+r.AuthRole, r.Address
+		}
+		rows = append(rows, row)
+	}
+	out.TableOf(rows, func(row []string, column int) kit.Color {
+		if column == 1 {
+			return kit.StatusColor(row[1])
+		}
+		return kit.Plain
+	})
+	return nil
+}
+
+// printFoundField prints one field of each lease, also those of the requester. A field that a lease does not have is an empty line.
+func printFoundField(out *kit.Output, found []client.FoundLease) error {
+	for _, l := range found {
+		raw, err := kit.Encode(l)
+		if err != nil {
+			return kit.Local(err, "reading the response", "")
+		}
+		var fields map[string]any
+		if err := kit.Decode(raw, &fields); err != nil {
+			return kit.Local(err, "reading the response", "")
+		}
+		value, ok := fields[out.Field]
+		if requester, _ := fields["requester"].(map[string]any); !ok {
+			value = requester[out.Field]
+		}
+		switch value := value.(type) {
+		case nil:
+			fmt.Fprintln(out.Stdout)
+		case string:
+			fmt.Fprintln(out.Stdout, value)
+		default:
+			text, err := kit.Encode(value)
+			if err != nil {
+				return kit.Local(err, "reading the response", "")
+			}
+			fmt.Fprintln(out.Stdout, string(text))
+		}
+	}
+	return nil
+}
+
+// listIrrevocable prints the leases that could not be revoked.
+func listIrrevocable(ctx context.Context, c *client.Client, out *kit.Output, limit int) error {
+	found, err := c.ListIrrevocable(ctx, limit)
+	switch {
+	case err != nil:
+		return kit.Failed(err, "listing irrevocable leases")
+	case out.Format() != kit.FormatTable:
+		return out.JSON(found.Raw())
+	}
+	out.Warn(found.Warnings)
+	if len(found.Data.Leases) == 0 {
+		fmt.Fprintln(out.Stderr, "No lease is irrevocable.")
+		return nil
+	}
+	rows := [][]string{{"Lease", "Requester", "Error"}}
+	for _, l := range found.Data.Leases {
+		from := ""
+		if r := l.Requester; r != nil {
+			from = strings.TrimSpace(kit.RequesterName(r) + " " + r.Address)
+		}
+		rows = append(rows, []string{l.LeaseID, from, l.Error})
+	}
+	out.Table(rows)
+	return nil
+}

@@ -1,0 +1,172 @@
+package operatorcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// ClockRequests reads seal keys and returns a request that advances log time for each of them. Both times are in
+// milliseconds.
+type ClockRequests func(sealKeyFile string, logTime, by int64) ([]client.ClockRequest, error)
+
+func clockCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, clockRequests ClockRequests) *cobra.Command {
+	status := clockStatusCommand(conn, out)
+	cmd := kit.NewGroup("clock", "Compare log time, the clock that expires leases, with the members' clocks",
+		`After an outage of all nodes, log time (the clock that expires leases) can be far behind. If the
+cluster cannot verify how much time has passed, leases are extended by that time until an operator
+confirms it. Without a subcommand, this shows the clocks, like "clock status".`,
+		`  leasehold operator clock
+  leasehold operator clock confirm`,
+		status, clockConfirmCommand(conn, out, confirm, clockRequests))
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return status.RunE(cmd, args)
+		}
+		return kit.Group(cmd, args)
+	}
+	return cmd
+}
+
+func clockStatusCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Compare log time, the clock that expires leases, with the members' clocks",
+		Long: `Shows log time, how far each member's clock is ahead of it, how much time is waiting for an
+operator's confirmation, and how many leases and tokens would then expire. The token needs sudo.`,
+		Example: `  leasehold operator clock status`,
+	}
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		found, err := c.Clock(cmd.Context(), 0)
+		if err != nil {
+			return kit.Failed(err, "comparing the clocks")
+		}
+		return printClocks(out, found.Data)
+	})
+	return cmd
+}
+
+func clockConfirmCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, clockRequests ClockRequests) *cobra.Command {
+	var (
+		file string
+		by   kit.Seconds
+		yes  bool
+	)
+	cmd := &cobra.Command{
+		Use:   "confirm",
+		Short: "Use the seal key to confirm how long an outage lasted",
+		Long: `Advances log time to the time on which a majority of the voters' clocks agree, or by the duration in
+-by. All leases and tokens that are due by then expire immediately and permanently, so correct the
+clocks first. Run it on a node, as a user who can read the seal key, which is never sent. The token
+is only used to read the clocks. The audit log records the call.`,
+		Example: `  leasehold operator clock confirm
+  leasehold operator clock confirm -by=24h`,
+	}
+	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "file that contains the nodes' seal key")
+	cmd.Flags().Var(&by, "by", "how far to advance log time (default: up to the clocks)")
+	kit.YesFlag(cmd, &yes)
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		if cmd.Flags().Changed("by") && by <= 0 {
+			return kit.Usagef("Log time can only move forward: give -by a duration above 0.")
+		}
+		if _, err := clockRequests(file, 1, 1); err != nil { // check the key before the confirmation prompt
+			return kit.Local(err, "reading the seal key", "-seal-key-file, on a node, as root or as the user leasehold.")
+		}
+		return confirmClock(cmd.Context(), c, out, confirm, clockRequests, file, time.Duration(by), yes)
+	})
+	return cmd
+}
+
+func confirmClock(ctx context.Context, c *client.Client, out *kit.Output, confirm kit.ConfirmFunc, clockRequests ClockRequests, file string, by time.Duration, yes bool) error {
+	found, err := unconfirmed(ctx, c, out, by)
+	if err != nil {
+		return err
+	}
+	all := found.Data.Unconfirmed()
+	if by == 0 {
+		by = all
+	}
+	about := func() string {
+		return fmt.Sprintf("Log time is %s, %s behind the clocks. "+
+			"If it advances by %s, %s leases and tokens expire immediately, along with everything that those tokens created",
+			found.Data.LogTime.Format(time.RFC3339), found.Data.Unconfirmed().Round(time.Second), by.Round(time.Second), kit.Thousands(found.Data.Ending))
+	}
+	if err := confirm(ctx, yes, about, "Are the clocks correct, and do you want to continue?", "Log time was not changed."); err != nil {
+		return err
+	}
+	// The request contains the log time at which it was made, so it must not include the time spent at the prompt.
+	if found, err = unconfirmed(ctx, c, out, by); err != nil {
+		return err
+	}
+	if by <= all { // log time may have advanced a little in the meantime
+		by = min(by, found.Data.Unconfirmed())
+	}
+	requests, err := clockRequests(file, found.Data.LogTime.UnixMilli(), by.Milliseconds())
+	if err != nil {
+		return kit.Local(err, "reading the seal key", "")
+	}
+	for _, r := range requests { // while the seal key is being changed, the file also holds a key that is not in use
+		found, err = c.ConfirmClock(ctx, r)
+		if refusal := (*client.Error)(nil); !errors.As(err, &refusal) || refusal.Code != client.Denied {
+			break
+		}
+	}
+	if err != nil {
+		return kit.Failed(err, "confirming the time")
+	}
+	out.Success("Success! Log time advanced by %s.", by.Round(time.Second))
+	return printClocks(out, found.Data)
+}
+
+// unconfirmed reads the clocks, and ends the command if there is nothing to confirm.
+func unconfirmed(ctx context.Context, c *client.Client, out *kit.Output, by time.Duration) (*client.Envelope[client.ClockStatus], error) {
+	found, err := c.Clock(ctx, by)
+	if err != nil {
+		return nil, kit.Failed(err, "comparing the clocks")
+	}
+	if found.Data.UnconfirmedMillis > 0 {
+		return found, nil
+	}
+	if err := printClocks(out, found.Data); err != nil {
+		return nil, err
+	}
+	fmt.Fprintln(out.Stderr, "\nThere is nothing to confirm. Log time was not changed.")
+	return nil, kit.ExitCode(kit.ExitLocal)
+}
+
+// printClocks prints log time, the members' clocks, and what the operator should do.
+func printClocks(out *kit.Output, s client.ClockStatus) error {
+	if out.Format() != kit.FormatTable {
+		return out.Value(s)
+	}
+	waits := "nothing"
+	if s.UnconfirmedMillis > 0 {
+		waits = fmt.Sprintf("%s, which would expire %s leases and tokens", s.Unconfirmed().Round(time.Second), kit.Thousands(s.Ending))
+	}
+	out.Table([][]string{{"Key", "Value"}, {"log time", s.LogTime.Format(time.RFC3339)}, {"to be confirmed", waits}})
+	fmt.Fprintln(out.Stdout)
+	rows := [][]string{{"Member", "Voter", "Clock", "Ahead Of Log Time"}}
+	for _, m := range s.Members {
+		ahead := time.Duration(m.AheadMillis) * time.Millisecond
+		clock, by := s.LogTime.Add(ahead).Format(time.RFC3339), ahead.Round(time.Second).String()
+		if !m.Answered {
+			clock, by = "no answer", "n/a"
+		}
+		rows = append(rows, []string{m.NodeID, fmt.Sprint(m.Voter), clock, by})
+	}
+	out.Table(rows)
+	switch {
+	case !s.Agreed:
+		fmt.Fprintln(out.Stderr, "\nNo majority of the voters' clocks agree. Synchronize them (NTP).")
+	case s.UnconfirmedMillis > 0:
+		fmt.Fprintln(out.Stderr, "\nLeases are extended by the unconfirmed time. If the clocks are right, run this on a node: "+
+			"leasehold operator clock confirm")
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package operatorcmd
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+func operatorMembersCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "members",
+		Short: "Show the state of each member",
+		Long: `Asks each member for its state. Lag is the number of log entries that it has not applied yet. Last
+Contact is the time since it heard from the leader or, if it does not answer, since it last did.
+What a member said last follows if it does not answer. Without a leader, the node at -address
+answers from what it knows. A warning follows if log time, by which leases end, is far from the
+clocks of all members, or if the state of a member differs from that of the others.
+
+A second table shows whether each member is healthy, which means that it stores and applies log
+entries, and whether it votes, along with its disk, memory, certificates and last backup. The
+members' current problems follow.`,
+		Example: `  leasehold operator members`,
+	}
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		found, err := c.HAStatus(cmd.Context())
+		if err != nil {
+			return kit.Failed(err, "asking the members")
+		}
+		if out.Format() != kit.FormatTable {
+			return out.Value(found.Data)
+		}
+		rows := [][]string{{"Node", "Address", "API Address", "Role", "Term", "Applied", "Lag", "Last Contact", "Version"}}
+		for _, n := range found.Data.Nodes {
+			term, applied, lag := fmt.Sprint(n.Term), fmt.Sprint(n.AppliedIndex), fmt.Sprint(n.Lag)
+			if !n.Answered {
+				term, applied, lag = "no answer", "n/a", "n/a"
+			}
+			rows = append(rows, []string{n.NodeID, n.ClusterAddress, n.APIAddress, n.Role, term, applied, lag, n.LastContact, n.Version})
+		}
+		out.Table(rows)
+		printHealth(out, found.Data.Nodes)
+		printLevelHold(out, found.Data.Nodes)
+		printLevelWait(out, found.Data.Nodes)
+		explainMissing(out, found.Data)
+		for _, n := range found.Data.Nodes {
+			if n.StateDiffers {
+				fmt.Fprintf(out.Stderr, "\nWarning: the state of %s differed from that of the others when they were last compared: see docs/recovery.md.\n", n.NodeID)
+			}
+		}
+		if off := logTimeOffset(found.Data.Nodes); off.Abs() > time.Minute {
+			fmt.Fprintf(out.Stderr, "\nWarning: log time, by which leases end, is %s from the clocks of the members. It follows them slowly; "+
+				"the logs of the nodes say how it came to that.\n", off.Round(time.Second))
+			if off < 0 {
+				fmt.Fprint(out.Stderr, "If the clocks are right, it waits for you to confirm the time that passed: see leasehold operator clock.\n")
+			}
+		}
+		return nil
+	})
+	return cmd
+}
+
+// explainMissing prints what the members said last that do not answer, and what it means if there is no leader.
+func explainMissing(out *kit.Output, found client.HAStatus) {
+	voters, answer := 0, 0
+	for _, n := range found.Nodes {
+		if n.Role != "non-voter" {
+			voters++
+			if n.Answered {
+				answer++
+			}
+		}
+		if !n.Answered && n.AppliedIndex != 0 {
+			fmt.Fprintf(out.Stderr, "\n%s does not answer. %s ago it was in term %d and had applied entry %d; its log went to entry %d.\n",
+				n.NodeID, n.LastContact, n.Term, n.AppliedIndex, n.LastIndex)
+		}
+	}
+	if !found.NoLeader {
+		return
+	}
+	fmt.Fprint(out.Stderr, "\nWarning: the cluster has no leader, so nothing is issued, renewed or revoked. This is what the node that you asked knows by itself.\n")
+	if need := voters/2 + 1; answer < need {
+		fmt.Fprintf(out.Stderr, "%d of %d voters answer, and %d are needed: start the missing ones with their data. If they are lost for good, see docs/recovery.md.\n",
+			answer, voters, need)
+	} else {
+		fmt.Fprintf(out.Stderr, "%d of %d voters answer, which is enough: they elect a leader once they reach each other on their cluster_addr. Their logs say more.\n",
+			answer, voters)
+	}
+}
+
+// logTimeOffset returns log time minus the closest clock of a member, because a single wrong clock says nothing about
+// log time.
+func logTimeOffset(nodes []client.HANode) time.Duration {
+	var nearest time.Duration
+	first := true
+	for _, n := range nodes {
+		off := time.Duration(n.LogTimeOffsetMillis) * time.Millisecond
+		if n.Answered && (first || off.Abs() < nearest.Abs()) {
+			nearest, first = off, false
+		}
+	}
+	return nearest
+}

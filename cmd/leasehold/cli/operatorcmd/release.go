@@ -1,0 +1,132 @@
+package operatorcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// release is the command that ends a hold.
+type release struct {
+	conn               *kit.Connection
+	out                *kit.Output
+	confirm            kit.ConfirmFunc
+	force, extend, yes bool
+	drill              bool // as far as the preview has told
+}
+
+func snapshotReleaseCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc) *cobra.Command {
+	r := &release{conn: conn, out: out, confirm: confirm}
+	cmd := &cobra.Command{
+		Use:   "release",
+		Short: "Release the hold that follows a restore",
+		Long: `Releases the hold that follows a restore: from now on, the credentials of expired leases are
+destroyed. The command first shows how many leases are affected. -extend adds the time since the
+snapshot to each lease, so that holders can still renew.
+
+After a restore from another cluster, the release is refused while a member of that cluster still
+responds, or accepts connections and hangs. "leasehold status" shows whether there is a hold.`,
+		Example: `  leasehold operator raft snapshot release
+  leasehold operator raft snapshot release -extend`,
+	}
+	cmd.Flags().BoolVar(&r.extend, "extend", false, "first extend all leases by the time since the snapshot, within their maximum TTLs")
+	cmd.Flags().BoolVar(&r.force, "force", false, "release even if the cluster that the snapshot came from still responds")
+	kit.YesFlag(cmd, &r.yes)
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error { return r.run(cmd.Context(), c.WithWrapTTL(0)) })
+	return cmd
+}
+
+func (r *release) run(ctx context.Context, c *client.Client) error {
+	options := client.ReleaseOptions{Force: r.force}
+	if !r.conn.IsDryRun() {
+		var err error
+		if options.Restore, err = r.announce(ctx, c); err != nil {
+			return err
+		}
+	}
+	if r.extend {
+		extended, err := c.ExtendLeases(ctx, options.Restore)
+		if err != nil {
+			return &kit.Failure{Doing: "extending the leases", Err: err, Outcome: "The hold was not released."}
+		}
+		fmt.Fprintf(r.out.Stderr, "Leases extended: %s.\n", kit.Thousands(extended.Data.Leases))
+	}
+	c, result := r.out.WatchOutcome(c)
+	if err := c.Release(ctx, options); err != nil {
+		return kit.Failed(err, "releasing the hold")
+	}
+	done := "Success! Released the hold: from now on, expired credentials are destroyed."
+	if r.drill {
+		done = "Success! Released the hold. This is a drill, so nothing is destroyed at any target."
+	}
+	result.Report(done, "Nothing was released: there is no hold.")
+	return nil
+}
+
+// announce says what the release will do, and asks at a terminal. It returns the ID of the restore that this was about.
+func (r *release) announce(ctx context.Context, c *client.Client) (restore string, err error) {
+	about := "Cannot show what will be destroyed: that needs upgraded nodes, and read and sudo on sys/storage/raft/hold/preview"
+	found, err := c.PreviewRelease(ctx)
+	switch code := client.CodeOf(err); {
+	case code == client.NotFound || code == client.Denied:
+	case err != nil:
+		return "", kit.Failed(err, "releasing the hold")
+	case found.Data.Hold == nil:
+		fmt.Fprintln(r.out.Stderr, "There is no hold, so nothing was released.")
+		return "", kit.ExitCode(kit.ExitOK)
+	case found.Data.Refusal != "" && !r.force:
+		fmt.Fprintf(r.out.Stderr, "%s releasing the hold: %s.\n", r.out.Paint(r.out.Stderr, kit.Red, "Error"), found.Data.Refusal)
+		return "", kit.ExitCode(kit.ExitServer)
+	default:
+		restore, about, r.drill = found.Data.Hold.Restore, r.describe(&found.Data), found.Data.Drill
+	}
+	asked := false
+	err = r.confirm(ctx, r.yes, func() string { asked = true; return about }, "Release the hold?", "The hold was not released.")
+	if err == nil && !asked {
+		fmt.Fprintln(r.out.Stderr, about+".")
+	}
+	return restore, err
+}
+
+// describe says what a release ends, without a full stop at the end.
+func (r *release) describe(p *client.ReleasePreview) string {
+	var lines []string
+	var ending, destroyed, spared int
+	for _, m := range p.Mounts {
+		n := m.Leases
+		if r.extend {
+			n = m.LeasesIfExtended
+		}
+		ending, spared = ending+n, spared+n-m.LeasesIfExtended
+		line := fmt.Sprintf("  %s%s: %s", m.Namespace, m.Path, kit.Thousands(n))
+		if m.Destroys && n > 0 {
+			destroyed += n
+			line += ", destroyed at the target"
+		}
+		if m.DestroysOrphans {
+			line += "; the next comparison destroys all credentials that were issued after the snapshot"
+		}
+		if n > 0 || m.DestroysOrphans {
+			lines = append(lines, line)
+		}
+	}
+	if len(lines) > 0 {
+		lines = append([]string{"Leases that have expired or were revoked:"}, lines...)
+	}
+	for _, m := range p.RunningMembers {
+		lines = append(lines, fmt.Sprintf("%s at %s %s.", m.NodeID, m.Address, m.Answer))
+	}
+	sum := fmt.Sprintf("Leases that end at the release: %s. Credentials that will be destroyed: %s", kit.Thousands(ending), kit.Thousands(destroyed))
+	if p.Drill {
+		sum += ", since this is a drill"
+	}
+	if spared > 0 {
+		sum += fmt.Sprintf(". With -extend, %s of the leases would stay", kit.Thousands(spared))
+	}
+	return strings.Join(append(lines, sum), "\n")
+}

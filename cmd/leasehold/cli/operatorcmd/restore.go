@@ -1,0 +1,149 @@
+package operatorcmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+)
+
+func snapshotRestoreCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc) *cobra.Command {
+	var options client.RestoreOptions
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Restore the cluster from a snapshot",
+		Long: `Replaces the state of the cluster with a snapshot from a file or, with "-", from standard input.
+Nothing changes unless the snapshot is complete, authentic and from this cluster. -force also
+accepts one from another cluster that had the same seal key. The leader first saves the current
+state in its data directory.
+
+The restored state is held: expired leases cannot be used, but nothing is destroyed, because
+renewals after the snapshot are unknown. Check the leases, then run "snapshot release".
+
+To try a backup, restore it with -drill on a new cluster. That cluster never calls a target again,
+so it cannot harm the credentials of the cluster that still runs.`,
+		Example: `  leasehold operator raft snapshot restore backup.snap
+  leasehold operator raft snapshot restore -force backup.snap
+  leasehold operator raft snapshot restore -drill backup.snap`,
+	}
+	cmd.Flags().BoolVar(&options.Force, "force", false, "accept a snapshot of another cluster that had the same seal key")
+	cmd.Flags().BoolVar(&options.Drill, "drill", false, "make this cluster a trial copy that never calls a target; cannot be undone")
+	kit.YesFlag(cmd, &yes)
+	want := kit.OneArg("give the snapshot file.")
+	cmd.RunE = conn.WithArg(want, func(cmd *cobra.Command, c *client.Client, name string) error {
+		file, err := openSnapshot(in, name)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		about := func() string {
+			return describeSnapshot(file) + revocation.LeasesBelow(cmd.Context(), c, "", "in the cluster now")
+		}
+		question := "Replace them, and everything else, with the snapshot's contents?"
+		if options.Drill {
+			question = "Replace them, and everything else, and permanently make this cluster a drill?"
+		}
+		if err := confirm(cmd.Context(), yes || name == "-", about, question, "Nothing was restored."); err != nil {
+			return err
+		}
+		return restoreSnapshot(cmd.Context(), c, out, file, options)
+	})
+	return cmd
+}
+
+// describeSnapshot returns a line about a snapshot, without consuming it; "" if that is not possible, as with a pipe.
+func describeSnapshot(from io.Reader) string {
+	file, ok := from.(*os.File)
+	if !ok || sizeOf(file) == 0 {
+		return ""
+	}
+	info, err := client.ReadSnapshot(bufio.NewReader(io.NewSectionReader(file, 0, sizeOf(file))))
+	if err != nil {
+		return fmt.Sprintf("The file is damaged or not a snapshot: %v.\n", err)
+	}
+	of := "the cluster"
+	if info.Drill {
+		of = "a drill of the cluster"
+	}
+	return fmt.Sprintf("The snapshot is of %s %s (%s), was taken at %s and has %s leases.\n", of, info.ClusterName, info.ClusterID,
+		info.Created.Format(time.RFC3339), kit.Thousands(info.Leases))
+}
+
+// restoreSnapshot sends a snapshot, and says one of three things: done, not done, or how to find out.
+func restoreSnapshot(ctx context.Context, c *client.Client, out *kit.Output, file io.Reader, options client.RestoreOptions) error {
+	p, total := out.StartProgress(), sizeOf(file)
+	sent := &upload{from: &counted{reader: file, moved: func(bytes int64) { p.Show(bytes, total, "%s sent", kit.FormatSize(bytes)) }}}
+	warnings, err := c.Restore(ctx, sent, options)
+	p.End()
+	if err != nil {
+		return restoreFailure(out, err, options, sent.abort())
+	}
+	if options.Drill {
+		fmt.Fprintln(out.Stderr, "The snapshot is restored and held, as a drill: this cluster never calls a target.")
+	} else {
+		fmt.Fprintln(out.Stderr, `The snapshot is restored and held: nothing is destroyed until "leasehold operator raft snapshot release".`)
+	}
+	for _, text := range warnings {
+		fmt.Fprintln(out.Stderr, kit.Sentence(text))
+	}
+	return nil
+}
+
+// restoreFailure reports a restore without a successful answer. incomplete means that the server never got the whole snapshot.
+func restoreFailure(out *kit.Output, err error, options client.RestoreOptions, incomplete bool) error {
+	refused, answered := errors.AsType[*client.Error](err)
+	told := answered && (refused.StatusCode < http.StatusInternalServerError ||
+		refused.StatusCode == http.StatusServiceUnavailable && len(refused.Errors) > 0) // not the 503 of a proxy
+	if incomplete || told || client.CodeOf(err) == client.Unavailable && !answered {
+		f := &kit.Failure{Doing: "installing the snapshot", Err: err, Outcome: "Nothing was restored."}
+		if options.Drill && answered && refused.StatusCode == http.StatusNotFound {
+			f.Try = "upgrade every node of this cluster: earlier releases have no drills."
+		}
+		return f
+	}
+	why, code := err.Error(), kit.ExitServer
+	if errors.Is(err, context.Canceled) {
+		why, code = "interrupted after the whole file was sent", kit.ExitLocal
+	}
+	fmt.Fprintf(out.Stderr, "The snapshot may have been restored, or the restore may still be running: %s.\n\n"+
+		"To find out, run \"leasehold status\" in a moment. It was restored if \"Held Since\" is the time of this command.\n", why)
+	return kit.ExitCode(code)
+}
+
+// upload is the body of a restore. A server restores nothing before it has seen its end.
+type upload struct {
+	from  io.Reader
+	state atomic.Int32
+}
+
+// These are the states of an upload, after the initial one.
+const (
+	uploadComplete = iota + 1
+	uploadAborted
+)
+
+func (u *upload) Read(p []byte) (int, error) {
+	n, err := u.from.Read(p)
+	if err == io.EOF {
+		u.state.CompareAndSwap(0, uploadComplete)
+	}
+	if u.state.Load() == uploadAborted {
+		return 0, context.Canceled
+	}
+	return n, err
+}
+
+// abort makes sure that the end is not sent any more, and reports whether that was in time.
+func (u *upload) abort() bool { return u.state.CompareAndSwap(0, uploadAborted) }

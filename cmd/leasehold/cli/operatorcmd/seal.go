@@ -1,0 +1,132 @@
+package operatorcmd
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// The commands of this file send the same requests as those of Vault and OpenBao. A Leasehold node has no such paths,
+// because it holds its key for as long as it runs; the server's refusal is shown.
+
+// refusedSeal explains the refusal of a server that does not have the path.
+func refusedSeal(err error, doing, instead string) error {
+	result := kit.Failed(err, "%s", doing)
+	f, ok := errors.AsType[*kit.Failure](result)
+	refused, answered := errors.AsType[*client.Error](err)
+	if ok && answered && refused.Code == client.NotFound && refused.ErrorCode != client.CodeNamespaceNotFound {
+		f.Try = instead
+	}
+	return result
+}
+
+func sealCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "seal",
+		Short: "Seal the server (Vault and OpenBao only)",
+		Long: `Asks a Vault or OpenBao server to forget the key that opens its secrets. A Leasehold node has its
+key for as long as it runs: stop the node instead.`,
+		Example: `  leasehold operator seal`,
+	}
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		if _, err := c.Write(cmd.Context(), "sys/seal", nil); err != nil {
+			return refusedSeal(err, "sealing", "stopping the node: a Leasehold node has its key for as long as it runs.")
+		}
+		out.Success("Success! Vault is sealed.")
+		return nil
+	})
+	return cmd
+}
+
+func unsealCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.Command {
+	var reset, migrate bool
+	cmd := &cobra.Command{
+		Use:   "unseal [KEY]",
+		Short: "Unseal the server (Vault and OpenBao only)",
+		Long: `Gives a Vault or OpenBao server a share of its unseal key. A Leasehold node reads its key from a
+file and needs no unsealing. - reads the share from standard input; without an argument you are
+prompted for it, without echo.`,
+		Example: "  leasehold operator unseal\n  leasehold operator unseal -reset",
+	}
+	cmd.Flags().BoolVar(&reset, "reset", false, "forget the shares given so far")
+	cmd.Flags().BoolVar(&migrate, "migrate", false, "the share is for a migration of the seal")
+	cmd.RunE = conn.WithArgs(kit.Args{Max: 1}, func(cmd *cobra.Command, c *client.Client, args []string) error {
+		body, err := unsealBody(cmd, in, args, reset, migrate)
+		if err != nil {
+			return err
+		}
+		answer, err := c.WithToken("").Write(cmd.Context(), "sys/unseal", body)
+		if err != nil {
+			return refusedSeal(err, "unsealing",
+				`"leasehold status": there is nothing to unseal in a Leasehold node; the setting seal "static" names its key.`)
+		}
+		if out.Format() != kit.FormatTable {
+			return out.JSON(answer.Raw())
+		}
+		var now status
+		if err := kit.Decode(answer.Raw(), &now.SealStatus); err != nil {
+			return kit.Local(err, "reading the response", "")
+		}
+		out.Table(append([][]string{{"Key", "Value"}}, now.rows()...))
+		return nil
+	})
+	return cmd
+}
+
+// unsealBody makes the request body, with the share from the arguments or from a prompt.
+func unsealBody(cmd *cobra.Command, in *kit.Input, args []string, reset, migrate bool) (map[string]any, error) {
+	if reset {
+		return map[string]any{"reset": true}, kit.NoArgs(cmd, args)
+	}
+	key := ""
+	switch {
+	case len(args) == 1:
+		text, err := in.Text(args[0])
+		if err != nil {
+			return nil, err
+		}
+		key = strings.TrimSpace(text)
+	case in.CanAsk():
+		text, err := kit.AskSecret(cmd.Context(), "Unseal key (will be hidden): ")
+		if err != nil {
+			return nil, err
+		}
+		key = strings.TrimSpace(text)
+	}
+	if key == "" {
+		return nil, kit.Usagef("Missing the share of the key: give it as an argument, or - to read it from standard input.")
+	}
+	return map[string]any{"key": key, "migrate": migrate, "reset": false}, nil
+}
+
+func keyStatusCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "key-status",
+		Short: "Show the encryption key's term (Vault and OpenBao only)",
+		Long: `Shows the number and age of the encryption key of a Vault or OpenBao server. A Leasehold node's key
+is named in its own settings.`,
+		Example: `  leasehold operator key-status`,
+	}
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		found, err := c.Read(cmd.Context(), "sys/key-status", nil)
+		if err != nil {
+			return refusedSeal(err, "getting key status", `"leasehold status" shows the type of the seal; the node's settings name its key.`)
+		}
+		if found.WrapInfo != nil || out.Format() != kit.FormatTable {
+			return out.Secret(found.Raw())
+		}
+		rows := [][]string{{"Key", "Value"}}
+		for _, field := range [...][2]string{{"Key Term", "term"}, {"Install Time", "install_time"}, {"Encryption Count", "encryptions"}} {
+			if value, ok := found.Data[field[1]]; ok {
+				rows = append(rows, []string{field[0], kit.Cell(field[1], value)})
+			}
+		}
+		out.Table(rows)
+		return nil
+	})
+	return cmd
+}

@@ -1,0 +1,155 @@
+package operatorcmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+func snapshotCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc) *cobra.Command {
+	return kit.NewGroup("snapshot", "Save and restore the cluster's state",
+		`Saves the whole state of the cluster to a file, and restores it.`,
+		`  leasehold operator raft snapshot save backup.snap
+  leasehold operator raft snapshot inspect backup.snap
+  leasehold operator raft snapshot restore backup.snap
+  leasehold operator raft snapshot release`,
+		snapshotSaveCommand(conn, out), snapshotInspectCommand(out, in), snapshotRestoreCommand(conn, out, in, confirm),
+		snapshotReleaseCommand(conn, out, confirm))
+}
+
+func snapshotSaveCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "save FILE",
+		Short: "Save the state of the cluster to a file",
+		Long: `Saves the whole state of the cluster. The file appears once it is complete and its checksums are
+correct, and only you can read it. Secrets in it stay sealed with the cluster's key. "-" writes to
+standard output; the snapshot is complete only if the exit code is 0.`,
+		Example: `  leasehold operator raft snapshot save backup.snap`,
+	}
+	want := kit.OneArg("give the file to save to.")
+	cmd.RunE = conn.WithArg(want, func(cmd *cobra.Command, c *client.Client, name string) error {
+		if name == "-" {
+			return kit.Failed(c.Snapshot(cmd.Context(), out.Stdout), "taking the snapshot")
+		}
+		// A device, a pipe or a directory must not be replaced by a file.
+		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+			return streamSnapshot(cmd.Context(), c, name)
+		}
+		return saveSnapshot(cmd.Context(), c, out, name)
+	})
+	return cmd
+}
+
+func streamSnapshot(ctx context.Context, c *client.Client, name string) error {
+	file, err := os.OpenFile(name, os.O_WRONLY, 0)
+	if err != nil {
+		return kit.Local(err, "saving the snapshot", "the name of a file.")
+	}
+	to := &kit.CheckedWriter{Writer: file}
+	err = c.Snapshot(ctx, to)
+	return kit.Failed(to.OrWriteError(errors.Join(err, file.Close())), "taking the snapshot")
+}
+
+// saveSnapshot writes a temporary file, and renames it when it is complete.
+func saveSnapshot(ctx context.Context, c *client.Client, out *kit.Output, name string) error {
+	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
+	if err != nil {
+		if path, ok := errors.AsType[*fs.PathError](err); ok {
+			err = fmt.Errorf("%s: %w", name, path.Err) // name the target, not the temporary file
+		}
+		return kit.Local(err, "saving the snapshot", "another file, in a directory that you may write to.")
+	}
+	defer os.Remove(file.Name()) // fails after the rename, which is fine
+	p := out.StartProgress()
+	to := &kit.CheckedWriter{Writer: file}
+	err = c.Snapshot(ctx, &counted{writer: to, moved: func(bytes int64) { p.Show(0, 0, "%s saved", kit.FormatSize(bytes)) }})
+	p.End()
+	if err != nil {
+		return kit.Failed(to.OrWriteError(errors.Join(err, file.Close())), "taking the snapshot")
+	}
+	err = errors.Join(file.Sync(), file.Close())
+	if err == nil {
+		err = os.Rename(file.Name(), name)
+	}
+	if err != nil {
+		return kit.Local(err, "saving the snapshot", "check whether the disk is full.")
+	}
+	return nil
+}
+
+// openSnapshot opens a file; "-" is standard input.
+func openSnapshot(in *kit.Input, name string) (io.ReadCloser, error) {
+	if name == "-" {
+		return io.NopCloser(in.Stdin), nil
+	}
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		return nil, kit.Local(fmt.Errorf("%s is a directory", name), "reading the snapshot", "one of the .snap files in it.")
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, kit.Local(err, "reading the snapshot", "the file that \"operator raft snapshot save\" wrote.")
+	}
+	return file, nil
+}
+
+// sizeOf returns the length of a file in bytes, or 0 if it is not known.
+func sizeOf(from io.Reader) int64 {
+	file, ok := from.(*os.File)
+	if !ok {
+		return 0
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return 0
+	}
+	return info.Size()
+}
+
+func snapshotInspectCommand(out *kit.Output, in *kit.Input) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "inspect FILE",
+		Short: "Check a snapshot file and show what it contains",
+		Long: `Verifies the checksums of a snapshot file and shows its cluster, its time and how many leases
+it has. It needs no server. Only a cluster with the right seal key can verify that the snapshot is
+authentic; it does so on restore.`,
+		Example: `  leasehold operator raft snapshot inspect backup.snap`,
+	}
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		name, err := kit.OneArg("which file?").First(args)
+		if err != nil {
+			return err
+		}
+		file, err := openSnapshot(in, name)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		info, err := client.ReadSnapshot(bufio.NewReader(file))
+		if err != nil {
+			return kit.Local(err, "reading the snapshot", "another file: this one is damaged or not a snapshot.")
+		}
+		if out.Format() != kit.FormatTable {
+			return out.Value(info)
+		}
+		rows := [][]string{{"Key", "Value"}, {"ID", info.ID}, {"Size", fmt.Sprint(info.Size)}, {"Index", fmt.Sprint(info.Index)},
+			{"Term", fmt.Sprint(info.Term)}, {"Version", fmt.Sprint(info.Version)}, {"Cluster ID", info.ClusterID},
+			{"Cluster Name", info.ClusterName}, {"Created", info.Created.Format(time.RFC3339)}, {"Leases", fmt.Sprint(info.Leases)}}
+		if info.Drill {
+			rows = append(rows, []string{"Drill", "saved in a drill: it is not a backup, and can only be restored with -drill"})
+		}
+		out.Table(rows)
+		return nil
+	}
+	return cmd
+}

@@ -1,0 +1,122 @@
+// Package pathcmd has the commands that work on any path of the API: "read", "write", "list", "delete", "path-help" and "unwrap".
+package pathcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// Commands returns "read", "write", "list", "delete" and "unwrap".
+func Commands(conn *kit.Connection, out *kit.Output, in *kit.Input) []*cobra.Command {
+	return []*cobra.Command{
+		readCommand(conn, out, in), writeCommand(conn, out, in), listCommand(conn, out), deleteCommand(conn, out, in),
+		unwrapCommand(conn, out, in),
+	}
+}
+
+var pathAndData = kit.Args{Min: 1, Max: kit.Unlimited, Hint: "which path?"}
+
+func readCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "read PATH [KEY=VALUE...]",
+		Short: "Read a path: get a credential, show a role",
+		Long: `Reads a path. Reading the creds of a role creates a new credential and leases it to you: the
+response has the lease's ID and duration. KEY=VALUE arguments become query parameters.`,
+		Example: `  leasehold read hooks/creds/ci
+  leasehold read -field=lease_id hooks/creds/ci
+  leasehold read sys/leases type=irrevocable`,
+	}
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		path, query, err := pathAndQuery(in, args)
+		if err != nil {
+			return err
+		}
+		secret, err := c.Read(cmd.Context(), path, query)
+		if kit.IsAbsent(err) || err == nil && len(secret.Raw()) == 0 {
+			return out.NotFound(path)
+		}
+		if err != nil {
+			return kit.Failed(err, "reading %s", path)
+		}
+		return out.Secret(secret.Raw())
+	})
+	return out.FieldFlag(cmd)
+}
+
+// pathAndQuery parses the arguments of read and delete.
+func pathAndQuery(in *kit.Input, args []string) (path string, query map[string][]string, err error) {
+	if err := pathAndData.Check(args); err != nil {
+		return "", nil, err
+	}
+	query, err = in.ParseQuery(args[1:])
+	return kit.CleanPath(args[0]), query, err
+}
+
+func writeCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "write PATH [KEY=VALUE...]",
+		Short: "Write to a path: take a lease, define a role, configure an engine",
+		Long: `Writes data to a path. Give a value as KEY=VALUE, from a file as KEY=@FILE, or from standard input
+as KEY=-. Give a whole JSON object as @FILE or as - (standard input).`,
+		Example: `  leasehold write demo/jobs/nightly ttl=10m
+  leasehold write hooks/roles/ci revoke_url=https://ci.example/revoke secret=@signing.key
+  echo '{"ttl": "10m", "labels": {"team": "a"}}' | leasehold write demo/jobs/nightly -
+  leasehold write -force sys/leases/tidy`,
+	}
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "write without data")
+	cmd.RunE = conn.WithArgs(pathAndData, func(cmd *cobra.Command, c *client.Client, args []string) error {
+		if len(args) == 1 && !force {
+			return kit.Usagef("Must supply data or use -force.")
+		}
+		path := kit.CleanPath(args[0])
+		var body any // sent as null if there is no data
+		if len(args) > 1 {
+			data, err := in.ParseData(args[1:])
+			if err != nil {
+				return err
+			}
+			body = data
+		}
+		return kit.WritePath(cmd.Context(), c, out, path, body)
+	})
+	return out.FieldFlag(cmd)
+}
+
+func listCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var page client.Page
+	cmd := &cobra.Command{
+		Use:   "list PATH",
+		Short: "List the names below a path",
+		Long: `Lists the names directly below a path. A name that ends in a slash is a folder. For leases, use
+"leasehold lease list".`,
+		Example: `  leasehold list sys/leases/lookup
+  leasehold list sys/leases/lookup/hooks/creds/ci
+  leasehold list -limit=1000 -after=last-key sys/leases/lookup/lease/jobs`,
+	}
+	cmd.Flags().IntVar(&page.Limit, "limit", 0, "list at most this many")
+	cmd.Flags().StringVar(&page.After, "after", "", "start after this key")
+	cmd.RunE = conn.AtPath(kit.OneArg("which path?"), func(cmd *cobra.Command, c *client.Client, path string) error {
+		return kit.ListPath(cmd.Context(), c, out, path, page)
+	})
+	return cmd
+}
+
+func deleteCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "delete PATH [KEY=VALUE...]",
+		Short:   "Delete what is at a path",
+		Long:    `Deletes what is at a path, such as a role. To end a lease, use "leasehold lease revoke".`,
+		Example: `  leasehold delete hooks/roles/ci`,
+	}
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		path, query, err := pathAndQuery(in, args)
+		if err != nil {
+			return err
+		}
+		return kit.DeletePath(cmd.Context(), c, out, path, query)
+	})
+	return out.FieldFlag(cmd)
+}

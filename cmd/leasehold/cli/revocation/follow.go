@@ -1,0 +1,105 @@
+package revocation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// jobInterval is how often a waiting command polls its job.
+const jobInterval = 500 * time.Millisecond
+
+// JobLookupTimeout is how long an interrupted command looks for its job. Only tests change it.
+var JobLookupTimeout = 2 * time.Second
+
+// WaitForJob waits for a job, and shows its progress at a terminal.
+func WaitForJob(ctx context.Context, c *client.Client, out *kit.Output, id string) (*client.Job, error) {
+	p := out.StartProgress()
+	job, err := c.WithWrapTTL(0).WaitJob(ctx, id, p.Job)
+	p.End()
+	if err != nil {
+		printJobControls(out, id)
+	}
+	return job, kit.Failed(err, "waiting for job %s (it continues in the background)", id)
+}
+
+// Follow calls do, which waits for a revocation, and meanwhile shows the progress of the newest job with this
+// selector. There may be no such job, because a small revocation is finished at once. After an interrupt it says that the job goes on.
+func Follow(ctx context.Context, c *client.Client, out *kit.Output, selector string, do func() error) error {
+	err := showingJob(ctx, c, out, selector, do)
+	if !errors.Is(err, context.Canceled) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), JobLookupTimeout)
+	defer cancel()
+	if j, _ := openJob(ctx, c, selector); j != nil {
+		fmt.Fprintf(out.Stderr, "The revocation continues as job %s.\n", j.ID)
+		printJobControls(out, j.ID)
+	} else {
+		fmt.Fprintln(out.Stderr, `If the revocation has started, it continues: "leasehold lease jobs" lists it, and -pause ID pauses it.`)
+	}
+	return err
+}
+
+// openJob returns the newest job with this selector that has not finished, or nil.
+func openJob(ctx context.Context, c *client.Client, selector string) (*client.Job, error) {
+	jobs, err := c.WithWrapTTL(0).Jobs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, j := range jobs.Data.Jobs {
+		if j.Selector == selector && j.State != client.JobFinished {
+			return &j, nil
+		}
+	}
+	return nil, nil
+}
+
+// showingJob calls do, and meanwhile shows the progress of a job at a terminal.
+func showingJob(ctx context.Context, c *client.Client, out *kit.Output, selector string, do func() error) error {
+	p := out.StartProgress()
+	if !p.Visible() {
+		return do()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(jobInterval):
+			}
+			j, err := openJob(ctx, c, selector)
+			if err != nil {
+				return
+			}
+			if j != nil {
+				p.Job(j)
+			}
+		}
+	}()
+	err := do()
+	cancel()
+	<-done
+	p.End()
+	return err
+}
+
+// PrintJobHint prints the command that shows the progress of a job.
+func PrintJobHint(out *kit.Output, id string) {
+	if id != "" {
+		fmt.Fprintf(out.Stderr, "To follow it: leasehold lease jobs -follow %s\n", id)
+	}
+}
+
+// printJobControls prints the commands for a job that is no longer waited for.
+func printJobControls(out *kit.Output, id string) {
+	PrintJobHint(out, id)
+	fmt.Fprintf(out.Stderr, "To pause it: leasehold lease jobs -pause %s\n", id)
+}

@@ -1,0 +1,113 @@
+// Package revocation has what the commands that revoke many leases share: the preview before a revocation, and the progress of its
+// job afterwards.
+package revocation
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+// Preview shows what a revocation would end.
+func Preview(ctx context.Context, c *client.Client, out *kit.Output, which client.Search) error {
+	found, err := c.PreviewRevocation(ctx, which)
+	if err != nil {
+		return kit.Failed(err, "previewing the revocation")
+	}
+	if out.Format() != kit.FormatTable {
+		return out.JSON(found.Raw())
+	}
+	p := &found.Data
+	fmt.Fprintln(out.Stdout, describePreview(p)+". Nothing was revoked.")
+	if p.Undestroyed > 0 {
+		fmt.Fprintf(out.Stdout, "Already ended, with credentials still to be destroyed: %s. "+
+			"A forced revocation forgets those that cannot be destroyed.\n", kit.Thousands(p.Undestroyed))
+	}
+	if p.Leases == 0 {
+		return nil
+	}
+	if p.Oldest != nil && p.Newest != nil {
+		fmt.Fprintf(out.Stdout, "Issued between %s and %s.\n", p.Oldest.Format(time.RFC3339), p.Newest.Format(time.RFC3339))
+	}
+	rows := [][]string{{"Leases", "By", "Name"}}
+	requesters := p.Owners // older nodes send no logins
+	if p.Logins != nil {
+		requesters = p.Logins
+		for i := range requesters {
+			requesters[i].Key = kit.LoginName(requesters[i].Key)
+		}
+	}
+	for i, groups := range [][]client.GroupStats{p.Mounts, p.Roles, requesters} {
+		for _, g := range groups {
+			rows = append(rows, []string{kit.Thousands(g.Total), [...]string{"mount", "role", "requester"}[i], strings.TrimSpace(g.Mount + " " + g.Key)})
+		}
+	}
+	out.Table(rows)
+	fmt.Fprintf(out.Stdout, "\nFor example:\n  %s\n", strings.Join(p.Examples, "\n  "))
+	if p.LookedAt < p.Leases {
+		fmt.Fprintf(out.Stderr, "The groups and times are estimated from %s of these leases.\n", kit.Thousands(p.LookedAt))
+	}
+	return nil
+}
+
+// PreviewFlag adds the flag that only shows what a command would revoke.
+func PreviewFlag(cmd *cobra.Command, preview *bool) {
+	cmd.Flags().BoolVar(preview, "preview", false, "show what would be revoked, and revoke nothing")
+}
+
+// describePreview says in one sentence, without its full stop, what a revocation would end and what may hold it up.
+func describePreview(p *client.RevocationPreview) string {
+	text := fmt.Sprintf("This would end %s leases", kit.Thousands(p.Leases))
+	if p.Leases == 1 {
+		text = "This would end one lease"
+	}
+	if p.Seconds > 0 {
+		text += fmt.Sprintf("; destroying their credentials would take about %s", kit.RoundDuration(time.Duration(p.Seconds)*time.Second))
+	}
+	for _, m := range p.Waiting {
+		state := "does not answer"
+		if m.Frozen != nil {
+			state = "is frozen"
+		}
+		text += fmt.Sprintf("; %s %s, so its credentials would stay for now", m.Path, state)
+	}
+	return text
+}
+
+// AboutSearch describes for a confirmation what revoking the results of a search would end.
+func AboutSearch(ctx context.Context, c *client.Client, which client.Search) string {
+	found, err := c.WithWrapTTL(0).PreviewRevocation(ctx, which)
+	if err != nil {
+		return "Could not count the matching leases"
+	}
+	return describePreview(&found.Data)
+}
+
+// DescribeSearch lists the criteria of a search as the selector of its job does.
+func DescribeSearch(s client.Search) string {
+	var given []string
+	for _, k := range [][2]string{{"prefix", s.Prefix}, {"mount", s.Mount}, {"role", s.Role}, {"accessor", s.Accessor},
+		{"display_name", s.DisplayName}, {"auth", s.Auth}, {"address", s.Address}, {"label", s.Label}} {
+		if k[1] != "" {
+			given = append(given, k[0]+"="+k[1])
+		}
+	}
+	return strings.Join(given, " ")
+}
+
+// LeasesBelow describes how many leases are below a prefix. where is its name in the text; "" is the whole namespace.
+func LeasesBelow(ctx context.Context, c *client.Client, prefix, where string) string {
+	found, err := c.WithWrapTTL(0).Stats(ctx, prefix, client.Page{Limit: 1})
+	if err != nil {
+		return "Could not count the leases " + where
+	}
+	stats := &found.Data
+	return fmt.Sprintf("There are %s leases %s: %s active, %s being revoked, %s irrevocable", kit.Thousands(stats.Total),
+		where, kit.Thousands(stats.Active), kit.Thousands(stats.Revoking), kit.Thousands(stats.Irrevocable))
+}

@@ -1,0 +1,149 @@
+// Package runcmd has "run" and "lock", which run a program while they hold a lease or a lock. A holder does what they share: it waits,
+// keeps the token valid, and releases what it took. Package supervise handles the processes.
+package runcmd
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/login"
+)
+
+// What -on-lost does with the command when its lease cannot be renewed any longer.
+const (
+	lostKill   = "kill"
+	lostIgnore = "ignore"
+)
+
+const (
+	// runPrefix is the default prefix of the variables' names.
+	runPrefix = "LEASE_"
+	// defaultKillAfter is the time between SIGTERM and SIGKILL.
+	defaultKillAfter = 10 * time.Second
+)
+
+// holderFlags are the flags and arguments that "lock" and "run" share.
+type holderFlags struct {
+	method  string   // login method; "": use the current token
+	login   []string // KEY=VALUE for the login
+	wait    kit.Seconds
+	data    map[string]any // from KEY=VALUE
+	command []string
+}
+
+func (f *holderFlags) register(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.method, "method", "", "log in with this auth method instead of using an existing token: see \"login\"")
+	cmd.Flags().StringArrayVar(&f.login, "login", nil, "KEY=VALUE: parameter of -method, such as role=shop or mount=PATH; may be repeated")
+}
+
+// runFlags are the flags and arguments of "run".
+type runFlags struct {
+	holderFlags
+	path, lease  string
+	prefix       string
+	env          []string // NAME=FIELD
+	increment    kit.Seconds
+	onLost       string
+	restart      bool
+	killAfter    kit.Seconds
+	doing, where string // for messages
+}
+
+func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator) *cobra.Command {
+	flags := runFlags{killAfter: kit.Seconds(defaultKillAfter)}
+	cmd := &cobra.Command{
+		Use:   "run -path=PATH | -lease=PATH [KEY=VALUE...] -- COMMAND [ARGUMENT...]",
+		Short: "Run a command with a lease: renewed while it runs, revoked when it ends",
+		Long: `Takes a lease, passes its fields to a command as environment variables, and renews the lease and
+your token while the command runs. When the command ends, "run" revokes the lease and waits until
+its credential is destroyed; it retries until the lease expires, for a minute at most. -path reads a
+path, such as the creds of a database role; -lease writes to one, such as a path of the lease
+engine. KEY=VALUE arguments go with either. With wait=DURATION, "run" waits that long for a slot of
+a role with max_holders, or for the cluster, and renews your token meanwhile.
+
+With -method, "run" logs in by itself, as "login" does, with a -login=KEY=VALUE for each parameter.
+When the token expires it logs in again, rereading files given as KEY=@FILE, and it revokes the
+token when it exits. That suits containers, whose platform gives them a token of its own.
+
+Each field becomes a variable named LEASE_ and the field in capitals: username is LEASE_USERNAME.
+-prefix replaces LEASE_, and -env NAME=FIELD adds a variable with a name of your choice. LEASE_ID
+and LEASE_DURATION (in seconds) are always set.
+
+The exit code is the command's, or 128 plus the signal's number if a signal ended it; 127 if it is
+not found, 126 if it cannot be started. Signals are passed on to the command; while no command is
+running, a signal stops the wait for the cluster.
+
+If the lease was revoked or cannot be renewed, the command gets SIGTERM, in the second case when
+about a tenth of the lease's time is left, SIGKILL after -kill-after, and the exit code is 2; with
+-on-lost=ignore it keeps running. With -restart another lease is taken instead: the command gets
+SIGTERM at least -kill-after before the old lease ends, and is started again with the new one. If
+the command succeeded but the lease could not be revoked, the exit code is 2; the lease then expires
+by itself.`,
+		Example: `  leasehold run -path=db/creds/app -env=PGUSER=username -env=PGPASSWORD=password -- psql -h db app
+  leasehold run -lease=demo/jobs/nightly ttl=10m -- ./nightly.sh
+  leasehold run -path=aws/creds/deploy -prefix=AWS_ -- ./deploy.sh
+  leasehold run -restart -kill-after=30s -path=db/creds/app -- ./server
+  leasehold run -method=kubernetes -login=role=shop -restart -path=db/creds/app -- ./server`,
+	}
+	set := cmd.Flags()
+	set.StringVar(&flags.path, "path", "", "path to read a lease from, such as the creds of a role")
+	set.StringVar(&flags.lease, "lease", "", "path to write to for a lease, such as one of the lease engine")
+	flags.register(cmd)
+	set.StringVar(&flags.prefix, "prefix", runPrefix, "prefix of the variable names")
+	set.StringArrayVar(&flags.env, "env", nil, "NAME=FIELD: also set this variable to a field; may be repeated")
+	set.StringVar(&flags.onLost, "on-lost", lostKill, "what to do with the command if its lease cannot be renewed: kill or ignore")
+	choices := cobra.FixedCompletions([]string{lostKill, lostIgnore}, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("on-lost", choices) // cannot fail: the flag was added above
+	set.BoolVar(&flags.restart, "restart", false, "restart the command with a new lease when its lease ends or was revoked")
+	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL when the lease is lost or replaced")
+	kit.IncrementFlag(cmd, &flags.increment)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := flags.read(cmd, in, args); err != nil {
+			return err
+		}
+		if conn.IsDryRun() {
+			flags.wait = 0 // the first request is the result
+		}
+		h, err := newHolder(conn, out, in, rep, auth, &flags.holderFlags, "lease")
+		if err != nil {
+			return err
+		}
+		h.noWait, h.keeperRenews = flags.wait == 0, true
+		if err = h.hold(cmd.Context(), &runner{holder: h, flags: &flags}, flags.doing); kit.IsAbsent(err) {
+			return out.NotFound(flags.where)
+		}
+		return err
+	}
+	return cmd
+}
+
+func (f *runFlags) read(cmd *cobra.Command, in *kit.Input, args []string) (err error) {
+	dash := cmd.ArgsLenAtDash()
+	switch {
+	case dash < 0 || dash == len(args):
+		return kit.Usagef("Missing the command: it goes after a bare --, as in: leasehold run -path=db/creds/app -- psql")
+	case (f.path == "") == (f.lease == ""):
+		return kit.Usagef("Give exactly one of -path (read a path to get a lease) and -lease (write to a path to get one).")
+	case f.onLost != lostKill && f.onLost != lostIgnore:
+		return kit.Usagef("Invalid -on-lost: %s. Use kill or ignore.", kit.Quote(f.onLost))
+	}
+	f.command, f.where = args[dash:], kit.CleanPath(f.path+f.lease)
+	f.doing = "reading " + f.where
+	if f.lease != "" {
+		f.doing = "taking a lease at " + f.where
+	}
+	for _, pair := range f.env {
+		if name, field, ok := strings.Cut(pair, "="); !ok || name == "" || field == "" {
+			return kit.Usagef("The -env %s is not of the form NAME=FIELD.", kit.Quote(pair))
+		}
+	}
+	if f.data, err = in.ParseData(args[:dash]); err != nil {
+		return err
+	}
+	_ = f.wait.Set(fmt.Sprint(f.data["wait"])) // the server explains what is wrong with a value
+	return nil
+}

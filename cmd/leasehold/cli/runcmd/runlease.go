@@ -1,0 +1,155 @@
+package runcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+const (
+	// releaseTimeout is how long "run" tries to revoke the lease. The lease may expire before.
+	releaseTimeout = time.Minute
+	// replaceEarly is added to the time before expiry at which a new lease is created, because that takes a while.
+	replaceEarly = 5 * time.Second
+	// longestCall is how long one call waits at the server. Proxies often close a silent connection after 30 s.
+	longestCall = 25 * time.Second
+)
+
+// runner runs a command with a lease, or a token, that a Keeper holds.
+type runner struct {
+	*holder
+	flags  *runFlags
+	keeper *client.Keeper
+	secret *client.Secret
+
+	unresolved []string // the values of "wait" in calls that may have created the lease
+}
+
+// take creates the lease with a Keeper, which takes over the holder's token.
+func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
+	config := client.KeeperConfig{
+		NoReplace: !r.flags.restart, Increment: r.flags.increment.Duration(), StopTimeout: releaseTimeout, OnError: r.reportFailure,
+		FetchWaits: !r.noWait,
+		OnWarning:  func(warning string) { r.out.Warn([]string{warning}) },
+	}
+	if r.flags.restart {
+		config.Overlap = r.flags.killAfter.Duration() + replaceEarly
+	}
+	if r.flags.method != "" {
+		if r.loggedIn.Auth.NumUses > 0 {
+			r.renewer.Stop() // the Keeper renews it as well, and each renewal spends a use
+		}
+		config.Login = func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+			if token := r.loggedIn; token != nil {
+				r.loggedIn = nil
+				return token, nil
+			}
+			return r.logIn(ctx, ctx, c)
+		}
+	}
+	// The calls of one Fetch have one Idempotency-Key: a repeat keeps its place in the queue, or gets what was granted meanwhile.
+	end, replacing := r.end, false
+	config.Fetch = func(ctx context.Context, c *client.Client) (secret *client.Secret, err error) {
+		if replacing {
+			end = time.Now().Add(r.flags.wait.Duration())
+		}
+		err = r.retry(ctx, end, func() (err error) {
+			secret, err = r.fetchWithin(ctx, c, time.Until(end))
+			return err
+		})
+		if !replacing && !r.noWait {
+			r.checkDenial(err) // before the Keeper revokes the token
+		}
+		replacing = true
+		return secret, err
+	}
+	keep := func(ctx context.Context) (err error) {
+		if r.keeper, err = c.Keep(ctx, config); err == nil {
+			r.secret, err = r.keeper.Secret(ctx)
+		}
+		return err
+	}
+	if r.noWait {
+		return keep(ctx)
+	}
+	return r.whileResponding(ctx, keep)
+}
+
+// fetchWithin asks for the lease, and waits at the server for at most left.
+//
+// Where there is no queue, "wait" has no effect, but the server binds the Idempotency-Key to it like any parameter. So a lease whose
+// response was lost is found only with the value of that call.
+func (r *runner) fetchWithin(ctx context.Context, c *client.Client, left time.Duration) (*client.Secret, error) {
+	if r.noWait {
+		return r.fetch(ctx, c)
+	}
+	wait := min(max(left.Round(time.Second), 0), longestCall).String()
+	for earlier := r.unresolved; ; wait, earlier = earlier[0], earlier[1:] {
+		r.flags.data["wait"] = wait
+		secret, err := r.fetch(ctx, c)
+		switch {
+		case client.CodeOf(err) == client.Conflict && strings.Contains(err.Error(), "used for another request") && len(earlier) > 0:
+			continue
+		case !temporary(err):
+			r.unresolved = nil
+		case !slices.Contains(r.unresolved, wait):
+			r.unresolved = append(r.unresolved, wait)
+		}
+		return secret, err
+	}
+}
+
+// fetch makes one call for the lease.
+func (r *runner) fetch(ctx context.Context, c *client.Client) (secret *client.Secret, err error) {
+	f := r.flags
+	switch {
+	case f.lease == "":
+		secret, err = c.Read(ctx, f.where, kit.QueryOf(f.data))
+	case len(f.data) == 0:
+		secret, err = c.Write(ctx, f.where, nil)
+	default:
+		secret, err = c.Write(ctx, f.where, f.data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.out.Warn(secret.Warnings)
+	if secret.LeaseID == "" && (secret.Auth == nil || secret.Auth.ClientToken == "") {
+		return nil, kit.Local(errors.New("the response has neither a lease nor a token"), f.doing,
+			"a path that leases something: the creds of a role, a path of the lease engine (with -lease), auth/token/create.")
+	}
+	return secret, nil
+}
+
+// name identifies the lease in messages, without the token itself.
+func (r *runner) name() string {
+	if r.secret.LeaseID != "" {
+		return "the lease " + r.secret.LeaseID
+	}
+	return "the token with the accessor " + r.secret.Auth.Accessor
+}
+
+// lost prints that the lease cannot be renewed any longer, and what follows.
+func (r *runner) lost(err error) {
+	what := "the command is being stopped."
+	if r.flags.onLost == lostIgnore {
+		what = "the command keeps running without it."
+	}
+	why := "which is about to end and cannot be renewed any further"
+	if err != nil && err != client.ErrEnding {
+		why = "for this reason: " + err.Error()
+	}
+	fmt.Fprintf(r.out.Stderr, "%s Lost: %s, %s; %s\n", r.out.Paint(r.out.Stderr, kit.Yellow, "WARNING!"), r.name(), why, what)
+}
+
+// release revokes the lease, and reports whether the leased secret is destroyed.
+func (r *runner) release() bool {
+	return r.revoke(r.keeper.Stop, kit.Failure{Doing: "revoking " + r.name(),
+		Try: "\"leasehold lease lookup\" with its ID. If it is revoked, destruction is retried automatically; otherwise it ends when it expires."})
+}

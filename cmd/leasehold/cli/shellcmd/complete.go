@@ -1,0 +1,251 @@
+package shellcmd
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/login"
+)
+
+// CompletionTimeout is how long a person who pressed the tab key waits for names from the server. After it there are no
+// completions. Only tests change it.
+var CompletionTimeout = time.Second
+
+// maxCompletions limits the number of completions.
+const maxCompletions = 100
+
+// names returns the possible values of an argument that begins with typed.
+type names func(ctx context.Context, c *client.Client, typed string) []string
+
+// complete returns a completion function for the arguments of a command, one list of names per argument; nil is for
+// an argument without completions. Errors are not printed, because they would appear in the middle of the command
+// line.
+func complete(conn *kit.Connection, lists ...names) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) >= len(lists) || lists[len(args)] == nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return offer(cmd.Context(), conn, lists[len(args)], typed)
+	}
+}
+
+// offer gets the names from the server. No space follows a name that ends in a slash, because the path continues.
+func offer(ctx context.Context, conn *kit.Connection, list names, typed string) ([]string, cobra.ShellCompDirective) {
+	directive := cobra.ShellCompDirectiveNoFileComp
+	config, err := conn.Config()
+	if err != nil {
+		return nil, directive
+	}
+	config.MaxRetries, config.Timeout, config.WrapTTL = client.NoRetries, CompletionTimeout, ""
+	c, err := client.New(config)
+	if err != nil {
+		return nil, directive
+	}
+	if ctx == nil {
+		ctx = context.Background()
+	}
+	ctx, cancel := context.WithTimeout(ctx, CompletionTimeout)
+	defer cancel()
+	var found []string
+	for _, name := range list(ctx, c, typed) {
+		if !strings.HasPrefix(name, typed) || strings.ContainsAny(name, "\t\n") {
+			continue
+		}
+		found = append(found, name)
+		if strings.HasSuffix(name, "/") {
+			directive |= cobra.ShellCompDirectiveNoSpace
+		}
+	}
+	return found[:min(len(found), maxCompletions)], directive
+}
+
+// leaseNames returns one level of lease IDs. It requests only those that begin with the typed part, so that the
+// number of other leases does not matter.
+func leaseNames(ctx context.Context, c *client.Client, typed string) []string {
+	cut := strings.LastIndex(typed, "/") + 1
+	place, part := typed[:cut], typed[cut:]
+	page := client.Page{Limit: maxCompletions}
+	if part != "" {
+		last := len(part) - 1 // sorts just before the first key that begins with part
+		page.After = part[:last] + string(rune(part[last]-1)) + "~"
+	}
+	list, err := c.ListLeases(ctx, place, page)
+	if err != nil {
+		return nil
+	}
+	found := list.Data.Keys
+	for i := range found {
+		found[i] = place + found[i]
+	}
+	return found
+}
+
+// keyNames returns the names that a list of path contains.
+func keyNames(path string) names {
+	return func(ctx context.Context, c *client.Client, _ string) []string {
+		list, err := c.List(ctx, path, client.Page{Limit: 10 * maxCompletions})
+		if err != nil {
+			return nil
+		}
+		return list.Data.Keys
+	}
+}
+
+// visible returns the mounts of a kind that the token may use. It does not need permission to list all mounts.
+func visible(ctx context.Context, c *client.Client, kind string) []string {
+	answer, err := c.Read(ctx, "sys/internal/ui/mounts", nil)
+	if err != nil {
+		return nil
+	}
+	var found struct {
+		Data map[string]map[string]any `json:"data"`
+	}
+	if kit.Decode(answer.Raw(), &found) != nil {
+		return nil
+	}
+	var paths []string
+	for path := range found.Data[kind] {
+		paths = append(paths, path)
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+func engineNames(ctx context.Context, c *client.Client, _ string) []string {
+	return visible(ctx, c, "secret")
+}
+
+func methodNames(ctx context.Context, c *client.Client, _ string) []string {
+	return visible(ctx, c, "auth")
+}
+
+// pathNames returns paths to read and write: mounts, login paths below auth/, and what the typed path lists.
+func pathNames(ctx context.Context, c *client.Client, typed string) []string {
+	cut := strings.LastIndex(typed, "/") + 1
+	if cut > 0 && typed[:cut] != "auth/" {
+		list, err := c.List(ctx, typed[:cut], client.Page{Limit: maxCompletions})
+		if err != nil {
+			return nil
+		}
+		found := list.Data.Keys
+		for i := range found {
+			found[i] = typed[:cut] + found[i]
+		}
+		return found
+	}
+	found := engineNames(ctx, c, typed)
+	for _, path := range methodNames(ctx, c, typed) {
+		found = append(found, "auth/"+path)
+	}
+	return append(found, "sys/")
+}
+
+func nodeNames(ctx context.Context, c *client.Client, _ string) []string {
+	found, err := c.RaftConfiguration(ctx)
+	if err != nil {
+		return nil
+	}
+	var nodes []string
+	for _, server := range found.Data.Config.Servers {
+		nodes = append(nodes, server.NodeID)
+	}
+	return nodes
+}
+
+// fixed completes from a list that needs no server.
+func fixed(list ...string) cobra.CompletionFunc {
+	return cobra.FixedCompletions(list, cobra.ShellCompDirectiveNoFileComp)
+}
+
+// flagOf completes the value of a flag as complete does for an argument.
+func flagOf(conn *kit.Connection, list names) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+		return offer(cmd.Context(), conn, list, typed)
+	}
+}
+
+// RegisterCompletions registers the completions of arguments and flag values. All other commands complete only their flags
+// and file names.
+func RegisterCompletions(conn *kit.Connection, root *cobra.Command) {
+	leases, engine, policy := complete(conn, leaseNames), complete(conn, engineNames), complete(conn, keyNames("sys/policies/acl"))
+	for path, function := range map[string]cobra.CompletionFunc{
+		"lease list": leases, "lease stats": leases, "lease lookup": leases, "lease renew": leases, "lease revoke": leases,
+		"lease retry": leases, "renew": leases, "revoke": leases, "lease reconcile": engine,
+		"secrets disable": engine, "secrets tune": engine, "secrets freeze": engine, "secrets thaw": engine, "secrets move": engine,
+		"auth disable": complete(conn, methodNames), "auth tune": complete(conn, methodNames), "auth move": complete(conn, methodNames),
+		"policy read": policy, "policy delete": policy,
+		"namespace lookup": complete(conn, keyNames("sys/namespaces")), "namespace delete": complete(conn, keyNames("sys/namespaces")),
+		"operator raft remove-peer": complete(conn, nodeNames),
+		"read":                      complete(conn, pathNames), "write": complete(conn, pathNames), "list": complete(conn, pathNames), "delete": complete(conn, pathNames),
+		"path-help": complete(conn, pathNames), "lock list": engine, "lock break": engine,
+	} {
+		commandAt(root, path).ValidArgsFunction = function
+	}
+	for path, flags := range map[string]map[string]cobra.CompletionFunc{
+		"":             {"format": fixed(kit.FormatTable, kit.FormatJSON, kit.FormatYAML)},
+		"lease retry":  {"prefix": flagOf(conn, leaseNames), "mount": flagOf(conn, engineNames)},
+		"login":        {"method": fixed(login.Methods()...)},
+		"run":          {"path": flagOf(conn, pathNames), "lease": flagOf(conn, pathNames)},
+		"token create": {"policy": flagOf(conn, keyNames("sys/policies/acl")), "role": flagOf(conn, keyNames("auth/token/roles"))},
+		"token revoke": {"mode": fixed("orphan", "path")},
+	} {
+		for flag, function := range flags {
+			if err := commandAt(root, path).RegisterFlagCompletionFunc(flag, function); err != nil {
+				panic(err) // the flag does not exist: the list and the commands differ
+			}
+		}
+	}
+}
+
+// commandAt returns the command with the given words, or root for none. It panics if the command does not exist,
+// which is a bug in addCommands.
+func commandAt(root *cobra.Command, path string) *cobra.Command {
+	if path == "" {
+		return root
+	}
+	cmd, _, err := root.Find(strings.Fields(path))
+	if err != nil || cmd.CommandPath() != root.Name()+" "+path {
+		panic("no command " + path)
+	}
+	return cmd
+}
+
+// IsCompletion reports whether the shell is requesting completions.
+func IsCompletion(args []string) bool {
+	return len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd)
+}
+
+// CompletionArgs converts a shell's completion request for the parser. The last argument is the word being typed. If
+// it is a flag with one dash, the parser gets it with two, and the completions are printed with one.
+func CompletionArgs(root *cobra.Command, args []string) []string {
+	typed := args[len(args)-1]
+	line := kit.LongFlags(root, args[1:len(args)-1])
+	if oneDash := strings.HasPrefix(typed, "-") && !strings.HasPrefix(typed, "--") && len(args) > 1; oneDash {
+		typed = "-" + typed
+		root.SetOut(&oneDashed{to: root.OutOrStdout()})
+	}
+	return append(append([]string{args[0]}, line...), typed)
+}
+
+// oneDashed removes one dash from each line that begins with two.
+type oneDashed struct{ to io.Writer }
+
+func (o *oneDashed) Write(p []byte) (int, error) {
+	for line := range bytes.Lines(p) {
+		if bytes.HasPrefix(line, []byte("--")) {
+			line = line[1:]
+		}
+		if _, err := o.to.Write(line); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}

@@ -1,0 +1,40 @@
+package shellcmd
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+func manCommand(out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "man DIRECTORY",
+		Short: "Write the manual pages",
+		Long: `Writes a manual page for each command into a directory, which is created if necessary: leasehold.1,
+leasehold-lease-revoke.1 and so on. They contain the text of -help; SOURCE_DATE_EPOCH
+sets their date.`,
+		Example: "  leasehold man /usr/local/share/man/man1\n  man leasehold-lease-revoke",
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		dir, err := kit.OneArg("give the output directory.").First(args)
+		if err != nil {
+			return err
+		}
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return kit.Local(err, "making the directory", "another directory that you can write to.")
+		}
+		root := cmd.Root()
+		root.DisableAutoGenTag = true // omits the line with the generator and the date
+		header := doc.GenManHeader{Section: "1", Source: "Leasehold " + root.Version, Manual: "Leasehold"}
+		if err := doc.GenManTree(root, &header, dir); err != nil {
+			return kit.Local(err, "writing the pages", "another directory that you can write to.")
+		}
+		fmt.Fprintf(out.Stderr, "Wrote the manual pages to %s\n", dir)
+		return nil
+	}
+	return cmd
+}

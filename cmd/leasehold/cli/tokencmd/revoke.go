@@ -1,0 +1,114 @@
+package tokencmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+)
+
+func tokenRevokeCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var self, accessor, preview bool
+	var mode string
+	cmd := &cobra.Command{
+		Use:   "revoke [TOKEN | -self | -accessor ACCESSOR]",
+		Short: "Revoke a token, its children and all their leases",
+		Long: `Revokes a token, its children, and every lease that any of them took. With -mode=orphan the children
+are kept, without a parent. With -mode=path the argument is a path, and all tokens created through
+it are revoked. -preview shows what would be revoked.`,
+		Example: `  leasehold token revoke -self
+  leasehold token revoke -accessor 9793c9b3-e04a-46f3-e7b8-748d7da248da
+  leasehold token revoke -mode=orphan hvs.example
+  leasehold token revoke -mode=path auth/token/create`,
+	}
+	cmd.Flags().BoolVar(&self, "self", false, "revoke your own token")
+	cmd.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
+	cmd.Flags().StringVar(&mode, "mode", "", "orphan or path")
+	revocation.PreviewFlag(cmd, &preview)
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		if err := checkRevoke(args, self, accessor, mode); err != nil {
+			return err
+		}
+		if preview {
+			return previewToken(cmd.Context(), c, out, args, self, accessor, mode)
+		}
+		var err error
+		var done client.Revoked
+		switch ctx := cmd.Context(); {
+		case self:
+			err = c.RevokeSelf(ctx)
+		case accessor:
+			done, err = c.RevokeTokens(ctx, client.TokenOfAccessor, args[0])
+		case mode == "orphan":
+			done, err = c.RevokeTokens(ctx, client.TokenAlone, args[0])
+		case mode == "path":
+			done, err = c.RevokeTokens(ctx, client.TokensOfPath, kit.CleanPath(args[0]))
+		default:
+			done, err = c.RevokeTokens(ctx, client.TokenWithChildren, args[0])
+		}
+		if err != nil {
+			return kit.Failed(err, "revoking token")
+		}
+		if !self && done.Leases == 0 {
+			fmt.Fprintln(out.Stderr, "Nothing was revoked: there is no such token.")
+			return nil
+		}
+		out.Success("Success! Revoked token (if it existed)")
+		return nil
+	})
+	return cmd
+}
+
+// checkRevoke refuses contradictory flags.
+func checkRevoke(args []string, self, accessor bool, mode string) error {
+	clash := func(one, other string) error {
+		return kit.Usagef("Cannot use %s with %s!", one, other)
+	}
+	if mode != "" && mode != "orphan" && mode != "path" {
+		return kit.Usagef("Invalid mode: %s. Use orphan or path.", kit.Quote(mode))
+	}
+	want := kit.Args{Min: 1, Max: 1, Or: "-self"}
+	if self {
+		want = kit.Args{With: "-self"}
+	} else if len(args) == 1 && kit.CleanPath(args[0]) == "" {
+		args = nil // an empty path would cover every token
+	}
+	switch err := want.Check(args); {
+	case err != nil:
+		return err
+	case self && accessor:
+		return clash("-self", "-accessor")
+	case self && mode != "":
+		return clash("-self", "-mode")
+	case accessor && mode != "":
+		return clash("-accessor", fmt.Sprintf("-mode=%s", mode))
+	}
+	return nil
+}
+
+// previewToken shows what revoking a token would end. The flags are those of "token revoke".
+func previewToken(ctx context.Context, c *client.Client, out *kit.Output, args []string, self, accessor bool, mode string) error {
+	switch {
+	case mode == "orphan":
+		return kit.Usagef("There is no preview for -mode=orphan.")
+	case mode == "path":
+		return revocation.Preview(ctx, c, out, client.Search{Prefix: kit.CleanPath(args[0])})
+	case accessor:
+		return revocation.Preview(ctx, c, out, client.Search{Accessor: args[0]})
+	}
+	look := c.LookupSelf
+	if !self {
+		look = func(ctx context.Context) (*client.Envelope[client.TokenLookup], error) {
+			return c.LookupToken(ctx, args[0])
+		}
+	}
+	found, err := look(ctx)
+	if err != nil {
+		return kit.Failed(err, "looking up the token")
+	}
+	return revocation.Preview(ctx, c, out, client.Search{Accessor: found.Data.Accessor})
+}

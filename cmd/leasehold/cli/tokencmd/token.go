@@ -1,0 +1,169 @@
+// Package tokencmd has the commands below "token", and "print token".
+package tokencmd
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+func Command(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	return kit.NewGroup("token", "Create, look up, renew and revoke tokens, and show their capabilities",
+		`A token authorizes requests. When a token ends, so do its child tokens and all their leases.`,
+		`  leasehold token create -ttl=1h -policy=app
+  leasehold token lookup
+  leasehold token revoke -self`,
+		tokenCreateCommand(conn, out), tokenLookupCommand(conn, out), tokenCapabilitiesCommand(conn, out), tokenRenewCommand(conn, out),
+		tokenRevokeCommand(conn, out))
+}
+
+// createFlags are the flags of "token create" that are not copied to the request unchanged.
+type createFlags struct {
+	ttl, explicitMaxTTL, period kit.Seconds
+	metadata                    []string
+	role                        string
+	orphan, renewable           bool
+}
+
+func tokenCreateCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var flags createFlags
+	var ask client.TokenCreateRequest
+	cmd := &cobra.Command{
+		Use:   "create",
+		Short: "Create a token",
+		Long: `Creates a child of your token, or with -orphan one that outlives it. Without -policy the child gets
+its parent's policies.`,
+		Example: `  leasehold token create -ttl=1h -policy=app
+  leasehold token create -orphan -period=24h -display-name=nightly
+  leasehold token create -field=token -use-limit=1`,
+	}
+	set := cmd.Flags()
+	set.StringArrayVar(&ask.Policies, "policy", nil, "policy of the token; may be repeated")
+	set.Var(&flags.ttl, "ttl", "initial TTL: 3600, 30m, 1h")
+	set.Var(&flags.explicitMaxTTL, "explicit-max-ttl", "maximum lifetime, whether renewed or not")
+	set.Var(&flags.period, "period", "lifetime that each renewal grants, with no overall limit")
+	set.IntVar(&ask.NumUses, "use-limit", 0, "number of requests that it can make; 0 means no limit")
+	set.StringVar(&ask.DisplayName, "display-name", "", "name shown in logs")
+	set.StringArrayVar(&flags.metadata, "metadata", nil, "key=value to store with it; may be repeated")
+	set.StringVar(&flags.role, "role", "", "token role to create it with")
+	set.StringVar(&ask.ID, "id", "", "use this as the token instead of a random one (needs sudo)")
+	set.StringVar(&ask.Type, "type", "service", "type of the token")
+	set.StringVar(&ask.EntityAlias, "entity-alias", "", "entity alias (accepted for compatibility)")
+	set.BoolVar(&flags.orphan, "orphan", false, "create it without a parent, so that it outlives your own token")
+	set.BoolVar(&flags.renewable, "renewable", true, "whether it can be renewed")
+	set.BoolVar(&ask.NoDefaultPolicy, "no-default-policy", false, "do not attach the policy \"default\"")
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		return createToken(cmd, c, out, flags, ask)
+	})
+	return out.FieldFlag(cmd)
+}
+
+func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags createFlags, ask client.TokenCreateRequest) error {
+	ask.TTL, ask.ExplicitMaxTTL, ask.Period = flags.ttl.Wire(), flags.explicitMaxTTL.Wire(), flags.period.Wire()
+	ask.Renewable = &flags.renewable
+	for _, pair := range flags.metadata {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || key == "" {
+			return kit.Usagef("The metadata %s is not of the form key=value.", kit.Quote(pair))
+		}
+		if ask.Metadata == nil {
+			ask.Metadata = map[string]string{}
+		}
+		ask.Metadata[key] = value
+	}
+	var made *client.Secret
+	var err error
+	switch ctx := cmd.Context(); {
+	case flags.role != "":
+		made, err = c.CreateRoleToken(ctx, flags.role, ask)
+	case flags.orphan:
+		made, err = c.CreateOrphanToken(ctx, ask)
+	default:
+		made, err = c.CreateToken(ctx, ask)
+	}
+	if err != nil {
+		return kit.Failed(err, "creating token")
+	}
+	return out.Secret(made.Raw())
+}
+
+// tokenArg describes the argument of a command that acts on the caller's own token if there is none.
+func tokenArg(accessor bool) kit.Args {
+	if accessor {
+		return kit.Args{Min: 1, Max: 1, With: "-accessor"}
+	}
+	return kit.Args{Max: 1}
+}
+
+func tokenLookupCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var accessor bool
+	cmd := &cobra.Command{
+		Use:   "lookup [TOKEN | -accessor ACCESSOR]",
+		Short: "Show a token; without an argument, your own",
+		Long: `Shows a token's policies and how long it lives. Without an argument it shows your own token; with
+-accessor the argument is an accessor, and the token itself is not revealed.`,
+		Example: `  leasehold token lookup
+  leasehold token lookup -field=ttl
+  leasehold token lookup -accessor 9793c9b3-e04a-46f3-e7b8-748d7da248da`,
+	}
+	cmd.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		var found *client.Envelope[client.TokenLookup]
+		token, err := tokenArg(accessor).First(args)
+		if err != nil {
+			return err
+		}
+		switch ctx := cmd.Context(); {
+		case accessor:
+			found, err = c.LookupAccessor(ctx, token)
+		case len(args) == 1:
+			found, err = c.LookupToken(ctx, token)
+		default:
+			found, err = c.LookupSelf(ctx)
+		}
+		if err != nil {
+			return kit.Failed(err, "looking up token")
+		}
+		return out.Secret(found.Raw())
+	})
+	return out.FieldFlag(cmd)
+}
+
+func tokenRenewCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	var increment kit.Seconds
+	var accessor bool
+	cmd := &cobra.Command{
+		Use:   "renew [TOKEN | -accessor ACCESSOR]",
+		Short: "Renew a token; without an argument, your own",
+		Long: `Renews a token so that it expires -increment from now, or without -increment, after its original
+TTL. The response shows the TTL that was granted.`,
+		Example: `  leasehold token renew
+  leasehold token renew -increment=30m
+  leasehold token renew -accessor 9793c9b3-e04a-46f3-e7b8-748d7da248da`,
+	}
+	kit.IncrementFlag(cmd, &increment)
+	cmd.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		var renewed *client.Secret
+		token, err := tokenArg(accessor).First(args)
+		if err != nil {
+			return err
+		}
+		switch ctx, increment := cmd.Context(), increment.Duration(); {
+		case accessor:
+			renewed, err = c.RenewAccessor(ctx, token, increment)
+		case len(args) == 1:
+			renewed, err = c.RenewToken(ctx, token, increment)
+		default:
+			renewed, err = c.RenewSelf(ctx, increment)
+		}
+		if err != nil {
+			return kit.Failed(err, "renewing token")
+		}
+		return out.Secret(renewed.Raw())
+	})
+	return out.FieldFlag(cmd)
+}
