@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
@@ -62,26 +63,19 @@ type batchLoad struct {
 	done int
 	took time.Duration
 	cpu  time.Duration // processor time of the nodes, if it is measured
-	err  error
 }
 
 // run sends batches of one operation, "" for issues, until duration is over or there are no leases left to revoke.
 func (b *batchLoad) run(ctx context.Context, operation, more string, duration time.Duration) error {
 	b.each, b.done = nil, 0
 	begin, cpu := time.Now(), b.t.processorTime()
-	var wg sync.WaitGroup
+	var clients errgroup.Group
 	for client := range b.ids {
-		wg.Go(func() {
-			if err := b.client(ctx, client, operation, more, begin.Add(duration)); err != nil {
-				b.mu.Lock()
-				defer b.mu.Unlock()
-				b.err = err
-			}
-		})
+		clients.Go(func() error { return b.client(ctx, client, operation, more, begin.Add(duration)) })
 	}
-	wg.Wait()
+	err := clients.Wait()
 	b.took, b.cpu = time.Since(begin), b.t.processorTime()-cpu
-	return b.err
+	return err
 }
 
 func (b *batchLoad) client(ctx context.Context, client int, operation, more string, end time.Time) error {
@@ -98,7 +92,8 @@ func (b *batchLoad) client(ctx context.Context, client int, operation, more stri
 	var body []byte
 	for at := 0; time.Now().Before(end) && ctx.Err() == nil; at += b.size {
 		if operation != "" && at+b.size > len(ids) {
-			if at = 0; operation == "revoke" || b.size > len(ids) {
+			at = 0
+			if operation == "revoke" || b.size > len(ids) {
 				return nil
 			}
 		}
@@ -107,7 +102,8 @@ func (b *batchLoad) client(ctx context.Context, client int, operation, more stri
 			if i > 0 {
 				body = append(body, ',')
 			}
-			if body = append(body, start...); operation != "" {
+			body = append(body, start...)
+			if operation != "" {
 				body = append(body, ids[at+i]...)
 			}
 			body = append(body, more...)

@@ -51,7 +51,8 @@ and disables.`,
 			}
 			t.addresses = strings.Split(addr, ",")
 		}
-		if t.token = os.Getenv("VAULT_TOKEN"); t.token == "" {
+		t.token = os.Getenv("VAULT_TOKEN")
+		if t.token == "" {
 			return kit.Usagef("No token: set VAULT_TOKEN to one that may enable mounts and revoke prefixes.")
 		}
 		return nil

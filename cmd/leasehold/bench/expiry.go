@@ -45,9 +45,7 @@ func expiry(cmd *cobra.Command, t *target, live, probes int) error {
 	var failures []error
 	var wg sync.WaitGroup
 	for i := range probes {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			time.Sleep(time.Duration(i) * 10 * time.Second / time.Duration(probes))
 			lag, err := measureExpiry(ctx, t)
 			mu.Lock()
@@ -57,7 +55,7 @@ func expiry(cmd *cobra.Command, t *target, live, probes int) error {
 				return
 			}
 			lags = append(lags, lag)
-		}()
+		})
 	}
 	wg.Wait()
 	if len(failures) > 0 {

@@ -72,7 +72,8 @@ func failover(cmd *cobra.Command, t *target, runs int, script, how string) error
 
 func report(out io.Writer, how string, gaps []time.Duration, acked, lost int) {
 	slices.Sort(gaps)
-	fmt.Fprintf(out, "%s of the leader to next acknowledged write, %d runs: median %s, p90 %s, max %s; %d acknowledged leases looked up, %d lost\n",
+	fmt.Fprintf(out,
+		"%s of the leader to next acknowledged write, %d runs: median %s, p90 %s, max %s; %d acknowledged leases looked up, %d lost\n",
 		how, len(gaps), round(quantile(gaps, 0.5)), round(quantile(gaps, 0.9)), round(gaps[len(gaps)-1]), acked, lost)
 }
 
@@ -114,9 +115,7 @@ func writeAll(t *target, nodes []string, acks chan<- ack) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for _, addr := range nodes {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			c, err := newConn(addr, t.token, 5*time.Second)
 			if err != nil {
 				return
@@ -128,7 +127,7 @@ func writeAll(t *target, nodes []string, acks chan<- ack) (stop func()) {
 				}
 				time.Sleep(2 * time.Millisecond)
 			}
-		}()
+		})
 	}
 	return func() {
 		cancel()

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -182,7 +183,10 @@ func (h *hanging) renewAndLookUp(ctx context.Context, address string, ids []stri
 			}
 		})
 	}
-	go func() { wg.Wait(); close(calls) }()
+	go func() {
+		wg.Wait()
+		close(calls)
+	}()
 	renewed, looked = new(sample), new(sample)
 	for c := range calls {
 		s := looked
@@ -191,8 +195,9 @@ func (h *hanging) renewAndLookUp(ctx context.Context, address string, ids []stri
 		}
 		if c.err == nil {
 			s.each = append(s.each, c.took)
-		} else if s.failed++; s.first == "" {
-			s.first = c.err.Error()
+		} else {
+			s.failed++
+			s.first = cmp.Or(s.first, c.err.Error())
 		}
 	}
 	for _, s := range []*sample{renewed, looked} {

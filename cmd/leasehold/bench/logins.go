@@ -70,7 +70,8 @@ func (s *loginLoad) measure(cmd *cobra.Command) error {
 		logins, failed = (&storm{s.addresses, s.mount, s.timeout, bodies}).start(ctx)
 	}()
 	renewed, looked := (&hanging{target: s.target, clients: s.clients}).renewAndLookUp(ctx, s.addresses[len(s.addresses)-1], others)
-	if <-done; failed != nil {
+	<-done
+	if failed != nil {
 		return failed
 	}
 	logins.print(out, "log in")
@@ -108,8 +109,12 @@ func (s *loginLoad) prepare() ([]json.RawMessage, error) {
 		body map[string]any
 	}{
 		{"sys/auth/" + s.mount, map[string]any{"type": "jwt", "description": "leasehold bench"}},
-		{"auth/" + s.mount + "/config", map[string]any{"jwt_validation_pubkeys": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}))}},
-		{"auth/" + s.mount + "/role/pod", map[string]any{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "leasehold", "token_ttl": "10m"}},
+		{"auth/" + s.mount + "/config", map[string]any{
+			"jwt_validation_pubkeys": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})),
+		}},
+		{"auth/" + s.mount + "/role/pod", map[string]any{
+			"role_type": "jwt", "user_claim": "sub", "bound_audiences": "leasehold", "token_ttl": "10m",
+		}},
 	} {
 		body, err := json.Marshal(q.body)
 		if err != nil {
@@ -122,7 +127,8 @@ func (s *loginLoad) prepare() ([]json.RawMessage, error) {
 	}
 	bodies := make([]json.RawMessage, s.pods)
 	for i := range bodies {
-		token, err := sign(key, fmt.Sprintf(`{"sub":"pod-%d","aud":"leasehold","iat":%d,"exp":%d}`, i, time.Now().Unix(), time.Now().Add(time.Hour).Unix()))
+		token, err := sign(key,
+			fmt.Sprintf(`{"sub":"pod-%d","aud":"leasehold","iat":%d,"exp":%d}`, i, time.Now().Unix(), time.Now().Add(time.Hour).Unix()))
 		if err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -90,11 +91,13 @@ func (s *storm) logIn(ctx context.Context) *sample {
 				mu.Lock()
 				if failed == nil {
 					all.each = append(all.each, time.Since(begin))
-				} else if all.failed++; all.first == "" {
-					all.first = failed.Error()
+				} else {
+					all.failed++
+					all.first = cmp.Or(all.first, failed.Error())
 				}
 				mu.Unlock()
-				if c.close(); failed == nil {
+				c.close()
+				if failed == nil {
 					return
 				}
 				time.Sleep(time.Second)

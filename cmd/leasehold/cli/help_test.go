@@ -88,7 +88,8 @@ func TestAbsentCommands(t *testing.T) {
 		words := strings.Fields(path)
 		group, name := root, words[len(words)-1]
 		for _, word := range words[:len(words)-1] {
-			if group = kit.Subcommand(group, word); group == nil {
+			group = kit.Subcommand(group, word)
+			if group == nil {
 				t.Fatalf("%s: there is no group %s", path, word)
 			}
 		}

@@ -23,7 +23,8 @@ const (
 	idle      = `while :; do sleep 0.05; done` // a shell may miss a signal that arrives just before it blocks
 	prompting = `printf "(yes/no): "; ` + idle
 	// leftover leaves a process behind that prompts when it is asked to end, and that only SIGINT ends.
-	leftover = `trap exit USR1; env --default-signal=INT sh -c "trap \"printf \\\"(yes/no): \\\"\" TERM; kill -USR1 $$; ` + idle + `" 2>&- & ` + idle
+	leftover = `trap exit USR1; env --default-signal=INT sh -c "trap \"printf \\\"(yes/no): \\\"\" TERM; kill -USR1 $$; ` + idle +
+		`" 2>&- & ` + idle
 	nextStep = `; echo "next step after $?"`
 )
 
@@ -89,7 +90,8 @@ func TestCtrlCDuringTheReleaseStopsTheCallingScript(t *testing.T) {
 			}
 		}))
 		// The trap makes the test see how the command has ended, since a later Ctrl-C would end the script in any case.
-		if shown, _ := term.run(t, server.URL, "", "-c", `trap : INT; stty noflsh; `+step+"true"+nextStep); !strings.Contains(shown, "after 130") {
+		shown, _ := term.run(t, server.URL, "", "-c", `trap : INT; stty noflsh; `+step+"true"+nextStep)
+		if !strings.Contains(shown, "after 130") {
 			t.Errorf("%s: got\n%s\nwant the end by SIGINT", step, shown)
 		}
 		server.Close()
@@ -148,7 +150,8 @@ func TestOtherInterruptsLeaveTheCallingScriptAlone(t *testing.T) {
 	} {
 		term := openTerminal(t)
 		term.shell = "dash"
-		if shown, _ := term.run(t, server.URL, "", "-c", underLock+`sh -c '`+command+`'`+nextStep); !strings.Contains(shown, "next step after "+want) {
+		shown, _ := term.run(t, server.URL, "", "-c", underLock+`sh -c '`+command+`'`+nextStep)
+		if !strings.Contains(shown, "next step after "+want) {
 			t.Errorf("%s: got\n%s\nwant the next step after %s", command, shown, want)
 		}
 	}
@@ -179,7 +182,8 @@ func TestSIGINTWithoutATerminal(t *testing.T) {
 		_, _ = lines.ReadString('\n')
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGINT)
 		rest, _ := io.ReadAll(lines)
-		if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != want || len(rest) > 0 {
+		_ = cmd.Wait()
+		if cmd.ProcessState.ExitCode() != want || len(rest) > 0 {
 			t.Errorf("%s: got %v and %q, want the exit code %d", script, cmd.ProcessState, rest, want)
 		}
 	}

@@ -26,7 +26,8 @@ func TestRunWaitsForItsTurnThroughAFailover(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		switch keys = append(keys, r.Header.Get("Idempotency-Key")); len(keys) {
+		keys = append(keys, r.Header.Get("Idempotency-Key"))
+		switch len(keys) {
 		case 1:
 			http.Error(w, `{"errors":["the leader was lost"]}`, http.StatusGatewayTimeout)
 		case 2:
@@ -69,7 +70,8 @@ func TestASecondLoginRemembersStandardInput(t *testing.T) {
 			logins <- string(body)
 			io.WriteString(w, `{"auth":{"client_token":"hvs.test","lease_duration":3600}}`)
 		}))
-		cmd := exec.Command(exe, "run", "-method=approle", "-login=role_id=r", "-login=secret_id="+source, "-path=db/creds/m", "wait=10m", "--", "true")
+		cmd := exec.Command(exe, "run", "-method=approle", "-login=role_id=r", "-login=secret_id="+source,
+			"-path=db/creds/m", "wait=10m", "--", "true")
 		cmd.Args[0], cmd.Stdin = "leasehold", strings.NewReader("piped\n")
 		cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "VAULT_ADDR="+server.URL, "GORACE=atexit_sleep_ms=0")
 		shown, _ := cmd.CombinedOutput()

@@ -132,7 +132,8 @@ func TestDressIsForTerminals(t *testing.T) {
 			if got := strings.Contains(shown, end+" (in 5h)"); code != 0 || got != test.dressed {
 				t.Errorf("lookup: exit code %d, in words: got %t, want %t\n%s", code, got, test.dressed, shown)
 			}
-			shown, code = openTerminal(t).runWith(t, test.env, server.URL, "", append([]string{"lease", "list", "-detailed", "hooks"}, test.args...)...)
+			shown, code = openTerminal(t).runWith(t, test.env, server.URL, "",
+				append([]string{"lease", "list", "-detailed", "hooks"}, test.args...)...)
 			if got := strings.Contains(shown, "\x1b[31mirrevocable\x1b[0m"); code != 0 || got != test.dressed {
 				t.Errorf("list: exit code %d, coloured: got %t, want %t\n%q", code, got, test.dressed, shown)
 			}
@@ -153,7 +154,8 @@ func TestRevokingNothingSaysSo(t *testing.T) {
 	defer server.Close()
 	for _, command := range []string{"lease revoke abc", "lease revoke -yes -prefix db", "lease revoke -yes -prefix -at-most=5 db",
 		"lease revoke -yes -search -label=a:b", "token revoke hvs.other", "token revoke -accessor abc", "token revoke -mode=path auth/jwt"} {
-		if shown, code := openTerminal(t).run(t, server.URL, "", strings.Fields(command)...); code != 0 || !strings.Contains(shown, "Nothing was revoked") {
+		shown, code := openTerminal(t).run(t, server.URL, "", strings.Fields(command)...)
+		if code != 0 || !strings.Contains(shown, "Nothing was revoked") {
 			t.Errorf("%s: got exit code %d and %q", command, code, shown)
 		}
 	}

@@ -71,7 +71,8 @@ func TestLockLeavesTheTerminalToItsPipeline(t *testing.T) {
 func TestNohupProtectsTheCommand(t *testing.T) {
 	cmd := exec.Command("sh", "-c", `trap "" HUP; exec leasehold "$@"`, "sh",
 		"lock", "locks/a", "--", "sh", "-c", `kill -HUP $PPID $$; exit 5`)
-	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "VAULT_TOKEN=hvs.test", "VAULT_ADDR="+grantingServer(t).URL, "GORACE=atexit_sleep_ms=0")
+	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "VAULT_TOKEN=hvs.test", "VAULT_ADDR="+grantingServer(t).URL,
+		"GORACE=atexit_sleep_ms=0")
 	if shown, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 5 {
 		t.Errorf("exit code %d, want 5:\n%s", cmd.ProcessState.ExitCode(), shown)
 	}

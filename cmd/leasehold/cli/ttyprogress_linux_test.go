@@ -91,14 +91,16 @@ func TestSnapshotsShowTheirProgress(t *testing.T) {
 	for _, who := range viewers {
 		t.Run(who.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "a.snap")
-			shown, code := openTerminal(t).runWith(t, who.env, server.URL, "", append([]string{"operator", "raft", "snapshot", "save", file}, who.args...)...)
+			shown, code := openTerminal(t).runWith(t, who.env, server.URL, "",
+				append([]string{"operator", "raft", "snapshot", "save", file}, who.args...)...)
 			if got := lastLine(shown) == size+" saved"; code != 0 || got != who.shown || !who.shown && shown != "\x00" {
 				t.Errorf("saving: exit code %d and %q, want 0, and %q: %v", code, shown, size+" saved", who.shown)
 			}
 			if draws := strings.Count(shown, "\x1b[K"); who.shown && draws < 2 {
 				t.Errorf("saving: the line was drawn %d times, want it while the work goes on and at its end", draws)
 			}
-			shown, code = openTerminal(t).runWith(t, who.env, server.URL, "", append([]string{"operator", "raft", "snapshot", "restore", "-yes", file}, who.args...)...)
+			shown, code = openTerminal(t).runWith(t, who.env, server.URL, "",
+				append([]string{"operator", "raft", "snapshot", "restore", "-yes", file}, who.args...)...)
 			bar := "[########################] 100%  " + size + " sent"
 			if got := strings.Contains(shown, "\r"+bar+"\x1b[K"); code != 0 || got != who.shown || !who.shown && strings.Contains(shown, "sent") {
 				t.Errorf("restoring: exit code %d and %q, want 0, and %q: %v", code, shown, bar, who.shown)

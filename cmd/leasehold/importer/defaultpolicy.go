@@ -117,7 +117,8 @@ func compareDefaultFlags(ns *namespace, item *Item, here values) {
 func (p *Plan) compareDefaultRules(ns *namespace, item *Item, old, here *policy.Policy) (same bool) {
 	var initial, lost []string
 	ns.defaultHere = here
-	if ns.defaultLacks, initial = widerDefault(old, here); initial != nil {
+	ns.defaultLacks, initial = widerDefault(old, here)
+	if initial != nil {
 		item.warn("here it also lets tokens use %s", some(initial))
 	}
 	for _, r := range old.Rules {
@@ -125,7 +126,8 @@ func (p *Plan) compareDefaultRules(ns *namespace, item *Item, old, here *policy.
 		if hasRule(here, r) || p.isInitial(old, r) && !removed {
 			continue
 		}
-		if lost = append(lost, p.asNeededHere(ns, r.Path)); !r.Capabilities.Has(policy.Deny) {
+		lost = append(lost, p.asNeededHere(ns, r.Path))
+		if !r.Capabilities.Has(policy.Deny) {
 			ns.defaultLoses = append(ns.defaultLoses, r)
 		}
 	}

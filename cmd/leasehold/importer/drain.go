@@ -52,7 +52,8 @@ func (s *server) namespaces(ctx context.Context, path string, failed func(path s
 		failed(path+namespaces.path, err)
 	}
 	for _, child := range children {
-		if child = strings.Trim(child, "/"); child != "" && strings.Count(path, "/") < maxDepth {
+		child = strings.Trim(child, "/")
+		if child != "" && strings.Count(path, "/") < maxDepth {
 			all = append(all, s.namespaces(ctx, path+child+"/", failed)...)
 		}
 	}

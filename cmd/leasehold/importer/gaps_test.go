@@ -22,14 +22,16 @@ var fates = []struct {
 // checkGaps gives an item each fate, and checks that a rule for any of the paths then loses something.
 func checkGaps(t *testing.T, p *Plan, item *Item, paths ...string) {
 	t.Helper()
-	if item.Status, p.applied = New, false; p.gapsOf(item) != nil {
+	item.Status, p.applied = New, false
+	if p.gapsOf(item) != nil {
 		t.Errorf("%s %s: got a gap although it arrives", item.Kind, item.Path)
 	}
 	for _, fate := range fates {
 		item.Status, item.Result, p.applied = fate.status, fate.result, fate.applied
 		for _, path := range append(paths, item.Path) {
 			acl := policyIn(t, "", path, `capabilities = ["read"]`)
-			if p.findGaps(&namespace{policies: map[string]*aclPolicy{"": acl}}, p.gapsOf(item)); len(acl.lacks) == 0 {
+			p.findGaps(&namespace{policies: map[string]*aclPolicy{"": acl}}, p.gapsOf(item))
+			if len(acl.lacks) == 0 {
 				t.Errorf("%s %s, %+v: got no gap at %s", item.Kind, item.Path, fate, path)
 			}
 		}

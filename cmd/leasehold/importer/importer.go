@@ -23,8 +23,9 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
@@ -172,15 +173,16 @@ func (p *progress) count(done, total int) {
 // each calls do with the numbers below n, several at a time, until ctx ends.
 func (p *progress) each(ctx context.Context, n int, do func(i int)) {
 	p.count(0, n)
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(n, workers) {
-		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+	var calls errgroup.Group
+	calls.SetLimit(workers)
+	for i := 0; i < n && ctx.Err() == nil; i++ {
+		calls.Go(func() error {
+			if ctx.Err() == nil { // it may have ended while this call waited for its turn
 				do(i)
 				p.count(1, 0)
 			}
+			return nil
 		})
 	}
-	wg.Wait()
+	_ = calls.Wait() // do records its own errors
 }

@@ -122,7 +122,8 @@ func (t *tree) count(key string, status Status, writable bool, err error) {
 		t.due = append(t.due, key)
 	case status == Differs:
 		n.Differ++
-		if t.differ = append(t.differ, key); t.options.Overwrite && writable {
+		t.differ = append(t.differ, key)
+		if t.options.Overwrite && writable {
 			t.due = append(t.due, key)
 		} else {
 			t.item.missing = append(t.item.missing, key)
@@ -202,7 +203,8 @@ func (t *tree) describeWrites(differ []string) {
 	if len(differ) > 0 {
 		text += fmt.Sprintf("; %d still different: %s", len(differ), some(differ))
 	}
-	if slices.Sort(t.failed); len(t.failed) > 0 {
+	slices.Sort(t.failed)
+	if len(t.failed) > 0 {
 		text += "; failed: " + some(t.failed)
 	}
 	t.item.Reason = text
@@ -227,7 +229,8 @@ func (t *tree) copy(ctx context.Context, compare copier, key string) (replaced, 
 
 // both reads a path below the mount at the two servers.
 func (t *tree) both(ctx context.Context, path string) (old, here values, err error) {
-	if old, err = t.from.read(ctx, t.mount.path+path); old != nil && t.mount.here {
+	old, err = t.from.read(ctx, t.mount.path+path)
+	if old != nil && t.mount.here {
 		here, err = t.to.read(ctx, t.mount.path+path)
 	}
 	return old, here, err

@@ -92,7 +92,8 @@ func (t *tree) compareSecret(ctx context.Context, key string) (Status, func() er
 }
 
 func (s *secret) remarkOnSettings(unknown []string) {
-	if unknown = slices.DeleteFunc(unknown, func(name string) bool { return slices.Contains(secretState, name) }); len(unknown) > 0 {
+	unknown = slices.DeleteFunc(unknown, func(name string) bool { return slices.Contains(secretState, name) })
+	if len(unknown) > 0 {
 		s.remark(s.key, strings.Join(unknown, ", ")+" does not exist here, and is neither copied nor compared for these secrets")
 	}
 	if s.exceedsLimit() {

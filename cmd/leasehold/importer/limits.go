@@ -116,7 +116,8 @@ func (p *Plan) dryRunBody(item *Item, table *field.Table) values {
 	body.merge(request(table, item.applies, nil))
 	for _, name := range item.kind.secretsOf(item.applies) {
 		if !body.has(name) && !body.has(name+"_hash") {
-			if body[name] = standIns[name]; body[name] == nil {
+			body[name] = standIns[name]
+			if body[name] == nil {
 				return nil
 			}
 		}

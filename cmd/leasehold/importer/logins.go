@@ -166,7 +166,8 @@ func (l *login) alwaysHasValue(selector string) bool {
 	case "userpass":
 		always = []string{"name"}
 	case "approle":
-		if always = []string{"metadata.role_name"}; l.old["bind_secret_id"] != false {
+		always = []string{"metadata.role_name"}
+		if l.old["bind_secret_id"] != false {
 			always = append(always, "name")
 		}
 	case "kubernetes":
@@ -244,7 +245,8 @@ func (l *login) findPolicies() (why []string) {
 		if acl == nil || slices.Contains(l.policies, acl) {
 			continue
 		}
-		switch l.policies = append(l.policies, acl); {
+		l.policies = append(l.policies, acl)
+		switch {
 		case acl.name == policy.DefaultName:
 			if ns.defaultLacks != "" {
 				why = append(why, ns.defaultLacks)
@@ -362,7 +364,8 @@ func (l *login) judgeCallers(obstacle *Item) {
 	for _, loss := range l.Callers.Losses {
 		losers = append(losers, fmt.Sprintf("%s would lose the policy %s from %s", loss.Who, loss.Policy, loss.Through))
 	}
-	if slices.Sort(lacks); len(lacks) > 0 {
+	slices.Sort(lacks)
+	if len(lacks) > 0 {
 		notes = append(notes, "not available here: "+some(slices.Compact(lacks)))
 	}
 	notes = append(notes, l.losses...)

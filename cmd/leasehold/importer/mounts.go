@@ -85,7 +85,8 @@ func (p *Plan) readChildren(ctx context.Context, parent *namespace) {
 		item := p.newItem(&parent.place, namespaces.name, namespaces.path+name, namespaceStage)
 		item.depth = strings.Count(parent.path, "/")
 		var have values
-		if err = nil; parent.here {
+		var err error
+		if parent.here {
 			have, err = p.to.read(ctx, item.Path)
 		}
 		table := parent.fields(namespaces.path + name)

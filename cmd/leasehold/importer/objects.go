@@ -59,7 +59,8 @@ func (p *Plan) warnOfLoginsOnlyHere(ctx context.Context, at *place, k *kind, old
 	for _, name := range old {
 		known[strings.ToLower(name)] = true
 	}
-	if names = slices.DeleteFunc(names, func(name string) bool { return known[strings.ToLower(name)] }); len(names) > 0 {
+	names = slices.DeleteFunc(names, func(name string) bool { return known[strings.ToLower(name)] })
+	if len(names) > 0 {
 		at.item.warn("only the new server has these in %s, and an import does not remove them: %s", k.path, some(names))
 	}
 }
@@ -178,7 +179,8 @@ func (p *Plan) compare(item *Item, at *place, k *kind, table *field.Table, want,
 		changed = append(changed, "serials")
 	}
 	item.setCompared(answer != nil, changed)
-	if item.applies = have; item.Status == New || p.options.Overwrite {
+	item.applies = have
+	if item.Status == New || p.options.Overwrite {
 		item.applies = want
 	}
 	warnOfSharedAccount(item, k, want, have, p.options.Overwrite)
@@ -191,7 +193,8 @@ func (p *Plan) compare(item *Item, at *place, k *kind, table *field.Table, want,
 		}
 	}
 	body := request(table, want, have)
-	if p.checkWrite(item, at, item.Path, body); !item.works() {
+	p.checkWrite(item, at, item.Path, body)
+	if !item.works() {
 		return
 	}
 	item.write = func(ctx context.Context) error { return p.send(ctx, item, item.Path, body) }
@@ -328,9 +331,10 @@ func (p *Plan) readQuotas(ctx context.Context, top *namespace) {
 					inner, item.needs = ns, append(item.needs, need{on: ns.item})
 				}
 			}
+			unread := cmp.Or(inner.unreadMounts, inner.unreadChildren)
 			if m := inner.mountOf(scope); m != nil {
 				item.needs = append(item.needs, need{on: m.item})
-			} else if unread := cmp.Or(inner.unreadMounts, inner.unreadChildren); unread != nil && strings.Trim(scope[len(inner.path):], "/*") != "" {
+			} else if unread != nil && strings.Trim(scope[len(inner.path):], "/*") != "" {
 				item.needs = append(item.needs, need{on: unread})
 			}
 		}

@@ -211,7 +211,8 @@ func (r placedRule) filledFor(path string, longest bool) string {
 	body, glob := strings.CutSuffix(literalTemplate.ReplaceAllString(r.Path, "\x00"), "*")
 	segments := strings.Split(body, "/")
 	for i, segment := range segments {
-		if segments[i] = "[^/]*"; segment != "+" {
+		segments[i] = "[^/]*"
+		if segment != "+" {
 			segments[i] = strings.ReplaceAll(regexp.QuoteMeta(segment), "\x00", "("+value+")")
 		}
 	}

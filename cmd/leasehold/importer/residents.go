@@ -49,7 +49,8 @@ func (p *Plan) readResidents(ctx context.Context, ns *namespace) {
 		found, errs := make([]*resident, len(keys)), make([]error, len(keys))
 		p.progress.each(ctx, len(keys), func(i int) {
 			r, err := read(keys[i])
-			if errs[i] = err; err == nil && slices.ContainsFunc(due, func(acl *aclPolicy) bool { return r.reaches(acl.name) }) {
+			errs[i] = err
+			if err == nil && slices.ContainsFunc(due, func(acl *aclPolicy) bool { return r.reaches(acl.name) }) {
 				found[i] = r
 			}
 		})

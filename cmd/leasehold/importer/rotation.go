@@ -18,7 +18,8 @@ const originField = "imported_from"
 
 // pause adds the fields for a pause to a write. What is paused at the old server too is not marked as waiting for that server.
 func (p *Plan) pause(item *Item, body values) {
-	if body[pausedField] = true; item.old.has(pausedField) {
+	body[pausedField] = true
+	if item.old.has(pausedField) {
 		item.warn("its rotation is paused at the old server, so -old-server-stopped will not resume it")
 		return
 	}

@@ -81,7 +81,8 @@ func newArea(path string, routes []route) area {
 		if r.parameter != "" {
 			steps = slices.Concat(steps, []step{{}, {many: true, slash: r.slashes}}, literalSteps(r.after))
 		}
-		if a.routes = append(a.routes, placedRule{steps: steps}); r.lists {
+		a.routes = append(a.routes, placedRule{steps: steps})
+		if r.lists {
 			a.routes = append(a.routes, placedRule{steps: slices.Concat(steps, literalSteps("/"))})
 		}
 	}

@@ -34,7 +34,9 @@ func (kind mountKind) path(name string) string {
 }
 
 // tuneCommand adds to cmd what both kinds of tuning have in common. settings returns the values of its other flags.
-func tuneCommand(conn *kit.Connection, out *kit.Output, kind mountKind, cmd *cobra.Command, settings func() client.MountConfigInput) *cobra.Command {
+func tuneCommand(
+	conn *kit.Connection, out *kit.Output, kind mountKind, cmd *cobra.Command, settings func() client.MountConfigInput,
+) *cobra.Command {
 	var description string
 	var options map[string]string
 	optionsFlag(cmd, &options)
@@ -52,7 +54,9 @@ func tuneCommand(conn *kit.Connection, out *kit.Output, kind mountKind, cmd *cob
 }
 
 // disableCommand adds to cmd what both kinds of disabling have in common. question follows the number of leases.
-func disableCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, kind mountKind, question string, cmd *cobra.Command) *cobra.Command {
+func disableCommand(
+	conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, kind mountKind, question string, cmd *cobra.Command,
+) *cobra.Command {
 	var yes, preview bool
 	kit.YesFlag(cmd, &yes)
 	revocation.PreviewFlag(cmd, &preview)

@@ -184,7 +184,8 @@ shows the number of leases and asks first, unless -yes is given.`,
 		}
 		inside := c.WithNamespace(strings.Trim(config.Namespace+"/"+name, "/"))
 		about := func() string { return revocation.LeasesBelow(cmd.Context(), inside, "", "in the namespace "+name) }
-		if err := confirm(cmd.Context(), yes, about, "Revoke them all and delete the namespace with all its configuration?", "Nothing was deleted."); err != nil {
+		const question = "Revoke them all and delete the namespace with all its configuration?"
+		if err := confirm(cmd.Context(), yes, about, question, "Nothing was deleted."); err != nil {
 			return err
 		}
 		ended, err := c.DeleteNamespace(cmd.Context(), name)

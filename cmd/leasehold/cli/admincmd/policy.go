@@ -10,7 +10,9 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
-func policyCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, checkPolicy func(text string) (warnings []string, err error)) *cobra.Command {
+func policyCommand(
+	conn *kit.Connection, out *kit.Output, in *kit.Input, checkPolicy func(text string) (warnings []string, err error),
+) *cobra.Command {
 	return kit.NewGroup("policy", "Write, read, list, delete and format policies",
 		`A policy says what a token may do. It is written in Vault's language, as HCL or JSON.`,
 		`  leasehold policy write app app.hcl

@@ -96,7 +96,8 @@ func listRateQuotas(cmd *cobra.Command, c *client.Client, out *kit.Output) error
 		if err != nil {
 			return kit.Failed(err, "reading the rate limit %s", name)
 		}
-		rows = append(rows, []string{name, quotaScope(q.Data.Path, q.Data.Role), fmt.Sprintf("%g in %d s", q.Data.Rate, q.Data.Interval), q.Data.GroupBy})
+		rows = append(rows,
+			[]string{name, quotaScope(q.Data.Path, q.Data.Role), fmt.Sprintf("%g in %d s", q.Data.Rate, q.Data.Interval), q.Data.GroupBy})
 	}
 	out.Table(rows)
 	return nil

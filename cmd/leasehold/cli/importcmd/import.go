@@ -177,7 +177,8 @@ func (f *importFlags) askForSecrets(out *kit.Output, report *importer.Report) er
 			return kit.Local(err, "writing "+f.secrets, "")
 		}
 	} else if err := extendSecrets(f.secrets, info, report); err != nil {
-		fmt.Fprintf(out.Stderr, "%s The missing secrets were not added to %s: %v\n", out.Paint(out.Stderr, kit.Yellow, "Warning!"), f.secrets, err)
+		fmt.Fprintf(out.Stderr, "%s The missing secrets were not added to %s: %v\n",
+			out.Paint(out.Stderr, kit.Yellow, "Warning!"), f.secrets, err)
 		return nil
 	}
 	fmt.Fprintf(out.Stderr, "Fill in the missing secrets in %s, then run the import with -apply.\n", f.secrets)

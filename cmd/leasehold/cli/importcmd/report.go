@@ -12,10 +12,19 @@ import (
 )
 
 var importColors = map[string]kit.Color{
-	string(importer.New): kit.Green, string(importer.Created): kit.Green, string(importer.Overwritten): kit.Green, string(importer.Resumed): kit.Green,
-	string(importer.Differs): kit.Yellow, string(importer.NeedsSecret): kit.Yellow, string(importer.Kept): kit.Yellow, importer.Partly: kit.Yellow,
-	string(importer.Unsupported): kit.Red, string(importer.Withheld): kit.Red, string(importer.Failed): kit.Red, string(importer.Skipped): kit.Red,
-	importer.No: kit.Red,
+	string(importer.New):         kit.Green,
+	string(importer.Created):     kit.Green,
+	string(importer.Overwritten): kit.Green,
+	string(importer.Resumed):     kit.Green,
+	string(importer.Differs):     kit.Yellow,
+	string(importer.NeedsSecret): kit.Yellow,
+	string(importer.Kept):        kit.Yellow,
+	importer.Partly:              kit.Yellow,
+	string(importer.Unsupported): kit.Red,
+	string(importer.Withheld):    kit.Red,
+	string(importer.Failed):      kit.Red,
+	string(importer.Skipped):     kit.Red,
+	importer.No:                  kit.Red,
 }
 
 func printImport(out *kit.Output, report *importer.Report, applied bool) error {
@@ -36,7 +45,8 @@ func printImport(out *kit.Output, report *importer.Report, applied bool) error {
 			if item.Kind == importer.PolicyKind {
 				warning.policy = item.Path
 			}
-			if warned[warning] = append(warned[warning], item.Path); len(warned[warning]) == 1 {
+			warned[warning] = append(warned[warning], item.Path)
+			if len(warned[warning]) == 1 {
 				warnings = append(warnings, warning)
 			}
 		}

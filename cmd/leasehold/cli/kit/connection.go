@@ -36,8 +36,10 @@ func NewConnection(out *Output, needsSudo func(*http.Request) bool) *Connection 
 func (conn *Connection) Register(root *cobra.Command) {
 	g := &conn.flags
 	flags := root.PersistentFlags()
-	flags.StringVar(&g.address, "address", "", "address of a node, or of several, separated by commas (VAULT_ADDR; default "+client.DefaultAddress+")")
-	flags.StringVar(&g.token, "token", "", "token to use (VAULT_TOKEN; then the one stored by \"login\"). Visible to other users of this machine: prefer the variable")
+	flags.StringVar(&g.address, "address", "",
+		"address of a node, or of several, separated by commas (VAULT_ADDR; default "+client.DefaultAddress+")")
+	flags.StringVar(&g.token, "token", "",
+		"token to use (VAULT_TOKEN; then the one stored by \"login\"). Visible to other users of this machine: prefer the variable")
 	flags.StringVar(&g.namespace, "namespace", "", "namespace to work in, also spelled -ns (VAULT_NAMESPACE)")
 	flags.StringVar(&g.namespace, "ns", "", "same as -namespace")
 	flags.Var(&g.wrapTTL, "wrap-ttl", "wrap the response: return a one-time token for \"unwrap\", valid for this long (VAULT_WRAP_TTL)")
@@ -49,7 +51,8 @@ func (conn *Connection) Register(root *cobra.Command) {
 	flags.BoolVar(&g.tls.SkipVerify, "tls-skip-verify", false, "accept any certificate: insecure, for tests only (VAULT_SKIP_VERIFY)")
 	flags.StringArrayVar(&g.header, "header", nil, "key=value: header to send; may be repeated")
 	flags.StringVar(&conn.out.chosen, "format", "", "table, json or yaml (VAULT_FORMAT; default table)")
-	flags.BoolVar(&g.outputCurl, "output-curl-string", false, "print the equivalent curl command, without the token, instead of sending the request")
+	flags.BoolVar(&g.outputCurl, "output-curl-string", false,
+		"print the equivalent curl command, without the token, instead of sending the request")
 	flags.BoolVar(&g.outputPolicy, "output-policy", false, "print the policy that the request needs, instead of sending it")
 	_ = flags.MarkHidden("ns") // cannot fail: the flag was registered above
 }

@@ -133,11 +133,14 @@ func (rep *Reporter) unreachable(err error) (what, try string) {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "nothing is listening at " + at + ".", "start a node (\"leasehold server -dev\"), or " + other
 	case foreign || errors.Is(err, http.ErrSchemeMismatch):
-		return at + " speaks plain http, not https.", "the same address with http://, as in: export VAULT_ADDR=" + plainAddress(rep.conn.address())
+		return at + " speaks plain http, not https.",
+			"the same address with http://, as in: export VAULT_ADDR=" + plainAddress(rep.conn.address())
 	case wrongName:
-		return "the certificate of " + at + " is for another name.", "one of its names in the address, or with -tls-server-name or VAULT_TLS_SERVER_NAME."
+		return "the certificate of " + at + " is for another name.",
+			"one of its names in the address, or with -tls-server-name or VAULT_TLS_SERVER_NAME."
 	case invalid && outdated.Reason == x509.Expired:
-		return "the certificate of " + at + " has expired or is not valid yet.", "check this machine's clock; if it is right, renew the node's certificate (\"leasehold tls cert create\")."
+		return "the certificate of " + at + " has expired or is not valid yet.",
+			"check this machine's clock; if it is right, renew the node's certificate (\"leasehold tls cert create\")."
 	case strings.Contains(err.Error(), "tls: certificate required"):
 		return at + " requires a client certificate.", "-client-cert and -client-key, or VAULT_CLIENT_CERT and VAULT_CLIENT_KEY."
 	case certificate:
@@ -145,7 +148,8 @@ func (rep *Reporter) unreachable(err error) (what, try string) {
 	case name:
 		return "the host name in " + at + " cannot be resolved.", other
 	case errors.Is(err, context.DeadlineExceeded) || os.IsTimeout(err):
-		return at + " did not respond in time.", "\"leasehold status\" to see whether the cluster has a leader; VAULT_CLIENT_TIMEOUT to wait longer. The request may have taken effect: check before you repeat it."
+		return at + " did not respond in time.", "\"leasehold status\" to see whether the cluster has a leader; " +
+			"VAULT_CLIENT_TIMEOUT to wait longer. The request may have taken effect: check before you repeat it."
 	}
 	return "no valid response from " + at + ".", other
 }

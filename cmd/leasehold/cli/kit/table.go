@@ -27,7 +27,8 @@ func (out *Output) TableOf(rows [][]string, colourOf func(row []string, column i
 	widths := make([]int, len(rows[0]))
 	for _, row := range rows {
 		for i := range row {
-			if row[i] = charset.Escape(row[i]); row[i] == "" {
+			row[i] = charset.Escape(row[i])
+			if row[i] == "" {
 				row[i] = "n/a"
 			}
 			widths[i] = max(widths[i], utf8.RuneCountInString(row[i]))

@@ -83,7 +83,9 @@ func (m *metadataFlags) register(cmd *cobra.Command) {
 
 func (m *metadataFlags) body(cmd *cobra.Command) map[string]any {
 	body := map[string]any{}
-	for flag, value := range map[string]any{"max-versions": m.maxVersions, "cas-required": m.casRequired, "delete-version-after": m.deleteAfter.Wire()} {
+	for flag, value := range map[string]any{
+		"max-versions": m.maxVersions, "cas-required": m.casRequired, "delete-version-after": m.deleteAfter.Wire(),
+	} {
 		if cmd.Flags().Changed(flag) {
 			body[strings.ReplaceAll(flag, "-", "_")] = value
 		}

@@ -108,7 +108,8 @@ func kvReadWrite(ctx context.Context, c *client.Client, out *kit.Output, path st
 		return err
 	}
 	for name, value := range changes {
-		if data[name] = value; value == nil {
+		data[name] = value
+		if value == nil {
 			delete(data, name)
 		}
 	}
@@ -166,14 +167,16 @@ func kvUndeleteCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 }
 
 func kvDestroyCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
-	return kvVersionsCommand(conn, out, "destroy", "Permanently remove versions", `Permanently removes the values of versions. Their metadata is kept.`)
+	return kvVersionsCommand(conn, out, "destroy", "Permanently remove versions",
+		`Permanently removes the values of versions. Their metadata is kept.`)
 }
 
 // kvVersionsCommand makes a command that sends the -versions of a key.
 func kvVersionsCommand(conn *kit.Connection, out *kit.Output, kind, short, long string) *cobra.Command {
 	var mount string
 	var versions []string
-	cmd := &cobra.Command{Use: kind + " KEY", Short: short, Long: long, Example: "  leasehold kv " + kind + " -mount=secret -versions=3 app/db"}
+	cmd := &cobra.Command{Use: kind + " KEY", Short: short, Long: long,
+		Example: "  leasehold kv " + kind + " -mount=secret -versions=3 app/db"}
 	mountFlag(cmd, &mount)
 	versionsFlag(cmd, &versions)
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {

@@ -53,7 +53,8 @@ func sendBatches(cmd *cobra.Command, c *client.Client, out *kit.Output, in *kit.
 	for more := true; more; {
 		var part batchPart
 		for len(part.results) < size && more {
-			if more = lines.Scan(); more {
+			more = lines.Scan()
+			if more {
 				part.add(strings.TrimSpace(strings.TrimPrefix(lines.Text(), charset.Mark)))
 			}
 		}

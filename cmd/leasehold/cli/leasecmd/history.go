@@ -105,7 +105,8 @@ func listHistory(cmd *cobra.Command, c *client.Client, out *kit.Output, filter c
 			rows = append(rows, []string{localTime(&e.Time), e.LeaseID, e.Type, e.Cause, kit.RequesterName(e.Requester), localTime(e.IssueTime)})
 		}
 		page.After = found.Data.Next
-		if page.Limit = want - len(rows) + 1; page.After == "" || page.Limit <= 0 {
+		page.Limit = want - len(rows) + 1
+		if page.After == "" || page.Limit <= 0 {
 			break
 		}
 	}

@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
@@ -31,6 +32,7 @@ type leaseWalk struct {
 // listedLease is one entry of a list: a lease, or a prefix with leases below it.
 type listedLease struct {
 	id   string // complete; a prefix ends in a slash
+	gone bool   // it had ended when it was looked up
 	data json.RawMessage
 	client.LeaseLookup
 }
@@ -170,36 +172,25 @@ func visitSome(leases []listedLease, visit func([]listedLease) error) error {
 
 // lookupAll looks up each lease of a page, several at a time, and omits those that no longer exist.
 func lookupAll(ctx context.Context, c *client.Client, page []listedLease) ([]listedLease, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	errs := make([]error, len(page))
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, lookupsAtOnce)
+	lookups, ctx := errgroup.WithContext(ctx)
+	lookups.SetLimit(lookupsAtOnce)
 	for i := range page {
 		if page[i].isPrefix() {
 			continue
 		}
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if errs[i] = page[i].lookup(ctx, c); errs[i] != nil && client.CodeOf(errs[i]) != client.Invalid {
-				cancel() // stops the other look-ups
+		lookups.Go(func() error {
+			err := page[i].lookup(ctx, c)
+			if client.CodeOf(err) == client.Invalid { // it has expired since it was listed
+				page[i].gone = true
+				return nil
 			}
+			return err
 		})
 	}
-	wg.Wait()
-	there := page[:0]
-	var first error
-	for i, err := range errs {
-		switch {
-		case err == nil:
-			there = append(there, page[i])
-		case client.CodeOf(err) == client.Invalid: // it has expired since it was listed
-		case first == nil || errors.Is(first, context.Canceled):
-			first = err
-		}
+	if err := lookups.Wait(); err != nil {
+		return nil, err
 	}
-	return there, first
+	return slices.DeleteFunc(page, func(l listedLease) bool { return l.gone }), nil
 }
 
 func (l *listedLease) lookup(ctx context.Context, c *client.Client) error {

@@ -99,7 +99,8 @@ func revokeRunE(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, 
 		if err != nil {
 			return err
 		}
-		if id = kit.CleanPath(id); id == "" {
+		id = kit.CleanPath(id)
+		if id == "" {
 			return kit.Usagef("An empty prefix would cover every lease: name at least a mount.")
 		}
 		switch {
@@ -163,7 +164,9 @@ func revokePrefix(cmd *cobra.Command, c *client.Client, out *kit.Output, prefix 
 }
 
 // revokeSearch revokes what a search finds.
-func revokeSearch(cmd *cobra.Command, c *client.Client, out *kit.Output, confirm kit.ConfirmFunc, flags *revokeFlags, how client.Revocation) error {
+func revokeSearch(
+	cmd *cobra.Command, c *client.Client, out *kit.Output, confirm kit.ConfirmFunc, flags *revokeFlags, how client.Revocation,
+) error {
 	which := flags.criteria
 	if which == (client.Search{}) {
 		return kit.Usagef("A search without criteria finds every lease: give a prefix, or flags such as -auth.")
@@ -172,7 +175,8 @@ func revokeSearch(cmd *cobra.Command, c *client.Client, out *kit.Output, confirm
 		return revocation.Preview(cmd.Context(), c, out, which)
 	}
 	about := func() string { return revocation.AboutSearch(cmd.Context(), c, which) }
-	if err := confirm(cmd.Context(), flags.yes, about, "Revoke all of them, and the leases of any tokens among them?", "Nothing was revoked."); err != nil {
+	const question = "Revoke all of them, and the leases of any tokens among them?"
+	if err := confirm(cmd.Context(), flags.yes, about, question, "Nothing was revoked."); err != nil {
 		return err
 	}
 	selector := "search:" + revocation.DescribeSearch(which)
@@ -202,7 +206,8 @@ func revokeSearch(cmd *cobra.Command, c *client.Client, out *kit.Output, confirm
 func explainNoLease(out *kit.Output, id string) {
 	fmt.Fprintf(out.Stderr, "Nothing was revoked: there is no lease with the ID %s.\n", id)
 	if !strings.Contains(id, "/") {
-		fmt.Fprintf(out.Stderr, "An ID begins with the path that issued the lease. If \"lease list PREFIX\" showed this name, it is PREFIX/%s.\n", id)
+		fmt.Fprintf(out.Stderr,
+			"An ID begins with the path that issued the lease. If \"lease list PREFIX\" showed this name, it is PREFIX/%s.\n", id)
 	}
 }
 

@@ -91,7 +91,9 @@ line.
 }
 
 // findLeases returns the first how.Limit leases that match, all if that is 0, and whether there may be more.
-func findLeases(ctx context.Context, c *client.Client, which client.Search, how client.SearchOptions) (found []client.FoundLease, more bool, err error) {
+func findLeases(
+	ctx context.Context, c *client.Client, which client.Search, how client.SearchOptions,
+) (found []client.FoundLease, more bool, err error) {
 	limit := how.Limit
 	for {
 		how.Limit = listPage
@@ -103,7 +105,8 @@ func findLeases(ctx context.Context, c *client.Client, which client.Search, how 
 			return nil, false, err
 		}
 		found = append(found, page.Data.Leases...)
-		if how.After = page.Data.Next; how.After == "" || len(found) == limit && limit > 0 {
+		how.After = page.Data.Next
+		if how.After == "" || len(found) == limit && limit > 0 {
 			return found, how.After != "", nil
 		}
 	}
@@ -152,7 +155,8 @@ func printFoundField(out *kit.Output, found []client.FoundLease) error {
 			return kit.Local(err, "reading the response", "")
 		}
 		value, ok := fields[out.Field]
-		if requester, _ := fields["requester"].(map[string]any); !ok {
+		if !ok {
+			requester, _ := fields["requester"].(map[string]any)
 			value = requester[out.Field]
 		}
 		switch value := value.(type) {

@@ -100,7 +100,8 @@ func allStats(ctx context.Context, c *client.Client, prefix string, page client.
 	all := &first.Data
 	for next := all.Next; next != ""; {
 		if page.Limit > 0 {
-			if ask.Limit = min(page.Limit-len(all.Children), statsPage); ask.Limit <= 0 {
+			ask.Limit = min(page.Limit-len(all.Children), statsPage)
+			if ask.Limit <= 0 {
 				break
 			}
 		}
@@ -125,7 +126,8 @@ func printStats(out *kit.Output, s *client.LeaseStats) {
 	add("revoking", s.Revoking)
 	add("irrevocable", s.Irrevocable)
 	rows = append(rows, []string{"next_expiry", formatExpiry(out, s.NextExpiry)})
-	if since := " since " + s.Node + " started"; s.Counters != nil {
+	if s.Counters != nil {
+		since := " since " + s.Node + " started"
 		add("issued"+since, int(s.Counters.Issued))
 		add("renewed"+since, int(s.Counters.Renewed))
 		add("revoked"+since, int(s.Counters.Revoked))
@@ -206,7 +208,8 @@ func countLeasesBy(ctx context.Context, c *client.Client, out *kit.Output, by st
 		case g.Mount != "":
 			key = g.Mount + " " + key
 		}
-		rows = append(rows, []string{kit.Thousands(g.Total), kit.Thousands(g.Active), kit.Thousands(g.Revoking), kit.Thousands(g.Irrevocable), key})
+		rows = append(rows,
+			[]string{kit.Thousands(g.Total), kit.Thousands(g.Active), kit.Thousands(g.Revoking), kit.Thousands(g.Irrevocable), key})
 	}
 	out.Table(rows)
 	if rest := found.Data.GroupCount - len(found.Data.Groups); rest > 0 {

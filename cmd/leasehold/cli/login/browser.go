@@ -107,11 +107,14 @@ func (auth *Authenticator) explainOIDC(ctx context.Context, c *client.Client, gi
 
 func redirectOf(given map[string]string) string {
 	port := cmp.Or(given["callbackport"], given["port"], "8250")
-	return cmp.Or(given["callbackmethod"], "http") + "://" + net.JoinHostPort(cmp.Or(given["callbackhost"], "localhost"), port) + "/oidc/callback"
+	host := net.JoinHostPort(cmp.Or(given["callbackhost"], "localhost"), port)
+	return cmp.Or(given["callbackmethod"], "http") + "://" + host + "/oidc/callback"
 }
 
 // loginInBrowser opens the login page of the identity provider, and calls finish with the code from the redirect.
-func (auth *Authenticator) loginInBrowser(ctx context.Context, c *client.Client, given map[string]string, finish func(context.Context, *browserLogin, string) error) error {
+func (auth *Authenticator) loginInBrowser(
+	ctx context.Context, c *client.Client, given map[string]string, finish func(context.Context, *browserLogin, string) error,
+) error {
 	skip, err := strconv.ParseBool(cmp.Or(given["skip_browser"], "false"))
 	if err != nil {
 		return kit.Usagef("The parameter skip_browser must be true or false.")
@@ -181,7 +184,8 @@ func (auth *Authenticator) directToBrowser(ctx context.Context, l *browserLogin,
 func parseRedirect(query url.Values, respond func(error)) redirectResult {
 	back := redirectResult{code: query.Get("code"), respond: respond}
 	if refusal := query.Get("error"); refusal != "" {
-		back.err = &kit.Failure{Doing: "logging in at the identity provider", Err: errors.New(kit.Quote(strings.TrimSpace(refusal + " " + query.Get("error_description")))),
+		back.err = &kit.Failure{Doing: "logging in at the identity provider",
+			Err: errors.New(kit.Quote(strings.TrimSpace(refusal + " " + query.Get("error_description")))),
 			Try: "again; an operator may have to give you access at the identity provider."}
 	} else if back.code == "" {
 		back.err = kit.Local(errors.New("the redirect has no authorization code"), "logging in at the identity provider", "")
@@ -221,10 +225,14 @@ func (l *browserLogin) page(ctx context.Context) http.Handler {
 	})
 }
 
+// pageTemplate takes a title and a text.
+const pageTemplate = `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">` +
+	`<title>%[1]s · Leasehold</title>` +
+	`<body style="font:1rem system-ui;max-width:30rem;margin:15vh auto;padding:0 1rem;color-scheme:light dark">` +
+	`<h1 style="font-size:1.4rem">%[1]s</h1><p>%[2]s`
+
 func pageText(title, text string) string {
-	return `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>` + html.EscapeString(title) +
-		` · Leasehold</title><body style="font:1rem system-ui;max-width:30rem;margin:15vh auto;padding:0 1rem;color-scheme:light dark"><h1 style="font-size:1.4rem">` +
-		html.EscapeString(title) + `</h1><p>` + html.EscapeString(text)
+	return fmt.Sprintf(pageTemplate, html.EscapeString(title), html.EscapeString(text))
 }
 
 // openBrowser starts the browser of BROWSER, or the system's default. It fails if there is no display.

@@ -45,7 +45,8 @@ var loginMethods = map[string]loginMethod{
 	},
 	"kubernetes": {
 		takes: []string{"role", "jwt"}, login: (*Authenticator).kubernetes,
-		try: "the line \"a login was refused\" in the leader's log, which gives the reason; mount=PATH if the method is enabled under another name.",
+		try: "the line \"a login was refused\" in the leader's log, which gives the reason; " +
+			"mount=PATH if the method is enabled under another name.",
 	},
 	"cert": {
 		takes: []string{"name"}, login: (*Authenticator).cert,
@@ -119,7 +120,8 @@ func (auth *Authenticator) cert(ctx context.Context, c *client.Client, given map
 		return nil, err
 	}
 	if config.TLS.ClientCert == "" {
-		return nil, kit.Usagef("Missing certificate! Give its file with -client-cert or VAULT_CLIENT_CERT, and its key file with -client-key or VAULT_CLIENT_KEY.")
+		return nil, kit.Usagef("Missing certificate! Give its file with -client-cert or VAULT_CLIENT_CERT, " +
+			"and its key file with -client-key or VAULT_CLIENT_KEY.")
 	}
 	return c.LoginCert(ctx, given["mount"], given["name"])
 }

@@ -117,7 +117,10 @@ func autopilotStateCommand(conn *kit.Connection, out *kit.Output) *cobra.Command
 
 // printAutopilot prints a state as Vault's CLI does: first the cluster, then each server.
 func printAutopilot(out *kit.Output, s client.AutopilotState) {
-	fmt.Fprintf(out.Stdout, "Healthy:                      %t\nFailure Tolerance:            %d\nLeader:                       %s\nVoters:\n", s.Healthy, s.FailureTolerance, s.Leader)
+	fmt.Fprintf(out.Stdout, "Healthy:                      %t\n", s.Healthy)
+	fmt.Fprintf(out.Stdout, "Failure Tolerance:            %d\n", s.FailureTolerance)
+	fmt.Fprintf(out.Stdout, "Leader:                       %s\n", s.Leader)
+	fmt.Fprintln(out.Stdout, "Voters:")
 	for _, id := range s.Voters {
 		fmt.Fprintf(out.Stdout, "   %s\n", id)
 	}

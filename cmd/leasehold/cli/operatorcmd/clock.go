@@ -83,7 +83,10 @@ is only used to read the clocks. The audit log records the call.`,
 	return cmd
 }
 
-func confirmClock(ctx context.Context, c *client.Client, out *kit.Output, confirm kit.ConfirmFunc, clockRequests ClockRequests, file string, by time.Duration, yes bool) error {
+func confirmClock(
+	ctx context.Context, c *client.Client, out *kit.Output, confirm kit.ConfirmFunc, clockRequests ClockRequests, file string,
+	by time.Duration, yes bool,
+) error {
 	found, err := unconfirmed(ctx, c, out, by)
 	if err != nil {
 		return err
@@ -95,7 +98,8 @@ func confirmClock(ctx context.Context, c *client.Client, out *kit.Output, confir
 	about := func() string {
 		return fmt.Sprintf("Log time is %s, %s behind the clocks. "+
 			"If it advances by %s, %s leases and tokens expire immediately, along with everything that those tokens created",
-			found.Data.LogTime.Format(time.RFC3339), found.Data.Unconfirmed().Round(time.Second), by.Round(time.Second), kit.Thousands(found.Data.Ending))
+			found.Data.LogTime.Format(time.RFC3339), found.Data.Unconfirmed().Round(time.Second), by.Round(time.Second),
+			kit.Thousands(found.Data.Ending))
 	}
 	if err := confirm(ctx, yes, about, "Are the clocks correct, and do you want to continue?", "Log time was not changed."); err != nil {
 		return err

@@ -58,7 +58,8 @@ the call. Revoke the token once you have created others.`,
 			}{token, made.Data.Accessor})
 		}
 		fmt.Fprintf(out.Stdout, "Root Token: %s\n", token)
-		fmt.Fprint(out.Stderr, "\nIt is not shown again. Create tokens or logins for operators with it, then revoke it: leasehold token revoke -self\n")
+		fmt.Fprint(out.Stderr,
+			"\nIt is not shown again. Create tokens or logins for operators with it, then revoke it: leasehold token revoke -self\n")
 		return nil
 	})
 	return cmd

@@ -48,7 +48,8 @@ members' current problems follow.`,
 		explainMissing(out, found.Data)
 		for _, n := range found.Data.Nodes {
 			if n.StateDiffers {
-				fmt.Fprintf(out.Stderr, "\nWarning: the state of %s differed from that of the others when they were last compared: see docs/recovery.md.\n", n.NodeID)
+				fmt.Fprintf(out.Stderr,
+					"\nWarning: the state of %s differed from that of the others when they were last compared: see docs/recovery.md.\n", n.NodeID)
 			}
 		}
 		if off := logTimeOffset(found.Data.Nodes); off.Abs() > time.Minute {
@@ -81,12 +82,15 @@ func explainMissing(out *kit.Output, found client.HAStatus) {
 	if !found.NoLeader {
 		return
 	}
-	fmt.Fprint(out.Stderr, "\nWarning: the cluster has no leader, so nothing is issued, renewed or revoked. This is what the node that you asked knows by itself.\n")
+	fmt.Fprint(out.Stderr, "\nWarning: the cluster has no leader, so nothing is issued, renewed or revoked. "+
+		"This is what the node that you asked knows by itself.\n")
 	if need := voters/2 + 1; answer < need {
-		fmt.Fprintf(out.Stderr, "%d of %d voters answer, and %d are needed: start the missing ones with their data. If they are lost for good, see docs/recovery.md.\n",
+		fmt.Fprintf(out.Stderr, "%d of %d voters answer, and %d are needed: start the missing ones with their data. "+
+			"If they are lost for good, see docs/recovery.md.\n",
 			answer, voters, need)
 	} else {
-		fmt.Fprintf(out.Stderr, "%d of %d voters answer, which is enough: they elect a leader once they reach each other on their cluster_addr. Their logs say more.\n",
+		fmt.Fprintf(out.Stderr, "%d of %d voters answer, which is enough: "+
+			"they elect a leader once they reach each other on their cluster_addr. Their logs say more.\n",
 			answer, voters)
 	}
 }

@@ -13,7 +13,10 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
-func Command(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, rep *kit.Reporter, rootRequests RootRequests, clockRequests ClockRequests) *cobra.Command {
+func Command(
+	conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, rep *kit.Reporter, rootRequests RootRequests,
+	clockRequests ClockRequests,
+) *cobra.Command {
 	raft := kit.NewGroup("raft", "Manage members and snapshots",
 		`Manages the members of the cluster and snapshots of its state.`,
 		`  leasehold operator raft list-peers

@@ -86,7 +86,11 @@ func (r *release) announce(ctx context.Context, c *client.Client) (restore strin
 		restore, about, r.drill = found.Data.Hold.Restore, r.describe(&found.Data), found.Data.Drill
 	}
 	asked := false
-	err = r.confirm(ctx, r.yes, func() string { asked = true; return about }, "Release the hold?", "The hold was not released.")
+	describe := func() string {
+		asked = true
+		return about
+	}
+	err = r.confirm(ctx, r.yes, describe, "Release the hold?", "The hold was not released.")
 	if err == nil && !asked {
 		fmt.Fprintln(r.out.Stderr, about+".")
 	}
@@ -121,7 +125,8 @@ func (r *release) describe(p *client.ReleasePreview) string {
 	for _, m := range p.RunningMembers {
 		lines = append(lines, fmt.Sprintf("%s at %s %s.", m.NodeID, m.Address, m.Answer))
 	}
-	sum := fmt.Sprintf("Leases that end at the release: %s. Credentials that will be destroyed: %s", kit.Thousands(ending), kit.Thousands(destroyed))
+	sum := fmt.Sprintf("Leases that end at the release: %s. Credentials that will be destroyed: %s", kit.Thousands(ending),
+		kit.Thousands(destroyed))
 	if p.Drill {
 		sum += ", since this is a drill"
 	}

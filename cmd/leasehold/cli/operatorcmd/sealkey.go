@@ -146,7 +146,8 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 	s := found.Data
 	rows := [][]string{{"Key", "Value"}, {"key in use", s.Key}, {"state", s.State}}
 	if s.Changed != nil {
-		rows = append(rows, []string{"changed", s.Changed.Format(time.RFC3339)}, []string{"resealed", fmt.Sprintf("%d of %d", s.Total-s.Left, s.Total)})
+		rows = append(rows, []string{"changed", s.Changed.Format(time.RFC3339)},
+			[]string{"resealed", fmt.Sprintf("%d of %d", s.Total-s.Left, s.Total)})
 	}
 	if s.Finished != nil {
 		rows = append(rows, []string{"finished", s.Finished.Format(time.RFC3339)})

@@ -28,7 +28,8 @@ somebody else has used it, this command fails and says so.`,
 			if token, err = in.Text(args[0]); err != nil {
 				return err
 			}
-			if token = strings.TrimSpace(token); token == "" {
+			token = strings.TrimSpace(token)
+			if token == "" {
 				return kit.Usagef("The wrapping token is empty: leave the argument out to unwrap your own token.")
 			}
 		}

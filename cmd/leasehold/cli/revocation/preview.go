@@ -45,7 +45,8 @@ func Preview(ctx context.Context, c *client.Client, out *kit.Output, which clien
 	}
 	for i, groups := range [][]client.GroupStats{p.Mounts, p.Roles, requesters} {
 		for _, g := range groups {
-			rows = append(rows, []string{kit.Thousands(g.Total), [...]string{"mount", "role", "requester"}[i], strings.TrimSpace(g.Mount + " " + g.Key)})
+			rows = append(rows,
+				[]string{kit.Thousands(g.Total), [...]string{"mount", "role", "requester"}[i], strings.TrimSpace(g.Mount + " " + g.Key)})
 		}
 	}
 	out.Table(rows)

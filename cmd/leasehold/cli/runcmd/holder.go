@@ -49,7 +49,9 @@ type holder struct {
 }
 
 // newHolder finds the command before anything is taken. what is "lock" or "lease".
-func newHolder(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator, flags *holderFlags, what string) (h *holder, err error) {
+func newHolder(
+	conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator, flags *holderFlags, what string,
+) (h *holder, err error) {
 	h = &holder{
 		out: out, in: in, auth: auth, rep: rep, shared: flags,
 		end: time.Now().Add(flags.wait.Duration()), signals: make(chan os.Signal, 16),

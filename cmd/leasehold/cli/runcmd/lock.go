@@ -39,7 +39,9 @@ If the lock is lost or cannot be renewed in time, the processes get SIGTERM, and
 -kill-after but always before the lock can pass to another holder; the exit code is 2. A watchdog
 process sends that SIGKILL also if "lock" itself is stopped or killed.`
 
-func LockCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator, confirm kit.ConfirmFunc) *cobra.Command {
+func LockCommand(
+	conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator, confirm kit.ConfirmFunc,
+) *cobra.Command {
 	flags := lockFlags{killAfter: kit.Seconds(defaultLockKillAfter)}
 	cmd := &cobra.Command{
 		Use:   "lock NAME [KEY=VALUE...] -- COMMAND [ARGUMENT...]",

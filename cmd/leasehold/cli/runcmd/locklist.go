@@ -54,7 +54,8 @@ func allLocks(ctx context.Context, c *client.Client, prefix string) ([]client.Lo
 			return nil, err
 		}
 		locks = append(locks, found.Data.Locks...)
-		if page.After = found.Data.Next; page.After == "" {
+		page.After = found.Data.Next
+		if page.After == "" {
 			return locks, nil
 		}
 	}

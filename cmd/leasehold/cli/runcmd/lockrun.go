@@ -178,5 +178,6 @@ func (l *locker) abandon(code int) int {
 
 // release releases the lock and reports whether that has succeeded.
 func (l *locker) release() bool {
-	return l.revoke(l.held.Release, kit.Failure{Doing: "releasing the lock " + l.flags.name, Outcome: "The lock will be free when its TTL runs out."})
+	return l.revoke(l.held.Release,
+		kit.Failure{Doing: "releasing the lock " + l.flags.name, Outcome: "The lock will be free when its TTL runs out."})
 }

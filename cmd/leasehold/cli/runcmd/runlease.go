@@ -151,5 +151,6 @@ func (r *runner) lost(err error) {
 // release revokes the lease, and reports whether the leased secret is destroyed.
 func (r *runner) release() bool {
 	return r.revoke(r.keeper.Stop, kit.Failure{Doing: "revoking " + r.name(),
-		Try: "\"leasehold lease lookup\" with its ID. If it is revoked, destruction is retried automatically; otherwise it ends when it expires."})
+		Try: "\"leasehold lease lookup\" with its ID. If it is revoked, destruction is retried automatically; " +
+			"otherwise it ends when it expires."})
 }

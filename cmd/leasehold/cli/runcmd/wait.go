@@ -62,7 +62,8 @@ func (h *holder) attempt(ctx context.Context, it holding) error {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func(renewer *client.Renewer) { // a grant would end with the token
-		if <-renewer.Done(); renewer.Err() != nil {
+		<-renewer.Done()
+		if renewer.Err() != nil {
 			cancel()
 		}
 	}(h.renewer)

@@ -80,7 +80,8 @@ func (q *queue) respond(path, token string) (int, string) {
 		usesLeft = 9
 	}
 	if path == "/v1/auth/approle/login" {
-		if q.logins++; q.loginOnce && q.logins > 1 {
+		q.logins++
+		if q.loginOnce && q.logins > 1 {
 			return http.StatusBadRequest, `{"errors":["invalid role or secret ID"]}`
 		}
 		token = fmt.Sprint("login-", q.logins)
@@ -151,7 +152,8 @@ func TestAWaitOutlastsItsToken(t *testing.T) {
 			if err != nil || took != 5*time.Minute || q.logins != test.logins {
 				t.Errorf("got %v after %v and %d logins, want the place after 5m and %d", err, took, q.logins, test.logins)
 			}
-			if delete(q.tokens, "own"); len(q.tokens) > 0 {
+			delete(q.tokens, "own")
+			if len(q.tokens) > 0 {
 				t.Errorf("tokens were not revoked: %v", q.tokens)
 			}
 		})
@@ -171,7 +173,8 @@ func TestAWaitCoversItsFirstCalls(t *testing.T) {
 				<-r.Context().Done()
 				return r.Context().Err()
 			}}
-			if took, err := waitIn(t, q, command, method, kit.Seconds(8*time.Second)); !errors.Is(err, context.DeadlineExceeded) || took != 8*time.Second {
+			took, err := waitIn(t, q, command, method, kit.Seconds(8*time.Second))
+			if !errors.Is(err, context.DeadlineExceeded) || took != 8*time.Second {
 				t.Errorf("got %v after %v, want a timeout after 8s", err, took)
 			}
 		})
@@ -328,7 +331,8 @@ func TestARevocationThatReachesAHungNodeIsRepeated(t *testing.T) {
 			return r.Context().Err()
 		}}
 		begin := time.Now()
-		if _, err := waitIn(t, q, command, "", kit.Seconds(time.Hour)); err != nil || revocations.Load() != 2 || time.Since(begin) > 5*time.Second {
+		_, err := waitIn(t, q, command, "", kit.Seconds(time.Hour))
+		if err != nil || revocations.Load() != 2 || time.Since(begin) > 5*time.Second {
 			t.Errorf("got %v and %d revocations after %v, want 2 within 5s", err, revocations.Load(), time.Since(begin))
 		}
 	})

@@ -175,19 +175,22 @@ func flagOf(conn *kit.Connection, list names) cobra.CompletionFunc {
 // RegisterCompletions registers the completions of arguments and flag values. All other commands complete only their flags
 // and file names.
 func RegisterCompletions(conn *kit.Connection, root *cobra.Command) {
-	leases, engine, policy := complete(conn, leaseNames), complete(conn, engineNames), complete(conn, keyNames("sys/policies/acl"))
-	for path, function := range map[string]cobra.CompletionFunc{
-		"lease list": leases, "lease stats": leases, "lease lookup": leases, "lease renew": leases, "lease revoke": leases,
-		"lease retry": leases, "renew": leases, "revoke": leases, "lease reconcile": engine,
-		"secrets disable": engine, "secrets tune": engine, "secrets freeze": engine, "secrets thaw": engine, "secrets move": engine,
-		"auth disable": complete(conn, methodNames), "auth tune": complete(conn, methodNames), "auth move": complete(conn, methodNames),
-		"policy read": policy, "policy delete": policy,
-		"namespace lookup": complete(conn, keyNames("sys/namespaces")), "namespace delete": complete(conn, keyNames("sys/namespaces")),
-		"operator raft remove-peer": complete(conn, nodeNames),
-		"read":                      complete(conn, pathNames), "write": complete(conn, pathNames), "list": complete(conn, pathNames), "delete": complete(conn, pathNames),
-		"path-help": complete(conn, pathNames), "lock list": engine, "lock break": engine,
+	for _, group := range []struct {
+		list     names
+		commands []string
+	}{
+		{leaseNames, []string{"lease list", "lease stats", "lease lookup", "lease renew", "lease revoke", "lease retry", "renew", "revoke"}},
+		{engineNames, []string{"secrets disable", "secrets tune", "secrets freeze", "secrets thaw", "secrets move"}},
+		{engineNames, []string{"lease reconcile", "lock list", "lock break"}},
+		{methodNames, []string{"auth disable", "auth tune", "auth move"}},
+		{keyNames("sys/policies/acl"), []string{"policy read", "policy delete"}},
+		{keyNames("sys/namespaces"), []string{"namespace lookup", "namespace delete"}},
+		{nodeNames, []string{"operator raft remove-peer"}},
+		{pathNames, []string{"read", "write", "list", "delete", "path-help"}},
 	} {
-		commandAt(root, path).ValidArgsFunction = function
+		for _, path := range group.commands {
+			commandAt(root, path).ValidArgsFunction = complete(conn, group.list)
+		}
 	}
 	for path, flags := range map[string]map[string]cobra.CompletionFunc{
 		"":             {"format": fixed(kit.FormatTable, kit.FormatJSON, kit.FormatYAML)},
