@@ -95,8 +95,8 @@ func (c *cluster) checkMembersWithoutLeader(last, leader int) {
 	if code != 0 || strings.Count(out, "no answer") != 2 || strings.Contains(out, "leader") {
 		c.t.Errorf("operator members: got %d\n%s%s", code, out, words)
 	}
-	said := regexp.MustCompile(fmt.Sprintf(`n%d does not answer\. .+ ago it was in term [1-9]\d* and had applied entry [1-9]`, leader))
-	if !said.MatchString(words) || !strings.Contains(words, "no leader") || !strings.Contains(words, "1 of 3 voters answer, and 2 are needed") {
+	said := regexp.MustCompile(fmt.Sprintf(`n%d does not respond\. .+ ago it was in term [1-9]\d* and had applied entry [1-9]`, leader))
+	if !said.MatchString(words) || !strings.Contains(words, "no leader") || !strings.Contains(words, "1 of 3 voters respond, and 2 are needed") {
 		c.t.Errorf("operator members explains: %s", words)
 	}
 }

@@ -97,7 +97,7 @@ func (t *target) issueRate(c *cobra.Command, clients int, duration time.Duration
 	defer cancel()
 	s, err := load(ctx, t.first(), clients, work{
 		next: func(int, int) (request, bool) { return issuing, true },
-		answered: func(_, status int, body []byte) error {
+		check: func(_, status int, body []byte) error {
 			_, err := issued(status, body)
 			return err
 		},

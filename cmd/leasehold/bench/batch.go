@@ -110,7 +110,7 @@ func (b *batchLoad) client(ctx context.Context, client int, operation, more stri
 		}
 		body = append(body, "]}"...)
 		begin := time.Now()
-		answer, err := sendBatch(c, body)
+		response, err := sendBatch(c, body)
 		if err != nil {
 			return err
 		}
@@ -118,22 +118,22 @@ func (b *batchLoad) client(ctx context.Context, client int, operation, more stri
 		b.each, b.done = append(b.each, time.Since(begin)), b.done+b.size
 		b.mu.Unlock()
 		if operation == "" {
-			b.ids[client] = append(b.ids[client], leaseIDs(answer)...)
+			b.ids[client] = append(b.ids[client], leaseIDs(response)...)
 		}
 	}
 	return nil
 }
 
-// sendBatch returns the answer to a batch, or an error if an item was refused.
+// sendBatch returns the response to a batch, or an error if an item was refused.
 func sendBatch(c *conn, body []byte) ([]byte, error) {
-	status, answer, err := c.do("POST", "/v1/sys/leases/batch", body)
-	if err := want(status, answer, err, 200); err != nil {
+	status, response, err := c.do("POST", "/v1/sys/leases/batch", body)
+	if err := want(status, response, err, 200); err != nil {
 		return nil, err
 	}
-	if at := bytes.Index(answer, []byte(`"errors":`)); at >= 0 {
-		return nil, fmt.Errorf("an item was refused: %.300s", answer[at:])
+	if at := bytes.Index(response, []byte(`"errors":`)); at >= 0 {
+		return nil, fmt.Errorf("an item was refused: %.300s", response[at:])
 	}
-	return answer, nil
+	return response, nil
 }
 
 // leaseIDs extracts the lease IDs from the results of a batch.

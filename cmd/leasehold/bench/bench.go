@@ -105,7 +105,7 @@ func (t *target) leaderFirst(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
-	var answer struct {
+	var response struct {
 		LeaderAddress string `json:"leader_address"`
 	}
 	for deadline := time.Now().Add(10 * time.Second); ; {
@@ -113,10 +113,10 @@ func (t *target) leaderFirst(ctx context.Context) error {
 		if err := want(status, body, err, 200); err != nil {
 			return err
 		}
-		if err := json.Unmarshal(body, &answer); err != nil {
+		if err := json.Unmarshal(body, &response); err != nil {
 			return err
 		}
-		if answer.LeaderAddress != "" {
+		if response.LeaderAddress != "" {
 			break
 		}
 		if ctx.Err() != nil || time.Now().After(deadline) {
@@ -125,9 +125,9 @@ func (t *target) leaderFirst(ctx context.Context) error {
 		time.Sleep(50 * time.Millisecond)
 	}
 	rest := t.addresses
-	t.addresses = []string{answer.LeaderAddress}
+	t.addresses = []string{response.LeaderAddress}
 	for _, a := range rest {
-		if a != answer.LeaderAddress {
+		if a != response.LeaderAddress {
 			t.addresses = append(t.addresses, a)
 		}
 	}
@@ -203,7 +203,7 @@ func fill(ctx context.Context, t target, path string, count, clients, ttl int) (
 			left--
 			return r, left >= 0
 		},
-		answered: func(w, status int, body []byte) error {
+		check: func(w, status int, body []byte) error {
 			id, err := issued(status, body)
 			if err == nil {
 				ids[w] = append(ids[w], id)

@@ -47,11 +47,11 @@ func (c *conn) do(method, path string, body []byte) (int, []byte, error) {
 		}
 		c.nc, c.r, c.renewed = nc, bufio.NewReaderSize(nc, 16<<10), time.Time{}
 	}
-	status, answer, err := c.roundTrip(method, path, body)
+	status, response, err := c.roundTrip(method, path, body)
 	if err != nil {
 		c.close()
 	}
-	return status, answer, err
+	return status, response, err
 }
 
 func (c *conn) roundTrip(method, path string, body []byte) (int, []byte, error) {
@@ -82,7 +82,7 @@ func appendRequest(b []byte, r request, host, token string) []byte {
 	return append(b, r.body...)
 }
 
-var errAnswer = errors.New("the response is not HTTP/1.1")
+var errNotHTTP = errors.New("the response is not HTTP/1.1")
 
 func (c *conn) read(method string) (int, []byte, error) {
 	line, err := c.r.ReadSlice('\n')
@@ -90,11 +90,11 @@ func (c *conn) read(method string) (int, []byte, error) {
 		return 0, nil, err
 	}
 	if len(line) < 12 || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
-		return 0, nil, errAnswer
+		return 0, nil, errNotHTTP
 	}
 	status, err := strconv.Atoi(string(line[9:12]))
 	if err != nil {
-		return 0, nil, errAnswer
+		return 0, nil, errNotHTTP
 	}
 	length, chunked := 0, false
 	for {
@@ -111,7 +111,7 @@ func (c *conn) read(method string) (int, []byte, error) {
 		switch {
 		case bytes.EqualFold(name, []byte("Content-Length")):
 			if length, err = strconv.Atoi(string(value)); err != nil {
-				return 0, nil, errAnswer
+				return 0, nil, errNotHTTP
 			}
 		case bytes.EqualFold(name, []byte("Transfer-Encoding")):
 			chunked = true
@@ -144,7 +144,7 @@ func (c *conn) readChunks() error {
 		}
 		n, err := strconv.ParseInt(string(bytes.TrimSpace(line)), 16, 32)
 		if err != nil {
-			return errAnswer
+			return errNotHTTP
 		}
 		if err := c.readN(int(n)); err != nil {
 			return err

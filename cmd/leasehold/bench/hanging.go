@@ -67,10 +67,10 @@ func (h *hanging) measure(cmd *cobra.Command) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.duration)
 	defer cancel()
-	answers := make(chan map[int]int, 1)
-	go func() { answers <- h.requestCredentials(ctx, follower.addresses[0], release) }()
+	responses := make(chan map[int]int, 1)
+	go func() { responses <- h.requestCredentials(ctx, follower.addresses[0], release) }()
 	renewed, looked := h.renewAndLookUp(ctx, follower.addresses[0], others)
-	fmt.Fprintf(out, "%d credentials per second were requested from a hanging target; responses by status: %v\n", h.rate, <-answers)
+	fmt.Fprintf(out, "%d credentials per second were requested from a hanging target; responses by status: %v\n", h.rate, <-responses)
 	renewed.print(out, "renew")
 	looked.print(out, "look up")
 	return h.remove()
@@ -117,8 +117,8 @@ func (h *hanging) serve() (release func(), err error) {
 		if err != nil {
 			return nil, err
 		}
-		status, answer, err := c.do("POST", "/v1/"+q.path, body)
-		if err := want(status, answer, err, 200, 204); err != nil {
+		status, response, err := c.do("POST", "/v1/"+q.path, body)
+		if err := want(status, response, err, 200, 204); err != nil {
 			return nil, fmt.Errorf("%s: %w", q.path, err)
 		}
 	}
@@ -129,9 +129,9 @@ func (h *hanging) serve() (release func(), err error) {
 // returns the number of responses by status; 0 means no response.
 func (h *hanging) requestCredentials(ctx context.Context, address string, release func()) map[int]int {
 	var (
-		wg      sync.WaitGroup
-		mu      sync.Mutex // guards answers
-		answers = map[int]int{}
+		wg        sync.WaitGroup
+		mu        sync.Mutex // guards responses
+		responses = map[int]int{}
 	)
 	tick := time.NewTicker(time.Second / time.Duration(max(h.rate, 1)))
 	defer tick.Stop()
@@ -144,7 +144,7 @@ func (h *hanging) requestCredentials(ctx context.Context, address string, releas
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			answers[status]++
+			responses[status]++
 		})
 		select {
 		case <-tick.C:
@@ -153,7 +153,7 @@ func (h *hanging) requestCredentials(ctx context.Context, address string, releas
 	}
 	release()
 	wg.Wait()
-	return answers
+	return responses
 }
 
 func (h *hanging) renewAndLookUp(ctx context.Context, address string, ids []string) (renewed, looked *sample) {

@@ -61,9 +61,9 @@ type request struct {
 type work struct {
 	// next returns the n-th request of worker w, or false if there is none left for it.
 	next func(w, n int) (request, bool)
-	// answered checks a response, and returns an error unless it is the expected one. The body is valid until
-	// answered returns.
-	answered func(w, status int, body []byte) error
+	// check returns an error unless a response is the expected one. The body is valid until
+	// check returns.
+	check func(w, status int, body []byte) error
 }
 
 // load opens clients connections, spread over the addresses. Each sends one request after the other, until ctx ends

@@ -120,8 +120,8 @@ func (s *loginLoad) prepare() ([]json.RawMessage, error) {
 		if err != nil {
 			return nil, err
 		}
-		status, answer, err := c.do("POST", "/v1/"+q.path, body)
-		if err := want(status, answer, err, 200, 204); err != nil {
+		status, response, err := c.do("POST", "/v1/"+q.path, body)
+		if err := want(status, response, err, 200, 204); err != nil {
 			return nil, fmt.Errorf("%s: %w", q.path, err)
 		}
 	}

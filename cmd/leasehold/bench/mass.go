@@ -69,7 +69,7 @@ func fillUntil(ctx context.Context, at target, path string, count int, end time.
 			late = late || time.Until(end) < 2*time.Second
 			return issueRequest(path, int(time.Until(end)/time.Second)+1), left >= 0 && !late
 		},
-		answered: func(_, status int, body []byte) error {
+		check: func(_, status int, body []byte) error {
 			_, err := issued(status, body)
 			return err
 		},

@@ -45,7 +45,7 @@ func ops(cmd *cobra.Command, t *target, clients int, duration time.Duration, spr
 			next: func(w, n int) (request, bool) { // revoking a lease that is gone would cost less
 				return byID(path, ids[w][n%len(ids[w])], more), path != "revoke" || n < len(ids[w])
 			},
-			answered: func(_, status int, body []byte) error { return want(status, body, nil, code) },
+			check: func(_, status int, body []byte) error { return want(status, body, nil, code) },
 		}
 	}
 	issuing := issueRequest(t.mount+"/ops", 3600)
@@ -55,7 +55,7 @@ func ops(cmd *cobra.Command, t *target, clients int, duration time.Duration, spr
 	}{
 		{"issue", work{
 			next: func(int, int) (request, bool) { return issuing, true },
-			answered: func(w, status int, body []byte) error {
+			check: func(w, status int, body []byte) error {
 				id, err := issued(status, body)
 				if err == nil {
 					ids[w] = append(ids[w], id)

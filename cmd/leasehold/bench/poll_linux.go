@@ -176,7 +176,7 @@ func (p *poller) receive(ctx context.Context, w *worker) {
 	}
 	status, body, whole := 0, []byte(nil), false
 	if err == nil {
-		status, body, whole, err = parseAnswer(w.in)
+		status, body, whole, err = parseResponse(w.in)
 	}
 	if err == nil && !whole {
 		return
@@ -190,7 +190,7 @@ func (p *poller) receive(ctx context.Context, w *worker) {
 	if err != nil {
 		p.fail(w, err)
 	} else {
-		p.count(w, p.do.answered(w.id, status, body))
+		p.count(w, p.do.check(w.id, status, body))
 		w.in = w.in[:0]
 	}
 	p.send(ctx, w)
@@ -207,23 +207,23 @@ func (p *poller) expire(ctx context.Context) {
 	}
 }
 
-// parseAnswer parses a response with a Content-Length. whole is false if it is incomplete.
-func parseAnswer(b []byte) (status int, body []byte, whole bool, err error) {
+// parseResponse parses a response with a Content-Length. whole is false if it is incomplete.
+func parseResponse(b []byte) (status int, body []byte, whole bool, err error) {
 	end := bytes.Index(b, []byte("\r\n\r\n"))
 	if end < 0 {
 		return 0, nil, false, nil
 	}
 	if end < 12 || !bytes.HasPrefix(b, []byte("HTTP/1.1 ")) {
-		return 0, nil, false, errAnswer
+		return 0, nil, false, errNotHTTP
 	}
 	if status, err = strconv.Atoi(string(b[9:12])); err != nil {
-		return 0, nil, false, errAnswer
+		return 0, nil, false, errNotHTTP
 	}
 	length := 0
 	if _, rest, found := bytes.Cut(b[:end+2], []byte("\r\nContent-Length: ")); found {
 		text, _, _ := bytes.Cut(rest, []byte("\r\n"))
 		if length, err = strconv.Atoi(string(text)); err != nil {
-			return 0, nil, false, errAnswer
+			return 0, nil, false, errNotHTTP
 		}
 	} else if status != 204 {
 		return 0, nil, false, fmt.Errorf("status %d without a length, which this client needs", status)

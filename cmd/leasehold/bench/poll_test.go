@@ -13,7 +13,7 @@ import (
 )
 
 // A load must count the responses and their results correctly, because every measurement depends on it.
-func TestLoadCountsAnswers(t *testing.T) {
+func TestLoadCountsResponses(t *testing.T) {
 	var mu sync.Mutex
 	seen := make(map[string]int)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -39,16 +39,16 @@ func TestLoadCountsAnswers(t *testing.T) {
 		next: func(_, n int) (request, bool) {
 			return request{"PUT", "/v1/x", []byte(bodies[n%len(bodies)])}, n < each
 		},
-		answered: func(_, status int, body []byte) error { return want(status, body, nil, 200, 204) },
+		check: func(_, status int, body []byte) error { return want(status, body, nil, 200, 204) },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got, want := len(s.each), clients*each/2; got != want {
-		t.Errorf("%d answers counted as good, want %d", got, want)
+		t.Errorf("%d responses counted as good, want %d", got, want)
 	}
 	if got, want := s.failed, clients*each/2; got != want {
-		t.Errorf("%d answers counted as failed, want %d", got, want)
+		t.Errorf("%d responses counted as failed, want %d", got, want)
 	}
 	mu.Lock()
 	defer mu.Unlock()
@@ -64,7 +64,7 @@ func TestLoadEndsWithItsContext(t *testing.T) {
 	defer cancel()
 	s, err := load(ctx, target{addresses: []string{server.URL}, timeout: time.Minute}, 3, work{
 		next: func(int, int) (request, bool) { return request{"GET", "/", nil}, true },
-		answered: func(_, status int, body []byte) error {
+		check: func(_, status int, body []byte) error {
 			cancel()
 			return want(status, body, nil, 200)
 		},
@@ -74,7 +74,7 @@ func TestLoadEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestParseAnswer(t *testing.T) {
+func TestParseResponse(t *testing.T) {
 	cases := []struct {
 		in, body string
 		status   int
@@ -90,7 +90,7 @@ func TestParseAnswer(t *testing.T) {
 		{in: "HTTP/1.1 abc\r\n\r\n", bad: true},
 	}
 	for _, c := range cases {
-		status, body, whole, err := parseAnswer([]byte(c.in))
+		status, body, whole, err := parseResponse([]byte(c.in))
 		if (err != nil) != c.bad || whole != c.whole || c.whole && (status != c.status || string(body) != c.body) {
 			t.Errorf("%q: got %d, %q, whole %v, %v", c.in, status, body, whole, err)
 		}

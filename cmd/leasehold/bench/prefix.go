@@ -118,7 +118,7 @@ func renewInBackground(ctx context.Context, at target, ids []string, clients int
 			next: func(w, n int) (request, bool) {
 				return byID("renew", ids[(w+n*clients)%len(ids)], `,"increment":3600`), true
 			},
-			answered: func(_, status int, body []byte) error { return want(status, body, nil, 200) },
+			check: func(_, status int, body []byte) error { return want(status, body, nil, 200) },
 		})
 		if err != nil {
 			s = &sample{first: err.Error()}

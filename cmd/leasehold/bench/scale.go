@@ -83,11 +83,11 @@ func (s *scale) fill(ctx context.Context) error {
 	begin := time.Now()
 	for left := s.leases; left > 0 && ctx.Err() == nil; left -= scaleBatch {
 		size := min(left, scaleBatch)
-		answer, err := sendBatch(c, []byte(`{"items":[`+strings.Repeat(item+"},", size-1)+item+"}]}"))
+		response, err := sendBatch(c, []byte(`{"items":[`+strings.Repeat(item+"},", size-1)+item+"}]}"))
 		if err != nil {
 			return err
 		}
-		s.last = leaseIDs(answer)[0]
+		s.last = leaseIDs(response)[0]
 	}
 	fmt.Fprintf(s.out, "%d leases with %d bytes of data: issued in %s\n", s.leases, s.data, round(time.Since(begin)))
 	s.others, _, err = fill(ctx, s.t.first(), s.t.mount+"/others", 1000, scaleClients, 86400)
@@ -137,7 +137,7 @@ func runScript(ctx context.Context, script, verb string, node int) error {
 	return nil
 }
 
-// awaitRead returns when a node answers a look-up, for which it must have applied the whole log.
+// awaitRead returns when a node responds to a lookup, for which it must have applied the whole log.
 func (s *scale) awaitRead(ctx context.Context, node string) error {
 	c, err := newConn(node, s.t.token, s.t.timeout)
 	if err != nil {
@@ -167,11 +167,11 @@ func (s *scale) snapshot(ctx context.Context) error {
 	err = s.repeat("snapshot at the leader", func() (time.Duration, error) {
 		stop := renewInBackground(ctx, s.t.first(), s.others, scaleClients)
 		begin := time.Now()
-		answer, err := http.DefaultClient.Do(req) // it begins when the snapshot is on disk
+		response, err := http.DefaultClient.Do(req) // it begins when the snapshot is on disk
 		took := time.Since(begin)
 		if err == nil {
-			answer.Body.Close()
-			err = want(answer.StatusCode, nil, nil, 200)
+			response.Body.Close()
+			err = want(response.StatusCode, nil, nil, 200)
 		}
 		during.add(stop())
 		time.Sleep(time.Second) // the node notices that nobody reads the archive

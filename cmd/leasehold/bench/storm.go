@@ -86,8 +86,8 @@ func (s *storm) logIn(ctx context.Context) *sample {
 		wg.Go(func() {
 			c, err := newConn(s.Addresses[i%len(s.Addresses)], "", s.Timeout)
 			for err == nil && ctx.Err() == nil {
-				status, answer, failed := c.do("PUT", "/v1/auth/"+s.Mount+"/login", body)
-				failed = want(status, answer, failed, 200)
+				status, response, failed := c.do("PUT", "/v1/auth/"+s.Mount+"/login", body)
+				failed = want(status, response, failed, 200)
 				mu.Lock()
 				if failed == nil {
 					all.each = append(all.each, time.Since(begin))

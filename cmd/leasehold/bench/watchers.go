@@ -48,7 +48,7 @@ func watchersCost(cmd *cobra.Command, t *target, watchers, clients, rounds int, 
 		next: func(w, n int) (request, bool) {
 			return byID("renew", ids[(w+n*clients)%len(ids)], `,"increment":3600`), true
 		},
-		answered: func(_, status int, body []byte) error { return want(status, body, nil, 200) },
+		check: func(_, status int, body []byte) error { return want(status, body, nil, 200) },
 	}
 	run := func(name string) (float64, error) {
 		limited, cancel := context.WithTimeout(ctx, duration)
@@ -116,17 +116,17 @@ func (t *target) watch(ctx context.Context, watchers int) (stop func() error, er
 			return nil, errors.Join(err, stop())
 		}
 		r.Header.Set("X-Vault-Token", t.token)
-		answer, err := http.DefaultClient.Do(r)
-		if err == nil && answer.StatusCode != http.StatusOK {
-			answer.Body.Close()
-			err = fmt.Errorf("an event stream was refused with %s", answer.Status)
+		response, err := http.DefaultClient.Do(r)
+		if err == nil && response.StatusCode != http.StatusOK {
+			response.Body.Close()
+			err = fmt.Errorf("an event stream was refused with %s", response.Status)
 		}
 		if err != nil {
 			return nil, errors.Join(err, stop())
 		}
 		streams.Go(func() {
-			defer answer.Body.Close()
-			if _, err := io.Copy(io.Discard, answer.Body); ctx.Err() == nil {
+			defer response.Body.Close()
+			if _, err := io.Copy(io.Discard, response.Body); ctx.Err() == nil {
 				ended <- fmt.Errorf("an event stream ended early: %w", errors.Join(err, io.ErrUnexpectedEOF))
 			}
 		})

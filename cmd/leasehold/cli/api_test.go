@@ -15,12 +15,12 @@ import (
 
 // exchange is an expected request, byte for byte, and the response to it.
 type exchange struct {
-	request string   // METHOD TARGET [BODY]
-	headers []string // required headers
-	without []string // forbidden headers
-	status  int
-	body    string
-	answers []string // headers of the response
+	request         string   // METHOD TARGET [BODY]
+	headers         []string // required headers
+	without         []string // forbidden headers
+	status          int
+	body            string
+	responseHeaders []string // headers of the response
 }
 
 // readExchanges reads lines of
@@ -48,7 +48,7 @@ func readExchanges(text string) ([]exchange, error) {
 		case strings.HasPrefix(line, "- "):
 			all[len(all)-1].without = append(all[len(all)-1].without, line[2:])
 		case strings.HasPrefix(line, "= "):
-			all[len(all)-1].answers = append(all[len(all)-1].answers, line[2:])
+			all[len(all)-1].responseHeaders = append(all[len(all)-1].responseHeaders, line[2:])
 		case strings.HasPrefix(line, "< "):
 			status, body, _ := strings.Cut(line[2:], " ")
 			code, err := strconv.Atoi(status)
@@ -101,7 +101,7 @@ func (s *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	next := s.left[0]
 	s.left = s.left[1:]
 	w.Header().Set("Content-Type", "application/json")
-	for _, header := range next.answers {
+	for _, header := range next.responseHeaders {
 		name, value, _ := strings.Cut(header, ": ")
 		w.Header().Set(name, value)
 	}

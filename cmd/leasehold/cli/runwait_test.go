@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// A waiter that gave up at a failover would leave behind a place that blocks the role until intent_deadline.
+// A waiter that gave up at a failover would leave behind a slot that blocks the role until intent_deadline.
 func TestRunWaitsForItsTurnThroughAFailover(t *testing.T) {
 	var mu sync.Mutex
 	var keys []string

@@ -37,7 +37,7 @@ func TestLargeActionsAsk(t *testing.T) {
 		}{{"no\n", nil, false}, {"yes\n", nil, true}, {"", []string{"-yes"}, true}} {
 			t.Run(strings.Join(test.args[:2], " ")+" "+strings.TrimSpace(answer.typed), func(t *testing.T) {
 				put := strings.Replace(test.does, "POST", "PUT", 1)
-				api := &recorder{answers: map[string]string{
+				api := &recorder{responses: map[string]string{
 					"GET sys/leases/stats": counts, "GET sys/storage/raft/configuration": members, test.does: "204 ", put: "204 ",
 				}}
 				server := httptest.NewServer(api)

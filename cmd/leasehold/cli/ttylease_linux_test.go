@@ -15,9 +15,9 @@ import (
 
 // recorder responds to requests by their method and path, and records them.
 type recorder struct {
-	mu      sync.Mutex // guards asked
-	asked   []string
-	answers map[string]string // "STATUS BODY" by "METHOD PATH"
+	mu        sync.Mutex // guards asked
+	asked     []string
+	responses map[string]string // "STATUS BODY" by "METHOD PATH"
 }
 
 func (s *recorder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -26,8 +26,8 @@ func (s *recorder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.asked = append(s.asked, asked)
 	s.mu.Unlock()
 	status, body := 404, ""
-	if _, err := fmt.Sscanf(s.answers[asked], "%d", &status); err == nil {
-		_, body, _ = strings.Cut(s.answers[asked], " ")
+	if _, err := fmt.Sscanf(s.responses[asked], "%d", &status); err == nil {
+		_, body, _ = strings.Cut(s.responses[asked], " ")
 	}
 	if status == http.StatusAccepted && strings.Contains(asked, "prefix") {
 		w.Header().Set("X-Leasehold-Job", "7")
@@ -64,7 +64,7 @@ func TestRevokingAPrefixAsks(t *testing.T) {
 		{name: "yes beforehand", args: []string{"-yes"}, code: 0, revokes: true, shown: "queued"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			api := &recorder{answers: map[string]string{"GET sys/leases/stats": test.stats, revoke: "202 "}}
+			api := &recorder{responses: map[string]string{"GET sys/leases/stats": test.stats, revoke: "202 "}}
 			server := httptest.NewServer(api)
 			defer server.Close()
 			args := append([]string{"lease", "revoke", "-prefix", "hooks/"}, test.args...)
@@ -110,7 +110,7 @@ func TestWaitingForAPrefixShowsItsJob(t *testing.T) {
 // Colors and relative times appear only on a terminal, and only without options for plain output.
 func TestDressIsForTerminals(t *testing.T) {
 	end := time.Now().Add(5*time.Hour + 30*time.Minute).UTC().Format(time.RFC3339)
-	server := httptest.NewServer(&recorder{answers: map[string]string{
+	server := httptest.NewServer(&recorder{responses: map[string]string{
 		"PUT sys/leases/lookup":       `200 {"data":{"id":"a/b","ttl":-3,"status":"irrevocable","expire_time":"` + end + `"}}`,
 		"GET sys/leases/lookup/hooks": `200 {"data":{"keys":["a"]}}`,
 	}})

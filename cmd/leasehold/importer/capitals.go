@@ -9,12 +9,12 @@ import (
 
 // foldedRoute is a route whose name this server takes only in lower case, or converts before it checks policies. Vault checks the
 // path as it was sent.
-type foldedRoute struct{ anyCase, lowerCase placedRule }
+type foldedRoute struct{ anyCase, lowerCase rootedRule }
 
 func newFoldedRoute(prefix string, r route) foldedRoute {
-	form := func(lower bool) placedRule {
+	form := func(lower bool) rootedRule {
 		name := []step{{lower: lower}, {many: true, slash: r.slashes, lower: lower}}
-		return placedRule{steps: slices.Concat(literalSteps(prefix+r.before), name, literalSteps(r.after))}
+		return rootedRule{steps: slices.Concat(literalSteps(prefix+r.before), name, literalSteps(r.after))}
 	}
 	return foldedRoute{form(false), form(true)}
 }
@@ -49,7 +49,7 @@ func (p *Plan) foldedRoutes() (folded []foldedRoute) {
 // lost: no spelling of a request reaches them here.
 func (p *Plan) findCapitals(ns *namespace, folded []foldedRoute) {
 	for _, acl := range ns.policies {
-		for _, r := range acl.placed() {
+		for _, r := range acl.rooted() {
 			var how string
 			switch {
 			case needsCapitals(r, folded):
@@ -67,13 +67,13 @@ func (p *Plan) findCapitals(ns *namespace, folded []foldedRoute) {
 	}
 }
 
-func needsCapitals(r placedRule, folded []foldedRoute) bool {
+func needsCapitals(r rootedRule, folded []foldedRoute) bool {
 	return r.Path != strings.ToLower(r.Path) &&
 		slices.ContainsFunc(folded, func(f foldedRoute) bool { return r.meets(f.anyCase) && !r.meets(f.lowerCase) })
 }
 
 // withCapitalValues returns a rule with a capital in place of each template whose value may have one.
-func (p *Plan) withCapitalValues(r placedRule) placedRule {
+func (p *Plan) withCapitalValues(r rootedRule) rootedRule {
 	r.Path = literalAlias.ReplaceAllStringFunc(r.Path, func(template string) string {
 		match := literalAlias.FindStringSubmatch(template)
 		m := p.byAccessor[match[1]]

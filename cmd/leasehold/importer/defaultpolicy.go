@@ -54,14 +54,14 @@ func cameWithRandom(old *policy.Policy) bool {
 
 // compareDefault compares the policy that nearly every token has. It is never written: here it limits tokens to their own leases.
 // Only what an operator has changed at either server counts as a difference.
-func (p *Plan) compareDefault(ns *namespace, acl *aclPolicy, answer values) {
+func (p *Plan) compareDefault(ns *namespace, acl *aclPolicy, response values) {
 	item, text := acl.item, policy.Default
 	if item.Status == Failed {
 		ns.defaultLacks = "the default policy could not be read"
 		return
 	}
-	if answer != nil {
-		text = answer.text("policy")
+	if response != nil {
+		text = response.text("policy")
 	}
 	here, err := parseLiterally(p.withOldAccessors(ns, text))
 	if acl.rules == nil || err != nil {
@@ -69,7 +69,7 @@ func (p *Plan) compareDefault(ns *namespace, acl *aclPolicy, answer values) {
 	} else {
 		p.dropOutdatedRules(ns, here)
 		same := p.compareDefaultRules(ns, item, acl.rules, here)
-		compareDefaultFlags(ns, item, answer)
+		compareDefaultFlags(ns, item, response)
 		if same && ns.defaultLacks == "" && ns.defaultFaults == nil {
 			item.Status = Same
 			return
@@ -152,7 +152,7 @@ func widerDefault(old, here *policy.Policy) (how string, initialPaths []string) 
 		}
 	}
 	oldACL, hereACL := policy.NewACL(old), policy.NewACL(here)
-	both := slices.Concat(placeRules("", old, false), placeRules("", here, false))
+	both := slices.Concat(rootRules("", old, false), rootRules("", here, false))
 	for _, r := range here.Rules {
 		paths := []string{sample(r)}
 		if strings.HasSuffix(r.Path, "*") {
@@ -178,9 +178,9 @@ func (l *login) lostWithDefault() (lost []string) {
 		return nil
 	}
 	lost = slices.Clone(ns.defaultFaults)
-	before, here := l.rulesWithout(nil), placeRules(ns.path, ns.defaultHere, true)
+	before, here := l.rulesWithout(nil), rootRules(ns.path, ns.defaultHere, true)
 	after := slices.Concat(l.rulesWithout(old), here)
-	for i, r := range placeRules(ns.path, &policy.Policy{Rules: ns.defaultLoses}, true) {
+	for i, r := range rootRules(ns.path, &policy.Policy{Rules: ns.defaultLoses}, true) {
 		if !dispensable(r, before, after) {
 			lost = append(lost, "they lose the rule for "+asWritten(ns.defaultLoses[i].Path)+" in the default policy")
 		}
@@ -195,13 +195,13 @@ func (l *login) lostWithDefault() (lost []string) {
 }
 
 // dispensable reports whether it is certain that the rules after allow all that r allowed among the rules before: one of them grants
-// it wherever r matches, and none can take the place of that one with less. Rules that do so only together do not count.
-func dispensable(r placedRule, before, after []placedRule) bool {
-	covers := func(o placedRule) bool {
+// it wherever r matches, and none can override that one with fewer capabilities. Rules that do so only together do not count.
+func dispensable(r rootedRule, before, after []rootedRule) bool {
+	covers := func(o rootedRule) bool {
 		return o.contains(r) && !restricts(o.Rule) && r.Capabilities&^o.Capabilities == 0
 	}
-	limits := func(o placedRule) bool {
-		unchanged := slices.ContainsFunc(before, func(b placedRule) bool { return sameRule(b.Rule, o.Rule) })
+	limits := func(o rootedRule) bool {
+		unchanged := slices.ContainsFunc(before, func(b rootedRule) bool { return sameRule(b.Rule, o.Rule) })
 		cameFirst := unchanged && o.isExact() && r.isGlob()
 		return !cameFirst && o.mayLimit(r)
 	}

@@ -31,7 +31,7 @@ type Leases struct {
 	LastEnd   time.Time `json:"last_end,omitzero"` // unless a lease is renewed
 }
 
-// add counts a lease by the answer to its look-up, which is nil if that has failed.
+// add counts a lease by the response to its lookup, which is nil if that failed.
 func (l *Leases) add(lease values) {
 	l.Count++
 	if lease.has("renewable") {
@@ -73,7 +73,7 @@ type drain struct {
 
 // Drain counts the leases of the old server. It does not use the new one.
 func Drain(ctx context.Context, options Options) (*Remaining, error) {
-	from, err := newServer("the old server", options.From, options.Patience)
+	from, err := newServer("the old server", options.From, options.RetryFor)
 	if err == nil {
 		err = from.identify(ctx)
 	}
@@ -118,14 +118,14 @@ func (d *drain) countNamespace(ctx context.Context, ns string) {
 	d.progress.each(ctx, len(ids), func(i int) {
 		mount := ns + mountOfLease(mounts, ids[i])
 		var lease values
-		switch answer, err := d.from.write(ctx, lookup, values{"lease_id": ids[i]}); {
+		switch response, err := d.from.write(ctx, lookup, values{"lease_id": ids[i]}); {
 		case errors.Is(err, client.ErrLeaseNotFound):
 			notFound[i] = true
 			return
 		case err != nil:
 			d.fail(mount, err)
 		default:
-			lease = answer.Data
+			lease = response.Data
 		}
 		d.add(mount, lease)
 	})

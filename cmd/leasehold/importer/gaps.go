@@ -112,18 +112,18 @@ func (p *Plan) findGaps(ns *namespace, all []gap) {
 		if acl.name == policy.DefaultName {
 			rules = slices.DeleteFunc(slices.Clone(rules), func(r policy.Rule) bool { return p.isInitial(acl.rules, r) })
 		}
-		placed := placeRules("", &policy.Policy{Rules: rules}, acl.allowsSlashes())
-		placed = slices.DeleteFunc(placed, func(r placedRule) bool { return r.Capabilities.Has(policy.Deny) || r.Capabilities == 0 })
-		acl.lacks = slices.Concat(acl.lacks, reached(policy.NewACL(&policy.Policy{Rules: rules}), placed, gaps), withoutRoute(placed, areas))
+		rooted := rootRules("", &policy.Policy{Rules: rules}, acl.allowsSlashes())
+		rooted = slices.DeleteFunc(rooted, func(r rootedRule) bool { return r.Capabilities.Has(policy.Deny) || r.Capabilities == 0 })
+		acl.lacks = slices.Concat(acl.lacks, reached(policy.NewACL(&policy.Policy{Rules: rules}), rooted, gaps), withoutRoute(rooted, areas))
 	}
 }
 
 // reached returns the gaps at or below which an ACL grants something, for any values of the templates in its granting rules.
-func reached(acl *policy.ACL, granting []placedRule, gaps []gap) (found []string) {
-	templated := slices.DeleteFunc(slices.Clone(granting), func(r placedRule) bool { return !literalTemplate.MatchString(r.Path) })
+func reached(acl *policy.ACL, granting []rootedRule, gaps []gap) (found []string) {
+	templated := slices.DeleteFunc(slices.Clone(granting), func(r rootedRule) bool { return !literalTemplate.MatchString(r.Path) })
 	for _, g := range gaps {
 		switch {
-		case !acl.Reaches(g.path) && !slices.ContainsFunc(templated, func(r placedRule) bool { return r.meets(startingWith(g.path)) }):
+		case !acl.Reaches(g.path) && !slices.ContainsFunc(templated, func(r rootedRule) bool { return r.meets(startingWith(g.path)) }):
 		case g.differs:
 			found = append(found, g.path+" (differs)")
 		default:
@@ -134,7 +134,7 @@ func reached(acl *policy.ACL, granting []placedRule, gaps []gap) (found []string
 }
 
 // withoutRoute returns the rules that are for paths in some of the areas, but match none of their routes.
-func withoutRoute(rules []placedRule, areas []area) (paths []string) {
+func withoutRoute(rules []rootedRule, areas []area) (paths []string) {
 	for _, r := range rules {
 		inside := func(a area) bool { return r.meets(a.all) }
 		served := func(a area) bool { return inside(a) && slices.ContainsFunc(a.routes, r.meets) }

@@ -41,7 +41,7 @@ func checkGaps(t *testing.T, p *Plan, item *Item, paths ...string) {
 func TestWhatDoesNotArriveLeavesAGap(t *testing.T) {
 	p := &Plan{options: Options{API: API{Engines: all.Specs(), Paths: httpapi.Paths(), Lists: httpapi.Lists}}}
 	mountOfType := func(name string) (m *mount, paths []string) {
-		m = &mount{place: place{path: "m/", item: &Item{Status: Same, old: values{"type": name}}}}
+		m = &mount{location: location{path: "m/", item: &Item{Status: Same, old: values{"type": name}}}}
 		if name == "kv-v2" {
 			m.item.old = values{"type": "kv", "options": map[string]any{"version": "2"}}
 		}
@@ -61,9 +61,9 @@ func TestWhatDoesNotArriveLeavesAGap(t *testing.T) {
 		k := &kinds[i]
 		for _, mountType := range strings.Fields(k.in) {
 			m, paths := mountOfType(mountType)
-			checkGaps(t, p, p.newItem(&m.place, k.name, k.path, k.stage), paths...) // settings, or a list that cannot be read
+			checkGaps(t, p, p.newItem(&m.location, k.name, k.path, k.stage), paths...) // settings, or a list that cannot be read
 			if k.listed() {
-				item := p.newItem(&m.place, k.name, k.path+"x", k.stage)
+				item := p.newItem(&m.location, k.name, k.path+"x", k.stage)
 				item.kind, item.name = k, "x"
 				unaffected := func(path string) bool { return k.byName && !strings.Contains(path+"/", "/x/") }
 				checkGaps(t, p, item, slices.DeleteFunc(paths, unaffected)...)
@@ -72,10 +72,10 @@ func TestWhatDoesNotArriveLeavesAGap(t *testing.T) {
 	}
 	for _, mountType := range []string{"kv", "kv-v2"} {
 		m, paths := mountOfType(mountType)
-		checkGaps(t, p, p.newItem(&m.place, "kv tree", "", valueStage), paths...)
+		checkGaps(t, p, p.newItem(&m.location, "kv tree", "", valueStage), paths...)
 	}
 	for _, k := range slices.Concat(quotas, guardKinds, []kind{policies, passwordPolicies, roleGoverning, namespaces}) {
-		checkGaps(t, p, p.newItem(&place{}, k.name, k.path+"x", k.stage), k.path+"x/below")
+		checkGaps(t, p, p.newItem(&location{}, k.name, k.path+"x", k.stage), k.path+"x/below")
 	}
 	checkGaps(t, p, &Item{Kind: "engine", Path: "m/", contains: "m/"}, "m/any/path")
 }

@@ -51,9 +51,9 @@ func (p *Plan) readIdentities(ctx context.Context, ns *namespace) {
 		p.identities = identities{groups: map[string]*identity{}, entities: map[string]*identity{}}
 	}
 	for i := range guardKinds {
-		ns.guards = append(ns.guards, p.readKind(ctx, &ns.place, &guardKinds[i])...)
+		ns.guards = append(ns.guards, p.readKind(ctx, &ns.location, &guardKinds[i])...)
 	}
-	for _, item := range p.readKind(ctx, &ns.place, &roleGoverning) {
+	for _, item := range p.readKind(ctx, &ns.location, &roleGoverning) {
 		if item.name == "" {
 			ns.guards, ns.unreadSentinel = append(ns.guards, item), &aclPolicy{item: item}
 		} else {
@@ -82,7 +82,7 @@ func (p *Plan) readStore(ctx context.Context, ns *namespace, kind string, into m
 		}
 	})
 	if err = cmp.Or(err, cmp.Or(errs...)); err != nil {
-		ns.guards = append(ns.guards, p.newItem(&ns.place, kind, path, policyStage).fail(err))
+		ns.guards = append(ns.guards, p.newItem(&ns.location, kind, path, policyStage).fail(err))
 	}
 	for _, v := range found {
 		if v != nil {

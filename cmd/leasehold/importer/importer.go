@@ -60,13 +60,13 @@ type Options struct {
 	API       API
 	Secrets   Secrets
 	Overwrite bool // replace what differs
-	// Patience is how long calls are repeated while a rate limit refuses all of them.
-	Patience time.Duration
+	// RetryFor is how long calls are retried while a rate limit refuses all of them.
+	RetryFor time.Duration
 	// Progress is called by one goroutine at a time. The total grows as lists are read. It may be nil.
 	Progress func(doing string, done, total int)
 }
 
-// ErrSameServer means that an import would read and write the same place.
+// ErrSameServer means that an import would read from and write to the same location.
 var ErrSameServer = errors.New("the old server and the new one are the same")
 
 // Plan is what an import would do. It is not safe for concurrent use.
@@ -100,7 +100,7 @@ func Read(ctx context.Context, options Options) (*Plan, error) {
 	if err := errors.Join(p.from.checkAccess(ctx), p.to.checkAccess(ctx)); err != nil {
 		return nil, err
 	}
-	p.readNamespace(ctx, &namespace{place: place{here: true, fields: p.routeFields}})
+	p.readNamespace(ctx, &namespace{location: location{here: true, fields: p.routeFields}})
 	p.settle()
 	if unused := options.Secrets.unused(p.items); len(unused) > 0 {
 		p.warnings = append(p.warnings, "the secrets file has paths that are not in the plan: "+some(unused))
@@ -111,10 +111,10 @@ func Read(ctx context.Context, options Options) (*Plan, error) {
 // connect checks that the new server is a Leasehold, before any token is sent: VAULT_ADDR may still name the old one.
 func connect(ctx context.Context, options Options) (p *Plan, err error) {
 	p = &Plan{options: options, byAccessor: map[string]*mount{}, progress: progress{show: options.Progress, doing: "reading"}}
-	if p.from, err = newServer("the old server", options.From, options.Patience); err != nil {
+	if p.from, err = newServer("the old server", options.From, options.RetryFor); err != nil {
 		return nil, err
 	}
-	if p.to, err = newServer("the new server", options.To, options.Patience); err != nil {
+	if p.to, err = newServer("the new server", options.To, options.RetryFor); err != nil {
 		return nil, err
 	}
 	if err := p.to.identify(ctx); err != nil {

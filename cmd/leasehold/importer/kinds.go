@@ -28,9 +28,9 @@ type kind struct {
 
 	// decode undoes what Vault, but not Leasehold, does to a value that it shows. It may be nil.
 	decode func(values)
-	// adjust brings an answer into the form of a request. It may be nil.
+	// adjust converts a response into a request. It may be nil.
 	adjust func(values)
-	// secrets returns the fields that a new object needs and that answers do not show. It may be nil.
+	// secrets returns the fields that a new object needs and that responses do not show. It may be nil.
 	secrets func(values) []string
 	account string // the field that names an account at the target
 	also    string // a path below the object with more of its fields

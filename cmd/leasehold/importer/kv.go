@@ -34,7 +34,7 @@ type tree struct {
 type copier func(ctx context.Context, key string) (Status, func() error, error)
 
 func (p *Plan) readTree(ctx context.Context, m *mount, configs []*Item) {
-	t := &tree{Plan: p, mount: m, item: p.newItem(&m.place, "kv tree", "", valueStage), remarks: map[string]map[string]bool{}}
+	t := &tree{Plan: p, mount: m, item: p.newItem(&m.location, "kv tree", "", valueStage), remarks: map[string]map[string]bool{}}
 	t.item.Values = &Values{}
 	for _, config := range configs { // it says how many versions are kept
 		t.item.needs = append(t.item.needs, need{on: config})
@@ -163,7 +163,7 @@ func (t *tree) write(ctx context.Context, compare copier) error {
 		key := t.due[i]
 		replaced, after, err := t.copy(ctx, compare, key)
 		if replaced != "" && err != nil && ctx.Err() == nil {
-			// After a failover, check-and-set refuses the repetition of a write whose answer was lost.
+			// After a failover, check-and-set refuses the retry of a write whose response was lost.
 			if status, _, again := compare(ctx, key); again == nil && status == Same {
 				after, err = Same, nil
 			} else if again == nil && status == New {

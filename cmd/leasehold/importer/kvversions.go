@@ -314,8 +314,8 @@ func (s *secret) version(ctx context.Context, at *server, metadata values, n int
 	if about == nil || about.has("destroyed") {
 		return nil, nil
 	}
-	answer, err := at.query(ctx, s.mount.path+"data/"+s.key, url.Values{"version": {strconv.Itoa(n)}})
-	value := answer.object("data")
+	response, err := at.query(ctx, s.mount.path+"data/"+s.key, url.Values{"version": {strconv.Itoa(n)}})
+	value := response.object("data")
 	if err == nil && value == nil && !about.has("deletion_time") {
 		return nil, fmt.Errorf("%s lists version %d, but does not show it", at.name, n)
 	}
@@ -364,7 +364,7 @@ func (s *secret) mayFill() bool {
 	return false
 }
 
-// fill puts a destroyed version in the place of one that cannot be read.
+// fill writes a destroyed version instead of one that cannot be read.
 func (s *secret) fill(ctx context.Context, n int) error {
 	if err := s.putVersion(ctx, n, values{}); err != nil {
 		return err

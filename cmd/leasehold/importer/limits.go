@@ -43,7 +43,7 @@ func (p *Plan) refuse(item *Item, err error) {
 }
 
 // checkWrite applies the limits of requests, and those of the routes outside of mounts. path includes the namespace of at.
-func (p *Plan) checkWrite(item *Item, at *place, path string, body values) {
+func (p *Plan) checkWrite(item *Item, at *location, path string, body values) {
 	if !p.wouldWrite(item) {
 		return
 	}
@@ -97,7 +97,7 @@ func (p *Plan) checkInEngine(ctx context.Context, m *mount, item *Item, configs 
 	}
 }
 
-// standIns take the place of missing secrets in a dry run. There is none for a private key or a revocation list.
+// standIns replace missing secrets in a dry run. There is none for a private key or a revocation list.
 var standIns = values{"username": "stand-in", "password": "stand-in", "secret_key": "stand-in", "sentinel_password": "stand-in",
 	"oidc_client_secret": "stand-in", "connection_uri": "https://stand-in.invalid"}
 

@@ -61,8 +61,8 @@ func (p *Plan) uncoveredByDefault(l *login) string {
 	if ns.defaultHere == nil || !slices.Contains(l.policies, old) {
 		return ""
 	}
-	before, after := l.rulesWithout(nil), slices.Concat(l.rulesWithout(old), placeRules(ns.path, ns.defaultHere, old.allowsSlashes()))
-	for i, r := range old.placed() {
+	before, after := l.rulesWithout(nil), slices.Concat(l.rulesWithout(old), rootRules(ns.path, ns.defaultHere, old.allowsSlashes()))
+	for i, r := range old.rooted() {
 		initial := p.isInitial(old.rules, old.rules.Rules[i]) // some of these are for paths that do not exist here
 		for _, at := range r.meetings(after, before) {
 			_, routed := p.options.API.Route(strings.TrimPrefix(at.path, ns.path))
@@ -89,7 +89,7 @@ func (p *Plan) lostValues(l *login) (lost []string) {
 			}
 			// A policy for several auth methods has the same rule for each. Its value is not missed, unless an entity uses both.
 			twin := strings.ReplaceAll(r.Path, other.accessor, l.mount.accessor)
-			shared := slices.ContainsFunc(rules, func(o placedRule) bool { return o.Path == twin })
+			shared := slices.ContainsFunc(rules, func(o rootedRule) bool { return o.Path == twin })
 			missed := !shared || restricts(r.Rule) || p.linked[[2]string{l.mount.accessor, other.accessor}]
 			if l.mount.mountType == "token" { // its tokens inherit the values of their parent, which may come from any auth method
 				missed = p.linkedToAnother(other.accessor)
@@ -129,7 +129,7 @@ func (p *Plan) lostListings(l *login) []string {
 // refusedValues returns the rules whose templates may get no value here from the role's own login, although they do in Vault.
 func (l *login) refusedValues() (lost []string) {
 	for _, acl := range l.policies {
-		for _, r := range acl.placed() {
+		for _, r := range acl.rooted() {
 			_, asks := acl.item.old[slashesField] // a server without this field takes any value
 			for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
 				switch selector := match[2]; {
@@ -179,16 +179,16 @@ func (l *login) alwaysHasValue(selector string) bool {
 }
 
 // limitedRules returns the rules that may grant less because a template has no value. Vault ignores a rule without a value. Here it
-// limits the rules that it could take the place of.
+// limits the rules that it could override.
 func (l *login) limitedRules() (lost []string) {
 	for _, acl := range l.policies {
-		for _, r := range acl.placed() {
+		for _, r := range acl.rooted() {
 			for _, match := range literalAlias.FindAllStringSubmatch(r.Path, -1) {
 				if match[1] == l.mount.accessor && l.alwaysHasValue(match[2]) {
 					continue
 				}
 				// The rules of this policy with the same template lack their value too, so they have nothing to lose.
-				beside := slices.DeleteFunc(acl.placed(), func(o placedRule) bool { return strings.Contains(o.Path, match[0]) })
+				beside := slices.DeleteFunc(acl.rooted(), func(o rootedRule) bool { return strings.Contains(o.Path, match[0]) })
 				if limited := l.limitedBy(r, slices.Concat(beside, l.rulesWithout(acl))); limited != "" {
 					lost = append(lost, fmt.Sprintf("the rule for %s may get no value, and then limits the rule for %s here",
 						asWritten(r.Path), limited))
@@ -200,7 +200,7 @@ func (l *login) limitedRules() (lost []string) {
 }
 
 // limitedBy returns a rule that may grant less if r has no value; "" if there is none.
-func (l *login) limitedBy(r placedRule, rules []placedRule) string {
+func (l *login) limitedBy(r rootedRule, rules []rootedRule) string {
 	// A token of a token role may have the values of any auth method, from its parent.
 	foreign := func(match []string) bool { return match[1] != l.mount.accessor && l.mount.mountType != "token" }
 	for _, o := range rules {
@@ -212,10 +212,10 @@ func (l *login) limitedBy(r placedRule, rules []placedRule) string {
 }
 
 // rulesWithout returns the rules of the role's policies, except those of one, which may be nil.
-func (l *login) rulesWithout(except *aclPolicy) (rules []placedRule) {
+func (l *login) rulesWithout(except *aclPolicy) (rules []rootedRule) {
 	for _, acl := range l.policies {
 		if acl != except {
-			rules = append(rules, acl.placed()...)
+			rules = append(rules, acl.rooted()...)
 		}
 	}
 	return rules
@@ -320,19 +320,19 @@ func (l *login) lose(h holder) (why []string) {
 }
 
 // restriction returns how a further policy limits the role's tokens; "" if it only grants. A narrow rule limits too, because it
-// takes the place of a wider one.
+// overrides a wider one.
 func (l *login) restriction(further *aclPolicy) string {
 	if further.rules == nil {
 		return "unknown rules"
 	}
-	own, more := l.rulesWithout(nil), further.placed()
+	own, more := l.rulesWithout(nil), further.rooted()
 	for _, r := range more {
 		if r.Capabilities.Has(policy.Deny) {
 			return "the deny rule for " + r.Path
 		}
 		with := more
 		if restricts(r.Rule) { // wherever it applies, it counts as a deny
-			with = []placedRule{{Rule: policy.Rule{Path: r.Path, Capabilities: policy.Deny}}}
+			with = []rootedRule{{Rule: policy.Rule{Path: r.Path, Capabilities: policy.Deny}}}
 		}
 		for _, at := range r.meetings(own, more) {
 			if grantsMore(at.acl(own), at.acl(own, with), at.path) {

@@ -16,7 +16,7 @@ import (
 )
 
 type namespace struct {
-	place
+	location
 	mounts           []*mount
 	builtIn          []string              // the paths of the old server's built-in engines, other than builtInPaths
 	unreadMounts     *Item                 // a list of mounts that could not be read; nil if there is none
@@ -35,7 +35,7 @@ type namespace struct {
 }
 
 type mount struct {
-	place
+	location
 	namespace    *namespace
 	spec         *backend.Spec // nil for the token store, and if the mount cannot exist here
 	accessor     string        // at the old server
@@ -58,7 +58,7 @@ func (p *Plan) readNamespace(ctx context.Context, ns *namespace) {
 		ns.routes = append(ns.routes, r)
 	}
 	ns.passwordPolicies = map[string]*Item{}
-	for _, item := range p.readKind(ctx, &ns.place, &passwordPolicies) {
+	for _, item := range p.readKind(ctx, &ns.location, &passwordPolicies) {
 		ns.passwordPolicies[item.name] = item
 	}
 	p.readMounts(ctx, ns)
@@ -78,11 +78,11 @@ var namespaces = kind{name: "namespace", path: "sys/namespaces/", stage: namespa
 func (p *Plan) readChildren(ctx context.Context, parent *namespace) {
 	names, about, err := p.from.list(ctx, parent.path+namespaces.path)
 	if err != nil {
-		parent.unreadChildren = p.newItem(&parent.place, namespaces.name, namespaces.path, namespaceStage).fail(err)
+		parent.unreadChildren = p.newItem(&parent.location, namespaces.name, namespaces.path, namespaceStage).fail(err)
 	}
 	for _, key := range names {
 		name := strings.Trim(key, "/")
-		item := p.newItem(&parent.place, namespaces.name, namespaces.path+name, namespaceStage)
+		item := p.newItem(&parent.location, namespaces.name, namespaces.path+name, namespaceStage)
 		item.depth = strings.Count(parent.path, "/")
 		var have values
 		var err error
@@ -97,13 +97,13 @@ func (p *Plan) readChildren(ctx context.Context, parent *namespace) {
 		case err != nil:
 			item.fail(err)
 		default:
-			if want := p.translate(item, &parent.place, table, about.object(key)); want != nil {
-				p.compare(item, &parent.place, &namespaces, table, want, have)
+			if want := p.translate(item, &parent.location, table, about.object(key)); want != nil {
+				p.compare(item, &parent.location, &namespaces, table, want, have)
 			}
 		}
 		path := parent.path + name + "/"
 		item.contains = path
-		p.readNamespace(ctx, &namespace{place: place{path: path, within: path, item: item, here: have != nil, fields: parent.fields}})
+		p.readNamespace(ctx, &namespace{location: location{path: path, within: path, item: item, here: have != nil, fields: parent.fields}})
 	}
 }
 
@@ -115,7 +115,7 @@ func (p *Plan) readMounts(ctx context.Context, ns *namespace) {
 			here, err = p.to.read(ctx, ns.path+table.path)
 		}
 		if err != nil {
-			ns.unreadMounts = p.newItem(&ns.place, table.kind, table.path, mountStage).fail(err)
+			ns.unreadMounts = p.newItem(&ns.location, table.kind, table.path, mountStage).fail(err)
 			continue
 		}
 		for _, path := range old.names() {
@@ -129,9 +129,9 @@ func (p *Plan) readMounts(ctx context.Context, ns *namespace) {
 				}
 				continue
 			}
-			item := p.newItem(&ns.place, table.kind, table.prefix+path, mountStage)
+			item := p.newItem(&ns.location, table.kind, table.prefix+path, mountStage)
 			item.old, item.contains = entry, item.Path
-			m := &mount{place: place{path: item.Path, within: ns.path, item: item}, namespace: ns, accessor: entry.text("accessor")}
+			m := &mount{location: location{path: item.Path, within: ns.path, item: item}, namespace: ns, accessor: entry.text("accessor")}
 			ns.mounts, p.byAccessor[m.accessor] = append(ns.mounts, m), m
 			if p.resolve(m, table.prefix != "", here.object(path)) {
 				p.compareMount(ctx, m, table.path+"/"+strings.TrimSuffix(path, "/"), here.object(path))
@@ -224,7 +224,7 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 		delete(settings, "description")
 		delete(settingsHere, "description")
 	}
-	want := p.translate(item, &m.place, table, settings)
+	want := p.translate(item, &m.location, table, settings)
 	if want == nil {
 		return
 	}
@@ -258,7 +258,7 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 		}
 		return p.enable(ctx, m, path, body, options)
 	}
-	p.checkWrite(item, &m.place, path+"/tune", body)
+	p.checkWrite(item, &m.location, path+"/tune", body)
 }
 
 // enable creates a mount with its settings, and notes its accessor.

@@ -11,21 +11,21 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-// place is a namespace or a mount.
-type place struct {
+// location is a namespace or a mount.
+type location struct {
 	path      string // from the top of the import, with a slash at its end; "" for the top
 	within    string // the path of its namespace; for a namespace, its own
 	mountType string
 	item      *Item // nil for the top
-	// here means that the new server has the place, and of the same type. Nothing is read there otherwise: in another engine, the
+	// here means that the new server has this location, with the same type. Nothing is read there otherwise: in another engine, the
 	// same path could create a credential.
 	here   bool
 	fields func(path string) *field.Table // the parameters of a write below it; nil if there is no such route
 	routes []route                        // those below it here; for a namespace, those of sys/
 }
 
-// newItem adds an object below a place to the plan.
-func (p *Plan) newItem(at *place, kind, path string, stage stage) *Item {
+// newItem adds an object below a location to the plan.
+func (p *Plan) newItem(at *location, kind, path string, stage stage) *Item {
 	item := &Item{Kind: kind, Path: at.path + path, at: at, stage: stage}
 	if at.item != nil {
 		item.needs = []need{{on: at.item}}
@@ -33,8 +33,8 @@ func (p *Plan) newItem(at *place, kind, path string, stage stage) *Item {
 	return p.add(item)
 }
 
-// readKind adds all objects of a kind at a place to the plan, and returns them. A list that cannot be read is one of them.
-func (p *Plan) readKind(ctx context.Context, at *place, k *kind) (items []*Item) {
+// readKind adds all objects of a kind at a location to the plan, and returns them. A list that cannot be read is one of them.
+func (p *Plan) readKind(ctx context.Context, at *location, k *kind) (items []*Item) {
 	names := []string{""}
 	if k.listed() {
 		var err error
@@ -50,7 +50,7 @@ func (p *Plan) readKind(ctx context.Context, at *place, k *kind) (items []*Item)
 }
 
 // warnOfLoginsOnlyHere names who can log in here but not at the old server, such as a user who was deleted after an earlier import.
-func (p *Plan) warnOfLoginsOnlyHere(ctx context.Context, at *place, k *kind, old []string) {
+func (p *Plan) warnOfLoginsOnlyHere(ctx context.Context, at *location, k *kind, old []string) {
 	names, _, err := p.to.list(ctx, at.path+k.path)
 	if err != nil {
 		at.item.warn("%s could not be compared: %v", k.path, err)
@@ -67,42 +67,42 @@ func (p *Plan) warnOfLoginsOnlyHere(ctx context.Context, at *place, k *kind, old
 
 // read returns the fields of an object; nil if it does not exist.
 func (k *kind) read(ctx context.Context, s *server, path string) (values, error) {
-	answer, err := s.read(ctx, path)
+	response, err := s.read(ctx, path)
 	if k.unreadable && client.CodeOf(err) == client.Unsupported {
 		return values{}, nil
 	}
-	if answer == nil || !k.listed() && answer.unset() { // servers show settings that were never written
+	if response == nil || !k.listed() && response.unset() { // servers show settings that were never written
 		return nil, err
 	}
 	if k.decode != nil && !s.leasehold {
-		k.decode(answer)
+		k.decode(response)
 	}
 	if k.adjust != nil {
-		k.adjust(answer)
+		k.adjust(response)
 	}
 	if k.also != "" {
 		more, err := s.read(ctx, path+"/"+k.also)
 		if err != nil {
 			return nil, err
 		}
-		answer.merge(more)
+		response.merge(more)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // readObject returns nil if there is nothing to say about an object.
-func (p *Plan) readObject(ctx context.Context, at *place, k *kind, name string) *Item {
-	answer, err := k.read(ctx, p.from, at.path+k.path+name)
-	if answer == nil && err == nil {
+func (p *Plan) readObject(ctx context.Context, at *location, k *kind, name string) *Item {
+	response, err := k.read(ctx, p.from, at.path+k.path+name)
+	if response == nil && err == nil {
 		return p.settingsOnlyHere(ctx, at, k)
 	}
 	item := p.newItem(at, k.name, k.path+name, k.stage)
-	item.kind, item.name, item.old = k, name, answer
+	item.kind, item.name, item.old = k, name, response
 	if err != nil {
 		return item.fail(err)
 	}
 	table := at.fields(k.path + name)
-	want := p.translate(item, at, table, answer)
+	want := p.translate(item, at, table, response)
 	if want == nil {
 		return item
 	}
@@ -118,7 +118,7 @@ func (p *Plan) readObject(ctx context.Context, at *place, k *kind, name string) 
 
 // settingsOnlyHere returns an item if an auth method is set up here but not at the old server: others could log in with its roles.
 // An engine gets a warning.
-func (p *Plan) settingsOnlyHere(ctx context.Context, at *place, k *kind) *Item {
+func (p *Plan) settingsOnlyHere(ctx context.Context, at *location, k *kind) *Item {
 	if k.listed() || !at.here {
 		return nil
 	}
@@ -139,13 +139,13 @@ func (p *Plan) settingsOnlyHere(ctx context.Context, at *place, k *kind) *Item {
 	return item
 }
 
-// translate returns the fields of an answer as this server takes them. If it cannot, it says why in item and returns nil.
-func (p *Plan) translate(item *Item, at *place, table *field.Table, answer values) values {
+// translate returns the fields of a response in the form that this server accepts. If it cannot, it says why in item and returns nil.
+func (p *Plan) translate(item *Item, at *location, table *field.Table, response values) values {
 	if table == nil {
 		item.set(Unsupported, "there is no %s here", item.Kind)
 		return nil
 	}
-	want, unknown := known(table, answer)
+	want, unknown := known(table, response)
 	if why := p.options.API.refusal(at.mountType, want); why != "" {
 		item.set(Unsupported, "%s", why)
 		return nil
@@ -154,12 +154,12 @@ func (p *Plan) translate(item *Item, at *place, table *field.Table, answer value
 		item.set(Withheld, "%s would not be honored here", strings.Join(unknown, ", "))
 		return nil
 	}
-	item.warnOfLeftBehind(table, answer)
+	item.warnOfLeftBehind(table, response)
 	return want
 }
 
-// compare sets the status of an object, and how it is written. answer is what the new server has; nil if it has nothing.
-func (p *Plan) compare(item *Item, at *place, k *kind, table *field.Table, want, answer values) {
+// compare sets the status of an object, and how it is written. response is what the new server has; nil if it has nothing.
+func (p *Plan) compare(item *Item, at *location, k *kind, table *field.Table, want, response values) {
 	secrets, given := k.secretsOf(item.old), p.options.Secrets.of(item.Path)
 	for _, name := range given.names() {
 		if table.Find(name) == nil {
@@ -171,21 +171,21 @@ func (p *Plan) compare(item *Item, at *place, k *kind, table *field.Table, want,
 		delete(want, "password") // it came with the old server's connection string
 	}
 	want.merge(given)
-	have, _ := known(table, answer)
+	have, _ := known(table, response)
 	addOmitted(table, want, have)
 	item.warnOfUncompared(table, want, have)
 	changed := differences(table, want, have, secrets)
-	if answer != nil && !alike(item.old["serials"], answer["serials"]) { // all that a revocation list shows
+	if response != nil && !alike(item.old["serials"], response["serials"]) { // all that a revocation list shows
 		changed = append(changed, "serials")
 	}
-	item.setCompared(answer != nil, changed)
+	item.setCompared(response != nil, changed)
 	item.applies = have
 	if item.Status == New || p.options.Overwrite {
 		item.applies = want
 	}
 	warnOfSharedAccount(item, k, want, have, p.options.Overwrite)
 	switch replaced := item.Status == Differs && p.options.Overwrite; {
-	case answer == nil, replaced && (k.whole || slices.Contains(changed, k.account) || leadsElsewhere(item)):
+	case response == nil, replaced && (k.whole || slices.Contains(changed, k.account) || leadsElsewhere(item)):
 		item.askFor(secrets, want)
 	default:
 		for _, name := range changedHere {
@@ -228,12 +228,12 @@ func warnOfSharedAccount(item *Item, k *kind, want, have values, overwrite bool)
 
 // send writes to the new server, and keeps its warnings.
 func (p *Plan) send(ctx context.Context, item *Item, path string, body values) error {
-	answer, err := p.to.write(ctx, path, body)
+	response, err := p.to.write(ctx, path, body)
 	secrets := p.secretsIn(item, body)
 	if err != nil {
 		return errors.New(scrub(err.Error(), secrets))
 	}
-	for _, warning := range answer.Warnings {
+	for _, warning := range response.Warnings {
 		item.warn("%s", scrub(warning, secrets))
 	}
 	return nil
@@ -247,7 +247,7 @@ func (p *Plan) readObjects(ctx context.Context, m *mount) {
 		if !k.belongsTo(m.mountType) {
 			continue
 		}
-		items := p.readKind(ctx, &m.place, k)
+		items := p.readKind(ctx, &m.location, k)
 		for _, item := range items {
 			p.checkInEngine(ctx, m, item, configs)
 			item.needs = append(item.needs, m.needsOf(item, configs)...)
@@ -320,7 +320,7 @@ func leadsElsewhere(connection *Item) bool {
 // readQuotas adds the quotas of all namespaces to the plan. They are kept at the top.
 func (p *Plan) readQuotas(ctx context.Context, top *namespace) {
 	for i := range quotas {
-		for _, item := range p.readKind(ctx, &top.place, &quotas[i]) {
+		for _, item := range p.readKind(ctx, &top.location, &quotas[i]) {
 			if strings.Trim(p.options.To.Namespace, "/") != "" && item.Status != Failed {
 				item.set(Unsupported, "quotas can be written only in the root namespace")
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/internal/policy"
 )
 
-// placedRule is a rule whose path begins at the top of the import, so that rules of different namespaces can be compared.
-type placedRule struct {
+// rootedRule is a rule whose path begins at the top of the import, so that rules of different namespaces can be compared.
+type rootedRule struct {
 	policy.Rule
 	steps   []step
 	slashes bool // the values of its templates may have them
@@ -35,19 +35,19 @@ func asWritten(pattern string) string {
 	return literalTemplate.ReplaceAllStringFunc(pattern, func(t string) string { return "{{" + t[1:len(t)-1] + "}}" })
 }
 
-func placeRules(namespace string, p *policy.Policy, slashes bool) (rules []placedRule) {
+func rootRules(namespace string, p *policy.Policy, slashes bool) (rules []rootedRule) {
 	if p == nil {
 		return nil
 	}
 	for _, r := range p.Rules {
 		r.Path = namespace + r.Path
-		rules = append(rules, placedRule{r, stepsOf(r.Path, slashes), slashes})
+		rules = append(rules, rootedRule{r, stepsOf(r.Path, slashes), slashes})
 	}
 	return rules
 }
 
-func (acl *aclPolicy) placed() []placedRule {
-	return placeRules(acl.namespace, acl.rules, acl.allowsSlashes())
+func (acl *aclPolicy) rooted() []rootedRule {
+	return rootRules(acl.namespace, acl.rules, acl.allowsSlashes())
 }
 
 func (acl *aclPolicy) allowsSlashes() bool { return acl.item != nil && acl.item.old.has(slashesField) }
@@ -82,16 +82,16 @@ func literalSteps(text string) (steps []step) {
 }
 
 // startingWith returns a rule for all paths with a prefix.
-func startingWith(prefix string) placedRule {
-	return placedRule{steps: append(literalSteps(prefix), step{many: true, slash: true})}
+func startingWith(prefix string) rootedRule {
+	return rootedRule{steps: append(literalSteps(prefix), step{many: true, slash: true})}
 }
 
 // meets reports whether two rules match a common path, with some values in their templates.
-func (r placedRule) meets(other placedRule) bool { return commonPaths(r, other) != nil }
+func (r rootedRule) meets(other rootedRule) bool { return commonPaths(r, other) != nil }
 
 // witnesses returns the shortest path that two rules both match, and the most general one. That has an unusual character wherever
 // both leave a choice, so a third rule matches it only if it matches all their common paths with as many segments.
-func witnesses(a, b placedRule) []string {
+func witnesses(a, b rootedRule) []string {
 	shortest, exists := commonPath(a, b, false)
 	if !exists {
 		return nil
@@ -101,7 +101,7 @@ func witnesses(a, b placedRule) []string {
 }
 
 // commonPath returns one of the witnesses, with some values in the templates.
-func commonPath(a, b placedRule, general bool) (path string, exists bool) {
+func commonPath(a, b rootedRule, general bool) (path string, exists bool) {
 	tried := map[[2]int]bool{}
 	var follow func(i, j int, sofar []byte) bool
 	follow = func(i, j int, sofar []byte) bool {
@@ -140,17 +140,17 @@ func commonPath(a, b placedRule, general bool) (path string, exists bool) {
 }
 
 // forms returns the rule, and if it ends in a +, the rule with an empty last segment: such a + also matches the folder itself.
-func (r placedRule) forms() []placedRule {
+func (r rootedRule) forms() []rootedRule {
 	if !strings.HasSuffix(r.Path, "/+") {
-		return []placedRule{r}
+		return []rootedRule{r}
 	}
 	folder := r
 	folder.steps = r.steps[:len(r.steps)-2]
-	return []placedRule{r, folder}
+	return []rootedRule{r, folder}
 }
 
 // commonPaths returns the witnesses for each form of two rules.
-func commonPaths(a, b placedRule) (paths []string) {
+func commonPaths(a, b rootedRule) (paths []string) {
 	for _, a := range a.forms() {
 		for _, b := range b.forms() {
 			paths = append(paths, witnesses(a, b)...)
@@ -160,7 +160,7 @@ func commonPaths(a, b placedRule) (paths []string) {
 }
 
 // deeper returns paths below one that a glob matches, down to where the + of no rule can hide the glob.
-func deeper(path string, rules []placedRule) (paths []string) {
+func deeper(path string, rules []rootedRule) (paths []string) {
 	depth := 0
 	for _, r := range rules {
 		depth = max(depth, strings.Count(r.Path, "+"))
@@ -172,12 +172,12 @@ func deeper(path string, rules []placedRule) (paths []string) {
 	return paths
 }
 
-func (r placedRule) isGlob() bool { return strings.HasSuffix(r.Path, "*") }
+func (r rootedRule) isGlob() bool { return strings.HasSuffix(r.Path, "*") }
 
-func (r placedRule) isExact() bool { return !strings.ContainsAny(r.Path, "*+<") }
+func (r rootedRule) isExact() bool { return !strings.ContainsAny(r.Path, "*+<") }
 
 // contains reports whether it is certain that r matches every path that another rule does.
-func (r placedRule) contains(other placedRule) bool {
+func (r rootedRule) contains(other rootedRule) bool {
 	prefix, glob := strings.CutSuffix(r.Path, "*")
 	if literalTemplate.MatchString(prefix) { // it may have no value
 		return false
@@ -186,7 +186,7 @@ func (r placedRule) contains(other placedRule) bool {
 }
 
 // mayLimit reports whether r could allow less than another rule at a path that both match, whichever of them ranks higher.
-func (r placedRule) mayLimit(other placedRule) bool {
+func (r rootedRule) mayLimit(other rootedRule) bool {
 	if other.Capabilities.Has(policy.Deny) || !restricts(r.Rule) && other.Capabilities&^r.Capabilities == 0 {
 		return false
 	}
@@ -197,7 +197,7 @@ func (r placedRule) mayLimit(other placedRule) bool {
 }
 
 // filledFor returns the rule's pattern with values in its templates that make it match a path. Longer values rank higher.
-func (r placedRule) filledFor(path string, longest bool) string {
+func (r rootedRule) filledFor(path string, longest bool) string {
 	if !literalTemplate.MatchString(r.Path) {
 		return r.Path
 	}
@@ -234,14 +234,14 @@ func (r placedRule) filledFor(path string, longest bool) string {
 	})
 }
 
-// meeting is a path at which a rule could take the place of a wider one.
+// meeting is a path at which a rule could override a wider one.
 type meeting struct {
 	path   string
 	filled map[string]string // the two patterns with their values, by the patterns as written
 }
 
 // meetings returns where a rule meets others, for some values of their templates. beside are further rules that may hide it.
-func (r placedRule) meetings(others, beside []placedRule) (all []meeting) {
+func (r rootedRule) meetings(others, beside []rootedRule) (all []meeting) {
 	for _, other := range others {
 		paths := commonPaths(r, other)
 		if paths != nil && r.isGlob() && other.isGlob() {
@@ -257,10 +257,10 @@ func (r placedRule) meetings(others, beside []placedRule) (all []meeting) {
 }
 
 // pattern returns the path of a rule with the values of the meeting.
-func (m meeting) pattern(r placedRule) string { return cmp.Or(m.filled[r.Path], r.Path) }
+func (m meeting) pattern(r rootedRule) string { return cmp.Or(m.filled[r.Path], r.Path) }
 
 // capabilities returns what the rules with a pattern grant together.
-func (m meeting) capabilities(rules []placedRule, pattern string) (all policy.Capability) {
+func (m meeting) capabilities(rules []rootedRule, pattern string) (all policy.Capability) {
 	for _, r := range rules {
 		if m.pattern(r) == pattern {
 			all |= r.Capabilities
@@ -273,7 +273,7 @@ func (m meeting) capabilities(rules []placedRule, pattern string) (all policy.Ca
 }
 
 // acl returns what rules allow to a login with the values of the meeting.
-func (m meeting) acl(rules ...[]placedRule) *policy.ACL {
+func (m meeting) acl(rules ...[]rootedRule) *policy.ACL {
 	p := &policy.Policy{}
 	for _, r := range slices.Concat(rules...) {
 		r.Path = m.pattern(r)

@@ -42,7 +42,7 @@ func (p *Plan) readPolicies(ctx context.Context, ns *namespace) {
 		namesHere, _, err = p.to.list(ctx, ns.path+aclPath)
 	}
 	if err != nil {
-		ns.unreadPolicies = &aclPolicy{item: p.newItem(&ns.place, policies.name, aclPath, policyStage).fail(err)}
+		ns.unreadPolicies = &aclPolicy{item: p.newItem(&ns.location, policies.name, aclPath, policyStage).fail(err)}
 		ns.guards = append(ns.guards, ns.unreadPolicies.item)
 	}
 	for _, name := range slices.Concat(names, namesHere) {
@@ -63,7 +63,7 @@ func (p *Plan) readPolicy(ctx context.Context, ns *namespace, acl *aclPolicy) {
 	if old == nil && err == nil {
 		return
 	}
-	item := p.newItem(&ns.place, policies.name, path, policyStage)
+	item := p.newItem(&ns.location, policies.name, path, policyStage)
 	acl.item, item.name, item.old = item, acl.name, old
 	var here values
 	if err == nil && ns.here {
@@ -88,7 +88,7 @@ func (p *Plan) readPolicy(ctx context.Context, ns *namespace, acl *aclPolicy) {
 
 func (p *Plan) comparePolicy(ns *namespace, item *Item, path string, here values) {
 	table, text := ns.fields(path), item.old.text("policy")
-	want := p.translate(item, &ns.place, table, item.old)
+	want := p.translate(item, &ns.location, table, item.old)
 	if want == nil {
 		return
 	}
@@ -121,7 +121,7 @@ func (p *Plan) comparePolicy(ns *namespace, item *Item, path string, here values
 		want["policy"] = p.rewriteAccessors(text) // the mounts exist by now
 		return p.send(ctx, item, item.Path, request(table, want, have))
 	}
-	p.checkWrite(item, &ns.place, item.Path, request(table, want, have))
+	p.checkWrite(item, &ns.location, item.Path, request(table, want, have))
 }
 
 // checkForeignTemplates reports whether the templates in a policy of Vault or OpenBao grant no more here than there.

@@ -51,8 +51,8 @@ type Item struct {
 
 	kind     *kind // nil unless readObject has read it
 	name     string
-	at       *place // nil if it is in no mount or namespace
-	contains string // the path of the mount or namespace that it is; "" for other objects
+	at       *location // nil if it is in no mount or namespace
+	contains string    // the path of the mount or namespace that it is; "" for other objects
 	stage    stage
 	depth    int      // orders namespaces
 	old      values   // as the old server shows it

@@ -89,12 +89,12 @@ func roleLists(namespace string, methods values) (paths []string) {
 
 func (p *Plan) readToken(ctx context.Context, ns *namespace, accessor string) (*resident, error) {
 	r := &resident{who: "the token with the accessor " + accessor, token: true}
-	answer, err := p.to.write(ctx, ns.path+"auth/token/lookup-accessor", values{"accessor": accessor})
+	response, err := p.to.write(ctx, ns.path+"auth/token/lookup-accessor", values{"accessor": accessor})
 	if refused, ok := errors.AsType[*client.Error](err); ok && strings.Contains(refused.Reason(), "invalid accessor") {
 		return r, nil // it has ended meanwhile
 	}
 	if err == nil {
-		r.names = values(answer.Data).texts("policies")
+		r.names = values(response.Data).texts("policies")
 	}
 	return r, err
 }

@@ -44,7 +44,7 @@ func (api API) routesBelow(prefix string) (routes []route) {
 }
 
 // pathsWithName returns the paths of the routes that carry an object's name, except its own path and those below that.
-func (at *place) pathsWithName(name, own string) (paths []string) {
+func (at *location) pathsWithName(name, own string) (paths []string) {
 	for _, r := range at.routes {
 		path := at.path + r.before + name + r.after
 		if strings.HasSuffix(r.parameter, "name") && !strings.HasPrefix(path+"/", own+"/") {
@@ -55,7 +55,7 @@ func (at *place) pathsWithName(name, own string) (paths []string) {
 }
 
 // pathsOfValues returns the paths of all routes for some keys or folders of a kv engine.
-func (at *place) pathsOfValues(keys []string) (paths []string) {
+func (at *location) pathsOfValues(keys []string) (paths []string) {
 	for _, r := range at.routes {
 		if r.parameter == "" {
 			continue
@@ -70,8 +70,8 @@ func (at *place) pathsOfValues(keys []string) (paths []string) {
 
 // area is a mount of the old server, with the routes that it has here.
 type area struct {
-	all    placedRule
-	routes []placedRule
+	all    rootedRule
+	routes []rootedRule
 }
 
 func newArea(path string, routes []route) area {
@@ -81,9 +81,9 @@ func newArea(path string, routes []route) area {
 		if r.parameter != "" {
 			steps = slices.Concat(steps, []step{{}, {many: true, slash: r.slashes}}, literalSteps(r.after))
 		}
-		a.routes = append(a.routes, placedRule{steps: steps})
+		a.routes = append(a.routes, rootedRule{steps: steps})
 		if r.lists {
-			a.routes = append(a.routes, placedRule{steps: slices.Concat(steps, literalSteps("/"))})
+			a.routes = append(a.routes, rootedRule{steps: slices.Concat(steps, literalSteps("/"))})
 		}
 	}
 	return a

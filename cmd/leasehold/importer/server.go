@@ -19,34 +19,34 @@ import (
 )
 
 const (
-	limitedPause   = 500 * time.Millisecond // at most, between two calls that a rate limit refuses
-	longestPatient = 2 * time.Minute        // that a Retry-After can make a call wait
-	probeTimeout   = 10 * time.Second
+	limitedPause  = 500 * time.Millisecond // the longest pause between two calls that a rate limit refuses
+	maxRetryAfter = 2 * time.Minute        // the longest that a Retry-After can make a call wait
+	probeTimeout  = 10 * time.Second
 )
 
 // server is one side of an import. It is safe for concurrent use.
 type server struct {
 	name      string
 	client    *client.Client
-	patience  time.Duration
+	retryFor  time.Duration
 	leasehold bool
 	cluster   string
 
-	answered atomic.Int64 // when a call last got past the rate limits, in Unix nanoseconds
-	gone     atomic.Bool
+	lastAccepted atomic.Int64 // when a call last got past the rate limits, in Unix nanoseconds
+	gone         atomic.Bool
 }
 
 // errGone is the error of all calls after a server has stopped responding, so that they do not each wait for it.
 var errGone = errors.New("it does not respond")
 
-func newServer(name string, config client.Config, patience time.Duration) (*server, error) {
+func newServer(name string, config client.Config, retryFor time.Duration) (*server, error) {
 	config.OnlyKnownNodes, config.WrapTTL, config.MaxRetries = true, "", client.DefaultMaxRetries
 	c, err := client.New(config)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	s := &server{name: name, client: c, patience: patience}
-	s.answered.Store(time.Now().UnixNano())
+	s := &server{name: name, client: c, retryFor: retryFor}
+	s.lastAccepted.Store(time.Now().UnixNano())
 	return s, nil
 }
 
@@ -56,15 +56,15 @@ type sealStatus struct {
 	Leasehold string `json:"leasehold_version"`
 }
 
-// probe asks without a token whether the server serves.
+// probe checks without a token whether the server is available.
 func (s *server) probe(ctx context.Context) (status sealStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	answer, err := s.client.WithToken("").WithNamespace("").Read(ctx, "sys/seal-status", nil)
+	response, err := s.client.WithToken("").WithNamespace("").Read(ctx, "sys/seal-status", nil)
 	if err != nil {
 		return status, err
 	}
-	if err := json.Unmarshal(answer.Raw(), &status); err != nil {
+	if err := json.Unmarshal(response.Raw(), &status); err != nil {
 		return status, fmt.Errorf("read its status: %w", err)
 	}
 	if status.Sealed {
@@ -139,7 +139,7 @@ func (s *server) call(ctx context.Context, do func() error) error {
 			}
 			return &callError{s.name, err}
 		}
-		s.answered.Store(time.Now().UnixNano())
+		s.lastAccepted.Store(time.Now().UnixNano())
 		if err == nil {
 			return nil
 		}
@@ -155,7 +155,7 @@ func (s *server) call(ctx context.Context, do func() error) error {
 }
 
 func (s *server) waitForLimit(ctx context.Context, asked time.Duration) bool {
-	if time.Since(time.Unix(0, s.answered.Load())) > s.patience+min(asked, longestPatient) {
+	if time.Since(time.Unix(0, s.lastAccepted.Load())) > s.retryFor+min(asked, maxRetryAfter) {
 		return false
 	}
 	select {
@@ -173,9 +173,9 @@ func (s *server) read(ctx context.Context, path string) (values, error) {
 
 func (s *server) query(ctx context.Context, path string, query url.Values) (data values, err error) {
 	err = s.call(ctx, func() error {
-		answer, err := s.client.Read(ctx, path, query)
+		response, err := s.client.Read(ctx, path, query)
 		if err == nil {
-			data = answer.Data
+			data = response.Data
 		}
 		return err
 	})
@@ -206,7 +206,7 @@ func (s *server) list(ctx context.Context, path string) (keys []string, about va
 	}
 }
 
-// maxDepth limits the levels of a tree, in case that a server lists the same folder in each.
+// maxDepth limits the levels of a tree, in case a server lists the same folder in each.
 const maxDepth = 256
 
 // walk returns the paths of all leaves below root, relative to it. It reports the folders that it cannot list, one at a time.
@@ -241,10 +241,10 @@ func (s *server) walk(ctx context.Context, count *progress, root string, failed 
 	return leaves
 }
 
-func (s *server) write(ctx context.Context, path string, body values) (answer *client.Secret, err error) {
+func (s *server) write(ctx context.Context, path string, body values) (response *client.Secret, err error) {
 	err = s.call(ctx, func() (err error) {
-		answer, err = s.client.Write(ctx, path, body)
+		response, err = s.client.Write(ctx, path, body)
 		return err
 	})
-	return answer, err
+	return response, err
 }

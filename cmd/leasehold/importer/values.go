@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/field"
 )
 
-// values are the fields of an answer or a request. Numbers are json.Number.
+// values are the fields of a response or a request. Numbers are json.Number.
 type values map[string]any
 
 func (v values) text(name string) string {
@@ -106,12 +106,12 @@ func isFilledIn(name string) bool {
 // uncompared are fields that steer a write, count something, or that the import itself sets.
 var uncompared = []string{"verify_connection", "skip_import_rotation", "counter", "type", pausedField, originField}
 
-// known returns the fields of an answer that are parameters of a table, under their main names, and the names of those that have
+// known returns the fields of a response that are parameters of a table, under their main names, and the names of those that have
 // a value which this server would not honor.
-func known(table *field.Table, answer values) (fields values, unknown []string) {
+func known(table *field.Table, response values) (fields values, unknown []string) {
 	fields = values{}
-	for _, name := range answer.names() {
-		value, f := answer[name], table.Find(name)
+	for _, name := range response.names() {
+		value, f := response[name], table.Find(name)
 		switch {
 		case f != nil && f.InPath:
 		case f == nil:
@@ -123,7 +123,7 @@ func known(table *field.Table, answer values) (fields values, unknown []string) 
 			if !empty(value) {
 				unknown = append(unknown, name)
 			}
-		case name == f.Name || !answer.has(f.Name): // answers have outdated names beside the main one
+		case name == f.Name || !response.has(f.Name): // responses have outdated names beside the main one
 			if !fields.has(f.Name) {
 				fields[f.Name] = value
 			}
@@ -148,7 +148,7 @@ func (api API) refusal(mountType string, fields values) string {
 	return ""
 }
 
-// addOmitted adds the fields to want that are set here, and that the old server leaves out of its answer when they are empty.
+// addOmitted adds the fields to want that are set here, and that the old server leaves out of its response when they are empty.
 func addOmitted(table *field.Table, want, have values) {
 	for name := range have {
 		f := table.Find(name)
@@ -174,8 +174,8 @@ func differences(table *field.Table, want, have values, secrets []string) (names
 }
 
 // warnOfLeftBehind names the harmless settings in a response that this server does not know.
-func (item *Item) warnOfLeftBehind(table *field.Table, answer values) {
-	names := slices.DeleteFunc(slices.Clone(harmless), func(name string) bool { return !answer.has(name) || table.Find(name) != nil })
+func (item *Item) warnOfLeftBehind(table *field.Table, response values) {
+	names := slices.DeleteFunc(slices.Clone(harmless), func(name string) bool { return !response.has(name) || table.Find(name) != nil })
 	if len(names) > 0 {
 		item.warn("neither copied nor compared, because they do not exist here: %s", strings.Join(names, ", "))
 	}

@@ -58,11 +58,11 @@ func compareWriting(acl *aclPolicy, m *mount) {
 	if patterns == nil {
 		return
 	}
-	rules := acl.placed()
+	rules := acl.rooted()
 	var wider []string
 	for _, pattern := range patterns {
 		pattern = m.path + pattern
-		route := placedRule{Rule: policy.Rule{Path: pattern}, steps: stepsOf(pattern, false)}
+		route := rootedRule{Rule: policy.Rule{Path: pattern}, steps: stepsOf(pattern, false)}
 		for _, at := range route.meetings(rules, nil) {
 			if strings.HasSuffix(at.path, "/") { // no object has an empty name
 				continue
@@ -86,11 +86,11 @@ func compareWriting(acl *aclPolicy, m *mount) {
 // loses. The servers differ where one rule matches a folder only without its slash, and another one matches it too.
 func (p *Plan) compareListing(set []*aclPolicy) (lost []string) {
 	var key string
-	var rules []placedRule
+	var rules []rootedRule
 	var owners []*aclPolicy
 	for _, acl := range set {
 		key += acl.namespace + "\x00" + acl.name + "\x00"
-		for _, r := range acl.placed() {
+		for _, r := range acl.rooted() {
 			rules, owners = append(rules, r), append(owners, acl)
 		}
 	}
@@ -98,7 +98,7 @@ func (p *Plan) compareListing(set []*aclPolicy) (lost []string) {
 		return known
 	}
 	ownerOf := func(at meeting, pattern string) *aclPolicy {
-		return owners[slices.IndexFunc(rules, func(r placedRule) bool { return at.pattern(r) == pattern })]
+		return owners[slices.IndexFunc(rules, func(r rootedRule) bool { return at.pattern(r) == pattern })]
 	}
 	for _, at := range folders(rules) {
 		if !p.listable(at.path) {
@@ -128,7 +128,7 @@ func (p *Plan) compareListing(set []*aclPolicy) (lost []string) {
 
 // mayNeedSudo reports whether a folder stands for one whose list needs sudo.
 func (p *Plan) mayNeedSudo(folder string) bool {
-	var pattern placedRule
+	var pattern rootedRule
 	for _, s := range literalSteps(folder) {
 		if s.char == unusual {
 			s = step{many: true}
@@ -159,7 +159,7 @@ func warnOfListing(granting, limiting *aclPolicy, folder string) {
 }
 
 // folders returns paths with a slash at their end that one rule matches only without it, and another one in either form.
-func folders(rules []placedRule) (all []meeting) {
+func folders(rules []rootedRule) (all []meeting) {
 	for _, r := range rules {
 		if r.isGlob() || strings.HasSuffix(r.Path, "/") {
 			continue
@@ -179,7 +179,7 @@ func folders(rules []placedRule) (all []meeting) {
 }
 
 // folderPaths returns paths that r matches and other does too, with or without a further slash.
-func folderPaths(r, other placedRule) (paths []string) {
+func folderPaths(r, other rootedRule) (paths []string) {
 	folder := r
 	folder.steps = append(slices.Clone(r.steps), step{char: '/'})
 	for _, form := range other.forms() {

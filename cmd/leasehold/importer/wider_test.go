@@ -97,7 +97,7 @@ func TestWarningsOfListsMatchBruteForce(t *testing.T) {
 		p := &Plan{namespaces: []*namespace{{}}, listings: map[string][]string{}}
 		p.compareListing([]*aclPolicy{a})
 	}, func(a *aclPolicy) string {
-		acl, rules := policy.NewACL(a.rules), a.placed()
+		acl, rules := policy.NewACL(a.rules), a.rooted()
 		for _, folder := range folders {
 			if acl.Check(policy.Request{Path: folder, Capability: policy.List}).Allowed &&
 				!(meeting{}).capabilities(rules, listRuleOfVault(acl, folder)).Has(policy.List) {
@@ -119,7 +119,7 @@ func TestWarningsOfWritesMatchBruteForce(t *testing.T) {
 		{"cert", []string{"certs", "crls"}, policy.Create, policy.Update},
 		{"rabbitmq", []string{"roles"}, policy.Create, policy.Update},
 	} {
-		m := &mount{place: place{path: "m/", mountType: test.mountType}, spec: rabbit}
+		m := &mount{location: location{path: "m/", mountType: test.mountType}, spec: rabbit}
 		var paths []string
 		if test.mountType == "rabbitmq" { // every write counts
 			for _, route := range rabbit.Routes() {

@@ -28,7 +28,7 @@ on each node. Tokens and strings in the data are recorded as keyed hashes.`,
 
 func auditEnableCommand(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.Command {
 	var path string
-	var ask client.AuditInput
+	var request client.AuditInput
 	cmd := &cobra.Command{
 		Use:   "enable TYPE [K=V...]",
 		Short: "Enable an audit device",
@@ -42,8 +42,8 @@ both:   log_raw, hmac_accessor, elide_list_responses (true or false), prefix`,
   leasehold audit enable -path=collector socket address=10.0.0.5:9090 socket_type=tcp`,
 	}
 	cmd.Flags().StringVar(&path, "path", "", "path of the device; default: its type")
-	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
-	cmd.Flags().BoolVar(&ask.Local, "local", false, "accepted and displayed; audit devices are always local to each node")
+	cmd.Flags().StringVar(&request.Description, "description", "", "human-readable description")
+	cmd.Flags().BoolVar(&request.Local, "local", false, "accepted and displayed; audit devices are always local to each node")
 	want := kit.Args{Min: 1, Max: kit.Unlimited,
 		Missing: "Error enabling audit device: audit type missing. Valid types include 'file' and 'socket'."}
 	cmd.RunE = conn.WithArgs(want, func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -51,19 +51,19 @@ both:   log_raw, hmac_accessor, elide_list_responses (true or false), prefix`,
 		if err != nil {
 			return err
 		}
-		ask.Type, ask.Options = strings.TrimSpace(args[0]), make(map[string]string, len(data))
+		request.Type, request.Options = strings.TrimSpace(args[0]), make(map[string]string, len(data))
 		for name, value := range data {
 			text, ok := value.(string)
 			if !ok {
 				return kit.Usagef("The option %s is given more than once, or is not a string.", name)
 			}
-			ask.Options[name] = text
+			request.Options[name] = text
 		}
-		at := kit.CleanPath(cmp.Or(path, ask.Type))
-		if err := c.EnableAudit(cmd.Context(), at, ask); err != nil {
+		at := kit.CleanPath(cmp.Or(path, request.Type))
+		if err := c.EnableAudit(cmd.Context(), at, request); err != nil {
 			return kit.Failed(err, "enabling audit device")
 		}
-		out.Success("Success! Enabled the %s audit device at: %s/", ask.Type, at)
+		out.Success("Success! Enabled the %s audit device at: %s/", request.Type, at)
 		return nil
 	})
 	return cmd

@@ -28,7 +28,7 @@ and the path where it is enabled.`,
 func authEnableCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	var path string
 	var settings mountFlags
-	var ask client.MountInput
+	var request client.MountInput
 	var options map[string]string
 	cmd := &cobra.Command{
 		Use:   "enable TYPE",
@@ -42,14 +42,14 @@ is auth/TYPE, unless -path says otherwise.`,
   leasehold auth enable -listing-visibility=unauth oidc`,
 	}
 	cmd.Flags().StringVar(&path, "path", "", "path below auth/; default: its type")
-	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
+	cmd.Flags().StringVar(&request.Description, "description", "", "human-readable description")
 	optionsFlag(cmd, &options)
 	settings.register(cmd, "its tokens")
 	want := kit.OneArg("which type of auth method?")
 	cmd.RunE = conn.WithArg(want, func(cmd *cobra.Command, c *client.Client, method string) error {
-		ask.Type, ask.Config, ask.Options = method, settings.input(), options
+		request.Type, request.Config, request.Options = method, settings.input(), options
 		at := kit.CleanPath(cmp.Or(path, method))
-		enabled, err := c.WriteAuth(cmd.Context(), at, ask)
+		enabled, err := c.WriteAuth(cmd.Context(), at, request)
 		if err != nil {
 			return kit.Failed(err, "enabling %s auth", method)
 		}

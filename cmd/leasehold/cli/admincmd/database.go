@@ -50,13 +50,13 @@ of the mount; without a mount, those of all database engines.`,
 		var results []checkedConnection
 		for _, one := range which {
 			result := checkedConnection{Connection: one.mount + "/config/" + one.name, Problems: []string{}}
-			switch answer, err := c.Write(cmd.Context(), one.mount+"/check/"+one.name, nil); {
+			switch response, err := c.Write(cmd.Context(), one.mount+"/check/"+one.name, nil); {
 			case err != nil && len(which) == 1:
 				return kit.Failed(err, "checking %s", result.Connection)
 			case err != nil: // the others are still checked
 				result.Problems = append(result.Problems, err.Error())
 			default:
-				result.Ready, result.Problems = answer.Data["ready"] == true, append(result.Problems, answer.Warnings...)
+				result.Ready, result.Problems = response.Data["ready"] == true, append(result.Problems, response.Warnings...)
 			}
 			results = append(results, result)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
 )
 
-// mountKind is what the same commands for secrets engines and for auth methods differ in.
+// mountKind holds the differences between the commands for secrets engines and those for auth methods.
 type mountKind struct {
 	what    string   // as Vault's CLI calls it
 	below   string   // the prefix of its paths

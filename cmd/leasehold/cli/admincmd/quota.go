@@ -172,11 +172,11 @@ leases: max_leases, path (default: the cluster), role, include_secrets, inherita
 		if err != nil {
 			return err
 		}
-		answer, err := c.Write(cmd.Context(), quotaPath(rate, args[0]), data)
+		response, err := c.Write(cmd.Context(), quotaPath(rate, args[0]), data)
 		if err != nil {
 			return kit.Failed(err, "writing the quota %s", args[0])
 		}
-		out.Warn(answer.Warnings)
+		out.Warn(response.Warnings)
 		out.Success("Success! Wrote the quota: %s", args[0])
 		return nil
 	})
@@ -231,11 +231,11 @@ rate_limit_exempt_paths             paths without a rate limit, separated by com
 			if err != nil {
 				return err
 			}
-			answer, err := c.Write(cmd.Context(), "sys/quotas/config", data)
+			response, err := c.Write(cmd.Context(), "sys/quotas/config", data)
 			if err != nil {
 				return kit.Failed(err, "changing the settings of quotas")
 			}
-			out.Warn(answer.Warnings)
+			out.Warn(response.Warnings)
 			out.Success("Success! Changed the settings of quotas")
 			return nil
 		}),

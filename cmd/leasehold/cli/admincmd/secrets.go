@@ -54,25 +54,25 @@ func optionsFlag(cmd *cobra.Command, options *map[string]string) {
 
 // tuned converts the settings for enabling a mount to those for tuning it. Flags that are not set leave the settings
 // unchanged.
-func tuned(cmd *cobra.Command, ask client.MountConfigInput, description string, options map[string]string) client.MountConfigInput {
-	ask.Options = options
+func tuned(cmd *cobra.Command, request client.MountConfigInput, description string, options map[string]string) client.MountConfigInput {
+	request.Options = options
 	for flag, text := range map[string]*string{
-		"default-lease-ttl": &ask.DefaultLeaseTTL, "max-lease-ttl": &ask.MaxLeaseTTL,
+		"default-lease-ttl": &request.DefaultLeaseTTL, "max-lease-ttl": &request.MaxLeaseTTL,
 	} {
 		if !cmd.Flags().Changed(flag) {
 			*text = "" // "0s" would restore the default
 		}
 	}
 	if cmd.Flags().Changed("description") {
-		ask.Description = &description
+		request.Description = &description
 	}
-	return ask
+	return request
 }
 
 func secretsEnableCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	var path, version string
 	var tune tuneFlags
-	var ask client.MountInput
+	var request client.MountInput
 	var options map[string]string
 	cmd := &cobra.Command{
 		Use:   "enable TYPE",
@@ -85,7 +85,7 @@ func secretsEnableCommand(conn *kit.Connection, out *kit.Output) *cobra.Command 
 	}
 	cmd.Flags().StringVar(&version, "version", "", "same as -options=version=VERSION, for kv")
 	cmd.Flags().StringVar(&path, "path", "", "path of the engine; default: its type")
-	cmd.Flags().StringVar(&ask.Description, "description", "", "human-readable description")
+	cmd.Flags().StringVar(&request.Description, "description", "", "human-readable description")
 	optionsFlag(cmd, &options)
 	tune.register(cmd)
 	want := kit.OneArg("which type of engine?")
@@ -96,9 +96,9 @@ func secretsEnableCommand(conn *kit.Connection, out *kit.Output) *cobra.Command 
 			}
 			options["version"] = version
 		}
-		ask.Type, ask.Config, ask.Options = engine, tune.input(cmd), options
+		request.Type, request.Config, request.Options = engine, tune.input(cmd), options
 		at := kit.CleanPath(cmp.Or(path, engine))
-		enabled, err := c.WriteMount(cmd.Context(), at, ask)
+		enabled, err := c.WriteMount(cmd.Context(), at, request)
 		if err != nil {
 			return kit.Failed(err, "enabling %s at %s/", engine, at)
 		}
@@ -133,9 +133,9 @@ that is down.`,
 type mountsOf = client.Envelope[map[string]client.Mount]
 
 // listMounts gets mounts and prints them, as a table of the rows.
-func listMounts(cmd *cobra.Command, out *kit.Output, ask func(context.Context) (*mountsOf, error), doing string,
+func listMounts(cmd *cobra.Command, out *kit.Output, list func(context.Context) (*mountsOf, error), doing string,
 	rows func(map[string]client.Mount) [][]string) error {
-	mounts, err := ask(cmd.Context())
+	mounts, err := list(cmd.Context())
 	switch {
 	case err != nil:
 		return kit.Failed(err, "%s", doing)

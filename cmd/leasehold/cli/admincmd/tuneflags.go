@@ -59,18 +59,18 @@ func (f *tuneFlags) register(cmd *cobra.Command) {
 
 // input returns the settings from the flags of cmd.
 func (f *tuneFlags) input(cmd *cobra.Command) client.MountConfigInput {
-	ask := f.mountFlags.input()
+	request := f.mountFlags.input()
 	for _, m := range settingFlags {
 		switch flag := cmd.Flags().Lookup(m.name); {
 		case !flag.Changed:
 		case m.number != nil:
 			n, _ := cmd.Flags().GetInt(m.name) // cannot fail: it was registered as an int
-			*m.number(&ask) = &n
+			*m.number(&request) = &n
 		default:
-			*m.duration(&ask) = flag.Value.(*kit.Seconds).Wire()
+			*m.duration(&request) = flag.Value.(*kit.Seconds).Wire()
 		}
 	}
-	return ask
+	return request
 }
 
 // formatRevocation formats the revocation settings of an engine, or returns the word for the defaults.

@@ -31,6 +31,7 @@ type importFlags struct {
 	retryFor                         kit.Seconds
 }
 
+// Command returns "import". api is only called when the command runs.
 func Command(conn *kit.Connection, out *kit.Output, api func() importer.API) *cobra.Command {
 	f := &importFlags{retryFor: kit.Seconds(15 * time.Second)}
 	cmd := &cobra.Command{
@@ -101,7 +102,7 @@ func (f *importFlags) options(conn *kit.Connection, out *kit.Output) (options im
 	if _, err := client.New(f.from); err != nil {
 		return options, kit.Local(err, "setting up the connection to the old server", "")
 	}
-	options = importer.Options{From: f.from, Overwrite: f.overwrite, Patience: time.Duration(f.retryFor)}
+	options = importer.Options{From: f.from, Overwrite: f.overwrite, RetryFor: time.Duration(f.retryFor)}
 	if options.To, err = conn.Config(); err != nil {
 		return options, err
 	}

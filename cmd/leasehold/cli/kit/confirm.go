@@ -7,15 +7,16 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// YesFlag adds the flag that skips the confirmation to a command that revokes or replaces much.
+// YesFlag adds the flag that skips the confirmation to a command that revokes or replaces a lot.
 func YesFlag(cmd *cobra.Command, yes *bool) {
 	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 }
 
-// ConfirmFunc asks for confirmation at a terminal before a command revokes or replaces much. about returns a description
+// ConfirmFunc asks for confirmation at a terminal before a command revokes or replaces a lot. about returns a description
 // of the extent; refused is the message that nothing was done. Scripts and dry runs are not asked.
 type ConfirmFunc func(ctx context.Context, yes bool, about func() string, question, refused string) error
 
+// NewConfirm returns a ConfirmFunc that asks at the terminal of the process.
 func NewConfirm(conn *Connection, out *Output, in *Input) ConfirmFunc {
 	return func(ctx context.Context, yes bool, about func() string, question, refused string) error {
 		if yes || conn.IsDryRun() || !in.CanAsk() || !IsTerminal(out.Stderr) {

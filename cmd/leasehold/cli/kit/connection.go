@@ -130,6 +130,7 @@ func (conn *Connection) ClientOf(config client.Config) (*client.Client, error) {
 	return nil, Local(err, "setting up the connection", "the connection flags and their variables are listed under \"Global Flags\" in -help.")
 }
 
+// Config returns the client's configuration from flags, environment and token file.
 func (conn *Connection) Config() (client.Config, error) {
 	config, err := client.ConfigFromEnv()
 	if err != nil {

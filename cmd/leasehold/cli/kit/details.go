@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-// Details is secret with a table for people. Commands that Vault has too keep its tables, which scripts parse.
+// Details is Secret with a table for people. Commands that Vault has too keep its tables, which scripts parse.
 func (out *Output) Details(raw []byte) error {
 	var secret client.Secret
 	if err := Decode(raw, &secret); err != nil || out.Field != "" || out.Format() != FormatTable {
@@ -19,7 +19,7 @@ func (out *Output) Details(raw []byte) error {
 	return nil
 }
 
-// DetailsTable is secretTable with one row for each nested value.
+// DetailsTable prints a response as a table with one row for each nested value.
 func (out *Output) DetailsTable(secret *client.Secret) {
 	flat := *secret
 	flat.Data = map[string]any{}

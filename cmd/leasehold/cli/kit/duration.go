@@ -21,11 +21,13 @@ func (s *Seconds) String() string {
 	return s.Wire()
 }
 
+// Type implements pflag.Value.
 func (s *Seconds) Type() string { return "duration" }
 
 // Wire returns the form for requests.
 func (s *Seconds) Wire() string { return time.Duration(*s).String() }
 
+// Duration returns the value of the flag.
 func (s *Seconds) Duration() time.Duration { return time.Duration(*s) }
 
 // Set parses text.

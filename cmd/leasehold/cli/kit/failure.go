@@ -30,15 +30,16 @@ type usageError struct{ message string }
 
 func (e *usageError) Error() string { return e.message }
 
+// Usagef returns an error for a wrong command line. It is printed with a pointer to the help.
 func Usagef(format string, args ...any) error { return &usageError{fmt.Sprintf(format, args...)} }
 
 // Failure is an error with what the command was doing and what the user can try. Without a hint of its own the hint
-// is derived from err.
+// is derived from Err.
 type Failure struct {
 	Doing string
 	Err   error
 	Try   string
-	local bool // a local error, whatever err is
+	local bool // a local error, whatever Err is
 
 	Outcome string // a sentence about what was or was not done; may be empty
 }

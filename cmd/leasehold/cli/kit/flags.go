@@ -60,7 +60,7 @@ func isLong(cmd *cobra.Command, arg, name string, known bool) bool {
 	return false
 }
 
-// FirstArgument reads the line like longFlags. It returns the last command in it and the first argument after that,
+// FirstArgument reads the line like LongFlags. It returns the last command in it and the first argument after that,
 // "" if there is none.
 func FirstArgument(root *cobra.Command, args []string) (*cobra.Command, string) {
 	cmd := root
@@ -82,6 +82,7 @@ func FirstArgument(root *cobra.Command, args []string) (*cobra.Command, string) 
 	return cmd, ""
 }
 
+// Subcommand returns the child of cmd with this name or alias, or nil.
 func Subcommand(cmd *cobra.Command, name string) *cobra.Command {
 	for _, c := range cmd.Commands() {
 		if c.Name() == name || c.HasAlias(name) {

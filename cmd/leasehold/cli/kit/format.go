@@ -24,6 +24,7 @@ func FormatDuration(d time.Duration) string {
 // FormatTime formats a time to the second, in its own time zone.
 func FormatTime(t time.Time) string { return t.Format(time.RFC3339) }
 
+// HumanSeconds is FormatDuration for a number of seconds.
 func HumanSeconds(n int64) string { return FormatDuration(time.Duration(n) * time.Second) }
 
 // Thousands formats a count with separators.
@@ -35,6 +36,7 @@ func Thousands(n int) string {
 	return text
 }
 
+// FormatSize formats a size in binary units: "1.5 MiB".
 func FormatSize(bytes int64) string {
 	for unit, name := range []string{"B", "KiB", "MiB", "GiB"} {
 		if part := float64(bytes) / float64(int64(1)<<(10*unit)); part < 1024 || name == "GiB" {

@@ -19,7 +19,7 @@ const maxInput = 32 << 20
 // Input reads the arguments of a command, and what they refer to: standard input and files.
 type Input struct {
 	Stdin io.Reader
-	kept  map[string]string // what streams have yielded, by argument; nil before keepStreams
+	kept  map[string]string // what was read from streams, by argument; nil before KeepStreams
 }
 
 // KeepStreams makes standard input and pipes yield the same text each time, for arguments that are read again.
@@ -130,6 +130,7 @@ func (in *Input) ReadStdin() (string, error) {
 	return string(text), nil
 }
 
+// ReadFile reads a text file that the user has named.
 func ReadFile(name string) (string, error) {
 	text, err := textfile.Read(name, maxInput)
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
@@ -141,7 +142,7 @@ func ReadFile(name string) (string, error) {
 	return string(text), nil
 }
 
-// OneLine resolves a value as text does. It removes the line ending that files and standard input have, because that
+// OneLine resolves a value as Text does. It removes the line ending that files and standard input have, because that
 // is not part of a password.
 func (in *Input) OneLine(value string) (string, error) {
 	text, err := in.Text(value)
@@ -151,7 +152,7 @@ func (in *Input) OneLine(value string) (string, error) {
 	return text, err
 }
 
-// ParseQuery reads arguments as parseData does, as query parameters.
+// ParseQuery reads arguments as ParseData does, as query parameters.
 func (in *Input) ParseQuery(args []string) (url.Values, error) {
 	data, err := in.ParseData(args)
 	if err != nil {
@@ -160,6 +161,7 @@ func (in *Input) ParseQuery(args []string) (url.Values, error) {
 	return QueryOf(data), nil
 }
 
+// QueryOf converts the result of ParseData to query parameters.
 func QueryOf(data map[string]any) url.Values {
 	query := url.Values{}
 	for key, value := range data {

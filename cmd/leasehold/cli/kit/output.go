@@ -39,6 +39,7 @@ func (out *Output) Format() string {
 	return FormatTable
 }
 
+// CheckFormat returns a usage error if the selected format is unknown.
 func (out *Output) CheckFormat() error {
 	switch out.Format() {
 	case FormatTable, FormatJSON, FormatYAML:
@@ -47,6 +48,7 @@ func (out *Output) CheckFormat() error {
 	return Usagef("Invalid output format: %s. Use table, json or yaml.", Quote(out.Format()))
 }
 
+// FieldFlag adds the flag -field to cmd, and returns cmd.
 func (out *Output) FieldFlag(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&out.Field, "field", "", "print only this field's raw value")
 	return cmd
@@ -117,7 +119,7 @@ func (out *Output) Line(text string, fields map[string]string) error {
 	return err
 }
 
-// Value is value for a Go value.
+// Value is JSON for a Go value.
 func (out *Output) Value(v any) error {
 	raw, err := Encode(v)
 	if err != nil {
@@ -126,6 +128,7 @@ func (out *Output) Value(v any) error {
 	return out.JSON(raw)
 }
 
+// Keys prints a list of names, below a header unless that is "".
 func (out *Output) Keys(keys []string, header string) error {
 	if out.Format() != FormatTable {
 		return out.Value(keys)
@@ -153,6 +156,7 @@ func (out *Output) NotFound(path string) error {
 	return ExitCode(ExitServer)
 }
 
+// Warn prints the server's warnings.
 func (out *Output) Warn(warnings []string) {
 	if len(warnings) == 0 {
 		return

@@ -27,7 +27,7 @@ type Progress struct {
 	beganDone int
 }
 
-// StartProgress starts a progress line; end finishes it.
+// StartProgress starts a progress line; End finishes it.
 func (out *Output) StartProgress() *Progress {
 	return &Progress{to: out.Stderr, shown: out.pretty(out.Stderr)}
 }
@@ -65,6 +65,7 @@ func (p *Progress) End() {
 	}
 }
 
+// Job shows the progress of a revocation job.
 func (p *Progress) Job(j *client.Job) {
 	now := time.Now()
 	if p.began.IsZero() {
@@ -74,7 +75,7 @@ func (p *Progress) Job(j *client.Job) {
 		describePace(j, j.Done-p.beganDone, now.Sub(p.began)))
 }
 
-// describePace returns the rate of a job of which done leases went in a time, and how long it will take if that goes on.
+// describePace returns the rate of a job that has revoked done leases in the given time, and the time left at that rate.
 func describePace(j *client.Job, done int, in time.Duration) string {
 	switch {
 	case j.State == client.JobFinished:

@@ -54,6 +54,7 @@ func secretRows(secret *client.Secret) [][]string {
 	return append(rows, DataRows(secret.Data)...)
 }
 
+// DataRows returns a table row for each field, sorted by name.
 func DataRows(data map[string]any) [][]string {
 	var rows [][]string
 	for _, key := range slices.Sorted(maps.Keys(data)) {
@@ -62,6 +63,7 @@ func DataRows(data map[string]any) [][]string {
 	return rows
 }
 
+// Cell formats the value of a field for a table. Fields that hold seconds are shown as durations.
 func Cell(key string, value any) string {
 	if number, ok := value.(json.Number); ok && isDuration(key) {
 		if n, err := number.Int64(); err == nil {

@@ -32,7 +32,7 @@ func (w *CheckedWriter) OrWriteError(err error) error {
 	return err
 }
 
-// Unwrapped returns the writer inside a checkedWriter: child processes and terminal checks need the file itself.
+// Unwrapped returns the writer inside a CheckedWriter: child processes and terminal checks need the file itself.
 func Unwrapped(w any) any {
 	if checked, ok := w.(*CheckedWriter); ok {
 		return checked.Writer

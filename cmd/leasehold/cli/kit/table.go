@@ -17,8 +17,8 @@ func (out *Output) Table(rows [][]string) {
 	out.TableOf(rows, func([]string, int) Color { return Plain })
 }
 
-// TableOf is table with colored cells on a terminal.
-func (out *Output) TableOf(rows [][]string, colourOf func(row []string, column int) Color) {
+// TableOf is Table with colored cells on a terminal.
+func (out *Output) TableOf(rows [][]string, colorOf func(row []string, column int) Color) {
 	dashes := make([]string, len(rows[0]))
 	for i, title := range rows[0] {
 		dashes[i] = strings.Repeat("-", utf8.RuneCountInString(title))
@@ -42,7 +42,7 @@ func (out *Output) TableOf(rows [][]string, colourOf func(row []string, column i
 				gap = strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)+4)
 			}
 			if n > 1 {
-				cell = out.Paint(out.Stdout, colourOf(row, i), cell)
+				cell = out.Paint(out.Stdout, colorOf(row, i), cell)
 			}
 			text.WriteString(cell + gap)
 		}

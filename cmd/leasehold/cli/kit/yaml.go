@@ -7,6 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+// WriteYAML writes a JSON value as YAML.
 func WriteYAML(to io.Writer, raw []byte) error {
 	var value any
 	if err := Decode(raw, &value); err != nil {

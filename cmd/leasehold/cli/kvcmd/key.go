@@ -35,9 +35,9 @@ func (k kvKey) path(kind string) string {
 // findKey finds the location of a key. It gets the mount and its version from the server, because version 2 has other
 // paths and another format for keys.
 func findKey(ctx context.Context, c *client.Client, conn *kit.Connection, mount, key string) (kvKey, error) {
-	at, ask := kvKey{mount: kit.CleanPath(mount), key: kit.CleanPath(key)}, kit.CleanPath(mount)
-	if ask == "" {
-		ask = at.key
+	at, path := kvKey{mount: kit.CleanPath(mount), key: kit.CleanPath(key)}, kit.CleanPath(mount)
+	if path == "" {
+		path = at.key
 	}
 	if conn.IsDryRun() { // a dry run shows the next request, so this one must be sent
 		var err error
@@ -45,12 +45,12 @@ func findKey(ctx context.Context, c *client.Client, conn *kit.Connection, mount,
 			return at, err
 		}
 	}
-	found, err := c.WithWrapTTL(0).MountAt(ctx, ask)
+	found, err := c.WithWrapTTL(0).MountAt(ctx, path)
 	switch {
 	case client.CodeOf(err) == client.NotFound, err != nil && conn.IsDryRun(): // no such API on an old server, or no server in a dry run
 		return at, nil
 	case err != nil:
-		return at, kit.Failed(err, "asking which mount serves %s", ask)
+		return at, kit.Failed(err, "asking which mount serves %s", path)
 	}
 	at.versioned = found.Data.Options["version"] == "2"
 	if at.mount == "" {

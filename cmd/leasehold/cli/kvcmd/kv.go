@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
 
+// Command returns "kv" with its subcommands.
 func Command(conn *kit.Connection, out *kit.Output, in *kit.Input) *cobra.Command {
 	return kit.NewGroup("kv", "Store, read, list and delete values",
 		`Stores values under keys, in an engine of type "kv". They have no lease and stay until they are

@@ -87,7 +87,7 @@ func scanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
 	return bufio.ScanLines(data, atEOF)
 }
 
-// batchPart is what is sent together. A line that is no object has its result already.
+// batchPart is the requests that are sent together. A line that is not a JSON object gets its result at once.
 type batchPart struct {
 	results   []client.BatchResult
 	items     []client.BatchItem

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
+// Command returns "lease" with its subcommands.
 func Command(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc) *cobra.Command {
 	return kit.NewGroup("lease", "List, find, count, look up, renew, revoke, retry, reconcile and tidy leases",
 		`Manages leases by ID or by prefix. A lease's ID is in the response that issued it, and starts with

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
-// leaseOutput prints a list of leases page by page, in the selected format. Call end after a complete list, and cut
+// leaseOutput prints a list of leases page by page, in the selected format. Call end after a complete list, and abort
 // after an incomplete one.
 type leaseOutput struct {
 	out      *kit.Output

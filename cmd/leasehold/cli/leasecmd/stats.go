@@ -89,24 +89,24 @@ func describePrefix(prefix string) string {
 
 // allStats returns the counts of a prefix with all the names below it, or as many as page allows.
 func allStats(ctx context.Context, c *client.Client, prefix string, page client.Page) (*client.LeaseStats, error) {
-	ask := client.Page{After: page.After, Limit: statsPage}
+	request := client.Page{After: page.After, Limit: statsPage}
 	if page.Limit > 0 {
-		ask.Limit = min(page.Limit, statsPage)
+		request.Limit = min(page.Limit, statsPage)
 	}
-	first, err := c.Stats(ctx, prefix, ask)
+	first, err := c.Stats(ctx, prefix, request)
 	if err != nil {
 		return nil, err
 	}
 	all := &first.Data
 	for next := all.Next; next != ""; {
 		if page.Limit > 0 {
-			ask.Limit = min(page.Limit-len(all.Children), statsPage)
-			if ask.Limit <= 0 {
+			request.Limit = min(page.Limit-len(all.Children), statsPage)
+			if request.Limit <= 0 {
 				break
 			}
 		}
-		ask.After = next
-		more, err := c.Stats(ctx, prefix, ask)
+		request.After = next
+		more, err := c.Stats(ctx, prefix, request)
 		if err != nil {
 			return nil, err
 		}

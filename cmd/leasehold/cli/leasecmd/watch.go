@@ -92,9 +92,9 @@ func printEvent(out *kit.Output, e *client.LeaseEvent) error {
 		return err
 	}
 	what := cmp.Or(e.LeaseID, e.Quota, e.Path, e.Mount)
-	colour := map[string]kit.Color{client.EventRevokeFailed: kit.Yellow, client.EventIrrevocable: kit.Red, client.EventForgotten: kit.Red,
+	color := map[string]kit.Color{client.EventRevokeFailed: kit.Yellow, client.EventIrrevocable: kit.Red, client.EventForgotten: kit.Red,
 		client.EventRotateFailed: kit.Yellow, client.EventGap: kit.Yellow}[e.Type]
-	kind := out.Paint(out.Stdout, colour, fmt.Sprintf("%-13s", e.Type))
+	kind := out.Paint(out.Stdout, color, fmt.Sprintf("%-13s", e.Type))
 	line := fmt.Sprintf("%s  %s  %s", e.Time.Local().Format(time.DateTime), kind, charset.Escape(what))
 	if about := eventDetails(e); about != "" {
 		line += "  " + charset.Escape(about)

@@ -18,6 +18,7 @@ type loginFlags struct {
 	explain                     bool
 }
 
+// Command returns "login".
 func Command(conn *kit.Connection, out *kit.Output, auth *Authenticator) *cobra.Command {
 	var flags loginFlags
 	cmd := &cobra.Command{

@@ -74,17 +74,17 @@ the key file already or in a FILE. The key file keeps its owner and mode.`,
 		const doing = "saving the gossip keys"
 		var text strings.Builder
 		var ids []string
-		answered := 0
+		reported := 0
 		for _, k := range found.Data.Keys { // the key that encrypts is the first
 			if known[k.Fingerprint] == "" {
 				return kit.Local(fmt.Errorf("the members have the key %s, which is in none of the files", k.Fingerprint), doing,
 					"name the file that has it.")
 			}
 			text.WriteString(known[k.Fingerprint] + "\n")
-			ids, answered = append(ids, k.Fingerprint), answered+k.PrimaryMembers
+			ids, reported = append(ids, k.Fingerprint), reported+k.PrimaryMembers
 		}
-		if answered == 0 || answered < found.Data.Members {
-			return kit.Local(fmt.Errorf("only %d of %d members have reported their keys", answered, found.Data.Members), doing,
+		if reported == 0 || reported < found.Data.Members {
+			return kit.Local(fmt.Errorf("only %d of %d members have reported their keys", reported, found.Data.Members), doing,
 				`"leasehold operator gossip list" names the others.`)
 		}
 		if err := textfile.Update(file, []byte(text.String())); err != nil {

@@ -59,8 +59,8 @@ func printHealth(out *kit.Output, nodes []client.HANode) {
 	}
 }
 
-// printLevelHold says which members hold the feature level. Each member is believed about itself, since its knowledge of the others
-// is a few seconds old; one that does not respond is taken to hold it if another says so.
+// printLevelHold says which members hold the feature level. A member's report counts only for itself, since its view of the
+// others is a few seconds old. For a member that does not respond, the reports of the others are used.
 func printLevelHold(out *kit.Output, nodes []client.HANode) {
 	var holders []string
 	var level uint32

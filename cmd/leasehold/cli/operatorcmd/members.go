@@ -15,10 +15,10 @@ func operatorMembersCommand(conn *kit.Connection, out *kit.Output) *cobra.Comman
 		Use:   "members",
 		Short: "Show the state of each member",
 		Long: `Asks each member for its state. Lag is the number of log entries that it has not applied yet. Last
-Contact is the time since it heard from the leader or, if it does not answer, since it last did.
-What a member said last follows if it does not answer. Without a leader, the node at -address
-answers from what it knows. A warning follows if log time, by which leases end, is far from the
-clocks of all members, or if the state of a member differs from that of the others.
+Contact is the time since it heard from the leader or, if it does not respond, since its last
+response; its last known state then follows. Without a leader, the node at -address reports what it
+knows. A warning follows if log time, the clock that expires leases, is far from the clocks of all
+members, or if the state of a member differs from that of the others.
 
 A second table shows whether each member is healthy, which means that it stores and applies log
 entries, and whether it votes, along with its disk, memory, certificates and last backup. The
@@ -64,18 +64,18 @@ members' current problems follow.`,
 	return cmd
 }
 
-// explainMissing prints what the members said last that do not answer, and what it means if there is no leader.
+// explainMissing prints the last known state of members that do not respond, and what it means if there is no leader.
 func explainMissing(out *kit.Output, found client.HAStatus) {
-	voters, answer := 0, 0
+	voters, responding := 0, 0
 	for _, n := range found.Nodes {
 		if n.Role != "non-voter" {
 			voters++
 			if n.Answered {
-				answer++
+				responding++
 			}
 		}
 		if !n.Answered && n.AppliedIndex != 0 {
-			fmt.Fprintf(out.Stderr, "\n%s does not answer. %s ago it was in term %d and had applied entry %d; its log went to entry %d.\n",
+			fmt.Fprintf(out.Stderr, "\n%s does not respond. %s ago it was in term %d and had applied entry %d; its log went to entry %d.\n",
 				n.NodeID, n.LastContact, n.Term, n.AppliedIndex, n.LastIndex)
 		}
 	}
@@ -84,14 +84,14 @@ func explainMissing(out *kit.Output, found client.HAStatus) {
 	}
 	fmt.Fprint(out.Stderr, "\nWarning: the cluster has no leader, so nothing is issued, renewed or revoked. "+
 		"This is what the node that you asked knows by itself.\n")
-	if need := voters/2 + 1; answer < need {
-		fmt.Fprintf(out.Stderr, "%d of %d voters answer, and %d are needed: start the missing ones with their data. "+
+	if need := voters/2 + 1; responding < need {
+		fmt.Fprintf(out.Stderr, "%d of %d voters respond, and %d are needed: start the missing ones with their data. "+
 			"If they are lost for good, see docs/recovery.md.\n",
-			answer, voters, need)
+			responding, voters, need)
 	} else {
-		fmt.Fprintf(out.Stderr, "%d of %d voters answer, which is enough: "+
+		fmt.Fprintf(out.Stderr, "%d of %d voters respond, which is enough: "+
 			"they elect a leader once they reach each other on their cluster_addr. Their logs say more.\n",
-			answer, voters)
+			responding, voters)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
+// Command returns "operator" with its subcommands.
 func Command(
 	conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, rep *kit.Reporter, rootRequests RootRequests,
 	clockRequests ClockRequests,

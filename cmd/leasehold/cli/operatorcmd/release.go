@@ -17,7 +17,7 @@ type release struct {
 	out                *kit.Output
 	confirm            kit.ConfirmFunc
 	force, extend, yes bool
-	drill              bool // as far as the preview has told
+	drill              bool // according to the preview
 }
 
 func snapshotReleaseCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc) *cobra.Command {

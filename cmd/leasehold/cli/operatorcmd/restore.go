@@ -101,14 +101,14 @@ func restoreSnapshot(ctx context.Context, c *client.Client, out *kit.Output, fil
 	return nil
 }
 
-// restoreFailure reports a restore without a successful answer. incomplete means that the server never got the whole snapshot.
+// restoreFailure reports a restore without a successful response. incomplete means that the server never got the whole snapshot.
 func restoreFailure(out *kit.Output, err error, options client.RestoreOptions, incomplete bool) error {
-	refused, answered := errors.AsType[*client.Error](err)
-	told := answered && (refused.StatusCode < http.StatusInternalServerError ||
+	refused, responded := errors.AsType[*client.Error](err)
+	definite := responded && (refused.StatusCode < http.StatusInternalServerError ||
 		refused.StatusCode == http.StatusServiceUnavailable && len(refused.Errors) > 0) // not the 503 of a proxy
-	if incomplete || told || client.CodeOf(err) == client.Unavailable && !answered {
+	if incomplete || definite || client.CodeOf(err) == client.Unavailable && !responded {
 		f := &kit.Failure{Doing: "installing the snapshot", Err: err, Outcome: "Nothing was restored."}
-		if options.Drill && answered && refused.StatusCode == http.StatusNotFound {
+		if options.Drill && responded && refused.StatusCode == http.StatusNotFound {
 			f.Try = "upgrade every node of this cluster: earlier releases have no drills."
 		}
 		return f

@@ -17,8 +17,8 @@ import (
 func refusedSeal(err error, doing, instead string) error {
 	result := kit.Failed(err, "%s", doing)
 	f, ok := errors.AsType[*kit.Failure](result)
-	refused, answered := errors.AsType[*client.Error](err)
-	if ok && answered && refused.Code == client.NotFound && refused.ErrorCode != client.CodeNamespaceNotFound {
+	refused, responded := errors.AsType[*client.Error](err)
+	if ok && responded && refused.Code == client.NotFound && refused.ErrorCode != client.CodeNamespaceNotFound {
 		f.Try = instead
 	}
 	return result
@@ -59,16 +59,16 @@ prompted for it, without echo.`,
 		if err != nil {
 			return err
 		}
-		answer, err := c.WithToken("").Write(cmd.Context(), "sys/unseal", body)
+		response, err := c.WithToken("").Write(cmd.Context(), "sys/unseal", body)
 		if err != nil {
 			return refusedSeal(err, "unsealing",
 				`"leasehold status": there is nothing to unseal in a Leasehold node; the setting seal "static" names its key.`)
 		}
 		if out.Format() != kit.FormatTable {
-			return out.JSON(answer.Raw())
+			return out.JSON(response.Raw())
 		}
 		var now status
-		if err := kit.Decode(answer.Raw(), &now.SealStatus); err != nil {
+		if err := kit.Decode(response.Raw(), &now.SealStatus); err != nil {
 			return kit.Local(err, "reading the response", "")
 		}
 		out.Table(append([][]string{{"Key", "Value"}}, now.rows()...))

@@ -128,7 +128,7 @@ func waitsFor(s client.SealKeyStatus) string {
 		var members []string
 		for _, m := range s.Members {
 			if !m.Answered {
-				members = append(members, m.NodeID+" (does not answer)")
+				members = append(members, m.NodeID+" (does not respond)")
 			} else if !m.Cleared {
 				members = append(members, m.NodeID)
 			}
@@ -160,7 +160,7 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 		needs := "no"
 		switch {
 		case !m.Answered:
-			needs = "does not answer"
+			needs = "does not respond"
 		case !m.Cleared:
 			needs = "yes"
 		}

@@ -25,6 +25,7 @@ type status struct {
 	Previous         string                 `json:"previous,omitempty"` // where the state from before the restore was saved
 }
 
+// StatusCommand returns "status".
 func StatusCommand(conn *kit.Connection, out *kit.Output, rep *kit.Reporter) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -72,7 +73,7 @@ func nodeStatus(ctx context.Context, c *client.Client) (*status, error) {
 	return s, nil
 }
 
-// testConnections asks which connections work with the restored credentials. The status is valid without the answer.
+// testConnections asks which connections work with the restored credentials. The status is valid without that result.
 func (s *status) testConnections(ctx context.Context, c *client.Client) {
 	hold, err := c.Hold(ctx)
 	refused, ok := errors.AsType[*client.Error](err)

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
+// PathHelpCommand returns "path-help".
 func PathHelpCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "path-help PATH",
@@ -27,16 +28,16 @@ func PathHelpCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 		if out.Format() != kit.FormatTable {
 			return out.JSON(found.Raw())
 		}
-		var told struct {
+		var response struct {
 			Help string `json:"help"`
 		}
-		if err := kit.Decode(found.Raw(), &told); err != nil {
+		if err := kit.Decode(found.Raw(), &response); err != nil {
 			return kit.Local(err, "reading the response", "")
 		}
-		if strings.TrimSpace(told.Help) == "" {
+		if strings.TrimSpace(response.Help) == "" {
 			return kit.Local(fmt.Errorf("the response contains no help"), "retrieving help for "+path, "")
 		}
-		fmt.Fprintln(out.Stdout, strings.TrimRight(told.Help, "\n"))
+		fmt.Fprintln(out.Stdout, strings.TrimRight(response.Help, "\n"))
 		return nil
 	})
 	return cmd

@@ -72,7 +72,7 @@ func describePreview(p *client.RevocationPreview) string {
 		text += fmt.Sprintf("; destroying their credentials would take about %s", kit.RoundDuration(time.Duration(p.Seconds)*time.Second))
 	}
 	for _, m := range p.Waiting {
-		state := "does not answer"
+		state := "does not respond"
 		if m.Frozen != nil {
 			state = "is frozen"
 		}

@@ -24,7 +24,7 @@ type holding interface {
 	release() bool                  // prints its own error
 }
 
-// holder waits for a holding, runs a command with it, and gives it back. All that time it handles signals and keeps its token valid.
+// holder waits for a holding, runs a command with it, and releases it. All that time it handles signals and keeps its token valid.
 type holder struct {
 	out      *kit.Output
 	in       *kit.Input
@@ -35,7 +35,7 @@ type holder struct {
 	end      time.Time // of the wait
 	noWait   bool      // "run" without wait: it makes each call once
 	signals  chan os.Signal
-	passOn   func(missed bool, code int) // see supervise.WatchInterrupts
+	passOn   func(missed bool, code int) // from supervise.WatchInterrupts
 	missed   bool                        // the command's group got a SIGINT while it had the terminal
 	reported atomic.Value                // the last reason that was printed
 

@@ -39,6 +39,7 @@ If the lock is lost or cannot be renewed in time, the processes get SIGTERM, and
 -kill-after but always before the lock can pass to another holder; the exit code is 2. A watchdog
 process sends that SIGKILL also if "lock" itself is stopped or killed.`
 
+// LockCommand returns "lock" with its subcommands.
 func LockCommand(
 	conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator, confirm kit.ConfirmFunc,
 ) *cobra.Command {

@@ -53,6 +53,7 @@ type runFlags struct {
 	doing, where string // for messages
 }
 
+// RunCommand returns "run".
 func RunCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, rep *kit.Reporter, auth *login.Authenticator) *cobra.Command {
 	flags := runFlags{killAfter: kit.Seconds(defaultKillAfter)}
 	cmd := &cobra.Command{

@@ -53,7 +53,7 @@ func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 			return r.logIn(ctx, ctx, c)
 		}
 	}
-	// The calls of one Fetch have one Idempotency-Key: a repeat keeps its place in the queue, or gets what was granted meanwhile.
+	// The calls of one Fetch have one Idempotency-Key: a retry keeps its position in the queue, or gets what was granted meanwhile.
 	end, replacing := r.end, false
 	config.Fetch = func(ctx context.Context, c *client.Client) (secret *client.Secret, err error) {
 		if replacing {

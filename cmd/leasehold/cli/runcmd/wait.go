@@ -14,7 +14,7 @@ import (
 const (
 	// shortestCall is the time that a call has even if the wait ends sooner, so that -wait=0 gets a response.
 	shortestCall = 5 * time.Second
-	// retryPause is the least time from one call to the next. A waiter keeps its place for only some seconds.
+	// retryPause is the minimum time between two calls. A waiter keeps its position in the queue for only a few seconds.
 	retryPause = 250 * time.Millisecond
 	// healthPause is the time between two health checks of a node whose response is overdue.
 	healthPause = time.Second
@@ -166,7 +166,7 @@ func (h *holder) whileResponding(ctx context.Context, call func(context.Context)
 	return err
 }
 
-// temporary reports whether a call may succeed later: others have the place, or the cluster does not serve at the moment.
+// temporary reports whether a call may succeed later: others hold the slot, or the cluster is unavailable.
 func temporary(err error) bool {
 	refused, responded := errors.AsType[*client.Error](err)
 	switch code := client.CodeOf(err); {

@@ -23,15 +23,15 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
 
-// queue is a cluster with one place, which is free from a certain time. Its tokens last a minute from their login or renewal.
+// queue is a cluster with one slot, which is free from a certain time. Its tokens last a minute from their login or renewal.
 type queue struct {
 	free      time.Time
 	renewable bool
 	fault     func(*http.Request) error                                  // may fail a request, or let it hang
-	denied    bool                                                       // no token may take the place
+	denied    bool                                                       // no token may take the slot
 	limited   bool                                                       // its tokens have a limited number of uses
 	loginOnce bool                                                       // the secret ID has one use
-	place     func(r *http.Request, wait string) (*http.Response, error) // if set, it serves the requests for the place
+	serveSlot func(r *http.Request, wait string) (*http.Response, error) // if set, it serves the requests for the slot
 
 	mu     sync.Mutex // guards the fields below
 	tokens map[string]time.Time
@@ -56,8 +56,8 @@ func (q *queue) RoundTrip(r *http.Request) (*http.Response, error) {
 		var asked struct{ Wait string }
 		body, _ := io.ReadAll(r.Body)
 		_ = kit.Decode(body, &asked)
-		if q.place != nil {
-			return q.place(r, asked.Wait)
+		if q.serveSlot != nil {
+			return q.serveSlot(r, asked.Wait)
 		}
 		wait, _ := time.ParseDuration(asked.Wait)
 		select {
@@ -102,7 +102,7 @@ func (q *queue) respond(path, token string) (int, string) {
 		`"waited_ms":1,"ttl":%d,"renewable":%t,"num_uses":%d}}`, int(time.Until(q.tokens[token]).Seconds()), q.renewable, usesLeft)
 }
 
-// waitIn waits as a command does, gives back what it got, and returns how long the wait took.
+// waitIn waits as a command does, releases what it got, and returns how long the wait took.
 func waitIn(t *testing.T, q *queue, command, method string, wait kit.Seconds) (time.Duration, error) {
 	begin := time.Now()
 	q.tokens = map[string]time.Time{"own": begin.Add(time.Minute)}
@@ -150,7 +150,7 @@ func TestAWaitOutlastsItsToken(t *testing.T) {
 			q := &queue{free: time.Now().Add(5 * time.Minute), renewable: test.renewable}
 			took, err := waitIn(t, q, command, test.method, kit.Seconds(time.Hour))
 			if err != nil || took != 5*time.Minute || q.logins != test.logins {
-				t.Errorf("got %v after %v and %d logins, want the place after 5m and %d", err, took, q.logins, test.logins)
+				t.Errorf("got %v after %v and %d logins, want the slot after 5m and %d", err, took, q.logins, test.logins)
 			}
 			delete(q.tokens, "own")
 			if len(q.tokens) > 0 {
@@ -187,7 +187,7 @@ func TestAWaitCoversItsFirstCalls(t *testing.T) {
 				return syscall.ECONNREFUSED
 			}}
 			if _, err := waitIn(t, q, command, method, forever); err != nil || q.logins > 1 {
-				t.Errorf("got %v and %d logins, want the place and at most one", err, q.logins)
+				t.Errorf("got %v and %d logins, want the slot and at most one", err, q.logins)
 			}
 		})
 	}
@@ -249,7 +249,7 @@ func TestRunFindsALeaseWhoseResponseWasLost(t *testing.T) {
 	for _, arrives := range []time.Duration{0, 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			begin, leases := time.Now(), map[string]string{}
-			q := &queue{place: func(r *http.Request, wait string) (*http.Response, error) {
+			q := &queue{serveSlot: func(r *http.Request, wait string) (*http.Response, error) {
 				key := r.Header.Get("Idempotency-Key")
 				if leases[key] == "" && time.Since(begin) >= arrives {
 					leases[key] = wait
@@ -304,7 +304,7 @@ func TestAWaitThatEndsInAnOutageDoesNotSayThatTheLockIsHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := time.Now().Add(time.Second)
 		q := &queue{free: time.Now().Add(time.Hour), renewable: true}
-		q.place = func(_ *http.Request, wait string) (*http.Response, error) {
+		q.serveSlot = func(_ *http.Request, wait string) (*http.Response, error) {
 			if wait != "" {
 				time.Sleep(time.Until(down))
 			}

@@ -71,19 +71,19 @@ func offer(ctx context.Context, conn *kit.Connection, list names, typed string) 
 // number of other leases does not matter.
 func leaseNames(ctx context.Context, c *client.Client, typed string) []string {
 	cut := strings.LastIndex(typed, "/") + 1
-	place, part := typed[:cut], typed[cut:]
+	folder, part := typed[:cut], typed[cut:]
 	page := client.Page{Limit: maxCompletions}
 	if part != "" {
 		last := len(part) - 1 // sorts just before the first key that begins with part
 		page.After = part[:last] + string(rune(part[last]-1)) + "~"
 	}
-	list, err := c.ListLeases(ctx, place, page)
+	list, err := c.ListLeases(ctx, folder, page)
 	if err != nil {
 		return nil
 	}
 	found := list.Data.Keys
 	for i := range found {
-		found[i] = place + found[i]
+		found[i] = folder + found[i]
 	}
 	return found
 }
@@ -101,14 +101,14 @@ func keyNames(path string) names {
 
 // visible returns the mounts of a kind that the token may use. It does not need permission to list all mounts.
 func visible(ctx context.Context, c *client.Client, kind string) []string {
-	answer, err := c.Read(ctx, "sys/internal/ui/mounts", nil)
+	response, err := c.Read(ctx, "sys/internal/ui/mounts", nil)
 	if err != nil {
 		return nil
 	}
 	var found struct {
 		Data map[string]map[string]any `json:"data"`
 	}
-	if kit.Decode(answer.Raw(), &found) != nil {
+	if kit.Decode(response.Raw(), &found) != nil {
 		return nil
 	}
 	var paths []string
@@ -209,7 +209,7 @@ func RegisterCompletions(conn *kit.Connection, root *cobra.Command) {
 }
 
 // commandAt returns the command with the given words, or root for none. It panics if the command does not exist,
-// which is a bug in addCommands.
+// which is a bug in the lists above.
 func commandAt(root *cobra.Command, path string) *cobra.Command {
 	if path == "" {
 		return root

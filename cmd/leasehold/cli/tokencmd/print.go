@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
+// PrintCommand returns "print" with its subcommand.
 func PrintCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	return kit.NewGroup("print", "Print values that the other commands use",
 		`Prints values that the other commands use, for scripts.`,

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
+// Command returns "token" with its subcommands.
 func Command(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	return kit.NewGroup("token", "Create, look up, renew and revoke tokens, and show their capabilities",
 		`A token authorizes requests. When a token ends, so do its child tokens and all their leases.`,
@@ -30,7 +31,7 @@ type createFlags struct {
 
 func tokenCreateCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	var flags createFlags
-	var ask client.TokenCreateRequest
+	var request client.TokenCreateRequest
 	cmd := &cobra.Command{
 		Use:   "create",
 		Short: "Create a token",
@@ -41,48 +42,48 @@ its parent's policies.`,
   leasehold token create -field=token -use-limit=1`,
 	}
 	set := cmd.Flags()
-	set.StringArrayVar(&ask.Policies, "policy", nil, "policy of the token; may be repeated")
+	set.StringArrayVar(&request.Policies, "policy", nil, "policy of the token; may be repeated")
 	set.Var(&flags.ttl, "ttl", "initial TTL: 3600, 30m, 1h")
 	set.Var(&flags.explicitMaxTTL, "explicit-max-ttl", "maximum lifetime, whether renewed or not")
 	set.Var(&flags.period, "period", "lifetime that each renewal grants, with no overall limit")
-	set.IntVar(&ask.NumUses, "use-limit", 0, "number of requests that it can make; 0 means no limit")
-	set.StringVar(&ask.DisplayName, "display-name", "", "name shown in logs")
+	set.IntVar(&request.NumUses, "use-limit", 0, "number of requests that it can make; 0 means no limit")
+	set.StringVar(&request.DisplayName, "display-name", "", "name shown in logs")
 	set.StringArrayVar(&flags.metadata, "metadata", nil, "key=value to store with it; may be repeated")
 	set.StringVar(&flags.role, "role", "", "token role to create it with")
-	set.StringVar(&ask.ID, "id", "", "use this as the token instead of a random one (needs sudo)")
-	set.StringVar(&ask.Type, "type", "service", "type of the token")
-	set.StringVar(&ask.EntityAlias, "entity-alias", "", "entity alias (accepted for compatibility)")
+	set.StringVar(&request.ID, "id", "", "use this as the token instead of a random one (needs sudo)")
+	set.StringVar(&request.Type, "type", "service", "type of the token")
+	set.StringVar(&request.EntityAlias, "entity-alias", "", "entity alias (accepted for compatibility)")
 	set.BoolVar(&flags.orphan, "orphan", false, "create it without a parent, so that it outlives your own token")
 	set.BoolVar(&flags.renewable, "renewable", true, "whether it can be renewed")
-	set.BoolVar(&ask.NoDefaultPolicy, "no-default-policy", false, "do not attach the policy \"default\"")
+	set.BoolVar(&request.NoDefaultPolicy, "no-default-policy", false, "do not attach the policy \"default\"")
 	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
-		return createToken(cmd, c, out, flags, ask)
+		return createToken(cmd, c, out, flags, request)
 	})
 	return out.FieldFlag(cmd)
 }
 
-func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags createFlags, ask client.TokenCreateRequest) error {
-	ask.TTL, ask.ExplicitMaxTTL, ask.Period = flags.ttl.Wire(), flags.explicitMaxTTL.Wire(), flags.period.Wire()
-	ask.Renewable = &flags.renewable
+func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags createFlags, request client.TokenCreateRequest) error {
+	request.TTL, request.ExplicitMaxTTL, request.Period = flags.ttl.Wire(), flags.explicitMaxTTL.Wire(), flags.period.Wire()
+	request.Renewable = &flags.renewable
 	for _, pair := range flags.metadata {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok || key == "" {
 			return kit.Usagef("The metadata %s is not of the form key=value.", kit.Quote(pair))
 		}
-		if ask.Metadata == nil {
-			ask.Metadata = map[string]string{}
+		if request.Metadata == nil {
+			request.Metadata = map[string]string{}
 		}
-		ask.Metadata[key] = value
+		request.Metadata[key] = value
 	}
 	var made *client.Secret
 	var err error
 	switch ctx := cmd.Context(); {
 	case flags.role != "":
-		made, err = c.CreateRoleToken(ctx, flags.role, ask)
+		made, err = c.CreateRoleToken(ctx, flags.role, request)
 	case flags.orphan:
-		made, err = c.CreateOrphanToken(ctx, ask)
+		made, err = c.CreateOrphanToken(ctx, request)
 	default:
-		made, err = c.CreateToken(ctx, ask)
+		made, err = c.CreateToken(ctx, request)
 	}
 	if err != nil {
 		return kit.Failed(err, "creating token")
