@@ -126,7 +126,8 @@ func (t *target) watch(ctx context.Context, watchers int) (stop func() error, er
 		}
 		streams.Go(func() {
 			defer response.Body.Close()
-			if _, err := io.Copy(io.Discard, response.Body); ctx.Err() == nil {
+			_, err := io.Copy(io.Discard, response.Body)
+			if ctx.Err() == nil {
 				ended <- fmt.Errorf("an event stream ended early: %w", errors.Join(err, io.ErrUnexpectedEOF))
 			}
 		})

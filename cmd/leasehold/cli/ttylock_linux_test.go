@@ -73,7 +73,8 @@ func TestNohupProtectsTheCommand(t *testing.T) {
 		"lock", "locks/a", "--", "sh", "-c", `kill -HUP $PPID $$; exit 5`)
 	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "VAULT_TOKEN=hvs.test", "VAULT_ADDR="+grantingServer(t).URL,
 		"GORACE=atexit_sleep_ms=0")
-	if shown, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 5 {
+	shown, _ := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != 5 {
 		t.Errorf("exit code %d, want 5:\n%s", cmd.ProcessState.ExitCode(), shown)
 	}
 }

@@ -132,7 +132,8 @@ func (d *drain) countNamespace(ctx context.Context, ns string) {
 	// A lease that was not found has ended meanwhile, or is hidden from the token. Only then is it still listed.
 	byFolder := map[string]map[string]bool{}
 	for i, id := range ids {
-		if folder, name := path.Split(id); notFound[i] {
+		if notFound[i] {
+			folder, name := path.Split(id)
 			if byFolder[folder] == nil {
 				byFolder[folder] = map[string]bool{}
 			}

@@ -120,7 +120,8 @@ func grantsOf(kind string, id *identity) (grants []grant) {
 func (s identities) holders() map[string][]holder {
 	all := map[string][]holder{}
 	add := func(h holder) {
-		if accessor := h.alias.text("mount_accessor"); h.disabled || len(h.grants) > 0 {
+		if h.disabled || len(h.grants) > 0 {
+			accessor := h.alias.text("mount_accessor")
 			all[accessor] = append(all[accessor], h)
 		}
 	}
