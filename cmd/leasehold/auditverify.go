@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 )
@@ -26,10 +26,9 @@ of its last record in the directory "audit" beside its data, one file for each d
 compares the end of the log with that file.`,
 		Example: `  leasehold audit verify audit.log.2 audit.log.1 audit.log
   leasehold audit verify -head=/var/lib/leasehold/audit/0f7ac6e5-….json audit.log`,
+		Args: kit.Args{Min: 1, Max: kit.Unlimited,
+			Missing: `Name the files of the audit log, oldest first, as in "leasehold audit verify audit.log.1 audit.log".`}.Validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return cli.Usagef("Name the files of the audit log, oldest first, as in \"leasehold audit verify audit.log.1 audit.log\".")
-			}
 			return verifyAudit(cmd, args, ends)
 		},
 	}

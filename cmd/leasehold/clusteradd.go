@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/seal"
@@ -40,7 +41,7 @@ file join-token of its folder.
 If you have changed settings, keys or the CA since, the folder must have the current ones.`,
 		Example: `  leasehold cluster add n4=n4.example.com
   leasehold cluster add n3=10.0.0.9 -dir=production -out=production/n3-new`,
-		Args: exactArgs(1, `Name one node, as in "n4=n4.example.com"`),
+		Args: kit.OneArg(`name one node, as in "n4=n4.example.com".`).Validate,
 		RunE: func(cmd *cobra.Command, args []string) error { return n.add(cmd, args[0]) },
 	}
 	f := cmd.Flags()

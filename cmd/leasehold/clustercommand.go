@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cluster/gossip"
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/seal"
@@ -26,7 +26,7 @@ import (
 // clusterCommand is "leasehold cluster". It makes the files that nodes need before their first start.
 func clusterCommand() *cobra.Command {
 	group := &cobra.Command{
-		Use: "cluster", Short: "Create the files of a cluster's nodes", RunE: cli.Group,
+		Use: "cluster", Short: "Create the files of a cluster's nodes", RunE: kit.Group,
 		Long:    `Creates the files that nodes need before their first start. For a running cluster, use "leasehold operator".`,
 		Example: "  leasehold cluster create n1=n1.example.com n2=n2.example.com n3=n3.example.com",
 	}
@@ -76,12 +76,8 @@ Keep the whole folder in a safe place off the nodes: it also holds the key of th
 authority, and a copy of the seal key, without which no backup can be restored.`,
 		Example: `  leasehold cluster create n1=n1.example.com n2=n2.example.com n3=n3.example.com
   leasehold cluster create n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 -name=leasehold.example.com -out=production`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return cli.Usagef("Name the nodes, as in \"n1=n1.example.com n2=n2.example.com n3=n3.example.com\".")
-			}
-			return nil
-		},
+		Args: kit.Args{Min: 1, Max: kit.Unlimited,
+			Missing: `Name the nodes, as in "n1=n1.example.com n2=n2.example.com n3=n3.example.com".`}.Validate,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if c.certLife, err = lifetimeOf(days); err != nil {
 				return err
@@ -167,7 +163,7 @@ func parseMembers(args []string, clusterName string) ([]member, error) {
 		m := member{ID: id, Host: strings.Trim(host, "[]")}
 		switch ip := net.ParseIP(m.Host); {
 		case !given || id == "" || host == "":
-			return nil, cli.Usagef("%q is not NODE=HOST: write the node's name and its address, as in \"n1=n1.example.com\".", arg)
+			return nil, kit.Usagef("%q is not NODE=HOST: write the node's name and its address, as in \"n1=n1.example.com\".", arg)
 		case !config.IsName(id):
 			return nil, fmt.Errorf("%q cannot be the name of a node: use letters, digits, dots, dashes and underscores", id)
 		case ip == nil && !config.IsName(m.Host):

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/config"
 )
 
@@ -21,7 +21,7 @@ configuration has errors, it lists them instead.
 
 -format=json prints one object, by setting, with "value", "source" and "from".`,
 		Example: "  leasehold config -config=/etc/leasehold/leasehold.hcl\n  leasehold config -dev -format=json",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := from.load(cmd)
 			if err != nil {
@@ -37,7 +37,7 @@ configuration has errors, it lists them instead.
 				shown[s.Key] = one
 				rows = append(rows, []string{s.Key, inTable(one.Value), strings.TrimSpace(one.Source + " " + one.From)})
 			}
-			return cli.Print(cmd, rows, shown)
+			return kit.Print(cmd, rows, shown)
 		},
 	}
 	from.register(cmd)

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/operatorcmd"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/policy"
@@ -62,18 +63,18 @@ func cliOptions() cli.Options {
 }
 
 // rootRequests makes a request for a root token with each key of a file.
-func rootRequests(sealKeyFile string) ([]cli.RootRequest, error) {
+func rootRequests(sealKeyFile string) ([]operatorcmd.RootRequest, error) {
 	keys, _, err := seal.LoadKeyFile(sealKeyFile)
 	if err != nil {
 		return nil, err
 	}
-	requests := make([]cli.RootRequest, len(keys))
+	requests := make([]operatorcmd.RootRequest, len(keys))
 	for i, key := range keys {
 		r, token, err := key.NewRootRequest(rand.Reader, time.Now())
 		if err != nil {
 			return nil, err
 		}
-		requests[i] = cli.RootRequest{RootRequest: client.RootRequest(r), Token: token.Reveal()}
+		requests[i] = operatorcmd.RootRequest{RootRequest: client.RootRequest(r), Token: token.Reveal()}
 	}
 	return requests, nil
 }

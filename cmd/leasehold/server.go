@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/server"
 )
@@ -22,7 +22,7 @@ and from flags; later ones override earlier ones. "leasehold validate FILE" chec
 
 With -dev it runs a single node in memory and prints its root token: for trying things out only.`,
 		Example: "  leasehold server -dev\n  leasehold server -config=/etc/leasehold/leasehold.hcl",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := from.load(cmd)
 			if err != nil {
@@ -59,12 +59,7 @@ func validateCommand() *cobra.Command {
 and keys that they name, and lists every error. If it passes, "leasehold server" accepts the same
 configuration. Run it as the node's user, who must be able to read the files.`,
 		Example: "  leasehold validate /etc/leasehold/leasehold.hcl",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return cli.Usagef("Name one configuration file, as in \"leasehold validate leasehold.hcl\": got %d.", len(args))
-			}
-			return nil
-		},
+		Args:    kit.OneArg(`name one configuration file, as in "leasehold validate leasehold.hcl".`).Validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l, err := config.Load(config.Default(), args[0], os.Environ(), nil)
 			if err != nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/textfile"
@@ -28,7 +28,7 @@ const (
 // tlsCommand is "leasehold tls", which makes certificates without another tool.
 func tlsCommand() *cobra.Command {
 	group := func(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
-		cmd := &cobra.Command{Use: use, Short: short, Long: long, Example: example, RunE: cli.Group}
+		cmd := &cobra.Command{Use: use, Short: short, Long: long, Example: example, RunE: kit.Group}
 		cmd.AddCommand(commands...)
 		return cmd
 	}
@@ -55,7 +55,7 @@ certificates and should be kept off the nodes. -allow restricts the CA to the gi
 networks, besides the cluster's nodes and localhost, so that a stolen key cannot impersonate other
 servers.`,
 		Example: "  leasehold tls ca create\n  leasehold tls ca create -allow=example.com -allow=10.0.0.0/8 -days=730 -out=secrets/ca",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			lifetime, err := lifetimeOf(days)
 			if err != nil {
@@ -96,16 +96,16 @@ the other nodes check the node's ID in it, and clients the names and addresses o
 localhost. With -client it is for a client of the API, which needs one if
 listener.tls_client_ca_file is set.`,
 		Example: "  leasehold tls cert create -node=n1 -name=n1.example.com -name=10.0.0.1\n  leasehold tls cert create -client=ann -days=30",
-		Args:    cli.NoArgs,
+		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			lifetime, err := lifetimeOf(days)
 			switch {
 			case err != nil:
 				return err
 			case (req.Node == "") == (req.Client == ""):
-				return cli.Usagef("Missing -node or -client! Give the node_id of a node with -node, or a name with -client.")
+				return kit.Usagef("Missing -node or -client! Give the node_id of a node with -node, or a name with -client.")
 			case req.Client != "" && len(req.Names) > 0:
-				return cli.Usagef("-name is an address of a node, and does not apply to a client: leave it out.")
+				return kit.Usagef("-name is an address of a node, and does not apply to a client: leave it out.")
 			case !config.IsName(req.Node + req.Client):
 				return fmt.Errorf("%q is not a valid name: use letters, digits, dots, dashes and underscores", req.Node+req.Client)
 			}

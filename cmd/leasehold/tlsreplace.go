@@ -13,20 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/textfile"
 )
-
-// exactArgs is the Args of a command that takes n arguments; usage says which.
-func exactArgs(n int, usage string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if len(args) != n {
-			return cli.Usagef("%s: got %d arguments.", usage, len(args))
-		}
-		return nil
-	}
-}
 
 // pairOf returns the files of a certificate as "tls cert create" names them.
 func pairOf(path string) cert.Files {
@@ -43,7 +33,7 @@ func certInstallCommand() *cobra.Command {
 It refuses a certificate that has expired, does not match its key, belongs to another node, or was
 not signed by a CA that the node trusts. If it is interrupted, run it again.`,
 		Example: "  leasehold tls cert install next/n1.pem /etc/leasehold/tls/node.pem",
-		Args:    exactArgs(2, "Name the new certificate and the one that it replaces"),
+		Args:    kit.Args{Min: 2, Max: 2, Hint: "name the new certificate and the one that it replaces."}.Validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			next, current := pairOf(args[0]), pairOf(args[1])
 			if ca == "" {
@@ -122,7 +112,7 @@ func caAddCommand() *cobra.Command {
 		Short:   "Add a CA to a file of trusted CAs",
 		Long:    `Adds the CAs of NEW.pem to TRUSTED.pem, unless they are already in it. The file keeps its owner and mode.`,
 		Example: "  leasehold tls ca add next/ca.pem /etc/leasehold/tls/ca.pem",
-		Args:    exactArgs(2, "Name the new CA and the file of trusted CAs"),
+		Args:    kit.Args{Min: 2, Max: 2, Hint: "name the new CA and the file of trusted CAs."}.Validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			added, trusted, err := readBundles(args[0], args[1])
 			if err != nil {
@@ -149,7 +139,7 @@ func caRemoveCommand() *cobra.Command {
 certificate in the same directory still needs. It cannot see the certificates of other machines:
 replace all of them first.`,
 		Example: "  leasehold tls ca remove ca.pem /etc/leasehold/tls/ca.pem",
-		Args:    exactArgs(2, "Name the old CA and the file of trusted CAs"),
+		Args:    kit.Args{Min: 2, Max: 2, Hint: "name the old CA and the file of trusted CAs."}.Validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			removed, trusted, err := readBundles(args[0], args[1])
 			if err != nil {
