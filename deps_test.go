@@ -133,12 +133,21 @@ var allowedImports = map[string][]string{
 	"backend/backendtest":    {"internal/lease", "backend", "internal/seal", "internal/dial", "internal/simnet", "internal/testseed"},
 
 	// The contract of the database engine and its dialects do not import the engine.
-	"backend/engine/database/dialect": {"backend/field", "internal/dial"},
+	"backend/engine/database/dialect":   {"backend/field", "internal/dial"},
+	"backend/engine/database/statement": {},
+	"backend/engine/database/sqldb":     {"backend/engine/database/dialect", "backend/engine/database/statement"},
+	"backend/engine/database/postgres":  sqlDialectImports,
+	"backend/engine/database/mysql":     sqlDialectImports,
+	"backend/engine/database/redis": {"backend/engine/database/dialect", "backend/field", "backend/outgoing", "internal/dial",
+		"internal/awake"},
 
 	"scripts":  {},
 	"examples": {},
 	"test":     {"internal/lease", "internal/seal", "internal/audit", "client", "fsm", "backend", "internal/policy", "lessor", "expiration", "cluster", "httpapi", "test", "internal/dial", "internal/simnet", "internal/server"},
 }
+
+var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/engine/database/sqldb", "backend/engine/database/statement",
+	"backend/field", "internal/dial"}
 
 // importedByAll are leaf packages that every package may import.
 var importedByAll = []string{"internal/backoff", "internal/feature"}
@@ -222,8 +231,8 @@ var restricted = []struct {
 	{"github.com/go-jose/go-jose", []string{"backend/auth/jwt", "backend/auth/kubernetes"}},
 	{"github.com/ryanuber/go-glob", []string{"backend/auth/jwt"}},
 	{"github.com/robfig/cron", []string{"backend/rotation"}},
-	{"github.com/jackc/pgx", []string{"backend/engine/database"}},
-	{"github.com/go-sql-driver/mysql", []string{"backend/engine/database"}},
+	{"github.com/jackc/pgx", []string{"backend/engine/database/postgres", "backend/engine/database/dbtest"}},
+	{"github.com/go-sql-driver/mysql", []string{"backend/engine/database/mysql", "backend/engine/database/dbtest"}},
 	{"github.com/redis/go-redis", []string{"backend/engine/database/redis", "backend/engine/database/dbtest"}},
 	{"github.com/aws", []string{"backend/engine/aws"}},
 	{"github.com/rabbitmq", []string{"backend/engine/rabbitmq/rabbittest"}},

@@ -31,11 +31,10 @@ func (c *connection) promote(password string) {
 
 // login returns the account and the server to which c leads, as far as its settings tell.
 func (c *connection) login() string {
-	d, ok := dialects[c.Plugin]
-	if !ok {
+	if c.dialect() == nil {
 		return ""
 	}
-	return d.user(c) + " at " + d.place(c)
+	return c.user() + " at " + c.address()
 }
 
 // rotated has passwords that only Leasehold knows, and whose they are.
@@ -80,30 +79,31 @@ func (c *connection) rotated() *rotated {
 
 // settlePasswords verifies the settings that a write has changed from before, unless it asks not to, and decides which passwords are
 // kept. Nobody could write a rotated password again, so it is kept until another has worked.
-func (c *connection) settlePasswords(d dialect, in *field.Reader, before *connection, ping func() error) (advice []string, err error) {
+func (c *connection) settlePasswords(in *field.Reader, before *connection, ping func() error) (advice []string, err error) {
 	verifying := in.Bool("verify_connection", true)
 	if err := in.Err(); err != nil {
 		return nil, err
 	}
 	written := in.Has("password") || c.Password != before.Password
 	if written {
-		c.Candidates, c.SetAside, c.Redis.Written = nil, before.rotated(), ""
+		c.Candidates, c.SetAside = nil, before.rotated()
+		setOption(c, writtenKey, "")
 	}
-	if written && d == redisKind {
-		c.Redis.Written = c.Password
+	if written && c.distributed() {
+		setOption(c, writtenKey, c.Password)
 	}
 	kept := c.SetAside != nil && c.SetAside.Login == c.login()
 	if kept && !(written && verifying) {
 		sent := c.Password
 		c.Password, c.Candidates, c.SetAside = c.SetAside.Passwords[0], slices.Clone(c.SetAside.Passwords[1:]), nil
-		if sent != c.Redis.Written || len(c.Candidates) < MaxCandidates { // Redis tries it anyway, and may need each candidate
+		if sent != c.writtenPassword() || len(c.Candidates) < MaxCandidates { // nodes get it anyway, and may need each candidate
 			c.addCandidate(sent)
 		}
 	}
 	switch {
 	case verifying:
 		c.SetAside = nil
-		return nil, verifyError(d, c, ping(), written && kept)
+		return nil, c.verifyError(ping(), written && kept)
 	case kept:
 		return []string{"the password that rotate-root generated is kept, and the one that you wrote is used if the server refuses it. " +
 			"To replace it, write a working password without verify_connection=false"}, nil
@@ -116,24 +116,24 @@ func (c *connection) settlePasswords(d dialect, in *field.Reader, before *connec
 }
 
 // ping tests the settings with a new connection, and returns the driver's error.
-func ping(ctx context.Context, dialer dial.Dialer, d dialect, c *connection) error {
+func (c *connection) ping(ctx context.Context, dialer dial.Dialer) error {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	srv, err := d.open(dialer, c)
+	srv, err := c.dialect().Open(dialer, c.settings())
 	if err == nil {
-		err = srv.ping(ctx)
-		srv.close()
+		err = srv.Ping(ctx)
+		srv.Close()
 	}
 	return err
 }
 
 // verifyError describes an error of ping, if any. replacesRotated says that c has a written password instead of a rotated one.
-func verifyError(d dialect, c *connection, err error, replacesRotated bool) error {
+func (c *connection) verifyError(err error, replacesRotated bool) error {
 	if err == nil {
 		return nil
 	}
 	text := backend.Scrub(fromTokens.Replace(err.Error()), c.secrets())
-	if replacesRotated && d.classify(err).login {
+	if replacesRotated && c.dialect().Classify(err).Login {
 		text += "; rotate-root has changed the account's password: leave the password out to keep that one"
 	}
 	return &lease.Error{Code: lease.Invalid, Message: "error creating database object: error verifying connection: " + text}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -19,11 +20,11 @@ type leaseData struct {
 	Rollback   []string    `json:"rollback,omitempty"` // only until the login is created
 	Revocation []string    `json:"revocation,omitempty"`
 	Owner      string      `json:"owner,omitempty"`
-	Repair     *repairable `json:"repair,omitempty"`          // of a user of Redis
+	Repair     *repairable `json:"repair,omitempty"`          // of a user at dialect.Nodes
 	Policy     string      `json:"password_policy,omitempty"` // the role's
-	// These help to find sessions on MySQL and MariaDB. A revocation works without them.
-	Mark  string        `json:"mark,omitempty"` // the cluster's
-	Older olderSessions `json:"older_sessions,omitzero"`
+	// These help a dialect.SessionTracker to find sessions. A revocation works without them.
+	Mark  string                `json:"mark,omitempty"` // the cluster's
+	Older dialect.OlderSessions `json:"older_sessions,omitzero"`
 }
 
 func (k *leaseData) encode() ([]byte, error) { return stored.FormatLease(k) }
@@ -40,19 +41,19 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	if r == nil {
 		return nil, lease.Errorf(lease.Invalid, "unknown role: %s", field.CleanText(name))
 	}
-	c, d, err := usable(req.Store, r.Connection)
+	c, d, err := b.dialects.usable(req.Store, r.Connection)
 	if err != nil {
 		return nil, err
 	}
 	if !c.allows(name) {
 		return nil, lease.Errorf(lease.Internal, "%q is not an allowed role", name)
 	}
-	if err := r.parse(d); errors.Is(err, errNoCreation) {
+	if err := r.parse(d); errors.Is(err, dialect.ErrNoCreation) {
 		return nil, lease.Errorf(lease.Internal, "%s", err)
 	} else if err != nil {
 		return nil, lease.Errorf(lease.Invalid, "role %q: %s", name, err)
 	}
-	if err := r.checkRewrite(name, c); err != nil {
+	if err := r.checkIssue(name, c); err != nil {
 		return nil, err
 	}
 	if r.PasswordPolicy != "" || c.PasswordPolicy != "" {
@@ -61,7 +62,10 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 		}
 	}
 	in := credsFields.Read(req.Params)
-	n := &namer{template: c.NameTemplate, plain: c.PlainNames, max: d.maxName(), role: name, now: req.Now.Std(), random: req.Random}
+	n := &namer{
+		template: c.NameTemplate, plain: c.PlainNames, max: d.Traits().MaxLoginName,
+		role: name, now: req.Now.Std(), random: req.Random,
+	}
 	if req.Token != nil {
 		n.display = req.Token.DisplayName
 	}
@@ -79,23 +83,6 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	}
 	plan.Warnings = in.Warnings()
 	return plan, nil
-}
-
-// usable returns the connection of a role and its dialect.
-func usable(store backend.Store, name string) (*connection, dialect, error) {
-	c, _, err := loadConnection(store, name)
-	var missing *missingConnection
-	if errors.As(err, &missing) {
-		return nil, nil, lease.Errorf(lease.Internal, "%s", missing)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	d, ok := dialects[c.Plugin]
-	if !ok {
-		return nil, nil, lease.Errorf(lease.Internal, "the plugin %q of connection %q is not known to this version", c.Plugin, name)
-	}
-	return c, d, nil
 }
 
 // allows reports whether a role may use the connection. A role must be listed, by name or by a pattern.

@@ -5,17 +5,18 @@
 // connection, and the statements that create and drop a login). A lease at creds/<role> is a login whose name is never used
 // again. A static role (static-roles/<name>) keeps an existing account instead, and replaces its password: see staticrotation.go.
 //
-// What the package guarantees:
+// This package makes all decisions about leases, passwords and restores. What differs between the kinds of databases is behind the
+// contract of package dialect; dialects.go lists the packages that implement it.
+//
+// What the engine and its dialects guarantee:
 //   - The creation is repeatable, and a destruction succeeds if the login is gone. Both hold a lock at the server for the login's
 //     name, so an abandoned creation cannot be carried out after the destruction that follows it. Redis has no such lock:
-//     a round of comparison deletes what comes late, and puts back what a node has lost (see redisround.go).
-//   - On PostgreSQL all statements of a creation are one transaction, and every login has a VALID UNTIL at the end of its lease.
-//     So logins expire even if the whole cluster is down (T19, accounts with too many rights).
+//     a round of comparison deletes what comes late, and puts back what a node has lost (see nodes.go).
 //   - The values in statements are generated here from letters, digits and dashes, and quoted for their position (T18, SQL
 //     injection). No input of an API caller reaches SQL.
 //   - The end of a lease gives no object more rights than its login had, and waits only briefly for locks. A login whose drop would
 //     do harm stays, closed and without sessions.
-//   - A session that cannot be attributed to a user is not killed, and is reported (see mysqlsessions.go).
+//   - A session that cannot be attributed to a user is not killed, and is reported.
 //   - A server that hangs or is down delays only its own callers: connections are limited per target, and every step ends with
 //     its context.
 //   - No error contains a password or a connection string, and none is longer than 256 bytes (T12, no secrets in errors).
@@ -29,6 +30,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -42,12 +44,15 @@ type Options struct {
 	Dialer dial.Dialer
 	// IdleAfter is how long an unused pool of connections is kept; 0: DefaultIdleAfter.
 	IdleAfter time.Duration
+	// Dialects are further dialects by plugin name, for tests. One with the name of a built-in dialect takes over that name.
+	Dialects map[string]dialect.Dialect
 }
 
 // Backend is the engine. It has no state but its connections to databases, and is safe for concurrent use.
 type Backend struct {
 	*backend.RouteTable
 	dialer    dial.Dialer
+	dialects  *registry
 	pools     *pools
 	rotations *backend.KeyedLock
 	statics   *backend.KeyedLock // by static role
@@ -59,7 +64,8 @@ func New(opts Options) *Backend {
 	if opts.IdleAfter == 0 {
 		opts.IdleAfter = DefaultIdleAfter
 	}
-	b := &Backend{dialer: opts.Dialer, pools: newPools(opts.Dialer, opts.IdleAfter), rotations: backend.NewKeyedLock(maxRotations)}
+	b := &Backend{dialer: opts.Dialer, dialects: newRegistry(opts.Dialects), rotations: backend.NewKeyedLock(maxRotations)}
+	b.pools = newPools(opts.Dialer, b.dialects, opts.IdleAfter)
 	b.statics, b.claims = backend.NewKeyedLock(maxStaticCalls), backend.NewKeyedLock(maxStaticCalls)
 	b.RouteTable = backend.NewRouteTable(append(b.routes(), b.staticRoutes()...))
 	return b
@@ -88,9 +94,9 @@ func (b *Backend) routes() []backend.Route {
 	return []backend.Route{
 		{Path: "config", Operation: backend.List, Input: field.Paging, Serve: connections.ServeList,
 			Help: "Lists the connections: after, limit."},
-		{Path: "config/{name}", Operation: backend.Read, Input: onlyName, Output: shownConnection, Serve: readConnection,
+		{Path: "config/{name}", Operation: backend.Read, Input: onlyName, Output: b.dialects.shownConnection, Serve: b.readConnection,
 			Help: "Reads a connection, without its password."},
-		{Path: "config/{name}", Operation: backend.Write, Input: connectionFields, Serve: named(b.writeConnection),
+		{Path: "config/{name}", Operation: backend.Write, Input: b.dialects.connectionFields, Serve: named(b.writeConnection),
 			Help: "Creates or changes a connection to a server: plugin_name, connection_url, username, password, " +
 				"allowed_roles, verify_connection, " +
 				"root_rotation_statements, max_open_connections and others."},
@@ -100,13 +106,13 @@ func (b *Backend) routes() []backend.Route {
 			Help: "Closes the open connections, so that new ones are opened."},
 		{Path: "check/{name}", Operation: backend.Write, Input: onlyName, Output: checkFields, Serve: named(b.checkConnection),
 			Help: "Checks whether the connection's account can create, disable and drop logins and end their sessions."},
-		{Path: "repair/{name}", Operation: backend.Write, Input: onlyName, Serve: named(repair),
+		{Path: "repair/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.repair),
 			Help: "Recreates the users of leases from before a restore or recovery on the Redis nodes."},
 		{Path: "rotate-root/{name}", Operation: backend.Write, Input: onlyName, Serve: named(b.rotateRoot), ChangesAccount: true,
 			Help: "Gives the connection's account a new password, which is not shown."},
 		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Help: "Lists the roles: after, limit."},
 		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Help: "Reads a role."},
-		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: named(writeRole),
+		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: named(b.writeRole),
 			TTLs: []string{"default_ttl", "max_ttl"},
 			Help: "Creates or changes a role: db_name, creation_statements, revocation_statements, renew_statements, " +
 				"rollback_statements, default_ttl, max_ttl."},
@@ -153,7 +159,7 @@ func checkName(name string) error {
 
 // reset closes the pool of a connection: the next call opens a new one.
 func (b *Backend) reset(_ context.Context, req *backend.Request, name string) (*backend.Response, error) {
-	if _, _, err := loadConnection(req.Store, name); err != nil {
+	if _, _, err := b.dialects.loadConnection(req.Store, name); err != nil {
 		return nil, missingIsInvalid(err)
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})

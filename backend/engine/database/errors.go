@@ -8,8 +8,12 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/lease"
 )
+
+// fromTokens restores the placeholders of a URL in the errors of drivers.
+var fromTokens = strings.NewReplacer(dialect.UserToken, "{{username}}", dialect.PasswordToken, "{{password}}")
 
 // cleaned is an error with a text without secrets. It keeps the cause for errors.Is and errors.As.
 type cleaned struct {
@@ -20,16 +24,11 @@ type cleaned struct {
 func (e cleaned) Error() string { return e.text }
 func (e cleaned) Unwrap() error { return e.cause }
 
-// unsent marks an error that came before any statement that changes something was sent.
-type unsent struct{ error }
-
-func (e unsent) Unwrap() error { return e.error }
-
 // scrub returns err with a text without secrets, preceded by the action that failed. For the secrets in made, parts are removed
 // as well: servers quote statements incompletely.
-func (p *pool) scrub(doing string, err error, made ...string) error {
+func (c *connection) scrub(doing string, err error, made ...string) error {
 	const part = 8 // characters; a shorter part does not help to guess the secret
-	secrets := p.conn.secrets()
+	secrets := c.secrets()
 	for _, secret := range spellings(made) {
 		for n := len(secret); n >= min(part, len(secret)) && n > 0; n-- {
 			secrets = append(secrets, secret[:n], secret[len(secret)-n:])
@@ -50,26 +49,24 @@ func spellings(secrets []string) (all []string) {
 
 // failure returns the error for a caller of the API. It contains the server's error code; the server's message is only for the
 // log (T24, malicious targets).
-func (p *pool) failure(doing string, err error, made ...string) error {
-	e := &lease.Error{Code: lease.Upstream, Err: p.scrub(doing, err, made...)}
-	v := p.dialect.classify(err)
-	var unfit *operatorError
-	if errors.As(err, &unfit) || !refusesConnection(v, err) && (v.permanent || v.locked || v.busy || v.code != "" && !v.temporary) {
+func (c *connection) failure(doing string, err error, made ...string) *lease.Error {
+	e := &lease.Error{Code: lease.Upstream, Err: c.scrub(doing, err, made...)}
+	v := c.dialect().Classify(err)
+	var unfit *dialect.OperatorError
+	if errors.As(err, &unfit) || !refusesConnection(v, err) && (v.Permanent || v.Locked || v.Busy || v.Code != "" && !v.Temporary) {
 		e.Err = backend.Refusal(e.Err)
 	}
 	switch {
 	case errors.As(err, &unfit):
-		e.Message = fmt.Sprintf("%s: %s", doing, backend.Scrub(unfit.Error(), p.conn.secrets()))
+		e.Message = fmt.Sprintf("%s: %s", doing, backend.Scrub(unfit.Error(), c.secrets()))
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		e.Message = fmt.Sprintf("%s: the database did not respond in time", doing)
-	case errors.Is(err, errStandby):
-		e.Message = fmt.Sprintf("%s: %s", doing, errStandby)
-	case v.reason != "":
-		e.Message = fmt.Sprintf("%s: %s", doing, v.reason)
-	case v.login:
-		e.Message = fmt.Sprintf("%s: the database refuses the connection's account (%s)", doing, v.code)
-	case v.code != "":
-		e.Message = fmt.Sprintf("%s: the database returned an error (%s)", doing, v.code)
+	case v.Reason != "":
+		e.Message = fmt.Sprintf("%s: %s", doing, v.Reason)
+	case v.Login:
+		e.Message = fmt.Sprintf("%s: the database refuses the connection's account (%s)", doing, v.Code)
+	case v.Code != "":
+		e.Message = fmt.Sprintf("%s: the database returned an error (%s)", doing, v.Code)
 	default:
 		e.Message = fmt.Sprintf("%s: no connection to the database", doing)
 	}
@@ -77,22 +74,64 @@ func (p *pool) failure(doing string, err error, made ...string) error {
 }
 
 // refusesConnection reports whether an error is about the connection or its account, and not about one statement.
-func refusesConnection(class errorClass, err error) bool {
-	return class.login || errors.As(err, new(connectError))
+func refusesConnection(class dialect.ErrorClass, err error) bool {
+	return class.Login || errors.As(err, new(*dialect.ConnectError))
 }
 
 // destroyError returns the error of a destruction: permanent if an operator must fix it, otherwise one that is retried soon.
-func (p *pool) destroyError(err error) error {
+func (c *connection) destroyError(err error) error {
 	const doing = "end the login"
-	switch class := p.dialect.classify(err); {
-	case errors.As(err, new(*waitError)):
-		return backend.Waiting(p.scrub(doing, err))
-	case class.locked:
-		return backend.Waiting(p.scrub(doing+": it is waiting for a lock that another session holds, such as a report or a dump", err))
-	case errors.As(err, new(*operatorError)), class.permanent && !refusesConnection(class, err):
-		return backend.Permanent(p.scrub(doing, err))
-	case class.permanent:
-		return backend.Permanent(backend.Unusable(p.scrub(doing, err)))
+	switch class := c.dialect().Classify(err); {
+	case errors.As(err, new(*dialect.WaitError)):
+		return backend.Waiting(c.scrub(doing, err))
+	case class.Locked:
+		return backend.Waiting(c.scrub(doing+": it is waiting for a lock that another session holds, such as a report or a dump", err))
+	case errors.As(err, new(*dialect.OperatorError)), class.Permanent && !refusesConnection(class, err):
+		return backend.Permanent(c.scrub(doing, err))
+	case class.Permanent:
+		return backend.Permanent(backend.Unusable(c.scrub(doing, err)))
 	}
-	return p.scrub(doing, err)
+	return c.scrub(doing, err)
+}
+
+func messageOf(err error) string {
+	if e, ok := errors.AsType[*lease.Error](err); ok {
+		return e.Message
+	}
+	return "the rotation was interrupted"
+}
+
+// failure returns the error for the caller of the API.
+func (s *staticRotation) failure(doing string, err error) *lease.Error {
+	if own, ok := errors.AsType[*uncommitted](err); ok {
+		if e, ok := errors.AsType[*lease.Error](own.error); ok {
+			copied := *e
+			return &copied
+		}
+		return &lease.Error{Code: lease.Unavailable, Message: doing + ": the rotation was interrupted", Err: own.error}
+	}
+	class := s.pool.dialect.Classify(err)
+	switch {
+	case errors.Is(err, dialect.ErrAbsent) && class.Reason == "":
+		err = &dialect.OperatorError{Err: errors.New("the account does not exist: create it")}
+	case errors.As(err, new(*dialect.WaitError)):
+		err = &dialect.OperatorError{Err: err}
+	case class.Login && class.Reason == "" && strings.HasPrefix(doing, "log in"):
+		err = &dialect.OperatorError{Err: errors.New("the server refuses it (" + class.Code + "): the account must be allowed to log in from Leasehold")}
+	}
+	return s.pool.conn.failure(doing, err, append(s.role.secrets(), s.drawn...)...)
+}
+
+// loginFailure is failure for a login with the role's own account. A response about that account, such as its limit of connections,
+// does not count against the server.
+func (s *staticRotation) loginFailure(doing string, err error) *lease.Error {
+	failure := s.failure(doing, err)
+	if class := s.pool.dialect.Classify(err); failure.Err != nil && (class.AtLimit || class.Code != "" && !class.Temporary) {
+		failure.Err = backend.Refusal(failure.Err)
+	}
+	return failure
+}
+
+func errNotAllowed(role string) error {
+	return lease.Errorf(lease.Internal, "%q is not an allowed role", role)
 }

@@ -1,9 +1,6 @@
 package database
 
 import (
-	"regexp"
-	"strings"
-
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/rotation"
@@ -15,41 +12,6 @@ var (
 	onlyName     = field.NewTable(nameField)
 	deleteFields = field.NewTable(nameField, forceField)
 
-	connectionFields = field.NewTable(append([]field.Field{nameField, forceField,
-		{Name: "plugin_name", Kind: field.Text, Help: "The type of database, such as postgresql-database-plugin."},
-		{Name: "connection_url", Kind: field.Text, Help: "The URL of the server."},
-		{Name: "username", Kind: field.Text, Help: "The account that creates and drops logins."},
-		{Name: "password", Kind: field.Text, Help: "The password of the account."},
-		{Name: "allowed_roles", Globs: true, Kind: field.Strings, Help: "The roles that can use the connection; * matches any text."},
-		{Name: "verify_connection", Null: true, Kind: field.Bool, Help: "Whether to test the connection before it is stored."},
-		{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for login names."},
-		{Name: "plain_usernames", Optional: true, Kind: field.Bool, Help: "Whether login names have only a-z, 0-9 and _."},
-		{Name: "password_authentication", Optional: true, Kind: field.Text, Help: "How passwords are sent to PostgreSQL: password or scram-sha-256."},
-		{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
-			"the account needs no escaping."},
-		{Name: "password_policy", Kind: field.Text, Help: "The password policy for logins and for rotate-root."},
-		{Name: "root_rotation_statements", Aliases: []string{"root_credentials_rotate_statements"}, Kind: field.Texts, Help: "The statements that change the account's password."},
-		{Name: skipImportField, Kind: field.Bool, Help: "Whether new static roles keep the passwords of their accounts by default."},
-		{Name: "max_open_connections", Kind: field.Int, Help: "The maximum number of open connections."},
-		{Name: "max_idle_connections", Kind: field.Int, Help: "The maximum number of idle connections."},
-		{Name: "max_connection_idle_time", Optional: true, Kind: field.Duration, ShownAs: field.Text, Help: "How long an idle connection stays open."},
-		{Name: "max_connection_lifetime", Kind: field.Duration, ShownAs: field.Text, Help: "The maximum age of a connection."},
-		{Name: "replicas", Optional: true, Kind: field.Strings, Help: "Additional servers at which sessions are ended, as host:port."},
-		{Name: "tls_ca", Optional: true, Kind: field.Text, Help: "Trusted CA certificates, in PEM."},
-		{Name: "tls_certificate", Optional: true, Kind: field.Text, Help: "The client certificate, in PEM."},
-		{Name: "private_key", Kind: field.Text, Help: "The key of the client certificate, in PEM."},
-		{Name: "tls_certificate_key", OldFormOf: []string{"tls_certificate", "private_key"}, Kind: field.Text, Help: "The client certificate and its key in one text."},
-		{Name: "tls_server_name", Optional: true, Kind: field.Text, Help: "The name in the server's certificate, if it is not the host."},
-	}, redisFields...)...).With(rotation.Fields...).WithImplied(accountInURL).Named("DatabaseConnection")
-	shownConnection = field.NewTable(append(connectionFields.Pick("plugin_name", "allowed_roles", "password_policy", "verify_connection", skipImportField),
-		field.Field{Name: "plugin_version", Kind: field.Text, Help: "Always empty."},
-		field.Field{Name: "connection_details", Kind: field.Object, Help: "How to connect to the server.", Fields: field.NewTable(connectionFields.Pick(
-			"connection_url", "disable_escaping", "username", "max_open_connections", "max_idle_connections", "max_connection_lifetime", "max_connection_idle_time",
-			"username_template", "plain_usernames", "password_authentication", "tls_ca", "tls_certificate", "tls_server_name", "replicas",
-			"host", "port", "nodes", "cluster", "sentinels", "sentinel_master_name", "sentinel_username", "allowed_networks", "gone_nodes",
-			"persistence", "tls", "insecure_tls", "ca_cert")...)},
-		field.Field{Name: "root_credentials_rotate_statements", Kind: field.Texts, Help: "The same as root_rotation_statements."},
-	)...).With(rotation.Fields...).Named("DatabaseConnection")
 	roleFields = field.NewTable(nameField,
 		field.Field{Name: "db_name", Kind: field.Text, Help: "The connection that creates the logins."},
 		field.Field{Name: "creation_statements", Kind: field.Texts, Help: "The statements that create a login."},
@@ -79,37 +41,55 @@ var (
 	).Named("DatabaseLogin")
 )
 
-// namesUser matches the account in a connection string of the form "host=db user=app".
-var namesUser = regexp.MustCompile(`(^|\s)user\s*=`)
+// commonFields are the fields of a connection that are not the options of a dialect.
+var commonFields = []field.Field{
+	nameField, forceField,
+	{Name: "plugin_name", Kind: field.Text, Help: "The type of database, such as postgresql-database-plugin."},
+	{Name: "connection_url", Kind: field.Text, Help: "The URL of the server."},
+	{Name: "username", Kind: field.Text, Help: "The account that creates and drops logins."},
+	{Name: "password", Kind: field.Text, Help: "The password of the account."},
+	{Name: "allowed_roles", Globs: true, Kind: field.Strings, Help: "The roles that can use the connection; * matches any text."},
+	{Name: "verify_connection", Null: true, Kind: field.Bool, Help: "Whether to test the connection before it is stored."},
+	{Name: "username_template", Optional: true, Kind: field.Text, Help: "The template for login names."},
+	{Name: "plain_usernames", Optional: true, Kind: field.Bool, Help: "Whether login names have only a-z, 0-9 and _."},
+	{Name: "password_authentication", Optional: true, Kind: field.Text, Help: "How passwords are sent to PostgreSQL: password or scram-sha-256."},
+	{Name: "disable_escaping", Optional: true, Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
+		"the account needs no escaping."},
+	{Name: "password_policy", Kind: field.Text, Help: "The password policy for logins and for rotate-root."},
+	{Name: "root_rotation_statements", Aliases: []string{"root_credentials_rotate_statements"}, Kind: field.Texts, Help: "The statements that change the account's password."},
+	{Name: skipImportField, Kind: field.Bool, Help: "Whether new static roles keep the passwords of their accounts by default."},
+	{Name: "max_open_connections", Kind: field.Int, Help: "The maximum number of open connections."},
+	{Name: "max_idle_connections", Kind: field.Int, Help: "The maximum number of idle connections."},
+	{Name: "max_connection_idle_time", Optional: true, Kind: field.Duration, ShownAs: field.Text, Help: "How long an idle connection stays open."},
+	{Name: "max_connection_lifetime", Kind: field.Duration, ShownAs: field.Text, Help: "The maximum age of a connection."},
+	{Name: "replicas", Optional: true, Kind: field.Strings, Help: "Additional servers at which sessions are ended, as host:port."},
+	{Name: "tls_ca", Optional: true, Kind: field.Text, Help: "Trusted CA certificates, in PEM."},
+	{Name: "tls_certificate", Optional: true, Kind: field.Text, Help: "The client certificate, in PEM."},
+	{Name: "private_key", Kind: field.Text, Help: "The key of the client certificate, in PEM."},
+	{Name: "tls_certificate_key", OldFormOf: []string{"tls_certificate", "private_key"}, Kind: field.Text, Help: "The client certificate and its key in one text."},
+	{Name: "tls_server_name", Optional: true, Kind: field.Text, Help: "The name in the server's certificate, if it is not the host."},
+}
 
-// accountInURL returns the account in a connection's URL as the fields that it replaces. If the plugin is not sent, the URL is
-// read by the rules of every plugin.
-func accountInURL(params map[string]any) map[string]any {
-	says := make(map[string]any)
-	text, err := field.ParseString(params["connection_url"])
-	if err != nil || text == "" || len(text) > MaxURL {
-		return says
-	}
-	var users, passwords []any
-	plugin, _ := params["plugin_name"].(string)
-	for _, d := range everyDialect {
-		c := &connection{URL: text}
-		other := dialects[plugin] != nil && dialects[plugin] != d
-		if other || d == (postgresDialect{}) && !strings.Contains(text, "://") && !namesUser.MatchString(text) || d.adopt(c) != nil {
-			continue
-		}
-		if user := d.user(c); user != "" {
-			users = append(users, user)
-		}
-		if c.Password != "" {
-			passwords = append(passwords, c.Password)
+// connectionTables returns the fields of a connection as it is written, and as it is read.
+func (reg *registry) connectionTables() (written, shown *field.Table) {
+	written = field.NewTable(commonFields...)
+	details := written.Pick("connection_url", "disable_escaping", "username", "max_open_connections", "max_idle_connections",
+		"max_connection_lifetime", "max_connection_idle_time", "username_template", "plain_usernames", "password_authentication",
+		"tls_ca", "tls_certificate", "tls_server_name", "replicas")
+	shown = field.NewTable(written.Pick("plugin_name", "allowed_roles", "password_policy", "verify_connection", skipImportField)...)
+	var options []field.Field
+	for _, o := range reg.options {
+		options = append(options, o.Field)
+		if !o.WriteOnly {
+			details = append(details, o.Field)
 		}
 	}
-	if users != nil {
-		says["username"] = users
-	}
-	if passwords != nil {
-		says["password"] = passwords
-	}
-	return says
+	written = written.With(options...).With(rotation.Fields...).WithImplied(reg.accountInURL)
+	shown = shown.With(
+		field.Field{Name: "plugin_version", Kind: field.Text, Help: "Always empty."},
+		field.Field{Name: "connection_details", Kind: field.Object, Fields: field.NewTable(details...),
+			Help: "How to connect to the server."},
+		field.Field{Name: "root_credentials_rotate_statements", Kind: field.Texts, Help: "The same as root_rotation_statements."},
+	).With(rotation.Fields...)
+	return written.Named("DatabaseConnection"), shown.Named("DatabaseConnection")
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -21,11 +22,11 @@ const (
 
 // formerHolder is a dropped login of a role with max_holders that may have a session left.
 type formerHolder struct {
-	Connection string        `json:"connection"` // the role may have another by now
-	Login      string        `json:"login"`
-	Warning    string        `json:"warning"`
-	Older      olderSessions `json:"older_sessions,omitzero"`
-	AtDrop     olderSessions `json:"sessions_at_drop,omitzero"`
+	Connection string                `json:"connection"` // the role may have another by now
+	Login      string                `json:"login"`
+	Warning    string                `json:"warning"`
+	Older      dialect.OlderSessions `json:"older_sessions,omitzero"`
+	AtDrop     dialect.OlderSessions `json:"sessions_at_drop,omitzero"`
 }
 
 type formerHolderList struct {
@@ -35,7 +36,7 @@ type formerHolderList struct {
 // formerHolders has such logins by role. They are stored, because another leader may serve the next holder.
 var formerHolders = stored.Collection[formerHolderList]{Prefix: "former-holders/", Noun: "former holders of role", TTL: 30 * 24 * time.Hour}
 
-// rememberHolder records the warning of a drop for the next holders of its role, before the place is freed. An orphan may have
+// rememberHolder records the warning of a drop for the next holders of its role, before the slot is freed. An orphan may have
 // belonged to any role of its connection.
 func rememberHolder(ctx context.Context, d *backend.Destruction, holder formerHolder) error {
 	if d.Mount.Tainted != 0 {
@@ -88,7 +89,7 @@ func (ps *pools) recheckHolders(ctx context.Context, req *backend.Request, role 
 		if err == nil {
 			continue
 		}
-		if left, ok := errors.AsType[*unattributed](err); ok {
+		if left, ok := errors.AsType[*dialect.Unattributed](err); ok {
 			h.Warning = left.Error()
 		}
 		warnings = []string{fmt.Sprintf("the former holder %s was revoked, but %s", h.Login, h.Warning)}
@@ -109,11 +110,11 @@ var errServerGone = errors.New("the connection was deleted, or leads to another 
 // endHolderSessions ends the sessions of a former holder at the server that had its login.
 func (ps *pools) endHolderSessions(ctx context.Context, req *backend.Request, h formerHolder) error {
 	err := ps.use(ctx, req.Store, poolKey{req.Mount.ID, h.Connection}, func(p *pool) error {
-		m, ok := p.server.(*mysqlServer)
+		tracker, ok := p.Server.(dialect.SessionTracker)
 		if !ok {
 			return errServerGone
 		}
-		return m.endSessionsOf(ctx, &login{name: h.Login, mark: backend.Mark(req.Cluster), older: h.Older, atDrop: h.AtDrop})
+		return tracker.EndSessionsOf(ctx, &dialect.Login{Name: h.Login, Mark: backend.Mark(req.Cluster), Older: h.Older, AtDrop: h.AtDrop})
 	})
 	if errors.As(err, new(*missingConnection)) {
 		return errServerGone

@@ -131,13 +131,13 @@ func (b *Backend) deleteConnection(ctx context.Context, req *backend.Request, na
 		return nil, err
 	}
 	var warnings []string
-	if c, _, err := loadConnection(req.Store, name); err == nil && n > 0 {
-		if err := req.Store.Put(ctx, deletedServerPrefix+name, []byte(c.place())); err != nil {
+	if c, _, err := b.dialects.loadConnection(req.Store, name); err == nil && n > 0 {
+		if err := req.Store.Put(ctx, deletedServerPrefix+name, []byte(c.address())); err != nil {
 			return nil, err
 		}
 		warnings = []string{fmt.Sprintf("%s cannot be ended until config/%s is written again: their logins remain at %s. "+
 			"Write it again, or end the logins by hand and revoke the leases with sys/leases/revoke-force",
-			leases(n), name, field.CleanText(c.place()))}
+			leases(n), name, field.CleanText(c.address()))}
 	}
 	if err := req.Store.Delete(ctx, connections.Prefix+name); err != nil {
 		return nil, err
@@ -159,13 +159,4 @@ func leases(n int) string {
 		return "1 lease"
 	}
 	return fmt.Sprintf("%d leases", n)
-}
-
-// place returns the canonical address of the server to which the connection leads; "" if it is unknown.
-func (c *connection) place() string {
-	d, ok := dialects[c.Plugin]
-	if !ok {
-		return ""
-	}
-	return d.place(c)
 }

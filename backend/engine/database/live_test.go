@@ -42,7 +42,7 @@ func TestConnectionsThatLeasesNeedAreKept(t *testing.T) {
 	}
 }
 
-// served returns the answer of Handle to a request that needs no server.
+// served returns the response of Handle to a request that needs no server.
 func served(t *testing.T, store backend.Store, live map[string]int, op backend.Operation, path string, params map[string]any) (*backend.Response, error) {
 	t.Helper()
 	return New(Options{}).Handle(t.Context(), &backend.Request{Mount: &lease.Mount{ID: "m", Path: "db/"}, Operation: op, Path: path,
@@ -96,7 +96,7 @@ func TestS13_AConnectionStaysWithItsServerWhileLeasesNeedIt(t *testing.T) {
 			}
 			_, err := write(urls[2])
 			wantRefusal(t, err, `"main"`, "3 leases", "force=true")
-			if c, _, err := loadConnection(store, "main"); err != nil || c.URL != urls[1] {
+			if c, _, err := newRegistry(nil).loadConnection(store, "main"); err != nil || c.URL != urls[1] {
 				t.Errorf("the refused URL is kept: %v, %v", c, err)
 			}
 			_, err = served(t, store, live, backend.Delete, "config/main", nil)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/naming"
 )
 
@@ -30,13 +31,10 @@ type namer struct {
 // and consists of letters, digits, "_" and single dashes.
 func (n *namer) name(mark, random string) string {
 	if n.plain {
-		return plainName(n.compose(plainName(mark), plainName(random)))
+		return dialect.PlainName(n.compose(dialect.PlainName(mark), dialect.PlainName(random)))
 	}
 	return n.compose(mark, random)
 }
-
-// plainName returns a name or a mark in the form that needs no quotes in SQL.
-func plainName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "-", "_")) }
 
 func (n *namer) compose(mark, random string) string {
 	fit := min(nameRandom, max(minNameRandom, n.max-len("v-xxx-xxx-")-len(mark)-1), len(random))

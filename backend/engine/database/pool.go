@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
@@ -20,6 +21,7 @@ type poolKey struct{ mount, name string }
 // continue with the old pool, which is closed after the last of them.
 type pools struct {
 	dialer    dial.Dialer
+	dialects  *registry
 	idleAfter time.Duration
 
 	mu     sync.Mutex // guards all fields below, and users and retired of each pool
@@ -29,24 +31,28 @@ type pools struct {
 
 // pool is a server with the number of its users.
 type pool struct {
-	server
-	dialect dialect
+	dialect.Server
+	nodes   dialect.Nodes // the same server; nil unless its dialect is distributed
+	dialect dialect.Dialect
 	conn    *connection
 	version backend.Version
 	users   int
 	retired bool
 	idle    *time.Timer // runs while users is 0
+
+	// leased has the users of the mount's active leases by name, so that a round of comparison decrypts only new ones. Rounds take turns.
+	leased map[string]*leasedUser
 }
 
-func newPools(dialer dial.Dialer, idleAfter time.Duration) *pools {
-	return &pools{dialer: dialer, idleAfter: idleAfter, open: map[poolKey]*pool{}}
+func newPools(dialer dial.Dialer, dialects *registry, idleAfter time.Duration) *pools {
+	return &pools{dialer: dialer, dialects: dialects, idleAfter: idleAfter, open: map[poolKey]*pool{}}
 }
 
 var errClosed = errors.New("the database engine is shutting down")
 
 // get returns the pool for the stored version of the connection. The caller returns it with put. get does not connect.
 func (ps *pools) get(store backend.Store, key poolKey) (*pool, error) {
-	c, version, err := loadConnection(store, key.name)
+	c, version, err := ps.dialects.loadConnection(store, key.name)
 	if err != nil {
 		return nil, err
 	}
@@ -61,15 +67,16 @@ func (ps *pools) get(store backend.Store, key poolKey) (*pool, error) {
 		p = nil
 	}
 	if p == nil {
-		d, ok := dialects[c.Plugin]
-		if !ok {
+		d := c.dialect()
+		if d == nil {
 			return nil, errors.New("the connection's plugin is not known to this version")
 		}
-		srv, err := d.open(ps.dialer, c)
+		srv, err := d.Open(ps.dialer, c.settings())
 		if err != nil {
 			return nil, err
 		}
-		p = &pool{server: srv, dialect: d, conn: c, version: version}
+		p = &pool{Server: srv, dialect: d, conn: c, version: version}
+		p.nodes, _ = srv.(dialect.Nodes)
 		ps.open[key] = p
 	}
 	p.users++
@@ -93,12 +100,12 @@ func (ps *pools) use(ctx context.Context, store backend.Store, key poolKey, fn f
 			return err
 		}
 		err = fn(p)
-		refused := err != nil && p.dialect.classify(err).login
+		refused := err != nil && p.dialect.Classify(err).Login
 		ps.put(key, p)
 		if !refused || ctx.Err() != nil || try == changeTries {
 			return err
 		}
-		if _, version, lookErr := loadConnection(store, key.name); lookErr != nil || version == p.version {
+		if _, version, lookErr := ps.dialects.loadConnection(store, key.name); lookErr != nil || version == p.version {
 			return err
 		}
 	}
@@ -111,7 +118,7 @@ func (ps *pools) put(key poolKey, p *pool) {
 	switch {
 	case p.users > 0:
 	case p.retired:
-		p.close()
+		p.Close()
 	default:
 		p.idle = time.AfterFunc(max(ps.idleAfter, p.conn.IdleTime), func() { ps.expire(key, p) })
 	}
@@ -137,7 +144,7 @@ func (ps *pools) retire(key poolKey, p *pool) {
 		p.idle = nil
 	}
 	if p.users == 0 {
-		p.close()
+		p.Close()
 	}
 }
 

@@ -3,6 +3,7 @@ package database
 import (
 	"maps"
 
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 )
 
@@ -13,20 +14,26 @@ type asSent struct {
 	Unverified bool           `json:"unverified,omitempty"` // by the last write
 }
 
-// read applies the fields that were sent for a connection of a plugin.
-func (s *asSent) read(in *field.Reader, plugin string) {
+// read applies the fields that were sent for a connection of a dialect, which may be nil. options are those of all dialects.
+func (s *asSent) read(in *field.Reader, d dialect.Dialect, options []dialect.Option) {
 	details := map[string]any{}
 	maps.Copy(details, s.Details)
 	keep := func(name string, value any, differs bool) {
 		if !in.Has(name) {
 			return
 		}
-		if delete(details, name); differs && in.Raw(name) != nil {
+		delete(details, name)
+		if differs && in.Raw(name) != nil {
 			details[name] = value
 		}
 	}
-	for _, name := range []string{"disable_escaping", "plain_usernames", "cluster", "tls", "insecure_tls"} {
+	for _, name := range []string{"disable_escaping", "plain_usernames"} {
 		keep(name, in.Bool(name, false), true)
+	}
+	for _, o := range options {
+		if o.Kind == field.Bool {
+			keep(o.Name, in.Bool(o.Name, false), true)
+		}
 	}
 	for _, name := range []string{"max_connection_lifetime", "max_connection_idle_time"} {
 		text, _ := in.Raw(name).(string)
@@ -40,15 +47,8 @@ func (s *asSent) read(in *field.Reader, plugin string) {
 		delete(details, "connection_url")
 	}
 	url := in.String("connection_url")
-	keep("connection_url", url, namesOnlyUser(plugin, url))
+	keep("connection_url", url, namesOnlyUser(d, url))
 	s.Details, s.Unverified = details, !in.Bool("verify_connection", true)
 }
 
 const maxDurationText = 64 // bytes
-
-// namesOnlyUser reports whether a URL contains the name of the account, but not its password.
-func namesOnlyUser(plugin, url string) bool {
-	d, known := dialects[plugin]
-	c := &connection{URL: url}
-	return known && url != "" && len(url) <= MaxURL && d.adopt(c) == nil && c.Username != "" && c.Password == ""
-}

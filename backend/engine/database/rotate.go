@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/internal/dial"
@@ -36,15 +37,15 @@ const (
 // A rotation that stops after step 1 or 2 leaves a candidate, which does no harm.
 type rootRotation struct {
 	dialer     dial.Dialer
-	dialect    dialect
+	dialect    dialect.Dialect
 	own        *holder
-	statements script
+	statements dialect.Script
 	old, new   string // passwords
 	secret     string // replaces {{password}}
 	now        func() lease.Time
 
-	session accountSession
-	account identity
+	session dialect.Session
+	account dialect.Identity
 	sharers []*holder // use the same account
 	others  []*holder // hold the same password for an account of the same name, at what seems to be another server
 }
@@ -55,11 +56,12 @@ func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, name str
 
 // readSchedule applies the fields of a write that schedule rotate-root.
 func (c *connection) readSchedule(ctx context.Context, req *backend.Request, in *field.Reader) (advice []string, err error) {
-	if advice, err = c.Schedule.ReadRoot(ctx, req, in); err == nil && c.Schedule.IsSet() && (c.Username == "" || c.Password == "") {
+	advice, err = c.Schedule.ReadRoot(ctx, req, in)
+	if err == nil && c.Schedule.IsSet() && (c.Username == "" || c.Password == "") {
 		err = lease.Errorf(lease.Invalid, "a scheduled rotation needs a username and a password to start from: write them too")
 	}
 	if c.Schedule.IsSet() && !c.Schedule.Paused {
-		advice = append(advice, c.sentinelAdvice()...)
+		advice = append(advice, c.rotationLimitAdvice()...)
 	}
 	return advice, err
 }
@@ -112,7 +114,7 @@ func (b *Backend) rotateAccount(ctx context.Context, req *backend.Request, name 
 }
 
 func (b *Backend) newRotation(req *backend.Request, name string) (*rootRotation, error) {
-	c, _, err := loadConnection(req.Store, name)
+	c, _, err := b.dialects.loadConnection(req.Store, name)
 	if err != nil {
 		return nil, missingIsInvalid(err)
 	}
@@ -120,13 +122,13 @@ func (b *Backend) newRotation(req *backend.Request, name string) (*rootRotation,
 		return nil, lease.Errorf(lease.Invalid, "unable to rotate root credentials: connection %q has no username and "+
 			"password to start from: write them", name)
 	}
-	d, ok := dialects[c.Plugin]
-	if !ok {
+	d := c.dialect()
+	if d == nil {
 		return nil, lease.Errorf(lease.Internal, "the plugin %q of connection %q is not known to this version", c.Plugin, name)
 	}
 	r := &rootRotation{dialer: b.dialer, dialect: d, now: req.CurrentTime,
 		own: &holder{mount: req.Mount, store: req.Store, name: name, conn: c}}
-	if r.statements, err = d.parse(forRotation, c.Rotation); err != nil {
+	if r.statements, err = d.Parse(dialect.ForRootRotation, c.Rotation); err != nil {
 		return nil, lease.Errorf(lease.Invalid, "root_rotation_statements: %s", err)
 	}
 	return r, nil
@@ -137,10 +139,10 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	if r.new, r.secret, err = r.own.conn.drawPassword(req, "", r.own.conn.passwords(), r.statements); err != nil {
 		return nil, false, err
 	}
-	if r.session, r.old, err = logInWithAny(ctx, r.dialer, r.dialect, r.own.conn); err != nil {
+	if r.session, r.old, err = r.own.conn.logInWithAny(ctx, r.dialer); err != nil {
 		return nil, false, r.failure("connect with the root password", err)
 	}
-	defer r.session.close()
+	defer r.session.Close()
 	if err := r.identify(ctx); err != nil {
 		return nil, false, r.failure("rotate the root password", err)
 	}
@@ -154,7 +156,8 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 		return nil, false, err
 	}
 	ctx = context.WithoutCancel(ctx) // a caller who leaves must not prevent the test and the rollback
-	if changed, failure := r.change(ctx); failure != nil {
+	changed, ofChange, failure := r.change(ctx)
+	if failure != nil {
 		return nil, !r.rollBack(ctx, changed, failure), failure
 	}
 	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
@@ -165,29 +168,26 @@ func (r *rootRotation) run(ctx context.Context, req *backend.Request, ps *pools)
 	} else if err != nil {
 		return nil, true, err
 	}
-	if a, ok := r.session.(*mysqlAccount); ok {
-		advice = append(advice, a.advice...)
-	}
-	return append(advice, r.confirmSharers(ctx)...), true, nil
+	return slices.Concat(advice, ofChange, r.confirmSharers(ctx)), true, nil
 }
 
 // identify finds out whose password would be changed, and refuses if that could lock somebody out.
 func (r *rootRotation) identify(ctx context.Context) (err error) {
-	if r.account, err = r.session.identify(ctx); err != nil {
+	if r.account, err = r.session.Identify(ctx); err != nil {
 		return err
 	}
-	if r.statements.empty() && !r.loggedInAsItself() {
-		return &operatorError{errors.New("the server sees the session under a different account than the connection's, " +
+	if r.statements.Empty() && !r.loggedInAsItself() {
+		return &dialect.OperatorError{Err: errors.New("the server sees the session under a different account than the connection's, " +
 			"as behind a pooler with a fixed user: rotate through a direct connection to the server")}
 	}
-	if r.account.pooled && testPassword(ctx, r.dialer, r.dialect, r.own.conn, r.new) == nil {
-		return &operatorError{errors.New("a pooler accepts any password and logs in at the server with its own, which a rotation " +
+	if r.account.Pooled && r.own.conn.testPassword(ctx, r.dialer, r.new) == nil {
+		return &dialect.OperatorError{Err: errors.New("a pooler accepts any password and logs in at the server with its own, which a rotation " +
 			"would make useless: let the pooler ask the server (PgBouncer: auth_query)")}
 	}
 	return nil
 }
 
-func (r *rootRotation) loggedInAsItself() bool { return r.account.logsInAs(r.dialect.user(r.own.conn)) }
+func (r *rootRotation) loggedInAsItself() bool { return logsInAs(r.account, r.own.conn.user()) }
 
 // holders returns the connections that need the new password.
 func (r *rootRotation) holders() []*holder { return append([]*holder{r.own}, r.sharers...) }
@@ -216,30 +216,30 @@ func (r *rootRotation) propose(ctx context.Context, ps *pools) error {
 }
 
 // change changes the password at the server and tests it. After an error, changed reports whether the server may have it.
-func (r *rootRotation) change(ctx context.Context) (changed bool, failure *lease.Error) {
+func (r *rootRotation) change(ctx context.Context) (changed bool, advice []string, failure *lease.Error) {
 	ctx, cancel := context.WithTimeout(ctx, rotateTimeout)
 	defer cancel()
 	name := r.own.conn.Username
 	if r.loggedInAsItself() {
-		name = r.account.name
+		name = r.account.Name
 	}
-	steps, err := r.statements.render(map[string]string{"name": name, "username": name, "password": r.secret})
+	steps, err := r.statements.Render(map[string]string{"name": name, "username": name, "password": r.secret})
 	if err == nil {
-		changed, err = r.session.change(ctx, steps, r.secret)
+		changed, advice, err = r.session.Change(ctx, steps, r.secret)
 	}
 	if err != nil {
-		return changed, r.failure("rotate the root password", err)
+		return changed, nil, r.failure("rotate the root password", err)
 	}
 	for _, h := range r.holders() {
-		err := testPassword(ctx, r.dialer, r.dialect, h.conn, r.new)
+		err := h.conn.testPassword(ctx, r.dialer, r.new)
 		switch {
 		case err != nil && h == r.own:
-			return true, r.failure("connect with the new root password", err)
-		case h.worked && r.dialect.classify(err).login:
-			return true, r.failure("connect "+h.String()+" with the new root password", err)
+			return true, nil, r.failure("connect with the new root password", err)
+		case h.worked && r.dialect.Classify(err).Login:
+			return true, nil, r.failure("connect "+h.String()+" with the new root password", err)
 		}
 	}
-	return true, nil
+	return true, advice, nil
 }
 
 // rollBack takes a failed rotation back, and adds to failure how that went. It reports whether the old password is sure to work.
@@ -253,7 +253,7 @@ func (r *rootRotation) rollBack(ctx context.Context, changed bool, failure *leas
 	if changed {
 		failure.Message += "; the old password was set again"
 	}
-	if changed && r.account.pooled {
+	if changed && r.account.Pooled {
 		failure.Message += ". A pooler with its own list of passwords (PgBouncer: auth_file) must ask the server instead (auth_query)"
 	}
 	r.withdraw(ctx)
@@ -265,19 +265,19 @@ func (r *rootRotation) restore(ctx context.Context) error {
 	if !r.loggedInAsItself() {
 		return errors.New("the password of the session's account is not known")
 	}
-	if r.session.restore(ctx) == nil {
+	if r.session.Restore(ctx) == nil {
 		return nil
 	}
-	r.session.close() // releases its lock
-	s, err := r.dialect.logIn(ctx, r.dialer, r.own.conn, r.old)
+	r.session.Close() // releases its lock
+	s, err := r.dialect.LogIn(ctx, r.dialer, r.own.conn.settings(), r.old)
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	if account, err := s.identify(ctx); err != nil || account != r.account {
+	defer s.Close()
+	if account, err := s.Identify(ctx); err != nil || !sameAccount(account, r.account) || account.Pooled != r.account.Pooled {
 		return errors.Join(err, errors.New("another server responds"))
 	}
-	return s.restore(ctx)
+	return s.Restore(ctx)
 }
 
 // withdraw removes a candidate that is not in force. One that stays does no harm.
@@ -297,7 +297,5 @@ func (r *rootRotation) confirm(c *connection) {
 
 // failure returns the error for the caller of the API.
 func (r *rootRotation) failure(doing string, err error) *lease.Error {
-	p := &pool{dialect: r.dialect, conn: r.own.conn}
-	failure, _ := errors.AsType[*lease.Error](p.failure(doing, err, r.new, r.secret))
-	return failure
+	return r.own.conn.failure(doing, err, r.new, r.secret)
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/stored"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -30,12 +32,13 @@ var errReplaced = errors.New("the connection was deleted or has another account"
 
 // update changes the stored connection, provided that it still leads to the same account.
 func (h *holder) update(ctx context.Context, change func(*connection)) error {
-	return updateConnection(ctx, h.store, h.name, func(c *connection, exists bool) error {
+	return h.conn.dialects.updateConnection(ctx, h.store, h.name, func(c *connection, exists bool) error {
 		if !exists || c.login() != h.conn.login() {
 			return errReplaced
 		}
 		before, schedule := c.passwords(), c.Schedule
-		if change(c); slices.Equal(c.passwords(), before) && c.Schedule == schedule {
+		change(c)
+		if slices.Equal(c.passwords(), before) && c.Schedule == schedule {
 			return stored.ErrKeep
 		}
 		return nil
@@ -49,21 +52,21 @@ func (r *rootRotation) findSharers(ctx context.Context, req *backend.Request) (a
 	if err != nil {
 		return nil, err
 	}
-	accounts, refused := make([]identity, len(found)), make([]bool, len(found))
+	accounts, refused := make([]dialect.Identity, len(found)), make([]bool, len(found))
 	eachHolder(found, func(i int, h *holder) {
-		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
 		defer cancel()
-		s, err := r.dialect.logIn(ctx, r.dialer, h.conn, r.old)
+		s, err := r.dialect.LogIn(ctx, r.dialer, h.conn.settings(), r.old)
 		if err == nil {
-			defer s.close()
-			accounts[i], err = s.identify(ctx)
+			defer s.Close()
+			accounts[i], err = s.Identify(ctx)
 		}
-		h.worked, refused[i] = err == nil, r.dialect.classify(err).login
+		h.worked, refused[i] = err == nil, r.dialect.Classify(err).Login
 	})
 	for i, h := range found {
 		switch {
 		case refused[i] && h.conn.Password != r.old: // it is a former password there
-		case h.worked && accounts[i].is(r.account), !h.worked && h.conn.login() == r.own.conn.login():
+		case h.worked && sameAccount(accounts[i], r.account), !h.worked && h.conn.login() == r.own.conn.login():
 			r.sharers = append(r.sharers, h)
 		case h.worked:
 			r.others = append(r.others, h)
@@ -84,13 +87,13 @@ func (r *rootRotation) otherHolders(req *backend.Request) ([]*holder, error) {
 			return nil, err
 		}
 		for _, name := range names {
-			c, _, err := loadConnection(store, name)
+			c, _, err := r.own.conn.dialects.loadConnection(store, name)
 			switch {
 			case errors.As(err, new(*missingConnection)), mount.ID == req.Mount.ID && name == r.own.name:
 			case err != nil:
 				return nil, err
-			case dialects[c.Plugin] != r.dialect || !slices.Contains(c.knownPasswords(), r.old):
-			case r.account.logsInAs(r.dialect.user(c)) || r.dialect.user(c) == r.dialect.user(r.own.conn):
+			case c.dialect() != r.dialect || !slices.Contains(c.knownPasswords(), r.old):
+			case logsInAs(r.account, c.user()) || c.user() == r.own.conn.user():
 				found = append(found, &holder{mount: mount, store: store, name: name, conn: c})
 			}
 		}
@@ -106,8 +109,8 @@ func (r *rootRotation) confirmSharers(ctx context.Context) (advice []string) {
 	}
 	failed := make([]error, len(r.others))
 	eachHolder(r.others, func(i int, h *holder) {
-		refused := r.dialect.classify(testPassword(ctx, r.dialer, r.dialect, h.conn, r.old)).login
-		if refused && testPassword(ctx, r.dialer, r.dialect, h.conn, r.new) == nil {
+		refused := r.dialect.Classify(h.conn.testPassword(ctx, r.dialer, r.old)).Login
+		if refused && h.conn.testPassword(ctx, r.dialer, r.new) == nil {
 			failed[i] = h.update(ctx, r.confirm)
 		}
 	})
@@ -123,14 +126,13 @@ func (r *rootRotation) confirmSharers(ctx context.Context) (advice []string) {
 // eachHolder calls fn for a few holders at a time, and waits for all calls.
 func eachHolder(list []*holder, fn func(int, *holder)) {
 	const atOnce = 8
-	slots := make(chan struct{}, atOnce)
-	var wg sync.WaitGroup
+	var group errgroup.Group
+	group.SetLimit(atOnce)
 	for i, h := range list {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
+		group.Go(func() error {
 			fn(i, h)
+			return nil
 		})
 	}
-	wg.Wait()
+	_ = group.Wait()
 }

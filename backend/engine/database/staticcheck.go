@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -11,7 +12,7 @@ import (
 // their ttl ends, and would not learn of another one before.
 func (s *staticRotation) checkForFailover(ctx context.Context) error {
 	r := s.role
-	if s.pool.dialect == redisKind { // checkStaticUsers looks after those
+	if s.pool.nodes != nil { // checkStaticUsers looks after those
 		return s.confirm(ctx)
 	}
 	refused, err := s.tryCurrent(ctx)
@@ -21,18 +22,18 @@ func (s *staticRotation) checkForFailover(ctx context.Context) error {
 		return s.confirm(ctx)
 	}
 	if len(r.Usernames) > 1 && r.Former == nil { // what has lost the password may have lost the end of its overlap too
-		r.Former = &former{credential: credential{Username: r.idleUsername()}, Until: s.req.CurrentTime()}
+		r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: s.req.CurrentTime()}
 	}
 	unset := s.setCurrent(ctx)
-	if unset != nil && (!s.isRefusal(unset) || s.pool.dialect.classify(unset).login) {
+	if unset != nil && (!s.isRefusal(unset) || s.pool.dialect.Classify(unset).Login) {
 		return s.failure("set the password again", unset)
 	}
-	switch err := s.pool.accepts(ctx, s.pool.conn, r.Current); {
+	switch err := s.pool.Accepts(ctx, r.Current); {
 	case err == nil:
 		return s.confirm(ctx)
 	case unset == nil && len(r.Usernames) == 1: // the account is refused, and would be with another password
 		return s.loginFailure("log in with the password", err)
-	case !s.pool.dialect.classify(err).login:
+	case !s.pool.dialect.Classify(err).Login:
 		return s.loginFailure("try the password", err)
 	}
 	return s.replaceRefused(ctx, r.idleUsername())
@@ -70,7 +71,9 @@ func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
 		return s.replaceRefused(ctx, r.Current.Username)
 	case s.mayHaveLostOverlap(ctx):
 		r.Pending = nil
-		r.Former = &former{credential: credential{Username: r.idleUsername()}, Until: s.req.CurrentTime().Add(r.Overlap), Restored: true}
+		r.Former = &former{
+			Credential: dialect.Credential{Username: r.idleUsername()}, Until: s.req.CurrentTime().Add(r.Overlap), Restored: true,
+		}
 	case r.unfinished():
 		return s.rotate(ctx, r.idleUsername(), false)
 	}
@@ -79,7 +82,7 @@ func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
 
 // firstOverlapEnd is for a restored role of two accounts that knows no password, and whose first rotation has begun or is due; for
 // others it returns 0. No login shows whether that rotation took place, so clients may use either account. It returns from when the
-// first account may get a new password: when the rotation would have closed it, or now on Redis, where it keeps the old ones.
+// first account may get a new password: when the rotation would have closed it, or now if it keeps the old ones beside it.
 func (s *staticRotation) firstOverlapEnd() lease.Time {
 	r, now := s.role, s.req.CurrentTime()
 	var begun lease.Time
@@ -93,7 +96,7 @@ func (s *staticRotation) firstOverlapEnd() lease.Time {
 	default:
 		return 0
 	}
-	if s.pool.dialect == redisKind {
+	if s.pool.dialect.Traits().Passwords == dialect.ManyPasswords {
 		return now
 	}
 	return begun.Add(r.Overlap)
@@ -116,7 +119,7 @@ func (s *staticRotation) mayHaveLostOverlap(ctx context.Context) bool {
 	case r.Overlap == 0, r.Rotated == 0, r.Current.Password == "", r.Pending != nil && r.Pending.SkipOverlap:
 		return false
 	case r.Former != nil:
-		return !s.works(ctx, r.Former.credential) // otherwise the snapshot's overlap has not ended, and no rotation has followed
+		return !s.works(ctx, r.Former.Credential) // otherwise the snapshot's overlap has not ended, and no rotation has followed
 	case r.Schedule.Paused:
 		return false
 	}
@@ -128,8 +131,9 @@ func (s *staticRotation) tryCurrent(ctx context.Context) (refused bool, err erro
 	if s.role.Current.Password == "" {
 		return false, nil
 	}
-	err = s.pool.accepts(ctx, s.pool.conn, s.role.Current)
-	if refused = s.pool.dialect.classify(err).login; err != nil && !refused {
+	err = s.pool.Accepts(ctx, s.role.Current)
+	refused = s.pool.dialect.Classify(err).Login
+	if err != nil && !refused {
 		return false, s.loginFailure("try the password", err)
 	}
 	return refused, nil
@@ -155,12 +159,13 @@ func (s *staticRotation) setCurrent(ctx context.Context) error {
 	}
 	change, err := s.change(r.Current)
 	if err != nil {
-		return &operatorError{err}
+		return &dialect.OperatorError{Err: err}
 	}
-	if change.retain = r.Former != nil && r.Former.Username == r.Current.Username; change.retain {
-		change.current = r.Former.Password // the server may not have lost anything, and would then retain the current one
+	change.Retain = r.Former != nil && r.Former.Username == r.Current.Username
+	if change.Retain {
+		change.Current = r.Former.Password // the server may not have lost anything, and would then retain the current one
 	}
-	change.commit = func() error { return s.commit(ctx) }
+	change.Commit = func() error { return s.commit(ctx) }
 	return s.setPassword(ctx, change)
 }
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -18,14 +18,15 @@ import (
 
 // claim holds the names of accounts from their check until the write that uses them is stored.
 type claim struct {
-	dialer dial.Dialer
-	locks  *backend.KeyedLock
-	req    *backend.Request
-	held   []func()
+	dialer   dial.Dialer
+	dialects *registry
+	locks    *backend.KeyedLock
+	req      *backend.Request
+	held     []func()
 }
 
 func (b *Backend) newClaim(req *backend.Request) *claim {
-	return &claim{dialer: b.dialer, locks: b.claims, req: req}
+	return &claim{dialer: b.dialer, dialects: b.dialects, locks: b.claims, req: req}
 }
 
 func (cl *claim) hold(ctx context.Context, usernames []string) error {
@@ -56,11 +57,7 @@ type accountUse struct {
 }
 
 func connectionUse(mount *lease.Mount, name string, c *connection) accountUse {
-	use := accountUse{path: mount.Path + connections.Prefix + name, via: c}
-	if d, ok := dialects[c.Plugin]; ok {
-		use.username = d.user(c)
-	}
-	return use
+	return accountUse{path: mount.Path + connections.Prefix + name, username: c.user(), via: c}
 }
 
 func (r *staticRole) uses(mount *lease.Mount, name string, via *connection) (list []accountUse) {
@@ -78,7 +75,7 @@ func (cl *claim) forRole(ctx context.Context, name string, r *staticRole, c *con
 // forConnection returns an error if a connection would use the account of a static role, or take its static roles to accounts
 // that are in use.
 func (cl *claim) forConnection(ctx context.Context, name string, before, c *connection) error {
-	if before.login() == c.login() && dialects[before.Plugin] == dialects[c.Plugin] {
+	if before.login() == c.login() && before.dialect() == c.dialect() {
 		return nil
 	}
 	wanted := []accountUse{connectionUse(cl.req.Mount, name, c)}
@@ -86,10 +83,10 @@ func (cl *claim) forConnection(ctx context.Context, name string, before, c *conn
 		if r.Connection != name {
 			return nil
 		}
-		if before.Plugin != "" && dialects[before.Plugin] != dialects[c.Plugin] {
+		if before.Plugin != "" && before.dialect() != c.dialect() {
 			return lease.Errorf(lease.Conflict, "plugin_name: static role %q needs this connection as it is: delete that first", role)
 		}
-		if err := r.checkFor(c, dialects[c.Plugin], ""); err != nil {
+		if err := r.checkFor(c, ""); err != nil {
 			return lease.Errorf(lease.Conflict, "static role %q would not work with this connection: %s", role, messageOf(err))
 		}
 		wanted = append(wanted, r.uses(cl.req.Mount, role, c)...)
@@ -111,7 +108,7 @@ func (cl *claim) check(ctx context.Context, wanted []accountUse) error {
 	if err := cl.hold(ctx, usernames); err != nil {
 		return err
 	}
-	others, err := accountUses(cl.req)
+	others, err := cl.dialects.accountUses(cl.req)
 	if err != nil {
 		return err
 	}
@@ -132,39 +129,35 @@ func (cl *claim) check(ctx context.Context, wanted []accountUse) error {
 }
 
 func (use accountUse) collides(ctx context.Context, dialer dial.Dialer, other accountUse) bool {
-	d := dialects[use.via.Plugin]
 	switch {
-	case !use.static && !other.static, d != dialects[other.via.Plugin]:
+	case !use.static && !other.static, use.via.dialect() != other.via.dialect():
 		return false
 	case !use.static:
 		return other.collides(ctx, dialer, use)
 	case use.username != other.username && (other.static || use.username != other.via.Username):
 		return false
-	case use.via.place() == other.via.place():
+	case use.via.address() == other.via.address():
 		return true
 	}
-	others := serversOf(ctx, dialer, d, other.via) // one server has many addresses
-	return slices.ContainsFunc(serversOf(ctx, dialer, d, use.via), func(server string) bool { return slices.Contains(others, server) })
+	others := other.via.servers(ctx, dialer) // one server has many addresses
+	return slices.ContainsFunc(use.via.servers(ctx, dialer), func(server string) bool { return slices.Contains(others, server) })
 }
 
-// serversOf returns what distinguishes each server of a connection; none if it does not answer.
-func serversOf(ctx context.Context, dialer dial.Dialer, d dialect, c *connection) []string {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+// servers returns what distinguishes each server of a connection; none if it does not respond.
+func (c *connection) servers(ctx context.Context, dialer dial.Dialer) []string {
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
 	defer cancel()
-	s, _, err := logInWithAny(ctx, dialer, d, c)
+	s, _, err := c.logInWithAny(ctx, dialer)
 	if err != nil {
 		return nil
 	}
-	defer s.close()
-	id, _ := s.identify(ctx)
-	if d == redisKind || id.server == "" {
-		return strings.Fields(id.server)
-	}
-	return []string{id.server}
+	defer s.Close()
+	id, _ := s.Identify(ctx)
+	return slices.DeleteFunc(id.Servers, func(server string) bool { return server == "" })
 }
 
 // accountUses returns all uses in the namespace of a request.
-func accountUses(req *backend.Request) (list []accountUse, err error) {
+func (reg *registry) accountUses(req *backend.Request) (list []accountUse, err error) {
 	for mount, store := range req.MountsOfType() {
 		names, err := connections.Names(store)
 		if err != nil {
@@ -172,7 +165,7 @@ func accountUses(req *backend.Request) (list []accountUse, err error) {
 		}
 		byName := map[string]*connection{}
 		for _, name := range names {
-			c, _, err := loadConnection(store, name)
+			c, _, err := reg.loadConnection(store, name)
 			if errors.As(err, new(*missingConnection)) {
 				continue
 			} else if err != nil {
@@ -205,11 +198,11 @@ func checkNoStaticRoles(store backend.Store, connection string) error {
 }
 
 // staticMoveAdvice warns if a connection with static roles no longer leads to the server was. Nothing is rotated unasked: the server may
-// just have a new name, and clients would keep the old passwords until their ttl ends. New nodes of Redis get the passwords anyway.
+// just have a new name, and clients would keep the old passwords until their ttl ends. New nodes get the passwords anyway.
 func (c *connection) staticMoveAdvice(store backend.Store, name, was string) []string {
-	if was == "" || was == c.place() || dialects[c.Plugin] == redisKind || checkNoStaticRoles(store, name) == nil {
+	if was == "" || was == c.address() || c.distributed() || checkNoStaticRoles(store, name) == nil {
 		return nil
 	}
 	return []string{fmt.Sprintf("the static roles of this connection have the passwords of %s, which stay valid there: unless %s has "+
-		"the same ones, write rotate-role for each", field.CleanText(was), field.CleanText(c.place()))}
+		"the same ones, write rotate-role for each", field.CleanText(was), field.CleanText(c.address()))}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -19,7 +20,7 @@ const (
 )
 
 // readStaticCreds serves static-creds/<name>. It makes no lease.
-func readStaticCreds(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+func (b *Backend) readStaticCreds(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
 	r, err := awaitSwitch(ctx, req, name)
 	if err != nil {
 		return nil, err
@@ -27,7 +28,7 @@ func readStaticCreds(ctx context.Context, req *backend.Request, name string) (*b
 	if r == nil {
 		return nil, lease.Errorf(lease.Invalid, "unknown role: %s", field.CleanText(name))
 	}
-	c, _, err := usable(req.Store, r.Connection)
+	c, _, err := b.dialects.usable(req.Store, r.Connection)
 	switch {
 	case err != nil:
 		return nil, err
@@ -40,7 +41,7 @@ func readStaticCreds(ctx context.Context, req *backend.Request, name string) (*b
 	if r.Lineage != req.Lineage() {
 		ttl = min(ttl, restoredRereading)
 	} else if f := r.Former; f != nil && f.Restored && f.Username == r.Current.Username {
-		// The current password may be the account's second one. If MySQL refuses to reuse it, it is replaced when the overlap ends.
+		// The current password may be the account's second one. If the server refuses to reuse it, it is replaced when the overlap ends.
 		ttl = min(ttl, max(f.Until.Sub(req.CurrentTime()), restoredRereading))
 	}
 	data := r.Schedule.Show(map[string]any{
@@ -59,13 +60,14 @@ func readStaticCreds(ctx context.Context, req *backend.Request, name string) (*b
 func awaitSwitch(ctx context.Context, req *backend.Request, name string) (*staticRole, error) {
 	ctx, cancel := context.WithTimeout(ctx, switchWait)
 	defer cancel()
-	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
+	pauses := backoff.New(time.Millisecond, 50*time.Millisecond)
+	for {
 		r, err := staticRoles.Get(req.Store, name)
 		if r == nil || r.Pending == nil || r.Pending.Beside || req.Now.Sub(r.Pending.Since) > rotateTimeout {
 			return r, err
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(pauses.Next()):
 		case <-ctx.Done():
 			return r, nil
 		}

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/internal/lease"
@@ -69,7 +71,8 @@ func (r *staticRole) data() map[string]any {
 	if !r.Schedule.IsSet() {
 		data["rotation_period"] = 0
 	}
-	if data[pausedField] = r.Schedule.Paused; r.Schedule.Paused {
+	data[pausedField] = r.Schedule.Paused
+	if r.Schedule.Paused {
 		data["paused"] = true
 	}
 	if len(r.Usernames) > 1 {
@@ -109,9 +112,7 @@ func (r *staticRole) resolvePause(params map[string]any) (resolved map[string]an
 // read applies the settings that were sent. Errors that Vault has too have its texts.
 func (r *staticRole) read(in *field.Reader, now lease.Time) error {
 	isNew := r.Usernames == nil
-	if in.Has("db_name") {
-		r.Connection = in.String("db_name")
-	}
+	field.Update(in, "db_name", &r.Connection)
 	if r.Connection == "" {
 		return invalid(in, "database name is a required field")
 	}
@@ -123,12 +124,8 @@ func (r *staticRole) read(in *field.Reader, now lease.Time) error {
 		return invalid(in, "rotation_period is required to create static accounts: send it, or rotation_schedule, "+
 			"or rotation_period=0 to rotate only on request")
 	}
-	if in.Has("overlap") {
-		r.Overlap = in.Duration("overlap")
-	}
-	if in.Has("rotation_statements") {
-		r.Statements = in.Strings("rotation_statements")
-	}
+	field.Update(in, "overlap", &r.Overlap)
+	field.Update(in, "rotation_statements", &r.Statements)
 	if kind := in.String("credential_type"); kind != "" && kind != "password" {
 		in.Failf("credential_type: %q is not supported: leave it out, or send password", field.CleanText(kind))
 	}
@@ -182,32 +179,34 @@ func (r *staticRole) checkOverlap(in *field.Reader, now lease.Time) {
 }
 
 // checkFor returns an error for settings that cannot work with a connection.
-func (r *staticRole) checkFor(c *connection, d dialect, cluster string) error {
-	statements, err := d.parse(forStatic, r.Statements)
+func (r *staticRole) checkFor(c *connection, cluster string) error {
+	traits := c.dialect().Traits()
+	statements, err := c.dialect().Parse(dialect.ForStatic, r.Statements)
 	if err != nil {
-		return lease.Errorf(lease.Invalid, "%s: %s", forStatic.field(), err)
+		return lease.Errorf(lease.Invalid, "%s: %s", dialect.ForStatic.Field(), err)
 	}
-	if list, _ := statements.(sqlScript); len(r.Usernames) > 1 && !list.empty() && !list.usesName() {
+	if len(r.Usernames) > 1 && !statements.Empty() && !statements.UsesName() {
 		return lease.Errorf(lease.Invalid, "rotation_statements: {{name}} is missing: with usernames, they must work for either account")
 	}
-	if r.Overlap > 0 && len(r.Usernames) == 1 && d == postgreSQL {
+	if r.Overlap > 0 && len(r.Usernames) == 1 && traits.Passwords == dialect.OnePassword {
 		return errOnePassword
 	}
-	if r.Overlap > 0 && len(r.Usernames) == 1 && !blank(r.Statements) {
+	if r.Overlap > 0 && len(r.Usernames) == 1 && !dialect.Blank(r.Statements) {
 		return lease.Errorf(lease.Invalid, "rotation_statements: an overlap with one account needs the default ones: leave them out")
 	}
+	mark, maxName := backend.Mark(cluster), min(cmp.Or(traits.MaxAccountName, MaxName), MaxName)
 	for _, name := range r.Usernames {
-		mark := backend.Mark(cluster)
-		switch err := checkText("username", name); {
+		switch err := dialect.CheckText("username", name); {
 		case err != nil:
 			return lease.Errorf(lease.Invalid, "username: %s", err)
-		case name == "" || len(name) > MaxName || field.CleanText(name) != name || d == postgreSQL && len(name) > d.maxName():
+		case name == "" || len(name) > maxName || field.CleanText(name) != name:
 			return lease.Errorf(lease.Invalid, "username: %q is empty, too long, or has control characters", field.CleanText(name))
-		case cluster != "" && (strings.Contains(name, mark) || strings.Contains(name, plainName(mark))):
+		case cluster != "" && (strings.Contains(name, mark) || strings.Contains(name, dialect.PlainName(mark))):
 			return lease.Errorf(lease.Invalid, "username: %q has the mark of this cluster's leased logins, which are dropped "+
 				"when they have no lease: use another account", name)
-		case d == redisKind && name == "default" && c.hasSeveralNodes():
-			return lease.Errorf(lease.Invalid, "username: replicas and Sentinels log in as default too, and would be locked out")
+		}
+		if err := c.checkAccount(name); err != nil {
+			return err
 		}
 	}
 	return nil

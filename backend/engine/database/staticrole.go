@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/naming"
 	"github.com/leasehold/leasehold/backend/rotation"
 	"github.com/leasehold/leasehold/backend/stored"
@@ -29,26 +30,21 @@ type staticRole struct {
 	// does no harm.
 	PauseEdit bool `json:"paused_by_edit,omitempty"`
 
-	Current   credential `json:"current"`              // what static-creds shows; the password is "" if it is not known
-	Rotated   lease.Time `json:"rotated,omitempty"`    // since when it does
-	TakenOver bool       `json:"taken_over,omitempty"` // the password is not from a rotation
-	Moved     bool       `json:"moved,omitempty"`      // it is from another connection, and has not worked at this one
-	Pending   *pending   `json:"pending,omitempty"`
-	Former    *former    `json:"former,omitempty"`
+	Current   dialect.Credential `json:"current"`              // what static-creds shows; the password is "" if it is not known
+	Rotated   lease.Time         `json:"rotated,omitempty"`    // since when it does
+	TakenOver bool               `json:"taken_over,omitempty"` // the password is not from a rotation
+	Moved     bool               `json:"moved,omitempty"`      // it is from another connection, and has not worked at this one
+	Pending   *pending           `json:"pending,omitempty"`
+	Former    *former            `json:"former,omitempty"`
 
 	Lineage  string     `json:"lineage"`            // of the state in which Current was last known to be in force
 	CheckAt  lease.Time `json:"check_at,omitempty"` // when to try Current again
 	Revision string     `json:"revision"`           // changes with each save
 }
 
-type credential struct {
-	Username string `json:"username"`
-	Password string `json:"password,omitempty"`
-}
-
 // pending is a new password that the server may have.
 type pending struct {
-	credential
+	dialect.Credential
 	Since   lease.Time `json:"since"`
 	Lineage string     `json:"lineage"`
 	// Beside means that the current password stays valid beside it.
@@ -60,7 +56,7 @@ type pending struct {
 
 // former is what static-creds showed before the last rotation, until the server has confirmed that it no longer works.
 type former struct {
-	credential
+	dialect.Credential
 	Until lease.Time `json:"until"` // the end of the overlap
 	// Restored means that the overlap is for a password which a restore may have lost.
 	Restored bool `json:"restored,omitempty"`
@@ -101,7 +97,7 @@ func (r *staticRole) otherUsername(username string) string {
 }
 
 // show makes a password the current one. The Secrets Operator compares whole seconds, so two changes never share one.
-func (r *staticRole) show(c credential, req *backend.Request) {
+func (r *staticRole) show(c dialect.Credential, req *backend.Request) {
 	nextSecond := lease.At(r.Rotated.Std().Truncate(time.Second).Add(time.Second))
 	r.Current, r.Rotated = c, max(req.CurrentTime(), nextSecond)
 	r.Pending, r.Lineage, r.CheckAt, r.Moved = nil, req.Lineage(), 0, false

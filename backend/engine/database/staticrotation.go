@@ -2,13 +2,11 @@ package database
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
 const (
@@ -21,7 +19,7 @@ const (
 
 // staticRotation works on one static role, under its lock. Wherever a rotation stops, the next attempt or the next leader goes on:
 //
-//  1. The new password is committed as pending, while the account is locked at the server (see passwordChange).
+//  1. The new password is committed as pending, while the account is locked at the server (see dialect.PasswordChange).
 //  2. The server gets it. While the outcome is unknown, this is repeated with the same password. A refusal drops it (see refused).
 //  3. It is proved by a login, and becomes the current one. If the password before it still works, that becomes the former one.
 //  4. When the overlap ends, the former password is made invalid, and then forgotten.
@@ -37,84 +35,6 @@ type staticRotation struct {
 	reported bool // a rotation was attempted, and is the connection's last call
 	// allowed returns an error if the server must not be changed now.
 	allowed func() error
-}
-
-func (b *Backend) staticRotator() backend.Rotator {
-	return backend.Rotator{
-		Timeout: rotateTimeout,
-		Paths: func(store backend.Store) ([]string, error) {
-			names, err := staticRoles.Names(store)
-			for i, name := range names {
-				names[i] = staticRoles.Prefix + name
-			}
-			return names, err
-		},
-		Due: func(req *backend.Request, path string) (backend.Due, error) {
-			r, err := staticRoles.Get(req.Store, strings.TrimPrefix(path, staticRoles.Prefix))
-			if r == nil {
-				return backend.Due{}, err
-			}
-			return r.due(req), nil
-		},
-		Run: b.runStatic,
-	}
-}
-
-func (b *Backend) runStatic(ctx context.Context, round *backend.Round, path string) error {
-	name := strings.TrimPrefix(path, staticRoles.Prefix)
-	done, err := b.statics.Lock(ctx, round.Mount.ID, name)
-	if err != nil {
-		return err
-	}
-	defer done()
-	r, err := staticRoles.Get(round.Store, name)
-	if r == nil {
-		return err
-	}
-	s := &staticRotation{req: round.Request, name: name, role: r, allowed: round.Allowed}
-	return b.withServer(ctx, s, s.doWhatIsDue)
-}
-
-// withServer runs fn with the pool of the role's connection.
-func (b *Backend) withServer(ctx context.Context, s *staticRotation, fn func(context.Context) error) error {
-	return missingIsInvalid(b.pools.use(ctx, s.req.Store, poolKey{s.req.Mount.ID, s.role.Connection}, func(p *pool) error {
-		s.pool = p
-		return fn(ctx)
-	}))
-}
-
-func (s *staticRotation) doWhatIsDue(ctx context.Context) error {
-	r, now := s.role, s.req.CurrentTime()
-	switch {
-	case r.Lineage != s.req.Lineage():
-		return s.reportAsCheck(ctx, s.checkAfterRestore)
-	case r.unfinished():
-		return s.rotate(ctx, r.idleUsername(), false)
-	case r.Former != nil && r.Former.Until <= now:
-		return s.reportAsCheck(ctx, s.retire)
-	case r.Former == nil && r.Schedule.IsDue(now):
-		return s.rotate(ctx, r.idleUsername(), false)
-	case r.CheckAt == 0 || r.CheckAt > now || r.Schedule.Paused:
-		return nil
-	case r.enforced(s.req.Lineage()):
-		return s.reportAsCheck(ctx, s.checkForFailover)
-	}
-	return s.reportAsCheck(ctx, s.checkAfterMove)
-}
-
-// reportAsCheck runs work other than a rotation, and records it as the connection's last call if it shows whether the server works.
-func (s *staticRotation) reportAsCheck(ctx context.Context, work func(context.Context) error) error {
-	err := work(ctx)
-	if s.pool.dialect == redisKind { // the comparison of its nodes is recorded each second
-		return err
-	}
-	own, _ := errors.AsType[*lease.Error](err)
-	succeeded := err == nil && s.role.Current.Password != "" // without a password there is nothing to try
-	failed := own != nil && own.Code == lease.Upstream && own.Err != nil && !backend.IsRefusal(err)
-	if !s.reported && (succeeded || failed) {
-		s.req.ReportCheck(ctx, connections.Prefix+s.role.Connection, err)
-	}
-	return err
 }
 
 // rotate gives an account a new password or goes on with the pending one, and reports the outcome.
@@ -139,27 +59,28 @@ func (s *staticRotation) replace(ctx context.Context, username string, skipOverl
 	if err != nil {
 		return err
 	}
-	change, err := s.change(next.credential)
+	change, err := s.change(next.Credential)
 	if err != nil {
 		return err
 	}
-	change.retain = next.Beside && next.Username == r.Current.Username
+	change.Retain = next.Beside && next.Username == r.Current.Username
 	switch {
-	case !change.retain:
-		change.retain = !next.SkipOverlap && slices.ContainsFunc(r.Statements, retainClause.MatchString)
-	case s.pool.dialect == redisKind:
+	case !change.Retain:
+		retainer, ok := s.pool.dialect.(dialect.Retainer)
+		change.Retain = ok && !next.SkipOverlap && retainer.Retains(r.Statements)
+	case s.pool.dialect.Traits().Passwords == dialect.ManyPasswords: // none is pushed out
 	case r.Current.Password != "" && !s.refuses(ctx, r.Current):
-		change.current = r.Current.Password
+		change.Current = r.Current.Password
 	case repeated && next.Password == r.Pending.Password: // retaining twice would push out the password that clients hold
-		err := s.pool.accepts(ctx, s.pool.conn, next.credential)
+		err := s.pool.Accepts(ctx, next.Credential)
 		if err == nil {
 			return s.switchOver(ctx, true)
-		} else if next.Confirmed || !s.pool.dialect.classify(err).login {
+		} else if next.Confirmed || !s.pool.dialect.Classify(err).Login {
 			return s.loginFailure("log in with the new password", err)
 		}
 	}
 	sent := false
-	change.commit = func() error {
+	change.Commit = func() error {
 		before := r.Pending
 		r.Pending = next
 		if err := s.commit(ctx); err != nil {
@@ -177,15 +98,15 @@ func (s *staticRotation) replace(ctx context.Context, username string, skipOverl
 	switch {
 	case !sent || !s.isRefusal(err):
 		return failure
-	case change.effect == noEffect && !repeated:
+	case change.Effect == dialect.NoEffect && !repeated:
 		return s.abandon(ctx, failure)
 	}
-	return s.refused(ctx, failure, change.effect)
+	return s.refused(ctx, failure, change.Effect)
 }
 
-func (s *staticRotation) setPassword(ctx context.Context, change *passwordChange) error {
-	err := s.pool.setPassword(ctx, change)
-	for _, text := range change.advice {
+func (s *staticRotation) setPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	err := s.pool.SetPassword(ctx, change)
+	for _, text := range change.Advice {
 		s.advise(text)
 	}
 	return err
@@ -204,9 +125,9 @@ func (s *staticRotation) nextPassword(username string, skipOverlap bool) (*pendi
 	r := s.role
 	skips := skipOverlap || r.Pending != nil && r.Pending.SkipOverlap
 	next := pending{
-		credential: credential{Username: username}, Since: s.req.CurrentTime(), Lineage: s.req.Lineage(),
-		// Redis always gets the password beside the old one: otherwise a node that fails would leave no password that works at all.
-		Beside: username != r.Current.Username || r.Overlap > 0 && len(r.Usernames) == 1 && !skips || s.pool.dialect == redisKind,
+		Credential: dialect.Credential{Username: username}, Since: s.req.CurrentTime(), Lineage: s.req.Lineage(),
+		// Nodes always get the password beside the old one: otherwise one that fails would leave no password that works at all.
+		Beside: username != r.Current.Username || r.Overlap > 0 && len(r.Usernames) == 1 && !skips || s.pool.nodes != nil,
 	}
 	var err error
 	if p := r.Pending; p != nil && !skipOverlap && p.Lineage == next.Lineage && s.pool.conn.checkPassword(p.Password, s.statements()) == nil {
@@ -218,8 +139,8 @@ func (s *staticRotation) nextPassword(username string, skipOverlap bool) (*pendi
 	return &next, err
 }
 
-func (s *staticRotation) statements() script {
-	statements, _ := s.pool.dialect.parse(forStatic, s.role.Statements) // change reports faulty ones
+func (s *staticRotation) statements() dialect.Script {
+	statements, _ := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements) // change reports faulty ones
 	return statements
 }
 
@@ -229,20 +150,21 @@ func (s *staticRotation) draw() (string, error) {
 }
 
 // change returns the change that sets a password.
-func (s *staticRotation) change(to credential) (*passwordChange, error) {
-	change := &passwordChange{credential: to, secret: to.Password}
-	statements, err := s.pool.dialect.parse(forStatic, s.role.Statements)
+func (s *staticRotation) change(to dialect.Credential) (*dialect.PasswordChange, error) {
+	change := &dialect.PasswordChange{Credential: to, Secret: to.Password}
+	statements, err := s.pool.dialect.Parse(dialect.ForStatic, s.role.Statements)
 	if err == nil {
 		err = s.pool.conn.checkPassword(to.Password, statements)
 	}
-	if err == nil && s.pool.conn.Authentication == scramSHA256 {
-		change.secret, err = verifier(s.req.Random, to.Password)
+	if err == nil {
+		change.Secret, err = s.pool.conn.secretFor(s.req.Random, to.Password)
 	}
 	if err == nil {
-		change.steps, err = statements.render(map[string]string{"name": to.Username, "username": to.Username, "password": change.secret})
+		change.Steps, err = statements.Render(map[string]string{"name": to.Username, "username": to.Username, "password": change.Secret})
 	}
-	if s.drawn = append(s.drawn, to.Password, change.secret); err != nil {
-		return nil, s.failure(forStatic.field(), &operatorError{err})
+	s.drawn = append(s.drawn, to.Password, change.Secret)
+	if err != nil {
+		return nil, s.failure(dialect.ForStatic.Field(), &dialect.OperatorError{Err: err})
 	}
 	return change, nil
 }
@@ -251,7 +173,7 @@ func (s *staticRotation) change(to credential) (*passwordChange, error) {
 func (s *staticRotation) switchOver(ctx context.Context, checkLater bool) error {
 	next, now := *s.role, s.req.CurrentTime()
 	if p := next.Pending; p.Beside || len(next.Usernames) > 1 {
-		next.Former = &former{credential: credential{Username: next.otherUsername(p.Username)}, Until: now}
+		next.Former = &former{Credential: dialect.Credential{Username: next.otherUsername(p.Username)}, Until: now}
 		if !p.SkipOverlap {
 			next.Former.Until = now.Add(next.Overlap)
 		}
@@ -260,11 +182,12 @@ func (s *staticRotation) switchOver(ctx context.Context, checkLater bool) error 
 			next.Former.Password = next.Current.Password
 		}
 	} else if f := next.Former; f != nil { // its overlap goes on, but the current password is no longer the restored one
-		next.Former = &former{credential: f.credential, Until: f.Until}
+		next.Former = &former{Credential: f.Credential, Until: f.Until}
 	}
-	next.show(next.Pending.credential, s.req)
+	next.show(next.Pending.Credential, s.req)
 	next.Schedule.Rotated(now)
-	if next.TakenOver = false; checkLater {
+	next.TakenOver = false
+	if checkLater {
 		next.CheckAt = now.Add(checkAfter)
 	}
 	if err := next.save(ctx, s.req, s.name); err != nil {
@@ -272,130 +195,6 @@ func (s *staticRotation) switchOver(ctx context.Context, checkLater bool) error 
 	}
 	*s.role = next
 	return nil
-}
-
-// retire ends the overlap. A former account gets a password that nobody is told.
-func (s *staticRotation) retire(ctx context.Context) error {
-	r, commit := s.role, func() error { return s.commit(ctx) }
-	oneAccount := r.Former.Username == r.Current.Username
-	if !oneAccount {
-		if err := s.closeAccount(ctx, r.Former.Username, commit); err != nil {
-			return err
-		}
-	}
-	change := &passwordChange{credential: r.Current, commit: commit}
-	switch server, isRedis := s.pool.server.(*redisServer); {
-	case isRedis && (oneAccount || r.Former.Password == ""): // after a restore, the current one of two users may have further passwords
-		if err := s.discardAtRedis(ctx, server, change); err != nil {
-			return s.failure("discard the old password", err)
-		}
-	case oneAccount:
-		if err := s.discardSecond(ctx, change); err != nil {
-			return err
-		}
-	}
-	r.Former = nil
-	return s.save(ctx)
-}
-
-// discardSecond ends the overlap of one MySQL account. A current password that is refused is not made the primary one: somebody
-// may have replaced it.
-func (s *staticRotation) discardSecond(ctx context.Context, change *passwordChange) error {
-	r := s.role
-	mayBeSecond := r.Former.Password == "" // as after a restore
-	refused, err := s.tryCurrent(ctx)
-	if err != nil && mayBeSecond && r.Schedule.Paused {
-		return err
-	}
-	works := err == nil && !refused
-	if works || err != nil && mayBeSecond { // a connection limit must not prolong the overlap
-		change.current = r.Current.Password
-	}
-	change.keepCurrent = works && r.Former.Restored && r.Schedule.Paused // a paused role would not replace a password that it loses
-	if err := s.pool.discardOldPassword(ctx, change); err != nil {
-		return s.failure("discard the old password", err)
-	}
-	if !works && s.works(ctx, r.Former.credential) { // it is the primary one, so a failover has lost the rotation
-		return s.replaceFormer(ctx)
-	}
-	if mayBeSecond && !refused && r.CheckAt == 0 { // MySQL may have refused to make the current password the primary one
-		r.CheckAt = s.req.CurrentTime()
-	}
-	return nil
-}
-
-// replaceFormer sets the current password in place of the former one.
-func (s *staticRotation) replaceFormer(ctx context.Context) error {
-	change, err := s.change(s.role.Current)
-	if err != nil {
-		return err
-	}
-	change.commit = func() error { return s.commit(ctx) }
-	if err := s.setPassword(ctx, change); err != nil {
-		return s.failure("set the password again", err)
-	}
-	return nil
-}
-
-func (s *staticRotation) closeAccount(ctx context.Context, username string, commit func() error) error {
-	password, err := s.draw()
-	if err != nil { // a policy that is gone must not keep the account open
-		password, err = newPassword(s.req.Random)
-	}
-	if err != nil {
-		return err
-	}
-	change, err := s.change(credential{username, password})
-	if err != nil {
-		return err
-	}
-	if change.commit = commit; s.pool.dialect == redisKind {
-		return s.closeRedisUser(ctx, change)
-	}
-	return s.closeSQLAccount(ctx, change)
-}
-
-// closeSQLAccount ends the sessions also after statements that have failed, if they may have changed the password.
-func (s *staticRotation) closeSQLAccount(ctx context.Context, change *passwordChange) error {
-	err := s.setPassword(ctx, change)
-	if errors.Is(err, errAbsent) {
-		return nil
-	}
-	var failure error
-	if err != nil {
-		failure = s.failure("replace the password of the former account", err)
-	}
-	switch {
-	case err == nil:
-	case change.effect == noEffect:
-		return failure
-	case change.effect == passwordChanged && s.isRefusal(err): // a retry would get no further
-		text := "the former account " + change.Username + " has lost its password, but there was an error: " + messageOf(failure)
-		s.req.LogWarning(staticRoles.Prefix+s.name, text)
-		s.advise(text)
-		failure = nil
-	}
-	for _, text := range change.advice {
-		s.req.LogWarning(staticRoles.Prefix+s.name, text)
-	}
-	err = s.pool.endAccountSessions(ctx, change.Username)
-	if left, ok := errors.AsType[*unattributed](err); ok {
-		s.warnOfSession(change.Username, left)
-	} else if err != nil && failure == nil {
-		return s.failure("end the sessions of the former account", err)
-	}
-	return failure
-}
-
-// warnOfSession tells the log and the caller that a former account may have a session left.
-func (s *staticRotation) warnOfSession(username string, left *unattributed) {
-	text := "the former account " + username + " is disabled, but " + left.Error()
-	s.req.LogWarning(staticRoles.Prefix+s.name, text)
-	if left.inProgram {
-		s.warnings = append(s.warnings, text)
-	} else {
-		s.advice = append(s.advice, text)
-	}
 }
 
 // commit comes before each change at the server.
@@ -414,39 +213,3 @@ func (s *staticRotation) commit(ctx context.Context) error {
 type uncommitted struct{ error }
 
 func (s *staticRotation) save(ctx context.Context) error { return s.role.save(ctx, s.req, s.name) }
-
-// failure returns the error for the caller of the API.
-func (s *staticRotation) failure(doing string, err error) *lease.Error {
-	if own, ok := errors.AsType[*uncommitted](err); ok {
-		if e, ok := errors.AsType[*lease.Error](own.error); ok {
-			copied := *e
-			return &copied
-		}
-		return &lease.Error{Code: lease.Unavailable, Message: doing + ": the rotation was interrupted", Err: own.error}
-	}
-	class := s.pool.dialect.classify(err)
-	switch {
-	case errors.Is(err, errAbsent) && class.reason == "":
-		err = &operatorError{errors.New("the account does not exist: create it")}
-	case errors.As(err, new(*waitError)):
-		err = &operatorError{err}
-	case class.login && class.reason == "" && strings.HasPrefix(doing, "log in"):
-		err = &operatorError{errors.New("the server refuses it (" + class.code + "): the account must be allowed to log in from Leasehold")}
-	}
-	failure, _ := errors.AsType[*lease.Error](s.pool.failure(doing, err, append(s.role.secrets(), s.drawn...)...))
-	return failure
-}
-
-// loginFailure is failure for a login with the role's own account. A response about that account, such as its limit of connections,
-// does not count against the server.
-func (s *staticRotation) loginFailure(doing string, err error) *lease.Error {
-	failure := s.failure(doing, err)
-	if class := s.pool.dialect.classify(err); failure.Err != nil && (class.atLimit || class.code != "" && !class.temporary) {
-		failure.Err = backend.Refusal(failure.Err)
-	}
-	return failure
-}
-
-func errNotAllowed(role string) error {
-	return lease.Errorf(lease.Internal, "%q is not an allowed role", role)
-}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
-	"github.com/leasehold/leasehold/backend/engine/database/redis"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -29,7 +29,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	sent := false
 	err = b.pools.use(ctx, in.Request.Store, poolKey{in.Request.Mount.ID, k.Connection}, func(p *pool) error {
 		password, warnings, err = p.makeLogin(ctx, in, k)
-		sent = sent || !errors.As(err, new(unsent))
+		sent = sent || !errors.As(err, new(*dialect.Unsent))
 		return err
 	})
 	if err != nil && !sent {
@@ -38,10 +38,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	if err != nil {
 		return nil, missingIsInvalid(err)
 	}
-	if dialects[k.Plugin] == redisKind {
-		k.Repair = &repairable{Hash: redis.Hash(password), Lineage: in.Request.Lineage(), Replaced: in.Living}
-		warnings = append(warnings, ruleWarnings(k.Creation)...)
-	} else {
+	if k.Repair == nil {
 		k.Creation, k.Rollback = nil, nil
 	}
 	internal, err := k.encode()
@@ -60,22 +57,25 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 	if err := k.fits(p); err != nil {
 		return "", nil, lease.Errorf(lease.Invalid, "%s", err)
 	}
-	l := &login{name: in.ExternalName, until: in.ExpireTime, living: in.Living}
-	if l.script, err = p.dialect.parse(forCreation, k.Creation); err != nil {
+	l := &dialect.Login{Name: in.ExternalName, Until: in.ExpireTime, Living: in.Living}
+	if l.Script, err = p.dialect.Parse(dialect.ForCreation, k.Creation); err != nil {
 		return "", nil, lease.Errorf(lease.Invalid, "creation_statements: %s", err)
 	}
-	if l.undo, err = p.dialect.parse(forRollback, k.Rollback); err != nil {
+	if l.Rollback, err = p.dialect.Parse(dialect.ForRollback, k.Rollback); err != nil {
 		return "", nil, lease.Errorf(lease.Invalid, "rollback_statements: %s", err)
 	}
-	if password, l.secret, err = p.conn.drawPassword(in.Request, k.Policy, nil, l.script, l.undo); err != nil {
-		return "", nil, unsent{err}
+	if password, l.Secret, err = p.conn.drawPassword(in.Request, k.Policy, nil, l.Script, l.Rollback); err != nil {
+		return "", nil, &dialect.Unsent{Err: err}
 	}
 	backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
-	if warnings, err = p.create(ctx, l); err != nil {
-		return "", nil, p.failure("make the login", err, password, l.secret)
+	if warnings, err = p.Create(ctx, l); err != nil {
+		return "", nil, p.conn.failure("make the login", err, password, l.Secret)
 	}
-	if _, ok := p.server.(*mysqlServer); ok {
-		k.Mark, k.Older = backend.Mark(in.Request.Cluster), l.older
+	if p.nodes != nil {
+		k.Repair = &repairable{Hash: p.nodes.Hash(password), Lineage: in.Request.Lineage(), Replaced: in.Living}
+	}
+	if _, ok := p.Server.(dialect.SessionTracker); ok {
+		k.Mark, k.Older = backend.Mark(in.Request.Cluster), l.Older
 	}
 	return password, warnings, nil
 }
@@ -100,22 +100,22 @@ func (b *Backend) Renew(ctx context.Context, r *backend.Renewal) (time.Duration,
 		if err := k.fits(p); err != nil {
 			return err
 		}
-		l := &login{name: r.ExternalName, until: r.ExpireTime}
+		l := &dialect.Login{Name: r.ExternalName, Until: r.ExpireTime}
 		if current.Connection == k.Connection {
-			if l.script, err = p.dialect.parse(forRenewal, current.Renewal); err != nil {
+			if l.Script, err = p.dialect.Parse(dialect.ForRenewal, current.Renewal); err != nil {
 				return fmt.Errorf("renew_statements: %w", err)
 			}
 		}
-		if p.dialect != redisKind { // its renewals call no node
+		if !p.dialect.Traits().LocalRenewal {
 			backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
 		}
-		err := p.renew(ctx, l)
+		err := p.Renew(ctx, l)
 		switch {
-		case errors.Is(err, errAbsent):
+		case errors.Is(err, dialect.ErrAbsent):
 			return &lease.Error{Code: lease.Invalid, Err: backend.ErrRefused,
 				Message: "the login no longer exists in the database: request a new one"}
 		case err != nil:
-			return p.failure("renew the login", err)
+			return p.conn.failure("renew the login", err)
 		}
 		return nil
 	})
@@ -142,17 +142,19 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		if err := k.fits(p); err != nil {
 			return backend.Permanent(err)
 		}
-		l := &login{name: d.ExternalName, until: d.ExpireTime, owner: k.Owner, orphan: d.LeaseID == "", mark: k.Mark, older: k.Older}
-		if l.script, err = p.dialect.parse(forRevocation, k.Revocation); err != nil {
-			l.faulty = &operatorError{err} // the login is disabled all the same
+		l := &dialect.Login{
+			Name: d.ExternalName, Until: d.ExpireTime, Owner: k.Owner, Orphan: d.LeaseID == "", Mark: k.Mark, Older: k.Older,
+		}
+		if l.Script, err = p.dialect.Parse(dialect.ForRevocation, k.Revocation); err != nil {
+			l.Faulty = &dialect.OperatorError{Err: err} // the login is disabled all the same
 		}
 		backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
-		err := p.drop(ctx, l)
-		if left, ok := errors.AsType[*unattributed](err); ok {
-			d.Warning = left.warning()
-			return rememberHolder(ctx, d, formerHolder{k.Connection, l.name, left.Error(), l.older, left.atDrop})
+		err := p.Drop(ctx, l)
+		if left, ok := errors.AsType[*dialect.Unattributed](err); ok {
+			d.Warning = lease.Warning{Text: left.Text, Minor: left.Minor}
+			return rememberHolder(ctx, d, formerHolder{k.Connection, l.Name, left.Error(), l.Older, left.AtDrop})
 		} else if err != nil {
-			return p.destroyError(err)
+			return p.conn.destroyError(err)
 		}
 		return nil
 	})
@@ -165,7 +167,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 
 // fits returns an error if the connection now leads to another kind of server.
 func (k *leaseData) fits(p *pool) error {
-	if dialects[k.Plugin] == p.dialect {
+	if p.conn.dialects.byPlugin[k.Plugin] == p.dialect {
 		return nil
 	}
 	return fmt.Errorf("the login was created with %s, but connection %q now uses %s: restore its earlier settings",
@@ -184,7 +186,7 @@ func (b *Backend) Inventory(ctx context.Context, r *backend.InventoryRequest, fn
 	}
 	seen := map[string]bool{}
 	for _, name := range names {
-		for _, mark := range []string{r.Mark, plainName(r.Mark)} { // plain_usernames may have been changed since an issue
+		for _, mark := range []string{r.Mark, dialect.PlainName(r.Mark)} { // plain_usernames may have been changed since an issue
 			err := b.inventory(ctx, r, name, mark, func(item backend.Item) error {
 				if seen[item.ExternalName] {
 					return nil
@@ -213,9 +215,9 @@ func (b *Backend) inventory(ctx context.Context, r *backend.InventoryRequest, na
 		return err
 	}
 	for after := ""; ; {
-		page, err := p.names(ctx, mark, after, inventoryPage)
+		page, err := p.Names(ctx, mark, after, inventoryPage)
 		if err != nil {
-			return p.failure(fmt.Sprintf("list the logins of connection %q", name), err)
+			return p.conn.failure(fmt.Sprintf("list the logins of connection %q", name), err)
 		}
 		for _, login := range page {
 			if err := fn(backend.Item{ExternalName: login, Internal: internal}); err != nil {

@@ -1,108 +1,68 @@
 package database
 
 import (
-	"errors"
-	"fmt"
-	"regexp"
-	"strings"
+	"cmp"
 
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/field"
 )
 
-// Placeholders for the account while a driver parses the URL.
-const (
-	userToken     = "leasehold_username"
-	passwordToken = "leasehold_password"
-)
-
-var (
-	// placeholderSpace matches a placeholder with optional white space.
-	placeholderSpace = regexp.MustCompile(`\{\{[ \t]*([a-z]+)[ \t]*\}\}`)
-	// usernameValue matches a value in a URL that contains the placeholder for the username, such as {{username}}@server.
-	usernameValue       = regexp.MustCompile(`[^\s=&?/:']*\{\{[ \t]*username[ \t]*\}\}[^\s&?/:']*`)
-	usernamePlaceholder = regexp.MustCompile(`\{\{[ \t]*username[ \t]*\}\}`)
-	// urlScheme matches the start of a URL, including JDBC's and SQLAlchemy's forms.
-	urlScheme = regexp.MustCompile(`^(?:jdbc:)?(postgres|postgresql|mysql|mariadb)(?:\+\w+)?://`)
-
-	toTokens   = strings.NewReplacer("{{username}}", userToken, "{{password}}", passwordToken)
-	fromTokens = strings.NewReplacer(userToken, "{{username}}", passwordToken, "{{password}}")
-)
-
-// withTokens returns a URL in the form that a driver can parse.
-func withTokens(text string) (string, error) {
-	text = toTokens.Replace(placeholderSpace.ReplaceAllString(text, "{{$1}}"))
-	if strings.Contains(text, "{{") {
-		return "", errors.New("has a placeholder other than {{username}} and {{password}}")
-	}
-	return text, nil
-}
-
-// fillUsername replaces {{username}} by name where it is only a part of a value. name is escaped for text.
-func fillUsername(text, name string) string {
-	return usernameValue.ReplaceAllStringFunc(text, func(value string) string {
-		if usernamePlaceholder.FindString(value) == value {
-			return value
-		}
-		return usernamePlaceholder.ReplaceAllLiteralString(value, name)
-	})
-}
-
 // adoptURL checks the URL. If it was sent and contains an account, this replaces the stored one.
-func (c *connection) adoptURL(d dialect, in *field.Reader) error {
-	sent := *c
+func (c *connection) adoptURL(in *field.Reader) error {
+	parser, ok := c.dialect().(dialect.URLParser)
+	if !ok {
+		return nil
+	}
+	sent := c.settings()
 	sent.Username, sent.Password = "", ""
 	if in.Has("connection_url") {
 		sent.Username, sent.Password = in.String("username"), in.String("password")
 	}
-	if err := d.adopt(&sent); err != nil || !in.Has("connection_url") {
+	if err := parser.Adopt(sent); err != nil || !in.Has("connection_url") {
 		return err
 	}
-	c.URL = sent.URL
-	if sent.Username != "" {
-		c.Username = sent.Username
-	}
-	if sent.Password != "" {
-		c.Password = sent.Password
-	}
+	c.URL, c.Username, c.Password = sent.URL, cmp.Or(sent.Username, c.Username), cmp.Or(sent.Password, c.Password)
 	return nil
 }
 
-// adoptAccount moves "user:password" from a URL to the fields of c, and returns the text that replaces it in the URL.
-func adoptAccount(c *connection, account string, unescape func(string) (string, error)) (string, error) {
-	user, password, both := strings.Cut(account, ":")
-	take := func(text, name string, field *string) (string, error) {
-		if text == "" || strings.Contains(text, "{{") {
-			return text, nil
-		}
-		plain, err := unescape(text)
-		switch {
-		case err != nil:
-			return "", fmt.Errorf("its %s has a %% that is not followed by a valid escape: write {{%s}} in its place, and the %s into that field", name, name, name)
-		case *field != "" && *field != plain:
-			return "", fmt.Errorf("its %s is not that of the field: write {{%s}} in its place", name, name)
-		}
-		*field = plain
-		return "{{" + name + "}}", nil
+// accountInURL returns the account in a connection's URL as the fields that it replaces. If the plugin is not sent, the URL is
+// read by the rules of every plugin.
+func (reg *registry) accountInURL(params map[string]any) map[string]any {
+	says := make(map[string]any)
+	text, err := field.ParseString(params["connection_url"])
+	if err != nil || text == "" || len(text) > dialect.MaxText {
+		return says
 	}
-	user, err := take(user, "username", &c.Username)
-	if err != nil || !both {
-		return user, err
+	possible := reg.all
+	if plugin, _ := params["plugin_name"].(string); reg.byPlugin[plugin] != nil {
+		possible = []dialect.Dialect{reg.byPlugin[plugin]}
 	}
-	password, err = take(password, "password", &c.Password)
-	return user + ":" + password, err
+	var users, passwords []any
+	for _, d := range possible {
+		c := &dialect.Connection{URL: text}
+		parser, ok := d.(dialect.URLParser)
+		if !ok || !parser.MayNameAccount(text) || parser.Adopt(c) != nil {
+			continue
+		}
+		if user := parser.User(c); user != "" {
+			users = append(users, user)
+		}
+		if c.Password != "" {
+			passwords = append(passwords, c.Password)
+		}
+	}
+	if users != nil {
+		says["username"] = users
+	}
+	if passwords != nil {
+		says["password"] = passwords
+	}
+	return says
 }
 
-// checkText returns why text cannot be the value of the field username, password or connection_url.
-func checkText(name, text string) error {
-	switch {
-	case len(text) > MaxURL:
-		return fmt.Errorf("%d bytes long, at most %d are allowed", len(text), MaxURL)
-	case strings.ContainsAny(text, "\r\n"):
-		return errors.New("contains a line break, as the content of a file often does: remove it")
-	case strings.Contains(text, "\x00"):
-		return errors.New("contains a NUL byte: remove it")
-	case name == "username" && strings.ContainsAny(text, `\{`):
-		return errors.New(`contains \ or {, which are not allowed in an account name`)
-	}
-	return nil
+// namesOnlyUser reports whether a URL contains the name of the account, but not its password. d may be nil.
+func namesOnlyUser(d dialect.Dialect, url string) bool {
+	parser, ok := d.(dialect.URLParser)
+	c := &dialect.Connection{URL: url}
+	return ok && url != "" && len(url) <= dialect.MaxText && parser.Adopt(c) == nil && c.Username != "" && c.Password == ""
 }

@@ -26,8 +26,9 @@ type PasswordChecker interface {
 	// CheckAlphabet returns an error if a password of these characters might not stay text in the scripts or in the dialect's own
 	// statements, or might not log in.
 	CheckAlphabet(c *Connection, alphabet string, scripts []Script) error
-	// CheckPassword returns an error unless a password of valid characters reaches the server unchanged.
-	CheckPassword(c *Connection, password string, scripts []Script) error
+	// CheckPassword returns an error unless a password of valid characters reaches the server unchanged. It is not called
+	// if verifiers are sent.
+	CheckPassword(password string, scripts []Script) error
 }
 
 // Hasher is a Dialect that takes password_authentication=scram-sha-256.

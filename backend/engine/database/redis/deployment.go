@@ -45,7 +45,7 @@ type Config struct {
 	TLS             *tls.Config // nil: none. Without a ServerName, each node's host is expected.
 	// Networks contain the addresses that may be announced. If there are none, TLS has to prove that a node belongs to the deployment.
 	Networks []netip.Prefix
-	// Announced are the nodes that were last announced. They stand in until a server answers, and are checked like any other.
+	// Announced are the nodes that were last announced. They stand in until a server responds, and are checked like any other.
 	Announced []string
 	// Gone are nodes that nothing waits for. They are still tried, so one that returns loses its revoked users.
 	Gone        []string
@@ -55,7 +55,7 @@ type Config struct {
 	MaxIdleTime, MaxLifetime time.Duration // of a connection; 0: unlimited
 }
 
-// Deployment is the nodes that must have the same users. It is safe for concurrent use.
+// Deployment is the nodes that must have the same users. It is the dialect.Server of Redis, and safe for concurrent use.
 type Deployment struct {
 	config  Config
 	seeds   []*node       // at config.Addrs
@@ -84,7 +84,8 @@ func Open(config Config) *Deployment {
 	}
 	for _, addr := range config.Addrs {
 		n := newNode(&d.config, addr, account, nil)
-		if d.seeds = append(d.seeds, n); config.Topology == Listed {
+		d.seeds = append(d.seeds, n)
+		if config.Topology == Listed {
 			d.members = append(d.members, member{node: n, gone: slices.Contains(config.Gone, addr)})
 		}
 	}
@@ -152,7 +153,7 @@ func (d *Deployment) everywhere(ctx context.Context, fn func(member) error) erro
 	return awaited(members, each(members, func(_ int, m member) error { return fn(m) }))
 }
 
-// whoAmI needs few rights, and is answered while a node loads its data.
+// whoAmI needs few rights, and works while a node loads its data.
 var whoAmI = command{"ACL", "WHOAMI"}
 
 // Ping returns an error unless all nodes accept the account.

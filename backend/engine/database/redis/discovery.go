@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/backend/outgoing"
 )
 
-// maxAge is how long calls rely on the announced nodes. Each Listing renews them.
+// maxAge is how long calls rely on the announced nodes. Each listing renews them.
 const maxAge = 1500 * time.Millisecond
 
 // Address returns the canonical form of host:port.
@@ -85,7 +85,7 @@ type announcement struct {
 
 func newAnnouncement() announcement { return announcement{nodes: map[string]bool{}} }
 
-// discover asks the configured servers, and if none of a cluster answers, the nodes that they have announced before.
+// discover asks the configured servers, and if none of a cluster responds, the nodes that they have announced before.
 func (d *Deployment) discover(ctx context.Context, members []member) (announcement, error) {
 	all, err := d.ask(ctx, d.seeds)
 	if err != nil && d.config.Topology == Cluster && len(members) > 0 {
@@ -98,22 +98,22 @@ func (d *Deployment) discover(ctx context.Context, members []member) (announceme
 	return all, err
 }
 
-// ask returns every node that one of the servers announces. A node is a primary only if they agree on that. One answer must have a
+// ask returns every node that one of the servers announces. A node is a primary only if they agree on that. One response must have a
 // primary: a node that was removed from its cluster, or has lost its configuration, announces only itself.
 func (d *Deployment) ask(ctx context.Context, servers []*node) (announcement, error) {
-	answers := make([]announcement, len(servers))
+	responses := make([]announcement, len(servers))
 	errs := each(servers, func(i int, n *node) (err error) {
 		if d.config.Topology == Sentinel {
-			answers[i], err = askSentinel(ctx, n, d.config.PrimaryName)
+			responses[i], err = askSentinel(ctx, n, d.config.PrimaryName)
 		} else {
-			answers[i], err = askCluster(ctx, n)
+			responses[i], err = askCluster(ctx, n)
 		}
 		return err
 	})
 	all, informed := newAnnouncement(), false
-	for _, answer := range answers {
-		all.unusable = cmp.Or(all.unusable, answer.unusable)
-		for addr, primary := range answer.nodes {
+	for _, response := range responses {
+		all.unusable = cmp.Or(all.unusable, response.unusable)
+		for addr, primary := range response.nodes {
 			agreed, seen := all.nodes[addr]
 			all.nodes[addr], informed = primary && (agreed || !seen), informed || primary
 		}

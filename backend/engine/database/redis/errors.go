@@ -18,7 +18,7 @@ type Kind uint8
 
 // The kinds.
 const (
-	Unreachable Kind = iota + 1 // there is no answer, or one that may change by itself
+	Unreachable Kind = iota + 1 // there is no response, or one that may change by itself
 	Hanging                     // Unreachable, after a wait
 	Login                       // the account is refused
 	Refused                     // an operator has to change something
@@ -40,12 +40,6 @@ type Incomplete struct{ Err error }
 
 func (e *Incomplete) Error() string { return e.Err.Error() }
 func (e *Incomplete) Unwrap() error { return e.Err }
-
-// Unsent is the error of a change that has reached no node.
-type Unsent struct{ Err error }
-
-func (e *Unsent) Error() string { return e.Err.Error() }
-func (e *Unsent) Unwrap() error { return e.Err }
 
 // KindOf returns the kind of the Error in err, 0 if there is none.
 func KindOf(err error) Kind {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
 const (
@@ -18,10 +20,9 @@ const (
 	commitTime = 30 * time.Second
 )
 
-// Listing has the users of each node at one time.
-type Listing struct {
-	// Err is why some node that is not gone is missing in the listing.
-	Err   error
+// listing is the dialect.Listing of a Deployment.
+type listing struct {
+	err   error // why some node that is not gone is missing
 	begun time.Time
 	nodes []listed
 }
@@ -31,12 +32,14 @@ type listed struct {
 	names map[string]bool
 }
 
+func (l *listing) Err() error { return l.err }
+
 // Empty reports whether no node has responded.
-func (l *Listing) Empty() bool { return len(l.nodes) == 0 }
+func (l *listing) Empty() bool { return len(l.nodes) == 0 }
 
 // List returns the users whose names contain one of the marks. The account itself is never among them.
-func (d *Deployment) List(ctx context.Context, marks ...string) *Listing {
-	l := &Listing{begun: time.Now()}
+func (d *Deployment) List(ctx context.Context, marks ...string) dialect.Listing {
+	l := &listing{begun: time.Now()}
 	members, doubt := d.nodes(ctx, 0)
 	names := make([]map[string]bool, len(members))
 	errs := each(members, func(i int, m member) (err error) {
@@ -48,7 +51,7 @@ func (d *Deployment) List(ctx context.Context, marks ...string) *Listing {
 			l.nodes = append(l.nodes, listed{m, names[i]})
 		}
 	}
-	l.Err = cmp.Or(doubt, awaited(members, errs))
+	l.err = cmp.Or(doubt, awaited(members, errs))
 	return l
 }
 
@@ -95,7 +98,7 @@ func (u *users) running(id string) {
 }
 
 // Names returns the users that some node has.
-func (l *Listing) Names() map[string]bool {
+func (l *listing) Names() map[string]bool {
 	all := map[string]bool{}
 	for _, n := range l.nodes {
 		maps.Copy(all, n.names)
@@ -104,27 +107,21 @@ func (l *Listing) Names() map[string]bool {
 }
 
 // Lacks reports whether some node of the listing does not have a user.
-func (l *Listing) Lacks(name string) bool {
+func (l *listing) Lacks(name string) bool {
 	return slices.ContainsFunc(l.nodes, func(n listed) bool { return !n.names[name] })
 }
 
-// Goal is what the nodes should have. It must be based on what the leases were after the listing.
-type Goal struct {
-	Present map[string]*User
-	Absent  map[string]bool
-}
-
 // Meets reports whether there is nothing to repair.
-func (l *Listing) Meets(goal *Goal) bool {
+func (l *listing) Meets(goal *dialect.Goal) bool {
 	return len(goal.Absent) == 0 && !slices.ContainsFunc(l.nodes, func(n listed) bool { return len(l.missing(n, goal)) > 0 })
 }
 
 // missing returns the users to write to a node. A listing has no passwords, so each user is written once by each process.
 // Those that are not suspected to differ come last, and only some at a time: they must not delay the others, or the next round.
-func (l *Listing) missing(n listed, goal *Goal) (list []*User) {
+func (l *listing) missing(n listed, goal *dialect.Goal) (list []*dialect.User) {
 	n.users.mu.Lock()
 	defer n.users.mu.Unlock()
-	var rewrites []*User
+	var rewrites []*dialect.User
 	for name, u := range goal.Present {
 		switch w, tried := n.users.written[name]; {
 		case w.settles(u, n.names[name], l.begun):
@@ -142,7 +139,7 @@ func (l *Listing) missing(n listed, goal *Goal) (list []*User) {
 }
 
 // settles reports whether u need not be written again after w.
-func (w write) settles(u *User, listed bool, listedAt time.Time) bool {
+func (w write) settles(u *dialect.User, listed bool, listedAt time.Time) bool {
 	there := listed || w.confirmed && w.at.After(listedAt)
 	if w.hash == u.Hash {
 		return there && w.confirmed
@@ -152,7 +149,7 @@ func (w write) settles(u *User, listed bool, listedAt time.Time) bool {
 
 // Repair brings the nodes of the listing in line with a goal. It stops once allowed returns an error. wanted is asked just before a
 // user is written, since it may have been deleted meanwhile. Both are called concurrently.
-func (l *Listing) Repair(ctx context.Context, goal *Goal, allowed func() error, wanted func(*User) bool) error {
+func (l *listing) Repair(ctx context.Context, goal *dialect.Goal, allowed func() error, wanted func(*dialect.User) bool) error {
 	errs := each(l.nodes, func(_ int, n listed) error {
 		var surplus []string
 		for name := range goal.Absent {
@@ -180,20 +177,20 @@ func (l *Listing) Repair(ctx context.Context, goal *Goal, allowed func() error, 
 }
 
 // restore writes users to a node. One that the node refuses does not keep the others from being written.
-func (l *Listing) restore(ctx context.Context, n listed, list []*User, wanted func(*User) bool) error {
+func (l *listing) restore(ctx context.Context, n listed, list []*dialect.User, wanted func(*dialect.User) bool) error {
 	if err := n.users.order.Acquire(ctx, alone); err != nil {
 		return err
 	}
 	defer n.users.order.Release(alone)
 	n.users.mu.Lock()
-	list = slices.DeleteFunc(list, func(u *User) bool { return n.users.written[u.Name].settles(u, n.names[u.Name], l.begun) })
+	list = slices.DeleteFunc(list, func(u *dialect.User) bool { return n.users.written[u.Name].settles(u, n.names[u.Name], l.begun) })
 	n.users.mu.Unlock()
-	if list = slices.DeleteFunc(list, func(u *User) bool { return !wanted(u) }); len(list) == 0 {
+	if list = slices.DeleteFunc(list, func(u *dialect.User) bool { return !wanted(u) }); len(list) == 0 {
 		return nil
 	}
 	cmds := make([]command, len(list))
 	for i, u := range list {
-		cmds[i] = u.command()
+		cmds[i] = setUser(u)
 	}
 	replies, err := n.do(ctx, cmds...)
 	n.users.changes.Add(1)
@@ -204,6 +201,6 @@ func (l *Listing) restore(ctx context.Context, n listed, list []*User, wanted fu
 }
 
 // Save saves the users of those nodes of the listing that have unsaved changes.
-func (l *Listing) Save(ctx context.Context) error {
+func (l *listing) Save(ctx context.Context) error {
 	return cmp.Or(each(l.nodes, func(_ int, n listed) error { return n.save(ctx, n.users.changes.Load()) })...)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/backend/engine/database/redis"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
@@ -90,11 +91,11 @@ func TestANewLeaderWritesMissingUsersAtOnceAndTheOthersOverSeveralRounds(t *test
 	t.Parallel()
 	const each = 1500
 	srv := dbtest.StartRedis(t)
-	goal := &redis.Goal{Present: map[string]*redis.User{}}
+	goal := &dialect.Goal{Present: map[string]*dialect.User{}}
 	add := func(kind string) {
 		for i := range each {
 			name := fmt.Sprint("lh-", kind, i)
-			goal.Present[name] = &redis.User{Name: name, Hash: redis.Hash("a"), Replaced: kind == "replaced"}
+			goal.Present[name] = &dialect.User{Name: name, Hash: redis.Hash("a"), Replaced: kind == "replaced"}
 		}
 	}
 	lead := func(wants ...int) {
@@ -102,7 +103,7 @@ func TestANewLeaderWritesMissingUsersAtOnceAndTheOthersOverSeveralRounds(t *test
 		defer d.Close()
 		for round, want := range wants {
 			got := 0
-			must(t, d.List(t.Context(), "lh-").Repair(t.Context(), goal, always, func(*redis.User) bool { got++; return true }))
+			must(t, d.List(t.Context(), "lh-").Repair(t.Context(), goal, always, func(*dialect.User) bool { got++; return true }))
 			if got != want {
 				t.Errorf("round %d wrote %d users, want %d", round+1, got, want)
 			}

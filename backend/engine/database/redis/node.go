@@ -46,7 +46,7 @@ func newNode(config *Config, addr string, account Account, checkAddr func(netip.
 	return n
 }
 
-// do sends commands together; they must be repeatable. There are replies if the node has answered, also with errors. The error
+// do sends commands together; they must be repeatable. There are replies if the node has responded, also with errors. The error
 // is an *Error or that of ctx.
 func (n *node) do(ctx context.Context, cmds ...command) ([]*goredis.Cmd, error) {
 	if err := ctx.Err(); err != nil {
@@ -83,7 +83,8 @@ func (n *node) send(ctx context.Context, cmds []command) ([]*goredis.Cmd, *Error
 	c := n.take()
 	if c != nil {
 		replies, failure := c.send(ctx, cmds)
-		if n.release(c, replies != nil); replies != nil || failure.Kind != Unreachable || ctx.Err() != nil {
+		n.release(c, replies != nil)
+		if replies != nil || failure.Kind != Unreachable || ctx.Err() != nil {
 			return replies, failure
 		}
 		n.closeIdle() // the node may have restarted since they were used
@@ -109,7 +110,7 @@ func (n *node) tripped() bool {
 	return n.open
 }
 
-// probe closes the breaker if the node answers in any way: a quick error delays nobody.
+// probe closes the breaker if the node responds in any way: a quick error delays nobody.
 func (n *node) probe() {
 	ctx, cancel := context.WithTimeout(n.life, probeTimeout)
 	defer cancel()
@@ -147,7 +148,8 @@ func exceeds(since time.Time, limit time.Duration) bool {
 
 func (n *node) release(c *conn, usable bool) {
 	n.mu.Lock()
-	if usable = usable && len(n.idle) < n.config.MaxIdle && n.life.Err() == nil; usable {
+	usable = usable && len(n.idle) < n.config.MaxIdle && n.life.Err() == nil
+	if usable {
 		c.idle, n.idle = time.Now(), append(n.idle, c)
 	}
 	n.mu.Unlock()

@@ -5,21 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
-// Credential is a user with a password.
-type Credential struct{ Username, Password string }
-
-// Passwords are the passwords that an existing user must have. Its rules stay as they are.
-type Passwords struct {
-	Username string
-	List     []string
-	Only     bool   // it loses all others
-	Without  string // a password that it loses, if it has it
-}
-
-// HasUser returns an error unless all nodes have a user.
-func (d *Deployment) HasUser(ctx context.Context, username string) error {
+// hasUser returns an error unless all nodes have a user.
+func (d *Deployment) hasUser(ctx context.Context, username string) error {
 	return d.everywhere(ctx, func(m member) error { return m.hasUser(ctx, username) })
 }
 
@@ -34,17 +25,17 @@ func (n *node) hasUser(ctx context.Context, username string) error {
 	return nil
 }
 
-// SetPasswords changes a user on all nodes that answer and have it, and fails unless that is all.
-func (d *Deployment) SetPasswords(ctx context.Context, p Passwords) error {
+// SetPasswords changes a user on all nodes that respond and have it, and fails unless that is all.
+func (d *Deployment) SetPasswords(ctx context.Context, p dialect.Passwords) error {
 	members, doubt := d.nodes(ctx, maxAge)
 	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error { return m.setPasswords(ctx, p) })))
 }
 
 // SetPasswordsByLogin is SetPasswords with one change for the nodes that accept a login, and another for those that refuse it.
-func (d *Deployment) SetPasswordsByLogin(ctx context.Context, login Credential, accepted, refused Passwords) error {
+func (d *Deployment) SetPasswordsByLogin(ctx context.Context, login dialect.Credential, accepted, refused dialect.Passwords) error {
 	members, doubt := d.nodes(ctx, maxAge)
 	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error {
-		refusals, err := m.refusals(ctx, []Credential{login})
+		refusals, err := m.refusals(ctx, []dialect.Credential{login})
 		if err != nil {
 			return err
 		}
@@ -55,7 +46,7 @@ func (d *Deployment) SetPasswordsByLogin(ctx context.Context, login Credential, 
 	})))
 }
 
-func (m member) setPasswords(ctx context.Context, p Passwords) error {
+func (m member) setPasswords(ctx context.Context, p dialect.Passwords) error {
 	cmd := command{"ACL", "SETUSER", p.Username}
 	if p.Only {
 		cmd = append(cmd, "resetpass")
@@ -80,7 +71,7 @@ func (m member) setPasswords(ctx context.Context, p Passwords) error {
 	return m.changed(ctx)
 }
 
-// Unsettled returns those of the users that may have further passwords at a node that answers. No login shows that, so it is assumed
+// Unsettled returns those of the users that may have further passwords at a node that responds. No login shows that, so it is assumed
 // unless this Deployment has set their passwords with Only since the node may have read its file.
 func (d *Deployment) Unsettled(ctx context.Context, usernames []string) map[string]bool {
 	members, _ := d.nodes(ctx, maxAge)
@@ -142,7 +133,7 @@ func (d *Deployment) EndSessions(ctx context.Context, username string) error {
 
 // Refusals tries credentials at all nodes, with one new connection to each. For each credential it returns the error of a node that
 // refuses it, or nil. err is why some node was not asked.
-func (d *Deployment) Refusals(ctx context.Context, list []Credential) (refusals []error, err error) {
+func (d *Deployment) Refusals(ctx context.Context, list []dialect.Credential) (refusals []error, err error) {
 	members, doubt := d.nodes(ctx, maxAge)
 	found := make([][]error, len(members))
 	errs := each(members, func(i int, m member) (err error) {
@@ -160,7 +151,7 @@ func (d *Deployment) Refusals(ctx context.Context, list []Credential) (refusals 
 	return refusals, cmp.Or(doubt, awaited(members, errs))
 }
 
-func (n *node) refusals(ctx context.Context, list []Credential) (refusals []error, err error) {
+func (n *node) refusals(ctx context.Context, list []dialect.Credential) (refusals []error, err error) {
 	if n.tripped() {
 		return nil, transportError(n.addr, context.DeadlineExceeded)
 	}

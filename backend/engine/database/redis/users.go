@@ -14,16 +14,9 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-)
 
-// User is a user as it must be on each node.
-type User struct {
-	Name  string
-	Hash  string // of its password
-	Rules Rules
-	// Replaced means that it had another password before, which a node may still have.
-	Replaced bool
-}
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
 
 // Hash returns a password in the form in which servers store it.
 func Hash(password string) string {
@@ -31,8 +24,8 @@ func Hash(password string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// command begins with reset, because SETUSER adds to what a user has. Before Redis 7, reset grants all channels.
-func (u *User) command() command {
+// setUser begins with reset, because SETUSER adds to what a user has. Before Redis 7, reset grants all channels.
+func setUser(u *dialect.User) command {
 	cmd := command{"ACL", "SETUSER", u.Name, "reset", "resetchannels", "on", "#" + u.Hash}
 	for _, rule := range u.Rules {
 		cmd = append(cmd, rule)
@@ -42,7 +35,7 @@ func (u *User) command() command {
 
 // users is what this process knows about the users of one node.
 type users struct {
-	// order is shared by creations and deletions, and held alone by a repair from its last look at the leases to the node's answer.
+	// order is shared by creations and deletions, and held alone by a repair from its last look at the leases to the node's response.
 	order *semaphore.Weighted
 
 	changes atomic.Uint64 // counts what was sent
@@ -89,16 +82,16 @@ func (u *users) forget(names []string) {
 	}
 }
 
-// Create creates a user, or replaces it. It fails unless all known primaries have it, and at least one node; the warnings name the
+// createUser creates a user, or replaces it. It fails unless all known primaries have it, and at least one node; the warnings name the
 // other nodes.
-func (d *Deployment) Create(ctx context.Context, u *User) (warnings []string, err error) {
+func (d *Deployment) createUser(ctx context.Context, u *dialect.User) (warnings []string, err error) {
 	members, doubt := d.nodes(ctx, maxAge)
 	if len(members) == 0 {
-		return nil, &Unsent{doubt}
+		return nil, &dialect.Unsent{Err: doubt}
 	}
 	errs := each(members, func(_ int, m member) error { return m.create(ctx, u) })
 	if !slices.ContainsFunc(errs, mayHaveArrived) {
-		return nil, &Unsent{awaited(members, errs)}
+		return nil, &dialect.Unsent{Err: awaited(members, errs)}
 	}
 	if !slices.Contains(errs, nil) || ctx.Err() != nil {
 		return nil, cmp.Or(ctx.Err(), awaited(members, errs))
@@ -126,12 +119,12 @@ func mayHaveArrived(err error) bool {
 	return !ok || !e.unsent
 }
 
-func (n *node) create(ctx context.Context, u *User) error {
+func (n *node) create(ctx context.Context, u *dialect.User) error {
 	if err := n.users.order.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	n.users.note(u.Name, write{hash: u.Hash})
-	_, err := n.do(ctx, u.command())
+	_, err := n.do(ctx, setUser(u))
 	n.users.note(u.Name, write{hash: u.Hash, confirmed: err == nil})
 	n.users.order.Release(1)
 	if err != nil {
@@ -146,9 +139,9 @@ func (n *node) create(ctx context.Context, u *User) error {
 	return nil
 }
 
-// Delete deletes a user on all nodes that answer, which closes its connections. It fails unless all have confirmed that, and the
+// deleteUser deletes a user on all nodes that respond, which closes its connections. It fails unless all have confirmed that, and the
 // error is an *Incomplete if some have.
-func (d *Deployment) Delete(ctx context.Context, name string) error {
+func (d *Deployment) deleteUser(ctx context.Context, name string) error {
 	members, doubt := d.nodes(ctx, maxAge)
 	errs := each(members, func(_ int, m member) error {
 		if err := m.delete(ctx, []string{name}); err != nil {

@@ -1,0 +1,254 @@
+package database
+
+import (
+	"context"
+	"encoding/pem"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// readConnection returns everything but the passwords and the key.
+func (b *Backend) readConnection(_ context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	c, _, err := b.dialects.loadConnection(req.Store, name)
+	var missing *missingConnection
+	if errors.As(err, &missing) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	details := map[string]any{
+		"connection_url": c.URL, "username": c.Username, "max_open_connections": c.maxOpen(),
+		"max_idle_connections": c.maxIdle(), "max_connection_lifetime": c.MaxLifetime.String(),
+	}
+	if c.SentIdle != nil {
+		details["max_idle_connections"] = *c.SentIdle // reads return the value that was written
+	}
+	if len(c.Replicas) > 0 {
+		details["replicas"] = c.Replicas
+	}
+	if c.IdleTime != 0 {
+		details["max_connection_idle_time"] = c.IdleTime.String()
+	}
+	for name, value := range map[string]string{
+		"username_template": c.NameTemplate, "password_authentication": c.Authentication,
+		"tls_ca": c.CA, "tls_certificate": c.Certificate, "tls_server_name": c.ServerName,
+	} {
+		if value != "" {
+			details[name] = value
+		}
+	}
+	c.showOptions(details)
+	maps.Copy(details, c.Sent.Details)
+	return &backend.Response{Data: c.Schedule.ShowRoot(map[string]any{
+		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": notNil(c.AllowedRoles),
+		"connection_details": details, "password_policy": c.PasswordPolicy, "verify_connection": !c.Sent.Unverified,
+		"root_credentials_rotate_statements": notNil(c.Rotation), skipImportField: c.SkipImportRotation,
+	})}, nil
+}
+
+func notNil(list []string) []string {
+	if list == nil {
+		return []string{}
+	}
+	return list
+}
+
+// writeConnection creates a connection, or changes the fields that were sent if it exists.
+func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, name string) (*backend.Response, error) {
+	var (
+		in                           *field.Reader
+		written                      *connection
+		warnings, advice, ofSchedule []string
+	)
+	claim := b.newClaim(req)
+	defer claim.release()
+	err := b.dialects.updateConnection(ctx, req.Store, name, func(c *connection, _ bool) (err error) {
+		before := *c
+		in, written = b.dialects.connectionFields.Read(req.Params), c
+		if err := c.read(in); err != nil {
+			return err
+		}
+		if err := c.check(in); err != nil {
+			return err
+		}
+		if err := req.RequireLevel(ctx, c.level()); err != nil {
+			return err
+		}
+		if ofSchedule, err = c.readSchedule(ctx, req, in); err != nil {
+			return err
+		}
+		ofPolicy, err := c.admitOwnPolicy(ctx, req, &before)
+		if err != nil {
+			return err
+		}
+		if err := c.checkPoliciesOfRoles(req, name, &before); err != nil {
+			return err
+		}
+		was := before.address()
+		if c.keepsNodes(&before) {
+			was = c.address()
+		} else {
+			setOption(c, announcedKey, []string(nil))
+		}
+		if warnings, err = checkMove(in, req, name, was, c.address()); err != nil {
+			return err
+		}
+		advice, err = c.settlePasswords(in, &before, func() error {
+			err := c.ping(ctx, b.dialer)
+			if err != nil && c.isStored(req.Store, name) {
+				reportCheck(ctx, req, name, c.dialect(), err)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		advice = slices.Concat(advice, ofPolicy, c.staticMoveAdvice(req.Store, name, was))
+		return claim.forConnection(ctx, name, &before, c)
+	})
+	if err != nil {
+		return nil, err
+	}
+	b.pools.drop(poolKey{req.Mount.ID, name})
+	if in.Bool("verify_connection", true) {
+		reportCheck(ctx, req, name, written.dialect(), nil)
+		advice = append(advice, written.examine(ctx, b.dialer)...)
+	}
+	advice = append(advice, written.unsafeRoles(req.Store, name)...)
+	warnings = append(warnings, written.foreignOptions(in)...)
+	return backend.Advised(append(warnings, in.Warnings()...), append(advice, ofSchedule...)), b.clearDeletedServer(ctx, req.Store, name)
+}
+
+// read applies the fields that were sent; the empty value clears a field.
+func (c *connection) read(in *field.Reader) error {
+	field.Update(in, "plugin_name", &c.Plugin)
+	field.Update(in, "connection_url", &c.URL)
+	field.Update(in, "username", &c.Username)
+	field.Update(in, "username_template", &c.NameTemplate)
+	field.Update(in, "tls_ca", &c.CA)
+	field.Update(in, "tls_certificate", &c.Certificate)
+	field.Update(in, "private_key", &c.Key)
+	field.Update(in, "tls_server_name", &c.ServerName)
+	field.Update(in, "password_policy", &c.PasswordPolicy)
+	field.Update(in, "password", &c.Password)
+	field.Update(in, "allowed_roles", &c.AllowedRoles)
+	for _, name := range []string{"root_rotation_statements", "root_credentials_rotate_statements"} {
+		if in.Sent(name) {
+			c.Rotation = in.Strings(name)
+		}
+	}
+	field.Update(in, "plain_usernames", &c.PlainNames)
+	field.Update(in, skipImportField, &c.SkipImportRotation)
+	if in.Has("replicas") {
+		c.Replicas = in.Strings("replicas")
+		checkReplicas(in, c.Replicas)
+	}
+	field.Update(in, "max_open_connections", &c.MaxOpen)
+	if in.Has("max_idle_connections") {
+		c.readIdle(in, in.Raw("max_idle_connections") != nil)
+	}
+	field.Update(in, "max_connection_idle_time", &c.IdleTime)
+	field.Update(in, "max_connection_lifetime", &c.MaxLifetime)
+	if in.Has("tls_certificate_key") { // certificate and key in one field, as in Vault's plugin for MySQL
+		c.Certificate, c.Key = in.String("tls_certificate_key"), ""
+	}
+	c.splitPEM()
+	c.readOptions(in)
+	c.Sent.read(in, c.dialect(), c.dialects.options)
+	switch method := in.String("password_authentication"); method {
+	case "":
+	case "password":
+		c.Authentication = ""
+	case scramSHA256:
+		c.Authentication = scramSHA256
+	default:
+		in.Failf("password_authentication: %q is not known: send password or scram-sha-256", field.CleanText(method))
+	}
+	return in.Err()
+}
+
+func (c *connection) readIdle(in *field.Reader, sent bool) {
+	n := in.Int("max_idle_connections", 0)
+	c.MaxIdle, c.SentIdle = max(n, 0), nil
+	if sent {
+		c.SentIdle = &n
+	}
+}
+
+// check returns an error for settings that cannot work, and moves an account in the URL to its fields.
+func (c *connection) check(in *field.Reader) error {
+	if c.Plugin == "" {
+		return lease.Errorf(lease.Invalid, "empty plugin name")
+	}
+	d := c.dialect()
+	if d == nil {
+		return lease.Errorf(lease.Invalid, "plugin_name: %q is not known: send %s", field.CleanText(c.Plugin), suggestedPlugins)
+	}
+	for name, text := range map[string]string{"username": c.Username, "password": c.Password, "connection_url": c.URL} {
+		if err := dialect.CheckText(name, text); err != nil {
+			in.Failf("%s: %s", name, err)
+		}
+	}
+	if c.MaxOpen < 0 || c.MaxOpen > MaxMaxOpen {
+		in.Failf("max_open_connections: %d is not between 1 and %d: connections to a target are limited", c.MaxOpen, MaxMaxOpen)
+	}
+	if n := len(c.AllowedRoles); n > MaxAllowedRoles {
+		in.Failf("allowed_roles: %d entries, at most %d are allowed: use globs such as app-*", n, MaxAllowedRoles)
+	}
+	if _, ok := d.(dialect.Hasher); c.Authentication != "" && !ok {
+		in.Failf("password_authentication: only the PostgreSQL plugin takes %s", c.Authentication)
+	}
+	if err := checkNameTemplate(c.NameTemplate); err != nil {
+		in.Failf("username_template: %s", err)
+	}
+	if _, err := d.Parse(dialect.ForRootRotation, c.Rotation); err != nil {
+		in.Failf("root_rotation_statements: %s", err)
+	}
+	if _, err := c.settings().TLS.Config(""); err != nil {
+		in.Failf("%s", err)
+	}
+	if err := in.Err(); err != nil {
+		return err
+	}
+	if err := c.adoptURL(in); err != nil {
+		return lease.Errorf(lease.Invalid, "connection_url: %s", err)
+	}
+	return c.validate()
+}
+
+// checkReplicas refuses entries that are not of the form host:port.
+func checkReplicas(in *field.Reader, addrs []string) {
+	if len(addrs) > MaxReplicas {
+		in.Failf("replicas: %d entries, at most %d are allowed", len(addrs), MaxReplicas)
+	}
+	// The entry is not shown: it may be a URL with a password.
+	if i := slices.IndexFunc(addrs, func(addr string) bool { _, _, ok := dialect.SplitAddress(addr); return !ok }); i >= 0 {
+		in.Failf("replicas: entry %d is not an address: write it as host:port; the account and the settings are those of connection_url", i+1)
+	}
+}
+
+// splitPEM separates the key from the certificates, because reads return the certificates.
+func (c *connection) splitPEM() {
+	var certificates, keys []byte
+	for rest := []byte(c.Certificate); ; {
+		var block *pem.Block
+		if block, rest = pem.Decode(rest); block == nil {
+			break
+		}
+		if block.Type == "CERTIFICATE" {
+			certificates = append(certificates, pem.EncodeToMemory(block)...)
+		} else {
+			keys = append(keys, pem.EncodeToMemory(block)...)
+		}
+	}
+	if keys != nil {
+		c.Certificate, c.Key = string(certificates), string(keys)
+	}
+}

@@ -1,0 +1,84 @@
+package database
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/mysql"
+	"github.com/leasehold/leasehold/backend/engine/database/postgres"
+	"github.com/leasehold/leasehold/backend/engine/database/redis"
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+// kind is a dialect with its plugin names.
+type kind struct {
+	dialect dialect.Dialect
+	plugins []string
+}
+
+// builtIn has a row for each kind of database, with Vault's plugin names. The errors of the first are shown for a role without a
+// connection.
+var builtIn = []kind{
+	{postgres.Dialect{}, []string{"postgresql-database-plugin"}},
+	{mysql.Dialect{}, []string{
+		"mysql-database-plugin", "mysql-aurora-database-plugin", "mysql-rds-database-plugin", "mysql-legacy-database-plugin",
+	}},
+	{redis.Dialect{}, []string{"redis-database-plugin", "valkey-database-plugin"}},
+}
+
+// suggestedPlugins is for the error about an unknown plugin name.
+const suggestedPlugins = "postgresql-database-plugin or mysql-database-plugin, or redis-database-plugin or valkey-database-plugin"
+
+// Plugins returns the plugin names of the built-in dialects, sorted.
+func Plugins() (names []string) {
+	for _, k := range builtIn {
+		names = append(names, k.plugins...)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// registry has the dialects of one engine, and what follows from them. It never changes.
+type registry struct {
+	byPlugin map[string]dialect.Dialect
+	all      []dialect.Dialect // each once, the built-in ones first
+	options  []dialect.Option  // of all
+
+	connectionFields, shownConnection *field.Table
+}
+
+// newRegistry returns the built-in dialects and those in extra, by plugin name.
+func newRegistry(extra map[string]dialect.Dialect) *registry {
+	reg := &registry{byPlugin: map[string]dialect.Dialect{}}
+	for _, k := range builtIn {
+		reg.add(k.dialect, k.plugins...)
+	}
+	for _, plugin := range slices.Sorted(maps.Keys(extra)) {
+		reg.add(extra[plugin], plugin)
+	}
+	reg.connectionFields, reg.shownConnection = reg.connectionTables()
+	return reg
+}
+
+func (reg *registry) add(d dialect.Dialect, plugins ...string) {
+	for _, plugin := range plugins {
+		reg.byPlugin[plugin] = d
+	}
+	if slices.Contains(reg.all, d) {
+		return
+	}
+	reg.all = append(reg.all, d)
+	if configurable, ok := d.(dialect.Configurable); ok {
+		options, _ := configurable.Options()
+		reg.options = append(reg.options, options...)
+	}
+}
+
+// candidates returns the dialect of a role's connection, or all dialects if c is nil: a role may be written before its connection.
+func (reg *registry) candidates(c *connection) []dialect.Dialect {
+	if c == nil {
+		return reg.all
+	}
+	return []dialect.Dialect{c.dialect()}
+}

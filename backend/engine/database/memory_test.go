@@ -1,0 +1,183 @@
+package database_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+// memory is a kind of database with one server, and none of the optional interfaces. It serves one call at a time.
+type memory struct {
+	level uint32
+	users map[string]*memoryUser
+}
+
+type memoryUser struct {
+	passwords []string // the primary one first
+	rights    []string
+	until     time.Time
+}
+
+var errRefused = errors.New("wrong name or password")
+
+func (m *memory) accepts(username string, passwords ...string) error {
+	u := m.users[username]
+	if u == nil || !slices.ContainsFunc(passwords, func(password string) bool { return slices.Contains(u.passwords, password) }) {
+		return errRefused
+	}
+	return nil
+}
+
+func (m *memory) Traits() dialect.Traits {
+	return dialect.Traits{Level: m.level, MaxLoginName: 64, Passwords: dialect.TwoPasswords}
+}
+
+func (*memory) Parse(_ dialect.Purpose, statements []string) (dialect.Script, error) {
+	return rights(statements), nil
+}
+
+func (*memory) Address(c *dialect.Connection) string { return c.URL }
+
+func (m *memory) Open(_ dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+	return memoryServer{m, c}, nil
+}
+
+func (m *memory) LogIn(_ context.Context, _ dial.Dialer, c *dialect.Connection, password string) (dialect.Session, error) {
+	if err := m.accepts(c.Username, password); err != nil {
+		return nil, err
+	}
+	return memorySession{m.users[c.Username], c.Username, password}, nil
+}
+
+func (*memory) Classify(err error) dialect.ErrorClass {
+	if errors.Is(err, errRefused) {
+		return dialect.ErrorClass{Code: "refused", Login: true}
+	}
+	return dialect.ErrorClass{}
+}
+
+// rights are the statements of memory.
+type rights []string
+
+func (r rights) Empty() bool                                { return len(r) == 0 }
+func (rights) UsesName() bool                               { return false }
+func (r rights) Render(map[string]string) ([]string, error) { return r, nil }
+
+type memorySession struct {
+	user           *memoryUser
+	name, password string
+}
+
+func (s memorySession) Identify(context.Context) (dialect.Identity, error) {
+	return dialect.Identity{Name: s.name, Servers: []string{"memory"}}, nil
+}
+
+func (s memorySession) Change(_ context.Context, _ []string, password string) (bool, []string, error) {
+	s.user.passwords = []string{password}
+	return true, nil, nil
+}
+
+func (s memorySession) Restore(context.Context) error {
+	s.user.passwords = []string{s.password}
+	return nil
+}
+
+func (memorySession) Close() {}
+
+type memoryServer struct {
+	*memory
+	conn *dialect.Connection
+}
+
+func (s memoryServer) Ping(context.Context) error {
+	return s.accepts(s.conn.Username, s.conn.Passwords...)
+}
+
+func (memoryServer) Check(context.Context) ([]string, error)   { return nil, nil }
+func (memoryServer) EndSessions(context.Context, string) error { return nil }
+func (memoryServer) Close()                                    {}
+
+// user logs in with the connection's account, and returns a user.
+func (s memoryServer) user(ctx context.Context, name string) (*memoryUser, error) {
+	if err := s.Ping(ctx); err != nil {
+		return nil, err
+	}
+	if s.users[name] == nil {
+		return nil, dialect.ErrAbsent
+	}
+	return s.users[name], nil
+}
+
+func (s memoryServer) Create(ctx context.Context, l *dialect.Login) ([]string, error) {
+	if err := s.Ping(ctx); err != nil {
+		return nil, &dialect.Unsent{Err: err}
+	}
+	s.users[l.Name] = &memoryUser{passwords: []string{l.Secret}, rights: l.Script.(rights), until: l.Until}
+	return nil, nil
+}
+
+func (s memoryServer) Renew(ctx context.Context, l *dialect.Login) error {
+	u, err := s.user(ctx, l.Name)
+	if err == nil && l.Until.After(u.until) {
+		u.until = l.Until
+	}
+	return err
+}
+
+func (s memoryServer) Drop(ctx context.Context, l *dialect.Login) error {
+	err := s.Ping(ctx)
+	if err == nil {
+		delete(s.users, l.Name)
+	}
+	return err
+}
+
+func (s memoryServer) Names(ctx context.Context, mark, after string, limit int) ([]string, error) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.users)), func(name string) bool {
+		return name <= after || !strings.Contains(name, mark)
+	})
+	return names[:min(limit, len(names))], s.Ping(ctx)
+}
+
+func (s memoryServer) Inspect(ctx context.Context, username string) (bool, error) {
+	_, err := s.user(ctx, username)
+	return true, err
+}
+
+func (s memoryServer) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	return s.alter(ctx, change, func(primary string) []string {
+		if change.Retain {
+			return []string{change.Password, primary}
+		}
+		return []string{change.Password}
+	})
+}
+
+func (s memoryServer) DiscardOldPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	return s.alter(ctx, change, func(primary string) []string { return []string{primary} })
+}
+
+func (s memoryServer) alter(ctx context.Context, change *dialect.PasswordChange, passwords func(primary string) []string) error {
+	u, err := s.user(ctx, change.Username)
+	if err != nil {
+		return err
+	}
+	if err := change.Commit(); err != nil {
+		return err
+	}
+	if change.Current != "" {
+		u.passwords[0] = change.Current
+	}
+	u.passwords = passwords(u.passwords[0])
+	return nil
+}
+
+func (s memoryServer) Accepts(_ context.Context, login dialect.Credential) error {
+	return s.accepts(login.Username, login.Password)
+}

@@ -1,0 +1,75 @@
+package mysql
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+
+	gomysql "github.com/go-sql-driver/mysql"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+// Error codes of the server.
+const (
+	errAccessDenied   = 1045
+	errNonexistGrant  = 1141 // the grant does not exist
+	errNoSuchUser     = 1133
+	errRevokeGrants   = 1269
+	errCannotUser     = 1396 // CREATE USER of an existing user, DROP USER of a missing one
+	errNoSuchThread   = 1094
+	errKillDenied     = 1095
+	errNoPrivilege    = 1227
+	errLockWait       = 1205
+	errTimeLimit      = 1969
+	errNoVariable     = 1193
+	errSyntax         = 1064
+	errDefiner        = 4006 // DROP USER of the definer of an object, since MySQL 8.0.22
+	errBadAccountName = 1470
+	errNoEvents       = 1577 // event_scheduler=DISABLED
+)
+
+// permanentNumbers are error codes for permissions, syntax and other things that an operator must fix.
+var permanentNumbers = []uint16{1044, 1046, 1049, errSyntax, errKillDenied, 1142, 1143, 1146, errNoPrivilege, 1370, 1410, 1419, 1698,
+	errBadAccountName, errDefiner}
+
+// temporaryNumbers are error codes for too many connections, a full disk, a server that stops, is read-only or has no quorum,
+// locks, and interrupted statements.
+var temporaryNumbers = []uint16{1021, 1040, 1047, 1053, 1114, errLockWait, 1213, 1290, 1317, 1792, 1836, 1927, errTimeLimit, 3024}
+
+// Classify implements dialect.Dialect.
+func (Dialect) Classify(err error) dialect.ErrorClass { return classify(err) }
+
+func classify(err error) dialect.ErrorClass {
+	var e *gomysql.MySQLError
+	if !errors.As(err, &e) {
+		return dialect.ErrorClass{}
+	}
+	fromProxy := e.Number/1000 == 2 || e.Number/1000 == 9 // the ranges of the client library and ProxySQL: the server was not reached
+	return dialect.ErrorClass{
+		Code:      "error " + strconv.Itoa(int(e.Number)),
+		Permanent: slices.Contains(permanentNumbers, e.Number),
+		Login:     e.Number == errAccessDenied || e.Number == 1698,
+		Temporary: fromProxy || slices.Contains(temporaryNumbers, e.Number),
+		Locked:    e.Number == errLockWait || e.Number == errTimeLimit,
+	}
+}
+
+func needsOperator(err error) bool { return dialect.NeedsOperator(Dialect{}, err) }
+
+// numbered reports whether err is a server's error with one of the codes.
+func numbered(err error, numbers ...uint16) bool {
+	var e *gomysql.MySQLError
+	return errors.As(err, &e) && slices.Contains(numbers, e.Number)
+}
+
+// fromServer reports whether err is a server's error, and not one of the connection.
+func fromServer(err error) bool { return errors.As(err, new(*gomysql.MySQLError)) }
+
+// unlessNumbered returns err, or nil if it is a server's error with one of the codes.
+func unlessNumbered(err error, numbers ...uint16) error {
+	if numbered(err, numbers...) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,131 @@
+package mysql
+
+import (
+	"context"
+	"crypto/sha1"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+// userAccounts is the user of a static role or a connection before a change. It has one account for each host, each with its own password.
+type userAccounts struct {
+	name    string
+	hosts   []string
+	hashes  map[string]string // of the passwords, by host; empty if the server does not show them
+	assumed bool              // hosts is a guess
+}
+
+// readUser assumes the host %, as Vault does, if the connection's account may not read the hosts.
+func readUser(ctx context.Context, c *sql.Conn, name string) (*userAccounts, error) {
+	found, err := hosts(ctx, c, name)
+	switch {
+	case classify(err).Permanent:
+		return &userAccounts{name: name, hosts: []string{"%"}, assumed: true}, nil
+	case err != nil:
+		return nil, err
+	case len(found) == 0:
+		return nil, dialect.ErrAbsent
+	}
+	u := &userAccounts{name: name, hosts: found}
+	u.hashes = u.readHashes(ctx, c)
+	return u, nil
+}
+
+// readHashes returns nil after an error. Old servers keep the hashes in another column, so that none is found.
+func (u *userAccounts) readHashes(ctx context.Context, c *sql.Conn) map[string]string {
+	hashes := map[string]string{}
+	for _, host := range u.hosts {
+		found, err := column(ctx, c, "SELECT authentication_string FROM mysql.user WHERE authentication_string <> '' AND User = "+
+			syntax.QuoteText(u.name)+" AND Host = "+syntax.QuoteText(host))
+		if err != nil {
+			return nil
+		}
+		if len(found) > 0 {
+			hashes[host] = found[0]
+		}
+	}
+	return hashes
+}
+
+// changedHosts returns the hosts whose accounts have got a password since u was read. known is false if there may be others:
+// the server does not show every hash, or a host was added.
+func (u *userAccounts) changedHosts(ctx context.Context, c *sql.Conn, password string) (changed []string, known bool) {
+	now := u.readHashes(ctx, c)
+	for _, host := range u.hosts {
+		// A hash without salt stays the same when an earlier attempt has set the password.
+		if now[host] == nativeHash(password) || u.hashes != nil && now != nil && now[host] != u.hashes[host] {
+			changed = append(changed, host)
+		}
+	}
+	hostsNow, err := hosts(ctx, c, u.name)
+	sameHosts := err == nil && !slices.ContainsFunc(hostsNow, func(host string) bool { return !slices.Contains(u.hosts, host) })
+	return changed, sameHosts && u.hashes != nil && len(now) == len(u.hosts)
+}
+
+// nativeHash returns what mysql_native_password stores.
+func nativeHash(password string) string {
+	once := sha1.Sum([]byte(password))
+	return fmt.Sprintf("*%X", sha1.Sum(once[:]))
+}
+
+// defaultHosts returns the host that the default statements change: %, or else the only one. It is empty if there is neither.
+func (u *userAccounts) defaultHosts() []string {
+	switch {
+	case slices.Contains(u.hosts, "%"):
+		return []string{"%"}
+	case len(u.hosts) == 1:
+		return u.hosts
+	}
+	return nil
+}
+
+// setPassword returns the default statement. There must be a default host.
+func (u *userAccounts) setPassword(password string) string {
+	return "ALTER USER " + account(u.name, u.defaultHosts()[0]) + " IDENTIFIED BY " + syntax.QuoteText(password)
+}
+
+// keepsPasswordBesides reports whether an account is seen to keep a password when those of the hosts in changed get a new one.
+func (u *userAccounts) keepsPasswordBesides(changed []string) bool {
+	return slices.ContainsFunc(u.hosts, func(host string) bool {
+		return !slices.Contains(changed, host) && (len(u.hashes) == 0 || u.hashes[host] != "")
+	})
+}
+
+// adviceBesides warns of the accounts whose hosts are not in changed. They are not changed unasked: somebody else may use them. Those
+// without a hash are named too, since MariaDB shows only the last of an account's authentication methods.
+func (u *userAccounts) adviceBesides(changed []string, statements dialect.Purpose) []string {
+	if u.assumed {
+		return []string{"an old password of " + field.CleanText(u.name) + " may still work for another host, which the connection's " +
+			"account cannot check: grant it SELECT ON mysql.user"}
+	}
+	var kept []string
+	for _, host := range u.hosts {
+		if !slices.Contains(changed, host) {
+			kept = append(kept, field.CleanText(account(u.name, host)))
+		}
+	}
+	if len(kept) == 0 || len(changed) == 0 {
+		return nil
+	}
+	return []string{"rotations do not change the password of " + strings.Join(kept, ", ") + ", so an old one may still work there: " +
+		"name every host in " + statements.Field() + ", or drop the accounts that are not needed"}
+}
+
+// AccountAdvice warns of the accounts of a user that the default statements do not change.
+func (s *server) AccountAdvice(ctx context.Context, username string) string {
+	c, err := s.db.Conn(ctx)
+	if err != nil {
+		return ""
+	}
+	defer c.Close()
+	user, err := readUser(ctx, c, username)
+	if err != nil {
+		return "" // each rotation looks again
+	}
+	return strings.Join(user.adviceBesides(user.defaultHosts(), dialect.ForStatic), "")
+}

@@ -1,0 +1,103 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+// Create runs the statements. If an earlier attempt has created the login, it ignores the errors for that and sets the new
+// password. If the lease is active, it only sets the password.
+func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []string, err error) {
+	steps, err := sqldb.Statements(l).Render(l.Values())
+	if err != nil {
+		return nil, err
+	}
+	return nil, s.session(ctx, l.Name, sqldb.Statements(l), func(c *sql.Conn) error {
+		before, err := hosts(ctx, c, l.Name)
+		if err != nil {
+			return err
+		}
+		switch {
+		case len(before) == 0:
+			if !l.Living { // otherwise it has existed before, and may have sessions
+				if l.Older, err = sessionsSoFar(ctx, c); err != nil {
+					return err
+				}
+			}
+			if err = each(ctx, c, steps); err != nil {
+				return s.undo(ctx, c, l, err)
+			}
+		case !l.Living: // no rollback: the caller of the earlier attempt may have the password
+			if err = each(ctx, c, steps, errCannotUser); err != nil {
+				return err
+			}
+		}
+		after := before
+		if len(before) == 0 {
+			if after, err = hosts(ctx, c, l.Name); err != nil {
+				return err
+			}
+			if len(after) == 0 {
+				return s.undo(ctx, c, l, &dialect.OperatorError{Err: errors.New("creation_statements ran, but created no login named {{name}}")})
+			}
+			return nil
+		}
+		for _, host := range after {
+			step := "ALTER USER " + account(l.Name, host) + " IDENTIFIED BY " + syntax.QuoteText(l.Secret)
+			if _, err := c.ExecContext(ctx, step); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// undo runs the role's rollback statements after the server refused the creation.
+func (s *server) undo(ctx context.Context, c *sql.Conn, l *dialect.Login, cause error) error {
+	var unfit *dialect.OperatorError
+	if len(sqldb.Rollback(l)) == 0 || ctx.Err() != nil || classify(cause).Code == "" && !errors.As(cause, &unfit) {
+		return cause
+	}
+	steps, err := sqldb.Rollback(l).Render(l.Values())
+	if err == nil {
+		err = each(ctx, c, steps)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; then rollback_statements: %w", cause, err)
+	}
+	return cause
+}
+
+// Renew runs the statements, if there are any: logins of these servers do not expire.
+func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
+	steps, err := sqldb.Statements(l).Render(l.Values())
+	if err != nil {
+		return err
+	}
+	return s.session(ctx, l.Name, sqldb.Statements(l), func(c *sql.Conn) error {
+		found, err := hosts(ctx, c, l.Name)
+		if err == nil && len(found) == 0 {
+			err = dialect.ErrAbsent
+		}
+		if err != nil {
+			return err
+		}
+		return each(ctx, c, steps)
+	})
+}
+
+func (s *server) Names(ctx context.Context, mark, after string, limit int) ([]string, error) {
+	c, err := s.db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return column(ctx, c, "SELECT DISTINCT CAST(User AS BINARY) AS name FROM mysql.user WHERE LOCATE("+
+		syntax.QuoteText(mark)+", User) > 0 HAVING name > "+syntax.QuoteText(after)+" ORDER BY name LIMIT "+strconv.Itoa(limit))
+}

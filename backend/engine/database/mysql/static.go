@@ -1,0 +1,209 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	gomysql "github.com/go-sql-driver/mysql"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+func (s *server) Inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
+	c, err := s.db.Conn(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	if _, err := readUser(ctx, c, username); err != nil {
+		return false, err
+	}
+	return hasSecondPasswords(ctx, c)
+}
+
+func hasSecondPasswords(ctx context.Context, c *sql.Conn) (bool, error) {
+	var version string
+	err := c.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version)
+	return retainsPasswords(version), err
+}
+
+// retainsPasswords reports whether a server has RETAIN CURRENT PASSWORD, as MySQL does from 8.0.14.
+func retainsPasswords(version string) bool {
+	var major, minor, patch int
+	_, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch)
+	return err == nil && !strings.Contains(version, "MariaDB") && slices.Compare([]int{major, minor, patch}, []int{8, 0, 14}) >= 0
+}
+
+// retainClause matches rotation_statements that keep the old password on purpose.
+var retainClause = regexp.MustCompile(`(?i)\bRETAIN\s+CURRENT\s+PASSWORD\b`)
+
+// Retains implements dialect.Retainer.
+func (Dialect) Retains(statements []string) bool {
+	return slices.ContainsFunc(statements, retainClause.MatchString)
+}
+
+// Error codes for a password that the server's rules do not allow.
+const (
+	errWeakPassword   = 1819
+	errReusedPassword = 3638
+)
+
+func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	return s.alterUser(ctx, change, func(c *sql.Conn, user *userAccounts) error {
+		change.Effect = dialect.UnknownEffect
+		err := runChange(ctx, c, user, change)
+		changed, known := user.changedHosts(ctx, c, change.Password)
+		switch {
+		case len(changed) > 0 && user.keepsPasswordBesides(changed):
+			change.Effect = dialect.PartlyChanged
+		case len(changed) > 0:
+			change.Effect = dialect.PasswordChanged
+		case err != nil && (known || len(change.Steps) == 0): // the default statement changes one account, or none
+			change.Effect = dialect.NoEffect
+		}
+		if len(change.Steps) == 0 && err == nil || len(changed) == 0 {
+			changed = user.defaultHosts()
+		}
+		if err != nil && !change.Effect.Changed() {
+			return err
+		}
+		change.Advice = user.adviceBesides(changed, dialect.ForStatic)
+		if change.Retain {
+			return err
+		}
+		advice, undiscarded := discardIfAllowed(ctx, c, user.name, changed)
+		change.Advice = append(change.Advice, advice...)
+		return cmp.Or(err, undiscarded)
+	})
+}
+
+// runChange runs the role's statements, or else the default ones.
+func runChange(ctx context.Context, c *sql.Conn, user *userAccounts, change *dialect.PasswordChange) error {
+	if len(change.Steps) > 0 {
+		return each(ctx, c, change.Steps)
+	}
+	step := user.setPassword(change.Secret)
+	if change.Retain {
+		step += " RETAIN CURRENT PASSWORD"
+	}
+	if err := makePrimary(ctx, c, user, change.Current); err != nil {
+		return err
+	}
+	return each(ctx, c, []string{step})
+}
+
+// makePrimary sets a password again that may be the second one, as after a restore or a lost response: RETAIN and DISCARD both drop
+// the second. Rules against reuse must not stop every rotation, so their refusal is ignored.
+func makePrimary(ctx context.Context, c *sql.Conn, user *userAccounts, password string) error {
+	if password == "" {
+		return nil
+	}
+	return each(ctx, c, []string{user.setPassword(password)}, errReusedPassword, errWeakPassword)
+}
+
+// insistOnPrimary is makePrimary for a password that must not be lost: a refusal is an error.
+func insistOnPrimary(ctx context.Context, c *sql.Conn, user *userAccounts, password string) error {
+	err := each(ctx, c, []string{user.setPassword(password)})
+	if numbered(err, errReusedPassword, errWeakPassword) {
+		return &dialect.OperatorError{Err: errors.New("the server refuses to set the restored password again, and the discard may remove it: resume the role")}
+	}
+	return err
+}
+
+// discardSecondPasswords is needed after each change without RETAIN, which leaves a second password valid.
+func discardSecondPasswords(ctx context.Context, c *sql.Conn, username string, hosts []string) error {
+	if has, err := hasSecondPasswords(ctx, c); !has {
+		return err
+	}
+	for _, host := range hosts {
+		_, err := c.ExecContext(ctx, "ALTER USER "+account(username, host)+" DISCARD OLD PASSWORD")
+		// A proxy may report another version than the server's, and the host may only be assumed.
+		if err = unlessNumbered(err, errSyntax, errCannotUser); err != nil {
+			return fmt.Errorf("discard the second password: %w", err)
+		}
+	}
+	return nil
+}
+
+// discardIfAllowed discards second passwords that Leasehold has not made. An account that changes passwords through a procedure, or only
+// its own, may not do that: it gets a warning, unless the server shows that there is none.
+func discardIfAllowed(ctx context.Context, c *sql.Conn, username string, hosts []string) (advice []string, err error) {
+	if err := discardSecondPasswords(ctx, c, username, hosts); !numbered(err, errNoPrivilege) {
+		return nil, err
+	}
+	found, err := column(ctx, c, "SELECT Host FROM mysql.user WHERE User_attributes LIKE '%additional_password%' AND User = "+
+		syntax.QuoteText(username))
+	if err == nil && len(found) == 0 {
+		return nil, nil
+	}
+	return []string{"if " + field.CleanText(username) + " has a second password, it still works, because the connection's account may " +
+		"not discard it: grant it CREATE USER, or run ALTER USER with DISCARD OLD PASSWORD yourself"}, nil
+}
+
+func (s *server) DiscardOldPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	return s.alterUser(ctx, change, func(c *sql.Conn, user *userAccounts) error {
+		prepare := makePrimary
+		if change.KeepCurrent {
+			prepare = insistOnPrimary
+		}
+		if err := prepare(ctx, c, user, change.Current); err != nil {
+			return err
+		}
+		return discardSecondPasswords(ctx, c, user.name, user.defaultHosts())
+	})
+}
+
+// alterUser commits a change and calls alter, in a session that holds the account's lock.
+func (s *server) alterUser(ctx context.Context, change *dialect.PasswordChange, alter func(*sql.Conn, *userAccounts) error) error {
+	take := func(c *sql.Conn) (string, error) {
+		if _, err := c.ExecContext(ctx, fmt.Sprintf("SET SESSION wait_timeout = %.0f", sqldb.IdleLockTimeout.Seconds())); err != nil {
+			return "", err
+		}
+		return takeLock(ctx, c, sqldb.AccountLock(change.Username), lockWait)
+	}
+	err := s.sessionAfter(ctx, take, nil, func(c *sql.Conn) error {
+		user, err := readUser(ctx, c, change.Username)
+		if err != nil {
+			return err
+		}
+		if len(change.Steps) == 0 && len(user.defaultHosts()) == 0 {
+			return &dialect.OperatorError{Err: errors.New("the user has several hosts, and none is %: name them in rotation_statements")}
+		}
+		if err := change.Commit(); err != nil {
+			return err
+		}
+		return cmp.Or(alter(c, user), sqldb.ErrDiscard) // the session has other settings now
+	})
+	if errors.Is(err, sqldb.ErrDiscard) {
+		return nil
+	}
+	return err
+}
+
+func (s *server) Accepts(ctx context.Context, login dialect.Credential) error {
+	d := Dialect{}
+	config, err := d.dialConfig(s.dialer, s.conn)
+	if err != nil {
+		return &dialect.OperatorError{Err: fmt.Errorf("connection_url: %w", err)}
+	}
+	config.User, config.Passwd, config.DBName, config.Params = sqldb.LoginName(d, s.conn, login.Username), login.Password, "", nil
+	connector, err := gomysql.NewConnector(config)
+	if err != nil {
+		return &dialect.OperatorError{Err: errURL}
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+	conn, err := connector.Connect(ctx)
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}

@@ -1,0 +1,178 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/backoff"
+)
+
+const (
+	// watchTimeout is how long an unattributed session is watched, by all revocations together.
+	watchTimeout = 5 * time.Second
+	// After revocations have waited for watchBudget within a watchPeriod, briefWatchTimeout applies for the rest of it. Otherwise
+	// a steady stream of long calls would hold up every revocation.
+	watchBudget       = 30 * time.Second
+	watchPeriod       = time.Minute
+	briefWatchTimeout = 100 * time.Millisecond
+	// watchGap is how long a session that nobody looked at is assumed to have stayed in the same call.
+	watchGap = 2 * time.Second
+	// maxWatchPause is the longest pause between two looks at the process list.
+	maxWatchPause = 50 * time.Millisecond
+)
+
+// unattributed is a busy session whose user is not known, and that is left after a user's sessions were ended.
+type unattributed struct {
+	id      uint64
+	replica string // its address; "" at the primary
+	// inProgram means that the session shows a known definer. Otherwise it is only busy, and the account cannot see all definers.
+	inProgram bool
+	atDrop    dialect.OlderSessions // of the primary
+}
+
+func (u *unattributed) text() string {
+	return fmt.Sprintf("a session may still be open: the user of session %d%s is unknown, because it may be inside a stored program. "+
+		"If it is the revoked user's, run KILL %[1]d. To avoid this, set performance_schema=ON, "+
+		"and grant the connection's account SELECT ON performance_schema.threads", u.id, u.where())
+}
+
+func (u *unattributed) where() string {
+	if u.replica == "" {
+		return ""
+	}
+	return " at replica " + u.replica
+}
+
+// addTo names the session in the error of a drop that only an operator can complete. If the login is kept, the drop waits for the
+// session, so that it is retried soon, and ends the session once it has left its program. u may be nil.
+func (u *unattributed) addTo(err error) error {
+	if u == nil || !u.inProgram || !needsOperator(err) {
+		return err
+	}
+	err = fmt.Errorf("session %d%s may be its own (performance_schema would tell), and %w", u.id, u.where(), err)
+	if errors.Is(err, sqldb.ErrOnlyStatementsFailed) { // a retry would succeed, and hide that
+		return err
+	}
+	return &dialect.WaitError{Err: err}
+}
+
+// gravest returns the one to report of several that may be nil.
+func gravest(list ...*unattributed) (found *unattributed) {
+	for _, u := range list {
+		if u != nil && (found == nil || !found.inProgram) {
+			found = u
+		}
+	}
+	return found
+}
+
+// asError returns u as a *dialect.Unattributed, or nil if u is nil.
+func (u *unattributed) asError() error {
+	if u == nil {
+		return nil
+	}
+	return &dialect.Unattributed{Text: u.text(), Minor: !u.inProgram, AtDrop: u.atDrop}
+}
+
+// watch follows the sessions that sweep could not attribute, and kills those that turn out to be the user's. It returns one that is
+// left when its time is up, or nil. Between its looks it holds no connection, so that other calls go on.
+func (e *sessionEnd) watch(ctx context.Context) (*unattributed, error) {
+	limit := watchTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	end := time.Now().Add(limit)
+	pauses := backoff.New(time.Millisecond, maxWatchPause)
+	for e.left != nil {
+		if err := e.connectAndSweep(ctx); err != nil {
+			return nil, err
+		}
+		now, pause := time.Now(), pauses.Next()
+		if e.left == nil || now.After(end) || !e.at.watched.mayWait(now, pause, e.candidates) {
+			break
+		}
+		if err := pauseForSessions(ctx, pause); err != nil {
+			return nil, err
+		}
+	}
+	return e.left, nil
+}
+
+// soFar returns the server's sessions up to now, or the zero value after a failure.
+func (e *sessionEnd) soFar(ctx context.Context) dialect.OlderSessions {
+	c, err := e.at.db.Conn(ctx)
+	if err != nil {
+		return dialect.OlderSessions{}
+	}
+	defer c.Close()
+	o, err := sessionsSoFar(ctx, c)
+	if err != nil {
+		return dialect.OlderSessions{}
+	}
+	for id := range e.candidates { // this connection may be older than the grant of PROCESS
+		o.LastID = max(o.LastID, id)
+	}
+	return o
+}
+
+// watchlist has the unattributed sessions of a server, so that one long call delays the revocations once, and not once each.
+type watchlist struct {
+	mu       sync.Mutex // guards the fields below
+	sessions map[uint64]watched
+	period   time.Time     // when the current watchPeriod began
+	waited   time.Duration // in this period; concurrent waits count once
+	until    time.Time     // the end of the latest wait
+}
+
+type watched struct{ first, last time.Time }
+
+// note records which of the listed sessions are unattributed, and forgets those that are no longer listed.
+func (w *watchlist) note(now time.Time, listed, unknown []process) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	next := map[uint64]watched{}
+	for _, p := range listed {
+		if s, ok := w.sessions[p.id]; ok && now.Sub(s.last) <= p.age+watchGap {
+			next[p.id] = s
+		}
+	}
+	for _, p := range unknown {
+		s, ok := next[p.id]
+		if !ok {
+			s.first = now
+		}
+		next[p.id] = watched{s.first, now}
+	}
+	w.sessions = next
+}
+
+// mayWait reports whether one of the sessions has not been watched long enough. If so, it charges the pause to the budget.
+func (w *watchlist) mayWait(now time.Time, pause time.Duration, ids map[uint64]bool) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if now.Sub(w.period) >= watchPeriod {
+		w.period, w.waited = now, 0
+	}
+	timeout := watchTimeout
+	if w.waited >= watchBudget {
+		timeout = briefWatchTimeout
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(ids)), func(id uint64) bool {
+		s, ok := w.sessions[id]
+		return !ok || now.Sub(s.first) < timeout
+	}) {
+		return false
+	}
+	if end := now.Add(pause); end.After(w.until) {
+		w.waited += min(pause, end.Sub(w.until))
+		w.until = end
+	}
+	return true
+}

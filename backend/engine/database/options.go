@@ -1,0 +1,108 @@
+package database
+
+import (
+	"encoding/json"
+	"maps"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+// A connection keeps the options of all dialects, whichever it has. What the engine records about the nodes of a dialect.Distributed is
+// stored among them, under these keys.
+const (
+	// writtenKey has the account's password before all rotations. A node that is new, or has not saved its users, still has it.
+	writtenKey = "written"
+	// announcedKey has the nodes that a round last found. A new leader reaches them even if no server that announces them responds.
+	announcedKey = "announced"
+	// repairedKey has the lineage in which an operator has asked to repair older leases as well.
+	repairedKey = "repaired"
+)
+
+func (c *connection) writtenPassword() string { return option[string](c, writtenKey) }
+func (c *connection) announced() []string     { return option[[]string](c, announcedKey) }
+
+// option returns the value of an option; the zero value if there is none.
+func option[T any](c *connection, key string) (value T) {
+	if raw, ok := c.Options[key]; ok {
+		_ = json.Unmarshal(raw, &value) // setOption has written it
+	}
+	return value
+}
+
+// setOption sets an option, or removes it for an empty value. Copies of the connection keep theirs.
+func setOption[T string | []string | int | bool](c *connection, key string, value T) {
+	options := dialect.Options{}
+	maps.Copy(options, c.Options)
+	switch raw, _ := field.FormatJSON(value); string(raw) { // these types cannot fail
+	case `""`, "null", "[]", "0", "false":
+		delete(options, key)
+	default:
+		options[key] = raw
+	}
+	c.Options = options
+}
+
+// readOptions applies the options that were sent.
+func (c *connection) readOptions(in *field.Reader) {
+	for _, o := range c.dialects.options {
+		switch {
+		case !in.Has(o.Name):
+		case o.Kind == field.Bool:
+			setOption(c, o.Key, in.Bool(o.Name, false))
+		case o.Kind == field.Int:
+			setOption(c, o.Key, in.Int(o.Name, 0))
+		case o.Kind == field.Strings:
+			setOption(c, o.Key, in.Strings(o.Name))
+		default:
+			setOption(c, o.Key, in.String(o.Name))
+		}
+	}
+}
+
+// showOptions adds the options to the details of a connection. The flags are in asSent.
+func (c *connection) showOptions(details map[string]any) {
+	for _, o := range c.dialects.options {
+		switch {
+		case c.Options[o.Key] == nil, o.WriteOnly, o.Kind == field.Bool:
+		case o.Kind == field.Int:
+			details[o.Name] = option[int](c, o.Key)
+		case o.Kind == field.Strings:
+			details[o.Name] = option[[]string](c, o.Key)
+		default:
+			details[o.Name] = option[string](c, o.Key)
+		}
+	}
+}
+
+// secretOptions returns the values of the options that reads do not show.
+func (c *connection) secretOptions() (secrets []string) {
+	for _, o := range c.dialects.options {
+		if o.WriteOnly {
+			secrets = append(secrets, option[string](c, o.Key))
+		}
+	}
+	return secrets
+}
+
+// foreignOptions returns a warning if options of another dialect were sent: tls=true must not look effective.
+func (c *connection) foreignOptions(in *field.Reader) (warnings []string) {
+	for _, d := range c.dialects.all {
+		other, ok := d.(dialect.Configurable)
+		if !ok || d == c.dialect() {
+			continue
+		}
+		var sent []string
+		options, products := other.Options()
+		for _, o := range options {
+			if in.Sent(o.Name) {
+				sent = append(sent, o.Name)
+			}
+		}
+		if sent != nil {
+			warnings = append(warnings, "these parameters have no effect, since only "+products+" use them: "+strings.Join(sent, ", "))
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,165 @@
+package postgres
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+// accountSession is the dialect.Session of PostgreSQL.
+type accountSession struct {
+	conn *pgconn.PgConn
+	name string
+	// secret sets the password of the login again. If possible it is the very verifier that the server had: a pooler that has a
+	// copy of it cannot log in with another one of the same password.
+	secret string
+}
+
+// LogIn implements dialect.Dialect.
+func (d Dialect) LogIn(ctx context.Context, dialer dial.Dialer, c *dialect.Connection, password string) (dialect.Session, error) {
+	config, err := d.dialConfig(dialer, c)
+	if err != nil {
+		return nil, &dialect.OperatorError{Err: fmt.Errorf("connection_url: %w", err)}
+	}
+	var received handshake
+	config.Password = password
+	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
+		received = nil
+		return pgproto3.NewFrontend(io.TeeReader(r, &received), w)
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
+	if err != nil {
+		return nil, err
+	}
+	return &accountSession{conn: conn, secret: received.secret(password)}, nil
+}
+
+// handshake records the first bytes that a server sends.
+type handshake []byte
+
+func (h *handshake) Write(p []byte) (int, error) {
+	const size = 1 << 10
+	*h = append(*h, p[:min(len(p), size-len(*h))]...)
+	return len(p), nil
+}
+
+// scramChallenge matches the salt and the number of iterations in the server's first message of SCRAM (RFC 5802).
+var scramChallenge = regexp.MustCompile(`,s=([A-Za-z0-9+/=]+),i=([0-9]{1,7})`)
+
+// secret returns the verifier against which the password was checked, or the password if that cannot be known.
+func (h handshake) secret(password string) string {
+	m := scramChallenge.FindSubmatch(h)
+	if m == nil || strings.ContainsFunc(password, func(r rune) bool { return r > unicode.MaxASCII && !survivesSASLprep(r) }) {
+		return password
+	}
+	salt, err1 := base64.StdEncoding.DecodeString(string(m[1]))
+	iterations, err2 := strconv.Atoi(string(m[2]))
+	made, err3 := saltedVerifier(password, salt, iterations)
+	if errors.Join(err1, err2, err3) != nil {
+		return password
+	}
+	return made
+}
+
+// asItself makes a transaction act as the account that logged in. The URL, the settings of the account or the database, and the
+// former user of a pooler's connection may all have chosen another role.
+var asItself = []string{"SET LOCAL SESSION AUTHORIZATION DEFAULT", "SET LOCAL ROLE NONE"}
+
+func (a *accountSession) Identify(ctx context.Context) (dialect.Identity, error) {
+	const query = "SELECT session_user, extract(epoch FROM pg_catalog.pg_postmaster_start_time()), pg_catalog.pg_backend_pid()"
+	results, err := run(ctx, a.conn, slices.Concat([]string{"BEGIN"}, asItself, []string{query, "COMMIT"})...)
+	if err != nil {
+		return dialect.Identity{}, err
+	}
+	at := len(asItself) + 1
+	if len(results) <= at || len(results[at].Rows) != 1 || len(results[at].Rows[0]) != 3 {
+		return dialect.Identity{}, errors.New("the server does not say which account is connected")
+	}
+	row := results[at].Rows[0]
+	a.name = string(row[0])
+	return dialect.Identity{
+		Name: a.name, Truncated: len(a.name) == maxName, Servers: []string{string(row[1])},
+		Pooled: string(row[2]) != fmt.Sprint(a.conn.PID()), // a pooler tells its clients process IDs of its own
+	}, nil
+}
+
+// namesCurrentRole matches a statement that would act on the role that the session has taken.
+var namesCurrentRole = regexp.MustCompile(`(?i)\b(current_user|current_role|session_user)\b`)
+
+// Change runs the steps in one transaction. It then begins another, so that a pooler keeps the session's connection to the server:
+// it may be unable to open a new one.
+func (a *accountSession) Change(ctx context.Context, steps []string, secret string) (changed bool, advice []string, err error) {
+	if err := a.lock(ctx); err != nil {
+		return false, nil, err
+	}
+	if len(steps) == 0 {
+		steps = []string{a.setPassword(secret)}
+	}
+	// Other statements of the operator may need the rights of the role.
+	if steps[0] == a.setPassword(secret) || slices.ContainsFunc(steps, namesCurrentRole.MatchString) {
+		if _, err := run(ctx, a.conn, asItself...); err != nil {
+			return false, nil, err
+		}
+	}
+	timeout := fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = %d", serverTimeout.Milliseconds())
+	results, err := run(ctx, a.conn, append(slices.Clone(steps), "COMMIT", beginWrite, timeout)...)
+	if err == nil {
+		return true, nil, nil
+	}
+	refused := errors.As(err, new(*pgconn.PgError)) && !a.conn.IsClosed() && len(results) <= len(steps)
+	return !refused, nil, stepError(err, results, len(steps))
+}
+
+// lock begins the transaction of a change, and reads the account's verifier if the account may.
+func (a *accountSession) lock(ctx context.Context) error {
+	readable, err := begin(ctx, a.conn, lockName("rotate-root of "+a.name),
+		"SELECT pg_catalog.has_table_privilege('pg_catalog.pg_authid', 'SELECT')")
+	if err != nil || readable != "t" {
+		return err
+	}
+	results, err := run(ctx, a.conn, "SELECT rolpassword FROM pg_catalog.pg_authid WHERE rolname = "+syntax.QuoteText(a.name))
+	if value(results) != "" {
+		a.secret = value(results)
+	}
+	return err
+}
+
+func (a *accountSession) Restore(ctx context.Context) error {
+	if a.conn.TxStatus() == 'I' { // a new session waits for the change of a lost one
+		if _, err := begin(ctx, a.conn, lockName("rotate-root of "+a.name)); err != nil {
+			return err
+		}
+	}
+	_, err := run(ctx, a.conn, append(slices.Clone(asItself), a.setPassword(a.secret), "COMMIT")...)
+	return err
+}
+
+func (a *accountSession) setPassword(secret string) string {
+	return "ALTER ROLE " + syntax.QuoteName(a.name) + " PASSWORD " + syntax.QuoteText(secret)
+}
+
+// Close ends the transaction first, because a pooler would otherwise close its connection to the server.
+func (a *accountSession) Close() {
+	ctx, cancel := context.WithTimeout(context.Background(), sqldb.ProbeTimeout)
+	defer cancel()
+	if !a.conn.IsClosed() && a.conn.TxStatus() != 'I' {
+		run(ctx, a.conn, "ROLLBACK")
+	}
+	a.conn.Close(ctx)
+}

@@ -1,0 +1,60 @@
+package postgres
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+// neededQuery selects what the account may not use of the catalog, as the object of a GRANT. Everybody may, unless it was revoked.
+const neededQuery = `SELECT 'SELECT ON pg_catalog.' || name FROM (VALUES ('pg_roles'), ('pg_stat_activity'), ('pg_locks'), ('pg_shdepend'),
+		('pg_auth_members'), ('pg_database'), ('pg_class'), ('pg_attribute'), ('pg_namespace'), ('pg_proc'), ('pg_type'), ('pg_trigger'),
+		('pg_index'), ('pg_depend')) t (name) WHERE NOT pg_catalog.has_table_privilege('pg_catalog.' || name, 'SELECT')
+	UNION ALL SELECT 'EXECUTE ON FUNCTION pg_catalog.' || name FROM (VALUES ('pg_terminate_backend(integer, bigint)'),
+		('pg_terminate_backend(integer)'), ('pg_stat_get_activity(integer)'), ('pg_lock_status()'), ('pg_advisory_xact_lock(bigint)')) f (name)
+		WHERE NOT pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('pg_catalog.' || name)::oid, 'EXECUTE')`
+
+func (s *server) Check(ctx context.Context) (problems []string, err error) {
+	err = s.session(ctx, func(conn *pgconn.PgConn) error {
+		results, err := run(ctx, conn, neededQuery, "SELECT quote_ident(current_user::text), pg_catalog.pg_is_in_recovery()")
+		if err != nil {
+			return err
+		}
+		row := firstRow(results, 2)
+		account := row[0]
+		if row[1] == "t" {
+			problems = append(problems, errStandby.Error())
+		}
+		for _, right := range results[0].Rows {
+			problems = append(problems, sqldb.Lacks("cannot find logins and their objects, or end their sessions",
+				"GRANT "+string(right[0])+" TO "+account))
+		}
+		results, err = run(ctx, conn, "SELECT rolsuper, rolcreaterole, rolinherit, "+
+			"(SELECT rolconnlimit FROM pg_catalog.pg_roles WHERE rolname = session_user AND NOT rolsuper), "+
+			"pg_catalog.pg_has_role('pg_signal_backend', 'MEMBER') FROM pg_catalog.pg_roles WHERE rolname = current_user")
+		row = firstRow(results, 5)
+		if err != nil || row[0] == "t" {
+			return err
+		}
+		if row[1] != "t" { // attributes are not inherited, so it does not help if a group has it
+			problems = append(problems, sqldb.Lacks("cannot create, disable or drop logins", "ALTER ROLE "+account+" CREATEROLE"))
+		}
+		if row[2] != "t" {
+			problems = append(problems, sqldb.Lacks("is NOINHERIT, and so cannot end the sessions of logins or remove their rights",
+				"ALTER ROLE "+account+" INHERIT"))
+		}
+		if row[4] != "t" && len(s.replicas) > 0 { // the membership in a closed login comes with the replay, which the login can hold up
+			problems = append(problems, sqldb.Lacks("cannot end sessions at a replica that lags, even if they cause the lag",
+				"GRANT pg_signal_backend TO "+account))
+		}
+		if limit, err := strconv.Atoi(row[3]); err == nil && limit >= 0 && limit < s.conn.MaxOpen {
+			problems = append(problems, sqldb.Lacks(sqldb.TooFewConnections(limit, s.conn), "ALTER ROLE "+account+" CONNECTION LIMIT -1"))
+		}
+		return nil
+	})
+	reach := func(ctx context.Context, r *sqldb.Replica) error { return r.DB.PingContext(ctx) }
+	return append(problems, s.replicas.Check(ctx, Dialect{}, reach)...), err
+}

@@ -1,0 +1,284 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/backend/engine/database/statement"
+)
+
+// Drop drops a login. Before the role's statements, it prevents new logins and ends the sessions. An absent login is success.
+func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
+	oid, primary, err := s.disable(ctx, l.Name, lockBriefly, lockName(l.Name))
+	end := func(conn *pgconn.PgConn) error { return endSessions(ctx, conn, oid) }
+	// The login itself may be in the way: it can take the lock of its name, and lock its row by changing its password in a transaction.
+	if classify(err).Locked {
+		if oid == "" {
+			oid, _, _ = s.disable(ctx, l.Name) // a failure is met again below
+		}
+		if oid != "" {
+			if err := s.session(ctx, end); err != nil {
+				return err
+			}
+		}
+		oid, primary, err = s.disable(ctx, l.Name, lockName(l.Name))
+	}
+	if oid == "" || err != nil {
+		return err
+	}
+	if err := s.session(ctx, end); err != nil {
+		return err
+	}
+	if err := s.endReplicaSessions(ctx, l.Name, primary); err != nil {
+		return err
+	}
+	if sqldb.Custom(l) {
+		return s.dropBy(ctx, l, oid)
+	}
+	if gone, err := s.dropPlain(ctx, l.Name, oid); gone || err != nil {
+		return err
+	}
+	return s.remove(ctx, l, oid)
+}
+
+// disable prevents new logins. It also makes our account a member of the login, which is required to end its sessions and to
+// reassign its objects. It returns the login's OID, "" if it does not exist, and the serverIdentity if there are replicas.
+// The steps in lock come first.
+func (s *server) disable(ctx context.Context, name string, lock ...string) (oid, primary string, err error) {
+	quoted := syntax.QuoteName(name)
+	identity, durability := "''", "off" // if this commit is lost, it is repeated
+	if len(s.replicas) > 0 {
+		identity, durability = serverIdentity, "local" // only what is on the disk is replicated
+	}
+	look := "SELECT oid::text || ' ' || " + identity + " || ' ' || pg_has_role(current_user, oid, 'USAGE')::text || ' ' ||" +
+		" CASE WHEN pg_has_role(oid, current_user, 'MEMBER') THEN quote_ident(current_user::text) ELSE '' END" +
+		" FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(name)
+	err = s.transactAfter(ctx, append(lock, look), func(conn *pgconn.PgConn, found string) error {
+		var rest string
+		oid, rest, _ = strings.Cut(found, " ")
+		if oid == "" {
+			_, err := run(ctx, conn, "COMMIT")
+			return err
+		}
+		_, err := run(ctx, conn, "SET LOCAL synchronous_commit = "+durability, lockBriefly, "ALTER ROLE "+quoted+" NOLOGIN", "COMMIT")
+		primary, rest, _ = strings.Cut(rest, " ")
+		member, us, _ := strings.Cut(rest, " ")
+		if member == "true" || err != nil && !classify(err).Locked {
+			return err
+		}
+		steps := []string{beginWrite, "GRANT " + quoted + " TO CURRENT_USER", "COMMIT"}
+		if us != "" { // a member of our account: mutual membership is not allowed
+			steps = slices.Insert(steps, 1, "REVOKE "+us+" FROM "+quoted)
+		}
+		if err != nil {
+			steps = slices.Insert(steps, 0, "ROLLBACK")
+		}
+		_, joined := run(ctx, conn, steps...)
+		if errors.As(joined, new(*pgconn.PgError)) { // later steps report the missing membership
+			_, joined = run(ctx, conn, "ROLLBACK")
+		}
+		return cmp.Or(joined, err)
+	})
+	return oid, primary, err
+}
+
+// lockBriefly limits the wait for each lock in the rest of a transaction. A change of owner needs its table alone, and while it waits
+// for a report or a dump, every other query of that table waits behind it.
+const lockBriefly = "SET LOCAL lock_timeout = '1s'"
+
+// ownsQuery selects whether a login owns anything in any database; no row if it does not exist.
+func ownsQuery(oid string) string {
+	return "SELECT EXISTS (SELECT FROM pg_catalog.pg_shdepend WHERE " + dependsOn(oid) + " AND deptype = 'o') " +
+		"FROM pg_catalog.pg_roles WHERE oid = '" + oid + "'"
+}
+
+// dependsOn is the condition for the rows of pg_shdepend about a role.
+func dependsOn(oid string) string {
+	return "refclassid = 'pg_catalog.pg_authid'::regclass::oid AND refobjid = '" + oid + "'"
+}
+
+// stillNeeded reports whether err is that of a DROP ROLE for a role that has objects or rights.
+func stillNeeded(err error) bool {
+	var e *pgconn.PgError
+	return errors.As(err, &e) && e.Code == "2BP01"
+}
+
+// dropPlain drops the usual login in two round trips: one that owns nothing, and has no rights in other databases.
+func (s *server) dropPlain(ctx context.Context, name, oid string) (gone bool, err error) {
+	quoted := syntax.QuoteName(name)
+	err = s.transact(ctx, name, ownsQuery(oid), func(conn *pgconn.PgConn, owns string) error {
+		steps := []string{"COMMIT"} // without a row, a concurrent call has dropped it
+		gone = owns != "t"
+		if owns == "f" {
+			steps = []string{lockBriefly, "DROP OWNED BY " + quoted, "DROP ROLE " + quoted, "COMMIT"}
+		}
+		_, err := run(ctx, conn, steps...)
+		return err
+	})
+	if stillNeeded(err) {
+		return false, nil
+	}
+	return gone, err
+}
+
+// remove hands over a login's objects and revokes its rights in all databases, and drops it.
+func (s *server) remove(ctx context.Context, l *dialect.Login, oid string) error {
+	if _, err := s.releaseElsewhere(ctx, l, oid); err != nil {
+		return err
+	}
+	return s.release(ctx, l, oid, "DROP ROLE "+syntax.QuoteName(l.Name))
+}
+
+// releaseElsewhere releases what a login has in other databases, and reports whether there are any. A transaction is limited to one
+// database. The connections are not kept, because they would prevent a DROP DATABASE.
+func (s *server) releaseElsewhere(ctx context.Context, l *dialect.Login, oid string) (found bool, err error) {
+	var results []*pgconn.Result
+	err = s.session(ctx, func(conn *pgconn.PgConn) error {
+		results, err = run(ctx, conn, "SELECT datname FROM pg_catalog.pg_database WHERE datname <> current_database() AND oid IN "+
+			"(SELECT dbid FROM pg_catalog.pg_shdepend WHERE "+dependsOn(oid)+") ORDER BY 1")
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	for _, row := range results[0].Rows {
+		name := string(row[0])
+		other := s.inDatabase(name)
+		err := other.release(ctx, l, oid)
+		other.Close()
+		if refused := classify(err).Code; refused != "" && errors.As(err, new(*pgconn.ConnectError)) {
+			err = fmt.Errorf("it is disabled, but has objects or rights in database %q, which refuses the connection's account (%s): "+
+				"let the account connect, or run REASSIGN OWNED and DROP OWNED there: %w", sqldb.Brief(name, 32), refused, err)
+			if needsOperator(err) || refused == "SQLSTATE 55000" { // it allows no connections
+				err = &dialect.OperatorError{Err: err}
+			}
+		}
+		if err != nil {
+			return true, err
+		}
+	}
+	return len(results[0].Rows) > 0, nil
+}
+
+// release hands over a login's objects and revokes its rights in the database of s, and runs the steps in last. It does all of that
+// or nothing.
+func (s *server) release(ctx context.Context, l *dialect.Login, oid string, last ...string) error {
+	return s.transact(ctx, l.Name, oidOf(l.Name), func(conn *pgconn.PgConn, found string) error {
+		if found != oid {
+			_, err := run(ctx, conn, "COMMIT") // a concurrent call has dropped it
+			return err
+		}
+		if _, err := run(ctx, conn, lockBriefly); err != nil {
+			return err
+		}
+		if err := handOver(ctx, conn, l, oid); err != nil {
+			return err
+		}
+		if err := revokeRights(ctx, conn, l, oid); err != nil {
+			return err
+		}
+		_, err := run(ctx, conn, append(slices.Clone(last), "COMMIT")...)
+		return err
+	})
+}
+
+// revokeRights revokes the rights of a login that owns nothing. If its role has statements of its own, only these may take away what
+// it has granted to others.
+func revokeRights(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oid string) error {
+	if sqldb.Custom(l) && !slices.ContainsFunc(sqldb.Statements(l), (*statement.Template).DropsOwned) {
+		results, err := inspect(ctx, conn, passedOnQuery(oid))
+		if err != nil {
+			return err
+		}
+		if what := value(results); what != "" {
+			return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but has granted others rights to %s: "+
+				"in revocation_statements, use REASSIGN OWNED BY {{name}} TO a permanent role, and DROP OWNED BY {{name}}", sqldb.Brief(what, 60))}
+		}
+	}
+	if _, err := run(ctx, conn, "DROP OWNED BY "+syntax.QuoteName(l.Name)); err != nil {
+		return err
+	}
+	// The server only warns of rights that somebody else has granted.
+	results, err := inspect(ctx, conn, "SELECT pg_describe_object(classid, objid, objsubid), current_database() FROM pg_shdepend WHERE "+
+		dependsOn(oid)+" AND "+inThisDatabase+" ORDER BY 1 LIMIT 1")
+	if left := firstRow(results, 2); err == nil && left[0] != "" {
+		return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but has rights to %s in database %s that the connection's "+
+			"account cannot revoke: have the role that granted them revoke them", sqldb.Brief(left[0], 60), sqldb.Brief(left[1], 32))}
+	}
+	return err
+}
+
+// passedOnQuery selects an object to which a login has granted others rights.
+func passedOnQuery(oid string) string {
+	return `SELECT pg_describe_object(o.classid, o.objid, 0) FROM (` + aclsQuery + `) o, aclexplode(o.acl) g
+		WHERE g.grantor = ` + oid + ` AND g.grantee <> g.grantor ORDER BY 1 LIMIT 1`
+}
+
+// dropBy drops a disabled login with the role's own statements. If they keep the login but prevent its use, the lease ends as
+// well. What they leave is dropped like a login without statements.
+func (s *server) dropBy(ctx context.Context, l *dialect.Login, oid string) error {
+	ended, err := s.revokeBy(ctx, l, oid)
+	if stillNeeded(err) { // they reach only one database
+		if found, elsewhere := s.releaseElsewhere(ctx, l, oid); elsewhere != nil {
+			return elsewhere
+		} else if found {
+			ended, err = s.revokeBy(ctx, l, oid)
+		}
+	}
+	if ended || err != nil && !needsOperator(err) {
+		return err
+	}
+	return sqldb.DropError(l, err, s.remove(ctx, l, oid))
+}
+
+// revokeBy runs the role's statements in one transaction, and reports whether they have dropped or disabled the login. The login
+// is enabled again within the transaction, to distinguish statements that disable it from those that do not.
+func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (ended bool, err error) {
+	steps, err := sqldb.Statements(l).Render(l.Values())
+	if err = errors.Join(l.Faulty, err); err != nil {
+		return false, err
+	}
+	alter := "ALTER ROLE " + syntax.QuoteName(l.Name)
+	err = s.transact(ctx, l.Name, ownsQuery(oid), func(conn *pgconn.PgConn, owns string) error {
+		ended = owns == ""
+		if ended { // a concurrent call has dropped it
+			_, err := run(ctx, conn, "COMMIT")
+			return err
+		}
+		if _, err := run(ctx, conn, alter+" LOGIN", lockBriefly); err != nil {
+			return err
+		}
+		var had *holdings
+		if owns == "t" {
+			if had, err = holdingsOf(ctx, conn, oid); err != nil {
+				return err
+			}
+		}
+		if err := had.checkOwnersIn(ctx, conn, steps); err != nil {
+			return err
+		}
+		results, err := run(ctx, conn, append(slices.Clone(steps), "RESET ROLE", oidOf(l.Name)+" AND rolcanlogin")...)
+		if err != nil {
+			return stepError(err, results, len(steps))
+		}
+		if err := had.keptFromAccount(ctx, conn); err != nil {
+			return err
+		}
+		last := []string{"COMMIT"}
+		ended = value(results) == ""
+		if !ended {
+			last = []string{alter + " NOLOGIN", "COMMIT"}
+		}
+		_, err = run(ctx, conn, last...)
+		return discardChanged(sqldb.Statements(l), err)
+	})
+	return ended && err == nil, err
+}

@@ -1,0 +1,139 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/backend/engine/database/statement"
+)
+
+// validUntil sets the expiry of a login. It fails if the login does not exist, and so proves that the statements before it have
+// created it.
+func validUntil(name, end string) string {
+	return "ALTER ROLE " + syntax.QuoteName(name) + " VALID UNTIL " + syntax.QuoteText(end)
+}
+
+// laterEnd selects the later of a login's expiry and end; no row if the login does not exist.
+func laterEnd(name, end string) string {
+	return "SELECT to_char(greatest(nullif(rolvaliduntil, 'infinity'), timestamptz " + syntax.QuoteText(end) +
+		") AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS+00') FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(name)
+}
+
+// oidOf selects the OID of a login.
+func oidOf(name string) string {
+	return "SELECT oid FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(name)
+}
+
+// Create runs the statements in one transaction. A login that exists was created by a committed transaction, so it is complete
+// and only gets a new password and a new expiry.
+func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []string, err error) {
+	steps, err := sqldb.Statements(l).Render(l.Values())
+	if err != nil {
+		return nil, err
+	}
+	refused := false
+	var heard privilegeWarnings
+	err = s.transact(ctx, l.Name, oidOf(l.Name), func(conn *pgconn.PgConn, found string) error {
+		todo := steps
+		refused = false
+		defer heard.listen(conn)()
+		if found != "" {
+			todo = []string{"ALTER ROLE " + syntax.QuoteName(l.Name) + " PASSWORD " + syntax.QuoteText(l.Secret)}
+		}
+		results, err := run(ctx, conn, append(slices.Clone(todo), validUntil(l.Name, l.Expiration()), "COMMIT")...)
+		if err == nil && results[len(results)-1].CommandTag.String() != "COMMIT" {
+			err = errors.New("the transaction was not committed")
+		}
+		if errors.As(err, new(*pgconn.PgError)) {
+			err, refused = stepError(err, results, len(todo)), found == "" // no rollback for a login that existed before
+		}
+		return discardChanged(sqldb.Statements(l), err)
+	})
+	if refused && err != nil && !classify(err).Busy {
+		return nil, s.undo(ctx, l, err)
+	}
+	return heard.warnings(), err
+}
+
+// stepError adds the number of the statement that failed, or that it came after the role's statements.
+func stepError(err error, results []*pgconn.Result, statements int) error {
+	failed := len(results) + 1
+	if n := len(results); n > 0 && results[n-1].Err != nil { // it failed after its first row
+		failed = n
+	}
+	if failed <= statements {
+		return fmt.Errorf("statement %d: %w", failed, err)
+	}
+	return fmt.Errorf("after the statements: %w", err)
+}
+
+// discardChanged returns err, or errDiscard if the statements succeeded and may have changed the session.
+func discardChanged(list []*statement.Template, err error) error {
+	if err == nil && slices.ContainsFunc(list, (*statement.Template).Lasting) {
+		return sqldb.ErrDiscard
+	}
+	return err
+}
+
+// undo runs the role's rollback statements after the server refused the creation and rolled back its transaction.
+func (s *server) undo(ctx context.Context, l *dialect.Login, cause error) error {
+	if len(sqldb.Rollback(l)) == 0 || ctx.Err() != nil {
+		return cause
+	}
+	steps, err := sqldb.Rollback(l).Render(l.Values())
+	if err == nil {
+		err = s.transact(ctx, l.Name, "SELECT 1", func(conn *pgconn.PgConn, _ string) error {
+			results, err := run(ctx, conn, append(steps, "COMMIT")...)
+			if err != nil {
+				err = stepError(err, results, len(steps))
+			}
+			return discardChanged(sqldb.Rollback(l), err)
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%w; then rollback_statements: %w", cause, err)
+	}
+	return cause
+}
+
+// Renew moves the login's expiry, and never to an earlier time: a late call of a former leader may arrive after the new leader
+// has renewed the lease for longer.
+func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
+	steps, err := sqldb.Statements(l).Render(l.Values())
+	if err != nil {
+		return err
+	}
+	return s.transact(ctx, l.Name, laterEnd(l.Name, l.Expiration()), func(conn *pgconn.PgConn, end string) error {
+		if end == "" {
+			return dialect.ErrAbsent
+		}
+		results, err := run(ctx, conn, append(slices.Clone(steps), validUntil(l.Name, end), "COMMIT")...)
+		if err != nil {
+			err = stepError(err, results, len(steps))
+		}
+		return discardChanged(sqldb.Statements(l), err)
+	})
+}
+
+func (s *server) Names(ctx context.Context, mark, after string, limit int) ([]string, error) {
+	var names []string
+	err := s.session(ctx, func(conn *pgconn.PgConn) error {
+		results, err := run(ctx, conn, "SELECT rolname FROM pg_catalog.pg_roles WHERE strpos(rolname, "+syntax.QuoteText(mark)+
+			`) > 0 AND rolname COLLATE "C" > `+syntax.QuoteText(after)+` ORDER BY rolname COLLATE "C" LIMIT `+strconv.Itoa(limit))
+		if err != nil {
+			return err
+		}
+		for _, row := range results[0].Rows {
+			names = append(names, string(row[0]))
+		}
+		return nil
+	})
+	return names, err
+}

@@ -1,0 +1,89 @@
+package postgres
+
+import (
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+const (
+	scramIterations = 4096 // PostgreSQL's default
+	scramSalt       = 16   // bytes
+)
+
+// Verifier returns what PostgreSQL stores for a password with SCRAM-SHA-256 (RFC 5803). SASLprep must not change the password (see
+// survivesSASLprep).
+func (Dialect) Verifier(random io.Reader, password string) (string, error) {
+	salt := make([]byte, scramSalt)
+	if _, err := io.ReadFull(random, salt); err != nil {
+		return "", fmt.Errorf("read randomness: %w", err)
+	}
+	return saltedVerifier(password, salt, scramIterations)
+}
+
+func saltedVerifier(password string, salt []byte, iterations int) (string, error) {
+	salted, err := pbkdf2.Key(sha256.New, password, salt, iterations, sha256.Size)
+	if err != nil {
+		return "", fmt.Errorf("derive the SCRAM verifier: %w", err)
+	}
+	mac := func(text string) []byte {
+		h := hmac.New(sha256.New, salted)
+		h.Write([]byte(text))
+		return h.Sum(nil)
+	}
+	stored := sha256.Sum256(mac("Client Key"))
+	b64 := base64.StdEncoding.EncodeToString
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", iterations, b64(salt), b64(stored[:]), b64(mac("Server Key"))), nil
+}
+
+// CheckAlphabet implements dialect.PasswordChecker.
+func (Dialect) CheckAlphabet(c *dialect.Connection, alphabet string, scripts []dialect.Script) error {
+	if c.Hashed { // statements get the verifier
+		for _, char := range alphabet {
+			if !survivesSASLprep(char) {
+				return fmt.Errorf("PostgreSQL clients normalize %q (%U) in different ways: remove that character", char, char)
+			}
+		}
+		return nil
+	}
+	const orHash = ", or give the connection password_authentication=scram-sha-256"
+	for _, char := range alphabet {
+		if char > unicode.MaxASCII {
+			return fmt.Errorf("how PostgreSQL interprets %q depends on its encodings: remove that character%s", char, orHash)
+		}
+	}
+	if err := sqldb.CheckAlphabet(alphabet, scripts); err != nil {
+		return fmt.Errorf("%w%s", err, orHash)
+	}
+	return nil
+}
+
+// looksHashed matches what PostgreSQL would store as it is, because it takes it for the hash of a password.
+var looksHashed = regexp.MustCompile(`^(md5[0-9a-f]{32}$|SCRAM-SHA-256\$)`)
+
+// CheckPassword implements dialect.PasswordChecker.
+func (Dialect) CheckPassword(password string, scripts []dialect.Script) error {
+	if looksHashed.MatchString(password) {
+		return errors.New("PostgreSQL would mistake it for a password hash")
+	}
+	return sqldb.CheckPassword(password, scripts)
+}
+
+// survivesSASLprep reports whether the preparation of passwords for SCRAM (RFC 4013) keeps a character, whatever its neighbors are.
+func survivesSASLprep(char rune) bool {
+	const mongolianSoftHyphen = '\u1806' // the only character that is removed although it is printable and no mark
+	text := string(char)
+	return unicode.IsPrint(char) && !unicode.IsMark(char) && char != mongolianSoftHyphen &&
+		norm.NFKC.IsNormalString(text) && norm.NFKC.PropertiesString(text).BoundaryBefore()
+}

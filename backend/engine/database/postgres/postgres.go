@@ -1,0 +1,243 @@
+// Package postgres is the dialect of PostgreSQL for the database engine.
+//
+// All statements of a creation are one transaction, which holds an advisory lock for the login's name. Every login has a VALID UNTIL
+// at the end of its lease, so logins expire even if the whole cluster is down (T19, accounts with too many rights). A drop gives no
+// object more rights than its login had (see owner.go), and waits only briefly for locks.
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+const syntax = statement.PostgreSQL
+
+// maxName is the length in bytes to which the server cuts names.
+const maxName = 63
+
+// Dialect is the dialect of PostgreSQL.
+type Dialect struct{}
+
+var (
+	_ dialect.URLParser       = Dialect{}
+	_ dialect.PasswordChecker = Dialect{}
+	_ dialect.Hasher          = Dialect{}
+	_ dialect.Reassigner      = Dialect{}
+)
+
+// Traits implements dialect.Dialect.
+func (Dialect) Traits() dialect.Traits {
+	return dialect.Traits{MaxLoginName: maxName, MaxAccountName: maxName, Passwords: dialect.OnePassword}
+}
+
+// Parse implements dialect.Dialect.
+func (Dialect) Parse(p dialect.Purpose, texts []string) (dialect.Script, error) {
+	return sqldb.Parse(syntax, p, texts)
+}
+
+// Classify implements dialect.Dialect.
+func (Dialect) Classify(err error) dialect.ErrorClass {
+	class := classify(err)
+	if errors.Is(err, errStandby) {
+		class.Reason = errStandby.Error()
+	}
+	return class
+}
+
+func needsOperator(err error) bool { return dialect.NeedsOperator(Dialect{}, err) }
+
+// classify uses the classes of SQLSTATE: 42 is syntax and permissions, 0A an unsupported feature, 2B objects that depend on the
+// login, 28 a refused account.
+func classify(err error) dialect.ErrorClass {
+	var e *pgconn.PgError
+	if !errors.As(err, &e) {
+		return dialect.ErrorClass{}
+	}
+	v := dialect.ErrorClass{Code: "SQLSTATE " + e.Code, Temporary: slices.Contains(temporaryClasses, e.Code[:min(2, len(e.Code))])}
+	switch {
+	case strings.HasPrefix(e.Code, "28"):
+		v.Login = true
+	case e.Code == "08P01" && strings.Contains(e.Message, "authentication failed"): // PgBouncer has one code for all its errors
+		v.Login = true
+	case strings.HasPrefix(e.Code, "42"), strings.HasPrefix(e.Code, "0A"), strings.HasPrefix(e.Code, "2B"):
+		v.Permanent = true
+	case e.Code == "40001", e.Code == "40P01", e.Code == "XX000" && strings.HasPrefix(e.Message, "tuple concurrently"):
+		v.Busy = true
+	case e.Code == "55P03":
+		v.Locked = true
+	case e.Code == "53300":
+		v.AtLimit = true
+	}
+	return v
+}
+
+// temporaryClasses are the classes for connections, transactions, resources, locks, actions of operators, and internal errors of
+// the server.
+var temporaryClasses = []string{"08", "25", "40", "53", "55", "57", "58", "XX"}
+
+// User implements dialect.URLParser.
+func (d Dialect) User(c *dialect.Connection) string {
+	config, err := d.config(c)
+	if err != nil {
+		return ""
+	}
+	return config.User
+}
+
+// Address implements dialect.Dialect.
+func (d Dialect) Address(c *dialect.Connection) string {
+	config, err := d.config(c)
+	if err != nil {
+		return ""
+	}
+	addrs := []string{hostPort(config.Host, config.Port)}
+	for _, f := range config.Fallbacks {
+		if addr := hostPort(f.Host, f.Port); !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	return strings.Join(addrs, ", ")
+}
+
+func hostPort(host string, port uint16) string {
+	return strings.ToLower(net.JoinHostPort(host, strconv.Itoa(int(port))))
+}
+
+// config reads the URL. The password is added afterwards, so that it needs no escaping.
+func (d Dialect) config(c *dialect.Connection) (*pgx.ConnConfig, error) {
+	text, err := sqldb.WithTokens(d.Resolve(c))
+	if err != nil {
+		return nil, err
+	}
+	config, err := pgx.ParseConfig(text)
+	if err != nil {
+		return nil, urlError(err)
+	}
+	if config.Password != "" && config.Password != dialect.PasswordToken && strings.Contains(text, config.Password) {
+		return nil, errors.New("contains a password: write {{password}} in its place, and the password into that field")
+	}
+	if config.Host == "" || config.User == "" {
+		return nil, errors.New("names no host or no user")
+	}
+	if config.User == dialect.UserToken {
+		config.User = c.Username
+	}
+	if config.Database == dialect.UserToken {
+		config.Database = c.Username
+	}
+	for name, value := range config.RuntimeParams {
+		if value == dialect.UserToken {
+			config.RuntimeParams[name] = c.Username
+		}
+	}
+	if config.ConnectTimeout == 0 || config.ConnectTimeout > dialect.ConnectTimeout {
+		config.ConnectTimeout = dialect.ConnectTimeout
+	}
+	if config.RuntimeParams["application_name"] == "" {
+		config.RuntimeParams["application_name"] = "leasehold"
+	}
+	config.DefaultQueryExecMode = pgx.QueryExecModeExec
+	config.OnNotice = onNotice
+	return config, d.secure(c, config)
+}
+
+// secure gives the connection's TLS settings priority over those of the URL: with a CA or a certificate, all traffic is encrypted
+// and the server's name is checked.
+func (Dialect) secure(c *dialect.Connection, config *pgx.ConnConfig) error {
+	settings, err := c.TLS.Config(config.Host)
+	if err != nil || settings == nil {
+		return err
+	}
+	config.TLSConfig = settings
+	var fallbacks []*pgconn.FallbackConfig
+	for _, f := range config.Fallbacks {
+		if f.Host != config.Host || f.Port != config.Port {
+			if f.TLSConfig, err = c.TLS.Config(f.Host); err != nil {
+				return err
+			}
+			fallbacks = append(fallbacks, f)
+		}
+	}
+	config.Fallbacks = fallbacks
+	return nil
+}
+
+// dialConfig is config for connecting. The driver sends its cancel requests through the same dialer.
+func (d Dialect) dialConfig(dialer dial.Dialer, c *dialect.Connection) (*pgx.ConnConfig, error) {
+	config, err := d.config(c)
+	if err != nil {
+		return nil, err
+	}
+	config.DialFunc, config.LookupFunc = dial.Func(dialer, dial.Options{Timeout: config.ConnectTimeout}), dialer.LookupHost
+	return config, nil
+}
+
+// Open implements dialect.Dialect.
+func (d Dialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+	config, err := d.dialConfig(dialer, c)
+	if err != nil {
+		return nil, fmt.Errorf("connection_url: %w", err)
+	}
+	s := d.connect(c, config)
+	s.dialer, s.replicas = dialer, d.openReplicas(c, config)
+	s.inDatabase = func(name string) *server {
+		other := config.Copy()
+		other.Database = name
+		return d.connect(c, other)
+	}
+	return s, nil
+}
+
+// connect returns the pool for one database of one server.
+func (d Dialect) connect(c *dialect.Connection, config *pgx.ConnConfig) *server {
+	var connectors []driver.Connector
+	for _, password := range c.Passwords {
+		one := config.Copy()
+		one.Password = password
+		connectors = append(connectors, stdlib.GetConnector(*one, noPing))
+	}
+	return &server{conn: c, db: sqldb.Open(c, d, connectors), turn: make(chan struct{}, 1), tries: c.MaxIdle + 1}
+}
+
+// noPing turns the driver's own probe off, which has no time limit (package sqldb has one).
+var noPing = stdlib.OptionShouldPing(func(context.Context, stdlib.ShouldPingParams) bool { return false })
+
+// server is a PostgreSQL server.
+type server struct {
+	conn     *dialect.Connection
+	dialer   dial.Dialer // for logins outside the pool
+	db       *sql.DB
+	replicas sqldb.Replicas
+	// inDatabase returns a pool for another database of the server, which the caller closes.
+	inDatabase func(name string) *server
+	// tries is the number of attempts at the first step of a transaction: each idle connection may have failed.
+	tries int
+	// contended is set after two transactions changed the same row of the catalog, for which PostgreSQL returns an error. From
+	// then on they run one at a time.
+	contended atomic.Bool
+	turn      chan struct{}
+}
+
+func (s *server) Ping(ctx context.Context) error { return s.db.PingContext(ctx) }
+
+func (s *server) Close() {
+	s.db.Close()
+	s.replicas.Close()
+}

@@ -1,0 +1,89 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+// openReplicas returns the servers of the field replicas, and the hosts of the URL if it has several.
+func (d Dialect) openReplicas(c *dialect.Connection, config *pgx.ConnConfig) sqldb.Replicas {
+	addrs := slices.Clone(c.Replicas)
+	if hosts := strings.Split(d.Address(c), ", "); len(hosts) > 1 {
+		addrs = append(addrs, hosts...)
+	}
+	var list sqldb.Replicas
+	for i, addr := range addrs {
+		if host, port, ok := dialect.SplitAddress(addr); ok && slices.Index(addrs, addr) == i {
+			db := d.connect(c, configAt(c, config, host, port)).db
+			list = append(list, &sqldb.Replica{Addr: addr, DB: db, InURL: i >= len(c.Replicas)})
+		}
+	}
+	return list
+}
+
+// configAt returns the settings of the URL's first host for another one, which may be a standby.
+func configAt(c *dialect.Connection, config *pgx.ConnConfig, host string, port uint16) *pgx.ConnConfig {
+	out := config.Copy()
+	ways := append([]*pgconn.FallbackConfig{{Host: out.Host, Port: out.Port, TLSConfig: out.TLSConfig}}, out.Fallbacks...)
+	ways = slices.DeleteFunc(ways, func(f *pgconn.FallbackConfig) bool { return f.Host != config.Host || f.Port != config.Port })
+	for _, f := range ways { // with and without TLS, as sslmode says
+		f.Host, f.Port = host, port
+		if f.TLSConfig != nil && c.TLS.ServerName == "" {
+			f.TLSConfig.ServerName = host
+		}
+	}
+	out.Host, out.Port, out.TLSConfig, out.Fallbacks, out.ValidateConnect = host, port, ways[0].TLSConfig, ways[1:], nil
+	return out
+}
+
+// serverIdentity distinguishes a running server from all others, whatever the address.
+const serverIdentity = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text"
+
+// endReplicaSessions ends the sessions of a disabled login at the replicas. It must precede the drop, which takes away the account's
+// membership in the login and with it the right to end them.
+func (s *server) endReplicaSessions(ctx context.Context, name, primary string) error {
+	var powerless atomic.Bool
+	err := s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
+		if was := r.Primary.Load(); was != nil && *was == primary {
+			return true, nil
+		}
+		err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
+			results, err := run(ctx, conn, "SELECT "+serverIdentity+", pg_catalog.pg_is_in_recovery(), oid, rolcanlogin, "+
+				"pg_catalog.pg_has_role(oid, 'MEMBER') OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE') "+
+				"FROM (SELECT) one LEFT JOIN pg_catalog.pg_roles ON rolname = "+syntax.QuoteText(name))
+			row := firstRow(results, 5)
+			if err != nil {
+				return err
+			}
+			identity, standby, oid, open, mayEnd := row[0], row[1] == "t", row[2], row[3] == "t", row[4] == "t"
+			switch {
+			case identity == primary:
+				r.Primary.Store(&primary)
+				closed = true
+				return sqldb.ErrDiscard
+			case oid == "": // a standby has yet to replay the creation
+				closed = !standby
+				return nil
+			case standby && !mayEnd: // it has yet to replay the membership
+				powerless.Store(true)
+				return nil
+			}
+			closed = !open
+			return endSessions(ctx, conn, oid)
+		})
+		return closed, err
+	})
+	if err != nil && powerless.Load() { // the login's own query may be what holds up the replay
+		return fmt.Errorf("%w; with pg_signal_backend, the account can end them despite the lag", err)
+	}
+	return err
+}

@@ -1,0 +1,112 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+func (s *server) Inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
+	return false, s.session(ctx, func(conn *pgconn.PgConn) error {
+		results, err := run(ctx, conn, oidOf(username))
+		if err == nil && value(results) == "" {
+			return dialect.ErrAbsent
+		}
+		return err
+	})
+}
+
+func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	steps := change.Steps
+	if len(steps) == 0 {
+		steps = []string{"ALTER ROLE " + syntax.QuoteName(change.Username) + " PASSWORD " + syntax.QuoteText(change.Secret)}
+	}
+	timeout := fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = %d", sqldb.IdleLockTimeout.Milliseconds())
+	first := []string{timeout, lockName(sqldb.AccountLock(change.Username)), oidOf(change.Username)}
+	return s.transactAfter(ctx, first, func(conn *pgconn.PgConn, oid string) error {
+		if oid == "" {
+			return dialect.ErrAbsent
+		}
+		if err := change.Commit(); err != nil {
+			return err
+		}
+		results, err := run(ctx, conn, append(slices.Clone(steps), "COMMIT")...)
+		switch e, _ := errors.AsType[*pgconn.PgError](err); {
+		case e != nil && e.Code == "42501" && len(change.Steps) == 0:
+			return &dialect.OperatorError{Err: errors.New("the connection's account may not change it (SQLSTATE 42501): " +
+				"it needs CREATEROLE, and from PostgreSQL 16 on the ADMIN OPTION for " + syntax.QuoteName(change.Username))}
+		case err != nil:
+			return stepError(err, results, len(steps))
+		case len(change.Steps) > 0: // they may have changed the session
+			return sqldb.ErrDiscard
+		}
+		return nil
+	})
+}
+
+// DiscardOldPassword has nothing to do: a role has one password.
+func (*server) DiscardOldPassword(context.Context, *dialect.PasswordChange) error { return nil }
+
+func (s *server) EndSessions(ctx context.Context, username string) error {
+	var oid, position string
+	err := s.session(ctx, func(conn *pgconn.PgConn) error {
+		results, err := run(ctx, conn, oidOf(username))
+		oid = value(results)
+		if err != nil || oid == "" {
+			return err
+		}
+		if len(s.replicas) > 0 {
+			if results, err = run(ctx, conn, "SELECT pg_catalog.pg_current_wal_lsn()"); err != nil {
+				return err
+			}
+			position = value(results)
+		}
+		return endSessions(ctx, conn, oid)
+	})
+	if classify(err).Permanent {
+		return &dialect.OperatorError{Err: errors.New("the connection's account may not end them: grant it pg_signal_backend")}
+	}
+	if err != nil || oid == "" {
+		return err
+	}
+	replayed := "SELECT NOT pg_catalog.pg_is_in_recovery() OR pg_catalog.pg_last_wal_replay_lsn() >= " + syntax.QuoteText(position)
+	return s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
+		err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
+			results, err := run(ctx, conn, oidOf(username), replayed)
+			closed = value(results) == "t"
+			if err != nil || !closed || value(results[:1]) == "" {
+				return err
+			}
+			return endSessions(ctx, conn, value(results[:1]))
+		})
+		return closed, err
+	})
+}
+
+func (s *server) Accepts(ctx context.Context, login dialect.Credential) error {
+	d := Dialect{}
+	config, err := d.dialConfig(s.dialer, s.conn)
+	if err != nil {
+		return &dialect.OperatorError{Err: fmt.Errorf("connection_url: %w", err)}
+	}
+	config.User, config.Password = sqldb.LoginName(d, s.conn, login.Username), login.Password
+	if config.ValidateConnect != nil { // with target_session_attrs=read-write, the primary would be skipped for a read-only account
+		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42501" {
+		return nil // the password has been accepted, but the account may not use the connection's database or role
+	} else if err != nil {
+		return err
+	}
+	conn.Close(ctx)
+	return nil
+}

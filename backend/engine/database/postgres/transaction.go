@@ -1,0 +1,178 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+// session runs fn on a connection. If the connection is then closed or still in a transaction, it is not used again.
+func (s *server) session(ctx context.Context, fn func(*pgconn.PgConn) error) error {
+	c, err := s.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	err = c.Raw(func(dc any) error {
+		conn := sqldb.DriverConn(dc).(*stdlib.Conn).Conn().PgConn()
+		err := fn(conn)
+		if err != nil && !conn.IsClosed() && conn.TxStatus() != 'I' && ctx.Err() == nil {
+			run(ctx, conn, "ROLLBACK")
+		}
+		unusable := conn.IsClosed() || conn.TxStatus() != 'I'
+		switch {
+		case err != nil && unusable, err == sqldb.ErrDiscard:
+			return sqldb.BadConn{Err: err}
+		case unusable:
+			return sqldb.BadConn{Err: errors.New("the transaction was left open")}
+		}
+		return err
+	})
+	if errors.Is(err, sqldb.ErrDiscard) {
+		return nil
+	}
+	return err
+}
+
+// run sends statements as one batch. Each is sent separately in the extended protocol, in which the server accepts only one
+// statement (T18, SQL injection). The first error ends the batch.
+func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgconn.Result, error) {
+	batch := new(pgconn.Batch)
+	for _, s := range statements {
+		batch.ExecParams(s, nil, nil, nil, nil)
+	}
+	reader := conn.ExecBatch(ctx, batch)
+	var results []*pgconn.Result
+	at := conn.CustomData() // read by onNotice
+	at[statementKey] = 1
+	for size := 0; reader.NextResult(); {
+		rows := reader.ResultReader()
+		result := new(pgconn.Result)
+		for rows.NextRow() {
+			row := make([][]byte, 0, len(rows.Values()))
+			for _, column := range rows.Values() {
+				row = append(row, bytes.Clone(column))
+				size += len(column) + 1
+			}
+			result.Rows = append(result.Rows, row)
+			if size > sqldb.MaxResponse {
+				conn.Conn().Close() // discards the rest of the response
+				return nil, fmt.Errorf("the database returned more than %d bytes", sqldb.MaxResponse)
+			}
+		}
+		result.CommandTag, result.Err = rows.Close()
+		results = append(results, result)
+		at[statementKey] = len(results) + 1
+	}
+	return results, reader.Close()
+}
+
+// value returns the first column of the first row of the last result, "" if there is none.
+func value(results []*pgconn.Result) string { return firstRow(results, 1)[0] }
+
+// firstRow returns n columns of the first row of the last result, "" for each that is missing or NULL.
+func firstRow(results []*pgconn.Result, n int) []string {
+	row := make([]string, n)
+	if len(results) > 0 && len(results[len(results)-1].Rows) > 0 {
+		for i, column := range results[len(results)-1].Rows[0] {
+			if i < n {
+				row[i] = string(column)
+			}
+		}
+	}
+	return row
+}
+
+// lockName takes the lock of a login's name for the rest of a transaction. The server holds the lock, so a destruction waits for an
+// abandoned creation, which ends by itself after serverTimeout without a command.
+func lockName(name string) string {
+	sum := sha256.Sum256([]byte("leasehold login " + name))
+	return "SELECT pg_advisory_xact_lock(" + strconv.FormatInt(int64(binary.BigEndian.Uint64(sum[:8])), 10) + ")"
+}
+
+// begin begins a transaction with the steps in first, and returns the first column of the last of them.
+func begin(ctx context.Context, conn *pgconn.PgConn, first ...string) (string, error) {
+	timeout := strconv.FormatInt(serverTimeout.Milliseconds(), 10)
+	limit := "SELECT set_config('idle_in_transaction_session_timeout', '" + timeout + "', true), " +
+		"set_config('statement_timeout', '" + timeout + "', true)"
+	results, err := run(ctx, conn, append([]string{beginWrite, limit}, first...)...)
+	var e *pgconn.PgError
+	if len(results) == 0 && errors.As(err, &e) && strings.HasPrefix(e.Code, "0A") {
+		err = sqldb.BadConn{Err: errStandby} // another connection may lead to the new primary
+	}
+	return value(results), err
+}
+
+// beginWrite sets all properties that a transaction needs, because the server's defaults may differ.
+const beginWrite = "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE"
+
+// errStandby is the error if the server is a standby.
+var errStandby = errors.New("the database is a read-only standby: point connection_url at the primary")
+
+// serverTimeout limits both how long the server waits for the next command of a transaction and how long a statement runs.
+const serverTimeout = 2 * time.Minute
+
+// transact runs fn in a transaction that holds the lock of a login's name, with the first column of the query look.
+func (s *server) transact(ctx context.Context, name, look string, fn func(conn *pgconn.PgConn, found string) error) error {
+	return s.transactAfter(ctx, []string{lockName(name), look}, fn)
+}
+
+// transactAfter runs fn in a transaction, after begin. It repeats the first steps if an idle connection has failed, and the whole
+// transaction after a concurrent change of the same rows of the catalog.
+func (s *server) transactAfter(ctx context.Context, first []string, fn func(conn *pgconn.PgConn, found string) error) error {
+	for try := 1; ; try++ {
+		begun := false
+		err := s.inTurn(ctx, func() error {
+			return s.session(ctx, func(conn *pgconn.PgConn) error {
+				found, err := begin(ctx, conn, first...)
+				if err != nil {
+					return err
+				}
+				begun = true
+				return fn(conn, found)
+			})
+		})
+		if err != nil && !begun {
+			err = &dialect.Unsent{Err: err}
+		}
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return err
+		case begun && classify(err).Busy && try < busyTries:
+			s.contended.Store(true)
+		case !begun && errors.As(err, new(sqldb.BadConn)) && try < s.tries:
+		default:
+			return err
+		}
+	}
+}
+
+// busyTries is the number of attempts at a transaction after concurrent changes. After the first conflict, transactions run one
+// at a time, so only those that were already running can disturb the second attempt.
+const busyTries = 10
+
+// inTurn runs fn. After the first conflict of two transactions, it runs one at a time.
+func (s *server) inTurn(ctx context.Context, fn func() error) error {
+	if !s.contended.Load() {
+		return fn()
+	}
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+		return fn()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

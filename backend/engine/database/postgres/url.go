@@ -1,0 +1,149 @@
+package postgres
+
+import (
+	"errors"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+const urlForm = "write it as postgresql://{{username}}:{{password}}@host:5432/database?sslmode=verify-full"
+
+var errURL = errors.New("cannot be read: " + urlForm)
+
+// driverOptions configure other drivers' prepared statements and pools, mostly for PgBouncer. Leasehold prepares no statements and
+// needs none of them, and the server would refuse them as unknown settings.
+var driverOptions = []string{
+	"statement_cache_mode", "prefer_simple_protocol", "binary_parameters", "disable_prepared_binary_result", "pgbouncer",
+	"prepareThreshold", "prepare_threshold", "preparedStatementCacheQueries", "preferQueryMode", "prepared_statements",
+	"statement_cache_size", "prepared_statement_cache_size", "connection_limit", "pool_timeout", "pool_max_conns", "pool_min_conns",
+	"pool_max_conn_lifetime", "pool_max_conn_idle_time", "pool_health_check_period",
+}
+
+// keywordOption matches one setting of a connection string of the form "host=db user=app".
+var keywordOption = regexp.MustCompile(`\s*(\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\{\{[^}]*\}\}|\\.|\S)*)`)
+
+func isURL(text string) bool {
+	return strings.HasPrefix(text, "postgresql://") || strings.HasPrefix(text, "postgres://")
+}
+
+// cutAccount splits a URL into its scheme with "://", its account, and what follows the account's "@".
+func cutAccount(text string) (scheme, account, rest string, found bool) {
+	scheme, rest, _ = strings.Cut(text, "://")
+	end := strings.IndexAny(rest, "/?#")
+	if end < 0 {
+		end = len(rest)
+	}
+	at := strings.LastIndexByte(rest[:end], '@')
+	return scheme + "://", rest[:max(at, 0)], rest[at+1:], at >= 0
+}
+
+// Adopt implements dialect.URLParser.
+func (d Dialect) Adopt(c *dialect.Connection) error {
+	m := sqldb.URLScheme.FindStringSubmatch(c.URL)
+	switch {
+	case c.URL == "":
+		return errors.New("is missing: " + urlForm)
+	case m != nil && !strings.HasPrefix(m[1], "postgres"):
+		return errors.New("begins with " + m[0] + ", but plugin_name is that of PostgreSQL: change it, or " + urlForm)
+	case m != nil && !isURL(c.URL):
+		return errors.New("begins with " + m[0] + ", which is another driver's form: " + urlForm)
+	case m == nil && isURL(strings.TrimLeft(c.URL, " \t\"'")):
+		return errors.New("begins with white space or a quote: remove it")
+	}
+	if scheme, account, rest, found := cutAccount(c.URL); found && m != nil {
+		account, err := c.AdoptAccount(account, url.PathUnescape)
+		if err != nil {
+			return err
+		}
+		c.URL = scheme + account + "@" + rest
+	}
+	_, err := d.config(c)
+	return err
+}
+
+// Resolve implements dialect.URLParser.
+func (Dialect) Resolve(c *dialect.Connection) string {
+	if !isURL(c.URL) {
+		text := keywordOption.ReplaceAllStringFunc(c.URL, func(option string) string {
+			if slices.Contains(driverOptions, keywordOption.FindStringSubmatch(option)[1]) {
+				return ""
+			}
+			return option
+		})
+		return sqldb.FillUsername(text, strings.NewReplacer(`'`, `\'`, " ", `\ `, "\t", "\\\t").Replace(c.Username))
+	}
+	name := strings.ReplaceAll(url.QueryEscape(c.Username), "+", "%20")
+	text, account, rest, found := cutAccount(c.URL)
+	if found {
+		text += strings.ReplaceAll(sqldb.FillUsername(account, name), "@", "%40") + "@"
+	}
+	path, query, found := strings.Cut(sqldb.FillUsername(rest, name), "?")
+	options := slices.DeleteFunc(strings.Split(query, "&"), func(option string) bool {
+		key, _, _ := strings.Cut(option, "=")
+		return slices.Contains(driverOptions, key)
+	})
+	if !found || len(options) == 0 {
+		return text + path
+	}
+	return text + path + "?" + strings.Join(options, "&")
+}
+
+// urlFaults has the cause for texts in the driver's errors. These are not passed on, because they quote parts of the URL,
+// which may be parts of a password.
+var urlFaults = []struct{ text, cause string }{
+	{"sslmode is invalid", "sslmode must be disable, allow, prefer, require, verify-ca or verify-full"},
+	{"unable to read CA file", "sslrootcert names a file that this node cannot read: put it on every node, or send its content as tls_ca"},
+	{"unable to add CA", "sslrootcert names a file without a certificate in PEM"},
+	{`"sslcert" and "sslkey"`, "sslcert and sslkey are needed together"},
+	{"sslcertmode", "sslcertmode must be disable, allow or require"},
+	{"sslkey", "sslkey names a file without a key that this node can read: put it on every node, or send its content as private_key"},
+	{"unable to read cert", "sslcert names a file that this node cannot read: put it on every node, or send its content as tls_certificate"},
+	{"unable to load cert", "sslcert and sslkey are not a matching certificate and key"},
+	{"sslpassword", "sslkey is encrypted, and sslpassword is missing"},
+	{"unable to decrypt key", "sslpassword does not decrypt sslkey"},
+	{"connect_timeout", "connect_timeout must be a number of seconds, without a unit"},
+	{"invalid port", "the port must be a number up to 65535; if a password is written in the URL, write {{password}} in its place"},
+	{"port numbers", "give one port, or one for each host"},
+	{"target_session_attrs", "target_session_attrs must be any, read-write, read-only, primary, standby or prefer-standby"},
+	{"channel_binding", "channel_binding must be disable, prefer or require"},
+	{"require_auth", "require_auth must list methods such as scram-sha-256"},
+	{"protocol_version", "min_protocol_version and max_protocol_version must be 3.0, 3.2 or latest, in ascending order"},
+	{"default_query_exec_mode", "default_query_exec_mode has an unknown value: leave it out"},
+	{"cache_capacity", "statement_cache_capacity and description_cache_capacity must be numbers: leave them out"},
+	{"failed to read service", "service names no entry of a service file on this node"},
+	{"key/value separator", "each option after the ? needs exactly one =, with & between options; write %3D for an = in a value"},
+	{"percent-encoded", "a % is not followed by a valid escape: write it as %25"},
+	{"unexpected spaces", "contains a space: remove it, or write it as %20"},
+	{"unterminated quoted", "a quote is not closed"},
+}
+
+// urlError returns the cause for which the driver has refused a URL.
+func urlError(err error) error {
+	refusal, ok := errors.AsType[*pgconn.ParseConfigError](err)
+	if !ok {
+		return errURL
+	}
+	bare := *refusal
+	bare.ConnString = ""
+	for _, fault := range urlFaults {
+		if strings.Contains(bare.Error(), fault.text) {
+			return errors.New(fault.cause)
+		}
+	}
+	return errURL
+}
+
+// namesUser matches the account in a connection string of the form "host=db user=app".
+var namesUser = regexp.MustCompile(`(^|\s)user\s*=`)
+
+// MayNameAccount is false for a connection string without a user, for which the driver takes that of the process.
+func (Dialect) MayNameAccount(text string) bool {
+	return strings.Contains(text, "://") || namesUser.MatchString(text)
+}

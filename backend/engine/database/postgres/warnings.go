@@ -1,0 +1,68 @@
+package postgres
+
+import (
+	"fmt"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// PostgreSQL only warns if a GRANT does not grant all rights, or if a REVOKE revokes none: the login then has other rights than
+// the role defines.
+const (
+	privilegeNotRevoked = "01006"
+	privilegeNotGranted = "01007"
+)
+
+// Keys of a connection's CustomData.
+const (
+	statementKey = "leasehold statement" // number of the current statement, from 1
+	warningsKey  = "leasehold remarks"   // *privilegeWarnings
+)
+
+// privilegeWarnings counts the server's warnings about privileges. Each object causes one.
+type privilegeWarnings struct {
+	order []privilegeWarning
+	count map[privilegeWarning]int
+}
+
+type privilegeWarning struct {
+	statement int
+	code      string
+}
+
+// listen collects the server's warnings on a connection until stop is called.
+func (r *privilegeWarnings) listen(conn *pgconn.PgConn) (stop func()) {
+	*r = privilegeWarnings{count: map[privilegeWarning]int{}}
+	conn.CustomData()[warningsKey] = r
+	return func() { delete(conn.CustomData(), warningsKey) }
+}
+
+// onNotice is called for every notice of the server.
+func onNotice(conn *pgconn.PgConn, n *pgconn.Notice) {
+	r, ok := conn.CustomData()[warningsKey].(*privilegeWarnings)
+	if !ok || n.Code != privilegeNotGranted && n.Code != privilegeNotRevoked {
+		return
+	}
+	at, _ := conn.CustomData()[statementKey].(int)
+	c := privilegeWarning{at, n.Code}
+	if r.count[c] == 0 {
+		r.order = append(r.order, c)
+	}
+	r.count[c]++
+}
+
+// warnings are for the caller, so they do not contain the server's messages (T24, malicious targets).
+func (r *privilegeWarnings) warnings() []string {
+	var out []string
+	for _, c := range r.order {
+		what := "grant everything that it names"
+		if c.code == privilegeNotRevoked {
+			what = "revoke everything that it names"
+		}
+		out = append(out, fmt.Sprintf("statement %d of the role's creation_statements did not %s (SQLSTATE %s, objects: %d): "+
+			"the login has too few or too many rights. "+
+			"The connection's account needs these rights WITH GRANT OPTION, or logins must be members of a role that has them",
+			c.statement, what, c.code, r.count[c]))
+	}
+	return out
+}

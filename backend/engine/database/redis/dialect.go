@@ -1,0 +1,126 @@
+package redis
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/feature"
+)
+
+// Dialect is the dialect of Redis and Valkey.
+type Dialect struct{}
+
+var (
+	_ dialect.URLParser    = Dialect{}
+	_ dialect.Configurable = Dialect{}
+	_ dialect.Validator    = Dialect{}
+	_ dialect.Distributed  = Dialect{}
+	_ dialect.Nodes        = (*Deployment)(nil)
+)
+
+// Traits implements dialect.Dialect.
+func (Dialect) Traits() dialect.Traits {
+	return dialect.Traits{Level: feature.Redis, MaxLoginName: 100, Passwords: dialect.ManyPasswords, LocalRenewal: true}
+}
+
+// script is the dialect.Script of Redis: a user's rules.
+type script struct {
+	rules    Rules
+	defaults bool // the role has no statements
+}
+
+func (s script) Empty() bool                                { return len(s.rules) == 0 }
+func (script) UsesName() bool                               { return false }
+func (s script) Render(map[string]string) ([]string, error) { return s.rules, nil }
+
+// Parse takes only creation statements, which are ACL rules.
+func (Dialect) Parse(p dialect.Purpose, statements []string) (dialect.Script, error) {
+	switch {
+	case p == dialect.ForCreation:
+		return parseCreation(statements)
+	case !dialect.Blank(statements):
+		return nil, errors.New("they are not supported for Redis: leave them out")
+	}
+	return script{}, nil
+}
+
+// parseCreation returns the rules that creation statements give a user. A statement that is an empty list in JSON gives none. It
+// accepts quotes, since existing leases may have them and must still be repaired.
+func parseCreation(statements []string) (script, error) {
+	if dialect.Blank(statements) {
+		return script{rules: DefaultRules, defaults: true}, nil
+	}
+	rules, err := ParseRules(statements)
+	return script{rules: rules}, err
+}
+
+// warnings warns of harmful rules, for a role and for each of its users.
+func (s script) warnings() []string {
+	warnings := s.rules.Warnings()
+	if s.defaults {
+		warnings = append(warnings, fmt.Sprintf("the role has no rules, so its users may read all keys (%s): write creation_statements",
+			strings.Join(s.rules, " ")))
+	}
+	return warnings
+}
+
+// Address implements dialect.Dialect.
+func (Dialect) Address(c *dialect.Connection) string {
+	s := settingsOf(c)
+	topology, addrs, err := s.addrs()
+	switch list := strings.Join(addrs, ", "); {
+	case err != nil:
+		return ""
+	case topology == Sentinel:
+		return fmt.Sprintf("%s of the Sentinels %s", s.PrimaryName, list)
+	case topology == Cluster:
+		return "the cluster of " + list
+	default:
+		return list
+	}
+}
+
+// Open implements dialect.Dialect.
+func (Dialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+	config, err := settingsOf(c).config()
+	if err != nil {
+		return nil, err
+	}
+	config.Dialer = dialer
+	return Open(config), nil
+}
+
+// Classify implements dialect.Dialect.
+func (Dialect) Classify(err error) dialect.ErrorClass {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return dialect.ErrorClass{}
+	}
+	return dialect.ErrorClass{Reason: e.Error(), Login: e.Kind == Login, Permanent: e.Kind == Login || e.Kind == Refused}
+}
+
+// KeepsNodes lets a list grow and lose nodes that are gone, and lets the servers that announce nodes be replaced one by one.
+func (Dialect) KeepsNodes(before, c *dialect.Connection) bool {
+	was, errWas := settingsOf(before).config()
+	now, err := settingsOf(c).config()
+	if errWas != nil || err != nil || was.Topology != now.Topology || was.PrimaryName != now.PrimaryName {
+		return false
+	}
+	stays := func(addr string) bool { return slices.Contains(now.Addrs, addr) }
+	dropped := func(addr string) bool { return !stays(addr) && !slices.Contains(now.Gone, addr) }
+	return slices.ContainsFunc(was.Addrs, stays) && (now.Topology != Listed || !slices.ContainsFunc(was.Addrs, dropped))
+}
+
+// Persistence implements dialect.Distributed.
+func (Dialect) Persistence(c *dialect.Connection) dialect.Persistence {
+	s := settingsOf(c)
+	p := dialect.Persistence{Always: s.Persistence.command() != nil, Remedy: "set persistence to rewrite or aclfile"}
+	if len(s.Sentinels) > 0 { // a failover makes the nodes rewrite their configuration, with the users of that moment
+		p.Also = "Sentinel"
+	}
+	return p
+}

@@ -1,0 +1,91 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+// Create implements dialect.Logins.
+func (d *Deployment) Create(ctx context.Context, l *dialect.Login) ([]string, error) {
+	s, _ := l.Script.(script)
+	warnings, err := d.createUser(ctx, &dialect.User{Name: l.Name, Hash: Hash(l.Secret), Rules: s.rules})
+	if err != nil {
+		return nil, err
+	}
+	return append(warnings, s.warnings()...), nil
+}
+
+// Renew calls no node: users do not expire, one that is missing is about to be repaired, and leases must survive an outage.
+func (*Deployment) Renew(context.Context, *dialect.Login) error { return nil }
+
+// Drop waits for single nodes, so that they neither open the mount's breaker nor make the lease irrevocable.
+func (d *Deployment) Drop(ctx context.Context, l *dialect.Login) error {
+	err := d.deleteUser(ctx, l.Name)
+	if errors.As(err, new(*Incomplete)) {
+		return &dialect.WaitError{Err: fmt.Errorf("it was deleted on the nodes that respond, and is waiting for %w", err)}
+	}
+	return err
+}
+
+// Names returns all names at once, since the server has no pages.
+func (d *Deployment) Names(ctx context.Context, mark, after string, _ int) ([]string, error) {
+	if after != "" {
+		return nil, nil
+	}
+	found := d.List(ctx, mark)
+	return slices.Sorted(maps.Keys(found.Names())), found.Err()
+}
+
+// Inspect fails unless all nodes have the user.
+func (d *Deployment) Inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
+	err = d.hasUser(ctx, username)
+	if KindOf(err) == Absent {
+		err = errors.Join(dialect.ErrAbsent, err)
+	}
+	return true, err
+}
+
+// SetPassword implements dialect.Accounts.
+func (d *Deployment) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	if _, err := d.Inspect(ctx, change.Username); err != nil {
+		return err
+	}
+	if err := change.Commit(); err != nil {
+		return err
+	}
+	return d.SetPasswords(ctx, dialect.Passwords{Username: change.Username, List: []string{change.Password}, Only: !change.Retain})
+}
+
+// DiscardOldPassword does not wait for all nodes to respond: each that does stops accepting the old password.
+func (d *Deployment) DiscardOldPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	if err := change.Commit(); err != nil {
+		return err
+	}
+	return d.SetPasswords(ctx, dialect.Passwords{Username: change.Username, List: []string{change.Password}, Only: true})
+}
+
+// Accepts fails unless all nodes accept the login.
+func (d *Deployment) Accepts(ctx context.Context, login dialect.Credential) error {
+	refusals, err := d.Refusals(ctx, []dialect.Credential{login})
+	return cmp.Or(err, refusals[0])
+}
+
+// Hash implements dialect.Nodes.
+func (*Deployment) Hash(password string) string { return Hash(password) }
+
+// CheckUser returns an error if a user spoils the configuration that the nodes rewrite.
+func (d *Deployment) CheckUser(u *dialect.User, leaseID string) error {
+	if d.config.Topology != Sentinel && d.config.Persistence != Rewrite {
+		return nil
+	}
+	if harm := Rules(u.Rules).RewriteHarm(); harm != "" {
+		return fmt.Errorf("a rule %s: revoke %s, then let the nodes rewrite their files", harm, leaseID)
+	}
+	return nil
+}

@@ -1,0 +1,189 @@
+package redis
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+const defaultPort = 6379
+
+// options are the fields of a connection that only Redis and Valkey have.
+var options = []dialect.Option{
+	option("host", "host", field.Text, "the host of a single server."),
+	option("port", "port", field.Int, "the port of that server; 6379 by default."),
+	option("nodes", "nodes", field.Strings, "the servers as host:port; with cluster, some of them."),
+	option("cluster", "cluster", field.Bool, "whether the servers are a Redis Cluster."),
+	option("sentinels", "sentinels", field.Strings, "the Sentinels, as host:port."),
+	option("sentinel_master_name", "primary_name", field.Text, "the name of the primary at the Sentinels."),
+	option("sentinel_username", "sentinel_username", field.Text, "the account at the Sentinels."),
+	{Key: "sentinel_password", Field: field.Field{
+		Name: "sentinel_password", WriteOnly: true, Kind: field.Text, Help: "Redis: the password at the Sentinels.",
+	}},
+	option("allowed_networks", "networks", field.Strings, "the CIDR blocks in which announced nodes must be."),
+	option("gone_nodes", "gone", field.Strings, "nodes that revocations do not wait for, as host:port."),
+	option("persistence", "persistence", field.Text, "how nodes save their users: none, aclfile or rewrite."),
+	option("tls", "tls", field.Bool, "whether to use TLS."),
+	option("insecure_tls", "insecure", field.Bool, "whether to accept any certificate."),
+	option("ca_cert", "ca", field.Text, "trusted CA certificates, in PEM."),
+}
+
+func option(name, key string, kind field.Kind, help string) dialect.Option {
+	return dialect.Option{Key: key, Field: field.Field{Name: name, Optional: true, Kind: kind, Help: "Redis: " + help}}
+}
+
+// Options implements dialect.Configurable.
+func (Dialect) Options() ([]dialect.Option, string) { return options, "Redis and Valkey" }
+
+// settings has a connection with the values of its options, as they were written.
+type settings struct {
+	conn       *dialect.Connection
+	unreadable error
+
+	Host             string      `json:"host"`
+	Port             int         `json:"port"`
+	Nodes            []string    `json:"nodes"`
+	Cluster          bool        `json:"cluster"`
+	Sentinels        []string    `json:"sentinels"`
+	PrimaryName      string      `json:"primary_name"`
+	SentinelUsername string      `json:"sentinel_username"`
+	SentinelPassword string      `json:"sentinel_password"`
+	Networks         []string    `json:"networks"`
+	Gone             []string    `json:"gone"`
+	Persistence      Persistence `json:"persistence"`
+	TLS              bool        `json:"tls"`
+	Insecure         bool        `json:"insecure"`
+	CA               string      `json:"ca"`
+}
+
+// settingsOf reads the options of c. If that fails, addrs and config return the error.
+func settingsOf(c *dialect.Connection) *settings {
+	s := &settings{conn: c}
+	s.unreadable = c.Options.Decode(s)
+	return s
+}
+
+// rewritesFile reports whether the nodes write their users into their configuration.
+func (s *settings) rewritesFile() bool { return len(s.Sentinels) > 0 || s.Persistence == Rewrite }
+
+// config converts the settings, or returns which of them cannot work.
+func (s *settings) config() (config Config, err error) {
+	c := s.conn
+	config = Config{
+		PrimaryName: s.PrimaryName, Account: Account{Username: c.Username, Passwords: c.Passwords},
+		Persistence: s.Persistence, Announced: c.Announced,
+		MaxOpen: c.MaxOpen, MaxIdle: c.MaxIdle, MaxIdleTime: c.IdleTime, MaxLifetime: c.MaxLifetime,
+	}
+	if s.SentinelPassword != "" {
+		config.SentinelAccount = Account{Username: s.SentinelUsername, Passwords: []string{s.SentinelPassword}}
+	}
+	if config.Topology, config.Addrs, err = s.addrs(); err != nil {
+		return config, err
+	}
+	if config.Gone, err = addresses("gone_nodes", s.Gone); err != nil {
+		return config, err
+	}
+	if config.Networks, err = networks(s.Networks); err != nil {
+		return config, err
+	}
+	config.TLS, err = s.tlsConfig()
+	return config, err
+}
+
+// addrs returns how the nodes are found, and at which addresses, sorted.
+func (s *settings) addrs() (topology Topology, addrs []string, err error) {
+	if s.unreadable != nil {
+		return 0, nil, fmt.Errorf("read the stored settings: %w", s.unreadable)
+	}
+	given := map[string][]string{}
+	if s.conn.URL != "" {
+		u, _, err := splitURL(s.conn.URL)
+		if err != nil {
+			return 0, nil, fmt.Errorf("connection_url: %w", err)
+		}
+		given["connection_url"] = []string{net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), strconv.Itoa(defaultPort)))}
+	}
+	if _, _, err := net.SplitHostPort(s.Host); err == nil {
+		return 0, nil, errors.New("host: send only a name or an address, and the port in port; a URL belongs in connection_url")
+	}
+	if s.Host != "" {
+		given["host and port"] = []string{net.JoinHostPort(strings.Trim(s.Host, "[]"), strconv.Itoa(cmp.Or(s.Port, defaultPort)))}
+	}
+	if len(s.Nodes) > 0 {
+		given["nodes"] = s.Nodes
+	}
+	if len(s.Sentinels) > 0 {
+		given["sentinels"], topology = s.Sentinels, Sentinel
+	}
+	switch {
+	case len(given) == 0:
+		return 0, nil, errors.New("host cannot be empty: send host and port, nodes, sentinels or connection_url")
+	case len(given) > 1, s.Cluster && topology == Sentinel:
+		return 0, nil, errors.New("send only one of host, nodes, sentinels and connection_url, and cluster not with sentinels: " +
+			"an empty value clears a field")
+	case s.Cluster:
+		topology = Cluster
+	}
+	for name, list := range given {
+		addrs, err = addresses(name, list)
+	}
+	return topology, addrs, err
+}
+
+// addresses does not show a wrong entry: it may be a URL with a password.
+func addresses(name string, list []string) (addrs []string, err error) {
+	if len(list) > MaxNodes {
+		return nil, fmt.Errorf("%s: %d entries, at most %d are allowed", name, len(list), MaxNodes)
+	}
+	for i, text := range list {
+		addr, err := Address(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: address %d %w", name, i+1, err)
+		}
+		addrs = append(addrs, addr)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs), nil
+}
+
+func networks(list []string) (prefixes []netip.Prefix, err error) {
+	for _, text := range list {
+		prefix, err := netip.ParsePrefix(text)
+		if addr, notAddr := netip.ParseAddr(text); notAddr == nil {
+			prefix, err = addr.Prefix(addr.BitLen())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("allowed_networks: %.60q is not a CIDR block, such as 10.0.0.0/16", text)
+		}
+		prefixes = append(prefixes, prefix.Masked())
+	}
+	return prefixes, nil
+}
+
+// tlsConfig refuses certificates without TLS: the password would be sent in clear although the connection looks protected.
+func (s *settings) tlsConfig() (*tls.Config, error) {
+	with := s.conn.TLS
+	with.CA = strings.TrimSpace(s.CA + "\n" + with.CA)
+	config, err := with.Config("")
+	switch on := s.TLS || strings.HasPrefix(s.conn.URL, "rediss:") || strings.HasPrefix(s.conn.URL, "valkeys:"); {
+	case err != nil:
+		return nil, errors.New(strings.Replace(err.Error(), "tls_ca", "ca_cert", 1))
+	case !on && config != nil:
+		return nil, errors.New("tls: it is off, so certificates and tls_server_name would not be used: send tls=true, or clear them")
+	case !on:
+		return nil, nil
+	case config == nil:
+		config = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	config.InsecureSkipVerify = s.Insecure
+	return config, nil
+}

@@ -1,0 +1,51 @@
+package redis
+
+import (
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+// Adopt implements dialect.URLParser. The URL is optional.
+func (Dialect) Adopt(c *dialect.Connection) error {
+	if c.URL == "" {
+		return nil
+	}
+	u, account, err := splitURL(c.URL)
+	if err != nil || account == "" {
+		return err
+	}
+	if account, err = c.AdoptAccount(account, url.PathUnescape); err != nil {
+		return err
+	}
+	c.URL = u.Scheme + "://" + account + "@" + u.Host + u.EscapedPath()
+	return nil
+}
+
+// MayNameAccount is always true: there is no default user.
+func (Dialect) MayNameAccount(string) bool { return true }
+
+// Resolve returns the URL as it is.
+func (Dialect) Resolve(c *dialect.Connection) string { return c.URL }
+
+// User implements dialect.URLParser.
+func (Dialect) User(c *dialect.Connection) string { return c.Username }
+
+// splitURL returns a URL without its account, and the account as it is written there. The error does not contain the URL.
+func splitURL(text string) (u *url.URL, account string, err error) {
+	scheme, rest, _ := strings.Cut(text, "://")
+	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
+		account, rest = rest[:at], rest[at+1:]
+	}
+	u, err = url.Parse(scheme + "://" + rest)
+	if err != nil || !slices.Contains([]string{"redis", "rediss", "valkey", "valkeys"}, scheme) || u.Host == "" {
+		return nil, "", errors.New("is not of the form redis://{{username}}:{{password}}@host:6379, or rediss:// for TLS")
+	}
+	if u.RawQuery != "" || u.Fragment != "" {
+		return nil, "", errors.New("has options, which are not read: use the fields of the connection")
+	}
+	return u, account, nil
+}

@@ -1,0 +1,71 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+// Open opens a limited pool. It connects with the first connector whose account is accepted, and remembers which one that was.
+func Open(c *dialect.Connection, d dialect.Dialect, connectors []driver.Connector) *sql.DB {
+	db := sql.OpenDB(&fallback{d: d, connectors: connectors})
+	db.SetMaxOpenConns(c.MaxOpen)
+	db.SetMaxIdleConns(c.MaxIdle)
+	db.SetConnMaxLifetime(c.MaxLifetime)
+	db.SetConnMaxIdleTime(c.IdleTime)
+	return db
+}
+
+// fallback is a driver.Connector that tries several connectors, one per password.
+type fallback struct {
+	d           dialect.Dialect
+	connectors  []driver.Connector
+	worked      atomic.Int32 // index of the last one that succeeded
+	probeFailed atomic.Pointer[time.Time]
+}
+
+// Connect starts with the connector that succeeded last. It tries all of them twice, since the password may change between two
+// attempts. It takes at most dialect.ConnectTimeout.
+func (f *fallback) Connect(ctx context.Context) (driver.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+	n := len(f.connectors)
+	tries := n
+	if n > 1 {
+		tries = 2 * n
+	}
+	first := int(f.worked.Load())
+	var refused error
+	for i := range tries {
+		at := (first + i) % n
+		conn, err := f.connectors[at].Connect(ctx)
+		if err == nil {
+			f.worked.Store(int32(at))
+			return &probedConn{driverConn: conn.(driverConn), failed: &f.probeFailed}, nil
+		}
+		if refused == nil {
+			refused = err
+		}
+		if !f.d.Classify(err).Login {
+			return nil, &dialect.ConnectError{Err: err}
+		}
+	}
+	return nil, &dialect.ConnectError{Err: refused}
+}
+
+// Driver returns the driver of the connectors.
+func (f *fallback) Driver() driver.Driver { return f.connectors[0].Driver() }
+
+// BadConn marks an error after which database/sql must not use the connection again.
+type BadConn struct{ Err error }
+
+func (e BadConn) Error() string   { return e.Err.Error() }
+func (e BadConn) Unwrap() []error { return []error{e.Err, driver.ErrBadConn} }
+
+// ErrDiscard means that the work succeeded, but the connection must not be used again.
+var ErrDiscard = errors.New("the connection is no longer usable")

@@ -1,0 +1,124 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/backoff"
+)
+
+// Limits of the work at one replica. After it took too long, the next calls get a shorter timeout for a while: otherwise a replica that
+// hangs would slow down the closing of all other logins.
+const (
+	replicaTimeout     = 5 * time.Second
+	slowReplicaTimeout = 500 * time.Millisecond
+	slowReplicaPeriod  = 30 * time.Second
+)
+
+// Replica is another server at which logins can have sessions. It is reached with the connection's account and settings.
+type Replica struct {
+	Addr string
+	DB   *sql.DB
+	// InURL means that it is one of several hosts in the URL. These are alternatives, of which some may be stopped.
+	InURL bool
+	// Primary identifies the server at Addr while that is the primary itself, so that it is not visited twice.
+	Primary atomic.Pointer[string]
+
+	slowUntil atomic.Pointer[time.Time]
+}
+
+// Replicas are the replicas of one connection.
+type Replicas []*Replica
+
+// Close closes their pools.
+func (list Replicas) Close() {
+	for _, r := range list {
+		r.DB.Close()
+	}
+}
+
+// each runs fn for all replicas at once, and returns its error for each.
+func (list Replicas) each(ctx context.Context, fn func(context.Context, *Replica) error) []error {
+	errs := make([]error, len(list))
+	var wg sync.WaitGroup
+	for i, r := range list {
+		wg.Go(func() { errs[i] = r.visit(ctx, fn) })
+	}
+	wg.Wait()
+	return errs
+}
+
+func (r *Replica) visit(ctx context.Context, fn func(context.Context, *Replica) error) error {
+	limit := replicaTimeout
+	if until := r.slowUntil.Load(); until != nil && time.Now().Before(*until) {
+		limit = slowReplicaTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := fn(ctx, r)
+	switch {
+	case err == nil:
+		r.slowUntil.Store(nil)
+	case ctx.Err() != nil:
+		if limit == replicaTimeout {
+			r.slowUntil.Store(new(time.Now().Add(slowReplicaPeriod)))
+		}
+		return errors.New("it does not respond, or lags behind")
+	}
+	return err
+}
+
+// stopped reports whether err shows that a host of the URL does not run, and so has no sessions. A replica that is named for its
+// sessions has to respond: something in between may refuse the connection.
+func (r *Replica) stopped(err error) bool { return r.InURL && errors.Is(err, syscall.ECONNREFUSED) }
+
+// EndSessions ends a closed login's sessions at all replicas. end does so at one, and reports whether that replica had learned
+// before that the login is closed; until then, new sessions can be opened there.
+func (list Replicas) EndSessions(ctx context.Context, d dialect.Dialect, end func(context.Context, *Replica) (bool, error)) error {
+	errs := list.each(ctx, func(ctx context.Context, r *Replica) error {
+		pauses := backoff.New(time.Millisecond, 100*time.Millisecond)
+		for {
+			closed, err := end(ctx, r)
+			if r.stopped(err) {
+				return nil
+			}
+			if closed || err != nil {
+				return err
+			}
+			select {
+			case <-time.After(pauses.Next()):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	})
+	for i, err := range errs {
+		switch {
+		case err == nil:
+		case errors.As(err, new(*dialect.OperatorError)) || d.Classify(err).Permanent:
+			errs[i] = &dialect.OperatorError{Err: fmt.Errorf("at replica %s: %w", list[i].Addr, err)}
+		default:
+			errs[i] = &dialect.WaitError{Err: fmt.Errorf("it is disabled, but its sessions at replica %s are not ended yet "+
+				"(if that replica is gone, remove it from the connection): %w", list[i].Addr, err)}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Check returns a warning for each replica at which fn fails.
+func (list Replicas) Check(ctx context.Context, d dialect.Dialect, fn func(context.Context, *Replica) error) (problems []string) {
+	for i, err := range list.each(ctx, fn) {
+		if err != nil && !list[i].stopped(err) {
+			problems = append(problems, fmt.Sprintf("sessions cannot be ended at replica %s, and revocations wait for that: %s: "+
+				"let the account connect there, or remove the replica from the connection", list[i].Addr, dialect.Cause(d, err)))
+		}
+	}
+	return problems
+}

@@ -1,0 +1,108 @@
+package database
+
+import (
+	"strings"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// The checks in this file pass for a dialect that lacks the optional interface.
+
+// asInvalid makes a dialect's error, if any, one of the request.
+func asInvalid(err error) error {
+	if err == nil {
+		return nil
+	}
+	return lease.Errorf(lease.Invalid, "%s", err)
+}
+
+// validate returns an error for settings that the connection's dialect refuses.
+func (c *connection) validate() error {
+	if v, ok := c.dialect().(dialect.Validator); ok {
+		return asInvalid(v.CheckConnection(c.settings()))
+	}
+	return nil
+}
+
+// validate checks the creation statements of a role that is written.
+func (r *role) validate(in *field.Reader, candidates []dialect.Dialect) (advice []string, err error) {
+	// An empty list is how a role without statements reads back, so only a text counts.
+	text, _ := in.Raw(dialect.ForCreation.Field()).(string)
+	emptyList := strings.TrimSpace(text) != "" && dialect.Blank(r.Creation)
+	for _, d := range candidates {
+		if v, ok := d.(dialect.Validator); ok {
+			more, err := v.CheckRole(r.Creation, emptyList)
+			if err != nil {
+				return nil, asInvalid(err)
+			}
+			advice = append(advice, more...)
+		}
+	}
+	return advice, nil
+}
+
+// checkOwner checks whom the role names as the owner of what its logins leave. c is nil if the connection does not exist yet.
+func (r *role) checkOwner(c *connection, candidates []dialect.Dialect) (advice []string, err error) {
+	account, supported := "", false
+	if c != nil {
+		account = c.user()
+	}
+	for _, d := range candidates {
+		if reassigner, ok := d.(dialect.Reassigner); ok {
+			more, err := reassigner.CheckOwner(r.Owner, account, r.Revocation)
+			if err != nil {
+				return nil, asInvalid(err)
+			}
+			advice, supported = append(advice, more...), true
+		}
+	}
+	if r.Owner != "" && !supported {
+		return nil, lease.Errorf(lease.Invalid, "reassign_owned_to: only PostgreSQL can give objects another owner: leave it out")
+	}
+	return advice, nil
+}
+
+// checkIssue returns an error if the role must not create logins at a connection.
+func (r *role) checkIssue(name string, c *connection) error {
+	if v, ok := c.dialect().(dialect.Validator); ok {
+		if err := v.CheckIssue(c.settings(), r.Creation); err != nil {
+			return lease.Errorf(lease.Invalid, "role %q %s", name, err)
+		}
+	}
+	return nil
+}
+
+// unsafeRoles returns a warning for each role of a connection that checkIssue refuses.
+func (c *connection) unsafeRoles(store backend.Store, name string) (warnings []string) {
+	if _, ok := c.dialect().(dialect.Validator); !ok {
+		return nil
+	}
+	names, _ := roles.Names(store) // a role that cannot be read issues nothing
+	for _, role := range names {
+		if r, _ := roles.Get(store, role); r != nil && r.Connection == name {
+			if err := r.checkIssue(role, c); err != nil {
+				warnings = append(warnings, messageOf(err))
+			}
+		}
+	}
+	return warnings
+}
+
+// checkAccount returns an error if a static role must not have an account at the connection.
+func (c *connection) checkAccount(username string) error {
+	if v, ok := c.dialect().(dialect.Validator); ok {
+		return asInvalid(v.CheckAccount(c.settings(), username))
+	}
+	return nil
+}
+
+// checkNewAccounts checks the accounts of a static role that is new at the connection.
+func (c *connection) checkNewAccounts(usernames []string) (advice []string, err error) {
+	if v, ok := c.dialect().(dialect.Validator); ok {
+		advice, err = v.CheckNewAccounts(c.settings(), usernames)
+	}
+	return advice, asInvalid(err)
+}
