@@ -113,15 +113,15 @@ func tokenLookupCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	cmd.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		var found *client.Envelope[client.TokenLookup]
-		token, err := tokenArg(accessor).First(args)
+		err := tokenArg(accessor).Check(args)
 		if err != nil {
 			return err
 		}
 		switch ctx := cmd.Context(); {
 		case accessor:
-			found, err = c.LookupAccessor(ctx, token)
+			found, err = c.LookupAccessor(ctx, strings.TrimSpace(args[0]))
 		case len(args) == 1:
-			found, err = c.LookupToken(ctx, token)
+			found, err = c.LookupToken(ctx, strings.TrimSpace(args[0]))
 		default:
 			found, err = c.LookupSelf(ctx)
 		}
@@ -149,15 +149,15 @@ TTL. The response shows the TTL that was granted.`,
 	cmd.Flags().BoolVar(&accessor, "accessor", false, "the argument is an accessor")
 	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		var renewed *client.Secret
-		token, err := tokenArg(accessor).First(args)
+		err := tokenArg(accessor).Check(args)
 		if err != nil {
 			return err
 		}
 		switch ctx, increment := cmd.Context(), increment.Duration(); {
 		case accessor:
-			renewed, err = c.RenewAccessor(ctx, token, increment)
+			renewed, err = c.RenewAccessor(ctx, strings.TrimSpace(args[0]), increment)
 		case len(args) == 1:
-			renewed, err = c.RenewToken(ctx, token, increment)
+			renewed, err = c.RenewToken(ctx, strings.TrimSpace(args[0]), increment)
 		default:
 			renewed, err = c.RenewSelf(ctx, increment)
 		}
