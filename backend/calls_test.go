@@ -86,7 +86,9 @@ func TestCallsWhoseCallersLeave(t *testing.T) {
 
 func TestEachConnectionHasItsOwnFailures(t *testing.T) {
 	newLog := func() *backend.CallLog {
-		return backend.NewCallLog(func() lease.Time { return 1 }, func(_, connection string) bool { return !strings.HasPrefix(connection, "gone") })
+		return backend.NewCallLog(func() lease.Time { return 1 }, func(_, connection string) bool {
+			return !strings.HasPrefix(connection, "gone")
+		})
 	}
 	calls, follower := newLog(), newLog()
 	call := func(err error, connections ...string) {

@@ -34,7 +34,8 @@ func (r *Request) PasswordPolicy(name string) (PasswordPolicy, error) {
 			return p, err
 		}
 	}
-	missing := lease.Invalidf("password policy %q does not exist: write it to sys/policies/password, or name another", field.CleanText(name))
+	missing := lease.Invalidf("password policy %q does not exist: write it to sys/policies/password, or name another",
+		field.CleanText(name))
 	missing.Err = ErrNoPasswordPolicy
 	return nil, missing
 }

@@ -37,7 +37,8 @@ func TestLeasesThatCannotBeDestroyedDoNotStopTheOthers(t *testing.T) {
 			t.Fatal("the target is thought to work")
 		}
 		r.target("a/good/1", time.Second)
-		near(t, "a good lease among bad ones that were all tried went", r.waitGone("a/good/1", time.Hour), time.Second, 100*time.Millisecond)
+		near(t, "a good lease among bad ones that were all tried went", r.waitGone("a/good/1", time.Hour), time.Second,
+			100*time.Millisecond)
 		// From here on a good lease is issued every 20 s. The bad ones are tried, fail and become irrevocable.
 		worst := time.Duration(0)
 		for i := range 180 {
@@ -50,7 +51,8 @@ func TestLeasesThatCannotBeDestroyedDoNotStopTheOthers(t *testing.T) {
 			t.Errorf("a good lease waited for %s", worst)
 		}
 		if c := r.counts("a"); c.Of(lease.Irrevocable) != bad || r.mount("a").Down != nil {
-			t.Errorf("%d irrevocable, down %v; want all %d bad ones, and a target that answers", c.Of(lease.Irrevocable), r.mount("a").Down, bad)
+			t.Errorf("%d irrevocable, down %v; want all %d bad ones, and a target that answers",
+				c.Of(lease.Irrevocable), r.mount("a").Down, bad)
 		}
 		for i := range 60 {
 			good := id("a/good/late", i)

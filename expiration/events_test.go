@@ -76,7 +76,8 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 				t.Errorf("%s: recorded %q, want %q", id, got, want)
 			}
 		}
-		if e := j.last("a/creds/short/1"); e.Mount.Path != "a/" || e.Mount.Type != "fake" || e.ExternalName != "x:a/creds/short/1" || e.Attempt != 1 {
+		if e := j.last("a/creds/short/1"); e.Mount.Path != "a/" || e.Mount.Type != "fake" || e.ExternalName != "x:a/creds/short/1" ||
+			e.Attempt != 1 {
 			t.Errorf("recorded %+v", e)
 		}
 

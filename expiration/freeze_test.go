@@ -80,7 +80,8 @@ func TestAFrozenMountIsNotProbed(t *testing.T) {
 		r.must(&command.FreezeMount{Id: "a"})
 		time.Sleep(time.Minute) // running attempts end
 		before := len(r.destroyed())
-		r.must(&command.Revoke{Ids: []string{id("a/creds", 7)}, Cause: "revoked"}, &command.RetryRevocations{Ids: []string{id("a/creds", 7)}})
+		r.must(&command.Revoke{Ids: []string{id("a/creds", 7)}, Cause: "revoked"},
+			&command.RetryRevocations{Ids: []string{id("a/creds", 7)}})
 		time.Sleep(2 * time.Hour)
 		if got := len(r.destroyed()) - before; got != 0 {
 			t.Errorf("%d calls at a frozen mount", got)
@@ -149,7 +150,8 @@ func TestTheRateIsKeptInEverySecond(t *testing.T) {
 				}
 			}
 			if c.slots >= c.rate { // otherwise the slots are the limit
-				near(t, "all are gone", at[len(at)-1].Sub(at[0]), time.Duration(n/c.rate-1)*time.Second, time.Duration(n/c.rate)*20*time.Millisecond)
+				near(t, "all are gone", at[len(at)-1].Sub(at[0]), time.Duration(n/c.rate-1)*time.Second,
+					time.Duration(n/c.rate)*20*time.Millisecond)
 			}
 		})
 	}

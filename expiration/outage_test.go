@@ -241,7 +241,9 @@ func TestWhatIsAskedForIsTriedInAnOutage(t *testing.T) {
 				t.Fatalf("%s revoked by hand: %+v, want one attempt", l.ID, l.Ending)
 			}
 		}
-		r.must(&command.OpenJob{Cause: string(lease.CausePrefix), Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "a/prefix"}})
+		r.must(&command.OpenJob{
+			Cause: string(lease.CausePrefix), Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "a/prefix"},
+		})
 		time.Sleep(time.Second)
 		if got := tried("a/prefix"); got != 1 {
 			t.Errorf("%d calls for a prefix, want 1", got)
@@ -297,7 +299,8 @@ func TestAShortOutageWithManyAttemptsIsShort(t *testing.T) {
 				limit = 200 * time.Millisecond
 			}
 			r.target("a/after", time.Second)
-			near(t, fmt.Sprintf("after the outage, where the target makes others: %v", makes), r.waitGone("a/after", time.Hour), time.Second, limit)
+			near(t, fmt.Sprintf("after the outage, where the target makes others: %v", makes), r.waitGone("a/after", time.Hour),
+				time.Second, limit)
 		})
 	}
 }

@@ -309,7 +309,9 @@ func TestPlanTicks(t *testing.T) {
 func TestPlanClaimsTargetsOnly(t *testing.T) {
 	p := newPlanner(t, mount("locks", "locks/", "lease"))
 	p.add("locks/x", 3, 10*time.Second)
-	p.do(&command.CreateToken{Ttl: int64(10 * time.Second), Token: &command.Token{Hash: "t", Accessor: "a", LeaseId: "auth/token/create/ht"}})
+	p.do(&command.CreateToken{
+		Ttl: int64(10 * time.Second), Token: &command.Token{Hash: "t", Accessor: "a", LeaseId: "auth/token/create/ht"},
+	})
 	g := grant("locks/t/1", time.Hour)
 	g.Owner = "t"
 	p.do(&command.Issue{Grant: g})

@@ -32,22 +32,29 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 		want   string
 		probe  bool
 	}{
-		{"it is time: one that was never tried, the last to have come due", expiration.Target{Open: true}, expiration.InProgress{}, false, "a4", true},
-		{"one such has failed: not before its time", expiration.Target{Open: true, ProbeAt: soon, UntriedFailed: true}, expiration.InProgress{}, false, "", false},
+		{"it is time: one that was never tried, the last to have come due", expiration.Target{Open: true}, expiration.InProgress{},
+			false, "a4", true},
+		{"one such has failed: not before its time", expiration.Target{Open: true, ProbeAt: soon, UntriedFailed: true},
+			expiration.InProgress{}, false, "", false},
 		{"only others have failed: at once", expiration.Target{Open: true, ProbeAt: soon}, expiration.InProgress{}, false, "a4", true},
 		{"a call is under way", expiration.Target{Open: true}, expiration.InProgress{Mounts: map[string]int{"a": 1}}, false, "", false},
 		{"what is being claimed is not claimed again", expiration.Target{Open: true},
 			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true}}, false, "a2", true},
 		{"where all have been tried, the one that waits longest", expiration.Target{Open: true},
-			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true, "a/creds/000002": true}}, false, "a0", true},
+			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true, "a/creds/000002": true}},
+			false, "a0", true},
 		{"unless it is not time", expiration.Target{Open: true, ProbeAt: soon},
-			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true, "a/creds/000002": true}}, false, "", false},
+			expiration.InProgress{Leases: map[string]bool{"a/creds/000004": true, "a/creds/000003": true, "a/creds/000002": true}},
+			false, "", false},
 		{"what is asked for does not wait, nor is it a probe", expiration.Target{Open: true, ProbeAt: soon, UntriedFailed: true,
-			RequestedRetries: []string{"a/creds/000001", "gone", "a/creds/000003"}}, expiration.InProgress{Mounts: map[string]int{"a": 3}}, false, "a1 a3", false},
-		{"unless it is time for one", expiration.Target{Open: true, RequestedRetries: []string{"a/creds/000001"}}, expiration.InProgress{}, false, "a1", true},
+			RequestedRetries: []string{"a/creds/000001", "gone", "a/creds/000003"}}, expiration.InProgress{Mounts: map[string]int{"a": 3}},
+			false, "a1 a3", false},
+		{"unless it is time for one", expiration.Target{Open: true, RequestedRetries: []string{"a/creds/000001"}}, expiration.InProgress{},
+			false, "a1", true},
 		{"slots bound what is asked for", expiration.Target{Open: true, RequestedRetries: []string{"a/creds/000001", "a/creds/000002"}},
 			expiration.InProgress{Mounts: map[string]int{"a": 15}}, false, "a1", true},
-		{"by force all are tried", expiration.Target{Open: true, ProbeAt: soon, UntriedFailed: true}, expiration.InProgress{}, true, "a0 a1 a2 a3 a4", false},
+		{"by force all are tried", expiration.Target{Open: true, ProbeAt: soon, UntriedFailed: true}, expiration.InProgress{}, true,
+			"a0 a1 a2 a3 a4", false},
 		{"closed, those that wait longest", expiration.Target{}, expiration.InProgress{}, false, "a0 a1 a2 a3 a4", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -56,7 +63,9 @@ func TestPlanClaimsOfATargetThatIsDown(t *testing.T) {
 			p.failed(0, false, "a/creds/000000", "a/creds/000001")
 			p.now = p.now.Add(time.Hour)
 			if c.force {
-				p.do(&command.Revoke{Ids: []string{id("a/creds", 0), id("a/creds", 1), id("a/creds", 2), id("a/creds", 3), id("a/creds", 4)}, Force: true})
+				p.do(&command.Revoke{
+					Ids: []string{id("a/creds", 0), id("a/creds", 1), id("a/creds", 2), id("a/creds", 3), id("a/creds", 4)}, Force: true,
+				})
 			}
 			c.busy.Targets = map[string]*expiration.Target{"a": &c.target}
 			todo := p.plan(&c.busy)
@@ -88,7 +97,8 @@ func TestPlanClaimsInTheOrderOfBecomingDue(t *testing.T) {
 // TestPlanClaimsDoNotWaitForAnotherMount: a mount that is down and one that has used up its rate do not reduce the slots of
 // others.
 func TestPlanClaimsDoNotWaitForAnotherMount(t *testing.T) {
-	p := newPlanner(t, fakeMount("a", lease.MountConfig{}), fakeMount("b", lease.MountConfig{RevokeRate: 4}), fakeMount("c", lease.MountConfig{RevokeConcurrency: 3}))
+	p := newPlanner(t, fakeMount("a", lease.MountConfig{}), fakeMount("b", lease.MountConfig{RevokeRate: 4}),
+		fakeMount("c", lease.MountConfig{RevokeConcurrency: 3}))
 	for _, m := range []string{"a", "b", "c"} {
 		p.revoking(m+"/creds", 9)
 	}
@@ -188,7 +198,9 @@ func TestPlanRetries(t *testing.T) {
 		t.Errorf("%+v, want the first of the irrevocable ones", r)
 	}
 	for what, change := range map[string]func(*expiration.InProgress){
-		"it is not time":             func(b *expiration.InProgress) { b.Targets["a"] = &expiration.Target{Open: true, ProbeAt: p.now + 1} },
+		"it is not time": func(b *expiration.InProgress) {
+			b.Targets["a"] = &expiration.Target{Open: true, ProbeAt: p.now + 1}
+		},
 		"a call runs":                func(b *expiration.InProgress) { b.Mounts = map[string]int{"a": 1} },
 		"such a command is out":      func(b *expiration.InProgress) { b.Retrying = true },
 		"the target answers":         func(b *expiration.InProgress) { b.Targets["a"] = &expiration.Target{} },

@@ -73,7 +73,8 @@ func TestL5_AnOutageOfHalfAnHour(t *testing.T) {
 		time.Sleep(30*time.Minute - time.Minute)
 		c := r.counts("a")
 		if got := len(r.destroyed()); got > 60 || c.Of(lease.Irrevocable) > 0 || c.Of(lease.Revoking) != n {
-			t.Errorf("in half an hour: %d calls, %d irrevocable, %d revoking; want few, none, all", got, c.Of(lease.Irrevocable), c.Of(lease.Revoking))
+			t.Errorf("in half an hour: %d calls, %d irrevocable, %d revoking; want few, none, all",
+				got, c.Of(lease.Irrevocable), c.Of(lease.Revoking))
 		}
 		if d := r.mount("a").Down; d == nil || d.Since != since.Since {
 			t.Errorf("down %+v, want since %s", d, since.Since)

@@ -34,7 +34,8 @@ func TestAuditDevices(t *testing.T) {
 	}{
 		{auditDevice("a3", "file/"), "path already in use"}, {auditDevice("a3", "file/below/"), "path already in use"},
 		{auditDevice("a3", "team/"), "path already in use"}, {auditDevice("", "b/"), "needs an ID"},
-		{auditDevice("a3", "b"), "needs an ID"}, {auditDevice("a3", "/"), "needs an ID"}, {&command.PutAudit{Id: "a3", Path: "b/"}, "needs an ID"},
+		{auditDevice("a3", "b"), "needs an ID"}, {auditDevice("a3", "/"), "needs an ID"},
+		{&command.PutAudit{Id: "a3", Path: "b/"}, "needs an ID"},
 		{&command.PutAudit{Id: "a3", Path: "b/", Key: []byte("k"), Options: map[string]string{"x": strings.Repeat("y", 1<<14)}}, "bytes"},
 	} {
 		if err := w.do(c.cmd)[0].Err; err == nil || !strings.Contains(err.Message, c.want) {

@@ -24,7 +24,9 @@ func BenchmarkSearch(b *testing.B) {
 			{"account", fsm.Search{Criteria: lease.Criteria{DisplayName: "up-account7"}}},
 			{"role", fsm.Search{Criteria: lease.Criteria{MountID: owners.mount, Role: "role7"}}},
 			{"role,by=end", fsm.Search{Criteria: lease.Criteria{MountID: owners.mount, Role: "role7"}, Order: fsm.ByEnd}},
-			{"login,by=issue", fsm.Search{Criteria: lease.Criteria{Login: lease.Login{Auth: "auth/up/", Role: "role7"}}, Order: fsm.ByIssue, Descending: true}},
+			{"login,by=issue", fsm.Search{
+				Criteria: lease.Criteria{Login: lease.Login{Auth: "auth/up/", Role: "role7"}}, Order: fsm.ByIssue, Descending: true,
+			}},
 			{"end", fsm.Search{Order: fsm.ByEnd}},
 			{"revoking", fsm.Search{Status: lease.Revoking}},
 		} {

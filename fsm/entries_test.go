@@ -155,7 +155,8 @@ func TestS17_ManyEntriesEndInSteps(t *testing.T) {
 			w.check()
 			w.must(&command.Tick{})
 			if after := w.s.EntryCount(); after < before-fsm.EntryForgetLimit || after == before {
-				t.Fatalf("%s: one command removed %d of %d entries, want at most %d and some", what, before-after, before, fsm.EntryForgetLimit)
+				t.Fatalf("%s: one command removed %d of %d entries, want at most %d and some",
+					what, before-after, before, fsm.EntryForgetLimit)
 			}
 			before = w.s.EntryCount()
 		}

@@ -63,7 +63,8 @@ func TestAtMostAmongManyLeases(t *testing.T) {
 			login.Token.Role, login.Token.DisplayName = "ci", "Ann"
 			w.must(login)
 			w.issue("locks/a/ann", "ann", time.Hour)
-			if r := w.alike(&command.RevokeFound{Criteria: &command.Criteria{Role: "ci"}, AtMost: 2}); r.Err == nil || r.Err.Code != lease.Limited {
+			r := w.alike(&command.RevokeFound{Criteria: &command.Criteria{Role: "ci"}, AtMost: 2})
+			if r.Err == nil || r.Err.Code != lease.Limited {
 				t.Errorf("a role alone: got %v, want that there are too many to look at", r.Err)
 			}
 			if r := w.alike(&command.RevokeFound{Criteria: k, AtMost: 1}); r.Err == nil || r.Err.Code != lease.Conflict {

@@ -20,8 +20,9 @@ var localParts = map[string]string{
 	"it only saves memory or time":       "locks/touched leases/shared leases/tree.directories leases/tree.frozen",
 	"nodes may have different versions":  "policies/versions policies/floor quotas/changed",
 	"it may name mounts without entries": "entries/leftBehind",
-	"its layout is free":                 "leases/due leases/prefixes leases/issued.first leases/issued.last leases/issued.by leases/issued.of",
-	"it is inexact before some level":    "jobs/lastTidy leases/rolePaths.remembered leases/principals",
+	"its layout is free": "leases/due leases/prefixes leases/issued.first leases/issued.last leases/issued.by " +
+		"leases/issued.of",
+	"it is inexact before some level": "jobs/lastTidy leases/rolePaths.remembered leases/principals",
 }
 
 // Parts describes each field of core and of its tables: a collection by its length, a plain value by itself, and "" if it is empty.

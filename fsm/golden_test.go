@@ -301,6 +301,7 @@ func goldenMembers(w *world) {
 func goldenAudit(w *world) {
 	file := auditDevice("a1", "file/")
 	file.Options, file.Local, file.Description = map[string]string{"file_path": "/var/log/a.log", "mode": "0640"}, true, "what was asked"
-	w.must(file, auditDevice("a2", "gone/"), auditDevice("a3", "team/socket/"), &command.DeleteAudit{Path: "gone/"}, &command.DeleteAudit{Path: "none/"})
+	w.must(file, auditDevice("a2", "gone/"), auditDevice("a3", "team/socket/"), &command.DeleteAudit{Path: "gone/"},
+		&command.DeleteAudit{Path: "none/"})
 	w.do(auditDevice("a4", "file/"))
 }

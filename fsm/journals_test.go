@@ -70,8 +70,9 @@ func TestJournalsTellWhatBecameOfLeases(t *testing.T) {
 
 	events := records(t, w.s, fsm.Events)
 	wantTold(t, "events", events,
-		"issued auth/token/create/happ", "issued locks/a", "issued db/b", "revoking db/b expired", "revoke_failed db/b expired", "revoked db/b expired",
-		"revoking auth/token/create/happ token-revoked", "revoked locks/a token-revoked", "revoked auth/token/create/happ token-revoked", "frozen locks/")
+		"issued auth/token/create/happ", "issued locks/a", "issued db/b", "revoking db/b expired", "revoke_failed db/b expired",
+		"revoked db/b expired", "revoking auth/token/create/happ token-revoked", "revoked locks/a token-revoked",
+		"revoked auth/token/create/happ token-revoked", "frozen locks/")
 	wantTold(t, "renewals", records(t, w.s, fsm.Renewals), "renewed locks/a")
 	history := records(t, w.s, fsm.History)
 	wantTold(t, "history", history, "revoked db/b expired", "revoked locks/a token-revoked", "revoked auth/token/create/happ token-revoked")

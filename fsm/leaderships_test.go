@@ -17,7 +17,9 @@ func TestLeaderships(t *testing.T) {
 	w := newWorld(t)
 	w.must(&command.Leadership{Term: 1, First: 1, Appended: 10}, &command.Leadership{Term: 2, First: 5, Appended: 20},
 		&command.Leadership{Term: 2, First: 5, Appended: 20})
-	want := []fsm.Leadership{{Term: 1, First: 1, Appended: 10, Recorded: w.s.Applied()}, {Term: 2, First: 5, Appended: 20, Recorded: w.s.Applied()}}
+	want := []fsm.Leadership{
+		{Term: 1, First: 1, Appended: 10, Recorded: w.s.Applied()}, {Term: 2, First: 5, Appended: 20, Recorded: w.s.Applied()},
+	}
 	known := func() (list []fsm.Leadership) {
 		w.s.Read(func(v *fsm.View) { list = v.Leaderships() })
 		return list

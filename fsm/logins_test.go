@@ -61,7 +61,9 @@ func TestAQuotaFollowsItsLoginsIntoNamespaces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	search := &command.RevokeFound{Namespace: "n2", Criteria: &command.Criteria{Auth: "auth/up/", AuthRole: "ci"}, Cause: "revoked", AtMost: 3}
+	search := &command.RevokeFound{
+		Namespace: "n2", Criteria: &command.Criteria{Auth: "auth/up/", AuthRole: "ci"}, Cause: "revoked", AtMost: 3,
+	}
 	w.sweep(w.must(search)[0].Job.ID, 100)
 	w.wantStatus("active", "db/a/100", "db/grandchild/0")
 	w.wantUse("below", 0)

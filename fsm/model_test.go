@@ -263,7 +263,8 @@ func describeLeases(b *strings.Builder, v *fsm.View) {
 				ending = *l.Ending
 				ending.Requester = nil
 			}
-			fmt.Fprintf(b, "lease %+v from %+v ending %+v effectively %s of %+v\n", shown, *l.Source, ending, v.EffectiveStatus(l, v.Now()), v.Requester(l))
+			fmt.Fprintf(b, "lease %+v from %+v ending %+v effectively %s of %+v\n",
+				shown, *l.Source, ending, v.EffectiveStatus(l, v.Now()), v.Requester(l))
 			return true
 		})
 		for _, m := range v.Mounts(ns) {

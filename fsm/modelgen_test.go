@@ -73,7 +73,8 @@ func (g *generator) anyID() string {
 }
 
 func (g *generator) ttl() int64 {
-	return int64([]time.Duration{0, time.Second, 30 * time.Second, 10 * time.Minute, time.Hour, 50 * time.Hour, 9000 * time.Hour}[g.IntN(7)])
+	return int64(
+		[]time.Duration{0, time.Second, 30 * time.Second, 10 * time.Minute, time.Hour, 50 * time.Hour, 9000 * time.Hour}[g.IntN(7)])
 }
 
 // increment returns the increment of a renewal, which may be nonsense.
@@ -98,7 +99,8 @@ func (g *generator) grant(mount string) *command.Grant {
 		gr.Namespace = "n1"
 	}
 	if g.IntN(2) == 0 {
-		gr.Role, gr.Address, gr.Labels = g.pick(modelRoles), []byte{10, 0, 0, byte(g.IntN(4))}, map[string]string{"team": g.pick(modelRoles)}
+		gr.Role, gr.Address, gr.Labels = g.pick(modelRoles), []byte{10, 0, 0,
+			byte(g.IntN(4))}, map[string]string{"team": g.pick(modelRoles)}
 	}
 	if g.IntN(4) == 0 {
 		gr.MaxTtl = g.ttl()
@@ -131,12 +133,16 @@ func (g *generator) next() fsm.Command {
 	case n < 16:
 		return &command.Issue{Grant: g.grant(g.pick([]string{plainMount, plainMount, otherMount}))}
 	case n < 28:
-		return &command.Reserve{Grant: g.grant(g.pick([]string{targetMnt, targetMnt, childMount})), ExternalName: "x", Deadline: int64(2 * time.Minute)}
+		return &command.Reserve{
+			Grant: g.grant(g.pick([]string{targetMnt, targetMnt, childMount})), ExternalName: "x", Deadline: int64(2 * time.Minute),
+		}
 	case n < 39:
 		if g.m.creators != nil && g.IntN(4) > 0 {
 			return g.creatorCommand()
 		}
-		return &command.Activate{Id: g.id(g.pick([]string{targetMnt, targetMnt, childMount})), Ttl: []int64{0, 0, int64(time.Minute)}[g.IntN(3)]}
+		return &command.Activate{
+			Id: g.id(g.pick([]string{targetMnt, targetMnt, childMount})), Ttl: []int64{0, 0, int64(time.Minute)}[g.IntN(3)],
+		}
 	case n < 47:
 		id := g.anyID()
 		return &command.Renew{Id: id, Namespace: g.namespaceOf(id), Increment: g.increment(), Final: g.IntN(12) == 0}
@@ -189,7 +195,9 @@ func (g *generator) ending() fsm.Command {
 			Permanent: g.IntN(10) == 0}
 	case n < 31:
 		if g.m.found && g.IntN(2) == 0 {
-			return &command.RevokeFound{Namespace: g.pick([]string{"", "", "n1"}), Criteria: fsm.CriteriaRecord(g.criteria()), Cause: "revoke-search"}
+			return &command.RevokeFound{
+				Namespace: g.pick([]string{"", "", "n1"}), Criteria: fsm.CriteriaRecord(g.criteria()), Cause: "revoke-search",
+			}
 		}
 		sel := &command.Selector{Kind: uint32(lease.SelectPrefix), Value: g.pick(modelPrefixes), Namespace: g.pick([]string{"", "", "n1"})}
 		return &command.OpenJob{Selector: sel, Cause: "revoke-prefix", Force: g.IntN(5) == 0}

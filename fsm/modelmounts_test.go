@@ -150,11 +150,13 @@ func (m *model) syncMove(id string, mt *mMount, now *lease.Mount) error {
 func (m *model) compareMounts(v *fsm.View) error {
 	for id, want := range m.mounts {
 		got := v.Mount(id)
-		if got.Path != want.path || got.MovingTo != want.movingTo || (got.Tainted != 0) != want.disabled || v.MountOf(want.namespace, want.path) != got {
+		if got.Path != want.path || got.MovingTo != want.movingTo || (got.Tainted != 0) != want.disabled ||
+			v.MountOf(want.namespace, want.path) != got {
 			return fmt.Errorf("mount %s: %+v, want %+v", id, got, want)
 		}
 		f := got.Frozen
-		if (f != nil) != want.frozen || want.frozen && *f != (lease.Frozen{Reason: want.reason, Since: want.frozenSince, Until: want.frozenUntil}) ||
+		if (f != nil) != want.frozen ||
+			want.frozen && *f != (lease.Frozen{Reason: want.reason, Since: want.frozenSince, Until: want.frozenUntil}) ||
 			got.IsFrozen(m.now) != want.isFrozen(m.now) {
 			return fmt.Errorf("mount %s is frozen: %+v, want %+v", id, f, want)
 		}
@@ -175,7 +177,9 @@ func (g *generator) mountStateCommand() fsm.Command {
 		return &command.MoveMount{Id: g.pick([]string{id, id, id, tokenMount, "m-token-n1", "none", "again-1"}), Path: g.pick([]string{
 			"db/", "db/", "moved/", "moved/", "moved/x/", "locks/", "auth/up/", "auth/moved/", "auth/token/", "team/", "sub/"})}
 	case n < 5:
-		return &command.FreezeMount{Id: id, Reason: g.pick([]string{"", "because"}), Duration: int64(time.Duration(g.IntN(3)) * time.Minute)}
+		return &command.FreezeMount{
+			Id: id, Reason: g.pick([]string{"", "because"}), Duration: int64(time.Duration(g.IntN(3)) * time.Minute),
+		}
 	case n < 7:
 		return &command.ThawMount{Id: id}
 	case n < 9:

@@ -63,8 +63,8 @@ func (g *generator) compareSearch(v *fsm.View, now lease.Time) error {
 	if !g.m.found { // leases that ended at earlier levels do not say who requested them
 		return nil
 	}
-	s := &fsm.Search{Namespace: g.pick([]string{"", "", "n1"}), Order: fsm.Order(g.IntN(3)), Descending: g.IntN(2) == 0, Limit: 1 + g.IntN(4),
-		Now: now.Add(time.Duration(g.IntN(2)*g.IntN(900)) * time.Second)}
+	s := &fsm.Search{Namespace: g.pick([]string{"", "", "n1"}), Order: fsm.Order(g.IntN(3)), Descending: g.IntN(2) == 0,
+		Limit: 1 + g.IntN(4), Now: now.Add(time.Duration(g.IntN(2)*g.IntN(900)) * time.Second)}
 	if g.IntN(5) > 0 {
 		s.Criteria = *g.criteria()
 	}
@@ -109,7 +109,8 @@ func scan(v *fsm.View, s *fsm.Search) []string {
 			return (after == 0 || at > after) && (before == 0 || at != 0 && at < before)
 		}
 		if finds(v, l, &s.Criteria) && (s.Accessor == "" || v.Requester(l).Accessor == s.Accessor) &&
-			(s.Status == 0 && l.Status != lease.Pending || v.EffectiveStatus(l, s.Now) == s.Status) && inTime(l.IssueTime, s.IssuedAfter, s.IssuedBefore) &&
+			(s.Status == 0 && l.Status != lease.Pending || v.EffectiveStatus(l, s.Now) == s.Status) && inTime(l.IssueTime, s.IssuedAfter,
+			s.IssuedBefore) &&
 			inTime(l.ExpireTime, s.ExpiresAfter, s.ExpiresBefore) && (s.Order != fsm.ByEnd || l.ExpireTime != 0 && l.Ending == nil) {
 			all = append(all, l)
 		}

@@ -58,7 +58,8 @@ func TestNamespaceAtAgainstEveryNamespace(t *testing.T) {
 					got, rest := v.NamespaceAt(base, p)
 					want, wantRest := naiveNamespaceAt(all, base, p)
 					if got != want || rest != wantRest {
-						t.Errorf("seed %d: %q from %q: %q and %q is left, want %q and %q", seed, p, base.Path, got.Path, rest, want.Path, wantRest)
+						t.Errorf("seed %d: %q from %q: %q and %q is left, want %q and %q",
+							seed, p, base.Path, got.Path, rest, want.Path, wantRest)
 					}
 				}
 				var below []string

@@ -152,7 +152,8 @@ func TestAtMost(t *testing.T) {
 		{&command.Criteria{Owner: "login"}, 3},
 		{&command.Criteria{Auth: "auth/token/", Prefix: "auth"}, 4}, // with the root token, and without counting the child twice
 	} {
-		if r := w.one(&command.RevokeFound{Criteria: c.criteria, Cause: "revoked", AtMost: c.ends - 1}); r.Err == nil || r.Err.Code != lease.Conflict {
+		r := w.one(&command.RevokeFound{Criteria: c.criteria, Cause: "revoked", AtMost: c.ends - 1})
+		if r.Err == nil || r.Err.Code != lease.Conflict {
 			t.Errorf("%v: at most %d: got %v, want a refusal", c.criteria, c.ends-1, r.Err)
 		}
 	}

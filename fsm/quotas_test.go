@@ -107,7 +107,9 @@ func TestQuotaPrecedence(t *testing.T) {
 	w := newQuotaWorld(t)
 	w.must(createNamespace("n1", "team/"), createNamespace("n2", "team/sub/"), mountCommand("m-n2", "n2", "db/", "lease"))
 	inside := func(n int) fsm.Command {
-		return &command.Issue{Grant: &command.Grant{Id: fmt.Sprint("db/x/", n, ".n2"), Namespace: "n2", MountId: "m-n2", Path: "db/x", Owner: rootHash}}
+		return &command.Issue{
+			Grant: &command.Grant{Id: fmt.Sprint("db/x/", n, ".n2"), Namespace: "n2", MountId: "m-n2", Path: "db/x", Owner: rootHash},
+		}
 	}
 	put := func(name string, limit int, q fsm.Quota) {
 		q.Kind, q.Name, q.MaxLeases = fsm.LeaseCount, name, limit
@@ -121,7 +123,8 @@ func TestQuotaPrecedence(t *testing.T) {
 	w.limit("the namespace itself", 1, func(n int) fsm.Command { return inside(n + 4) })
 	put("mount", 7, fsm.Quota{Namespace: "n2", MountID: "m-n2"})
 	w.limit("the mount", 2, func(n int) fsm.Command { return inside(n + 5) })
-	if r := w.one(fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: "other", Namespace: "n2", MountID: "m-n2", MaxLeases: 1})); r.Err == nil ||
+	r := w.one(fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: "other", Namespace: "n2", MountID: "m-n2", MaxLeases: 1}))
+	if r.Err == nil ||
 		!strings.Contains(r.Err.Message, `exists under the name "mount"`) {
 		t.Errorf("a second rule for the mount: %v", r.Err)
 	}
@@ -168,14 +171,16 @@ func TestQuotaIsNotedOnce(t *testing.T) {
 	w.check()
 }
 
-// BenchmarkIssueWithQuotas measures the processor time that 10,000 quotas add to a lease. Two states issue leases in turns, one of them without
-// quotas, so that other work on the machine concerns both.
+// BenchmarkIssueWithQuotas measures the processor time that 10,000 quotas add to a lease. Two states issue leases in turns, one of them
+// without quotas, so that other work on the machine concerns both.
 func BenchmarkIssueWithQuotas(b *testing.B) {
 	worlds := [2]*world{newQuotaWorld(b), newQuotaWorld(b)}
 	for i := range 5000 {
-		worlds[1].must(fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: fmt.Sprint("p", i), MountID: plainMount, Path: fmt.Sprint("p", i), MaxLeases: 1 << 30}),
-			fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: fmt.Sprint("r", i), MountID: loginMount, Role: fmt.Sprint("r", i), MaxLeases: 1 << 30,
-				IncludeSecrets: true}))
+		worlds[1].must(fsm.QuotaRecord(&fsm.Quota{
+			Kind: fsm.LeaseCount, Name: fmt.Sprint("p", i), MountID: plainMount, Path: fmt.Sprint("p", i), MaxLeases: 1 << 30,
+		}),
+			fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: fmt.Sprint("r", i), MountID: loginMount, Role: fmt.Sprint("r", i),
+				MaxLeases: 1 << 30, IncludeSecrets: true}))
 	}
 	for _, w := range worlds {
 		login := loginToken("t", "", loginMount, "auth/up/login/t", 0)
@@ -211,7 +216,9 @@ func BenchmarkIssueWithQuotas(b *testing.B) {
 func TestQuotaUses(t *testing.T) {
 	w := newQuotaWorld(t, &fsm.Quota{Name: "all", MaxLeases: 10_000, Inheritable: true})
 	for i := range 450 {
-		w.must(fsm.QuotaRecord(&fsm.Quota{Kind: fsm.LeaseCount, Name: fmt.Sprintf("q%03d", i), MountID: plainMount, Path: fmt.Sprint("p", i), MaxLeases: 1000}))
+		w.must(fsm.QuotaRecord(&fsm.Quota{
+			Kind: fsm.LeaseCount, Name: fmt.Sprintf("q%03d", i), MountID: plainMount, Path: fmt.Sprint("p", i), MaxLeases: 1000,
+		}))
 	}
 	busy := createToken("busy", "", 0)
 	busy.Token.DisplayName = "busy"
@@ -229,7 +236,8 @@ func TestQuotaUses(t *testing.T) {
 		if !estimated || len(users) != 2 || users[0].Leases < 1500 || users[0].Leases+users[1].Leases > 3002 {
 			t.Errorf("users %+v, estimated: %v", users, estimated)
 		}
-		if users, estimated = v.QuotaUsers(v.Quota(fsm.LeaseCount, "q000"), w.now, 5); estimated || len(users) != 1 || users[0].Leases != 1000 {
+		users, estimated = v.QuotaUsers(v.Quota(fsm.LeaseCount, "q000"), w.now, 5)
+		if estimated || len(users) != 1 || users[0].Leases != 1000 {
 			t.Errorf("users of one path: %+v, estimated: %v", users, estimated)
 		}
 	})

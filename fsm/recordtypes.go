@@ -75,7 +75,8 @@ func (c *core) listRecordTypes() []recordType {
 		{number: 51, freeze: c.locks.Freeze, load: decode(c.locks.Load), keep: c.forgetLocks},
 		{number: 52, freeze: c.locks.FreezeWaiters, load: decode(c.locks.LoadWaiter),
 			dropMount: c.dismissWaitersOf, sealed: c.locks.EachSealed, reseal: c.locks.Reseal},
-		{number: 70, freeze: c.passwordPolicies.Freeze, load: decode(c.passwordPolicies.Load), dropNamespace: c.passwordPolicies.DropNamespace},
+		{number: 70, freeze: c.passwordPolicies.Freeze, load: decode(c.passwordPolicies.Load),
+			dropNamespace: c.passwordPolicies.DropNamespace},
 	}
 }
 

@@ -155,7 +155,8 @@ func (o outcomes) check(t *testing.T) {
 
 // unshrunk has the numbers of the package that the histories leave as they are, by the reason.
 var unshrunk = map[string]string{
-	"only reads use it":                        "searchBudget searchStep quicker quotaSamples usesAtOnce manyLeases maxNesting issueStep expiryStep maxPauseScan",
+	"only reads use it": "searchBudget searchStep quicker quotaSamples usesAtOnce manyLeases maxNesting issueStep " +
+		"expiryStep maxPauseScan",
 	"only the text of a response uses it":      "maxRecentWarnings",
 	"it is the value of one that is shrunk":    "MaxSweep MaxRetry Max KeptLeaderships DefaultHistoryBytes",
 	"it bounds one number in a command":        "MaxHistoryBytes MaxJobRate",

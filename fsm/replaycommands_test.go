@@ -135,7 +135,8 @@ var historyCommands = []struct {
 	}},
 	{ofSearches, 8, (*history).revokeFound},
 	{ofTidying, 5, func(h *history) fsm.Command { return &command.OpenTidy{Namespace: h.namespace()} }},
-	{ofTidying, 2, func(h *history) fsm.Command { return createToken(h.name("t", 16), "", 5*time.Second) }}, // its leases are soon ownerless
+	// its leases are soon ownerless
+	{ofTidying, 2, func(h *history) fsm.Command { return createToken(h.name("t", 16), "", 5*time.Second) }},
 	{ofTidying, 3, func(h *history) fsm.Command {
 		if j := h.job(lease.JobRevoking); j != nil && j.Selector.Kind == lease.SelectOwnerless && h.exact() {
 			return &command.PaceJob{Job: j.ID, Namespace: j.Selector.Namespace, Rate: h.Uint32N(100)}
@@ -224,7 +225,9 @@ var historyCommands = []struct {
 	{ofLocks, 5, (*history).acquireCredential},
 	{ofLocks, 2, (*history).targetClean},
 	{always, 1, func(h *history) fsm.Command {
-		return &command.NoteRotation{MountId: h.mount("fake").ID, Path: h.name("config/", 3), Cause: "scheduled", Failed: oneOf(h, false, true)}
+		return &command.NoteRotation{
+			MountId: h.mount("fake").ID, Path: h.name("config/", 3), Cause: "scheduled", Failed: oneOf(h, false, true),
+		}
 	}},
 	{ofLocks, 3, (*history).release},
 	{ofLocks, 2, (*history).leave},

@@ -91,7 +91,8 @@ func (s *script) rebase(a *args) []string {
 	var out []string
 	s.s.Read(func(v *fsm.View) {
 		h := v.RestoreHold()
-		out = append(out, fmt.Sprintf("held %s since=%s snapshot=%s lineage=%s seq=%d", h.Restore, since(h.Since), since(h.SnapshotNow), v.Lineage(), v.Seq()))
+		out = append(out, fmt.Sprintf("held %s since=%s snapshot=%s lineage=%s seq=%d",
+			h.Restore, since(h.Since), since(h.SnapshotNow), v.Lineage(), v.Seq()))
 	})
 	return out
 }
@@ -232,11 +233,13 @@ func TestS18_ARestoreIsAllOrNothing(t *testing.T) {
 		{"nothing was staged", []fsm.Command{commit}, 1},
 		{"the last part is missing", append(slices.Clone(parts[:len(parts)-1]), commit), 1},
 		{"a part is left out", []fsm.Command{parts[0], parts[2], commit}, 2},
-		{"a part comes twice", append(append([]fsm.Command{parts[0], parts[1]}, parts[1:]...), &command.CommitRestore{Restore: "r1", Epoch: 1, Parts: uint64(len(parts)) + 1}), 2},
+		{"a part comes twice", append(append([]fsm.Command{parts[0], parts[1]}, parts[1:]...),
+			&command.CommitRestore{Restore: "r1", Epoch: 1, Parts: uint64(len(parts)) + 1}), 2},
 		{"a part of another restore", []fsm.Command{parts[0], bad(func(p *command.StageRestore) { p.Restore = "r2" }), commit}, 2},
 		{"a part of another epoch", []fsm.Command{parts[0], bad(func(p *command.StageRestore) { p.Epoch = 2 }), commit}, 2},
 		{"a part without data", []fsm.Command{parts[0], bad(func(p *command.StageRestore) { p.Data = nil }), commit}, 2},
-		{"a commit of another epoch", append(slices.Clone(parts), &command.CommitRestore{Restore: "r1", Epoch: 2, Parts: uint64(len(parts))}), 1},
+		{"a commit of another epoch",
+			append(slices.Clone(parts), &command.CommitRestore{Restore: "r1", Epoch: 2, Parts: uint64(len(parts))}), 1},
 		{"a damaged part", append(append([]fsm.Command{parts[0], flipped}, parts[2:]...), commit), 1},
 		{"another leader came", append(slices.Clone(parts), &command.Epoch{Term: 1}, commit), 1},
 		{"it was given up", append(slices.Clone(parts), &command.StageRestore{Epoch: 1}, commit), 1},
@@ -251,7 +254,8 @@ func TestS18_ARestoreIsAllOrNothing(t *testing.T) {
 			var kept bool
 			w.s.Read(func(v *fsm.View) { kept = v.Policy("", "p") != nil && v.Lineage() == "" && v.RestoreHold() == nil })
 			if refused != tt.refused || !kept {
-				t.Errorf("%s, in one entry %v: %d commands were refused, want %d; the state is kept: %v", tt.name, together, refused, tt.refused, kept)
+				t.Errorf("%s, in one entry %v: %d commands were refused, want %d; the state is kept: %v",
+					tt.name, together, refused, tt.refused, kept)
 			}
 			w.must(&command.StageRestore{Epoch: 1})
 			w.check()

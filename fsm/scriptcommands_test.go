@@ -148,7 +148,9 @@ func (s *script) grant(a *args) *command.Grant {
 	g.MountId = a.get("mount", g.MountId)
 	g.Namespace = a.get("namespace", "")
 	if key := a.get("key", ""); key != "" {
-		g.Idempotency = &command.Idempotency{Key: []byte(key), Body: []byte(a.get("body", "")), Ttl: a.duration("kept"), Attempt: uint32(a.number("attempt"))}
+		g.Idempotency = &command.Idempotency{
+			Key: []byte(key), Body: []byte(a.get("body", "")), Ttl: a.duration("kept"), Attempt: uint32(a.number("attempt")),
+		}
 	}
 	return g
 }

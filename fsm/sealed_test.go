@@ -101,7 +101,8 @@ func TestSealKeyChange(t *testing.T) {
 	w.s.Read(func(v *fsm.View) {
 		l := v.Lease("db/creds/x/1")
 		entry, _ := v.Entry(targetMnt, "config")
-		got := []string{plainOf(l.Internal()), plainOf([]byte(l.Data)), plainOf([]byte(v.Lease("locks/a/1").Data)), plainOf(entry), plainOf(v.AuditDevices()[0].Key)}
+		got := []string{plainOf(l.Internal()), plainOf([]byte(l.Data)), plainOf([]byte(v.Lease("locks/a/1").Data)), plainOf(entry),
+			plainOf(v.AuditDevices()[0].Key)}
 		if want := "[internal data lock config audit]"; fmt.Sprint(got) != want {
 			t.Errorf("got %v, want %s", got, want)
 		}
@@ -130,7 +131,8 @@ func TestSealingAnewIsNoChange(t *testing.T) {
 			keyring := []byte("wrapped")
 			for i := range rounds {
 				next := fmt.Appendf(nil, "ring %d", i)
-				w.must(&command.UseSealKey{Seen: keyring, Keyring: next, DataKey: uint32(i + 2)}, &command.Reseal{Values: outdated(w.s, uint32(i+2))})
+				w.must(&command.UseSealKey{Seen: keyring, Keyring: next, DataKey: uint32(i + 2)},
+					&command.Reseal{Values: outdated(w.s, uint32(i+2))})
 				keyring, seen = next, append(seen, version(w))
 				w.reload()
 			}
@@ -138,7 +140,8 @@ func TestSealingAnewIsNoChange(t *testing.T) {
 				if r := w.one(&command.SwapEntry{MountId: targetMnt, Key: "config", Seen: s, Value: sealedBy(3, "new")}); r.Err != nil {
 					t.Errorf("seen %x: %v", s, r.Err)
 				}
-				if r := w.one(&command.SwapEntry{MountId: targetMnt, Key: "config", Seen: s, Value: sealedBy(3, "newer")}); !errors.Is(r.Err, lease.ErrChanged) {
+				r := w.one(&command.SwapEntry{MountId: targetMnt, Key: "config", Seen: s, Value: sealedBy(3, "newer")})
+				if !errors.Is(r.Err, lease.ErrChanged) {
 					t.Errorf("seen %x, and replaced since: got %v, want ErrChanged", s, r.Err)
 				}
 				w.must(&command.PutEntry{MountId: targetMnt, Key: "config", Value: sealedBy(1, "old")})

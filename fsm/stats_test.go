@@ -120,7 +120,8 @@ func TestStatsByTime(t *testing.T) {
 	w.must(&command.Issue{Grant: inNamespace("db/creds/ro/x.n1", "n1")})
 	w.must(&command.CloseNamespace{Id: "n1"})
 	w.s.Read(func(v *fsm.View) {
-		if got := v.Stats("n1", "", w.now, "", 10); got.Tally.Of(lease.Revoking) != 1 || got.Tally.Total() != 1 || got.Children[0].Key != "db/" {
+		got := v.Stats("n1", "", w.now, "", 10)
+		if got.Tally.Of(lease.Revoking) != 1 || got.Tally.Total() != 1 || got.Children[0].Key != "db/" {
 			t.Errorf("a namespace that goes: %+v", got)
 		}
 	})
@@ -232,7 +233,9 @@ func (w *world) leaseOf(hash string) (id string) {
 
 // FuzzStats compares the stats of arbitrary prefixes and pages with a scan. The state has leases of every effective status.
 func FuzzStats(f *testing.F) {
-	for _, seed := range []string{"", "locks", "locks/", "locks/a", "db/creds", "db/creds/ro/x1", "auth", "lock", "locks/a/x/y", "/", "//", "db//", "locks/.."} {
+	for _, seed := range []string{
+		"", "locks", "locks/", "locks/a", "db/creds", "db/creds/ro/x1", "auth", "lock", "locks/a/x/y", "/", "//", "db//", "locks/..",
+	} {
 		f.Add(seed, "", uint8(3), int64(0))
 		f.Add(seed, "a/", uint8(0), int64(time.Hour))
 	}

@@ -43,7 +43,8 @@ func TestOnlyLoginsBringValuesAndSnapshotsKeepThem(t *testing.T) {
 		w.s.Read(func(v *fsm.View) {
 			for _, hash := range []string{"pod", "pod-child", "pod-grandchild", "pod-sibling"} {
 				id := v.Token(hash).Identity
-				if id == nil || id.MountID() != podMount || id.Name() != "team/app" || id.Value("namespace") != "team" || id.Value("role") != "" {
+				if id == nil || id.MountID() != podMount || id.Name() != "team/app" || id.Value("namespace") != "team" ||
+					id.Value("role") != "" {
 					t.Errorf("%s: %s has %+v, want the values of the login", when, hash, id)
 				}
 			}

@@ -62,7 +62,8 @@ func (l *Lessor) CountBy(ns, by string, limit int) (largest []Group, total int, 
 			}
 		})
 	default:
-		return nil, 0, lease.Errorf(lease.Invalid, "by: %q is unknown: use display_name, auth, role, mount or label:KEY", lease.Printable(by))
+		return nil, 0, lease.Errorf(lease.Invalid, "by: %q is unknown: use display_name, auth, role, mount or label:KEY",
+			lease.Printable(by))
 	}
 	return top.result(), top.total, err
 }

@@ -139,8 +139,8 @@ func (l *Lessor) grant(r engines.Request, plan *backend.Plan, random string) (*c
 // leaseRequest describes a lease for the quotas.
 func leaseRequest(r engines.Request, g *command.Grant) quotas.LeaseRequest {
 	source := &lease.Source{Namespace: g.Namespace, MountID: g.MountId, Role: g.Role}
-	return quotas.LeaseRequest{Lease: (&lease.Lease{ID: g.Id, Source: source, Request: new(lease.Request)}).With(lease.Details{Path: g.Path}),
-		Owner: r.Token, Caller: r.Token, Exempt: &g.QuotaExempt, Keyed: g.Idempotency != nil}
+	planned := (&lease.Lease{ID: g.Id, Source: source, Request: new(lease.Request)}).With(lease.Details{Path: g.Path})
+	return quotas.LeaseRequest{Lease: planned, Owner: r.Token, Caller: r.Token, Exempt: &g.QuotaExempt, Keyed: g.Idempotency != nil}
 }
 
 // issued returns the response at now, for the first request or for a repeated one with the same idempotency key.

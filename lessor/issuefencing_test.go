@@ -87,7 +87,8 @@ type node struct {
 
 func newNode(w *lessortest.World) *node {
 	n := &node{w: w}
-	n.Lessor = core.New(core.Config{State: w.State, Proposer: n, Now: w.Clock.Now, Wall: w.Clock.Wall, Backends: w.Backends, SealKey: w.SealKey}).Lessor
+	n.Lessor = core.New(core.Config{State: w.State, Proposer: n, Now: w.Clock.Now, Wall: w.Clock.Wall, Backends: w.Backends,
+		SealKey: w.SealKey}).Lessor
 	return n
 }
 

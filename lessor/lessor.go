@@ -60,8 +60,8 @@ type Lessor struct {
 // New returns a Lessor.
 func New(c Config) *Lessor {
 	return &Lessor{
-		replica: c.Replica, barrier: c.Barrier, router: c.Router, backends: c.Backends, locks: c.Locks, quotas: c.Quotas, wall: c.Wall, log: c.Log,
-		metrics: newMetrics(c.Metrics, c.Replica, c.Backends), intentDeadline: c.IntentDeadline,
+		replica: c.Replica, barrier: c.Barrier, router: c.Router, backends: c.Backends, locks: c.Locks, quotas: c.Quotas,
+		wall: c.Wall, log: c.Log, metrics: newMetrics(c.Metrics, c.Replica, c.Backends), intentDeadline: c.IntentDeadline,
 		createTimeout: min(targetTimeout, c.IntentDeadline/2),
 		labelCounts:   make(chan struct{}, maxLabelCounts),
 	}

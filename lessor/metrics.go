@@ -28,32 +28,44 @@ func newMetrics(reg *telemetry.Registry, r *replica.Replica, backends backend.Re
 		Help: "Time that calls waited before this node granted them a lock.", Buckets: []float64{0, .01, .1, 1, 5, 15, 50}})
 	reg.MustRegister(lockWait)
 	return &metrics{
-		lockWait:     lockWait,
-		register:     reg.NewSample("Issues of leases on this node, including the time that the target takes.", "expire", "register"),
-		renew:        reg.NewSample("Renewals of leases on this node.", "expire", "renew"),
-		revoke:       reg.NewSample("Revocations of single leases on this node; with sync, including the wait until they are complete.", "expire", "revoke"),
-		revokePrefix: reg.NewSample("Revocations of prefixes on this node; with sync, including the wait until they are complete.", "expire", "revoke-prefix"),
-		revokeForce:  reg.NewSample("Revocations of prefixes by force on this node, including the wait until they are complete.", "expire", "revoke-force"),
+		lockWait: lockWait,
+		register: reg.NewSample("Issues of leases on this node, including the time that the target takes.", "expire", "register"),
+		renew:    reg.NewSample("Renewals of leases on this node.", "expire", "renew"),
+		revoke: reg.NewSample("Revocations of single leases on this node; with sync, including the wait until they are complete.",
+			"expire", "revoke"),
+		revokePrefix: reg.NewSample("Revocations of prefixes on this node; with sync, including the wait until they are complete.",
+			"expire", "revoke-prefix"),
+		revokeForce: reg.NewSample("Revocations of prefixes by force on this node, including the wait until they are complete.", "expire",
+			"revoke-force"),
 	}
 }
 
 // These are the metrics of the state. Every node reports those of its own copy.
 var (
 	descLeases      = prometheus.NewDesc("expire_num_leases", "Leases of any status, including those of tokens.", nil, nil)
-	descIrrevocable = prometheus.NewDesc("expire_num_irrevocable_leases", "Leases that could not be destroyed and are tried each hour.", nil, nil)
-	descByEnd       = prometheus.NewDesc("expire_leases_by_expiration", "Active leases by the hour nearest to their expiry, for a week ahead.", []string{"expiring"}, nil)
-	descTokens      = prometheus.NewDesc("token_count", "Service tokens.", nil, nil)
+	descIrrevocable = prometheus.NewDesc("expire_num_irrevocable_leases",
+		"Leases that could not be destroyed and are tried each hour.", nil, nil)
+	descByEnd = prometheus.NewDesc("expire_leases_by_expiration", "Active leases by the hour nearest to their expiry, for a week ahead.",
+		[]string{"expiring"}, nil)
+	descTokens = prometheus.NewDesc("token_count", "Service tokens.", nil, nil)
 
-	descByStatus  = prometheus.NewDesc("leasehold_leases", "Leases by mount and stored status.", []string{"mount", "status"}, nil)
-	descOldest    = prometheus.NewDesc("leasehold_oldest_lease_seconds", "Age of a mount's oldest lease, to the minute; 0 without leases.", []string{"mount"}, nil)
-	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a mount's circuit breaker is open or the last five calls through one of its connections have failed, else 1. Mounts without a target have no series.", []string{"mount"}, nil)
-	descLastCall  = prometheus.NewDesc("leasehold_backend_last_call_timestamp_seconds", "When the last call to a mount's target ended, in seconds since 1970, with its result: ok, refused, failed or canceled. No series if no call is known.", []string{"mount", "result"}, nil)
-	descFrozen    = prometheus.NewDesc("leasehold_mount_frozen", "1 while a mount is frozen, so that none of its credentials is destroyed.", []string{"mount"}, nil)
-	descJobs      = prometheus.NewDesc("leasehold_jobs", "Revocation jobs by state; finished ones are kept for a while.", []string{"state"}, nil)
+	descByStatus = prometheus.NewDesc("leasehold_leases", "Leases by mount and stored status.", []string{"mount", "status"}, nil)
+	descOldest   = prometheus.NewDesc("leasehold_oldest_lease_seconds", "Age of a mount's oldest lease, to the minute; 0 without leases.",
+		[]string{"mount"}, nil)
+	descBackendUp = prometheus.NewDesc("leasehold_backend_up", "0 while a mount's circuit breaker is open or the last five calls through "+
+		"one of its connections have failed, else 1. Mounts without a target have no series.", []string{"mount"}, nil)
+	descLastCall = prometheus.NewDesc("leasehold_backend_last_call_timestamp_seconds",
+		"When the last call to a mount's target ended, in seconds since 1970, with its result: ok, refused, failed or canceled. "+
+			"No series if no call is known.", []string{"mount", "result"}, nil)
+	descFrozen = prometheus.NewDesc("leasehold_mount_frozen", "1 while a mount is frozen, so that none of its credentials is destroyed.",
+		[]string{"mount"}, nil)
+	descJobs = prometheus.NewDesc("leasehold_jobs", "Revocation jobs by state; finished ones are kept for a while.",
+		[]string{"state"}, nil)
 	descHeld      = prometheus.NewDesc("leasehold_restore_held", "1 while a restored state is held and nothing ends.", nil, nil)
 	descDrill     = prometheus.NewDesc("leasehold_drill", "1 if the cluster is a drill, which never calls a target.", nil, nil)
-	descMalformed = prometheus.NewDesc("leasehold_malformed_commands", "Commands and entries of the log that could not be decoded and changed nothing.", nil, nil)
-	descOverdue   = prometheus.NewDesc("leasehold_mount_overdue", "1 while a mount has leases that are past their expiry and that the "+
+	descMalformed = prometheus.NewDesc("leasehold_malformed_commands",
+		"Commands and entries of the log that could not be decoded and changed nothing.", nil, nil)
+	descOverdue = prometheus.NewDesc("leasehold_mount_overdue", "1 while a mount has leases that are past their expiry and that the "+
 		"log has not expired yet.", []string{"mount"}, nil)
 
 	descLockHolders = prometheus.NewDesc("leasehold_lock_holders", "Lock slots that are held.", nil, nil)
@@ -162,8 +174,8 @@ type ownGauges struct{ *stateMetrics }
 
 // Describe implements prometheus.Collector.
 func (s ownGauges) Describe(c chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descByStatus, descOldest, descBackendUp, descFrozen, descJobs, descHeld, descDrill, descMalformed, descOverdue,
-		descLastCall, descLockHolders, descLockBlocked, descLockWaiters} {
+	for _, d := range []*prometheus.Desc{descByStatus, descOldest, descBackendUp, descFrozen, descJobs, descHeld, descDrill,
+		descMalformed, descOverdue, descLastCall, descLockHolders, descLockBlocked, descLockWaiters} {
 		c <- d
 	}
 }

@@ -57,7 +57,8 @@ func (l *Lessor) Preview(ctx context.Context, ns string, of Criteria, now lease.
 		return &Preview{}, nil
 	}
 	if p.search.Criteria == (lease.Criteria{}) && p.search.Accessor == "" {
-		return nil, lease.Errorf(lease.Invalid, "specify what to revoke: a prefix, a mount, an accessor or another criterion of sys/leases/search")
+		return nil, lease.Errorf(lease.Invalid,
+			"specify what to revoke: a prefix, a mount, an accessor or another criterion of sys/leases/search")
 	}
 	if p.known > previewSample && p.search.Role == "" {
 		l.replica.Read(p.spread)

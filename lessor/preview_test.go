@@ -47,7 +47,8 @@ func TestPreviewByLogin(t *testing.T) {
 	propose(&command.EnableMount{Id: up, Path: "auth/up/", Type: "userpass", Accessor: "auth_up"})
 	for i, hash := range []string{"anna", "ben"} {
 		propose(&command.CreateToken{Ttl: int64(time.Hour), MountId: up, Address: []byte{10, 0, 0, byte(1 + i)}, Token: &command.Token{
-			Hash: hash, Accessor: "acc-" + hash, DisplayName: "up-" + hash, Role: hash, LeaseId: "auth/up/login/h" + hash, Path: "auth/up/login"}})
+			Hash: hash, Accessor: "acc-" + hash, DisplayName: "up-" + hash, Role: hash, LeaseId: "auth/up/login/h" + hash,
+			Path: "auth/up/login"}})
 		issue(hash+"1", hash, byte(1+i))
 		issue(hash+"2", hash, 1)
 	}

@@ -8,7 +8,8 @@ import (
 
 func TestReason(t *testing.T) {
 	for _, c := range []struct{ name, said, want string }{
-		{"v-root-app-lh-7f3a-AbCdEfGhIjKlMnOp", `out of retries: role "v-root-app-lh-7f3a-AbCdEfGhIjKlMnOp" cannot be dropped because some objects depend on it`,
+		{"v-root-app-lh-7f3a-AbCdEfGhIjKlMnOp",
+			`out of retries: role "v-root-app-lh-7f3a-AbCdEfGhIjKlMnOp" cannot be dropped because some objects depend on it`,
 			`role "…" cannot be dropped because some objects depend on it`},
 		{"v-root-app-lh-7f3a-AbCdEfGhIjKlMnOp", "connection refused", "connection refused"},
 		{"", "no lease db/creds/app/AbCdEfGhIjKlMnOpQrStUvWx, nor AbCdEfGhIjKlMnOpQrStUvWx", "no lease …, nor …"},

@@ -85,7 +85,9 @@ func (l *Lessor) renewable(ns, id string) (toRenew, error) {
 }
 
 // renewTarget renews a lease whose target may enforce its own expiry. The caller holds the lease's lock.
-func (l *Lessor) renewTarget(ctx context.Context, t backend.Target, ns, id string, increment time.Duration) (*lease.Lease, []string, error) {
+func (l *Lessor) renewTarget(
+	ctx context.Context, t backend.Target, ns, id string, increment time.Duration,
+) (*lease.Lease, []string, error) {
 	found, err := l.renewable(ns, id) // again, because waiting for the lock may have taken long
 	if err != nil {
 		return nil, nil, err
@@ -166,7 +168,9 @@ func (l *Lessor) shorten(ctx context.Context, t backend.Target, mount *lease.Mou
 }
 
 // callRenew asks the target to set the expiry of le's credential to ttl from now.
-func (l *Lessor) callRenew(ctx context.Context, t backend.Target, le *lease.Lease, mount *lease.Mount, ttl time.Duration) (time.Duration, error) {
+func (l *Lessor) callRenew(
+	ctx context.Context, t backend.Target, le *lease.Lease, mount *lease.Mount, ttl time.Duration,
+) (time.Duration, error) {
 	internal, err := l.barrier.OpenInternal(le)
 	if err != nil {
 		return 0, err

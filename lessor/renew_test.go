@@ -248,7 +248,8 @@ func TestRenewFailingTarget(t *testing.T) {
 		t.Errorf("the lease changed to %+v", after)
 	}
 	// A lease that is shorter than its target's expiry is fine.
-	if le, _, err := w.Lessor.Renew(context.Background(), "", le.ID, time.Minute); err != nil || le.Remaining(w.Clock.Now()) != time.Minute {
+	if le, _, err := w.Lessor.Renew(context.Background(), "", le.ID, time.Minute); err != nil ||
+		le.Remaining(w.Clock.Now()) != time.Minute {
 		t.Errorf("shortening: got %+v, %v; want a minute", le, err)
 	}
 }

@@ -90,8 +90,9 @@ type FoundOptions struct {
 // criteria to users.
 func (l *Lessor) RevokeFound(ctx context.Context, ns string, k Criteria, display string, o FoundOptions) (jobID uint64, err error) {
 	if k == (Criteria{}) {
-		return 0, lease.Errorf(lease.Invalid, "no criteria are given, and a search without any finds everything: name a prefix, a mount, a role, "+
-			"an accessor, a display_name, an auth method, an address or a label")
+		return 0, lease.Errorf(lease.Invalid,
+			"no criteria are given, and a search without any finds everything: name a prefix, a mount, a role, "+
+				"an accessor, a display_name, an auth method, an address or a label")
 	}
 	var criteria lease.Criteria
 	var accessor string

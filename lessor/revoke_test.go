@@ -148,7 +148,8 @@ func TestRevokeOfATokensLease(t *testing.T) {
 	}
 
 	alone := w.NewToken(w.Root(), tokens.Request{})
-	if job, err := w.Lessor.Revoke(lessortest.Patient(t), "", alone.Lease.ID, true); job != 0 || err != nil || w.Token(alone.Bearer) != nil {
+	if job, err := w.Lessor.Revoke(lessortest.Patient(t), "", alone.Lease.ID, true); job != 0 || err != nil ||
+		w.Token(alone.Bearer) != nil {
 		t.Errorf("a token on which nothing hangs: got job %d, %v", job, err)
 	}
 }
@@ -196,7 +197,8 @@ func TestRevokePrefix(t *testing.T) {
 		}
 	}
 	j, err := w.Lessor.Job("", job)
-	if err != nil || j.State != lease.JobFinished || j.Done != len(in) || j.Selector.Display != "db/creds/r" || j.Cause != lease.CausePrefix {
+	if err != nil || j.State != lease.JobFinished || j.Done != len(in) || j.Selector.Display != "db/creds/r" ||
+		j.Cause != lease.CausePrefix {
 		t.Errorf("got job %+v, %v; want %d done", j, err, len(in))
 	}
 	_, err = w.Lessor.Job("elsewhere", job)

@@ -19,7 +19,8 @@ func (l *Lessor) supportsIssueFencing() bool {
 // come back: then the intent stays open until its deadline, so that a repeated request can complete it.
 func (i *issue) rollBack(ctx context.Context, failure error) error {
 	left := i.r.IdempotencyKey != "" && ctx.Err() != nil
-	if err := i.abandon(ctx, &command.Abandon{Id: i.id, Fence: i.fence, Open: left, NothingCreated: i.nothingCreated}); errors.Is(err, lease.ErrSuperseded) {
+	err := i.abandon(ctx, &command.Abandon{Id: i.id, Fence: i.fence, Open: left, NothingCreated: i.nothingCreated})
+	if errors.Is(err, lease.ErrSuperseded) {
 		return err
 	}
 	if left {

@@ -59,7 +59,8 @@ func needs(t *testing.T, issuer string) map[string][]map[string]any {
 		"kubernetes role/a": {{"bound_service_account_names": "a", "bound_service_account_namespaces": "b"}},
 		"cert certs/a":      {{"certificate": authority}},
 		"webhook config":    {{}, {"client_cert": certificate, "client_key": key}},
-		"database config/a": {{"verify_connection": false}, {"verify_connection": false, "tls_certificate": certificate, "private_key": key},
+		"database config/a": {{"verify_connection": false},
+			{"verify_connection": false, "tls_certificate": certificate, "private_key": key},
 			{"verify_connection": false, "plugin_name": "redis-database-plugin", "connection_url": "", "host": "localhost", "tls": true,
 				"username": "a", "password": "a", "persistence": "aclfile"},
 			{"verify_connection": false, "username": "a", "password": "a", "rotation_schedule": weekly, paused: true}},
@@ -67,7 +68,8 @@ func needs(t *testing.T, issuer string) map[string][]map[string]any {
 			{"db_name": "a", "usernames": "b,c", "overlap": "5s", "skip_import_rotation": true, "rotation_schedule": weekly, paused: true}},
 		"rabbitmq config/connection": {
 			{"connection_uri": issuer, "username": "leasehold", "password": "example", "verify_connection": false},
-			{"connection_uri": issuer, "username": "a", "password": "a", "verify_connection": false, "rotation_schedule": weekly, paused: true}},
+			{"connection_uri": issuer, "username": "a", "password": "a", "verify_connection": false,
+				"rotation_schedule": weekly, paused: true}},
 		"aws config/root": {{}, {"access_key": "AKIAIOSFODNN7EXAMPLE", "secret_key": "example"},
 			{"access_key": "AKIAIOSFODNN7EXAMPLE", "secret_key": "example", "rotation_schedule": weekly, paused: true}},
 		"aws config/lease": {{"lease": "1s", "lease_max": "24h"}},
@@ -223,7 +225,8 @@ func (p prepared) roundTrip(t reporter, needs map[string]any, f field.Field, val
 			got = data[alias]
 		}
 	}
-	if text, ok := got.(string); ok && f.ShownAs == field.Text && reflect.TypeOf(value) != reflect.TypeOf(got) { // a duration as Go writes it
+	// a duration as Go writes it
+	if text, ok := got.(string); ok && f.ShownAs == field.Text && reflect.TypeOf(value) != reflect.TypeOf(got) {
 		d, _ := f.Value(text)
 		if want, _ := f.Value(value); d == want {
 			return true

@@ -14,12 +14,15 @@ var fixtures = map[string][]backendtest.Write{
 	"userpass": {{Path: "users/a", Params: `{"password_hash": "$2a$10$leaseholdleaseholdleasleaseholdleaseholdleaseholdleas"}`}},
 	"approle":  {{Path: "role/a", Params: `{"secret_id_bound_cidrs": "10.0.0.0/8"}`}},
 	"webhook": {{Path: "config", Params: `{"allowed_hosts": "localhost"}`},
-		{Path: "roles/a", Params: `{"issue_url": "http://localhost/", "renew_url": "http://localhost/", "revoke_url": "http://localhost/", "secret": "correct horse battery staple"}`}},
+		{Path: "roles/a",
+			Params: `{"issue_url": "http://localhost/", "renew_url": "http://localhost/", "revoke_url": "http://localhost/", "secret": "correct horse battery staple"}`}},
 	"rabbitmq": {{Path: "roles/a", Params: `{"tags": "management"}`}},
 	"database": {
-		{Path: "config/a", Params: `{"plugin_name": "postgresql-database-plugin", "connection_url": "postgresql://a:a@localhost/a", "allowed_roles": "*", "verify_connection": false}`},
+		{Path: "config/a",
+			Params: `{"plugin_name": "postgresql-database-plugin", "connection_url": "postgresql://a:a@localhost/a", "allowed_roles": "*", "verify_connection": false}`},
 		{Path: "roles/a", Params: `{"db_name": "a", "creation_statements": "CREATE ROLE \"{{name}}\""}`}},
-	"aws": {{Path: "config/root", Params: `{}`}, {Path: "roles/a", Params: `{"credential_type": "iam_user", "policy_arns": "arn:aws:iam::aws:policy/ReadOnlyAccess"}`}},
+	"aws": {{Path: "config/root", Params: `{}`},
+		{Path: "roles/a", Params: `{"credential_type": "iam_user", "policy_arns": "arn:aws:iam::aws:policy/ReadOnlyAccess"}`}},
 }
 
 // TestEveryEngineServesItsTable also checks that an engine serves no other routes.

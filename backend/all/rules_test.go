@@ -55,15 +55,18 @@ inAxlGWJv3Wjaxp1P3n0nkTRQQQ=
 
 // spellings are the values to send, by kind of field. Many are different spellings of the same value.
 var spellings = map[field.Kind][]string{
-	field.Text:     {`"default"`, `""`, `null`, `"service"`, `"a"`, `" a"`, `"1"`, `true`, `1`, `"eu-1 "`, `"eu-1"`, `"{}"`, `"{ }"`, `"DB"`, `"db"`, `"db."`},
+	field.Text: {`"default"`, `""`, `null`, `"service"`, `"a"`, `" a"`, `"1"`, `true`, `1`, `"eu-1 "`, `"eu-1"`, `"{}"`, `"{ }"`,
+		`"DB"`, `"db"`, `"db."`},
 	field.Bool:     {`true`, `"true"`, `"1"`, `1`, `"T"`, `false`, `"f"`, `0`, `""`, `null`},
 	field.Int:      {`1`, `"1"`, `"01"`, `"+1"`, `2048`, `"02048"`, `0`, `""`, `null`},
 	field.Duration: {`60`, `"60"`, `"1m"`, `"60s"`, `"1m0.5s"`, `"1d"`, `"24h"`, `"86400"`, `0`, `""`, `null`, `"500ms"`},
 	field.Leeway:   {`60`, `"1m"`, `"60s"`, `-1`, `"-1"`, `"-5m"`, `0`, `"0s"`, `""`, `null`},
-	field.Strings: {`"10.0.0.0/8"`, `"10.1.2.3/8"`, `["10.0.0.0/8 "]`, `"::1,10.0.0.1"`, `["::1", "10.0.0.1/32"]`, `["0::1/128", "10.0.0.1"]`, `[]`, `""`, `null`,
-		`"Example.org"`, `"example.org."`, `"arn:aws:iam::aws:policy/a"`, `[" arn:aws:iam::aws:policy/a"]`},
-	field.Set:    {`"admin"`, `"ADMIN"`, `[" Admin"]`, `"dev,admin"`, `["Admin", "dev", "dev"]`, `[]`, `""`, `null`, `"dev,"`},
-	field.Texts:  {`"CREATE ROLE \"{{name}}\""`, `["CREATE ROLE \"{{name}}\""]`, `"[\"CREATE ROLE \\\"{{name}}\\\"\"]"`, `"SELECT 1, 2"`, `["SELECT 1, 2", " "]`},
+	field.Strings: {`"10.0.0.0/8"`, `"10.1.2.3/8"`, `["10.0.0.0/8 "]`, `"::1,10.0.0.1"`, `["::1", "10.0.0.1/32"]`,
+		`["0::1/128", "10.0.0.1"]`, `[]`, `""`, `null`, `"Example.org"`, `"example.org."`, `"arn:aws:iam::aws:policy/a"`,
+		`[" arn:aws:iam::aws:policy/a"]`},
+	field.Set: {`"admin"`, `"ADMIN"`, `[" Admin"]`, `"dev,admin"`, `["Admin", "dev", "dev"]`, `[]`, `""`, `null`, `"dev,"`},
+	field.Texts: {`"CREATE ROLE \"{{name}}\""`, `["CREATE ROLE \"{{name}}\""]`, `"[\"CREATE ROLE \\\"{{name}}\\\"\"]"`, `"SELECT 1, 2"`,
+		`["SELECT 1, 2", " "]`},
 	field.Map:    {`{"a": "1"}`, `{"a": 1}`, `"a=1"`, `["a=1"]`, `"{\"a\": \"1\"}"`, `{"a": "2"}`, `{}`, `null`, `""`},
 	field.Object: {`{"a": 1}`, `"{\"a\": 1}"`, `{"a": 2}`, `{}`, `null`},
 }
@@ -113,9 +116,11 @@ func (c comparison) check(t reporter) (problem string, known bool) {
 	at := c.engine.Type + " " + c.path
 	switch {
 	case same && allowed:
-		return fmt.Sprintf("%s: %s = %#v is denied, %s = %#v is allowed, and both are kept as %#v", at, c.ruled, c.denied, c.as, c.sent, one), true
+		return fmt.Sprintf("%s: %s = %#v is denied, %s = %#v is allowed, and both are kept as %#v",
+			at, c.ruled, c.denied, c.as, c.sent, one), true
 	case !same && !allowed && !isList && c.field.Canonical == nil:
-		return fmt.Sprintf("%s: %s = %#v is kept as %#v and refused, though what is denied is kept as %#v", at, c.as, c.sent, other, one), true
+		return fmt.Sprintf("%s: %s = %#v is kept as %#v and refused, though what is denied is kept as %#v",
+			at, c.as, c.sent, other, one), true
 	}
 	return "", true
 }
@@ -197,7 +202,8 @@ func TestARuleRefusesWhatOtherParametersSay(t *testing.T) {
 	}{
 		{"database", "config/m", deny("username", "root"), params{"connection_url": "postgresql://root:x@h:5432/db"}, false},
 		{"database", "config/m", deny("username", "root"), params{"connection_url": "postgresql://app:x@h:5432/db"}, true},
-		{"database", "config/m", deny("username", "root"), params{"connection_url": "postgresql://{{username}}:{{password}}@h/db", "username": "app"}, true},
+		{"database", "config/m", deny("username", "root"),
+			params{"connection_url": "postgresql://{{username}}:{{password}}@h/db", "username": "app"}, true},
 		{"database", "config/m", deny("username", "root"), params{"connection_url": "postgresql://h:5432/db?user=root"}, false},
 		{"database", "config/m", deny("username", "root"), params{"connection_url": "host=h user='root' password={{password}}"}, false},
 		{"database", "config/m", deny("username", "root"), params{"connection_url": "root:x@tcp(h:3306)/"}, false},
@@ -205,7 +211,8 @@ func TestARuleRefusesWhatOtherParametersSay(t *testing.T) {
 		{"database", "config/m", deny("username", "root"), params{"connection_url": "dbname=x@tcp(h)/ user=root host=h"}, false},
 		{"database", "config/m", allow("username", "app"), params{"connection_url": "app:x@tcp(h:3306)/?tls=true"}, true},
 		{"database", "config/m", allow("username", "app"), params{"connection_url": "postgresql://app:x@h:5432/db?sslmode=disable"}, true},
-		{"database", "config/m", allow("username", "app"), params{"connection_url": "postgresql://root:x@h:5432/db?sslmode=disable"}, false},
+		{"database", "config/m", allow("username", "app"),
+			params{"connection_url": "postgresql://root:x@h:5432/db?sslmode=disable"}, false},
 		{"database", "config/m", deny("username", "root"), params{"connection_url": "rediss://root:x@h:6379"}, false},
 		{"database", "config/m", deny("allowed_roles", "admin"), params{"allowed_roles": "app,adm*"}, false},
 		{"database", "config/m", deny("allowed_roles", "admin"), params{"allowed_roles": "*"}, false},
@@ -253,8 +260,8 @@ func keep(t reporter, engine *backend.Spec, path, needs, name string, value any,
 		delete(params, other)
 	}
 	params[name] = value
-	req := &backend.Request{Mount: &lease.Mount{ID: "m", Path: "m/", Type: engine.Type}, Operation: backend.Write, Path: path, Params: params,
-		Store: backendtest.NewStore(), Random: rand.NewChaCha8([32]byte{}), Now: 1}
+	req := &backend.Request{Mount: &lease.Mount{ID: "m", Path: "m/", Type: engine.Type}, Operation: backend.Write,
+		Path: path, Params: params, Store: backendtest.NewStore(), Random: rand.NewChaCha8([32]byte{}), Now: 1}
 	if _, err := engine.Handle(t.Context(), req); err != nil {
 		return nil, false
 	}
@@ -265,7 +272,8 @@ func keep(t reporter, engine *backend.Spec, path, needs, name string, value any,
 		t.Fatalf("%s %s cannot be read: %v", engine.Type, path, err)
 	}
 	kept, ok := resp.Data[shown]
-	if f := table.Find(shown); ok && (f.Normal != nil || f.Kind == field.Leeway) { // it is shown as it was written, and used in its normal form
+	// it is shown as it was written, and used in its normal form
+	if f := table.Find(shown); ok && (f.Normal != nil || f.Kind == field.Leeway) {
 		if kept, err = f.Value(asJSON(t, kept)); err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,9 @@ import (
 
 // ScheduledRoot checks the scheduled rotation of the working connection at path, as the leader would run it. request makes a request
 // to its mount. It leaves the account with one new password.
-func ScheduledRoot(t *testing.T, engine *backend.Spec, path string, request func(backend.Operation, string, map[string]any) *backend.Request) {
+func ScheduledRoot(
+	t *testing.T, engine *backend.Spec, path string, request func(backend.Operation, string, map[string]any) *backend.Request,
+) {
 	t.Helper()
 	base := request(0, "", nil)
 	i := slices.IndexFunc(engine.Rotators, func(r backend.Rotator) bool {
@@ -39,13 +41,14 @@ func ScheduledRoot(t *testing.T, engine *backend.Spec, path string, request func
 		req.Now = base.Now.Add(after)
 		req.Report = func(_ context.Context, r backend.Rotation) { reports = append(reports, r) }
 		req.Snapshot = func(context.Context) error { snapshots++; return nil }
-		if err := engine.Rotators[i].Run(t.Context(), &backend.Round{Request: &req, Allowed: func() error { return held }}, path); err != held {
+		if err := engine.Rotators[i].Run(t.Context(), &backend.Round{Request: &req, Allowed: func() error { return held }},
+			path); err != held {
 			t.Fatalf("%s: got %v, want %v", when, err, held)
 		}
 		due, err := engine.Rotators[i].Due(&req, path)
 		if err != nil || len(reports) != rotations || snapshots != rotations || max(due.At.Sub(base.Now), 0) != next {
-			t.Fatalf("%s: got %d reports, %d snapshots, %+v and %v; want %d, and the next after %s", when, len(reports), snapshots, due, err,
-				rotations, next)
+			t.Fatalf("%s: got %d reports, %d snapshots, %+v and %v; want %d, and the next after %s",
+				when, len(reports), snapshots, due, err, rotations, next)
 		}
 	}
 	run("without a schedule", 0, nil, 0, 0)

@@ -23,26 +23,28 @@ var storeBugs = map[string]struct {
 }{
 	"swap does not look": {
 		func(s *backendtest.Store) backend.Store {
-			return brokenStore{Store: s, swap: func(ctx context.Context, key string, _ backend.Version, value []byte, ttl time.Duration) error {
-				_, seen, _ := s.GetVersioned(key)
-				return s.CompareAndSwap(ctx, key, seen, value, ttl)
-			}}
+			return brokenStore{Store: s,
+				swap: func(ctx context.Context, key string, _ backend.Version, value []byte, ttl time.Duration) error {
+					_, seen, _ := s.GetVersioned(key)
+					return s.CompareAndSwap(ctx, key, seen, value, ttl)
+				}}
 		}, "swap"},
 	"swap looks too early": {
 		func(s *backendtest.Store) backend.Store {
 			var looked atomic.Int32
 			var both sync.WaitGroup // the first two swaps both check the version before either of them writes
 			both.Add(2)
-			return brokenStore{Store: s, swap: func(ctx context.Context, key string, seen backend.Version, value []byte, _ time.Duration) error {
-				if _, now, _ := s.GetVersioned(key); now != seen {
-					return lease.ErrChanged
-				}
-				if looked.Add(1) <= 2 {
-					both.Done()
-					both.Wait()
-				}
-				return s.Put(ctx, key, value)
-			}}
+			return brokenStore{Store: s,
+				swap: func(ctx context.Context, key string, seen backend.Version, value []byte, _ time.Duration) error {
+					if _, now, _ := s.GetVersioned(key); now != seen {
+						return lease.ErrChanged
+					}
+					if looked.Add(1) <= 2 {
+						both.Done()
+						both.Wait()
+					}
+					return s.Put(ctx, key, value)
+				}}
 		}, "swaps_that_race"},
 	"equal values have equal versions": {
 		func(s *backendtest.Store) backend.Store {
@@ -78,9 +80,10 @@ var storeBugs = map[string]struct {
 		}, "level"},
 	"the context is ignored": {
 		func(s *backendtest.Store) backend.Store {
-			return brokenStore{Store: s, swap: func(_ context.Context, key string, seen backend.Version, value []byte, ttl time.Duration) error {
-				return s.CompareAndSwap(context.Background(), key, seen, value, ttl)
-			}}
+			return brokenStore{Store: s,
+				swap: func(_ context.Context, key string, seen backend.Version, value []byte, ttl time.Duration) error {
+					return s.CompareAndSwap(context.Background(), key, seen, value, ttl)
+				}}
 		}, "a_cancelled_call_does_nothing"},
 }
 

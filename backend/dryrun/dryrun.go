@@ -41,7 +41,8 @@ func Check(ctx context.Context, mount lease.Mount, writes ...backend.Request) er
 			w.Path = spec.NormalizePath(w.Path)
 		}
 		_, err := spec.Handle(ctx, &backend.Request{
-			Mount: &mount, Operation: backend.Write, Path: w.Path, Params: w.Params, Store: store, Now: lease.At(time.Now()), Random: rand.Reader,
+			Mount: &mount, Operation: backend.Write, Path: w.Path, Params: w.Params, Store: store, Now: lease.At(time.Now()),
+			Random: rand.Reader,
 		})
 		if err == nil {
 			continue

@@ -313,7 +313,8 @@ func TestWarningsNameTheFieldThatIsMeant(t *testing.T) {
 }
 
 func TestLeeways(t *testing.T) {
-	for text, want := range map[string]time.Duration{`"5m"`: 5 * time.Minute, `-1`: -time.Second, `"-1"`: -time.Second, `"-2h"`: -time.Second, `"-0"`: 0, `0`: 0, `null`: 0, `""`: 0, `60`: time.Minute} {
+	for text, want := range map[string]time.Duration{`"5m"`: 5 * time.Minute, `-1`: -time.Second, `"-1"`: -time.Second,
+		`"-2h"`: -time.Second, `"-0"`: 0, `0`: 0, `null`: 0, `""`: 0, `60`: time.Minute} {
 		params, err := field.ParseObject([]byte(`{"v": ` + text + `}`))
 		if err != nil {
 			t.Fatal(err)

@@ -50,7 +50,8 @@ func TestReaderFindsAFieldUnderEachOfItsNames(t *testing.T) {
 }
 
 func TestReaderWritesTextsAsTheyAreKept(t *testing.T) {
-	in := table.Read(object(t, `{"policies": " B,a,b", "hosts": "B,a", "statements": "a, b", "config": "{\"most\": \"1h\"}", "other": 1, "name": "x"}`))
+	in := table.Read(object(t,
+		`{"policies": " B,a,b", "hosts": "B,a", "statements": "a, b", "config": "{\"most\": \"1h\"}", "other": 1, "name": "x"}`))
 	if got, want := in.Strings("policies"), []string{"a", "b"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("policies: got %q, want %q", got, want)
 	}
@@ -135,7 +136,8 @@ func TestValueIsWhatIsKept(t *testing.T) {
 
 func TestParametersSayOfOthers(t *testing.T) {
 	saying := table.WithImplied(func(params map[string]any) map[string]any { return map[string]any{"hosts": params["uses"]} })
-	if got, want := saying.Implied(object(t, `{"uses": "x", "config": {"note": 1}}`)), object(t, `{"hosts": "x", "note": 1}`); !reflect.DeepEqual(got, want) {
+	got, want := saying.Implied(object(t, `{"uses": "x", "config": {"note": 1}}`)), object(t, `{"hosts": "x", "note": 1}`)
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if got := table.Implied(object(t, `{"uses": "x"}`)); len(got) != 0 {

@@ -51,7 +51,9 @@ func Expand(text string, v Values) (string, error) {
 	if t.Tree == nil || t.Root == nil {
 		return "", errors.New("is empty: clear it to get the default names")
 	}
-	known := checker{fields: slices.Sorted(maps.Keys(v.Fields)), functions: slices.Concat(slices.Sorted(maps.Keys(functions)), conditionFunctions)}
+	known := checker{
+		fields: slices.Sorted(maps.Keys(v.Fields)), functions: slices.Concat(slices.Sorted(maps.Keys(functions)), conditionFunctions),
+	}
 	if err := known.list(t.Root); err != nil {
 		return "", err
 	}

@@ -46,10 +46,11 @@ func TestTemplatesAreChecked(t *testing.T) {
 		"{{": "cannot be read", "{{.Nope}}": ".Nope is not known", "{{.Type.X}}": "is not known", "{{nope}}": "cannot be read",
 		"{{range .Type}}{{end}}": "is not allowed", "{{with .Type}}{{end}}": "is not allowed", "{{$x := .Type}}": "has a variable",
 		`{{define "x"}}{{end}}{{.Type}}`: "defines a template", `{{template "x"}}`: "is not allowed", `{{call .Type}}`: "call is not known",
-		`{{index .Type 0}}`: "index is not known", "{{random 0}}": "random 0", "{{random 101}}": "random 101", "{{truncate 0 .Type}}": "truncate 0",
-		"{{truncate_sha256 8 .Type}}": "truncate_sha256 8", `{{printf "%100d" 1}}`: "printf", `{{printf "%[1]s%[1]s" .Type}}`: "printf",
-		`{{replace "" "x" .Type}}`: "replace", "{{.}}": "is not allowed", " {{/* nothing */}}{{template}}": "cannot be read",
-		strings.Repeat("x", 1025): "1025 bytes long", strings.Repeat("x", 600): "longer than 512 bytes",
+		`{{index .Type 0}}`: "index is not known", "{{random 0}}": "random 0", "{{random 101}}": "random 101",
+		"{{truncate 0 .Type}}": "truncate 0", "{{truncate_sha256 8 .Type}}": "truncate_sha256 8", `{{printf "%100d" 1}}`: "printf",
+		`{{printf "%[1]s%[1]s" .Type}}`: "printf", `{{replace "" "x" .Type}}`: "replace", "{{.}}": "is not allowed",
+		" {{/* nothing */}}{{template}}": "cannot be read", strings.Repeat("x", 1025): "1025 bytes long",
+		strings.Repeat("x", 600): "longer than 512 bytes",
 	} {
 		if _, err := expand(bad); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 400 {
 			t.Errorf("%.60q: got %v, want %q", bad, err, want)

@@ -42,14 +42,18 @@ func TestWrites(t *testing.T) {
 	}{
 		"a period replaces a schedule and its window": {[]params{weekly, hourly},
 			rotation.Schedule{Period: time.Hour, Next: monday.Add(time.Hour)}},
-		"a schedule replaces a period": {[]params{hourly, weekly}, rotation.Schedule{Cron: "0 0 * * SAT", Window: 2 * time.Hour, Next: saturday}},
-		"empty fields beside a period are no conflict": {[]params{{"rotation_period": "60", "rotation_schedule": " ", "rotation_window": "0"}},
+		"a schedule replaces a period": {[]params{hourly, weekly},
+			rotation.Schedule{Cron: "0 0 * * SAT", Window: 2 * time.Hour, Next: saturday}},
+		"empty fields beside a period are no conflict": {[]params{
+			{"rotation_period": "60", "rotation_schedule": " ", "rotation_window": "0"},
+		},
 			rotation.Schedule{Period: time.Minute, Next: monday.Add(time.Minute)}},
 		"a pause keeps the rest": {[]params{hourly, {"disable_automated_rotation": "true"}, {}},
 			rotation.Schedule{Period: time.Hour, Paused: true, Next: monday.Add(time.Hour)}},
-		"a line from a file": {[]params{{"rotation_schedule": "0 0 * * sat\r\n"}}, rotation.Schedule{Cron: "0 0 * * sat\r\n", Next: saturday}},
-		"no period":          {[]params{hourly, {"rotation_period": "0"}}, rotation.Schedule{}},
-		"no schedule":        {[]params{weekly, {"rotation_schedule": ""}}, rotation.Schedule{}},
+		"a line from a file": {[]params{{"rotation_schedule": "0 0 * * sat\r\n"}},
+			rotation.Schedule{Cron: "0 0 * * sat\r\n", Next: saturday}},
+		"no period":   {[]params{hourly, {"rotation_period": "0"}}, rotation.Schedule{}},
+		"no schedule": {[]params{weekly, {"rotation_schedule": ""}}, rotation.Schedule{}},
 	} {
 		if got, err := written(c.writes...); got != c.want || err != nil {
 			t.Errorf("%s: got %+v and %v, want %+v", name, got, err, c.want)
@@ -64,10 +68,11 @@ func TestRefusals(t *testing.T) {
 		"invalid with use of":       {{"rotation_period": "1h", "rotation_window": "1h"}},
 		"needs a rotation_schedule": {{"rotation_window": "1h"}},
 		"3600 seconds or more":      {{"rotation_schedule": "* * * * *", "rotation_window": "59m"}},
-		"no date matches":           {{"rotation_schedule": "0 0 30 2 *"}, {"rotation_schedule": ", * * * *"}, {"rotation_schedule": "0 0 * , *"}},
-		"five fields":               {{"rotation_schedule": "@every 1s"}, {"rotation_schedule": "0 0 0 * * *"}},
-		"in UTC":                    {{"rotation_schedule": "TZ=UTC"}, {"rotation_schedule": "CRON_TZ=Asia/Tokyo 0 0 * * *"}},
-		"above maximum":             {{"rotation_schedule": "60 * * * *"}},
+		"no date matches": {{"rotation_schedule": "0 0 30 2 *"}, {"rotation_schedule": ", * * * *"},
+			{"rotation_schedule": "0 0 * , *"}},
+		"five fields":   {{"rotation_schedule": "@every 1s"}, {"rotation_schedule": "0 0 0 * * *"}},
+		"in UTC":        {{"rotation_schedule": "TZ=UTC"}, {"rotation_schedule": "CRON_TZ=Asia/Tokyo 0 0 * * *"}},
+		"above maximum": {{"rotation_schedule": "60 * * * *"}},
 	} {
 		for _, p := range list {
 			if _, err := written(p); lease.CodeOf(err) != lease.Invalid || !strings.Contains(err.Error(), want) {

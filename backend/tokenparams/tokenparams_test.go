@@ -130,7 +130,8 @@ func TestOldNames(t *testing.T) {
 		t.Errorf("both names: got %v", data)
 	}
 	earlier := p
-	if err := read(&p, object(t, `{"token_policies": "w", "max_ttl": "2h", "num_uses": 4, "period": 9, "bound_cidrs": "10.0.0.1"}`), allOld...); err != nil {
+	err := read(&p, object(t, `{"token_policies": "w", "max_ttl": "2h", "num_uses": 4, "period": 9, "bound_cidrs": "10.0.0.1"}`), allOld...)
+	if err != nil {
 		t.Fatal(err)
 	}
 	data = p.Data()
@@ -143,7 +144,8 @@ func TestOldNames(t *testing.T) {
 }
 
 func TestUnknownNamesAreWarnedOf(t *testing.T) {
-	in := field.NewTable(tokenparams.Fields("policies", "ttl")...).Read(object(t, `{"token_ttl": 1, "ttl": 1, "policies": "a", "period": 2}`))
+	in := field.NewTable(tokenparams.Fields("policies", "ttl")...).
+		Read(object(t, `{"token_ttl": 1, "ttl": 1, "policies": "a", "period": 2}`))
 	new(tokenparams.Params).Read(in)
 	want := []string{"Endpoint ignored these unrecognized parameters: [period]", `"period" is not known here: did you mean "token_period"?`}
 	if got := in.Warnings(); !reflect.DeepEqual(got, want) {
@@ -165,7 +167,8 @@ func TestRefusals(t *testing.T) {
 		{`{"token_num_uses": -1}`, "'token_num_uses' cannot be negative"},
 		{`{"token_num_uses": 1073741825}`, "'token_num_uses' is too large: give at most 1073741824, or 0 for no limit"},
 		{`{"token_num_uses": "many"}`, conversion("token_num_uses") + "'' cannot parse value as 'int': strconv.ParseInt: invalid syntax"},
-		{`{"token_no_default_policy": "maybe"}`, conversion("token_no_default_policy") + "'' cannot parse value as 'bool': strconv.ParseBool: invalid syntax"},
+		{`{"token_no_default_policy": "maybe"}`,
+			conversion("token_no_default_policy") + "'' cannot parse value as 'bool': strconv.ParseBool: invalid syntax"},
 		{`{"token_type": "batch"}`, `token_type: batch tokens are not supported: ask for "service"`},
 		{`{"token_type": "default-batch"}`, `token_type: batch tokens are not supported: ask for "service"`},
 		{`{"token_type": "x\n"}`, `invalid 'token_type' value "x ": ask for "service"`},
@@ -176,7 +179,8 @@ func TestRefusals(t *testing.T) {
 		{`{"bound_cidrs": ["host.example"]}`, `bound_cidrs: "host.example" is neither an address nor a network`},
 		{`{"token_bound_cidrs": "fe80::1%eth0"}`, `token_bound_cidrs: "fe80::1%eth0" is neither an address nor a network`},
 		{`{"token_bound_cidrs": "::ffff:10.0.0.0/90"}`, `token_bound_cidrs: "::ffff:10.0.0.0/90" mixes IPv4 and IPv6`},
-		{`{"token_bound_cidrs": "10.0.0.` + strings.ReplaceAll(numbers(129), ",", ",10.0.0.") + `"}`, "token_bound_cidrs: more than the 128 entries that are allowed: give larger networks"},
+		{`{"token_bound_cidrs": "10.0.0.` + strings.ReplaceAll(numbers(129), ",", ",10.0.0.") + `"}`,
+			"token_bound_cidrs: more than the 128 entries that are allowed: give larger networks"},
 	}
 	for _, test := range tests {
 		err := read(new(tokenparams.Params), object(t, test.in), allOld...)
@@ -272,7 +276,8 @@ func FuzzRead(f *testing.F) {
 		if p.TTL < 0 || p.MaxTTL < 0 || p.MaxTTL > 0 && p.TTL > p.MaxTTL || p.Period < 0 || p.ExplicitMaxTTL < 0 || p.NumUses < 0 {
 			t.Errorf("%s: accepted %+v", body, p)
 		}
-		if !slices.IsSorted(p.Policies) || len(slices.Compact(slices.Clone(p.Policies))) != len(p.Policies) || slices.Contains(p.Policies, "") {
+		if !slices.IsSorted(p.Policies) || len(slices.Compact(slices.Clone(p.Policies))) != len(p.Policies) ||
+			slices.Contains(p.Policies, "") {
 			t.Errorf("%s: policies %q", body, p.Policies)
 		}
 		stored, err := json.Marshal(&p)

@@ -34,7 +34,8 @@ func TestCallsGoOnBesideOthers(t *testing.T) {
 	if status, _ := attempt(issue("lh-a-quick")); status != http.StatusOK {
 		t.Errorf("beside a slow call: answered %d, want 200", status)
 	}
-	if status, response := attempt(call{Action: "inventory", Mark: "lh-a", Limit: 9}); status != http.StatusOK || len(response["items"].([]object)) != 1 {
+	status, response := attempt(call{Action: "inventory", Mark: "lh-a", Limit: 9})
+	if status != http.StatusOK || len(response["items"].([]object)) != 1 {
 		t.Errorf("the inventory beside a slow call: %d, %v", status, response)
 	}
 	end <- true

@@ -71,7 +71,8 @@ func compare(t *testing.T, got *Histogram, want map[int64]int, at int64) {
 			}
 		}
 		if got.UpTo(second) != before || got.After(second) != next {
-			t.Fatalf("%d seconds, at %d: %d before and %d next, want %d and %d", len(seconds), second, got.UpTo(second), got.After(second), before, next)
+			t.Fatalf("%d seconds, at %d: %d before and %d next, want %d and %d",
+				len(seconds), second, got.UpTo(second), got.After(second), before, next)
 		}
 	}
 	if got.Last() != last {

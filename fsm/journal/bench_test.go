@@ -19,12 +19,14 @@ func BenchmarkHistory(b *testing.B) {
 			for b.Loop() {
 				owner := n * 7919 % owners
 				at := begin + lease.Time(n)*second/100
-				j.Append(&journal.Record{Seq: uint64(n), Time: at, Kind: journal.Revoked, ID: fmt.Sprintf("database/creds/app-%d/%024d", n%50, n),
-					Mount: "database/", Role: fmt.Sprint("app-", n%50), From: lease.Origin{Requester: lease.Requester{
+				j.Append(&journal.Record{Seq: uint64(n), Time: at, Kind: journal.Revoked,
+					ID: fmt.Sprintf("database/creds/app-%d/%024d", n%50, n), Mount: "database/", Role: fmt.Sprint("app-", n%50),
+					From: lease.Origin{Requester: lease.Requester{
 						Accessor: fmt.Sprintf("%024d", owner), DisplayName: fmt.Sprint("kubernetes-service-", owner%2000),
 						Login: lease.Login{Auth: "auth/kubernetes/", Role: fmt.Sprint("service-", owner%2000)}},
 						Address: netip.AddrFrom4([4]byte{10, 1, byte(owner >> 8), byte(owner)})},
-					Issued: at - 3600*second, Expires: at, LastRenewal: at - 1800*second, Renewals: 1, Cause: lease.CauseExpired, Ended: at})
+					Issued: at - 3600*second, Expires: at, LastRenewal: at - 1800*second, Renewals: 1,
+					Cause: lease.CauseExpired, Ended: at})
 				n++
 			}
 			kept := uint64(0)

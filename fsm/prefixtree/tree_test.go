@@ -31,7 +31,8 @@ func TestCountsFollowTheLeases(t *testing.T) {
 			id := fmt.Sprintf("db/%d/%d", chance.IntN(4), chance.IntN(20))
 			switch c := leases[id]; {
 			case c == nil:
-				l := &lease.Lease{ID: id, Source: new(lease.Source), Status: lease.Active, ExpireTime: lease.Time(1+chance.IntN(50)) * lease.Time(time.Second)}
+				l := &lease.Lease{ID: id, Source: new(lease.Source), Status: lease.Active,
+					ExpireTime: lease.Time(1+chance.IntN(50)) * lease.Time(time.Second)}
 				leases[id] = &counted{l, tree.Add(l, group(l))}
 			case chance.IntN(100) == 0:
 				tree.Detach("", prefixtree.InMount, []string{"", "db", "db/1"}[chance.IntN(3)])

@@ -89,8 +89,9 @@ func (r *rig) head() string { return filepath.Join(r.dir, "heads", "u1.json") }
 
 // full returns a call with every field set.
 func full() (*audit.Request, *audit.Response) {
-	auth := &audit.Auth{Token: "CANARY-token", Accessor: "CANARY-accessor", DisplayName: "userpass-ann", Policies: []string{"default", "ops"},
-		Metadata: map[string]string{"username": "ann", "a": "b"}, Type: "service", TTL: time.Hour, Issued: noon, Uses: 3, Allowed: true}
+	auth := &audit.Auth{Token: "CANARY-token", Accessor: "CANARY-accessor", DisplayName: "userpass-ann",
+		Policies: []string{"default", "ops"}, Metadata: map[string]string{"username": "ann", "a": "b"}, Type: "service", TTL: time.Hour,
+		Issued: noon, Uses: 3, Allowed: true}
 	c := &audit.Request{ID: "5ec0-1", Operation: "update", Path: "db/creds/app", Namespace: audit.Namespace{ID: "x1", Path: "team/"},
 		Mount: audit.Mount{Path: "db/", Type: "database", Accessor: "database_1"}, Token: "CANARY-token", Accessor: "CANARY-accessor",
 		Remote: "[2001:db8::1]:4711", UserAgent: "curl/8", WrapTTL: time.Minute, Node: "n2", Auth: auth,
@@ -177,7 +178,8 @@ func TestT13_NoSecretInTheLog(t *testing.T) {
 }
 
 // hostile are texts that must not end a line, forge one, or control a terminal.
-var hostile = []string{"a\r\nb", "\x00", "\x1b[2J", "\u2028{\"type\":\"request\"}", "\u2029", "\u0085", "\u202e", "\x7f", "\xff\xfe", `"},{"`, `\`, "\ufeff", "\U000e0001", "ü€😀"}
+var hostile = []string{"a\r\nb", "\x00", "\x1b[2J", "\u2028{\"type\":\"request\"}", "\u2029", "\u0085", "\u202e", "\x7f", "\xff\xfe",
+	`"},{"`, `\`, "\ufeff", "\U000e0001", "ü€😀"}
 
 // TestT14_NothingForgesALine sends hostile texts through every field that takes one.
 func TestT14_NothingForgesALine(t *testing.T) {
@@ -189,8 +191,9 @@ func TestT14_NothingForgesALine(t *testing.T) {
 				t.Fatal(err)
 			}
 			data = append([]byte("{ \r\n\t"), data[1:]...)
-			c := &audit.Request{ID: text, Operation: text, Path: text, Namespace: audit.Namespace{ID: text, Path: text}, Token: text, Remote: text,
-				Mount: audit.Mount{Path: text, Type: text, Accessor: text}, UserAgent: text, Node: text, Data: data,
+			c := &audit.Request{ID: text, Operation: text, Path: text, Namespace: audit.Namespace{ID: text, Path: text},
+				Token: text, Remote: text, Mount: audit.Mount{Path: text, Type: text, Accessor: text}, UserAgent: text,
+				Node: text, Data: data,
 				Auth: &audit.Auth{DisplayName: text, Policies: []string{text}, Metadata: map[string]string{text: text}}}
 			if err := r.Request(c, text); err != nil {
 				t.Fatal(err)
@@ -208,7 +211,8 @@ func TestT14_NothingForgesALine(t *testing.T) {
 			t.Errorf("%d lines, want %d", got, want)
 		}
 		for _, c := range string(text) {
-			if c < ' ' && c != '\n' || c >= 0x7f && c <= 0xa0 || c == 0x2028 || c == 0x2029 || c == 0x202e || c == 0xfeff || c == 0xfffd || c > 0xe0000 {
+			if c < ' ' && c != '\n' || c >= 0x7f && c <= 0xa0 || c == 0x2028 || c == 0x2029 || c == 0x202e || c == 0xfeff ||
+				c == 0xfffd || c > 0xe0000 {
 				t.Fatalf("%U is in the log", c)
 			}
 		}
@@ -226,7 +230,9 @@ func TestT14_NothingForgesALine(t *testing.T) {
 // TestHashIsOfTheDevice checks that two devices have different hashes for the same value.
 func TestHashIsOfTheDevice(t *testing.T) {
 	r := newRig(t)
-	other := audit.Device{ID: "u2", Path: "other/", Type: "file", Key: []byte("another key"), Options: map[string]string{"file_path": "discard"}}
+	other := audit.Device{
+		ID: "u2", Path: "other/", Type: "file", Key: []byte("another key"), Options: map[string]string{"file_path": "discard"},
+	}
 	r.Configure(2, []audit.Device{r.device(), other})
 	one, err := r.Hash("file/", "x")
 	if err != nil {
@@ -250,8 +256,9 @@ func TestOptions(t *testing.T) {
 		options string
 		want    string // a part of the error, "" if there is none
 	}{
-		{"file", "file_path=" + good, ""}, {"file", "path=" + good, ""}, {"file", "file_path=stdout", ""}, {"file", "file_path=discard", ""},
-		{"file", "file_path=" + good + " mode=0640", ""}, {"file", "file_path=" + good + " mode=0000", ""},
+		{"file", "file_path=" + good, ""}, {"file", "path=" + good, ""}, {"file", "file_path=stdout", ""},
+		{"file", "file_path=discard", ""}, {"file", "file_path=" + good + " mode=0640", ""},
+		{"file", "file_path=" + good + " mode=0000", ""},
 		{"file", "file_path=discard log_raw=1 hmac_accessor=false elide_list_responses=t prefix=a: format=json", ""},
 		{"file", "", `"file_path" is required`}, {"file", "file_path=" + good + " mode=0755", "executable"},
 		{"file", "file_path=" + good + " mode=9", "octal"}, {"file", "file_path=discard log_raw=yes", "log_raw must be true or false"},
@@ -260,7 +267,8 @@ func TestOptions(t *testing.T) {
 		{"file", "file_path=" + filepath.Join(dir, "none", "a.log"), "no such file or directory"},
 		{"file", "file_path=" + dir, "not a regular file"}, {"file", "file_path=/dev/full", "not a regular file"},
 		{"syslog", "", "unknown backend type"}, {"socket", "", `"address" is required`}, {"socket", "address=x", "host:port"},
-		{"socket", "address=127.0.0.1:1 socket_type=sctp", "socket_type"}, {"socket", "address=127.0.0.1:1 write_timeout=1h", "write_timeout"},
+		{"socket", "address=127.0.0.1:1 socket_type=sctp", "socket_type"},
+		{"socket", "address=127.0.0.1:1 write_timeout=1h", "write_timeout"},
 		{"socket", "address=127.0.0.1:1 write_timeout=0", "write_timeout"},
 		{"socket", "address=" + filepath.Join(dir, "none") + " socket_type=unix", "sanity check failed"},
 	} {

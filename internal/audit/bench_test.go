@@ -15,18 +15,20 @@ func BenchmarkCall(b *testing.B) {
 	defer l.Close()
 	l.Configure(1, []audit.Device{{ID: "u1", Path: "file/", Type: "file", Key: []byte("key"),
 		Options: map[string]string{"file_path": filepath.Join(b.TempDir(), "audit.log")}}})
-	auth := &audit.Auth{Token: "hvs.xxxxxxxxxxxxxxxxxxxxxxxx", Accessor: "xxxxxxxxxxxxxxxxxxxxxxxx", DisplayName: "token", Policies: []string{"default", "app"},
-		Type: "service", TTL: time.Hour, Issued: time.Now(), Allowed: true}
+	auth := &audit.Auth{Token: "hvs.xxxxxxxxxxxxxxxxxxxxxxxx", Accessor: "xxxxxxxxxxxxxxxxxxxxxxxx", DisplayName: "token",
+		Policies: []string{"default", "app"}, Type: "service", TTL: time.Hour, Issued: time.Now(), Allowed: true}
 	b.ReportAllocs()
 	b.SetParallelism(32)
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			c := &audit.Request{ID: "01234567-0123-0123-0123-0123456789ab", Operation: "update", Path: "bench/a/b", Mount: audit.Mount{Path: "bench/", Type: "lease"},
-				Token: auth.Token, Accessor: auth.Accessor, Auth: auth, Remote: "127.0.0.1:4711", UserAgent: "bench", Data: []byte(`{"ttl":"1h","data":{"k":"v"}}`)}
+			c := &audit.Request{ID: "01234567-0123-0123-0123-0123456789ab", Operation: "update", Path: "bench/a/b",
+				Mount: audit.Mount{Path: "bench/", Type: "lease"}, Token: auth.Token, Accessor: auth.Accessor, Auth: auth,
+				Remote: "127.0.0.1:4711", UserAgent: "bench", Data: []byte(`{"ttl":"1h","data":{"k":"v"}}`)}
 			if err := l.Request(c, ""); err != nil {
 				b.Fatal(err)
 			}
-			if err := l.Response(c, &audit.Response{Status: 200, LeaseID: "bench/a/b/0123456789abcdef01234567", Data: []byte(`{"k":"v"}`)}); err != nil {
+			err := l.Response(c, &audit.Response{Status: 200, LeaseID: "bench/a/b/0123456789abcdef01234567", Data: []byte(`{"k":"v"}`)})
+			if err != nil {
 				b.Fatal(err)
 			}
 		}

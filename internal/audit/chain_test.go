@@ -140,7 +140,8 @@ func TestACutEndIsTold(t *testing.T) {
 	if err := r.Altered(); !strings.Contains(fmt.Sprint(err), "records 5 to 6 are missing") {
 		t.Errorf("listed as altered: %v", err)
 	}
-	if !strings.Contains(r.serverLog.String(), "the end of an audit log is missing") || !strings.Contains(r.serverLog.String(), "last_record=4 written=6") {
+	if !strings.Contains(r.serverLog.String(), "the end of an audit log is missing") ||
+		!strings.Contains(r.serverLog.String(), "last_record=4 written=6") {
 		t.Errorf("the node's log: %s", r.serverLog.String())
 	}
 	if broken, _, err := verify("", r.read(r.file)); broken == nil || broken.Line != 5 || !strings.Contains(broken.Why, "2 missing") {
@@ -190,7 +191,8 @@ func TestATornLineStandsAlone(t *testing.T) {
 	if len(lines) != 5 {
 		t.Fatalf("%d lines, want 5", len(lines))
 	}
-	if broken, _, err := verify("", r.read(r.file)); broken == nil || broken.Line != 3 || !strings.Contains(broken.Why, "not a complete record") {
+	broken, _, err := verify("", r.read(r.file))
+	if broken == nil || broken.Line != 3 || !strings.Contains(broken.Why, "not a complete record") {
 		t.Errorf("%v, want line 3", err)
 	}
 	if broken, _, err := verify("", bytes.Join(slices.Delete(lines, 2, 3), nil)); broken != nil {

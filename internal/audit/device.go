@@ -223,7 +223,8 @@ func (d *device) resume(last []byte) error {
 	}
 	switch {
 	case len(last) > 0 && err != nil:
-		d.log.Error("the last line of an audit log is not a record of this node: it was altered, or the file belongs to another node", "err", err)
+		d.log.Error("the last line of an audit log is not a record of this node: it was altered, or the file belongs to another node",
+			"err", err)
 		d.altered.set(errors.New("the last line is not a record of this node"))
 	case found.Seq < kept.Seq && len(last) > 0:
 		d.log.Error("the end of an audit log is missing", "last_record", found.Seq, "written", kept.Seq)

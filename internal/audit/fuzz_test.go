@@ -14,7 +14,8 @@ import (
 // FuzzData checks that data in a line has its original structure, with each string hashed, on one line. Invalid JSON only
 // has to terminate.
 func FuzzData(f *testing.F) {
-	for _, s := range []string{`{"a":"b"}`, "{ \"a\" :\n[1, -2.5e3,true,null,\"x\\u2028\"]}", `[]`, `"x"`, `{"a":{"b":[{}]}}`, `{"a"`, `[1}`, `{"\n":"\\"}`, `{"pin":1}`} {
+	for _, s := range []string{`{"a":"b"}`, "{ \"a\" :\n[1, -2.5e3,true,null,\"x\\u2028\"]}", `[]`, `"x"`, `{"a":{"b":[{}]}}`, `{"a"`,
+		`[1}`, `{"\n":"\\"}`, `{"pin":1}`} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -103,7 +103,8 @@ func (s *settings) common(options map[string]string) error {
 	s.plainAccessors = !plain
 	s.prefix = options["prefix"]
 	if len(s.prefix) > maxPrefix || strings.ContainsAny(s.prefix, "{\n\r") || len(appendText(nil, s.prefix)) != len(s.prefix)+2 {
-		return fmt.Errorf("the option prefix must be at most %d bytes of plain text without %q: a line's record begins there", maxPrefix, "{")
+		return fmt.Errorf("the option prefix must be at most %d bytes of plain text without %q: a line's record begins there",
+			maxPrefix, "{")
 	}
 	if f := options["format"]; f != "" && f != "json" {
 		return fmt.Errorf("the option format must be json, got %q", f)

@@ -106,7 +106,8 @@ func (v *verifier) line(text []byte) string {
 	case p.Seq < want:
 		return fmt.Sprintf("record %d of node %q follows record %d: it is out of order or duplicated", p.Seq, p.Node, c.end.Seq)
 	case p.Prev != c.end.Hash:
-		return fmt.Sprintf("record %d of node %q does not follow from the line before it: that line was altered, or this one", p.Seq, p.Node)
+		return fmt.Sprintf("record %d of node %q does not follow from the line before it: that line was altered, or this one",
+			p.Seq, p.Node)
 	}
 	c.end, c.Last = h, p.Seq
 	c.Lines++

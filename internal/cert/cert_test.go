@@ -188,7 +188,8 @@ func TestStoreReloads(t *testing.T) {
 	good, key, authorities := read(t, files.Cert), read(t, files.Key), read(t, files.CA)
 	other := write(t, t.TempDir(), newAuthority(t), cert.Request{Node: "n1", Cluster: "blue"})
 	n2 := write(t, t.TempDir(), a, cert.Request{Node: "n2", Cluster: "blue"})
-	ended := write(t, t.TempDir(), a, cert.Request{Node: "n1", Cluster: "blue", Now: noon.Add(-3 * day), Lifetime: 2*day + 23*time.Hour + 59*time.Minute})
+	ended := write(t, t.TempDir(), a,
+		cert.Request{Node: "n1", Cluster: "blue", Now: noon.Add(-3 * day), Lifetime: 2*day + 23*time.Hour + 59*time.Minute})
 	client := write(t, t.TempDir(), a, cert.Request{Client: "n1", Names: []string{"n1.blue.leasehold"}})
 	for _, tt := range []struct {
 		name, want    string

@@ -25,7 +25,8 @@ func CheckNodeName(node, cluster string) error {
 	}
 	for label := range strings.SplitSeq(name, ".") {
 		if label == "" || len(label) > maxLabel {
-			return fmt.Errorf("%q cannot be used in a certificate: use 1 to %d letters, digits, dashes and underscores, or such words with single dots between them",
+			return fmt.Errorf("%q cannot be used in a certificate: use 1 to %d letters, digits, dashes and underscores, "+
+				"or such words with single dots between them",
 				name, maxLabel)
 		}
 	}
@@ -43,7 +44,8 @@ type NameError struct {
 func (e *NameError) Error() string {
 	switch {
 	case len(e.Got) == 0:
-		return fmt.Sprintf("the certificate names no node of cluster %s: it has no DNS name like %q", e.Cluster, NodeName(oneOf(e.Want), e.Cluster))
+		return fmt.Sprintf("the certificate names no node of cluster %s: it has no DNS name like %q",
+			e.Cluster, NodeName(oneOf(e.Want), e.Cluster))
 	case len(e.Got) > 1:
 		return fmt.Sprintf("the certificate names several nodes (%s): each needs one of its own", strings.Join(e.Got, ", "))
 	}

@@ -93,7 +93,8 @@ func newCA(d *directory, now time.Time) (certPEM, keyPEM []byte, err error) {
 			if found, err := d.has(name); err != nil {
 				return nil, nil, err
 			} else if found {
-				return nil, nil, fmt.Errorf("%s is missing, and a new CA would not match %s: restore it, or delete all .pem files in %s and below",
+				return nil, nil, fmt.Errorf(
+					"%s is missing, and a new CA would not match %s: restore it, or delete all .pem files in %s and below",
 					shown("ca.pem"), shown(name), dirName)
 			}
 		}

@@ -111,9 +111,12 @@ var (
 	ErrChanged       = &Error{Code: Conflict, Message: "the lease changed meanwhile"}
 	ErrRollingBack   = &Error{Code: Unavailable, Message: "an earlier call with this Idempotency-Key is being rolled back: try again"}
 	ErrSuperseded    = &Error{Code: Unavailable, Message: "a later call with this Idempotency-Key has taken over: try again"}
-	ErrDrill         = &Error{Code: Conflict, Message: "this cluster is a drill and never calls a target: use the cluster that its snapshot came from"}
-	ErrRestoreHold   = &Error{Code: Conflict, Message: "a snapshot was restored and nothing is destroyed until an operator releases the hold " +
-		"(leasehold operator raft snapshot release): until then, ended leases are invalid, but their credentials remain"}
+	ErrDrill         = &Error{
+		Code: Conflict, Message: "this cluster is a drill and never calls a target: use the cluster that its snapshot came from",
+	}
+	ErrRestoreHold = &Error{Code: Conflict,
+		Message: "a snapshot was restored and nothing is destroyed until an operator releases the hold " +
+			"(leasehold operator raft snapshot release): until then, ended leases are invalid, but their credentials remain"}
 	ErrInitialized    = &Error{Code: Invalid, ErrorCode: CodeAlreadyInitialized, Message: "Vault is already initialized"}
 	ErrNotLeader      = &Error{Code: Unavailable, Message: "this node is not the leader"}
 	ErrNotInitialized = &Error{Code: Unavailable, ErrorCode: CodeNotInitialized,

@@ -27,15 +27,22 @@ func TestGrantArithmetic(t *testing.T) {
 		{"what is asked for", 0, time.Minute, lease.Limits{Default: time.Hour}, time.Minute, false, nil},
 		{"a renewal may shorten", time.Minute, time.Second, lease.Limits{Default: time.Hour, Max: 2 * time.Hour}, time.Second, false, nil},
 		{"an issue is cut at the limit", 0, 24 * time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour}, 2 * time.Hour, true, nil},
-		{"a renewal is cut at what is left", 90 * time.Minute, time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour}, 30 * time.Minute, true, nil},
-		{"at the limit nothing is left", 2 * time.Hour, time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour}, 0, false, lease.ErrPastMaxTTL},
-		{"past the limit nothing is left", 3 * time.Hour, time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour}, 0, false, lease.ErrPastMaxTTL},
+		{"a renewal is cut at what is left", 90 * time.Minute, time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour},
+			30 * time.Minute, true, nil},
+		{"at the limit nothing is left", 2 * time.Hour, time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour}, 0, false,
+			lease.ErrPastMaxTTL},
+		{"past the limit nothing is left", 3 * time.Hour, time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour}, 0, false,
+			lease.ErrPastMaxTTL},
 		{"the last nanosecond is granted", 2*time.Hour - 1, time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour}, 1, true, nil},
 		{"a negative increment is none", 0, -time.Hour, lease.Limits{Default: time.Minute}, time.Minute, false, nil},
-		{"a period beats what is asked for and the limit from issue", 5 * time.Hour, 10 * time.Hour, lease.Limits{Default: time.Hour, Max: 2 * time.Hour, Period: time.Minute}, time.Minute, false, nil},
-		{"a period is itself cut at the limit", 0, 0, lease.Limits{Default: time.Hour, Max: time.Minute, Period: time.Hour}, time.Minute, true, nil},
-		{"an explicit limit bounds a period", 50 * time.Minute, 0, lease.Limits{Default: time.Hour, Max: 9 * time.Hour, Period: 30 * time.Minute, Hard: time.Hour}, 10 * time.Minute, true, nil},
-		{"past an explicit limit a period is refused", time.Hour, 0, lease.Limits{Default: time.Hour, Period: time.Minute, Hard: time.Hour}, 0, false, lease.ErrPastMaxTTL},
+		{"a period beats what is asked for and the limit from issue", 5 * time.Hour, 10 * time.Hour,
+			lease.Limits{Default: time.Hour, Max: 2 * time.Hour, Period: time.Minute}, time.Minute, false, nil},
+		{"a period is itself cut at the limit", 0, 0, lease.Limits{Default: time.Hour, Max: time.Minute, Period: time.Hour},
+			time.Minute, true, nil},
+		{"an explicit limit bounds a period", 50 * time.Minute, 0,
+			lease.Limits{Default: time.Hour, Max: 9 * time.Hour, Period: 30 * time.Minute, Hard: time.Hour}, 10 * time.Minute, true, nil},
+		{"past an explicit limit a period is refused", time.Hour, 0, lease.Limits{Default: time.Hour, Period: time.Minute, Hard: time.Hour},
+			0, false, lease.ErrPastMaxTTL},
 	}
 	for _, c := range cases {
 		ttl, cut, err := lease.Grant(start.Add(c.after), start, c.want, c.limits)
@@ -56,7 +63,9 @@ func FuzzS4_GrantNeverExceedsItsLimits(f *testing.F) {
 			t.Skip("leases are issued after 1970, renewed after that, and mounts have a default")
 		}
 		now := lease.Time(issued).Add(time.Duration(after))
-		l := lease.Limits{Default: time.Duration(fallback), Max: time.Duration(limit), Period: time.Duration(period), Hard: time.Duration(hard)}
+		l := lease.Limits{
+			Default: time.Duration(fallback), Max: time.Duration(limit), Period: time.Duration(period), Hard: time.Duration(hard),
+		}
 		ttl, _, err := lease.Grant(now, lease.Time(issued), time.Duration(want), l)
 		if err != nil {
 			return
@@ -79,7 +88,9 @@ func FuzzS4_GrantNeverExceedsItsLimits(f *testing.F) {
 
 // TestT15_PathsAreAllowListed checks which characters and segments a lease ID may have.
 func TestT15_PathsAreAllowListed(t *testing.T) {
-	for _, good := range []string{"a", "aws/creds/deploy", "a.b/c:d@e=f+g-h_i", "auth/token/create/h0123", strings.Repeat("a", lease.MaxIDLen)} {
+	for _, good := range []string{
+		"a", "aws/creds/deploy", "a.b/c:d@e=f+g-h_i", "auth/token/create/h0123", strings.Repeat("a", lease.MaxIDLen),
+	} {
 		if err := lease.CheckPath(good); err != nil {
 			t.Errorf("CheckPath(%q) = %v, want nil", good, err)
 		}

@@ -91,12 +91,14 @@ var MountDurations = []MountSetting[time.Duration]{
 	{"revoke_backoff", "The delay after the first failed revocation.", func(c *MountConfig) *time.Duration { return &c.RevokeBackoff }},
 	{"revoke_backoff_max", "The maximum delay between attempts.", func(c *MountConfig) *time.Duration { return &c.RevokeBackoffMax }},
 	{"revoke_timeout", "The timeout of one attempt.", func(c *MountConfig) *time.Duration { return &c.RevokeTimeout }},
-	{"reconcile_interval", "The interval between comparisons of the mount with its target.", func(c *MountConfig) *time.Duration { return &c.ReconcileInterval }},
+	{"reconcile_interval", "The interval between comparisons of the mount with its target.",
+		func(c *MountConfig) *time.Duration { return &c.ReconcileInterval }},
 }
 
 // MountNumbers are the settings with a number as value.
 var MountNumbers = []MountSetting[int]{
-	{"revoke_attempts", "The number of attempts before a lease becomes irrevocable.", func(c *MountConfig) *int { return &c.RevokeAttempts }},
+	{"revoke_attempts", "The number of attempts before a lease becomes irrevocable.",
+		func(c *MountConfig) *int { return &c.RevokeAttempts }},
 	{"revoke_concurrency", "The maximum number of simultaneous revocations.", func(c *MountConfig) *int { return &c.RevokeConcurrency }},
 	{"revoke_rate", "The maximum number of revocations that start in a second.", func(c *MountConfig) *int { return &c.RevokeRate }},
 }

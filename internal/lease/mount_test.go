@@ -39,7 +39,8 @@ func TestMountConfigCheck(t *testing.T) {
 		{lease.MountConfig{}, ""},
 		{lease.MountConfig{RevokeTimeout: -time.Second}, "durations of a mount cannot be negative, got -1s"},
 		{lease.MountConfig{RevokeRate: -1}, "revoke_attempts, revoke_concurrency and revoke_rate cannot be negative"},
-		{lease.MountConfig{DefaultTTL: 2 * time.Hour, MaxTTL: time.Hour}, "backend max lease TTL of 3600 would be less than backend default lease TTL of 7200"},
+		{lease.MountConfig{DefaultTTL: 2 * time.Hour, MaxTTL: time.Hour},
+			"backend max lease TTL of 3600 would be less than backend default lease TTL of 7200"},
 	} {
 		got := ""
 		if err := c.config.Check(); err != nil {

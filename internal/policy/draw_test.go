@@ -257,7 +257,8 @@ func containsAll(denied, got any) bool {
 func same(rule, got any) bool {
 	r, g := strings.Trim(printValue(rule), `"`), strings.Trim(printValue(got), `"`)
 	if _, isText := rule.(string); isText && got != nil && g[0] != '[' {
-		return strings.HasPrefix(r, "*") && strings.HasSuffix(g, r[1:]) || strings.HasSuffix(r, "*") && strings.HasPrefix(g, r[:len(r)-1]) || r == g
+		return strings.HasPrefix(r, "*") && strings.HasSuffix(g, r[1:]) ||
+			strings.HasSuffix(r, "*") && strings.HasPrefix(g, r[:len(r)-1]) || r == g
 	}
 	if (rule == nil) != (got == nil) || (r[0] == '[') != (g[0] == '[') {
 		return false

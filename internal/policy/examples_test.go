@@ -61,7 +61,8 @@ func TestExamplesOfVaultsDocumentation(t *testing.T) {
 			{path: "secret/a/b/foo/c", need: read, allowed: true}, {path: "secret/a/b/foo/c", need: update},
 		}},
 		"listing works on a prefix": {`path "secret/foo/" { capabilities = ["list"] }`, []ask{
-			{path: "secret/foo", need: list, allowed: true}, {path: "secret/foo/", need: list, allowed: true}, {path: "secret/foo", need: read},
+			{path: "secret/foo", need: list, allowed: true}, {path: "secret/foo/", need: list, allowed: true},
+			{path: "secret/foo", need: read},
 		}},
 		"required parameters": {`path "secret/profile" { capabilities = ["create"] required_parameters = ["name", "id"] }`, []ask{
 			{path: "secret/profile", need: create, params: params{"name": "n", "id": "i", "more": "m"}, allowed: true},

@@ -82,7 +82,8 @@ path "x*" { policy = "write" }
 
 // FuzzPolicyAndPath checks that the decision for any policy and path, both given as text, is that of the reference.
 func FuzzPolicyAndPath(f *testing.F) {
-	for _, text := range []string{policy.Default, policy.ResponseWrapping, `path "a/+/b*" { policy = "deny" } path "a/*" { policy = "sudo" }`,
+	for _, text := range []string{policy.Default, policy.ResponseWrapping,
+		`path "a/+/b*" { policy = "deny" } path "a/*" { policy = "sudo" }`,
 		`path "+/+" { capabilities = ["list"] lease_scope = "own" } path "a/" { policy = "read" }`, `{"path": {"*": {"policy": "write"}}}`,
 		`path "p" { capabilities = ["update"] required_parameters = ["x"] } path "p" { capabilities = ["create"] max_wrapping_ttl = 9 }`} {
 		f.Add(text, "a/x/b/")

@@ -22,9 +22,10 @@ func (p *Policy) Overruled() []string {
 			a = NewACL(p)
 		}
 		if by := a.overrules(a.rules[r.Path]); by.grants() {
-			warnings = append(warnings, fmt.Sprintf("path %q on line %d denies nothing: path %q on line %d takes precedence wherever it matches, "+
-				"since the first wildcards of both are at the same position: write out what the first + stands for", shorten(r.Path), r.Line,
-				shorten(by.pattern), p.lineOf(by.pattern)))
+			warnings = append(warnings,
+				fmt.Sprintf("path %q on line %d denies nothing: path %q on line %d takes precedence wherever it matches, "+
+					"since the first wildcards of both are at the same position: write out what the first + stands for",
+					shorten(r.Path), r.Line, shorten(by.pattern), p.lineOf(by.pattern)))
 		}
 	}
 	return warnings

@@ -18,7 +18,8 @@ func charsetRule(chars string, least int) string {
 
 var passwordSpellings = []string{
 	"length = 4\n" + charsetRule("ä", 3) + charsetRule("'", 1),
-	"\ufefflength = \"4\"\r\nrule charset { charset = \"ää\" min-chars = \"3\" } # twice\r\nrule { charset { charset = \"'\", min-chars = 1 } }",
+	"\ufefflength = \"4\"\r\nrule charset { charset = \"ää\" min-chars = \"3\" } # twice\r\nrule { charset { charset = \"'\", " +
+		"min-chars = 1 } }",
 	`{"length": 4, "rule": {"charset": [{"charset": "\u00e4", "min-chars": 3}, {"charset": "'", "min-chars": 1}]}}`,
 	`{"rule": [{"charset": [{"charset": "ä", "min-chars": 3}]}, {"charset": {"charset": "'", "min-chars": 1}}], "length": 4}`,
 }
@@ -29,7 +30,8 @@ func TestPasswordPolicyInEachSpelling(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if got, err := p.Draw(rand.NewChaCha8([32]byte{})); strings.Replace(got, "'", "", 1) != "äää" || len(got) != 7 || p.Alphabet() != "'ä" {
+		if got, err := p.Draw(rand.NewChaCha8([32]byte{})); strings.Replace(got, "'", "", 1) != "äää" || len(got) != 7 ||
+			p.Alphabet() != "'ä" {
 			t.Errorf("%s: got %q, %v of the alphabet %q", text, got, err, p.Alphabet())
 		}
 		if _, err := p.Draw(iotest.ErrReader(iotest.ErrTimeout)); err == nil {

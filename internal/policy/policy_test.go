@@ -51,8 +51,9 @@ func TestParseTakesEveryFormThatVaultTakes(t *testing.T) {
 			[]policy.Rule{{Path: "a", Line: 1, Capabilities: read}}},
 		"two arguments in one line": {`path "a" { policy = "read" lease_scope = "own" }`,
 			[]policy.Rule{{Path: "a", Line: 1, Capabilities: read | list, Own: true}}},
-		"quoted keys":     {`"path" "a" { "policy" = "read" }`, []policy.Rule{{Path: "a", Line: 1, Capabilities: read | list}}},
-		"a heredoc":       {"path \"a\" {\n comment = <<EOT\n}\nEOT\n policy = \"deny\"\n}", []policy.Rule{{Path: "a", Line: 1, Capabilities: policy.Deny}}},
+		"quoted keys": {`"path" "a" { "policy" = "read" }`, []policy.Rule{{Path: "a", Line: 1, Capabilities: read | list}}},
+		"a heredoc": {"path \"a\" {\n comment = <<EOT\n}\nEOT\n policy = \"deny\"\n}",
+			[]policy.Rule{{Path: "a", Line: 1, Capabilities: policy.Deny}}},
 		"a cut heredoc":   {"name = <<-X\n  a\n  X\npath \"a\" { }", []policy.Rule{{Path: "a", Line: 4}}},
 		"carriage return": {"path \"a\" {\r\n comment = <<EOT\r\nx\r\nEOT\r\n}\r\n", []policy.Rule{{Path: "a", Line: 1}}},
 		"a byte order mark": {"\ufeffpath \"a\" { }",
@@ -151,24 +152,34 @@ func TestParseErrorsNameLineAndRemedy(t *testing.T) {
 		{path("policy = \"read\"\npolicy = \"write\""), `path "x/*": policy is given twice, again on line 4`},
 		{path(`policy = "reed"`), `path "x/*": invalid policy "reed" on line 3 (did you mean "read"?)`},
 		{path(`policy = []`), `path "x/*": policy: expected a string, not a list, on line 3`},
-		{path(`lease_scope = "all"`), `path "x/*": invalid lease_scope "all" on line 3: the one scope is "own"; leave it out for every lease`},
+		{path(`lease_scope = "all"`),
+			`path "x/*": invalid lease_scope "all" on line 3: the one scope is "own"; leave it out for every lease`},
 		{path(`lease_scope = true`), `path "x/*": lease_scope: expected a string, not true, on line 3`},
 		{path(`comment = 1`), `path "x/*": expected a string, not the number 1, on line 3`},
 		{path(`comment "a" {}`), `path "x/*": expected comment = ..., not a block with a label, on line 3`},
-		{path(`mfa_methods = ["a"]`), `path "x/*": mfa_methods on line 3 is not supported; a policy with a restriction that would not be enforced is refused`},
-		{path(`min_wrapping_ttl = "soon"`), `path "x/*": min_wrapping_ttl: invalid duration "soon" on line 3: write seconds, or as in 90s, 15m, 24h`},
-		{path(`max_wrapping_ttl = -1`), `path "x/*": max_wrapping_ttl: invalid duration "-1" on line 3: write seconds, or as in 90s, 15m, 24h`},
-		{path(`max_wrapping_ttl = 10000000000000`), `path "x/*": max_wrapping_ttl: invalid duration "10000000000000" on line 3: write seconds, or as in 90s, 15m, 24h`},
+		{path(`mfa_methods = ["a"]`),
+			`path "x/*": mfa_methods on line 3 is not supported; a policy with a restriction that would not be enforced is refused`},
+		{path(`min_wrapping_ttl = "soon"`),
+			`path "x/*": min_wrapping_ttl: invalid duration "soon" on line 3: write seconds, or as in 90s, 15m, 24h`},
+		{path(`max_wrapping_ttl = -1`),
+			`path "x/*": max_wrapping_ttl: invalid duration "-1" on line 3: write seconds, or as in 90s, 15m, 24h`},
+		{path(`max_wrapping_ttl = 10000000000000`),
+			`path "x/*": max_wrapping_ttl: invalid duration "10000000000000" on line 3: write seconds, or as in 90s, 15m, 24h`},
 		{path(`max_wrapping_ttl = []`), `path "x/*": max_wrapping_ttl: expected a duration, not a list, on line 3`},
-		{path("min_wrapping_ttl = 60\nmax_wrapping_ttl = 30"), `path "x/*": max_wrapping_ttl cannot be less than min_wrapping_ttl on line 2`},
+		{path("min_wrapping_ttl = 60\nmax_wrapping_ttl = 30"),
+			`path "x/*": max_wrapping_ttl cannot be less than min_wrapping_ttl on line 2`},
 		{path(`allowed_parameters = ["a"]`), `path "x/*": allowed_parameters: expected { "name" = [...] }, not a list, on line 3`},
-		{path(`denied_parameters = { "a" = "b" }`), `path "x/*": denied_parameters: expected "a" = [...] on line 3; an empty list means any value`},
+		{path(`denied_parameters = { "a" = "b" }`),
+			`path "x/*": denied_parameters: expected "a" = [...] on line 3; an empty list means any value`},
 		{path(`denied_parameters = { "a" = [], "A" = [] }`), `path "x/*": denied_parameters: "A" is given twice, again on line 3`},
 		{path(`required_parameters = "a"`), `path "x/*": required_parameters: expected a list of strings, not "a", on line 3`},
-		{`path "` + strings.Repeat("x", policy.MaxPattern+1) + `" {}`, `path "` + strings.Repeat("x", 40) + `...": the pattern on line 1 has 2049 bytes; at most 2048 are allowed`},
+		{`path "` + strings.Repeat("x", policy.MaxPattern+1) + `" {}`,
+			`path "` + strings.Repeat("x", 40) + `...": the pattern on line 1 has 2049 bytes; at most 2048 are allowed`},
 		{`path "x/+*" {}`, `path "x/+*": invalid use of wildcards ('+*' is forbidden) on line 1`},
-		{`path "x/{{identity.entity.id}}/*" {}`, `path "x/{{identity.entity.id}}/*": "identity.entity.id" on line 1 needs an identity store, which Leasehold does not have: use the name of the login, {{identity.entity.aliases.<mount>.name}}`},
-		{`path "` + strings.Repeat("x", 50) + `" { policy = "" }`, `path "` + strings.Repeat("x", 40) + `...": invalid policy "" on line 1`},
+		{`path "x/{{identity.entity.id}}/*" {}`,
+			`path "x/{{identity.entity.id}}/*": "identity.entity.id" on line 1 needs an identity store, which Leasehold does not have: use the name of the login, {{identity.entity.aliases.<mount>.name}}`},
+		{`path "` + strings.Repeat("x", 50) + `" { policy = "" }`,
+			`path "` + strings.Repeat("x", 40) + `...": invalid policy "" on line 1`},
 	}
 	for _, tt := range tests {
 		p, err := policy.Parse("test", tt.text)
@@ -257,7 +268,8 @@ func TestTheDefaultPolicyTakesNothingFromOthers(t *testing.T) {
 		for _, list := range [][]*policy.Policy{{standard, other}, {other, standard}} {
 			d := policy.NewACL(list...).Check(policy.Request{Path: "sys/leases/renew", Capability: policy.Update})
 			if d.Allowed != tt.allowed || d.OwnOnly != tt.owns {
-				t.Errorf("default beside %q: got allowed %v, own only %v; want %v, %v", tt.beside, d.Allowed, d.OwnOnly, tt.allowed, tt.owns)
+				t.Errorf("default beside %q: got allowed %v, own only %v; want %v, %v",
+					tt.beside, d.Allowed, d.OwnOnly, tt.allowed, tt.owns)
 			}
 		}
 	}

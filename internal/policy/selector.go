@@ -90,7 +90,8 @@ func refuseSelector(text string, line int) error {
 	alias, instead := strings.HasPrefix(text, aliasPrefix), ""
 	switch {
 	case strings.HasPrefix(text, "identity.groups."):
-		instead = "give each group a login role with its own policy, or map a claim to metadata and use {{" + aliasPrefix + "<mount>.metadata.<key>}}"
+		instead = "give each group a login role with its own policy, " +
+			"or map a claim to metadata and use {{" + aliasPrefix + "<mount>.metadata.<key>}}"
 	case strings.HasPrefix(text, "identity.entity.metadata."), alias && strings.Contains(text, ".custom_metadata."):
 		instead = "use the metadata of the login, {{" + aliasPrefix + "<mount>.metadata.<key>}}"
 	case text == "identity.entity.id", text == "identity.entity.name", alias && strings.HasSuffix(text, ".id"):

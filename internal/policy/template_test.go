@@ -93,7 +93,8 @@ func TestWhatMissingValuesDo(t *testing.T) {
 		{"a + is refused", own, "+", "kv/bob/x", "deny"},
 		{"a slash is refused", own, "bob/x", "kv/bob/x/y", "deny"},
 		{"a value is not a template", own, loginName, "kv/" + loginName + "/x", "delete read"},
-		{"a value too long for a pattern is refused", own, strings.Repeat("a", policy.MaxPattern), "kv/" + strings.Repeat("a", policy.MaxPattern) + "/x", "deny"},
+		{"a value too long for a pattern is refused", own, strings.Repeat("a", policy.MaxPattern),
+			"kv/" + strings.Repeat("a", policy.MaxPattern) + "/x", "deny"},
 		{"a dropped rule limits a broader one", own + broad, "", "kv/bob/x", "read"},
 		{"but only where it could match", own + broad, "", "kv/bob", "read update"},
 		{"and not one with the same rank", own + second, "ann", "kv/ann/x", "delete read"},
@@ -118,7 +119,8 @@ func TestADroppedRuleLimitsTheWayAroundLeaseScope(t *testing.T) {
 	byDefault, _ := policy.Parse(policy.DefaultName, policy.Default)
 	a := policy.NewACL(byDefault, mustParse(t, `path "sys/*" { policy = "write" } path "sys/`+loginName+`/*" { policy = "read" }`))
 	for name, want := range map[string]bool{"ann": false, "leases": true, "": true} {
-		if d := a.For(loginAs(name)).Check(policy.Request{Path: "sys/leases/renew", Capability: policy.Update}); !d.Allowed || d.OwnOnly != want {
+		d := a.For(loginAs(name)).Check(policy.Request{Path: "sys/leases/renew", Capability: policy.Update})
+		if !d.Allowed || d.OwnOnly != want {
 			t.Errorf("with the value %q: got %+v, want it allowed with OwnOnly %v", name, d, want)
 		}
 	}

@@ -125,7 +125,8 @@ func drawTemplated(t *rapid.T) (*policy.ACL, *templated, []string) {
 	var patterns []string
 	ref := &templated{}
 	for range rapid.IntRange(1, 2).Draw(t, "policies") {
-		allow := rapid.SampledFrom([]policy.Allow{{}, {}, {Slashes: true}, {Wildcards: true}, {Slashes: true, Wildcards: true}}).Draw(t, "allow")
+		allow := rapid.SampledFrom([]policy.Allow{{}, {}, {Slashes: true}, {Wildcards: true}, {Slashes: true, Wildcards: true}}).Draw(t,
+			"allow")
 		var rules []policy.Rule
 		if rapid.Bool().Draw(t, "a broad grant") {
 			rules = append(rules, policy.Rule{Path: "*", Capabilities: policy.Create | policy.Read | policy.Update | policy.List})
@@ -198,7 +199,8 @@ func checkCapabilities(t *rapid.T, a *policy.ACL, ref *templated, path string) {
 	}
 	for _, need := range needs {
 		d := a.Check(policy.Request{Path: path, Capability: need})
-		if granted := d.Allowed || d.Refusal == policy.BadParameter || d.Refusal == policy.BadWrapping; granted != slices.Contains(got, need.String()) {
+		granted := d.Allowed || d.Refusal == policy.BadParameter || d.Refusal == policy.BadWrapping
+		if granted != slices.Contains(got, need.String()) {
 			t.Fatalf("capabilities on %q are %v, but %s gives %+v\n%+v", path, got, need, d, ref)
 		}
 	}
@@ -206,7 +208,8 @@ func checkCapabilities(t *rapid.T, a *policy.ACL, ref *templated, path string) {
 	if got[0] != "deny" && !a.Reaches(path) {
 		t.Fatalf("capabilities on %q are %v, but it is not reached\n%+v", path, got, ref)
 	}
-	if plain := policy.NewACL(&policy.Policy{Rules: ref.known}).Reaches(folder); a.Reaches(folder) != plain && (len(ref.dropped) == 0 || !plain) {
+	if plain := policy.NewACL(&policy.Policy{Rules: ref.known}).Reaches(folder); a.Reaches(folder) != plain &&
+		(len(ref.dropped) == 0 || !plain) {
 		t.Fatalf("%q: reached is %v by the rules that have their values, but not so with templates\n%+v", folder, plain, ref)
 	}
 }

@@ -75,7 +75,8 @@ func TestSealedValuesTellTheirKeys(t *testing.T) {
 	if va, vb := seal.KeyVersion(a), seal.KeyVersion(b); va != 1 || vb != 2 {
 		t.Errorf("got versions %d and %d, want 1 and 2", va, vb)
 	}
-	if seal.Mark(a) == seal.Mark(b) || seal.Mark(a) == seal.Mark(sealed(t, ring, "p", "x")) || seal.Mark([]byte(seal.Mark(a))) != seal.Mark(a) {
+	if seal.Mark(a) == seal.Mark(b) || seal.Mark(a) == seal.Mark(sealed(t, ring, "p", "x")) ||
+		seal.Mark([]byte(seal.Mark(a))) != seal.Mark(a) {
 		t.Errorf("marks %x and %x", seal.Mark(a), seal.Mark(b))
 	}
 	if seal.KeyVersion(a[:20]) != 0 || seal.KeyVersion(nil) != 0 || seal.Mark(a[:10]) != "" {

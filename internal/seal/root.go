@@ -30,7 +30,8 @@ type RootRequest struct {
 }
 
 // ErrRootRequest is returned for a request that was not made with this key, or whose time is too far from now.
-var ErrRootRequest = errors.New("the request was not made with the seal key of this node, or is older than 5 minutes: compare key and clock")
+var ErrRootRequest = errors.New(
+	"the request was not made with the seal key of this node, or is older than 5 minutes: compare key and clock")
 
 // NewRootRequest returns a request and the bearer secret of the token that it creates.
 func (k *StaticKey) NewRootRequest(rand io.Reader, now time.Time) (RootRequest, Secret, error) {

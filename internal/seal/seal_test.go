@@ -174,12 +174,15 @@ func TestErrorsSayWhatIsNeeded(t *testing.T) {
 	}{
 		{open(newer), "sealed data needs version 2 of the data key, which is not in this keyring of 1 data keys, version 1 active"},
 		{open(format), "sealed data has format 9, but only format 1 is supported"},
-		{open(blob[:9]), "sealed data of 9 bytes is shorter than 33: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
+		{open(blob[:9]),
+			"sealed data of 9 bytes is shorter than 33: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
 		{unwrap(nil), "this is not a wrapped keyring"},
 		{unwrap([]byte("LHKX12345678")), "this is not a wrapped keyring"},
 		{unwrap(ringFormat), "the keyring has format 2, but only format 1 is supported"},
-		{unwrap(ringBlob[:20]), "wrapped keyring: data keys: cut short: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
-		{unwrap(append(bytes.Clone(ringBlob), 0)), "wrapped keyring: 1 bytes too many: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
+		{unwrap(ringBlob[:20]),
+			"wrapped keyring: data keys: cut short: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
+		{unwrap(append(bytes.Clone(ringBlob), 0)),
+			"wrapped keyring: 1 bytes too many: sealed data does not authenticate: it is damaged, or belongs elsewhere"},
 	}
 	for _, tt := range tests {
 		if tt.err == nil || tt.err.Error() != tt.want {

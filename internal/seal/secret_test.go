@@ -191,7 +191,9 @@ func TestOpenKeyFilesAreWarnedOf(t *testing.T) {
 		}
 		var want []string
 		if warned {
-			want = []string{fmt.Sprintf("seal key file %q is accessible to users other than its owner (mode %04o): chmod 600 it", path, mode)}
+			want = []string{
+				fmt.Sprintf("seal key file %q is accessible to users other than its owner (mode %04o): chmod 600 it", path, mode),
+			}
 		}
 		if keys, got, err := seal.LoadKeyFile(path); err != nil || len(keys) != 1 || !reflect.DeepEqual(got, want) {
 			t.Errorf("mode %04o: got %q, %v; want %q", mode, got, err, want)

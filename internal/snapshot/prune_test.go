@@ -73,7 +73,9 @@ func TestARebuiltClusterKeepsTheBackupsOfTheLostOne(t *testing.T) {
 		k.of.Load().restore(t, lost.of.Load(), &command.CommitRestore{Restore: "r1"})
 		defer lead(t, k.schedule(t))()
 		time.Sleep(2*time.Hour + 10*time.Minute)
-		held := []string{"prod-1-20000101T062000.000Z-60.snap", "prod-1-20000101T072000.000Z-70.snap", "prod-1-20000101T082000.000Z-80.snap"}
+		held := []string{
+			"prod-1-20000101T062000.000Z-60.snap", "prod-1-20000101T072000.000Z-70.snap", "prod-1-20000101T082000.000Z-80.snap",
+		}
 		wantNames(t, k.Dir, slices.Concat(want, held)...)
 
 		t.Log("the release saves one; the lost cluster's are now its own, and those of the hold go first")
@@ -86,7 +88,9 @@ func TestARebuiltClusterKeepsTheBackupsOfTheLostOne(t *testing.T) {
 
 // The leader that released the hold may be gone before it has saved anything.
 func TestTheNextLeaderSavesAfterARelease(t *testing.T) {
-	for name, heldFor := range map[string]time.Duration{"the newest is from before the restore": 0, "the newest is from the hold": time.Hour} {
+	for name, heldFor := range map[string]time.Duration{
+		"the newest is from before the restore": 0, "the newest is from the hold": time.Hour,
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				k := newKeeper(t, "n1", t.TempDir())
@@ -191,7 +195,8 @@ func TestAFollowerKnowsTheNewestOfItsCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(os.WriteFile(path, make([]byte, info.Size()), 0o600), os.Chtimes(path, time.Time{}, info.ModTime())); err != nil {
+		if err := errors.Join(os.WriteFile(path, make([]byte, info.Size()), 0o600),
+			os.Chtimes(path, time.Time{}, info.ModTime())); err != nil {
 			t.Fatal(err)
 		}
 		wantNewest("a file is read only once", time.Hour, start)

@@ -252,14 +252,18 @@ func (a *Archive) Verify(keys seal.StaticKeys) error {
 	}
 	ring, err := keys.Unwrap(cluster.Keyring)
 	if wrong := (*seal.WrongKeyError)(nil); errors.As(err, &wrong) {
-		return lease.Errorf(lease.Invalid, "the snapshot is sealed with another key: it needs the seal key with fingerprint %s, and the key file "+
-			"of this node has %s. Add the key on each node with 'operator seal-key add', and reload the nodes (SIGHUP)", wrong.Needed, wrong.Given)
+		return lease.Errorf(lease.Invalid,
+			"the snapshot is sealed with another key: it needs the seal key with fingerprint %s, and the key file "+
+				"of this node has %s. Add the key on each node with 'operator seal-key add', and reload the nodes (SIGHUP)",
+			wrong.Needed, wrong.Given)
 	}
 	if err != nil {
 		return lease.Errorf(lease.Invalid, "the keyring in the snapshot cannot be opened: %v", err)
 	}
 	if a.version != ring.Version() { // anyone who learned an older data key could have made it
-		return lease.Errorf(lease.Invalid, "the snapshot was not made by the cluster that it names: its code is of data key %d, and %d was in use", a.version, ring.Version())
+		return lease.Errorf(lease.Invalid,
+			"the snapshot was not made by the cluster that it names: its code is of data key %d, and %d was in use",
+			a.version, ring.Version())
 	}
 	if err := ring.CheckMAC(macUse, a.line, a.version, a.mac); err != nil {
 		return lease.Errorf(lease.Invalid, "the snapshot was not made by the cluster that it names, or was changed since: %v", err)

@@ -121,7 +121,9 @@ func TestScheduleKeepsTheNewest(t *testing.T) {
 		k := newKeeper(t, "n1", filepath.Join(t.TempDir(), "made", "here"))
 		s := k.schedule(t)
 		wantNames(t, k.Dir)
-		foreign := []string{"notes.txt", "prod-20000101T000000.000Z-1.snap", "prod-1-20000101T000000.000Z-010.snap", "prod-1-20000101T000000Z-1.snap"}
+		foreign := []string{
+			"notes.txt", "prod-20000101T000000.000Z-1.snap", "prod-1-20000101T000000.000Z-010.snap", "prod-1-20000101T000000Z-1.snap",
+		}
 		for _, name := range foreign {
 			if err := os.WriteFile(filepath.Join(k.Dir, name), nil, 0o600); err != nil {
 				t.Fatal(err)
@@ -173,7 +175,8 @@ func TestScheduleSurvivesFailover(t *testing.T) {
 		wantNames(t, own.Dir, "prod-1-20000101T010100.000Z-10.snap")
 
 		future := newKeeper(t, "n4", t.TempDir())
-		if err := os.WriteFile(filepath.Join(future.Dir, "prod-1-20300101T000000.000Z-1.snap"), future.of.Load().archive(t), 0o600); err != nil {
+		err := os.WriteFile(filepath.Join(future.Dir, "prod-1-20300101T000000.000Z-1.snap"), future.of.Load().archive(t), 0o600)
+		if err != nil {
 			t.Fatal(err)
 		}
 		stop = lead(t, future.schedule(t))
@@ -225,7 +228,8 @@ func TestScheduleFailsAndGoesOn(t *testing.T) {
 				lines = append(lines, fmt.Sprint(family.GetName(), m.GetCounter().GetValue(), m.GetGauge().GetValue()))
 			}
 		}
-		if len(lines) != 4 || !slices.Contains(lines, "leasehold_scheduled_snapshots_total4 0") || !slices.Contains(lines, "leasehold_scheduled_snapshots_total2 0") {
+		if len(lines) != 4 || !slices.Contains(lines, "leasehold_scheduled_snapshots_total4 0") ||
+			!slices.Contains(lines, "leasehold_scheduled_snapshots_total2 0") {
 			t.Errorf("shown are %q, want 2 that went well and 4 that did not", lines)
 		}
 	})
@@ -288,7 +292,9 @@ func TestScheduleRemovesLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newKeeper(t, "n1", t.TempDir())
 		old := time.Now().Add(-25 * time.Hour)
-		for name, at := range map[string]time.Time{".prod-1~n1~1": time.Now(), ".prod-1~n2~1": time.Now(), ".prod-1~n2~2": old, ".other~n1~1": old} {
+		for name, at := range map[string]time.Time{
+			".prod-1~n1~1": time.Now(), ".prod-1~n2~1": time.Now(), ".prod-1~n2~2": old, ".other~n1~1": old,
+		} {
 			path := filepath.Join(k.Dir, name)
 			if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, at, at)); err != nil {
 				t.Fatal(err)
@@ -298,7 +304,8 @@ func TestScheduleRemovesLeftovers(t *testing.T) {
 		stop := lead(t, s)
 		synctest.Wait()
 		stop()
-		if got := names(t, k.Dir); len(got) != 3 || got[0] != ".other~n1~1" || got[1] != ".prod-1~n2~1" || !strings.HasSuffix(got[2], ".snap") {
+		got := names(t, k.Dir)
+		if len(got) != 3 || got[0] != ".other~n1~1" || got[1] != ".prod-1~n2~1" || !strings.HasSuffix(got[2], ".snap") {
 			t.Errorf("the directory holds %q", got)
 		}
 	})

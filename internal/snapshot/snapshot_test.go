@@ -176,7 +176,8 @@ func TestT11_WhatWasTamperedWithIsRefused(t *testing.T) {
 		refuse("twice "+m.name, pack(t, append(append([]member{}, good[:i+1]...), good[i:]...)))
 	}
 	capitals := strings.ToUpper(good[3].text[strings.LastIndexByte(good[3].text, ' '):])
-	refuse("a code in capitals", pack(t, replace(good, 3, member{good[3].name, good[3].text[:strings.LastIndexByte(good[3].text, ' ')] + capitals})))
+	refuse("a code in capitals",
+		pack(t, replace(good, 3, member{good[3].name, good[3].text[:strings.LastIndexByte(good[3].text, ' ')] + capitals})))
 	refuse("another member", pack(t, append(append([]member{}, good...), member{"more", "x"})))
 	refuse("another order", pack(t, []member{good[1], good[0], good[2], good[3]}))
 	refuse("something behind", append(bytes.Clone(data), data...))
@@ -218,9 +219,11 @@ func TestReadSaysWhatIsWrong(t *testing.T) {
 		{"nothing", nil, "EOF"},
 		{"text", []byte("hello"), "open archive"},
 		{"an archive of something else", pack(t, []member{{"a", "b"}}), `"a" where meta.json belongs`},
-		{"a newer layout", pack(t, replace(good, 0, member{good[0].name, strings.Replace(good[0].text, `"Version":1`, `"Version":2`, 1)})), "run a newer leasehold"},
+		{"a newer layout", pack(t, replace(good, 0, member{good[0].name, strings.Replace(good[0].text, `"Version":1`, `"Version":2`, 1)})),
+			"run a newer leasehold"},
 		{"a newer state", pack(t, replace(good, 1, member{good[1].name, newer})), "run a newer leasehold"},
-		{"a newer manifest", pack(t, replace(good, 3, member{good[3].name, strings.Replace(good[3].text, `"format":1`, `"format":2`, 1)})), "run a newer leasehold"},
+		{"a newer manifest", pack(t, replace(good, 3, member{good[3].name, strings.Replace(good[3].text, `"format":1`, `"format":2`, 1)})),
+			"run a newer leasehold"},
 	} {
 		if _, err := snapshot.Read(bytes.NewReader(x.data), plenty); err == nil || !strings.Contains(err.Error(), x.want) {
 			t.Errorf("%s: got %v, want %q in it", x.name, err, x.want)
@@ -230,7 +233,8 @@ func TestReadSaysWhatIsWrong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Verify(seal.StaticKeys{newCluster(t, "c2").key}); err == nil || !strings.Contains(err.Error(), "needs the seal key with fingerprint "+c.key.ID()) {
+	if err := a.Verify(seal.StaticKeys{newCluster(t, "c2").key}); err == nil ||
+		!strings.Contains(err.Error(), "needs the seal key with fingerprint "+c.key.ID()) {
 		t.Errorf("with another key: %v", err)
 	}
 }

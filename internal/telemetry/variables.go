@@ -57,7 +57,8 @@ func (w *ExportSettings) readExporter(get func(string) string) {
 	case "grpc":
 		w.grpc = true
 	default:
-		w.warn("OTEL_EXPORTER_OTLP_PROTOCOL is %q: the supported values are grpc, http/protobuf and http/json; traces are sent as http/protobuf", protocol)
+		w.warn("OTEL_EXPORTER_OTLP_PROTOCOL is %q: the supported values are grpc, http/protobuf and http/json; "+
+			"traces are sent as http/protobuf", protocol)
 	}
 	for _, name := range [...]string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT"} {
 		at := get(name)

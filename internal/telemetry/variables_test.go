@@ -92,7 +92,8 @@ func TestTracesGoByGRPC(t *testing.T) {
 		}
 		t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", get["OTEL_EXPORTER_OTLP_ENDPOINT"])
 		tracer, err := telemetry.OpenTracer(t.Context(), telemetry.TracerConfig{
-			Export: telemetry.ReadExportSettings(endpoint, func(name string) string { return get[name] }), Node: "n1", Log: slog.New(slog.DiscardHandler)})
+			Export: telemetry.ReadExportSettings(endpoint, func(name string) string { return get[name] }), Node: "n1",
+			Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

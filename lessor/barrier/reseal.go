@@ -120,7 +120,8 @@ func (r *Resealer) resealed(found []fsm.SealedValue) (cmds []*command.Reseal, er
 		path := pathOf(s)
 		plain, err := ring.Open(path, s.Value)
 		if err != nil {
-			r.log.Error("a sealed value cannot be opened, and is not resealed: write it again, or delete what it belongs to", "path", path, "err", err)
+			r.log.Error("a sealed value cannot be opened, and is not resealed: write it again, or delete what it belongs to",
+				"path", path, "err", err)
 			continue
 		}
 		value, err := ring.Seal(path, plain)
@@ -131,7 +132,8 @@ func (r *Resealer) resealed(found []fsm.SealedValue) (cmds []*command.Reseal, er
 			cmds, size = append(cmds, new(command.Reseal)), len(value)
 		}
 		cmd := cmds[len(cmds)-1]
-		cmd.Values = append(cmd.Values, &command.Resealed{Kind: uint32(s.Kind), Id: s.ID, Key: s.Key, Seen: []byte(seal.Mark(s.Value)), Value: value})
+		cmd.Values = append(cmd.Values,
+			&command.Resealed{Kind: uint32(s.Kind), Id: s.ID, Key: s.Key, Seen: []byte(seal.Mark(s.Value)), Value: value})
 	}
 	return cmds, nil
 }

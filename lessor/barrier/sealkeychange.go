@@ -128,7 +128,8 @@ func (c *SealKeyChange) Use(ctx context.Context, id string, members []SealKeyMem
 	}
 	key := c.barrier.keys.Load().Find(id)
 	if len(lack) > 0 || key == nil {
-		return lease.Errorf(lease.Conflict, "the key %s is not on %s: add it there with 'operator seal-key add', and reload the node (SIGHUP)",
+		return lease.Errorf(lease.Conflict,
+			"the key %s is not on %s: add it there with 'operator seal-key add', and reload the node (SIGHUP)",
 			id, strings.Join(lack, ", "))
 	}
 	cmd, err := c.rewrapped(wrapped, key)
@@ -169,7 +170,8 @@ func (c *SealKeyChange) Finish(ctx context.Context, members []SealKeyMember) err
 	case SealKeyUnchanged:
 		return lease.Errorf(lease.Conflict, "the seal key was never changed: there is nothing to finish")
 	case SealKeySealing:
-		return lease.Errorf(lease.Conflict, "%d of %d values are still to be resealed: try again later", s.Left, max(s.Change.Total, s.Left))
+		return lease.Errorf(lease.Conflict, "%d of %d values are still to be resealed: try again later",
+			s.Left, max(s.Change.Total, s.Left))
 	case SealKeyClearing:
 		return lease.Errorf(lease.Conflict, "the old key is still needed: %s", strings.Join(s.Missing, "; "))
 	case SealKeyFinished:

@@ -49,7 +49,8 @@ func secrets(t *testing.T, w *lessortest.World) int {
 	if err := w.Barrier.Store(m.ID).Put(t.Context(), "config", []byte("a password")); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.AuditDevices.Enable(t.Context(), mounts.AuditRequest{Path: "file", Type: "file"}, func(audit.Device) error { return nil }); err != nil {
+	err := w.AuditDevices.Enable(t.Context(), mounts.AuditRequest{Path: "file", Type: "file"}, func(audit.Device) error { return nil })
+	if err != nil {
 		t.Fatal(err)
 	}
 	return 303
@@ -113,12 +114,15 @@ func TestTheSealKeyIsReplaced(t *testing.T) {
 	if err := w.SealKeyChange.Use(t.Context(), anew.ID(), having(both.IDs()...)); err != nil {
 		t.Fatal(err)
 	}
-	w.Issue(w.Enable("later/", "lease", lease.MountConfig{}), "a", w.Root(), map[string]any{"data": map[string]any{"x": "y"}, "keep_data": true})
+	w.Issue(w.Enable("later/", "lease", lease.MountConfig{}), "a", w.Root(),
+		map[string]any{"data": map[string]any{"x": "y"}, "keep_data": true})
 	status, err := w.SealKeyChange.Status(having(both.IDs()...))
-	if err != nil || status.Key != anew.ID() || status.State != barrier.SealKeySealing || status.Left != want || status.Change.Total != want {
+	if err != nil || status.Key != anew.ID() || status.State != barrier.SealKeySealing || status.Left != want ||
+		status.Change.Total != want {
 		t.Fatalf("got %+v, %v; want %d values to be resealed", status, err, want)
 	}
-	lessortest.WantError(t, w.SealKeyChange.Finish(t.Context(), having(both.IDs()...)), lease.Conflict, "303 of 303 values are still to be resealed")
+	lessortest.WantError(t, w.SealKeyChange.Finish(t.Context(), having(both.IDs()...)), lease.Conflict,
+		"303 of 303 values are still to be resealed")
 	resealed(t, w, w.Core)
 
 	var wrapped []byte

@@ -36,7 +36,8 @@ func newRoleWorld(t *testing.T, level uint32) *roleWorld {
 		FeatureLevel: level, Backends: []backend.Backend{webhook.New(webhook.Options{Dialer: dialtest.New(t)}), approle.New()}})}
 	w.hooks = w.Enable("hooks/", "webhook", lease.MountConfig{DefaultTTL: 7 * time.Hour, MaxTTL: 48 * time.Hour})
 	var err error
-	if w.login, err = w.Mounts.Enable(t.Context(), mounts.Request{Path: "approle", Auth: true, Type: "approle", Config: w.hooks.Config}); err != nil {
+	w.login, err = w.Mounts.Enable(t.Context(), mounts.Request{Path: "approle", Auth: true, Type: "approle", Config: w.hooks.Config})
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.write(w.hooks, "config", params{"allowed_hosts": "service.example"})

@@ -37,7 +37,8 @@ func TestInit(t *testing.T) {
 	w.State.Read(func(v *fsm.View) {
 		c := v.Cluster()
 		m := v.Mount(c.TokenMountID)
-		if m == nil || m.Path != "auth/token/" || m.Type != "token" || !regexp.MustCompile(`^auth_token_[0-9a-f]{8}$`).MatchString(m.Accessor) {
+		if m == nil || m.Path != "auth/token/" || m.Type != "token" ||
+			!regexp.MustCompile(`^auth_token_[0-9a-f]{8}$`).MatchString(m.Accessor) {
 			t.Errorf("token mount: %+v", m)
 		}
 		if !c.Initialized || c.Name != "leasehold-cluster-"+c.ID[:8] {

@@ -95,17 +95,20 @@ func TestPositionIsTheSameOnEveryNode(t *testing.T) {
 }
 
 func TestFilter(t *testing.T) {
-	r := &journal.Record{ID: "database/creds/app/x1", Mount: "database/", Role: "app", From: lease.Origin{Address: netip.MustParseAddr("10.1.2.3"),
-		Requester: lease.Requester{Accessor: "a1", DisplayName: "bot", Login: lease.Login{Auth: "auth/kubernetes/", Role: "builds"}}}}
+	r := &journal.Record{ID: "database/creds/app/x1", Mount: "database/", Role: "app",
+		From: lease.Origin{Address: netip.MustParseAddr("10.1.2.3"),
+			Requester: lease.Requester{Accessor: "a1", DisplayName: "bot", Login: lease.Login{Auth: "auth/kubernetes/", Role: "builds"}}}}
 	for _, c := range []struct {
 		f    events.Filter
 		want bool
 	}{
 		{events.Filter{}, true}, {events.Filter{Prefix: "database/creds/"}, true}, {events.Filter{Prefix: "database/cre"}, false},
 		{events.Filter{Mount: "database"}, true}, {events.Filter{Mount: "data"}, false}, {events.Filter{Role: "app", Accessor: "a1"}, true},
-		{events.Filter{Auth: "kubernetes"}, true}, {events.Filter{Auth: "auth/kubernetes/"}, true}, {events.Filter{Auth: "auth/kubernetes/builds"}, true},
-		{events.Filter{Auth: "kubernetes/other"}, false}, {events.Filter{Auth: "kube"}, false}, {events.Filter{AuthRole: "builds"}, true},
-		{events.Filter{Address: netip.MustParsePrefix("10.1.0.0/16")}, true}, {events.Filter{Address: netip.MustParsePrefix("10.2.0.0/16")}, false},
+		{events.Filter{Auth: "kubernetes"}, true}, {events.Filter{Auth: "auth/kubernetes/"}, true},
+		{events.Filter{Auth: "auth/kubernetes/builds"}, true}, {events.Filter{Auth: "kubernetes/other"}, false},
+		{events.Filter{Auth: "kube"}, false}, {events.Filter{AuthRole: "builds"}, true},
+		{events.Filter{Address: netip.MustParsePrefix("10.1.0.0/16")}, true},
+		{events.Filter{Address: netip.MustParsePrefix("10.2.0.0/16")}, false},
 	} {
 		if clean := c.f.Clean(); clean.Matches(r) != c.want {
 			t.Errorf("%+v: got %v", c.f, !c.want)

@@ -53,7 +53,8 @@ func (t *Table) Move(ctx context.Context, ns, from, to string) (jobID uint64, er
 	auth := strings.HasPrefix(m.Path, AuthPrefix)
 	target, ok := strings.CutPrefix(to, AuthPrefix)
 	if ok != auth {
-		return 0, lease.Invalidf("cannot move between auth methods and secrets engines: %q to %q", lease.Printable(from), lease.Printable(to))
+		return 0, lease.Invalidf("cannot move between auth methods and secrets engines: %q to %q",
+			lease.Printable(from), lease.Printable(to))
 	}
 	path, err := mountPath(target, auth)
 	if err != nil {

@@ -85,7 +85,9 @@ func TestTuneMountChangesWhatIsGiven(t *testing.T) {
 	if got.Config != want || got.Description != "ours" || got.Options["a"] != "b" || got.Accessor != m.Accessor {
 		t.Errorf("got %+v, want config %+v and the rest as it was", got, want)
 	}
-	got = tune(mounts.TuneRequest{Config: func(c *lease.MountConfig) { c.DefaultTTL = 0 }, Description: &text, Options: map[string]string{}})
+	got = tune(mounts.TuneRequest{
+		Config: func(c *lease.MountConfig) { c.DefaultTTL = 0 }, Description: &text, Options: map[string]string{},
+	})
 	want.DefaultTTL = 0
 	if got.Config != want || got.Description != "theirs" || len(got.Options) != 0 {
 		t.Errorf("got %+v, want config %+v", got, want)

@@ -96,7 +96,8 @@ func (t *timers) publish(now lease.Time, held error) {
 		case errors.Is(held, lease.ErrDrill), errors.Is(held, errGone):
 		case a.due.Date != 0 && now.Sub(a.due.Date) > OverdueAfter:
 			overdue.add(a.due.Date, func() string {
-				return fmt.Sprintf("%s%s was due at %s: %s", t.mount.Path, a.path, a.due.Date.Std().Format(time.RFC3339), a.obstacle(now, held))
+				return fmt.Sprintf("%s%s was due at %s: %s",
+					t.mount.Path, a.path, a.due.Date.Std().Format(time.RFC3339), a.obstacle(now, held))
 			})
 		case a.err != nil && held == nil:
 			failing.add(a.due.At, func() string { return fmt.Sprintf("%s%s: %s", t.mount.Path, a.path, causeOf(a.err)) })

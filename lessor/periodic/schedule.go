@@ -130,7 +130,9 @@ func (s *schedule) trackRotators(ctx context.Context, m *lease.Mount, changed bo
 		switch t := s.timers[k]; {
 		case t == nil && r.Applies(m):
 			ctx, stop := context.WithCancel(ctx)
-			t = &timers{Loop: s.Loop, rotator: r, mount: m, stop: stop, changed: make(chan struct{}, 1), done: make(chan outcome, MaxPerServer)}
+			t = &timers{
+				Loop: s.Loop, rotator: r, mount: m, stop: stop, changed: make(chan struct{}, 1), done: make(chan outcome, MaxPerServer),
+			}
 			s.timers[k] = t
 			s.runs.Go(func() { t.run(ctx) })
 		case t != nil && changed:

@@ -219,7 +219,8 @@ func TestAccountsThatHangDoNotDelayOthers(t *testing.T) {
 		r.lead()
 		r.pass(30)
 		if hanging, quick := len(r.starts("dead/")), len(r.starts("main/quick")); hanging != periodic.MaxSlowPerServer || quick != 5 {
-			t.Errorf("got %d runs at the server that hangs and %d of the quick account, want %d and 5", hanging, quick, periodic.MaxSlowPerServer)
+			t.Errorf("got %d runs at the server that hangs and %d of the quick account, want %d and 5",
+				hanging, quick, periodic.MaxSlowPerServer)
 		}
 	})
 }

@@ -13,8 +13,10 @@ import (
 var (
 	descCounter = prometheus.NewDesc("quota_lease_count_counter", "Leases that a quota counts.", []string{"name"}, nil)
 	descMax     = prometheus.NewDesc("quota_lease_count_max", "Leases that a quota allows.", []string{"name"}, nil)
-	descRefused = prometheus.NewDesc("quota_lease_count_violation", "Leases that a quota has refused on this node since it started.", []string{"name"}, nil)
-	descUsed    = prometheus.NewDesc("leasehold_quota_used_ratio", "Fraction of a lease quota that is used; 1: it is full.", []string{"quota"}, nil)
+	descRefused = prometheus.NewDesc("quota_lease_count_violation", "Leases that a quota has refused on this node since it started.",
+		[]string{"name"}, nil)
+	descUsed = prometheus.NewDesc("leasehold_quota_used_ratio", "Fraction of a lease quota that is used; 1: it is full.",
+		[]string{"quota"}, nil)
 )
 
 // refusals counts refused leases by quota. It is safe for concurrent use.

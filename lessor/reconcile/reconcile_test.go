@@ -30,7 +30,8 @@ func TestReconcile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Fake.Destroy(t.Context(), &backend.Destruction{ExternalName: gone.ExternalName(), Mount: m, Fence: 1 << 40, Internal: internal}); err != nil {
+	if err := w.Fake.Destroy(t.Context(),
+		&backend.Destruction{ExternalName: gone.ExternalName(), Mount: m, Fence: 1 << 40, Internal: internal}); err != nil {
 		t.Fatal(err)
 	}
 	if w.Lease(lost.ID) != nil || !w.Lives(lost.ExternalName()) {

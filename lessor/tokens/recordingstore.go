@@ -42,5 +42,6 @@ func (s *recordingStore) loginError(err error) error {
 		return err
 	}
 	return &lease.Error{Code: lease.Uncertain, Err: err,
-		Message: "the login was not finished, but may have used up its credentials: log in again, with another secret_id if this one is refused"}
+		Message: "the login was not finished, but may have used up its credentials: log in again, " +
+			"with another secret_id if this one is refused"}
 }

@@ -58,7 +58,8 @@ func ValidRoleName(name string) bool { return len(name) <= maxRoleName && roleNa
 
 func checkRoleName(name string) error {
 	if !ValidRoleName(name) {
-		return lease.Invalidf("role name %q is invalid: give at most %d letters, digits, '_', '-' and '.'", lease.Printable(name), maxRoleName)
+		return lease.Invalidf("role name %q is invalid: give at most %d letters, digits, '_', '-' and '.'",
+			lease.Printable(name), maxRoleName)
 	}
 	return nil
 }
@@ -206,7 +207,8 @@ func (r *Role) check() error {
 		}
 		for _, name := range *list.names {
 			if len(name) > policy.MaxName || field.CheckText(name) != nil {
-				return lease.Invalidf("%s: %q is too long or cannot be printed", list.name, lease.Printable(name[:min(len(name), policy.MaxName)]))
+				return lease.Invalidf("%s: %q is too long or cannot be printed",
+					list.name, lease.Printable(name[:min(len(name), policy.MaxName)]))
 			}
 		}
 	}

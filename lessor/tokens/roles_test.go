@@ -88,16 +88,21 @@ func TestTokenRoleRefusals(t *testing.T) {
 		{"a dot at the end", "a.", keep, "role name"},
 		{"a long name", strings.Repeat("x", 129), keep, "role name"},
 		{"a line break", "a\nb", keep, "role name"},
-		{"a policy that cannot be printed", "r", set(func(r *tokens.Role) { r.AllowedPoliciesGlob = []string{"a\x00*"} }), "allowed_policies_glob"},
-		{"a policy with a long name", "r", set(func(r *tokens.Role) { r.DisallowedPolicies = []string{strings.Repeat("x", 200)} }), "disallowed_policies"},
+		{"a policy that cannot be printed", "r", set(func(r *tokens.Role) { r.AllowedPoliciesGlob = []string{"a\x00*"} }),
+			"allowed_policies_glob"},
+		{"a policy with a long name", "r", set(func(r *tokens.Role) { r.DisallowedPolicies = []string{strings.Repeat("x", 200)} }),
+			"disallowed_policies"},
 		{"many policies", "r", set(func(r *tokens.Role) {
 			for i := range 2000 {
 				r.AllowedPolicies = append(r.AllowedPolicies, fmt.Sprint(i))
 			}
 		}), "allowed_policies: 2000 names given"},
-		{"a suffix with a space", "r", set(func(r *tokens.Role) { r.PathSuffix = "a b" }), "given role path suffix contains invalid characters"},
-		{"a suffix that climbs", "r", set(func(r *tokens.Role) { r.PathSuffix = "a/../b" }), "given role path suffix contains invalid characters"},
-		{"a long suffix", "r", set(func(r *tokens.Role) { r.PathSuffix = strings.Repeat("a", 200) }), "given role path suffix is 200 bytes long"},
+		{"a suffix with a space", "r", set(func(r *tokens.Role) { r.PathSuffix = "a b" }),
+			"given role path suffix contains invalid characters"},
+		{"a suffix that climbs", "r", set(func(r *tokens.Role) { r.PathSuffix = "a/../b" }),
+			"given role path suffix contains invalid characters"},
+		{"a long suffix", "r", set(func(r *tokens.Role) { r.PathSuffix = strings.Repeat("a", 200) }),
+			"given role path suffix is 200 bytes long"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			lessortest.WantError(t, w.Roles.Put(t.Context(), "", tt.role, tt.change), lease.Invalid, tt.text)
@@ -146,34 +151,53 @@ func TestTokenRolesDecidePolicies(t *testing.T) {
 		text      string
 	}{
 		{"a role that says nothing: as without", role{}, []string{"a", "default"}, []string{"a"}, false, []string{"a", "default"}, ""},
-		{"a role that says nothing: still a subset", role{}, []string{"a"}, []string{"b"}, false, nil, "child policies must be subset of parent"},
+		{"a role that says nothing: still a subset", role{}, []string{"a"}, []string{"b"}, false, nil,
+			"child policies must be subset of parent"},
 		{"all that is allowed", role{AllowedPolicies: []string{"b", "c"}}, []string{"a"}, nil, false, []string{"b", "c", "default"}, ""},
-		{"some of it, which the caller has not", role{AllowedPolicies: []string{"b", "c"}}, []string{"a"}, []string{"B"}, false, []string{"b", "default"}, ""},
+		{"some of it, which the caller has not", role{AllowedPolicies: []string{"b", "c"}}, []string{"a"}, []string{"B"}, false,
+			[]string{"b", "default"}, ""},
 		{"what is not allowed", role{AllowedPolicies: []string{"b"}}, []string{"a"}, []string{"a"}, false, nil,
 			`token policies (["a" "default"]) must be subset of the role's allowed policies (["b" "default"]) or glob policies ([])`},
-		{"not even to root", role{AllowedPolicies: []string{"b"}}, nil, []string{"a"}, false, nil, "must be subset of the role's allowed policies"},
-		{"allowed by pattern", role{AllowedPoliciesGlob: []string{"dev-*"}}, []string{"a"}, []string{"dev-1", "dev-"}, false, []string{"default", "dev-", "dev-1"}, ""},
-		{"by none", role{AllowedPoliciesGlob: []string{"dev-*"}}, []string{"a"}, []string{"dev"}, false, nil, `or glob policies (["dev-*"])`},
-		{"by name or pattern", role{AllowedPolicies: []string{"x"}, AllowedPoliciesGlob: []string{"*-y-*z"}}, []string{"a"}, []string{"x", "1-y-2z"}, false,
-			[]string{"1-y-2z", "default", "x"}, ""},
-		{"a pattern alone allows nothing by itself", role{AllowedPoliciesGlob: []string{"dev-*"}}, []string{"a"}, nil, false, []string{"default"}, ""},
+		{"not even to root", role{AllowedPolicies: []string{"b"}}, nil, []string{"a"}, false, nil,
+			"must be subset of the role's allowed policies"},
+		{"allowed by pattern", role{AllowedPoliciesGlob: []string{"dev-*"}}, []string{"a"}, []string{"dev-1", "dev-"}, false,
+			[]string{"default", "dev-", "dev-1"}, ""},
+		{"by none", role{AllowedPoliciesGlob: []string{"dev-*"}}, []string{"a"}, []string{"dev"}, false, nil,
+			`or glob policies (["dev-*"])`},
+		{"by name or pattern", role{AllowedPolicies: []string{"x"}, AllowedPoliciesGlob: []string{"*-y-*z"}}, []string{"a"},
+			[]string{"x", "1-y-2z"}, false, []string{"1-y-2z", "default", "x"}, ""},
+		{"a pattern alone allows nothing by itself", role{AllowedPoliciesGlob: []string{"dev-*"}}, []string{"a"}, nil, false,
+			[]string{"default"}, ""},
 		{"without default", role{AllowedPolicies: []string{"b"}}, []string{"a"}, nil, true, []string{"b"}, ""},
-		{"a role without default", role{AllowedPolicies: []string{"b"}, Params: tokenparams.Params{NoDefaultPolicy: true}}, []string{"a"}, nil, false, []string{"b"}, ""},
-		{"default is asked of a role without", role{AllowedPolicies: []string{"b"}, Params: tokenparams.Params{NoDefaultPolicy: true}}, []string{"a"},
+		{"a role without default", role{AllowedPolicies: []string{"b"}, Params: tokenparams.Params{NoDefaultPolicy: true}}, []string{"a"},
+			nil, false, []string{"b"}, ""},
+		{"default is asked of a role without",
+			role{AllowedPolicies: []string{"b"}, Params: tokenparams.Params{NoDefaultPolicy: true}}, []string{"a"},
 			[]string{"default"}, false, nil, "must be subset"},
-		{"default is disallowed", role{AllowedPolicies: []string{"b"}, DisallowedPolicies: []string{"default"}}, []string{"a"}, nil, false, []string{"b"}, ""},
-		{"default is disallowed by a pattern", role{AllowedPolicies: []string{"b"}, DisallowedPoliciesGlob: []string{"def*"}}, []string{"a"}, nil, false, []string{"b"}, ""},
-		{"allowed and disallowed", role{AllowedPolicies: []string{"b", "c"}, DisallowedPolicies: []string{"c"}}, []string{"a"}, nil, false, nil, `token policy "c" ` + disallowed},
-		{"anything but what is disallowed", role{DisallowedPolicies: []string{"c"}}, []string{"a"}, []string{"b"}, false, []string{"b", "default"}, ""},
-		{"disallowed", role{DisallowedPolicies: []string{"c"}}, []string{"a"}, []string{"b", "C"}, false, nil, `token policy "c" ` + disallowed},
-		{"disallowed by a pattern", role{DisallowedPoliciesGlob: []string{"*admin*"}}, []string{"a"}, []string{"x-admin-y"}, false, nil, disallowed},
-		{"what the caller has, by a role that only disallows", role{DisallowedPolicies: []string{"c"}}, []string{"a"}, nil, false, []string{"a", "default"}, ""},
+		{"default is disallowed", role{AllowedPolicies: []string{"b"}, DisallowedPolicies: []string{"default"}}, []string{"a"}, nil, false,
+			[]string{"b"}, ""},
+		{"default is disallowed by a pattern", role{AllowedPolicies: []string{"b"}, DisallowedPoliciesGlob: []string{"def*"}},
+			[]string{"a"}, nil, false, []string{"b"}, ""},
+		{"allowed and disallowed", role{AllowedPolicies: []string{"b", "c"}, DisallowedPolicies: []string{"c"}}, []string{"a"}, nil, false,
+			nil, `token policy "c" ` + disallowed},
+		{"anything but what is disallowed", role{DisallowedPolicies: []string{"c"}}, []string{"a"}, []string{"b"}, false,
+			[]string{"b", "default"}, ""},
+		{"disallowed", role{DisallowedPolicies: []string{"c"}}, []string{"a"}, []string{"b", "C"}, false, nil,
+			`token policy "c" ` + disallowed},
+		{"disallowed by a pattern", role{DisallowedPoliciesGlob: []string{"*admin*"}}, []string{"a"}, []string{"x-admin-y"}, false,
+			nil, disallowed},
+		{"what the caller has, by a role that only disallows", role{DisallowedPolicies: []string{"c"}}, []string{"a"}, nil, false,
+			[]string{"a", "default"}, ""},
 		{"what the caller has is disallowed", role{DisallowedPolicies: []string{"a"}}, []string{"a"}, nil, false, nil, disallowed},
-		{"root through a role", role{AllowedPolicies: []string{"root"}}, []string{"a"}, nil, false, nil, "root tokens may not be created without parent token being root"},
-		{"root by a pattern", role{AllowedPoliciesGlob: []string{"*"}}, []string{"a"}, []string{"root"}, false, nil, "root tokens may not be created without parent token being root"},
-		{"root by a role that only disallows", role{DisallowedPolicies: []string{"c"}}, []string{"a"}, []string{"root"}, false, nil, "root tokens may not be created"},
+		{"root through a role", role{AllowedPolicies: []string{"root"}}, []string{"a"}, nil, false, nil,
+			"root tokens may not be created without parent token being root"},
+		{"root by a pattern", role{AllowedPoliciesGlob: []string{"*"}}, []string{"a"}, []string{"root"}, false, nil,
+			"root tokens may not be created without parent token being root"},
+		{"root by a role that only disallows", role{DisallowedPolicies: []string{"c"}}, []string{"a"}, []string{"root"}, false, nil,
+			"root tokens may not be created"},
 		{"root to root", role{AllowedPolicies: []string{"root"}}, nil, []string{"root"}, false, []string{"root"}, ""},
-		{"what wrapping tokens carry", role{AllowedPoliciesGlob: []string{"*"}}, []string{"a"}, []string{"response-wrapping"}, false, nil, "belongs to wrapping tokens"},
+		{"what wrapping tokens carry", role{AllowedPoliciesGlob: []string{"*"}}, []string{"a"}, []string{"response-wrapping"}, false, nil,
+			"belongs to wrapping tokens"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -181,7 +205,8 @@ func TestTokenRolesDecidePolicies(t *testing.T) {
 			putRole(t, w, "r", tt.role)
 			caller := w.Root()
 			if tt.parent != nil {
-				caller = w.NewToken(caller, tokens.Request{Policies: tt.parent, NoDefaultPolicy: !slices.Contains(tt.parent, "default")}).Token
+				caller = w.NewToken(caller, tokens.Request{Policies: tt.parent, NoDefaultPolicy: !slices.Contains(tt.parent, "default")}).
+					Token
 			}
 			got, err := w.Tokens.Create(t.Context(), caller, tokens.Request{
 				Path: "auth/token/create/r", Role: "r", Policies: tt.asked, NoDefaultPolicy: tt.noDefault,
@@ -201,7 +226,9 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 	w := lessortest.New(t)
 	putRole(t, w, "full", tokens.Role{
 		Orphan: true, PathSuffix: "v1", Renewable: false,
-		Params: tokenparams.Params{Period: 30 * time.Minute, ExplicitMaxTTL: 2 * time.Hour, NumUses: 5, BoundCIDRs: []string{"10.0.0.0/8"}, Type: "service"},
+		Params: tokenparams.Params{
+			Period: 30 * time.Minute, ExplicitMaxTTL: 2 * time.Hour, NumUses: 5, BoundCIDRs: []string{"10.0.0.0/8"}, Type: "service",
+		},
 	})
 	putRole(t, w, "empty", tokens.Role{Renewable: true})
 	plain := w.NewToken(w.Root(), tokens.Request{Policies: []string{"a"}, TTL: 24 * time.Hour}).Token
@@ -232,7 +259,8 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 		if got.Token.NumUses != tt.uses || got.Token.ExplicitMaxTTL != tt.max {
 			t.Errorf("%s: got %d uses, at most %v", tt.name, got.Token.NumUses, got.Token.ExplicitMaxTTL)
 		}
-		text := fmt.Sprintf("Explicit max TTL specified both during creation call and in role; using the lesser value of %d seconds", int64(tt.max.Seconds()))
+		text := fmt.Sprintf("Explicit max TTL specified both during creation call and in role; using the lesser value of %d seconds",
+			int64(tt.max.Seconds()))
 		if !slices.Contains(got.Warnings, text) {
 			t.Errorf("%s: got warnings %q, want %q", tt.name, got.Warnings, text)
 		}
@@ -241,13 +269,15 @@ func TestTokenRolesDecideTheRest(t *testing.T) {
 	_, err := w.Tokens.Create(t.Context(), plain, tokens.Request{Path: "auth/token/create/full", Role: "full", Period: time.Minute})
 	lessortest.WantError(t, err, lease.Invalid, "root or sudo privileges required to create periodic token")
 	got = by("full", tokens.Request{Sudo: true, Period: time.Hour})
-	if want := "Period specified both during creation call and in role; using the lesser value of 1800 seconds"; got.Token.Period != 30*time.Minute ||
+	want := "Period specified both during creation call and in role; using the lesser value of 1800 seconds"
+	if got.Token.Period != 30*time.Minute ||
 		!slices.Contains(got.Warnings, want) {
 		t.Errorf("got period %v, warnings %q", got.Token.Period, got.Warnings)
 	}
 
 	got = by("empty", tokens.Request{NoParent: true, TTL: time.Hour, NumUses: 7})
-	if tok := got.Token; tok.Parent != plain.Hash || !tok.Renewable || tok.NumUses != 7 || tok.Period != 0 || tok.Path != "auth/token/create/empty" {
+	if tok := got.Token; tok.Parent != plain.Hash || !tok.Renewable || tok.NumUses != 7 || tok.Period != 0 ||
+		tok.Path != "auth/token/create/empty" {
 		t.Errorf("by a role that says nothing: got %+v", tok)
 	}
 	_, err = w.Tokens.Create(t.Context(), plain, tokens.Request{Path: "auth/token/create/empty", Role: "empty", EntityAlias: "ann"})
@@ -276,7 +306,8 @@ func TestBoundNetworksAreInherited(t *testing.T) {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}
-	for name, got := range map[string][]string{"an orphan": orphan.BoundCIDRs, "by a role without": byRole(bound, "free", tokens.Request{TTL: time.Minute}).BoundCIDRs,
+	for name, got := range map[string][]string{"an orphan": orphan.BoundCIDRs,
+		"by a role without":            byRole(bound, "free", tokens.Request{TTL: time.Minute}).BoundCIDRs,
 		"a root token that never ends": byRole(w.Root(), "bound", tokens.Request{}).BoundCIDRs} {
 		if len(got) != 0 {
 			t.Errorf("%s: got %q, want none", name, got)

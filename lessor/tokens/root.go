@@ -41,7 +41,8 @@ func (s *Store) GenerateRoot(ctx context.Context, r seal.RootRequest, from netip
 	} else if err != nil {
 		return nil, err
 	}
-	made, err := s.propose(ctx, nil, rootToken(), bearer.Reveal(), &command.CreateToken{NeverExpires: true, Address: s.replica.ClientAddress(from)})
+	made, err := s.propose(ctx, nil, rootToken(), bearer.Reveal(),
+		&command.CreateToken{NeverExpires: true, Address: s.replica.ClientAddress(from)})
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,8 @@ func TestT28_GenerateRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := w.Token(bearer.Reveal()); got == nil || got.Accessor != made.Accessor || !got.Root() || w.Lease(got.LeaseID).ExpireTime != 0 {
-		t.Errorf("the token behind %s: got %+v, want the root token with accessor %s, which does not end", bearer.Reveal(), got, made.Accessor)
+		t.Errorf("the token behind %s: got %+v, want the root token with accessor %s, which does not end",
+			bearer.Reveal(), got, made.Accessor)
 	}
 	if _, err := w.Tokens.Revoke(t.Context(), made.Hash, false); err != nil {
 		t.Fatal(err)

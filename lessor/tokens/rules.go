@@ -171,7 +171,8 @@ func decidePolicies(caller *lease.Token, req Request, role *Role, sudo bool) ([]
 	}
 	for _, name := range policies {
 		if len(name) > policy.MaxName || field.CheckText(name) != nil {
-			return nil, lease.Invalidf("policy name %q is too long or cannot be printed", lease.Printable(name[:min(len(name), policy.MaxName)]))
+			return nil, lease.Invalidf("policy name %q is too long or cannot be printed",
+				lease.Printable(name[:min(len(name), policy.MaxName)]))
 		}
 	}
 	if slices.Contains(policies, policy.RootName) && !caller.Root() {

@@ -50,7 +50,10 @@ type Store struct {
 }
 
 // New returns a Store. wall returns wall time.
-func New(r *replica.Replica, b *barrier.Barrier, router *engines.Router, keeper *quotas.Keeper, wall func() time.Time, metrics *telemetry.Registry) *Store {
+func New(
+	r *replica.Replica, b *barrier.Barrier, router *engines.Router, keeper *quotas.Keeper, wall func() time.Time,
+	metrics *telemetry.Registry,
+) *Store {
 	return &Store{
 		replica: r, barrier: b, router: router, roles: NewRoles(r, b), quotas: keeper, wall: wall,
 		register: metrics.NewSample("Issues of tokens on this node.", "expire", "register-auth"),

@@ -18,7 +18,8 @@ import (
 func TestCreateTokenShape(t *testing.T) {
 	w := lessortest.New(t)
 	got := w.NewToken(w.Root(), tokens.Request{
-		Policies: []string{" Dev", "dev", ""}, TTL: time.Hour, DisplayName: "ci job/7.", Meta: map[string]string{"team": "core"}, NumUses: 3,
+		Policies: []string{" Dev", "dev", ""}, TTL: time.Hour, DisplayName: "ci job/7.",
+		Meta: map[string]string{"team": "core"}, NumUses: 3,
 	})
 	if !regexp.MustCompile(`^lhs\.[0-9A-Za-z]{43}$`).MatchString(got.Bearer) {
 		t.Errorf("got bearer %q", got.Bearer)
@@ -68,7 +69,8 @@ func TestCreateTokenPolicies(t *testing.T) {
 		{"no subset", []string{"a"}, false, []string{"a", "b"}, false, nil, "child policies must be subset of parent"},
 		{"no subset, default asked", []string{"a"}, false, []string{"default"}, false, nil, "child policies must be subset of parent"},
 		{"sudo gives what it lacks", []string{"a"}, true, []string{"b"}, false, []string{"b", "default"}, ""},
-		{"sudo is not root", []string{"a"}, true, []string{"root"}, false, nil, "root tokens may not be created without parent token being root"},
+		{"sudo is not root", []string{"a"}, true, []string{"root"}, false, nil,
+			"root tokens may not be created without parent token being root"},
 		{"nor without sudo", []string{"a"}, false, []string{"root"}, false, nil, "child policies must be subset of parent"},
 		{"a name that cannot be printed", nil, false, []string{"a\x00b"}, false, nil, "cannot be printed"},
 	}
@@ -77,7 +79,8 @@ func TestCreateTokenPolicies(t *testing.T) {
 			w := lessortest.New(t)
 			caller := w.Root()
 			if tt.parent != nil {
-				caller = w.NewToken(caller, tokens.Request{Policies: tt.parent, NoDefaultPolicy: !slices.Contains(tt.parent, "default")}).Token
+				caller = w.NewToken(caller, tokens.Request{Policies: tt.parent, NoDefaultPolicy: !slices.Contains(tt.parent, "default")}).
+					Token
 			}
 			got, err := w.Tokens.Create(context.Background(), caller, tokens.Request{
 				Path: "auth/token/create", Sudo: tt.sudo, Policies: tt.asked, NoDefaultPolicy: tt.noDefault,
@@ -119,7 +122,8 @@ func TestCreateTokenRefusals(t *testing.T) {
 		{"own ID without sudo", plain, tokens.Request{ID: "mine"}, "root or sudo privileges required to specify token id"},
 		{"own ID with our prefix", w.Root(), tokens.Request{ID: "lhs.mine"}, `custom token ID cannot have the "lhs." prefix`},
 		{"own ID with a line break", w.Root(), tokens.Request{ID: "a\nb"}, "printable ASCII"},
-		{"own ID in a namespace", w.Root(), tokens.Request{ID: "mine", Namespace: "n1"}, "only be manually specified in the root namespace"},
+		{"own ID in a namespace", w.Root(), tokens.Request{ID: "mine", Namespace: "n1"},
+			"only be manually specified in the root namespace"},
 		{"own ID twice", w.Root(), tokens.Request{ID: lessortest.RootToken}, "cannot create a token with a duplicate ID"},
 		{"immortal child of a mortal root", mortal, tokens.Request{}, "expiring root tokens cannot create non-expiring root tokens"},
 		{"meta too long", w.Root(), tokens.Request{Meta: map[string]string{"a": long}}, "at most 512"},
@@ -149,11 +153,13 @@ func TestCreateTokenTimes(t *testing.T) {
 	}{
 		{"root without a TTL lives for ever", tokens.Request{Policies: []string{"root"}}, 0, false, ""},
 		{"root with a TTL", tokens.Request{Policies: []string{"root"}, TTL: time.Hour}, time.Hour, true, ""},
-		{"root with a limit", tokens.Request{Policies: []string{"root"}, ExplicitMaxTTL: time.Hour}, time.Hour, true, `TTL of "768h" exceeded`},
+		{"root with a limit", tokens.Request{Policies: []string{"root"}, ExplicitMaxTTL: time.Hour}, time.Hour, true,
+			`TTL of "768h" exceeded`},
 		{"the mount's default", tokens.Request{Policies: []string{"default"}}, 768 * time.Hour, true, ""},
-		{"cut by explicit_max_ttl", tokens.Request{Policies: []string{"default"}, TTL: 3 * time.Hour, ExplicitMaxTTL: 2 * time.Hour}, 2 * time.Hour, true,
-			`TTL of "3h" exceeded the effective max_ttl of "2h"; TTL value is capped accordingly`},
-		{"cut by the mount", tokens.Request{Policies: []string{"default"}, TTL: 1000 * time.Hour}, 768 * time.Hour, true, `TTL of "1000h" exceeded`},
+		{"cut by explicit_max_ttl", tokens.Request{Policies: []string{"default"}, TTL: 3 * time.Hour, ExplicitMaxTTL: 2 * time.Hour},
+			2 * time.Hour, true, `TTL of "3h" exceeded the effective max_ttl of "2h"; TTL value is capped accordingly`},
+		{"cut by the mount", tokens.Request{Policies: []string{"default"}, TTL: 1000 * time.Hour}, 768 * time.Hour, true,
+			`TTL of "1000h" exceeded`},
 		{"periodic", tokens.Request{Policies: []string{"default"}, Period: time.Minute, TTL: time.Hour}, time.Minute, true, ""},
 		{"period above the mount's limit", tokens.Request{Policies: []string{"default"}, Period: 800 * time.Hour}, 768 * time.Hour, true,
 			`period of "800h" exceeded the effective max_ttl of "768h"; period value is capped accordingly`},

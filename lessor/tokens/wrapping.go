@@ -63,7 +63,8 @@ func NewWrapping(r *replica.Replica, b *barrier.Barrier, tokens *Store, log *slo
 // data of the token's lease and removed with it.
 func (w *Wrapping) Wrap(ctx context.Context, req WrapRequest) (*Created, error) {
 	if len(req.Payload) > MaxWrapped {
-		return nil, lease.Errorf(lease.TooLarge, "the response has %d bytes, at most %d can be wrapped: ask without wrapping", len(req.Payload), MaxWrapped)
+		return nil, lease.Errorf(lease.TooLarge, "the response has %d bytes, at most %d can be wrapped: ask without wrapping",
+			len(req.Payload), MaxWrapped)
 	}
 	ring, err := w.barrier.Keyring()
 	if err != nil {
@@ -151,9 +152,9 @@ func (w *Wrapping) openOnce(ctx context.Context, t *lease.Token) ([]byte, error)
 	return payload, err
 }
 
-// Rewrap moves a wrapped response to a new token with the same TTL, for a client at the address from. The new token is created first, and revoked if the old
-// one was unwrapped meanwhile. So nothing is lost if this node crashes between the two steps, and nobody knows the secret
-// of the new token yet.
+// Rewrap moves a wrapped response to a new token with the same TTL, for a client at the address from. The new token is created first,
+// and revoked if the old one was unwrapped meanwhile. So nothing is lost if this node crashes between the two steps, and nobody knows
+// the secret of the new token yet.
 func (w *Wrapping) Rewrap(ctx context.Context, ns, bearer string, from netip.Addr) (made *Created, of *Unwrapped, err error) {
 	wrapped, err := w.Lookup(ns, bearer, w.replica.Now())
 	if err != nil {

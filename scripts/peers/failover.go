@@ -44,7 +44,8 @@ func failoverCommand(flags *flag.FlagSet, s *setting) comparison {
 		ours := &freezable{name: "Leasehold", nodes: l.processes, leader: l.leader}
 		theirs := &freezable{name: e.String(), nodes: e.nodes, leader: e.leader}
 		for i := range l.urls {
-			ours.clients, theirs.clients = append(ours.clients, l.client(i, true)), append(theirs.clients, &etcdClient{Client: e.clients[i]})
+			ours.clients, theirs.clients = append(ours.clients, l.client(i, true)), append(theirs.clients,
+				&etcdClient{Client: e.clients[i]})
 		}
 		for range *rounds {
 			for _, f := range []*freezable{ours, theirs} {

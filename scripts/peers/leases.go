@@ -184,7 +184,8 @@ func (c *contender) measure(ctx context.Context, op int, call func(client, n int
 }
 
 func printLeases(c, base *contender) {
-	fmt.Printf("\n| %s | per second | %s | ratio | CPU time | %[2]s | ratio (quartiles) |\n|---|---|---|---|---|---|---|\n", c.name, base.name)
+	fmt.Printf("\n| %s | per second | %s | ratio | CPU time | %[2]s | ratio (quartiles) |\n|---|---|---|---|---|---|---|\n",
+		c.name, base.name)
 	for op, name := range operations {
 		if op == keepAlive && !base.streams {
 			continue

@@ -157,7 +157,8 @@ func printLost(ctx context.Context, db *pgx.Conn, trials []*trial) (failed error
 			return err
 		}
 		lost := len(slices.DeleteFunc(slices.Clone(t.written), func(e int64) bool { return slices.Contains(set, e) }))
-		fmt.Printf("| %s | %d | %d | %d (%d %%) | %d |\n", t.title, t.pauses, len(t.written), lost, 100*lost/max(len(t.written), 1), t.refused)
+		fmt.Printf("| %s | %d | %d | %d (%d %%) | %d |\n",
+			t.title, t.pauses, len(t.written), lost, 100*lost/max(len(t.written), 1), t.refused)
 		switch {
 		case t.fences && lost > 0:
 			failed = errors.Join(failed, fmt.Errorf("%s has lost %d updates", t.title, lost))

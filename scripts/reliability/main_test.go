@@ -18,7 +18,8 @@ func TestTable(t *testing.T) {
 	})
 	for _, want := range []string{
 		"| kill | processes | 11 | 1,234 | 1 | 0.60 s, 3.00 s | 0.60 s, 3.10 s |\n",
-		"| rolling restart (stock clients with their retries: 0 of 1,500 calls failed; without: 3 of 900) | compose | 2 | 10 | 0 |  | 0.01 s, 0.01 s |\n",
+		"| rolling restart (stock clients with their retries: 0 of 1,500 calls failed; without: " +
+			"3 of 900) | compose | 2 | 10 | 0 |  | 0.01 s, 0.01 s |\n",
 		"| **all** | | **13** | **1,244** | **1** | | |\n",
 	} {
 		if !strings.Contains(got, want) {

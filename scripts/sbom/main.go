@@ -81,7 +81,8 @@ func fail(err error) {
 func epoch(text string) (time.Time, error) {
 	seconds, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH is %q: set it to the time of the commit, in seconds (git log -1 --format=%%ct)", text)
+		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH is %q: set it to the time of the commit, in seconds (git log -1 --format=%%ct)",
+			text)
 	}
 	return time.Unix(seconds, 0).UTC(), nil
 }

@@ -126,5 +126,6 @@ func (c *clone) describeImage() string {
 	container := c.run("docker", "create", c.image)
 	defer c.run("docker", "rm", "-v", container)
 	return c.run("docker", "image", "inspect", "-f", settings, c.image) + "\n" +
-		c.run("bash", "-o", "pipefail", "-c", `docker export "$0" | tar --numeric-owner -tv | awk '/leasehold/ { print $1, $2, $6 }'`, container)
+		c.run("bash", "-o", "pipefail", "-c",
+			`docker export "$0" | tar --numeric-owner -tv | awk '/leasehold/ { print $1, $2, $6 }'`, container)
 }

@@ -23,12 +23,17 @@ func TestAccessErrors(t *testing.T) {
 		status       int
 		text         string // the only error; "~x": the errors contain x; "": there is none
 	}{
-		{"an auth method on a used path", "POST", "sys/auth/" + people, `{"type":"approle"}`, "", nil, 400, "path is already in use at auth/" + people + "/"},
+		{"an auth method on a used path", "POST", "sys/auth/" + people, `{"type":"approle"}`, "", nil, 400,
+			"path is already in use at auth/" + people + "/"},
 		{"an unknown auth method", "POST", "sys/auth/new", `{"type":"ldap"}`, "", nil, 400, "plugin not found in the catalog: ldap"},
-		{"an engine as an auth method", "POST", "sys/auth/new", `{"type":"lease"}`, "", nil, 400, "~plugin not found in the catalog: lease"},
-		{"an auth method as an engine", "POST", "sys/mounts/new", `{"type":"userpass"}`, "", nil, 400, "~plugin not found in the catalog: userpass"},
-		{"tune of an unknown auth method", "POST", "sys/auth/none/tune", `{"max_lease_ttl":"1h"}`, "", nil, 400, `tune of path "auth/none/" failed: no mount entry found`},
-		{"a method's default above its maximum", "POST", "sys/auth/" + people + "/tune", `{"default_lease_ttl":36000,"max_lease_ttl":3600}`, "", nil, 400,
+		{"an engine as an auth method", "POST", "sys/auth/new", `{"type":"lease"}`, "", nil, 400,
+			"~plugin not found in the catalog: lease"},
+		{"an auth method as an engine", "POST", "sys/mounts/new", `{"type":"userpass"}`, "", nil, 400,
+			"~plugin not found in the catalog: userpass"},
+		{"tune of an unknown auth method", "POST", "sys/auth/none/tune", `{"max_lease_ttl":"1h"}`, "", nil, 400,
+			`tune of path "auth/none/" failed: no mount entry found`},
+		{"a method's default above its maximum", "POST", "sys/auth/" + people + "/tune",
+			`{"default_lease_ttl":36000,"max_lease_ttl":3600}`, "", nil, 400,
 			"backend max lease TTL of 3600 would be less than backend default lease TTL of 36000"},
 		{"the token method", "DELETE", "sys/auth/token", nil, "", nil, 400, "~token"},
 		{"auth methods without sudo", "POST", "sys/auth/new", `{"type":"userpass"}`, plain, nil, 403, "~permission denied"},
@@ -48,14 +53,18 @@ func TestAccessErrors(t *testing.T) {
 			`preflight capability check returned 403, please ensure client's policies grant access to path "nope/x/"`},
 		{"a wrapping time that is none", "GET", "sys/mounts", nil, "", map[string]string{"X-Vault-Wrap-TTL": "zz"}, 400,
 			`error parsing X-Vault-Wrap-TTL header: time: invalid duration "zz"`},
-		{"unwrap of nothing", "PUT", "sys/wrapping/unwrap", `{"token":"none"}`, "", nil, 400, "wrapping token is not valid or does not exist"},
+		{"unwrap of nothing", "PUT", "sys/wrapping/unwrap", `{"token":"none"}`, "", nil, 400,
+			"wrapping token is not valid or does not exist"},
 		{"unwrap by nobody", "PUT", "sys/wrapping/unwrap", `{"token":"none"}`, anonymous, nil, 403, "permission denied"},
-		{"rewrap of nothing", "PUT", "sys/wrapping/rewrap", `{"token":"none"}`, "", nil, 400, "wrapping token is not valid or does not exist"},
-		{"lookup of no wrapping token", "PUT", "sys/wrapping/lookup", `{"token":"none"}`, anonymous, nil, 400, "wrapping token is not valid or does not exist"},
+		{"rewrap of nothing", "PUT", "sys/wrapping/rewrap", `{"token":"none"}`, "", nil, 400,
+			"wrapping token is not valid or does not exist"},
+		{"lookup of no wrapping token", "PUT", "sys/wrapping/lookup", `{"token":"none"}`, anonymous, nil, 400,
+			"wrapping token is not valid or does not exist"},
 		{"wrap without a time", "PUT", "sys/wrapping/wrap", `{"a":1}`, "", nil, 400, "~X-Vault-Wrap-TTL"},
 		{"no such namespace", "GET", "sys/namespaces/none", nil, "", nil, 404, ""},
 		{"in no such namespace", "GET", "sys/mounts", nil, "", map[string]string{"X-Vault-Namespace": "a/b"}, 404, "namespace not found"},
-		{"the same for a tenant's own eyes", "GET", "sys/mounts", nil, anonymous, map[string]string{"X-Vault-Namespace": "a/b"}, 403, "permission denied"},
+		{"the same for a tenant's own eyes", "GET", "sys/mounts", nil, anonymous, map[string]string{"X-Vault-Namespace": "a/b"}, 403,
+			"permission denied"},
 		{"a namespace of two segments", "POST", "sys/namespaces/a/b", nil, "", nil, 400, "~segments"},
 		{"a namespace with a name of the system's", "POST", "sys/namespaces/sys", nil, "", nil, 400, "~reserved"},
 	} {
@@ -90,7 +99,8 @@ func TestAccessResponses(t *testing.T) {
 		}
 		for form, seconds := range map[string]int{"60": 60, "60s": 60, "5m": 300} {
 			r := ask("GET", "sys/leases/count?type=irrevocable", nil, map[string]string{"X-Vault-Wrap-TTL": form}).want(200)
-			r.wantGet("wrap_info.ttl", seconds).wantGet("wrap_info.creation_path", "sys/leases/count").wantGet("data", nil).wantGet("request_id", "")
+			r.wantGet("wrap_info.ttl", seconds).wantGet("wrap_info.creation_path", "sys/leases/count").wantGet("data", nil).
+				wantGet("request_id", "")
 		}
 		name := unique("echo")
 		ask("POST", "sys/namespaces/"+name, nil, nil).want(200)
@@ -125,8 +135,9 @@ func TestTheDefaultPolicy(t *testing.T) {
 		ask("PUT", "sys/wrapping/lookup", body).want(200)
 		ask("PUT", "sys/wrapping/unwrap", body).want(200).wantGet("data.a", 1)
 		for _, denied := range [][2]string{
-			{"GET", "sys/mounts"}, {"GET", "sys/auth"}, {"LIST", "sys/namespaces"}, {"LIST", "sys/policies/acl"}, {"POST", "sys/capabilities"},
-			{"POST", "auth/token/create"}, {"POST", "auth/token/lookup"}, {"POST", "auth/token/lookup-accessor"}, {"LIST", "auth/token/accessors"},
+			{"GET", "sys/mounts"}, {"GET", "sys/auth"}, {"LIST", "sys/namespaces"}, {"LIST", "sys/policies/acl"},
+			{"POST", "sys/capabilities"}, {"POST", "auth/token/create"}, {"POST", "auth/token/lookup"},
+			{"POST", "auth/token/lookup-accessor"}, {"LIST", "auth/token/accessors"},
 			{"LIST", "sys/leases/lookup"}, {"PUT", "sys/leases/tidy"}, {"PUT", "sys/leases/revoke"}, {"GET", "sys/leases/jobs"},
 		} {
 			ask(denied[0], denied[1], nil).wantErrorWith(403, "permission denied")

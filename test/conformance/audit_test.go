@@ -26,7 +26,8 @@ func auditOf(c sdk) auditSDK {
 		sys := c.c.Sys()
 		return auditSDK{
 			func(path string, options map[string]string) error {
-				return sys.EnableAuditWithOptions(path, &vault.EnableAuditOptions{Type: "file", Description: "of the test", Options: options, Local: true})
+				return sys.EnableAuditWithOptions(path,
+					&vault.EnableAuditOptions{Type: "file", Description: "of the test", Options: options, Local: true})
 			},
 			func() (any, error) { return sys.ListAudit() }, sys.DisableAudit, sys.AuditHash,
 		}
@@ -34,7 +35,8 @@ func auditOf(c sdk) auditSDK {
 		sys := c.c.Sys()
 		return auditSDK{
 			func(path string, options map[string]string) error {
-				return sys.EnableAuditWithOptions(path, &bao.EnableAuditOptions{Type: "file", Description: "of the test", Options: options, Local: true})
+				return sys.EnableAuditWithOptions(path,
+					&bao.EnableAuditOptions{Type: "file", Description: "of the test", Options: options, Local: true})
 			},
 			func() (any, error) { return sys.ListAudit() }, sys.DisableAudit, sys.AuditHash,
 		}
@@ -59,7 +61,8 @@ func TestClientsAudit(t *testing.T) {
 		refused(t, at(3), auditOf(at(3)).enable(path+"2", map[string]string{"file_path": "/none/at/all"}), 400)
 		first := must[string](t)(auditOf(at(1)).hash(path, "hvs.x"))
 		for node := 2; node <= 3; node++ {
-			if again := must[string](t)(auditOf(at(node)).hash(path, "hvs.x")); again != first || !strings.HasPrefix(first, "hmac-sha256:") {
+			again := must[string](t)(auditOf(at(node)).hash(path, "hvs.x"))
+			if again != first || !strings.HasPrefix(first, "hmac-sha256:") {
 				t.Errorf("node %d says %s, node 1 %s", node, again, first)
 			}
 		}

@@ -22,7 +22,9 @@ const certHeader = "Client-Cert"
 // proxied configures the nodes to trust a proxy on this machine.
 func proxied() []string {
 	const prefix = "LEASEHOLD_LISTENER__X_FORWARDED_FOR_"
-	return []string{prefix + "CLIENT_CERT_HEADER=" + certHeader, prefix + "CLIENT_CERT_HEADER_DECODERS=RFC9440", prefix + "AUTHORIZED_ADDRS=127.0.0.1"}
+	return []string{
+		prefix + "CLIENT_CERT_HEADER=" + certHeader, prefix + "CLIENT_CERT_HEADER_DECODERS=RFC9440", prefix + "AUTHORIZED_ADDRS=127.0.0.1",
+	}
 }
 
 // TestCertInANamespace: a login in a namespace returns a token of that namespace, through each node and however the request names
@@ -34,7 +36,8 @@ func TestCertInANamespace(t *testing.T) {
 	t.Cleanup(func() { call(t, "DELETE", "sys/namespaces/"+name, nil).want(202) })
 	within := map[string]string{"X-Vault-Namespace": name, certHeader: header}
 	send(t, request{method: "POST", path: "/v1/sys/auth/cert", body: map[string]any{"type": "cert"}, header: within}).want(204)
-	send(t, request{method: "POST", path: "/v1/auth/cert/certs/web", body: map[string]any{"certificate": text, "token_ttl": 60}, header: within}).want(204)
+	send(t, request{method: "POST", path: "/v1/auth/cert/certs/web", body: map[string]any{"certificate": text, "token_ttl": 60},
+		header: within}).want(204)
 	for node := 1; node <= 3; node++ {
 		login := request{node: node, method: "PUT", path: "/v1/auth/cert/login", token: anonymous, body: map[string]any{}, header: within}
 		token := send(t, login).want(200).text("auth.client_token")
@@ -53,10 +56,12 @@ func TestCertInANamespace(t *testing.T) {
 func machineCert(t *testing.T) (text, header, crl string) {
 	t.Helper()
 	key := must[*ecdsa.PrivateKey](t)(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "web-1"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "web-1"},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign, SubjectKeyId: []byte{1}}
 	der := must[[]byte](t)(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
-	list := must[[]byte](t)(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now()}, template, key))
+	list := must[[]byte](t)(x509.CreateRevocationList(rand.Reader,
+		&x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now()}, template, key))
 	block := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
@@ -69,10 +74,13 @@ func TestEveryPathOfCert(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path := "auth/" + authMethod(t, "cert", nil)
 		runSteps(t, at, []step{{"w", path + "/config", map[string]any{"disable_binding": true}}, {"r", path + "/config", nil},
-			{"w", path + "/certs/web", map[string]any{"certificate": text, "token_ttl": "10m"}}, {"w", path + "/certs/web", map[string]any{"token_ttl": 0}}, {"r", path + "/certs/web", nil},
-			{"l", path + "/certs", nil}, {"w", path + "/crls/ca", map[string]any{"crl": crl}}, {"r", path + "/crls/ca", nil}, {"l", path + "/crls", nil}})
+			{"w", path + "/certs/web", map[string]any{"certificate": text, "token_ttl": "10m"}},
+			{"w", path + "/certs/web", map[string]any{"token_ttl": 0}}, {"r", path + "/certs/web", nil},
+			{"l", path + "/certs", nil}, {"w", path + "/crls/ca", map[string]any{"crl": crl}}, {"r", path + "/crls/ca", nil},
+			{"l", path + "/crls", nil}})
 		for node := 1; node <= 3; node++ {
-			r := send(t, request{node: node, method: "PUT", path: "/v1/" + path + "/login", token: anonymous, body: map[string]any{"name": "web"}, header: map[string]string{certHeader: header}}).want(200)
+			r := send(t, request{node: node, method: "PUT", path: "/v1/" + path + "/login", token: anonymous,
+				body: map[string]any{"name": "web"}, header: map[string]string{certHeader: header}}).want(200)
 			if r.text("auth.metadata.common_name") != "web-1" {
 				t.Errorf("node %d: got %s", node, r.body)
 			}

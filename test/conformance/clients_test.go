@@ -42,7 +42,8 @@ func TestClientsLeases(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		s := must[*secret](t)
 		base := path + "/" + unique("jobs")
-		made := s(at(1).Write(base+"/a", map[string]any{"ttl": "1h", "data": map[string]any{"host": "ci-7"}, "labels": map[string]any{"team": "core"}}))
+		made := s(at(1).Write(base+"/a",
+			map[string]any{"ttl": "1h", "data": map[string]any{"host": "ci-7"}, "labels": map[string]any{"team": "core"}}))
 		if !strings.HasPrefix(made.LeaseID, base+"/a/") || made.LeaseDuration != 3600 || !made.Renewable || made.Data["host"] != "ci-7" {
 			t.Errorf("issued %+v, want a renewable lease of 3600 s below %s with its data", made, base)
 		}
@@ -103,7 +104,9 @@ func TestClientsRevokeMany(t *testing.T) {
 func TestClientsTokens(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		s := must[*secret](t)
-		made := s(at(1).CreateToken(tokenRequest{TTL: "1h", ExplicitMaxTTL: "2h", Policies: []string{"default"}, DisplayName: "ci", Metadata: map[string]string{"team": "core"}}))
+		made := s(at(1).CreateToken(tokenRequest{
+			TTL: "1h", ExplicitMaxTTL: "2h", Policies: []string{"default"}, DisplayName: "ci", Metadata: map[string]string{"team": "core"},
+		}))
 		token, accessor := made.Auth.ClientToken, made.Auth.Accessor
 		if token == "" || accessor == "" || !made.Auth.Renewable || made.Auth.LeaseDuration != 3600 || made.Auth.Orphan {
 			t.Fatalf("made the token %+v", made.Auth)
@@ -122,7 +125,8 @@ func TestClientsTokens(t *testing.T) {
 			t.Errorf("lookup-accessor: %v, want no id", d)
 		}
 		renewed := s(self.RenewSelf(24 * 3600))
-		if renewed.Auth.ClientToken != token || renewed.Auth.LeaseDuration > 7200 || renewed.Auth.LeaseDuration < 7100 || len(renewed.Warnings) == 0 {
+		if renewed.Auth.ClientToken != token || renewed.Auth.LeaseDuration > 7200 || renewed.Auth.LeaseDuration < 7100 ||
+			len(renewed.Warnings) == 0 {
 			t.Errorf("renewed beyond the explicit maximum: %+v, warnings %q", renewed.Auth, renewed.Warnings)
 		}
 		if a := s(at(2).RenewToken(token, 600)).Auth; a.LeaseDuration != 600 {
@@ -164,14 +168,16 @@ func TestClientsTokenFamilies(t *testing.T) {
 		}
 		ok(t, at(0).RevokeOrphan(parent)) // the orphaned child lives on
 		if alive(parent) || !alive(kid) || !alive(grandkid) {
-			t.Errorf("after revoke-orphan: parent %v, child %v, grandchild %v; want only the parent dead", alive(parent), alive(kid), alive(grandkid))
+			t.Errorf("after revoke-orphan: parent %v, child %v, grandchild %v; want only the parent dead",
+				alive(parent), alive(kid), alive(grandkid))
 		}
 		if d := s(at(0).LookupToken(kid)).Data; d["orphan"] != true {
 			t.Errorf("the child of a token that was revoked alone has orphan %v", d["orphan"])
 		}
 		ok(t, at(0).RevokeTree(kid))
 		if alive(kid) || alive(grandkid) || !alive(orphan.ClientToken) {
-			t.Errorf("after revoke: child %v, grandchild %v, orphan %v; want only the orphan alive", alive(kid), alive(grandkid), alive(orphan.ClientToken))
+			t.Errorf("after revoke: child %v, grandchild %v, orphan %v; want only the orphan alive",
+				alive(kid), alive(grandkid), alive(orphan.ClientToken))
 		}
 		c.SetToken(orphan.ClientToken)
 		ok(t, c.RevokeSelf())
@@ -266,7 +272,8 @@ func TestClientsMounts(t *testing.T) {
 		if entry["type"] != "lease" || entry["accessor"] == "" || entry["uuid"] == "" {
 			t.Errorf("listed as %v", entry)
 		}
-		if cfg := must[map[string]any](t)(at(2).MountConfig(path)); fmt.Sprint(cfg["default_lease_ttl"], cfg["max_lease_ttl"]) != "600 3600" {
+		cfg := must[map[string]any](t)(at(2).MountConfig(path))
+		if fmt.Sprint(cfg["default_lease_ttl"], cfg["max_lease_ttl"]) != "600 3600" {
 			t.Errorf("configured as %v, want 600 and 3600", cfg)
 		}
 		made := must[*secret](t)(at(1).Write(path+"/a", nil))
@@ -315,7 +322,8 @@ func TestClientsCluster(t *testing.T) {
 				t.Errorf("node %d follows, and its health says %v", node, health)
 			}
 			seal := must[map[string]any](t)(c.SealStatus())
-			if seal["type"] != "static" || seal["initialized"] != true || seal["sealed"] != false || fmt.Sprint(seal["t"], seal["n"]) != "0 0" {
+			if seal["type"] != "static" || seal["initialized"] != true || seal["sealed"] != false ||
+				fmt.Sprint(seal["t"], seal["n"]) != "0 0" {
 				t.Errorf("node %d: seal-status %v", node, seal)
 			}
 			if !must[bool](t)(c.InitStatus()) {

@@ -40,7 +40,8 @@ var samples = []struct {
     --request POST \
     --data @payload.json \
     http://127.0.0.1:8200/v1/sys/leases/lookup`,
-		[]string{`"id":"LEASE"`, `"issue_time":`, `"expire_time":`, `"last_renewal_time":`, `"last_renewal":`, `"renewable":true`, `"ttl":`}, "200"},
+		[]string{`"id":"LEASE"`, `"issue_time":`, `"expire_time":`, `"last_renewal_time":`, `"last_renewal":`, `"renewable":true`,
+			`"ttl":`}, "200"},
 	{"list leases", "", `curl \
     --header "X-Vault-Token: ..." \
     --request LIST \
@@ -88,7 +89,8 @@ func TestCurlSamples(t *testing.T) {
 		t.Run(strings.ReplaceAll(s.name, " ", "-"), func(t *testing.T) {
 			onEachNode(t, func(t *testing.T, node int) {
 				id := issue(t, path+"/creds/deploy", map[string]any{"ttl": "1h"})
-				fill := strings.NewReplacer("LEASE", id, "MOUNT", path, "http://127.0.0.1:8200", cluster.Nodes[node-1], "X-Vault-Token: ...", "X-Vault-Token: "+cluster.Token)
+				fill := strings.NewReplacer("LEASE", id, "MOUNT", path, "http://127.0.0.1:8200", cluster.Nodes[node-1],
+					"X-Vault-Token: ...", "X-Vault-Token: "+cluster.Token)
 				dir := t.TempDir()
 				if err := os.WriteFile(dir+"/payload.json", []byte(fill.Replace(s.payload)), 0o600); err != nil {
 					t.Fatal(err)

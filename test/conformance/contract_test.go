@@ -34,9 +34,11 @@ const noBroker = "RabbitMQ takes long to start; TestRabbitMQ in test/credentials
 
 const noProfiles = "enable_pprof is not set, as it never is by default; httpapi holds the answers against the document"
 
-const noSealKey = "these nodes keep their seal key; test/process has three that change theirs, and httpapi holds the answers against the document"
+const noSealKey = "these nodes keep their seal key; test/process has three that change theirs, " +
+	"and httpapi holds the answers against the document"
 
-const noGossipKey = "these nodes gossip without a key; cmd/leasehold has three that change theirs, and httpapi holds the answer against the document"
+const noGossipKey = "these nodes gossip without a key; cmd/leasehold has three that change theirs, " +
+	"and httpapi holds the answer against the document"
 
 // judgeContract returns exit code 1 if a response did not match the OpenAPI document. If all tests ran, it also does so if an
 // operation of the document was not seen.

@@ -64,8 +64,9 @@ func TestEveryPathOfDatabase(t *testing.T) {
 			{"r", db + "/creds/ro", nil}, {"w", db + "/rotate-root/one", nil}, {"r", db + "/creds/ro", nil},
 			{"w", "sys/leases/reconcile", map[string]any{"mount": db}},
 			{"w", "sys/leases/revoke-prefix/" + db, map[string]any{"sync": true}},
-			{"w", db + "/static-roles/app", map[string]any{"db_name": "one", "username": "app-" + outcomes, "rotation_schedule": "0 0 * * SAT",
-				"rotation_window": "1h", "paused": true}},
+			{"w", db + "/static-roles/app",
+				map[string]any{"db_name": "one", "username": "app-" + outcomes, "rotation_schedule": "0 0 * * SAT",
+					"rotation_window": "1h", "paused": true}},
 			{"r", db + "/static-roles/app", nil}, {"l", db + "/static-roles", nil}, {"w", db + "/rotate-role/app", nil},
 			{"r", db + "/static-creds/app", nil}, {"d", db + "/static-roles/app", nil},
 			{"d", db + "/roles/ro", nil}, {"d", db + "/config/one", nil},
@@ -116,7 +117,8 @@ func TestEveryPathOfAWS(t *testing.T) {
 		aws := mount(t, "aws", nil)
 		const policy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
 		runSteps(t, at, []step{
-			{"w", aws + "/config/root", map[string]any{"access_key": srv.Key.ID, "secret_key": srv.Key.Secret, "iam_endpoint": srv.URL, "sts_endpoint": srv.URL}},
+			{"w", aws + "/config/root",
+				map[string]any{"access_key": srv.Key.ID, "secret_key": srv.Key.Secret, "iam_endpoint": srv.URL, "sts_endpoint": srv.URL}},
 			{"r", aws + "/config/root", nil}, {"w", aws + "/config/lease", map[string]any{"lease": "30m", "lease_max": "2h"}},
 			{"r", aws + "/config/lease", nil}, {"w", aws + "/config/rotate-root", nil},
 			{"w", aws + "/roles/user", map[string]any{"credential_type": "iam_user", "policy_document": policy}},
@@ -155,9 +157,11 @@ func TestEveryPathOfUserpass(t *testing.T) {
 		path := "auth/" + authMethod(t, "userpass", nil)
 		runSteps(t, at, []step{
 			{"w", path + "/users/ann", map[string]any{"password": "one", "policies": "default", "token_ttl": "1h", "max_ttl": "2h"}},
-			{"r", path + "/users/ann", nil}, {"l", path + "/users", nil}, {"w", path + "/users/ann/password", map[string]any{"password": "two"}},
-			{"w", path + "/users/ann/policies", map[string]any{"token_policies": []string{"default"}}}, {"w", path + "/users/ann/unlock", nil},
-			{"w", path + "/login/ann", map[string]any{"password": "two"}}, {"r", "sys/auth/" + path[len("auth/"):], nil}, {"d", path + "/users/ann", nil},
+			{"r", path + "/users/ann", nil}, {"l", path + "/users", nil},
+			{"w", path + "/users/ann/password", map[string]any{"password": "two"}},
+			{"w", path + "/users/ann/policies", map[string]any{"token_policies": []string{"default"}}},
+			{"w", path + "/users/ann/unlock", nil}, {"w", path + "/login/ann", map[string]any{"password": "two"}},
+			{"r", "sys/auth/" + path[len("auth/"):], nil}, {"d", path + "/users/ann", nil},
 		})
 	})
 }
@@ -168,22 +172,25 @@ func TestEveryPathOfAppRole(t *testing.T) {
 		path := "auth/" + authMethod(t, "approle", nil)
 		role := path + "/role/ci"
 		runSteps(t, at, []step{
-			{"w", role, map[string]any{"policies": "default", "period": "1h", "secret_id_num_uses": 5}}, {"r", role, nil}, {"l", path + "/role", nil},
-			{"r", role + "/role-id", nil}, {"w", role + "/role-id", map[string]any{"role_id": unique("who")}},
+			{"w", role, map[string]any{"policies": "default", "period": "1h", "secret_id_num_uses": 5}}, {"r", role, nil},
+			{"l", path + "/role", nil}, {"r", role + "/role-id", nil}, {"w", role + "/role-id", map[string]any{"role_id": unique("who")}},
 		})
 		made, err := at(0).Write(role+"/secret-id", map[string]any{"metadata": `{"a":"b"}`, "ttl": "1h"})
 		ok(t, err)
-		id, accessor := map[string]any{"secret_id": made.Data["secret_id"]}, map[string]any{"secret_id_accessor": made.Data["secret_id_accessor"]}
+		id := map[string]any{"secret_id": made.Data["secret_id"]}
+		accessor := map[string]any{"secret_id_accessor": made.Data["secret_id_accessor"]}
 		steps := []step{
 			{"l", role + "/secret-id", nil}, {"w", role + "/secret-id/lookup", id}, {"w", role + "/secret-id-accessor/lookup", accessor},
 			// The secret_id no longer exists, which is not an error.
 			{"w", role + "/secret-id/destroy", id}, {"w", role + "/secret-id/lookup", id},
 			{"w", role + "/custom-secret-id", map[string]any{"secret_id": "my own"}},
 		}
-		for property, value := range map[string]any{"policies": map[string]any{"token_policies": "default"}, "period": map[string]any{"token_period": 60},
-			"token-ttl": map[string]any{"token_ttl": 60}, "token-max-ttl": map[string]any{"token_max_ttl": 90}, "token-num-uses": map[string]any{"token_num_uses": 3},
-			"token-bound-cidrs": map[string]any{"token_bound_cidrs": "127.0.0.0/8"}, "bind-secret-id": map[string]any{"bind_secret_id": true},
-			"secret-id-num-uses": map[string]any{"secret_id_num_uses": 2}, "secret-id-ttl": map[string]any{"secret_id_ttl": "1h"},
+		for property, value := range map[string]any{"policies": map[string]any{"token_policies": "default"},
+			"period": map[string]any{"token_period": 60}, "token-ttl": map[string]any{"token_ttl": 60},
+			"token-max-ttl": map[string]any{"token_max_ttl": 90}, "token-num-uses": map[string]any{"token_num_uses": 3},
+			"token-bound-cidrs": map[string]any{"token_bound_cidrs": "127.0.0.0/8"},
+			"bind-secret-id":    map[string]any{"bind_secret_id": true}, "secret-id-num-uses": map[string]any{"secret_id_num_uses": 2},
+			"secret-id-ttl":         map[string]any{"secret_id_ttl": "1h"},
 			"secret-id-bound-cidrs": map[string]any{"secret_id_bound_cidrs": "127.0.0.0/8"}} {
 			at := role + "/" + property
 			steps = append(steps, step{"w", at, value.(map[string]any)}, step{"r", at, nil}, step{"d", at, nil})
@@ -212,7 +219,8 @@ func TestEveryPathOfSystem(t *testing.T) {
 		runSteps(t, at, []step{
 			{"w", device, map[string]any{"type": "file", "options": map[string]any{"file_path": "discard"}}}, {"l", "sys/audit", nil},
 			{"l", "sys/policy", nil}, {"w", "auth/token/lookup-self", nil}, {"r", "sys/internal/ui/mounts", nil},
-			{"r", "sys/internal/specs/openapi", nil}, {"r", "sys/metrics", nil}, {"r", "sys/storage/raft/gossip-keyring", nil}, {"r", "sys/seal-key", nil}, {"d", device, nil},
+			{"r", "sys/internal/specs/openapi", nil}, {"r", "sys/metrics", nil}, {"r", "sys/storage/raft/gossip-keyring", nil},
+			{"r", "sys/seal-key", nil}, {"d", device, nil},
 		})
 		c := at(0)
 		c.Wrap("auth/token/lookup-self", "1m")

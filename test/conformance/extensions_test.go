@@ -52,7 +52,8 @@ func TestSearchAndHistory(t *testing.T) {
 	call(t, "POST", "sys/leases/history/config", map[string]any{"max_bytes": limit}).want(204)
 
 	c := must[*client.Client](t)(client.New(client.Config{Address: cluster.Nodes[0], Token: cluster.Token}))
-	for e, err := range c.Events(t.Context(), client.EventFilter{LeaseFilter: client.LeaseFilter{Prefix: path}, Since: begin.Add(-time.Second)}) {
+	for e, err := range c.Events(t.Context(),
+		client.EventFilter{LeaseFilter: client.LeaseFilter{Prefix: path}, Since: begin.Add(-time.Second)}) {
 		if err != nil || e.Type != client.EventIssued || e.LeaseID != id {
 			t.Errorf("the first event is %+v, %v; want the issue of %s", e, err, id)
 		}

@@ -93,7 +93,8 @@ func TestFact21_ADeadServerIsExitCodeTwo(t *testing.T) {
 	for _, args := range [][]string{
 		{"lease", "lookup", "a/b"}, {"lease", "renew", "a/b"}, {"lease", "renew", "-increment", "60s", "a/b"},
 		{"lease", "renew", "-increment", "60", "a/b"}, {"lease", "revoke", "a/b"}, {"lease", "revoke", "-sync", "a/b"},
-		{"lease", "revoke", "-prefix", "a/b"}, {"lease", "revoke", "-prefix", "-sync", "a/b"}, {"lease", "revoke", "-force", "-prefix", "a/b"},
+		{"lease", "revoke", "-prefix", "a/b"}, {"lease", "revoke", "-prefix", "-sync", "a/b"},
+		{"lease", "revoke", "-force", "-prefix", "a/b"},
 	} {
 		cmd := exec.Command(cluster.Bin, args...)
 		cmd.Env = append(cluster.Env(), nobody, "VAULT_MAX_RETRIES=0")

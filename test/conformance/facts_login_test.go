@@ -63,7 +63,8 @@ func TestFact43_ARenewalAsksTheLoginMethod(t *testing.T) {
 	call(t, "DELETE", user, nil).want(204)
 	renew().wantErrorWith(400, "does not exist any more")
 	// The token itself stays valid until its end.
-	if ttl := send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).want(200).number("data.ttl"); ttl > 2400 || ttl < 1000 {
+	ttl := send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).want(200).number("data.ttl")
+	if ttl > 2400 || ttl < 1000 {
 		t.Errorf("the token lasts %d s after renewals that were refused", ttl)
 	}
 }

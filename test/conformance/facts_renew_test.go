@@ -212,7 +212,8 @@ func TestFact46_ThePeriodBeatsTheMaximum(t *testing.T) {
 	const period, maximum = 5, 7 * time.Second
 	free := newToken(t, map[string]any{"period": period, "policies": []string{"default"}}).text("auth.client_token")
 	begin := logTime(t)
-	bound := newToken(t, map[string]any{"period": period, "explicit_max_ttl": maximum.String(), "policies": []string{"default"}}).text("auth.client_token")
+	bound := newToken(t, map[string]any{"period": period, "explicit_max_ttl": maximum.String(), "policies": []string{"default"}}).
+		text("auth.client_token")
 	latest := logTime(t).Add(maximum)
 	self := func(token string) *reply {
 		return send(t, request{method: "PUT", path: "/v1/auth/token/renew-self", body: map[string]any{"increment": 3600}, token: token})

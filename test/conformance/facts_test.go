@@ -72,7 +72,8 @@ var facts = [81]fact{
 	51: {says: "expired: not renewable", test: "TestFact51_AnExpiredLeaseIsNotRenewable"},
 	52: {says: "renewable as the flag", test: "TestFact52_RenewableIsTheFlagOfALiveLease"},
 	53: {says: "a token's lease: as the token", test: "TestFact53_ATokensLeaseIsRenewableAsTheToken"},
-	54: {says: "tidy: lease without a token", why: "cannot be made here: a lease dies in the entry in which its token does; what tidy does for such a one is tested in the package lessor"},
+	54: {says: "tidy: lease without a token", why: "cannot be made here: a lease dies in the entry in which its token does; " +
+		"what tidy does for such a one is tested in the package lessor"},
 	55: {says: "tidy: unknown tokens", why: "as 54"},
 	56: {says: "two tidies at once", test: "TestFact56_TwoTidiesAtOnce"},
 	57: {says: "tidy leaves the rest", test: "TestFact57_TidyLeavesLeasesOfLivingTokens"},

@@ -15,7 +15,9 @@ func TestClientsForms(t *testing.T) {
 	semantic := regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+$`)
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		for node := 1; node <= 3; node++ {
-			for what, ask := range map[string]func() (map[string]any, error){"seal-status": at(node).SealStatus, "health": at(node).Health} {
+			for what, ask := range map[string]func() (map[string]any, error){
+				"seal-status": at(node).SealStatus, "health": at(node).Health,
+			} {
 				if v := fmt.Sprint(must[map[string]any](t)(ask())["version"]); !semantic.MatchString(v) {
 					t.Errorf("%s: version %q, want a semantic one: Terraform's provider panics on any other", what, v)
 				}
@@ -100,14 +102,16 @@ func endedLeaseForms(t *testing.T, ask asker) {
 func namespaceForms(t *testing.T, ask asker) {
 	t.Helper()
 	name := unique("forms")
-	ask("POST", "sys/namespaces/"+name, "", map[string]any{"custom_metadata": map[string]any{"a": "b"}}, map[string]string{"X-Vault-Namespace": "root"}).want(200)
+	ask("POST", "sys/namespaces/"+name, "", map[string]any{"custom_metadata": map[string]any{"a": "b"}},
+		map[string]string{"X-Vault-Namespace": "root"}).want(200)
 	merge := map[string]string{"Content-Type": "application/merge-patch+json"}
 	ask("PATCH", "sys/namespaces/"+name, "", map[string]any{"custom_metadata": map[string]any{"c": "d"}}, merge).want(200).
 		wantGet("data.custom_metadata.a", "b").wantGet("data.custom_metadata.c", "d")
 	if list := ask("GET", "sys/namespaces?scan=true", "", nil, nil).want(200); !strings.Contains(list.body, `"`+name+`/"`) {
 		t.Errorf("the scan shows %s, want %s/ in it", list.body, name)
 	}
-	token := ask("POST", name+"/auth/token/create", "", map[string]any{"policies": []string{"default"}}, nil).want(200).text("auth.client_token")
+	token := ask("POST", name+"/auth/token/create", "", map[string]any{"policies": []string{"default"}}, nil).want(200).
+		text("auth.client_token")
 	ask("GET", "auth/token/lookup-self", token, nil, nil).want(200)
 	ask("POST", "auth/token/renew-self", token, nil, nil).want(200)
 	ask("POST", "auth/token/revoke-self", token, nil, nil).want(204)
@@ -129,12 +133,14 @@ func oldParameterNames(t *testing.T, ask asker) {
 	ask("DELETE", list, "", nil, nil).want(204)
 	ask("POST", "auth/token/tidy", "", nil, nil).want(202)
 	for _, role := range []string{"auth/" + path + "/role/ci", "auth/token/roles/" + path} {
-		if r := ask("POST", role, "", map[string]any{"allowed_policy": "dev"}, nil).want(200); !strings.Contains(fmt.Sprint(r.strings("warnings")), "allowed_policy") {
+		r := ask("POST", role, "", map[string]any{"allowed_policy": "dev"}, nil).want(200)
+		if !strings.Contains(fmt.Sprint(r.strings("warnings")), "allowed_policy") {
 			t.Errorf("%s: got %s, want a warning of allowed_policy", role, r.body)
 		}
 	}
 	ask("POST", "auth/token/roles/"+path, "", map[string]any{"token_bound_cidrs": "127.0.0.0/8"}, nil).want(204)
-	token := ask("POST", "auth/token/create/"+path, "", map[string]any{"policies": []string{"default"}}, nil).want(200).text("auth.client_token")
+	token := ask("POST", "auth/token/create/"+path, "", map[string]any{"policies": []string{"default"}}, nil).want(200).
+		text("auth.client_token")
 	ask("POST", "auth/token/lookup", "", map[string]any{"token": token}, nil).want(200).wantGet("data.bound_cidrs", []any{"127.0.0.0/8"})
 	ask("POST", "auth/token/revoke", "", map[string]any{"token": token}, nil).want(204)
 	ask("DELETE", "auth/token/roles/"+path, "", nil, nil).want(204)

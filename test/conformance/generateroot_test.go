@@ -21,7 +21,8 @@ func TestT28_GenerateRoot(t *testing.T) {
 		if code != 0 || !found {
 			t.Fatalf("node %d: exit code %d, %s%s", i+1, code, out, errs)
 		}
-		if out, errs, code := cluster.CLI("token", "lookup", "-token="+token, "-field=policies"); code != 0 || !strings.Contains(out, "root") {
+		if out, errs, code := cluster.CLI("token", "lookup", "-token="+token, "-field=policies"); code != 0 ||
+			!strings.Contains(out, "root") {
 			t.Errorf("node %d: the token is refused: %s%s", i+1, out, errs)
 		}
 		if _, errs, code := cluster.CLI("token", "revoke", "-self", "-token="+token); code != 0 {
@@ -32,7 +33,8 @@ func TestT28_GenerateRoot(t *testing.T) {
 	if err := os.WriteFile(foreign, []byte(strings.Repeat("A", 4*seal.KeySize/3+1)+"="), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, errs, code := cluster.CLI("operator", "generate-root", "-seal-key-file="+foreign); code != 2 || !strings.Contains(errs, "not made with the seal key") {
+	_, errs, code := cluster.CLI("operator", "generate-root", "-seal-key-file="+foreign)
+	if code != 2 || !strings.Contains(errs, "not made with the seal key") {
 		t.Errorf("with another key: exit code %d, %s", code, errs)
 	}
 }

@@ -22,9 +22,11 @@ var workload = jwttest.Claims{"sub": "repo:acme@65/app@74:ref:refs/heads/main", 
 func platform(t testing.TB, issuer *jwttest.Issuer, role map[string]any) string {
 	t.Helper()
 	path := authMethod(t, "jwt", nil)
-	call(t, "POST", "auth/"+path+"/config", map[string]any{"oidc_discovery_url": issuer.URL, "bound_issuer": issuer.URL, "default_role": "ci"}).want(204)
-	fields := map[string]any{"role_type": "jwt", "user_claim": "repository", "bound_audiences": "https://github.com/acme", "token_ttl": "10m",
-		"bound_claims": map[string]any{"repository": "acme/app", "ref": "refs/heads/main"}, "claim_mappings": map[string]any{"run_id": "run"}}
+	call(t, "POST", "auth/"+path+"/config",
+		map[string]any{"oidc_discovery_url": issuer.URL, "bound_issuer": issuer.URL, "default_role": "ci"}).want(204)
+	fields := map[string]any{"role_type": "jwt", "user_claim": "repository", "bound_audiences": "https://github.com/acme",
+		"token_ttl": "10m", "bound_claims": map[string]any{"repository": "acme/app", "ref": "refs/heads/main"},
+		"claim_mappings": map[string]any{"run_id": "run"}}
 	for name, value := range role {
 		fields[name] = value
 	}
@@ -47,7 +49,8 @@ func TestClientsLogInWithAPlatformsToken(t *testing.T) {
 		for node := 1; node <= 3; node++ {
 			made := must[*secret](t)(login(node, issuer.Token(t, workload)))
 			a := made.Auth
-			if a == nil || a.LeaseDuration != 600 || !a.Renewable || !strings.Contains(fmt.Sprint(a.Policies), rules) || a.Metadata["role"] != "ci" || a.Metadata["run"] != "29" {
+			if a == nil || a.LeaseDuration != 600 || !a.Renewable || !strings.Contains(fmt.Sprint(a.Policies), rules) ||
+				a.Metadata["role"] != "ci" || a.Metadata["run"] != "29" {
 				t.Fatalf("node %d: got %+v", node, a)
 			}
 			self := must[*secret](t)(as(at, a.ClientToken).LookupSelf())
@@ -65,7 +68,8 @@ func TestClientsLogInWithAPlatformsToken(t *testing.T) {
 			t.Errorf("the caller is told what the role asks for: %v", err)
 		}
 		for node := 1; node <= 3; node++ { // every node shows the reason to an operator
-			why := send(t, request{node: node, method: "POST", path: "/v1/auth/" + path + "/explain", body: map[string]any{"role": "ci", "jwt": issuer.Token(t, dev)}}).want(200)
+			why := send(t, request{node: node, method: "POST", path: "/v1/auth/" + path + "/explain",
+				body: map[string]any{"role": "ci", "jwt": issuer.Token(t, dev)}}).want(200)
 			if !strings.Contains(why.text("data.reason"), `claim "ref"`) {
 				t.Errorf("node %d explains: %s", node, why.body)
 			}
@@ -90,7 +94,9 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 			path := platform(t, issuer, nil)
 			token := issuer.Token(t, workload)
 			login := func(node int) *reply {
-				return send(t, request{node: node, method: "PUT", path: "/v1/auth/" + path + "/login", token: anonymous, body: map[string]any{"jwt": token}})
+				return send(t, request{
+					node: node, method: "PUT", path: "/v1/auth/" + path + "/login", token: anonymous, body: map[string]any{"jwt": token},
+				})
 			}
 			login(1).want(200)
 			issuer.Silence(true)
@@ -105,7 +111,8 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 				t.Errorf("logins with a known key waited for the issuer %d times", n)
 			}
 			// Writing the configuration again removes the known keys.
-			call(t, "POST", "auth/"+path+"/config", map[string]any{"jwks_url": issuer.URL + "/keys", "default_role": "ci", "skip_jwks_validation": true}).want(200)
+			call(t, "POST", "auth/"+path+"/config",
+				map[string]any{"jwks_url": issuer.URL + "/keys", "default_role": "ci", "skip_jwks_validation": true}).want(200)
 			if r := login(2).want(503); r.header.Get("Retry-After") == "" {
 				t.Errorf("%s: without Retry-After", r.body)
 			}
@@ -122,7 +129,8 @@ func TestAnIssuerThatIsAway(t *testing.T) {
 func TestHvacLogsInByJWT(t *testing.T) {
 	issuer := jwttest.New(t)
 	cmd := exec.Command("/usr/bin/python3", "testdata/hvac_jwt.py")
-	cmd.Env = append(cluster.Env(), "NODES="+strings.Join(cluster.Nodes, " "), "ISSUER="+issuer.URL, "JWT="+issuer.Token(t, workload), "PATH="+os.Getenv("PATH"))
+	cmd.Env = append(cluster.Env(), "NODES="+strings.Join(cluster.Nodes, " "), "ISSUER="+issuer.URL, "JWT="+issuer.Token(t, workload),
+		"PATH="+os.Getenv("PATH"))
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "ok 3") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -134,8 +142,9 @@ func TestEveryPathOfJWT(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path := "auth/" + platform(t, issuer, nil)
 		loginData := map[string]any{"role": "ci", "jwt": issuer.Token(t, workload)}
-		runSteps(t, at, []step{{"r", path + "/config", nil}, {"w", path + "/config", map[string]any{"jwks_url": issuer.URL + "/keys"}}, {"r", path + "/role/ci", nil},
-			{"l", path + "/role", nil}, {"w", path + "/login", loginData}, {"w", path + "/explain", loginData}, {"d", path + "/role/ci", nil}})
+		runSteps(t, at, []step{{"r", path + "/config", nil}, {"w", path + "/config", map[string]any{"jwks_url": issuer.URL + "/keys"}},
+			{"r", path + "/role/ci", nil}, {"l", path + "/role", nil}, {"w", path + "/login", loginData},
+			{"w", path + "/explain", loginData}, {"d", path + "/role/ci", nil}})
 	})
 }
 
@@ -153,7 +162,8 @@ func BenchmarkLoginsByJWT(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			n := turn.Add(1)
-			login := request{node: int(n%3) + 1, method: "PUT", path: "/v1/auth/" + path + "/login", token: anonymous, body: map[string]any{"jwt": tokens[n%256]}}
+			login := request{node: int(n%3) + 1, method: "PUT", path: "/v1/auth/" + path + "/login", token: anonymous,
+				body: map[string]any{"jwt": tokens[n%256]}}
 			if r, err := login.do(); err != nil || r.status != 200 {
 				b.Errorf("got %v, %v", r, err)
 				return

@@ -16,9 +16,11 @@ func TestPodsLogIn(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		path := "auth/" + authMethod(t, "kubernetes", nil)
 		runSteps(t, at, []step{
-			{"w", path + "/config", map[string]any{"kubernetes_host": server.URL, "kubernetes_ca_cert": server.CA(), "token_reviewer_jwt": "reviewer"}},
+			{"w", path + "/config",
+				map[string]any{"kubernetes_host": server.URL, "kubernetes_ca_cert": server.CA(), "token_reviewer_jwt": "reviewer"}},
 			{"r", path + "/config", nil},
-			{"w", path + "/role/shop", map[string]any{"bound_service_account_names": "web-*", "bound_service_account_namespaces": "shop", "audience": "leasehold", "token_ttl": "10m"}},
+			{"w", path + "/role/shop", map[string]any{"bound_service_account_names": "web-*", "bound_service_account_namespaces": "shop",
+				"audience": "leasehold", "token_ttl": "10m"}},
 			{"r", path + "/role/shop", nil}, {"l", path + "/role", nil}})
 		for node := 1; node <= 3; node++ {
 			token := server.Pod("shop", "web-1", "leasehold")

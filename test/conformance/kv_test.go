@@ -28,7 +28,8 @@ func TestClientsKV(t *testing.T) {
 			}
 		}
 		ok(t, at(1).KVPut(path, dir+"/b/c", map[string]any{"big": json.Number("12345678901234567890"), "exact": json.Number("1.50")}))
-		if got := must[map[string]any](t)(at(2).KVGet(path, dir+"/b/c")); fmt.Sprintf("%v %v", got["big"], got["exact"]) != "12345678901234567890 1.50" {
+		got := must[map[string]any](t)(at(2).KVGet(path, dir+"/b/c"))
+		if fmt.Sprintf("%v %v", got["big"], got["exact"]) != "12345678901234567890 1.50" {
 			t.Errorf("numbers come back as %v, want every digit", got)
 		}
 		for node := 1; node <= 3; node++ {
@@ -50,7 +51,9 @@ func TestClientsKV(t *testing.T) {
 // TestKVMakesNoLeases: values never have leases, and they outlive the token that wrote them.
 func TestKVMakesNoLeases(t *testing.T) {
 	path := mount(t, "kv", map[string]any{"default_lease_ttl": "10m"})
-	writer := newToken(t, map[string]any{"ttl": "1h", "policies": []string{policy(t, fmt.Sprintf(`path "%s/*" { capabilities = ["create", "update"] }`, path))}})
+	writer := newToken(t, map[string]any{
+		"ttl": "1h", "policies": []string{policy(t, fmt.Sprintf(`path "%s/*" { capabilities = ["create", "update"] }`, path))},
+	})
 	token := writer.text("auth.client_token")
 	before := leaseKeys(t)
 	for _, body := range []string{`{"a":1}`, `{"a":1,"ttl":"90s"}`} {
@@ -102,7 +105,10 @@ func TestKVCreateAndUpdate(t *testing.T) {
 	path := mount(t, "kv", nil)
 	call(t, "PUT", path+"/old", `{"a":1}`).want(204)
 	for capability, want := range map[string][2]int{"create": {204, 403}, "update": {403, 204}} {
-		token := newToken(t, map[string]any{"ttl": "1h", "policies": []string{policy(t, fmt.Sprintf(`path "%s/*" { capabilities = ["%s"] }`, path, capability))}}).text("auth.client_token")
+		token := newToken(t,
+			map[string]any{"ttl": "1h",
+				"policies": []string{policy(t, fmt.Sprintf(`path "%s/*" { capabilities = ["%s"] }`, path, capability))}}).
+			text("auth.client_token")
 		onEachNode(t, func(t *testing.T, node int) {
 			put := func(name string) *reply {
 				return send(t, request{node: node, method: "POST", path: "/v1/" + path + "/" + name, body: `{"b":2}`, token: token})

@@ -84,7 +84,8 @@ func (v vaultVersions) DeleteAll(path string) error {
 	return v.kv.DeleteMetadata(context.Background(), path)
 }
 func (v vaultVersions) Describe(path string, maxVersions int, custom map[string]any) error {
-	return v.kv.PutMetadata(context.Background(), path, vault.KVMetadataPutInput{MaxVersions: maxVersions, CustomMetadata: custom, DeleteVersionAfter: time.Hour})
+	return v.kv.PutMetadata(context.Background(), path,
+		vault.KVMetadataPutInput{MaxVersions: maxVersions, CustomMetadata: custom, DeleteVersionAfter: time.Hour})
 }
 func (v vaultVersions) DescribeMore(path string, custom map[string]any) error {
 	return v.kv.PatchMetadata(context.Background(), path, vault.KVMetadataPatchInput{CustomMetadata: custom})
@@ -134,7 +135,8 @@ func (v baoVersions) DeleteAll(path string) error {
 	return v.kv.DeleteMetadata(context.Background(), path)
 }
 func (v baoVersions) Describe(path string, maxVersions int, custom map[string]any) error {
-	return v.kv.PutMetadata(context.Background(), path, bao.KVMetadataPutInput{MaxVersions: maxVersions, CustomMetadata: custom, DeleteVersionAfter: time.Hour})
+	return v.kv.PutMetadata(context.Background(), path,
+		bao.KVMetadataPutInput{MaxVersions: maxVersions, CustomMetadata: custom, DeleteVersionAfter: time.Hour})
 }
 func (v baoVersions) DescribeMore(path string, custom map[string]any) error {
 	return v.kv.PatchMetadata(context.Background(), path, bao.KVMetadataPatchInput{CustomMetadata: custom})
@@ -192,10 +194,12 @@ func TestClientsKVVersions(t *testing.T) {
 		ok(t, next().DescribeMore(key, map[string]any{"team": nil, "tier": "1"}))
 		is("", 6)(next().Put(key, map[string]any{"a": "6"}, -1))
 		told := must[map[string]any](t)(next().Metadata(key))
-		if text := fmt.Sprint(told["CurrentVersion"], told["OldestVersion"], told["MaxVersions"], told["CustomMetadata"]); text != "6 5 2 map[owner:ops tier:1]" {
+		text := fmt.Sprint(told["CurrentVersion"], told["OldestVersion"], told["MaxVersions"], told["CustomMetadata"])
+		if text != "6 5 2 map[owner:ops tier:1]" {
 			t.Errorf("got metadata %s of %v", text, told)
 		}
-		if keys := must[*secret](t)(at(0).List(path + "/metadata/" + strings.TrimSuffix(key, "/deploy"))).Data["keys"]; fmt.Sprint(keys) != "[deploy]" {
+		if keys := must[*secret](t)(at(0).List(path + "/metadata/" + strings.TrimSuffix(key, "/deploy"))).
+			Data["keys"]; fmt.Sprint(keys) != "[deploy]" {
 			t.Errorf("listed: %v", keys)
 		}
 		ok(t, next().DeleteAll(key))
@@ -218,7 +222,8 @@ func TestOneWriterOfAVersionWins(t *testing.T) {
 				var refusal *vault.ResponseError
 				switch {
 				case err == nil && number == round+1 && won.CompareAndSwap(0, int64(w+1)):
-				case !errors.As(err, &refusal) || refusal.StatusCode != 400 || !strings.Contains(err.Error(), "check-and-set parameter did not match"):
+				case !errors.As(err, &refusal) || refusal.StatusCode != 400 ||
+					!strings.Contains(err.Error(), "check-and-set parameter did not match"):
 					t.Errorf("round %d: writer %d got version %d, %v", round, w+1, number, err)
 				}
 			})
@@ -242,10 +247,12 @@ func TestRaisingKVToVersionTwo(t *testing.T) {
 	call(t, "POST", "sys/mounts/"+path+"/tune", `{"options":{"version":"1"}}`).want(400)
 	onEachNode(t, func(t *testing.T, node int) {
 		get := func(path string) *reply { return send(t, request{node: node, method: "GET", path: "/v1/" + path}) }
-		get("sys/internal/ui/mounts/"+path+"/app/db").want(200).wantGet("data.options.version", "2").wantGet("data.path", path+"/").wantGet("data.type", "kv")
+		get("sys/internal/ui/mounts/"+path+"/app/db").want(200).wantGet("data.options.version", "2").wantGet("data.path", path+"/").
+			wantGet("data.type", "kv")
 		get(path+"/data/app/db").want(200).wantGet("data.data.user", "app").wantGet("data.metadata.version", 1).wantGet("lease_id", "")
 		get(path+"/subkeys/app/db").want(200).wantGet("data.subkeys", "map[user:<nil>]")
-		if old := get(path + "/app/db").want(404); !strings.Contains(fmt.Sprint(old.get("warnings")), "Invalid path for a versioned K/V secrets engine") {
+		old := get(path + "/app/db").want(404)
+		if !strings.Contains(fmt.Sprint(old.get("warnings")), "Invalid path for a versioned K/V secrets engine") {
 			t.Errorf("the old path: got %s, want Vault's warning", old.body)
 		}
 	})
@@ -258,7 +265,8 @@ func TestPoliciesOfKVVersions(t *testing.T) {
 	path := mount(t, "kv-v2", nil)
 	call(t, "PUT", path+"/data/old", `{"data":{"a":1}}`).want(200)
 	token := newToken(t, map[string]any{"ttl": "1h", "policies": []string{policy(t, fmt.Sprintf(
-		"path \"%[1]s/data/*\" { capabilities = [\"create\", \"read\"] }\npath \"%[1]s/data/open\" { capabilities = [\"patch\", \"update\"] }", path))}}).text("auth.client_token")
+		"path \"%[1]s/data/*\" { capabilities = [\"create\", \"read\"] }\n"+
+			"path \"%[1]s/data/open\" { capabilities = [\"patch\", \"update\"] }", path))}}).text("auth.client_token")
 	onEachNode(t, func(t *testing.T, node int) {
 		as := func(method, at, body string) *reply {
 			q := request{node: node, method: method, path: "/v1/" + path + "/" + at, body: body, token: token}

@@ -89,7 +89,8 @@ func TestClientsAuthMethods(t *testing.T) {
 					t.Errorf("listed with the configuration %v, want a default TTL of 600 s", cfg)
 				}
 				ok(t, at(2).TuneMount("auth/"+path, "20m", "40m"))
-				if cfg := must[map[string]any](t)(at(3).MountConfig("auth/" + path)); fmt.Sprint(cfg["default_lease_ttl"], cfg["max_lease_ttl"]) != "1200 2400" {
+				cfg := must[map[string]any](t)(at(3).MountConfig("auth/" + path))
+				if fmt.Sprint(cfg["default_lease_ttl"], cfg["max_lease_ttl"]) != "1200 2400" {
 					t.Errorf("tuned to %v, want 1200 and 2400", cfg)
 				}
 				fields := map[string]any{"token_policies": rules}
@@ -130,13 +131,15 @@ func TestClientsUserpass(t *testing.T) {
 		var tokens []string
 		for node := 1; node <= 3; node++ {
 			made := s(ann.by(at(node))).Auth
-			if made.LeaseDuration != 3600 || made.Metadata["username"] != "ann" || fmt.Sprint(made.Policies) != fmt.Sprint([]string{"default", rules}) {
+			if made.LeaseDuration != 3600 || made.Metadata["username"] != "ann" ||
+				fmt.Sprint(made.Policies) != fmt.Sprint([]string{"default", rules}) {
 				t.Errorf("node %d: logged in as %+v", node, made)
 			}
 			tokens = append(tokens, made.ClientToken)
 		}
 		d := s(as(at, tokens[0]).LookupSelf()).Data
-		if d["path"] != "auth/"+path+"/login/ann" || d["display_name"] != path+"-ann" || fmt.Sprint(d["meta"]) != "map[username:ann]" || d["orphan"] != true {
+		if d["path"] != "auth/"+path+"/login/ann" || d["display_name"] != path+"-ann" || fmt.Sprint(d["meta"]) != "map[username:ann]" ||
+			d["orphan"] != true {
 			t.Errorf("lookup-self after a login: %v", d)
 		}
 		if r := s(as(at, tokens[1]).RenewSelf(600)).Auth; r.LeaseDuration != 600 || r.ClientToken != tokens[1] {
@@ -247,7 +250,8 @@ func TestLockOutUnderARace(t *testing.T) {
 	for i := range statuses {
 		all.Go(func() {
 			<-begin
-			r, err := request{node: i%3 + 1, method: "POST", path: "/v1/" + ann.path, token: anonymous, body: map[string]any{"password": fmt.Sprint("guess ", i)}}.do()
+			r, err := request{node: i%3 + 1, method: "POST", path: "/v1/" + ann.path, token: anonymous,
+				body: map[string]any{"password": fmt.Sprint("guess ", i)}}.do()
 			if err != nil {
 				t.Error(err)
 				return
@@ -286,10 +290,15 @@ func TestClientsAppRole(t *testing.T) {
 	withEach(t, func(t *testing.T, at func(int) sdk) {
 		s := must[*secret](t)
 		path := authMethod(t, "approle", nil)
-		ci := machine(t, path, "ci", map[string]any{"token_policies": "ops", "token_ttl": "30m", "secret_id_num_uses": 3, "secret_id_ttl": "1h"})
+		ci := machine(t, path, "ci",
+			map[string]any{"token_policies": "ops", "token_ttl": "30m", "secret_id_num_uses": 3, "secret_id_ttl": "1h"})
 		role := "auth/" + path + "/role/ci"
 		contest{calls: 30, wins: 3, status: 400}.run(t, at, func() func(sdk) error {
-			fresh := loginData{ci.path, map[string]any{"role_id": ci.params["role_id"], "secret_id": s(at(0).Write(role+"/secret-id", nil)).Data["secret_id"]}}
+			fresh := loginData{
+				ci.path, map[string]any{
+					"role_id": ci.params["role_id"], "secret_id": s(at(0).Write(role+"/secret-id", nil)).Data["secret_id"],
+				},
+			}
 			return func(c sdk) error { _, err := fresh.by(c); return err }
 		})
 
@@ -300,7 +309,8 @@ func TestClientsAppRole(t *testing.T) {
 		}
 		ci.params["secret_id"] = made["secret_id"]
 		auth := s(ci.by(at(3))).Auth
-		if auth.LeaseDuration != 1800 || auth.Metadata["role_name"] != "ci" || auth.Metadata["host"] != "ci-7" || fmt.Sprint(auth.Policies) != "[default ops]" {
+		if auth.LeaseDuration != 1800 || auth.Metadata["role_name"] != "ci" || auth.Metadata["host"] != "ci-7" ||
+			fmt.Sprint(auth.Policies) != "[default ops]" {
 			t.Errorf("logged in as %+v", auth)
 		}
 		if a := s(as(at, auth.ClientToken).RenewSelf(0)).Auth; a.LeaseDuration != 1800 {

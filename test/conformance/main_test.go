@@ -152,7 +152,9 @@ func (q request) by(client *http.Client) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reply{asked: fmt.Sprintf("node %d: %s %s", node+1, q.method, q.path), status: resp.StatusCode, header: resp.Header, body: string(text)}
+	r := &reply{
+		asked: fmt.Sprintf("node %d: %s %s", node+1, q.method, q.path), status: resp.StatusCode, header: resp.Header, body: string(text),
+	}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.UseNumber()
 	if dec.Decode(&r.object) != nil {

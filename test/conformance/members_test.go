@@ -38,7 +38,8 @@ func TestVaultAutopilot(t *testing.T) {
 	restoreAutopilot(t)
 	onEachNode(t, func(t *testing.T, node int) {
 		want := vault.AutopilotConfig{CleanupDeadServers: true, LastContactThreshold: 3 * time.Second,
-			DeadServerLastContactThreshold: time.Duration(node) * time.Hour, MaxTrailingLogs: 1000, MinQuorum: 3, ServerStabilizationTime: 12 * time.Second}
+			DeadServerLastContactThreshold: time.Duration(node) * time.Hour, MaxTrailingLogs: 1000, MinQuorum: 3,
+			ServerStabilizationTime: 12 * time.Second}
 		if err := vaultSys(t, node).PutRaftAutopilotConfiguration(&want); err != nil {
 			t.Fatal(err)
 		}
@@ -63,8 +64,9 @@ func TestVaultAutopilot(t *testing.T) {
 func TestOpenBaoAutopilot(t *testing.T) {
 	restoreAutopilot(t)
 	onEachNode(t, func(t *testing.T, node int) {
-		want := openbao.AutopilotConfig{LastContactThreshold: 4 * time.Second, DeadServerLastContactThreshold: time.Duration(node) * time.Hour,
-			MaxTrailingLogs: 500, MinQuorum: 5, ServerStabilizationTime: 15 * time.Second}
+		want := openbao.AutopilotConfig{LastContactThreshold: 4 * time.Second,
+			DeadServerLastContactThreshold: time.Duration(node) * time.Hour,
+			MaxTrailingLogs:                500, MinQuorum: 5, ServerStabilizationTime: 15 * time.Second}
 		if err := baoSys(t, node).PutRaftAutopilotConfiguration(&want); err != nil {
 			t.Fatal(err)
 		}
@@ -100,7 +102,8 @@ func TestClientsAutopilotState(t *testing.T) {
 		})
 		slices.Sort(v.Voters)
 		slices.Sort(o.Voters)
-		if want := []string{"n1", "n2", "n3"}; !slices.Equal(v.Voters, want) || !slices.Equal(o.Voters, want) || v.FailureTolerance != 1 || o.FailureTolerance != 1 ||
+		want := []string{"n1", "n2", "n3"}
+		if !slices.Equal(v.Voters, want) || !slices.Equal(o.Voters, want) || v.FailureTolerance != 1 || o.FailureTolerance != 1 ||
 			v.Leader == "" || v.Leader != o.Leader || len(v.NonVoters)+len(o.NonVoters) != 0 {
 			t.Fatalf("got %+v and %+v", v, o)
 		}
@@ -110,7 +113,8 @@ func TestClientsAutopilotState(t *testing.T) {
 				t.Fatalf("%s is missing in %v or %v", id, v.Servers, o.Servers)
 			}
 			role := map[bool]string{true: "leader", false: "voter"}[id == v.Leader]
-			if s.ID != id || s.Status != role || b.Status != role || s.Address == "" || s.NodeStatus != "alive" || s.LastIndex == 0 || s.LastTerm == 0 || s.Version == "" {
+			if s.ID != id || s.Status != role || b.Status != role || s.Address == "" || s.NodeStatus != "alive" || s.LastIndex == 0 ||
+				s.LastTerm == 0 || s.Version == "" {
 				t.Errorf("%s: got %+v and %+v, want a healthy %s", id, s, b, role)
 			}
 			if _, err := time.ParseDuration(s.LastContact); err != nil {

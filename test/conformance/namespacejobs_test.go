@@ -34,7 +34,8 @@ func TestChildrensIrrevocableLeases(t *testing.T) {
 	}
 	t.Cleanup(func() { s.set(healthy) }) // so that the namespaces can be deleted
 	count := func(node int, ns, query string) *reply {
-		return send(t, request{node: node, method: "GET", path: "/v1/sys/leases/count?type=irrevocable" + query, header: map[string]string{"X-Vault-Namespace": ns}}).want(200)
+		return send(t, request{node: node, method: "GET", path: "/v1/sys/leases/count?type=irrevocable" + query,
+			header: map[string]string{"X-Vault-Namespace": ns}}).want(200)
 	}
 	above := count(1, "", "").number("data.lease_count") // left by other tests
 	all := count(1, "", "&include_child_namespaces=true").number("data.lease_count")
@@ -59,7 +60,8 @@ func TestChildrensIrrevocableLeases(t *testing.T) {
 		if !strings.Contains(list.body, `"lease_id":"`+id+`"`) || list.number("data.lease_count") != 1 {
 			t.Errorf("%s: got %s, want the lease %s", list.asked, list.body, id)
 		}
-		send(t, request{node: node, method: "GET", path: "/v1/" + name + "/sys/leases?type=irrevocable"}).want(200).wantGet("data.leases", "[]")
+		send(t, request{node: node, method: "GET", path: "/v1/" + name + "/sys/leases?type=irrevocable"}).want(200).wantGet("data.leases",
+			"[]")
 	}
 }
 
@@ -79,7 +81,8 @@ func TestDeletingANamespace(t *testing.T) {
 	call(t, "POST", name+"/sys/mounts/locks", map[string]any{"type": "lease"}).want(204)
 	call(t, "POST", name+"/sys/mounts/values", map[string]any{"type": "kv"}).want(204)
 	call(t, "PUT", name+"/values/a", map[string]any{"a": 1}).want(204)
-	token := call(t, "POST", name+"/auth/token/create", map[string]any{"policies": []string{"root"}, "ttl": "1h"}).want(200).text("auth.client_token")
+	token := call(t, "POST", name+"/auth/token/create", map[string]any{"policies": []string{"root"}, "ttl": "1h"}).want(200).
+		text("auth.client_token")
 	lease := call(t, "POST", name+"/locks/a", nil).want(200).text("lease_id")
 	for range 5 {
 		call(t, "GET", name+"/hooks/creds/ci", nil).want(200)
@@ -98,8 +101,10 @@ func TestDeletingANamespace(t *testing.T) {
 		}
 		// The job belongs to the parent namespace.
 		send(t, request{node: node, method: "GET", path: "/v1/" + name + path[len("/v1"):]}).want(404)
-		send(t, request{node: node, method: "GET", path: "/v1/" + name + "/auth/token/lookup-self", token: token}).wantError(403, "permission denied")
-		send(t, request{node: node, method: "PUT", path: "/v1/" + name + "/sys/leases/renew", body: map[string]any{"lease_id": lease}}).want(400)
+		send(t, request{node: node, method: "GET", path: "/v1/" + name + "/auth/token/lookup-self", token: token}).wantError(403,
+			"permission denied")
+		send(t, request{node: node, method: "PUT", path: "/v1/" + name + "/sys/leases/renew", body: map[string]any{"lease_id": lease}}).
+			want(400)
 		if r := send(t, request{node: node, method: "POST", path: "/v1/" + name + "/locks/a"}); r.status < 400 || r.status >= 500 {
 			t.Errorf("%s: got %d %s, want it refused: the namespace is being deleted", r.asked, r.status, r.body)
 		}

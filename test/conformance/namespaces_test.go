@@ -12,10 +12,12 @@ import (
 // namespace creates a namespace through a client, and returns its path and its ID.
 func namespace(t *testing.T, c sdk, below, name string) (path, id string) {
 	t.Helper()
-	d := must[*secret](t)(c.WithNamespace(below).Write("sys/namespaces/"+name, map[string]any{"custom_metadata": map[string]any{"team": "core"}})).Data
+	d := must[*secret](t)(c.WithNamespace(below).Write("sys/namespaces/"+name,
+		map[string]any{"custom_metadata": map[string]any{"team": "core"}})).Data
 	path, _ = d["path"].(string)
 	id, _ = d["id"].(string)
-	if want := strings.TrimPrefix(below+"/"+name+"/", "/"); path != want || id == "" || fmt.Sprint(d["custom_metadata"]) != "map[team:core]" {
+	want := strings.TrimPrefix(below+"/"+name+"/", "/")
+	if path != want || id == "" || fmt.Sprint(d["custom_metadata"]) != "map[team:core]" {
 		t.Fatalf("the namespace %s is made as %v", want, d)
 	}
 	return strings.TrimSuffix(path, "/"), id
@@ -105,7 +107,8 @@ func unknownInOthers(t *testing.T, at func(int) sdk, home, lease string, elsewhe
 		}
 	}
 	for node := 1; node <= 3; node++ {
-		if d := must[*secret](t)(at(node).WithNamespace(home).Lookup(lease)).Data; d["status"] != "active" || d["namespace_path"] != home+"/" {
+		d := must[*secret](t)(at(node).WithNamespace(home).Lookup(lease)).Data
+		if d["status"] != "active" || d["namespace_path"] != home+"/" {
 			t.Errorf("after that node %d shows the lease as %v, want it alive in %s/", node, d, home)
 		}
 	}
@@ -119,7 +122,8 @@ func TestClientsTenants(t *testing.T) {
 		for _, name := range []string{one, two} {
 			namespace(t, at(0), "", name)
 			t.Cleanup(func() { removeNamespace(t, "", name) })
-			ok(t, at(0).WithNamespace(name).PutPolicy("admin", `path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }`))
+			ok(t, at(0).WithNamespace(name).PutPolicy("admin",
+				`path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }`))
 		}
 		root := at(1).WithNamespace(one)
 		admin := s(root.CreateToken(tokenRequest{TTL: "1h", Policies: []string{"admin"}})).Auth
@@ -140,7 +144,8 @@ func TestClientsTenants(t *testing.T) {
 			_, err := c.LookupAccessor(admin.Accessor)
 			refused(t, c, err, 400)
 			_ = c.RevokeAccessor(admin.Accessor) // an unknown accessor is not an error
-			if listed := s(c.List("auth/token/accessors")); listed != nil && slices.Contains(listed.Data["keys"].([]any), any(admin.Accessor)) {
+			listed := s(c.List("auth/token/accessors"))
+			if listed != nil && slices.Contains(listed.Data["keys"].([]any), any(admin.Accessor)) {
 				t.Errorf("%q lists the accessor of a token of %s", ns, one)
 			}
 		}

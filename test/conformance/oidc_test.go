@@ -25,8 +25,8 @@ func staff(t testing.TB, kind string, provider *jwttest.Provider, role map[strin
 	config := provider.Config()
 	config["default_role"] = "staff"
 	call(t, "POST", "auth/"+path+"/config", config).want(204)
-	fields := map[string]any{"role_type": "oidc", "user_claim": "email", "allowed_redirect_uris": commandRedirect, "token_ttl": "1h", "groups_claim": "groups",
-		"bound_claims": map[string]any{"groups": []string{"ops", "board"}}}
+	fields := map[string]any{"role_type": "oidc", "user_claim": "email", "allowed_redirect_uris": commandRedirect, "token_ttl": "1h",
+		"groups_claim": "groups", "bound_claims": map[string]any{"groups": []string{"ops", "board"}}}
 	for name, value := range role {
 		fields[name] = value
 	}
@@ -37,7 +37,8 @@ func staff(t testing.TB, kind string, provider *jwttest.Provider, role map[strin
 // beginLogin sends the request that "vault login -method=oidc" sends before it opens a browser.
 func beginLogin(c sdk, path, role string) (string, error) {
 	c.ClearToken()
-	made, err := c.Write("auth/"+path+"/oidc/auth_url", map[string]any{"role": role, "redirect_uri": commandRedirect, "client_nonce": "0123456789abcdefghij"})
+	made, err := c.Write("auth/"+path+"/oidc/auth_url",
+		map[string]any{"role": role, "redirect_uri": commandRedirect, "client_nonce": "0123456789abcdefghij"})
 	if err != nil {
 		return "", err
 	}
@@ -67,7 +68,8 @@ func TestPeopleLogInByTheirBrowser(t *testing.T) {
 				}
 				made := must[*secret](t)(endLogin(at(node%3+1), path, back))
 				a := made.Auth
-				if a == nil || a.LeaseDuration != 3600 || !a.Renewable || !strings.Contains(fmt.Sprint(a.Policies), rules) || a.Metadata["role"] != "staff" {
+				if a == nil || a.LeaseDuration != 3600 || !a.Renewable || !strings.Contains(fmt.Sprint(a.Policies), rules) ||
+					a.Metadata["role"] != "staff" {
 					t.Fatalf("node %d: got %+v", node, a)
 				}
 				self := must[*secret](t)(as(at, a.ClientToken).LookupSelf())
@@ -138,7 +140,8 @@ func TestCommandLogsInByTheBrowser(t *testing.T) {
 	free.Close()
 	login := func(args ...string) string {
 		cmd := exec.Command(cluster.Bin, append([]string{"login", "-no-store", "-method=oidc", "-path=" + path}, args...)...)
-		cmd.Env = append(cluster.Env(), "BROWSER=curl --silent --location --output /dev/null", "PATH="+os.Getenv("PATH"), "HOME="+t.TempDir())
+		cmd.Env = append(cluster.Env(), "BROWSER=curl --silent --location --output /dev/null", "PATH="+os.Getenv("PATH"),
+			"HOME="+t.TempDir())
 		out, err := cmd.CombinedOutput()
 		return fmt.Sprintf("%s%v", out, err)
 	}
@@ -146,8 +149,9 @@ func TestCommandLogsInByTheBrowser(t *testing.T) {
 		args []string
 		want string
 	}{
-		"a login":                  {[]string{"-port=" + port}, "token_meta_role"},
-		"parameters as in Vault":   {[]string{"port=" + port, "listenaddress=127.0.0.1", "callbackhost=localhost", "role=staff"}, "token_meta_role"},
+		"a login": {[]string{"-port=" + port}, "token_meta_role"},
+		"parameters as in Vault": {[]string{"port=" + port, "listenaddress=127.0.0.1", "callbackhost=localhost", "role=staff"},
+			"token_meta_role"},
 		"another role":             {[]string{"-port=" + port, "role=board"}, "it does not allow this redirect address"},
 		"why that is":              {[]string{"-port=" + port, "role=board", "-explain"}, `role "board" could not be found`},
 		"what is told of a person": {[]string{"-port=" + port, "-explain"}, "ann@example.com"},

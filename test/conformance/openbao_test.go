@@ -113,7 +113,8 @@ func (b *baoClient) CapabilitiesAccessor(accessor, path string) ([]string, error
 }
 
 func (b *baoClient) Mount(path, engine, defaultTTL, maxTTL string) error {
-	return b.c.Sys().Mount(path, &api.MountInput{Type: engine, Config: api.MountConfigInput{DefaultLeaseTTL: defaultTTL, MaxLeaseTTL: maxTTL}})
+	return b.c.Sys().Mount(path,
+		&api.MountInput{Type: engine, Config: api.MountConfigInput{DefaultLeaseTTL: defaultTTL, MaxLeaseTTL: maxTTL}})
 }
 func (b *baoClient) TuneMount(path, defaultTTL, maxTTL string) error {
 	return b.c.Sys().TuneMount(path, api.MountConfigInput{DefaultLeaseTTL: defaultTTL, MaxLeaseTTL: maxTTL})

@@ -14,7 +14,8 @@ import (
 // need in the responses. The first login's token is that of the requests after it.
 var platformClients = []row{
 	{command: "the agent of Vault and OpenBao, and its injector", requests: []sent{
-		{"GET", "sys/health?standbycode=299&sealedcode=299&uninitcode=299&performancestandbycode=299&drsecondarycode=299", "", 0, "initialized:b sealed:b version:s"},
+		{"GET", "sys/health?standbycode=299&sealedcode=299&uninitcode=299&performancestandbycode=299&drsecondarycode=299", "", 0,
+			"initialized:b sealed:b version:s"},
 		{"PUT", "auth/PODS/login", `{"jwt":"POD","role":"shop"}`, 200, authFields},
 		{"PUT", "auth/token/renew-self", `{"increment":0}`, 200, authFields},
 		{"GET", "sys/internal/ui/mounts/VERSIONS/data/app", "", 200, "data.path:s data.type:s data.options.version:s"},
@@ -37,7 +38,8 @@ var platformClients = []row{
 	{command: "Terraform's provider", requests: []sent{
 		{"PUT", "auth/JOBS/login", `{"jwt":"JOB","role":"ci"}`, 200, authFields},
 		{"GET", "auth/token/lookup-self", "", 200, tokenFields},
-		{"POST", "auth/token/create", `{"ttl":"1200s","explicit_max_ttl":"1200s","display_name":"terraform","renewable":false}`, 200, authFields},
+		{"POST", "auth/token/create", `{"ttl":"1200s","explicit_max_ttl":"1200s","display_name":"terraform","renewable":false}`,
+			200, authFields},
 		{"GET", "sys/seal-status", "", 200, "version:s"},
 		{"GET", "sys/internal/ui/mounts/VERSIONS/data/app", "", 200, "data.path:s data.options.version:s"},
 		{"GET", "VERSIONS/data/app", "", 200, "data.data.password:s"}}},
@@ -63,9 +65,11 @@ path "`+versions+`/*" { capabilities = ["read"] }
 path "`+engine+`/creds/*" { capabilities = ["read"] }
 path "auth/token/create" { capabilities = ["update"] }`)
 	pods := authMethod(t, "kubernetes", nil)
-	call(t, "PUT", "auth/"+pods+"/config", map[string]any{"kubernetes_host": api.URL, "kubernetes_ca_cert": api.CA(), "token_reviewer_jwt": "reviewer"}).want(204)
-	call(t, "PUT", "auth/"+pods+"/role/shop", map[string]any{"bound_service_account_names": "web", "bound_service_account_namespaces": "shop",
-		"audience": "leasehold", "token_policies": rules, "token_ttl": "1h"}).want(204)
+	call(t, "PUT", "auth/"+pods+"/config",
+		map[string]any{"kubernetes_host": api.URL, "kubernetes_ca_cert": api.CA(), "token_reviewer_jwt": "reviewer"}).want(204)
+	call(t, "PUT", "auth/"+pods+"/role/shop",
+		map[string]any{"bound_service_account_names": "web", "bound_service_account_namespaces": "shop",
+			"audience": "leasehold", "token_policies": rules, "token_ttl": "1h"}).want(204)
 	jobs := platform(t, issuer, map[string]any{"token_policies": rules})
 	fill := strings.NewReplacer("VALUES", values, "VERSIONS", versions, "HOOKS", engine, "PODS", pods, "JOBS", jobs,
 		"POD", api.Pod("shop", "web", "leasehold"), "JOB", issuer.Token(t, workload))

@@ -41,16 +41,19 @@ func TestClientsDenials(t *testing.T) {
 			{base + "/there", `the policy rule for "BASE/there" does not grant update on "BASE/there"`, value},
 			{base + "/new/x", `the policy rule for "BASE/new/*" does not grant create on "BASE/new/x"`, value},
 			{base + "/not/x", `the policy rule for "BASE/not/*" denies "BASE/not/x"`, value},
-			{base + "/few/x", `the policy rule for "BASE/few/*" does not allow this request: parameter "size"`, map[string]any{"size": "xl"}},
+			{base + "/few/x", `the policy rule for "BASE/few/*" does not allow this request: parameter "size"`,
+				map[string]any{"size": "xl"}},
 			{base + "/few/x", `the policy rule for "BASE/few/*" does not allow this request: parameter "size"`, value},
-			{"sys/leases/revoke-prefix/" + base, `the policy rule for "sys/leases/revoke-prefix/*" does not grant sudo on "sys/leases/revoke-prefix/BASE"`, nil},
+			{"sys/leases/revoke-prefix/" + base,
+				`the policy rule for "sys/leases/revoke-prefix/*" does not grant sudo on "sys/leases/revoke-prefix/BASE"`, nil},
 		} {
 			for node := 1; node <= 3; node++ {
 				self := at(node)
 				self.SetToken(token)
 				_, err := self.Write(c.path, c.data)
 				refused(t, self, err, 403)
-				if want := "* " + strings.ReplaceAll(c.missing, "BASE", base); lastLine(err) != want || !strings.Contains(err.Error(), "* permission denied") {
+				want := "* " + strings.ReplaceAll(c.missing, "BASE", base)
+				if lastLine(err) != want || !strings.Contains(err.Error(), "* permission denied") {
 					t.Errorf("writing %s at node %d is refused with\n%v\nwant %q", c.path, node, err, want)
 				}
 			}
@@ -156,7 +159,9 @@ func TestClientsChangedPolicies(t *testing.T) {
 		if all := must[[]string](t)(at(2).ListPolicies()); slices.Contains(all, name) {
 			t.Errorf("a deleted policy is listed: %v", all)
 		}
-		for _, bad := range []string{`path "a" { capabilities = ["fly"] }`, `path "a" {`, `path "{{identity.entity.id}}" { capabilities = ["read"] }`} {
+		for _, bad := range []string{
+			`path "a" { capabilities = ["fly"] }`, `path "a" {`, `path "{{identity.entity.id}}" { capabilities = ["read"] }`,
+		} {
 			refused(t, at(3), at(3).PutPolicy(name, bad), 400)
 		}
 		refused(t, at(1), at(1).DeletePolicy("root"), 400)

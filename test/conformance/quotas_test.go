@@ -20,7 +20,10 @@ import (
 func callerOf(t testing.TB, node int, mount string) *api.Client {
 	t.Helper()
 	c := openVault(t, node).(*vaultClient).c
-	c.SetToken(newToken(t, map[string]any{"policies": []string{policy(t, fmt.Sprintf(`path "%s/*" { capabilities = ["create", "update"] }`, mount))}}).text("auth.client_token"))
+	c.SetToken(
+		newToken(t,
+			map[string]any{"policies": []string{policy(t, fmt.Sprintf(`path "%s/*" { capabilities = ["create", "update"] }`, mount))}}).
+			text("auth.client_token"))
 	return c
 }
 
@@ -45,8 +48,8 @@ func leaseOnce(t testing.TB, c *api.Client, path string) (refused *api.ResponseE
 	return refused, header
 }
 
-// TestLeaseQuotaByAStockClient: HashiCorp's client writes, reads, lists and deletes a quota of leases, and sees why it gets no more than that
-// allows, whichever nodes it uses.
+// TestLeaseQuotaByAStockClient: HashiCorp's client writes, reads, lists and deletes a quota of leases, and sees why it gets no more
+// than that allows, whichever nodes it uses.
 func TestLeaseQuotaByAStockClient(t *testing.T) {
 	path, name := mount(t, "lease", nil), unique("team")
 	quota := "sys/quotas/lease-count/" + name
@@ -59,7 +62,8 @@ func TestLeaseQuotaByAStockClient(t *testing.T) {
 		}
 	}
 	refused, header := leaseOnce(t, callerOf(t, 3, path), path+"/a")
-	if refused == nil || refused.StatusCode != 429 || !strings.Contains(refused.Error(), fmt.Sprintf("request path %q: lease count quota exceeded", path+"/a")) ||
+	if refused == nil || refused.StatusCode != 429 ||
+		!strings.Contains(refused.Error(), fmt.Sprintf("request path %q: lease count quota exceeded", path+"/a")) ||
 		!strings.Contains(refused.Error(), quota) {
 		t.Errorf("the third lease: got %v, want 429 that names the quota", refused)
 	}
@@ -71,7 +75,8 @@ func TestLeaseQuotaByAStockClient(t *testing.T) {
 		if err != nil || fmt.Sprintln(got.Data["type"], got.Data["counter"], got.Data["max_leases"]) != "lease-count 2 2\n" {
 			t.Errorf("node %d says %+v %v of the quota", node, got, err)
 		}
-		if list, err := operator(t, node).List("sys/quotas/lease-count"); err != nil || !slices.Contains(list.Data["keys"].([]any), any(name)) {
+		if list, err := operator(t, node).List("sys/quotas/lease-count"); err != nil ||
+			!slices.Contains(list.Data["keys"].([]any), any(name)) {
 			t.Errorf("node %d lists %+v %v", node, list, err)
 		}
 		if _, err := operator(t, node).Read("sys/quotas/usage"); err != nil {
@@ -89,8 +94,8 @@ func TestLeaseQuotaByAStockClient(t *testing.T) {
 	}
 }
 
-// TestRateByAStockClient: a rate of the cluster holds for all nodes together. HashiCorp's client sees what is left, waits as long as a refusal
-// says, and then gets its lease.
+// TestRateByAStockClient: a rate of the cluster holds for all nodes together. HashiCorp's client sees what is left, waits as long as a
+// refusal says, and then gets its lease.
 func TestRateByAStockClient(t *testing.T) {
 	const rate = 100
 	path, rule := mount(t, "lease", nil), "sys/quotas/rate-limit/"+unique("burst")
@@ -103,7 +108,8 @@ func TestRateByAStockClient(t *testing.T) {
 	write("sys/quotas/config", map[string]any{"enable_rate_limit_response_headers": true})
 	t.Cleanup(func() { write("sys/quotas/config", map[string]any{"enable_rate_limit_response_headers": false}) })
 	conf, err := operator(t, 2).Read("sys/quotas/config")
-	if err != nil || conf.Data["enable_rate_limit_response_headers"] != true || !slices.Contains(conf.Data["rate_limit_exempt_paths"].([]any), any("sys/health")) {
+	if err != nil || conf.Data["enable_rate_limit_response_headers"] != true ||
+		!slices.Contains(conf.Data["rate_limit_exempt_paths"].([]any), any("sys/health")) {
 		t.Errorf("one setting was changed, and all are %+v %v", conf, err)
 	}
 	write(rule, map[string]any{"path": path, "rate": rate, "interval": "1h", "group_by": "none", "cluster": true})
@@ -114,7 +120,8 @@ func TestRateByAStockClient(t *testing.T) {
 	})
 	var allowed [3]int
 	for node := 1; node <= 3; node++ {
-		if got, err := operator(t, node).Read(rule); err != nil || fmt.Sprintln(got.Data["rate"], got.Data["interval"], got.Data["cluster"]) != "100 3600 true\n" {
+		got, err := operator(t, node).Read(rule)
+		if err != nil || fmt.Sprintln(got.Data["rate"], got.Data["interval"], got.Data["cluster"]) != "100 3600 true\n" {
 			t.Fatalf("node %d says %+v %v of the rule", node, got, err)
 		}
 		c := callerOf(t, node, path)
@@ -125,11 +132,13 @@ func TestRateByAStockClient(t *testing.T) {
 			}
 			if refused == nil {
 				if node > 1 {
-					time.Sleep(100 * time.Millisecond) // until the nodes have exchanged their counts; alone, this one would take 10 s to refuse
+					// until the nodes have exchanged their counts; alone, this one would take 10 s to refuse
+					time.Sleep(100 * time.Millisecond)
 				}
 				continue
 			}
-			if seconds, err := strconv.Atoi(header.Get("Retry-After")); refused.StatusCode != 429 || err != nil || seconds < 3000 || seconds > 3600 {
+			seconds, err := strconv.Atoi(header.Get("Retry-After"))
+			if refused.StatusCode != 429 || err != nil || seconds < 3000 || seconds > 3600 {
 				t.Errorf("node %d refuses with %v and %v", node, refused, header)
 			}
 			break
@@ -170,7 +179,8 @@ func TestAPausedJobStaysPaused(t *testing.T) {
 	}
 	call(t, "POST", "sys/leases/preview", map[string]any{"prefix": path + "/creds/ci"}).want(200).wantGet("data.leases", leases)
 	call(t, "POST", "sys/leases/revoke-search", map[string]any{"prefix": path + "/creds/ci", "at_most": leases - 1}).want(409)
-	call(t, "POST", "sys/mounts/"+path+"/freeze", map[string]any{"reason": "a test"}).want(204) // so that nothing is destroyed before the job is paused
+	// so that nothing is destroyed before the job is paused
+	call(t, "POST", "sys/mounts/"+path+"/freeze", map[string]any{"reason": "a test"}).want(204)
 	id := call(t, "PUT", "sys/leases/revoke-prefix/"+path+"/creds/ci", nil).want(202).header.Get("X-Leasehold-Job")
 	lease := func(args ...string) string {
 		t.Helper()
@@ -196,10 +206,12 @@ func TestAPausedJobStaysPaused(t *testing.T) {
 		t.Errorf("%d credentials of a paused job were destroyed", n)
 	}
 	onEachNode(t, func(t *testing.T, node int) {
-		send(t, request{node: node, method: "GET", path: "/v1/sys/leases/jobs/" + id}).want(200).wantGet("data.paused", true).wantGet("data.rate", 10).
+		send(t, request{node: node, method: "GET", path: "/v1/sys/leases/jobs/" + id}).want(200).wantGet("data.paused", true).
+			wantGet("data.rate", 10).
 			wantGet("data.left", leases)
 		for _, lease := range ids {
-			if r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": lease}}); r.status != 400 {
+			r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": lease}})
+			if r.status != 400 {
 				t.Errorf("a lease of a paused job was renewed: %d %s", r.status, r.body)
 			}
 		}

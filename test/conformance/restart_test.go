@@ -145,10 +145,12 @@ func TestRemovePeer(t *testing.T) {
 	follower := leader(t)%3 + 1
 	node := strconv.Itoa(follower)
 	members := func() string {
-		return fmt.Sprint(send(t, request{node: other(node), method: "GET", path: "/v1/sys/storage/raft/configuration"}).want(200).get("data.config.servers"))
+		return fmt.Sprint(send(t, request{node: other(node), method: "GET", path: "/v1/sys/storage/raft/configuration"}).want(200).
+			get("data.config.servers"))
 	}
 	script(t, "kill", node)
-	send(t, request{node: other(node), method: "PUT", path: "/v1/sys/storage/raft/remove-peer", body: map[string]any{"server_id": "n" + node}}).want(204)
+	send(t, request{node: other(node), method: "PUT", path: "/v1/sys/storage/raft/remove-peer",
+		body: map[string]any{"server_id": "n" + node}}).want(204)
 	if got := members(); strings.Count(got, "node_id:") != 2 || strings.Contains(got, "node_id:n"+node) {
 		t.Errorf("the members are %s, want the two others", got)
 	}
@@ -166,7 +168,8 @@ func TestStepDown(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
 		before := leader(t)
 		id := issue(t, path+"/a", map[string]any{"ttl": "1h"})
-		send(t, request{node: node, method: "PUT", path: "/v1/sys/step-down", header: map[string]string{"X-Vault-Request": "true"}}).want(204)
+		send(t, request{node: node, method: "PUT", path: "/v1/sys/step-down", header: map[string]string{"X-Vault-Request": "true"}}).
+			want(204)
 		eventually(t, "a write is acknowledged", func() bool {
 			r, err := request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": id}}.do()
 			return err == nil && r.status == 200

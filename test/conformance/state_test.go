@@ -65,7 +65,8 @@ func TestRevokePrefixOfTenThousand(t *testing.T) {
 		}
 		return r.get("data.finished") != nil
 	})
-	call(t, "GET", "sys/leases/jobs/"+job, nil).want(200).wantGet("data.total", n).wantGet("data.done", n).wantGet("data.left", 0).wantGet("data.failed", 0)
+	call(t, "GET", "sys/leases/jobs/"+job, nil).want(200).wantGet("data.total", n).wantGet("data.done", n).wantGet("data.left", 0).
+		wantGet("data.failed", 0)
 	onEachNode(t, func(t *testing.T, node int) {
 		send(t, request{node: node, method: "LIST", path: "/v1/sys/leases/lookup/" + path}).wantError(404, "")
 	})
@@ -107,7 +108,8 @@ func TestATreeOfTokens(t *testing.T) {
 	}
 	for node := 1; node <= 3; node++ {
 		for i := 0; i < len(tokens); i += 7 {
-			send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self", token: tokens[i]}).wantError(403, "permission denied")
+			send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self", token: tokens[i]}).wantError(403,
+				"permission denied")
 			send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": ids[i]}}).want(400)
 		}
 	}
@@ -142,7 +144,9 @@ func TestOwnLeasesOnly(t *testing.T) {
 	others := issue(t, path+"/a", nil)
 	onEachNode(t, func(t *testing.T, node int) {
 		put := func(verb, id string) *reply {
-			return send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/" + verb, body: map[string]any{"lease_id": id}, token: token})
+			return send(t, request{
+				node: node, method: "PUT", path: "/v1/sys/leases/" + verb, body: map[string]any{"lease_id": id}, token: token,
+			})
 		}
 		put("lookup", own).want(200)
 		put("renew", own).want(200)
@@ -177,7 +181,8 @@ func TestWhatAWriteDidIsSeenEverywhere(t *testing.T) {
 				return fmt.Errorf("lookup: %v %+v", err, r)
 			}
 			ttl, _ := r.get("data.ttl").(json.Number)
-			if n, err := ttl.Int64(); err != nil || n > int64(increment) || n <= int64(increment)-60 { // the renewal before was 60 s shorter
+			// the renewal before was 60 s shorter
+			if n, err := ttl.Int64(); err != nil || n > int64(increment) || n <= int64(increment)-60 {
 				return fmt.Errorf("round %d: renewed by %d s at node %d, node %d shows %s s", i, increment, at, from, ttl)
 			}
 		}
@@ -198,7 +203,8 @@ func TestStaleReadsAndIndexes(t *testing.T) {
 		eventually(t, "a stale read shows it", func() bool {
 			return send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup?consistency=stale", body: body}).status == 200
 		})
-		send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self", header: map[string]string{"X-Vault-Index": "999999999999"}}).want(412)
+		send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self",
+			header: map[string]string{"X-Vault-Index": "999999999999"}}).want(412)
 	})
 }
 
@@ -236,7 +242,9 @@ func TestListsByPages(t *testing.T) {
 func TestIdempotencyKey(t *testing.T) {
 	path := mount(t, "lease", nil)
 	post := func(body string) *reply {
-		return send(t, request{method: "POST", path: "/v1/" + path + "/a", body: body, header: map[string]string{"Idempotency-Key": t.Name()}})
+		return send(t, request{
+			method: "POST", path: "/v1/" + path + "/a", body: body, header: map[string]string{"Idempotency-Key": t.Name()},
+		})
 	}
 	first := post(`{"ttl":"1h"}`).want(200).text("lease_id")
 	for range 3 {

@@ -36,7 +36,8 @@ func TestClientsTokenRoles(t *testing.T) {
 			t.Errorf("a token of the role without a choice has %v, want all that it allows", all)
 		}
 		look := s(at(1).LookupToken(made.ClientToken)).Data
-		if look["role"] != role || look["path"] != "auth/token/create/"+role+"/nightly" || fmt.Sprint(look["explicit_max_ttl"], look["period"]) != "7200 1800" {
+		if look["role"] != role || look["path"] != "auth/token/create/"+role+"/nightly" ||
+			fmt.Sprint(look["explicit_max_ttl"], look["period"]) != "7200 1800" {
 			t.Errorf("a token of the role looks up as %v", look)
 		}
 		for _, denied := range []string{"root", "ops", "x-admin"} {

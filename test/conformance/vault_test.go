@@ -106,7 +106,8 @@ func (v *vaultClient) CapabilitiesAccessor(accessor, path string) ([]string, err
 }
 
 func (v *vaultClient) Mount(path, engine, defaultTTL, maxTTL string) error {
-	return v.c.Sys().Mount(path, &api.MountInput{Type: engine, Config: api.MountConfigInput{DefaultLeaseTTL: defaultTTL, MaxLeaseTTL: maxTTL}})
+	return v.c.Sys().Mount(path,
+		&api.MountInput{Type: engine, Config: api.MountConfigInput{DefaultLeaseTTL: defaultTTL, MaxLeaseTTL: maxTTL}})
 }
 func (v *vaultClient) TuneMount(path, defaultTTL, maxTTL string) error {
 	return v.c.Sys().TuneMountAllowNil(path, api.TuneMountConfigInput{DefaultLeaseTTL: &defaultTTL, MaxLeaseTTL: &maxTTL})

@@ -33,7 +33,8 @@ func TestWebhookFromEndToEnd(t *testing.T) {
 		send(t, request{node: node, method: "GET", path: "/v1/sys/leases/count?type=IRREVOCABLE"}).want(200).
 			wantGet("data.lease_count", 1).wantGet("data.counts."+accessor, 1)
 		list := irrevocables(send(t, request{node: node, method: "GET", path: "/v1/sys/leases?type=irrevocable"}).want(200))
-		if len(list) != 1 || list[0].id != id || list[0].mount != accessor || len(list[0].text) > 240 || !strings.Contains(list[0].text, "500") {
+		if len(list) != 1 || list[0].id != id || list[0].mount != accessor || len(list[0].text) > 240 ||
+			!strings.Contains(list[0].text, "500") {
 			t.Errorf("listed %v, want %s of %s with its error", list, id, accessor)
 		}
 	})
@@ -53,7 +54,8 @@ func TestWebhookFromEndToEnd(t *testing.T) {
 	attempts := s.of("revoke", id)
 	for i, c := range attempts {
 		if c.Attempt != i+1 || c.key != attempts[0].key || i > 0 && c.Fence <= attempts[i-1].Fence {
-			t.Errorf("revoke call %d: attempt %d, key %s, fencing index %d; want attempts counted, one key, and a rising index", i+1, c.Attempt, c.key, c.Fence)
+			t.Errorf("revoke call %d: attempt %d, key %s, fencing index %d; want attempts counted, one key, and a rising index",
+				i+1, c.Attempt, c.key, c.Fence)
 		}
 	}
 }

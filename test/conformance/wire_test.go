@@ -15,7 +15,9 @@ func TestEnvelope(t *testing.T) {
 	onEachNode(t, func(t *testing.T, node int) {
 		r := send(t, request{node: node, method: "POST", path: "/v1/" + path + "/a", body: map[string]any{"ttl": "1h"}}).want(200)
 		at := 0
-		for _, key := range []string{"request_id", "lease_id", "renewable", "lease_duration", "data", "wrap_info", "warnings", "auth", "mount_type"} {
+		for _, key := range []string{
+			"request_id", "lease_id", "renewable", "lease_duration", "data", "wrap_info", "warnings", "auth", "mount_type",
+		} {
 			next := strings.Index(r.body, `"`+key+`":`)
 			if next < at {
 				t.Errorf("%s is at %d, before the key that comes before it: %s", key, next, r.body)
@@ -42,7 +44,9 @@ func TestLookupShowsFieldsTwice(t *testing.T) {
 	id := issue(t, mount(t, "lease", nil)+"/a", map[string]any{"ttl": "1h", "labels": map[string]any{"team": "core"}})
 	renew(t, id, 60).want(200)
 	r := lookup(t, id).want(200)
-	for _, field := range []string{"id", "issue_time", "expire_time", "last_renewal", "last_renewal_time", "ttl", "renewable", "path", "status"} {
+	for _, field := range []string{
+		"id", "issue_time", "expire_time", "last_renewal", "last_renewal_time", "ttl", "renewable", "path", "status",
+	} {
 		if r.get("data."+field) == nil {
 			t.Errorf("data.%s is missing: %s", field, r.body)
 		}
@@ -68,7 +72,8 @@ func TestErrors(t *testing.T) {
 		{"a policy is missing", "PUT", "sys/leases/revoke", `{"lease_id":"a/b"}`, token, 403, "~permission denied"},
 		{"sudo is missing", "GET", "sys/leases?type=irrevocable", nil, token, 403, "~permission denied"},
 		{"an unknown path", "GET", "sys/no-such", nil, "", 404, "1 error occurred:\n\t* unsupported path\n\n"},
-		{"a prefix in the body", "PUT", "sys/leases/revoke-prefix", `{"prefix":"a"}`, "", 404, "1 error occurred:\n\t* unsupported path\n\n"},
+		{"a prefix in the body", "PUT", "sys/leases/revoke-prefix", `{"prefix":"a"}`, "", 404,
+			"1 error occurred:\n\t* unsupported path\n\n"},
 		{"another verb", "GET", "sys/leases/lookup", nil, "", 405, "1 error occurred:\n\t* unsupported operation\n\n"},
 		{"POST to count", "POST", "sys/leases/count", nil, "", 405, "1 error occurred:\n\t* unsupported operation\n\n"},
 		{"GET of renew", "GET", "sys/leases/renew", nil, "", 405, "1 error occurred:\n\t* unsupported operation\n\n"},
@@ -86,16 +91,22 @@ func TestErrors(t *testing.T) {
 		{"revoke without an ID", "PUT", "sys/leases/revoke", `null`, "", 400, "lease_id must be specified"},
 		{"an ID that is a number", "PUT", "sys/leases/lookup", `{"lease_id":42}`, "", 400, "invalid lease ID"},
 		{"an ID that is a list", "PUT", "sys/leases/renew", `{"lease_id":["a"]}`, "", 400, "invalid lease ID"},
-		{"a relative ID", "PUT", "sys/leases/lookup", `{"lease_id":"../x"}`, "", 400, "failed to read lease entry ../x: relative paths not supported"},
+		{"a relative ID", "PUT", "sys/leases/lookup", `{"lease_id":"../x"}`, "", 400,
+			"failed to read lease entry ../x: relative paths not supported"},
 		{"renewal of a token's lease", "PUT", "sys/leases/renew", nil, "TOKENLEASE", 400, "tokens cannot be renewed through this endpoint"},
 		{"a write that ends in a slash", "PUT", "sys/leases/renew/", nil, anonymous, 400, "cannot write to a path ending in '/'"},
-		{"an array", "PUT", "sys/leases/lookup", `["a"]`, "", 400, "~failed to decode JSON input: json: cannot unmarshal array into Go value of type map[string]interface {}"},
+		{"an array", "PUT", "sys/leases/lookup", `["a"]`, "", 400,
+			"~failed to decode JSON input: json: cannot unmarshal array into Go value of type map[string]interface {}"},
 		{"cut JSON", "PUT", "sys/leases/lookup", `{"lease_id":`, "", 400, "failed to decode JSON input: unexpected EOF"},
 		{"a second value", "PUT", "sys/leases/lookup", `{"lease_id":"a/b"} {}`, "", 400, "~failed to decode JSON input"},
-		{"no bool", "PUT", "sys/leases/revoke", `{"lease_id":"a/b","sync":"maybe"}`, "", 400, `Field validation failed: error converting input for field "sync": '' cannot parse value as 'bool': strconv.ParseBool: invalid syntax`},
-		{"no duration", "PUT", "sys/leases/renew", `{"lease_id":"a/b","increment":"abc"}`, "", 400, `Field validation failed: error converting input for field "increment": time: invalid duration "abc"`},
-		{"half a second without a unit", "PUT", "sys/leases/renew", `{"lease_id":"a/b","increment":1.5}`, "", 400, `~time: missing unit in duration "1.5"`},
-		{"a negative duration", "PUT", "sys/leases/renew", `{"lease_id":"a/b","increment":-5}`, "", 400, "~cannot provide negative value '-5'"},
+		{"no bool", "PUT", "sys/leases/revoke", `{"lease_id":"a/b","sync":"maybe"}`, "", 400,
+			`Field validation failed: error converting input for field "sync": '' cannot parse value as 'bool': strconv.ParseBool: invalid syntax`},
+		{"no duration", "PUT", "sys/leases/renew", `{"lease_id":"a/b","increment":"abc"}`, "", 400,
+			`Field validation failed: error converting input for field "increment": time: invalid duration "abc"`},
+		{"half a second without a unit", "PUT", "sys/leases/renew", `{"lease_id":"a/b","increment":1.5}`, "", 400,
+			`~time: missing unit in duration "1.5"`},
+		{"a negative duration", "PUT", "sys/leases/renew", `{"lease_id":"a/b","increment":-5}`, "", 400,
+			"~cannot provide negative value '-5'"},
 		{"count of no type", "GET", "sys/leases/count", nil, "", 404, ""},
 		{"list of another type", "GET", "sys/leases?type=other", nil, "", 404, ""},
 		{"a limit of zero", "GET", "sys/leases?type=irrevocable&limit=0", nil, "", 400, "~limit must be 'none' or a positive integer"},
@@ -106,8 +117,10 @@ func TestErrors(t *testing.T) {
 		{"lookup of an unknown token", "POST", "auth/token/lookup", `{"token":"no-such"}`, "", 403, "bad token"},
 		{"enable on a used path", "POST", "sys/mounts/" + path, `{"type":"lease"}`, "", 400, "path is already in use at " + path + "/"},
 		{"an unknown engine", "POST", "sys/mounts/new", `{"type":"azure"}`, "", 400, "plugin not found in the catalog: azure"},
-		{"tune of an unknown mount", "POST", "sys/mounts/a/tune", `{"max_lease_ttl":"1h"}`, "", 400, `tune of path "a/" failed: no mount entry found`},
-		{"a default above the maximum", "POST", "sys/mounts/" + path + "/tune", `{"default_lease_ttl":36000,"max_lease_ttl":3600}`, "", 400, "backend max lease TTL of 3600 would be less than backend default lease TTL of 36000"},
+		{"tune of an unknown mount", "POST", "sys/mounts/a/tune", `{"max_lease_ttl":"1h"}`, "", 400,
+			`tune of path "a/" failed: no mount entry found`},
+		{"a default above the maximum", "POST", "sys/mounts/" + path + "/tune", `{"default_lease_ttl":36000,"max_lease_ttl":3600}`, "", 400,
+			"backend max lease TTL of 3600 would be less than backend default lease TTL of 36000"},
 		{"root's policy", "DELETE", "sys/policies/acl/root", nil, "", 400, `cannot delete "root" policy`},
 		{"an empty policy", "PUT", "sys/policies/acl/x", `{}`, "", 400, "'policy' parameter not supplied or empty"},
 		{"a policy that is none", "PUT", "sys/policies/acl/x", `{"policy":"path {{{"}`, "", 400, "~failed to parse policy"},
@@ -152,7 +165,9 @@ func TestLeniency(t *testing.T) {
 		{"", "172800"}, {nil, "172800"}, {0, "172800"},
 	}
 	for _, c := range increments {
-		t.Run(fmt.Sprintf("increment %v", c.given), func(t *testing.T) { renew(t, id, c.given).want(200).wantGet("lease_duration", c.want) })
+		t.Run(fmt.Sprintf("increment %v", c.given), func(t *testing.T) {
+			renew(t, id, c.given).want(200).wantGet("lease_duration", c.want)
+		})
 	}
 	for _, sync := range []any{true, "true", "1", "t", 1} {
 		t.Run(fmt.Sprintf("sync %v (%T)", sync, sync), func(t *testing.T) {
@@ -170,10 +185,14 @@ func TestForms(t *testing.T) {
 	id := issue(t, mount(t, "lease", nil)+"/a", map[string]any{"ttl": "1h"})
 	header := map[string]string{"Content-Type": form}
 	onEachNode(t, func(t *testing.T, node int) {
-		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: "lease_id=" + id, header: header}).want(200).wantGet("data.id", id)
-		send(t, request{node: node, method: "POST", path: "/v1/sys/leases/renew", body: "lease_id=" + id + "&increment=90", header: header}).want(200).wantGet("lease_duration", 90)
-		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: fmt.Sprintf(`  {"lease_id":%q}`, id), header: header}).want(200).wantGet("data.id", id)
-		send(t, request{node: node, method: "GET", path: "/v1/sys/leases/count", body: "type=irrevocable", header: header}).want(200).wantGet("data.lease_count", 0)
+		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: "lease_id=" + id, header: header}).want(200).
+			wantGet("data.id", id)
+		send(t, request{node: node, method: "POST", path: "/v1/sys/leases/renew", body: "lease_id=" + id + "&increment=90",
+			header: header}).want(200).wantGet("lease_duration", 90)
+		send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/lookup", body: fmt.Sprintf(`  {"lease_id":%q}`, id),
+			header: header}).want(200).wantGet("data.id", id)
+		send(t, request{node: node, method: "GET", path: "/v1/sys/leases/count", body: "type=irrevocable", header: header}).want(200).
+			wantGet("data.lease_count", 0)
 	})
 	header["Content-Type"] = "text/plain" // the body is read as JSON whatever the header says
 	send(t, request{method: "PUT", path: "/v1/sys/leases/lookup", body: fmt.Sprintf(`{"lease_id":%q}`, id), header: header}).want(200)
@@ -204,7 +223,8 @@ func TestNamespaceHeader(t *testing.T) {
 	for _, ns := range []string{"", "/"} {
 		send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", header: map[string]string{"X-Vault-Namespace": ns}}).want(200)
 	}
-	send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", header: map[string]string{"X-Vault-Namespace": "no/such"}}).wantError(404, "namespace not found")
+	send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", header: map[string]string{"X-Vault-Namespace": "no/such"}}).
+		wantError(404, "namespace not found")
 }
 
 // TestOldPaths: the paths of old clients have the same effect as the current ones.
@@ -235,7 +255,8 @@ func TestOldPaths(t *testing.T) {
 func TestNoForwarding(t *testing.T) {
 	lead := leader(t)
 	onEachNode(t, func(t *testing.T, node int) {
-		r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew?x=1", body: `{"lease_id":"no/such"}`, header: map[string]string{"X-Vault-No-Request-Forwarding": "true"}})
+		r := send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew?x=1", body: `{"lease_id":"no/such"}`,
+			header: map[string]string{"X-Vault-No-Request-Forwarding": "true"}})
 		if node == lead {
 			r.wantError(400, "lease not found")
 			return

@@ -58,7 +58,8 @@ func TestClientsWrapping(t *testing.T) {
 		}
 		wantUnusable(t, at, token)
 		opened := s(at(2).Unwrap(next.Token))
-		if !strings.HasPrefix(opened.LeaseID, base+"/") || opened.LeaseDuration != 3600 || !opened.Renewable || opened.Data["host"] != "ci-7" {
+		if !strings.HasPrefix(opened.LeaseID, base+"/") || opened.LeaseDuration != 3600 || !opened.Renewable ||
+			opened.Data["host"] != "ci-7" {
 			t.Errorf("unwrapped %+v, want the lease as it was issued", opened)
 		}
 		s(at(1).Renew(opened.LeaseID, 60))

@@ -220,7 +220,8 @@ func (l *ledger) audit() {
 		return nil
 	})
 	abandoned, orphans := l.abandoned(), l.logged("an orphan was destroyed")
-	t.Logf("%d logins acknowledged, of which %d live and %d have ended; %d calls with unknown outcome; %d intents resolved by their deadline or their caller",
+	t.Logf("%d logins acknowledged, of which %d live and %d have ended; %d calls with unknown outcome; "+
+		"%d intents resolved by their deadline or their caller",
 		len(l.held), living.Load(), ended.Load(), l.unknown.Load(), abandoned)
 	if orphans > 0 {
 		t.Errorf("%d logins were found in no lease and no intent", orphans)

@@ -47,5 +47,6 @@ func BenchmarkRedisLogins(b *testing.B) {
 		})
 	}
 	b.ReportMetric(0, "ns/op") // the total time of all sides means nothing
-	b.Logf("%s users issued a second, %.0f by a bare client; %.0f leases without a target", rateAndShare(issued, made), made.rate(), plain.rate())
+	b.Logf("%s users issued a second, %.0f by a bare client; %.0f leases without a target",
+		rateAndShare(issued, made), made.rate(), plain.rate())
 }

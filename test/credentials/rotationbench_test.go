@@ -51,8 +51,8 @@ func BenchmarkRotationDelay(b *testing.B) {
 		}
 	}
 	b.ReportMetric(0, "ns/op")
-	b.Logf("%d roles, period %s: %.0f rotations began a mean of %.1f ms after their dates, p99 at most %g s; %.0f attempts failed", b.N, period,
-		count, 1000*sample(metrics, delay+"_sum")/count, p99, sample(metrics, `leasehold_rotations_total{result="failed"}`))
+	b.Logf("%d roles, period %s: %.0f rotations began a mean of %.1f ms after their dates, p99 at most %g s; %.0f attempts failed",
+		b.N, period, count, 1000*sample(metrics, delay+"_sum")/count, p99, sample(metrics, `leasehold_rotations_total{result="failed"}`))
 }
 
 // sample returns the value of a series in Prometheus' text format, 0 if it is missing.

@@ -22,7 +22,8 @@ func TestConfigurationPage(t *testing.T) {
 	}
 	help, _, _ = strings.Cut(help, "Global Flags:")
 	has := make(map[string]string)
-	for _, m := range regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z-]+)(?: string(?:\[="true"\])?)? {2,}(.+)$`).FindAllStringSubmatch(help, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^ +(?:-\w, )?--([a-z-]+)(?: string(?:\[="true"\])?)? {2,}(.+)$`).FindAllStringSubmatch(help,
+		-1) {
 		// These flags are not settings: they name the configuration file, print help, or start a development server.
 		if m[1] != "config" && m[1] != "help" && m[1] != "dev" && !strings.HasPrefix(m[1], "dev-") {
 			has[m[1]] = m[2]

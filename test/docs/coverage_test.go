@@ -10,8 +10,9 @@ import (
 
 var (
 	// command matches a line that begins with a prompt, a variable, a path to a program, or a well-known program.
-	command = regexp.MustCompile(`(?m)^(\$ |\(|[A-Z_]+=\S|(\./|bin/|scripts/)\S|(leasehold|vault|bao|curl|jq|openssl|kubectl|helm|docker|docker-compose|` +
-		`systemctl|journalctl|dpkg|apt|ssh|scp|tar|make|go|git|sudo|export|source|for \w+ in|echo|cat|cp|mv|rm|mkdir|chmod|chown|grep|psql|terraform) )`)
+	command = regexp.MustCompile(
+		`(?m)^(\$ |\(|[A-Z_]+=\S|(\./|bin/|scripts/)\S|(leasehold|vault|bao|curl|jq|openssl|kubectl|helm|docker|docker-compose|` +
+			`systemctl|journalctl|dpkg|apt|ssh|scp|tar|make|go|git|sudo|export|source|for \w+ in|echo|cat|cp|mv|rm|mkdir|chmod|chown|grep|psql|terraform) )`)
 	// mark matches the comment on the line before a block of commands that this package does not run.
 	mark = regexp.MustCompile(`^<!-- (?:not run: \S+( \S+){2,}|run by (Test\w+)) -->$`)
 )
@@ -59,7 +60,8 @@ func TestEveryBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
 	}
 	for _, d := range documents(t) {
 		for _, line := range d.unaccounted(t, stepped) {
-			t.Errorf("%s:%d: these commands are not run: mark the block sh, add a step to examples_test.go or procedures_test.go, or write "+
+			t.Errorf("%s:%d: these commands are not run: mark the block sh, "+
+				"add a step to examples_test.go or procedures_test.go, or write "+
 				"<!-- not run: why loopback cannot --> or <!-- run by TestName --> on the line before it", d.name, line)
 		}
 	}
@@ -95,7 +97,9 @@ type step struct {
 func (st step) find(t *testing.T) block {
 	t.Helper()
 	name := "docs/" + st.page
-	found := slices.DeleteFunc(document{name, read(t, name)}.allBlocks(t), func(b block) bool { return !strings.Contains(b.text, st.block) })
+	found := slices.DeleteFunc(document{name, read(t, name)}.allBlocks(t), func(b block) bool {
+		return !strings.Contains(b.text, st.block)
+	})
 	if len(found) != 1 {
 		t.Fatalf("%s has %d blocks with %q, want 1", name, len(found), st.block)
 	}

@@ -17,7 +17,8 @@ var figures = []string{
 	`(?m)^n[123]  leader`, `gone \d+ ms after`, `all gone after \d+ ms`, `Done in \d+ s`,
 	`pause of the leader to next acknowledged write.* median \d.*, 0 lost`,
 	`kill of the leader to next acknowledged write.* \d+ acknowledged leases looked up, 0 lost`, `1\d{4} done, 0 failed`,
-	`(?s)first  has the lock, with the token \d+\n.*locks/demo +held.* 1\n.*second has the lock, with the token \d+\n`, `handed over in \d+ ms`,
+	`(?s)first  has the lock, with the token \d+\n.*locks/demo +held.* 1\n.*second has the lock, with the token \d+\n`,
+	`handed over in \d+ ms`,
 }
 
 // demo runs "make demo" and returns its output, and how many milliseconds it saw a lease of 3 s last. It shows failovers, so it has

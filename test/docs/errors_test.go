@@ -48,7 +48,8 @@ func TestErrorsPage(t *testing.T) {
 	var shown []string
 	for _, r := range rows {
 		shown = append(shown, r[1])
-		if cells := strings.Split(r[2], "|"); len(cells) != 2 || slices.ContainsFunc(cells, func(c string) bool { return strings.TrimSpace(c) == "" }) {
+		cells := strings.Split(r[2], "|")
+		if len(cells) != 2 || slices.ContainsFunc(cells, func(c string) bool { return strings.TrimSpace(c) == "" }) {
 			t.Errorf("%q has not a reason and a remedy: %q", r[1], r[2])
 		}
 		if !slices.ContainsFunc(literals, func(l string) bool { return strings.Contains(l, r[1]) }) {

@@ -19,7 +19,8 @@ var examples = []step{
 		with: []string{"db/creds/app", "postgresql/creds/readonly", "-h db app", "-Atc 'SELECT current_user'", "./server", "true"}},
 
 	{page: "aws.md", block: "secrets enable aws", refusals: []string{inUse},
-		with:  []string{"region=eu-central-1", "region=eu-central-1 iam_endpoint=$AWS sts_endpoint=$AWS"}, // so that nothing can call the real AWS
+		// so that nothing can call the real AWS
+		with:  []string{"region=eu-central-1", "region=eu-central-1 iam_endpoint=$AWS sts_endpoint=$AWS"},
 		after: `leasehold write aws/config/root access_key=$KEY_ID secret_key=$KEY_SECRET iam_endpoint=$AWS sts_endpoint=$AWS`},
 	{page: "aws.md", block: "config/rotate-root"},
 	{page: "aws.md", block: "read aws/creds/deploy", prints: `access_key +AKIA`},
@@ -34,15 +35,18 @@ leasehold write hooks/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inv
 	{page: "cert.md", block: "-out=clients", refusals: []string{"not overwritten", "not overwritten"}},
 	{page: "cert.md", block: "auth enable cert", refusals: []string{inUse}},
 	{page: "cert.md", block: "login -method=cert", prints: `"web"`},
-	{page: "cert.md", block: "crl=@", after: `if leasehold login -method=cert -client-cert=web-1.pem -client-key=web-1-key.pem; then exit 1; fi`,
+	{page: "cert.md", block: "crl=@",
+		after: `if leasehold login -method=cert -client-cert=web-1.pem -client-key=web-1-key.pem; then exit 1; fi`,
 		before: `printf '[ca]\ndefault_ca=c\n[c]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\ncrlnumber=number\n' >ca.cnf
 touch index; echo 01 >number
 ca() { openssl ca -config ca.cnf -cert clients.pem -keyfile clients-key.pem "$@"; }
 ca -revoke web-1.pem; ca -gencrl -out clients.crl`},
 	{page: "kubernetes.md", block: "auth enable kubernetes", refusals: []string{inUse},
 		with: []string{"https://10.0.0.1:6443", "$KUBE kubernetes_ca_cert=@kube.pem token_reviewer_jwt=@reviewer"}},
-	{page: "kubernetes.md", block: "login -method=kubernetes", with: []string{"/var/run/secrets/tokens/leasehold", "pod"}, prints: `"client_token"`},
-	{page: "jwt.md", block: "auth/github/config", with: []string{"https://token.actions.githubusercontent.com", "$ISSUER"}, refusals: []string{inUse}},
+	{page: "kubernetes.md", block: "login -method=kubernetes", with: []string{"/var/run/secrets/tokens/leasehold", "pod"},
+		prints: `"client_token"`},
+	{page: "jwt.md", block: "auth/github/config", with: []string{"https://token.actions.githubusercontent.com", "$ISSUER"},
+		refusals: []string{inUse}},
 	{page: "jwt.md", block: "login -explain", prints: `(?s)accepted +false.*it is "refs/heads/dev"`},
 
 	{page: "events.md", block: "lease watch", prints: `postgresql/creds/readonly/`,

@@ -18,10 +18,13 @@ func TestJWTPage(t *testing.T) {
 	here := strings.NewReplacer("https://token.actions.githubusercontent.com", github.URL, "https://gitlab.example.com", gitlab.URL)
 	dir := t.TempDir()
 	jobs := map[string]string{
-		"github": github.Token(t, jwttest.Claims{"sub": "repo:acme@65/app@74:ref:refs/heads/main", "aud": "https://github.com/acme", "repository": "acme/app",
-			"repository_id": "74", "ref": "refs/heads/main", "run_id": "29", "actor": "ann", "job_workflow_ref": "acme/app/.github/workflows/deploy.yml@refs/heads/main"}),
-		"gitlab": gitlab.Token(t, jwttest.Claims{"sub": "project_path:acme/app:ref_type:branch:ref:main", "aud": "https://leasehold.example.com:8200",
-			"project_path": "acme/app", "project_id": "22", "ref": "main", "ref_protected": "true"}),
+		"github": github.Token(t,
+			jwttest.Claims{"sub": "repo:acme@65/app@74:ref:refs/heads/main", "aud": "https://github.com/acme", "repository": "acme/app",
+				"repository_id": "74", "ref": "refs/heads/main", "run_id": "29", "actor": "ann",
+				"job_workflow_ref": "acme/app/.github/workflows/deploy.yml@refs/heads/main"}),
+		"gitlab": gitlab.Token(t,
+			jwttest.Claims{"sub": "project_path:acme/app:ref_type:branch:ref:main", "aud": "https://leasehold.example.com:8200",
+				"project_path": "acme/app", "project_id": "22", "ref": "main", "ref_protected": "true"}),
 	}
 	for path, token := range jobs {
 		if err := os.WriteFile(filepath.Join(dir, path), []byte(token+"\n"), 0o600); err != nil {
@@ -36,11 +39,13 @@ func TestJWTPage(t *testing.T) {
 	tokens := map[string]string{}
 	for path := range jobs {
 		tokens[path] = strings.TrimSpace(run(t, dir, "leasehold login -token-only -method=jwt -path="+path+" role=deploy jwt=@"+path))
-		if out := run(t, dir, "leasehold token lookup", "VAULT_TOKEN="+tokens[path]); !strings.Contains(out, path+"-acme/app") || !strings.Contains(out, "deploy") {
+		out := run(t, dir, "leasehold token lookup", "VAULT_TOKEN="+tokens[path])
+		if !strings.Contains(out, path+"-acme/app") || !strings.Contains(out, "deploy") {
 			t.Errorf("%s: the token is\n%s", path, out)
 		}
 	}
-	if out := run(t, dir, "leasehold login -explain -method=jwt -path=github role=deploy jwt=@gitlab"); !strings.Contains(out, "it is not signed by any key of the issuer") {
+	if out := run(t, dir, "leasehold login -explain -method=jwt -path=github role=deploy jwt=@gitlab"); !strings.Contains(out,
+		"it is not signed by any key of the issuer") {
 		t.Errorf("a token of another issuer is explained by\n%s", out)
 	}
 	run(t, dir, prelude+blocks[2].text)

@@ -25,7 +25,8 @@ leasehold secrets enable -path=vault kv; leasehold kv put vault/db password=hunt
 
 var replaceKeys = []step{
 	{page: "rotate.md", block: "policy write operators", refusals: []string{"already in use"}},
-	{page: "rotate.md", block: "token revoke -self", with: []string{"<the root token>", "$VAULT_TOKEN"}, refusals: []string{"permission denied"}},
+	{page: "rotate.md", block: "token revoke -self", with: []string{"<the root token>", "$VAULT_TOKEN"},
+		refusals: []string{"permission denied"}},
 	{page: "rotate.md", block: "generate-root", on: []string{"n1"}, with: []string{"ca.pem", "ca.pem | tee root.out"},
 		after: `export VAULT_TOKEN=$(awk '/Root Token/ {print $NF}' root.out); leasehold token lookup`},
 

@@ -32,7 +32,8 @@ type site struct {
 // newSite returns a site whose addresses no other has. The lock on the ports of this package's cluster also protects them.
 func newSite(t *testing.T, number int, env ...string) *site {
 	s := &site{t: t, dir: t.TempDir(), net: fmt.Sprintf("127.85.%d", number)}
-	s.env = append(slices.Concat(harness.Steady(), env), "SITE="+s.dir, "HOME="+s.dir, "NET="+s.net, "MACHINES="+filepath.Join(cluster.Root, "test/docs/testdata/machines.sh"),
+	s.env = append(slices.Concat(harness.Steady(), env), "SITE="+s.dir, "HOME="+s.dir, "NET="+s.net,
+		"MACHINES="+filepath.Join(cluster.Root, "test/docs/testdata/machines.sh"),
 		"PATH="+filepath.Dir(cluster.Bin)+":"+os.Getenv("PATH"))
 	s.write("variables", "")
 	t.Cleanup(func() {

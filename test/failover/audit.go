@@ -188,7 +188,8 @@ func (l *load) awaitCleanup(ctx context.Context, t *target) error {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("%d leases that ended are still there, %d are listed and the target holds %d (L5)", ending, len(listed), len(t.held()))
+			return fmt.Errorf("%d leases that ended are still there, %d are listed and the target holds %d (L5)",
+				ending, len(listed), len(t.held()))
 		}
 		pause(ctx, 200*time.Millisecond)
 	}

@@ -72,9 +72,12 @@ func (l *load) renew(me, node int, lease *entry, rng *rand.Rand) {
 	if short {
 		l.book.expire(lease)
 	}
-	a := l.send(l.ctx, node, http.MethodPut, "sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":%d}`, lease.id, int(span.Seconds())))
+	a := l.send(l.ctx, node, http.MethodPut, "sys/leases/renew",
+		fmt.Sprintf(`{"lease_id":%q,"increment":%d}`, lease.id, int(span.Seconds())))
 	l.rec.countAttempt(a)
-	e := history.Event{Verb: history.Renew, Client: me, Node: node, Lease: lease.id, Call: a.call, Back: a.back, Span: span, Outcome: history.Unknown}
+	e := history.Event{
+		Verb: history.Renew, Client: me, Node: node, Lease: lease.id, Call: a.call, Back: a.back, Span: span, Outcome: history.Unknown,
+	}
 	switch {
 	case a.didNothing():
 		return
@@ -166,7 +169,9 @@ func (l *load) lookup(ctx context.Context, me, node int, lease *entry) history.S
 	if a.didNothing() || a.unknown() {
 		return ""
 	}
-	e := history.Event{Verb: history.Lookup, Client: me, Node: node, Lease: lease.id, Call: a.call, Back: a.back, Outcome: history.OK, Seen: history.Gone}
+	e := history.Event{
+		Verb: history.Lookup, Client: me, Node: node, Lease: lease.id, Call: a.call, Back: a.back, Outcome: history.OK, Seen: history.Gone,
+	}
 	if a.status != http.StatusBadRequest || !a.contains("invalid lease") {
 		var got struct {
 			Data struct {

@@ -52,10 +52,11 @@ func TestL10_BadLinks(t *testing.T) {
 			c.eventually("writes go on during the fault", func() bool { return writers.count() > written })
 			heal()
 			ids, gap := writers.end()
-			t.Logf("led by %v: %d changes of leader in %v, %d writes acknowledged, at most %v between two", leaders[before-1:], changes, linkWindow,
-				len(ids), gap.Round(time.Millisecond))
+			t.Logf("led by %v: %d changes of leader in %v, %d writes acknowledged, at most %v between two",
+				leaders[before-1:], changes, linkWindow, len(ids), gap.Round(time.Millisecond))
 			if changes > 1 || len(leaders)-before > 2 {
-				t.Errorf("the leader changed %d times in %v and led %d times anew, want one change", changes, linkWindow, len(leaders)-before)
+				t.Errorf("the leader changed %d times in %v and led %d times anew, want one change",
+					changes, linkWindow, len(leaders)-before)
 			}
 			c.holds(ids)
 		})

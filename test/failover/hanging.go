@@ -88,7 +88,8 @@ func (r *Run) hangTarget(ctx context.Context, node int) (func() error, error) {
 			renewing.Go(func() {
 				pause(during, time.Duration(n)*renewEvery/renewingCalls)
 				for ; during.Err() == nil; pause(during, renewEvery) {
-					a := patient.send(context.Background(), to, http.MethodPut, "sys/leases/renew", fmt.Sprintf(`{"lease_id":%q}`, lease.ID))
+					a := patient.send(context.Background(), to, http.MethodPut, "sys/leases/renew",
+						fmt.Sprintf(`{"lease_id":%q}`, lease.ID))
 					mu.Lock()
 					through[i].add(a)
 					mu.Unlock()
@@ -119,10 +120,12 @@ func (r *Run) judge(there, leader *renewals) {
 				len(its.failed), len(its.took), a.status, a.body, a.err)
 		}
 	}
-	r.Log("renewals beside a target that hangs: p50 %s, p99 %s of %d through the follower that is asked for its credentials, %s and %s of %d through the leader",
+	r.Log("renewals beside a target that hangs: p50 %s, p99 %s of %d through the follower that is asked for its credentials, "+
+		"%s and %s of %d through the leader",
 		there.at(0.5), there.at(0.99), len(there.took), leader.at(0.5), leader.at(0.99), len(leader.took))
 	if r.Measure && there.at(0.5) > leader.at(0.5)+maxDelay {
-		r.rec.violate("L7", "beside a target that hangs the median renewal takes %s, and %s through the leader", there.at(0.5), leader.at(0.5))
+		r.rec.violate("L7", "beside a target that hangs the median renewal takes %s, and %s through the leader",
+			there.at(0.5), leader.at(0.5))
 	}
 }
 

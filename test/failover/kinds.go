@@ -72,7 +72,9 @@ func all(size, _ int) []int {
 }
 
 // endNodes returns a Strike that stops several nodes at the same time. Its heal starts them again.
-func (r *Run) endNodes(end func(context.Context, int) error, which func(size, node int) []int) func(context.Context, int) (func() error, error) {
+func (r *Run) endNodes(
+	end func(context.Context, int) error, which func(size, node int) []int,
+) func(context.Context, int) (func() error, error) {
 	return func(ctx context.Context, node int) (func() error, error) {
 		nodes := which(r.cluster.Size(), node)
 		heal := func() error {
@@ -134,7 +136,8 @@ func (r *Run) restartInTurn(ctx context.Context, _ int) (func() error, error) {
 	s := stock.end()
 	r.stock.add(s)
 	if s.failed > 0 {
-		r.rec.violate("L13", "%d of %d calls of stock clients failed in a rolling restart, retries included; the first: %v", s.failed, s.calls, s.first)
+		r.rec.violate("L13", "%d of %d calls of stock clients failed in a rolling restart, retries included; the first: %v",
+			s.failed, s.calls, s.first)
 	}
 	return nothing, err
 }

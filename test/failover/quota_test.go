@@ -56,8 +56,8 @@ func TestS27_AQuotaIsExact(t *testing.T) {
 		for _, p := range r.places {
 			r.settle(p)
 		}
-		t.Logf("race %2d of %d: node %d was killed; each of %d callers was refused; %d and %d calls got no answer; %.1f s", kill+1, kills, killed,
-			quotaCallers, r.places[0].unknown.Load(), r.places[1].unknown.Load(), time.Since(begin).Seconds())
+		t.Logf("race %2d of %d: node %d was killed; each of %d callers was refused; %d and %d calls got no answer; %.1f s",
+			kill+1, kills, killed, quotaCallers, r.places[0].unknown.Load(), r.places[1].unknown.Load(), time.Since(begin).Seconds())
 		for _, p := range r.places {
 			r.want(http.MethodPut, "sys/leases/revoke-prefix/"+p.path, "")
 			p.acked = nil
@@ -87,10 +87,12 @@ func newQuotaRace(t *testing.T, c Cluster) *quotaRace {
 	for _, q := range [][2]string{
 		{"sys/mounts/names", `{"type":"lease"}`}, {"sys/mounts/creds", `{"type":"webhook"}`},
 		{"creds/config", fmt.Sprintf(`{"allowed_hosts":[%q],"ca_cert":%q}`, url[len("https://"):], creds.target.ca)},
-		{"creds/roles/race", fmt.Sprintf(`{"issue_url":%[1]q,"revoke_url":%[1]q,"secret":"a signing key for tests","default_ttl":"1h"}`, url)},
+		{"creds/roles/race",
+			fmt.Sprintf(`{"issue_url":%[1]q,"revoke_url":%[1]q,"secret":"a signing key for tests","default_ttl":"1h"}`, url)},
 		{"sys/quotas/lease-count/names", fmt.Sprintf(`{"path":"names","max_leases":%d}`, quotaLimit)},
 		{"sys/quotas/lease-count/creds", fmt.Sprintf(`{"path":"creds/creds/race","max_leases":%d}`, quotaLimit)},
-		{"sys/policies/acl/race", `{"policy":"path \"names/*\" { capabilities = [\"create\", \"update\"] } path \"creds/*\" { capabilities = [\"create\", \"update\"] }"}`},
+		{"sys/policies/acl/race",
+			`{"policy":"path \"names/*\" { capabilities = [\"create\", \"update\"] } path \"creds/*\" { capabilities = [\"create\", \"update\"] }"}`},
 	} {
 		r.want(http.MethodPost, q[0], q[1])
 	}
@@ -197,7 +199,8 @@ func (r *quotaRace) settle(p *contested) {
 		r.t.Errorf("%s: %d callers were refused, want all %d", p.quota, n, quotaCallers)
 	}
 	if made, most := p.made.Load(), int64(len(p.acked))+p.unknown.Load(); made > most {
-		r.t.Errorf("%s: the target made %d credentials for %d leases and %d calls without an answer", p.quota, made, len(p.acked), p.unknown.Load())
+		r.t.Errorf("%s: the target made %d credentials for %d leases and %d calls without an answer",
+			p.quota, made, len(p.acked), p.unknown.Load())
 	}
 	for end := time.Now().Add(tidy + recoveryLimit); ; pause(r.ctx, 100*time.Millisecond) {
 		for r.issue(p, 1, func() {}) {

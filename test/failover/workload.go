@@ -48,7 +48,8 @@ func startLoad(c *caller, rec *recorder, t *target, seed uint64) (*load, error) 
 		{"sys/mounts/" + lockcheck.Mount, `{"type":"lock"}`},
 		{"sys/mounts/stuck", `{"type":"webhook"}`},
 		{"stuck/config", fmt.Sprintf(`{"allowed_hosts":[%q],"ca_cert":%q}`, host, t.ca)},
-		{"stuck/roles/any", fmt.Sprintf(`{"issue_url":"%[1]s/stuck","revoke_url":"%[1]s/stuck","secret":"a signing key for tests"}`, t.url)},
+		{"stuck/roles/any",
+			fmt.Sprintf(`{"issue_url":"%[1]s/stuck","revoke_url":"%[1]s/stuck","secret":"a signing key for tests"}`, t.url)},
 	} {
 		if a := c.setUp(l.ctx, 1, http.MethodPost, q[0], q[1]); !a.done() {
 			return nil, fmt.Errorf("set up %s: %d %s (%v)", q[0], a.status, a.body, a.err)

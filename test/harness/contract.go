@@ -138,7 +138,8 @@ func (c *Contract) check(x *exchange, at place) error {
 		return checkResponse(x, c.doc.Components.Responses["Redirect"].Value)
 	case at.operation == nil && x.status < 400:
 		return errors.New("the document has no such operation")
-	case at.operation == nil && at.engine == "kv-v2" && x.status == http.StatusNotFound && strings.Contains(string(x.body), `"warnings":["`):
+	case at.operation == nil && at.engine == "kv-v2" && x.status == http.StatusNotFound && strings.Contains(string(x.body),
+		`"warnings":["`):
 		return c.body(x, c.doc.Components.Schemas["AnyAnswer"]) // a path of kv version 1: the response names the right path
 	case at.operation == nil:
 		return c.refusal(x)
@@ -299,6 +300,7 @@ func (c *Contract) Summary() string {
 			}
 		}
 	}
-	return fmt.Sprintf("OpenAPI: %d answers judged, %d outside the API; of %d operations with %d statuses of success %d were seen. Never seen:\n\t%s",
+	return fmt.Sprintf("OpenAPI: %d answers judged, %d outside the API; of %d operations with %d statuses of success %d were seen. "+
+		"Never seen:\n\t%s",
 		c.checked, c.outside, len(ops), documented, documented-len(never), strings.Join(never, "\n\t"))
 }

@@ -145,7 +145,8 @@ var foreign = regexp.MustCompile(`(?i)^((VAULT|BAO|OTEL|AWS)_\w*|\w+_PROXY)=`)
 // Env returns the environment with which commands reach this cluster through node 1.
 func (c *Cluster) Env() []string {
 	env := slices.DeleteFunc(os.Environ(), foreign.MatchString)
-	env = append(env, "AWS_EC2_METADATA_DISABLED=true", "LEASEHOLD_CLUSTER_DIR="+c.Dir, "LEASEHOLD_CLUSTER_PORTS="+c.Ports, "LEASEHOLD_BIN="+c.Bin)
+	env = append(env, "AWS_EC2_METADATA_DISABLED=true", "LEASEHOLD_CLUSTER_DIR="+c.Dir, "LEASEHOLD_CLUSTER_PORTS="+c.Ports,
+		"LEASEHOLD_BIN="+c.Bin)
 	env = append(env, c.extra...)
 	if len(c.Nodes) > 0 {
 		env = append(env, "VAULT_ADDR="+c.Nodes[0], "VAULT_TOKEN="+c.Token)

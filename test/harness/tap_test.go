@@ -110,16 +110,23 @@ func TestContract(t *testing.T) {
 	}{
 		{"data of the right shape", "GET", "sys/leases/count?type=irrevocable", nodeResponse{200, envelope(count, "system"), nil}, ""},
 		{"a list by GET", "GET", "sys/leases/lookup/a?list=true", nodeResponse{200, envelope(`{"keys":["a/b"]}`, "system"), nil}, ""},
-		{"a field of another type", "GET", "sys/leases/count", nodeResponse{200, envelope(`{"lease_count":"0","total_count":0,"counts":{}}`, "system"), nil}, "lease_count"},
-		{"a field too many", "GET", "sys/leases/count", nodeResponse{200, envelope(`{"lease_count":0,"total_count":0,"counts":{},"more":1}`, "system"), nil}, "more"},
-		{"a field too few", "GET", "sys/leases/count", nodeResponse{200, envelope(`{"lease_count":0,"counts":{}}`, "system"), nil}, "total_count"},
+		{"a field of another type", "GET", "sys/leases/count",
+			nodeResponse{200, envelope(`{"lease_count":"0","total_count":0,"counts":{}}`, "system"), nil}, "lease_count"},
+		{"a field too many", "GET", "sys/leases/count",
+			nodeResponse{200, envelope(`{"lease_count":0,"total_count":0,"counts":{},"more":1}`, "system"), nil}, "more"},
+		{"a field too few", "GET", "sys/leases/count",
+			nodeResponse{200, envelope(`{"lease_count":0,"counts":{}}`, "system"), nil}, "total_count"},
 		{"no data", "GET", "sys/leases/count", nodeResponse{200, envelope(`null`, "system"), nil}, "data"},
 		{"no envelope", "GET", "sys/leases/count", nodeResponse{200, count, nil}, "is unsupported"},
 		{"no JSON", "GET", "sys/leases/count", nodeResponse{200, `{"request`, nil}, "unexpected end"},
-		{"another type of content", "GET", "sys/leases/count", nodeResponse{200, "x", func(h http.Header) { h.Set("Content-Type", "text/html") }}, "text/html"},
-		{"no index", "GET", "sys/leases/count", nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Del("X-Vault-Index") }}, "X-Vault-Index"},
-		{"an index that is none", "GET", "sys/leases/count", nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Set("X-Vault-Index", "x") }}, "X-Vault-Index"},
-		{"to be kept", "GET", "sys/leases/count", nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Set("Cache-Control", "max-age=1") }}, "Cache-Control"},
+		{"another type of content", "GET", "sys/leases/count",
+			nodeResponse{200, "x", func(h http.Header) { h.Set("Content-Type", "text/html") }}, "text/html"},
+		{"no index", "GET", "sys/leases/count",
+			nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Del("X-Vault-Index") }}, "X-Vault-Index"},
+		{"an index that is none", "GET", "sys/leases/count",
+			nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Set("X-Vault-Index", "x") }}, "X-Vault-Index"},
+		{"to be kept", "GET", "sys/leases/count",
+			nodeResponse{200, envelope(count, "system"), func(h http.Header) { h.Set("Cache-Control", "max-age=1") }}, "Cache-Control"},
 		{"a status that is not there", "PUT", "sys/step-down", nodeResponse{200, envelope(`null`, "system"), nil}, "not have the status"},
 		{"a body where there is none", "PUT", "sys/leases/revoke", nodeResponse{202, `{}`, nil}, "there is a body"},
 		{"nothing to say", "PUT", "sys/leases/revoke", nodeResponse{202, "", nil}, ""},
@@ -134,10 +141,12 @@ func TestContract(t *testing.T) {
 		{"help", "GET", "sys/leases/renew?help=1", nodeResponse{200, `{"help":"x","openapi":{}}`, nil}, ""},
 		{"empty help", "GET", "sys/leases/renew?help=1", nodeResponse{200, `{"help":"","openapi":{}}`, nil}, "help"},
 		{"a mount's", "GET", "logins/deep/roles/a", nodeResponse{200, envelope(role, "database"), nil}, ""},
-		{"a mount's, in a namespace", "GET", "team/other/roles/a", nodeResponse{200, envelope(`{"issue_url":1}`, "webhook"), nil}, "issue_url"},
+		{"a mount's, in a namespace", "GET", "team/other/roles/a",
+			nodeResponse{200, envelope(`{"issue_url":1}`, "webhook"), nil}, "issue_url"},
 		{"a mount's, of another type", "GET", "logins/deep/roles/a", nodeResponse{200, envelope(role, "aws"), nil}, "mount_type"},
 		{"a mount's that was moved", "GET", "moved/roles/a", nodeResponse{200, envelope(`{}`, "database"), nil}, "db_name"},
-		{"a mount's that has no such path", "GET", "logins/deep/sts/a", nodeResponse{200, envelope(role, "database"), nil}, "no such operation"},
+		{"a mount's that has no such path", "GET", "logins/deep/sts/a", nodeResponse{200, envelope(role, "database"), nil},
+			"no such operation"},
 		{"nobody's", "GET", "nobody/roles/a", nodeResponse{200, envelope(role, "database"), nil}, "no such operation"},
 	}
 	for _, c := range cases {
@@ -153,7 +162,10 @@ func checkContract(t *testing.T, method, path string, given nodeResponse, fault 
 	address, _ := tapped(t, contract, func(w http.ResponseWriter, _ *http.Request) { response.write(w) })
 	ask(t, "POST", address+"/v1/sys/mounts/logins/deep", `{"type":"database"}`, nil)
 	ask(t, "POST", address+"/v1/sys/mounts/other", `{"type":"webhook"}`, http.Header{"X-Vault-Namespace": {"team/"}})
-	response = nodeResponse{200, strings.Replace(envelope(`{"migration_id":"1","migration_info":{"source_mount":"","status":""}}`, "system"), "{", `{"migration_id":"1",`, 1), nil}
+	response = nodeResponse{
+		200, strings.Replace(envelope(`{"migration_id":"1","migration_info":{"source_mount":"","status":""}}`, "system"), "{",
+			`{"migration_id":"1",`, 1), nil,
+	}
 	ask(t, "POST", address+"/v1/sys/remount", `{"from":"logins/deep/","to":"moved/"}`, nil)
 	if faults := contract.Faults(); len(faults) > 0 {
 		t.Fatal(faults)

@@ -47,7 +47,9 @@ func buildImage(t *testing.T) (image, keys string) {
 	}
 	key := make([]byte, 32)
 	rand.Read(key)
-	for name, content := range map[string][]byte{"leasehold": program, "data/.keep": nil, "keys/key": []byte(base64.StdEncoding.EncodeToString(key))} {
+	for name, content := range map[string][]byte{
+		"leasehold": program, "data/.keep": nil, "keys/key": []byte(base64.StdEncoding.EncodeToString(key)),
+	} {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)

@@ -30,7 +30,8 @@ type filling struct {
 }
 
 func batchOf(items int) func(int) (string, string) {
-	body := `{"items":[` + strings.Repeat(`{"operation":"issue","path":"slots/fill"},`, items-1) + `{"operation":"issue","path":"slots/fill"}]}`
+	body := `{"items":[` + strings.Repeat(`{"operation":"issue","path":"slots/fill"},`,
+		items-1) + `{"operation":"issue","path":"slots/fill"}]}`
 	return func(int) (string, string) { return "sys/leases/batch", body }
 }
 

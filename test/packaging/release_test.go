@@ -102,11 +102,13 @@ func install(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", script, packages[0], t.TempDir()).CombinedOutput()
+	out, err := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", script, packages[0], t.TempDir()).
+		CombinedOutput()
 	if err != nil || !strings.HasSuffix(string(out), "== done\n") {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, want := range []string{"of /etc/leasehold/leasehold.hcl, then: systemctl enable --now leasehold", "first lease demo/first/", "first lease of three nodes demo/first/", "goes on with the old program until"} {
+	for _, want := range []string{"of /etc/leasehold/leasehold.hcl, then: systemctl enable --now leasehold", "first lease demo/first/",
+		"first lease of three nodes demo/first/", "goes on with the old program until"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q:\n%s", want, out)
 		}

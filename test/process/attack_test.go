@@ -92,7 +92,8 @@ func forgedHeaders(t *testing.T, c *cluster, id string) {
 // hostileBytes sends control characters and path tricks in IDs, paths and labels. In names and paths they get a 4xx and do not
 // reach a log. In free texts they are accepted.
 func hostileBytes(t *testing.T, c *cluster, _ string) {
-	for _, bad := range []string{"a\x00b", "a\r\nX-Injected: 1", "a\nlevel=ERROR msg=injected", "a\x1b[31mred", "a\u2028b", "a\u202eb", "../a", "a/../b", "%2e%2e/a", "é", "a\xffb"} {
+	for _, bad := range []string{"a\x00b", "a\r\nX-Injected: 1", "a\nlevel=ERROR msg=injected", "a\x1b[31mred", "a\u2028b", "a\u202eb",
+		"../a", "a/../b", "%2e%2e/a", "é", "a\xffb"} {
 		quoted := strings.Trim(object(t, bad), `"`)
 		for what, r := range map[string]reply{
 			"lookup":        c.send(1, "PUT", "sys/leases/lookup", `{"lease_id":"slots/`+quoted+`"}`),
@@ -101,8 +102,9 @@ func hostileBytes(t *testing.T, c *cluster, _ string) {
 			"issue":         c.send(1, "POST", "slots/"+escape(bad), `{"ttl":"1h"}`),
 			"escaped twice": c.send(2, "POST", "slots/"+escape(escape(bad)), `{"ttl":"1h"}`),
 			"mount":         c.send(3, "POST", "sys/mounts/"+escape(bad), `{"type":"lease"}`),
-			"policy's name": c.send(1, "PUT", "sys/policies/acl/"+escape("p/"+bad), `{"policy":"path \"x\" { capabilities = [\"read\"] }"}`),
-			"namespace":     c.send(1, "GET", "sys/mounts", "", header("X-Vault-Namespace", "n"+strings.Map(headerSafe, bad))),
+			"policy's name": c.send(1, "PUT", "sys/policies/acl/"+escape("p/"+bad),
+				`{"policy":"path \"x\" { capabilities = [\"read\"] }"}`),
+			"namespace": c.send(1, "GET", "sys/mounts", "", header("X-Vault-Namespace", "n"+strings.Map(headerSafe, bad))),
 		} {
 			if r.err != nil {
 				t.Errorf("%s with %q: no answer: %v", what, bad, r.err)
@@ -124,12 +126,14 @@ func hostileBytes(t *testing.T, c *cluster, _ string) {
 		if r := c.send(2, "POST", "auth/token/create", `{"ttl":"1h","meta":{"note":"a`+quoted+`b"}}`); r.status != 200 {
 			t.Errorf("token's meta with %q: got %v, want 200", bad, r)
 		}
-		if r := c.send(3, "POST", "auth/token/create", `{"ttl":"1h","display_name":"a`+quoted+`b"}`); r.status != 400 && strings.Contains(r.body, quoted) {
+		r := c.send(3, "POST", "auth/token/create", `{"ttl":"1h","display_name":"a`+quoted+`b"}`)
+		if r.status != 400 && strings.Contains(r.body, quoted) {
 			t.Errorf("display name with %q: got %v, want it refused or cleaned", bad, r)
 		}
 	}
 	for node := range c.Nodes {
-		if log := c.log(node + 1); strings.ContainsAny(log, "\x00\x1b\r\u2028\u202e") || regexp.MustCompile(`(?m)^level=ERROR`).MatchString(log) {
+		log := c.log(node + 1)
+		if strings.ContainsAny(log, "\x00\x1b\r\u2028\u202e") || regexp.MustCompile(`(?m)^level=ERROR`).MatchString(log) {
 			t.Errorf("the log of node %d holds what a client sent:\n%q", node+1, log)
 		}
 	}
@@ -267,12 +271,14 @@ func deadWebhook(t *testing.T, c *cluster, _ string) {
 	defer hanging.Close()
 	c.must(204, 1, "POST", "sys/mounts/hooks", `{"type":"webhook","config":{"revoke_timeout":"5m"}}`)
 	configure := func(timeout string) {
-		c.must(204, 1, "POST", "hooks/config", object(t, map[string]any{"allowed_hosts": []string{addr, hanging.Addr().String()}, "timeout": timeout}))
+		c.must(204, 1, "POST", "hooks/config",
+			object(t, map[string]any{"allowed_hosts": []string{addr, hanging.Addr().String()}, "timeout": timeout}))
 	}
 	configure("1s")
 	for role, host := range map[string]string{"dead": addr, "hangs": hanging.Addr().String()} {
 		url := "http://" + host + "/x"
-		c.must(204, 1, "POST", "hooks/roles/"+role, object(t, map[string]any{"issue_url": url, "revoke_url": url, "secret": "a signing key for tests"}))
+		c.must(204, 1, "POST", "hooks/roles/"+role,
+			object(t, map[string]any{"issue_url": url, "revoke_url": url, "secret": "a signing key for tests"}))
 		r := c.send(2, "POST", "hooks/creds/"+role, "")
 		if r.status != 502 {
 			t.Errorf("%s: got %v, want 502", role, r)
@@ -280,7 +286,8 @@ func deadWebhook(t *testing.T, c *cluster, _ string) {
 	}
 	// Many leases of the hanging service end at once, and then one of another engine. No call to the service ends meanwhile.
 	configure("5m")
-	c.must(204, 1, "POST", "hooks/roles/ends", object(t, map[string]any{"revoke_url": "http://" + hanging.Addr().String() + "/x", "secret": "a signing key for tests"}))
+	c.must(204, 1, "POST", "hooks/roles/ends",
+		object(t, map[string]any{"revoke_url": "http://" + hanging.Addr().String() + "/x", "secret": "a signing key for tests"}))
 	var last string
 	for i := range 40 {
 		last = c.issue(i%3+1, "hooks/creds/ends", `{"ttl":"1h"}`)

@@ -76,7 +76,8 @@ func TestT13_AuditOfThreeNodes(t *testing.T) {
 	for _, r := range list {
 		if r.Request.ID == byHand.field("request_id") {
 			found++
-			if r.Leasehold.Node != fmt.Sprint("n", leader) || r.Leasehold.Via != fmt.Sprint("n", entry) || r.Request.Remote_Address != "127.0.0.1" {
+			if r.Leasehold.Node != fmt.Sprint("n", leader) || r.Leasehold.Via != fmt.Sprint("n", entry) ||
+				r.Request.Remote_Address != "127.0.0.1" {
 				t.Errorf("recorded %+v", r)
 			}
 		}

@@ -62,7 +62,9 @@ func (c *cluster) plantDatabase(t *testing.T, secrets canaries) {
 	c.must(204, 1, "POST", "sys/mounts/db", `{"type":"database","config":{"revoke_attempts":1}}`)
 	c.connect(t, "one", map[string]any{"connection_url": srv.URL(srv.Addr), "username": "one", "password": inField,
 		"tls_ca": srv.CA, "tls_certificate": cert, "private_key": key,
-		"root_rotation_statements": []string{`ALTER ROLE "{{username}}" PASSWORD '{{password}}'`, `INSERT INTO rotated VALUES ('{{password}}')`}})
+		"root_rotation_statements": []string{
+			`ALTER ROLE "{{username}}" PASSWORD '{{password}}'`, `INSERT INTO rotated VALUES ('{{password}}')`,
+		}})
 	c.connect(t, "two", map[string]any{"password_authentication": "scram-sha-256",
 		"connection_url": "postgresql://two:" + inURL + "@" + srv.Addr + "/" + srv.Database + "?sslmode=disable"})
 	for _, name := range []string{"one", "two"} {
@@ -149,9 +151,12 @@ func (c *cluster) databaseErrors(t *testing.T, secrets canaries, srv *dbtest.Ser
 			"username": "one", "password": password})
 	}
 	c.wantFailure(t, secrets, 1, "POST", "db/config/wrong", config(srv.URL(srv.Addr), secrets.plant("wrong password")))
-	c.wantFailure(t, secrets, 2, "POST", "db/config/wrong", config("postgresql://one:"+secrets.plant("password in a URL that is none")+"@a b:c/", ""))
-	c.wantFailure(t, secrets, 3, "POST", "db/config/wrong", config("postgresql://one:"+secrets.plant("password in a URL with a space")+" @"+srv.Addr+"/x", ""))
-	c.wantFailure(t, secrets, 3, "POST", "db/config/wrong", config("host="+host+" port="+port+" user=one password="+secrets.plant("password in key words"), ""))
+	c.wantFailure(t, secrets, 2, "POST", "db/config/wrong",
+		config("postgresql://one:"+secrets.plant("password in a URL that is none")+"@a b:c/", ""))
+	c.wantFailure(t, secrets, 3, "POST", "db/config/wrong",
+		config("postgresql://one:"+secrets.plant("password in a URL with a space")+" @"+srv.Addr+"/x", ""))
+	c.wantFailure(t, secrets, 3, "POST", "db/config/wrong",
+		config("host="+host+" port="+port+" user=one password="+secrets.plant("password in key words"), ""))
 }
 
 // plantAWS does the same with the stand-in for AWS, which repeats the mount's own key in its errors.
@@ -186,7 +191,8 @@ func (c *cluster) plantAWS(t *testing.T, secrets canaries) {
 		}
 		ids[name] = r.field("lease_id")
 	}
-	c.must(204, 1, "PUT", "sys/leases/revoke", `{"lease_id":"`+c.must(200, 1, "GET", "cloud/creds/user", "").field("lease_id")+`","sync":true}`)
+	c.must(204, 1, "PUT", "sys/leases/revoke",
+		`{"lease_id":"`+c.must(200, 1, "GET", "cloud/creds/user", "").field("lease_id")+`","sync":true}`)
 
 	srv.Say("the account has " + secrets["rotated secret key"] + " " + farText + secrets.plant("what AWS says at length"))
 	srv.Plant(awstest.Fault{Kind: awstest.FailBefore})
@@ -218,7 +224,8 @@ func (c *cluster) plantLogins(t *testing.T, secrets canaries) {
 	secrets.add(t, "user's token", login("auth/people/login/ann", `{"password":"`+password+`"}`, 200))
 	login("auth/people/login/ann", `{"password":"`+secrets.plant("wrong password of a user")+`"}`, 400)
 	login("auth/people/login/bob", `{"password":"`+secrets.plant("password of no user")+`"}`, 400)
-	c.wantFailure(t, secrets, 3, "POST", "auth/people/users/cid", `{"password":"`+secrets.plant("password beside a wrong field")+`","token_ttl":"soon"}`)
+	c.wantFailure(t, secrets, 3, "POST", "auth/people/users/cid",
+		`{"password":"`+secrets.plant("password beside a wrong field")+`","token_ttl":"soon"}`)
 
 	c.must(204, 1, "POST", "sys/auth/machines", `{"type":"approle"}`)
 	c.must(204, 1, "POST", "auth/machines/role/ci", `{"token_ttl":"20m"}`)

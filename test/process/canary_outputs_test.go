@@ -182,8 +182,10 @@ func (c *cluster) plantWebhookFaults(t *testing.T, secrets canaries) {
 	c.wantFailure(t, secrets, 3, "PUT", "sys/leases/renew", `{"lease_id":"`+id+`","increment":7200}`)
 	c.wantFailure(t, secrets, 3, "PUT", "sys/leases/revoke", `{"lease_id":"`+id+`","sync":true}`)
 	c.wantLogged(t, "I know no [redacted]")
-	c.wantFailure(t, secrets, 1, "POST", "faults/roles/bad", `{"secret":"`+secrets.plant("signing key beside a wrong URL")+`","issue_url":"ftp://x"}`)
-	c.wantFailure(t, secrets, 2, "POST", "faults/config", object(t, map[string]any{"client_cert": "none", "client_key": secrets.plant("client key that is none")}))
+	c.wantFailure(t, secrets, 1, "POST", "faults/roles/bad",
+		`{"secret":"`+secrets.plant("signing key beside a wrong URL")+`","issue_url":"ftp://x"}`)
+	c.wantFailure(t, secrets, 2, "POST", "faults/config",
+		object(t, map[string]any{"client_cert": "none", "client_key": secrets.plant("client key that is none")}))
 }
 
 // plantMistakes sends secrets in requests that are malformed or that have them in the wrong place.
@@ -195,7 +197,8 @@ func (c *cluster) plantMistakes(t *testing.T, secrets canaries) {
 	for i, path := range paths {
 		for kind, body := range map[string]string{
 			"cut": `{"password":"%s`, "twice": `{"password":"a","password":"%s"}`, "behind": `{"password":"a"} {"password":"%s"}`,
-			"no object": `["%s"]`, "in a list": `{"password":["%s"],"token":["%[1]s"],"key":["%[1]s"],"secret":["%[1]s"],"secret_key":["%[1]s"],"ttl":"soon"}`,
+			"no object":    `["%s"]`,
+			"in a list":    `{"password":["%s"],"token":["%[1]s"],"key":["%[1]s"],"secret":["%[1]s"],"secret_key":["%[1]s"],"ttl":"soon"}`,
 			"in an object": `{"password":{"a":"%s"},"token":{"a":"%[1]s"},"key":{"a":"%[1]s"},"secret":{"a":"%[1]s"},"secret_key":{"a":"%[1]s"},"ttl":"soon"}`,
 			"deep":         strings.Repeat(`{"a":`, 40) + `"%s"` + strings.Repeat("}", 40), "no JSON": `password=%s;`,
 		} {
@@ -227,7 +230,8 @@ func (c *cluster) plantMistakes(t *testing.T, secrets canaries) {
 		if r := c.send(node+1, "POST", "secret/ci/big", `{"v":"`+strings.Repeat(big, 100_000)+`"}`); r.status != 413 {
 			t.Errorf("a large body: got %d, want 413", r.status)
 		}
-		c.must(400, node+1, "PUT", "sys/leases/renew", `{"lease_id":"`+secrets.plant(fmt.Sprintf("token for a lease ID at node %d", node+1))+`"}`)
+		c.must(400, node+1, "PUT", "sys/leases/renew",
+			`{"lease_id":"`+secrets.plant(fmt.Sprintf("token for a lease ID at node %d", node+1))+`"}`)
 	}
 }
 
@@ -238,7 +242,8 @@ func (c *cluster) plantNodes(t *testing.T, secrets canaries) {
 	for node, step := range []string{"install", "use"} {
 		c.must(200, node+1, "POST", "sys/storage/raft/gossip-keyring/"+step, `{"key":"`+next+`"}`)
 	}
-	c.wantFailure(t, secrets, 3, "POST", "sys/storage/raft/gossip-keyring/use", `{"key":"`+secrets.plantKey(t, "gossip key that nobody has")+`"}`)
+	c.wantFailure(t, secrets, 3, "POST", "sys/storage/raft/gossip-keyring/use",
+		`{"key":"`+secrets.plantKey(t, "gossip key that nobody has")+`"}`)
 	c.addNode(4)
 	file := filepath.Join(t.TempDir(), "join-token")
 	if err := os.WriteFile(file, []byte(secrets.plant("join token that is none")), 0o600); err != nil {
@@ -252,7 +257,9 @@ func (c *cluster) plantNodes(t *testing.T, secrets canaries) {
 	c.stabilizeFor("1s")
 	c.configure(4, "join_token_file = \""+file+"\"\n")
 	c.script("start", "4")
-	eventually(t, "node 4 to say why it is not let in", func() bool { return strings.Contains(c.log(4), "the cluster refuses to admit this node") })
+	eventually(t, "node 4 to say why it is not let in", func() bool {
+		return strings.Contains(c.log(4), "the cluster refuses to admit this node")
+	})
 	token := c.must(200, 2, "POST", "sys/storage/raft/join-token", `{"node_id":"n4"}`).field("data.token")
 	if err := os.WriteFile(file, []byte(secrets.add(t, "join token", token)), 0o600); err != nil {
 		t.Fatal(err)
@@ -268,9 +275,9 @@ func (c *cluster) scanResponses(t *testing.T, secrets canaries) {
 	c.must(204, 1, "PUT", "sys/policies/acl/nosy", object(t, map[string]string{"policy": rules}))
 	token := c.must(200, 1, "POST", "auth/token/create", `{"policies":["nosy"],"ttl":"1h"}`).field("auth.client_token")
 	nosy := func(r *http.Request) { r.Header.Set("X-Vault-Token", token) }
-	asked := []string{"hooks/config", "hooks/roles/r", "faults/config", "faults/roles/r", "db/config/one", "db/config/two", "db/roles/on-one",
-		"cloud/config/root", "cloud/roles/user", "auth/people/users/ann", "auth/machines/role/ci", "sys/leases?type=irrevocable",
-		"sys/policies/acl/default", "sys/mounts/db", "sys/mounts/db/tune", "sys/auth/people/tune"}
+	asked := []string{"hooks/config", "hooks/roles/r", "faults/config", "faults/roles/r", "db/config/one", "db/config/two",
+		"db/roles/on-one", "cloud/config/root", "cloud/roles/user", "auth/people/users/ann", "auth/machines/role/ci",
+		"sys/leases?type=irrevocable", "sys/policies/acl/default", "sys/mounts/db", "sys/mounts/db/tune", "sys/auth/people/tune"}
 	var spec struct{ Paths map[string]map[string]any }
 	text, err := os.ReadFile(filepath.Join(c.Root, "docs/openapi.json"))
 	if err == nil {

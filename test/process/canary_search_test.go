@@ -134,9 +134,10 @@ func TestFormsAreFound(t *testing.T) {
 		quoted, _ := json.Marshal(text)
 		numbers, _ := json.Marshal(struct{ B []int }{ints(text)})
 		for name, encoded := range map[string]string{"plain": text, "hex": hex.EncodeToString([]byte(text)), "URL": url.QueryEscape(text),
-			"base64": base64.StdEncoding.EncodeToString([]byte(text)), "base64 for URLs": base64.RawURLEncoding.EncodeToString([]byte(text)),
-			"JSON": string(quoted), "Go": fmt.Sprintf("%q", text), "bytes": fmt.Sprintf("%v", []byte(text)), "bytes in JSON": string(numbers),
-			"path": (&url.URL{Path: text}).EscapedPath(), "hex in capitals": fmt.Sprintf("%X", text)} {
+			"base64":          base64.StdEncoding.EncodeToString([]byte(text)),
+			"base64 for URLs": base64.RawURLEncoding.EncodeToString([]byte(text)),
+			"JSON":            string(quoted), "Go": fmt.Sprintf("%q", text), "bytes": fmt.Sprintf("%v", []byte(text)),
+			"bytes in JSON": string(numbers), "path": (&url.URL{Path: text}).EscapedPath(), "hex in capitals": fmt.Sprintf("%X", text)} {
 			if len(canaries{"it": secret}.search([]byte(encoded))) == 0 {
 				t.Errorf("%s after %d others: not found in %s", name, before, encoded)
 			}

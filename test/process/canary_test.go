@@ -36,7 +36,9 @@ func keyPair(t *testing.T) (cert, key string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "leasehold"}, NotAfter: time.Now().Add(time.Hour)}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "leasehold"}, NotAfter: time.Now().Add(time.Hour),
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +110,9 @@ func (c *cluster) plantTokens(secrets canaries) {
 		}
 	}
 	wrong := secrets.plant("token that is none")
-	if r := c.send(2, "GET", "auth/token/lookup-self", "", func(r *http.Request) { r.Header.Set("X-Vault-Token", wrong) }); r.status != 403 {
+	if r := c.send(2, "GET", "auth/token/lookup-self", "", func(r *http.Request) {
+		r.Header.Set("X-Vault-Token", wrong)
+	}); r.status != 403 {
 		c.t.Fatalf("a token that is none: got %v, want 403", r)
 	}
 }

@@ -67,10 +67,12 @@ func TestS2_AnOperatorConfirmsThatALongOutagePassed(t *testing.T) {
 	if err := os.WriteFile(foreign, []byte(strings.Repeat("A", 43)+"="), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, errs, code := c.CLI("operator", "clock", "confirm", "-seal-key-file="+foreign); code != 2 || !strings.Contains(errs, "not made with the seal key") {
+	if _, errs, code := c.CLI("operator", "clock", "confirm", "-seal-key-file="+foreign); code != 2 ||
+		!strings.Contains(errs, "not made with the seal key") {
 		t.Errorf("a root token and another key: exit code %d: %s", code, errs)
 	}
-	if _, errs, code := c.CLI("operator", "clock", "confirm", key, "-by=100h"); code != 2 || !strings.Contains(errs, "cannot advance by 100h") {
+	if _, errs, code := c.CLI("operator", "clock", "confirm", key, "-by=100h"); code != 2 ||
+		!strings.Contains(errs, "cannot advance by 100h") {
 		t.Errorf("more than the clocks show: exit code %d: %s", code, errs)
 	}
 	for _, id := range []string{short, long} {

@@ -71,7 +71,8 @@ func TestEventsAfterAnInstalledSnapshot(t *testing.T) {
 		_, id, _ := strings.Cut(before[0], " ")
 		var known client.Envelope[client.LeaseHistory]
 		decode(t, c.must(200, node, "GET", "sys/leases/history/"+id, "").body, &known)
-		if h := known.Data; h.Living || h.Cause != "revoked" || len(h.Events) != 2 || h.Requester == nil || h.Requester.Address != "127.0.0.1" {
+		h := known.Data
+		if h.Living || h.Cause != "revoked" || len(h.Events) != 2 || h.Requester == nil || h.Requester.Address != "127.0.0.1" {
 			t.Errorf("node %d knows of %s: %+v", node, id, h)
 		}
 	}

@@ -50,7 +50,9 @@ func TestWithoutMajority(t *testing.T) {
 	for _, node := range c.others(last) {
 		c.script("kill", fmt.Sprint(node))
 	}
-	eventually(t, "the last node answers by itself", func() bool { return c.send(last, "GET", "sys/metrics", "", as(scraper)).status == 200 })
+	eventually(t, "the last node answers by itself", func() bool {
+		return c.send(last, "GET", "sys/metrics", "", as(scraper)).status == 200
+	})
 
 	for _, q := range []struct {
 		what, path, token string
@@ -96,7 +98,8 @@ func (c *cluster) checkMembersWithoutLeader(last, leader int) {
 		c.t.Errorf("operator members: got %d\n%s%s", code, out, words)
 	}
 	said := regexp.MustCompile(fmt.Sprintf(`n%d does not respond\. .+ ago it was in term [1-9]\d* and had applied entry [1-9]`, leader))
-	if !said.MatchString(words) || !strings.Contains(words, "no leader") || !strings.Contains(words, "1 of 3 voters respond, and 2 are needed") {
+	if !said.MatchString(words) || !strings.Contains(words, "no leader") ||
+		!strings.Contains(words, "1 of 3 voters respond, and 2 are needed") {
 		c.t.Errorf("operator members explains: %s", words)
 	}
 }
@@ -148,7 +151,8 @@ func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 	}
 	p := prometheus{t, l.Addr().String()}
 	l.Close()
-	cmd := exec.Command("prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+p.address)
+	cmd := exec.Command("prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
+		"--web.listen-address="+p.address)
 	var log strings.Builder
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// load is a number of clients that write about a hundred times a second, each to its own node. After a failed write they retry once, at the next
-// node.
+// load is a number of clients that write about a hundred times a second, each to its own node. After a failed write they retry once, at
+// the next node.
 type load struct {
 	c    *cluster
 	stop context.CancelFunc

@@ -32,7 +32,8 @@ func TestFourthNode(t *testing.T) {
 	c.awaitSameState(1, 2, 3, 4)
 
 	c.must(204, 2, "PUT", "sys/storage/raft/remove-peer", `{"server_id":"n4"}`)
-	const message = "this node was removed from the cluster, and its data is kept: to let it join again, start it with an empty storage.path and a join token"
+	const message = "this node was removed from the cluster, and its data is kept: to let it join again, " +
+		"start it with an empty storage.path and a join token"
 	eventually(t, "node 4 ends", func() bool { return c.pid(4) == 0 })
 	if log := c.log(4); !strings.HasSuffix(strings.TrimSpace(log), "Error: "+message) {
 		t.Errorf("the log of the removed node: got %q, want it to end with %q", log[max(0, len(log)-300):], message)

@@ -84,7 +84,9 @@ func TestS1_LostMajorityIsRecovered(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.script("start", fmt.Sprint(left))
-	eventually(t, "the node that is left makes leases", func() bool { return c.send(left, "POST", "slots/b", `{"ttl":"1h"}`).status == 200 })
+	eventually(t, "the node that is left makes leases", func() bool {
+		return c.send(left, "POST", "slots/b", `{"ttl":"1h"}`).status == 200
+	})
 	if !strings.Contains(c.log(left), "the cluster is recovered") {
 		t.Error("the log does not say that the cluster is recovered")
 	}

@@ -34,7 +34,8 @@ func TestReplaceDeadMachines(t *testing.T) {
 		}
 		eventually(t, "a leader of two", func() bool { return c.send(1, "POST", "slots/b", `{"ttl":"1h"}`).status == 200 })
 		wrong, err := c.cli(1, "operator", "raft", "remove-peer", fmt.Sprintf("n%d", m.well))
-		if err == nil || !strings.Contains(wrong, fmt.Sprintf("Start n%d again, or first remove the members that are permanently lost", m.dead)) {
+		if err == nil || !strings.Contains(wrong,
+			fmt.Sprintf("Start n%d again, or first remove the members that are permanently lost", m.dead)) {
 			t.Errorf("remove-peer of the wrong machine: got %v: %s", err, wrong)
 		}
 		if out, err := c.cli(1, "operator", "raft", "remove-peer", fmt.Sprintf("n%d", m.dead)); err != nil {

@@ -24,8 +24,9 @@ func TestRotateRootAndRestore(t *testing.T) {
 		c.must(204, 1, "POST", prefix, `{"type":"database"}`)
 	}
 	connect := func(mount, addr string) {
-		c.must(204, 1, "POST", mount+"/config/main", object(t, map[string]any{"plugin_name": "postgresql-database-plugin", "allowed_roles": "*",
-			"connection_url": srv.URL(addr), "username": "keeper", "password": "first-password", "verify_connection": false}))
+		c.must(204, 1, "POST", mount+"/config/main",
+			object(t, map[string]any{"plugin_name": "postgresql-database-plugin", "allowed_roles": "*",
+				"connection_url": srv.URL(addr), "username": "keeper", "password": "first-password", "verify_connection": false}))
 	}
 	connect("db", harness.Refused(t))
 	c.must(204, 1, "POST", "db/roles/app", `{"db_name":"main","creation_statements":"CREATE ROLE {{name}} LOGIN PASSWORD {{password}}"}`)

@@ -212,7 +212,10 @@ func (c *sealKeyChange) snapshots(before, after string) {
 	if _, stderr, code := c.CLI("operator", "raft", "snapshot", "restore", before); code != 0 {
 		c.t.Fatal(stderr)
 	}
-	eventually(c.t, "what was restored is under the new key", func() bool { s := c.status(); return s.Key == c.anew.ID() && s.State == "ready" })
+	eventually(c.t, "what was restored is under the new key", func() bool {
+		s := c.status()
+		return s.Key == c.anew.ID() && s.State == "ready"
+	})
 	c.distributeKeys(c.anew)
 }
 

@@ -160,7 +160,9 @@ func upgradeFrom(t *testing.T, commit string) {
 	c.script("stop", "3")
 	c.Bin = old
 	_, _ = c.Script("start", "3") // it may exit before it responds
-	eventually(t, "node 3 says that a newer build is needed", func() bool { return strings.Contains(c.log(3), "run a newer leasehold on this node") })
+	eventually(t, "node 3 says that a newer build is needed", func() bool {
+		return strings.Contains(c.log(3), "run a newer leasehold on this node")
+	})
 	if known { // the first release does not exit, but keeps trying
 		eventually(t, "node 3 ends", func() bool { return c.pid(3) == 0 })
 	}

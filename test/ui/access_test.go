@@ -58,8 +58,10 @@ func TestAccessibilityTree(t *testing.T) {
 	s.hooks(t, "accesshooks", "ci")
 	s.irrevocable(t, "accesshooks", "ci", 1, refusal{403, "no"})
 	ask(t, 202, "PUT", "sys/leases/revoke-prefix/access/none", "")
-	named := []string{"button", "link", "textbox", "searchbox", "image", "img", "table", "dialog", "navigation", "region", "group", "progressbar", "columnheader", "rowheader"}
-	frame := []string{"link Skip to the content", "navigation Main", "link Overview", "link Leases", "link Cluster", "group Theme", "button Dark theme", "button Log out", "main"}
+	named := []string{"button", "link", "textbox", "searchbox", "image", "img", "table", "dialog", "navigation", "region", "group",
+		"progressbar", "columnheader", "rowheader"}
+	frame := []string{"link Skip to the content", "navigation Main", "link Overview", "link Leases", "link Cluster", "group Theme",
+		"button Dark theme", "button Log out", "main"}
 
 	p := newTab(t, cluster.Nodes[0])
 	check := func(what string, want ...string) {
@@ -79,7 +81,10 @@ func TestAccessibilityTree(t *testing.T) {
 			if !slices.ContainsFunc(lines, func(line string) bool {
 				return line == w || strings.HasSuffix(w, "*") && strings.HasPrefix(line, strings.TrimSuffix(w, "*"))
 			}) {
-				t.Errorf("%s: no %q among\n%s", what, w, strings.Join(slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return strings.Contains(l, "Text") || !strings.Contains(l, " ") }), "\n"))
+				t.Errorf("%s: no %q among\n%s",
+					what, w, strings.Join(slices.DeleteFunc(slices.Clone(lines), func(l string) bool {
+						return strings.Contains(l, "Text") || !strings.Contains(l, " ")
+					}), "\n"))
 			}
 		}
 		if counts["main"] != 1 {
@@ -92,32 +97,39 @@ func TestAccessibilityTree(t *testing.T) {
 	check("the log-in", "heading Log in", "textbox Token", "textbox Namespace if not the root", "button Show", "button Log in")
 	p.logIn(cluster.Token)
 	p.sees("What expires next")
-	check("the overview", append(frame, "heading Overview", "region Irrevocable leases", "link Look at them", "region What expires next", "heading Rates",
-		"image Active leases by time until they expire. *", "table Leases per second", "image Issued since this page was opened", "region Cluster", "region By prefix", "link access/")...)
+	check("the overview",
+		append(frame, "heading Overview", "region Irrevocable leases", "link Look at them", "region What expires next", "heading Rates",
+			"image Active leases by time until they expire. *", "table Leases per second", "image Issued since this page was opened",
+			"region Cluster", "region By prefix", "link access/")...)
 	p.goTo("leases/access")
 	p.sees("1 lease")
-	check("a prefix", append(frame, "navigation Prefix", "heading access/", "navigation Prefixes", "searchbox Names that begin with", "button Close access/",
-		"table Below access/", "columnheader Name", "columnheader Ends", "link creds/", "button Revoke all …")...)
+	check("a prefix", append(frame, "navigation Prefix", "heading access/", "navigation Prefixes", "searchbox Names that begin with",
+		"button Close access/", "table Below access/", "columnheader Name", "columnheader Ends", "link creds/", "button Revoke all …")...)
 	p.press("main", "Revoke all …")
 	p.sees("To continue, type the prefix:")
 	p.until("the dialog alone", `document.querySelector("dialog").open`)
-	if lines := fmt.Sprint(p.accessibilityTree()); !strings.Contains(lines, "dialog Revoke a prefix") || !strings.Contains(lines, "textbox To continue, type the prefix:") || strings.Contains(lines, "navigation Main") {
+	if lines := fmt.Sprint(p.accessibilityTree()); !strings.Contains(lines, "dialog Revoke a prefix") ||
+		!strings.Contains(lines, "textbox To continue, type the prefix:") || strings.Contains(lines, "navigation Main") {
 		t.Errorf("the dialog is told as %s", lines)
 	}
 	p.press("dialog", "Cancel")
 	p.goTo("lease/" + id)
 	p.sees("Facts")
-	check("a lease", append(frame, "region Life", "image Issued *", "region Facts", "region Change", "textbox Renew for from now", "button Renew", "group Common times",
-		"button Revoke …", "group What to do", "button Copy for curl", "button Copy for Command line")...)
+	check("a lease", append(frame, "region Life", "image Issued *", "region Facts", "region Change", "textbox Renew for from now",
+		"button Renew", "group Common times", "button Revoke …", "group What to do", "button Copy for curl",
+		"button Copy for Command line")...)
 	p.goTo("irrevocable")
 	p.sees("1 lease at accesshooks/")
-	check("the irrevocable", append(frame, "heading Irrevocable", "button Try all again", "heading 1 lease at accesshooks/", "button Give up …")...)
+	check("the irrevocable",
+		append(frame, "heading Irrevocable", "button Try all again", "heading 1 lease at accesshooks/", "button Give up …")...)
 	p.goTo("jobs")
 	p.sees("Finished")
-	check("the jobs", append(frame, "heading Jobs", "region In progress", "region Finished", "table Finished jobs", "columnheader Failed")...)
+	check("the jobs",
+		append(frame, "heading Jobs", "region In progress", "region Finished", "table Finished jobs", "columnheader Failed")...)
 	p.goTo("cluster")
 	p.sees("Members")
-	check("the cluster", append(frame, "heading Cluster", "region Members", "table Members of the cluster", "columnheader Last contact", "rowheader n1 *")...)
+	check("the cluster", append(frame, "heading Cluster", "region Members", "table Members of the cluster", "columnheader Last contact",
+		"rowheader n1 *")...)
 	p.goTo("engines")
 	p.sees("Last call: ")
 	check("the engines", append(frame, "heading Engines", "region accesshooks/", "button Freeze …", "button Rate …")...)
@@ -167,7 +179,8 @@ func TestKeysAlone(t *testing.T) {
 
 	p.run(chromedp.Reload()) // so that the focus starts at the beginning
 	p.until("the table", `document.querySelectorAll(".leases tbody tr").length === 3 && document.querySelector(".tree .here")`)
-	want := js[int](p, `[...document.querySelectorAll("a[href], button, input, select, [tabindex='0']")].filter((e) => e.checkVisibility({ visibilityProperty: true })).length`)
+	want := js[int](p,
+		`[...document.querySelectorAll("a[href], button, input, select, [tabindex='0']")].filter((e) => e.checkVisibility({ visibilityProperty: true })).length`)
 	p.keys(kb.Tab)
 	var stops []focus
 	for range want + 5 {
@@ -188,7 +201,8 @@ func TestKeysAlone(t *testing.T) {
 	if len(stops) != want {
 		t.Errorf("%d stops of the focus, want the %d things that can be used: %q", len(stops), want, names)
 	}
-	order := []string{"Skip to the content", "Leasehold", "Overview", "Cluster", "Light theme", "Log out", "Leases", "alone/", "creds/", "Close alone/", "filter", "Revoke all …"}
+	order := []string{"Skip to the content", "Leasehold", "Overview", "Cluster", "Light theme", "Log out", "Leases", "alone/", "creds/",
+		"Close alone/", "filter", "Revoke all …"}
 	at := -1
 	for _, name := range order {
 		next := slices.Index(names[at+1:], name)
@@ -259,7 +273,8 @@ func TestReducedMotion(t *testing.T) {
 		t.Errorf("without reduced motion: %s, want a pulse and a transition", got)
 	}
 	p.run(chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
-		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}})
+		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia,
+			emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}})
 		return err
 	}))
 	if got := moves(); got != "none 0s, none 0s" {

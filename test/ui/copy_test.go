@@ -26,7 +26,8 @@ func TestCopy(t *testing.T) {
 		want  []string
 	}{
 		{"Command line", []string{"export VAULT_ADDR=" + cluster.Nodes[0], "leasehold lease renew " + id}},
-		{"curl", []string{"curl --request PUT", `"X-Vault-Token: $VAULT_TOKEN"`, fmt.Sprintf(`{"lease_id":%q}`, id), cluster.Nodes[0] + "/v1/sys/leases/renew"}},
+		{"curl", []string{"curl --request PUT", `"X-Vault-Token: $VAULT_TOKEN"`, fmt.Sprintf(`{"lease_id":%q}`, id),
+			cluster.Nodes[0] + "/v1/sys/leases/renew"}},
 	} {
 		button := fmt.Sprintf(`document.querySelector('[aria-label="Copy for %s"]')`, c.label)
 		p.until("the button", button)
@@ -34,8 +35,11 @@ func TestCopy(t *testing.T) {
 		p.keys(kb.Enter)
 		said := button + `.closest(".copyable").querySelector("[role=status]").textContent`
 		p.until("that it is copied", said+` === "Copied"`)
-		js[bool](p, `(document.body.append(Object.assign(document.createElement("textarea"), { id: "paste" })), document.getElementById("paste").focus(), true)`)
-		p.run(chromedp.KeyEvent("v", chromedp.KeyModifiers(chromedp.ModifierCtrl), func(k *input.DispatchKeyEventParams) { k.Commands = []string{"paste"} }))
+		js[bool](p,
+			`(document.body.append(Object.assign(document.createElement("textarea"), { id: "paste" })), document.getElementById("paste").focus(), true)`)
+		p.run(chromedp.KeyEvent("v", chromedp.KeyModifiers(chromedp.ModifierCtrl), func(k *input.DispatchKeyEventParams) {
+			k.Commands = []string{"paste"}
+		}))
 		p.until("something pasted", `document.getElementById("paste").value !== ""`)
 		got := js[string](p, `document.getElementById("paste").value`)
 		for _, want := range c.want {

@@ -28,7 +28,8 @@ func TestTargetDown(t *testing.T) {
 	p.logIn(cluster.Token)
 	notice := fmt.Sprintf(`document.querySelector('.notice.bad [data-down="%s/"]')?.innerText`, path)
 	p.until("the target on the overview", notice)
-	p.until("what waits, and the error", fmt.Sprintf(`%s.includes("%d leases wait to be destroyed there") && %[1]s.includes("the directory is read-only")`, notice, waiting))
+	p.until("what waits, and the error",
+		fmt.Sprintf(`%s.includes("%d leases wait to be destroyed there") && %[1]s.includes("the directory is read-only")`, notice, waiting))
 	p.goTo("lease/" + ids[0])
 	p.sees("Its target has not answered since", "the directory is read-only")
 

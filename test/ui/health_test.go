@@ -29,5 +29,6 @@ func TestProblemsOfAMember(t *testing.T) {
 	p.until("the disk of each member", `[...document.querySelectorAll('[data-resources] [data-label="Disk free"]')]
 		.filter((cell) => /iB of .*iB$/.test(cell.textContent)).length === 3`)
 	remove()
-	p.until("the end of the problem", `!document.querySelector("[data-problem]") && document.querySelectorAll("[data-node] .badge.good").length === 3`)
+	p.until("the end of the problem",
+		`!document.querySelector("[data-problem]") && document.querySelectorAll("[data-node] .badge.good").length === 3`)
 }

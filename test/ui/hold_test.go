@@ -67,7 +67,8 @@ func TestADrillSaysSoOnEveryView(t *testing.T) {
 	p.logIn(own.Token)
 	p.sees("This cluster is a drill.")
 	js[bool](p, `(document.querySelector(".nav li:last-child a").click(), true)`)
-	p.until("the notice on another view", `document.querySelector(".nav li:last-child [aria-current]") && document.querySelector(".banner")`)
+	p.until("the notice on another view",
+		`document.querySelector(".nav li:last-child [aria-current]") && document.querySelector(".banner")`)
 }
 
 // command runs the program and fails the test unless it succeeds.

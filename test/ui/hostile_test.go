@@ -70,11 +70,12 @@ func TestHostileNames(t *testing.T) {
 		p.until("an answer to "+c.place, `document.querySelector("main").getAttribute("aria-busy") === "false"`)
 		p.sees(c.sees)
 	}
-	if js[bool](p, `globalThis.owned !== undefined || document.querySelector("#app script, #app [onerror], #app [onload]") !== null || [...document.querySelectorAll("img")].some((i) => !i.src.endsWith("/icon.svg"))`) {
+	if js[bool](p,
+		`globalThis.owned !== undefined || document.querySelector("#app script, #app [onerror], #app [onload]") !== null || [...document.querySelectorAll("img")].some((i) => !i.src.endsWith("/icon.svg"))`) {
 		t.Error("a name became an element")
 	}
-	known := []string{"sys/leases", "sys/health", "sys/ha-status", "sys/capabilities-self", "sys/internal/ui/mounts", "auth/token/lookup-self",
-		"sys/leader", "sys/quotas/usage"}
+	known := []string{"sys/leases", "sys/health", "sys/ha-status", "sys/capabilities-self", "sys/internal/ui/mounts",
+		"auth/token/lookup-self", "sys/leader", "sys/quotas/usage"}
 	for _, r := range p.requests() {
 		ok := false
 		for _, k := range known {
@@ -113,9 +114,11 @@ path "sys/leases/lookup" { capabilities = ["update"] }`)
 	p.logIn(long)
 	for _, size := range []int64{1280, 360} {
 		p.run(chromedp.EmulateViewport(size, 800))
-		for _, place := range []string{"overview", "leases/long", "leases/" + strings.Join(strings.Split(path, "/")[:2], "/"), "leases/" + path, "lease/" + id, "irrevocable", "lease/" + broken[0]} {
+		for _, place := range []string{"overview", "leases/long", "leases/" + strings.Join(strings.Split(path, "/")[:2], "/"),
+			"leases/" + path, "lease/" + id, "irrevocable", "lease/" + broken[0]} {
 			p.goTo(place)
-			p.until("an answer to "+place, `document.querySelector("main").getAttribute("aria-busy") === "false" && document.querySelector("main h1")`)
+			p.until("an answer to "+place,
+				`document.querySelector("main").getAttribute("aria-busy") === "false" && document.querySelector("main h1")`)
 			inside(p, place, size)
 		}
 		p.goTo("leases/" + path)
@@ -129,7 +132,9 @@ path "sys/leases/lookup" { capabilities = ["update"] }`)
 // inside reports elements that extend beyond the window and are not in a box that scrolls.
 func inside(p *tab, what string, wide int64) {
 	p.t.Helper()
-	out := js[string](p, fmt.Sprintf(`[...document.querySelectorAll("body *")].filter((e) => e.checkVisibility() && !e.closest(".hidden, .skip, pre, .scroll, nav, svg")
+	out := js[string](p,
+		fmt.Sprintf(
+			`[...document.querySelectorAll("body *")].filter((e) => e.checkVisibility() && !e.closest(".hidden, .skip, pre, .scroll, nav, svg")
 		&& (e.getBoundingClientRect().right > %[1]d + 0.5 || e.getBoundingClientRect().left < -0.5)).slice(0, 3).map((e) => e.outerHTML.slice(0, 120)).join("\n")`, wide))
 	if out != "" {
 		p.t.Errorf("%s, %d wide: outside of the window are\n%s", what, wide, out)

@@ -42,7 +42,8 @@ func TestLocks(t *testing.T) {
 	go func() {
 		ended <- second.Do(ctx, func(ctx context.Context, _ *client.HeldLock) error { <-ctx.Done(); return nil })
 	}()
-	p.until("holder and waiter", `/held\s+token-turns-ann.*host=<b>turns-ann<\/b>.*token-turns-bob/s.test(document.querySelector("[data-lock]")?.innerText)`)
+	p.until("holder and waiter",
+		`/held\s+token-turns-ann.*host=<b>turns-ann<\/b>.*token-turns-bob/s.test(document.querySelector("[data-lock]")?.innerText)`)
 	for _, size := range []int64{360, 1280} {
 		p.run(chromedp.EmulateViewport(size, 800))
 		inside(p, "the locks", size)

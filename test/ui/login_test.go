@@ -18,7 +18,8 @@ import (
 func method(t *testing.T, path, kind, description string, listed bool) {
 	t.Helper()
 	seen := map[bool]string{true: "unauth", false: "hidden"}[listed]
-	ask(t, 204, "POST", "sys/auth/"+path, fmt.Sprintf(`{"type":%q,"description":%q,"config":{"listing_visibility":%q}}`, kind, description, seen))
+	ask(t, 204, "POST", "sys/auth/"+path,
+		fmt.Sprintf(`{"type":%q,"description":%q,"config":{"listing_visibility":%q}}`, kind, description, seen))
 	t.Cleanup(func() { ask(t, 204, "DELETE", "sys/auth/"+path, "") })
 }
 
@@ -34,12 +35,14 @@ func startProvider(t *testing.T, path string) *jwttest.Provider {
 		t.Fatal(err)
 	}
 	ask(t, 204, "POST", "auth/"+path+"/config", string(text))
-	ask(t, 204, "PUT", "sys/policies/acl/all", `{"policy":"path \"*\" { capabilities = [\"create\", \"read\", \"update\", \"delete\", \"list\", \"sudo\"] }"}`)
+	ask(t, 204, "PUT", "sys/policies/acl/all",
+		`{"policy":"path \"*\" { capabilities = [\"create\", \"read\", \"update\", \"delete\", \"list\", \"sudo\"] }"}`)
 	var back []string
 	for _, node := range cluster.Nodes[:2] {
 		back = append(back, node+"/ui/vault/auth/"+path+"/oidc/callback")
 	}
-	ask(t, 204, "POST", "auth/"+path+"/role/staff", fmt.Sprintf(`{"user_claim":"email","allowed_redirect_uris":%q,"token_policies":"all","token_ttl":"1h"}`, strings.Join(back, ",")))
+	ask(t, 204, "POST", "auth/"+path+"/role/staff",
+		fmt.Sprintf(`{"user_claim":"email","allowed_redirect_uris":%q,"token_policies":"all","token_ttl":"1h"}`, strings.Join(back, ",")))
 	return provider
 }
 
@@ -59,7 +62,8 @@ func TestLogInAtAnIdentityProvider(t *testing.T) {
 	for _, node := range cluster.Nodes[:2] {
 		p := newTab(t, node)
 		p.expect("a request to another host: " + provider.URL)
-		p.until("the listed method, chosen by itself", `document.querySelector("#method").selectedOptions[0]?.textContent === "Acme <b>staff</b> (acme/sso)"`)
+		p.until("the listed method, chosen by itself",
+			`document.querySelector("#method").selectedOptions[0]?.textContent === "Acme <b>staff</b> (acme/sso)"`)
 		p.press("form", "Log in")
 		p.until("the provider", `document.querySelector("#sign-in")`)
 		js[bool](p, "history.back() ?? true")
@@ -69,7 +73,8 @@ func TestLogInAtAnIdentityProvider(t *testing.T) {
 		p.run(chromedp.Reload())
 		js[bool](p, `document.querySelector("#sign-in").click() ?? true`)
 		p.sees("What expires next", "acme-sso-ann@example.com")
-		if at := js[string](p, "location.href + JSON.stringify(localStorage)"); strings.Contains(at, "code") || strings.Contains(at, "state") || strings.Contains(at, "lhs.") {
+		at := js[string](p, "location.href + JSON.stringify(localStorage)")
+		if strings.Contains(at, "code") || strings.Contains(at, "state") || strings.Contains(at, "lhs.") {
 			t.Errorf("left behind is %s", at)
 		}
 		js[bool](p, "history.back() ?? true")
@@ -128,7 +133,8 @@ func TestLogInByPassword(t *testing.T) {
 	if kept := js[string](p, "JSON.stringify(localStorage) + JSON.stringify(sessionStorage)"); strings.Contains(kept, "horse") {
 		t.Errorf("the password is kept: %s", kept)
 	}
-	if unnamed := js[int](p, `[...document.querySelectorAll("input, select")].filter((f) => !f.labels?.length && !f.ariaLabel).length`); unnamed > 0 {
+	unnamed := js[int](p, `[...document.querySelectorAll("input, select")].filter((f) => !f.labels?.length && !f.ariaLabel).length`)
+	if unnamed > 0 {
 		t.Errorf("%d fields have no name", unnamed)
 	}
 }

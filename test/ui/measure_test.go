@@ -75,7 +75,8 @@ func watching(t *testing.T, token string) (context.Context, context.CancelFunc) 
 	}`
 	ctx, end := chromedp.NewContext(browser, chromedp.WithNewBrowserContext())
 	err := chromedp.Do(ctx, chromedp.EmulateViewport(1280, 800), chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
-		_, err := cdp.Call(ctx, at, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: fmt.Sprintf(watch, token)})
+		_, err := cdp.Call(ctx, at, page.AddScriptToEvaluateOnNewDocument,
+			page.AddScriptToEvaluateOnNewDocumentParams{Source: fmt.Sprintf(watch, token)})
 		return err
 	}), chromedp.Navigate("about:blank"))
 	if err != nil {

@@ -25,7 +25,9 @@ func TestLogIn(t *testing.T) {
 	js[bool](p, `(document.querySelector("#token").value = "", true)`)
 	p.logIn(cluster.Token)
 	p.sees("What expires next", "Rates", "Cluster")
-	if js[bool](p, fmt.Sprintf("document.documentElement.outerHTML.includes(%q) || JSON.stringify(localStorage).includes(%[1]q) || document.cookie !== ''", cluster.Token)) {
+	if js[bool](p,
+		fmt.Sprintf("document.documentElement.outerHTML.includes(%q) || JSON.stringify(localStorage).includes(%[1]q) || "+
+			"document.cookie !== ''", cluster.Token)) {
 		t.Error("the token is somewhere beside the tab's session storage")
 	}
 	p.run(chromedp.Reload())
@@ -47,7 +49,8 @@ func TestBrowse(t *testing.T) {
 	p := newTab(t, cluster.Nodes[1])
 	p.logIn(cluster.Token)
 	p.goTo("leases/browse")
-	p.until("the prefix with its count", `[...document.querySelectorAll(".leases tr")].some((r) => r.textContent.includes("deep/") && r.textContent.includes("61 leases"))`)
+	p.until("the prefix with its count",
+		`[...document.querySelectorAll(".leases tr")].some((r) => r.textContent.includes("deep/") && r.textContent.includes("61 leases"))`)
 	p.press(".leases", "deep/")
 	p.until("a page of fifty", `document.querySelectorAll(".leases tbody tr").length === 50`)
 	p.until("the tree with the way to it", `document.querySelector('.tree [aria-current]')?.textContent === "deep/"`)
@@ -59,7 +62,8 @@ func TestBrowse(t *testing.T) {
 	js[bool](p, "document.activeElement.blur() ?? true")
 	p.pressSlash()
 	p.keys("p0")
-	p.until("the names that begin with it", `document.querySelectorAll(".leases tbody tr").length === 10 && document.activeElement.id === "filter"`)
+	p.until("the names that begin with it",
+		`document.querySelectorAll(".leases tbody tr").length === 10 && document.activeElement.id === "filter"`)
 	p.keys("zz")
 	p.sees("No match")
 	js[bool](p, `(document.activeElement.blur(), true)`)
@@ -154,7 +158,8 @@ func TestRevokePrefix(t *testing.T) {
 		t.Error("a lease beside the prefix is gone")
 	}
 	p.goTo("jobs")
-	p.until("the job among the finished", `[...document.querySelectorAll("tr[data-job]")].some((r) => r.textContent.includes("many/of") && r.textContent.includes("23"))`)
+	p.until("the job among the finished",
+		`[...document.querySelectorAll("tr[data-job]")].some((r) => r.textContent.includes("many/of") && r.textContent.includes("23"))`)
 }
 
 // TestIrrevocable: irrevocable leases are grouped by the target's error, and can be retried or dropped.
@@ -271,7 +276,8 @@ func TestKeyboard(t *testing.T) {
 		p.keys(kb.Tab)
 	}
 	asked := js[int](p, `performance.getEntriesByType("resource").filter((r) => r.name.includes("leases/stats")).length`)
-	p.until("the page has asked anew", fmt.Sprintf(`performance.getEntriesByType("resource").filter((r) => r.name.includes("leases/stats")).length > %d`, asked+3))
+	p.until("the page has asked anew",
+		fmt.Sprintf(`performance.getEntriesByType("resource").filter((r) => r.name.includes("leases/stats")).length > %d`, asked+3))
 	p.until("the focus still in the row", `document.activeElement.closest(".leases tbody")`)
 	p.keys(kb.Enter)
 	p.until("the prefix", `location.hash === "#/leases/keys"`)
@@ -287,7 +293,8 @@ func TestThemeAndWidth(t *testing.T) {
 	for _, theme := range []string{"system", "light", "dark"} {
 		js[bool](p, fmt.Sprintf(`document.querySelector('[data-theme-button=%q]').click() ?? true`, theme))
 		grounds[theme] = js[string](p, ground)
-		if got := js[string](p, `[...document.querySelectorAll('.themes [aria-pressed="true"]')].map((b) => b.dataset.themeButton).join()`); got != theme {
+		got := js[string](p, `[...document.querySelectorAll('.themes [aria-pressed="true"]')].map((b) => b.dataset.themeButton).join()`)
+		if got != theme {
 			t.Errorf("the button that is pressed says %q, the theme is %s", got, theme)
 		}
 	}

@@ -21,7 +21,8 @@ func TestQuotas(t *testing.T) {
 	name, limit := strings.Repeat("crowd", 20), "<i>logins</i>"
 	mount(t, "crowded", "lease", "{}")
 	ask(t, 204, "POST", "sys/quotas/lease-count/"+name, `{"path":"crowded","max_leases":5}`)
-	ask(t, 204, "POST", "sys/quotas/rate-limit/%3Ci%3Elogins%3C%2Fi%3E", `{"path":"auth/token","rate":90000,"interval":"1m","group_by":"token","cluster":true}`)
+	ask(t, 204, "POST", "sys/quotas/rate-limit/%3Ci%3Elogins%3C%2Fi%3E",
+		`{"path":"auth/token","rate":90000,"interval":"1m","group_by":"token","cluster":true}`)
 	t.Cleanup(func() { // other tests have no quotas
 		ask(t, 204, "DELETE", "sys/quotas/lease-count/"+name, "")
 		ask(t, 204, "DELETE", "sys/quotas/rate-limit/%3Ci%3Elogins%3C%2Fi%3E", "")
@@ -33,7 +34,8 @@ func TestQuotas(t *testing.T) {
 	issue(t, "crowded/other", "1h")
 	p.run(chromedp.Reload())
 	row := fmt.Sprintf(`document.querySelector('[data-quota=%q]')?.innerText`, name)
-	p.until("the use", fmt.Sprintf(`["crowded/", "4 of 5 leases", "80%%", "nearly full", "crowded-bob 3"].every((text) => %s?.includes(text))`, row))
+	p.until("the use",
+		fmt.Sprintf(`["crowded/", "4 of 5 leases", "80%%", "nearly full", "crowded-bob 3"].every((text) => %s?.includes(text))`, row))
 	p.sees(limit, "90,000 requests in 1m, for each token", "all nodes count together")
 	issue(t, "crowded/other", "1h")
 	p.until("that it is full", row+`.includes("5 of 5 leases") && !`+row+`.includes("nearly")`)

@@ -33,7 +33,8 @@ func TestPreview(t *testing.T) {
 	p.press("main", "Revoke all …")
 	p.until("the count", `document.querySelector("dialog [data-count]")?.textContent === "2 leases"`)
 	for name, want := range map[string]string{"Engines": "ahead/ 2", "Roles": "ci 2", "Who": "token 2", "Examples": id} {
-		if got := js[string](p, fmt.Sprintf(`document.querySelector('dialog [data-preview=%q] dd').innerText`, name)); !strings.Contains(got, want) {
+		got := js[string](p, fmt.Sprintf(`document.querySelector('dialog [data-preview=%q] dd').innerText`, name))
+		if !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}
@@ -63,7 +64,8 @@ func TestPreview(t *testing.T) {
 
 	// A node of an earlier version has no previews. It responds as this one does for a path that it does not know.
 	lease()
-	js[bool](p, `(globalThis.fetch = ((send) => (to, how) => send(String(to).replace("leases/preview", "leases/prophecy"), how))(fetch), true)`)
+	js[bool](p,
+		`(globalThis.fetch = ((send) => (to, how) => send(String(to).replace("leases/preview", "leases/prophecy"), how))(fetch), true)`)
 	p.goTo("leases/ahead")
 	p.press("main", "Revoke all …")
 	p.sees("1 lease", "This node runs an earlier version")

@@ -33,7 +33,8 @@ func TestScreenshots(t *testing.T) {
 	p.until("a minute of rates", `document.querySelector(".spark polyline")?.points.length >= 20`)
 	places := []struct{ name, place, ready string }{
 		{"overview", "overview", `document.querySelector(".expiry") && document.querySelectorAll(".strip li").length === 3`},
-		{"leases", "leases/database/creds/app", `document.querySelectorAll(".leases tbody tr").length > 10 && document.querySelector(".tree .here")`},
+		{"leases", "leases/database/creds/app",
+			`document.querySelectorAll(".leases tbody tr").length > 10 && document.querySelector(".tree .here")`},
 		{"lease", "lease/" + lived, `document.querySelector(".life")`},
 		{"irrevocable", "irrevocable", `document.querySelector(".group")`},
 		{"jobs", "jobs", `document.querySelector(".jobs [data-job]")`},
@@ -137,8 +138,8 @@ func fillCluster(t testing.TB) (lived string) {
 		n    int
 	}{
 		{"database/creds/app", 2840}, {"database/creds/readonly", 611}, {"database/creds/migrations", 7}, {"database/creds/reporting", 94},
-		{"aws/creds/deploy", 128}, {"aws/creds/backup", 19}, {"aws/sts/build", 367}, {"kafka/creds/ingest", 1460}, {"kafka/creds/billing", 233},
-		{"rabbitmq/creds/worker", 402}, {"ssh/creds/ops", 16},
+		{"aws/creds/deploy", 128}, {"aws/creds/backup", 19}, {"aws/sts/build", 367}, {"kafka/creds/ingest", 1460},
+		{"kafka/creds/billing", 233}, {"rabbitmq/creds/worker", 402}, {"ssh/creds/ops", 16},
 	}
 	lived = issue(t, "database/creds/app", "6m")
 	for _, r := range roles {

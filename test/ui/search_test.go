@@ -16,7 +16,8 @@ import (
 // issueAs creates a plain lease with another token and returns its ID.
 func issueAs(t testing.TB, token, path, ttl string) string {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), "POST", cluster.Nodes[0]+"/v1/"+path, strings.NewReader(fmt.Sprintf(`{"ttl":%q}`, ttl)))
+	r, err := http.NewRequestWithContext(t.Context(), "POST", cluster.Nodes[0]+"/v1/"+path,
+		strings.NewReader(fmt.Sprintf(`{"ttl":%q}`, ttl)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +80,8 @@ func TestSearch(t *testing.T) {
 	p.goTo("overview")
 	p.until("who has the most leases", `document.querySelector(".most [data-most]")`)
 	p.press("main", "Ending within the hour")
-	p.until("those that end soon", fmt.Sprintf(`%[1]s.includes(%[2]q) && %[1]s.includes(%[3]q) && !%[1]s.includes(%[4]q)`, found, other, short, long))
+	p.until("those that end soon",
+		fmt.Sprintf(`%[1]s.includes(%[2]q) && %[1]s.includes(%[3]q) && !%[1]s.includes(%[4]q)`, found, other, short, long))
 
 	p.goTo("leases/sought?display_name=" + who)
 	p.press("main", "Revoke all found …")

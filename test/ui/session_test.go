@@ -25,7 +25,8 @@ func TestTokenEnds(t *testing.T) {
 		{"somebody revokes it", func(token string) { ask(t, 204, "POST", "auth/token/revoke", fmt.Sprintf(`{"token":%q}`, token)) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			auth, _ := ask(t, 200, "POST", "auth/token/create", `{"policies":["root"],"display_name":"short","ttl":"1h"}`)["auth"].(map[string]any)
+			auth, _ := ask(t, 200, "POST", "auth/token/create",
+				`{"policies":["root"],"display_name":"short","ttl":"1h"}`)["auth"].(map[string]any)
 			short, _ := auth["client_token"].(string)
 			p := newTab(t, cluster.Nodes[1])
 			p.expect("status of 403")

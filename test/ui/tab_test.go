@@ -67,7 +67,8 @@ func newTab(t testing.TB, address string) *tab {
 func (p *tab) watch(event any) {
 	switch e := event.(type) {
 	case *runtime.EventConsoleAPICalled:
-		if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning || e.Type == runtime.ConsoleAPICalledTypeAssert {
+		if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning ||
+			e.Type == runtime.ConsoleAPICalledTypeAssert {
 			var words []string
 			for _, a := range e.Args {
 				words = append(words, string(a.Value)+a.Description)
@@ -185,7 +186,8 @@ func (p *tab) requests() []*network.Request {
 // press clicks the button or link with a text inside the element that a selector names.
 func (p *tab) press(within, text string) {
 	p.t.Helper()
-	find := fmt.Sprintf(`[...(document.querySelector(%q)?.querySelectorAll("button, a") ?? [])].find((e) => e.textContent.trim() === %q && e.getAttribute("aria-disabled") !== "true")`, within, text)
+	find := fmt.Sprintf(
+		`[...(document.querySelector(%q)?.querySelectorAll("button, a") ?? [])].find((e) => e.textContent.trim() === %q && e.getAttribute("aria-disabled") !== "true")`, within, text)
 	p.until("the button "+text, find)
 	js[bool](p, find+".click() ?? true")
 }
@@ -209,8 +211,11 @@ func (p *tab) keys(text string) {
 func (p *tab) pressSlash() {
 	p.t.Helper()
 	p.run(chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
-		_, down := cdp.Call(ctx, at, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: "/", Code: "Slash", Text: "/", WindowsVirtualKeyCode: 191})
-		_, up := cdp.Call(ctx, at, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyUp, Key: "/", Code: "Slash", WindowsVirtualKeyCode: 191})
+		_, down := cdp.Call(ctx, at, input.DispatchKeyEvent, input.DispatchKeyEventParams{
+			Type: input.DispatchKeyEventTypeKeyDown, Key: "/", Code: "Slash", Text: "/", WindowsVirtualKeyCode: 191,
+		})
+		_, up := cdp.Call(ctx, at, input.DispatchKeyEvent,
+			input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyUp, Key: "/", Code: "Slash", WindowsVirtualKeyCode: 191})
 		return errors.Join(down, up)
 	}))
 }

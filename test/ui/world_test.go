@@ -58,7 +58,8 @@ func token(t testing.TB, name, rules string) string {
 		ask(t, 204, "PUT", "sys/policies/acl/"+name, `{"policy":`+string(text)+`}`)
 		policies = fmt.Sprintf("[%q]", name)
 	}
-	auth, _ := ask(t, 200, "POST", "auth/token/create", fmt.Sprintf(`{"policies":%s,"display_name":%q,"ttl":"2h"}`, policies, name))["auth"].(map[string]any)
+	auth, _ := ask(t, 200, "POST", "auth/token/create",
+		fmt.Sprintf(`{"policies":%s,"display_name":%q,"ttl":"2h"}`, policies, name))["auth"].(map[string]any)
 	made, _ := auth["client_token"].(string)
 	return made
 }

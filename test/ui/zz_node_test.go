@@ -25,14 +25,16 @@ func TestNodeDies(t *testing.T) {
 	p.logIn(cluster.Token)
 	lost.logIn(cluster.Token)
 	p.goTo("cluster")
-	p.until("three members", `document.querySelectorAll("[data-node]").length === 3 && document.querySelectorAll("[data-node] .badge.good").length === 3`)
+	p.until("three members",
+		`document.querySelectorAll("[data-node]").length === 3 && document.querySelectorAll("[data-node] .badge.good").length === 3`)
 	lost.sees("What expires next")
 	if _, err := cluster.Script("kill", fmt.Sprint(leader+1)); err != nil {
 		t.Fatal(err)
 	}
 	dead := fmt.Sprintf(`document.querySelector('[data-node="n%d"]')`, leader+1)
 	p.until("the dead node", dead+`?.textContent.includes("not answering")`)
-	p.until("another leader", `[...document.querySelectorAll("[data-node]")].some((r) => r.dataset.node !== "`+fmt.Sprintf("n%d", leader+1)+`" && r.textContent.includes("leader"))`)
+	p.until("another leader", `[...document.querySelectorAll("[data-node]")].some((r) => r.dataset.node !== "`+fmt.Sprintf("n%d",
+		leader+1)+`" && r.textContent.includes("leader"))`)
 	p.sees("2 of 3")
 	p.goTo("overview")
 	p.sees("What expires next", "not answering")
@@ -63,7 +65,8 @@ func TestNoLeader(t *testing.T) {
 	}
 	t.Cleanup(func() { _, _ = cluster.Script("up") })
 	open.sees("The cluster has no leader.", "1 of 3 voters answers, and 2 are needed.", "Start the others with their data: n2, n3.")
-	open.until("what a dead member said last", `/[1-9]/.test(document.querySelector('[data-node="n2"] [data-label="Applied"]')?.textContent)`)
+	open.until("what a dead member said last",
+		`/[1-9]/.test(document.querySelector('[data-node="n2"] [data-label="Applied"]')?.textContent)`)
 	open.sees("What expires next") // the last data is still there
 	late.run(chromedp.Reload())
 	late.sees("nobody can log in by name")
@@ -78,5 +81,6 @@ func TestNoLeader(t *testing.T) {
 		}
 	}
 	open.until("it goes on by itself", `document.querySelector(".link.live") && !document.querySelector(".missing")`)
-	late.until("three healthy members", `document.querySelectorAll("[data-node] .badge.good").length === 3 && !document.querySelector(".outage")`)
+	late.until("three healthy members",
+		`document.querySelectorAll("[data-node] .badge.good").length === 3 && !document.querySelector(".outage")`)
 }

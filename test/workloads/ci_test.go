@@ -87,7 +87,11 @@ done`, github.URL, gitlab.URL)
 }
 
 func newJob(t *testing.T, w *world, migration string) *job {
-	j := &job{t: t, w: w, dir: t.TempDir(), env: []string{"VAULT_TOKEN=", "VAULT_ADDR=" + w.cluster.Nodes[0], "PGHOST=" + w.host, "PGPORT=" + w.port, "PGDATABASE=" + w.db.Database}}
+	j := &job{
+		t: t, w: w, dir: t.TempDir(), env: []string{
+			"VAULT_TOKEN=", "VAULT_ADDR=" + w.cluster.Nodes[0], "PGHOST=" + w.host, "PGPORT=" + w.port, "PGDATABASE=" + w.db.Database,
+		},
+	}
 	if err := os.WriteFile(filepath.Join(j.dir, "migrate.sh"), []byte(migration), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +122,9 @@ func runGitHub(t *testing.T, w *world, issuer *jwttest.Issuer, migration string)
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(map[string]string{"value": issuer.Token(t, jwttest.Claims{"sub": "repo:acme/app:ref:refs/heads/main", "aud": "leasehold"})})
+		_ = json.NewEncoder(w).Encode(map[string]string{
+			"value": issuer.Token(t, jwttest.Claims{"sub": "repo:acme/app:ref:refs/heads/main", "aud": "leasehold"}),
+		})
 	}))
 	defer proofs.Close()
 	j := newJob(t, w, migration)

@@ -26,7 +26,8 @@ func TestPodWithADatabaseLogin(t *testing.T) {
 	}
 	w.shell(t, w.dir, strings.Replace(page, host, "kubernetes_host="+api.URL+" kubernetes_ca_cert=@ca.pem token_reviewer_jwt=reviewer", 1))
 
-	pod := find[appsv1.Deployment](t, decode(t, "run.yaml", read(t, manifests+"/examples/run.yaml"))).Spec.Template.Spec.Containers[0].Command
+	pod := find[appsv1.Deployment](t, decode(t, "run.yaml", read(t, manifests+"/examples/run.yaml"))).
+		Spec.Template.Spec.Containers[0].Command
 	asked := slices.Clone(pod[:slices.Index(pod, "--")+1])
 	for i, arg := range asked {
 		asked[i] = strings.Replace(arg, "@/var/run/secrets/leasehold/token", "@token", 1)

@@ -149,7 +149,9 @@ func (p *pods) run(pod string) {
 	}
 	for _, mount := range container.VolumeMounts {
 		from := volume(pod)
-		if !slices.ContainsFunc(p.set.Spec.VolumeClaimTemplates, func(c corev1.PersistentVolumeClaim) bool { return c.Name == mount.Name }) {
+		if !slices.ContainsFunc(p.set.Spec.VolumeClaimTemplates, func(c corev1.PersistentVolumeClaim) bool {
+			return c.Name == mount.Name
+		}) {
 			from = filepath.Join(p.keys, "keys/secret")
 		}
 		how := ""

@@ -10,7 +10,8 @@ import (
 func TestTokensOutliveTheJobs(t *testing.T) {
 	for _, platform := range []string{"github", "gitlab"} {
 		timeout := regexp.MustCompile(`timeout(?:-minutes)?: (\d+)`).FindSubmatch(read(t, root+"/packaging/ci/"+platform+".yml"))
-		ttl := regexp.MustCompile(`(?s)auth/` + platform + `/role/deploy .*?"token_ttl": "(\w+)"`).FindSubmatch(read(t, root+"/docs/jwt.md"))
+		ttl := regexp.MustCompile(`(?s)auth/` + platform + `/role/deploy .*?"token_ttl": "(\w+)"`).
+			FindSubmatch(read(t, root+"/docs/jwt.md"))
 		if timeout == nil || ttl == nil {
 			t.Fatalf("%s: found the timeout %q and the token_ttl %q", platform, timeout, ttl)
 		}

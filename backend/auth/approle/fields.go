@@ -12,7 +12,8 @@ var (
 
 	idOfRole     = field.Trimmed("role_id", "The ID that identifies the role in a login.")
 	roleIDFields = field.NewTable(nameField, idOfRole).Named("ApproleRoleID")
-	localField   = field.NewTable(field.Field{Name: "local_secret_ids", Kind: field.Bool, Help: "Always false: all nodes have all secret IDs."}).Named("ApproleLocal")
+	localField   = field.NewTable(field.Field{Name: "local_secret_ids", Kind: field.Bool,
+		Help: "Always false: all nodes have all secret IDs."}).Named("ApproleLocal")
 	loginFields  = field.NewTable(field.Trimmed("role_id", "The ID of the role that logs in."), idField).Named("ApproleLogin")
 	accessorList = field.Paging.With(nameField)
 
@@ -30,7 +31,8 @@ var (
 	)...).Named("ApproleRole")
 
 	newSecretID = field.NewTable(nameField,
-		field.Field{Name: "num_uses", Kind: field.Int, Null: field.Unchanged, Help: "The number of logins it allows; default: the role's setting."},
+		field.Field{Name: "num_uses", Kind: field.Int, Null: field.Unchanged,
+			Help: "The number of logins it allows; default: the role's setting."},
 		field.Field{Name: "ttl", Kind: field.Duration, Null: field.Unchanged, Help: "How long it is valid; default: the role's setting."},
 		cidrs("cidr_list", "The addresses and networks from which logins with it are allowed."),
 		cidrs("token_bound_cidrs", "The addresses and networks from which the token can be used, instead of the role's."),
@@ -46,7 +48,8 @@ var (
 		field.Field{Name: "secret_id_ttl", Kind: field.Duration, Help: "How long it is valid; 0: forever."},
 		field.Field{Name: "secret_id_num_uses", Kind: field.Int, Help: "The number of logins it allows; 0: no limit."},
 	).Named("ApproleSecretID")
-	shownSecretID = field.NewTable(append(newSecretID.Pick("cidr_list", "token_bound_cidrs", "metadata"), *accessorAlone.Find("secret_id_accessor"),
+	shownSecretID = field.NewTable(append(newSecretID.Pick("cidr_list", "token_bound_cidrs", "metadata"),
+		*accessorAlone.Find("secret_id_accessor"),
 		field.Field{Name: "secret_id_num_uses", Kind: field.Int, Help: "The number of logins that remain; 0: no limit."},
 		field.Field{Name: "secret_id_ttl", Kind: field.Duration, Help: "How long it is valid after its creation; 0: forever."},
 		field.Field{Name: "creation_time", Kind: field.Text, Help: "When it was created."},

@@ -45,7 +45,9 @@ func FuzzLogin(f *testing.F) {
 // FuzzT15_Paths checks that Route and Handle agree about every path, and that entries are stored under the documented keys (T15,
 // manipulated paths).
 func FuzzT15_Paths(f *testing.F) {
-	for _, path := range []string{"role/ci", "role/ci/secret-id", "role//x", "role/../key", "role/A", "key", "role/ci/policies", "login", "role"} {
+	for _, path := range []string{
+		"role/ci", "role/ci/secret-id", "role//x", "role/../key", "role/A", "key", "role/ci/policies", "login", "role",
+	} {
 		f.Add(path, uint8(write))
 	}
 	f.Add("role/:name", uint8(read))
@@ -82,7 +84,9 @@ func FuzzSecretID(f *testing.F) {
 			return
 		}
 		r := newRig(t)
-		r.role("ci", params{"secret_id_ttl": "1h", "secret_id_num_uses": 5, "secret_id_bound_cidrs": "10.0.0.0/8", "token_bound_cidrs": "10.0.0.0/8"})
+		r.role("ci", params{
+			"secret_id_ttl": "1h", "secret_id_num_uses": 5, "secret_id_bound_cidrs": "10.0.0.0/8", "token_bound_cidrs": "10.0.0.0/8",
+		})
 		resp, err := r.handle(write, "role/ci/secret-id", p)
 		if err != nil {
 			if e := new(lease.Error); !errors.As(err, &e) || e.Code != lease.Invalid {

@@ -41,7 +41,8 @@ func TestARoleIsMergedAndShown(t *testing.T) {
 		"bind_secret_id": true, "secret_id_bound_cidrs": []string{"10.1.2.3/8", "127.0.0.1/32"}, "secret_id_num_uses": 40,
 		"secret_id_ttl": int64(600), "local_secret_ids": false, "token_ttl": int64(1200), "token_max_ttl": int64(1800),
 		"token_explicit_max_ttl": int64(0), "token_period": int64(0), "token_num_uses": 0,
-		"token_policies": []string{"Dev", "ops"}, "token_no_default_policy": false, "token_bound_cidrs": []string{}, "token_type": "default",
+		"token_policies": []string{"Dev", "ops"}, "token_no_default_policy": false, "token_bound_cidrs": []string{},
+		"token_type": "default",
 	}
 	r.shows("role/ci", full)
 	r.must(write, "role/ci", params{"policies": "old", "period": 60})
@@ -103,7 +104,8 @@ func TestRefusedRoles(t *testing.T) {
 		{"ci", params{"secret_id_bound_cidrs": nets}, "secret_id_bound_cidrs: more than the 128 entries"},
 		{"ci", params{"secret_id_num_uses": -1}, "secret_id_num_uses cannot be negative"},
 		{"ci", params{"secret_id_num_uses": 1<<30 + 1}, "secret_id_num_uses is too large: give at most 1073741824"},
-		{"ci", params{"secret_id_ttl": "-1"}, `Field validation failed: error converting input for field "secret_id_ttl": cannot provide negative`},
+		{"ci", params{"secret_id_ttl": "-1"},
+			`Field validation failed: error converting input for field "secret_id_ttl": cannot provide negative`},
 		{"ci", params{"local_secret_ids": true}, "local_secret_ids: every secret_id is replicated to all nodes"},
 		{"ci", params{"role_id": " "}, "missing role_id"},
 		{"ci", params{"role_id": long}, "role_id: 4097 bytes long, at most 4096"},

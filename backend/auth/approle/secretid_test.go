@@ -129,7 +129,8 @@ func TestACustomSecretID(t *testing.T) {
 func TestRefusedSecretIDs(t *testing.T) {
 	r := newRig(t)
 	r.role("ci", params{
-		"secret_id_num_uses": 5, "secret_id_ttl": "1h", "secret_id_bound_cidrs": "10.0.0.0/8,2001:db8::/32", "token_bound_cidrs": "10.1.0.0/16",
+		"secret_id_num_uses": 5, "secret_id_ttl": "1h", "secret_id_bound_cidrs": "10.0.0.0/8,2001:db8::/32",
+		"token_bound_cidrs": "10.1.0.0/16",
 	})
 	r.role("open", params{"bind_secret_id": false, "token_bound_cidrs": "10.0.0.0/8"})
 	many := params{}
@@ -149,11 +150,13 @@ func TestRefusedSecretIDs(t *testing.T) {
 		{"ci/secret-id", params{"ttl": "61m"}, "ttl cannot be longer than the role's secret_id_ttl"},
 		{"ci/secret-id", params{"ttl": "-1"}, `Field validation failed: error converting input for field "ttl"`},
 		{"ci/secret-id", params{"cidr_list": "nowhere"}, `cidr_list: "nowhere" is neither`},
-		{"ci/secret-id", params{"cidr_list": "10.0.0.0/8,11.0.0.1"}, `cidr_list: "11.0.0.1" is not within the role's secret_id_bound_cidrs`},
+		{"ci/secret-id", params{"cidr_list": "10.0.0.0/8,11.0.0.1"},
+			`cidr_list: "11.0.0.1" is not within the role's secret_id_bound_cidrs`},
 		{"ci/secret-id", params{"cidr_list": "0.0.0.0/0"}, `cidr_list: "0.0.0.0/0" is not within`},
 		{"ci/secret-id", params{"cidr_list": "10.0.0.0/7"}, `cidr_list: "10.0.0.0/7" is not within`},
 		{"ci/secret-id", params{"cidr_list": "::/0"}, `cidr_list: "::/0" is not within`},
-		{"ci/secret-id", params{"token_bound_cidrs": "10.0.0.0/15"}, `token_bound_cidrs: "10.0.0.0/15" is not within the role's token_bound_cidrs`},
+		{"ci/secret-id", params{"token_bound_cidrs": "10.0.0.0/15"},
+			`token_bound_cidrs: "10.0.0.0/15" is not within the role's token_bound_cidrs`},
 		{"ci/secret-id", params{"metadata": many}, "metadata: 64 entries, at most 63"},
 		{"ci/secret-id", params{"metadata": params{"a": strings.Repeat("x", 513)}}, "metadata: a string of 513 bytes"},
 		{"ci/secret-id", params{"metadata": "[1]"}, `Field validation failed: error converting input for field "metadata"`},

@@ -23,7 +23,8 @@ const metaFingerprint = "certificate_sha256"
 
 // refusal is the only response to a certificate that no role accepts. It combines two texts of Vault, because the second alone
 // would reveal that the role exists.
-const refusal = "invalid certificate or no client certificate supplied: no chain matching all constraints could be found for this login certificate"
+const refusal = "invalid certificate or no client certificate supplied: no chain matching all constraints could be found for this " +
+	"login certificate"
 
 // LoginRole returns the name of the role in a login, which may not exist, or else that of the role that accepts the certificate.
 func (b *Backend) LoginRole(ctx context.Context, req *backend.Request) (string, error) {

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	stranger = "invalid certificate or no client certificate supplied: no chain matching all constraints could be found for this login certificate"
-	invalid  = "failed to verify client's certificate: x509: "
+	stranger = "invalid certificate or no client certificate supplied: no chain matching all constraints could be found for this " +
+		"login certificate"
+	invalid = "failed to verify client's certificate: x509: "
 )
 
 func TestRulesOfRoles(t *testing.T) {
@@ -53,7 +54,9 @@ func TestRulesOfRoles(t *testing.T) {
 func TestWhatATokenGets(t *testing.T) {
 	r, ca := newRig(t), authority(t, nil, "CA")
 	client := issue(t, ca, web(t))
-	if resp := r.Must(backend.Write, "certs/web", params{"certificate": ca.pem(), "token_policies": "web", "allowed_metadata_extensions": "1.2.3.45"}); resp == nil || !strings.Contains(resp.Warnings[0], "token_ttl") {
+	resp := r.Must(backend.Write, "certs/web",
+		params{"certificate": ca.pem(), "token_policies": "web", "allowed_metadata_extensions": "1.2.3.45"})
+	if resp == nil || !strings.Contains(resp.Warnings[0], "token_ttl") {
 		t.Errorf("got %v, want a warning of long lives", resp)
 	}
 	if resp := r.Must(backend.Write, "certs/web", params{"token_ttl": "10m"}); resp != nil {
@@ -65,9 +68,10 @@ func TestWhatATokenGets(t *testing.T) {
 	}
 	sum := plan.Meta["certificate_sha256"]
 	delete(plan.Meta, "certificate_sha256")
-	want := map[string]string{"cert_name": "web", "common_name": "w1.web.test", "serial_number": client.SerialNumber.String(), "subject_key_id": "",
-		"authority_key_id": plan.Meta["authority_key_id"], "1-2-3-45": "blue"}
-	if plan.Role != "web" || plan.DisplayName != "cert-web" || plan.TTL != 10*time.Minute || !reflect.DeepEqual(plan.Meta, want) || len(sum) != 64 || len(want["authority_key_id"]) != 59 {
+	want := map[string]string{"cert_name": "web", "common_name": "w1.web.test", "serial_number": client.SerialNumber.String(),
+		"subject_key_id": "", "authority_key_id": plan.Meta["authority_key_id"], "1-2-3-45": "blue"}
+	if plan.Role != "web" || plan.DisplayName != "cert-web" || plan.TTL != 10*time.Minute || !reflect.DeepEqual(plan.Meta, want) ||
+		len(sum) != 64 || len(want["authority_key_id"]) != 59 {
 		t.Errorf("got %+v", plan)
 	}
 	if want := (backend.Alias{Name: "w1.web.test"}); plan.Alias != want {
@@ -168,7 +172,8 @@ func TestRevocationLists(t *testing.T) {
 	both(true)
 	r.Must(backend.Write, "crls/middle", params{"crl": middle.crl(t, client)})
 	both(false)
-	if got := r.Must(backend.Read, "crls/middle", nil).Data["serials"]; !reflect.DeepEqual(got, map[string]any{client.SerialNumber.String(): map[string]any{}}) {
+	got := r.Must(backend.Read, "crls/middle", nil).Data["serials"]
+	if !reflect.DeepEqual(got, map[string]any{client.SerialNumber.String(): map[string]any{}}) {
 		t.Errorf("got %v", got)
 	}
 	r.Must(backend.Write, "crls/middle", params{"crl": middle.crl(t)})
@@ -232,10 +237,13 @@ func TestRenewal(t *testing.T) {
 
 func TestRefusedRoles(t *testing.T) {
 	r, ca := newRig(t), authority(t, nil, "CA")
-	server := issue(t, nil, x509.Certificate{Subject: pkix.Name{CommonName: "s"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
+	server := issue(t, nil, x509.Certificate{
+		Subject: pkix.Name{CommonName: "s"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	})
 	for want, p := range map[string]params{
-		"failed to parse certificate: there is none":            {"certificate": "x"},
-		"failed to parse certificate: it contains a private":    {"certificate": ca.pem() + "-----BEGIN PRIVATE KEY-----\nMAo=\n-----END PRIVATE KEY-----\n"},
+		"failed to parse certificate: there is none": {"certificate": "x"},
+		"failed to parse certificate: it contains a private": {"certificate": ca.pem() +
+			"-----BEGIN PRIVATE KEY-----\nMAo=\n-----END PRIVATE KEY-----\n"},
 		"non-CA certificates should have TLS client":            {"certificate": server.pem()},
 		"ocsp_enabled: OCSP is not supported":                   {"certificate": ca.pem(), "ocsp_enabled": true},
 		"ocsp_servers_override: OCSP is not supported":          {"certificate": ca.pem(), "ocsp_servers_override": "http://ocsp.test"},
@@ -247,8 +255,10 @@ func TestRefusedRoles(t *testing.T) {
 		backendtest.Refused(t, err, lease.Invalid, want)
 	}
 	// Terraform sends these fields even if OCSP is not configured.
-	r.Must(backend.Write, "certs/x", params{"certificate": ca.pem(), "token_ttl": 60, "ocsp_enabled": false, "ocsp_fail_open": false, "ocsp_ca_certificates": "", "ocsp_servers_override": []any{}})
-	if got := r.Must(backend.Read, "certs/x", nil).Data; got["display_name"] != "x" || got["ocsp_enabled"] != false || got["certificate"] != ca.pem() {
+	r.Must(backend.Write, "certs/x", params{"certificate": ca.pem(), "token_ttl": 60, "ocsp_enabled": false, "ocsp_fail_open": false,
+		"ocsp_ca_certificates": "", "ocsp_servers_override": []any{}})
+	got := r.Must(backend.Read, "certs/x", nil).Data
+	if got["display_name"] != "x" || got["ocsp_enabled"] != false || got["certificate"] != ca.pem() {
 		t.Errorf("got %v", got)
 	}
 	if got := r.Must(backend.List, "certs", nil).Data["keys"]; !reflect.DeepEqual(got, []string{"x"}) {

@@ -19,10 +19,15 @@ import (
 func checkAlone(c *x509.Certificate, now time.Time) error {
 	switch {
 	case now.Before(c.NotBefore):
-		return x509.CertificateInvalidError{Cert: c, Reason: x509.Expired, Detail: "it is valid from " + c.NotBefore.UTC().Format(time.RFC3339)}
+		return x509.CertificateInvalidError{
+			Cert: c, Reason: x509.Expired, Detail: "it is valid from " + c.NotBefore.UTC().Format(time.RFC3339),
+		}
 	case now.After(c.NotAfter):
-		return x509.CertificateInvalidError{Cert: c, Reason: x509.Expired, Detail: "it was valid until " + c.NotAfter.UTC().Format(time.RFC3339)}
-	case len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) > 0 && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth) && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny):
+		return x509.CertificateInvalidError{
+			Cert: c, Reason: x509.Expired, Detail: "it was valid until " + c.NotAfter.UTC().Format(time.RFC3339),
+		}
+	case len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) > 0 && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth) &&
+		!slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny):
 		return x509.CertificateInvalidError{Cert: c, Reason: x509.IncompatibleUsage, Detail: "it is not for clients (clientAuth)"}
 	}
 	return nil

@@ -61,7 +61,8 @@ func issue(t testing.TB, by *issuer, template x509.Certificate) *issuer {
 }
 
 func authority(t testing.TB, by *issuer, name string) *issuer {
-	return issue(t, by, x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign})
+	return issue(t, by, x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
+		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign})
 }
 
 // oid is the OID of the extension in the certificate of web, with the text "blue".
@@ -88,7 +89,8 @@ func (i *issuer) pem() string {
 func (i *issuer) crl(t testing.TB, revoked ...*issuer) string {
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: now, NextUpdate: now.Add(time.Minute)}
 	for _, c := range revoked {
-		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: c.SerialNumber, RevocationTime: now})
+		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries,
+			x509.RevocationListEntry{SerialNumber: c.SerialNumber, RevocationTime: now})
 	}
 	der, err := x509.CreateRevocationList(rand.Reader, list, i.Certificate, i.key)
 	if err != nil {

@@ -183,7 +183,8 @@ func parseOID(text string) (asn1.ObjectIdentifier, error) {
 	for part := range strings.SplitSeq(text, ".") {
 		n, err := strconv.ParseUint(part, 10, 31)
 		if err != nil {
-			return nil, fmt.Errorf("%q is not an OID: write numbers with dots between them, such as 1.3.6.1.4.1.311.25.1", field.CleanText(text))
+			return nil, fmt.Errorf("%q is not an OID: write numbers with dots between them, such as 1.3.6.1.4.1.311.25.1",
+				field.CleanText(text))
 		}
 		oid = append(oid, int(n))
 	}
@@ -194,9 +195,11 @@ func parseOID(text string) (asn1.ObjectIdentifier, error) {
 func (r *role) Data(name string) map[string]any {
 	list := func(l []string) []string { return append([]string{}, l...) }
 	data := r.Params.Data()
-	maps.Copy(data, map[string]any{"certificate": r.Certificate, "display_name": cmp.Or(r.DisplayName, name), "required_extensions": list(r.Extensions),
-		"allowed_metadata_extensions": list(r.Metadata), "ocsp_enabled": false, "ocsp_fail_open": false, "ocsp_query_all_servers": false,
-		"ocsp_ca_certificates": "", "ocsp_servers_override": []string{}})
+	maps.Copy(data, map[string]any{
+		"certificate": r.Certificate, "display_name": cmp.Or(r.DisplayName, name), "required_extensions": list(r.Extensions),
+		"allowed_metadata_extensions": list(r.Metadata), "ocsp_enabled": false, "ocsp_fail_open": false,
+		"ocsp_query_all_servers": false, "ocsp_ca_certificates": "", "ocsp_servers_override": []string{},
+	})
 	for name := range rules {
 		data[name] = list(r.Allowed[name])
 	}

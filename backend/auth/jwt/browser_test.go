@@ -36,14 +36,16 @@ func newPeople(t testing.TB) *people {
 	p.rig = rig{backendtest.NewAuthMount(t, jwt.New(jwt.Options{Dialer: dialtest.New(t), Type: "oidc"})), p.provider.Issuer}
 	p.Now = lease.At(time.Now())
 	p.Must(backend.Write, "config", p.provider.Config())
-	p.Must(backend.Write, "role/staff", params{"user_claim": "email", "allowed_redirect_uris": []any{ofCommand, ofPage}, "token_policies": "staff", "token_ttl": "8h"})
+	p.Must(backend.Write, "role/staff",
+		params{"user_claim": "email", "allowed_redirect_uris": []any{ofCommand, ofPage}, "token_policies": "staff", "token_ttl": "8h"})
 	return p
 }
 
 // begin returns the address at which a login begins.
 func (p *people) begin(role, redirect string) string {
 	p.Helper()
-	address, _ := p.Must(backend.Write, "oidc/auth_url", params{"role": role, "redirect_uri": redirect, "client_nonce": "n1"}).Data["auth_url"].(string)
+	address, _ := p.Must(backend.Write, "oidc/auth_url", params{"role": role, "redirect_uri": redirect, "client_nonce": "n1"}).
+		Data["auth_url"].(string)
 	return address
 }
 
@@ -66,7 +68,8 @@ func TestPeopleLogIn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := newPeople(t)
 			p.provider.Change(change)
-			p.Must(backend.Write, "role/staff", params{"bound_claims": params{"groups": "ops"}, "claim_mappings": "email=mail", "groups_claim": "groups"})
+			p.Must(backend.Write, "role/staff",
+				params{"bound_claims": params{"groups": "ops"}, "claim_mappings": "email=mail", "groups_claim": "groups"})
 			for _, redirect := range []string{ofCommand, "http://localhost:50123/oidc/callback", ofPage} {
 				address := p.begin(" Staff", redirect)
 				back := p.provider.Browse(t, address)
@@ -78,7 +81,8 @@ func TestPeopleLogIn(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if want := map[string]string{"role": "staff", "mail": "ann@example.com"}; plan.DisplayName != "oidc-ann@example.com" || plan.Role != "staff" ||
+				want := map[string]string{"role": "staff", "mail": "ann@example.com"}
+				if plan.DisplayName != "oidc-ann@example.com" || plan.Role != "staff" ||
 					plan.Alias != (backend.Alias{Name: "ann@example.com", HasMeta: true}) ||
 					!reflect.DeepEqual(plan.Meta, want) || !reflect.DeepEqual(plan.Policies, []string{"staff"}) || plan.TTL != 8*time.Hour {
 					t.Errorf("got %+v", plan)
@@ -104,7 +108,8 @@ func TestBeginning(t *testing.T) {
 		{"staff", "http://localhost.example.com:8250/oidc/callback", `is not among allowed_redirect_uris`},
 	} {
 		resp := p.Must(backend.Write, "oidc/auth_url", params{"role": test.role, "redirect_uri": test.redirect})
-		if resp.Data["auth_url"] != "" || resp.Withheld == nil || !strings.Contains(resp.Withheld.Error(), test.why) || len(resp.Warnings) > 0 {
+		if resp.Data["auth_url"] != "" || resp.Withheld == nil || !strings.Contains(resp.Withheld.Error(), test.why) ||
+			len(resp.Warnings) > 0 {
 			t.Errorf("%s to %s: got %+v, want nothing because %s", test.role, test.redirect, resp, test.why)
 		}
 		data := p.Must(backend.Write, "explain", params{"role": test.role, "redirect_uri": test.redirect}).Data
@@ -138,7 +143,8 @@ func TestForeignEnds(t *testing.T) {
 		"another client_nonce":  {set("client_nonce", "n2"), "invalid client_nonce"},
 		"no client_nonce":       {set("client_nonce", ""), "invalid client_nonce"},
 		"a refusal":             {set("error", "access_denied"), "the identity provider has refused: access_denied"},
-		"the code of another":   {func(in params) { in["code"] = fresh()["code"] }, "the identity provider rejected the authorization code"},
+		"the code of another": {func(in params) { in["code"] = fresh()["code"] },
+			"the identity provider rejected the authorization code"},
 	} {
 		in := fresh()
 		test.change(in)
@@ -192,16 +198,21 @@ func TestRulesForPeople(t *testing.T) {
 		world func(*jwttest.World)
 		why   string
 	}{
-		"a group":               {params{"bound_claims": params{"groups": "board"}}, nil, `claim "groups" does not match`},
-		"the subject":           {params{"bound_subject": "1"}, nil, "invalid subject (sub) claim"},
-		"an audience besides":   {params{"bound_audiences": "x"}, nil, "invalid audience (aud) claim"},
-		"another client":        {params{}, func(w *jwttest.World) { w.Person["aud"] = "other" }, "invalid audience (aud) claim"},
-		"an old proof":          {params{"max_age": "1h"}, func(w *jwttest.World) { w.Person["auth_time"] = time.Now().Add(-2 * time.Hour).Unix() }, "the person logged in to the identity provider 2h"},
-		"no proof":              {params{"max_age": "1h"}, func(w *jwttest.World) { w.Person["auth_time"] = nil }, "the token has no auth_time"},
-		"claims that are away":  {params{"bound_claims": params{"groups": "ops"}}, func(w *jwttest.World) { w.NoPeople = true }, "its userinfo_endpoint responds with 401"},
-		"claims of another":     {params{"bound_claims": params{"groups": "ops"}}, func(w *jwttest.World) { w.Besides["sub"] = "2" }, "returned a different subject"},
-		"the role became jwt":   {params{"role_type": "jwt", "bound_audiences": "leasehold"}, nil, "has the type jwt"},
-		"userinfo as the token": {params{"bound_claims": params{"aud": "x"}}, func(w *jwttest.World) { w.Besides["aud"] = "x" }, `claim "aud" does not match`},
+		"a group":             {params{"bound_claims": params{"groups": "board"}}, nil, `claim "groups" does not match`},
+		"the subject":         {params{"bound_subject": "1"}, nil, "invalid subject (sub) claim"},
+		"an audience besides": {params{"bound_audiences": "x"}, nil, "invalid audience (aud) claim"},
+		"another client":      {params{}, func(w *jwttest.World) { w.Person["aud"] = "other" }, "invalid audience (aud) claim"},
+		"an old proof": {params{"max_age": "1h"}, func(w *jwttest.World) {
+			w.Person["auth_time"] = time.Now().Add(-2 * time.Hour).Unix()
+		}, "the person logged in to the identity provider 2h"},
+		"no proof": {params{"max_age": "1h"}, func(w *jwttest.World) { w.Person["auth_time"] = nil }, "the token has no auth_time"},
+		"claims that are away": {params{"bound_claims": params{"groups": "ops"}}, func(w *jwttest.World) { w.NoPeople = true },
+			"its userinfo_endpoint responds with 401"},
+		"claims of another": {params{"bound_claims": params{"groups": "ops"}}, func(w *jwttest.World) { w.Besides["sub"] = "2" },
+			"returned a different subject"},
+		"the role became jwt": {params{"role_type": "jwt", "bound_audiences": "leasehold"}, nil, "has the type jwt"},
+		"userinfo as the token": {params{"bound_claims": params{"aud": "x"}}, func(w *jwttest.World) { w.Besides["aud"] = "x" },
+			`claim "aud" does not match`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPeople(t)
@@ -219,7 +230,8 @@ func TestRulesForPeople(t *testing.T) {
 	p := newPeople(t)
 	in := callbackParams(p.provider.Browse(t, p.begin("staff", ofPage)))
 	data := p.Must(backend.Write, "explain", in).Data
-	if c, _ := data["claims"].(map[string]any); data["accepted"] != true || c["email"] != "ann@example.com" || fmt.Sprint(c["groups"]) != "[staff ops]" {
+	c, _ := data["claims"].(map[string]any)
+	if data["accepted"] != true || c["email"] != "ann@example.com" || fmt.Sprint(c["groups"]) != "[staff ops]" {
 		t.Errorf("explained as %v", data)
 	}
 }

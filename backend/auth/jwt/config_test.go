@@ -25,19 +25,28 @@ func TestConfigs(t *testing.T) {
 		config params
 		want   string
 	}{
-		"nothing":            {params{"bound_issuer": "x"}, "exactly one of 'jwt_validation_pubkeys', 'jwks_url' or 'oidc_discovery_url' must be set"},
-		"two":                {params{"jwks_url": r.issuer.URL, "oidc_discovery_url": r.issuer.URL}, "exactly one of"},
-		"plain http":         {params{"jwks_url": "http://issuer.example.com/keys"}, "jwks_url: plain http to issuer.example.com"},
-		"no URL":             {params{"jwks_url": "issuer.example.com"}, "jwks_url: not a URL"},
-		"no keys":            {params{"jwks_url": r.issuer.URL + "/.well-known/openid-configuration"}, "error checking jwks URL: the issuer publishes no public signing key"},
-		"404":                {params{"jwks_url": r.issuer.URL + "/nothing"}, "error checking jwks URL: " + strings.TrimPrefix(r.issuer.URL, "http://") + " responds to /nothing with 404"},
-		"a redirect":         {params{"jwks_url": moved.URL}, "error checking jwks URL: " + strings.TrimPrefix(moved.URL, "http://") + " redirects (302)"},
-		"nobody there":       {params{"oidc_discovery_url": gone.URL}, "error checking oidc discovery URL: call"},
-		"another name":       {params{"oidc_discovery_url": strings.Replace(r.issuer.URL, "127.0.0.1", "localhost", 1)}, `error checking oidc discovery URL: the issuer identifies itself as "` + r.issuer.URL + `"`},
-		"a shared secret":    {params{"jwks_url": r.issuer.URL + "/keys", "jwt_supported_algs": "HS256"}, "invalid jwt_supported_algs: unsupported signing algorithm: HS256"},
-		"no PEM":             {params{"jwt_validation_pubkeys": "MIIB"}, "error parsing public key: data does not contain any valid public keys"},
-		"a private key":      {params{"jwt_validation_pubkeys": "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----"}, "error parsing public key: the PEM contains a private key"},
-		"not a certificate":  {params{"jwks_url": "https://issuer.example.com/keys", "jwks_ca_pem": "x"}, "the certificates of jwks_url: no certificate in it"},
+		"nothing": {params{"bound_issuer": "x"},
+			"exactly one of 'jwt_validation_pubkeys', 'jwks_url' or 'oidc_discovery_url' must be set"},
+		"two":        {params{"jwks_url": r.issuer.URL, "oidc_discovery_url": r.issuer.URL}, "exactly one of"},
+		"plain http": {params{"jwks_url": "http://issuer.example.com/keys"}, "jwks_url: plain http to issuer.example.com"},
+		"no URL":     {params{"jwks_url": "issuer.example.com"}, "jwks_url: not a URL"},
+		"no keys": {params{"jwks_url": r.issuer.URL + "/.well-known/openid-configuration"},
+			"error checking jwks URL: the issuer publishes no public signing key"},
+		"404": {params{"jwks_url": r.issuer.URL + "/nothing"},
+			"error checking jwks URL: " + strings.TrimPrefix(r.issuer.URL, "http://") + " responds to /nothing with 404"},
+		"a redirect": {params{"jwks_url": moved.URL},
+			"error checking jwks URL: " + strings.TrimPrefix(moved.URL, "http://") + " redirects (302)"},
+		"nobody there": {params{"oidc_discovery_url": gone.URL}, "error checking oidc discovery URL: call"},
+		"another name": {params{"oidc_discovery_url": strings.Replace(r.issuer.URL, "127.0.0.1", "localhost", 1)},
+			`error checking oidc discovery URL: the issuer identifies itself as "` + r.issuer.URL + `"`},
+		"a shared secret": {params{"jwks_url": r.issuer.URL + "/keys", "jwt_supported_algs": "HS256"},
+			"invalid jwt_supported_algs: unsupported signing algorithm: HS256"},
+		"no PEM": {params{"jwt_validation_pubkeys": "MIIB"},
+			"error parsing public key: data does not contain any valid public keys"},
+		"a private key": {params{"jwt_validation_pubkeys": "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----"},
+			"error parsing public key: the PEM contains a private key"},
+		"not a certificate": {params{"jwks_url": "https://issuer.example.com/keys", "jwks_ca_pem": "x"},
+			"the certificates of jwks_url: no certificate in it"},
 		"a role of no name":  {params{"jwks_url": r.issuer.URL + "/keys", "default_role": "a/b"}, "default_role: role_name:"},
 		"a metadata service": {params{"jwks_url": "https://user@issuer.example.com/keys"}, "jwks_url: contains a user name"},
 	}
@@ -87,21 +96,27 @@ func TestRoles(t *testing.T) {
 		"a user claim must be defined on the role":                      {"bound_subject": "s"},
 		"must have at least one bound constraint when creating/updatin": {"user_claim": "sub"},
 		`'allowed_redirect_uris' must be set`:                           {"role_type": "oidc", "user_claim": "sub", "bound_subject": "s"},
-		`metadata key "role" is reserved`:                               {"user_claim": "sub", "bound_subject": "s", "claim_mappings": params{"a": "role"}},
-		`multiple keys are mapped to metadata key "x"`:                  {"user_claim": "sub", "bound_subject": "s", "claim_mappings": "a=x,b=x"},
-		`invalid 'bound_claims_type'`:                                   {"user_claim": "sub", "bound_subject": "s", "bound_claims_type": "regexp"},
-		`bound_claims: "a" must be a string`:                            {"user_claim": "sub", "bound_claims": params{"a": params{}}},
-		`bound_claims: "b" has 0 values`:                                {"user_claim": "sub", "bound_claims": params{"b": []any{}}},
-		`bound_claims: "c" must be a string`:                            {"user_claim": "sub", "bound_claims_type": "glob", "bound_claims": params{"c": true}},
-		"'token_ttl' cannot be greater than 'token_max_ttl'":            {"user_claim": "sub", "bound_subject": "s", "token_ttl": 2, "token_max_ttl": 1},
+		`metadata key "role" is reserved`: {"user_claim": "sub", "bound_subject": "s",
+			"claim_mappings": params{"a": "role"}},
+		`multiple keys are mapped to metadata key "x"`: {"user_claim": "sub", "bound_subject": "s", "claim_mappings": "a=x,b=x"},
+		`invalid 'bound_claims_type'`: {"user_claim": "sub", "bound_subject": "s",
+			"bound_claims_type": "regexp"},
+		`bound_claims: "a" must be a string`: {"user_claim": "sub", "bound_claims": params{"a": params{}}},
+		`bound_claims: "b" has 0 values`:     {"user_claim": "sub", "bound_claims": params{"b": []any{}}},
+		`bound_claims: "c" must be a string`: {"user_claim": "sub", "bound_claims_type": "glob",
+			"bound_claims": params{"c": true}},
+		"'token_ttl' cannot be greater than 'token_max_ttl'": {"user_claim": "sub", "bound_subject": "s", "token_ttl": 2,
+			"token_max_ttl": 1},
 	}
 	bad[`multiple keys are mapped to metadata key "x"`]["claim_mappings"] = params{"a": "x", "b": "x"}
 	for want, role := range bad {
 		_, err := r.Handle(backend.Write, "role/bad", role)
 		backendtest.Refused(t, err, lease.Invalid, want)
 	}
-	resp := r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_claims": params{"n": json.Number("1.0"), "b": true}, "clock_skew_leeway": "-5m", "expiration_leeway": "2m"})
-	if resp == nil || len(resp.Warnings) != 1 || !strings.HasPrefix(resp.Warnings[0], "token_ttl is not set, so each login leaves a token that is valid for 768h") {
+	resp := r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_claims": params{"n": json.Number("1.0"), "b": true},
+		"clock_skew_leeway": "-5m", "expiration_leeway": "2m"})
+	if resp == nil || len(resp.Warnings) != 1 ||
+		!strings.HasPrefix(resp.Warnings[0], "token_ttl is not set, so each login leaves a token that is valid for 768h") {
 		t.Errorf("got %+v, want a warning of tokens that stay", resp)
 	}
 	if resp := r.Must(backend.Write, "role/ci", params{"token_ttl": "10m"}); resp != nil { // the other fields stay unchanged
@@ -111,12 +126,14 @@ func TestRoles(t *testing.T) {
 	if resp := r.Must(backend.Write, "role/ci", neutral); resp != nil { // as hvac and Terraform send them
 		t.Errorf("got %+v, want no warning", resp)
 	}
-	if resp := r.Must(backend.Write, "role/ci", params{"oidc_scopes": []any{"email"}}); resp == nil || !strings.Contains(resp.Warnings[0], "oidc_scopes") {
+	if resp := r.Must(backend.Write, "role/ci", params{"oidc_scopes": []any{"email"}}); resp == nil ||
+		!strings.Contains(resp.Warnings[0], "oidc_scopes") {
 		t.Errorf("got %+v, want a warning", resp)
 	}
 	data := r.Must(backend.Read, "role/ci", nil).Data
-	want := params{"role_type": "jwt", "user_claim": "sub", "clock_skew_leeway": int64(-300), "expiration_leeway": int64(120), "not_before_leeway": int64(0),
-		"bound_claims": params{"n": json.Number("1.0"), "b": true}, "bound_claims_type": "string", "token_ttl": int64(600)}
+	want := params{"role_type": "jwt", "user_claim": "sub", "clock_skew_leeway": int64(-300), "expiration_leeway": int64(120),
+		"not_before_leeway": int64(0), "bound_claims": params{"n": json.Number("1.0"), "b": true}, "bound_claims_type": "string",
+		"token_ttl": int64(600)}
 	for name, value := range want {
 		if !reflect.DeepEqual(data[name], value) {
 			t.Errorf("%s: got %#v, want %#v", name, data[name], value)
@@ -136,12 +153,14 @@ func TestRoles(t *testing.T) {
 
 func TestExplain(t *testing.T) {
 	r := newRig(t)
-	r.Must(backend.Write, "role/ci", params{"user_claim": "repository", "bound_audiences": "https://github.com/acme", "bound_claims": params{"ref": "refs/heads/main"}, "token_policies": "deploy"})
+	r.Must(backend.Write, "role/ci", params{"user_claim": "repository", "bound_audiences": "https://github.com/acme",
+		"bound_claims": params{"ref": "refs/heads/main"}, "token_policies": "deploy"})
 	explain := func(c jwttest.Claims) params {
 		return r.Must(backend.Write, "explain", params{"role": "ci", "jwt": r.issuer.Token(t, c)}).Data
 	}
 	good := explain(github)
-	if good["accepted"] != true || good["reason"] != "" || good["display_name"] != "jwt-acme/app" || !reflect.DeepEqual(good["token_policies"], []string{"deploy"}) {
+	if good["accepted"] != true || good["reason"] != "" || good["display_name"] != "jwt-acme/app" ||
+		!reflect.DeepEqual(good["token_policies"], []string{"deploy"}) {
 		t.Errorf("got %v", good)
 	}
 	bad := explain(with(github, "ref", "refs/heads/dev"))

@@ -41,7 +41,9 @@ func (b *Backend) explain(ctx context.Context, req *backend.Request, _ string) (
 
 // tryLogin carries out the steps of the login that the parameters describe. The role is "" if they describe none; the plan is nil
 // if the login has only begun.
-func (b *Backend) tryLogin(ctx context.Context, req *backend.Request, i *issuer) (role string, plan *backend.LoginPlan, c claims.Claims, err error) {
+func (b *Backend) tryLogin(
+	ctx context.Context, req *backend.Request, i *issuer,
+) (role string, plan *backend.LoginPlan, c claims.Claims, err error) {
 	in := b.reader(req)
 	var l *login
 	switch {

@@ -19,52 +19,64 @@ var (
 		field.Trimmed("oidc_discovery_ca_pem", "Trusted CA certificates for it, in PEM; default: those of the system."),
 		field.Trimmed("jwks_url", "The URL of the issuer's keys."),
 		field.Trimmed("jwks_ca_pem", "Trusted CA certificates for it, in PEM; default: those of the system."),
-		field.Field{Name: "jwt_validation_pubkeys", Kind: field.Texts, Normal: strings.TrimSpace, Help: "The issuer's public keys, in PEM."},
+		field.Field{Name: "jwt_validation_pubkeys", Kind: field.Texts, Normal: strings.TrimSpace,
+			Help: "The issuer's public keys, in PEM."},
 		field.Trimmed("bound_issuer", "The required value of the claim iss; empty: any."),
-		field.Field{Name: "jwt_supported_algs", Kind: field.Strings, Normal: normalAlgorithm, Help: "The allowed signature algorithms; default: RS, PS, ES and EdDSA."},
+		field.Field{Name: "jwt_supported_algs", Kind: field.Strings, Normal: normalAlgorithm,
+			Help: "The allowed signature algorithms; default: RS, PS, ES and EdDSA."},
 		field.Field{Name: "default_role", Kind: field.Text, Normal: roles.NormalName, Help: "The default role of logins."},
 		field.Trimmed("oidc_client_id", "The client ID at the identity provider, for logins through a browser."),
-		field.Field{Name: "oidc_client_secret", Kind: field.Text, Normal: strings.TrimSpace, WriteOnly: true, Help: "The client secret at the identity provider."},
+		field.Field{Name: "oidc_client_secret", Kind: field.Text, Normal: strings.TrimSpace, WriteOnly: true,
+			Help: "The client secret at the identity provider."},
 		field.Trimmed("oidc_response_mode", "The response mode of the identity provider: query."),
 		field.Field{Name: "oidc_response_types", Kind: field.Strings, Help: "The response type of the identity provider: code."},
 		field.Field{Name: "namespace_in_state", Kind: field.Bool, Help: "Accepted and returned, but has no effect: " +
 			"redirect URIs do not need a namespace here."},
-		field.Field{Name: "skip_jwks_validation", Kind: field.Bool, WriteOnly: true, Help: "Whether to store the config even if the issuer does not respond."},
+		field.Field{Name: "skip_jwks_validation", Kind: field.Bool, WriteOnly: true,
+			Help: "Whether to store the config even if the issuer does not respond."},
 	).Named("JwtConfig")
 
 	roleFields = field.NewTable(append(tokenparams.Fields("policies", "ttl", "max_ttl", "period", "num_uses", "bound_cidrs"), nameField,
 		field.Trimmed("role_type", "The type of the role: jwt for machines, oidc for people with a browser."),
 		field.Trimmed("user_claim", "The claim that identifies the user."),
 		field.Field{Name: "user_claim_json_pointer", Kind: field.Bool, Help: "Whether user_claim is a JSON pointer."},
-		field.Field{Name: "bound_audiences", Kind: field.Strings, Help: "The accepted audiences; a token must have one of them. Roles of type oidc always require the client ID."},
+		field.Field{Name: "bound_audiences", Kind: field.Strings,
+			Help: "The accepted audiences; a token must have one of them. Roles of type oidc always require the client ID."},
 		field.Trimmed("bound_subject", "The required value of the claim sub; empty: any."),
 		field.Field{Name: "bound_claims", Kind: field.Object, Help: "The required values of claims, by name or JSON pointer."},
-		field.Field{Name: "bound_claims_type", Kind: field.Text, Normal: normalClaimsType, Help: "string, or glob, which lets * in bound_claims match any text."},
+		field.Field{Name: "bound_claims_type", Kind: field.Text, Normal: normalClaimsType,
+			Help: "string, or glob, which lets * in bound_claims match any text."},
 		field.Field{Name: "claim_mappings", Kind: field.Map, Help: "The claims to copy into the token's metadata, with their names there."},
 		field.Trimmed("groups_claim", "A claim that must be a list of groups. The groups grant no policies."),
 		leeway("expiration_leeway", "The lifetime of tokens without the claim exp; 0: 150s."),
 		leeway("not_before_leeway", "How long before its expiry a token without the claim nbf becomes valid; 0: 150s."),
 		leeway("clock_skew_leeway", "The allowed difference between the issuer's clock and this one; 0: 60s."),
-		field.Field{Name: "allowed_redirect_uris", Kind: field.Strings, Help: "The allowed redirect URIs; for loopback addresses, any port is allowed."},
+		field.Field{Name: "allowed_redirect_uris", Kind: field.Strings,
+			Help: "The allowed redirect URIs; for loopback addresses, any port is allowed."},
 		field.Field{Name: "oidc_scopes", Kind: field.Strings, Help: "The scopes to request in addition to openid."},
-		field.Field{Name: "max_age", Kind: field.Duration, Help: "The maximum time since the user's login at the identity provider; 0: no limit."},
+		field.Field{Name: "max_age", Kind: field.Duration,
+			Help: "The maximum time since the user's login at the identity provider; 0: no limit."},
 	)...).Named("JwtRole")
 )
 
 // The parameters of logins.
 var (
-	askedRole = field.Field{Name: "role", Kind: field.Text, Normal: roles.NormalName, Help: "The role to log in with; default: default_role of the config."}
-	jwtField  = field.Trimmed("jwt", "The token of the workload, signed by the issuer.")
-	redirect  = field.Trimmed("redirect_uri", "The redirect URI for the browser.")
-	nonce     = field.Trimmed("client_nonce", "A secret of the client, which must be the same at the start and the end of the login.")
-	state     = field.Trimmed("state", "The state that the identity provider returned.")
-	code      = field.Trimmed("code", "The code that the identity provider returned.")
+	askedRole = field.Field{
+		Name: "role", Kind: field.Text, Normal: roles.NormalName, Help: "The role to log in with; default: default_role of the config.",
+	}
+	jwtField = field.Trimmed("jwt", "The token of the workload, signed by the issuer.")
+	redirect = field.Trimmed("redirect_uri", "The redirect URI for the browser.")
+	nonce    = field.Trimmed("client_nonce", "A secret of the client, which must be the same at the start and the end of the login.")
+	state    = field.Trimmed("state", "The state that the identity provider returned.")
+	code     = field.Trimmed("code", "The code that the identity provider returned.")
 
-	loginFields    = field.NewTable(askedRole, jwtField).Named("JwtLogin")
-	authURLFields  = field.NewTable(askedRole, redirect, nonce).Named("JwtBrowserLogin")
-	authURL        = field.NewTable(field.Trimmed("auth_url", "The URL for the browser; empty if there is no such role or it does not allow the redirect URI.")).Named("JwtAuthUrl")
+	loginFields   = field.NewTable(askedRole, jwtField).Named("JwtLogin")
+	authURLFields = field.NewTable(askedRole, redirect, nonce).Named("JwtBrowserLogin")
+	authURL       = field.NewTable(field.Trimmed("auth_url",
+		"The URL for the browser; empty if there is no such role or it does not allow the redirect URI.")).Named("JwtAuthUrl")
 	callbackFields = field.NewTable(state, code, nonce, field.Trimmed("id_token", "Ignored: the server gets the ID token with the code."),
-		field.Trimmed("error", "The identity provider's reason, if it refused the login."), field.Trimmed("error_description", "The same in words."))
+		field.Trimmed("error", "The identity provider's reason, if it refused the login."),
+		field.Trimmed("error_description", "The same in words."))
 	explainFields = field.NewTable(askedRole, jwtField, redirect, state, code, nonce).Named("JwtExplain")
 	explained     = field.NewTable(
 		field.Trimmed("role", "The requested role."),
@@ -81,12 +93,14 @@ const callbackPath = "oidc/callback"
 
 func (b *Backend) routes() []backend.Route {
 	return slices.Concat([]backend.Route{
-		{Path: "config", Operation: backend.Read, Output: configFields, Serve: readConfig, Help: "Reads which issuers' tokens are accepted."},
+		{Path: "config", Operation: backend.Read, Output: configFields, Serve: readConfig,
+			Help: "Reads which issuers' tokens are accepted."},
 		{Path: "config", Operation: backend.Write, Input: configFields, Serve: b.writeConfig,
 			Help: "Sets which issuer's tokens are accepted, by one of oidc_discovery_url, jwks_url and jwt_validation_pubkeys, " +
 				"with bound_issuer, default_role and others; for logins through a browser also oidc_client_id and oidc_client_secret."},
-	}, b.RoleRoutes(roleFields, "Creates or changes a role: role_type, user_claim, allowed_redirect_uris, bound_audiences, bound_subject, bound_claims, "+
-		"claim_mappings, token_policies, token_ttl and the other fields of tokens."), []backend.Route{
+	}, b.RoleRoutes(roleFields,
+		"Creates or changes a role: role_type, user_claim, allowed_redirect_uris, bound_audiences, bound_subject, bound_claims, "+
+			"claim_mappings, token_policies, token_ttl and the other fields of tokens."), []backend.Route{
 		{Path: "login", Operation: backend.Write, Class: backend.Login, Input: loginFields, Help: "Logs a workload in: role, jwt."},
 		{Path: "oidc/auth_url", Operation: backend.Write, Class: backend.Open, Input: authURLFields, Output: authURL, Serve: b.authURL,
 			Help: "Starts a login through a browser and returns the URL for it: role, redirect_uri, client_nonce."},

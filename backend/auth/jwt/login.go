@@ -26,15 +26,17 @@ const metaRole = "role"
 
 // unsigned returns the error for a token that no key of the issuer has signed; the text is Vault's.
 func unsigned(token *jose.JSONWebSignature) error {
-	return &lease.Error{Code: lease.Invalid, Message: "error validating token: error verifying token signature: failed to verify id token signature",
-		Err: fmt.Errorf("it is not signed by any key of the issuer; it names the key %q", token.Signatures[0].Header.KeyID)}
+	return &lease.Error{Code: lease.Invalid,
+		Message: "error validating token: error verifying token signature: failed to verify id token signature",
+		Err:     fmt.Errorf("it is not signed by any key of the issuer; it names the key %q", token.Signatures[0].Header.KeyID)}
 }
 
 // refused returns the only error for a valid token that does not get a login. Anybody may have a token of the issuer, so the
 // error does not reveal whether the role exists and what it requires; cause is for the log.
 func refused(cause error) error {
 	return &lease.Error{Code: lease.Invalid, Err: cause,
-		Message: "error validating claims: there is no such role, or the token does not meet its rules: the server's log has the reason under this request's ID"}
+		Message: "error validating claims: there is no such role, or the token does not meet its rules: " +
+			"the server's log has the reason under this request's ID"}
 }
 
 // login is a request to log in, or to explain a login.
@@ -80,7 +82,8 @@ func (b *Backend) readLogin(req *backend.Request) (*login, error) {
 	case l.token == "":
 		return nil, lease.Errorf(lease.Invalid, "missing token")
 	case len(l.token) > maxToken:
-		return nil, lease.Errorf(lease.Invalid, "error validating token: it is %d bytes long, at most %d are allowed", len(l.token), maxToken)
+		return nil, lease.Errorf(lease.Invalid, "error validating token: it is %d bytes long, at most %d are allowed",
+			len(l.token), maxToken)
 	}
 	return l, nil
 }
@@ -165,7 +168,8 @@ func (i *issuer) open(ctx context.Context, text string) (claims.Claims, error) {
 		return nil, &lease.Error{Code: lease.Invalid, Err: err,
 			Message: "error validating token: invalid algorithm (alg) header parameter: token signed with unexpected algorithm"}
 	case err != nil:
-		return nil, lease.Errorf(lease.Invalid, "error validating token: it is not a JSON Web Token: send the three parts with dots between them")
+		return nil, lease.Errorf(lease.Invalid,
+			"error validating token: it is not a JSON Web Token: send the three parts with dots between them")
 	}
 	payload, err := i.verify(ctx, token)
 	if err != nil {

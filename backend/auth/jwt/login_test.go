@@ -28,10 +28,12 @@ var (
 		"repository_id": "74", "repository_owner": "acme", "ref": "refs/heads/main", "ref_type": "branch", "environment": "prod",
 		"job_workflow_ref": "acme/app/.github/workflows/deploy.yml@refs/heads/main", "run_id": "29", "actor": "ann"}
 	githubWithIDs = with(github, "sub", "repo:acme@65/app@74:ref:refs/heads/main")
-	gitlab        = jwttest.Claims{"sub": "project_path:acme/app:ref_type:branch:ref:main", "aud": "https://vault.example.com", "project_id": "22",
-		"project_path": "acme/app", "namespace_id": "7", "ref": "main", "ref_type": "branch", "ref_protected": "true", "user_login": "ann"}
-	kubernetes = jwttest.Claims{"sub": "system:serviceaccount:shop:billing", "aud": []string{"vault"}, "kubernetes.io": params{"namespace": "shop",
-		"pod": params{"name": "billing-0", "uid": "5c"}, "serviceaccount": params{"name": "billing", "uid": "a1"}}}
+	gitlab        = jwttest.Claims{"sub": "project_path:acme/app:ref_type:branch:ref:main", "aud": "https://vault.example.com",
+		"project_id": "22", "project_path": "acme/app", "namespace_id": "7", "ref": "main", "ref_type": "branch", "ref_protected": "true",
+		"user_login": "ann"}
+	kubernetes = jwttest.Claims{"sub": "system:serviceaccount:shop:billing", "aud": []string{"vault"},
+		"kubernetes.io": params{"namespace": "shop",
+			"pod": params{"name": "billing-0", "uid": "5c"}, "serviceaccount": params{"name": "billing", "uid": "a1"}}}
 )
 
 func with(c jwttest.Claims, name string, value any) jwttest.Claims {
@@ -47,19 +49,28 @@ func with(c jwttest.Claims, name string, value any) jwttest.Claims {
 func TestPlatformsLogIn(t *testing.T) {
 	r := newRig(t)
 	byClaims := params{"user_claim": "repository", "bound_audiences": "https://github.com/acme", "token_policies": "ci", "token_ttl": "10m",
-		"bound_claims": params{"repository": "acme/app", "ref": "refs/heads/main"}, "claim_mappings": params{"run_id": "run", "absent": "none"}}
+		"bound_claims":   params{"repository": "acme/app", "ref": "refs/heads/main"},
+		"claim_mappings": params{"run_id": "run", "absent": "none"}}
 	tests := map[string]struct {
 		role       params
 		claims     jwttest.Claims
 		user, meta string // meta is one additional entry of the metadata, as "key=value"
 	}{
-		"GitHub":                        {byClaims, github, "acme/app", "run=29"},
-		"GitHub with IDs in the sub":    {byClaims, githubWithIDs, "acme/app", "run=29"},
-		"GitHub's subjects by a glob":   {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims_type": "glob", "bound_claims": params{"sub": []any{"repo:acme/app:*", "repo:acme@65/app@74:*"}}}, githubWithIDs, "repo:acme@65/app@74:ref:refs/heads/main", ""},
-		"GitLab":                        {params{"user_claim": "project_path", "bound_audiences": "https://vault.example.com", "bound_claims": `{"project_id": "22", "ref_protected": "true"}`, "claim_mappings": "user_login=user"}, gitlab, "acme/app", "user=ann"},
-		"Kubernetes by JSON pointers":   {params{"user_claim": "/kubernetes.io/serviceaccount/uid", "user_claim_json_pointer": true, "bound_audiences": "vault", "bound_claims": params{"/kubernetes.io/namespace": "shop"}, "claim_mappings": params{"/kubernetes.io/pod/name": "pod"}}, kubernetes, "a1", "pod=billing-0"},
-		"Kubernetes by the whole name":  {params{"user_claim": "sub", "bound_audiences": "vault,other", "bound_subject": "system:serviceaccount:shop:billing"}, kubernetes, "system:serviceaccount:shop:billing", ""},
-		"a role that only binds places": {params{"user_claim": "sub", "token_bound_cidrs": "192.0.2.0/24"}, with(kubernetes, "aud", nil), "system:serviceaccount:shop:billing", ""},
+		"GitHub":                     {byClaims, github, "acme/app", "run=29"},
+		"GitHub with IDs in the sub": {byClaims, githubWithIDs, "acme/app", "run=29"},
+		"GitHub's subjects by a glob": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme",
+			"bound_claims_type": "glob", "bound_claims": params{"sub": []any{"repo:acme/app:*", "repo:acme@65/app@74:*"}}}, githubWithIDs,
+			"repo:acme@65/app@74:ref:refs/heads/main", ""},
+		"GitLab": {params{"user_claim": "project_path", "bound_audiences": "https://vault.example.com",
+			"bound_claims": `{"project_id": "22", "ref_protected": "true"}`, "claim_mappings": "user_login=user"}, gitlab,
+			"acme/app", "user=ann"},
+		"Kubernetes by JSON pointers": {params{"user_claim": "/kubernetes.io/serviceaccount/uid", "user_claim_json_pointer": true,
+			"bound_audiences": "vault", "bound_claims": params{"/kubernetes.io/namespace": "shop"},
+			"claim_mappings": params{"/kubernetes.io/pod/name": "pod"}}, kubernetes, "a1", "pod=billing-0"},
+		"Kubernetes by the whole name": {params{"user_claim": "sub", "bound_audiences": "vault,other",
+			"bound_subject": "system:serviceaccount:shop:billing"}, kubernetes, "system:serviceaccount:shop:billing", ""},
+		"a role that only binds places": {params{"user_claim": "sub", "token_bound_cidrs": "192.0.2.0/24"}, with(kubernetes, "aud", nil),
+			"system:serviceaccount:shop:billing", ""},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -93,13 +104,18 @@ func TestWrongTokensAreTold(t *testing.T) {
 		claims     jwttest.Claims
 	}{
 		{"another issuer", "error validating token: invalid issuer (iss) claim", jwttest.Claims{"iss": "https://elsewhere.test"}},
-		{"expired 70s ago", "error validating token: invalid expiration time (exp) claim: token is expired", jwttest.Claims{"exp": at(-70 * time.Second)}},
+		{"expired 70s ago", "error validating token: invalid expiration time (exp) claim: token is expired",
+			jwttest.Claims{"exp": at(-70 * time.Second)}},
 		{"expired 50s ago", "", jwttest.Claims{"iat": at(-time.Hour), "exp": at(-50 * time.Second)}},
-		{"not yet valid", "error validating token: invalid not before (nbf) claim: token not yet valid", jwttest.Claims{"nbf": at(70 * time.Second)}},
-		{"issued in the future", "error validating token: invalid issued at (iat) claim: token issued in the future", jwttest.Claims{"nbf": at(0), "iat": at(70 * time.Second)}},
-		{"without times", "error validating token: no issued at (iat), not before (nbf), or expiration time (exp) claims in token", jwttest.Claims{"iat": nil, "exp": nil}},
+		{"not yet valid", "error validating token: invalid not before (nbf) claim: token not yet valid",
+			jwttest.Claims{"nbf": at(70 * time.Second)}},
+		{"issued in the future", "error validating token: invalid issued at (iat) claim: token issued in the future",
+			jwttest.Claims{"nbf": at(0), "iat": at(70 * time.Second)}},
+		{"without times", "error validating token: no issued at (iat), not before (nbf), or expiration time (exp) claims in token",
+			jwttest.Claims{"iat": nil, "exp": nil}},
 		{"issued 200s ago, no expiry", "", jwttest.Claims{"iat": at(-200 * time.Second), "exp": nil}},
-		{"issued 220s ago, no expiry", "error validating token: invalid expiration", jwttest.Claims{"iat": at(-220 * time.Second), "exp": nil}},
+		{"issued 220s ago, no expiry", "error validating token: invalid expiration",
+			jwttest.Claims{"iat": at(-220 * time.Second), "exp": nil}},
 		{"a time that is none", "error validating token: invalid expiration", jwttest.Claims{"exp": 1e300}},
 	}
 	for _, test := range tests {
@@ -131,16 +147,22 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 		role   params
 		reason string
 	}{
-		"unknown":  {nil, `role "unknown" could not be found`},
-		"subject":  {params{"user_claim": "sub", "bound_subject": "other", "bound_audiences": "https://github.com/acme"}, "invalid subject (sub) claim"},
-		"audience": {params{"user_claim": "sub", "bound_audiences": "other"}, `audience claim does not match any expected audience: it is "https://github.com/acme"`},
-		"aud":      {params{"user_claim": "sub", "bound_claims": params{"ref": "refs/heads/main"}}, "audience claim found in JWT but no audiences bound to the role"},
-		"user":     {params{"user_claim": "email", "bound_audiences": "https://github.com/acme"}, `claim "email" not found in token`},
-		"groups":   {params{"user_claim": "sub", "groups_claim": "teams", "bound_audiences": "https://github.com/acme"}, `"teams" claim not found in token`},
-		"missing":  {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims": params{"team": "x"}}, `claim "team" is missing`},
+		"unknown": {nil, `role "unknown" could not be found`},
+		"subject": {params{"user_claim": "sub", "bound_subject": "other", "bound_audiences": "https://github.com/acme"},
+			"invalid subject (sub) claim"},
+		"audience": {params{"user_claim": "sub", "bound_audiences": "other"},
+			`audience claim does not match any expected audience: it is "https://github.com/acme"`},
+		"aud": {params{"user_claim": "sub", "bound_claims": params{"ref": "refs/heads/main"}},
+			"audience claim found in JWT but no audiences bound to the role"},
+		"user": {params{"user_claim": "email", "bound_audiences": "https://github.com/acme"}, `claim "email" not found in token`},
+		"groups": {params{"user_claim": "sub", "groups_claim": "teams", "bound_audiences": "https://github.com/acme"},
+			`"teams" claim not found in token`},
+		"missing": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims": params{"team": "x"}},
+			`claim "team" is missing`},
 		"value": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims": params{"ref": "refs/tags/*"}},
 			`claim "ref" does not match any associated bound claim values: it is "refs/heads/main", and the role requires "refs/tags/*"`},
-		"type": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "bound_claims": params{"run_id": json.Number("29")}}, `write it in bound_claims as the token does: "29"`},
+		"type": {params{"user_claim": "sub", "bound_audiences": "https://github.com/acme",
+			"bound_claims": params{"run_id": json.Number("29")}}, `write it in bound_claims as the token does: "29"`},
 	}
 	responses := map[string]bool{}
 	for name, test := range roles {
@@ -159,7 +181,8 @@ func TestTheRolesRulesAreNotTold(t *testing.T) {
 		}
 	}
 	// A caller who fulfils the rules may learn that only the address is wrong.
-	r.Must(backend.Write, "role/place", params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "token_bound_cidrs": "10.0.0.0/8"})
+	r.Must(backend.Write, "role/place",
+		params{"user_claim": "sub", "bound_audiences": "https://github.com/acme", "token_bound_cidrs": "10.0.0.0/8"})
 	_, err := r.login("place", r.issuer.Token(t, github))
 	backendtest.Refused(t, err, lease.Denied, "permission denied")
 }
@@ -179,13 +202,15 @@ func TestForgedTokens(t *testing.T) {
 		"another key without a name":          jwttest.Sign(t, jose.JSONWebKey{Key: other, Algorithm: "PS512"}, c),
 	}
 	for name, token := range forged {
-		if _, err := r.login("ci", token); !strings.Contains(backendtest.Refused(t, err, lease.Invalid, unsigned), "it is not signed by any key of the issuer") {
+		_, err := r.login("ci", token)
+		if !strings.Contains(backendtest.Refused(t, err, lease.Invalid, unsigned), "it is not signed by any key of the issuer") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
 	shared := jwttest.Sign(t, jose.JSONWebKey{Key: []byte(strings.Repeat("k", 32)), KeyID: "key-1", Algorithm: "HS256"}, c)
 	_, err = r.login("ci", shared)
-	backendtest.Refused(t, err, lease.Invalid, "error validating token: invalid algorithm (alg) header parameter: token signed with unexpected algorithm")
+	backendtest.Refused(t, err, lease.Invalid,
+		"error validating token: invalid algorithm (alg) header parameter: token signed with unexpected algorithm")
 	_, err = r.login("ci", "eyJhbGciOiJub25lIn0."+strings.Split(shared, ".")[1]+".")
 	backendtest.Refused(t, err, lease.Invalid, "error validating token: ")
 }
@@ -210,7 +235,8 @@ func TestPublicKeys(t *testing.T) {
 	r.Must(backend.Write, "config", params{"jwt_validation_pubkeys": texts})
 	r.Must(backend.Write, "role/ci", params{"user_claim": "sub", "bound_subject": "s"})
 	for algorithm, key := range map[string]any{"RS256": one, "PS384": one, "ES384": two, "EdDSA": three} {
-		r.enter("ci", jwttest.Sign(t, jose.JSONWebKey{Key: key, KeyID: "any", Algorithm: algorithm}, r.issuer.Fill(jwttest.Claims{"sub": "s"})))
+		r.enter("ci",
+			jwttest.Sign(t, jose.JSONWebKey{Key: key, KeyID: "any", Algorithm: algorithm}, r.issuer.Fill(jwttest.Claims{"sub": "s"})))
 	}
 	_, err := r.login("ci", r.issuer.Token(t, jwttest.Claims{"sub": "s"}))
 	backendtest.Refused(t, err, lease.Invalid, "error validating token: error verifying token signature")

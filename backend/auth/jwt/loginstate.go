@@ -103,7 +103,8 @@ func begin(req *backend.Request, role, redirect, clientNonce string) (*loginStat
 	if err != nil {
 		return nil, err
 	}
-	s := &loginState{ID: make([]byte, idLen), Role: role, Return: redirect, Client: derive(key, "client", []byte(clientNonce))[:idLen], Since: req.Now, key: key}
+	s := &loginState{ID: make([]byte, idLen), Role: role, Return: redirect, Client: derive(key, "client", []byte(clientNonce))[:idLen],
+		Since: req.Now, key: key}
 	if _, err := io.ReadFull(req.Random, s.ID); err != nil {
 		return nil, fmt.Errorf("begin a login: %w", err)
 	}

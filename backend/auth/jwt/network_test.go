@@ -21,7 +21,8 @@ func configure(t *testing.T, dialer dial.Dialer, config params) error {
 	method := jwt.New(jwt.Options{Dialer: dialer})
 	defer method.Close()
 	_, err := method.Handle(t.Context(), &backend.Request{
-		Mount: &lease.Mount{ID: "m", Path: "auth/jwt/"}, Operation: backend.Write, Path: "config", Params: config, Store: backendtest.NewStore(),
+		Mount: &lease.Mount{ID: "m", Path: "auth/jwt/"}, Operation: backend.Write, Path: "config", Params: config,
+		Store: backendtest.NewStore(),
 	})
 	return err
 }

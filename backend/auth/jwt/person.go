@@ -99,7 +99,8 @@ func (b *Backend) readCallback(ctx context.Context, req *backend.Request, i *iss
 	}
 	code := in.String("code")
 	if req.Path == callbackPath && in.String("error") != "" {
-		return nil, lease.Errorf(lease.Invalid, "the identity provider has refused: %s", field.CleanText(cut(strings.TrimSpace(in.String("error")+" "+in.String("error_description")))))
+		return nil, lease.Errorf(lease.Invalid, "the identity provider has refused: %s",
+			field.CleanText(cut(strings.TrimSpace(in.String("error")+" "+in.String("error_description")))))
 	}
 	if code == "" || len(code) > maxCode {
 		return nil, lease.Errorf(lease.Invalid, "no code was received from the identity provider: start again")
@@ -135,7 +136,9 @@ func (b *Backend) loginPerson(ctx context.Context, req *backend.Request) (*backe
 
 // checkPerson checks that a token belongs to this login, and adds the claims of the userinfo endpoint. If these are missing,
 // lacking is the reason.
-func (i *issuer) checkPerson(ctx context.Context, l *login, r *role, now time.Time, c claims.Claims) (all claims.Claims, lacking, err error) {
+func (i *issuer) checkPerson(
+	ctx context.Context, l *login, r *role, now time.Time, c claims.Claims,
+) (all claims.Claims, lacking, err error) {
 	// Tokens have the same issuer as the provider's document; old tokens of Google leave out the scheme.
 	iss, _ := c["iss"].(string)
 	if base := strings.TrimSuffix(i.DiscoveryURL, "/"); strings.TrimSuffix(iss, "/") != base && "https://"+iss != base {

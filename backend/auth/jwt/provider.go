@@ -36,13 +36,15 @@ const (
 func (p *provider) address(c *config, r *role, s *loginState, state string) (string, error) {
 	u, err := outgoing.Parse(p.Authorization)
 	if err != nil || p.Token == "" {
-		return "", &lease.Error{Code: lease.Invalid, Err: err, Message: "the identity provider's document names no authorization_endpoint and token_endpoint that can be used: " +
-			"is oidc_discovery_url that of a provider where people log in?"}
+		return "", &lease.Error{Code: lease.Invalid, Err: err,
+			Message: "the identity provider's document names no authorization_endpoint and token_endpoint that can be used: " +
+				"is oidc_discovery_url that of a provider where people log in?"}
 	}
 	scopes := append([]string{"openid"}, slices.DeleteFunc(slices.Clone(r.Scopes), func(s string) bool { return s == "openid" })...)
 	query := u.Query()
-	for name, value := range map[string]string{"response_type": "code", "client_id": c.ClientID, "redirect_uri": s.Return, "scope": strings.Join(scopes, " "),
-		"state": state, "nonce": s.nonce(), "code_challenge": s.challenge(), "code_challenge_method": "S256"} {
+	for name, value := range map[string]string{"response_type": "code", "client_id": c.ClientID, "redirect_uri": s.Return,
+		"scope": strings.Join(scopes, " "), "state": state, "nonce": s.nonce(), "code_challenge": s.challenge(),
+		"code_challenge_method": "S256"} {
 		query.Set(name, value)
 	}
 	if r.MaxAge > 0 {
@@ -80,13 +82,20 @@ func (i *issuer) redeem(ctx context.Context, p *provider, s *loginState, code st
 			"the moment: try again"}
 	case a.refusal() == "invalid_client" || a.refusal() == "unauthorized_client":
 		return nil, &lease.Error{Code: lease.Invalid, Err: a.err(),
-			Message: "the identity provider rejected this server's client credentials: an operator must check oidc_client_id and oidc_client_secret"}
+			Message: "the identity provider rejected this server's client credentials: " +
+				"an operator must check oidc_client_id and oidc_client_secret"}
 	case a.Status != http.StatusOK:
-		return nil, &lease.Error{Code: lease.Invalid, Err: a.err(), Message: "the identity provider rejected the authorization code: start again"}
+		return nil, &lease.Error{
+			Code: lease.Invalid, Err: a.err(), Message: "the identity provider rejected the authorization code: start again",
+		}
 	}
 	g := &grant{loginState: s}
 	if err := json.Unmarshal(a.Body, g); err != nil || g.ID == "" {
-		return nil, &lease.Error{Code: lease.Invalid, Message: "the identity provider returned no ID token: it does not support OpenID Connect, or the client lacks the scope openid", Err: err}
+		return nil, &lease.Error{
+			Code: lease.Invalid, Err: err,
+			Message: "the identity provider returned no ID token: it does not support OpenID Connect, " +
+				"or the client lacks the scope openid",
+		}
 	}
 	return g, nil
 }

@@ -86,7 +86,8 @@ func (r *role) check(in *field.Reader) {
 	case r.Type == typeOIDC && len(r.RedirectURIs) == 0:
 		in.Failf("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified.")
 	case r.Type != typeOIDC && len(r.BoundAudiences) == 0 && r.BoundSubject == "" && len(r.BoundClaims) == 0 && len(r.BoundCIDRs) == 0:
-		in.Failf("must have at least one bound constraint when creating/updating a role: bound_audiences, bound_subject, bound_claims or token_bound_cidrs")
+		in.Failf("must have at least one bound constraint when creating/updating a role: bound_audiences, bound_subject, " +
+			"bound_claims or token_bound_cidrs")
 	case r.BoundClaimsType != claimsString && r.BoundClaimsType != claimsGlob:
 		in.Failf("invalid 'bound_claims_type': %q: choose string or glob", field.CleanText(r.BoundClaimsType))
 	}
@@ -129,7 +130,8 @@ func (r *role) checkBoundClaims(in *field.Reader) {
 					continue
 				}
 			}
-			in.Failf("bound_claims: %q must be a string or a list of strings; numbers and booleans are allowed unless bound_claims_type is glob", field.CleanText(name))
+			in.Failf("bound_claims: %q must be a string or a list of strings; "+
+				"numbers and booleans are allowed unless bound_claims_type is glob", field.CleanText(name))
 		}
 	}
 }

@@ -43,8 +43,9 @@ func readConfig(_ context.Context, req *backend.Request, _ string) (*backend.Res
 		return nil, err
 	}
 	return &backend.Response{Data: c.Written.Show(map[string]any{
-		"kubernetes_host": c.Host, "kubernetes_ca_cert": c.CA, "token_reviewer_jwt_set": c.Reviewer != "", "disable_local_ca_jwt": c.NoLocal,
-		"pem_keys": append([]string{}, c.PublicKeys...), "issuer": c.Issuer, "disable_iss_validation": !c.CheckIss,
+		"kubernetes_host": c.Host, "kubernetes_ca_cert": c.CA, "token_reviewer_jwt_set": c.Reviewer != "",
+		"disable_local_ca_jwt": c.NoLocal, "pem_keys": append([]string{}, c.PublicKeys...), "issuer": c.Issuer,
+		"disable_iss_validation": !c.CheckIss,
 	})}, nil
 }
 
@@ -64,7 +65,9 @@ func (b *Backend) writeConfig(ctx context.Context, req *backend.Request, _ strin
 	if _, err := outgoing.Roots(c.CA); err != nil {
 		in.Failf("kubernetes_ca_cert: %s", err)
 	}
-	for name, value := range map[string]string{"kubernetes_ca_cert": c.CA, "token_reviewer_jwt": c.Reviewer, "issuer": c.Issuer, "pem_keys": strings.Join(c.PublicKeys, "")} {
+	for name, value := range map[string]string{
+		"kubernetes_ca_cert": c.CA, "token_reviewer_jwt": c.Reviewer, "issuer": c.Issuer, "pem_keys": strings.Join(c.PublicKeys, ""),
+	} {
 		if len(value) > maxText {
 			in.Failf("%s: %d bytes long, at most %d are allowed", name, len(value), maxText)
 		}

@@ -15,7 +15,8 @@ var (
 
 	configFields = field.NewTable(
 		field.Field{Name: "kubernetes_host", Kind: field.Text, Normal: normalHost, Help: "The URL of the API server."},
-		field.Trimmed("kubernetes_ca_cert", "Trusted CA certificates for it, in PEM; default: those of the pod's cluster, or else of the system."),
+		field.Trimmed("kubernetes_ca_cert",
+			"Trusted CA certificates for it, in PEM; default: those of the pod's cluster, or else of the system."),
 		field.Field{Name: "token_reviewer_jwt", Kind: field.Text, Normal: strings.TrimSpace, WriteOnly: true,
 			Help: "The token for TokenReview calls; default: the pod's own, or else the caller's."},
 		field.Field{Name: "disable_local_ca_jwt", Kind: field.Bool, Help: "Whether to ignore the certificates and the token of this pod."},
@@ -29,8 +30,10 @@ var (
 	).Named("KubernetesConfig")
 
 	roleFields = field.NewTable(append(tokenparams.Fields("policies", "ttl", "max_ttl", "period", "num_uses", "bound_cidrs"), nameField,
-		field.Field{Name: "bound_service_account_names", Kind: field.Strings, Help: "The service accounts that can log in; * matches any text."},
-		field.Field{Name: "bound_service_account_namespaces", Kind: field.Strings, Help: "The allowed namespaces of the service accounts; * matches any text."},
+		field.Field{Name: "bound_service_account_names", Kind: field.Strings,
+			Help: "The service accounts that can log in; * matches any text."},
+		field.Field{Name: "bound_service_account_namespaces", Kind: field.Strings,
+			Help: "The allowed namespaces of the service accounts; * matches any text."},
 		field.Trimmed("audience", "The required audience of tokens; default: that of the API server."),
 		field.Field{Name: "alias_name_source", Kind: field.Text, Normal: normalSource,
 			Help: "The name of a login in templates: serviceaccount_uid, or serviceaccount_name for namespace/name."},
@@ -44,7 +47,8 @@ var (
 
 func (b *Backend) routes() []backend.Route {
 	return slices.Concat([]backend.Route{
-		{Path: "config", Operation: backend.Read, Output: shownConfig, Serve: readConfig, Help: "Reads the settings for the API server, without the token."},
+		{Path: "config", Operation: backend.Read, Output: shownConfig, Serve: readConfig,
+			Help: "Reads the settings for the API server, without the token."},
 		{Path: "config", Operation: backend.Write, Input: configFields, Serve: b.writeConfig,
 			Help: "Sets how to reach the API server: kubernetes_host, kubernetes_ca_cert, token_reviewer_jwt, disable_local_ca_jwt."},
 	}, b.RoleRoutes(roleFields, "Creates or changes a role: bound_service_account_names, bound_service_account_namespaces, audience, "+

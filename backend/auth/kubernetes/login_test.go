@@ -30,8 +30,10 @@ func newRig(t testing.TB) *rig {
 	r := &rig{server: kubetest.New(t), pod: t.TempDir()}
 	r.AuthMount = backendtest.NewAuthMount(t, kubernetes.New(kubernetes.Options{Dialer: dialtest.New(t), AccountDir: r.pod}))
 	r.server.Reviewers = []string{"reviewer"}
-	r.Must(backend.Write, "config", params{"kubernetes_host": r.server.URL + "/", "kubernetes_ca_cert": r.server.CA(), "token_reviewer_jwt": "reviewer"})
-	r.Must(backend.Write, "role/shop", params{"bound_service_account_names": "billing,web-*", "bound_service_account_namespaces": "shop", "audience": "leasehold", "token_policies": "shop", "token_ttl": "1h"})
+	r.Must(backend.Write, "config",
+		params{"kubernetes_host": r.server.URL + "/", "kubernetes_ca_cert": r.server.CA(), "token_reviewer_jwt": "reviewer"})
+	r.Must(backend.Write, "role/shop", params{"bound_service_account_names": "billing,web-*", "bound_service_account_namespaces": "shop",
+		"audience": "leasehold", "token_policies": "shop", "token_ttl": "1h"})
 	return r
 }
 
@@ -57,8 +59,10 @@ func TestPodsLogIn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	meta := map[string]string{"role": "shop", "service_account_name": "web-1", "service_account_namespace": "shop", "service_account_uid": "uid-web-1", "service_account_secret_name": ""}
-	if plan.DisplayName != "kubernetes-shop-web-1" || !reflect.DeepEqual(plan.Meta, meta) || !reflect.DeepEqual(plan.Policies, []string{"shop"}) || plan.TTL != time.Hour {
+	meta := map[string]string{"role": "shop", "service_account_name": "web-1", "service_account_namespace": "shop",
+		"service_account_uid": "uid-web-1", "service_account_secret_name": ""}
+	if plan.DisplayName != "kubernetes-shop-web-1" || !reflect.DeepEqual(plan.Meta, meta) ||
+		!reflect.DeepEqual(plan.Policies, []string{"shop"}) || plan.TTL != time.Hour {
 		t.Errorf("got %+v", plan)
 	}
 	for source, name := range map[string]string{"serviceaccount_uid": "uid-web-1", "serviceaccount_name": "shop/web-1"} {
@@ -146,8 +150,10 @@ func TestRolesAndConfigsThatAreRefused(t *testing.T) {
 	for want, p := range map[string]params{
 		`"bound_service_account_names" can not be empty`:      {"bound_service_account_namespaces": "shop"},
 		`"bound_service_account_namespaces" can not be empty`: {"bound_service_account_names": "*"},
-		`can not mix "*" with values`:                         {"bound_service_account_names": "*,a", "bound_service_account_namespaces": "shop"},
-		"invalid alias_name_source":                           {"bound_service_account_names": "a", "bound_service_account_namespaces": "b", "alias_name_source": "pod"},
+		`can not mix "*" with values`: {"bound_service_account_names": "*,a",
+			"bound_service_account_namespaces": "shop"},
+		"invalid alias_name_source": {"bound_service_account_names": "a", "bound_service_account_namespaces": "b",
+			"alias_name_source": "pod"},
 	} {
 		_, err := r.Handle(backend.Write, "role/bad", p)
 		refused(t, err, lease.Invalid, want)

@@ -49,7 +49,9 @@ type reviewStatus struct {
 
 // errUnavailable returns the response while the API server is unavailable.
 func errUnavailable(reason error) error {
-	return &lease.Error{Code: lease.Unavailable, Err: reason, Message: "the Kubernetes API server cannot review the token at the moment: try again"}
+	return &lease.Error{
+		Code: lease.Unavailable, Err: reason, Message: "the Kubernetes API server cannot review the token at the moment: try again",
+	}
 }
 
 // review lets the API server verify a token and its account.

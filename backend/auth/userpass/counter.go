@@ -95,7 +95,9 @@ func (c *counter) look() (*slot, backend.Version, error) {
 		return s, version, nil
 	}
 	if err := json.Unmarshal(data, s); err != nil {
-		return nil, "", &lease.Error{Code: lease.Internal, Message: "the failed logins cannot be read: set " + optionDisable + " until they have expired", Err: err}
+		return nil, "", &lease.Error{
+			Code: lease.Internal, Message: "the failed logins cannot be read: set " + optionDisable + " until they have expired", Err: err,
+		}
 	}
 	return s, version, nil
 }

@@ -33,6 +33,8 @@ func (g *gate) enter(ctx context.Context) (leave func(), err error) {
 		return func() { <-g.busy; <-g.inside }, nil
 	case <-ctx.Done():
 		<-g.inside
-		return nil, &lease.Error{Code: lease.Unavailable, Message: "the request timed out before anything was done: try again", Err: ctx.Err()}
+		return nil, &lease.Error{
+			Code: lease.Unavailable, Message: "the request timed out before anything was done: try again", Err: ctx.Err(),
+		}
 	}
 }

@@ -104,15 +104,18 @@ func TestOptionsOfTheMount(t *testing.T) {
 
 func TestCheckMount(t *testing.T) {
 	for _, good := range []map[string]string{
-		nil, {"version": "1", "anything": "else"}, {"lockout_threshold": "", "lockout_duration": "", "lockout_counter_reset": "", "lockout_disable": ""},
-		{"lockout_threshold": "1", "lockout_duration": "1s", "lockout_counter_reset": "30d", "lockout_disable": "false"}, {"lockout_threshold": "1000"},
+		nil, {"version": "1", "anything": "else"},
+		{"lockout_threshold": "", "lockout_duration": "", "lockout_counter_reset": "", "lockout_disable": ""},
+		{"lockout_threshold": "1", "lockout_duration": "1s", "lockout_counter_reset": "30d", "lockout_disable": "false"},
+		{"lockout_threshold": "1000"},
 	} {
 		if err := userpass.New().CheckMount(good); err != nil {
 			t.Errorf("%v: %v", good, err)
 		}
 	}
 	for _, bad := range []struct{ name, value, want string }{
-		{"lockout_threshold", "0", `option lockout_threshold: "0" is invalid: give a number of failures from 1 to 1000, or set lockout_disable`},
+		{"lockout_threshold", "0",
+			`option lockout_threshold: "0" is invalid: give a number of failures from 1 to 1000, or set lockout_disable`},
 		{"lockout_threshold", "1001", `option lockout_threshold: "1001" is invalid`},
 		{"lockout_threshold", "five\n", `option lockout_threshold: "five" is invalid`},
 		{"lockout_duration", "0", `option lockout_duration: "0" is invalid: give a time from 1s to 720h0m0s, such as 15m`},
@@ -199,7 +202,8 @@ func TestARightGuessAfterTheLockIsNotTold(t *testing.T) {
 func TestLoginsAtOnceDoNotLock(t *testing.T) {
 	w := newWorld(t)
 	w.write("users/alice", `{"password": "p"}`)
-	right, wrong := w.request(backend.Write, "login/alice", `{"password": "p"}`), w.request(backend.Write, "login/alice", `{"password": "q"}`)
+	right := w.request(backend.Write, "login/alice", `{"password": "p"}`)
+	wrong := w.request(backend.Write, "login/alice", `{"password": "q"}`)
 	var wg sync.WaitGroup
 	for i := range 40 {
 		req, want := right, in
@@ -262,7 +266,8 @@ func TestASlotGoesWhenItSaysNothing(t *testing.T) {
 	for i, want := range []time.Duration{minute, time.Hour} {
 		w.want("failing", "alice", "q", invalid, 1)
 		if keys := slots(); len(keys) != 1 || w.store.TTL(userpass.SlotKeys+keys[0]) != want {
-			t.Errorf("after %d failures: slots %v, the first lives for %v; want %v", i+1, keys, w.store.TTL(userpass.SlotKeys+keys[0]), want)
+			t.Errorf("after %d failures: slots %v, the first lives for %v; want %v",
+				i+1, keys, w.store.TTL(userpass.SlotKeys+keys[0]), want)
 		}
 	}
 	w.write("users/alice/unlock", "")

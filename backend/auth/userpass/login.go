@@ -70,7 +70,9 @@ func (b *Backend) authenticate(ctx context.Context, req *backend.Request, count 
 }
 
 // compareWithUser does the expensive part of a login, for which it may have to wait.
-func (b *Backend) compareWithUser(ctx context.Context, req *backend.Request, count *counter, name, password string) (*user, backend.Version, bool, error) {
+func (b *Backend) compareWithUser(
+	ctx context.Context, req *backend.Request, count *counter, name, password string,
+) (*user, backend.Version, bool, error) {
 	leave, err := b.gate.enter(ctx)
 	if err != nil {
 		return nil, "", false, err

@@ -111,7 +111,9 @@ func TestTheProductsCost(t *testing.T) {
 	}
 	w.want("right", "alice", "p", in, 1)
 	w.want("wrong", "alice", "q", invalid, 1)
-	for cost, want := range map[int]string{9: "password_hash: not a bcrypt hash with a cost from 10 to 14", 10: "", 14: "", 15: "password_hash: "} {
+	for cost, want := range map[int]string{
+		9: "password_hash: not a bcrypt hash with a cost from 10 to 14", 10: "", 14: "", 15: "password_hash: ",
+	} {
 		_, err := w.handle(backend.Write, "users/bob", fmt.Sprintf(`{"password_hash": %q}`, userpass.Dummy(cost)))
 		if want != "" {
 			wantError(t, fmt.Sprint("cost ", cost), err, lease.Invalid, want)

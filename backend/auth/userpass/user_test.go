@@ -85,7 +85,8 @@ func TestUserIsMadeReadChangedListedAndDeleted(t *testing.T) {
 	if resp, err := w.handle(backend.List, "users", ""); resp != nil || err != nil {
 		t.Errorf("list of nobody: got %v, %v; want nothing", resp, err)
 	}
-	w.write("users/alice", `{"password": "s3cret-Pass", "token_policies": "Dev,ops", "ttl": "1h", "token_max_ttl": 7200, "token_bound_cidrs": "192.0.2.0/24"}`)
+	w.write("users/alice",
+		`{"password": "s3cret-Pass", "token_policies": "Dev,ops", "ttl": "1h", "token_max_ttl": 7200, "token_bound_cidrs": "192.0.2.0/24"}`)
 	w.write("users/bob", `{"password": "other"}`)
 	want := map[string]any{
 		"token_ttl": int64(3600), "token_max_ttl": int64(7200), "token_explicit_max_ttl": int64(0), "token_period": int64(0),
@@ -150,8 +151,9 @@ func TestCapitalsAreNoWayAroundAPolicy(t *testing.T) {
 	w := newWorld(t)
 	for path, want := range map[string]string{
 		"users": "users", "users/Alice": "users/alice", "users/ALICE/password": "users/alice/password", "login/aLice": "login/alice",
-		"users/bob": "users/bob", "users/A@b.C/unlock": "users/a@b.c/unlock", "Users/Alice": "Users/Alice", "users/Alice/Password": "users/Alice/Password",
-		"users/\u212Aelvin": "users/\u212Aelvin", "users/A B": "users/A B", "users/": "users/", "": "", "login": "login", "users//password": "users//password",
+		"users/bob": "users/bob", "users/A@b.C/unlock": "users/a@b.c/unlock", "Users/Alice": "Users/Alice",
+		"users/Alice/Password": "users/Alice/Password", "users/\u212Aelvin": "users/\u212Aelvin", "users/A B": "users/A B",
+		"users/": "users/", "": "", "login": "login", "users//password": "users//password",
 	} {
 		if got := w.b.NormalizePath(path); got != want {
 			t.Errorf("%q: got %q, want %q", path, got, want)
@@ -166,7 +168,8 @@ func TestCapitalsAreNoWayAroundAPolicy(t *testing.T) {
 		{backend.Write, "users/Alice/password"}, {backend.Write, "users/Alice/policies"}, {backend.Write, "users/Alice/unlock"},
 	} {
 		resp, err := w.handle(test.op, test.path, `{"password": "q"}`)
-		wantError(t, fmt.Sprintf("operation %d on %s", test.op, test.path), err, lease.Invalid, `username: "Alice" has uppercase letters: write it in lower case`)
+		wantError(t, fmt.Sprintf("operation %d on %s", test.op, test.path), err, lease.Invalid,
+			`username: "Alice" has uppercase letters: write it in lower case`)
 		if resp != nil {
 			t.Errorf("%s: got %v beside the error", test.path, resp)
 		}
@@ -219,13 +222,15 @@ func TestRefusalsOfOperators(t *testing.T) {
 		{"users/new", `{"password": null}`, "missing password"},
 		{"users/alice", `{"password": ""}`, "missing password"},
 		{"users/alice/password", `{}`, "missing password"},
-		{"users/alice", `{"password": "` + strings.Repeat("x", 73) + `"}`, "password: 73 bytes long, and bcrypt only uses the first 72: choose a shorter one"},
+		{"users/alice", `{"password": "` + strings.Repeat("x", 73) + `"}`,
+			"password: 73 bytes long, and bcrypt only uses the first 72: choose a shorter one"},
 		{"users/alice", `{"password": {}}`, `Field validation failed: error converting input for field "password"`},
 		{"users/alice", `{"password": "a", "password_hash": "` + hash(10) + `"}`, "password and password_hash are mutually exclusive"},
 		{"users/alice", `{"password_hash": ""}`, "password_hash: not a bcrypt hash with a cost from 4 to 14"},
 		{"users/alice", `{"password_hash": "` + hash(3) + `"}`, "password_hash: not a bcrypt hash with a cost from 4 to 14"},
 		{"users/alice", `{"password_hash": "` + hash(15) + `"}`, "password_hash: not a bcrypt hash with a cost from 4 to 14"},
-		{"users/alice/password", `{"password_hash": "` + strings.Replace(hash(10), "2a", "2x", 1) + `"}`, "password_hash: not a bcrypt hash"},
+		{"users/alice/password", `{"password_hash": "` + strings.Replace(hash(10), "2a", "2x", 1) + `"}`,
+			"password_hash: not a bcrypt hash"},
 		{"users/alice", `{"password_hash": "` + hash(10)[:59] + `"}`, "password_hash: not a bcrypt hash"},
 		{"users/alice", `{"password_hash": "` + hash(10) + `."}`, "password_hash: not a bcrypt hash"},
 		{"users/alice", `{"password_hash": "` + hash(10)[:59] + `="}`, "password_hash: not a bcrypt hash"},
@@ -253,7 +258,8 @@ func TestRefusalsOfOperators(t *testing.T) {
 
 	w.mount.Path, w.mount.Namespace = "auth/"+strings.Repeat("m", 400)+"/", "n1"
 	_, err := w.handle(backend.Write, "users/"+strings.Repeat("a", 34), `{"password": "p"}`)
-	wantError(t, "a name that leaves no room", err, lease.Invalid, "username: the lease IDs of its tokens would be 515 bytes long, at most 512 are allowed: shorten it by 3")
+	wantError(t, "a name that leaves no room", err, lease.Invalid,
+		"username: the lease IDs of its tokens would be 515 bytes long, at most 512 are allowed: shorten it by 3")
 	w.write("users/"+strings.Repeat("a", 31), `{"password": "p"}`)
 }
 
@@ -280,8 +286,9 @@ func TestImportedHashes(t *testing.T) {
 func TestUpdatesAtOnceAllCount(t *testing.T) {
 	w := newWorld(t)
 	w.write("users/alice", `{"password": "p"}`)
-	bodies := []string{`{"token_ttl": 60}`, `{"token_max_ttl": 120}`, `{"token_num_uses": 3}`, `{"token_policies": "a"}`, `{"token_period": 9}`,
-		`{"token_type": "service"}`, `{"token_no_default_policy": true}`, `{"token_explicit_max_ttl": 5}`, `{"token_bound_cidrs": "10.0.0.1"}`}
+	bodies := []string{`{"token_ttl": 60}`, `{"token_max_ttl": 120}`, `{"token_num_uses": 3}`, `{"token_policies": "a"}`,
+		`{"token_period": 9}`, `{"token_type": "service"}`, `{"token_no_default_policy": true}`, `{"token_explicit_max_ttl": 5}`,
+		`{"token_bound_cidrs": "10.0.0.1"}`}
 	var wg sync.WaitGroup
 	for _, body := range bodies {
 		req := w.request(backend.Write, "users/alice", body)
@@ -309,7 +316,9 @@ func TestUpdatesAtOnceAllCount(t *testing.T) {
 // FuzzName checks that a user with any name can either be created, found and log in, or cannot exist, and that a login does not
 // reveal which.
 func FuzzName(f *testing.F) {
-	for _, s := range []string{"alice", "Alice", "a.b@example.com", "..", "a b", "", "a/b", "\u212A", strings.Repeat("x", 200), "users", "x\x00", "%2e%2e"} {
+	for _, s := range []string{
+		"alice", "Alice", "a.b@example.com", "..", "a b", "", "a/b", "\u212A", strings.Repeat("x", 200), "users", "x\x00", "%2e%2e",
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, name string) {

@@ -72,7 +72,8 @@ func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leas
 	if age < settleTime {
 		wait := backoff.Delay(absentPause, settleTime, d.Attempt-1)
 		return backend.RetryAfter(
-			fmt.Errorf("IAM has no user %s, which was requested %v ago: it counts as absent after %v", u.name, age.Round(time.Second), settleTime),
+			fmt.Errorf("IAM has no user %s, which was requested %v ago: it counts as absent after %v",
+				u.name, age.Round(time.Second), settleTime),
 			min(wait, max(settleTime-age, time.Second)))
 	}
 	if k.Account == "" {

@@ -50,7 +50,8 @@ func TestRoute(t *testing.T) {
 func TestConfigRoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMount(t)
-		m.write("config/root", map[string]any{"username_template": "{{.DisplayName}}", "max_retries": "5", "sts_endpoint": "http://[::1]:4566"})
+		m.write("config/root",
+			map[string]any{"username_template": "{{.DisplayName}}", "max_retries": "5", "sts_endpoint": "http://[::1]:4566"})
 		want := map[string]any{
 			"access_key": m.server.Key.ID, "region": "eu-central-1", "iam_endpoint": m.server.URL, "sts_endpoint": "http://[::1]:4566",
 			"max_retries": 5, "username_template": "{{.DisplayName}}", "disable_automated_rotation": false,
@@ -78,7 +79,8 @@ func TestConfigRoot(t *testing.T) {
 			{map[string]any{"max_retries": -2}, "max_retries: "},
 			{map[string]any{"username_template": "{{range .X}}{{end}}"}, "username_template: "},
 		} {
-			if _, err := m.handle(backend.Write, "config/root", test.params); code(err) != lease.Invalid || !strings.Contains(message(err), test.want) {
+			_, err := m.handle(backend.Write, "config/root", test.params)
+			if code(err) != lease.Invalid || !strings.Contains(message(err), test.want) {
 				t.Errorf("%v: got %v, want %q", test.params, err, test.want)
 			}
 		}
@@ -120,7 +122,8 @@ func TestNothingIsConfigured(t *testing.T) {
 			t.Errorf("list roles: %v, %v; want nothing", resp, err)
 		}
 		m.write("roles/r", fullRole)
-		if _, err := m.engine.Prepare(t.Context(), m.request(backend.Read, "creds/r", nil)); !strings.Contains(message(err), "config/root is missing") {
+		_, err := m.engine.Prepare(t.Context(), m.request(backend.Read, "creds/r", nil))
+		if !strings.Contains(message(err), "config/root is missing") {
 			t.Errorf("without config/root: %v", err)
 		}
 		if _, err := m.rotate(); !strings.Contains(message(err), "config/root is missing") {
@@ -165,8 +168,9 @@ func TestRoles(t *testing.T) {
 		m := newMount(t)
 		want := map[string]any{
 			"credential_type": "iam_user", "policy_arns": []string{readOnly, billing}, "role_arns": []string{}, "policy_document": document,
-			"iam_groups": []string{"staff"}, "iam_tags": map[string]string{"team": "ops"}, "default_sts_ttl": int64(0), "max_sts_ttl": int64(0),
-			"user_path": "/leased/", "permissions_boundary_arn": billing, "external_id": "", "session_tags": map[string]string{}, "mfa_serial_number": "",
+			"iam_groups": []string{"staff"}, "iam_tags": map[string]string{"team": "ops"}, "default_sts_ttl": int64(0),
+			"max_sts_ttl": int64(0), "user_path": "/leased/", "permissions_boundary_arn": billing, "external_id": "",
+			"session_tags": map[string]string{}, "mfa_serial_number": "",
 		}
 		if got := m.read("roles/full"); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %v\nwant %v", got, want)
@@ -205,7 +209,8 @@ func TestRolesAreChecked(t *testing.T) {
 		}{
 			{`{}`, "did not supply credential_type"},
 			{`{"credential_type": "x"}`, "unrecognized credential_type: x"},
-			{`{"credential_type": "iam_user", "role_arns": "` + roleARN + `"}`, "role_arns: only valid for the credential_type assumed_role"},
+			{`{"credential_type": "iam_user", "role_arns": "` + roleARN + `"}`,
+				"role_arns: only valid for the credential_type assumed_role"},
 			{`{"credential_type": "iam_user", "default_sts_ttl": "1h"}`, "default_sts_ttl: only valid for"},
 			{`{"credential_type": "iam_user", "max_sts_ttl": 3600}`, "max_sts_ttl: only valid for"},
 			{`{"credential_type": "iam_user", "external_id": "xx"}`, "external_id: only valid for"},
@@ -216,10 +221,12 @@ func TestRolesAreChecked(t *testing.T) {
 			{`{"credential_type": "session_token", "iam_groups": "g"}`, "iam_groups: only valid for"},
 			{`{"credential_type": "federation_token", "iam_tags": {"a": "b"}}`, "iam_tags: only valid for"},
 			{`{"credential_type": "federation_token", "user_path": "/x/"}`, "user_path: only valid for"},
-			{`{"credential_type": "federation_token", "permissions_boundary_arn": "` + readOnly + `"}`, "permissions_boundary_arn: only valid for"},
+			{`{"credential_type": "federation_token", "permissions_boundary_arn": "` + readOnly + `"}`,
+				"permissions_boundary_arn: only valid for"},
 			{`{"credential_type": "assumed_role"}`, "role_arns: missing"},
 			{`{"credential_type": "assumed_role", "role_arns": "` + readOnly + `"}`, "role_arns: "},
-			{`{"credential_type": "assumed_role", "role_arns": "` + roleARN + `", "default_sts_ttl": "2h", "max_sts_ttl": "1h"}`, "default_sts_ttl: 2h0m0s is longer"},
+			{`{"credential_type": "assumed_role", "role_arns": "` + roleARN + `", "default_sts_ttl": "2h", "max_sts_ttl": "1h"}`,
+				"default_sts_ttl: 2h0m0s is longer"},
 			{`{"credential_type": "assumed_role", "role_arns": "` + roleARN + `", "max_sts_ttl": "14m"}`, "max_sts_ttl: 14m0s is shorter"},
 			{`{"credential_type": "assumed_role", "role_arns": "` + roleARN + `", "external_id": "x"}`, "external_id: "},
 			{`{"credential_type": "iam_user", "policy_arns": "arn:x"}`, "policy_arns: "},
@@ -247,7 +254,8 @@ func TestRolesAreChecked(t *testing.T) {
 					params[key] = int(n)
 				}
 			}
-			if _, err := m.handle(backend.Write, "roles/r", params); code(err) != lease.Invalid || !strings.Contains(message(err), test.want) {
+			_, err := m.handle(backend.Write, "roles/r", params)
+			if code(err) != lease.Invalid || !strings.Contains(message(err), test.want) {
 				t.Errorf("%s: got %v, want %q", test.params, err, test.want)
 			}
 		}
@@ -343,7 +351,8 @@ func TestCredsAreChecked(t *testing.T) {
 		}
 		// A TTL that is too short because of the mount's limits is only detected by Create.
 		l := m.prepare("creds/deploy", nil)
-		_, err := m.engine.Create(t.Context(), &backend.Intent{ExternalName: l.name, TTL: time.Minute, Internal: l.internal, Request: l.req})
+		_, err := m.engine.Create(t.Context(),
+			&backend.Intent{ExternalName: l.name, TTL: time.Minute, Internal: l.internal, Request: l.req})
 		if code(err) != lease.Invalid || !strings.Contains(message(err), "the minimum of STS is") {
 			t.Errorf("a TTL that was cut: %v", err)
 		}
@@ -351,7 +360,8 @@ func TestCredsAreChecked(t *testing.T) {
 			t.Errorf("AWS was called: %v", m.server.Calls())
 		}
 		var e *lease.Error
-		if err := m.engine.Destroy(t.Context(), &backend.Destruction{Internal: []byte("{"), Store: m.store}); !backend.IsPermanent(err) || errors.As(err, &e) {
+		if err := m.engine.Destroy(t.Context(), &backend.Destruction{Internal: []byte("{"), Store: m.store}); !backend.IsPermanent(err) ||
+			errors.As(err, &e) {
 			t.Errorf("what the lease kept cannot be read: %v, want a permanent error", err)
 		}
 	})

@@ -60,7 +60,8 @@ func TestRenewTouchesNothing(t *testing.T) {
 		m := newMount(t)
 		l, _ := m.issue("creds/full", nil)
 		m.server.Forget()
-		ttl, err := m.engine.Renew(t.Context(), &backend.Renewal{ExternalName: l.name, TTL: time.Hour, Internal: l.internal, Store: m.store})
+		ttl, err := m.engine.Renew(t.Context(),
+			&backend.Renewal{ExternalName: l.name, TTL: time.Hour, Internal: l.internal, Store: m.store})
 		if ttl != 0 || err != nil || len(m.server.Calls()) != 0 {
 			t.Errorf("renew: %v, %v, calls %v; want none", ttl, err, m.server.Calls())
 		}

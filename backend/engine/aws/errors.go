@@ -61,7 +61,8 @@ func (f *failure) Unwrap() error { return f.cause }
 
 // rejectsOnlyThisCall reports whether AWS works and accepts the mount's credentials, as when it denies one role or throttles.
 func (f *failure) rejectsOnlyThisCall() bool {
-	return f.denied && !slices.Contains(keyCodes, f.code) && !slices.Contains(signatureCodes, f.code) && !strings.HasPrefix(f.code, "Expired")
+	return f.denied && !slices.Contains(keyCodes, f.code) && !slices.Contains(signatureCodes, f.code) &&
+		!strings.HasPrefix(f.code, "Expired")
 }
 
 // newFailure converts an error of the SDK, whose own texts are long and may quote secrets.

@@ -152,7 +152,8 @@ func TestThrottling(t *testing.T) {
 		}
 		m.server.Forget()
 		m.server.Plant(awstest.Fault{Kind: awstest.Throttle})
-		if _, err := m.create(t.Context(), m.engine, m.prepare("creds/full", nil)); code(err) != lease.Upstream || len(m.server.Calls()) != 2 {
+		_, err := m.create(t.Context(), m.engine, m.prepare("creds/full", nil))
+		if code(err) != lease.Upstream || len(m.server.Calls()) != 2 {
 			t.Errorf("throttled for good: %v after %d calls, want an error after 2", err, len(m.server.Calls()))
 		}
 	})

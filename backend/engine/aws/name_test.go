@@ -137,7 +137,8 @@ func FuzzPolicyDocuments(f *testing.F) {
 		}
 		var own struct{ Statement json.RawMessage }
 		var list []json.RawMessage
-		if json.Unmarshal([]byte(leaseData), &own) == nil && json.Unmarshal(own.Statement, &list) == nil && len(all.Statement) != len(list)+1 {
+		if json.Unmarshal([]byte(leaseData), &own) == nil && json.Unmarshal(own.Statement, &list) == nil &&
+			len(all.Statement) != len(list)+1 {
 			t.Fatalf("%q and another make %q, want %d statements", leaseData, merged, len(list)+1)
 		}
 	})

@@ -41,7 +41,8 @@ func TestTheNodesCredentialsAreFetchedThroughItsDialer(t *testing.T) {
 	for source, env := range map[string]map[string]string{
 		"AWS_EC2_METADATA_SERVICE_ENDPOINT":  {"AWS_EC2_METADATA_DISABLED": "false"},
 		"AWS_CONTAINER_CREDENTIALS_FULL_URI": {},
-		"AWS_ENDPOINT_URL_STS":               {"AWS_WEB_IDENTITY_TOKEN_FILE": file, "AWS_ROLE_ARN": roleARN, "AWS_DEFAULTS_MODE": "standard"},
+		"AWS_ENDPOINT_URL_STS": {"AWS_WEB_IDENTITY_TOKEN_FILE": file, "AWS_ROLE_ARN": roleARN,
+			"AWS_DEFAULTS_MODE": "standard"},
 	} {
 		t.Run(source, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -73,7 +73,8 @@ func (r *role) check(in *field.Reader) {
 		in.Failf("user_path: %q is not an IAM path: begin and end it with a slash, as in /leased/", field.CleanText(path))
 	}
 	if r.Boundary != "" && !isARN(r.Boundary) {
-		in.Failf("permissions_boundary_arn: %q is not an ARN: expected something like arn:aws:iam::123456789012:policy/name", field.CleanText(r.Boundary))
+		in.Failf("permissions_boundary_arn: %q is not an ARN: expected something like arn:aws:iam::123456789012:policy/name",
+			field.CleanText(r.Boundary))
 	}
 	if id := r.ExternalID; id != "" && (len(id) < 2 || len(id) > MaxExternalID || !idText.MatchString(id)) {
 		in.Failf("external_id: send 2 to %d letters, digits and +=,.@:/-", MaxExternalID)
@@ -150,7 +151,8 @@ func (r *role) checkLists(in *field.Reader) {
 				in.Failf("%s: %q cannot be a tag: letters, digits, spaces and _.:/=+-@, up to %d bytes and %d in the value",
 					name, field.CleanText(cut(key, 100)), MaxTagKey, MaxTagValue)
 			case strings.HasPrefix(lower, reservedTags), strings.HasPrefix(lower, awsTags):
-				in.Failf("%s: tags that begin with %s are set by Leasehold, with %s by AWS: choose another name", name, reservedTags, awsTags)
+				in.Failf("%s: tags that begin with %s are set by Leasehold, with %s by AWS: choose another name",
+					name, reservedTags, awsTags)
 			}
 		}
 	}

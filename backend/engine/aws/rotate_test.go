@@ -150,7 +150,9 @@ func TestS12_ARotationThatStopsAnywhere(t *testing.T) {
 		m.usable()
 		return first != nil
 	}
-	for name, kind := range map[string]awstest.Kind{"error before": awstest.FailBefore, "answer lost": awstest.Drop, "not allowed": awstest.Deny} {
+	for name, kind := range map[string]awstest.Kind{
+		"error before": awstest.FailBefore, "answer lost": awstest.Drop, "not allowed": awstest.Deny,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -219,7 +221,8 @@ func TestARotationThatAnOperatorEnds(t *testing.T) {
 			t.Fatalf("got %v, want the key that was not deleted", err)
 		}
 		m.server.Heal()
-		resp, err := m.handle(backend.Write, "config/root", map[string]any{"access_key": m.server.Key.ID, "secret_key": m.server.Key.Secret})
+		resp, err := m.handle(backend.Write, "config/root",
+			map[string]any{"access_key": m.server.Key.ID, "secret_key": m.server.Key.Secret})
 		if err != nil || resp == nil || len(resp.Warnings) != 1 || !strings.Contains(resp.Warnings[0], "still exists at AWS") {
 			t.Errorf("writing a key meanwhile: %v, %v; want a warning", resp, err)
 		}

@@ -37,7 +37,8 @@ func TestAssumedRole(t *testing.T) {
 		if !reflect.DeepEqual(data, want) || m.callerARN(data) != want["arn"] {
 			t.Errorf("got %v, who is %q; want %v", data, m.callerARN(data), want)
 		}
-		if end := time.Until(s[0].Ends); end < 89*time.Minute || end > 90*time.Minute || !reflect.DeepEqual(s[0].Tags, map[string]string{"team": "ops"}) {
+		end := time.Until(s[0].Ends)
+		if end < 89*time.Minute || end > 90*time.Minute || !reflect.DeepEqual(s[0].Tags, map[string]string{"team": "ops"}) {
 			t.Errorf("session %+v", s[0])
 		}
 		// The policies of the group are included, since STS credentials cannot be members of a group.
@@ -55,7 +56,8 @@ func TestAssumedRole(t *testing.T) {
 // endSTS revokes a lease of STS credentials, which does nothing at AWS.
 func (m *mount) endSTS(l *testLease, data map[string]any) {
 	m.Helper()
-	if strings.Contains(string(l.internal), data["secret_key"].(string)) || strings.Contains(string(l.internal), data["security_token"].(string)) {
+	if strings.Contains(string(l.internal), data["secret_key"].(string)) ||
+		strings.Contains(string(l.internal), data["security_token"].(string)) {
 		m.Errorf("the lease keeps a secret: %s", l.internal)
 	}
 	callerARN := m.callerARN(data)
@@ -84,7 +86,8 @@ func TestAssumedRoleByName(t *testing.T) {
 		}
 		// AWS's own limits are reported with its message.
 		_, err := m.create(t.Context(), m.engine, m.prepare("creds/deploy", map[string]any{"role_arn": roleARN, "ttl": "5h"}))
-		if code(err) != lease.Invalid || !strings.HasPrefix(message(err), "AWS responded with ValidationError to sts:AssumeRole: the ttl is longer than the role's maximum session") {
+		if code(err) != lease.Invalid || !strings.HasPrefix(message(err),
+			"AWS responded with ValidationError to sts:AssumeRole: the ttl is longer than the role's maximum session") {
 			t.Errorf("longer than the role allows: %v", err)
 		}
 	})
@@ -98,13 +101,16 @@ func TestRoleChaining(t *testing.T) {
 		m.server.AddRole(awstest.Role{ARN: roleARN, MaxSession: 12 * time.Hour})
 		_, own := m.issue("sts/deploy", map[string]any{"ttl": "1h"})
 		clearEnvironment(t)
-		for name, value := range map[string]any{"AWS_ACCESS_KEY_ID": own["access_key"], "AWS_SECRET_ACCESS_KEY": own["secret_key"], "AWS_SESSION_TOKEN": own["session_token"]} {
+		for name, value := range map[string]any{
+			"AWS_ACCESS_KEY_ID": own["access_key"], "AWS_SECRET_ACCESS_KEY": own["secret_key"], "AWS_SESSION_TOKEN": own["session_token"],
+		} {
 			t.Setenv(name, value.(string))
 		}
 		m.write("config/root", map[string]any{"access_key": "", "secret_key": ""})
 		m.issue("sts/deploy", map[string]any{"ttl": "1h"})
 		_, err := m.create(t.Context(), m.engine, m.prepare("sts/deploy", map[string]any{"ttl": "2h"}))
-		if code(err) != lease.Invalid || !strings.Contains(message(err), "a role's own") || !strings.Contains(message(err), "ask for a ttl of 1h") {
+		if code(err) != lease.Invalid || !strings.Contains(message(err), "a role's own") ||
+			!strings.Contains(message(err), "ask for a ttl of 1h") {
 			t.Errorf("two hours: %v", err)
 		}
 	})
@@ -145,7 +151,8 @@ func TestSessionToken(t *testing.T) {
 		if strings.Contains(string(l.plan.Internal)+string(l.internal), awstest.MFACode) {
 			t.Errorf("the code is kept: %s", l.plan.Internal)
 		}
-		if _, err := m.create(t.Context(), m.engine, m.prepare("creds/s", map[string]any{"mfa_code": "000000"})); code(err) != lease.Upstream {
+		_, err := m.create(t.Context(), m.engine, m.prepare("creds/s", map[string]any{"mfa_code": "000000"}))
+		if code(err) != lease.Upstream {
 			t.Errorf("a wrong code: %v", err)
 		}
 	})

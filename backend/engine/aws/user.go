@@ -187,7 +187,8 @@ var errNoKey = &failure{action: "iam:CreateAccessKey", reason: "iam:CreateAccess
 func (u *user) untilFound(ctx context.Context, step func() error) error {
 	for try := 1; ; try++ {
 		err := step()
-		unknown := absent(err) && strings.Contains(err.Error(), u.name) || accessDenied(err) && strings.Contains(detailOf(err), "user "+u.name)
+		unknown := absent(err) && strings.Contains(err.Error(), u.name) ||
+			accessDenied(err) && strings.Contains(detailOf(err), "user "+u.name)
 		if !unknown || try >= settleTries || !pause(ctx, u.b.pace.user) {
 			return err
 		}

@@ -23,9 +23,12 @@ func TestTheLifeOfAUser(t *testing.T) {
 		l, data := m.issue("creds/full", nil)
 		u := m.user(l.name)
 		want := awstest.User{
-			Name: l.name, Path: "/leased/", Boundary: billing, Keys: u.Keys, Attached: []string{readOnly, billing}, Groups: []string{"staff"},
+			Name: l.name, Path: "/leased/", Boundary: billing, Keys: u.Keys, Attached: []string{readOnly, billing},
+			Groups: []string{"staff"},
 			Inline: map[string]string{l.name: document},
-			Tags:   map[string]string{"team": "ops", "leasehold:cluster": "a1b2c3d4", "leasehold:mount": "cloud/aws", "leasehold:role": "full"},
+			Tags: map[string]string{
+				"team": "ops", "leasehold:cluster": "a1b2c3d4", "leasehold:mount": "cloud/aws", "leasehold:role": "full",
+			},
 		}
 		if !reflect.DeepEqual(u, want) {
 			t.Errorf("at AWS is\n%+v\nwant\n%+v", u, want)
@@ -137,7 +140,8 @@ func TestInventory(t *testing.T) {
 			t.Errorf("stopped: %v after %d items", err, calls)
 		}
 		m.server.Plant(awstest.Fault{Kind: awstest.FailBefore})
-		err = m.engine.Inventory(t.Context(), &backend.InventoryRequest{Store: m.store, Mark: mark}, func(backend.Item) error { return nil })
+		err = m.engine.Inventory(t.Context(), &backend.InventoryRequest{Store: m.store, Mark: mark},
+			func(backend.Item) error { return nil })
 		if code(err) != lease.Upstream {
 			t.Errorf("a fault: %v", err)
 		}
@@ -180,7 +184,9 @@ func TestT12_NoErrorShowsAKey(t *testing.T) {
 		}
 		try() // SignatureDoesNotMatch, with the request quoted
 		m.server.Say(fmt.Sprintf("%s and %s\r\n\x1b[31m %s", canary, m.server.Key.ID, strings.Repeat("é", 9000)))
-		for _, kind := range []awstest.Kind{awstest.FailBefore, awstest.Throttle, awstest.Deny, awstest.Garbage, awstest.Drop, awstest.Redirect} {
+		for _, kind := range []awstest.Kind{
+			awstest.FailBefore, awstest.Throttle, awstest.Deny, awstest.Garbage, awstest.Drop, awstest.Redirect,
+		} {
 			m.server.Plant(awstest.Fault{Kind: kind})
 			try()
 			m.server.Heal()
@@ -191,7 +197,8 @@ func TestT12_NoErrorShowsAKey(t *testing.T) {
 		errs = append(errs, err)
 		for _, err := range errs {
 			text := fmt.Sprint(err)
-			if err == nil || strings.Contains(text, canary) || strings.Contains(text, m.server.Key.ID) || strings.ContainsAny(text, "\r\n\x1b") {
+			if err == nil || strings.Contains(text, canary) || strings.Contains(text, m.server.Key.ID) ||
+				strings.ContainsAny(text, "\r\n\x1b") {
 				t.Errorf("got %q", text)
 			}
 			for cause := err; cause != nil; cause = errors.Unwrap(cause) {
@@ -221,7 +228,8 @@ func TestCredentialsOfTheNode(t *testing.T) {
 		m.end(l)
 		t.Setenv("AWS_ACCESS_KEY_ID", "")
 		m.engine = m.node()
-		if _, err := m.create(t.Context(), m.engine, m.prepare("creds/full", nil)); code(err) != lease.Upstream || !strings.Contains(message(err), "was not sent to AWS") {
+		_, err := m.create(t.Context(), m.engine, m.prepare("creds/full", nil))
+		if code(err) != lease.Upstream || !strings.Contains(message(err), "was not sent to AWS") {
 			t.Errorf("without any: %v", err)
 		}
 	})

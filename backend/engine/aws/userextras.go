@@ -26,7 +26,8 @@ func (u *user) removeExtras(ctx context.Context) (denied, err error) {
 }
 
 func (u *user) deletePassword(ctx context.Context) error {
-	_, err := callIAM(ctx, u.session, "DeleteLoginProfile", (*iam.Client).DeleteLoginProfile, &iam.DeleteLoginProfileInput{UserName: &u.name})
+	_, err := callIAM(ctx, u.session, "DeleteLoginProfile", (*iam.Client).DeleteLoginProfile,
+		&iam.DeleteLoginProfileInput{UserName: &u.name})
 	return err
 }
 
@@ -99,11 +100,12 @@ func (u *user) deleteServiceCredentials(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return each(idsOf(list, func(c types.ServiceSpecificCredentialMetadata) *string { return c.ServiceSpecificCredentialId }), func(id string) error {
-		_, err := callIAM(ctx, u.session, "DeleteServiceSpecificCredential", (*iam.Client).DeleteServiceSpecificCredential,
-			&iam.DeleteServiceSpecificCredentialInput{UserName: &u.name, ServiceSpecificCredentialId: &id})
-		return err
-	})
+	return each(idsOf(list, func(c types.ServiceSpecificCredentialMetadata) *string { return c.ServiceSpecificCredentialId }),
+		func(id string) error {
+			_, err := callIAM(ctx, u.session, "DeleteServiceSpecificCredential", (*iam.Client).DeleteServiceSpecificCredential,
+				&iam.DeleteServiceSpecificCredentialInput{UserName: &u.name, ServiceSpecificCredentialId: &id})
+			return err
+		})
 }
 
 func idsOf[T any](list []T, id func(T) *string) []string {

@@ -11,16 +11,19 @@ import (
 )
 
 var (
-	secretPath     = field.Field{Name: "path", Kind: field.Text, InPath: true, Help: "The path of the secret."}
-	versionField   = field.Field{Name: "version", Kind: field.Int, Help: "Which version to read; 0: the latest."}
-	pathFields     = field.NewTable(secretPath)
-	readFields     = field.NewTable(secretPath, versionField)
-	subkeysFields  = field.NewTable(secretPath, versionField, field.Field{Name: "depth", Kind: field.Int, Help: "How many levels to show; 0: all."})
-	versionsFields = field.NewTable(secretPath, field.Field{Name: "versions", Kind: field.Numbers, Normal: plainNumber, Help: "The numbers of the versions."}).Named("KvVersions")
-	writeFields    = field.NewTable(secretPath,
+	secretPath    = field.Field{Name: "path", Kind: field.Text, InPath: true, Help: "The path of the secret."}
+	versionField  = field.Field{Name: "version", Kind: field.Int, Help: "Which version to read; 0: the latest."}
+	pathFields    = field.NewTable(secretPath)
+	readFields    = field.NewTable(secretPath, versionField)
+	subkeysFields = field.NewTable(secretPath, versionField,
+		field.Field{Name: "depth", Kind: field.Int, Help: "How many levels to show; 0: all."})
+	versionsFields = field.NewTable(secretPath,
+		field.Field{Name: "versions", Kind: field.Numbers, Normal: plainNumber, Help: "The numbers of the versions."}).Named("KvVersions")
+	writeFields = field.NewTable(secretPath,
 		field.Field{Name: "data", Kind: field.Object, Help: "The value: a JSON object."},
 		field.Field{Name: "options", Kind: field.Object, Help: "Conditions of the write.", Fields: field.NewTable(
-			field.Field{Name: "cas", Kind: field.Int, Help: "The required number of the latest version; 0: the secret must not exist."})}).Named("KvSecret")
+			field.Field{Name: "cas", Kind: field.Int, Help: "The required number of the latest version; 0: the secret must not exist."})}).
+		Named("KvSecret")
 
 	deletionFields = []field.Field{
 		{Name: "created_time", Kind: field.Text, Help: "When it was written."},
@@ -239,7 +242,8 @@ func (v *Versioned) changeVersions(ctx context.Context, r *request, f func(*meta
 	for _, text := range r.in.Strings("versions") {
 		n, err := strconv.Atoi(strings.TrimSpace(text))
 		if err != nil {
-			return lease.Errorf(lease.Invalid, "Field validation failed: error converting input for field \"versions\": %q is not a number", field.CleanText(text))
+			return lease.Errorf(lease.Invalid, "Field validation failed: error converting input for field \"versions\": %q is not a number",
+				field.CleanText(text))
 		}
 		numbers = append(numbers, n)
 	}

@@ -19,12 +19,15 @@ const (
 )
 
 var (
-	deleteAfterField    = field.Field{Name: "delete_version_after", Kind: field.Duration, ShownAs: field.Text, Help: "How long versions are kept; 0: as set for the mount."}
+	deleteAfterField = field.Field{Name: "delete_version_after", Kind: field.Duration, ShownAs: field.Text,
+		Help: "How long versions are kept; 0: as set for the mount."}
 	metadataFields      = field.NewTable(secretPath, maxVersionsField, casRequiredField, deleteAfterField, customField).Named("KvMetadata")
 	metadataPatchFields = field.NewTable(secretPath, maxVersionsField, casRequiredField, deleteAfterField,
-		field.Field{Name: "custom_metadata", Kind: field.Object, Help: "Custom metadata of the secret, by name; null removes an entry."}).Named("KvMetadataPatch")
+		field.Field{Name: "custom_metadata", Kind: field.Object, Help: "Custom metadata of the secret, by name; null removes an entry."}).
+		Named("KvMetadataPatch")
 	shownMetadata = metadataFields.With(
-		field.Field{Name: "versions", Kind: field.Objects, Fields: field.NewTable(deletionFields...), Help: "The versions that are kept, by number."},
+		field.Field{Name: "versions", Kind: field.Objects, Fields: field.NewTable(deletionFields...),
+			Help: "The versions that are kept, by number."},
 		field.Field{Name: "current_version", Kind: field.Int, Help: "The latest version."},
 		field.Field{Name: "oldest_version", Kind: field.Int, Help: "The oldest stored version."},
 		field.Field{Name: "created_time", Kind: field.Text, Help: "When the first version was written."},
@@ -138,7 +141,8 @@ func checkCustom(custom map[string]string) error {
 		case len(name) == 0 || len(name) > maxCustomName:
 			return badCustom("length of key %q is %d but must be 0 < len(key) <= %d", field.CleanText(name), len(name), maxCustomName)
 		case len(value) == 0 || len(value) > maxCustomValue:
-			return badCustom("length of value for key %q is %d but must be 0 < len(value) <= %d", field.CleanText(name), len(value), maxCustomValue)
+			return badCustom("length of value for key %q is %d but must be 0 < len(value) <= %d",
+				field.CleanText(name), len(value), maxCustomValue)
 		case !printable(name) || !printable(value):
 			return badCustom("key %q or its value contains unprintable characters", field.CleanText(name))
 		}

@@ -15,7 +15,8 @@ import (
 
 // FuzzPath checks that a path is either refused, or its value is found by reads and lists at this path only, until it is deleted.
 func FuzzPath(f *testing.F) {
-	for _, path := range []string{"a", "a/b/c", "", "a//b", "a/../b", ".", "...", "a b", "grüße/世界", "a\x00", "a\xff", "a\u202eb", "*", "+/a", "a%2fb", strings.Repeat("x/", 256), "~/!/0"} {
+	for _, path := range []string{"a", "a/b/c", "", "a//b", "a/../b", ".", "...", "a b", "grüße/世界", "a\x00", "a\xff", "a\u202eb", "*",
+		"+/a", "a%2fb", strings.Repeat("x/", 256), "~/!/0"} {
 		f.Add(path)
 	}
 	f.Fuzz(func(t *testing.T, path string) {
@@ -91,7 +92,8 @@ func FuzzValue(f *testing.F) {
 
 // FuzzForm checks that the names and values of a form, which may contain any bytes, are either refused or read as they were sent.
 func FuzzForm(f *testing.F) {
-	for _, pair := range [][2]string{{"a", "b"}, {"", ""}, {"a\xff", "b"}, {"a", "\xfe"}, {"\xc9", "\x80"}, {"ttl", "1h"}, {"\ufffd", "\xed\xa0\x80"}, {"\x00", "\u2028"}} {
+	for _, pair := range [][2]string{{"a", "b"}, {"", ""}, {"a\xff", "b"}, {"a", "\xfe"}, {"\xc9", "\x80"}, {"ttl", "1h"},
+		{"\ufffd", "\xed\xa0\x80"}, {"\x00", "\u2028"}} {
 		f.Add(pair[0], pair[1])
 	}
 	f.Fuzz(func(t *testing.T, name, text string) {

@@ -252,7 +252,8 @@ func TestAnUnreadableValueIsAnInternalError(t *testing.T) {
 
 func TestMountOptions(t *testing.T) {
 	for _, good := range []map[string]string{
-		nil, {}, {"version": "1"}, {"version": "2"}, {"version": ""}, {"other": "2"}, {"leased_passthrough": "false"}, {"version": "1", "leased_passthrough": ""},
+		nil, {}, {"version": "1"}, {"version": "2"}, {"version": ""}, {"other": "2"}, {"leased_passthrough": "false"},
+		{"version": "1", "leased_passthrough": ""},
 	} {
 		if err := kv.New().CheckMount(good); err != nil {
 			t.Errorf("%v: got %v, want no error", good, err)

@@ -87,7 +87,8 @@ func TestAListWithoutLimitIsCutAndSaysSo(t *testing.T) {
 		t.Errorf("a list that just fits: got next %v, warnings %q, %v", resp.Data["next"], resp.Warnings, err)
 	}
 	*s = numbers{n: 1 << 30}
-	if _, err = m.handle(backend.List, "", map[string]any{"limit": "10", "after": s.key(1 << 20)}); err != nil || s.looks != 1 || s.longest != 11 {
+	_, err = m.handle(backend.List, "", map[string]any{"limit": "10", "after": s.key(1 << 20)})
+	if err != nil || s.looks != 1 || s.longest != 11 {
 		t.Errorf("a page of 10 out of many: got %d looks, the longest at %d keys, %v; want 1 at 11", s.looks, s.longest, err)
 	}
 }
@@ -236,7 +237,8 @@ func TestAPageCostsWhatItShows(t *testing.T) {
 			if resp, err := m.handle(backend.List, "", nil); err != nil || len(resp.Data["keys"].([]string)) != 3 {
 				t.Fatalf("got %v, %v; want three folders", resp, err)
 			}
-			if resp, err := m.handle(backend.List, "b", map[string]any{"limit": "5", "after": "000002"}); err != nil || len(resp.Data["keys"].([]string)) != 5 {
+			resp, err := m.handle(backend.List, "b", map[string]any{"limit": "5", "after": "000002"})
+			if err != nil || len(resp.Data["keys"].([]string)) != 5 {
 				t.Fatalf("got %v, %v; want five keys", resp, err)
 			}
 		})

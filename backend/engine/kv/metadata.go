@@ -64,7 +64,8 @@ func decodeMetadata(text []byte, upgraded lease.Time) (*metadata, error) {
 		}
 		return m, nil
 	}
-	return &metadata{Current: 1, Created: upgraded, Updated: upgraded, Versions: []*version{{Number: 1, Created: upgraded, value: text}}}, nil
+	return &metadata{Current: 1, Created: upgraded, Updated: upgraded,
+		Versions: []*version{{Number: 1, Created: upgraded, value: text}}}, nil
 }
 
 // look returns the metadata of the request's secret, nil if it does not exist, and the store's version.

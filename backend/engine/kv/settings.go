@@ -25,7 +25,9 @@ var configFields = field.NewTable(maxVersionsField, casRequiredField,
 
 var (
 	maxVersionsField = field.Field{Name: "max_versions", Kind: field.Int, Help: "How many versions are kept; 0: not set."}
-	casRequiredField = field.Field{Name: "cas_required", Kind: field.Bool, Help: "Whether each write must name the version that it replaces."}
+	casRequiredField = field.Field{
+		Name: "cas_required", Kind: field.Bool, Help: "Whether each write must name the version that it replaces.",
+	}
 )
 
 func lookSettings(r *request) (*settings, backend.Version, error) {

@@ -65,7 +65,9 @@ func TestValuesAreReadAsTheyWereWritten(t *testing.T) {
 	}
 	// Numbers keep their spelling: 1.0 does not become 1, and numbers that no float can represent are not rounded.
 	numbers := []any{}
-	for _, n := range []string{"0", "-0", "1.0", "1.50", "1e400", "-1E-400", "12345678901234567890", "0.1234567890123456789012345678901234567890"} {
+	for _, n := range []string{
+		"0", "-0", "1.0", "1.50", "1e400", "-1E-400", "12345678901234567890", "0.1234567890123456789012345678901234567890",
+	} {
 		numbers = append(numbers, json.Number(n))
 	}
 	if !reflect.DeepEqual(got.Data["n"], numbers) {
@@ -213,7 +215,8 @@ func TestManyAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range writers {
-		if got, err := handle(w, m, backend.Read, fmt.Sprint("own/", i), nil); err != nil || !reflect.DeepEqual(got.Data, value(i, rounds-1)) {
+		got, err := handle(w, m, backend.Read, fmt.Sprint("own/", i), nil)
+		if err != nil || !reflect.DeepEqual(got.Data, value(i, rounds-1)) {
 			t.Errorf("writer %d: got %v, %v; want its last value", i, got, err)
 		}
 	}

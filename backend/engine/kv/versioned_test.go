@@ -308,7 +308,8 @@ func TestCustomMetadata(t *testing.T) {
 	s.must(backend.Read, "data/a", "", "")
 	s.must(backend.Patch, "metadata/a", `{"custom_metadata":{"n":null,"team":"x"},"max_versions":3}`, "")
 	custom(`{"owner":"ops","team":"x"}`)
-	if resp, err := s.ask(backend.Write, "data/a", `{"data":{}}`); err != nil || fmt.Sprint(resp.Data["custom_metadata"]) != "map[owner:ops team:x]" {
+	if resp, err := s.ask(backend.Write, "data/a", `{"data":{}}`); err != nil ||
+		fmt.Sprint(resp.Data["custom_metadata"]) != "map[owner:ops team:x]" {
 		t.Errorf("got %v, %v; want the custom metadata with each answer", resp, err)
 	}
 	many := make([]string, 65)

@@ -76,7 +76,8 @@ func TestAChangeIsSeenAsAWholeOrNotAtAll(t *testing.T) {
 					t.Errorf("%s: the error says that nothing happened, and got %v for %v", what, after, before)
 				}
 				if err != nil { // as the error of the request announces
-					if _, err := s.ask(change.op, change.path, change.body); err != nil && (change.op != backend.Patch || !errors.As(err, &e) || e.Code != lease.NotFound) {
+					_, err := s.ask(change.op, change.path, change.body)
+					if err != nil && (change.op != backend.Patch || !errors.As(err, &e) || e.Code != lease.NotFound) {
 						t.Errorf("%s: again: %v", what, err)
 					}
 				}
@@ -146,7 +147,8 @@ func TestReadersSeeWholeVersions(t *testing.T) {
 					t.Errorf("got %v, %v; want the latest version", resp, err)
 					return
 				}
-				if got, want := fmt.Sprint(resp.Data["data"]), fmt.Sprintf("map[n:%v]", resp.Data["metadata"].(map[string]any)["version"]); got != want {
+				got, want := fmt.Sprint(resp.Data["data"]), fmt.Sprintf("map[n:%v]", resp.Data["metadata"].(map[string]any)["version"])
+				if got != want {
 					t.Errorf("got %s, want %s", got, want)
 				}
 				select {
@@ -196,7 +198,8 @@ func TestRaisingAMount(t *testing.T) {
 	s.must(backend.List, "metadata", "", `{"keys":["a","a/","data/","`+path+`"]}`)
 	s.must(backend.Read, "data/a/b", "", valueIs(`{"n":"2"}`, 1))
 	s.must(backend.Read, "data/data/c", "", valueIs(`{"n":"3"}`, 1))
-	if got, err := s.ask(backend.Read, "metadata/a", ""); err != nil || got.Data["created_time"] != upgraded || got.Data["current_version"] != 1 {
+	got, err := s.ask(backend.Read, "metadata/a", "")
+	if err != nil || got.Data["created_time"] != upgraded || got.Data["current_version"] != 1 {
 		t.Errorf("got %+v, %v; want one version, made at %s", got, err, upgraded)
 	}
 	s.must(backend.Write, "data/a", `{"data":{"n":"new"},"options":{"cas":1}}`, madeIs(2))
@@ -228,7 +231,9 @@ func TestListsShowSecretsAlone(t *testing.T) {
 // TestPathsOfVersionTwo checks that unknown paths are explained, and that unsupported operations are refused.
 func TestPathsOfVersionTwo(t *testing.T) {
 	s := newSecrets(t)
-	for path, want := range map[string]string{"a/b": "'kv get'", "": "'kv get'", "config/x": "'kv get'", "metadata": "Non-listing operations", "data": "Non-listing operations"} {
+	for path, want := range map[string]string{
+		"a/b": "'kv get'", "": "'kv get'", "config/x": "'kv get'", "metadata": "Non-listing operations", "data": "Non-listing operations",
+	} {
 		resp, err := s.ask(backend.Read, path, "")
 		if err != nil || resp == nil || !resp.Gone || !strings.Contains(fmt.Sprint(resp.Warnings), want) {
 			t.Errorf("%q: got %+v, %v; want a warning with %q", path, resp, err, want)
@@ -248,7 +253,9 @@ func TestPathsOfVersionTwo(t *testing.T) {
 		_, err := s.ask(backend.Write, bad, `{"data":{}}`)
 		wantCode(t, bad, err, lease.Invalid, "path")
 	}
-	for body, text := range map[string]string{`{}`: "no data provided", `{"a":"b"}`: "no data provided", `{"data":"x"}`: "data", `{"data":[]}`: "data"} {
+	for body, text := range map[string]string{
+		`{}`: "no data provided", `{"a":"b"}`: "no data provided", `{"data":"x"}`: "data", `{"data":[]}`: "data",
+	} {
 		for _, op := range []backend.Operation{backend.Write, backend.Patch} {
 			_, err := s.ask(op, "data/a", body)
 			wantCode(t, body, err, lease.Invalid, text)
@@ -293,7 +300,8 @@ func (s *secrets) multiply(path string, n int) {
 	}
 	var metadata map[string]json.RawMessage
 	var versions []map[string]json.RawMessage
-	if err := errors.Join(json.Unmarshal(text[1:], &metadata), json.Unmarshal(metadata["versions"], &versions)); err != nil || len(versions) != 1 {
+	if err := errors.Join(json.Unmarshal(text[1:], &metadata), json.Unmarshal(metadata["versions"], &versions)); err != nil ||
+		len(versions) != 1 {
 		s.t.Fatalf("got %d versions, %v; want one", len(versions), err)
 	}
 	for i := 2; i <= n; i++ {
@@ -321,7 +329,8 @@ func TestTheMostMetadataFitsIntoTheLog(t *testing.T) {
 	for i := range custom {
 		custom[i] = fmt.Sprintf(`"%s%02d":"%s"`, strings.Repeat(`<\"`, 42), i, strings.Repeat(`\"`, 512/2)) // text that escapes make longer
 	}
-	s.must(backend.Write, "metadata/a", `{"max_versions":1000,"delete_version_after":"1000h","custom_metadata":{`+strings.Join(custom, ",")+`}}`, "")
+	s.must(backend.Write, "metadata/a",
+		`{"max_versions":1000,"delete_version_after":"1000h","custom_metadata":{`+strings.Join(custom, ",")+`}}`, "")
 	write := func() {
 		t.Helper()
 		if _, err := s.ask(backend.Write, "data/a", `{"data":{}}`); err != nil {

@@ -104,7 +104,8 @@ func TestTTLsOfARoleAndOfConfigLease(t *testing.T) {
 	}{
 		{nil, params{}, backend.RoleLimits{DefaultSince: 1}},
 		{params{"ttl": "1h", "max_ttl": "4h"}, params{}, backend.RoleLimits{DefaultTTL: h, MaxTTL: 4 * h, DefaultSince: 2}},
-		{params{"ttl": "1h", "max_ttl": "4h"}, params{"ttl": "2h", "max_ttl": "3h"}, backend.RoleLimits{DefaultTTL: 2 * h, MaxTTL: 3 * h, DefaultSince: 1}},
+		{params{"ttl": "1h", "max_ttl": "4h"}, params{"ttl": "2h", "max_ttl": "3h"},
+			backend.RoleLimits{DefaultTTL: 2 * h, MaxTTL: 3 * h, DefaultSince: 1}},
 		{params{"max_ttl": "4h"}, params{"max_ttl": "9h"}, backend.RoleLimits{MaxTTL: 4 * h, DefaultSince: 1}},
 		{params{"ttl": "1h"}, params{"max_ttl": "9h"}, backend.RoleLimits{DefaultTTL: h, MaxTTL: 9 * h, DefaultSince: 2}},
 	} {
@@ -156,7 +157,8 @@ func TestAnotherAddressIsRefusedWhileThereAreLeases(t *testing.T) {
 	m.write("config/connection", offline(params{"connection_uri": " https://broker.invalid/api/\n"}))
 	_, err := m.try("config/connection", offline(params{"connection_uri": "https://other.invalid"}))
 	wantError(t, err, lease.Conflict, "leases (3)")
-	if got := m.write("config/connection", offline(params{"connection_uri": "https://other.invalid", "force": true})); !strings.Contains(got, "stay there") {
+	got := m.write("config/connection", offline(params{"connection_uri": "https://other.invalid", "force": true}))
+	if !strings.Contains(got, "stay there") {
 		t.Errorf("got the warning %q", got)
 	}
 }
@@ -165,7 +167,9 @@ func TestAnotherAddressIsRefusedWhileThereAreLeases(t *testing.T) {
 func TestAMountWaitsForFeatureLevel8(t *testing.T) {
 	for level, allowed := range map[uint32]bool{7: false, 8: true} {
 		synctest.Test(t, func(t *testing.T) {
-			w := lessortest.NewWith(t, lessortest.Options{Backends: []backend.Backend{rabbitmq.New(rabbitmq.Options{Dialer: dialtest.New(t)})}, FeatureLevel: level})
+			w := lessortest.NewWith(t, lessortest.Options{
+				Backends: []backend.Backend{rabbitmq.New(rabbitmq.Options{Dialer: dialtest.New(t)})}, FeatureLevel: level,
+			})
 			_, err := w.Mounts.Enable(t.Context(), mounts.Request{Path: "broker", Type: "rabbitmq"})
 			if !allowed {
 				wantError(t, err, lease.Unavailable, "not every member")

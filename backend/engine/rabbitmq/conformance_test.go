@@ -50,7 +50,8 @@ func TestConformance(t *testing.T) {
 			Also:    []backendtest.Fault{backendtest.FailAfter, backendtest.Twice},
 			FailAt: func(step int) func() bool {
 				var calls atomic.Int64
-				m.proxy.Plant(rabbittest.When(func(*http.Request) bool { return calls.Add(1) == int64(step) }, faults[backendtest.FailAfter]))
+				m.proxy.Plant(rabbittest.When(func(*http.Request) bool { return calls.Add(1) == int64(step) },
+					faults[backendtest.FailAfter]))
 				return func() bool { return calls.Load() >= int64(step) }
 			},
 			Heal: func() {

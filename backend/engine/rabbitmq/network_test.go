@@ -33,7 +33,8 @@ func TestAHangingBrokerEndsTheCheckOfAConnection(t *testing.T) {
 					network.Cut("node", "broker")
 				}
 				begin := time.Now()
-				_, err = m.try("config/connection", params{"connection_uri": test.scheme + "://broker.test:15672", "username": "u", "password": "p"})
+				_, err = m.try("config/connection",
+					params{"connection_uri": test.scheme + "://broker.test:15672", "username": "u", "password": "p"})
 				wantError(t, err, lease.Invalid, "did not respond in time")
 				if took := time.Since(begin); took != test.want {
 					t.Errorf("took %v, want %v", took, test.want)

@@ -17,7 +17,8 @@ const (
 	maxCandidates = 4
 )
 
-// newPassword returns a password and its hash in the form that RabbitMQ stores. The broker gets only that, so a policy may have any character.
+// newPassword returns a password and its hash in the form that RabbitMQ stores. The broker gets only that, so a policy may have any
+// character.
 func (c *connection) newPassword(req *backend.Request) (password, hash string, err error) {
 	if c.PasswordPolicy == "" {
 		password, err = naming.RandomText(req.Random, passwordLen)

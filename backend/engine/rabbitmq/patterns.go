@@ -32,7 +32,8 @@ func parseEach[T any](object map[string]any, parse func(map[string]any) (T, erro
 		}
 		inner, ok := object[name].(map[string]any)
 		if !ok {
-			return nil, fmt.Errorf(`%q: send an object, as in {"/": {"read": ".*"}} or, for topics, {"/": {"amq.topic": {"read": ".*"}}}`, name)
+			return nil, fmt.Errorf(`%q: send an object, as in {"/": {"read": ".*"}} or, for topics, {"/": {"amq.topic": {"read": ".*"}}}`,
+				name)
 		}
 		var err error
 		if all[name], err = parse(inner); err != nil {

@@ -186,7 +186,8 @@ func (r *rootRotation) propose(ctx context.Context) error {
 			c.Unconfirmed = true
 		})
 		if code := lease.CodeOf(err); i > 0 && (code == lease.NotFound || code == lease.Conflict) {
-			return lease.Errorf(lease.Conflict, "%s needs the new password, but is being changed, moved or disabled: rotate afterwards", h.path)
+			return lease.Errorf(lease.Conflict, "%s needs the new password, but is being changed, moved or disabled: rotate afterwards",
+				h.path)
 		} else if err != nil {
 			return err
 		}

@@ -26,7 +26,8 @@ func TestRoutes(t *testing.T) {
 		{"roles", map[backend.Operation]backend.Class{l: backend.Query}},
 		{"roles/ci", map[backend.Operation]backend.Class{r: backend.Query, w: backend.Change, d: backend.Change}},
 		{"creds/ci", map[backend.Operation]backend.Class{r: backend.Issue, w: backend.Issue}},
-		{"", nil}, {"creds", nil}, {"creds/", nil}, {"creds/a/b", nil}, {"roles/a/b", nil}, {"config/x", nil}, {"x/y", nil}, {"roles/", nil},
+		{"", nil}, {"creds", nil}, {"creds/", nil}, {"creds/a/b", nil}, {"roles/a/b", nil}, {"config/x", nil}, {"x/y", nil},
+		{"roles/", nil},
 	}
 	for _, test := range tests {
 		for _, op := range []backend.Operation{r, l, w, d} {
@@ -61,7 +62,8 @@ func TestConfigIsMergedAndNeverShowsTheKey(t *testing.T) {
 	show(empty)
 	m.write("config", map[string]any{"allowed_hosts": "a.test, b.test:8443", "timeout": "1m", "ca_cert": cert})
 	m.write("config", map[string]any{"max_answer": "2048", "tls_server_name": "hooks.internal"})
-	if resp, err := m.handle(backend.Write, "config", map[string]any{"time_out": "60s", "nonsense": 1}); err != nil || resp == nil || len(resp.Warnings) != 2 {
+	resp, err := m.handle(backend.Write, "config", map[string]any{"time_out": "60s", "nonsense": 1})
+	if err != nil || resp == nil || len(resp.Warnings) != 2 {
 		t.Errorf("what the config does not have: got %+v, %v; want warnings", resp, err)
 	}
 	show(map[string]any{
@@ -86,8 +88,8 @@ func TestRoleIsMergedAndNeverShowsTheSecret(t *testing.T) {
 	m.write("roles/aa", map[string]any{"revoke_url": "https://a.test/r", "secret": signingKey})
 	resp, err := m.handle(backend.Read, "roles/ci", nil)
 	want := map[string]any{
-		"issue_url": "", "renew_url": "", "revoke_url": "https://a.test/r", "inventory_url": "", "default_ttl": int64(3600), "max_ttl": int64(86400),
-		"renewable": false, "params": map[string]any{"a": json.Number("1")},
+		"issue_url": "", "renew_url": "", "revoke_url": "https://a.test/r", "inventory_url": "", "default_ttl": int64(3600),
+		"max_ttl": int64(86400), "renewable": false, "params": map[string]any{"a": json.Number("1")},
 	}
 	if err != nil || !reflect.DeepEqual(resp.Data, want) {
 		t.Errorf("got  %v, %v\nwant %v", resp, err, want)
@@ -124,29 +126,35 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"config", map[string]any{"allowed_hosts": "*.test"}, `allowed_hosts: "*.test" is not a host name: write`},
 		{"config", map[string]any{"allowed_hosts": strings.Repeat("a.test,", 65)}, "allowed_hosts: 65 entries, at most 64"},
-		{"config", map[string]any{"allowed_hosts": map[string]any{}}, `Field validation failed: error converting input for field "allowed_hosts": '' expected type '[]string'`},
+		{"config", map[string]any{"allowed_hosts": map[string]any{}},
+			`Field validation failed: error converting input for field "allowed_hosts": '' expected type '[]string'`},
 		{"config", map[string]any{"timeout": "500ms", "max_answer": 1}, "max_answer: 1 bytes is not between 1024 and 1048576"},
 		{"config", map[string]any{"timeout": "10m"}, "timeout: 10m0s is not between 1s and 5m0s"},
-		{"config", map[string]any{"timeout": "-1"}, `Field validation failed: error converting input for field "timeout": cannot provide negative value '-1'`},
+		{"config", map[string]any{"timeout": "-1"},
+			`Field validation failed: error converting input for field "timeout": cannot provide negative value '-1'`},
 		{"config", map[string]any{"max_answer": "2097152"}, "max_answer: 2097152 bytes is not between"},
 		{"config", map[string]any{"ca_cert": "nonsense"}, "ca_cert: no certificate in it"},
 		{"config", map[string]any{"ca_cert": long}, "ca_cert: 70000 bytes long"},
 		{"config", map[string]any{"client_cert": "x"}, "client_cert and client_key belong together"},
 		{"config", map[string]any{"client_cert": "x", "client_key": "canary-key"}, "client_cert and client_key are not a matching"},
-		{"config", map[string]any{"tls_server_name": "hooks.test:443"}, `tls_server_name: "hooks.test:443" is not a host name: write the name`},
+		{"config", map[string]any{"tls_server_name": "hooks.test:443"},
+			`tls_server_name: "hooks.test:443" is not a host name: write the name`},
 		{"roles/ci", nil, "revoke_url: missing"},
 		{"roles/ci", map[string]any{"revoke_url": "https://a.test"}, "secret: missing"},
 		{"roles/ci", good(map[string]any{"secret": "canary-15-bytes"}), "secret: 15 bytes long, at least 16 are needed"},
 		{"roles/ci", good(map[string]any{"secret": long}), "secret: 70000 bytes long, at most 4096"},
-		{"roles/ci", good(map[string]any{"issue_url": "https://b.test/"}), "issue_url: host b.test:443 is not in the mount's allowed_hosts: add it"},
+		{"roles/ci", good(map[string]any{"issue_url": "https://b.test/"}),
+			"issue_url: host b.test:443 is not in the mount's allowed_hosts: add it"},
 		{"roles/ci", good(map[string]any{"inventory_url": "https://a.test:x/"}), "inventory_url: not a URL"},
 		{"roles/ci", good(map[string]any{"renew_url": "http://a.test/"}), "renew_url: plain http to a.test: use https"},
 		{"roles/ci", good(map[string]any{"revoke_url": "https://127.0.0.1/"}), "revoke_url: host 127.0.0.1:443 is not in"},
 		{"roles/ci", good(map[string]any{"default_ttl": "2h", "max_ttl": "1h"}), "default_ttl: 2h0m0s is longer than max_ttl 1h0m0s"},
 		{"roles/ci", good(map[string]any{"max_ttl": "-1"}), `Field validation failed: error converting input for field "max_ttl": cannot`},
-		{"roles/ci", good(map[string]any{"renewable": "perhaps"}), `Field validation failed: error converting input for field "renewable": ''`},
+		{"roles/ci", good(map[string]any{"renewable": "perhaps"}),
+			`Field validation failed: error converting input for field "renewable": ''`},
 		{"roles/ci", good(map[string]any{"params": map[string]any{"a": long}}), "params: 70008 bytes as JSON, at most 16384"},
-		{"roles/ci", good(map[string]any{"params": []any{}}), `Field validation failed: error converting input for field "params": '' expected a map`},
+		{"roles/ci", good(map[string]any{"params": []any{}}),
+			`Field validation failed: error converting input for field "params": '' expected a map`},
 		{"roles/a b", good(nil), `name: path "a b" contains ' '`},
 		{"roles/..", good(nil), `name: relative paths not supported: ".."`},
 		{"roles/" + strings.Repeat("x", 129), good(nil), "name: 129 bytes long"},
@@ -154,7 +162,8 @@ func TestRefusals(t *testing.T) {
 	for _, test := range tests {
 		_, err := m.handle(backend.Write, test.path, test.params)
 		var e *lease.Error
-		if !errors.As(err, &e) || e.Code != lease.Invalid || !strings.HasPrefix(e.Message, test.want) || strings.Contains(e.Message, "canary") {
+		if !errors.As(err, &e) || e.Code != lease.Invalid || !strings.HasPrefix(e.Message, test.want) ||
+			strings.Contains(e.Message, "canary") {
 			t.Errorf("%s %.60v: got %v, want %q", test.path, test.params, err, test.want)
 		}
 	}
@@ -167,7 +176,8 @@ func TestPrepare(t *testing.T) {
 	m := newMount(t, webhook.Options{})
 	m.write("config", map[string]any{"allowed_hosts": "a.test"})
 	m.write("roles/ci", map[string]any{
-		"revoke_url": "https://a.test/r", "secret": signingKey, "default_ttl": "1h", "max_ttl": "1d", "params": map[string]any{"scope": "read"},
+		"revoke_url": "https://a.test/r", "secret": signingKey, "default_ttl": "1h", "max_ttl": "1d",
+		"params": map[string]any{"scope": "read"},
 	})
 	plan := m.prepare("ci", map[string]any{"ttl": "10m", "params": map[string]any{"who": "me"}, "name": "other", "zoo": 1})
 	if plan.Path != "creds/ci" || plan.Role != "ci" || plan.TTL.String() != "10m0s" || plan.DefaultTTL.String() != "1h0m0s" ||
@@ -269,7 +279,8 @@ func TestT16_ANameThatChangesItsAnswer(t *testing.T) {
 		m.dialer.SetHost("example.com", bad)
 		m.engine.Close() // open connections lead to the address that was checked
 		err := m.engine.Destroy(t.Context(), m.destruction(internal))
-		if !backend.IsPermanent(err) || !strings.Contains(err.Error(), "calls to it are blocked unless the address itself is in allowed_hosts") {
+		if !backend.IsPermanent(err) ||
+			!strings.Contains(err.Error(), "calls to it are blocked unless the address itself is in allowed_hosts") {
 			t.Errorf("%v: got %v, want a permanent refusal", bad, err)
 		}
 		var e *lease.Error

@@ -21,7 +21,8 @@ var (
 		field.Field{Name: "ca_cert", Kind: field.Text, Help: "Trusted CA certificates, in PEM; default: those of the system."},
 		field.Field{Name: "client_cert", Kind: field.Text, Help: "The client certificate for calls, in PEM."},
 		field.Field{Name: "client_key", Kind: field.Text, WriteOnly: true, Help: "The key of client_cert, in PEM."},
-		field.Field{Name: "tls_server_name", Kind: field.Text, Canonical: alikeEntry, Help: "The name in the services' certificates, if it is not the host."},
+		field.Field{Name: "tls_server_name", Kind: field.Text, Canonical: alikeEntry,
+			Help: "The name in the services' certificates, if it is not the host."},
 		field.Field{Name: "timeout", Kind: field.Duration, Help: "The timeout of a call."},
 		field.Field{Name: "max_answer", Kind: field.Int, Help: "The maximum size of a response, in bytes."},
 	).Named("WebhookConfig")

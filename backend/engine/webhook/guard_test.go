@@ -169,7 +169,9 @@ func TestAllowedHostsEntries(t *testing.T) {
 			t.Errorf("%q: taken", bad)
 		}
 	}
-	for _, good := range []string{"hooks.test", "hooks", "a_b.test:1", "10.0.0.1", "10.0.0.1:80", "::1", "[::1]", "[::1]:80", "169.254.1.1"} {
+	for _, good := range []string{
+		"hooks.test", "hooks", "a_b.test:1", "10.0.0.1", "10.0.0.1:80", "::1", "[::1]", "[::1]:80", "169.254.1.1",
+	} {
 		in := new(field.Table).Read(nil)
 		checkAllowedHosts(in, []string{good})
 		if err := in.Err(); err != nil {
@@ -307,7 +309,9 @@ func FuzzResponse(f *testing.F) {
 }
 
 func FuzzPermit(f *testing.F) {
-	for _, s := range []string{"https://hooks.test/", "http://[::1]/", "https://hooks.test@evil.test/", "https://hooks.test\\@evil.test/", "https://a:1:2/"} {
+	for _, s := range []string{
+		"https://hooks.test/", "http://[::1]/", "https://hooks.test@evil.test/", "https://hooks.test\\@evil.test/", "https://a:1:2/",
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, raw string) {

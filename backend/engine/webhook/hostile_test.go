@@ -107,7 +107,8 @@ func TestTheConfigsTimeoutHolds(t *testing.T) {
 		m := respondingVia(t, dialtest.InMemory(), func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		m.write("config", map[string]any{"timeout": "1s"})
 		err := m.engine.Destroy(t.Context(), m.destruction(m.prepare("ci", nil).Internal))
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "did not respond in time") || backend.IsPermanent(err) {
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "did not respond in time") ||
+			backend.IsPermanent(err) {
 			t.Errorf("got %v, want a time-out that is tried again", err)
 		}
 	})
@@ -150,7 +151,8 @@ func TestT16_ResponsesAreCutAt64KiB(t *testing.T) {
 			io.WriteString(w, head+strings.Repeat("x", size-len(head)-len(tail))+tail)
 		})
 		_, err := m.engine.Create(t.Context(), m.intent(m.prepare("ci", nil)))
-		if tooLong := size > 64<<10; tooLong != (err != nil) || tooLong && !strings.Contains(err.Error(), "longer than max_answer, 65536 bytes") {
+		tooLong := size > 64<<10
+		if tooLong != (err != nil) || tooLong && !strings.Contains(err.Error(), "longer than max_answer, 65536 bytes") {
 			t.Errorf("an answer of %d bytes: got %v", size, err)
 		}
 	}

@@ -12,8 +12,9 @@ import (
 func FuzzInventory(f *testing.F) {
 	for _, s := range []string{
 		``, `{}`, `{"items":[]}`, `{"items":[{"external_name":"lh-c1-a"},{"external_name":"lh-c1-b"}],"more":true}`,
-		`{"items":[{"external_name":"lh-c10-a","created":"2027-01-15T09:00:00Z"}]}`, `{"items":[{}],"more":true}`, `{"items":[],"more":true}`,
-		`{"items":[{"external_name":"b"},{"external_name":"a"}]}`, `{"items":null,"more":null}`, `{"items":[{"external_name":"\u2028"}]}`,
+		`{"items":[{"external_name":"lh-c10-a","created":"2027-01-15T09:00:00Z"}]}`, `{"items":[{}],"more":true}`,
+		`{"items":[],"more":true}`, `{"items":[{"external_name":"b"},{"external_name":"a"}]}`, `{"items":null,"more":null}`,
+		`{"items":[{"external_name":"\u2028"}]}`,
 	} {
 		f.Add([]byte(s), "")
 		f.Add([]byte(s), "lh-c1-a")

@@ -184,7 +184,8 @@ func TestInventoryOfAllRolesOrNone(t *testing.T) {
 		asked = nil
 		var e *lease.Error
 		_, err := m.inventory()
-		if !errors.As(err, &e) || e.Code != lease.Unsupported || !strings.HasPrefix(e.Message, `inventory_url: role "other" has none`) || asked != nil {
+		if !errors.As(err, &e) || e.Code != lease.Unsupported ||
+			!strings.HasPrefix(e.Message, `inventory_url: role "other" has none`) || asked != nil {
 			t.Errorf("%s: got %v after calls for %q, want that it is unsupported", when, err, asked)
 		}
 	}
@@ -192,7 +193,9 @@ func TestInventoryOfAllRolesOrNone(t *testing.T) {
 		t.Helper()
 		asked = nil
 		items, err := m.inventory()
-		want := []backend.Item{{ExternalName: "lh-c1-a", Role: "ci"}, {ExternalName: "lh-c1-b", Role: "ci"}, {ExternalName: "lh-c1-c", Role: "other"}}
+		want := []backend.Item{
+			{ExternalName: "lh-c1-a", Role: "ci"}, {ExternalName: "lh-c1-b", Role: "ci"}, {ExternalName: "lh-c1-c", Role: "other"},
+		}
 		for i := range items {
 			items[i].Internal = nil
 		}
@@ -278,7 +281,8 @@ func TestInventoryKeepsToTheAllowedHosts(t *testing.T) {
 	m.write("config", map[string]any{"allowed_hosts": "a.test"})
 	var e *lease.Error
 	_, err := m.inventory()
-	if !errors.As(err, &e) || e.Message != "the mount's config does not allow calls to the service" || !strings.Contains(err.Error(), "inventory_url: host 127.0.0.1:") {
+	if !errors.As(err, &e) || e.Message != "the mount's config does not allow calls to the service" ||
+		!strings.Contains(err.Error(), "inventory_url: host 127.0.0.1:") {
 		t.Errorf("a host that is listed no more: got %v", err)
 	}
 	if s.asked != 1 {

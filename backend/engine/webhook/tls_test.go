@@ -154,7 +154,9 @@ func TestT12_TheClientKeyIsNeverShown(t *testing.T) {
 	}
 	// With only the certificate or only the key, the mount could not call any service.
 	other, otherKey := a.pair("leasehold")
-	for _, change := range []map[string]any{{"client_cert": other}, {"client_key": otherKey}, {"client_key": ""}, {"client_cert": key, "client_key": cert}} {
+	for _, change := range []map[string]any{
+		{"client_cert": other}, {"client_key": otherKey}, {"client_key": ""}, {"client_cert": key, "client_key": cert},
+	} {
 		if _, err := m.handle(backend.Write, "config", change); err == nil || strings.Contains(err.Error(), key[40:80]) {
 			t.Errorf("%.40v: got %v, want a refusal without the key", change, err)
 		}

@@ -57,7 +57,8 @@ func TestWhatIsSent(t *testing.T) {
 	const (
 		head   = `"lease_id":"hooks/creds/ci/x","external_name":"lh-c1-x","role":"ci","params":{"n":12345678901234567890,"scope":"read","who":"<me>"},`
 		keep   = `,"internal":{"id":"<17>","n":1.50}}`
-		ending = `POST /revoke?k=v {"action":"revoke",` + head + `"expire_time":"2030-01-02T04:04:05Z","attempt":3,"fencing_index":812` + keep
+		ending = `POST /revoke?k=v {"action":"revoke",` + head +
+			`"expire_time":"2030-01-02T04:04:05Z","attempt":3,"fencing_index":812` + keep
 	)
 	want := []string{
 		`POST /issue {"action":"issue",` + head + `"ttl":3600,"expire_time":"2030-01-02T03:04:05Z","attempt":1,"fencing_index":800}`,
@@ -70,7 +71,8 @@ func TestWhatIsSent(t *testing.T) {
 	for i, key := range []string{"issue-lh-c1-x-1", "renew-lh-c1-x-2", "revoke-lh-c1-x-2", "revoke-lh-c1-x-2"} {
 		h := headers[i]
 		_, body, _ := strings.Cut(bodies[i], " {")
-		if !signed(h.Get("X-Leasehold-Signature"), []byte("{"+body)) || !strings.HasPrefix(h.Get("X-Leasehold-Signature"), "t=1800000000,v1=") {
+		if !signed(h.Get("X-Leasehold-Signature"), []byte("{"+body)) ||
+			!strings.HasPrefix(h.Get("X-Leasehold-Signature"), "t=1800000000,v1=") {
 			t.Errorf("call %d: signature %q is wrong", i, h.Get("X-Leasehold-Signature"))
 		}
 		fence := strconv.Itoa([]int{800, 811, 812, 812}[i])
@@ -236,7 +238,8 @@ func TestResponsesToIssue(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if (got.Internal == nil) != (test.want.Internal == nil) || got.TTL != test.want.TTL || !reflect.DeepEqual(got.Data, test.want.Data) {
+			if (got.Internal == nil) != (test.want.Internal == nil) || got.TTL != test.want.TTL ||
+				!reflect.DeepEqual(got.Data, test.want.Data) {
 				t.Errorf("got %+v, want %+v", got, test.want)
 			}
 		})
@@ -325,8 +328,10 @@ func TestT24_WhatTheServiceSaysToCallers(t *testing.T) {
 		status     int
 		body, want string
 	}{
-		{400, `{"user_message": "no such region: choose eu or us"}`, "the service responded with 400 Bad Request to issue: no such region: choose eu or us"},
-		{422, `{"user_message": "a\u001b[31m\r\nb\u202ec ` + signingKey + `", "reason": "x"}`, "the service responded with 422 Unprocessable Entity to issue: a [31m b c [redacted]"},
+		{400, `{"user_message": "no such region: choose eu or us"}`,
+			"the service responded with 400 Bad Request to issue: no such region: choose eu or us"},
+		{422, `{"user_message": "a\u001b[31m\r\nb\u202ec ` + signingKey + `", "reason": "x"}`,
+			"the service responded with 422 Unprocessable Entity to issue: a [31m b c [redacted]"},
 		{400, `{"user_message": "` + long + `"}`, "the service responded with 400 Bad Request to issue: " + long[:backend.MaxErrorText]},
 		{400, `{"reason": "words"}`, "the service responded with 400 Bad Request to issue"},
 		{400, `{"user_message": {"a": "words"}}`, "the service responded with 400 Bad Request to issue"},
@@ -335,7 +340,8 @@ func TestT24_WhatTheServiceSaysToCallers(t *testing.T) {
 		{500, `{"user_message": "words"}`, "the service responded with 500 Internal Server Error to issue"},
 		{201, `{"data": {}}`, "the service responded with 201 Created to issue, but only 200 and 204 mean success"},
 		{302, ``, "the service responded with 302 Found to issue, and redirects are not followed: give the role the final URL"},
-		{401, ``, "the service responded with 401 Unauthorized to issue: compare its key with the role's secret, and its clock with this node's"},
+		{401, ``,
+			"the service responded with 401 Unauthorized to issue: compare its key with the role's secret, and its clock with this node's"},
 	} {
 		m := responding(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(test.status)
@@ -367,8 +373,10 @@ func TestWhyACallGotNoResponse(t *testing.T) {
 		}{
 			{slow, "the service did not respond to issue in time", "did not respond in time"},
 			{respondingVia(t, dialer, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }),
-				"the service did not respond to issue: it closed the connection, as a process that crashes does", "closed the connection without a response"},
-			{forServiceVia(t, dialer, gone), "the service did not respond to issue: nothing is listening at its address", "connection refused"},
+				"the service did not respond to issue: it closed the connection, as a process that crashes does",
+				"closed the connection without a response"},
+			{forServiceVia(t, dialer, gone), "the service did not respond to issue: nothing is listening at its address",
+				"connection refused"},
 			{stranger, "the service did not respond to issue: its certificate is not trusted", "certificate"},
 		} {
 			_, err := test.m.engine.Create(t.Context(), test.m.intent(test.m.prepare("ci", nil)))

@@ -244,7 +244,8 @@ func (t *Table) CheckMove(m *lease.Mount, path string) *lease.Error {
 	case !validPath(path) || path == TokenPath:
 		return lease.Errorf(lease.Invalid, "invalid mount path %q", path)
 	case strings.HasPrefix(m.Path, AuthPath) != strings.HasPrefix(path, AuthPath):
-		return lease.Errorf(lease.Invalid, "cannot move %s to %s: auth methods, and nothing else, are mounted below %s", m.Path, path, AuthPath)
+		return lease.Errorf(lease.Invalid, "cannot move %s to %s: auth methods, and nothing else, are mounted below %s",
+			m.Path, path, AuthPath)
 	}
 	ns, _ := t.Namespace(m.Namespace)
 	return t.checkFree(ns, path)

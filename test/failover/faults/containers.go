@@ -61,7 +61,8 @@ func (k *Containers) Faults(c Cluster) []Fault {
 	return append(list,
 		Fault{Name: "symmetric partition of the leader", Aim: Leader, Strike: cut(isolated), Least: short, Most: long},
 		Fault{Name: "symmetric partition of a follower", Aim: Follower, Strike: cut(isolated), Least: short, Most: long},
-		Fault{Name: "one-way partition: nobody's calls reach the leader", Aim: Leader, Keeps: true, Strike: cut(uncalled), Least: short, Most: long},
+		Fault{Name: "one-way partition: nobody's calls reach the leader", Aim: Leader, Keeps: true, Strike: cut(uncalled),
+			Least: short, Most: long},
 		Fault{Name: "one-way partition: the leader's calls reach nobody", Aim: Leader, Strike: cut(muted), Least: short, Most: long},
 		Fault{Name: "one-way partition: the calls of a follower reach nobody", Aim: Follower, Strike: cut(muted), Least: short, Most: long},
 		Fault{Name: "one-way partition: a follower hears nothing", Aim: Follower, Strike: cut(deafened), Least: short, Most: long},
@@ -85,7 +86,8 @@ func (k *Containers) disconnect(c Cluster, node int) (func() error, error) {
 // opens, including the responses, and its datagrams. Those of the other side still work.
 
 func isolated(others []string) []string {
-	return []string{"add rule %s heard ip saddr " + set(others) + " counter drop", "add rule %s said ip daddr " + set(others) + " counter drop"}
+	return []string{"add rule %s heard ip saddr " + set(others) + " counter drop",
+		"add rule %s said ip daddr " + set(others) + " counter drop"}
 }
 
 func deafened(others []string) []string { return isolated(others)[:1] }
@@ -125,7 +127,8 @@ func cutContainer(c Cluster, node int, rules func(others []string) []string) (fu
 		others = append(others, addr)
 	}
 	var script strings.Builder
-	fmt.Fprintf(&script, "table %s {\nchain heard { type filter hook input priority 0; }\nchain said { type filter hook output priority 0; }\n}\n", containerTable)
+	fmt.Fprintf(&script, "table %s {\nchain heard { type filter hook input priority 0; }\n"+
+		"chain said { type filter hook output priority 0; }\n}\n", containerTable)
 	for _, rule := range rules(others) {
 		fmt.Fprintf(&script, rule+"\n", containerTable)
 	}

@@ -22,7 +22,8 @@ func (n *network) faults() []Fault {
 	list := []Fault{
 		{Name: "symmetric partition of the leader", Aim: Leader, Strike: cut(n.isolation), Least: short, Most: long},
 		{Name: "symmetric partition of a follower", Aim: Follower, Strike: cut(n.isolation), Least: short, Most: long},
-		{Name: "one-way partition: nobody's calls reach the leader", Aim: Leader, Keeps: true, Strike: cut(n.unreachable), Least: short, Most: long},
+		{Name: "one-way partition: nobody's calls reach the leader", Aim: Leader, Keeps: true, Strike: cut(n.unreachable),
+			Least: short, Most: long},
 		{Name: "one-way partition: the leader's calls reach nobody", Aim: Leader, Strike: cut(n.mute), Least: short, Most: long},
 		{Name: "one-way partition: the calls of a follower reach nobody", Aim: Follower, Strike: cut(n.mute), Least: short, Most: long},
 		{Name: "one-way partition: a follower hears nothing", Aim: Follower, Strike: cut(n.deaf), Least: short, Most: long},

@@ -54,8 +54,8 @@ func Missing() error {
 		return fmt.Errorf("%w: run as root", ErrNoRoot)
 	}
 	var missing []string
-	for tool, from := range map[string]string{"nft": "nftables", "setpriv": "util-linux", "mount": "mount", "umount": "mount", "fsfreeze": "util-linux",
-		"mkfs.ext4": "e2fsprogs", "cp": "coreutils", "strace": "strace"} {
+	for tool, from := range map[string]string{"nft": "nftables", "setpriv": "util-linux", "mount": "mount", "umount": "mount",
+		"fsfreeze": "util-linux", "mkfs.ext4": "e2fsprogs", "cp": "coreutils", "strace": "strace"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			missing = append(missing, fmt.Sprintf("%s (package %s)", tool, from))
 		}

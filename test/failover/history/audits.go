@@ -34,7 +34,8 @@ func (c *Checker) atomicPrefixes(group string, calls []Event) (found []Violation
 			}
 		}
 		if alive > dead {
-			found = append(found, Violation{"S8", "a revoke-prefix ended one lease before another, below", group, []Event{p, shows[0], shows[1]}})
+			found = append(found,
+				Violation{"S8", "a revoke-prefix ended one lease before another, below", group, []Event{p, shows[0], shows[1]}})
 		}
 	}
 	return found

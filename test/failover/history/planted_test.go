@@ -153,7 +153,8 @@ func (l *buggyStore) lookup(h *held) {
 	}
 	if l.live(h) {
 		e.Seen, e.End, e.Renewed = history.Active, h.end, h.renewed
-		if h.oldEnd > 0 && !h.unsure && (h.oldEnd-h.end).Abs() > 5*history.Epsilon && l.now-h.renewed > time.Second && l.bugShows(staleRead) {
+		if h.oldEnd > 0 && !h.unsure && (h.oldEnd-h.end).Abs() > 5*history.Epsilon && l.now-h.renewed > time.Second &&
+			l.bugShows(staleRead) {
 			e.End, e.Renewed = h.oldEnd, 0
 			h.alone = true
 		}
@@ -299,7 +300,8 @@ func TestNothingIsFoundWhereNothingIs(t *testing.T) {
 			t.Errorf("seed %d: %v\n%+v", seed, v, v.Events)
 		}
 		if c.Checked < 1000 || c.Expired < 5 || c.Undecided > 0 {
-			t.Errorf("seed %d: %d calls judged, %d leases expired, %d undecided: the run shows nothing", seed, c.Checked, c.Expired, c.Undecided)
+			t.Errorf("seed %d: %d calls judged, %d leases expired, %d undecided: the run shows nothing",
+				seed, c.Checked, c.Expired, c.Undecided)
 		}
 	}
 }

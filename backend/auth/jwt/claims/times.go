@@ -85,7 +85,8 @@ func (c Claims) CheckAge(now time.Time, allowed time.Duration, l Leeways) error 
 	case !found:
 		return errors.New("max_age is set, and the token has no auth_time claim")
 	case now.Sub(proved) > allowed+or(l.ClockSkew, DefaultClockSkew):
-		return fmt.Errorf("the person logged in to the identity provider %s ago, and max_age is %s", now.Sub(proved).Round(time.Second), allowed)
+		return fmt.Errorf("the person logged in to the identity provider %s ago, and max_age is %s",
+			now.Sub(proved).Round(time.Second), allowed)
 	}
 	return nil
 }

@@ -84,7 +84,8 @@ func (p *Provider) Browse(t testing.TB, address string) *url.URL {
 
 func (p *Provider) describe(document Claims) {
 	maps.Copy(document, Claims{"authorization_endpoint": p.URL + "/authorize?tenant=1", "token_endpoint": p.URL + "/token",
-		"userinfo_endpoint": p.URL + "/userinfo", "token_endpoint_auth_methods_supported": []string{"client_secret_basic", "client_secret_post"}})
+		"userinfo_endpoint":                     p.URL + "/userinfo",
+		"token_endpoint_auth_methods_supported": []string{"client_secret_basic", "client_secret_post"}})
 }
 
 func (p *Provider) serve(w http.ResponseWriter, r *http.Request) {
@@ -105,7 +106,8 @@ func (p *Provider) serve(w http.ResponseWriter, r *http.Request) {
 func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 	asked := r.URL.Query()
 	back, err := url.Parse(asked.Get("redirect_uri"))
-	if err != nil || asked.Get("client_id") != p.ClientID || asked.Get("response_type") != "code" || asked.Get("code_challenge_method") != "S256" ||
+	if err != nil || asked.Get("client_id") != p.ClientID || asked.Get("response_type") != "code" ||
+		asked.Get("code_challenge_method") != "S256" ||
 		asked.Get("tenant") != "1" || !slices.Contains(strings.Fields(asked.Get("scope")), "openid") {
 		http.Error(w, "this is no request for a login: "+r.URL.RawQuery, http.StatusBadRequest)
 		return
@@ -154,7 +156,8 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	}
 	c := p.codes[r.PostFormValue("code")]
 	verifier := sha256.Sum256([]byte(r.PostFormValue("code_verifier")))
-	if c == nil || c.used || r.PostFormValue("grant_type") != "authorization_code" || r.PostFormValue("redirect_uri") != c.asked.Get("redirect_uri") ||
+	if c == nil || c.used || r.PostFormValue("grant_type") != "authorization_code" ||
+		r.PostFormValue("redirect_uri") != c.asked.Get("redirect_uri") ||
 		base64.RawURLEncoding.EncodeToString(verifier[:]) != c.asked.Get("code_challenge") {
 		reply(w, http.StatusBadRequest, Claims{"error": "invalid_grant"})
 		return
@@ -170,7 +173,9 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	reply(w, http.StatusOK, Claims{"id_token": id, "access_token": "of " + r.PostFormValue("code"), "token_type": "Bearer", "expires_in": 300})
+	reply(w, http.StatusOK, Claims{
+		"id_token": id, "access_token": "of " + r.PostFormValue("code"), "token_type": "Bearer", "expires_in": 300,
+	})
 }
 
 func (p *Provider) userInfo(w http.ResponseWriter, r *http.Request) {

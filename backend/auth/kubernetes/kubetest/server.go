@@ -99,7 +99,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !slices.Contains(s.Reviewers, bearer):
 		fail(http.StatusForbidden, `tokenreviews.authentication.k8s.io is forbidden: User cannot create resource "tokenreviews"`)
 		return
-	case err != nil || r.Method != http.MethodPost || r.URL.Path != "/apis/authentication.k8s.io/v1/tokenreviews" || ask.Kind != "TokenReview":
+	case err != nil || r.Method != http.MethodPost || r.URL.Path != "/apis/authentication.k8s.io/v1/tokenreviews" ||
+		ask.Kind != "TokenReview":
 		fail(http.StatusBadRequest, "the object provided is unrecognized")
 		return
 	}
@@ -122,5 +123,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	w.WriteHeader(http.StatusCreated)
-	_ = json.NewEncoder(w).Encode(params{"kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "spec": ask.Spec, "status": status})
+	_ = json.NewEncoder(w).Encode(params{
+		"kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "spec": ask.Spec, "status": status,
+	})
 }

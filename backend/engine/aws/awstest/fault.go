@@ -108,14 +108,16 @@ func (s *Server) meet(action string) met {
 func (s *Server) spoil(w http.ResponseWriter, r *http.Request, f met, healed <-chan struct{}) {
 	switch f.kind {
 	case FailBefore, FailAfter:
-		s.write(w, f.action, nil, errorf(http.StatusInternalServerError, "InternalFailure", "The request processing has failed. %s", f.words))
+		s.write(w, f.action, nil,
+			errorf(http.StatusInternalServerError, "InternalFailure", "The request processing has failed. %s", f.words))
 	case Throttle:
 		if f.after > 0 {
 			w.Header().Set("Retry-After", strconv.Itoa(f.after))
 		}
 		s.write(w, f.action, nil, errorf(http.StatusBadRequest, "Throttling", "Rate exceeded. %s", f.words))
 	case Deny:
-		s.write(w, f.action, nil, errorf(http.StatusForbidden, "AccessDenied", "User is not authorized to perform: %s. %s", f.action, f.words))
+		s.write(w, f.action, nil,
+			errorf(http.StatusForbidden, "AccessDenied", "User is not authorized to perform: %s. %s", f.action, f.words))
 	case Garbage:
 		io.WriteString(w, "<html>"+f.words+"</html")
 	case Flood:

@@ -86,13 +86,15 @@ func createUser(c *call) (*element, *apiError) {
 	case c.view.users[strings.ToLower(name)] != nil:
 		return nil, errorf(http.StatusConflict, "EntityAlreadyExists", "User with name %s already exists.", name)
 	}
-	u := &user{account: c.account.id, name: name, path: path, id: c.newID("AIDA"), created: c.now, boundary: c.form.Get("PermissionsBoundary"), tags: tags}
+	u := &user{account: c.account.id, name: name, path: path, id: c.newID("AIDA"), created: c.now,
+		boundary: c.form.Get("PermissionsBoundary"), tags: tags}
 	c.account.put(u)
 	return node("", u.element("User", true)), nil
 }
 
 func (u *user) element(name string, whole bool) *element {
-	e := node(name, text("Path", u.path), text("UserName", u.name), text("UserId", u.id), text("Arn", u.arn()), date("CreateDate", u.created))
+	e := node(name, text("Path", u.path), text("UserName", u.name), text("UserId", u.id), text("Arn", u.arn()),
+		date("CreateDate", u.created))
 	if whole && u.boundary != "" {
 		e.children = append(e.children, node("PermissionsBoundary",
 			text("PermissionsBoundaryType", "Policy"), text("PermissionsBoundaryArn", u.boundary)))
@@ -200,7 +202,8 @@ func listAccessKeys(c *call) (*element, *apiError) {
 	}
 	var list []*element
 	for _, key := range u.keys {
-		list = append(list, node("member", text("UserName", u.name), text("AccessKeyId", key.ID), text("Status", "Active"), date("CreateDate", key.created)))
+		list = append(list, node("member", text("UserName", u.name), text("AccessKeyId", key.ID), text("Status", "Active"),
+			date("CreateDate", key.created)))
 	}
 	return c.page("AccessKeyMetadata", list)
 }

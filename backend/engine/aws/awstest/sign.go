@@ -58,7 +58,8 @@ func (s *Server) authenticate(r *http.Request, body []byte, service string, now 
 	if got, _ := hex.DecodeString(parts[6]); !hmac.Equal(got, mac(key, toSign)) {
 		// Like AWS, the message quotes the request.
 		return identity{}, errorf(http.StatusForbidden, "SignatureDoesNotMatch",
-			"The request signature we calculated does not match the signature you provided. The Canonical String for this request should have been '%s'",
+			"The request signature we calculated does not match the signature you provided. "+
+				"The Canonical String for this request should have been '%s'",
 			canonical(r, body, signed))
 	}
 	return who, nil

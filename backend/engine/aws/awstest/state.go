@@ -65,7 +65,9 @@ type session struct {
 }
 
 func newAccount(id string) *account {
-	return &account{id: id, users: map[string]*user{}, groups: map[string]*group{}, roles: map[string]Role{}, sessions: map[string]*session{}}
+	return &account{
+		id: id, users: map[string]*user{}, groups: map[string]*group{}, roles: map[string]Role{}, sessions: map[string]*session{},
+	}
 }
 
 func (a *account) clone() *account {
@@ -92,7 +94,9 @@ func (s *Server) AddGroup(name string, inline map[string]string, attached ...str
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.account = s.account.clone()
-	s.account.groups[name] = &group{account: s.account.id, name: name, id: s.newID("AGPA"), created: s.now(), inline: inline, attached: attached}
+	s.account.groups[name] = &group{
+		account: s.account.id, name: name, id: s.newID("AGPA"), created: s.now(), inline: inline, attached: attached,
+	}
 }
 
 // AddRole adds a role that can be assumed.
@@ -108,7 +112,8 @@ func (s *Server) AddUser(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.account = s.account.clone()
-	s.account.put(&user{account: s.account.id, name: name, path: "/", id: s.newID("AIDA"), created: s.now(), keys: []accessKey{{Key: s.newKey(), created: s.now()}}})
+	s.account.put(&user{account: s.account.id, name: name, path: "/", id: s.newID("AIDA"), created: s.now(),
+		keys: []accessKey{{Key: s.newKey(), created: s.now()}}})
 }
 
 // Clutter gives a user the objects that the creation of a lease never gives: a password, a device, certificates and keys for

@@ -23,7 +23,8 @@ func assumeRole(c *call) (*element, *apiError) {
 	arn, name := c.form.Get("RoleArn"), c.form.Get("RoleSessionName")
 	role, ok := c.view.roles[arn]
 	if !ok || role.ExternalID != "" && c.form.Get("ExternalId") != role.ExternalID {
-		return nil, errorf(http.StatusForbidden, "AccessDenied", "User: %s is not authorized to perform: sts:AssumeRole on resource: %s", c.caller.arn, arn)
+		return nil, errorf(http.StatusForbidden, "AccessDenied", "User: %s is not authorized to perform: sts:AssumeRole on resource: %s",
+			c.caller.arn, arn)
 	}
 	if !sessionName.MatchString(name) {
 		return nil, errorf(http.StatusBadRequest, "ValidationError", "the role session name is not valid")
@@ -75,7 +76,8 @@ func (c *call) newSession(arn string, usual, longest time.Duration) (*session, *
 		seconds, err := strconv.Atoi(text)
 		length = time.Duration(seconds) * time.Second
 		if err != nil || length < 15*time.Minute || length > longest {
-			return nil, errorf(http.StatusBadRequest, "ValidationError", "The requested DurationSeconds exceeds the MaxSessionDuration set for this role.")
+			return nil, errorf(http.StatusBadRequest, "ValidationError",
+				"The requested DurationSeconds exceeds the MaxSessionDuration set for this role.")
 		}
 	}
 	policy := c.form.Get("Policy")
@@ -98,5 +100,6 @@ func (c *call) newSession(arn string, usual, longest time.Duration) (*session, *
 }
 
 func (t *session) element() *element {
-	return node("Credentials", text("AccessKeyId", t.ID), text("SecretAccessKey", t.Secret), text("SessionToken", t.token), date("Expiration", t.ends))
+	return node("Credentials", text("AccessKeyId", t.ID), text("SecretAccessKey", t.Secret), text("SessionToken", t.token),
+		date("Expiration", t.ends))
 }
