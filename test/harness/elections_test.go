@@ -53,7 +53,7 @@ func TestAcrossElectionsGivesUp(t *testing.T) {
 // If a message is reworded and the lists are not, tests would begin to fail by chance.
 func TestTheMessagesOfElectionsAreThoseOfTheProduct(t *testing.T) {
 	var source strings.Builder
-	for _, dir := range []string{"lease", "cluster", "httpapi", "lessor", "lessor/tokens"} {
+	for _, dir := range []string{"internal/lease", "cluster", "httpapi", "lessor", "lessor/tokens"} {
 		files, err := filepath.Glob(filepath.Join("../..", dir, "*.go"))
 		if err != nil {
 			t.Fatal(err)
