@@ -118,7 +118,8 @@ func (c *checker) binds() {
 		case !ok:
 			c.fault(b.key, "%q is not an address: write host:port, such as \"127.0.0.1:8200\"", b.addr)
 		case !b.safe && !loopback(host):
-			c.fault(b.key, "%q is not a loopback address, and what is sent there could be read on the network: %s, or use 127.0.0.1", b.addr, b.remedy)
+			c.fault(b.key, "%q is not a loopback address, and what is sent there could be read on the network: %s, or use 127.0.0.1",
+				b.addr, b.remedy)
 		}
 	}
 }
@@ -154,7 +155,8 @@ func (c *checker) advertised() {
 func (c *checker) gossip() {
 	if c.Gossip.AdvertiseAddr != "" {
 		if host, ok := SplitAddr(c.Gossip.AdvertiseAddr); !ok || unspecified(host) {
-			c.fault("gossip.advertise_addr", "%q cannot be reached by others: write host:port, such as \"10.0.0.1:8301\"", c.Gossip.AdvertiseAddr)
+			c.fault("gossip.advertise_addr", "%q cannot be reached by others: write host:port, such as \"10.0.0.1:8301\"",
+				c.Gossip.AdvertiseAddr)
 		}
 	}
 	if len(c.Gossip.RetryJoin) > 0 && c.Gossip.Address == "" && c.BootstrapExpect <= 1 {
@@ -186,7 +188,8 @@ func (c *checker) storage() {
 		}
 	}
 	if c.Storage.SnapshotDir != "" && c.Storage.Path != "" && Inside(c.Storage.Path, c.Storage.SnapshotDir) {
-		c.fault("storage.snapshot_dir", "%q is inside storage.path, and would be lost together with it: name a directory elsewhere, preferably on another disk",
+		c.fault("storage.snapshot_dir",
+			"%q is inside storage.path, and would be lost together with it: name a directory elsewhere, preferably on another disk",
 			c.Storage.SnapshotDir)
 	}
 }
@@ -195,10 +198,12 @@ func (c *checker) sealKey() {
 	switch {
 	case c.Seal.KeyFile != "":
 		if c.Storage.Path != "" && Inside(c.Storage.Path, c.Seal.KeyFile) {
-			c.fault("seal.key_file", "%q is inside storage.path, so a copy of the data would include the key: keep it elsewhere", c.Seal.KeyFile)
+			c.fault("seal.key_file", "%q is inside storage.path, so a copy of the data would include the key: keep it elsewhere",
+				c.Seal.KeyFile)
 		}
 		if c.Storage.SnapshotDir != "" && Inside(c.Storage.SnapshotDir, c.Seal.KeyFile) {
-			c.fault("seal.key_file", "%q is inside storage.snapshot_dir, so a copy of the snapshots would include the key: keep it elsewhere", c.Seal.KeyFile)
+			c.fault("seal.key_file",
+				"%q is inside storage.snapshot_dir, so a copy of the snapshots would include the key: keep it elsewhere", c.Seal.KeyFile)
 		}
 	case !c.Dev:
 		c.fault("seal.key_file", "is missing: secrets at rest are sealed with a key of 32 bytes; "+

@@ -198,7 +198,8 @@ func (l *Loader) report(diags hcl.Diagnostics) {
 		}
 		// The parser itself suggests similar names in the same block.
 		word := strings.Trim(string(d.Subject.SliceBytes(l.src)), `"`)
-		unknown := d.Summary == "Unsupported argument" || d.Summary == "Unsupported block type" || d.Summary == "Extraneous JSON object property"
+		unknown := d.Summary == "Unsupported argument" || d.Summary == "Unsupported block type" ||
+			d.Summary == "Extraneous JSON object property"
 		if near := elsewhere(word); unknown && near != "" && !strings.Contains(text, "Did you mean") {
 			text += " Did you mean " + near + "?"
 		}
@@ -279,7 +280,8 @@ func (l *Loader) decode(body hcl.Body, block string) {
 		}
 		l.origins[s.Key] = origin{at: given.Expr.Range()}
 		value, diags := given.Expr.Value(nil)
-		if l.report(diags); diags.HasErrors() {
+		l.report(diags)
+		if diags.HasErrors() {
 			l.faulty[s.Key] = true
 			continue
 		}

@@ -125,18 +125,19 @@ func TestSourcesSayTheSame(t *testing.T) {
 		"LEASEHOLD_LISTENER__TLS_CERT_FILE=/t/api.pem", "LEASEHOLD_LISTENER__TLS_KEY_FILE=/t/api-key.pem",
 		"LEASEHOLD_LISTENER__TLS_CLIENT_CA_FILE=/t/clients.pem", "LEASEHOLD_CLUSTER_TLS__CA_FILE=/t/ca.pem",
 		"LEASEHOLD_CLUSTER_TLS__CERT_FILE=/t/n1.pem", "LEASEHOLD_CLUSTER_TLS__KEY_FILE=/t/n1-key.pem",
-		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER=X-Client-Cert", "LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER_DECODERS=URL",
+		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER=X-Client-Cert",
+		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER_DECODERS=URL",
 		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_AUTHORIZED_ADDRS=10.0.0.9",
 		"LEASEHOLD_MAX_CLOCK_SKEW=3s", "LEASEHOLD_FORWARD_HOLD=2", "LEASEHOLD_INTENT_DEADLINE=90",
 		"LEASEHOLD_MEMORY_LIMIT=2GiB", "LEASEHOLD_HOLD_FEATURE_LEVEL=true", "LEASEHOLD_JOIN_TOKEN=j", "LEASEHOLD_REQUIRE_JOIN_TOKEN=false",
-		"LEASEHOLD_LOG_LEVEL=warn", "LEASEHOLD_LOG_FORMAT=json", "LEASEHOLD_UI=false", "LEASEHOLD_ENABLE_PPROF=true", "LEASEHOLD_LISTENER__ADDRESS=0.0.0.0:1",
-		"LEASEHOLD_LISTENER__CLUSTER_ADDRESS=0.0.0.0:2", "LEASEHOLD_STORAGE__PATH=/data",
+		"LEASEHOLD_LOG_LEVEL=warn", "LEASEHOLD_LOG_FORMAT=json", "LEASEHOLD_UI=false", "LEASEHOLD_ENABLE_PPROF=true",
+		"LEASEHOLD_LISTENER__ADDRESS=0.0.0.0:1", "LEASEHOLD_LISTENER__CLUSTER_ADDRESS=0.0.0.0:2", "LEASEHOLD_STORAGE__PATH=/data",
 		"LEASEHOLD_STORAGE__HEARTBEAT_TIMEOUT=600ms", "LEASEHOLD_STORAGE__ELECTION_TIMEOUT=700ms",
 		"LEASEHOLD_STORAGE__LEADER_LEASE_TIMEOUT=550ms", "LEASEHOLD_STORAGE__COMMIT_TIMEOUT=30ms",
 		"LEASEHOLD_STORAGE__SNAPSHOT_INTERVAL=60", "LEASEHOLD_STORAGE__SNAPSHOT_THRESHOLD=10",
 		"LEASEHOLD_STORAGE__TRAILING_LOGS=20", "LEASEHOLD_STORAGE__SNAPSHOT_MAX_SIZE=30",
-		"LEASEHOLD_STORAGE__SNAPSHOT_DIR=/backup", "LEASEHOLD_STORAGE__SNAPSHOT_EVERY=2h", "LEASEHOLD_STORAGE__SNAPSHOT_KEEP=40", "LEASEHOLD_GOSSIP__ADDRESS=0.0.0.0:3",
-		"LEASEHOLD_GOSSIP__ADVERTISE_ADDR=n1.test:3", "LEASEHOLD_GOSSIP__KEY_FILE=/k",
+		"LEASEHOLD_STORAGE__SNAPSHOT_DIR=/backup", "LEASEHOLD_STORAGE__SNAPSHOT_EVERY=2h", "LEASEHOLD_STORAGE__SNAPSHOT_KEEP=40",
+		"LEASEHOLD_GOSSIP__ADDRESS=0.0.0.0:3", "LEASEHOLD_GOSSIP__ADVERTISE_ADDR=n1.test:3", "LEASEHOLD_GOSSIP__KEY_FILE=/k",
 		"LEASEHOLD_GOSSIP__RETRY_JOIN=n2.test:3, n3.test:3,", "LEASEHOLD_SEAL__KEY_FILE=/seal",
 		"LEASEHOLD_LISTENER__TELEMETRY__UNAUTHENTICATED_METRICS_ACCESS=true", "LEASEHOLD_TELEMETRY__METRICS_PREFIX=lease",
 		"LEASEHOLD_TELEMETRY__OTLP_ENDPOINT=http://otel.test:4318"}
@@ -198,42 +199,53 @@ seal "static" {
 func TestFileFaults(t *testing.T) {
 	const rest = "bootstrap_expect = 1\nseal \"static\" {\n  key_file = \"/k\"\n}\n"
 	tests := []struct{ name, file, text, want string }{
-		{"unknown setting", "c.hcl", "nod_id = \"x\"\n" + rest, `c.hcl:1:1: An argument named "nod_id" is not expected here. Did you mean "node_id"?
+		{"unknown setting", "c.hcl", "nod_id = \"x\"\n" + rest,
+			`c.hcl:1:1: An argument named "nod_id" is not expected here. Did you mean "node_id"?
   nod_id = "x"
   ^^^^^^`},
-		{"unknown block", "c.hcl", rest + "lisener \"tcp\" {\n}\n", `c.hcl:5:1: Blocks of type "lisener" are not expected here. Did you mean "listener"?
+		{"unknown block", "c.hcl", rest + "lisener \"tcp\" {\n}\n",
+			`c.hcl:5:1: Blocks of type "lisener" are not expected here. Did you mean "listener"?
   lisener "tcp" {
   ^^^^^^^`},
-		{"setting of a block outside", "c.hcl", "heartbeat_timeout = \"1s\"\n" + rest, `c.hcl:1:1: An argument named "heartbeat_timeout" is not expected here. Did you mean "heartbeat_timeout" in block "storage"?
+		{"setting of a block outside", "c.hcl", "heartbeat_timeout = \"1s\"\n" + rest,
+			`c.hcl:1:1: An argument named "heartbeat_timeout" is not expected here. Did you mean "heartbeat_timeout" in block "storage"?
   heartbeat_timeout = "1s"
   ^^^^^^^^^^^^^^^^^`},
 		{"setting of a block in a block", "c.hcl", rest + "telemetry {\n  unauthenticated_metrics_access = true\n}\n",
 			`Did you mean "unauthenticated_metrics_access" in block "telemetry" in block "listener"?`},
-		{"second block in a block", "c.hcl", rest + "listener \"tcp\" {\n  telemetry {\n  }\n  telemetry {\n  }\n}\n", `a second block "telemetry"`},
+		{"second block in a block", "c.hcl", rest + "listener \"tcp\" {\n  telemetry {\n  }\n  telemetry {\n  }\n}\n",
+			`a second block "telemetry"`},
 		{"block's name in front", "c.hcl", "storage_path = \"/d\"\n" + rest, `Did you mean "path" in block "storage"?`},
-		{"outer setting in a block", "c.hcl", rest + "storage \"raft\" {\n\tnode_id = \"x\"\n}\n", `c.hcl:6:2: An argument named "node_id" is not expected here. Did you mean "node_id" outside of any block?
+		{"outer setting in a block", "c.hcl", rest + "storage \"raft\" {\n\tnode_id = \"x\"\n}\n",
+			`c.hcl:6:2: An argument named "node_id" is not expected here. Did you mean "node_id" outside of any block?
   ` + "\t" + `node_id = "x"
   ` + "\t" + `^^^^^^^`},
-		{"block of another type", "c.hcl", rest + "listener \"unix\" {\n}\n", `c.hcl:5:10: listener "unix" is unknown: the only type is "tcp"
+		{"block of another type", "c.hcl", rest + "listener \"unix\" {\n}\n",
+			`c.hcl:5:10: listener "unix" is unknown: the only type is "tcp"
   listener "unix" {
            ^^^^^^`},
 		{"block twice", "c.hcl", rest + "seal \"static\" {\n}\n", `c.hcl:5:1: a second block "seal"`},
-		{"no number", "c.hcl", "max_clock_skew = \"soon\"\n" + rest, `c.hcl:1:18: max_clock_skew "soon" is not a duration: write a number with a unit, such as "500ms" or "2s", or a number of seconds
+		{"no number", "c.hcl", "max_clock_skew = \"soon\"\n" + rest,
+			`c.hcl:1:18: max_clock_skew "soon" is not a duration: write a number with a unit, such as "500ms" or "2s", or a number of seconds
   max_clock_skew = "soon"
                    ^^^^^^`},
-		{"no whole number", "c.hcl", rest + "storage \"raft\" {\n trailing_logs = 1.5\n}\n", `storage.trailing_logs "1.5" is not a whole number`},
-		{"no list", "c.hcl", rest + "gossip {\n  retry_join = \"a:1\"\n}\n", `gossip.retry_join must be a list of strings, such as ["10.0.0.2:8301", "10.0.0.3:8301"]`},
+		{"no whole number", "c.hcl", rest + "storage \"raft\" {\n trailing_logs = 1.5\n}\n",
+			`storage.trailing_logs "1.5" is not a whole number`},
+		{"no list", "c.hcl", rest + "gossip {\n  retry_join = \"a:1\"\n}\n",
+			`gossip.retry_join must be a list of strings, such as ["10.0.0.2:8301", "10.0.0.3:8301"]`},
 		{"list of another thing", "c.hcl", rest + "gossip {\n  retry_join = [1]\n}\n", `gossip.retry_join must be a list of strings`},
 		{"list for a value", "c.hcl", "node_id = [\"a\"]\n" + rest, `node_id must be a single value`},
 		{"reference", "c.hcl", "node_id = env.HOME\n" + rest, `c.hcl:1:11: Variables may not be used here.`},
-		{"value out of range", "c.hcl", "log_level = \"loud\"\n" + rest, `c.hcl:1:13: log_level "loud" is unknown: use debug, info, warn or error
+		{"value out of range", "c.hcl", "log_level = \"loud\"\n" + rest,
+			`c.hcl:1:13: log_level "loud" is unknown: use debug, info, warn or error
   log_level = "loud"
               ^^^^^^`},
 		{"not closed", "c.hcl", "node_id = \"a\n", `c.hcl:1:13: Quoted strings may not be split over multiple lines.`},
 		{"JSON", "c.json", `{"node_id": "a",}`, `c.json:1:16: JSON does not permit a trailing comma after the final property in an object.
   {"node_id": "a",}
                  ^`},
-		{"JSON, unknown setting", "c.json", `{"listener": {"tcp": {"adress": "127.0.0.1:1"}}}`, `c.json:1:23: No argument or block type is named "adress". Did you mean "address"?`},
+		{"JSON, unknown setting", "c.json", `{"listener": {"tcp": {"adress": "127.0.0.1:1"}}}`,
+			`c.json:1:23: No argument or block type is named "adress". Did you mean "address"?`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -295,9 +307,11 @@ func TestUnreadableFiles(t *testing.T) {
 }
 
 func TestUnknownVariables(t *testing.T) {
-	_, unknown, err := readConfig(validConfig(), "", []string{"LEASEHOLD_STORAGE_PATH=/x", "LEASEHOLD_LOGLEVEL=x", "LEASEHOLD_COLOUR_OF_MOON=x", "PATH=/bin",
-		"LEASEHOLD_SERVICE_HOST=10.0.0.1", "LEASEHOLD_SERVICE_PORT=8200", "LEASEHOLD_SERVICE_PORT_API=8200", "LEASEHOLD_PORT=tcp://10.0.0.1:8200",
-		"LEASEHOLD_PORT_8200_TCP=tcp://10.0.0.1:8200", "LEASEHOLD_PORT_8200_TCP_ADDR=10.0.0.1", "LEASEHOLD_UI_PORT_80_TCP_PROTO=tcp"}, nil)
+	_, unknown, err := readConfig(validConfig(), "",
+		[]string{"LEASEHOLD_STORAGE_PATH=/x", "LEASEHOLD_LOGLEVEL=x", "LEASEHOLD_COLOUR_OF_MOON=x", "PATH=/bin",
+			"LEASEHOLD_SERVICE_HOST=10.0.0.1", "LEASEHOLD_SERVICE_PORT=8200", "LEASEHOLD_SERVICE_PORT_API=8200",
+			"LEASEHOLD_PORT=tcp://10.0.0.1:8200", "LEASEHOLD_PORT_8200_TCP=tcp://10.0.0.1:8200", "LEASEHOLD_PORT_8200_TCP_ADDR=10.0.0.1",
+			"LEASEHOLD_UI_PORT_80_TCP_PROTO=tcp"}, nil)
 	if err != nil {
 		t.Fatalf("an unknown variable stops a node: %v", err)
 	}

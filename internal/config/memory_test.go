@@ -4,7 +4,8 @@ import "testing"
 
 func TestMemoryLimitAsPeopleWriteIt(t *testing.T) {
 	for text, want := range map[string]uint64{
-		"": 0, "512MiB": 512 << 20, "512m": 512 << 20, "512M": 512 << 20, "2Gi": 2 << 30, "1.5 GiB": 3 << 29, "1GB": 1e9, "134217728": 128 << 20,
+		"": 0, "512MiB": 512 << 20, "512m": 512 << 20, "512M": 512 << 20, "2Gi": 2 << 30, "1.5 GiB": 3 << 29, "1GB": 1e9,
+		"134217728": 128 << 20,
 	} {
 		if got, err := ParseMemoryLimit(text); got != want || err != nil {
 			t.Errorf("%q: got %d, %v, want %d", text, got, err, want)
@@ -26,7 +27,8 @@ func TestDevServerTakesVaultsVariables(t *testing.T) {
 		want    string
 	}{
 		{"variables", environ, nil, "of-variable 127.0.0.1:20002"},
-		{"flags win", environ, map[string]string{DevRootTokenID: "of-flag", DevListenAddress: "127.0.0.1:20003"}, "of-flag 127.0.0.1:20003"},
+		{"flags win", environ, map[string]string{DevRootTokenID: "of-flag", DevListenAddress: "127.0.0.1:20003"},
+			"of-flag 127.0.0.1:20003"},
 		{"the setting's flag wins", environ, map[string]string{"listener.address": "127.0.0.1:20004"}, "of-variable 127.0.0.1:20004"},
 		{"BAO_ wins", append([]string{"BAO_DEV_ROOT_TOKEN_ID=of-bao"}, environ...), nil, "of-bao 127.0.0.1:20002"},
 		{"empty is unset", []string{"VAULT_DEV_LISTEN_ADDRESS="}, nil, " 127.0.0.1:8200"},
@@ -40,7 +42,8 @@ func TestDevServerTakesVaultsVariables(t *testing.T) {
 		}
 	}
 	l := newLoader(Default())
-	if l.loadDevEnv(environ); l.Config.DevRootTokenID != "" || l.Config.Listener.Address != "127.0.0.1:8200" {
+	l.loadDevEnv(environ)
+	if l.Config.DevRootTokenID != "" || l.Config.Listener.Address != "127.0.0.1:8200" {
 		t.Errorf("without -dev: got %q and %q, want the variables ignored", l.Config.DevRootTokenID, l.Config.Listener.Address)
 	}
 }

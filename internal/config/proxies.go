@@ -46,9 +46,11 @@ func (c *checker) proxies() {
 	name := http.CanonicalHeaderKey(l.ClientCertHeader)
 	switch {
 	case l.ClientCertHeader == "" && (l.ClientCertDecoders != "" || len(l.AuthorizedAddrs) > 0):
-		c.fault(header, "is required with the other proxy settings: name the header that holds the certificate; X-Forwarded-For is not read")
+		c.fault(header,
+			"is required with the other proxy settings: name the header that holds the certificate; X-Forwarded-For is not read")
 	case l.ClientCertHeader == "":
-	case !headerName.MatchString(name) || strings.HasPrefix(name, "X-Vault-") || strings.HasPrefix(name, "X-Leasehold-") || name == "Authorization":
+	case !headerName.MatchString(name) || strings.HasPrefix(name, "X-Vault-") || strings.HasPrefix(name, "X-Leasehold-") ||
+		name == "Authorization":
 		c.fault(header, "%q cannot be used: choose a header that nothing else uses, such as X-Client-Cert", l.ClientCertHeader)
 	case len(l.AuthorizedAddrs) == 0:
 		c.fault(addrs, "is required with %s: list the addresses of the proxies, since others could send any certificate", header)
