@@ -1,0 +1,137 @@
+package sql
+
+import (
+	"context"
+	"database/sql/driver"
+	"encoding/json"
+	"errors"
+	"net"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+// conn is the dialect's end of a connection. It is a driver's connection, so that the pool of the real dialects can manage it.
+type conn struct {
+	statementAPI
+	flavour Flavour
+	socket  net.Conn
+	in      *json.Decoder
+	closed  bool
+}
+
+// statementAPI has the methods that the pool requires of a connection, but calls only for statements in SQL. It is always nil.
+type statementAPI interface {
+	driver.Conn
+	driver.ConnBeginTx
+	driver.ConnPrepareContext
+	driver.ExecerContext
+	driver.QueryerContext
+	driver.NamedValueChecker
+}
+
+// connector logs in with one password.
+type connector struct {
+	flavour Flavour
+	dialer  dial.Dialer
+	addr    string
+	login   dialect.Credential
+}
+
+func (n connector) logIn(ctx context.Context) (*conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialect.ConnectTimeout)
+	defer cancel()
+	socket, err := n.dialer.Dial(ctx, "tcp", n.addr, dial.Options{})
+	if err != nil {
+		return nil, err
+	}
+	c := &conn{flavour: n.flavour, socket: socket, in: json.NewDecoder(socket)}
+	if err := c.do(ctx, request{Op: opLogIn, Name: n.login.Username, Password: n.login.Password}); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// Connect implements driver.Connector.
+func (n connector) Connect(ctx context.Context) (driver.Conn, error) {
+	c, err := n.logIn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Driver implements driver.Connector. The model has no driver that opens connections by name.
+func (connector) Driver() driver.Driver { return nil }
+
+// call sends a request, and closes the connection unless the response arrives.
+func (c *conn) call(ctx context.Context, r request) (resp response, err error) {
+	if err := ctx.Err(); err != nil {
+		return resp, err
+	}
+	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
+	if err = json.NewEncoder(c.socket).Encode(r); err == nil {
+		err = c.in.Decode(&resp)
+	}
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		c.Close()
+		return response{}, err
+	}
+	if resp.Err != "" {
+		return resp, resp.Err
+	}
+	return resp, nil
+}
+
+func (c *conn) do(ctx context.Context, r request) error {
+	_, err := c.call(ctx, r)
+	return err
+}
+
+func (c *conn) look(ctx context.Context, name string) (response, error) {
+	return c.call(ctx, request{Op: opLook, Name: name})
+}
+
+// find is look for an account that must exist.
+func (c *conn) find(ctx context.Context, name string) (response, error) {
+	found, err := c.look(ctx, name)
+	if err == nil && !found.Exists {
+		err = dialect.ErrAbsent
+	}
+	return found, err
+}
+
+func (c *conn) kill(ctx context.Context, name string) error {
+	return c.do(ctx, request{Op: opKill, Name: name})
+}
+
+func (c *conn) commit(ctx context.Context, steps ...step) error {
+	return c.do(ctx, request{Op: opCommit, Steps: steps})
+}
+
+// Ping implements driver.Pinger.
+func (c *conn) Ping(ctx context.Context) error { return c.do(ctx, request{Op: opPing}) }
+
+// ResetSession implements driver.SessionResetter. MySQL's driver notices that a connection was reset before it uses it.
+func (c *conn) ResetSession(context.Context) error {
+	if _, err := c.socket.Read(nil); err != nil && c.flavour == MySQL {
+		return driver.ErrBadConn
+	}
+	return nil
+}
+
+// IsValid implements driver.Validator.
+func (c *conn) IsValid() bool { return !c.closed }
+
+// Close implements driver.Conn. It may be called twice.
+func (c *conn) Close() error {
+	c.closed = true
+	c.socket.Close()
+	return nil
+}
+
+func fromServer(err error) bool { return errors.As(err, new(failure)) }

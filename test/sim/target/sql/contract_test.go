@@ -1,0 +1,266 @@
+package sql_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/test/sim/target/sql"
+)
+
+// contract runs against the model, and in real_test.go against real servers. Where they differ, the real server is right.
+var contract = []struct {
+	name string
+	run  func(*testing.T, *subject)
+}{
+	{"a drop ends a login and its sessions", dropEndsSessions},
+	{"a repeated creation sets the password", repeatedCreation},
+	{"a creation that fails halfway", halfCreation},
+	{"only PostgreSQL has an expiry, which renewals only extend", expiry},
+	{"logins are listed by mark in pages", listing},
+	{"absent accounts", absentAccounts},
+	{"sessions survive a new password until they are ended", sessionsSurvive},
+	{"a rotation that fails halfway", halfRotation},
+	{"a change is committed under the account's lock", commitUnderLock},
+	{"the second password", secondPassword},
+	{"each known password is tried", knownPasswords},
+	{"a session changes its password and takes that back", changeAndRestore},
+	{"a change of the own password that fails halfway", halfOwnChange},
+	{"a restart keeps accounts and ends sessions", restart},
+}
+
+func TestContractOfTheModel(t *testing.T) {
+	for _, c := range contract {
+		t.Run(c.name, func(t *testing.T) {
+			eachFlavour(t, func(t *testing.T, s *simulated) { c.run(t, s.subject()) })
+		})
+	}
+}
+
+func dropEndsSessions(t *testing.T, s *subject) {
+	srv, l, other := s.open(), s.login("a"), s.login("b")
+	s.create(srv, l)
+	s.create(srv, other)
+	s.wantLogin(l.Name, "wrong", false)
+	s.wantLogin(l.Name, l.Secret, true)
+	s.wantLogin(other.Name, other.Secret, true)
+	for range 2 {
+		must(t, srv.Drop(t.Context(), &dialect.Login{Name: l.Name}))
+	}
+	s.wantLogin(l.Name, l.Secret, false)
+	s.wantSessions(l.Name, 0)
+	s.wantSessions(other.Name, 1)
+}
+
+func repeatedCreation(t *testing.T, s *subject) {
+	srv, l := s.open(), s.login("a")
+	s.create(srv, l)
+	for _, password := range []string{"second", "third"} {
+		former := l.Secret
+		l.Secret, l.Living = password, password == "third"
+		s.create(srv, l)
+		s.wantLogin(l.Name, former, false)
+		s.wantLogin(l.Name, password, true)
+	}
+	s.wantSessions(l.Name, 2)
+}
+
+func halfCreation(t *testing.T, s *subject) {
+	l := s.login("a")
+	l.Script = s.parse(dialect.ForCreation, s.creation+refused)
+	_, err := s.open().Create(t.Context(), l)
+	s.wantClass(err, dialect.ErrorClass{Permanent: true})
+	if errors.As(err, new(*dialect.Unsent)) {
+		t.Errorf("got %v as an error of something unsent", err)
+	}
+	s.wantLogin(l.Name, l.Secret, !s.postgres)
+}
+
+func expiry(t *testing.T, s *subject) {
+	srv, l := s.open(), s.login("a")
+	l.Until = time.Now().Add(-time.Hour)
+	s.create(srv, l)
+	s.wantLogin(l.Name, l.Secret, !s.postgres)
+	for _, d := range []time.Duration{time.Hour, -time.Hour} {
+		must(t, srv.Renew(t.Context(), &dialect.Login{Name: l.Name, Until: time.Now().Add(d)}))
+		s.wantLogin(l.Name, l.Secret, true)
+	}
+	s.create(srv, l) // unlike a renewal, it sets the expiry as it is
+	s.wantLogin(l.Name, l.Secret, !s.postgres)
+	if s.postgres {
+		s.wantClass(srv.Accepts(t.Context(), dialect.Credential{Username: l.Name, Password: l.Secret}), dialect.ErrorClass{Login: true})
+		s.wantSessions(l.Name, 2)
+	}
+}
+
+func listing(t *testing.T, s *subject) {
+	srv := s.open()
+	for _, suffix := range []string{"b", "a", "C"} {
+		s.create(srv, s.login(suffix))
+	}
+	for after, want := range map[string][]string{"": {s.mark + "C", s.mark + "a"}, s.mark + "a": {s.mark + "b"}, s.mark + "b": nil} {
+		if got, err := srv.Names(t.Context(), s.mark[1:], after, 2); err != nil || !slices.Equal(got, want) {
+			t.Errorf("after %q: got %q, %v, want %q", after, got, err, want)
+		}
+	}
+}
+
+func absentAccounts(t *testing.T, s *subject) {
+	srv := s.open()
+	s.static = "nobody"
+	change := s.change("new", "")
+	change.Commit = func() error { return errors.New("committed") }
+	_, inspected := srv.Inspect(t.Context(), s.static)
+	for i, err := range []error{inspected, srv.SetPassword(t.Context(), change), srv.Renew(t.Context(), &dialect.Login{Name: s.static})} {
+		if !errors.Is(err, dialect.ErrAbsent) {
+			t.Errorf("call %d: got %v, want %v", i, err, dialect.ErrAbsent)
+		}
+	}
+	must(t, srv.EndSessions(t.Context(), s.static))
+	s.wantClass(srv.Accepts(t.Context(), change.Credential), dialect.ErrorClass{Login: true})
+}
+
+func sessionsSurvive(t *testing.T, s *subject) {
+	srv := s.open()
+	s.wantLogin(s.static, static.Password, true)
+	for _, change := range []*dialect.PasswordChange{s.change("second", ""), s.change("third", s.rotation)} {
+		must(t, srv.SetPassword(t.Context(), change))
+		must(t, srv.Accepts(t.Context(), change.Credential))
+	}
+	s.wantClass(srv.Accepts(t.Context(), dialect.Credential{Username: s.static, Password: "second"}), dialect.ErrorClass{Login: true})
+	s.wantSessions(s.static, 1)
+	must(t, srv.EndSessions(t.Context(), s.static))
+	s.wantSessions(s.static, 0)
+	s.wantLogin(s.static, "third", true)
+}
+
+func halfRotation(t *testing.T, s *subject) {
+	srv := s.open()
+	early, late := s.change("early", refused+";"+s.rotation), s.change("late", s.rotation+refused)
+	s.wantClass(srv.SetPassword(t.Context(), early), dialect.ErrorClass{Permanent: true})
+	s.wantClass(srv.SetPassword(t.Context(), late), dialect.ErrorClass{Permanent: true})
+	want := dialect.PasswordChanged
+	if s.postgres {
+		want = dialect.NoEffect
+	}
+	if early.Effect != dialect.NoEffect || late.Effect != want {
+		t.Errorf("got the effects %v and %v, want %v and %v", early.Effect, late.Effect, dialect.NoEffect, want)
+	}
+	s.wantLogin(s.static, static.Password, s.postgres)
+	s.wantLogin(s.static, "late", !s.postgres)
+}
+
+func commitUnderLock(t *testing.T, s *subject) {
+	srv, deposed := s.open(), errors.New("deposed")
+	first, second := s.change("second", ""), s.change("third", "")
+	first.Commit = func() error {
+		if err := s.open().SetPassword(s.briefly(), second); !errors.As(err, new(*dialect.Unsent)) {
+			t.Errorf("a change of the locked account: got %v, want an error of something unsent", err)
+		}
+		return deposed
+	}
+	if err := srv.SetPassword(t.Context(), first); !errors.Is(err, deposed) {
+		t.Errorf("got %v, want %v", err, deposed)
+	}
+	s.wantLogin(s.static, static.Password, true)
+	must(t, s.open().SetPassword(t.Context(), second))
+	s.wantLogin(s.static, "third", true)
+}
+
+func secondPassword(t *testing.T, s *subject) {
+	srv := s.open()
+	if got, err := srv.Inspect(t.Context(), s.static); err != nil || got != s.twoPasswords {
+		t.Fatalf("two passwords: got %v, %v, want %v", got, err, s.twoPasswords)
+	}
+	for i, step := range []struct {
+		password, statements, current string // no password: a discard
+		retain                        bool
+		want                          []string
+	}{
+		{password: "a", want: []string{"a"}},
+		{want: []string{"a"}},
+		{password: "b", retain: true, want: []string{"a", "b"}},
+		{password: "b", retain: true, want: []string{"b"}},
+		{password: "c", retain: true, want: []string{"b", "c"}},
+		{password: "d", retain: true, current: "b", want: []string{"b", "d"}},
+		{current: "b", want: []string{"b"}},
+		{password: "c", retain: true, statements: s.retaining, want: []string{"b", "c"}},
+		{want: []string{"c"}},
+		{password: "d", retain: true, want: []string{"c", "d"}},
+		{password: "a", retain: true, statements: s.rotation, want: []string{"a", "c"}},
+		{password: "b", want: []string{"b"}},
+	} {
+		if step.retain && !s.twoPasswords {
+			return
+		}
+		change, call := s.change(step.password, step.statements), srv.SetPassword
+		change.Retain, change.Current = step.retain, step.current
+		if step.password == "" {
+			call = srv.DiscardOldPassword
+		}
+		must(t, call(t.Context(), change))
+		got := slices.DeleteFunc([]string{"a", "b", "c", "d"}, func(password string) bool { return !s.logIn(s.static, password) })
+		if !slices.Equal(got, step.want) {
+			t.Fatalf("after step %d, %q log in, want %q", i, got, step.want)
+		}
+	}
+}
+
+func knownPasswords(t *testing.T, s *subject) {
+	must(t, s.openWith("former", sql.InitialPassword, "candidate").Ping(t.Context()))
+	_, err := s.openWith("former", "candidate").Create(t.Context(), s.login("a"))
+	s.wantClass(err, dialect.ErrorClass{Login: true})
+	if !errors.As(err, new(*dialect.Unsent)) || !errors.As(err, new(*dialect.ConnectError)) {
+		t.Errorf("got %#v, want an error of connecting, with nothing sent", err)
+	}
+	_, err = s.dialect.LogIn(t.Context(), s.dialer, s.connection(sql.InitialPassword), "candidate")
+	s.wantClass(err, dialect.ErrorClass{Login: true})
+}
+
+func changeAndRestore(t *testing.T, s *subject) {
+	srv := s.open()
+	must(t, srv.Ping(t.Context()))
+	session, id := s.session(sql.InitialPassword)
+	other, same := s.session(sql.InitialPassword)
+	if id.Name != s.own || len(id.Servers) != 1 || !slices.Equal(id.Servers, same.Servers) || id.Pooled {
+		t.Errorf("got the identities %+v and %+v, want %s at one server", id, same, s.own)
+	}
+	if changed, _, err := session.Change(t.Context(), nil, "second"); err != nil || !changed {
+		t.Fatalf("got %v, %v, want a change", changed, err)
+	}
+	s.wantLogin(s.own, sql.InitialPassword, false)
+	s.wantLogin(s.own, "second", true)
+	must(t, srv.Ping(t.Context())) // on the connection that was open
+	if !s.postgres && other.Restore(s.briefly()) == nil {
+		t.Error("another session has overtaken the one that holds the lock")
+	}
+	must(t, session.Restore(t.Context()))
+	s.wantLogin(s.own, sql.InitialPassword, true)
+	s.wantLogin(s.own, "second", false)
+}
+
+func halfOwnChange(t *testing.T, s *subject) {
+	session, _ := s.session(sql.InitialPassword)
+	changed, _, err := session.Change(t.Context(), s.steps(s.rotation+refused, s.own, "second"), "second")
+	s.wantClass(err, dialect.ErrorClass{Permanent: true})
+	if changed == s.postgres {
+		t.Errorf("changed is %v, want %v", changed, !s.postgres)
+	}
+	s.wantLogin(s.own, "second", !s.postgres)
+}
+
+func restart(t *testing.T, s *subject) {
+	srv, l := s.open(), s.login("a")
+	s.create(srv, l)
+	s.wantLogin(l.Name, l.Secret, true)
+	_, before := s.session(sql.InitialPassword)
+	s.restart()
+	s.wantSessions(l.Name, 0)
+	s.wantLogin(l.Name, l.Secret, true)
+	if _, after := s.session(sql.InitialPassword); slices.Equal(before.Servers, after.Servers) == s.postgres {
+		t.Errorf("the server was %q and is %q, want a difference only on PostgreSQL", before.Servers, after.Servers)
+	}
+	must(t, srv.Drop(t.Context(), &dialect.Login{Name: l.Name})) // the pool's connection is dead
+}

@@ -1,0 +1,151 @@
+package sql
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+// modelDialect reaches the models of one flavour. Its connection_url is host:port.
+type modelDialect struct{ flavour Flavour }
+
+var _ dialect.Retainer = modelDialect{}
+
+// Traits implements dialect.Dialect.
+func (d modelDialect) Traits() dialect.Traits {
+	if d.flavour == Postgres {
+		return dialect.Traits{MaxLoginName: 63, MaxAccountName: 63, Passwords: dialect.OnePassword}
+	}
+	return dialect.Traits{MaxLoginName: 32, Passwords: dialect.TwoPasswords}
+}
+
+// Address implements dialect.Dialect.
+func (modelDialect) Address(c *dialect.Connection) string {
+	if _, _, ok := dialect.SplitAddress(c.URL); !ok {
+		return ""
+	}
+	return strings.ToLower(c.URL)
+}
+
+// Classify implements dialect.Dialect.
+func (d modelDialect) Classify(err error) dialect.ErrorClass {
+	if f, ok := errors.AsType[failure](err); ok {
+		return f.class(d.flavour)
+	}
+	return dialect.ErrorClass{}
+}
+
+// Open implements dialect.Dialect.
+func (d modelDialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+	var connectors []driver.Connector
+	for _, password := range c.Passwords {
+		connectors = append(connectors, d.connector(dialer, c, password))
+	}
+	p := &pool{db: sqldb.Open(c, d, connectors), slots: make(chan struct{}, c.MaxOpen), connector: d.connector(dialer, c, "")}
+	if d.flavour == Postgres {
+		return &postgresServer{pool: p, tries: c.MaxIdle + 1}, nil
+	}
+	return &mysqlServer{p}, nil
+}
+
+// LogIn implements dialect.Dialect.
+func (d modelDialect) LogIn(ctx context.Context, dialer dial.Dialer, c *dialect.Connection, password string) (dialect.Session, error) {
+	n := d.connector(dialer, c, password)
+	opened, err := n.logIn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if d.flavour == Postgres {
+		return &postgresSession{session: session{opened, n.login}}, nil
+	}
+	return &mysqlSession{session{opened, n.login}}, nil
+}
+
+func (d modelDialect) connector(dialer dial.Dialer, c *dialect.Connection, password string) connector {
+	return connector{flavour: d.flavour, dialer: dialer, addr: c.URL, login: dialect.Credential{Username: c.Username, Password: password}}
+}
+
+// pool has the methods of dialect.Server that are the same for both flavours.
+type pool struct {
+	db *sql.DB
+	// slots makes callers wait in order: database/sql would pick one of them at random, and a seed would not replay.
+	slots     chan struct{}
+	connector connector // for logins outside the pool
+}
+
+// use runs fn on a connection. If fn closes that, it is not used again.
+func (p *pool) use(ctx context.Context, fn func(*conn) error) error {
+	select {
+	case p.slots <- struct{}{}:
+		defer func() { <-p.slots }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	c, err := p.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return c.Raw(func(raw any) error { return fn(sqldb.DriverConn(raw).(*conn)) })
+}
+
+func (p *pool) Ping(ctx context.Context) error {
+	return p.use(ctx, func(c *conn) error { return c.Ping(ctx) })
+}
+
+func (p *pool) Check(ctx context.Context) (problems []string, err error) { return nil, p.Ping(ctx) }
+
+func (p *pool) Names(ctx context.Context, mark, after string, limit int) ([]string, error) {
+	var resp response
+	err := p.use(ctx, func(c *conn) (err error) {
+		resp, err = c.call(ctx, request{Op: opList, Name: mark, After: after, Limit: limit})
+		return err
+	})
+	return resp.Names, err
+}
+
+func (p *pool) Inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
+	err = p.use(ctx, func(c *conn) error {
+		_, err := c.find(ctx, username)
+		return err
+	})
+	return err == nil && p.connector.flavour == MySQL, err
+}
+
+func (p *pool) Accepts(ctx context.Context, login dialect.Credential) error {
+	n := p.connector
+	n.login = login
+	c, err := n.logIn(ctx)
+	if err == nil {
+		c.Close()
+	}
+	return err
+}
+
+func (p *pool) Close() { p.db.Close() }
+
+// session has the methods of dialect.Session that are the same for both flavours.
+type session struct {
+	conn  *conn
+	login dialect.Credential
+}
+
+func (s *session) Identify(ctx context.Context) (dialect.Identity, error) {
+	resp, err := s.conn.call(ctx, request{Op: opIdentify})
+	if err != nil {
+		return dialect.Identity{}, err
+	}
+	return dialect.Identity{Name: s.login.Username, Servers: []string{resp.Server}}, nil
+}
+
+func (s *session) Close() { s.conn.Close() }
+
+func (s *session) lockName() string { return "rotate-root of " + s.login.Username }
+
+func (s *session) restoringStep() step { return setPassword(s.login.Username, s.login.Password) }

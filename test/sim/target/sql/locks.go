@@ -1,0 +1,65 @@
+package sql
+
+import (
+	"slices"
+	"time"
+)
+
+// claim is a client's place in the queue of a lock.
+type claim struct {
+	lock    string
+	granted chan struct{} // closed when it is the first
+}
+
+// claim joins the queue of a lock. A client that holds the lock gets it again.
+func (c *client) claim(lock string) {
+	if slices.ContainsFunc(c.claims, func(held *claim) bool { return held.lock == lock }) {
+		return
+	}
+	next := &claim{lock, make(chan struct{})}
+	if len(c.process.locks[lock]) == 0 {
+		close(next.granted)
+	}
+	c.process.locks[lock] = append(c.process.locks[lock], next)
+	c.claims = append(c.claims, next)
+}
+
+// awaitLock waits for the newest claim of c, and withdraws it after the limit.
+func (m *Model) awaitLock(c *client, limit time.Duration) failure {
+	last := len(c.claims) - 1
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	select {
+	case <-c.claims[last].granted:
+	case <-timer.C:
+	case <-c.process.life.Done():
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c.process.locks[c.claims[last].lock][0] == c.claims[last] {
+		return ""
+	}
+	c.process.release(c.claims[last])
+	c.claims = c.claims[:last]
+	return errLockTimeout
+}
+
+func (c *client) unlock() {
+	for _, held := range c.claims {
+		c.process.release(held)
+	}
+	c.claims = nil
+}
+
+func (p *process) release(old *claim) {
+	i := slices.Index(p.locks[old.lock], old)
+	queue := slices.Delete(p.locks[old.lock], i, i+1)
+	if len(queue) == 0 {
+		delete(p.locks, old.lock)
+		return
+	}
+	p.locks[old.lock] = queue
+	if i == 0 {
+		close(queue[0].granted)
+	}
+}

@@ -1,0 +1,175 @@
+// Package sql is the simulation's model of an SQL server, with the dialect through which the database engine reaches it. It comes in
+// two flavours, like PostgreSQL and like MySQL 8. The two ends speak JSON lines on the simulated network (wire.go), and statements
+// are in a language of five verbs (script.go).
+//
+// The dialect takes the steps of packages postgres and mysql in the same order, under the same locks, and uses their pool. It decides
+// nothing that they leave to the engine. The model has one node, and one host for each user. It has no objects, replicas, poolers or
+// rules for passwords, and every account may manage the others.
+//
+// The contract test makes the same assertions about both flavours and, with the tag integration, about the real dialects and servers.
+package sql
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/simnet"
+	"github.com/leasehold/leasehold/test/sim/target"
+)
+
+// Model is a running server. It implements target.Model. Only Close waits, so a fault of the gate may call all other methods.
+// They panic for a host that the model does not have.
+type Model struct {
+	env        target.Env
+	options    Options
+	goroutines sync.WaitGroup
+
+	mu                sync.Mutex // guards the fields below, and all processes and clients
+	accounts          map[string]account
+	undo              []undo   // for the changes since the last failover, oldest first
+	process           *process // nil while it is stopped
+	starts, failovers int
+	salts             int // how many passwords were set
+	closed            bool
+}
+
+var _ target.Model = (*Model)(nil)
+
+// process is one run of the server.
+type process struct {
+	machine *simnet.Host
+	life    context.Context
+	end     context.CancelFunc
+
+	sessions map[string]int // opened by LogIn, by user
+	clients  []*client
+	locks    map[string][]*claim // by name: the holder, then those that wait
+}
+
+// New starts the server. It must be called in the bubble that uses it.
+func New(env target.Env, options Options) *Model {
+	m := &Model{env: env, options: options.withDefaults(), accounts: map[string]account{}}
+	m.accounts[OwnAccount] = account{primary: target.Hash(InitialPassword), rights: []string{ownRights}}
+	for _, u := range options.Users {
+		m.accounts[u.Name] = account{primary: target.Hash(u.Password), rights: []string{StaticRights}}
+	}
+	m.Start(m.options.Name)
+	return m
+}
+
+// Nodes implements target.Model.
+func (m *Model) Nodes() []string { return []string{m.options.Name} }
+
+// Hosts implements target.Model.
+func (m *Model) Hosts() []string { return m.Nodes() }
+
+// LogIn implements target.Model. A stopped server accepts nothing.
+func (m *Model) LogIn(node, user, password string) bool {
+	m.checkHost(node)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.process == nil || m.authenticate(user, password) != "" {
+		return false
+	}
+	m.process.sessions[user]++
+	m.record(user, m.event("login of "+user))
+	return true
+}
+
+// Stop implements target.Model. It ends sessions and locks. All changes survive, also a power cut.
+func (m *Model) Stop(host string, power bool) {
+	m.checkHost(host)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.process == nil {
+		return
+	}
+	if power {
+		m.process.machine.PowerOff()
+	} else {
+		m.process.machine.Kill()
+	}
+	m.process.end()
+	m.process = nil
+	m.recordAll(m.event("stop"))
+	m.env.Ledger.Stopped(host)
+}
+
+// Start implements target.Model.
+func (m *Model) Start(host string) {
+	m.checkHost(host)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.process != nil || m.closed {
+		return
+	}
+	m.startProcess()
+	m.recordAll(m.event("start"))
+	m.env.Ledger.Started(host)
+}
+
+// FailOver implements target.Model. Another server takes the address over at once, with all changes but without the sessions,
+// connections and locks. A stopped server does not fail over.
+func (m *Model) FailOver() bool { return m.FailOverLosing(0) }
+
+// FailOverLosing is FailOver to a replica that lacks the changes of the last d, also those of an administrator. What an earlier
+// failover has kept is not lost.
+func (m *Model) FailOverLosing(d time.Duration) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.process == nil {
+		return false
+	}
+	for _, u := range slices.Backward(m.undo) {
+		if time.Since(u.at) < d {
+			m.put(u.name, u.before)
+		}
+	}
+	m.undo = nil
+	m.failovers++
+	m.process.machine.Kill()
+	m.process.end()
+	m.startProcess()
+	m.recordAll(m.event("failover"))
+	return true
+}
+
+// SetPassword is what an administrator does to an account that exists, even while the server is stopped. As in MySQL, a second
+// password stays valid.
+func (m *Model) SetPassword(user, password string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.commit([]step{{Verb: verbPassword, Name: user, Value: password}}, m.event("an administrator sets the password of "+user))
+}
+
+// ResetOwnAccount is SetPassword for Leasehold's account and its initial password.
+func (m *Model) ResetOwnAccount() { m.SetPassword(OwnAccount, InitialPassword) }
+
+// Close implements target.Model.
+func (m *Model) Close() {
+	m.mu.Lock()
+	m.closed = true
+	m.mu.Unlock()
+	m.Stop(m.options.Name, false)
+	m.goroutines.Wait()
+}
+
+func (m *Model) startProcess() {
+	p := &process{machine: m.env.Net.Host(m.options.Name), sessions: map[string]int{}, locks: map[string][]*claim{}}
+	listener, err := p.machine.Listen(m.addr())
+	if err != nil {
+		panic(fmt.Sprintf("two models have the host %s: %v", m.options.Name, err))
+	}
+	p.life, p.end = context.WithCancel(context.Background())
+	m.process, m.starts = p, m.starts+1
+	m.goroutines.Go(func() { m.accept(p, listener) })
+}
+
+func (m *Model) checkHost(name string) {
+	if name != m.options.Name {
+		panic("the model of an SQL server has no host " + name)
+	}
+}

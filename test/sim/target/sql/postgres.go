@@ -1,0 +1,193 @@
+package sql
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+const (
+	// postgresTimeout limits both the wait for a lock and how long a transaction may be idle.
+	postgresTimeout = 2 * time.Minute
+	// briefWait is how long a drop waits for its lock before it ends the sessions of the login, which may hold the lock itself.
+	briefWait = time.Second
+)
+
+// postgresServer follows package postgres. A transaction is a lock, reads, and then one request with all changes.
+type postgresServer struct {
+	*pool
+	tries int // at the first step of a transaction: each idle connection may have failed
+}
+
+func postgresLock(name string) request {
+	return request{Op: opLock, Name: name, Wait: postgresTimeout, Idle: postgresTimeout}
+}
+
+// transact takes a lock and looks an account up. Then it commits the steps that plan returns.
+func (s *postgresServer) transact(ctx context.Context, lock request, name string, plan func(found response) ([]step, error)) error {
+	for try := 1; ; try++ {
+		begun, broken := false, false
+		err := s.use(ctx, func(c *conn) error {
+			found, err := begin(ctx, c, lock, name)
+			begun, broken = err == nil, c.closed
+			var steps []step
+			if err == nil {
+				steps, err = plan(found)
+			}
+			return finish(ctx, c, steps, err)
+		})
+		switch {
+		case begun:
+			return err
+		case !broken || try >= s.tries || ctx.Err() != nil:
+			return &dialect.Unsent{Err: err}
+		}
+	}
+}
+
+func begin(ctx context.Context, c *conn, lock request, name string) (response, error) {
+	if err := c.do(ctx, lock); err != nil {
+		return response{}, err
+	}
+	return c.look(ctx, name)
+}
+
+// finish commits the steps unless there is an error already, and otherwise rolls back.
+func finish(ctx context.Context, c *conn, steps []step, err error) error {
+	rollback := request{Op: opUnlock}
+	switch {
+	case err != nil:
+	case len(steps) == 0:
+		err = c.do(ctx, rollback)
+	default:
+		err = c.commit(ctx, steps...)
+	}
+	if err != nil && c.do(ctx, rollback) != nil {
+		c.Close()
+	}
+	return err
+}
+
+func expire(l *dialect.Login, notBefore time.Time) step {
+	until := l.Until.Add(time.Second - 1).Truncate(time.Second)
+	if until.Before(notBefore) {
+		until = notBefore
+	}
+	return step{Verb: verbExpire, Name: l.Name, Until: until}
+}
+
+func (s *postgresServer) Create(ctx context.Context, l *dialect.Login) (warnings []string, err error) {
+	steps, err := creationSteps(l)
+	if err != nil {
+		return nil, err
+	}
+	return nil, s.transact(ctx, postgresLock(l.Name), l.Name, func(found response) ([]step, error) {
+		if found.Exists {
+			steps = []step{setPassword(l.Name, l.Secret)}
+		}
+		return append(steps, expire(l, time.Time{})), nil
+	})
+}
+
+func (s *postgresServer) Renew(ctx context.Context, l *dialect.Login) error {
+	return s.transact(ctx, postgresLock(l.Name), l.Name, func(found response) ([]step, error) {
+		if !found.Exists {
+			return nil, dialect.ErrAbsent
+		}
+		return []step{expire(l, found.Until)}, nil
+	})
+}
+
+func (s *postgresServer) Drop(ctx context.Context, l *dialect.Login) error {
+	exists := false
+	ifExists := func(lock request, v verb) error {
+		return s.transact(ctx, lock, l.Name, func(found response) ([]step, error) {
+			if exists = found.Exists; !exists {
+				return nil, nil
+			}
+			return []step{{Verb: v, Name: l.Name}}, nil
+		})
+	}
+	lock, brief := postgresLock(l.Name), postgresLock(l.Name)
+	brief.Wait = briefWait
+	err := ifExists(brief, verbDisable)
+	if errors.Is(err, errLockTimeout) {
+		if err := s.closeWithoutLock(ctx, l.Name); err != nil {
+			return err
+		}
+		err = ifExists(lock, verbDisable)
+	}
+	if !exists || err != nil {
+		return err
+	}
+	if err := s.use(ctx, func(c *conn) error { return c.kill(ctx, l.Name) }); err != nil {
+		return err
+	}
+	return ifExists(lock, verbDrop)
+}
+
+// closeWithoutLock returns only the error of ending the sessions: the drop meets the others again.
+func (s *postgresServer) closeWithoutLock(ctx context.Context, name string) error {
+	exists := false
+	_ = s.use(ctx, func(c *conn) error {
+		if _, err := c.find(ctx, name); err != nil {
+			return err
+		}
+		exists = true
+		return c.commit(ctx, step{Verb: verbDisable, Name: name})
+	})
+	if !exists {
+		return nil
+	}
+	return s.use(ctx, func(c *conn) error { return c.kill(ctx, name) })
+}
+
+func (s *postgresServer) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	lock := postgresLock(sqldb.AccountLock(change.Username))
+	lock.Idle = sqldb.IdleLockTimeout
+	return s.transact(ctx, lock, change.Username, func(found response) ([]step, error) {
+		if !found.Exists {
+			return nil, dialect.ErrAbsent
+		}
+		return stepsOrDefault(change.Steps, change.Username, change.Secret), change.Commit()
+	})
+}
+
+func (*postgresServer) DiscardOldPassword(context.Context, *dialect.PasswordChange) error { return nil }
+
+// EndSessions finds no sessions of an account that is gone, because PostgreSQL knows them by its OID.
+func (s *postgresServer) EndSessions(ctx context.Context, username string) error {
+	return s.use(ctx, func(c *conn) error {
+		if found, err := c.look(ctx, username); err != nil || !found.Exists {
+			return err
+		}
+		return c.kill(ctx, username)
+	})
+}
+
+// postgresSession is the dialect.Session of the flavour Postgres.
+type postgresSession struct {
+	session
+	changed bool // its own change has been committed, so Restore has nothing to wait for
+}
+
+func (s *postgresSession) Change(ctx context.Context, steps []string, secret string) (changed bool, advice []string, err error) {
+	if err := s.conn.do(ctx, postgresLock(s.lockName())); err != nil {
+		return false, nil, err
+	}
+	err = s.conn.commit(ctx, stepsOrDefault(steps, s.login.Username, secret)...)
+	s.changed = err == nil
+	return !fromServer(err), nil, err
+}
+
+func (s *postgresSession) Restore(ctx context.Context) error {
+	if !s.changed {
+		if err := s.conn.do(ctx, postgresLock(s.lockName())); err != nil {
+			return err
+		}
+	}
+	return s.conn.commit(ctx, s.restoringStep())
+}

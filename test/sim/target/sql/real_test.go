@@ -1,0 +1,92 @@
+//go:build integration
+
+package sql_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/mysql"
+	"github.com/leasehold/leasehold/backend/engine/database/postgres"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/test/sim/target/sql"
+)
+
+func TestContractOfPostgres(t *testing.T) {
+	t.Parallel()
+	srv := dbtest.StartPostgres(t)
+	runReal(t, srv, "p", func(s *subject) {
+		s.dialect, s.url, s.postgres = postgres.Dialect{}, srv.URL(srv.Addr), true
+		s.creation = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'; GRANT pg_monitor TO "{{name}}"`
+		s.rotation = `ALTER ROLE "{{name}}" PASSWORD '{{password}}'; GRANT pg_monitor TO "{{name}}"`
+		srv.Exec(s.t,
+			fmt.Sprintf("CREATE ROLE %s LOGIN CREATEROLE PASSWORD '%s' IN ROLE pg_signal_backend", s.own, sql.InitialPassword),
+			fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'", s.static, static.Password))
+	})
+}
+
+func TestContractOfMariaDBAndMySQL8(t *testing.T) {
+	t.Parallel()
+	srv := dbtest.StartMariaDB(t)
+	for _, name := range []string{"mariadb", "mysql8"} {
+		t.Run(name, func(t *testing.T) {
+			addr := srv.Addr
+			if name == "mysql8" {
+				addr = dbtest.StartMySQL8(t, addr)
+			}
+			runReal(t, srv, name, func(s *subject) {
+				s.dialect, s.url, s.twoPasswords = mysql.Dialect{}, srv.URL(addr), name == "mysql8"
+				setUpMySQL(s, srv)
+			})
+		})
+	}
+}
+
+func setUpMySQL(s *subject, srv *dbtest.Server) {
+	grant := "GRANT SELECT ON " + srv.Database + ".* TO "
+	s.creation = "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; " + grant + "'{{name}}'@'%'"
+	s.rotation = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; " + grant + "'{{name}}'@'%'"
+	s.retaining = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}' RETAIN CURRENT PASSWORD"
+	srv.Exec(s.t,
+		fmt.Sprintf("GRANT ALL ON *.* TO %s IDENTIFIED BY '%s' WITH GRANT OPTION", s.own, sql.InitialPassword),
+		fmt.Sprintf("%s %s IDENTIFIED BY '%s'", grant, s.static, static.Password))
+}
+
+// runReal runs all cases at one server, each with accounts of its own, which setUp creates.
+func runReal(t *testing.T, srv *dbtest.Server, prefix string, setUp func(*subject)) {
+	for i, c := range contract {
+		t.Run(c.name, func(t *testing.T) {
+			s := realSubject(t, srv, fmt.Sprint(prefix, "_", i))
+			setUp(s)
+			c.run(t, s)
+		})
+	}
+}
+
+func realSubject(t *testing.T, srv *dbtest.Server, id string) *subject {
+	opened := map[string][]*dbtest.Session{}
+	return &subject{
+		t: t, dialer: dialtest.New(t), own: "own_" + id, static: "static_" + id, mark: "lh-" + id + "-",
+		logIn: func(user, password string) bool {
+			session, err := srv.Login(t.Context(), user, password)
+			if err == nil {
+				opened[user] = append(opened[user], session)
+				t.Cleanup(func() { session.Close() })
+			}
+			return err == nil
+		},
+		sessions: func(user string) (open int) {
+			for _, session := range opened[user] {
+				if session.PingContext(t.Context()) == nil {
+					open++
+				}
+			}
+			return open
+		},
+		restart: func() {
+			must(t, srv.Stop())
+			must(t, srv.Start())
+		},
+	}
+}
