@@ -47,7 +47,9 @@ func TestTexts(t *testing.T) {
 	m.connect(m.srv.Addr, map[string]any{"allowed_roles": "readonly,app-*,*-x"})
 	_, err = m.prepare("r2")
 	wantError(t, err, lease.Internal, `"r2" is not an allowed role`)
-	for role, want := range map[string]bool{"readonly": true, "readonly2": false, "app-1": true, "xapp-1": false, "a-x": true, "a-xy": false} {
+	for role, want := range map[string]bool{
+		"readonly": true, "readonly2": false, "app-1": true, "xapp-1": false, "a-x": true, "a-xy": false,
+	} {
 		m.role(role, nil)
 		if _, err := m.prepare(role); (err == nil) != want {
 			t.Errorf("role %s: got %v, want allowed: %v", role, err, want)
@@ -74,7 +76,8 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 	resp, err := m.do(backend.Read, "config/main", nil)
 	must(t, err)
 	want := map[string]any{
-		"plugin_name": "postgresql-database-plugin", "plugin_version": "", "allowed_roles": []string{"a", "b"}, "password_policy": "", "verify_connection": true,
+		"plugin_name": "postgresql-database-plugin", "plugin_version": "", "allowed_roles": []string{"a", "b"},
+		"password_policy": "", "verify_connection": true,
 		"root_credentials_rotate_statements": []string{`ALTER ROLE "{{username}}" PASSWORD '{{password}}'`},
 		"disable_automated_rotation":         false,
 		"skip_static_role_import_rotation":   false,
@@ -86,7 +89,8 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 	if !reflect.DeepEqual(resp.Data, want) {
 		t.Errorf("got  %v\nwant %v", resp.Data, want)
 	}
-	if resp, err = m.do(backend.List, "config", nil); err != nil || !reflect.DeepEqual(resp.Data, map[string]any{"keys": []string{"main"}}) {
+	resp, err = m.do(backend.List, "config", nil)
+	if err != nil || !reflect.DeepEqual(resp.Data, map[string]any{"keys": []string{"main"}}) {
 		t.Errorf("list: got %v, %v", resp, err)
 	}
 	// Fields that are not sent stay unchanged.
@@ -107,17 +111,20 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 // If the URL contains the account, as in many examples, it is moved to the fields username and password.
 func TestAccountInTheURL(t *testing.T) {
 	tests := []struct{ kind, url, username, password, shown, err string }{
-		{"postgres", "postgresql://bob:p%40ss-canary@h:5432/db?sslmode=disable", "", "", "postgresql://{{username}}:{{password}}@h:5432/db?sslmode=disable", ""},
+		{"postgres", "postgresql://bob:p%40ss-canary@h:5432/db?sslmode=disable", "", "",
+			"postgresql://{{username}}:{{password}}@h:5432/db?sslmode=disable", ""},
 		{"postgres", "postgres://bob:{{ password }}@h/db", "", "x-canary", "postgres://bob:{{ password }}@h/db", ""},
 		{"postgres", "postgres://bob@h/db", "", "", "postgres://bob@h/db", ""},
-		{"postgres", "host=h user={{username}} password={{password}} dbname=d", "bob", "x-canary", "host=h user={{username}} password={{password}} dbname=d", ""},
+		{"postgres", "host=h user={{username}} password={{password}} dbname=d", "bob", "x-canary",
+			"host=h user={{username}} password={{password}} dbname=d", ""},
 		{"postgres", "host=h user=bob password=x-canary dbname=d", "", "", "", "write {{password}} in its place"},
 		{"postgres", "postgres://bob:x-canary@h/db", "alice", "", "", "username is not that of the field"},
 		{"postgres", "postgres://{{user}}@h/db", "bob", "", "", "other than {{username}} and {{password}}"},
 		{"postgres", "mysql://x-canary", "", "", "", "write it as postgresql://"},
 		{"postgres", "", "", "", "", "write it as postgresql://"},
 		{"mariadb", "bob:p@ss/canary@tcp(h:3306)/", "", "", "{{username}}:{{password}}@tcp(h:3306)/", ""},
-		{"mariadb", "{{username}}:{{password}}@tcp(h:3306)/db?tls=true", "bob", "x-canary", "{{username}}:{{password}}@tcp(h:3306)/db?tls=true", ""},
+		{"mariadb", "{{username}}:{{password}}@tcp(h:3306)/db?tls=true", "bob", "x-canary",
+			"{{username}}:{{password}}@tcp(h:3306)/db?tls=true", ""},
 		{"mariadb", "x-canary", "bob", "", "", "write it as {{username}}"},
 	}
 	for _, test := range tests {
@@ -180,7 +187,8 @@ func TestRolesAreChecked(t *testing.T) {
 	}
 	// A role may be written before its connection. Its statements are then accepted if they are valid in one of the dialects.
 	params := base()
-	params["creation_statements"] = `["CREATE USER '{{name}}'@'%' IDENTIFIED BY 'it\\'s{{password}}'", "GRANT SELECT, INSERT ON a.* TO '{{name}}'@'%'"]`
+	params["creation_statements"] = `["CREATE USER '{{name}}'@'%' IDENTIFIED BY 'it\\'s{{password}}'", ` +
+		`"GRANT SELECT, INSERT ON a.* TO '{{name}}'@'%'"]`
 	params["default_ttl"], params["max_ttl"] = "1h", json.Number("86400")
 	m.write("roles/r", params)
 	resp, err := m.do(backend.Read, "roles/r", nil)
@@ -220,7 +228,8 @@ func TestIdleConnectionsAsWritten(t *testing.T) {
 func TestStatementsInBase64(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.connect(m.srv.Addr, nil)
-	const create, grant = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}';`, "GRANT SELECT\n\tON ALL TABLES IN SCHEMA public TO \"{{name}}\";"
+	const create = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}';`
+	const grant = "GRANT SELECT\n\tON ALL TABLES IN SCHEMA public TO \"{{name}}\";"
 	list, err := json.Marshal([]string{create, grant})
 	must(t, err)
 	for sent, want := range map[string][]string{
@@ -242,14 +251,16 @@ func TestMisspeltFieldsAreNamed(t *testing.T) {
 	m.connect(m.srv.Addr, nil)
 	for path, sent := range map[string]map[string]any{
 		"config/main": {"allowed_role": "a", "verify_connection": false}, "roles/app": {
-			"db_name": "main", "allowed_role": "a", "creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`},
+			"db_name": "main", "allowed_role": "a",
+			"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'`},
 	} {
 		resp, err := m.do(backend.Write, path, sent)
 		want := []string{"Endpoint ignored these unrecognized parameters: [allowed_role]"}
 		if path == "config/main" {
 			want = append(want, `"allowed_role" is not known here: did you mean "allowed_roles"?`)
 		}
-		if must(t, err); resp == nil || !reflect.DeepEqual(resp.Warnings, want) {
+		must(t, err)
+		if resp == nil || !reflect.DeepEqual(resp.Warnings, want) {
 			t.Errorf("%s: got %+v, want a warning of allowed_role alone", path, resp)
 		}
 	}

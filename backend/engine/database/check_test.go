@@ -30,17 +30,21 @@ func TestTheCheckNamesTheStatementsThatMend(t *testing.T) {
 	}{
 		{"attributes", "postgres", []string{"CREATE ROLE checked LOGIN NOINHERIT CONNECTION LIMIT 3 PASSWORD 'p'"}, nil,
 			[]string{"ALTER ROLE checked CREATEROLE", "ALTER ROLE checked INHERIT", "ALTER ROLE checked CONNECTION LIMIT -1"}},
-		{"an attribute of a group", "postgres", []string{"CREATE ROLE checkers CREATEROLE", "CREATE ROLE checked LOGIN PASSWORD 'p' IN ROLE checkers"},
+		{"an attribute of a group", "postgres",
+			[]string{"CREATE ROLE checkers CREATEROLE", "CREATE ROLE checked LOGIN PASSWORD 'p' IN ROLE checkers"},
 			[]string{"DROP ROLE checkers"}, []string{"ALTER ROLE checked CREATEROLE"}},
 		{"a hardened catalog", "postgres", []string{"CREATE ROLE checked LOGIN CREATEROLE PASSWORD 'p'",
 			"REVOKE EXECUTE ON FUNCTION pg_terminate_backend FROM PUBLIC", "REVOKE SELECT ON pg_stat_activity FROM PUBLIC"},
-			[]string{"GRANT EXECUTE ON FUNCTION pg_terminate_backend TO PUBLIC", "GRANT SELECT ON pg_stat_activity TO PUBLIC", "DROP OWNED BY checked"},
+			[]string{"GRANT EXECUTE ON FUNCTION pg_terminate_backend TO PUBLIC", "GRANT SELECT ON pg_stat_activity TO PUBLIC",
+				"DROP OWNED BY checked"},
 			[]string{"pg_stat_activity TO checked", "pg_terminate_backend"}},
 		{"no privileges", "mariadb", []string{"CREATE USER checked IDENTIFIED BY 'p' WITH MAX_USER_CONNECTIONS 3"}, nil,
-			[]string{"CREATE USER ON *.* TO 'checked'@'%'", "SELECT ON mysql.user", "PROCESS", "CONNECTION ADMIN", "SHOW VIEW, TRIGGER, EVENT",
+			[]string{"CREATE USER ON *.* TO 'checked'@'%'", "SELECT ON mysql.user", "PROCESS", "CONNECTION ADMIN",
+				"SHOW VIEW, TRIGGER, EVENT",
 				"mysql.proc", "MAX_USER_CONNECTIONS"}},
 		{"privileges of a role", "mariadb", []string{"CREATE USER checked IDENTIFIED BY 'p'", "CREATE ROLE checkers",
-			"GRANT CREATE USER, SELECT, SUPER, TRIGGER, EVENT ON *.* TO checkers", "GRANT checkers TO checked", "SET DEFAULT ROLE checkers FOR checked"},
+			"GRANT CREATE USER, SELECT, SUPER, TRIGGER, EVENT ON *.* TO checkers", "GRANT checkers TO checked",
+			"SET DEFAULT ROLE checkers FOR checked"},
 			[]string{"DROP ROLE checkers"}, []string{"PROCESS"}},
 	} {
 		t.Run(c.kind+" "+c.name, func(t *testing.T) {
@@ -50,8 +54,9 @@ func TestTheCheckNamesTheStatementsThatMend(t *testing.T) {
 			if c.kind == "mariadb" {
 				m.srv.Exec(t, "GRANT SELECT ON test.* TO checked WITH GRANT OPTION")
 			}
-			resp, err := m.do(backend.Write, "config/main", map[string]any{"plugin_name": plugins[c.kind], "connection_url": m.srv.URL(m.srv.Addr),
-				"username": "checked", "password": "p", "allowed_roles": "*"})
+			resp, err := m.do(backend.Write, "config/main",
+				map[string]any{"plugin_name": plugins[c.kind], "connection_url": m.srv.URL(m.srv.Addr),
+					"username": "checked", "password": "p", "allowed_roles": "*"})
 			must(t, err)
 			if resp == nil || resp.Data != nil || resp.Warnings != nil || len(resp.Advice) != len(c.want) {
 				t.Fatalf("got %+v, want only advice, about %q", resp, c.want)

@@ -83,7 +83,8 @@ func TestConformance(t *testing.T) {
 // until returns the VALID UNTIL of a login in PostgreSQL.
 func until(t testing.TB, srv *dbtest.Server, name string) time.Time {
 	t.Helper()
-	got := srv.Column(t, "SELECT to_char(rolvaliduntil AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') FROM pg_roles WHERE rolname = $1", name)
+	got := srv.Column(t, "SELECT to_char(rolvaliduntil AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') "+
+		"FROM pg_roles WHERE rolname = $1", name)
 	if len(got) != 1 {
 		t.Fatalf("%s is %d times at the server", name, len(got))
 	}

@@ -230,7 +230,8 @@ func checkReplicas(in *field.Reader, addrs []string) {
 	}
 	// The entry is not shown: it may be a URL with a password.
 	if i := slices.IndexFunc(addrs, func(addr string) bool { _, _, ok := dialect.SplitAddress(addr); return !ok }); i >= 0 {
-		in.Failf("replicas: entry %d is not an address: write it as host:port; the account and the settings are those of connection_url", i+1)
+		in.Failf("replicas: entry %d is not an address: write it as host:port; "+
+			"the account and the settings are those of connection_url", i+1)
 	}
 }
 

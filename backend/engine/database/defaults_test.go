@@ -26,7 +26,8 @@ func TestDefaultsOfTheServerDoNotMatter(t *testing.T) {
 		}
 		m.connect(m.srv.Addr, account)
 		m.write("rotate-root/main", nil)
-		drop := map[string]string{"postgres": `REVOKE pg_monitor FROM "{{name}}"; DROP ROLE "{{name}}"`, "mariadb": "DROP USER '{{name}}'@'%'"}[kind]
+		drop := map[string]string{"postgres": `REVOKE pg_monitor FROM "{{name}}"; DROP ROLE "{{name}}"`,
+			"mariadb": "DROP USER '{{name}}'@'%'"}[kind]
 		for _, custom := range []string{"", drop} {
 			m.role("app", map[string]any{"revocation_statements": custom, "creation_statements": creation[kind]})
 			l := m.issue("app")

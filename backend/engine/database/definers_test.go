@@ -27,7 +27,8 @@ func newDefinersMount(t *testing.T) *mount {
 func TestALoginThatDefinedSomethingStays(t *testing.T) {
 	m := newDefinersMount(t)
 	for _, c := range []struct{ what, create, use string }{
-		{"trigger defs.x", "TRIGGER defs.x BEFORE INSERT ON defs.items FOR EACH ROW SET NEW.n = ABS(NEW.n)", "INSERT INTO defs.items VALUES (-1)"},
+		{"trigger defs.x", "TRIGGER defs.x BEFORE INSERT ON defs.items FOR EACH ROW SET NEW.n = ABS(NEW.n)",
+			"INSERT INTO defs.items VALUES (-1)"},
 		{"view defs.x", "VIEW defs.x AS SELECT n FROM defs.items", "SELECT * FROM defs.x"},
 		{"procedure defs.x", "PROCEDURE defs.x() DELETE FROM defs.items", "CALL defs.x()"},
 		{"function defs.x", "FUNCTION defs.x() RETURNS int RETURN (SELECT COUNT(*) FROM defs.items)", "SELECT defs.x()"},

@@ -86,12 +86,14 @@ func TestT19_TheAccountOfTheComposeFileIsEnough(t *testing.T) {
 	text, err := os.ReadFile(script)
 	must(t, err)
 	for _, want := range documented(t, "### PostgreSQL", statement.PostgreSQL) {
-		if want = strings.Replace(want, "'change-me-by-rotate-root'", ":'password'", 1); !strings.Contains(string(text), want+";\n") {
+		want = strings.Replace(want, "'change-me-by-rotate-root'", ":'password'", 1)
+		if !strings.Contains(string(text), want+";\n") {
 			t.Errorf("%s has no %q, which docs/database.md has", script, want)
 		}
 	}
 	if got := srv.Column(t, `SELECT rolname FROM pg_roles WHERE rolname IN ('leasehold', 'app_reader')
-		AND NOT (rolsuper OR rolcreatedb OR rolreplication OR rolbypassrls) AND (rolname = 'leasehold') = (rolcreaterole AND rolcanlogin)`); len(got) != 2 {
+		AND NOT (rolsuper OR rolcreatedb OR rolreplication OR rolbypassrls)
+		AND (rolname = 'leasehold') = (rolcreaterole AND rolcanlogin)`); len(got) != 2 {
 		t.Errorf("accounts with the rights they are to have: got %q, want leasehold and app_reader", got)
 	}
 

@@ -109,7 +109,8 @@ func TestRollback(t *testing.T) {
 		l, err := m.prepare("app")
 		must(t, err)
 		err = l.create(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "make the login: the database returned an error (") || !strings.Contains(err.Error(), "statement 2") {
+		if err == nil || !strings.Contains(err.Error(), "make the login: the database returned an error (") ||
+			!strings.Contains(err.Error(), "statement 2") {
 			t.Errorf("got %v, want an error with the server's code that names the second statement", err)
 		}
 		l.wantLiving(false)

@@ -117,7 +117,8 @@ func (s *staticRotation) failure(doing string, err error) *lease.Error {
 	case errors.As(err, new(*dialect.WaitError)):
 		err = &dialect.OperatorError{Err: err}
 	case class.Login && class.Reason == "" && strings.HasPrefix(doing, "log in"):
-		err = &dialect.OperatorError{Err: errors.New("the server refuses it (" + class.Code + "): the account must be allowed to log in from Leasehold")}
+		err = &dialect.OperatorError{Err: errors.New("the server refuses it (" + class.Code + "): " +
+			"the account must be allowed to log in from Leasehold")}
 	}
 	return s.pool.conn.failure(doing, err, append(s.role.secrets(), s.drawn...)...)
 }

@@ -13,7 +13,8 @@ import (
 // the login is dropped all the same.
 func TestSessionsAreEndedByAProcedure(t *testing.T) {
 	m := newMount(t, "mariadb")
-	m.srv.Exec(t, "CREATE USER managed IDENTIFIED BY 'p'", "GRANT CREATE USER, PROCESS ON *.* TO managed", "GRANT SELECT ON mysql.user TO managed",
+	m.srv.Exec(t, "CREATE USER managed IDENTIFIED BY 'p'", "GRANT CREATE USER, PROCESS ON *.* TO managed",
+		"GRANT SELECT ON mysql.user TO managed",
 		"GRANT SELECT ON test.* TO managed WITH GRANT OPTION")
 	m.connect(m.srv.Addr, map[string]any{"username": "managed", "password": "p"})
 	m.role("app", nil)
@@ -24,7 +25,8 @@ func TestSessionsAreEndedByAProcedure(t *testing.T) {
 		t.Errorf("got %v, want a permanent error that names the privilege", err)
 	}
 	l.wantLiving(false)
-	m.srv.Exec(t, "CREATE PROCEDURE mysql.rds_kill(IN thread BIGINT) SQL SECURITY DEFINER KILL thread", "GRANT EXECUTE ON PROCEDURE mysql.rds_kill TO managed")
+	m.srv.Exec(t, "CREATE PROCEDURE mysql.rds_kill(IN thread BIGINT) SQL SECURITY DEFINER KILL thread",
+		"GRANT EXECUTE ON PROCEDURE mysql.rds_kill TO managed")
 	must(t, l.destroy(t.Context()))
 	if s.PingContext(t.Context()) == nil {
 		t.Error("a session goes on")

@@ -28,7 +28,7 @@ func TestLoginsWorkWhileLeased(t *testing.T) {
 		bystander := other.session()
 
 		old := l.password
-		must(t, l.create(t.Context())) // repeated, as after a lost answer
+		must(t, l.create(t.Context())) // repeated, as after a lost response
 		if l.password == old {
 			t.Error("a repeated creation returned the same password")
 		}
@@ -87,7 +87,8 @@ func TestT19_PostgresEndsLoginsByItself(t *testing.T) {
 		t.Errorf("after the renewal the server ends the login at %v, want %v", end, l.expire)
 	}
 	l.session()
-	if got := m.srv.Column(t, "SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = $1", l.name); !strings.HasPrefix(got[0], "renewed until 20") {
+	got := m.srv.Column(t, "SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = $1", l.name)
+	if !strings.HasPrefix(got[0], "renewed until 20") {
 		t.Errorf("renew_statements did not run: %q", got)
 	}
 	end := l.expire
@@ -99,7 +100,7 @@ func TestT19_PostgresEndsLoginsByItself(t *testing.T) {
 	must(t, l.destroy(t.Context()))
 }
 
-// The suite's fault does what it claims: the work is done and the answer lost (S12, no credential is forgotten).
+// The suite's fault does what it claims: the work is done and the response lost (S12, no credential is forgotten).
 func TestS12_WorkIsDoneWhenTheAnswerIsLost(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		m, proxy := newProxiedMount(t, kind)
@@ -147,7 +148,8 @@ func TestDeadConnectionsFailNoCall(t *testing.T) {
 					if err == nil {
 						err = l.create(t.Context())
 					}
-					if logins[i] = l; err != nil {
+					logins[i] = l
+					if err != nil {
 						t.Errorf("create: %v", err)
 					}
 				})

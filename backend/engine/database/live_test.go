@@ -24,12 +24,13 @@ func TestConnectionsThatLeasesNeedAreKept(t *testing.T) {
 	}
 	live := map[string]int{"": 5, "app": 3, "report": 0} // two are from a deleted role
 	req := func(params map[string]any) *backend.Request {
-		return &backend.Request{Mount: &lease.Mount{ID: "m", Path: "db/"}, Operation: backend.Delete, Path: "config/main", Store: store, Params: params,
-			Live: func(role string) int { return live[role] }}
+		return &backend.Request{Mount: &lease.Mount{ID: "m", Path: "db/"}, Operation: backend.Delete, Path: "config/main", Store: store,
+			Params: params, Live: func(role string) int { return live[role] }}
 	}
 	for name, want := range map[string]string{"main": "5 leases", "spare": "2 leases"} {
 		var refusal *lease.Error
-		if _, err := checkDelete(req(nil), name); !errors.As(err, &refusal) || refusal.Code != lease.Conflict || !strings.Contains(refusal.Message, want) {
+		_, err := checkDelete(req(nil), name)
+		if !errors.As(err, &refusal) || refusal.Code != lease.Conflict || !strings.Contains(refusal.Message, want) {
 			t.Errorf("%s: got %v, want a refusal that names %s", name, err, want)
 		}
 		if _, err := checkDelete(req(map[string]any{"force": "true"}), name); err != nil {
@@ -43,7 +44,8 @@ func TestConnectionsThatLeasesNeedAreKept(t *testing.T) {
 }
 
 // served returns the response of Handle to a request that needs no server.
-func served(t *testing.T, store backend.Store, live map[string]int, op backend.Operation, path string, params map[string]any) (*backend.Response, error) {
+func served(t *testing.T, store backend.Store, live map[string]int, op backend.Operation, path string,
+	params map[string]any) (*backend.Response, error) {
 	t.Helper()
 	return New(Options{}).Handle(t.Context(), &backend.Request{Mount: &lease.Mount{ID: "m", Path: "db/"}, Operation: op, Path: path,
 		Store: store, Params: params, Live: func(role string) int { return live[role] }})
@@ -63,7 +65,8 @@ func wantRefusal(t *testing.T, err error, texts ...string) {
 }
 
 func connectTo(plugin, url string, more ...string) map[string]any {
-	params := map[string]any{"plugin_name": plugin, "connection_url": url, "username": "leasehold", "password": "x", "verify_connection": "false"}
+	params := map[string]any{"plugin_name": plugin, "connection_url": url, "username": "leasehold", "password": "x",
+		"verify_connection": "false"}
 	for _, name := range more {
 		params[name] = "true"
 	}
@@ -75,8 +78,10 @@ func connectTo(plugin, url string, more ...string) map[string]any {
 func TestS13_AConnectionStaysWithItsServerWhileLeasesNeedIt(t *testing.T) {
 	for plugin, urls := range map[string][3]string{
 		"postgresql-database-plugin": {"postgresql://{{username}}:{{password}}@DB.example.com/app?sslmode=prefer",
-			"postgresql://{{username}}:{{password}}@db.example.com:5432/other?sslmode=disable", "postgresql://{{username}}:{{password}}@db2.example.com/app"},
-		"mysql-database-plugin": {"{{username}}:{{password}}@tcp(DB.example.com)/", "{{username}}:{{password}}@tcp(db.example.com:3306)/app",
+			"postgresql://{{username}}:{{password}}@db.example.com:5432/other?sslmode=disable",
+			"postgresql://{{username}}:{{password}}@db2.example.com/app"},
+		"mysql-database-plugin": {"{{username}}:{{password}}@tcp(DB.example.com)/",
+			"{{username}}:{{password}}@tcp(db.example.com:3306)/app",
 			"{{username}}:{{password}}@tcp(db.example.com:3307)/"},
 	} {
 		t.Run(plugin, func(t *testing.T) {
@@ -133,7 +138,8 @@ func TestConnectionsThatRolesHaveLeftAreKept(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"a", "b", "c"} {
-		must(do(backend.Write, "config/"+name, connectTo("postgresql-database-plugin", "postgresql://{{username}}:{{password}}@"+name+".example.com/app")))
+		must(do(backend.Write, "config/"+name,
+			connectTo("postgresql-database-plugin", "postgresql://{{username}}:{{password}}@"+name+".example.com/app")))
 	}
 	on := func(name string) map[string]any {
 		return map[string]any{"db_name": name, "creation_statements": `CREATE ROLE "{{name}}" LOGIN`}
@@ -160,7 +166,9 @@ func TestConnectionsThatRolesHaveLeftAreKept(t *testing.T) {
 
 func TestLeasesOfADeletedRoleNeedOnlyItsConnection(t *testing.T) {
 	store, live := backendtest.NewStore(), map[string]int{"": 2, "app": 2}
-	for key, value := range map[string]string{connections.Prefix + "used": `{}`, connections.Prefix + "unused": `{}`, roles.Prefix + "app": `{"connection":"used"}`} {
+	for key, value := range map[string]string{
+		connections.Prefix + "used": `{}`, connections.Prefix + "unused": `{}`, roles.Prefix + "app": `{"connection":"used"}`,
+	} {
 		if err := store.Put(t.Context(), key, []byte(value)); err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
-// logsIn reports whether a server accepts a password and answers a statement.
+// logsIn reports whether a server accepts a password and responds to a statement.
 func logsIn(t testing.TB, srv *dbtest.Server, user, password string) bool {
 	s, err := srv.Login(t.Context(), user, password)
 	if err != nil {
@@ -28,7 +28,8 @@ func logsIn(t testing.TB, srv *dbtest.Server, user, password string) bool {
 func (m *mount) advice(path string, params map[string]any) string {
 	m.t.Helper()
 	resp, err := m.do(backend.Write, path, params)
-	if must(m.t, err); resp == nil {
+	must(m.t, err)
+	if resp == nil {
 		return ""
 	}
 	if len(resp.Warnings) > 0 {
@@ -226,7 +227,8 @@ func TestRotationWhoseAnswerIsLost(t *testing.T) {
 		req := m.request(backend.Write, "rotate-root/main", nil)
 		req.Snapshot = func(context.Context) error { saved++; return nil }
 		_, err := m.engine.Handle(t.Context(), req)
-		if wantError(t, err, lease.Upstream, "both are kept"); saved != 1 {
+		wantError(t, err, lease.Upstream, "both are kept")
+		if saved != 1 {
 			t.Errorf("%d snapshots were saved, want 1", saved)
 		}
 		proxy.Heal()
@@ -265,7 +267,8 @@ func TestRotatedPasswordIsKeptUntilAnotherHasWorked(t *testing.T) {
 		m.manager("provisioned", "reset-by-hand")
 		m.write("config/main", map[string]any{"password": "reset-by-hand", "verify_connection": false})
 		m.lifeOfALogin()
-		if m.write("config/main", map[string]any{"password": "reset-by-hand"}); m.holds(rotated) {
+		m.write("config/main", map[string]any{"password": "reset-by-hand"})
+		if m.holds(rotated) {
 			t.Error("the rotated password is kept although another has worked")
 		}
 	})

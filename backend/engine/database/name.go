@@ -51,7 +51,8 @@ func (n *namer) compose(mark, random string) string {
 	if len(made) > room-1 {
 		made = made[:max(room-1, 0)]
 	}
-	if made = strings.TrimRight(made, "-"); made != "" {
+	made = strings.TrimRight(made, "-")
+	if made != "" {
 		made += "-"
 	}
 	return made + mark + "-" + random

@@ -59,7 +59,9 @@ func TestNames(t *testing.T) {
 // The functions of templates, and that a template gives a different name each time.
 func TestNameFunctions(t *testing.T) {
 	m := newMount(t, "postgres")
-	m.connect(m.srv.Addr, map[string]any{"username_template": `{{random 4}}{{unix_time}}{{.RoleName | replace "-" "_" | lowercase | truncate_sha256 12}}`})
+	m.connect(m.srv.Addr, map[string]any{
+		"username_template": `{{random 4}}{{unix_time}}{{.RoleName | replace "-" "_" | lowercase | truncate_sha256 12}}`,
+	})
 	m.role("My-Long-Role-Name", nil)
 	first, second := m.nameOf("token", "My-Long-Role-Name"), m.nameOf("token", "My-Long-Role-Name")
 	if !regexp.MustCompile(`^[A-Za-z0-9]{4}\d{10}my_l[0-9a-f]{8}-` + mark).MatchString(first) {
@@ -76,7 +78,9 @@ func TestT18_HostileNamesReachNoSQL(t *testing.T) {
 		m := newMount(t, kind)
 		m.connect(m.srv.Addr, map[string]any{"username_template": "{{.DisplayName}}{{.RoleName}}"})
 		m.role("app@x", nil)
-		for _, display := range []string{`"; DROP TABLE x; --`, "'; SELECT 1; #", "`$$\\", "{{password}}", "é\u202e\x00\n", strings.Repeat("'", 99)} {
+		for _, display := range []string{
+			`"; DROP TABLE x; --`, "'; SELECT 1; #", "`$$\\", "{{password}}", "é\u202e\x00\n", strings.Repeat("'", 99),
+		} {
 			m.display = display
 			l := m.issue("app@x")
 			l.session()

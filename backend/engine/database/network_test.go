@@ -33,7 +33,8 @@ func TestACallToASilentServerEnds(t *testing.T) {
 					silent, err := network.Host("db").Listen("db.test:5000")
 					must(t, err)
 					defer silent.Close()
-					m := &mount{t: t, store: backendtest.NewStore(), engine: database.New(database.Options{Dialer: dialtest.Simulated(network, "node")})}
+					m := &mount{t: t, store: backendtest.NewStore(),
+						engine: database.New(database.Options{Dialer: dialtest.Simulated(network, "node")})}
 					defer m.engine.Close()
 					ctx, cancel := context.WithTimeout(t.Context(), deadline)
 					defer cancel()

@@ -58,7 +58,8 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 		view     = "CREATE VIEW own.thing AS SELECT amount FROM own.salaries"
 		function = "CREATE FUNCTION own.thing() RETURNS name LANGUAGE sql SECURITY DEFINER AS 'SELECT current_user'"
 		table    = "CREATE TABLE own.thing (id int)"
-		indexed  = `DO $$ BEGIN CREATE TABLE own.thing (id int); CREATE FUNCTION own.f(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 1';
+		indexed  = `DO $$ BEGIN CREATE TABLE own.thing (id int);
+			CREATE FUNCTION own.f(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 1';
 			CREATE INDEX ON own.thing (own.f(id)); END $$`
 		code = `DO $$ BEGIN CREATE TABLE own.thing (id int PRIMARY KEY);
 			CREATE FUNCTION own.f(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT true'; %s; END $$`
@@ -70,12 +71,14 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 	for _, c := range []struct{ name, login, named, statements, creates, owner, why string }{
 		{name: "to the only group", login: writer, creates: view, owner: "own_writer"},
 		{name: "predefined roles are no groups", login: writer + ", pg_monitor", creates: function, owner: "own_writer"},
-		{name: "what statements leave goes to the group", login: writer, statements: `DROP ROLE "{{name}}"`, creates: view, owner: "own_writer"},
+		{name: "what statements leave goes to the group", login: writer, statements: `DROP ROLE "{{name}}"`, creates: view,
+			owner: "own_writer"},
 		{name: "no group", login: direct, creates: table, why: "belongs to no group"},
 		{name: "two groups", login: writer + ", own_other", creates: view, why: "belongs to 2 groups"},
 		{name: "a group with an attribute", login: "IN ROLE own_admin", creates: function, why: "own_admin has more rights (CREATEROLE)"},
 		{name: "a group that passes policies", login: "IN ROLE own_bypass", creates: view, why: "own_bypass has more rights (BYPASSRLS)"},
-		{name: "a group that it does not inherit", login: "NOINHERIT IN ROLE own_payroll" + direct, creates: view, why: "(table own.salaries)"},
+		{name: "a group that it does not inherit", login: "NOINHERIT IN ROLE own_payroll" + direct, creates: view,
+			why: "(table own.salaries)"},
 		{name: "to the named owner", login: writer + ", own_payroll", named: "own_other", creates: view, owner: "own_other"},
 		{name: "a table to an owner with more rights", login: writer, named: "own_payroll", creates: table, owner: "own_payroll"},
 		{name: "no view to such an owner", login: writer, named: "own_payroll", creates: view, why: "(table own.salaries)"},
@@ -91,12 +94,15 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 		{name: "a cascade that only deletes runs no code", login: writer, named: "own_admin", owner: "own_admin", creates: fmt.Sprintf(code,
 			"ALTER TABLE own.thing ADD up int REFERENCES own.thing ON DELETE CASCADE CHECK (own.f(up))")},
 		{name: "an owner in a predefined role", login: writer, named: "own_reads_all", creates: view, why: "(pg_read_all_data)"},
-		{name: "a superuser as the owner", login: writer, named: "root", creates: table, why: "root has the rights of the connection's account"},
+		{name: "a superuser as the owner", login: writer, named: "root", creates: table,
+			why: "root has the rights of the connection's account"},
 		{name: "an owner that does not exist", login: writer, named: "no'body", creates: table, why: "no'body does not exist"},
-		{name: "an owner beyond the account's reach", login: writer, named: "own_stranger", creates: table, why: "must be a member of their new owner"},
-		{name: "to the owner in the statements", login: writer, statements: fmt.Sprintf(reassign, "own_other"), creates: view, owner: "own_other"},
-		{name: "statements that name an owner with more rights", login: writer, statements: fmt.Sprintf(reassign, "Own_Payroll"), creates: view,
-			why: "(table own.salaries)"},
+		{name: "an owner beyond the account's reach", login: writer, named: "own_stranger", creates: table,
+			why: "must be a member of their new owner"},
+		{name: "to the owner in the statements", login: writer, statements: fmt.Sprintf(reassign, "own_other"), creates: view,
+			owner: "own_other"},
+		{name: "statements that name an owner with more rights", login: writer, statements: fmt.Sprintf(reassign, "Own_Payroll"),
+			creates: view, why: "(table own.salaries)"},
 		{name: "statements that name the account", login: writer, statements: fmt.Sprintf(reassign, "CURRENT_USER"), creates: function,
 			why: "would give it the account's rights"},
 		{name: "statements that miss the login", login: writer, statements: "REASSIGN OWNED BY own_bypass TO own_writer", creates: table,
@@ -104,7 +110,8 @@ func TestObjectsGainNoRightsAtTheEndOfTheLease(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m.t = t
-			m.role("app", map[string]any{"creation_statements": createLogin + c.login, "reassign_owned_to": c.named, "revocation_statements": c.statements})
+			m.role("app", map[string]any{"creation_statements": createLogin + c.login, "reassign_owned_to": c.named,
+				"revocation_statements": c.statements})
 			l := m.issue("app")
 			l.run(c.creates)
 			const ownerOfThing = "SELECT pg_get_userbyid(relowner) FROM pg_class WHERE relname = 'thing' " +
@@ -165,7 +172,8 @@ func TestDropReachesOtherDatabases(t *testing.T) {
 	m.srv.Exec(t, `CREATE DATABASE "else where"`)
 	defer m.srv.Exec(t, `DROP DATABASE "else where"`) // fails if the engine keeps a connection
 	other := m.database(name)
-	exec(t, other, "GRANT CREATE ON SCHEMA public TO own_writer, own_other; CREATE TABLE given (id int); ALTER TABLE given OWNER TO own_payroll")
+	exec(t, other, "GRANT CREATE ON SCHEMA public TO own_writer, own_other; CREATE TABLE given (id int); "+
+		"ALTER TABLE given OWNER TO own_payroll")
 	issue := func(statements, table string) *login {
 		m.role("app", map[string]any{"creation_statements": createLogin + "IN ROLE own_writer", "revocation_statements": statements})
 		l := m.issue("app")
@@ -213,7 +221,8 @@ func TestTheUpgradeNotesFindWhatWasHandedOver(t *testing.T) {
 	m := newOwnersMount(t)
 	m.role("app", map[string]any{"creation_statements": createLogin + "IN ROLE own_writer"})
 	l := m.issue("app")
-	l.run("CREATE TABLE own.t (id int)", "CREATE VIEW own.v AS SELECT 1", "CREATE FUNCTION own.f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT 1'")
+	l.run("CREATE TABLE own.t (id int)", "CREATE VIEW own.v AS SELECT 1",
+		"CREATE FUNCTION own.f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT 1'")
 	m.srv.Exec(t, `REASSIGN OWNED BY "`+l.name+`" TO own_keeper`)
 	text := strings.TrimSuffix(strings.TrimSpace(strings.ReplaceAll(string(query[1]), "'leasehold'", "'own_keeper'")), ";")
 	got := m.srv.Column(t, "SELECT object || ' ' || runs_as_owner FROM ("+text+") found")

@@ -35,10 +35,11 @@ func (c *connection) drawPassword(req *backend.Request, policy string, old []str
 	return password, secret, err
 }
 
-// checkPolicy returns the error that drawPassword would return for a policy that is missing (backend.ErrNoPasswordPolicy), or has a character
-// that is not safe. It judges the alphabet and not one password, so that a combination always works or never.
+// checkPolicy returns the error that drawPassword would return for a policy that is missing (backend.ErrNoPasswordPolicy), or has a
+// character that is not safe. It judges the alphabet and not one password, so that a combination always works or never.
 func (c *connection) checkPolicy(req *backend.Request, policy string, scripts ...dialect.Script) error {
-	if policy = cmp.Or(policy, c.PasswordPolicy); policy == "" {
+	policy = cmp.Or(policy, c.PasswordPolicy)
+	if policy == "" {
 		return nil
 	}
 	p, err := req.PasswordPolicy(policy)

@@ -105,7 +105,8 @@ func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 		}
 		l.intent.Living = true // a repeated request sets the password with the engine's own statement
 		for _, want := range passwords {
-			if must(m.t, l.create(m.t.Context())); l.password != want {
+			must(m.t, l.create(m.t.Context()))
+			if l.password != want {
 				m.t.Errorf("got the password %q, want %q", l.password, want)
 			}
 			m.wantPassword(l.name, want)
@@ -115,7 +116,8 @@ func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 
 func TestRotateRootDrawsFromThePolicy(t *testing.T) {
 	own := map[string]string{
-		"postgres": `ALTER ROLE "{{username}}" PASSWORD '{{password}}'`, "mariadb": `ALTER USER '{{username}}'@'%' IDENTIFIED BY '{{password}}'`,
+		"postgres": `ALTER ROLE "{{username}}" PASSWORD '{{password}}'`,
+		"mariadb":  `ALTER USER '{{username}}'@'%' IDENTIFIED BY '{{password}}'`,
 	}
 	eachServerVariant(t, func(m *mount, fields map[string]any, passwords []string) {
 		fields["password_policy"] = "odd"
@@ -163,7 +165,8 @@ func TestUnsafeCombinationsAreRefused(t *testing.T) {
 	const block = `DO $$ BEGIN CREATE USER "{{name}}" PASSWORD '{{password}}'; END $$`
 	for _, c := range []struct{ kind, authentication, statements, password, want string }{
 		{"mariadb", "", "", `a\b`, "NO_BACKSLASH_ESCAPES"},
-		{"mariadb", "", `SET @q = "CREATE USER '{{name}}' IDENTIFIED BY '{{password}}'"; PREPARE s FROM @q; EXECUTE s`, "a'", "longer text"},
+		{"mariadb", "", `SET @q = "CREATE USER '{{name}}' IDENTIFIED BY '{{password}}'"; PREPARE s FROM @q; EXECUTE s`, "a'",
+			"longer text"},
 		{"mariadb", "", `SET @p = '{{password}}'; CALL make_login('{{name}}', @p)`, "a'", "passed on"},
 		{"mariadb", "", `CREATE USER {{name}} /*! IDENTIFIED BY '{{password}}' */`, "a*/", "longer text"},
 		{"postgres", "", block, "a$$", "scram-sha-256"},
@@ -184,23 +187,26 @@ func TestUnsafeCombinationsAreRefused(t *testing.T) {
 		}
 		m.policy("odd", "harmless")
 		m.write("roles/app", role)
-		m.write("config/main", map[string]any{"password_policy": "odd", "root_rotation_statements": c.statements, "verify_connection": false})
+		m.write("config/main",
+			map[string]any{"password_policy": "odd", "root_rotation_statements": c.statements, "verify_connection": false})
 		planned, err := m.prepare("app")
 		must(t, err)
 
 		m.policy("odd", "harmless", c.password) // what counts is what it may give
-		if err = planned.create(t.Context()); !backend.IsNothingCreated(err) {
-			t.Errorf("%q: got %v, want that nothing was created", c.password, err)
+		created := planned.create(t.Context())
+		if !backend.IsNothingCreated(created) {
+			t.Errorf("%q: got %v, want that nothing was created", c.password, created)
 		}
 		_, asked := m.prepare("app")
 		_, written := m.do(backend.Write, "roles/app", role)
 		_, rotated := m.do(backend.Write, "rotate-root/main", nil)
-		if resp, err := m.do(backend.Write, "config/main", map[string]any{"verify_connection": false}); err != nil || len(resp.Advice) != 1 {
+		resp, err := m.do(backend.Write, "config/main", map[string]any{"verify_connection": false})
+		if err != nil || len(resp.Advice) != 1 {
 			t.Errorf("%q: a write of other fields: got %v, %v, want advice", c.password, resp, err)
 		}
 		m.write("config/main", map[string]any{"password_policy": "", "verify_connection": false})
 		_, named := m.do(backend.Write, "config/main", map[string]any{"password_policy": "odd"})
-		for _, err := range []error{err, asked, written, rotated, named} {
+		for _, err := range []error{created, asked, written, rotated, named} {
 			wantError(t, err, lease.Invalid, `password policy "odd" cannot be used here`, c.want)
 		}
 		if got := m.stored(); len(got.Candidates) > 0 {
@@ -221,7 +227,8 @@ func TestAPolicyThatIsDeletedStopsOnlyNewPasswords(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.policy("general", "of-the-connection")
 	m.connect(m.srv.Addr, map[string]any{"password_policy": "general"})
-	resp, err := m.do(backend.Write, "roles/app", withPolicy("own", map[string]any{"db_name": "main", "creation_statements": creation[m.kind]}))
+	resp, err := m.do(backend.Write, "roles/app",
+		withPolicy("own", map[string]any{"db_name": "main", "creation_statements": creation[m.kind]}))
 	if err != nil || resp == nil || !strings.Contains(fmt.Sprint(resp.Advice), `"own" does not exist`) {
 		t.Errorf("a role before its policy: got %v, %v, want advice", resp, err)
 	}
@@ -261,7 +268,8 @@ func TestErrorsDoNotQuoteAPolicysPassword(t *testing.T) {
 	for range 2 {
 		l, err := m.prepare("app")
 		must(t, err)
-		if got := fmt.Sprint(l.create(t.Context())); !strings.Contains(got, "WRONGLY") || strings.Contains(got, "Zq") || strings.Contains(got, "Xw") {
+		got := fmt.Sprint(l.create(t.Context()))
+		if !strings.Contains(got, "WRONGLY") || strings.Contains(got, "Zq") || strings.Contains(got, "Xw") {
 			t.Errorf("got %s, want the server's message without the password", got)
 		}
 	}

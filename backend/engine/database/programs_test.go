@@ -10,7 +10,8 @@ import (
 
 func TestSessionsInStoredProgramsAreEnded(t *testing.T) {
 	p := newPrograms(t, dbtest.StartMariaDBWith(t, "--performance-schema=ON", "--event-scheduler=ON"))
-	p.srv.Exec(t, "UPDATE performance_schema.setup_actors SET ENABLED = 'NO'", "UPDATE performance_schema.setup_consumers SET ENABLED = 'NO'")
+	p.srv.Exec(t, "UPDATE performance_schema.setup_actors SET ENABLED = 'NO'",
+		"UPDATE performance_schema.setup_consumers SET ENABLED = 'NO'")
 
 	l := p.issue("app")
 	other := p.call(t, "visitor", "p", "CALL plain()")
@@ -45,11 +46,13 @@ func TestPostgresSessionsUnderAnotherRoleAreEnded(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.connect(m.srv.Addr, nil)
 	m.role("app", map[string]any{"creation_statements": `CREATE ROLE "{{name}}" LOGIN SUPERUSER PASSWORD '{{password}}'`})
-	m.srv.Exec(t, "CREATE ROLE disguise", "CREATE FUNCTION disguised() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'SELECT pg_sleep(600)'",
+	m.srv.Exec(t, "CREATE ROLE disguise",
+		"CREATE FUNCTION disguised() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'SELECT pg_sleep(600)'",
 		"ALTER FUNCTION disguised OWNER TO disguise")
 	defer m.srv.Exec(t, "DROP FUNCTION disguised", "DROP ROLE disguise")
 	l, other := m.issue("app"), m.issue("app")
-	statements := []string{"SELECT disguised()", "SET ROLE disguise; SELECT pg_sleep(600)", "SET SESSION AUTHORIZATION disguise; SELECT pg_sleep(600)"}
+	statements := []string{"SELECT disguised()", "SET ROLE disguise; SELECT pg_sleep(600)",
+		"SET SESSION AUTHORIZATION disguise; SELECT pg_sleep(600)"}
 	for _, statement := range statements {
 		go l.session().ExecContext(t.Context(), statement)
 	}

@@ -25,7 +25,7 @@ func TestARepeatChangesThePasswordAlone(t *testing.T) {
 		must(t, l.create(t.Context()))
 		l.session()
 		if l.password == first {
-			t.Error("the repeat answers with the first password, which nobody kept")
+			t.Error("the repeat returns the first password, which nobody kept")
 		}
 		must(t, l.destroy(t.Context()))
 	})
@@ -36,7 +36,8 @@ func TestARepeatChangesThePasswordAlone(t *testing.T) {
 func TestRollbackLeavesALoginOfBefore(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		m := newMount(t, kind)
-		m.srv.Exec(t, "DROP TABLE IF EXISTS rolled_back, refused", "CREATE TABLE rolled_back (name varchar(80))", "CREATE TABLE refused (id int)")
+		m.srv.Exec(t, "DROP TABLE IF EXISTS rolled_back, refused", "CREATE TABLE rolled_back (name varchar(80))",
+			"CREATE TABLE refused (id int)")
 		m.connect(m.srv.Addr, m.manager("modest", "p"))
 		if kind == "postgres" {
 			m.srv.Exec(t, "ALTER ROLE modest NOSUPERUSER CREATEROLE", "GRANT ALL ON rolled_back TO modest")
@@ -44,7 +45,8 @@ func TestRollbackLeavesALoginOfBefore(t *testing.T) {
 		m.role("app", map[string]any{
 			"creation_statements": map[string]string{
 				"postgres": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'`,
-				"mariadb":  `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT SELECT ON test.refused TO '{{name}}'@'%'`}[kind],
+				"mariadb": `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; ` +
+					`GRANT SELECT ON test.refused TO '{{name}}'@'%'`}[kind],
 			"rollback_statements": map[string]string{
 				"postgres": "INSERT INTO rolled_back VALUES ('{{name}}')",
 				"mariadb":  "INSERT INTO test.rolled_back VALUES ('{{name}}'); DROP USER '{{name}}'@'%'"}[kind],

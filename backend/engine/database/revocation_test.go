@@ -13,10 +13,12 @@ import (
 var made = []struct{ name, statements, holder string }{
 	{"reads", `GRANT SELECT ON ALL TABLES IN SCHEMA public TO "{{name}}";`, "SELECT 1"},
 	{"writes", `GRANT USAGE ON SCHEMA public TO "{{name}}"; GRANT ALL PRIVILEGES ON ALL TABLES IN SCHEMA public TO "{{name}}";
-		GRANT USAGE, SELECT ON ALL SEQUENCES IN SCHEMA public TO "{{name}}"; GRANT CONNECT ON DATABASE postgres TO "{{name}}";`, "SELECT 1"},
+		GRANT USAGE, SELECT ON ALL SEQUENCES IN SCHEMA public TO "{{name}}";
+			GRANT CONNECT ON DATABASE postgres TO "{{name}}";`, "SELECT 1"},
 	{"has rights to what comes", `ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT, INSERT ON TABLES TO "{{name}}";
 		ALTER DEFAULT PRIVILEGES FOR ROLE "{{name}}" GRANT ALL ON TABLES TO tutorial_group;`, "SELECT 1"},
-	{"works as a group", `GRANT tutorial_group TO "{{name}}"; ALTER ROLE "{{name}}" SET ROLE tutorial_group;`, "CREATE TABLE IF NOT EXISTS of_group (id int)"},
+	{"works as a group", `GRANT tutorial_group TO "{{name}}"; ALTER ROLE "{{name}}" SET ROLE tutorial_group;`,
+		"CREATE TABLE IF NOT EXISTS of_group (id int)"},
 	{"may pass rights on", `GRANT SELECT ON tutorial TO "{{name}}" WITH GRANT OPTION; GRANT "{{name}}" TO tutorial_guest;`, "SELECT 1"},
 	{"may do everything", `ALTER ROLE "{{name}}" SUPERUSER`, "SELECT 1"},
 }
@@ -31,10 +33,12 @@ var revoked = []struct {
 	{statements: `DROP ROLE IF EXISTS "{{name}}";`},
 	{statements: `DROP ROLE IF EXISTS {{name}}`},
 	{statements: `REVOKE ALL PRIVILEGES ON ALL TABLES IN SCHEMA public FROM "{{name}}"; DROP ROLE IF EXISTS "{{name}}";`},
-	{statements: `REVOKE ALL PRIVILEGES ON ALL TABLES IN SCHEMA public FROM "{{name}}"; REVOKE ALL PRIVILEGES ON ALL SEQUENCES IN SCHEMA public FROM "{{name}}";
+	{statements: `REVOKE ALL PRIVILEGES ON ALL TABLES IN SCHEMA public FROM "{{name}}";
+			REVOKE ALL PRIVILEGES ON ALL SEQUENCES IN SCHEMA public FROM "{{name}}";
 		REVOKE USAGE ON SCHEMA public FROM "{{name}}"; DROP USER "{{username}}";`},
 	{statements: `REASSIGN OWNED BY "{{name}}" TO tutorial_group; DROP OWNED BY "{{name}}"; DROP ROLE IF EXISTS "{{name}}";`},
-	{statements: `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{{name}}'; DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}";`},
+	{statements: `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{{name}}'; DROP OWNED BY "{{name}}"; ` +
+		`DROP ROLE "{{name}}";`},
 	{statements: `DO $$ BEGIN EXECUTE format('DROP OWNED BY %I', '{{name}}'); EXECUTE format('DROP ROLE %I', '{{name}}'); END $$`},
 	{statements: `REVOKE ALL ON DATABASE postgres FROM "{{name}}";`},
 	{statements: `DROP ROLE '{{name}}'`},
@@ -56,14 +60,16 @@ func TestRevocationsOfTutorials(t *testing.T) {
 			m.t = t
 			for _, end := range revoked {
 				m.role("app", map[string]any{"revocation_statements": end.statements,
-					"creation_statements": `CREATE ROLE "{{name}}" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'; ` + creation.statements})
+					"creation_statements": `CREATE ROLE "{{name}}" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'; ` +
+						creation.statements})
 				l := m.issue("app")
 				s := l.session()
 				if _, err := s.ExecContext(t.Context(), creation.holder); err != nil {
 					t.Fatal(err)
 				}
 				err := l.destroy(t.Context())
-				if end.fault == "" && err != nil || end.fault != "" && (!backend.IsPermanent(err) || !strings.Contains(err.Error(), end.fault)) {
+				if end.fault == "" && err != nil ||
+					end.fault != "" && (!backend.IsPermanent(err) || !strings.Contains(err.Error(), end.fault)) {
 					t.Errorf("%s\ngot %v, want %q", end.statements, err, end.fault)
 				}
 				l.wantRefused()
@@ -92,7 +98,8 @@ func TestRevocationThatForgetsWhatTheLoginHolds(t *testing.T) {
 		"has granted others rights to table forgotten.given": "GRANT SELECT ON forgotten.given TO forgotten_guest",
 	} {
 		m.role("app", map[string]any{
-			"creation_statements":   creation["postgres"] + `GRANT ALL ON SCHEMA forgotten TO "{{name}}"; GRANT SELECT ON forgotten.given TO "{{name}}" WITH GRANT OPTION`,
+			"creation_statements": creation["postgres"] + `GRANT ALL ON SCHEMA forgotten TO "{{name}}"; ` +
+				`GRANT SELECT ON forgotten.given TO "{{name}}" WITH GRANT OPTION`,
 			"revocation_statements": `DROP ROLE IF EXISTS "{{name}}"`,
 		})
 		l := m.issue("app")
@@ -108,7 +115,8 @@ func TestRevocationThatForgetsWhatTheLoginHolds(t *testing.T) {
 		if s.PingContext(t.Context()) == nil {
 			t.Error("a session goes on")
 		}
-		m.role("app", map[string]any{"revocation_statements": `REASSIGN OWNED BY "{{name}}" TO root; DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}"`})
+		m.role("app", map[string]any{"revocation_statements": `REASSIGN OWNED BY "{{name}}" TO root; DROP OWNED BY "{{name}}"; ` +
+			`DROP ROLE "{{name}}"`})
 		must(t, l.destroy(t.Context()))
 		l.wantLiving(false)
 	}
@@ -122,7 +130,8 @@ func TestRevocationOfAMemberOfTheAccount(t *testing.T) {
 	m.srv.Exec(t, `CREATE ROLE "the Owner" LOGIN CREATEROLE PASSWORD 'of-the-owner'`)
 	m.connect(m.srv.Addr, map[string]any{"username": "the Owner", "password": "of-the-owner"})
 	for _, end := range []string{"", `DROP ROLE "{{name}}"`} {
-		m.role("app", map[string]any{"revocation_statements": end, "creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' IN ROLE "the Owner";
+		m.role("app", map[string]any{"revocation_statements": end,
+			"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' IN ROLE "the Owner";
 			ALTER ROLE "{{name}}" SET ROLE "the Owner"`})
 		l := m.issue("app")
 		s := l.session()

@@ -181,8 +181,8 @@ func (r *rootRotation) identify(ctx context.Context) (err error) {
 			"as behind a pooler with a fixed user: rotate through a direct connection to the server")}
 	}
 	if r.account.Pooled && r.own.conn.testPassword(ctx, r.dialer, r.new) == nil {
-		return &dialect.OperatorError{Err: errors.New("a pooler accepts any password and logs in at the server with its own, which a rotation " +
-			"would make useless: let the pooler ask the server (PgBouncer: auth_query)")}
+		return &dialect.OperatorError{Err: errors.New("a pooler accepts any password and logs in at the server with its own, " +
+			"which a rotation would make useless: let the pooler ask the server (PgBouncer: auth_query)")}
 	}
 	return nil
 }

@@ -98,7 +98,8 @@ type failingStore struct {
 }
 
 func (s *failingStore) CompareAndSwap(ctx context.Context, key string, seen backend.Version, value []byte, ttl time.Duration) error {
-	if s.left--; s.left < 0 {
+	s.left--
+	if s.left < 0 {
 		return lease.ErrNotLeader
 	}
 	return s.Store.CompareAndSwap(ctx, key, seen, value, ttl)
@@ -123,7 +124,8 @@ func TestRotationThatStopsHalfWay(t *testing.T) {
 			{"before it is told a fourth time", 1, nil},
 			{"before it is confirmed", 1, map[string]any{"root_rotation_statements": ""}},
 			{"before it is confirmed again", 1, nil},
-			{"before the server is told, with a candidate in force", 1, map[string]any{"root_rotation_statements": "SELECT nothing_there()"}},
+			{"before the server is told, with a candidate in force", 1,
+				map[string]any{"root_rotation_statements": "SELECT nothing_there()"}},
 			{"and again", 1, nil}, {"and again", 1, nil}, {"and again", 1, nil},
 		} {
 			if stop.fields != nil {

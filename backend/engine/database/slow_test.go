@@ -22,7 +22,8 @@ type heldConn struct {
 }
 
 func (c *heldConn) Write(data []byte) (int, error) {
-	if c.writes++; c.writes == 2 {
+	c.writes++
+	if c.writes == 2 {
 		close(c.held)
 		<-c.send
 	}
@@ -30,7 +31,7 @@ func (c *heldConn) Write(data []byte) (int, error) {
 }
 
 // MariaDB reads the user before the password exchange is complete, and uses this data to admit the client. A client that is slow
-// to answer must not have a session after the drop either (S15, a lease is gone only after its credential).
+// to respond must not have a session after the drop either (S15, a lease is gone only after its credential).
 func TestNoSlowLoginSlipsPastTheDrop(t *testing.T) {
 	m := newMount(t, "mariadb")
 	m.srv.Exec(t, "SET GLOBAL secure_auth = 0")

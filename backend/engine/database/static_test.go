@@ -48,11 +48,13 @@ func TestTheFormerAccountWorksUntilTheOverlapEnds(t *testing.T) {
 			oldSession, session := s.open(old), s.open(current)
 			wantError(t, s.try("rotate-role/app", nil), lease.Conflict, "skip_overlap")
 			s.after(10*time.Minute - time.Second)
-			if s.wantWorks(old, true); !oldSession() || current.username == old.username {
+			s.wantWorks(old, true)
+			if !oldSession() || current.username == old.username {
 				t.Errorf("during the overlap of %s and %s, the former's session is open: %v", old.username, current.username, oldSession())
 			}
 			s.wantSame(s.after(time.Second), current)
-			if s.wantWorks(old, false); oldSession() || !session() {
+			s.wantWorks(old, false)
+			if oldSession() || !session() {
 				t.Errorf("after the overlap, the former session is open: %v, the current one: %v", oldSession(), session())
 			}
 			old, current = current, s.after(50*time.Minute)
@@ -68,7 +70,8 @@ func TestARotationWithoutOverlapEndsAllOldPasswords(t *testing.T) {
 		s.write("rotate-role/app", fields{"skip_overlap": true})
 		s.wantWorks(s.creds(), true)
 		s.wantWorks(original, false)
-		if s.wantWorks(leaked, false); originalSession() || leakedSession() {
+		s.wantWorks(leaked, false)
+		if originalSession() || leakedSession() {
 			t.Errorf("sessions are open: %v and %v", originalSession(), leakedSession())
 		}
 	})
@@ -164,7 +167,8 @@ func TestARoleThatRotatesOnlyOnRequestIsReadAgainWithinItsOverlap(t *testing.T) 
 	role["rotation_period"], role["overlap"] = "0", "4m"
 	first := s.create(role)
 	later := s.after(1000 * time.Hour)
-	if s.wantSame(later, first); later.ttl != 2*time.Minute || later.data["rotation_period"] != int64(120) {
+	s.wantSame(later, first)
+	if later.ttl != 2*time.Minute || later.data["rotation_period"] != int64(120) {
 		t.Errorf("got the ttl %v and the period %v, want half of the overlap", later.ttl, later.data["rotation_period"])
 	}
 	s.write("rotate-role/app", nil)
@@ -176,7 +180,8 @@ func TestAScheduledRotationThatMissesItsWindowWaits(t *testing.T) {
 	s := newStatics(t, "postgres")
 	first := s.create(fields{"rotation_period": nil, "rotation_schedule": "0 3 * * *", "rotation_window": "1h"})
 	missed := s.after(first.ttl + 2*time.Hour)
-	if s.wantSame(missed, first); missed.ttl.Round(time.Minute) != 22*time.Hour {
+	s.wantSame(missed, first)
+	if missed.ttl.Round(time.Minute) != 22*time.Hour {
 		t.Errorf("got the ttl %v, want the time until the next date", missed.ttl)
 	}
 	s.wantReplaced(s.after(missed.ttl+time.Second), first)
@@ -202,7 +207,8 @@ func TestStaticRolesRefuseWhatCannotWork(t *testing.T) {
 	} {
 		wantError(t, s.try("static-roles/app", s.role(more)), lease.Invalid, want)
 	}
-	wantError(t, s.try("static-roles/app", s.role(fields{"rotation_statements": "SELECT nothing('{{password}}')"})), lease.Upstream, "42883")
+	faulty := s.role(fields{"rotation_statements": "SELECT nothing('{{password}}')"})
+	wantError(t, s.try("static-roles/app", faulty), lease.Upstream, "42883")
 	_, err := s.do(backend.Read, "static-creds/app", nil)
 	wantError(t, err, lease.Invalid, "unknown role: app")
 	wantError(t, s.try("rotate-role/app", nil), lease.Invalid, "no static role found for role name")

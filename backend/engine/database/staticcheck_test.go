@@ -67,7 +67,8 @@ func TestAnOverlapEndsAtTheRedisNodesThatAnswer(t *testing.T) {
 	session := s.open(former)
 	s.nodes[0].Kill()
 	s.Clock.Advance(10 * time.Minute)
-	if wantError(t, s.work(), lease.Upstream); session() {
+	wantError(t, s.work(), lease.Upstream)
+	if session() {
 		t.Error("the former account's session is open")
 	}
 	s.nodes = s.nodes[1:]

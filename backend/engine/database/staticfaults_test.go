@@ -25,14 +25,16 @@ func TestTheTTLStaysZeroUntilThePasswordHasChanged(t *testing.T) {
 		s.Clock.Advance(8 * time.Hour)
 		wantError(t, s.work(), lease.Upstream)
 		got := s.creds()
-		if s.wantSame(got, first); got.ttl != 0 {
+		s.wantSame(got, first)
+		if got.ttl != 0 {
 			t.Errorf("got the ttl %v while the rotation is overdue", got.ttl)
 		}
 	}
 	s.wantWorks(first, true)
 	s.proxy.Heal()
 	second := s.after(0)
-	if s.wantReplaced(second, first); second.ttl == 0 {
+	s.wantReplaced(second, first)
+	if second.ttl == 0 {
 		t.Error("the dates that were missed are made up for")
 	}
 }
@@ -72,7 +74,8 @@ func TestOnlyARefusalMakesAnotherPasswordBeDrawn(t *testing.T) {
 		IF nextval('refused_%[1]s') = 1 THEN PERFORM setval('seen_%[1]s', hashtext(p)); END IF;
 		IF (SELECT last_value FROM seen_%[1]s) = hashtext(p) THEN RAISE 'too weak'; END IF; END $$`, s.a))
 	first := s.create(nil)
-	s.write("static-roles/app", fields{"rotation_statements": "SELECT judge_" + s.a + `('{{password}}'); ALTER ROLE "{{name}}" PASSWORD '{{password}}'`})
+	s.write("static-roles/app",
+		fields{"rotation_statements": "SELECT judge_" + s.a + `('{{password}}'); ALTER ROLE "{{name}}" PASSWORD '{{password}}'`})
 	s.Clock.Advance(time.Hour)
 	wantError(t, s.work(), lease.Upstream, "P0001")
 	s.wantWorks(first, true)
@@ -110,7 +113,8 @@ func TestNoPasswordIsLostWhereverTheLeaderDies(t *testing.T) {
 					old := s.creds()
 					s.Proposer.CrashAt(entry, outcome)
 					s.Clock.Advance(time.Hour)
-					if s.work(); overlap != nil {
+					s.work()
+					if overlap != nil {
 						s.wantWorks(s.creds(), true)
 						s.wantWorks(old, true)
 					}
@@ -187,7 +191,8 @@ func (s *statics) endLockHolderOnceAnotherWaits() {
 	query := "SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity WHERE wait_event = 'advisory'"
 	end := "SELECT pg_terminate_backend(%s)"
 	if s.kind == "mariadb" {
-		query = "SELECT IS_USED_LOCK(REGEXP_SUBSTR(INFO, 'leasehold-[0-9a-f]+')) FROM information_schema.PROCESSLIST WHERE STATE = 'User lock'"
+		query = "SELECT IS_USED_LOCK(REGEXP_SUBSTR(INFO, 'leasehold-[0-9a-f]+')) FROM information_schema.PROCESSLIST " +
+			"WHERE STATE = 'User lock'"
 		end = "KILL %s"
 	}
 	for begun := time.Now(); time.Since(begun) < lessortest.Patience; time.Sleep(5 * time.Millisecond) {

@@ -44,7 +44,8 @@ var (
 		"credential_type", "credential_config", "rotation_period", "rotation_schedule", "rotation_window", pausedField, "imported_from"),
 		lastRotationField,
 		field.Field{Name: "usernames", Optional: true, Kind: field.Strings, Help: "The two accounts that alternate."},
-		field.Field{Name: "overlap_ends", Optional: true, Kind: field.Text, Help: "When the old password is due to stop working, in RFC 3339."},
+		field.Field{Name: "overlap_ends", Optional: true, Kind: field.Text,
+			Help: "When the old password is due to stop working, in RFC 3339."},
 	)...).Named("DatabaseStaticRole")
 	staticCredsFields = field.NewTable(append(staticRoleFields.Pick("rotation_period", "rotation_schedule", "rotation_window"),
 		lastRotationField,

@@ -76,7 +76,8 @@ func (s *statics) connection(more fields) fields {
 	all := fields{"plugin_name": "redis-database-plugin", "username": dbtest.RedisUser, "password": dbtest.RedisPassword,
 		"nodes": dbtest.Addrs(s.nodes...)}
 	if s.srv != nil {
-		all = fields{"plugin_name": plugins[s.kind], "connection_url": s.srv.URL(s.proxy.Addr), "username": s.srv.User, "password": s.srv.Password}
+		all = fields{"plugin_name": plugins[s.kind], "connection_url": s.srv.URL(s.proxy.Addr), "username": s.srv.User,
+			"password": s.srv.Password}
 	}
 	all["allowed_roles"] = "*"
 	maps.Copy(all, more)
@@ -163,7 +164,7 @@ func (s *statics) create(more fields) shown {
 
 func (s *statics) pair() fields { return fields{"usernames": s.a + "," + s.b, "overlap": "10m"} }
 
-// shown is an answer of static-creds.
+// shown is a response of static-creds.
 type shown struct {
 	username, password string
 	ttl                time.Duration

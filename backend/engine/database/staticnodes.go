@@ -135,7 +135,8 @@ func (b *Backend) checkStaticUsersAt(ctx context.Context, round *backend.Round, 
 	unsettled, precautions := p.nodes.Unsettled(ctx, slices.Concat(users.exclusive...)), 0
 	for i, role := range users.names {
 		if refusals[i] == nil {
-			if precautions == maxPrecautions || !slices.ContainsFunc(users.exclusive[i], func(name string) bool { return unsettled[name] }) {
+			doubtful := slices.ContainsFunc(users.exclusive[i], func(name string) bool { return unsettled[name] })
+			if precautions == maxPrecautions || !doubtful {
 				continue
 			}
 			precautions++

@@ -17,7 +17,7 @@ func (s *staticRotation) refuses(ctx context.Context, c dialect.Credential) bool
 	return c.Password != "" && s.pool.dialect.Classify(s.pool.Accepts(ctx, c)).Login
 }
 
-// isRefusal reports whether the server has responded that it does not make a change, and would answer so again.
+// isRefusal reports whether the server has responded that it does not make a change, and would respond so again.
 func (s *staticRotation) isRefusal(err error) bool {
 	return dialect.NeedsOperator(s.pool.dialect, err) || s.pool.dialect.Classify(err).Permanent
 }

@@ -65,7 +65,8 @@ func TestDeletingARoleInARotationWarns(t *testing.T) {
 	s.create(nil)
 	s.loseAnswer("rotate-role/app", nil)
 	resp, err := s.do(backend.Delete, "static-roles/app", nil)
-	if must(t, err); resp == nil {
+	must(t, err)
+	if resp == nil {
 		t.Fatal("got no warning")
 	}
 	wantPart(t, strings.Join(append(resp.Warnings, resp.Advice...), "\n"), "a password that nobody knows")

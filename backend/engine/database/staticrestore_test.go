@@ -97,7 +97,8 @@ func TestASecondRestoreGivesAnotherOverlap(t *testing.T) {
 			held := s.creds()
 			restore()
 			s.after(0)
-			if s.after(5 * time.Minute); newer {
+			s.after(5 * time.Minute)
+			if newer {
 				restore = s.snapshot()
 			}
 			restore()

@@ -130,7 +130,8 @@ func (s *staticRotation) nextPassword(username string, skipOverlap bool) (*pendi
 		Beside: username != r.Current.Username || r.Overlap > 0 && len(r.Usernames) == 1 && !skips || s.pool.nodes != nil,
 	}
 	var err error
-	if p := r.Pending; p != nil && !skipOverlap && p.Lineage == next.Lineage && s.pool.conn.checkPassword(p.Password, s.statements()) == nil {
+	p := r.Pending
+	if p != nil && !skipOverlap && p.Lineage == next.Lineage && s.pool.conn.checkPassword(p.Password, s.statements()) == nil {
 		next = *p
 	} else {
 		next.Password, err = s.draw()

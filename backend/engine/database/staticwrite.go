@@ -86,7 +86,8 @@ func (s *staticRotation) checkSettings(ctx context.Context, c *connection, befor
 	case moved && !c.allows(s.name):
 		return errNotAllowed(s.name)
 	case (moved || (r.Overlap > 0) != (before.Overlap > 0)) && (r.Pending != nil || r.Former != nil):
-		return lease.Errorf(lease.Conflict, "a rotation or its overlap is not complete: change db_name or turn overlap on or off afterwards")
+		return lease.Errorf(lease.Conflict,
+			"a rotation or its overlap is not complete: change db_name or turn overlap on or off afterwards")
 	}
 	if err := r.checkFor(c, s.req.Cluster); err != nil {
 		return err

@@ -177,7 +177,8 @@ func TestConnectionIsGone(t *testing.T) {
 	if err == nil || backend.IsPermanent(err) || !strings.Contains(err.Error(), "write config/main again") {
 		t.Errorf("got %v, want an error that is tried again and says what to do", err)
 	}
-	m.write("config/main", map[string]any{"plugin_name": "mysql-database-plugin", "connection_url": "u:p@tcp(h)/", "verify_connection": "false"})
+	m.write("config/main",
+		map[string]any{"plugin_name": "mysql-database-plugin", "connection_url": "u:p@tcp(h)/", "verify_connection": "false"})
 	if err = l.destroy(t.Context()); err == nil || !backend.IsPermanent(err) {
 		t.Errorf("another kind of server: got %v, want a permanent error", err)
 	}
@@ -195,7 +196,7 @@ func TestConnectionIsGone(t *testing.T) {
 	must(t, l.destroy(t.Context()))
 }
 
-// Errors are short and contain no password, whatever the server answers (T12, no secrets in errors).
+// Errors are short and contain no password, whatever the server responds (T12, no secrets in errors).
 func TestT12_ErrorsShowNoSecrets(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		m := newMount(t, kind)
@@ -277,11 +278,12 @@ func TestSessionsAreNotPassedOn(t *testing.T) {
 	})
 }
 
-// Of an endless answer, only a limited part is read (T24, malicious targets).
+// Of an endless response, only a limited part is read (T24, malicious targets).
 func TestT24_EndlessAnswers(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.connect(m.srv.Addr, nil)
-	m.role("app", map[string]any{"creation_statements": []any{creation["postgres"], "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT repeat('x', 1000) FROM n"}})
+	m.role("app", map[string]any{"creation_statements": []any{creation["postgres"],
+		"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT repeat('x', 1000) FROM n"}})
 	l, err := m.prepare("app")
 	must(t, err)
 	if err := l.create(t.Context()); err == nil || !strings.Contains(err.Error(), "more than 1048576 bytes") {
@@ -345,8 +347,9 @@ func users(prefix string, n int) string {
 // With a CA, the server's certificate and name are checked, and all traffic is encrypted.
 func TestTLS(t *testing.T) {
 	encrypted := map[string]string{
-		"postgres": "SELECT count(*) FROM pg_stat_ssl s JOIN pg_stat_activity a USING (pid) WHERE s.ssl AND a.application_name = 'leasehold'",
-		"mariadb":  "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER = 'tls_user'",
+		"postgres": "SELECT count(*) FROM pg_stat_ssl s JOIN pg_stat_activity a USING (pid) WHERE s.ssl " +
+			"AND a.application_name = 'leasehold'",
+		"mariadb": "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER = 'tls_user'",
 	}
 	other := dbtest.OtherCA(t)
 	bothKinds(t, func(t *testing.T, kind string) {

@@ -56,7 +56,8 @@ func plainQueriesAreAttributed(t *testing.T, p *programs) {
 	l := p.issue("app")
 	other := p.call(t, "dba", "p", "DO "+atGate)
 	// The new table is locked, which must not hold up the search for definers before the kill.
-	calls := []*call{p.call(t, l.name, l.password, "CALL invoker()"), p.call(t, l.name, l.password, "CREATE TABLE made AS SELECT "+atGate+" AS n")}
+	calls := []*call{p.call(t, l.name, l.password, "CALL invoker()"),
+		p.call(t, l.name, l.password, "CREATE TABLE made AS SELECT "+atGate+" AS n")}
 	l.wantCleanDrop(t)
 	p.openGate(t)
 	other.wantEnded(t, false)
@@ -154,7 +155,8 @@ func droppedEventIsEnded(t *testing.T, p *programs) {
 
 func longHostHidesNothing(t *testing.T, p *programs) {
 	const definer = "migrator@'migrations-0.migrations.payments-production.svc.eu-central-1.cluster.local'"
-	p.srv.Exec(t, "CREATE USER "+definer, "GRANT ALL ON test.* TO "+definer, "CREATE DEFINER = "+definer+" PROCEDURE test.of_long() DO "+atGate)
+	p.srv.Exec(t, "CREATE USER "+definer, "GRANT ALL ON test.* TO "+definer,
+		"CREATE DEFINER = "+definer+" PROCEDURE test.of_long() DO "+atGate)
 	l := p.issue("app")
 	c := p.call(t, l.name, l.password, "CALL of_long()")
 	l.wantWarnedDrop(t, false, "session "+c.id)
@@ -236,7 +238,7 @@ func nextHolderIsWarned(t *testing.T, p *programs) {
 func oldestHolderIsNotForgotten(t *testing.T, p *programs) {
 	p.write("roles/app", map[string]any{"max_holders": "1"})
 	var holders []*login
-	for range 10 { // more than are remembered; the engine does not count the places
+	for range 10 { // more than are remembered; the engine does not count the slots
 		holders = append(holders, p.issue("app"))
 	}
 	first, unlisted := holders[0], holders[8]
@@ -283,7 +285,8 @@ func olderSessionIsNotTheLogins(t *testing.T, p *programs) {
 
 // Nothing tells that the first session is inside a program, because the procedure has another definer by now.
 func laterRevocationEndsLeftovers(t *testing.T, p *programs) {
-	p.srv.Exec(t, "CREATE USER once@'127.0.0.1', `v-lh-ffffffff-x` IDENTIFIED BY 'p'", "GRANT ALL ON test.* TO once@'127.0.0.1', `v-lh-ffffffff-x`",
+	p.srv.Exec(t, "CREATE USER once@'127.0.0.1', `v-lh-ffffffff-x` IDENTIFIED BY 'p'",
+		"GRANT ALL ON test.* TO once@'127.0.0.1', `v-lh-ffffffff-x`",
 		"CREATE DEFINER = once@'127.0.0.1' PROCEDURE test.replaced() DO "+atGate)
 	l, live := p.issue("app"), p.issue("app")
 	left := p.call(t, l.name, l.password, "CALL replaced()")

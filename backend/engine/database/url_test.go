@@ -35,7 +35,8 @@ func (m *mount) wantURLs(shown, forOlderNodes string) {
 	data, _, err := m.store.Get("config/main")
 	must(m.t, err)
 	var stored struct{ URL string }
-	if must(m.t, json.Unmarshal(data, &stored)); stored.URL != forOlderNodes {
+	must(m.t, json.Unmarshal(data, &stored))
+	if stored.URL != forOlderNodes {
 		m.t.Errorf("older nodes read %s, want %s", stored.URL, forOlderNodes)
 	}
 }
@@ -97,7 +98,8 @@ func TestErrorsOfTheServerShowNoInternalName(t *testing.T) {
 			url := regexp.MustCompile(`/(postgres\?.*)?$`).ReplaceAllString(m.srv.URL(m.srv.Addr), "/"+placeholder+"_db")
 			_, err := m.do(backend.Write, "config/main", map[string]any{"plugin_name": plugins[kind], "connection_url": url,
 				"username": m.srv.User, "password": m.srv.Password})
-			if wantError(t, err, lease.Invalid, want); err != nil && strings.Contains(err.Error(), "leasehold_") {
+			wantError(t, err, lease.Invalid, want)
+			if err != nil && strings.Contains(err.Error(), "leasehold_") {
 				t.Errorf("the error shows an internal name: %v", err)
 			}
 		}

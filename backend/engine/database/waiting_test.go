@@ -139,8 +139,9 @@ func TestALoginCannotKeepItselfByTheLockOfItsName(t *testing.T) {
 		m.role("app", nil)
 		l := m.issue("app")
 		l.run(map[string]string{
-			"postgres": "SELECT pg_advisory_lock(('x' || left(encode(sha256(('leasehold login ' || current_user)::bytea), 'hex'), 16))::bit(64)::bigint)",
-			"mariadb":  "DO GET_LOCK(CONCAT('leasehold-', LEFT(SHA2('" + l.name + "', 256), 32)), 0)",
+			"postgres": "SELECT pg_advisory_lock(('x' || " +
+				"left(encode(sha256(('leasehold login ' || current_user)::bytea), 'hex'), 16))::bit(64)::bigint)",
+			"mariadb": "DO GET_LOCK(CONCAT('leasehold-', LEFT(SHA2('" + l.name + "', 256), 32)), 0)",
 		}[kind])
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()

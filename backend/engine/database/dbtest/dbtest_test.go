@@ -50,7 +50,7 @@ func TestServers(t *testing.T) {
 	}
 }
 
-// pause makes sure that a paused server answers neither new connections nor its sessions, and continues afterwards.
+// pause makes sure that a paused server responds neither to new connections nor to its sessions, and continues afterwards.
 func pause(t *testing.T, srv *dbtest.Server, session *dbtest.Session) {
 	t.Helper()
 	if err := srv.Pause(); err != nil {
@@ -62,17 +62,17 @@ func pause(t *testing.T, srv *dbtest.Server, session *dbtest.Session) {
 		s.Close()
 		t.Error("a paused server let somebody in")
 	}
-	answered := make(chan error, 1)
-	go func() { answered <- session.PingContext(t.Context()) }()
+	responded := make(chan error, 1)
+	go func() { responded <- session.PingContext(t.Context()) }()
 	select {
-	case err := <-answered:
-		t.Errorf("a paused server answered a session with %v", err)
+	case err := <-responded:
+		t.Errorf("a paused server responded to a session with %v", err)
 	case <-time.After(200 * time.Millisecond):
 	}
 	if err := srv.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-answered; err != nil {
+	if err := <-responded; err != nil {
 		t.Errorf("the session after the server was resumed: %v", err)
 	}
 }

@@ -106,7 +106,8 @@ func (m mariadb) prepare(s *Server) error {
 	if err != nil {
 		return err
 	}
-	script := []io.Reader{strings.NewReader("CREATE DATABASE mysql;\nUSE mysql;\nSET @auth_root_socket = NULL, @skip_auth_anonymous = 1;\n")}
+	script := []io.Reader{strings.NewReader("CREATE DATABASE mysql;\nUSE mysql;\n" +
+		"SET @auth_root_socket = NULL, @skip_auth_anonymous = 1;\n")}
 	for _, name := range []string{"mysql_system_tables.sql", "mysql_performance_tables.sql", "mysql_system_tables_data.sql"} {
 		f, err := os.Open(filepath.Join(share, name))
 		if err != nil {

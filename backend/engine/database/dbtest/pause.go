@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Pause suspends the server with all its processes: connections stay open, but nothing is answered. Resume continues it. It needs
+// Pause suspends the server with all its processes: connections stay open, but get no response. Resume continues it. It needs
 // the /proc of Linux.
 func (s *Server) Pause() error {
 	pid := s.cmd.Process.Pid

@@ -13,7 +13,7 @@ import (
 type Fault struct {
 	// At has texts in the data of clients; any of them triggers the fault. If it is empty, all data does.
 	At []string
-	// After passes the request to the server and withholds the answer. Otherwise the server gets no request.
+	// After passes the request to the server and withholds the response. Otherwise the server gets no request.
 	After bool
 	// Hang leaves the connection open until Heal. Otherwise it is closed.
 	Hang bool
@@ -197,7 +197,7 @@ func (p *Proxy) serve(client net.Conn) {
 	if !p.keep(client, server) {
 		return
 	}
-	withhold := make(chan Fault, 1) // from requests to answers
+	withhold := make(chan Fault, 1) // from requests to responses
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer p.end(client, server)
@@ -256,7 +256,7 @@ func (p *Proxy) forward(client, server net.Conn, withhold chan<- Fault) {
 	}
 }
 
-// back forwards answers. After a request with a fault, the next answer means that the server has done the work.
+// back forwards responses. After a request with a fault, the next response means that the server has done the work.
 func (p *Proxy) back(server, client net.Conn, withhold <-chan Fault) {
 	buf := make([]byte, 64<<10)
 	for {

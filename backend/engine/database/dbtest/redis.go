@@ -102,7 +102,8 @@ func StartSentinel(t testing.TB, replicas int) (sentinel *Redis, nodes []*Redis)
 func StartRedisCluster(t testing.TB, n int) (nodes []*Redis) {
 	t.Helper()
 	for i := range n {
-		if nodes = append(nodes, StartRedis(t, "cluster-enabled yes")); i > 0 {
+		nodes = append(nodes, StartRedis(t, "cluster-enabled yes"))
+		if i > 0 {
 			nodes[0].Do("CLUSTER", "MEET", nodes[i].Host, redisPort)
 		}
 	}
@@ -129,7 +130,7 @@ func (r *Redis) begin(settings ...string) *Redis {
 	return r
 }
 
-// Start starts a stopped server again, and returns when it answers.
+// Start starts a stopped server again, and returns when it responds.
 func (r *Redis) Start() {
 	r.t.Helper()
 	cmd := exec.Command(r.program, filepath.Join(r.dir, "redis.conf"))
@@ -220,7 +221,7 @@ func (r *Redis) Do(args ...any) string {
 	return reply
 }
 
-// Accepts reports whether a login works. Anything else than a clear answer fails the test.
+// Accepts reports whether a login works. Anything but a clear response fails the test.
 func (r *Redis) Accepts(user, password string) bool {
 	r.t.Helper()
 	_, err := r.Try("", "", "AUTH", user, password)

@@ -23,7 +23,8 @@ func (k standby) prepare(s *Server) error {
 		return err
 	}
 	return s.run(exec.Command(program, "--no-sync", "--checkpoint=fast", "--write-recovery-conf", "--no-manifest",
-		"--dbname=postgresql://"+k.primary.User+":"+k.primary.Password+"@"+k.primary.Addr+"/?sslmode=disable", "-D", filepath.Join(s.dir, "data")))
+		"--dbname=postgresql://"+k.primary.User+":"+k.primary.Password+"@"+k.primary.Addr+"/?sslmode=disable",
+		"-D", filepath.Join(s.dir, "data")))
 }
 
 // StartMariaDBPair starts a MariaDB server and a replica of it. They stop at the end of the test.

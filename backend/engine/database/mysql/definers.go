@@ -26,19 +26,22 @@ const (
 
 	definersSelect = `SELECT CAST(DEFINER AS BINARY) AS account, COUNT(*), MIN(what), MAX(shown) FROM (
 			SELECT DEFINER, CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME) AS what,
-				SECURITY_TYPE = 'DEFINER' AND (VIEW_DEFINITION LIKE '%` + "`sys`." + `%' OR EXISTS (SELECT 1 FROM information_schema.ROUTINES
+				SECURITY_TYPE = 'DEFINER' AND (VIEW_DEFINITION LIKE '%` + "`sys`." + `%'
+				OR EXISTS (SELECT 1 FROM information_schema.ROUTINES
 					WHERE ROUTINE_TYPE <> 'PROCEDURE' AND SECURITY_TYPE = 'INVOKER' AND ROUTINE_SCHEMA <> 'sys')) AS shown
 				FROM information_schema.VIEWS WHERE TABLE_SCHEMA NOT IN ` + systemSchemas + `
 			UNION ALL SELECT DEFINER, CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME), 1 FROM information_schema.TRIGGERS
 				WHERE EVENT_OBJECT_SCHEMA NOT IN ` + systemSchemas + `
-			UNION ALL SELECT DEFINER, CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME), 1 FROM information_schema.ROUTINES`
+			UNION ALL SELECT DEFINER, CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME), 1
+				FROM information_schema.ROUTINES`
 	eventDefiners = " UNION ALL SELECT DEFINER, CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME), 1 FROM information_schema.EVENTS"
 	definersGroup = ") objects WHERE DEFINER IS NOT NULL GROUP BY account"
 	systemSchemas = "('information_schema', 'performance_schema', 'sys')"
 
 	// definitionsQuery selects how many statements that set a definer have begun. ALTER VIEW counts as CREATE VIEW.
 	definitionsQuery = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Com_create_view', 'Com_create_trigger', 'Com_create_procedure', " +
-		"'Com_create_function', 'Com_alter_function', 'Com_create_event', 'Com_alter_event', 'Com_create_package', 'Com_create_package_body')"
+		"'Com_create_function', 'Com_alter_function', 'Com_create_event', 'Com_alter_event', 'Com_create_package', " +
+		"'Com_create_package_body')"
 	// definingQuery selects a session that may be running such a statement. The brackets keep it from finding itself.
 	definingQuery = "SELECT ID FROM information_schema.PROCESSLIST WHERE UPPER(INFO) REGEXP '[C]REATE|[A]LTER' AND " +
 		"UPPER(INFO) REGEXP '[V]IEW|[T]RIGGER|[P]ROCEDURE|[F]UNCTION|[E]VENT|[P]ACKAGE' AND INFO NOT LIKE 'SHOW %' LIMIT 1"
@@ -99,7 +102,8 @@ func (in *instance) scanDefiners(ctx context.Context, c *sql.Conn, name, prefix 
 		return nil, err
 	}
 	hurried, last := prefix == inHurry, in.definers.Load()
-	if last != nil && last.definitions == definitions && time.Now().Before(last.until) && last.defined[name] == "" && (hurried || !last.hurried) {
+	valid := last != nil && last.definitions == definitions && time.Now().Before(last.until)
+	if valid && last.defined[name] == "" && (hurried || !last.hurried) {
 		return last, nil
 	}
 	// A statement is counted when it begins, so one that is still running would be neither in this scan nor change the counters.
@@ -202,8 +206,8 @@ func keepMarkedOrphan(ctx context.Context, c *sql.Conn, name string) error {
 	}
 	a, err := ownRights(ctx, c)
 	if err == nil && len(a.forDefiners(a.mariadb)) > 0 {
-		return &dialect.OperatorError{Err: errors.New("it is locked, and was kept as the DEFINER of something that the connection's account cannot see: " +
-			"leasehold database check says what the account lacks")}
+		return &dialect.OperatorError{Err: errors.New("it is locked, and was kept as the DEFINER of something " +
+			"that the connection's account cannot see: leasehold database check says what the account lacks")}
 	}
 	return err
 }

@@ -165,6 +165,6 @@ func definerError(err error) error {
 	if !numbered(err, errDefiner) {
 		return err
 	}
-	return &dialect.OperatorError{Err: fmt.Errorf("it can no longer log in, but is the DEFINER of a view, routine, trigger or event: drop that, or grant the connection's account "+
-		"ALLOW_NONEXISTENT_DEFINER (before MySQL 8.2: SET_USER_ID): %w", err)}
+	return &dialect.OperatorError{Err: fmt.Errorf("it can no longer log in, but is the DEFINER of a view, routine, trigger or event: "+
+		"drop that, or grant the connection's account ALLOW_NONEXISTENT_DEFINER (before MySQL 8.2: SET_USER_ID): %w", err)}
 }

@@ -44,7 +44,8 @@ func (s *server) Create(ctx context.Context, l *dialect.Login) (warnings []strin
 				return err
 			}
 			if len(after) == 0 {
-				return s.undo(ctx, c, l, &dialect.OperatorError{Err: errors.New("creation_statements ran, but created no login named {{name}}")})
+				err = errors.New("creation_statements ran, but created no login named {{name}}")
+				return s.undo(ctx, c, l, &dialect.OperatorError{Err: err})
 			}
 			return nil
 		}

@@ -38,7 +38,8 @@ func (p process) idle() bool {
 
 // internal reports whether it is one of the server's own threads, which run triggers too.
 func (p process) internal() bool {
-	return p.user == "system user" || p.command == "Daemon" || strings.HasPrefix(p.command, "Slave") || strings.HasPrefix(p.command, "Delayed")
+	return p.user == "system user" || p.command == "Daemon" || strings.HasPrefix(p.command, "Slave") ||
+		strings.HasPrefix(p.command, "Delayed")
 }
 
 // event reports whether it runs an event. A client has this command only while it logs in.
@@ -94,7 +95,8 @@ const serverRun = "CONCAT_WS(' ', @@hostname, @@port, UUID_SHORT() >> 24)"
 
 // sessionsSoFar returns the server's sessions up to now, or none if it refuses the query.
 func sessionsSoFar(ctx context.Context, c *sql.Conn) (o dialect.OlderSessions, err error) {
-	err = c.QueryRowContext(ctx, "SELECT "+serverRun+", COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST").Scan(&o.Server, &o.LastID)
+	const query = "SELECT " + serverRun + ", COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST"
+	err = c.QueryRowContext(ctx, query).Scan(&o.Server, &o.LastID)
 	if fromServer(err) {
 		return dialect.OlderSessions{}, nil
 	}

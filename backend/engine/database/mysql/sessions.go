@@ -28,8 +28,8 @@ func kill(ctx context.Context, c *sql.Conn, session uint64) error {
 			return nil
 		}
 	}
-	return &dialect.OperatorError{Err: fmt.Errorf("its sessions are still open, because the connection's account may not end them: grant it CONNECTION ADMIN "+
-		"(MySQL: CONNECTION_ADMIN): %w", err)}
+	return &dialect.OperatorError{Err: fmt.Errorf("its sessions are still open, because the connection's account may not end them: "+
+		"grant it CONNECTION ADMIN (MySQL: CONNECTION_ADMIN): %w", err)}
 }
 
 // loginTimeout is how long a drop waits for connections that were open before it and have not logged in yet.

@@ -113,7 +113,8 @@ func makePrimary(ctx context.Context, c *sql.Conn, user *userAccounts, password 
 func insistOnPrimary(ctx context.Context, c *sql.Conn, user *userAccounts, password string) error {
 	err := each(ctx, c, []string{user.setPassword(password)})
 	if numbered(err, errReusedPassword, errWeakPassword) {
-		return &dialect.OperatorError{Err: errors.New("the server refuses to set the restored password again, and the discard may remove it: resume the role")}
+		return &dialect.OperatorError{Err: errors.New("the server refuses to set the restored password again, " +
+			"and the discard may remove it: resume the role")}
 	}
 	return err
 }

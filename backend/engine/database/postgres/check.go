@@ -14,7 +14,8 @@ const neededQuery = `SELECT 'SELECT ON pg_catalog.' || name FROM (VALUES ('pg_ro
 		('pg_auth_members'), ('pg_database'), ('pg_class'), ('pg_attribute'), ('pg_namespace'), ('pg_proc'), ('pg_type'), ('pg_trigger'),
 		('pg_index'), ('pg_depend')) t (name) WHERE NOT pg_catalog.has_table_privilege('pg_catalog.' || name, 'SELECT')
 	UNION ALL SELECT 'EXECUTE ON FUNCTION pg_catalog.' || name FROM (VALUES ('pg_terminate_backend(integer, bigint)'),
-		('pg_terminate_backend(integer)'), ('pg_stat_get_activity(integer)'), ('pg_lock_status()'), ('pg_advisory_xact_lock(bigint)')) f (name)
+		('pg_terminate_backend(integer)'), ('pg_stat_get_activity(integer)'), ('pg_lock_status()'),
+			('pg_advisory_xact_lock(bigint)')) f (name)
 		WHERE NOT pg_catalog.has_function_privilege(pg_catalog.to_regprocedure('pg_catalog.' || name)::oid, 'EXECUTE')`
 
 func (s *server) Check(ctx context.Context) (problems []string, err error) {

@@ -200,7 +200,8 @@ func revokeRights(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oi
 		}
 		if what := value(results); what != "" {
 			return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but has granted others rights to %s: "+
-				"in revocation_statements, use REASSIGN OWNED BY {{name}} TO a permanent role, and DROP OWNED BY {{name}}", sqldb.Brief(what, 60))}
+				"in revocation_statements, use REASSIGN OWNED BY {{name}} TO a permanent role, "+
+				"and DROP OWNED BY {{name}}", sqldb.Brief(what, 60))}
 		}
 	}
 	if _, err := run(ctx, conn, "DROP OWNED BY "+syntax.QuoteName(l.Name)); err != nil {

@@ -74,7 +74,7 @@ func stepError(err error, results []*pgconn.Result, statements int) error {
 	return fmt.Errorf("after the statements: %w", err)
 }
 
-// discardChanged returns err, or errDiscard if the statements succeeded and may have changed the session.
+// discardChanged returns err, or sqldb.ErrDiscard if the statements succeeded and may have changed the session.
 func discardChanged(list []*statement.Template, err error) error {
 	if err == nil && slices.ContainsFunc(list, (*statement.Template).Lasting) {
 		return sqldb.ErrDiscard

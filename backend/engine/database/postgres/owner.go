@@ -32,7 +32,8 @@ const (
 	lastingObject = "classid NOT IN ('pg_default_acl'::regclass, 'pg_user_mapping'::regclass)"
 
 	// activeQuery selects the objects through which code runs with the rights of their owner: SECURITY DEFINER functions, views and
-	// rules, triggers, checks and defaults (in cascades of foreign keys), and expressions of indexes and statistics (in VACUUM and ANALYZE).
+	// rules, triggers, checks and defaults (in cascades of foreign keys), and expressions of indexes and statistics (in VACUUM and
+	// ANALYZE).
 	activeQuery = `SELECT 'pg_proc'::regclass AS classid, oid AS objid, proowner AS owner FROM pg_proc WHERE prosecdef
 		UNION ALL SELECT 'pg_class'::regclass, oid, relowner FROM pg_class WHERE relhasrules
 			OR oid IN (SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal)
@@ -113,8 +114,8 @@ func handOver(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oid st
 		return err
 	}
 	if err := h.reassign(ctx, conn, steps); needsOperator(err) {
-		return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but keeps its objects in database %s (the account must be a member of their "+
-			"new owner, which needs CREATE on their schemas): %w", sqldb.Brief(h.database, 16), err)}
+		return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but keeps its objects in database %s "+
+			"(the account must be a member of their new owner, which needs CREATE on their schemas): %w", sqldb.Brief(h.database, 16), err)}
 	} else if err != nil {
 		return err
 	}
@@ -138,7 +139,8 @@ func (h *holdings) reassign(ctx context.Context, conn *pgconn.PgConn, steps []st
 	}
 	_, err := run(ctx, conn, append(slices.Clone(steps), usual)...)
 	if e := (*pgconn.PgError)(nil); errors.As(err, &e) && e.Code == "57014" {
-		return &dialect.WaitError{Err: fmt.Errorf("it is waiting for a lock on one table after another, as other sessions use them: %w", err)}
+		return &dialect.WaitError{Err: fmt.Errorf("it is waiting for a lock on one table after another, "+
+			"as other sessions use them: %w", err)}
 	}
 	return err
 }
@@ -219,8 +221,10 @@ func (h *holdings) safeOwner(ctx context.Context, conn *pgconn.PgConn, named str
 const extraRightQuery = `WITH extra AS (SELECT oid, rolname FROM pg_roles r
 		WHERE pg_has_role(o.oid, r.oid, 'USAGE') AND NOT pg_has_role(l.oid, r.oid, 'USAGE'))
 	SELECT rolname::text FROM extra WHERE rolname ~ '^pg_'
-	UNION ALL SELECT pg_describe_object(classid, objid, objsubid) FROM pg_shdepend LEFT JOIN (` + aclsQuery + `) acls USING (classid, objid, objsubid)
-		WHERE refclassid = 'pg_authid'::regclass AND refobjid IN (SELECT oid FROM extra) AND ` + inThisDatabase + ` AND ` + lastingObject + `
+	UNION ALL SELECT pg_describe_object(classid, objid, objsubid) FROM pg_shdepend
+		LEFT JOIN (` + aclsQuery + `) acls USING (classid, objid, objsubid)
+		WHERE refclassid = 'pg_authid'::regclass AND refobjid IN (SELECT oid FROM extra)
+		AND ` + inThisDatabase + ` AND ` + lastingObject + `
 		AND (deptype <> 'a' OR acl IS NULL OR EXISTS (SELECT FROM aclexplode(acl) has WHERE has.grantee = refobjid AND NOT EXISTS (
 			SELECT FROM aclexplode(acl) had WHERE had.privilege_type = has.privilege_type AND had.is_grantable >= has.is_grantable
 				AND CASE WHEN had.grantee = 0 THEN true ELSE pg_has_role(l.oid, had.grantee, 'USAGE') END)))

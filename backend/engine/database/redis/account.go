@@ -115,8 +115,8 @@ func (s *accountSession) Identify(ctx context.Context) (dialect.Identity, error)
 
 func (s *accountSession) Change(ctx context.Context, _ []string, password string) (changed bool, advice []string, err error) {
 	if s.config.Account.Username == "default" && (s.config.Topology != Listed || len(s.config.Addrs) > 1) {
-		return false, nil, &dialect.OperatorError{Err: errors.New("replicas and Sentinels log in as default too, and would be locked out: " +
-			"give Leasehold an account of its own")}
+		return false, nil, &dialect.OperatorError{Err: errors.New("replicas and Sentinels log in as default too, " +
+			"and would be locked out: give Leasehold an account of its own")}
 	}
 	nodes := s.open(password)
 	defer nodes.Close()

@@ -64,7 +64,8 @@ func TestTheLeaderRotatesOnSchedule(t *testing.T) {
 	}
 	(&login{t: t, name: dbtest.RedisUser, password: dbtest.RedisPassword}).wantAt(false, nodes...)
 	m.issue().wantAt(true, nodes...)
-	if sharer.issue().wantAt(true, nodes...); rotations() != 1 {
+	sharer.issue().wantAt(true, nodes...)
+	if rotations() != 1 {
 		t.Errorf("got %d rotations, want 1", rotations())
 	}
 }
@@ -100,7 +101,8 @@ func TestBehindSentinelNoPasswordIsForgottenThatANodeMayHaveSaved(t *testing.T) 
 	}
 	for _, each := range []*mount{m, sharer} {
 		_, err := each.try("rotate-root/main", nil)
-		if wantText(t, err, "set persistence to rewrite or aclfile"); lease.CodeOf(err) != lease.Invalid {
+		wantText(t, err, "set persistence to rewrite or aclfile")
+		if lease.CodeOf(err) != lease.Invalid {
 			t.Errorf("got %v, want a refusal", err)
 		}
 	}

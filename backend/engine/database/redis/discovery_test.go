@@ -91,5 +91,5 @@ func TestAnUnusableEntrySpoilsOnlyItself(t *testing.T) {
 
 	sentinel.Do("SENTINEL", "MONITOR", "unusable", "0.0.0.0", own.Addr().(*net.TCPAddr).Port, "1")
 	_, err = m.try("config/main", params{"sentinel_master_name": "unusable", "force": true})
-	wantText(t, err, report) // without a primary, the answer says nothing
+	wantText(t, err, report) // without a primary, the response says nothing
 }

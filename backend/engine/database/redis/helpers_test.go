@@ -57,7 +57,8 @@ func (m *mount) sibling(config params) *mount {
 }
 
 func connection(more params) params {
-	all := params{"plugin_name": "redis-database-plugin", "username": dbtest.RedisUser, "password": dbtest.RedisPassword, "allowed_roles": "*"}
+	all := params{"plugin_name": "redis-database-plugin", "username": dbtest.RedisUser, "password": dbtest.RedisPassword,
+		"allowed_roles": "*"}
 	maps.Copy(all, more)
 	return all
 }
@@ -123,7 +124,8 @@ func (m *mount) revoke(l *login) string {
 
 func (m *mount) retry(l *login) string {
 	m.Clock.Advance(11 * time.Second)
-	if m.Settle(); m.Lease(l.id) == nil {
+	m.Settle()
+	if m.Lease(l.id) == nil {
 		return ""
 	}
 	return m.Lease(l.id).Ending.Error

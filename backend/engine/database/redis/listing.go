@@ -185,7 +185,8 @@ func (l *listing) restore(ctx context.Context, n listed, list []*dialect.User, w
 	n.users.mu.Lock()
 	list = slices.DeleteFunc(list, func(u *dialect.User) bool { return n.users.written[u.Name].settles(u, n.names[u.Name], l.begun) })
 	n.users.mu.Unlock()
-	if list = slices.DeleteFunc(list, func(u *dialect.User) bool { return !wanted(u) }); len(list) == 0 {
+	list = slices.DeleteFunc(list, func(u *dialect.User) bool { return !wanted(u) })
+	if len(list) == 0 {
 		return nil
 	}
 	cmds := make([]command, len(list))

@@ -27,7 +27,8 @@ func TestARoundKeepsTheUsersOfOtherEngines(t *testing.T) {
 	m.round()
 	l.wantAt(true, srv)
 	report, err := m.Reconciler.Reconcile(t.Context(), "", m.mount.Path, false)
-	if must(t, err); report.Orphaned > 0 {
+	must(t, err)
+	if report.Orphaned > 0 {
 		t.Errorf("got the orphans %q", report.Orphans)
 	}
 	m.revoke(l)

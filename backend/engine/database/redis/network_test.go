@@ -34,7 +34,8 @@ func TestT24_RepliesAreLimitedAndNeverQuoted(t *testing.T) {
 				}
 			}()
 			_, err := emptyMountVia(t, dialer, 0).try("config/main", connection(params{"nodes": listener.Addr().String()}))
-			if wantText(t, err, want); err != nil && strings.Contains(err.Error(), "words of") {
+			wantText(t, err, want)
+			if err != nil && strings.Contains(err.Error(), "words of") {
 				t.Errorf("the error quotes the server: %v", err)
 			}
 		})

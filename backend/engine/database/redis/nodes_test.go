@@ -21,7 +21,8 @@ func TestAUserLivesOnEveryNodeAsLongAsItsLease(t *testing.T) {
 	must(t, session.Set(t.Context(), "app:a", "1", 0).Err())
 	wantText(t, session.Set(t.Context(), "other", "1", 0).Err(), "NOPERM")
 	kept, err := m.Barrier.OpenInternal(m.Lease(l.id))
-	if must(t, err); strings.Contains(string(kept), l.password) {
+	must(t, err)
+	if strings.Contains(string(kept), l.password) {
 		t.Error("the lease keeps the password")
 	}
 	if failure := m.revoke(l); failure != "" {

@@ -27,7 +27,8 @@ func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 	node.Restart()
 	(&login{t: t, name: dbtest.RedisUser, password: dbtest.RedisPassword}).wantAt(false, node)
 	for _, l := range []*login{before, m.issue()} {
-		if l.wantAt(true, node); strings.Trim(chars, l.password) != "" {
+		l.wantAt(true, node)
+		if strings.Trim(chars, l.password) != "" {
 			t.Errorf("the password %q lacks some of %q", l.password, chars)
 		}
 	}

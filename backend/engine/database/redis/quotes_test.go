@@ -13,7 +13,8 @@ const hasQuote = "has a quote"
 
 func wantRefusal(t *testing.T, err error, text string) {
 	t.Helper()
-	if wantText(t, err, text); lease.CodeOf(err) != lease.Invalid {
+	wantText(t, err, text)
+	if lease.CodeOf(err) != lease.Invalid {
 		t.Errorf("got %v, want a refusal", err)
 	}
 }

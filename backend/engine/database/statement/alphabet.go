@@ -20,7 +20,7 @@ func (t *Template) CheckAlphabet(placeholder, alphabet string) error {
 		if p.placeholder != placeholder {
 			continue
 		}
-		alone := p.place == bare || t.fillsQuotes(i)
+		alone := p.quoting == bare || t.fillsQuotes(i)
 		for _, c := range alphabet {
 			switch {
 			case c == '\\' && t.syntax == MySQL:
@@ -58,15 +58,15 @@ func (t *Template) fillsQuotes(i int) bool {
 		return false
 	}
 	before, p, after := t.pieces[i-1], t.pieces[i], t.pieces[i+1]
-	if before.place != bare || len(after.text) != 1 || after.place != p.place {
+	if before.quoting != bare || len(after.text) != 1 || after.quoting != p.quoting {
 		return false
 	}
-	switch p.place {
+	switch p.quoting {
 	case single:
 		n := len(before.text)
 		return after.text == "'" && (n < 2 || !touches(before.text[n-2]))
 	case escaped:
 		return after.text == "'"
 	}
-	return p.place == double && t.syntax == MySQL && after.text == `"`
+	return p.quoting == double && t.syntax == MySQL && after.text == `"`
 }

@@ -33,13 +33,13 @@ func (t *Template) Render(values map[string]string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if p.place == single && t.syntax == PostgreSQL && strings.Contains(value, `\`) && t.fillsQuotes(i) {
+		if p.quoting == single && t.syntax == PostgreSQL && strings.Contains(value, `\`) && t.fillsQuotes(i) {
 			// In plain quotes, the meaning of a backslash depends on standard_conforming_strings.
 			before := strings.TrimSuffix(b.String(), "'")
 			b.Reset()
 			text = before + "E'" + t.syntax.escape(value, '\'', true)
 		}
-		if p.place == bare {
+		if p.quoting == bare {
 			text = apart(b.String(), text, t.pieces[i+1:])
 		}
 		b.WriteString(text)
@@ -73,7 +73,7 @@ func (s Syntax) fit(p piece, value string) (string, error) {
 	if strings.IndexByte(value, 0) >= 0 {
 		return "", errors.New("a value contains a NUL byte")
 	}
-	switch p.place {
+	switch p.quoting {
 	case single:
 		return s.escape(value, '\'', s == MySQL), nil
 	case escaped:
@@ -89,7 +89,7 @@ func (s Syntax) fit(p piece, value string) (string, error) {
 		return s.QuoteText(value), nil
 	}
 	if !plain.MatchString(value) && !verifier.MatchString(value) || strings.Contains(value, "--") {
-		return "", fmt.Errorf("{{%s}} is in %s, where its value cannot be escaped: move it out", p.placeholder, p.place)
+		return "", fmt.Errorf("{{%s}} is in %s, where its value cannot be escaped: move it out", p.placeholder, p.quoting)
 	}
 	return value, nil
 }

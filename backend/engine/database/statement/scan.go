@@ -18,44 +18,44 @@ var partialTag = regexp.MustCompile(`\$[A-Za-z0-9_\x80-\xff]*$`)
 
 // scanner reads a text once, byte by byte, and tracks the quotes and comments around each byte.
 type scanner struct {
-	syntax Syntax
-	text   string
-	at     int // next byte
-	from   int // first byte that is not yet in a piece
-	place  place
-	tag    string // of the dollar quote
-	depth  int    // nesting of block comments
-	pieces []piece
-	done   []*Template
+	syntax  Syntax
+	text    string
+	at      int // next byte
+	from    int // first byte that is not yet in a piece
+	quoting quoting
+	tag     string // of the dollar quote
+	depth   int    // nesting of block comments
+	pieces  []piece
+	done    []*Template
 }
 
 func (s *scanner) run() error {
 	for s.at < len(s.text) {
 		if m := s.placeholder(); m != nil {
 			s.cut()
-			if s.place == dollar && partialTag.MatchString(s.text[:s.at]) {
+			if s.quoting == dollar && partialTag.MatchString(s.text[:s.at]) {
 				return fmt.Errorf("has {{%s}} after a dollar sign within a dollar quote: put a space between", m[1])
 			}
-			s.pieces = append(s.pieces, piece{placeholder: m[1], place: s.place})
+			s.pieces = append(s.pieces, piece{placeholder: m[1], quoting: s.quoting})
 			s.at += len(m[0])
 			s.from = s.at
 			continue
 		}
-		if s.place == bare {
+		if s.quoting == bare {
 			s.outside()
 		} else {
 			s.inside()
 		}
 	}
 	s.end()
-	switch s.place {
+	switch s.quoting {
 	case bare, line:
 		return nil
 	}
-	if s.syntax == PostgreSQL && s.place == backtick {
+	if s.syntax == PostgreSQL && s.quoting == backtick {
 		return errors.New("has a backtick that is not closed")
 	}
-	return fmt.Errorf("ends inside %s: close it", s.place)
+	return fmt.Errorf("ends inside %s: close it", s.quoting)
 }
 
 func (s *scanner) placeholder() []string {
@@ -68,22 +68,22 @@ func (s *scanner) placeholder() []string {
 // cut ends the current piece.
 func (s *scanner) cut() {
 	if s.from < s.at {
-		s.pieces = append(s.pieces, piece{text: s.text[s.from:s.at], place: s.place})
+		s.pieces = append(s.pieces, piece{text: s.text[s.from:s.at], quoting: s.quoting})
 	}
 	s.from = s.at
 }
 
 // quote reads n bytes that open quotes. They belong to the piece before the quotes.
-func (s *scanner) quote(p place, n int) {
+func (s *scanner) quote(p quoting, n int) {
 	s.at += n
 	s.cut()
-	s.place = p
+	s.quoting = p
 }
 
 // openComment reads n bytes that begin a comment. They belong to the comment.
-func (s *scanner) openComment(p place, n int) {
+func (s *scanner) openComment(p quoting, n int) {
 	s.cut()
-	s.place = p
+	s.quoting = p
 	s.at += n
 }
 
@@ -91,7 +91,7 @@ func (s *scanner) openComment(p place, n int) {
 func (s *scanner) leave(n int) {
 	s.at += n
 	s.cut()
-	s.place = bare
+	s.quoting = bare
 }
 
 // outside reads the next part of the text outside quotes and comments.
@@ -151,7 +151,7 @@ func (s *scanner) afterWord(at int) bool {
 // inside reads the next part of the text within quotes or a comment.
 func (s *scanner) inside() {
 	rest := s.text[s.at:]
-	switch s.place {
+	switch s.quoting {
 	case single, escaped:
 		s.quoted(rest, '\'')
 	case double:
@@ -191,13 +191,14 @@ func (s *scanner) quoted(rest string, quote byte) {
 }
 
 func (s *scanner) backslash() bool {
-	return s.place == escaped || s.syntax == MySQL && s.place != backtick
+	return s.quoting == escaped || s.syntax == MySQL && s.quoting != backtick
 }
 
 func (s *scanner) comment(rest string) {
 	switch {
 	case strings.HasPrefix(rest, "*/"):
-		if s.depth--; s.depth == 0 {
+		s.depth--
+		if s.depth == 0 {
 			s.leave(2)
 			return
 		}
@@ -232,10 +233,10 @@ func trim(pieces []piece) []piece {
 	if !says {
 		return nil
 	}
-	if first := &pieces[0]; first.place == bare && first.placeholder == "" {
+	if first := &pieces[0]; first.quoting == bare && first.placeholder == "" {
 		first.text = strings.TrimLeft(first.text, " \t\r\n\f\v")
 	}
-	if last := &pieces[len(pieces)-1]; last.place == bare && last.placeholder == "" {
+	if last := &pieces[len(pieces)-1]; last.quoting == bare && last.placeholder == "" {
 		last.text = strings.TrimRight(last.text, " \t\r\n\f\v")
 	}
 	return pieces
@@ -250,7 +251,7 @@ func words(pieces []piece) (first, second string) {
 		switch {
 		case p.comment():
 			continue
-		case p.place != bare || p.placeholder != "":
+		case p.quoting != bare || p.placeholder != "":
 			text.WriteByte(0) // separates words
 			continue
 		}

@@ -31,21 +31,21 @@ const (
 	MySQL             // and MariaDB
 )
 
-// place is the kind of quotes or comment around a piece of a statement.
-type place uint8
+// quoting is the kind of quotes or comment around a piece of a statement.
+type quoting uint8
 
 const (
-	bare     place = iota
-	single         // '…'
-	escaped        // E'…' in PostgreSQL, where the backslash escapes
-	double         // "…"
-	backtick       // `…` in MySQL
-	dollar         // $tag$…$tag$ in PostgreSQL
-	line           // -- … or # …
-	block          // /* … */
+	bare     quoting = iota
+	single           // '…'
+	escaped          // E'…' in PostgreSQL, where the backslash escapes
+	double           // "…"
+	backtick         // `…` in MySQL
+	dollar           // $tag$…$tag$ in PostgreSQL
+	line             // -- … or # …
+	block            // /* … */
 )
 
-func (p place) String() string {
+func (p quoting) String() string {
 	return [...]string{"", "a quoted text", "a quoted text", "a quoted name", "a quoted name",
 		"a dollar-quoted text", "a comment", "a comment"}[p]
 }
@@ -54,10 +54,10 @@ func (p place) String() string {
 type piece struct {
 	text        string
 	placeholder string
-	place       place
+	quoting     quoting
 }
 
-func (p piece) comment() bool { return p.place == line || p.place == block }
+func (p piece) comment() bool { return p.quoting == line || p.quoting == block }
 
 // Template is one statement with placeholders, without a semicolon at its end.
 type Template struct {
@@ -74,14 +74,15 @@ func Parse(syntax Syntax, text string) ([]*Template, error) {
 	case strings.IndexByte(text, 0) >= 0:
 		return nil, errors.New("contains a NUL byte: leave it out")
 	case len(text) > MaxBytes:
-		return nil, fmt.Errorf("is %d bytes long, at most %d are allowed: put the work into a function at the database", len(text), MaxBytes)
+		return nil, fmt.Errorf("is %d bytes long, at most %d are allowed: put the work into a function at the database",
+			len(text), MaxBytes)
 	}
 	s := scanner{syntax: syntax, text: text}
 	if err := s.run(); err != nil {
 		return nil, err
 	}
 	for _, t := range s.done {
-		if last := t.pieces[len(t.pieces)-1]; syntax == MySQL && last.place == bare && strings.HasSuffix(last.text, "--") {
+		if last := t.pieces[len(t.pieces)-1]; syntax == MySQL && last.quoting == bare && strings.HasSuffix(last.text, "--") {
 			return nil, errors.New("has a statement that ends in --, which only some servers read as a comment: leave it out")
 		}
 	}
