@@ -1,10 +1,10 @@
 package server
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
-	"crypto/rand"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/config"
