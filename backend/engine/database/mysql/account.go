@@ -91,7 +91,7 @@ func (a *accountSession) Change(ctx context.Context, steps []string, password st
 
 // lock waits for the change of a lost session. The lock ends with the session.
 func (a *accountSession) lock(ctx context.Context) error {
-	if _, err := a.conn.ExecContext(ctx, "SET SESSION TRANSACTION READ WRITE"); err != nil { // the server's default may be read-only
+	if err := limitIdleTime(ctx, a.conn, RootIdleTimeout); err != nil {
 		return err
 	}
 	_, err := takeLock(ctx, a.conn, "rotate-root of "+a.name, lockWait)

@@ -18,7 +18,7 @@ import (
 func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 	var sessions *sessionEnd // nil until the login is closed
 	take := func(c *sql.Conn) (string, error) { return s.takeLockForDrop(ctx, c, l.Name) }
-	err := s.sessionAfter(ctx, take, sqldb.Statements(l), func(c *sql.Conn) error {
+	err := s.sessionAfter(ctx, LoginIdleTimeout, take, sqldb.Statements(l), func(c *sql.Conn) error {
 		found, err := hosts(ctx, c, l.Name)
 		if err != nil {
 			return err

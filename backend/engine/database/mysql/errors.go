@@ -27,6 +27,9 @@ const (
 	errDefiner        = 4006 // DROP USER of the definer of an object, since MySQL 8.0.22
 	errBadAccountName = 1470
 	errNoEvents       = 1577 // event_scheduler=DISABLED
+	errUnknown        = 1105
+	errNotSupported   = 1235 // such as GET_LOCK in a Galera cluster
+	errNoFunction     = 1305
 )
 
 // permanentNumbers are error codes for permissions, syntax and other things that an operator must fix.

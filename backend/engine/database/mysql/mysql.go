@@ -147,9 +147,24 @@ func (d Dialect) connect(c *dialect.Connection, config *gomysql.Config) (*sql.DB
 		if err != nil {
 			return nil, errURL
 		}
-		connectors = append(connectors, connector)
+		connectors = append(connectors, readWrite{connector})
 	}
 	return sqldb.Open(c, d, connectors), nil
+}
+
+// readWrite is a connector whose sessions may write even if the server's default for transactions is read-only.
+type readWrite struct{ driver.Connector }
+
+func (r readWrite) Connect(ctx context.Context) (driver.Conn, error) {
+	conn, err := r.Connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.(driver.ExecerContext).ExecContext(ctx, "SET SESSION TRANSACTION READ WRITE", nil); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // server is a MySQL or MariaDB server. It has no transactions for users and grants, so the next attempt completes unfinished

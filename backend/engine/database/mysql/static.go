@@ -165,12 +165,9 @@ func (s *server) DiscardOldPassword(ctx context.Context, change *dialect.Passwor
 // alterUser commits a change and calls alter, in a session that holds the account's lock.
 func (s *server) alterUser(ctx context.Context, change *dialect.PasswordChange, alter func(*sql.Conn, *userAccounts) error) error {
 	take := func(c *sql.Conn) (string, error) {
-		if _, err := c.ExecContext(ctx, fmt.Sprintf("SET SESSION wait_timeout = %.0f", sqldb.IdleLockTimeout.Seconds())); err != nil {
-			return "", err
-		}
 		return takeLock(ctx, c, sqldb.AccountLock(change.Username), lockWait)
 	}
-	err := s.sessionAfter(ctx, take, nil, func(c *sql.Conn) error {
+	err := s.sessionAfter(ctx, sqldb.IdleLockTimeout, take, nil, func(c *sql.Conn) error {
 		user, err := readUser(ctx, c, change.Username)
 		if err != nil {
 			return err
@@ -181,7 +178,7 @@ func (s *server) alterUser(ctx context.Context, change *dialect.PasswordChange, 
 		if err := change.Commit(); err != nil {
 			return err
 		}
-		return cmp.Or(alter(c, user), sqldb.ErrDiscard) // the session has other settings now
+		return cmp.Or(alter(c, user), sqldb.ErrDiscard) // the role's statements may have changed the session
 	})
 	if errors.Is(err, sqldb.ErrDiscard) {
 		return nil

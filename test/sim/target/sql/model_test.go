@@ -95,6 +95,20 @@ func TestAFrozenCallerLosesTheLockOfAnAccount(t *testing.T) {
 	})
 }
 
+func TestASilentCallerLosesTheLockOfRotateRoot(t *testing.T) {
+	eachFlavour(t, func(t *testing.T, m *simulated) {
+		s := m.subject()
+		silent, _ := s.session(sql.InitialPassword)
+		next, _ := s.session(sql.InitialPassword)
+		_, _, err := silent.Change(t.Context(), nil, "first")
+		must(t, err)
+		time.Sleep(time.Minute)
+		_, _, err = next.Change(t.Context(), nil, "second")
+		must(t, err)
+		m.wantLogin(sql.OwnAccount, "second", true)
+	})
+}
+
 func TestAFailoverLosesRecentChanges(t *testing.T) {
 	eachFlavour(t, func(t *testing.T, m *simulated) {
 		s := m.subject()

@@ -8,13 +8,11 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/mysql"
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
-const (
-	mysqlLockWait    = time.Minute
-	mysqlIdleTimeout = 8 * time.Hour // the server's default
-)
+const mysqlLockWait = time.Minute
 
 // errLockTaken has no code, because GET_LOCK reports a timeout in its result.
 var errLockTaken = errors.New("another call is in progress for the same login")
@@ -64,7 +62,7 @@ func (s *mysqlServer) locked(ctx context.Context, take, fn func(*conn) error) er
 }
 
 func nameLock(ctx context.Context, name string) func(*conn) error {
-	return func(c *conn) error { return mysqlLock(ctx, c, name, mysqlLockWait, mysqlIdleTimeout) }
+	return func(c *conn) error { return mysqlLock(ctx, c, name, mysqlLockWait, mysql.LoginIdleTimeout) }
 }
 
 func (s *mysqlServer) Create(ctx context.Context, l *dialect.Login) (warnings []string, err error) {
@@ -101,7 +99,7 @@ func (s *mysqlServer) Renew(ctx context.Context, l *dialect.Login) error {
 
 func (s *mysqlServer) Drop(ctx context.Context, l *dialect.Login) error {
 	take := func(c *conn) error {
-		if err := mysqlLock(ctx, c, l.Name, briefWait, mysqlIdleTimeout); !errors.Is(err, errLockTaken) {
+		if err := mysqlLock(ctx, c, l.Name, briefWait, mysql.LoginIdleTimeout); !errors.Is(err, errLockTaken) {
 			return err
 		}
 		_, _ = closeLogin(ctx, c, l.Name) // it is repeated under the lock
@@ -203,8 +201,12 @@ func (s *mysqlServer) EndSessions(ctx context.Context, username string) error {
 // mysqlSession is the dialect.Session of the flavour MySQL. It keeps its lock until it is closed.
 type mysqlSession struct{ session }
 
+func (s *mysqlSession) lock(ctx context.Context) error {
+	return mysqlLock(ctx, s.conn, s.lockName(), mysqlLockWait, mysql.RootIdleTimeout)
+}
+
 func (s *mysqlSession) Change(ctx context.Context, steps []string, secret string) (changed bool, advice []string, err error) {
-	if err := nameLock(ctx, s.lockName())(s.conn); err != nil {
+	if err := s.lock(ctx); err != nil {
 		return false, nil, err
 	}
 	switch err := each(ctx, s.conn, stepsOrDefault(steps, s.login.Username, secret)); {
@@ -217,7 +219,7 @@ func (s *mysqlSession) Change(ctx context.Context, steps []string, secret string
 }
 
 func (s *mysqlSession) Restore(ctx context.Context) error {
-	if err := nameLock(ctx, s.lockName())(s.conn); err != nil {
+	if err := s.lock(ctx); err != nil {
 		return err
 	}
 	return s.conn.commit(ctx, s.restoringStep())
