@@ -20,8 +20,8 @@ const (
 	claimTimeoutGrace = 10 * time.Second // time between the deadline of the last call and the time-out of its claim
 )
 
-// Limits of slow calls, which are calls that a target does not respond soon. They occupy no worker, so that hanging targets do not
-// delay working ones.
+// Limits of slow calls, which are calls to which a target does not respond soon. They occupy no worker, so that hanging targets do
+// not delay working ones.
 const (
 	slowAfter = 250 * time.Millisecond // a call counts as slow after this time
 	MaxSlow   = 1024                   // slow calls in addition to those of the workers

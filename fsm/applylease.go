@@ -12,7 +12,7 @@ import (
 )
 
 // newLease checks a grant against the state and builds the requested lease, without storing it. If lease and error are both nil,
-// r already holds the first result to the same idempotency key.
+// r already holds the result of the first command with the same idempotency key.
 func (c *core) newLease(r *Result, g *command.Grant, kind lease.Kind) (*lease.Lease, *lease.Error) {
 	m, ok := c.mounts.Get(g.GetMountId())
 	if !ok || m.Namespace != g.Namespace {

@@ -162,7 +162,7 @@ func TestClientsHAStatus(t *testing.T) {
 	})
 }
 
-// TestClientsRaftJoin: a node that is a member already responds that it has joined, whatever address it gets, and contacts nobody.
+// TestClientsRaftJoin: a node that is already a member responds that it has joined, whatever address it gets, and contacts nobody.
 // test/process tests a node that is not a member. Creating a join token requires a token with permission.
 func TestClientsRaftJoin(t *testing.T) {
 	nobody := "http://" + harness.Refused(t)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// FuzzInventory checks that whatever a service returns, the next question begins with a later name, and no names of other
+// FuzzInventory checks that whatever a service returns, the next request begins with a later name, and no names of other
 // clusters are reported.
 func FuzzInventory(f *testing.F) {
 	for _, s := range []string{

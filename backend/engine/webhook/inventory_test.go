@@ -34,7 +34,7 @@ func names(items []backend.Item) (names []string) {
 	return names
 }
 
-// listing returns a mount whose service responds to inventory calls with the result of response.
+// listing returns a mount whose service responds to inventory calls with what the function response returns.
 func listing(t *testing.T, response func(body string, r *http.Request) string) *mount {
 	srv := startPlain(t, dialtest.New(t), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)

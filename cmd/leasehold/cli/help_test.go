@@ -81,7 +81,7 @@ func TestCommandPage(t *testing.T) {
 	}
 }
 
-// Each command in absentCommands is really absent, its group exists, and its hint names existing commands.
+// Each command in kit.AbsentCommands is really absent, its group exists, and its hint names existing commands.
 func TestAbsentCommands(t *testing.T) {
 	root, _ := newRoot(Options{}, nil)
 	for path, hint := range kit.AbsentCommands {
