@@ -137,8 +137,12 @@ func (c *connection) dialect() dialect.Dialect { return c.dialects.byPlugin[c.Pl
 
 // settings returns what a dialect gets to know about the connection.
 func (c *connection) settings() *dialect.Connection {
+	passwords := c.passwords()
+	if c.distributed() { // one that was written for such nodes is none of another kind of server
+		passwords = c.knownPasswords()
+	}
 	return &dialect.Connection{
-		URL: c.URL, Username: c.Username, Password: c.Password, Passwords: c.knownPasswords(),
+		URL: c.URL, Username: c.Username, Password: c.Password, Passwords: passwords,
 		Hashed: c.hashed(), Replicas: c.Replicas,
 		TLS:     dialect.TLS{CA: c.CA, Certificate: c.Certificate, Key: c.Key, ServerName: c.ServerName},
 		MaxOpen: c.maxOpen(), MaxIdle: c.maxIdle(), IdleTime: c.idleTime(), MaxLifetime: c.MaxLifetime,
