@@ -2,6 +2,8 @@ package backend
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"log/slog"
@@ -241,7 +243,8 @@ type Plan struct {
 	Warnings     []string
 }
 
-// Intent is a committed intent. Internal is the Plan's, decrypted.
+// Intent is a committed intent. Internal is what the lease has stored, decrypted: that of the first request's Plan or, if Living, what
+// Create has replaced it with. Request may be a repeat, before which the role may have been changed.
 type Intent struct {
 	LeaseID      string
 	ExternalName string
@@ -252,9 +255,15 @@ type Intent struct {
 	ExpireTime   time.Time // wall time at which the lease will end if it is activated now
 	Internal     []byte
 	Request      *Request
-	// Living means that the lease is active and only its secret is being replaced: after an error, the existing object stays as
-	// it is.
+	// Living means that the lease is active and only its secret is being replaced. The object gets no further rights, and after an
+	// error it stays as it is.
 	Living bool
+}
+
+// Conflict returns the error of Create for a Living intent whose secret cannot be replaced, as when its object is gone.
+func (in *Intent) Conflict(why string) error {
+	return &lease.Error{Code: lease.Conflict, Err: Refusal(errors.New("the secret cannot be replaced")),
+		Message: fmt.Sprintf("this Idempotency-Key already created the lease %q, but %s: use a new key", in.LeaseID, why)}
 }
 
 // Created is the result of Create.

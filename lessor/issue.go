@@ -248,13 +248,19 @@ func (i *issue) ttl(intent *lease.Lease, now lease.Time) (time.Duration, *lease.
 	return lease.Grant(now, now, intent.TTL, lim)
 }
 
+// callCreate passes the lease's stored data and not that of the plan: a repeat was planned with the role as it is now, which may
+// grant other rights or name another target.
 func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Duration) (*backend.Created, error) {
+	internal, err := i.l.barrier.OpenInternal(le)
+	if err != nil {
+		return nil, backend.NothingCreated(&lease.Error{Code: lease.Internal, Message: "the lease's data cannot be decrypted", Err: err})
+	}
 	ctx, cancel := context.WithTimeout(ctx, i.l.createTimeout)
 	defer cancel()
 	ctx, span := telemetry.BeginBackend(ctx, "create", i.r.Mount.Type)
 	made, err := i.target.Create(ctx, &backend.Intent{
 		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Generation: uint64(le.Generation), Fence: le.Fence,
-		TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: i.plan.Internal, Request: i.req,
+		TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: internal, Request: i.req,
 		Living: le.Status == lease.Active,
 	})
 	span.End(err != nil)

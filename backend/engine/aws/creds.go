@@ -16,7 +16,7 @@ import (
 // leaseData is stored encrypted with a lease: what is needed to create and destroy its credentials. It contains no secret.
 type leaseData struct {
 	Type string `json:"type"`
-	// Planned is the time of the request, by the clock of the node that served it.
+	// Planned is the time of the request, and then that of the attempt that completed the user.
 	Planned time.Time `json:"planned,omitzero"`
 	// Role is the role at the time of the request. After the creation of a user, only what its destruction needs is left of it.
 	Role        *role  `json:"role,omitempty"`

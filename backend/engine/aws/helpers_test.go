@@ -157,9 +157,13 @@ func (m *mount) create(ctx context.Context, on *aws.Backend, l *testLease) (map[
 	if ttl == 0 {
 		ttl = time.Hour
 	}
+	internal := l.plan.Internal
+	if l.living {
+		internal = l.internal
+	}
 	made, err := on.Create(ctx, &backend.Intent{
 		LeaseID: "cloud/aws/" + l.plan.Path + "/x", ExternalName: l.name, Role: l.plan.Role, Generation: 1, Fence: 1,
-		TTL: ttl, ExpireTime: time.Now().Add(ttl), Internal: l.plan.Internal, Request: l.req, Living: l.living,
+		TTL: ttl, ExpireTime: time.Now().Add(ttl), Internal: internal, Request: l.req, Living: l.living,
 	})
 	if err != nil {
 		return nil, err

@@ -25,10 +25,13 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 		return nil, callerError(err)
 	}
 	var made *backend.Created
-	if k.Type == iamUser {
-		made, err = s.makeUser(ctx, in, k)
-	} else {
+	switch {
+	case k.Type != iamUser:
 		made, err = s.createSTS(ctx, in, k)
+	case in.Living:
+		made, err = s.replaceKey(ctx, in, k)
+	default:
+		made, err = s.makeUser(ctx, in, k)
 	}
 	if err != nil {
 		return nil, callerError(err)

@@ -26,9 +26,8 @@ func (s *session) makeUser(ctx context.Context, in *backend.Intent, k *leaseData
 	if err := u.configure(ctx, k.Role); err != nil {
 		return nil, err
 	}
-	var replaced string // the active lease's current key: it works until there is a new one
 	if !made {
-		if replaced, err = u.deleteSpareKeys(ctx, in.Living); err != nil {
+		if _, err := u.deleteSpareKeys(ctx, in); err != nil {
 			return nil, err
 		}
 	}
@@ -36,22 +35,42 @@ func (s *session) makeUser(ctx context.Context, in *backend.Intent, k *leaseData
 	if err != nil {
 		return nil, err
 	}
-	if replaced != "" {
-		if err := u.deleteKey(ctx, replaced); err != nil {
-			return nil, err
-		}
-	}
-	after := &leaseData{
-		Type: iamUser, Planned: k.Planned, Account: accountOf(arn), AccessKey: awssdk.ToString(key.AccessKeyId),
+	return withKey(key, leaseData{
+		Type: iamUser, Planned: s.b.now().UTC(), Account: accountOf(arn),
 		Inline: k.Role.PolicyDocument != "", Role: &role{PolicyARNs: k.Role.PolicyARNs, Groups: k.Role.Groups},
+	})
+}
+
+// replaceKey gives the user of an active lease a new access key, and changes nothing else. The old key works until there is a new one.
+func (s *session) replaceKey(ctx context.Context, in *backend.Intent, k *leaseData) (*backend.Created, error) {
+	u := &user{s, in.ExternalName}
+	oldest, err := u.deleteSpareKeys(ctx, in)
+	if err != nil {
+		return nil, err
 	}
-	internal, err := after.encode()
+	key, err := u.makeKey(ctx)
+	if absent(err) {
+		return nil, in.Conflict("its user no longer exists at AWS")
+	} else if err != nil {
+		return nil, err
+	}
+	old := append(optional(oldest), optional(k.AccessKey)...) // IAM may not list the lease's key yet
+	if err := each(old, func(id string) error { return u.deleteKey(ctx, id) }); err != nil {
+		return nil, err
+	}
+	return withKey(key, *k)
+}
+
+// withKey returns the result for a user that has got a key. k is the rest of what the lease stores.
+func withKey(key *types.AccessKey, k leaseData) (*backend.Created, error) {
+	k.AccessKey = awssdk.ToString(key.AccessKeyId)
+	internal, err := k.encode()
 	if err != nil {
 		return nil, err
 	}
 	return &backend.Created{
 		Data: map[string]any{
-			"access_key": after.AccessKey, "secret_key": awssdk.ToString(key.SecretAccessKey),
+			"access_key": k.AccessKey, "secret_key": awssdk.ToString(key.SecretAccessKey),
 			"security_token": nil, "session_token": nil,
 		},
 		Internal: internal,
@@ -146,7 +165,7 @@ func (u *user) configure(ctx context.Context, r *role) error {
 
 // deleteSpareKeys deletes the user's access keys, since IAM allows only two. For an active lease it keeps the oldest and returns
 // its ID: newer ones are from failed attempts to replace it, so nobody has their secrets.
-func (u *user) deleteSpareKeys(ctx context.Context, living bool) (left string, err error) {
+func (u *user) deleteSpareKeys(ctx context.Context, in *backend.Intent) (left string, err error) {
 	list, err := u.keys(ctx)
 	if err := ignoreAbsent(err); err != nil {
 		return "", err
@@ -154,7 +173,7 @@ func (u *user) deleteSpareKeys(ctx context.Context, living bool) (left string, e
 	slices.SortStableFunc(list, func(a, b types.AccessKeyMetadata) int {
 		return awssdk.ToTime(a.CreateDate).Compare(awssdk.ToTime(b.CreateDate))
 	})
-	if living && len(list) > 0 {
+	if in.Living && len(list) > 0 {
 		left, list = awssdk.ToString(list[0].AccessKeyId), list[1:]
 	}
 	return left, each(idsOf(list, func(k types.AccessKeyMetadata) *string { return k.AccessKeyId }), func(id string) error {

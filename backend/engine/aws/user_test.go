@@ -101,6 +101,32 @@ func TestARepeatThatFailsLeavesTheKey(t *testing.T) {
 	})
 }
 
+func TestARepeatChangesOnlyTheKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMount(t)
+		l, first := m.issue("creds/full", nil)
+		l.living = true
+		m.server.Lag(awstest.Lags{Reads: time.Hour}) // the first key is not listed
+		m.server.Forget()
+		second, err := m.create(m.Context(), m.engine, l)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := m.server.Calls(), []string{"ListAccessKeys", "CreateAccessKey", "DeleteAccessKey"}; !slices.Equal(got, want) {
+			t.Errorf("got the calls %v, want %v", got, want)
+		}
+		if m.callerARN(first) != "" || m.callerARN(second) == "" {
+			t.Errorf("got the keys %v, want the new one alone", m.user(l.name).Keys)
+		}
+		m.end(l) // with lagging lists, this needs the policies and groups that the lease has stored
+
+		m.server.Lag(awstest.Lags{})
+		if _, err := m.create(m.Context(), m.engine, l); code(err) != lease.Conflict || m.lives(l.name) {
+			t.Errorf("a repeat for a deleted user: got %v and the users %q, want a conflict and none", err, m.names())
+		}
+	})
+}
+
 // TestInventory checks that exactly the users with the mark are listed, page by page.
 func TestInventory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -195,6 +195,9 @@ func (m *mount) issue(role string) *login {
 }
 
 func (l *login) create(ctx context.Context) error {
+	if l.intent.Living {
+		l.intent.Internal = l.internal
+	}
 	made, err := l.engine.Create(ctx, l.intent)
 	if err != nil {
 		return err

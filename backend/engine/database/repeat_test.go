@@ -2,7 +2,13 @@
 
 package database_test
 
-import "testing"
+import (
+	"bytes"
+	"testing"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
+)
 
 // A repeated issue replaces the secret of an active lease. The creation statements do not run again: what they created exists,
 // and what they need may be gone (S20, a repeated call makes one lease and one credential).
@@ -21,14 +27,50 @@ func TestARepeatChangesThePasswordAlone(t *testing.T) {
 		l.session()
 		first := l.password
 		m.srv.Exec(t, "DROP TABLE moved") // a migration while the lease is active
+		stored := l.internal
 		l.intent.Living = true
 		must(t, l.create(t.Context()))
+		if !bytes.Equal(l.internal, stored) {
+			t.Errorf("after the repeat the lease has the data %s, want %s", l.internal, stored)
+		}
 		l.session()
 		if l.password == first {
 			t.Error("the repeat returns the first password, which nobody kept")
 		}
 		must(t, l.destroy(t.Context()))
 	})
+}
+
+func TestARepeatDoesNotBringBackADroppedLogin(t *testing.T) {
+	bothKinds(t, func(t *testing.T, kind string) {
+		m := newMount(t, kind)
+		m.connect(m.srv.Addr, nil)
+		m.role("app", nil)
+		l := m.issue("app")
+		must(t, l.destroy(t.Context()))
+		l.intent.Living = true
+		wantError(t, l.create(t.Context()), lease.Conflict, "no longer exists")
+		if got := living(t, kind, m.srv, l.name); len(got) != 0 {
+			t.Errorf("%q is back", got)
+		}
+	})
+}
+
+func TestARepeatKeepsTheRulesOfARedisUser(t *testing.T) {
+	s := behindSentinel(t)
+	r := s.Request(s.mount, backend.Read, "creds/app")
+	r.IdempotencyKey = "k1"
+	_, err := s.Lessor.Issue(t.Context(), r)
+	must(t, err)
+	s.write("roles/app", fields{"creation_statements": "~other:* +@all"})
+	again, err := s.Lessor.Issue(t.Context(), r)
+	must(t, err)
+	user, password := again.Data["username"].(string), again.Data["password"].(string)
+	for key, want := range map[string]bool{"app:1": true, "other:1": false} {
+		if _, err := s.nodes[0].Try(user, password, "EXISTS", key); (err == nil) != want {
+			t.Errorf("read %s: got the error %v, want access: %v", key, err, want)
+		}
+	}
 }
 
 // The rollback statements run only for a login that the refused creation made, never for one that existed before: it may belong

@@ -57,12 +57,14 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 	if err := k.fits(p); err != nil {
 		return "", nil, lease.Errorf(lease.Invalid, "%s", err)
 	}
-	l := &dialect.Login{Name: in.ExternalName, Until: in.ExpireTime, Living: in.Living}
-	if l.Script, err = p.dialect.Parse(dialect.ForCreation, k.Creation); err != nil {
-		return "", nil, lease.Errorf(lease.Invalid, "creation_statements: %s", err)
+	l := &dialect.Login{Name: in.ExternalName, Until: in.ExpireTime, Living: in.Living, Older: k.Older}
+	if in.Living && p.nodes == nil { // the lease no longer has its statements
+		err = p.requireLogin(ctx, in, k)
+	} else {
+		l.Script, l.Rollback, err = k.creationScripts(p.dialect)
 	}
-	if l.Rollback, err = p.dialect.Parse(dialect.ForRollback, k.Rollback); err != nil {
-		return "", nil, lease.Errorf(lease.Invalid, "rollback_statements: %s", err)
+	if err != nil {
+		return "", nil, err
 	}
 	if password, l.Secret, err = p.conn.drawPassword(in.Request, k.Policy, nil, l.Script, l.Rollback); err != nil {
 		return "", nil, &dialect.Unsent{Err: err}
@@ -78,6 +80,29 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 		k.Mark, k.Older = backend.Mark(in.Request.Cluster), l.Older
 	}
 	return password, warnings, nil
+}
+
+// requireLogin returns an error unless the login of an active lease exists. A renewal without statements finds that out.
+func (p *pool) requireLogin(ctx context.Context, in *backend.Intent, k *leaseData) error {
+	backend.NoteContactAt(ctx, connections.Prefix+k.Connection)
+	err := p.Renew(ctx, &dialect.Login{Name: in.ExternalName, Until: in.ExpireTime})
+	switch {
+	case errors.Is(err, dialect.ErrAbsent):
+		return in.Conflict("its login no longer exists in the database")
+	case err != nil:
+		return p.conn.failure("find the login", err)
+	}
+	return nil
+}
+
+func (k *leaseData) creationScripts(d dialect.Dialect) (creation, rollback dialect.Script, err error) {
+	if creation, err = d.Parse(dialect.ForCreation, k.Creation); err != nil {
+		return nil, nil, lease.Errorf(lease.Invalid, "creation_statements: %s", err)
+	}
+	if rollback, err = d.Parse(dialect.ForRollback, k.Rollback); err != nil {
+		return nil, nil, lease.Errorf(lease.Invalid, "rollback_statements: %s", err)
+	}
+	return creation, rollback, nil
 }
 
 // Renew moves the login's expiry, if the server has one. It fails if the role was deleted or the login does not exist.

@@ -74,7 +74,7 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 		return nil, backend.NothingCreated(err)
 	}
 	if in.Living {
-		err = s.replacePassword(ctx, in.ExternalName, hash)
+		err = s.replacePassword(ctx, in, hash)
 	} else {
 		err = s.createUser(ctx, in.ExternalName, hash, g)
 	}
@@ -108,12 +108,12 @@ func (s *session) createUser(ctx context.Context, name, hash string, g *grant) e
 }
 
 // replacePassword does not bring back a user that somebody has deleted.
-func (s *session) replacePassword(ctx context.Context, name, hash string) error {
-	u, err := s.lookUp(ctx, name)
+func (s *session) replacePassword(ctx context.Context, in *backend.Intent, hash string) error {
+	u, err := s.lookUp(ctx, in.ExternalName)
 	if u != nil {
 		err = s.putUser(ctx, u, hash)
 	} else if err == nil {
-		err = explained("the user does not exist at the broker: request a new one")
+		return in.Conflict("its user does not exist at the broker")
 	}
 	if err != nil {
 		return s.failure("replace the user's password", err)

@@ -122,7 +122,7 @@ func TestARepeatedRequestReplacesOnlyThePassword(t *testing.T) {
 		t.Errorf("got the tags %q, want management", got.Tags)
 	}
 	must(t, l.destroy())
-	wantError(t, l.create(), lease.Upstream, "does not exist at the broker")
+	wantError(t, l.create(), lease.Conflict, "does not exist at the broker")
 	if users := m.srv.Users(t, m.mark); len(users) > 0 {
 		t.Errorf("%q is back", users)
 	}

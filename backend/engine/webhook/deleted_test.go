@@ -138,3 +138,24 @@ func TestAChangedRevokeURLIsWarnedOfWhileLeasesLive(t *testing.T) {
 		t.Error("a deleted role made anew with another URL: no warning")
 	}
 }
+
+// A repeat goes to the service that has the object, signed with the key that this service has now.
+func TestARepeatAfterAChangeOfTheRole(t *testing.T) {
+	var called string
+	srv := startPlain(t, dialtest.New(t), http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		called = r.URL.Path + " " + keyOf(t, r)
+	}))
+	defer srv.Close()
+	for want, change := range map[string]map[string]any{
+		"/issue " + rotatedKey: {"secret": rotatedKey},
+		"/issue " + signingKey: {"secret": rotatedKey, "issue_url": srv.URL + "/other"},
+	} {
+		m := forService(t, srv)
+		in := m.intent(m.prepare("ci", nil))
+		m.write("roles/ci", change)
+		in.Living = true
+		if _, err := m.engine.Create(t.Context(), in); err != nil || called != want {
+			t.Errorf("after the change %v: called %q, %v; want %q", change, called, err, want)
+		}
+	}
+}

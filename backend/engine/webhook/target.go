@@ -47,6 +47,13 @@ func (b *Backend) Create(ctx context.Context, in *backend.Intent) (*backend.Crea
 	if k.Role.IssueURL == "" {
 		return &backend.Created{}, nil
 	}
+	current, err := roles.Get(in.Request.Store, in.Role)
+	if err != nil {
+		return nil, err
+	}
+	if current != nil && current.IssueURL == k.Role.IssueURL {
+		k.Role.Secret = current.Secret // the service's key may have changed before a repeat
+	}
 	cfg, err := loadConfig(in.Request.Store)
 	if err != nil {
 		return nil, err

@@ -58,7 +58,7 @@ type Login struct {
 	Until    time.Time // the end of the lease
 	Script   Script    // the role's statements for this call; may be nil
 	Rollback Script    // for Create: the role's rollback statements
-	Living   bool      // for Create: the lease is active, so the login only needs a new password
+	Living   bool      // for Create: the lease is active, so the login only needs a new password; only Nodes get a Script then
 
 	Owner  string // for Drop: gets what the login owns (see Reassigner); "": its group
 	Orphan bool   // for Drop: the login belongs to no lease
