@@ -300,6 +300,8 @@ type Destruction struct {
 	ExpireTime   time.Time
 	Internal     []byte
 	Store        Store
+	// Now is the log time of the attempt. May be zero in tests.
+	Now lease.Time
 	// Rollback means that the issuance did not complete. Only the log of last calls needs to know.
 	Rollback bool
 	// Warning is set by a Destroy that succeeds, but could not confirm everything.

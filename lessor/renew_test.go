@@ -158,8 +158,17 @@ func TestRenewRaisesTheTargetBeforeAndLowersItAfter(t *testing.T) {
 	if calls[0].Fence != le.Fence || calls[1].Fence != lowered.Fence {
 		t.Errorf("got fences %d, %d; want %d, %d", calls[0].Fence, calls[1].Fence, le.Fence, lowered.Fence)
 	}
-	if want := w.Clock.Wall().Add(10*time.Minute + 5*time.Second); !calls[1].ExpireTime.Equal(want) {
-		t.Errorf("the target's limit: got %s, want the wall's now + 10m5s = %s", calls[1].ExpireTime, want)
+	if want := lowered.ExpireTime.Std().Add(5 * time.Second); !calls[1].ExpireTime.Equal(want) {
+		t.Errorf("the target's limit: got %s, want 5s after the lease's end = %s", calls[1].ExpireTime, want)
+	}
+}
+
+func TestS11_AClockThatIsBehindEndsNoCredentialEarly(t *testing.T) {
+	w := lessortest.New(t)
+	w.Clock.Skew(-time.Hour)
+	le := w.Issue(w.Enable("db", "fake", lease.MountConfig{DefaultTTL: time.Minute}), "creds/ci", w.Root(), nil).Lease
+	if got, want := w.Fake.Until(le.ExternalName()), le.ExpireTime.Std().Add(5*time.Second); !got.Equal(want) {
+		t.Errorf("the target's limit: got %s, want 5s after the lease's end = %s", got, want)
 	}
 }
 

@@ -157,7 +157,7 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	if err == nil {
 		err = i.target.Destroy(ctx, &backend.Destruction{
 			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: i.r.Mount, Generation: uint64(le.Generation),
-			Fence: res.Seq, Attempt: 1, ExpireTime: i.l.wall(), Internal: internal, Store: i.req.Store,
+			Fence: res.Seq, Attempt: 1, ExpireTime: i.l.wall(), Internal: internal, Store: i.req.Store, Now: i.l.replica.Now(),
 		})
 	}
 	if err != nil {

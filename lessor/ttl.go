@@ -15,8 +15,11 @@ const targetSlack = 5 * time.Second
 // subtracted from the lease, so that the target's expiry is never earlier.
 const commitSlack = 3 * time.Second
 
-// targetExpiry returns the wall time at which a target should end a credential that lasts for ttl from now.
-func (l *Lessor) targetExpiry(ttl time.Duration) time.Time { return l.wall().Add(ttl).Add(targetSlack) }
+// targetExpiry returns the wall time at which a target should end a credential that lasts for ttl from now. It counts from the later
+// of two clocks: this node's may be wrong, and log time may be behind after an outage of all nodes.
+func (l *Lessor) targetExpiry(ttl time.Duration) time.Time {
+	return max(lease.At(l.wall()), l.replica.Now()).Std().Add(ttl).Add(targetSlack)
+}
 
 // remainingTTL returns the TTL that a lease may still get once its target has responded. ttl counts from asked, when the
 // target was called; limit is the target's own shorter limit, zero for none. The result is zero or less if no time is left.

@@ -17,7 +17,8 @@ import (
 // a restore the state may have leases for them.
 func (r *Reconciler) handleOrphans(ctx context.Context, report *Report, orphans map[string]backend.Item, fix bool, valid func() bool) {
 	names := slices.Sorted(maps.Keys(orphans))
-	now, wall := r.replica.Now(), r.wall()
+	now := r.replica.Now()
+	earlier := min(now, lease.At(r.wall())).Std() // one clock that is ahead must not make an orphan old
 	since := r.seen.update(report.Mount.ID, names, now)
 	report.Orphaned = len(names)
 	for _, name := range names {
@@ -27,7 +28,7 @@ func (r *Reconciler) handleOrphans(ctx context.Context, report *Report, orphans 
 		it := orphans[name]
 		age := now.Sub(since[name])
 		if !it.Created.IsZero() {
-			age = max(age, wall.Sub(it.Created))
+			age = max(age, earlier.Sub(it.Created))
 		}
 		switch {
 		case age < r.intentDeadline:
@@ -54,7 +55,7 @@ func (r *Reconciler) destroyOrphan(ctx context.Context, report *Report, it backe
 		defer cancel()
 		orphan := &backend.Destruction{
 			ExternalName: it.ExternalName, Role: it.Role, Mount: report.Mount, Attempt: 1, ExpireTime: r.wall(),
-			Internal: it.Internal, Store: r.barrier.Store(report.Mount.ID), Fence: r.highestFence(),
+			Internal: it.Internal, Store: r.barrier.Store(report.Mount.ID), Fence: r.highestFence(), Now: r.replica.Now(),
 		}
 		if err = target.Destroy(ctx, orphan); backend.IsStale(err) { // a restore took the indexes back
 			if _, leapt := r.replica.Propose(ctx, &command.LeapFences{Claim: orphan.Fence}); leapt == nil {

@@ -64,3 +64,18 @@ func TestReconcile(t *testing.T) {
 		t.Errorf("got %v, want %v", err, reconcile.ErrNoInventory)
 	}
 }
+
+func TestS11_AClockThatIsAheadMakesNoOrphanOld(t *testing.T) {
+	w := lessortest.New(t)
+	le := w.Issue(w.Enable("db", "fake", lease.MountConfig{}), "creds/a", w.Root(), nil).Lease
+	w.Fake.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
+	stop := w.Lead()
+	if _, err := w.Lessor.RevokePrefix(t.Context(), "", le.ID, lessor.PrefixOptions{Force: true}); err != nil {
+		t.Fatal(err)
+	}
+	stop()
+	w.Clock.Skew(time.Hour)
+	if r, err := w.Reconciler.Reconcile(t.Context(), "", "db", true); err != nil || r.Young != 1 || r.Destroyed != 0 {
+		t.Errorf("got %+v, %v; want one young orphan, left alone", r, err)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 const (
@@ -66,9 +67,18 @@ func (u *user) listed(ctx context.Context) (found bool, err error) {
 	return found, err
 }
 
+// logTime returns t, or the node's time if the caller has no log time. The age of a user is measured in log time, because the clock of
+// the node that created it may be behind, or that of the node that deletes it ahead.
+func (b *Backend) logTime(t lease.Time) time.Time {
+	if t == 0 {
+		return b.now().UTC()
+	}
+	return t.Std()
+}
+
 // provenAbsent returns nil if the response "no such user" is reliable.
 func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leaseData) error {
-	age := u.b.now().Sub(k.Planned)
+	age := u.b.logTime(d.Now).Sub(k.Planned)
 	if age < settleTime {
 		wait := backoff.Delay(absentPause, settleTime, d.Attempt-1)
 		return backend.RetryAfter(

@@ -16,7 +16,7 @@ import (
 // leaseData is stored encrypted with a lease: what is needed to create and destroy its credentials. It contains no secret.
 type leaseData struct {
 	Type string `json:"type"`
-	// Planned is the time of the request, and then that of the attempt that completed the user.
+	// Planned is the log time of the request, and then that of the attempt that completed the user.
 	Planned time.Time `json:"planned,omitzero"`
 	// Role is the role at the time of the request. After the creation of a user, only what its destruction needs is left of it.
 	Role        *role  `json:"role,omitempty"`
@@ -56,7 +56,7 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 		return nil, err
 	}
 	in := credsFields.Read(req.Params)
-	k := &leaseData{Type: kind, Planned: b.now().UTC(), Role: r}
+	k := &leaseData{Type: kind, Planned: b.logTime(req.Now), Role: r}
 	plan := &backend.Plan{Path: req.Path, Role: name, TTL: in.Duration("ttl"), Target: true}
 	readSession(in, k)
 	if kind == iamUser {

@@ -88,6 +88,41 @@ func TestS12_NoSuchUserIsNotBelievedEarly(t *testing.T) {
 	})
 }
 
+// A node whose clock is wrong must not forget a user that IAM has not replicated yet.
+func TestS11_NoSuchUserIsNotBelievedEarlyByAWrongClock(t *testing.T) {
+	for name, c := range map[string]struct{ atIssue, atRevocation, repeatAfter time.Duration }{
+		"behind at the issue":                {atIssue: -time.Hour},
+		"ahead at the revocation":            {atRevocation: time.Hour},
+		"a late repeat has created the user": {repeatAfter: 2 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newMount(t)
+				m.clock.ahead.Store(int64(c.atIssue))
+				l := m.prepare("creds/full", nil)
+				time.Sleep(c.repeatAfter)
+				l.req.Now = lease.At(time.Now())
+				if _, err := m.create(t.Context(), m.engine, l); err != nil {
+					t.Fatal(err)
+				}
+				m.server.Lag(awstest.Lags{Users: time.Hour})
+				m.clock.ahead.Store(int64(c.atRevocation))
+				destroyAfter := func(d time.Duration) error {
+					return m.engine.Destroy(t.Context(), &backend.Destruction{
+						ExternalName: l.name, Attempt: 1, Internal: l.internal, Store: m.store, Now: l.req.Now.Add(d),
+					})
+				}
+				if err := destroyAfter(4 * time.Minute); backend.RequestedPause(err) == 0 {
+					t.Errorf("after four minutes: got %v, want to be asked again later", err)
+				}
+				if err := destroyAfter(5 * time.Minute); err != nil {
+					t.Errorf("after five minutes: %v", err)
+				}
+			})
+		})
+	}
+}
+
 // If config/root is changed to another account, the users of the former account must not count as gone.
 func TestAnotherAccountProvesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

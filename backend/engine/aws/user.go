@@ -36,7 +36,7 @@ func (s *session) makeUser(ctx context.Context, in *backend.Intent, k *leaseData
 		return nil, err
 	}
 	return withKey(key, leaseData{
-		Type: iamUser, Planned: s.b.now().UTC(), Account: accountOf(arn),
+		Type: iamUser, Planned: s.b.logTime(in.Request.CurrentTime()), Account: accountOf(arn),
 		Inline: k.Role.PolicyDocument != "", Role: &role{PolicyARNs: k.Role.PolicyARNs, Groups: k.Role.Groups},
 	})
 }
