@@ -274,7 +274,8 @@ proxy_set_header %[5]s $ssl_client_escaped_cert;
 	}
 	defer func() {
 		_ = nginx.Process.Signal(syscall.SIGTERM) // it may have ended
-		if err := nginx.Wait(); t.Failed() {
+		err := nginx.Wait()
+		if t.Failed() {
 			t.Logf("nginx: %v\n%s", err, log.String())
 		}
 	}()

@@ -74,7 +74,8 @@ type allocation struct {
 // observe takes the rate of the last tuneInterval, and reports whether the node has just come to rest after a burst.
 func (a *allocation) observe(rate float64) (rests bool) {
 	a.rate = max(rate, a.rate*0.98) // soon after a burst, the next one is expected
-	if a.calm += tuneInterval; rate > restRate {
+	a.calm += tuneInterval
+	if rate > restRate {
 		a.calm, a.pending = 0, false
 	}
 	if rests = a.calm >= restAfter && a.rate > restRate; rests {

@@ -45,7 +45,8 @@ func TestImportFromOpenBao(t *testing.T) {
 		t.Fatalf("the skeleton: got %v, %v, %s", info, err, text)
 	}
 	table := runImport(old.side, here.readOnly(), 0, "-format=table", "-secrets="+skeleton)
-	if table.hides(hidden...); !strings.HasSuffix(table.stdout, "\n"+plan.Summary+"\n") {
+	table.hides(hidden...)
+	if !strings.HasSuffix(table.stdout, "\n"+plan.Summary+"\n") {
 		t.Errorf("got\n%s\nwant the last line %q", table.stdout, plan.Summary)
 	}
 
@@ -261,7 +262,8 @@ func TestImportIsInterruptedAndRepeated(t *testing.T) {
 			interrupt()
 			return true
 		}), "-apply")
-		if interrupt(); runs > 100 {
+		interrupt()
+		if runs > 100 {
 			t.Fatalf("the import does not come to an end:\n%s%s", got.stdout, got.stderr)
 		}
 	}

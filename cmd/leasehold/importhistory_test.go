@@ -89,7 +89,8 @@ func (s *side) secretHistory(mount string) secretHistory {
 		if about.Destroyed {
 			continue
 		}
-		if h.kept[n] = true; about.Deleted == "" {
+		h.kept[n] = true
+		if about.Deleted == "" {
 			var version struct{ Data json.RawMessage }
 			if err := json.Unmarshal([]byte(s.read(fmt.Sprintf("%sdata/app?version=%d", mount, n))), &version); err != nil {
 				s.t.Fatal(err)

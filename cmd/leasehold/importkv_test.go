@@ -37,7 +37,8 @@ func TestImportKeepsVersionsBeyondTheLimit(t *testing.T) {
 			interrupt()
 			return refuse(w, r, "", http.StatusBadRequest)
 		}), "-apply")
-		if interrupt(); runs > 100 {
+		interrupt()
+		if runs > 100 {
 			t.Fatalf("the import does not come to an end:\n%s%s", got.stdout, got.stderr)
 		}
 	}

@@ -162,7 +162,8 @@ func (b *openBao) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	} else if method == http.MethodPut {
 		method = http.MethodPost
 	}
-	if query.Del("list"); len(query) > 0 {
+	query.Del("list")
+	if len(query) > 0 {
 		path += "?" + query.Encode()
 	}
 	if token := r.Header.Get("X-Vault-Token"); token != b.token && (token != "" || path != "sys/seal-status") {

@@ -31,7 +31,8 @@ func TestSeriesThatAreNamedExist(t *testing.T) {
 		named := 0
 		for _, e := range exprs {
 			for _, name := range seriesName.FindAllString(labelPart.ReplaceAllString(e, ""), -1) {
-				if named++; !samples[name] {
+				named++
+				if !samples[name] {
 					t.Errorf("%s names %s, which no node exports, in %s", what, name, e)
 				}
 			}

@@ -204,7 +204,8 @@ func call(t *testing.T, method, url, body, traceparent string) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	if text, _ := io.ReadAll(resp.Body); resp.StatusCode >= 300 {
+	text, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode >= 300 {
 		t.Fatalf("%s %s: %s %s", method, url, resp.Status, text)
 	}
 }

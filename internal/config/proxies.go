@@ -36,7 +36,11 @@ var headerName = regexp.MustCompile(`^[A-Za-z0-9-]+$`)
 
 // proxies checks the settings for proxies, which are only useful together.
 func (c *checker) proxies() {
-	const header, decoders, addrs = "listener.x_forwarded_for_client_cert_header", "listener.x_forwarded_for_client_cert_header_decoders", "listener.x_forwarded_for_authorized_addrs"
+	const (
+		header   = "listener.x_forwarded_for_client_cert_header"
+		decoders = "listener.x_forwarded_for_client_cert_header_decoders"
+		addrs    = "listener.x_forwarded_for_authorized_addrs"
+	)
 	l := c.Listener
 	for _, text := range l.AuthorizedAddrs {
 		if _, err := tokenparams.ParseCIDR(text); err != nil {

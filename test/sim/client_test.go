@@ -241,7 +241,8 @@ func (l *life) issue(ctx context.Context, by holder, at place, ttl time.Duration
 func (l *life) request(by holder, at place, ttl time.Duration, key string, now lease.Time) (r engines.Request, err error) {
 	r = engines.Request{Operation: at.verb, Path: at.path, IdempotencyKey: key, Now: now,
 		Params: map[string]any{"ttl": json.Number(fmt.Sprint(int(ttl / time.Second)))}}
-	if l.state.Read(func(v *fsm.View) { r.Mount = v.MountOf("", at.mount+at.path) }); r.Mount == nil {
+	l.state.Read(func(v *fsm.View) { r.Mount = v.MountOf("", at.mount+at.path) })
+	if r.Mount == nil {
 		return r, lease.Errorf(lease.Internal, "no mount at %s", at.mount)
 	}
 	r.Token, err = l.token(by)

@@ -34,7 +34,8 @@ type nemesis struct {
 // run causes faults until ctx ends. The returned function ends those that are still in progress then.
 func (n *nemesis) run(ctx context.Context) (stop func()) {
 	for {
-		if n.sleep(ctx, 300*time.Millisecond, 2*time.Second); ctx.Err() != nil || n.stuck {
+		n.sleep(ctx, 300*time.Millisecond, 2*time.Second)
+		if ctx.Err() != nil || n.stuck {
 			return func() {}
 		}
 		if n.s.fragile && !n.s.damaged() && n.s.whole() {
@@ -52,7 +53,8 @@ func (n *nemesis) run(ctx context.Context) (stop func()) {
 			n.overlapping = false
 		}
 		stop := func() { second(); first() }
-		if n.sleep(ctx, 500*time.Millisecond, 6*time.Second); ctx.Err() != nil {
+		n.sleep(ctx, 500*time.Millisecond, 6*time.Second)
+		if ctx.Err() != nil {
 			return stop
 		}
 		stop()

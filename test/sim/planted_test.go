@@ -97,7 +97,8 @@ var plantedBugs = []struct {
 	}},
 	{"a late renewal", "S3", func(h *history) bool {
 		for id, book := range h.books() {
-			if last := before(&op{Call: never}, book); plain(book) && len(book) > 1 {
+			last := before(&op{Call: never}, book)
+			if plain(book) && len(book) > 1 {
 				at := last.Exp + epsilon + 1
 				h.Ops = append(h.Ops, op{Client: 99, Kind: kRenew, ID: id, Out: ok, Inc: time.Second, Call: at, Ret: at + 1,
 					Gen: last.Gen + 1, Exp: at + time.Second})

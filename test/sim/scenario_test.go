@@ -124,7 +124,8 @@ func awayWhileReplaced(n *nemesis, leader *life, rest []*life) {
 			if l := n.s.leader(); l == nil || !l.votes(added) {
 				return added.id + " does not vote"
 			}
-			if old.host.leaving.Store(true); !old.host.removed.Load() {
+			old.host.leaving.Store(true)
+			if !old.host.removed.Load() {
 				return old.id + " is not removed"
 			}
 			return ""

@@ -36,7 +36,8 @@ func setBackDisk(ctx context.Context, n *nemesis) func() {
 	}
 	old := victim.disk.image()
 	began := n.s.since()
-	if n.sleep(ctx, reportsLimit, reportsLimit+time.Second); n.s.since() < began+reportsLimit {
+	n.sleep(ctx, reportsLimit, reportsLimit+time.Second)
+	if n.s.since() < began+reportsLimit {
 		return nil
 	}
 	if n.s.leader() != leader || n.s.at(victim.id) != victim || n.s.at(witness.id) != witness {

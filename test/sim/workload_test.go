@@ -42,7 +42,8 @@ func (l *life) token(by holder) (t *lease.Token, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.state.Read(func(v *fsm.View) { t = v.Token(hash) }); t == nil {
+	l.state.Read(func(v *fsm.View) { t = v.Token(hash) })
+	if t == nil {
 		return nil, lease.ErrDenied
 	}
 	return t, nil
@@ -123,14 +124,16 @@ func (c *client) batch(ctx context.Context, l *life) {
 					return failure
 				}
 				joined, err = b.Issue(ctx, r, func(made *lessor.Issued, err error) {
-					if it.err = err; err == nil {
+					it.err = err
+					if err == nil {
 						c.issued(&it.op, made.Lease)
 					}
 				})
 			case n < 5:
 				it.Kind, it.ID = kRenew, c.pick()
 				joined, err = b.Renew("", it.ID, it.Inc, func(le *lease.Lease, _ []string, err error) {
-					if it.err = err; err == nil {
+					it.err = err
+					if err == nil {
 						it.Gen, it.Exp = uint64(le.Generation), c.s.logTime(le.ExpireTime)
 					}
 				})
@@ -138,7 +141,8 @@ func (c *client) batch(ctx context.Context, l *life) {
 				it.Kind, it.ID = kRevoke, c.pick()
 				b.Revoke("", "", it.ID, func(_ uint64, err error) { it.err = err })
 			}
-			if it.err = err; joined {
+			it.err = err
+			if joined {
 				items = append(items, it)
 			}
 		}
@@ -170,7 +174,8 @@ func (c *client) batchLookup(ctx context.Context, l *life) {
 		}
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/sys/leases/batch", bytes.NewReader(body))
 		r.Header.Set("X-Vault-Token", rootToken)
-		if on.api.ServeHTTP(w, r); w.Code != http.StatusOK {
+		on.api.ServeHTTP(w, r)
+		if w.Code != http.StatusOK {
 			return errors.New(w.Body.String())
 		}
 		return json.Unmarshal(w.Body.Bytes(), &answer)
@@ -180,7 +185,8 @@ func (c *client) batchLookup(ctx context.Context, l *life) {
 	}
 	for i, result := range answer.Data.Results {
 		o, found := begun, api.LeaseLookup{}
-		switch o.ID = request.Items[i].LeaseID; {
+		o.ID = request.Items[i].LeaseID
+		switch {
 		case result.Status == http.StatusBadRequest:
 			o.Status = absent
 		case result.Status != http.StatusOK || json.Unmarshal(result.Data, &found) != nil:
@@ -212,7 +218,8 @@ func (c *client) search(ctx context.Context, l *life, role string) {
 			for _, f := range page.Leases {
 				o.Listed = append(o.Listed, strings.TrimPrefix(f.Lease.ID, o.ID+"/"))
 			}
-			if req.After = page.Next; page.Next == "" {
+			req.After = page.Next
+			if page.Next == "" {
 				return nil
 			}
 		}
@@ -256,7 +263,8 @@ func (c *client) revokeRole(ctx context.Context, l *life, role string, search bo
 	if out != ok {
 		return
 	}
-	if c.job = started; c.rng.IntN(3) == 0 {
+	c.job = started
+	if c.rng.IntN(3) == 0 {
 		c.paceJob(ctx, l, lessor.Pace{Paused: new(c.rng.IntN(2) == 0), Rate: new(c.rng.IntN(5))})
 	}
 }

@@ -112,7 +112,8 @@ func (t *tree) fail(key string, err error) {
 func (t *tree) count(key string, status Status, writable bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch n := t.item.Values; {
+	n := t.item.Values
+	switch {
 	case err != nil:
 		t.fail(key, err)
 	case status == Same:

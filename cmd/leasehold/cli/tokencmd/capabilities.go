@@ -34,7 +34,8 @@ first argument is an accessor.`,
 		}
 		var found *client.Envelope[map[string][]string]
 		var err error
-		switch ctx := cmd.Context(); {
+		ctx := cmd.Context()
+		switch {
 		case accessor:
 			found, err = c.CapabilitiesAccessor(ctx, args[0], args[1])
 		case len(args) == 2:

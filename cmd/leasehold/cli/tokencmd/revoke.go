@@ -38,7 +38,8 @@ it are revoked. -preview shows what would be revoked.`,
 		}
 		var err error
 		var done client.Revoked
-		switch ctx := cmd.Context(); {
+		ctx := cmd.Context()
+		switch {
 		case self:
 			err = c.RevokeSelf(ctx)
 		case accessor:

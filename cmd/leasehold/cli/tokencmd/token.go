@@ -77,7 +77,8 @@ func createToken(cmd *cobra.Command, c *client.Client, out *kit.Output, flags cr
 	}
 	var made *client.Secret
 	var err error
-	switch ctx := cmd.Context(); {
+	ctx := cmd.Context()
+	switch {
 	case flags.role != "":
 		made, err = c.CreateRoleToken(ctx, flags.role, request)
 	case flags.orphan:
@@ -117,7 +118,8 @@ func tokenLookupCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		switch ctx := cmd.Context(); {
+		ctx := cmd.Context()
+		switch {
 		case accessor:
 			found, err = c.LookupAccessor(ctx, strings.TrimSpace(args[0]))
 		case len(args) == 1:
@@ -153,13 +155,14 @@ TTL. The response shows the TTL that was granted.`,
 		if err != nil {
 			return err
 		}
-		switch ctx, increment := cmd.Context(), increment.Duration(); {
+		ctx := cmd.Context()
+		switch {
 		case accessor:
-			renewed, err = c.RenewAccessor(ctx, strings.TrimSpace(args[0]), increment)
+			renewed, err = c.RenewAccessor(ctx, strings.TrimSpace(args[0]), increment.Duration())
 		case len(args) == 1:
-			renewed, err = c.RenewToken(ctx, strings.TrimSpace(args[0]), increment)
+			renewed, err = c.RenewToken(ctx, strings.TrimSpace(args[0]), increment.Duration())
 		default:
-			renewed, err = c.RenewSelf(ctx, increment)
+			renewed, err = c.RenewSelf(ctx, increment.Duration())
 		}
 		if err != nil {
 			return kit.Failed(err, "renewing token")

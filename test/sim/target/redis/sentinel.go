@@ -102,7 +102,8 @@ func (m *Model) executeAtSentinel(r *request) any {
 	if r.client.announced == nil {
 		r.client.announced = m.primary
 	}
-	switch primary := r.client.announced; r.name {
+	primary := r.client.announced
+	switch r.name {
 	case "sentinel|master":
 		return primary.announcement(PrimaryName, "master")
 	case "sentinel|get-master-addr-by-name":

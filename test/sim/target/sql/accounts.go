@@ -114,7 +114,8 @@ func (m *Model) event(what string) target.Call {
 
 // record writes the state of one account to the ledger.
 func (m *Model) record(name string, by target.Call) {
-	if a := m.entry(name); m.accounts[name].exists() {
+	a := m.entry(name)
+	if m.accounts[name].exists() {
 		m.env.Ledger.Set(m.options.Name, a, by)
 	} else {
 		m.env.Ledger.Delete(m.options.Name, name, a.Sessions, by)

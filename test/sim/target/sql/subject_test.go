@@ -127,7 +127,8 @@ func (s *subject) wantSessions(user string, want int) {
 func (s *subject) wantClass(err error, want dialect.ErrorClass) {
 	s.t.Helper()
 	got := s.dialect.Classify(err)
-	if want.Code = got.Code; got.Code == "" || got != want {
+	want.Code = got.Code
+	if got.Code == "" || got != want {
 		s.t.Errorf("the error %v has the class %+v, want %+v with a code", err, got, want)
 	}
 }
