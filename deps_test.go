@@ -277,7 +277,8 @@ var restricted = []struct {
 	{"github.com/hashicorp/go-metrics", []string{"internal/telemetry"}},
 	{"github.com/armon/go-metrics", nil},
 	{"go.opentelemetry.io", []string{"internal/telemetry"}},
-	{"github.com/prometheus", []string{"internal/telemetry", "internal/snapshot", "lessor", "expiration", "cluster", "httpapi", "internal/server"}},
+	{"github.com/prometheus",
+		[]string{"internal/telemetry", "internal/snapshot", "lessor", "expiration", "cluster", "httpapi", "internal/server"}},
 	{"github.com/coreos/go-systemd", []string{"cmd/leasehold"}},
 }
 
@@ -295,8 +296,10 @@ func TestLibrariesStayWhereTheyBelong(t *testing.T) {
 }
 
 // standardOnly are the packages that may import nothing but the standard library.
-var standardOnly = []string{"internal/lease", "client", "internal/seal", "internal/audit", "internal/lease/charset", "internal/lease/spelling", "internal/textfile", "internal/dial",
-	"internal/simnet", "internal/backoff", "internal/feature"}
+var standardOnly = []string{
+	"internal/lease", "client", "internal/seal", "internal/audit", "internal/lease/charset", "internal/lease/spelling",
+	"internal/textfile", "internal/dial", "internal/simnet", "internal/backoff", "internal/feature",
+}
 
 // pure packages, and those below them, may not use a clock, random numbers, the network, the disk or a logger.
 var pure = map[string][]string{
@@ -330,7 +333,8 @@ func TestClockIsNotReadInPurePackages(t *testing.T) {
 	reading := regexp.MustCompile(`time\.(Now|Since|Until)\(`)
 	waiting := regexp.MustCompile(`time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
 	forbid(t, waiting, "fsm", "internal/lease")
-	forbid(t, reading, "lessor", "expiration", "internal/policy", "internal/seal", "backend/engine/lease", "backend/field", "backend/engine/kv", "backend/tokenparams",
+	forbid(t, reading, "lessor", "expiration", "internal/policy", "internal/seal",
+		"backend/engine/lease", "backend/field", "backend/engine/kv", "backend/tokenparams",
 		"backend/auth/userpass", "backend/auth/approle")
 }
 

@@ -94,7 +94,8 @@ func TestMakeTestSaysWhatItCouldNotRun(t *testing.T) {
 		if want := []string{"TestNoRace", "TestPlain", "TestRace"}; !slices.Equal(ran, want) || (err != nil) != fails {
 			t.Errorf("CI=%s: got %v and the error %v, want %v and a failure: %t", ci, ran, err, want, fails)
 		}
-		if _, summary, _ := strings.Cut(out, "== done"); !strings.Contains(summary, "redis-server") || !strings.Contains(summary, "./test/b") {
+		_, summary, _ := strings.Cut(out, "== done")
+		if !strings.Contains(summary, "redis-server") || !strings.Contains(summary, "./test/b") {
 			t.Errorf("CI=%s: the end does not name the missing package and the tests that need it:\n%s", ci, out)
 		}
 	}

@@ -35,7 +35,8 @@ func fullDisk(t *testing.T, w *seriesWatch) {
 		t.Fatal("the disk is larger than it should be")
 	}
 	w.await("leasehold_disk_full", equal(1))
-	if status, text := s.try("GET", "sys/health?voter=true", ""); status != http.StatusServiceUnavailable || !strings.Contains(text, `"disk_full"`) {
+	status, text := s.try("GET", "sys/health?voter=true", "")
+	if status != http.StatusServiceUnavailable || !strings.Contains(text, `"disk_full"`) {
 		t.Errorf("the readiness of a node with a full disk: got %d %s", status, text)
 	}
 }

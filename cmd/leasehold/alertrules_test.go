@@ -40,7 +40,8 @@ func TestAlertRules(t *testing.T) {
 	}
 	for _, rule := range rules {
 		if !fires[rule[1]] || !quiet[rule[1]] {
-			t.Errorf("%s needs a scenario in which %s fires (there: %v), and one in which it does not (%v)", scenarios, rule[1], fires[rule[1]], quiet[rule[1]])
+			t.Errorf("%s needs a scenario in which %s fires (there: %v), and one in which it does not (%v)",
+				scenarios, rule[1], fires[rule[1]], quiet[rule[1]])
 		}
 	}
 }

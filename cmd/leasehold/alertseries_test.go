@@ -12,7 +12,8 @@ import (
 )
 
 // otherProblems selects the kinds of problems that have no alert of their own.
-const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|memory_low|rotation_overdue|two_clusters"}`
+const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|` +
+	`memory_low|rotation_overdue|two_clusters"}`
 
 // alertScenario causes what some alerts are about.
 type alertScenario struct {
@@ -39,7 +40,8 @@ var alertScenarios = []alertScenario{
 	{"a target that fails", failingTarget, []string{"leasehold_is_leader", "vault_raft_state_candidate",
 		"leasehold_certificate_expiration_timestamp_seconds", "leasehold_expiry_ended_seconds_bucket",
 		"leasehold_expiry_destroyed_seconds_bucket", "leasehold_mount_frozen", "leasehold_backend_up",
-		`leasehold_revocations_total{result="failed"}`, "vault_expire_num_irrevocable_leases", "leasehold_http_request_duration_seconds_count",
+		`leasehold_revocations_total{result="failed"}`, "vault_expire_num_irrevocable_leases",
+		"leasehold_http_request_duration_seconds_count",
 		`leasehold_http_request_duration_seconds_count{code=~"5..", route!="sys/health"}`}},
 	{"snapshots and a restore", snapshotsAndRestore, []string{`leasehold_scheduled_snapshots_total{result="ok"}`,
 		`leasehold_scheduled_snapshots_total{result="error"}`, "leasehold_restore_held", otherProblems, "leasehold_mount_overdue",

@@ -102,7 +102,8 @@ func TestT7_TheAPIUnderTLS(t *testing.T) {
 	if _, _, err := askHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
 		t.Error("a client that does not know the authority was content")
 	}
-	if status, body := get("http"+strings.TrimPrefix(url, "https")+"/v1/sys/health", ""); status != 400 || strings.Contains(body, "initialized") {
+	status, body := get("http"+strings.TrimPrefix(url, "https")+"/v1/sys/health", "")
+	if status != 400 || strings.Contains(body, "initialized") {
 		t.Errorf("in plain http: got %d %s, want 400", status, body)
 	}
 	eventuallyServes(t, c, url)
@@ -150,7 +151,8 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 
 	p.WriteFile("n1.pem", []byte("broken"))
 	s.hangUp()
-	s.awaitMatch(`"level":"ERROR","msg":"a certificate was not replaced: the previous one stays in use".*"setting":"listener.tls_cert_file"`)
+	s.awaitMatch(
+		`"level":"ERROR","msg":"a certificate was not replaced: the previous one stays in use".*"setting":"listener.tls_cert_file"`)
 	s.awaitMatch(`"level":"ERROR","msg":"a certificate was not replaced: the previous one stays in use".*"setting":"cluster_tls.cert_file"`)
 	if got := serial(p.client("")); got != first {
 		t.Error("a broken file changed the certificate")
@@ -199,7 +201,8 @@ func TestSIGHUPReadsTheLogLevelAgain(t *testing.T) {
 	write("log_level = \"debug\"\nmax_clock_skew = \"3s\"\nui = false\n")
 	s.hangUp()
 	s.awaitMatch(`msg=reloading.*log_level=debug was=INFO`)
-	s.awaitMatch(`level=WARN msg="some changed settings only take effect after a restart: restart this node to use them".* settings="max_clock_skew, ui"`)
+	s.awaitMatch(`level=WARN msg="some changed settings only take effect after a restart: restart this node to use them"` +
+		`.* settings="max_clock_skew, ui"`)
 	if _, _, err := askHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
 		t.Error("a client that does not know the authority was content")
 	}

@@ -46,12 +46,15 @@ func startTLSNodes(t *testing.T) *tlsNodes {
 		id := fmt.Sprintf("n%d", i+1)
 		c.Write(id, cert.Request{Node: id})
 		args, _ := single(t, key(1))
-		c.nodes = append(c.nodes, startSteady(t, nil, append(args, "-node-id="+id, "-bootstrap-expect=3", "-bootstrap-root-token=root-of-three",
+		args = append(args, "-node-id="+id, "-bootstrap-expect=3", "-bootstrap-root-token=root-of-three",
 			"-listener-tls-cert-file="+c.Path(id+".pem"), "-listener-tls-key-file="+c.Path(id+"-key.pem"),
 			"-listener-x-forwarded-for-client-cert-header="+proxyHeader, "-listener-x-forwarded-for-client-cert-header-decoders=URL",
 			"-listener-x-forwarded-for-authorized-addrs="+proxyAddr,
-			"-cluster-tls-ca-file="+c.Path("ca.pem"), "-cluster-tls-cert-file="+c.Path(id+".pem"), "-cluster-tls-key-file="+c.Path(id+"-key.pem"),
-			"-gossip-address="+gossip[i], "-gossip-key-file="+c.Path("gossip.key"), "-gossip-retry-join="+strings.Join(gossip, ","))...))
+			"-cluster-tls-ca-file="+c.Path("ca.pem"), "-cluster-tls-cert-file="+c.Path(id+".pem"),
+			"-cluster-tls-key-file="+c.Path(id+"-key.pem"),
+			"-gossip-address="+gossip[i], "-gossip-key-file="+c.Path("gossip.key"),
+			"-gossip-retry-join="+strings.Join(gossip, ","))
+		c.nodes = append(c.nodes, startSteady(t, nil, args...))
 	}
 	for i, n := range c.nodes {
 		c.urls = append(c.urls, n.awaitURL())
@@ -140,7 +143,9 @@ func TestLoginsByCertificate(t *testing.T) {
 	if err := root.Sys().EnableAuthWithOptions("cert", &vault.EnableAuthOptions{Type: "cert"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := root.Logical().Write("auth/cert/certs/web", map[string]any{"certificate": string(authority), "allowed_common_names": "web-*", "token_ttl": "10m", "token_policies": "web"}); err != nil {
+	if _, err := root.Logical().Write("auth/cert/certs/web", map[string]any{
+		"certificate": string(authority), "allowed_common_names": "web-*", "token_ttl": "10m", "token_policies": "web",
+	}); err != nil {
 		t.Fatal(err)
 	}
 	var tokens []string
@@ -189,7 +194,8 @@ func (c *tlsNodes) logsIn(url, own string) (tokens []string) {
 			t.Fatalf("%s: %v", url, err)
 		}
 		a := made.Auth
-		if a.LeaseDuration != 600 || !a.Renewable || a.Metadata["cert_name"] != "web" || a.Metadata["common_name"] != "web-1" || !strings.Contains(fmt.Sprint(a.Policies), "web") {
+		if a.LeaseDuration != 600 || !a.Renewable || a.Metadata["cert_name"] != "web" ||
+			a.Metadata["common_name"] != "web-1" || !strings.Contains(fmt.Sprint(a.Policies), "web") {
 			t.Errorf("got %+v", a)
 		}
 		client.SetToken(a.ClientToken)
@@ -202,7 +208,8 @@ func (c *tlsNodes) logsIn(url, own string) (tokens []string) {
 		}
 		tokens = append(tokens, a.ClientToken)
 	}
-	tool := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + c.Path("ca.pem"), "HOME=" + t.TempDir()}, "login", "-method=cert", "-client-cert="+c.Path(own+".pem"),
+	tool := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + c.Path("ca.pem"), "HOME=" + t.TempDir()},
+		"login", "-method=cert", "-client-cert="+c.Path(own+".pem"),
 		"-client-key="+c.Path(own+"-key.pem"), "-name=web", "-token-only")
 	if code := tool.awaitEnd(); code != 0 {
 		t.Errorf("leasehold login: got %d\n%s", code, tool.output())
@@ -223,7 +230,9 @@ func (c *tlsNodes) refusesOthers(at, token string) {
 	bare := c.vault(at, "", token)
 	_, err = login(bare, "web")
 	wants(t, err, "no client certificate found", "presented none in the handshake")
-	for name, value := range map[string]string{"X-Leasehold-Client-Cert": base64.StdEncoding.EncodeToString(block.Bytes), proxyHeader: url.PathEscape(string(text))} {
+	for name, value := range map[string]string{
+		"X-Leasehold-Client-Cert": base64.StdEncoding.EncodeToString(block.Bytes), proxyHeader: url.PathEscape(string(text)),
+	} {
 		forged := c.vault(at, "", "")
 		forged.AddHeader(name, value)
 		_, err := login(forged, "web")
@@ -235,7 +244,8 @@ func (c *tlsNodes) refusesOthers(at, token string) {
 	wants(t, err, "client identity during renewal not matching")
 	for _, name := range []string{"web", "unknown", ""} {
 		_, err := login(c.vault(at, "db", ""), name)
-		wants(t, err, "invalid certificate or no client certificate supplied", "no chain matching all constraints could be found for this login certificate")
+		wants(t, err, "invalid certificate or no client certificate supplied",
+			"no chain matching all constraints could be found for this login certificate")
 	}
 }
 

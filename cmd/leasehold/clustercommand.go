@@ -167,7 +167,8 @@ func parseMembers(args []string, clusterName string) ([]member, error) {
 		case !config.IsName(id):
 			return nil, fmt.Errorf("%q cannot be the name of a node: use letters, digits, dots, dashes and underscores", id)
 		case ip == nil && !config.IsName(m.Host):
-			return nil, fmt.Errorf("%q is neither a DNS name nor an IP address: leave out scheme and port, which are always 8200, 8201 and 8301", host)
+			return nil, fmt.Errorf("%q is neither a DNS name nor an IP address: "+
+				"leave out scheme and port, which are always 8200, 8201 and 8301", host)
 		case ip != nil && ip.IsUnspecified():
 			return nil, fmt.Errorf("%q cannot be reached by others: give the address of node %s", host, id)
 		}
@@ -187,7 +188,8 @@ func parseMembers(args []string, clusterName string) ([]member, error) {
 // create writes the folder of the cluster.
 func (c *newCluster) create() (err error) {
 	if _, err := os.Lstat(c.out); !errors.Is(err, fs.ErrNotExist) {
-		return errors.Join(err, fmt.Errorf("%s already exists, and is not overwritten: it may hold the only copy of a cluster's keys; choose another folder with -out", c.out))
+		return errors.Join(err, fmt.Errorf("%s already exists, and is not overwritten: "+
+			"it may hold the only copy of a cluster's keys; choose another folder with -out", c.out))
 	}
 	c.seal, c.gossip = newKeyLine(seal.KeySize), newKeyLine(gossip.KeySize)
 	if c.authority, err = cert.NewAuthority(cert.AuthorityRequest{Cluster: c.Name, Lifetime: c.caLife, Now: time.Now()}); err != nil {

@@ -32,7 +32,8 @@ func createComposeKeys(clone string) int {
 		fmt.Println("Created in .compose:", strings.Join(created, " "))
 	}
 	if slices.Contains(created, "seal.key") || slices.Contains(created, "root-token") {
-		fmt.Println(`Volumes of an earlier cluster need its seal.key and root-token: restore those, or start over with "docker-compose down -v".`)
+		fmt.Println(
+			`Volumes of an earlier cluster need its seal.key and root-token: restore those, or start over with "docker-compose down -v".`)
 	}
 	fmt.Println(`When the nodes are up, try "docker-compose run --rm cli status", or connect from this directory with:`)
 	composekeys.PrintExports(os.Stdout, cmp.Or(os.Getenv("N1_PORT"), "8210"))

@@ -70,7 +70,8 @@ func TestDefaultPoliciesWithTheSameTextCanDiffer(t *testing.T) {
 
 	body := policyBody(policy.Default + homeRule(oldAppRole, "read"))
 	old.set(`GET sys/policies/acl/default {"allow_slashes_in_identity_templates":true,` + body[1:])
-	runImport(old.side, here.readOnly(), 0).says("sys/policies/acl/default | differs\nauth/approle/role/app | {partly | lacks allow_slashes")
+	runImport(old.side, here.readOnly(), 0).
+		says("sys/policies/acl/default | differs\nauth/approle/role/app | {partly | lacks allow_slashes")
 }
 
 func TestConditionAddedToDefaultHere(t *testing.T) {

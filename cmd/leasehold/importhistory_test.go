@@ -182,7 +182,8 @@ func TestImportOfRandomHistories(t *testing.T) {
 					wrong = "the latest version differs"
 				}
 				if wrong != "" {
-					t.Errorf("round %d, %s, %s is %s: %s\nold %+v\nbefore %+v\nafter %+v", round, flag, mount, tree.Status, wrong, source, before, after)
+					t.Errorf("round %d, %s, %s is %s: %s\nold %+v\nbefore %+v\nafter %+v",
+						round, flag, mount, tree.Status, wrong, source, before, after)
 				}
 				state[mount] = after
 				seen[tree.Status]++

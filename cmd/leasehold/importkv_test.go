@@ -49,7 +49,8 @@ func TestImportKeepsVersionsBeyondTheLimit(t *testing.T) {
 	here.has("a/metadata/engine", `"max_versions":0`, `"custom_metadata":null`)
 
 	here.write(`a/destroy/own {"versions":[1]}`)
-	runImport(old, here.readOnly(), 0, "-apply", "-overwrite").says("a/ | kv tree: differs (kept) | different: own | missing or differ here")
+	runImport(old, here.readOnly(), 0, "-apply", "-overwrite").
+		says("a/ | kv tree: differs (kept) | different: own | missing or differ here")
 }
 
 func TestImportReadsValuesBack(t *testing.T) {

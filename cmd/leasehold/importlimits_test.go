@@ -34,7 +34,8 @@ func TestPlanNamesObjectsThatDoNotFit(t *testing.T) {
 		LIST database/roles {"keys":["app-shop","long"]}
 		GET database/roles/long {"db_name":"main","creation_statements":["CREATE ROLE \"{{name}}\" -- ` + long(40_000) + `"]}
 		LIST database/static-roles {"keys":["legacy","wide"]}
-		GET database/static-roles/wide {"db_name":"main","username":"wide","rotation_period":3600,"rotation_statements":["` + long(40_000) + `"]}
+		GET database/static-roles/wide {"db_name":"main","username":"wide","rotation_period":3600,"rotation_statements":["` +
+		long(40_000) + `"]}
 		GET rabbitmq/roles/app {"tags":"` + long(2000) + `"}
 		GET auth/approle/role/billing {"bind_secret_id":true,"token_policies":` + numbered(300) + `}
 		GET auth/userpass/users/operator {"token_policies":` + numbered(300) + `}
@@ -80,7 +81,8 @@ func TestPlanNamesObjectsThatDoNotFit(t *testing.T) {
 
 	applied := runImport(old.side, here, 2, "-apply", secretsFlag(t, openBaoSecrets))
 	for _, item := range applied.Items {
-		if foreseen := strings.Contains(item.Reason, "would be refused"); foreseen != (item.Result == "failed") || item.Result == "skipped" {
+		foreseen := strings.Contains(item.Reason, "would be refused")
+		if foreseen != (item.Result == "failed") || item.Result == "skipped" {
 			t.Errorf("%.60s: got %q (%s), want exactly those to fail that the plan has named", item.Path, item.Result, item.Reason)
 		}
 	}
@@ -236,7 +238,8 @@ func TestPlanNamesEveryFieldThatIsTooLarge(t *testing.T) {
 	applied := runImport(old.side, here, 2, "-apply", secretsFlag(t, openBaoSecrets))
 	for _, item := range applied.Items {
 		if item.Result == "failed" && !strings.Contains(item.Reason, "would be refused") {
-			t.Errorf("%.70s (%d): plan %s, apply: %s", item.Path, len(item.Path), item.Status, strings.ReplaceAll(item.Reason, long(20), ""))
+			t.Errorf("%.70s (%d): plan %s, apply: %s",
+				item.Path, len(item.Path), item.Status, strings.ReplaceAll(item.Reason, long(20), ""))
 		}
 	}
 }

@@ -98,7 +98,8 @@ func TestUnreadListCountsForWhatIsNamedButNotFound(t *testing.T) {
 		GET sys/quotas/rate-limit/all {"path":"","rate":100}
 		GET sys/quotas/rate-limit/kv {"path":"team/kv/","rate":100}`)
 	for _, list := range []string{"team/sys/mounts", "sys/namespaces"} {
-		runImport(refusingAt(old.side, list), here.readOnly(), 2).says("sys/quotas/rate-limit/kv | withheld\nsys/quotas/rate-limit/all | new")
+		runImport(refusingAt(old.side, list), here.readOnly(), 2).
+			says("sys/quotas/rate-limit/kv | withheld\nsys/quotas/rate-limit/all | new")
 	}
 
 	// A group of another namespace contains one whose members log in here.
@@ -116,7 +117,8 @@ func TestUnreadListCountsForWhatIsNamedButNotFound(t *testing.T) {
 func TestTablesSayWhoLosesWhatAndWhatYesMeans(t *testing.T) {
 	old, here := startOpenBao(t), startSide(t)
 	old.setPolicies(map[string]string{"default": openBaoDefault, "shop": rules("database/creds/app-shop read")})
-	if out := runImport(old.side, here.readOnly(), 0, "-format=table").stdout; !strings.Contains(out, `"yes" means that no loss was found`) {
+	out := runImport(old.side, here.readOnly(), 0, "-format=table").stdout
+	if !strings.Contains(out, `"yes" means that no loss was found`) {
 		t.Errorf("the plan does not say what yes means:\n%s", out)
 	}
 	out := runImport(old.side, here, 0, "-apply", "-format=table").stdout

@@ -23,7 +23,8 @@ func rules(lines ...string) (text string) {
 // openBaoDefault has the rules of OpenBao's initial default policy.
 var openBaoDefault = rules("auth/token/lookup-self read", "auth/token/renew-self update", "auth/token/revoke-self update",
 	"sys/capabilities-self update", "identity/entity/id/{{identity.entity.id}} read", "identity/entity/name/{{identity.entity.name}} read",
-	"sys/internal/ui/resultant-acl read", "sys/leases/renew update", "sys/leases/lookup update", "cubbyhole/* create read update delete list",
+	"sys/internal/ui/resultant-acl read", "sys/leases/renew update",
+	"sys/leases/lookup update", "cubbyhole/* create read update delete list",
 	"sys/wrapping/wrap update", "sys/wrapping/lookup update", "sys/wrapping/unwrap update", "sys/tools/hash update",
 	"sys/tools/hash/* update", "identity/oidc/provider/+/authorize read update")
 

@@ -10,7 +10,8 @@ import (
 func busySecret(old *openBao, first, last, destroyed int) {
 	var listed []string
 	for n := first; n <= last; n++ {
-		listed = append(listed, fmt.Sprintf(`"%d":{"created_time":"2020-01-01T00:00:00Z","deletion_time":"","destroyed":%v}`, n, n == destroyed))
+		listed = append(listed,
+			fmt.Sprintf(`"%d":{"created_time":"2020-01-01T00:00:00Z","deletion_time":"","destroyed":%v}`, n, n == destroyed))
 		old.set(fmt.Sprintf(`GET secret/data/billing/api?version=%d {"data":{"key":"v%[1]d"}}`, n))
 	}
 	old.set(fmt.Sprintf(`GET secret/metadata/billing/api {"current_version":%d,"oldest_version":%d,"max_versions":0,"versions":{%s}}`,

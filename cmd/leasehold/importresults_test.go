@@ -43,7 +43,9 @@ func TestImportSaysWhatItWroteInATree(t *testing.T) {
 }
 
 func TestImportDoesNotClaimTheWritesOfOthers(t *testing.T) {
-	for value, want := range map[string]string{"1": "kv tree: same () no value", "2": "(kept) no value was copied; 1 still different: key"} {
+	for value, want := range map[string]string{
+		"1": "kv tree: same () no value", "2": "(kept) no value was copied; 1 still different: key",
+	} {
 		old, here := startSide(t), startSide(t)
 		here.write(`sys/mounts/kv {"type":"kv"}`)
 		old.write(`sys/mounts/kv {"type":"kv"}
@@ -86,7 +88,8 @@ func TestMountSettingsThatALeaseholdOmitsAreUnset(t *testing.T) {
 	old, here := startSide(t), startSide(t)
 	old.write(`sys/mounts/kv {"type":"kv"}`)
 	runImport(old, here, 0, "-apply")
-	here.write(`sys/mounts/kv/tune {"revoke_rate":20,"reconcile_interval":"6h","listing_visibility":"unauth","allowed_response_headers":["A"]}`)
+	here.write(
+		`sys/mounts/kv/tune {"revoke_rate":20,"reconcile_interval":"6h","listing_visibility":"unauth","allowed_response_headers":["A"]}`)
 	plan := runImport(old, here.readOnly(), 0)
 	plan.says("kv/ | engine: differs () in allowed_response_headers, listing_visibility, reconcile_interval, revoke_rate")
 	plan.hides("only the new server shows")

@@ -225,7 +225,8 @@ func (r *imported) says(script string) {
 		wants, about := strings.Split(strings.TrimSpace(line), " | "), ""
 		for _, item := range r.Items {
 			if item.Path == wants[0] {
-				about += fmt.Sprintf("%s: %s (%s) %s %v %v\n", item.Kind, item.Status, item.Result, item.Reason, item.Callers, item.Warnings)
+				about += fmt.Sprintf("%s: %s (%s) %s %v %v\n",
+					item.Kind, item.Status, item.Result, item.Reason, item.Callers, item.Warnings)
 			}
 		}
 		for _, want := range wants[1:] {

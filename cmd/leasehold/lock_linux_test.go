@@ -15,7 +15,8 @@ import (
 
 // stubborn is a command whose processes ignore SIGTERM: two in its group, and the child of an orphan that has left the group and
 // dropped its environment. It prints their IDs.
-const stubborn = `trap "" TERM; sleep 600 & (env -i timeout 600 sh -c 'trap "" TERM; echo "running $0 $1 $$"; exec sleep 600' $$ $! &); wait`
+const stubborn = `trap "" TERM; sleep 600 & ` +
+	`(env -i timeout 600 sh -c 'trap "" TERM; echo "running $0 $1 $$"; exec sleep 600' $$ $! &); wait`
 
 // successor fails if one of the processes in its arguments can still act.
 const successor = `for p; do grep -s '^State:.[^ZX]' /proc/$p/status && exit 9; done; echo "alone"`

@@ -103,7 +103,8 @@ func checkPolicy(text string) ([]string, error) {
 
 func importAPI() importer.API {
 	return importer.API{Engines: all.Specs(), Route: httpapi.WriteFields, Lists: httpapi.Lists, CheckBody: httpapi.CheckBody,
-		Paths: httpapi.Paths(), SudoLists: httpapi.SudoLists(), CheckWrite: httpapi.CheckWrite, DryRun: dryrun.Check, Plugins: all.Plugins()}
+		Paths: httpapi.Paths(), SudoLists: httpapi.SudoLists(),
+		CheckWrite: httpapi.CheckWrite, DryRun: dryrun.Check, Plugins: all.Plugins()}
 }
 
 // commands are the subcommands that need more packages of this module than the client.

@@ -111,7 +111,8 @@ func lowestLimit(setting uint64, cgroup, machine memlimit.Provider) (limit uint6
 func (m *memoryMeter) read() cluster.Memory {
 	sample := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/total:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
 	}
 	metrics.Read(sample)
 	value := func(i int) uint64 { return sample[i].Value.Uint64() }

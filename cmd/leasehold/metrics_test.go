@@ -67,14 +67,17 @@ func TestNodeTellsOfRaft(t *testing.T) {
 		"vault_core_active", "vault_core_unsealed", "vault_core_handle_request", "vault_expire_num_leases",
 		"vault_expire_num_irrevocable_leases", "vault_expire_leases_by_expiration", "vault_expire_register", "vault_expire_renew",
 		"vault_expire_revoke", "vault_expire_revoke_prefix", "vault_expire_revoke_force", "vault_expire_lease_expiration",
-		"vault_expire_lease_expiration_error", "vault_token_count", "go_goroutines", "process_resident_memory_bytes", "leasehold_build_info",
+		"vault_expire_lease_expiration_error", "vault_token_count", "go_goroutines",
+		"process_resident_memory_bytes", "leasehold_build_info",
 	} {
 		if has[name] == "" {
 			t.Errorf("no series %s", name)
 		}
 	}
-	for _, pattern := range []string{`vault_raft_commitTime_count [1-9]`, `vault_raft_fsm_apply_count [1-9]`, `vault_raft_boltdb_storeLogs_count [1-9]`,
-		`vault_raft_state_leader [1-9]`, `vault_core_active 1`, `leasehold_raft_applied_index [1-9]`} {
+	for _, pattern := range []string{
+		`vault_raft_commitTime_count [1-9]`, `vault_raft_fsm_apply_count [1-9]`, `vault_raft_boltdb_storeLogs_count [1-9]`,
+		`vault_raft_state_leader [1-9]`, `vault_core_active 1`, `leasehold_raft_applied_index [1-9]`,
+	} {
 		if !regexp.MustCompile("(?m)^" + pattern).MatchString(text) {
 			t.Errorf("no line %s in:\n%s", pattern, text)
 		}

@@ -119,7 +119,8 @@ func compareMetricsPage(t *testing.T, families map[string]string) {
 	t.Helper()
 	kinds := make(map[string]string)
 	var groups []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `(\\w+\\*?)` \\| (\\w*) \\|.*\\| .+ \\|$").FindAllStringSubmatch(readPage(t, "metrics.md"), -1) {
+	tableRow := regexp.MustCompile("(?m)^\\| `(\\w+\\*?)` \\| (\\w*) \\|.*\\| .+ \\|$")
+	for _, m := range tableRow.FindAllStringSubmatch(readPage(t, "metrics.md"), -1) {
 		if prefix, group := strings.CutSuffix(m[1], "*"); group {
 			groups = append(groups, prefix)
 		} else {

@@ -65,7 +65,8 @@ const raceOptions = "atexit_sleep_ms=0"
 
 func leaseholdCommand(env []string, args ...string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), userSetting.MatchString), []string{asLeasehold + "=1", "GORACE=" + raceOptions}, env)
+	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), userSetting.MatchString),
+		[]string{asLeasehold + "=1", "GORACE=" + raceOptions}, env)
 	return cmd
 }
 
@@ -188,7 +189,8 @@ func single(t *testing.T, key string) (args []string, dir string) {
 		t.Fatal(err)
 	}
 	return []string{"-node-id=s1", "-bootstrap-expect=1", "-bootstrap-root-token=root-of-s1", "-listener-address=127.0.0.1:0",
-		"-listener-cluster-address=127.0.0.1:0", "-storage-path=" + filepath.Join(dir, "data"), "-seal-key-file=" + keyFile, patientHold}, dir
+		"-listener-cluster-address=127.0.0.1:0", "-storage-path=" + filepath.Join(dir, "data"),
+		"-seal-key-file=" + keyFile, patientHold}, dir
 }
 
 func key(fill byte) string { return base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{fill}, 32)) }

@@ -55,7 +55,8 @@ func (s *site) withTarget() *atomic.Int32 {
 	s.t.Cleanup(target.Close)
 	s.says(0, "", "secrets enable -path=hooks webhook")
 	s.says(0, "", "write hooks/config allowed_hosts=127.0.0.1")
-	s.says(0, "", "write hooks/roles/ci secret=correct-horse-battery-staple issue_url="+target.URL+" renew_url="+target.URL+" revoke_url="+target.URL)
+	s.says(0, "",
+		"write hooks/roles/ci secret=correct-horse-battery-staple issue_url="+target.URL+" renew_url="+target.URL+" revoke_url="+target.URL)
 	return calls
 }
 

@@ -24,7 +24,8 @@ func TestWrongSealKey(t *testing.T) {
 	if err := os.WriteFile(keyFile, []byte(key(2)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, args, "seal.key_file: this node cannot open the cluster's keyring: the keyring needs the seal key with fingerprint ", ", but the key file has ")
+	refused(t, args, "seal.key_file: this node cannot open the cluster's keyring: the keyring needs the seal key with fingerprint ",
+		", but the key file has ")
 	if err := os.WriteFile(keyFile, []byte(key(1)), 0o600); err != nil {
 		t.Fatal(err)
 	}

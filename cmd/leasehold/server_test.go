@@ -142,7 +142,8 @@ func TestOpenKeyFileWarns(t *testing.T) {
 	if err := os.Chmod(filepath.Join(dir, "seal.key"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	startServer(t, args...).awaitMatch(`level=WARN msg="seal key file .* is accessible to users other than its owner \(mode 0644\): chmod 600 it"`)
+	s := startServer(t, args...)
+	s.awaitMatch(`level=WARN msg="seal key file .* is accessible to users other than its owner \(mode 0644\): chmod 600 it"`)
 }
 
 func TestUnusableRootTokens(t *testing.T) {
@@ -209,6 +210,7 @@ func TestDataDirectory(t *testing.T) {
 
 func TestPlainTextOnTheNetworkIsRefused(t *testing.T) {
 	args, _ := single(t, key(1))
-	refused(t, append(args, "-listener-address=0.0.0.0:0"), `-listener-address "0.0.0.0:0" is not a loopback address`, "set listener.tls_cert_file")
+	refused(t, append(args, "-listener-address=0.0.0.0:0"),
+		`-listener-address "0.0.0.0:0" is not a loopback address`, "set listener.tls_cert_file")
 	refused(t, []string{"-dev", "-dev-listen-address=0.0.0.0:0"}, `-dev-listen-address "0.0.0.0:0" is not a loopback address`)
 }

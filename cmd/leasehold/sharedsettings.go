@@ -100,7 +100,8 @@ func settingsOf(sources, all []nodeFolder) (copied sharedSettings, warnings []st
 			i = slices.IndexFunc(sources, func(f nodeFolder) bool { return f.sets(s.Key) })
 		}
 		if i >= 0 {
-			if theirs := config.PlainValue(&sources[i].config, s); sharingOf[s.Key] == shared || !slices.ContainsFunc(sources, differsFrom(theirs)) {
+			theirs := config.PlainValue(&sources[i].config, s)
+			if sharingOf[s.Key] == shared || !slices.ContainsFunc(sources, differsFrom(theirs)) {
 				value, copied[s.Key] = theirs, theirs
 			}
 		}

@@ -22,8 +22,10 @@ func (s *sources) register(cmd *cobra.Command) {
 	f.StringVar(&s.file, "config", "", "configuration file")
 	f.BoolVar(&s.dev, "dev", false, "run a single in-memory node, for trying things out")
 	s.flagged = map[string]*string{
-		config.DevListenAddress: f.String(config.FlagName(config.DevListenAddress), "", "address of the -dev server (VAULT_DEV_LISTEN_ADDRESS; default 127.0.0.1:8200)"),
-		config.DevRootTokenID:   f.String(config.FlagName(config.DevRootTokenID), "", "root token of the -dev server (VAULT_DEV_ROOT_TOKEN_ID; default random)"),
+		config.DevListenAddress: f.String(config.FlagName(config.DevListenAddress), "",
+			"address of the -dev server (VAULT_DEV_LISTEN_ADDRESS; default 127.0.0.1:8200)"),
+		config.DevRootTokenID: f.String(config.FlagName(config.DevRootTokenID), "",
+			"root token of the -dev server (VAULT_DEV_ROOT_TOKEN_ID; default random)"),
 	}
 	for _, set := range config.Settings {
 		s.flagged[set.Key] = f.String(config.FlagName(set.Key), "", set.Help)
@@ -62,7 +64,8 @@ func (s *sources) given(cmd *cobra.Command) (map[string]string, error) {
 	var wrong error
 	for _, name := range []string{"address", "token", "namespace"} {
 		if cmd.Flags().Changed(name) {
-			wrong = fmt.Errorf("-%s is for client commands; to set where a server listens, use -%s", name, config.FlagName("listener.address"))
+			wrong = fmt.Errorf("-%s is for client commands; to set where a server listens, use -%s",
+				name, config.FlagName("listener.address"))
 		}
 	}
 	given := make(map[string]string)

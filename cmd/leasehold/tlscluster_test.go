@@ -44,10 +44,13 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 		of.Write(id, cert.Request{Node: id})
 		p.WriteFile(id+"-gossip.key", []byte(base64.StdEncoding.EncodeToString(gossipKey)))
 		args, _ := single(t, key(1))
-		return startSteady(t, nil, append(args, "-node-id="+id, fmt.Sprintf("-bootstrap-expect=%d", expect), "-bootstrap-root-token=root-of-three",
+		args = append(args, "-node-id="+id, fmt.Sprintf("-bootstrap-expect=%d", expect), "-bootstrap-root-token=root-of-three",
 			"-listener-tls-cert-file="+of.Path(id+".pem"), "-listener-tls-key-file="+of.Path(id+"-key.pem"),
-			"-cluster-tls-ca-file="+of.Path("ca.pem"), "-cluster-tls-cert-file="+of.Path(id+".pem"), "-cluster-tls-key-file="+of.Path(id+"-key.pem"),
-			"-gossip-address="+gossip[i-1], "-gossip-key-file="+p.Path(id+"-gossip.key"), "-gossip-retry-join="+strings.Join(gossip, ","))...)
+			"-cluster-tls-ca-file="+of.Path("ca.pem"), "-cluster-tls-cert-file="+of.Path(id+".pem"),
+			"-cluster-tls-key-file="+of.Path(id+"-key.pem"),
+			"-gossip-address="+gossip[i-1], "-gossip-key-file="+p.Path(id+"-gossip.key"),
+			"-gossip-retry-join="+strings.Join(gossip, ","))
+		return startSteady(t, nil, args...)
 	}
 	var nodes []*process
 	for i := range 3 {
@@ -85,14 +88,16 @@ func TestT7_ThreeNodesUnderTLS(t *testing.T) {
 		if _, err := c.Sys().Renew(ids[0], 600); err != nil {
 			t.Errorf("renew through node %d: %v", i+1, err)
 		}
-		tool := startTool(t, []string{"BAO_ADDR=" + conf.Address, "BAO_CACERT=" + p.Path("ca.pem"), "BAO_TOKEN=root-of-three"}, "operator", "raft", "list-peers")
+		tool := startTool(t, []string{"BAO_ADDR=" + conf.Address, "BAO_CACERT=" + p.Path("ca.pem"), "BAO_TOKEN=root-of-three"},
+			"operator", "raft", "list-peers")
 		if code := tool.awaitEnd(); code != 0 || strings.Count(tool.output(), "true") != 3 {
 			t.Errorf("list-peers through node %d: got %d\n%s", i+1, code, tool.output())
 		}
 	}
 	stranger := run(other, 4, 0)
 	stranger.awaitMatch(`the node that responded was refused.*signed by an authority that this node does not know`)
-	tool := startTool(t, []string{"VAULT_ADDR=" + nodes[0].awaitURL(), "VAULT_TOKEN=root-of-three"}, "operator", "raft", "list-peers", "-ca-cert="+p.Path("ca.pem"))
+	tool := startTool(t, []string{"VAULT_ADDR=" + nodes[0].awaitURL(), "VAULT_TOKEN=root-of-three"},
+		"operator", "raft", "list-peers", "-ca-cert="+p.Path("ca.pem"))
 	if code := tool.awaitEnd(); code != 0 || strings.Contains(tool.output(), "n4") {
 		t.Errorf("members: got %d\n%s\nwant the three", code, tool.output())
 	}
@@ -121,7 +126,8 @@ func rotateGossipKey(t *testing.T, p pki, addr string) {
 		{"use", fingerprint(made), fingerprint(made) + ` +3 of 3 +3 of 3`},
 		{"remove", fingerprint(old), fingerprint(made) + ` +3 of 3 +3 of 3`},
 	} {
-		tool := startTool(t, []string{"VAULT_ADDR=" + addr, "VAULT_TOKEN=root-of-three"}, "operator", "gossip", step.name, "-ca-cert="+p.Path("ca.pem"), step.key)
+		tool := startTool(t, []string{"VAULT_ADDR=" + addr, "VAULT_TOKEN=root-of-three"},
+			"operator", "gossip", step.name, "-ca-cert="+p.Path("ca.pem"), step.key)
 		if code := tool.awaitEnd(); code != 0 || !regexp.MustCompile(step.shows).MatchString(tool.output()) {
 			t.Fatalf("%s: got %d\n%s\nwant a line %q", step.name, code, tool.output(), step.shows)
 		}

@@ -37,7 +37,8 @@ func tlsCommand() *cobra.Command {
 identifies it to the other nodes and to clients, and, where the API requires them, certificates for
 clients. "create" never overwrites a file. Keep the CA's key off the nodes.`,
 		"  leasehold tls ca create\n  leasehold tls cert create -node=n1 -name=n1.example.com",
-		group("ca", "Create or replace a certificate authority", "Creates the CA that signs a cluster's certificates, and edits files of trusted CAs.",
+		group("ca", "Create or replace a certificate authority",
+			"Creates the CA that signs a cluster's certificates, and edits files of trusted CAs.",
 			"  leasehold tls ca create", caCreateCommand(), caAddCommand(), caRemoveCommand()),
 		group("cert", "Create or replace certificates", "Creates certificates signed by the CA, and puts them in place.",
 			"  leasehold tls cert create -node=n1", certCreateCommand(), certInstallCommand()))
@@ -78,7 +79,8 @@ servers.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&req.Cluster, "cluster-name", config.Default().ClusterName, "cluster_name of the nodes")
-	f.StringArrayVar(&req.Allow, "allow", nil, "DNS name (including subdomains), address or network that it may certify; may be repeated; default: any")
+	f.StringArrayVar(&req.Allow, "allow", nil,
+		"DNS name (including subdomains), address or network that it may certify; may be repeated; default: any")
 	f.IntVar(&days, "days", authorityDays, "validity in days")
 	f.StringVar(&out, "out", "ca", "output path, to which \".pem\" is added for the certificate and \"-key.pem\" for the key")
 	return cmd
@@ -95,8 +97,9 @@ func certCreateCommand() *cobra.Command {
 the other nodes check the node's ID in it, and clients the names and addresses of -name or
 localhost. With -client it is for a client of the API, which needs one if
 listener.tls_client_ca_file is set.`,
-		Example: "  leasehold tls cert create -node=n1 -name=n1.example.com -name=10.0.0.1\n  leasehold tls cert create -client=ann -days=30",
-		Args:    kit.NoArgs,
+		Example: "  leasehold tls cert create -node=n1 -name=n1.example.com -name=10.0.0.1\n" +
+			"  leasehold tls cert create -client=ann -days=30",
+		Args: kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			lifetime, err := lifetimeOf(days)
 			switch {
@@ -132,7 +135,8 @@ listener.tls_client_ca_file is set.`,
 	f.StringVar(&ca, "ca", "ca.pem", "certificate of the authority")
 	f.StringVar(&caKey, "ca-key", "ca-key.pem", "key of the authority")
 	f.IntVar(&days, "days", certDays, "validity in days")
-	f.StringVar(&out, "out", "", "output path, to which \".pem\" is added for the certificate and \"-key.pem\" for the key (default: the name)")
+	f.StringVar(&out, "out", "",
+		"output path, to which \".pem\" is added for the certificate and \"-key.pem\" for the key (default: the name)")
 	return cmd
 }
 

@@ -71,7 +71,9 @@ func newCollector(t *testing.T) *collector {
 			for _, ss := range rs.ScopeSpans {
 				for _, s := range ss.Spans {
 					s.node = node
-					s.TraceID, s.SpanID, s.ParentSpanID = strings.ToLower(s.TraceID), strings.ToLower(s.SpanID), strings.ToLower(s.ParentSpanID)
+					s.TraceID = strings.ToLower(s.TraceID)
+					s.SpanID = strings.ToLower(s.SpanID)
+					s.ParentSpanID = strings.ToLower(s.ParentSpanID)
 					c.spans = append(c.spans, s)
 				}
 			}
@@ -151,7 +153,8 @@ func TestOneTraceSpansTwoNodes(t *testing.T) {
 			t.Fatalf("no part %q of %s at %s in %+v", want.name, above, node[want.at], parts)
 		}
 		above = parts[i].SpanID
-		if want.name == "POST kv/*" && (parts[i].attribute("http.route") != "kv/*" || parts[i].attribute("leasehold.node") != node[want.at]) {
+		if want.name == "POST kv/*" &&
+			(parts[i].attribute("http.route") != "kv/*" || parts[i].attribute("leasehold.node") != node[want.at]) {
 			t.Errorf("the request's part says %+v", parts[i].Attributes)
 		}
 	}

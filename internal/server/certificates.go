@@ -82,7 +82,8 @@ func openCertificates(c config.Config, log *slog.Logger) (all certificates, err 
 			continue
 		}
 		if info, err := os.Stat(f.Key); err == nil && textfile.Exposed(info) {
-			log.Warn("the key can be read by others on this machine: allow only its owner (chmod 600)", "setting", f.keySetting, "path", f.Key)
+			log.Warn("the key can be read by others on this machine: allow only its owner (chmod 600)",
+				"setting", f.keySetting, "path", f.Key)
 		}
 		all.watched = append(all.watched, &watchedCert{Store: *one.store, certificateFiles: f})
 	}
@@ -121,8 +122,9 @@ func (all certificates) apiConfig(requested func() bool) *tls.Config {
 func (all certificates) register(reg prometheus.Registerer) {
 	for name, store := range map[string]*cert.Store{"listener": all.api, "cluster_tls": all.peers} {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name:        "leasehold_certificate_expiration_timestamp_seconds",
-			Help:        "When this node's certificate for clients (listener) or for other nodes (cluster_tls) expires, in seconds since 1970; 0 without one.",
+			Name: "leasehold_certificate_expiration_timestamp_seconds",
+			Help: "When this node's certificate for clients (listener) or for other nodes (cluster_tls) expires, " +
+				"in seconds since 1970; 0 without one.",
 			ConstLabels: prometheus.Labels{"certificate": name},
 		}, func() float64 {
 			if store == nil {
@@ -135,11 +137,11 @@ func (all certificates) register(reg prometheus.Registerer) {
 
 // fact is the line about TLS in the startup block.
 func (all certificates) fact() string {
-	say := func(s *cert.Store, plain, with string) string {
+	describe := func(s *cert.Store, mode string) string {
 		if s == nil {
-			return plain
+			return "off: plain text on loopback"
 		}
-		return fmt.Sprintf("%s, until %s", with, s.End().UTC().Format(time.DateTime))
+		return fmt.Sprintf("%s, until %s", mode, s.End().UTC().Format(time.DateTime))
 	}
 	api := "1.3"
 	if all.api != nil && all.api.Authorities() != nil {
@@ -148,5 +150,5 @@ func (all certificates) fact() string {
 	if all.api == nil && all.peers == nil {
 		return "off: everything is sent in plain text"
 	}
-	return "api " + say(all.api, "off: plain text on loopback", api) + "; peers " + say(all.peers, "off: plain text on loopback", "1.3, both sides")
+	return "api " + describe(all.api, api) + "; peers " + describe(all.peers, "1.3, both sides")
 }

@@ -21,8 +21,9 @@ func TestAReloadRefusesWhatDoesNotFit(t *testing.T) {
 		apiOnly bool // the API has files of its own
 		want    string
 	}{
-		"another node's":             {req: cert.Request{Node: "n2", Names: own.Names}, want: "belongs to node n2, not to n1"},
-		"another node's for the API": {req: cert.Request{Node: "n2", Names: own.Names}, apiOnly: true, want: "belongs to node n2, not to n1"},
+		"another node's": {req: cert.Request{Node: "n2", Names: own.Names}, want: "belongs to node n2, not to n1"},
+		"another node's for the API": {req: cert.Request{Node: "n2", Names: own.Names},
+			apiOnly: true, want: "belongs to node n2, not to n1"},
 		"a client's for the API":     {req: cert.Request{Client: "ann"}, apiOnly: true, want: "is for a client"},
 		"without the node's address": {req: cert.Request{Node: "n1"}, want: "not valid for n1.example.com"},
 		"of an unknown CA":           {req: own, otherCA: true, want: "not signed by an authority of the CA file"},

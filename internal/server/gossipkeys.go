@@ -34,7 +34,8 @@ func LoadGossipKeys(path string) ([][]byte, error) {
 			continue
 		}
 		if len(keys) == gossip.MaxKeys {
-			return nil, fmt.Errorf("gossip.key_file: %s, line %d: there are more than %d keys: delete those that no node encrypts with", path, i+1, gossip.MaxKeys)
+			return nil, fmt.Errorf("gossip.key_file: %s, line %d: there are more than %d keys: delete those that no node encrypts with",
+				path, i+1, gossip.MaxKeys)
 		}
 		keys = append(keys, key)
 	}

@@ -32,8 +32,8 @@ func (n operator) HAStatus(ctx context.Context) ([]client.HANode, error) {
 	for i, m := range members {
 		nodes[i] = client.HANode{
 			Hostname: m.ID, NodeID: m.ID, APIAddress: m.APIAddr, ClusterAddress: m.PeerAddr, Version: m.Version, Role: m.Role,
-			ActiveNode: m.Role == cluster.RoleLeader, Answered: m.Answered, Term: m.Term, AppliedIndex: m.Applied, LastIndex: m.LastIndex, Lag: m.Lag,
-			EchoMillis: m.RoundTrip.Milliseconds(), SkewMillis: m.ClockSkew.Milliseconds(), LastContact: never,
+			ActiveNode: m.Role == cluster.RoleLeader, Answered: m.Answered, Term: m.Term, AppliedIndex: m.Applied, LastIndex: m.LastIndex,
+			Lag: m.Lag, EchoMillis: m.RoundTrip.Milliseconds(), SkewMillis: m.ClockSkew.Milliseconds(), LastContact: never,
 			LogTimeOffsetMillis: m.LogTimeOffset.Milliseconds(), StateDiffers: m.StateDiffers, Health: memberHealth(m),
 		}
 		if m.EverHeard {
@@ -108,7 +108,8 @@ func (n operator) ChangeGossipKeyring(ctx context.Context, step, key string) (ht
 func describeKeyring(ring gossip.Summary, err error) (httpapi.GossipKeyring, error) {
 	shown := httpapi.GossipKeyring{Warnings: ring.Warnings, Keys: client.GossipKeyring{Members: ring.Members, Keys: []client.GossipKey{}}}
 	for _, k := range ring.Keys {
-		shown.Keys.Keys = append(shown.Keys.Keys, client.GossipKey{Fingerprint: k.Fingerprint, Members: k.Members, PrimaryMembers: k.Primary})
+		shown.Keys.Keys = append(shown.Keys.Keys,
+			client.GossipKey{Fingerprint: k.Fingerprint, Members: k.Members, PrimaryMembers: k.Primary})
 	}
 	return shown, err
 }

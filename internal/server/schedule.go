@@ -29,10 +29,11 @@ func (n *Node) openSchedule(log *slog.Logger) (*snapshot.Schedule, error) {
 	switch err := schedule.Prepare(); {
 	case err != nil && s.SnapshotDir == config.PackageSnapshotDir:
 		// "cluster create" sets it unasked, also for a machine without the package, which must still start.
-		log.Error("storage.snapshot_dir is not writable: no snapshots are saved while this node leads, until it may write there", "err", err)
+		log.Error("storage.snapshot_dir is not writable: no snapshots are saved while this node leads, until it may write there",
+			"err", err)
 	case err != nil:
-		return nil, fmt.Errorf("storage.snapshot_dir: %w: scheduled snapshots are written there; name a directory that this node may write to, "+
-			"or leave it empty", err)
+		return nil, fmt.Errorf("storage.snapshot_dir: %w: scheduled snapshots are written there; "+
+			"name a directory that this node may write to, or leave it empty", err)
 	}
 	return schedule, schedule.Register(n.metrics)
 }

@@ -68,7 +68,8 @@ func (h indexedHistory) auditLists() (wrong []violation) {
 		shown := make(map[string]bool, len(list.Listed))
 		for _, key := range list.Listed {
 			if shown[key] || strings.Contains(key, "/") {
-				wrong = append(wrong, violation{"S5", fmt.Sprintf("at %v a %s of %s shows %s once too often", list.Call, list.Kind, list.ID, key)})
+				wrong = append(wrong,
+					violation{"S5", fmt.Sprintf("at %v a %s of %s shows %s once too often", list.Call, list.Kind, list.ID, key)})
 			}
 			shown[key] = true
 		}
@@ -79,10 +80,12 @@ func (h indexedHistory) auditLists() (wrong []violation) {
 			key := strings.TrimPrefix(id, list.ID+"/")
 			alive := book[0].Ret <= list.Call && !revoked(book, list.Ret) && earliestEnd(book, list.Ret) > list.Ret+epsilon
 			gone := slices.ContainsFunc(book, func(o op) bool {
-				return o.Out == ok && o.Ret < list.Call && (o.Kind == kLookup && o.Status == absent || o.Kind == kRevoke && o.Sync && o.Err == "")
+				return o.Out == ok && o.Ret < list.Call &&
+					(o.Kind == kLookup && o.Status == absent || o.Kind == kRevoke && o.Sync && o.Err == "")
 			})
 			if alive && !shown[key] || gone && shown[key] {
-				wrong = append(wrong, violation{"S1 S5", fmt.Sprintf("at %v a %s shows %s: %v; it is gone: %v", list.Call, list.Kind, id, shown[key], gone)})
+				wrong = append(wrong,
+					violation{"S1 S5", fmt.Sprintf("at %v a %s shows %s: %v; it is gone: %v", list.Call, list.Kind, id, shown[key], gone)})
 			}
 		}
 	}
@@ -104,7 +107,8 @@ func (h indexedHistory) auditStale() (wrong []violation) {
 				}
 			}
 			if o.Gen > most {
-				wrong = append(wrong, violation{"S6", fmt.Sprintf("a stale read of %s shows generation %d, at most %d can be", id, o.Gen, most)})
+				wrong = append(wrong,
+					violation{"S6", fmt.Sprintf("a stale read of %s shows generation %d, at most %d can be", id, o.Gen, most)})
 			}
 		}
 	}
@@ -120,7 +124,8 @@ func (h indexedHistory) auditTarget() (wrong []violation) {
 			continue
 		}
 		bad := func(guarantee, format string, args ...any) {
-			wrong = append(wrong, violation{guarantee, fmt.Sprintf("at %v %s of %s (%s): ", e.At, e.Action, e.Name, e.ID) + fmt.Sprintf(format, args...)})
+			wrong = append(wrong,
+				violation{guarantee, fmt.Sprintf("at %v %s of %s (%s): ", e.At, e.Action, e.Name, e.ID) + fmt.Sprintf(format, args...)})
 		}
 		switch first := owner[e.Name]; {
 		case e.ID == "": // an orphan has no lease
@@ -167,7 +172,8 @@ func (h indexedHistory) auditKeys() (wrong []violation) {
 	}
 	for _, o := range h.Ops {
 		if strings.HasPrefix(o.Spent, "db/") && !made[o.Spent] {
-			wrong = append(wrong, violation{"S20", fmt.Sprintf("the key %s was used up by %s, which was never made: %s", o.Key, o.Spent, describe(o))})
+			wrong = append(wrong,
+				violation{"S20", fmt.Sprintf("the key %s was used up by %s, which was never made: %s", o.Key, o.Spent, describe(o))})
 		}
 		if o.Kind != kIssue || o.Out != ok {
 			continue
@@ -177,7 +183,8 @@ func (h indexedHistory) auditKeys() (wrong []violation) {
 				continue
 			}
 			if first, twice := seen[what]; twice {
-				wrong = append(wrong, violation{"S20", fmt.Sprintf("%s was acknowledged twice:\n    %s\n    %s", what, describe(first), describe(o))})
+				wrong = append(wrong,
+					violation{"S20", fmt.Sprintf("%s was acknowledged twice:\n    %s\n    %s", what, describe(first), describe(o))})
 			}
 			seen[what] = o
 		}
@@ -210,7 +217,9 @@ func (h indexedHistory) auditReplicas() (wrong []violation) {
 			wrong = append(wrong, violation{"S18", fmt.Sprintf("%s and %s differ at index %d", first.Node, x.Node, x.Index)})
 		}
 		if twice && first.Answers != x.Answers {
-			wrong = append(wrong, violation{"S18", fmt.Sprintf("at index %d, %s has %s, and %s has %s", x.Index, first.Node, first.Answers, x.Node, x.Answers)})
+			wrong = append(wrong, violation{
+				"S18", fmt.Sprintf("at index %d, %s has %s, and %s has %s", x.Index, first.Node, first.Answers, x.Node, x.Answers),
+			})
 		}
 		at[x.Index] = x
 	}
@@ -258,7 +267,8 @@ func (h indexedHistory) auditQuota() (wrong []violation) {
 			}
 		}
 		if least > seats || o.Out == refused && most < seats {
-			wrong = append(wrong, violation{"S27", fmt.Sprintf("%d to %d leases of a quota of %d live: %s", least, most, seats, describe(o))})
+			wrong = append(wrong,
+				violation{"S27", fmt.Sprintf("%d to %d leases of a quota of %d live: %s", least, most, seats, describe(o))})
 		}
 	}
 	return wrong
@@ -305,7 +315,8 @@ func (h indexedHistory) auditJobs() (wrong []violation) {
 	for _, x := range h.Samples {
 		for _, id := range x.Followed {
 			if !paced[fmt.Sprint("job ", id)] {
-				wrong = append(wrong, violation{"L15", fmt.Sprintf("%s has job %d and another for its prefix at index %d", x.Node, id, x.Index)})
+				wrong = append(wrong,
+					violation{"L15", fmt.Sprintf("%s has job %d and another for its prefix at index %d", x.Node, id, x.Index)})
 			}
 		}
 	}
@@ -322,7 +333,8 @@ func (h indexedHistory) auditEnd() (wrong []violation) {
 		what      string
 	}{
 		{"L1", a.Led, "no leader"}, {"L2", a.Served, "no write is acknowledged"},
-		{"L9", a.Level, "not all nodes caught up: " + a.Lacking}, {"L5 L6", a.Settled, "leases did not end: " + strings.Join(a.Leases, ", ")},
+		{"L9", a.Level, "not all nodes caught up: " + a.Lacking},
+		{"L5 L6", a.Settled, "leases did not end: " + strings.Join(a.Leases, ", ")},
 	} {
 		if c.at == 0 { // the later ones follow from it
 			wrong = append(wrong, violation{c.guarantee, "after the heal: " + c.what})

@@ -115,7 +115,9 @@ func (c *client) node() *life {
 var errLost = errors.New("the connection broke")
 
 // serve is forward for work that needs a read index first.
-func (c *client) serve(ctx context.Context, l *life, write bool, work func(ctx context.Context, on *life, now lease.Time) error) (string, error) {
+func (c *client) serve(
+	ctx context.Context, l *life, write bool, work func(ctx context.Context, on *life, now lease.Time) error,
+) (string, error) {
 	begun := false
 	out, err := c.forward(ctx, l, write, func(ctx context.Context, on *life) (err error) {
 		now := on.node.Now()
@@ -209,7 +211,8 @@ func (c *client) issue(ctx context.Context, l *life, by holder, at place, keyed 
 		if out == ok {
 			c.issued(&o, made.Lease)
 		}
-		if e, refused := errors.AsType[*lease.Error](err); refused && e.Code == lease.Conflict && strings.HasSuffix(e.Message, "has ended") {
+		e, refused := errors.AsType[*lease.Error](err)
+		if refused && e.Code == lease.Conflict && strings.HasSuffix(e.Message, "has ended") {
 			o.Spent = strings.Split(e.Message, `"`)[1]
 		}
 		if out == ok || !keyed || ctx.Err() != nil {

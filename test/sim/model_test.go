@@ -156,8 +156,9 @@ func (h indexedHistory) linearizable() (wrong []violation) {
 			ops = append(ops, porcupine.Operation{ClientId: o.Client, Input: o, Call: int64(o.Call), Return: int64(ret)})
 		}
 		if got := porcupine.CheckOperationsTimeout(leaseModel, ops, 20*time.Second); got != porcupine.Ok {
-			wrong = append(wrong, violation{"S1 S2 S3 S5 S6 S7 S8 S17", fmt.Sprintf("the calls of %s have no order that explains them (%v):\n%s",
-				id, got, listing(h.books[id]))})
+			wrong = append(wrong,
+				violation{"S1 S2 S3 S5 S6 S7 S8 S17", fmt.Sprintf("the calls of %s have no order that explains them (%v):\n%s",
+					id, got, listing(h.books[id]))})
 		}
 	}
 	return wrong

@@ -61,7 +61,8 @@ var plantedBugs = []struct {
 }{
 	{"a lost renewal", "S5", func(h *history) bool {
 		o := h.find(func(o *op, book []op) bool {
-			return o.Kind == kLookup && o.Status == active && o.Gen > 1 && plain(book) && before(o, book).Kind == kRenew && before(o, book).Gen == o.Gen
+			return o.Kind == kLookup && o.Status == active && o.Gen > 1 && plain(book) &&
+				before(o, book).Kind == kRenew && before(o, book).Gen == o.Gen
 		})
 		if o == nil {
 			return false
@@ -139,7 +140,8 @@ var plantedBugs = []struct {
 				last := before(&p, book)
 				if below(id, p.ID) && book[0].Ret < p.Call && last.Exp > p.Ret+time.Second &&
 					!slices.ContainsFunc(book, func(o op) bool { return o.Kind == kLookup && o.Status != active && o.Call < p.Ret }) {
-					h.Ops = append(h.Ops, op{Client: 99, Kind: kLookup, ID: id, Out: ok, Status: active, Gen: last.Gen, Exp: last.Exp, Call: p.Ret + 1, Ret: p.Ret + 2})
+					h.Ops = append(h.Ops, op{Client: 99, Kind: kLookup, ID: id, Out: ok,
+						Status: active, Gen: last.Gen, Exp: last.Exp, Call: p.Ret + 1, Ret: p.Ret + 2})
 					return true
 				}
 			}
@@ -153,7 +155,8 @@ var plantedBugs = []struct {
 			for id, book := range books {
 				key := strings.TrimPrefix(id, list.ID+"/")
 				at := slices.Index(list.Listed, key)
-				if list.Kind == kList && at >= 0 && plain(book) && book[0].Ret < list.Call && earliestEnd(book, list.Ret) > list.Ret+2*epsilon {
+				if list.Kind == kList && at >= 0 && plain(book) && book[0].Ret < list.Call &&
+					earliestEnd(book, list.Ret) > list.Ret+2*epsilon {
 					list.Listed = slices.Delete(list.Listed, at, at+1)
 					return true
 				}

@@ -121,7 +121,8 @@ func (s *sim) bootstrap() error {
 	}
 	caller, err := l.token(root)
 	if err == nil {
-		_, err = l.core.Tokens.Create(ctx, caller, tokens.Request{Path: "auth/token/create", ID: tenant.bearer, Policies: []string{"default"}})
+		_, err = l.core.Tokens.Create(ctx, caller,
+			tokens.Request{Path: "auth/token/create", ID: tenant.bearer, Policies: []string{"default"}})
 	}
 	if err != nil {
 		return fmt.Errorf("create the tenant's token: %w", err)

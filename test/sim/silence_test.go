@@ -118,7 +118,8 @@ func TestNoEarlyElectionInDoubt(t *testing.T) {
 				c.play(n, leader, rest)
 				time.Sleep(time.Second)
 				if got := rest[1].node; got.Term() != term || got.IsSilent(leader.id) {
-					t.Errorf("got term %d, silent %v; want term %d still, and a leader that is trusted", got.Term(), got.IsSilent(leader.id), term)
+					t.Errorf("got term %d, silent %v; want term %d still, and a leader that is trusted",
+						got.Term(), got.IsSilent(leader.id), term)
 				}
 			})
 		})

@@ -140,6 +140,7 @@ func report(t *testing.T, h *history, wrong []violation) {
 		t.Errorf("the history is lost: %v", err)
 		return
 	}
-	t.Errorf("seed %d of %d nodes; the history is in %s; LEASEHOLD_SIM_HISTORY=%s go test -tags manual -run TestKeptHistory ./test/sim checks it again",
+	t.Errorf("seed %d of %d nodes; the history is in %s; "+
+		"LEASEHOLD_SIM_HISTORY=%s go test -tags manual -run TestKeptHistory ./test/sim checks it again",
 		h.Seed, h.Nodes, path, path)
 }

@@ -16,7 +16,9 @@ import (
 type snapStore struct{ d *disk }
 
 // Create implements raft.SnapshotStore.
-func (s snapStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s snapStore) Create(
+	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
 	if s.d.full {

@@ -195,7 +195,8 @@ func (c *tally) String() string {
 		calls += n
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d runs, %.1f virtual hours, %d calls checked (%d of unknown outcome), %d leases expired, %d leaderships, %d crashes, %d snapshots installed, %d members removed, %d violations\n",
+	fmt.Fprintf(&b, "%d runs, %.1f virtual hours, %d calls checked (%d of unknown outcome), %d leases expired, "+
+		"%d leaderships, %d crashes, %d snapshots installed, %d members removed, %d violations\n",
 		c.runs, c.virtual.Hours(), calls, c.unknown, c.expired, c.leads, c.crashes, c.installs, c.removed, c.wrong)
 	fmt.Fprintf(&b, "a leader ended to the next one ready: p50 %v, p99 %v of %d; a lease ended to its destruction: p50 %v, p99 %v of %d\n",
 		quantile(c.gaps, .5).Round(time.Millisecond), quantile(c.gaps, .99).Round(time.Millisecond), len(c.gaps),

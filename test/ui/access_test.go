@@ -148,10 +148,13 @@ func (p *tab) focus() focus {
 	p.t.Helper()
 	var f focus
 	text := js[string](p, `(() => {
-		const e = document.activeElement, box = e.getBoundingClientRect(), style = getComputedStyle(e), dialog = document.querySelector("dialog");
+		const e = document.activeElement, box = e.getBoundingClientRect(), style = getComputedStyle(e);
+		const dialog = document.querySelector("dialog");
 		return JSON.stringify({
-			text: e === document.body ? "" : (e.getAttribute("aria-label") ?? e.textContent.trim() ?? "") || e.id, top: Math.round(box.top + scrollY), left: Math.round(box.left),
-			visible: style.outlineStyle === "solid" && parseFloat(style.outlineWidth) >= 2 && style.outlineColor !== getComputedStyle(document.body).backgroundColor && box.width > 0,
+			text: e === document.body ? "" : (e.getAttribute("aria-label") ?? e.textContent.trim() ?? "") || e.id,
+			top: Math.round(box.top + scrollY), left: Math.round(box.left),
+			visible: style.outlineStyle === "solid" && parseFloat(style.outlineWidth) >= 2 &&
+				style.outlineColor !== getComputedStyle(document.body).backgroundColor && box.width > 0,
 			within: Boolean(dialog && (dialog.contains(e) || e === document.body)),
 		});
 	})()`)
@@ -180,7 +183,8 @@ func TestKeysAlone(t *testing.T) {
 	p.run(chromedp.Reload()) // so that the focus starts at the beginning
 	p.until("the table", `document.querySelectorAll(".leases tbody tr").length === 3 && document.querySelector(".tree .here")`)
 	want := js[int](p,
-		`[...document.querySelectorAll("a[href], button, input, select, [tabindex='0']")].filter((e) => e.checkVisibility({ visibilityProperty: true })).length`)
+		`[...document.querySelectorAll("a[href], button, input, select, [tabindex='0']")]
+			.filter((e) => e.checkVisibility({ visibilityProperty: true })).length`)
 	p.keys(kb.Tab)
 	var stops []focus
 	for range want + 5 {
@@ -263,7 +267,8 @@ func TestReducedMotion(t *testing.T) {
 	p := newTab(t, cluster.Nodes[0])
 	moves := func() string {
 		return js[string](p, `(() => {
-			const made = ["pulse", "meter-fill"].map((name) => document.body.appendChild(Object.assign(document.createElement("div"), { className: name })));
+			const made = ["pulse", "meter-fill"]
+				.map((name) => document.body.appendChild(Object.assign(document.createElement("div"), { className: name })));
 			const found = made.map((e) => getComputedStyle(e)).map((s) => s.animationName + " " + s.transitionDuration);
 			made.forEach((e) => e.remove());
 			return found.join(", ");

@@ -36,7 +36,8 @@ func TestCopy(t *testing.T) {
 		said := button + `.closest(".copyable").querySelector("[role=status]").textContent`
 		p.until("that it is copied", said+` === "Copied"`)
 		js[bool](p,
-			`(document.body.append(Object.assign(document.createElement("textarea"), { id: "paste" })), document.getElementById("paste").focus(), true)`)
+			`(document.body.append(Object.assign(document.createElement("textarea"), { id: "paste" })),
+			document.getElementById("paste").focus(), true)`)
 		p.run(chromedp.KeyEvent("v", chromedp.KeyModifiers(chromedp.ModifierCtrl), func(k *input.DispatchKeyEventParams) {
 			k.Commands = []string{"paste"}
 		}))

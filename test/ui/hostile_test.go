@@ -71,7 +71,8 @@ func TestHostileNames(t *testing.T) {
 		p.sees(c.sees)
 	}
 	if js[bool](p,
-		`globalThis.owned !== undefined || document.querySelector("#app script, #app [onerror], #app [onload]") !== null || [...document.querySelectorAll("img")].some((i) => !i.src.endsWith("/icon.svg"))`) {
+		`globalThis.owned !== undefined || document.querySelector("#app script, #app [onerror], #app [onload]") !== null ||
+		[...document.querySelectorAll("img")].some((i) => !i.src.endsWith("/icon.svg"))`) {
 		t.Error("a name became an element")
 	}
 	known := []string{"sys/leases", "sys/health", "sys/ha-status", "sys/capabilities-self", "sys/internal/ui/mounts",
@@ -134,8 +135,10 @@ func inside(p *tab, what string, wide int64) {
 	p.t.Helper()
 	out := js[string](p,
 		fmt.Sprintf(
-			`[...document.querySelectorAll("body *")].filter((e) => e.checkVisibility() && !e.closest(".hidden, .skip, pre, .scroll, nav, svg")
-		&& (e.getBoundingClientRect().right > %[1]d + 0.5 || e.getBoundingClientRect().left < -0.5)).slice(0, 3).map((e) => e.outerHTML.slice(0, 120)).join("\n")`, wide))
+			`[...document.querySelectorAll("body *")]
+			.filter((e) => e.checkVisibility() && !e.closest(".hidden, .skip, pre, .scroll, nav, svg")
+				&& (e.getBoundingClientRect().right > %[1]d + 0.5 || e.getBoundingClientRect().left < -0.5))
+			.slice(0, 3).map((e) => e.outerHTML.slice(0, 120)).join("\n")`, wide))
 	if out != "" {
 		p.t.Errorf("%s, %d wide: outside of the window are\n%s", what, wide, out)
 	}

@@ -64,8 +64,10 @@ func watching(t *testing.T, token string) (context.Context, context.CancelFunc) 
 		globalThis.measured = new Promise((resolve) => (tell = resolve));
 		const note = (name) => (seen[name] = 0, requestAnimationFrame(() => setTimeout(() => {
 			seen[name] = performance.now();
-			if (name === "whole") tell(JSON.stringify({ ...seen, calls: performance.getEntriesByType("resource").filter((r) => r.name.includes("/v1/"))
-				.map((r) => new URL(r.name).pathname.slice(4) + " " + Math.round(r.startTime) + "-" + Math.round(r.responseEnd)).join(", ") }));
+			if (name === "whole") tell(JSON.stringify({ ...seen, calls: performance.getEntriesByType("resource")
+				.filter((r) => r.name.includes("/v1/"))
+				.map((r) => new URL(r.name).pathname.slice(4) + " " + Math.round(r.startTime) + "-" + Math.round(r.responseEnd))
+				.join(", ") }));
 		})));
 		addEventListener("DOMContentLoaded", () => new MutationObserver((_, me) => {
 			const rows = document.querySelector(".expiry .bar, .leases tbody tr");

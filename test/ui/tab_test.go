@@ -187,7 +187,8 @@ func (p *tab) requests() []*network.Request {
 func (p *tab) press(within, text string) {
 	p.t.Helper()
 	find := fmt.Sprintf(
-		`[...(document.querySelector(%q)?.querySelectorAll("button, a") ?? [])].find((e) => e.textContent.trim() === %q && e.getAttribute("aria-disabled") !== "true")`, within, text)
+		`[...(document.querySelector(%q)?.querySelectorAll("button, a") ?? [])]
+			.find((e) => e.textContent.trim() === %q && e.getAttribute("aria-disabled") !== "true")`, within, text)
 	p.until("the button "+text, find)
 	js[bool](p, find+".click() ?? true")
 }

@@ -37,7 +37,8 @@ func newWorld(t *testing.T, role string) *world {
 	w.shell(t, w.dir, `leasehold secrets enable database
 leasehold write database/config/main plugin_name=postgresql-database-plugin allowed_roles="$3" connection_url="$1" username="$2" password=@password
 leasehold write "database/roles/$3" db_name=main default_ttl=1h max_ttl=24h \
-  creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'"`, w.db.URL(w.db.Addr), w.db.User, role)
+  creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'"`,
+		w.db.URL(w.db.Addr), w.db.User, role)
 	return w
 }
 

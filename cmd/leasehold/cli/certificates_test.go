@@ -52,7 +52,8 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		{"another name", time.Hour, true, tls.NoClientCert, []string{"-tls-server-name=n9"},
 			"is for another name.", "one of its names in the address"},
 		{"an old one", -time.Minute, true, tls.NoClientCert, nil, "has expired or is not valid yet.", "check this machine's clock"},
-		{"none of the client", time.Hour, true, tls.RequireAnyClientCert, nil, "requires a client certificate.", "-client-cert and -client-key"},
+		{"none of the client", time.Hour, true, tls.RequireAnyClientCert, nil,
+			"requires a client certificate.", "-client-cert and -client-key"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Setenv("HOME", t.TempDir())

@@ -153,7 +153,8 @@ func TestPromptIsNotShown(t *testing.T) {
 			sent.Store("")
 			shown, code := term.run(t, server.URL, test.typed, "login", "-method=userpass", "username=ann")
 			if sent.Load() != test.sent || code != test.code || !strings.Contains(shown, test.shown) {
-				t.Errorf("got exit code %d, sent %s, shown\n%s\nwant %d, %s and %q", code, sent.Load(), shown, test.code, test.sent, test.shown)
+				t.Errorf("got exit code %d, sent %s, shown\n%s\nwant %d, %s and %q",
+					code, sent.Load(), shown, test.code, test.sent, test.shown)
 			}
 			if strings.Contains(shown, "correct") {
 				t.Errorf("the password was shown:\n%s", shown)

@@ -46,7 +46,8 @@ func TestLargeActionsAsk(t *testing.T) {
 				if did := api.wasAsked(test.does) || api.wasAsked(put); did != answer.does || (code == 0) != answer.does {
 					t.Errorf("done: got %t with exit code %d, want %t\n%s", did, code, answer.does, shown)
 				}
-				if asked := answer.flags == nil; strings.Contains(shown, test.shown) != asked || strings.Contains(shown, "(yes/no)") != asked {
+				asked := answer.flags == nil
+				if strings.Contains(shown, test.shown) != asked || strings.Contains(shown, "(yes/no)") != asked {
 					t.Errorf("asked: want %t, with %q, got\n%s", asked, test.shown, shown)
 				}
 			})

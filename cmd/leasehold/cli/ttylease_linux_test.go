@@ -153,7 +153,8 @@ func TestRevokingNothingSaysSo(t *testing.T) {
 	}))
 	defer server.Close()
 	for _, command := range []string{"lease revoke abc", "lease revoke -yes -prefix db", "lease revoke -yes -prefix -at-most=5 db",
-		"lease revoke -yes -search -label=a:b", "token revoke hvs.other", "token revoke -accessor abc", "token revoke -mode=path auth/jwt"} {
+		"lease revoke -yes -search -label=a:b", "token revoke hvs.other",
+		"token revoke -accessor abc", "token revoke -mode=path auth/jwt"} {
 		shown, code := openTerminal(t).run(t, server.URL, "", strings.Fields(command)...)
 		if code != 0 || !strings.Contains(shown, "Nothing was revoked") {
 			t.Errorf("%s: got exit code %d and %q", command, code, shown)
@@ -183,7 +184,8 @@ func TestAnInterruptedRevocationGoesOn(t *testing.T) {
 				if n == 4 { // the rate is known after a second
 					io.WriteString(term.keyboard, "\x03")
 				}
-				fmt.Fprintf(w, `{"data":{"jobs":[{"id":"8","selector":%q,"state":"revoking","total":200,"done":%d,"left":%d}]}}`, selector, n, 200-n)
+				fmt.Fprintf(w, `{"data":{"jobs":[{"id":"8","selector":%q,"state":"revoking","total":200,"done":%d,"left":%d}]}}`,
+					selector, n, 200-n)
 			}))
 			defer server.Close()
 			shown, code := term.run(t, server.URL, "", strings.Fields(command)...)

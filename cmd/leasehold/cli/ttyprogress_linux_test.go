@@ -102,7 +102,8 @@ func TestSnapshotsShowTheirProgress(t *testing.T) {
 			shown, code = openTerminal(t).runWith(t, who.env, server.URL, "",
 				append([]string{"operator", "raft", "snapshot", "restore", "-yes", file}, who.args...)...)
 			bar := "[########################] 100%  " + size + " sent"
-			if got := strings.Contains(shown, "\r"+bar+"\x1b[K"); code != 0 || got != who.shown || !who.shown && strings.Contains(shown, "sent") {
+			got := strings.Contains(shown, "\r"+bar+"\x1b[K")
+			if code != 0 || got != who.shown || !who.shown && strings.Contains(shown, "sent") {
 				t.Errorf("restoring: exit code %d and %q, want 0, and %q: %v", code, shown, bar, who.shown)
 			}
 		})

@@ -59,7 +59,8 @@ func (p *Plan) findCapitals(ns *namespace, folded []foldedRoute) {
 			default:
 				continue
 			}
-			acl.item.warn("the rule for %s %s capitals in a name, and then does not apply here: write names in lower case", asWritten(r.Path), how)
+			acl.item.warn("the rule for %s %s capitals in a name, and then does not apply here: write names in lower case",
+				asWritten(r.Path), how)
 			if r.Capabilities != 0 && !r.Capabilities.Has(policy.Deny) {
 				acl.lacks = append(acl.lacks, asWritten(r.Path)+" (capitals in a name)")
 			}
@@ -77,7 +78,8 @@ func (p *Plan) withCapitalValues(r rootedRule) rootedRule {
 	r.Path = literalAlias.ReplaceAllStringFunc(r.Path, func(template string) string {
 		match := literalAlias.FindStringSubmatch(template)
 		m := p.byAccessor[match[1]]
-		if m == nil || m.mountType == "userpass" || m.mountType == "kubernetes" || match[2] == "metadata.role_name" && m.mountType == "approle" {
+		if m == nil || m.mountType == "userpass" || m.mountType == "kubernetes" ||
+			match[2] == "metadata.role_name" && m.mountType == "approle" {
 			return template
 		}
 		return "X"

@@ -49,7 +49,8 @@ func cameWithRandom(old *policy.Policy) bool {
 	for _, r := range old.Rules {
 		paths += " " + r.Path + " "
 	}
-	return strings.Contains(paths, " sys/tools/hash/*  sys/tools/random  sys/tools/random/* ") && !strings.Contains(paths, " identity/oidc/")
+	return strings.Contains(paths, " sys/tools/hash/*  sys/tools/random  sys/tools/random/* ") &&
+		!strings.Contains(paths, " identity/oidc/")
 }
 
 // compareDefault compares the policy that nearly every token has. It is never written: here it limits tokens to their own leases.

@@ -173,7 +173,8 @@ func (d *drain) listLeases(ctx context.Context, lookup string, mounts []string, 
 		d.fail(lookup, fmt.Errorf("%w: the token needs list and sudo on exactly this path, with its slash", refused))
 	}
 	for _, mount := range mounts {
-		for _, id := range d.from.walk(ctx, &d.progress, lookup+mount, func(folder string, err error) { d.fail(lookup+mount+folder, err) }) {
+		failFolder := func(folder string, err error) { d.fail(lookup+mount+folder, err) }
+		for _, id := range d.from.walk(ctx, &d.progress, lookup+mount, failFolder) {
 			ids = append(ids, mount+id)
 		}
 	}

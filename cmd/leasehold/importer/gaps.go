@@ -114,7 +114,8 @@ func (p *Plan) findGaps(ns *namespace, all []gap) {
 		}
 		rooted := rootRules("", &policy.Policy{Rules: rules}, acl.allowsSlashes())
 		rooted = slices.DeleteFunc(rooted, func(r rootedRule) bool { return r.Capabilities.Has(policy.Deny) || r.Capabilities == 0 })
-		acl.lacks = slices.Concat(acl.lacks, reached(policy.NewACL(&policy.Policy{Rules: rules}), rooted, gaps), withoutRoute(rooted, areas))
+		acl.lacks = slices.Concat(acl.lacks,
+			reached(policy.NewACL(&policy.Policy{Rules: rules}), rooted, gaps), withoutRoute(rooted, areas))
 	}
 }
 

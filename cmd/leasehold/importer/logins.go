@@ -27,7 +27,8 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 	item.Callers = &Callers{}
 	l.gains = l.findPolicies()
 	if path := p.uncoveredByDefault(l); path != "" {
-		l.gains = append(l.gains, "the default policy here lacks the old one's rule for "+path+", which limits one of the role's wider rules")
+		l.gains = append(l.gains,
+			"the default policy here lacks the old one's rule for "+path+", which limits one of the role's wider rules")
 	}
 	l.losses = l.lostWithDefault()
 	if !p.from.leasehold {

@@ -265,7 +265,8 @@ func (p *Plan) compareMount(ctx context.Context, m *mount, route string, here va
 func (p *Plan) enable(ctx context.Context, m *mount, path string, settings values, options map[string]string) error {
 	route, body := path+"/tune", settings
 	if m.mountType != "token" { // that came with its namespace
-		route, body = path, values{"type": typeOf(m.item.old), "description": settings["description"], "options": options, "config": settings}
+		route = path
+		body = values{"type": typeOf(m.item.old), "description": settings["description"], "options": options, "config": settings}
 		delete(settings, "description")
 		delete(settings, "options")
 		for _, name := range fixedFlags {

@@ -200,7 +200,8 @@ func (p *Plan) compare(item *Item, at *location, k *kind, table *field.Table, wa
 	item.write = func(ctx context.Context) error { return p.send(ctx, item, item.Path, body) }
 	p.arrivePaused(item, body, have)
 	if k.unreadable && len(item.old) == 0 {
-		item.warn("the old server does not show its settings: if it has a password_policy or a username_template, add them to the secrets file")
+		item.warn("the old server does not show its settings: " +
+			"if it has a password_policy or a username_template, add them to the secrets file")
 		if item.Status == Same {
 			item.set(NotCompared, "it exists here")
 		}

@@ -228,7 +228,8 @@ left unchanged; 0 restores the default.`,
 }
 
 func secretsDisableCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc) *cobra.Command {
-	return disableCommand(conn, out, confirm, secretsEngine, "Revoke them all and disable the engine with its configuration?", &cobra.Command{
+	const question = "Revoke them all and disable the engine with its configuration?"
+	return disableCommand(conn, out, confirm, secretsEngine, question, &cobra.Command{
 		Use:   "disable PATH",
 		Short: "Revoke an engine's leases and disable it",
 		Long: `Revokes every lease of an engine, then removes the engine. If something cannot be destroyed, the

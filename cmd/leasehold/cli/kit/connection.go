@@ -127,7 +127,8 @@ func (conn *Connection) ClientOf(config client.Config) (*client.Client, error) {
 		}
 		return nil, Local(what, "setting up the connection", "an address such as http://127.0.0.1:8200 for -address or VAULT_ADDR.")
 	}
-	return nil, Local(err, "setting up the connection", "the connection flags and their variables are listed under \"Global Flags\" in -help.")
+	return nil, Local(err, "setting up the connection",
+		"the connection flags and their variables are listed under \"Global Flags\" in -help.")
 }
 
 // Config returns the client's configuration from flags, environment and token file.

@@ -25,7 +25,9 @@ func kvMetadataCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 func kvMetadataGetCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	var mount string
 	cmd := &cobra.Command{
-		Use: "get KEY", Short: "Show the versions and settings of a key", Long: `Shows the versions and settings of a key, without its values.`,
+		Use:     "get KEY",
+		Short:   "Show the versions and settings of a key",
+		Long:    `Shows the versions and settings of a key, without its values.`,
 		Example: `  leasehold kv metadata get -mount=secret app/db`,
 	}
 	mountFlag(cmd, &mount)

@@ -163,7 +163,8 @@ func sendVersions(ctx context.Context, c *client.Client, out *kit.Output, at kvK
 }
 
 func kvUndeleteCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
-	return kvVersionsCommand(conn, out, "undelete", "Restore deleted versions", `Restores deleted versions of a key. Destroyed ones are gone.`)
+	return kvVersionsCommand(conn, out, "undelete", "Restore deleted versions",
+		`Restores deleted versions of a key. Destroyed ones are gone.`)
 }
 
 func kvDestroyCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {

@@ -102,7 +102,8 @@ func listHistory(cmd *cobra.Command, c *client.Client, out *kit.Output, filter c
 		}
 		for i := range found.Data.Leases {
 			e := &found.Data.Leases[i]
-			rows = append(rows, []string{localTime(&e.Time), e.LeaseID, e.Type, e.Cause, kit.RequesterName(e.Requester), localTime(e.IssueTime)})
+			rows = append(rows,
+				[]string{localTime(&e.Time), e.LeaseID, e.Type, e.Cause, kit.RequesterName(e.Requester), localTime(e.IssueTime)})
 		}
 		page.After = found.Data.Next
 		page.Limit = want - len(rows) + 1

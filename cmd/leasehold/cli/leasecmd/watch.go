@@ -61,7 +61,8 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	}
 	var ago kit.Seconds
 	if err := ago.Set(text); err != nil {
-		return time.Time{}, kit.Usagef("-since takes a duration such as 1h, or a time such as 2026-01-31T12:00:00Z, not %s.", kit.Quote(text))
+		return time.Time{}, kit.Usagef("-since takes a duration such as 1h, or a time such as 2026-01-31T12:00:00Z, not %s.",
+			kit.Quote(text))
 	}
 	return now.Add(-ago.Duration()), nil
 }

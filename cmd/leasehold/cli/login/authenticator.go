@@ -58,7 +58,8 @@ func loginMethodOf(typed string) (string, loginMethod, error) {
 	name := kit.CleanPath(typed)
 	method, ok := loginMethods[name]
 	if !ok {
-		return "", loginMethod{}, kit.Usagef("Unknown login method: %s. Use one of %s; for other methods, use \"leasehold write auth/...\".",
+		return "", loginMethod{}, kit.Usagef(
+			"Unknown login method: %s. Use one of %s; for other methods, use \"leasehold write auth/...\".",
 			kit.Quote(name), strings.Join(Methods(), ", "))
 	}
 	return name, method, nil
@@ -121,7 +122,8 @@ func (auth *Authenticator) loginArgs(name string, method loginMethod, args []str
 			_, twice := given[key]
 			switch {
 			case key != "mount" && !slices.Contains(method.takes, key):
-				return nil, kit.Usagef("The login method %s has no parameter %s: it takes %s.", name, kit.Quote(key), strings.Join(method.takes, ", "))
+				return nil, kit.Usagef("The login method %s has no parameter %s: it takes %s.",
+					name, kit.Quote(key), strings.Join(method.takes, ", "))
 			case !isText:
 				return nil, kit.Usagef("The parameter %s must be a string, but is %s.", key, fmt.Sprint(value))
 			case twice:

@@ -140,7 +140,8 @@ func (auth *Authenticator) explainLogin(ctx context.Context, c *client.Client, n
 	if err != nil {
 		return err
 	}
-	secret, err := c.Write(ctx, "auth/"+given["mount"]+"/explain", map[string]string{"role": given["role"], "jwt": strings.TrimSpace(token)})
+	secret, err := c.Write(ctx, "auth/"+given["mount"]+"/explain",
+		map[string]string{"role": given["role"], "jwt": strings.TrimSpace(token)})
 	if err != nil {
 		return kit.Failed(err, "explaining the login")
 	}

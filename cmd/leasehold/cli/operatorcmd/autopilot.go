@@ -52,7 +52,8 @@ func autopilotSetCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 removes a voter that has been silent for -dead-server-last-contact-threshold, as long as at least
 -min-quorum other voters are healthy. Set -min-quorum to the size of the cluster, and a dead voter
 is removed only after it has been replaced.`,
-		Example: `  leasehold operator raft autopilot set-config -cleanup-dead-servers=true -min-quorum=3 -dead-server-last-contact-threshold=1h`,
+		Example: `  leasehold operator raft autopilot set-config -cleanup-dead-servers=true -min-quorum=3 ` +
+			`-dead-server-last-contact-threshold=1h`,
 	}
 	f := cmd.Flags()
 	f.BoolVar(&cleanup, "cleanup-dead-servers", false, "remove dead members")
@@ -132,8 +133,10 @@ func printAutopilot(out *kit.Output, s client.AutopilotState) {
 		n := s.Servers[id]
 		fmt.Fprintf(out.Stdout, "   %s\n", id)
 		for _, row := range [][2]string{
-			{"Name", n.Name}, {"Address", n.Address}, {"Status", n.Status}, {"Node Status", n.NodeStatus}, {"Healthy", fmt.Sprint(n.Healthy)},
-			{"Last Contact", n.LastContact}, {"Last Term", fmt.Sprint(n.LastTerm)}, {"Last Index", fmt.Sprint(n.LastIndex)}, {"Version", n.Version},
+			{"Name", n.Name}, {"Address", n.Address}, {"Status", n.Status},
+			{"Node Status", n.NodeStatus}, {"Healthy", fmt.Sprint(n.Healthy)},
+			{"Last Contact", n.LastContact}, {"Last Term", fmt.Sprint(n.LastTerm)},
+			{"Last Index", fmt.Sprint(n.LastIndex)}, {"Version", n.Version},
 		} {
 			fmt.Fprintf(out.Stdout, "      %-16s %s\n", row[0]+":", row[1])
 		}

@@ -111,7 +111,8 @@ func readGossipKeys(files ...string) (map[string]string, error) {
 		for _, line := range lines {
 			key, err := base64.StdEncoding.DecodeString(line)
 			if err != nil || len(key) != gossipKeySize {
-				return nil, kit.Local(fmt.Errorf("%s has a line that is not %d bytes in base64", file, gossipKeySize), "reading a gossip key", "")
+				return nil, kit.Local(fmt.Errorf("%s has a line that is not %d bytes in base64", file, gossipKeySize),
+					"reading a gossip key", "")
 			}
 			sum := sha256.Sum256(key)
 			keys[fmt.Sprintf("%x", sum[:4])] = line

@@ -66,14 +66,16 @@ func printLevelHold(out *kit.Output, nodes []client.HANode) {
 	var level uint32
 	for _, n := range nodes {
 		for _, witness := range nodes {
-			if h := witness.Health; h != nil && (n.Health == nil || witness.NodeID == n.NodeID) && slices.Contains(h.FeatureLevelHeldBy, n.NodeID) {
+			h := witness.Health
+			if h != nil && (n.Health == nil || witness.NodeID == n.NodeID) && slices.Contains(h.FeatureLevelHeldBy, n.NodeID) {
 				holders, level = append(holders, n.NodeID), h.FeatureLevel
 				break
 			}
 		}
 	}
 	if len(holders) > 0 {
-		fmt.Fprintf(out.Stderr, "\nFeature level %d is held by %s. To let it rise, restart without hold_feature_level: see docs/upgrade.md.\n",
+		fmt.Fprintf(out.Stderr,
+			"\nFeature level %d is held by %s. To let it rise, restart without hold_feature_level: see docs/upgrade.md.\n",
 			level, strings.Join(holders, ", "))
 	}
 }

@@ -49,14 +49,17 @@ members' current problems follow.`,
 		for _, n := range found.Data.Nodes {
 			if n.StateDiffers {
 				fmt.Fprintf(out.Stderr,
-					"\nWarning: the state of %s differed from that of the others when they were last compared: see docs/recovery.md.\n", n.NodeID)
+					"\nWarning: the state of %s differed from that of the others when they were last compared: see docs/recovery.md.\n",
+					n.NodeID)
 			}
 		}
 		if off := logTimeOffset(found.Data.Nodes); off.Abs() > time.Minute {
-			fmt.Fprintf(out.Stderr, "\nWarning: log time, by which leases end, is %s from the clocks of the members. It follows them slowly; "+
-				"the logs of the nodes say how it came to that.\n", off.Round(time.Second))
+			fmt.Fprintf(out.Stderr,
+				"\nWarning: log time, by which leases end, is %s from the clocks of the members. It follows them slowly; "+
+					"the logs of the nodes say how it came to that.\n", off.Round(time.Second))
 			if off < 0 {
-				fmt.Fprint(out.Stderr, "If the clocks are right, it waits for you to confirm the time that passed: see leasehold operator clock.\n")
+				fmt.Fprint(out.Stderr,
+					"If the clocks are right, it waits for you to confirm the time that passed: see leasehold operator clock.\n")
 			}
 		}
 		return nil

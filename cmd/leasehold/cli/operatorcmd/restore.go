@@ -93,7 +93,8 @@ func restoreSnapshot(ctx context.Context, c *client.Client, out *kit.Output, fil
 	if options.Drill {
 		fmt.Fprintln(out.Stderr, "The snapshot is restored and held, as a drill: this cluster never calls a target.")
 	} else {
-		fmt.Fprintln(out.Stderr, `The snapshot is restored and held: nothing is destroyed until "leasehold operator raft snapshot release".`)
+		fmt.Fprintln(out.Stderr,
+			`The snapshot is restored and held: nothing is destroyed until "leasehold operator raft snapshot release".`)
 	}
 	for _, text := range warnings {
 		fmt.Fprintln(out.Stderr, kit.Sentence(text))

@@ -114,7 +114,8 @@ is named in its own settings.`,
 	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
 		found, err := c.Read(cmd.Context(), "sys/key-status", nil)
 		if err != nil {
-			return refusedSeal(err, "getting key status", `"leasehold status" shows the type of the seal; the node's settings name its key.`)
+			return refusedSeal(err, "getting key status",
+				`"leasehold status" shows the type of the seal; the node's settings name its key.`)
 		}
 		if found.WrapInfo != nil || out.Format() != kit.FormatTable {
 			return out.Secret(found.Raw())

@@ -58,7 +58,8 @@ func newHolder(
 	}
 	var code int
 	if h.program, code, err = supervise.LookPath(flags.command[0]); err != nil {
-		return nil, rep.WithCode(code, kit.Local(err, "finding the command", "its path, or the name of one in PATH. No "+what+" was taken."))
+		return nil, rep.WithCode(code,
+			kit.Local(err, "finding the command", "its path, or the name of one in PATH. No "+what+" was taken."))
 	}
 	if flags.method == "" && len(flags.login) > 0 {
 		return nil, kit.Usagef("Missing -method: the parameters of -login are for a login method, such as kubernetes.")

@@ -150,7 +150,8 @@ func (l *locker) attend(g *supervise.Group) (code int, gone bool) {
 		if err := l.held.Err(); err != nil && lost != nil { // the watchdog may have been first
 			lost = nil
 			stop()
-			fmt.Fprintf(l.out.Stderr, "%s %s: %v. Stopping the command.\n", l.out.Paint(l.out.Stderr, kit.Yellow, "WARNING!"), l.flags.name, err)
+			fmt.Fprintf(l.out.Stderr, "%s %s: %v. Stopping the command.\n",
+				l.out.Paint(l.out.Stderr, kit.Yellow, "WARNING!"), l.flags.name, err)
 		}
 		if ended != nil {
 			continue

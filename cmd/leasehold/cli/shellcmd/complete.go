@@ -179,7 +179,8 @@ func RegisterCompletions(conn *kit.Connection, root *cobra.Command) {
 		list     names
 		commands []string
 	}{
-		{leaseNames, []string{"lease list", "lease stats", "lease lookup", "lease renew", "lease revoke", "lease retry", "renew", "revoke"}},
+		{leaseNames,
+			[]string{"lease list", "lease stats", "lease lookup", "lease renew", "lease revoke", "lease retry", "renew", "revoke"}},
 		{engineNames, []string{"secrets disable", "secrets tune", "secrets freeze", "secrets thaw", "secrets move"}},
 		{engineNames, []string{"lease reconcile", "lock list", "lock break"}},
 		{methodNames, []string{"auth disable", "auth tune", "auth move"}},

@@ -22,7 +22,9 @@ func tieToThisProcess(group int) (untie func()) {
 		return func() {}
 	}
 	for _, fd := range pipe {
-		for _, set := range [][2]int{{syscall.F_SETSIG, int(syscall.SIGKILL)}, {syscall.F_SETOWN, -group}, {syscall.F_SETFL, syscall.O_ASYNC}} {
+		for _, set := range [][2]int{
+			{syscall.F_SETSIG, int(syscall.SIGKILL)}, {syscall.F_SETOWN, -group}, {syscall.F_SETFL, syscall.O_ASYNC},
+		} {
 			_, _, _ = syscall.Syscall(syscall.SYS_FCNTL, uintptr(fd), uintptr(set[0]), uintptr(set[1]))
 		}
 	}
