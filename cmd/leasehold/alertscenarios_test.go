@@ -48,7 +48,7 @@ func watchServer(t *testing.T, w *seriesWatch, client *http.Client, args ...stri
 	return s
 }
 
-// try returns the status 0 if there is no answer.
+// try returns the status 0 if there is no response.
 func (s watchedServer) try(method, path, body string) (status int, text string) {
 	req, err := http.NewRequest(method, s.url+"/v1/"+path, strings.NewReader(body))
 	if err != nil {
@@ -175,7 +175,7 @@ func scrapeRegistry(reg *telemetry.Registry) string {
 	return answer.Body.String()
 }
 
-// watchCluster starts three nodes in this process, and watches the series of the one that leads. They cannot run in a bubble, since
+// watchCluster starts three nodes in this process, and watches the series of the one that leads. They cannot run under synctest, since
 // raft's metrics go to one sink for the whole process.
 func watchCluster(t *testing.T, w *seriesWatch, configure func(cfg *cluster.Config)) *clustertest.Cluster {
 	registries := map[string]*telemetry.Registry{}
@@ -189,7 +189,7 @@ func watchCluster(t *testing.T, w *seriesWatch, configure func(cfg *cluster.Conf
 	return c
 }
 
-// writeToCluster has an entry written, whoever leads.
+// writeToCluster writes an entry through whichever node is the leader.
 func writeToCluster(t *testing.T, c *clustertest.Cluster) {
 	c.Wait("a write", func() bool {
 		_, err := c.WaitLeader().Propose(t.Context(), &command.PutPolicy{Name: "p", Text: "x"})

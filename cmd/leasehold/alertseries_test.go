@@ -15,7 +15,7 @@ import (
 const otherProblems = `leasehold_problem{kind!~"disk_full|state_differs|certificate_ends|log_time_off|` +
 	`memory_low|rotation_overdue|two_clusters"}`
 
-// alertScenario causes what some alerts are about.
+// alertScenario causes the conditions that some alerts detect.
 type alertScenario struct {
 	name      string
 	run       func(t *testing.T, w *seriesWatch)

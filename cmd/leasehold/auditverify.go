@@ -13,7 +13,7 @@ import (
 )
 
 func auditVerifyCommand() *cobra.Command {
-	var ends string
+	var headFile string
 	cmd := &cobra.Command{
 		Use:   "verify FILE...",
 		Short: "Check that an audit log was not tampered with",
@@ -29,14 +29,14 @@ compares the end of the log with that file.`,
 		Args: kit.Args{Min: 1, Max: kit.Unlimited,
 			Missing: `Name the files of the audit log, oldest first, as in "leasehold audit verify audit.log.1 audit.log".`}.Validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return verifyAudit(cmd, args, ends)
+			return verifyAudit(cmd, args, headFile)
 		},
 	}
-	cmd.Flags().StringVar(&ends, "head", "", "file in which the node records the end of the chain")
+	cmd.Flags().StringVar(&headFile, "head", "", "file in which the node records the end of the chain")
 	return cmd
 }
 
-func verifyAudit(cmd *cobra.Command, names []string, ends string) error {
+func verifyAudit(cmd *cobra.Command, names []string, headFile string) error {
 	var files []audit.Source
 	for _, name := range names {
 		if name == "-" {
@@ -50,7 +50,7 @@ func verifyAudit(cmd *cobra.Command, names []string, ends string) error {
 		defer f.Close()
 		files = append(files, audit.Source{Name: name, Reader: charset.NewReader(f)})
 	}
-	chains, err := audit.Verify(files, ends)
+	chains, err := audit.Verify(files, headFile)
 	for _, c := range chains {
 		if c.Lines > 0 {
 			fmt.Fprintf(cmd.OutOrStdout(), "Node %s: records %d to %d form an unbroken chain.\n", c.Node, c.First, c.Last)

@@ -58,8 +58,8 @@ func (s *process) awaitURL() string {
 	return s.awaitMatch(`api +(https?://\S+) `)[1]
 }
 
-// askHealth sends a health request, and reports whether it reused a connection.
-func askHealth(c *http.Client, url string) (*http.Response, bool, error) {
+// getHealth sends a health request, and reports whether it reused a connection.
+func getHealth(c *http.Client, url string) (*http.Response, bool, error) {
 	reused := false
 	req, err := http.NewRequest("GET", url+"/v1/sys/health?uninitcode=200&standbycode=200", nil)
 	if err != nil {
@@ -87,7 +87,7 @@ func TestT7_TheAPIUnderTLS(t *testing.T) {
 		t.Fatalf("address: got %s, want https", url)
 	}
 	c := p.client("")
-	resp, _, err := askHealth(c, url)
+	resp, _, err := getHealth(c, url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,15 +96,15 @@ func TestT7_TheAPIUnderTLS(t *testing.T) {
 	}
 	old := p.client("")
 	old.Transport.(*http.Transport).TLSClientConfig.MaxVersion = tls.VersionTLS12
-	if _, _, err := askHealth(old, url); err == nil {
+	if _, _, err := getHealth(old, url); err == nil {
 		t.Error("TLS 1.2 was spoken")
 	}
-	if _, _, err := askHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
+	if _, _, err := getHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
 		t.Error("a client that does not know the authority was content")
 	}
-	status, body := get("http"+strings.TrimPrefix(url, "https")+"/v1/sys/health", "")
-	if status != 400 || strings.Contains(body, "initialized") {
-		t.Errorf("in plain http: got %d %s, want 400", status, body)
+	plainStatus, body := get("http"+strings.TrimPrefix(url, "https")+"/v1/sys/health", "")
+	if plainStatus != 400 || strings.Contains(body, "initialized") {
+		t.Errorf("in plain http: got %d %s, want 400", plainStatus, body)
 	}
 	eventuallyServes(t, c, url)
 	status := startTool(t, []string{"VAULT_ADDR=" + url, "VAULT_CACERT=" + p.Path("ca.pem")}, "status")
@@ -140,7 +140,7 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 	url := s.awaitMatch(`"api":"(https://\S+) `)[1]
 	serial := func(c *http.Client) string {
 		t.Helper()
-		resp, _, err := askHealth(c, url)
+		resp, _, err := getHealth(c, url)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -166,7 +166,7 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 	if second == first {
 		t.Error("after SIGHUP a new connection sees the old certificate")
 	}
-	if resp, reused, err := askHealth(kept, url); err != nil || !reused || resp.TLS.PeerCertificates[0].SerialNumber.String() != first {
+	if resp, reused, err := getHealth(kept, url); err != nil || !reused || resp.TLS.PeerCertificates[0].SerialNumber.String() != first {
 		t.Errorf("the connection of before: got %v, used again: %v", err, reused)
 	}
 
@@ -203,7 +203,7 @@ func TestSIGHUPReadsTheLogLevelAgain(t *testing.T) {
 	s.awaitMatch(`msg=reloading.*log_level=debug was=INFO`)
 	s.awaitMatch(`level=WARN msg="some changed settings only take effect after a restart: restart this node to use them"` +
 		`.* settings="max_clock_skew, ui"`)
-	if _, _, err := askHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
+	if _, _, err := getHealth(&http.Client{Timeout: harness.WaitLimit}, url); err == nil {
 		t.Error("a client that does not know the authority was content")
 	}
 	s.awaitMatch(`level=DEBUG .*TLS handshake error`)
@@ -219,15 +219,15 @@ func TestT7_ClientsMustShowACertificate(t *testing.T) {
 	s := startServer(t, append(p.secured(), "-listener-tls-client-ca-file="+p.Path("ca.pem"))...)
 	url := s.awaitURL()
 	s.awaitMatch(`tls     api 1\.3 with clients' certificates`)
-	if _, _, err := askHealth(p.client("ann"), url); err != nil {
+	if _, _, err := getHealth(p.client("ann"), url); err != nil {
 		t.Errorf("with a certificate: %v", err)
 	}
-	if _, _, err := askHealth(p.client(""), url); err == nil {
+	if _, _, err := getHealth(p.client(""), url); err == nil {
 		t.Error("without a certificate: got an answer")
 	}
 	eve := other.client("eve")
 	eve.Transport.(*http.Transport).TLSClientConfig.RootCAs = p.client("").Transport.(*http.Transport).TLSClientConfig.RootCAs
-	if _, _, err := askHealth(eve, url); err == nil {
+	if _, _, err := getHealth(eve, url); err == nil {
 		t.Error("with a certificate of another authority: got an answer")
 	}
 }

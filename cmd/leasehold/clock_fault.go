@@ -13,32 +13,32 @@ import (
 // read repeatedly, so that writing it makes the clock jump. Releases do not contain this code.
 const faultClockFile = "FAULTCLOCK_FILE"
 
-// faultClockOff is the offset of the clock, in nanoseconds.
-var faultClockOff atomic.Int64
+// faultClockOffset is the offset of the clock, in nanoseconds.
+var faultClockOffset atomic.Int64
 
 func init() {
 	file := os.Getenv(faultClockFile)
 	if file == "" {
 		return
 	}
-	faultClockRead(file)
+	readFaultClock(file)
 	go func() {
 		for range time.Tick(20 * time.Millisecond) {
-			faultClockRead(file)
+			readFaultClock(file)
 		}
 	}()
 }
 
-func faultClockRead(file string) {
+func readFaultClock(file string) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return // the test run is over
 	}
 	if off, err := time.ParseDuration(strings.TrimSpace(string(text))); err == nil {
-		faultClockOff.Store(int64(off))
+		faultClockOffset.Store(int64(off))
 	}
 }
 
 // wall returns the time of this node's clock. It has no monotonic reading, because that does not change when a clock
 // is set.
-func wall() time.Time { return time.Now().Round(0).Add(time.Duration(faultClockOff.Load())) }
+func wall() time.Time { return time.Now().Round(0).Add(time.Duration(faultClockOffset.Load())) }

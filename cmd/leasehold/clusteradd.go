@@ -121,7 +121,7 @@ func (n newNode) write(c *newCluster, m member, out string, folders []nodeFolder
 	return warnings, writeFolder(out, files)
 }
 
-// copyFile adds to files what the nodes have at path, and reports whether one of their folders has it.
+// copyFile adds the file that the nodes have at path to files, and reports whether one of their folders contains it.
 func (c *newCluster) copyFile(path string, sources []nodeFolder, files map[string][]byte) bool {
 	name, err := filepath.Rel(c.Dir, path)
 	if err != nil || !filepath.IsLocal(name) {

@@ -29,7 +29,7 @@ var recordInterface = flag.String("record-interface", "", "write this build's in
 // An offer is what programs can rely on: for each subject, such as a command or a route, a set of items, such as flags or fields.
 type offer map[string][]string
 
-// demands ends the subjects whose items callers have to send. There a new item is the break, not a missing one.
+// demands is the suffix of subjects whose items callers have to send. There a new item is the break, not a missing one.
 const demands = " requires"
 
 func (o offer) add(subject string, items ...string) { o[subject] = append(o[subject], items...) }
@@ -194,7 +194,7 @@ var (
 	metricLabel = regexp.MustCompile("`(\\w+)`")
 )
 
-// addMetrics reads docs/metrics.md, which compareMetricsPage holds to what a node exports.
+// addMetrics reads docs/metrics.md, which compareMetricsPage checks against what a node exports.
 func (o offer) addMetrics(page string) {
 	for _, row := range metricRow.FindAllStringSubmatch(page, -1) {
 		o.add("metric "+row[1], row[2])

@@ -115,7 +115,7 @@ func (o offer) addPromises(name string, s *openapi3.Schema) {
 	}
 }
 
-// eachObject calls fn with the objects in a body, at any depth, by the name of their schema or else by their place. Alternatives
+// eachObject calls fn with the objects in a body, at any depth, by the name of their schema or else by their path. Alternatives
 // without a name are left out, since a new one takes nothing from the others.
 func eachObject(at string, ref *openapi3.SchemaRef, seen map[string]bool, fn func(name string, s *openapi3.Schema)) {
 	if ref == nil || seen[ref.Ref] {

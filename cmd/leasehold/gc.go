@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// The garbage collector's headroom over live memory follows the load: it is as large as collecting takes collectorShare of a
-// processor. A node at rest so needs little more than its live memory, and one under load does not collect all the time.
+// The garbage collector's headroom over live memory follows the load: it is sized so that collecting takes collectorShare of a
+// processor. An idle node therefore needs little more than its live memory, and a busy one does not collect all the time.
 const (
 	collectorShare = 0.02
-	collectorSpeed = 1 << 30 // bytes of live memory a second of processor time, about
+	collectorSpeed = 1 << 30 // approximate bytes of live memory scanned per second of processor time
 	minHeadroom    = 12 << 20
-	// Under load, it is at most headroomShare percent of a large live memory, and busyHeadroom over a small one.
+	// Under load, the headroom is at most headroomShare percent of live memory, or busyHeadroom if that is more.
 	headroomShare = 50
 	busyHeadroom  = 96 << 20
 	tuneInterval  = 500 * time.Millisecond
-	// A node that has allocated less than restRate bytes a second for restAfter returns the headroom of its last burst to the system.
-	restRate  = 4 << 20
-	restAfter = 30 * time.Second
+	// A node that has allocated less than idleRate bytes a second for idleAfter returns the headroom of its last burst to the system.
+	idleRate  = 4 << 20
+	idleAfter = 30 * time.Second
 	// maxReturned is the most memory that is returned at once, in bytes. That cannot be interrupted, and gigabytes would stop a node
 	// for so long that it loses its leadership.
 	maxReturned = 128 << 20
@@ -53,7 +53,7 @@ func tuneCollector(ctx context.Context, opened <-chan struct{}) {
 		now := sample[1].Value.Uint64()
 		if load.observe(float64(now-allocated) / tuneInterval.Seconds()) {
 			runtime.GC() // the runtime then returns memory gradually, but keeps a tenth more than is live
-		} else if load.returnsRest(sample[2].Value.Uint64()) {
+		} else if load.shouldRelease(sample[2].Value.Uint64()) {
 			debug.FreeOSMemory()
 		}
 		allocated = now
@@ -67,25 +67,25 @@ func tuneCollector(ctx context.Context, opened <-chan struct{}) {
 // allocation estimates how fast a node will allocate memory.
 type allocation struct {
 	rate    float64       // bytes a second
-	calm    time.Duration // since it was last above restRate
-	pending bool          // the node is at rest, and has not returned all memory of its last burst
+	quiet   time.Duration // time since the rate was last above idleRate
+	pending bool          // the node is idle, and has not returned all memory of its last burst
 }
 
-// observe takes the rate of the last tuneInterval, and reports whether the node has just come to rest after a burst.
-func (a *allocation) observe(rate float64) (rests bool) {
+// observe takes the rate of the last tuneInterval, and reports whether the node has just become idle after a burst.
+func (a *allocation) observe(rate float64) (idle bool) {
 	a.rate = max(rate, a.rate*0.98) // soon after a burst, the next one is expected
-	a.calm += tuneInterval
-	if rate > restRate {
-		a.calm, a.pending = 0, false
+	a.quiet += tuneInterval
+	if rate > idleRate {
+		a.quiet, a.pending = 0, false
 	}
-	if rests = a.calm >= restAfter && a.rate > restRate; rests {
+	if idle = a.quiet >= idleAfter && a.rate > idleRate; idle {
 		a.rate, a.pending = rate, true
 	}
-	return rests
+	return idle
 }
 
-// returnsRest reports whether the node should now return its free memory, of which it has so many bytes. It does once after a burst.
-func (a *allocation) returnsRest(free uint64) bool {
+// shouldRelease reports whether the node should now return its free bytes to the system. That happens once after each burst.
+func (a *allocation) shouldRelease(free uint64) bool {
 	if !a.pending || free > maxReturned {
 		return false
 	}
@@ -102,5 +102,5 @@ func gcPercent(live uint64, rate float64) int {
 	size := float64(live)
 	headroom := rate * size / collectorSpeed / collectorShare
 	headroom = max(minHeadroom, min(headroom, max(busyHeadroom, size*headroomShare/100)))
-	return int(min(max(headroom*100/size, 1), largest)) // with 0, one collection would follow the other
+	return int(min(max(headroom*100/size, 1), largest)) // with 0, collections would run back to back
 }

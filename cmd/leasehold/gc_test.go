@@ -16,7 +16,7 @@ func TestCollectorHeadroom(t *testing.T) {
 		{mib / 2, 0, 2000},         // the limit, however little memory is live
 		{12 * mib, 0, 100},         // the minimum
 		{96 * mib, 500 * mib, 100}, // busyHeadroom
-		{1024 * mib, 0, 1},         // at rest, a large store needs little more than its live memory
+		{1024 * mib, 0, 1},         // when idle, a large store needs little more than its live memory
 		{4096 * mib, 0, 1},         // but never nothing
 		{1024 * mib, 4 * mib, 19},  // 200 MiB, which last for 50 s
 		{1024 * mib, 500 * mib, headroomShare},
@@ -28,18 +28,18 @@ func TestCollectorHeadroom(t *testing.T) {
 	}
 }
 
-func TestANodeComesToRestOnceAfterABurst(t *testing.T) {
+func TestANodeBecomesIdleOnceAfterABurst(t *testing.T) {
 	var load allocation
 	for _, tt := range []struct {
 		rate  float64
 		lasts time.Duration
 		want  int
 	}{
-		{restRate / 4, time.Hour, 0},
-		{50 * restRate, time.Minute, 0},
-		{restRate / 4, restAfter - tuneInterval, 0},
-		{restRate / 4, tuneInterval, 1},
-		{restRate / 4, time.Hour, 0},
+		{idleRate / 4, time.Hour, 0},
+		{50 * idleRate, time.Minute, 0},
+		{idleRate / 4, idleAfter - tuneInterval, 0},
+		{idleRate / 4, tuneInterval, 1},
+		{idleRate / 4, time.Hour, 0},
 	} {
 		got := 0
 		for range tt.lasts / tuneInterval {
@@ -48,30 +48,30 @@ func TestANodeComesToRestOnceAfterABurst(t *testing.T) {
 			}
 		}
 		if got != tt.want {
-			t.Errorf("%.0f bytes a second for %v: came to rest %d times, want %d", tt.rate, tt.lasts, got, tt.want)
+			t.Errorf("%.0f bytes a second for %v: became idle %d times, want %d", tt.rate, tt.lasts, got, tt.want)
 		}
 	}
 }
 
 func TestMuchMemoryIsNotReturnedAtOnce(t *testing.T) {
 	var load allocation
-	rest := func() {
-		load.observe(50 * restRate)
+	becomeIdle := func() {
+		load.observe(50 * idleRate)
 		for !load.observe(0) {
 		}
 	}
 	want := func(when string, free uint64, want bool) {
 		t.Helper()
-		if got := load.returnsRest(free); got != want {
+		if got := load.shouldRelease(free); got != want {
 			t.Errorf("%s, with %d MiB: got %t, want %t", when, free>>20, got, want)
 		}
 	}
 	want("before a burst", maxReturned, false)
-	rest()
-	want("at rest", 2<<30, false)
+	becomeIdle()
+	want("when idle", 2<<30, false)
 	want("when the runtime has returned most of it", maxReturned, true)
 	want("once more", maxReturned, false)
-	rest()
-	load.observe(50 * restRate)
+	becomeIdle()
+	load.observe(50 * idleRate)
 	want("in the next burst", maxReturned, false)
 }

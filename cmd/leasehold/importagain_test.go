@@ -84,7 +84,7 @@ func TestImportOfVersions(t *testing.T) {
 	here.has("b/data/free", `"n":2`, `"version":2`)
 }
 
-// A server that is taken for stopped has the passwords of its static roles replaced.
+// A server that is assumed to be stopped has the passwords of its static roles replaced.
 func TestImportDoesNotTakeRefusedTLSForAStoppedServer(t *testing.T) {
 	here := startSide(t)
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())

@@ -80,7 +80,7 @@ func (s *side) has(target string, texts ...string) {
 	}
 }
 
-// behind returns the side behind a proxy. A request is passed on unless intercept has answered it.
+// behind returns the side behind a proxy. A request is passed on unless intercept has responded to it.
 func (s *side) behind(intercept func(http.ResponseWriter, *http.Request) bool) *side {
 	target, _ := url.Parse(s.address)
 	proxy := httputil.NewSingleHostReverseProxy(target)
@@ -115,7 +115,7 @@ type recorded struct {
 	Answer       json.RawMessage
 }
 
-// openBao answers as the recorded server did, and with 404 to what was not recorded.
+// openBao responds as the recorded server did, and with 404 to what was not recorded.
 type openBao struct {
 	*side
 	mu      sync.Mutex // guards answers
@@ -145,7 +145,7 @@ func startOpenBao(t *testing.T) *openBao {
 	return b
 }
 
-// set adds answers. The lines of the script are a method, a path and the data.
+// set adds responses. The lines of the script are a method, a path and the data.
 func (b *openBao) set(script string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

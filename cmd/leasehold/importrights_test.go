@@ -65,7 +65,7 @@ func TestImportWithholdsWhatMeansMoreHere(t *testing.T) {
 	}
 }
 
-// With the default policy alone, the look-up of another token's lease answers as if it had ended.
+// With the default policy alone, the lookup of another token's lease responds as if it had ended.
 func TestDrainCountsLeasesThatItCannotLookUp(t *testing.T) {
 	old := startSide(t)
 	token := old.write("demo/x {}\nsys/policies/acl/lists " + policyBody(`path "sys/*" { capabilities = ["read", "list", "sudo"] }`) + `

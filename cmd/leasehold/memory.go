@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// collectorFloor is the lowest limit that the garbage collector is run by: below it, the node would do little but collect.
+	// collectorFloor is the lowest limit that the garbage collector is given: below it, the node would do little but collect.
 	collectorFloor = 64 << 20
-	// programBytes stands for what Go's runtime does not count: the pages of the program that are in use, and the kernel's memory
+	// programBytes estimates what Go's runtime does not count: the pages of the program that are in use, and the kernel's memory
 	// for sockets and threads.
 	programBytes = 20 << 20
 	// collectorPercent is the share of the limit within which the garbage collector keeps the node.
@@ -106,7 +106,7 @@ func lowestLimit(setting uint64, cgroup, machine memlimit.Provider) (limit uint6
 	return limit, source
 }
 
-// read returns the memory that the process needs, as of the last collection. Resident memory would not do: it includes garbage and
+// read returns the memory that the process needs, as of the last collection. Resident memory is no substitute: it includes garbage and
 // mapped files, which both grow to the limit without harm.
 func (m *memoryMeter) read() cluster.Memory {
 	sample := []metrics.Sample{
@@ -117,6 +117,6 @@ func (m *memoryMeter) read() cluster.Memory {
 	metrics.Read(sample)
 	value := func(i int) uint64 { return sample[i].Value.Uint64() }
 	live, gaps, limit := value(0), value(1), m.limit.Load()
-	beside := value(2) - gaps - value(3) - value(4) - value(5) // stacks, and the runtime's own tables
-	return cluster.Memory{Used: programBytes + beside + live + gaps - min(gaps, limit/100*gapPercent), Limit: limit}
+	overhead := value(2) - gaps - value(3) - value(4) - value(5) // stacks, and the runtime's own tables
+	return cluster.Memory{Used: programBytes + overhead + live + gaps - min(gaps, limit/100*gapPercent), Limit: limit}
 }

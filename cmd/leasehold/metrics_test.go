@@ -55,9 +55,9 @@ func seriesOf(text string) map[string]string {
 	return kinds
 }
 
-// TestNodeTellsOfRaft: the metrics of raft, its store and the process are exported, although go-metrics has two
+// TestNodeExportsRaftMetrics: the metrics of raft, its store and the process are exported, although go-metrics has two
 // global sinks, and so are the metrics that Vault's dashboards use.
-func TestNodeTellsOfRaft(t *testing.T) {
+func TestNodeExportsRaftMetrics(t *testing.T) {
 	t.Parallel()
 	addr, text := scrape(t)
 	has := seriesOf(text)

@@ -9,17 +9,18 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/server"
 )
 
 const (
-	managerInterval = time.Second      // between updates of the status
-	readyTimeout    = 10 * time.Second // after it a node that waits for others counts as started
+	statusInterval = time.Second      // between updates of the status
+	readyTimeout   = 10 * time.Second // after this long, a node that waits for others counts as started
 )
 
-// manager is the service manager that started this process: systemd, for a unit of Type=notify. Without one its
+// serviceManager is the supervisor that started this process: systemd, for a unit of Type=notify. Without one its
 // methods do nothing. It is safe for concurrent use.
-type manager struct {
+type serviceManager struct {
 	log *slog.Logger
 
 	mu     sync.Mutex // guards the fields below
@@ -29,7 +30,7 @@ type manager struct {
 }
 
 // send sends lines to the manager. A failure does not stop the node; only the first one is logged.
-func (m *manager) send(lines string) {
+func (m *serviceManager) send(lines string) {
 	_, err := daemon.SdNotify(false, lines)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -40,7 +41,7 @@ func (m *manager) send(lines string) {
 }
 
 // start reports this node as started, with its status.
-func (m *manager) start(status string) {
+func (m *serviceManager) start(status string) {
 	m.mu.Lock()
 	m.ready, m.status = true, status
 	m.mu.Unlock()
@@ -48,7 +49,7 @@ func (m *manager) start(status string) {
 }
 
 // setStatus reports the status of this node if it has changed.
-func (m *manager) setStatus(status string) {
+func (m *serviceManager) setStatus(status string) {
 	m.mu.Lock()
 	same := m.status == status
 	m.status = status
@@ -59,7 +60,7 @@ func (m *manager) setStatus(status string) {
 }
 
 // reload reports that the settings are being read again, until read returns.
-func (m *manager) reload(read func()) {
+func (m *serviceManager) reload(read func()) {
 	m.mu.Lock()
 	ready := m.ready
 	m.mu.Unlock()
@@ -73,7 +74,7 @@ func (m *manager) reload(read func()) {
 }
 
 // stop reports that this node is stopping, and why.
-func (m *manager) stop(reason string) {
+func (m *serviceManager) stop(reason string) {
 	m.send(daemon.SdNotifyStopping + "\nSTATUS=stopping: " + reason)
 }
 
@@ -81,36 +82,36 @@ func (m *manager) stop(reason string) {
 // readyTimeout in any case: the first nodes of a cluster are not ready before the others run, and an operator who
 // starts them in sequence must be able to continue. If the unit has WatchdogSec, watch sends keep-alives while the
 // node's state can be read; systemd restarts a node that has locked up.
-func (m *manager) watch(ctx context.Context, n *server.Node) {
+func (m *serviceManager) watch(ctx context.Context, n *server.Node) {
 	watchdog, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		m.log.Warn("the service manager's watchdog cannot be notified", "err", err)
 	}
-	pause := managerInterval
+	interval := statusInterval
 	if watchdog > 0 {
-		pause = min(pause, watchdog/3)
+		interval = min(interval, watchdog/3)
 	}
-	tick := time.NewTicker(pause)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	readyTimer := time.NewTimer(readyTimeout)
 	defer readyTimer.Stop()
 	started := false
-	for quick := 10 * time.Millisecond; ; {
-		status, serves := n.Status()
+	delays := backoff.New(10*time.Millisecond, interval)
+	for {
+		status, ready := n.Status()
 		switch {
 		case started:
 			m.setStatus(status)
-		case serves:
+		case ready:
 			m.start(status)
 			started = true
 		}
 		if started && watchdog > 0 {
 			m.send(daemon.SdNotifyWatchdog)
 		}
-		var soon <-chan time.Time // the interval grows until the node is ready
+		var soon <-chan time.Time // until the node is ready, it is checked more often
 		if !started {
-			soon = time.After(quick)
-			quick = min(2*quick, pause)
+			soon = time.After(delays.Next())
 		}
 		select {
 		case <-ctx.Done():

@@ -72,9 +72,9 @@ func singleNodeArgs(t *testing.T, more ...string) []string {
 		"-storage-path=" + filepath.Join(dir, "data"), "-seal-key-file=" + key}, more...)
 }
 
-// TestServiceManagerIsTold: the manager of a unit of Type=notify is informed when the node is ready, that it is
+// TestServiceManagerIsNotified: the manager of a unit of Type=notify is informed when the node is ready, that it is
 // alive, when a reload begins and ends, and when the node stops.
-func TestServiceManagerIsTold(t *testing.T) {
+func TestServiceManagerIsNotified(t *testing.T) {
 	t.Parallel()
 	manager := listenNotify(t)
 	s := startTool(t, []string{"NOTIFY_SOCKET=" + manager.path, "WATCHDOG_USEC=300000"}, singleNodeArgs(t, "-bootstrap-expect=1")...)

@@ -177,8 +177,8 @@ func get(url, token string) (int, string) {
 	return resp.StatusCode, string(text)
 }
 
-// patientHold lets requests wait for a leader that is getting ready, for example after a restore, even if the machine stalls meanwhile.
-const patientHold = "-forward-hold=30s"
+// longForwardHold lets requests wait for a leader that is getting ready, for example after a restore, even if the machine stalls meanwhile.
+const longForwardHold = "-forward-hold=30s"
 
 // single returns the configuration of a cluster of one node in a directory of the test.
 func single(t *testing.T, key string) (args []string, dir string) {
@@ -190,7 +190,7 @@ func single(t *testing.T, key string) (args []string, dir string) {
 	}
 	return []string{"-node-id=s1", "-bootstrap-expect=1", "-bootstrap-root-token=root-of-s1", "-listener-address=127.0.0.1:0",
 		"-listener-cluster-address=127.0.0.1:0", "-storage-path=" + filepath.Join(dir, "data"),
-		"-seal-key-file=" + keyFile, patientHold}, dir
+		"-seal-key-file=" + keyFile, longForwardHold}, dir
 }
 
 func key(fill byte) string { return base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{fill}, 32)) }
@@ -212,7 +212,7 @@ func (s *process) serves() string {
 // startDev starts a "server -dev", and returns its address and root token once it serves.
 func startDev(t testing.TB) (address, token string) {
 	t.Helper()
-	s := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0", patientHold)
+	s := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0", longForwardHold)
 	found := s.awaitMatch(`(?s)export VAULT_ADDR=(\S+)\n.*export VAULT_TOKEN=(\S+)\n`)
 	return found[1], found[2]
 }

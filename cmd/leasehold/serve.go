@@ -22,22 +22,22 @@ import (
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
-// newLogger makes the logger of the settings. Its level can be changed.
+// newLogger creates the logger that the settings describe. Its level can be changed.
 func newLogger(c config.Config, w io.Writer) (*slog.Logger, *slog.LevelVar) {
 	level := new(slog.LevelVar)
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // Validate has checked it
 	options := &slog.HandlerOptions{Level: level}
 	if c.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(escaping{w}, options)), level
+		return slog.New(slog.NewJSONHandler(escapingWriter{w}, options)), level
 	}
 	return slog.New(slog.NewTextHandler(w, options)), level
 }
 
-// escaping escapes characters in the JSON log that cannot be printed. The text log quotes them itself.
-type escaping struct{ io.Writer }
+// escapingWriter escapes unprintable characters in the JSON log. The text log quotes them itself.
+type escapingWriter struct{ io.Writer }
 
 // Write implements io.Writer. It receives whole lines.
-func (w escaping) Write(lines []byte) (int, error) {
+func (w escapingWriter) Write(lines []byte) (int, error) {
 	if _, err := w.Writer.Write(charset.EscapeJSON(lines)); err != nil {
 		return 0, err
 	}
@@ -49,7 +49,7 @@ type reloader struct {
 	reread  func() (config.Config, error)
 	running config.Config // as read at the start
 	level   *slog.LevelVar
-	manager *manager
+	manager *serviceManager
 }
 
 // run handles SIGHUP and watches the certificates until ctx ends.
@@ -115,10 +115,10 @@ func serve(ctx context.Context, c config.Config, log *slog.Logger, reload reload
 	if err != nil {
 		return err
 	}
-	var beside sync.WaitGroup
-	beside.Go(func() { reload.run(ctx, n, log, hangup) })
-	beside.Go(func() { reload.manager.watch(ctx, n) })
-	defer beside.Wait()
+	var background sync.WaitGroup
+	background.Go(func() { reload.run(ctx, n, log, hangup) })
+	background.Go(func() { reload.manager.watch(ctx, n) })
+	defer background.Wait()
 	if err := n.Announce(ctx, stdout); err != nil {
 		fail(err)
 	}

@@ -44,7 +44,7 @@ With -dev it runs a single node in memory and prints its root token: for trying 
 			for _, name := range l.Unknown {
 				log.Warn("an environment variable is ignored: " + config.UnknownVariable(name))
 			}
-			return serve(cmd.Context(), running, log, reloader{reread, running, level, &manager{log: log}}, cmd.OutOrStdout())
+			return serve(cmd.Context(), running, log, reloader{reread, running, level, &serviceManager{log: log}}, cmd.OutOrStdout())
 		},
 	}
 	from.register(cmd)

@@ -63,9 +63,9 @@ func TestDevMakesItsToken(t *testing.T) {
 	}
 }
 
-// TestStopSaysSo: SIGTERM and SIGINT end a server with exit code 0, and it logs that it has stopped. One that uses up its grace
+// TestStopIsLogged: SIGTERM and SIGINT end a server with exit code 0, and it logs that it has stopped. One that uses up its grace
 // period would log an error. Two signals at once, as "timeout" sends them, count as one.
-func TestStopSaysSo(t *testing.T) {
+func TestStopIsLogged(t *testing.T) {
 	for _, signals := range [][]os.Signal{{syscall.SIGTERM}, {os.Interrupt}, {syscall.SIGTERM, syscall.SIGTERM}} {
 		s := startServer(t, "-dev", "-dev-listen-address=127.0.0.1:0")
 		s.awaitMatch(`export VAULT_TOKEN`)

@@ -82,11 +82,11 @@ var sharingOf = map[string]sharing{
 // sharedSettings are the values that a node's file has beyond those of nodeConfig, by key.
 type sharedSettings map[string]any
 
-// settingsOf returns the settings that a new node copies from the folders sources, and a warning for each that is not the same in
+// settingsOf returns the settings that a new node copies from the source folders, and a warning for each that is not the same in
 // all folders.
 func settingsOf(sources, all []nodeFolder) (copied sharedSettings, warnings []string) {
 	copied = sharedSettings{}
-	standard := config.Default()
+	defaults := config.Default()
 	for _, s := range config.Settings {
 		if sharingOf[s.Key] == notCopied {
 			continue
@@ -94,9 +94,9 @@ func settingsOf(sources, all []nodeFolder) (copied sharedSettings, warnings []st
 		differsFrom := func(value any) func(nodeFolder) bool {
 			return func(f nodeFolder) bool { return !reflect.DeepEqual(config.PlainValue(&f.config, s), value) }
 		}
-		value := config.PlainValue(&standard, s)
+		value := config.PlainValue(&defaults, s)
 		i := slices.IndexFunc(sources, differsFrom(value))
-		if i < 0 { // naming a default can matter: see Config.Storage.FixedTimeouts
+		if i < 0 { // setting the default value explicitly can matter: see config.Config.Storage.FixedTimeouts
 			i = slices.IndexFunc(sources, func(f nodeFolder) bool { return f.sets(s.Key) })
 		}
 		if i >= 0 {
@@ -129,7 +129,7 @@ func (values sharedSettings) In(block string) string {
 	return text.String()
 }
 
-// hclValue writes a result of config.PlainValue in HCL, which reads JSON's values, but takes ${ and %{ for templates.
+// hclValue writes a result of config.PlainValue in HCL, which reads JSON's values, but treats ${ and %{ as templates.
 func hclValue(value any) string {
 	text, _ := json.Marshal(value) // never fails for these types
 	return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(string(text))

@@ -65,7 +65,7 @@ func TestEverySharedSettingReachesTheNewNodesFile(t *testing.T) {
 	}
 }
 
-// A forgotten copy would go on holding the level after the operator has let it go.
+// A forgotten copy would keep holding the feature level after the operator has released it.
 func TestClusterAddDoesNotCopyAHoldOfTheFeatureLevel(t *testing.T) {
 	holder := defaultFolder()
 	holder.config.HoldFeatureLevel = true

@@ -38,7 +38,7 @@ func (s *sources) register(cmd *cobra.Command) {
 	cmd.SetUsageTemplate(usage.ReplaceAllString(cmd.UsageTemplate(), ""))
 }
 
-// load reads all sources. The error lists the faults and their remedies.
+// load reads all sources. The error lists the faults and how to fix them.
 func (s *sources) load(cmd *cobra.Command) (*config.Loader, error) {
 	given, err := s.given(cmd)
 	if err != nil {
@@ -61,10 +61,10 @@ func (s *sources) base() config.Config {
 
 // given returns the settings that were set as flags.
 func (s *sources) given(cmd *cobra.Command) (map[string]string, error) {
-	var wrong error
+	var err error
 	for _, name := range []string{"address", "token", "namespace"} {
 		if cmd.Flags().Changed(name) {
-			wrong = fmt.Errorf("-%s is for client commands; to set where a server listens, use -%s",
+			err = fmt.Errorf("-%s is for client commands; to set where a server listens, use -%s",
 				name, config.FlagName("listener.address"))
 		}
 	}
@@ -76,8 +76,8 @@ func (s *sources) given(cmd *cobra.Command) (map[string]string, error) {
 	}
 	for _, key := range []string{config.DevListenAddress, config.DevRootTokenID} {
 		if _, ok := given[key]; ok && !s.dev {
-			wrong = fmt.Errorf("-%s is for the -dev server: add -dev, or leave it out", config.FlagName(key))
+			err = fmt.Errorf("-%s is for the -dev server: add -dev, or leave it out", config.FlagName(key))
 		}
 	}
-	return given, wrong
+	return given, err
 }

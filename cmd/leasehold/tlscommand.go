@@ -22,7 +22,7 @@ const day = 24 * time.Hour
 const (
 	authorityDays = 3650
 	certDays      = 365
-	mostDays      = 36500
+	maxDays       = 36500
 )
 
 // tlsCommand is "leasehold tls", which makes certificates without another tool.
@@ -141,8 +141,8 @@ listener.tls_client_ca_file is set.`,
 }
 
 func lifetimeOf(days int) (time.Duration, error) {
-	if days < 1 || days > mostDays {
-		return 0, fmt.Errorf("-days %d is out of range: use 1 to %d", days, mostDays)
+	if days < 1 || days > maxDays {
+		return 0, fmt.Errorf("-days %d is out of range: use 1 to %d", days, maxDays)
 	}
 	return time.Duration(days) * day, nil
 }

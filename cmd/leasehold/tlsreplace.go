@@ -61,25 +61,25 @@ func checkReplacement(next, current cert.Files, ca string) error {
 	if _, err := cert.Open(next, time.Now, nil); err != nil {
 		return err
 	}
-	is, err := cert.ReadBundle(next.Cert)
+	nextChain, err := cert.ReadBundle(next.Cert)
 	if err != nil {
 		return err
 	}
-	was, err := cert.ReadBundle(current.Cert)
+	currentChain, err := cert.ReadBundle(current.Cert)
 	if err != nil {
 		return err
 	}
 	if _, err := os.Stat(current.Key); err != nil {
 		return err
 	}
-	if err := cert.CheckSuccessor(was[0], is[0], ""); err != nil {
+	if err := cert.CheckSuccessor(currentChain[0], nextChain[0], ""); err != nil {
 		return fmt.Errorf("%s: %w", next.Cert, err)
 	}
 	if ca == "" {
 		return nil
 	}
 	trusted, err := cert.ReadBundle(ca)
-	if err == nil && trusted.Signed(was) && !trusted.Signed(is) {
+	if err == nil && trusted.Signed(currentChain) && !trusted.Signed(nextChain) {
 		return fmt.Errorf("%s was not signed by a CA of %s: first run \"leasehold tls ca add\" on all nodes", next.Cert, ca)
 	}
 	return err
@@ -93,7 +93,7 @@ func copyPEM(cmd *cobra.Command, from, to string) error {
 	return updatePEM(cmd, to, text)
 }
 
-// updatePEM writes a file unless it has the text already, and says which it was.
+// updatePEM writes a file unless it already has the text, and prints whether it was replaced.
 func updatePEM(cmd *cobra.Command, path string, text []byte) error {
 	result := "unchanged"
 	if old, err := cert.ReadPEM(path); err != nil || !bytes.Equal(old, text) {

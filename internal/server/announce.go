@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Announce prints what this node runs: as a block for people, or as one log line if the log is in JSON. A -dev server
+// Announce prints what this node runs: as a startup block, or as one log line if the log is in JSON. A -dev server
 // is announced when it is ready.
 func (n *Node) Announce(ctx context.Context, w io.Writer) error {
 	if n.config.Dev {
@@ -49,7 +49,7 @@ func (n *Node) Announce(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// facts are the lines of the block, each with a name and a text.
+// facts returns the lines of the startup block, each as a label and a value.
 func (n *Node) facts() [][2]string {
 	c := n.config
 	or := func(text, otherwise string) string {

@@ -22,13 +22,13 @@ type certificates struct {
 	watched    []*watchedCert
 }
 
-// certificateFiles are the files of one certificate, by their settings.
+// certificateFiles are the files of one certificate, and the settings that name them.
 type certificateFiles struct {
 	setting, keySetting string
 	cert.Files
 	check func(*cert.Material) error // nil: none
-	// succeeds is a further condition for replacing the certificate while the node runs; nil: none.
-	succeeds func(current, next *x509.Certificate) error
+	// checkSuccessor is a further condition for replacing the certificate while the node runs; nil: none.
+	checkSuccessor func(current, next *x509.Certificate) error
 }
 
 // apiFiles returns the files of the API's certificate. Its CA verifies client certificates.
@@ -36,11 +36,11 @@ func apiFiles(c *config.Config) certificateFiles {
 	l := c.Listener
 	return certificateFiles{"listener.tls_cert_file", "listener.tls_key_file",
 		cert.Files{Cert: l.TLSCertFile, Key: l.TLSKeyFile, CA: l.TLSClientCAFile}, nil,
-		func(current, next *x509.Certificate) error { return fitsAPI(c, current, next) }}
+		func(current, next *x509.Certificate) error { return checkAPISuccessor(c, current, next) }}
 }
 
-// fitsAPI returns an error if next is not a certificate of this node's API as much as current is.
-func fitsAPI(c *config.Config, current, next *x509.Certificate) error {
+// checkAPISuccessor returns an error if next cannot replace current as the certificate of this node's API.
+func checkAPISuccessor(c *config.Config, current, next *x509.Certificate) error {
 	if node, err := cert.NodeOf(next.DNSNames, c.ClusterName); err == nil && node != c.NodeID {
 		if was, _ := cert.NodeOf(current.DNSNames, c.ClusterName); was != node {
 			return &cert.NameError{Cluster: c.ClusterName, Want: c.NodeID, Got: []string{node}}
@@ -111,14 +111,14 @@ func (all certificates) apiConfig(requested func() bool) *tls.Config {
 	conf.ClientAuth = tls.RequireAndVerifyClientCert
 	outer := conf.Clone()
 	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		of := conf.Clone()
-		of.ClientCAs = store.Authorities()
-		return of, nil
+		current := conf.Clone()
+		current.ClientCAs = store.Authorities()
+		return current, nil
 	}
 	return outer
 }
 
-// register adds a metric with the ends of the certificates. It is 0 for what is sent in plain text.
+// register adds a metric with the expiry time of each certificate. It is 0 for a port without TLS.
 func (all certificates) register(reg prometheus.Registerer) {
 	for name, store := range map[string]*cert.Store{"listener": all.api, "cluster_tls": all.peers} {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{

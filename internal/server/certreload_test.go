@@ -45,8 +45,8 @@ func TestAReloadRefusesWhatDoesNotFit(t *testing.T) {
 			}
 			reload := func() string {
 				var log bytes.Buffer
-				for i, offer := range all.readOffers() {
-					all.watched[i].consider(offer, slog.New(slog.NewTextHandler(&log, nil)), true)
+				for i, candidate := range all.readCandidates() {
+					all.watched[i].consider(candidate, slog.New(slog.NewTextHandler(&log, nil)), true)
 				}
 				return log.String()
 			}

@@ -23,8 +23,8 @@ func requestsClientCerts(state *fsm.State, engines backend.Registry) func() bool
 	}
 }
 
-// withClientCerts returns a configuration that requests a client certificate in each handshake for which the function
-// returns true. Its signature is verified only at the login.
+// withClientCerts returns a configuration that requests a client certificate in each handshake for which requested
+// returns true. The certificate's signature is verified only at the login.
 func withClientCerts(config *tls.Config, requested func() bool) *tls.Config {
 	requesting := config.Clone()
 	requesting.ClientAuth = tls.RequestClientCert

@@ -38,7 +38,7 @@ func clusterConfig(c config.Config) (cluster.Config, error) {
 	return conf, nil
 }
 
-// connect gives the cluster what it needs of the node's other components.
+// connect gives the cluster what it needs from the node's other components.
 func (n *Node) connect(conf *cluster.Config, keys seal.StaticKeys) {
 	if n.certs.peers != nil {
 		conf.Credentials = n.certs.peers
@@ -53,7 +53,7 @@ func (n *Node) connect(conf *cluster.Config, keys seal.StaticKeys) {
 	}
 }
 
-// openError adds the setting that prevents the cluster from opening, and a remedy.
+// openError adds the setting that prevents the cluster from opening, and how to fix it.
 func openError(c config.Config, err error) error {
 	path := (*fs.PathError)(nil)
 	switch {
@@ -65,7 +65,7 @@ func openError(c config.Config, err error) error {
 	return inUse(err)
 }
 
-// inUse adds a remedy to the error of an address that is taken. It compares the message, because the gossip library
+// inUse adds advice to an "address already in use" error. It compares the message, because the gossip library
 // does not wrap the original error.
 func inUse(err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {

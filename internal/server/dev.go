@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/lessor/mounts"
 )
 
-// devMount is the mount of the -dev server for a first lease.
+// devMount is the mount that a -dev server starts with, so that a new user can create a lease at once.
 const devMount = "demo/"
 
 // enableDevMount waits until the single node is the leader and initialized, then enables the mount.

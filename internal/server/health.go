@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/health"
 )
 
-// watchProblems adds the conditions of the components that do not report to the list themselves.
+// watchProblems adds the conditions of the components that do not report their problems themselves.
 func (n *Node) watchProblems() {
 	n.problems.Watch(health.AuditFails, n.audit.Failing)
 	n.problems.Watch(health.AuditAltered, n.audit.Altered)
@@ -26,7 +26,7 @@ func (n *Node) watchProblems() {
 	}
 }
 
-// publicHealth returns what this node tells callers without a token about its condition.
+// publicHealth returns the part of this node's health that callers without a token may see.
 func (n *Node) publicHealth() *client.NodeHealth {
 	own := n.cluster.Health()
 	shown := &client.NodeHealth{Healthy: own.Healthy, Votes: own.Votes, Problems: []client.Problem{},
@@ -39,7 +39,7 @@ func (n *Node) publicHealth() *client.NodeHealth {
 	return shown
 }
 
-// memberHealth returns all that is known of a member's condition; nil if it did not answer.
+// memberHealth returns the full health report of a member; nil if it did not respond.
 func memberHealth(m cluster.Member) *client.NodeHealth {
 	if !m.Answered {
 		return nil

@@ -10,12 +10,12 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// originLook is the time between two looks at whether a restore has changed the cluster's ID.
-const originLook = time.Second
+// originInterval is how often a node checks whether a restore has changed the cluster's ID.
+const originInterval = time.Second
 
-// backupStatus is what a node knows of backups, besides its schedule.
+// backupStatus is what a node knows about backups, besides its schedule.
 type backupStatus struct {
-	// origin is a copy of the state's, because a node must report its health while an entry that takes long locks the state.
+	// origin is copied from the state, because a node must report its health even while a slow entry locks the state.
 	origin atomic.Pointer[fsm.Origin]
 	sent   atomic.Pointer[sentSnapshot] // the last one; nil: none since the start
 }
@@ -65,7 +65,7 @@ func (n *Node) watchBackups(ctx context.Context) {
 }
 
 func (n *Node) followOrigin(ctx context.Context) {
-	tick := time.NewTicker(originLook)
+	tick := time.NewTicker(originInterval)
 	defer tick.Stop()
 	for {
 		n.backups.origin.Store(new(n.origin()))

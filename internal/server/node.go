@@ -80,7 +80,7 @@ type Node struct {
 	schedule  *snapshot.Schedule // nil: none
 }
 
-// Open makes all components, each after those that it needs, and starts them. The node's background work ends with ctx, but it
+// Open creates all components in dependency order, and starts them. The node's background work ends with ctx, but it
 // serves until Close.
 func Open(ctx context.Context, c config.Config, m Machine) (*Node, error) {
 	n := &Node{config: c, machine: m, log: m.Log, metrics: m.Metrics, state: fsm.New()}
@@ -113,7 +113,7 @@ func Open(ctx context.Context, c config.Config, m Machine) (*Node, error) {
 	return n, nil
 }
 
-// prepare opens what the settings name, apart from the node's data.
+// prepare opens the tracer and the files that the settings name, apart from the node's data.
 func (n *Node) prepare(ctx context.Context) (err error) {
 	if n.tracer, err = n.openTracer(ctx); err != nil {
 		return err
@@ -174,7 +174,7 @@ func (n *Node) newAPI() *httpapi.Server {
 // Cluster returns the node's part of the cluster.
 func (n *Node) Cluster() *cluster.Node { return n.cluster }
 
-// Core returns what carries out the node's requests.
+// Core returns the components that carry out the node's requests.
 func (n *Node) Core() *core.Core { return n.core }
 
 // Handler returns the handler of the node's API.

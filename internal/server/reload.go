@@ -6,17 +6,17 @@ import (
 	"github.com/leasehold/leasehold/internal/health"
 )
 
-// Reloader reads again what a node takes from files while it runs.
+// Reloader rereads the files of a running node.
 type Reloader struct {
-	node  *Node
-	asked chan chan<- struct{}
+	node     *Node
+	requests chan chan<- struct{}
 }
 
-// NewReloader returns the Reloader of a node. It needs Run.
-func NewReloader(n *Node) *Reloader { return &Reloader{node: n, asked: make(chan chan<- struct{})} }
+// NewReloader returns the Reloader of a node. Reload blocks unless Run is running.
+func NewReloader(n *Node) *Reloader { return &Reloader{node: n, requests: make(chan chan<- struct{})} }
 
 // Run watches the files of the certificates until ctx ends.
-func (r *Reloader) Run(ctx context.Context) { r.node.certs.watch(ctx, r.node.log, r.asked) }
+func (r *Reloader) Run(ctx context.Context) { r.node.certs.watch(ctx, r.node.log, r.requests) }
 
 // Reload reads the seal keys and the certificates again, and reopens the audit files, which may have been moved away. settingsErr
 // says why the settings could not be read again, and is shown as a problem of the node.
@@ -31,7 +31,7 @@ func (r *Reloader) Reload(ctx context.Context, settingsErr error) {
 	}
 	done := make(chan struct{})
 	select {
-	case r.asked <- done:
+	case r.requests <- done:
 		<-done
 	case <-ctx.Done():
 	}

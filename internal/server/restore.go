@@ -12,12 +12,12 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 )
 
-// drillLook is the time between two looks at whether the cluster has become a drill.
-const drillLook = 500 * time.Millisecond
+// drillInterval is how often a node checks whether the cluster has become a drill.
+const drillInterval = 500 * time.Millisecond
 
-// announceDrill says in this node's log that the cluster is a drill: after the restore, and after each start.
+// announceDrill logs that the cluster is a drill: after the restore, and after each start.
 func (n *Node) announceDrill(ctx context.Context) {
-	tick := time.NewTicker(drillLook)
+	tick := time.NewTicker(drillInterval)
 	defer tick.Stop()
 	for !n.state.IsDrill() {
 		select {
@@ -30,7 +30,7 @@ func (n *Node) announceDrill(ctx context.Context) {
 }
 
 // runSchedule is the duty that saves scheduled snapshots. A drill may have been given production's settings, and must neither add
-// to its backups nor prune them. Duties begin anew after a restore.
+// to its backups nor prune them. Duties restart after a restore.
 func (n *Node) runSchedule(ctx context.Context) error {
 	if n.state.IsDrill() {
 		<-ctx.Done()

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
-// openSchedule prepares the scheduled snapshots of the settings; nil: none. It runs before the cluster is opened, so
+// openSchedule prepares the snapshot schedule, or returns nil if none is set. It runs before the cluster is opened, so
 // that an unusable directory stops the node at once.
 func (n *Node) openSchedule(log *slog.Logger) (*snapshot.Schedule, error) {
 	s := n.config.Storage
@@ -28,7 +28,7 @@ func (n *Node) openSchedule(log *slog.Logger) (*snapshot.Schedule, error) {
 	})
 	switch err := schedule.Prepare(); {
 	case err != nil && s.SnapshotDir == config.PackageSnapshotDir:
-		// "cluster create" sets it unasked, also for a machine without the package, which must still start.
+		// "cluster create" sets it by default, even for a machine without the package, which must still start.
 		log.Error("storage.snapshot_dir is not writable: no snapshots are saved while this node leads, until it may write there",
 			"err", err)
 	case err != nil:
@@ -63,8 +63,7 @@ func (n *Node) writeSnapshot(w io.Writer) (index uint64, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, body.Close()) }()
-	var of fsm.Cluster
-	n.state.Read(func(v *fsm.View) { of = v.Cluster() })
-	return meta.Index, snapshot.Write(w, meta, body,
-		snapshot.Cluster{ID: of.ID, Name: of.Name}, ring, time.Now())
+	var source fsm.Cluster
+	n.state.Read(func(v *fsm.View) { source = v.Cluster() })
+	return meta.Index, snapshot.Write(w, meta, body, snapshot.Cluster{ID: source.ID, Name: source.Name}, ring, time.Now())
 }

@@ -70,8 +70,8 @@ func (n *Node) rereadKeys() {
 
 // sealKeyIDs returns the fingerprints of the node's seal keys, or none while it starts.
 func (n *Node) sealKeyIDs() []string {
-	if l := n.barrier.Load(); l != nil {
-		return l.SealKeyIDs()
+	if b := n.barrier.Load(); b != nil {
+		return b.SealKeyIDs()
 	}
 	return nil
 }
@@ -114,11 +114,11 @@ func (n *Node) isCurrent(ctx context.Context) bool {
 }
 
 // peerKeys returns the keys with which nodes without certificates authenticate each other: this node's seal keys,
-// which are at first the given ones.
+// or the given ones while it starts.
 func (n *Node) peerKeys(keys seal.StaticKeys) func() ([][]byte, error) {
 	return func() ([][]byte, error) {
-		if l := n.barrier.Load(); l != nil {
-			return l.PeerKeys()
+		if b := n.barrier.Load(); b != nil {
+			return b.PeerKeys()
 		}
 		return keys.PeerKeys()
 	}

@@ -7,7 +7,7 @@ import (
 
 // Status returns a short status, and whether the node is ready: it is the leader, or has caught up with the
 // leader. It reads the state, so it blocks while the state is locked.
-func (n *Node) Status() (status string, serves bool) {
+func (n *Node) Status() (status string, ready bool) {
 	initialized := false
 	n.state.Read(func(v *fsm.View) { initialized = v.Cluster().Initialized })
 	leader := n.cluster.LeaderID()
