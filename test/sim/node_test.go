@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/cluster"
 	clusterdisk "github.com/leasehold/leasehold/cluster/disk"
@@ -90,6 +89,7 @@ type sim struct {
 	start  time.Time
 	net    *simnet.Network
 	target *fake.Backend
+	world  *world         // nil unless the run has modelled targets
 	wg     sync.WaitGroup // for lives that are ending
 
 	installs atomic.Int32 // snapshots that nodes received from a leader
@@ -118,6 +118,7 @@ type options struct {
 	faults     []fault
 	// rareSnapshots makes nodes take snapshots only when a fault asks for one. On a server, minutes pass between two.
 	rareSnapshots bool
+	slowTimers    bool     // raft's timeouts are longer, so that idle time costs less
 	fixedTimeouts []string // nodes on which an operator has set the time-outs
 }
 
@@ -210,6 +211,10 @@ func (s *sim) settings(h *host) config.Config {
 		c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = 64, 48
 	}
 	c.Storage.SnapshotInterval = 5 * time.Second
+	if s.opts.slowTimers {
+		c.Storage.HeartbeatTimeout, c.Storage.ElectionTimeout, c.Storage.LeaderLeaseTimeout = 2*time.Second, 2*time.Second, 2*time.Second
+		c.Storage.CommitTimeout = 500 * time.Millisecond
+	}
 	return c
 }
 
@@ -226,7 +231,7 @@ func (l *life) machine() server.Machine {
 		Wall:          func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) },
 		Memory:        func() cluster.Memory { return cluster.Memory{} },
 		Metrics:       telemetry.New(telemetry.DefaultPrefix),
-		Backends:      append(all.List(dialer), s.target.With(gate{s.target, l})),
+		Backends:      append(enginesOf(dialer), s.target.With(gate{s.target, l})),
 		AdjustCluster: l.adjustCluster,
 	}
 }

@@ -43,8 +43,9 @@ type Fault struct {
 
 	Outcome Outcome
 	Hang    bool // the call waits until the fault is stopped, and is applied then, even if its caller has left
-	// Before and After run just before and just after the call is applied. They aim other faults at a call, and must not block.
-	Before, After func(Call)
+	// Arrives runs before the call hangs, Before and After just before and after it is applied. They aim other faults at a call, and
+	// must not block.
+	Arrives, Before, After func(Call)
 }
 
 type activeFault struct {
@@ -91,6 +92,9 @@ func (g *Gate) Heal() {
 func (g *Gate) Pass(ctx context.Context, c Call, apply func(Call)) Outcome {
 	c.At = time.Now()
 	f := g.match(c)
+	if f.Arrives != nil {
+		f.Arrives(c)
+	}
 	if f.Hang {
 		select {
 		case <-f.stopped:

@@ -165,6 +165,23 @@ func (m *Model) Start(name string) {
 	m.goroutines.Go(func() { m.accept(p, listener) })
 }
 
+// ResetOwnAccount gives Leasehold's account its initial password and no other, on all nodes and in their files, as an administrator
+// does when Leasehold is locked out.
+func (m *Model) ResetOwnAccount() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	name := m.options.Account.Name
+	initial, _ := m.options.initialUsers() // New has checked them
+	for _, h := range m.nodes {
+		h.savedUsers = maps.Clone(h.savedUsers)
+		h.savedUsers[name] = initial[name]
+		if p := h.process; p != nil {
+			p.users[name] = initial[name]
+			m.record(p, name, event(p, "reset by an administrator"))
+		}
+	}
+}
+
 // Close implements target.Model.
 func (m *Model) Close() {
 	m.mu.Lock()

@@ -1,0 +1,41 @@
+package judge
+
+import (
+	"slices"
+	"time"
+)
+
+// checkAccesses is invariant 3 for requests.
+func (j *judge) checkAccesses() {
+	for _, a := range j.Accesses {
+		from := a.Sent
+		if a.Waited && !j.troubled(nil, a.Sent, a.Got) {
+			from = max(from, a.Got-time.Second)
+		}
+		allowed := slices.ContainsFunc(j.possible(TokenKey(a.Token), from, a.Got), func(policy string) bool {
+			return policy != "" && slices.ContainsFunc(j.possible(policy, from, a.Got), a.Allowed)
+		})
+		if !allowed {
+			j.report(finding{rule: Permitted, subject: "the token " + a.Token, at: a.Got},
+				"was granted %s, which it has not been allowed since %s", a.Path, seconds(from))
+		}
+	}
+}
+
+// checkRights is invariant 3 at the target: a credential has the rights of its role at its issuance, and no other target knows it.
+func (j *judge) checkRights(m *Mount, c *Credential) {
+	rights := j.possible(RightsKey(m.Name, c.Role), c.Issue.Sent, c.Issue.Got)
+	for _, change := range j.Changes {
+		if change.Name != c.User || !slices.Contains(change.Secrets, c.Hash) {
+			continue
+		}
+		t := j.since(change.At)
+		switch f := c.finding(Permitted, t); {
+		case !slices.Contains(m.Nodes, change.Node):
+			j.report(f, "works at %s, which is the target of another mount", change.Node)
+		case t < c.Issue.Got && j.since(j.state(change.Node, c.User, c.Issue.Got).At) > t: // nobody had it yet
+		case !slices.Contains(rights, change.Rights):
+			j.report(f, "has the rights %q at %s, but its role had %q", change.Rights, change.Node, rights)
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package judge
+
+// Exemption is a case in which the manual promises less than a rule.
+type Exemption struct {
+	Name     string
+	Page     string // in docs
+	Sentence string // on that page, which a test checks
+}
+
+// Exemptions lists all of them.
+var Exemptions []*Exemption
+
+func exemption(name, page, sentence string) *Exemption {
+	e := &Exemption{name, page, sentence}
+	Exemptions = append(Exemptions, e)
+	return e
+}
+
+// Leased credentials.
+var (
+	clockSkew = exemption("clock skew", "guarantees.md",
+		"No lease ends early: it lives until its last acknowledged `expire_time`, less ε.")
+	slowLogTime = exemption("log time is behind", "how-leases-live.md",
+		"If some of the time cannot be confirmed in this way, leases live longer by that time")
+	retrying = exemption("destruction is retried", "targets.md",
+		"Until then it is listed and retried.")
+	held = exemption("destruction waits in a hold", "backup.md",
+		"nothing is destroyed at any target until you release the hold")
+	frozen = exemption("destruction waits in a freeze", "targets.md",
+		"While an engine is frozen, none of its credentials is destroyed.")
+	forced = exemption("revoked by force", "guarantees.md",
+		"`revoke-force` drops a lease without its credential")
+	lostRenewal = exemption("a restore lost the renewal", "backup.md",
+		"leases that were renewed | expire at the older time.")
+	lostLease = exemption("a restore lost the lease", "backup.md",
+		"credentials that were issued | exist at their targets but in no lease.")
+	lostRevocation = exemption("a restore lost the revocation", "backup.md",
+		"credentials that were revoked | their leases are back")
+	extended = exemption("extended after a restore", "backup.md",
+		"every lease and token gets back the time that has passed since the snapshot")
+	lostAtTarget = exemption("the target lost the credential", "targets.md",
+		"Missing credentials are only reported")
+	targetSetBack = exemption("the target lost the revocation", "targets.md",
+		"restoring a backup of the target.")
+	putBack = exemption("Redis gets the user later", "redis.md",
+		"A missing user is put back.")
+	unrepaired = exemption("Redis is not repaired after a restore", "redis.md",
+		"Their users are not put back on any node until you ask for it")
+	savedFile = exemption("Redis loaded a saved user", "guarantees.md",
+		"A user that a Redis node brings back from a saved file lives until the")
+	lateWrite = exemption("Redis got a late write", "redis.md",
+		"that no lease or intent of any mount has is deleted at once.")
+	mountReplaced = exemption("a lost mount was replaced", "locks.md",
+		"if it replaces a mount that was lost, compare it before you use it.")
+	lockBroken = exemption("a lock was broken", "locks.md",
+		"`lock break` frees the place at once and can make two holders")
+	begunBefore = exemption("begun before a freeze or hold", "targets.md",
+		"Attempts that have already begun may still complete.")
+)
+
+// Static roles.
+var (
+	leak = exemption("the overlap was skipped", "static-roles.md",
+		"This rotates, and ends all older passwords at once, also during an overlap.")
+	created = exemption("a static role was created", "static-roles.md",
+		"Creating the role rotates at once")
+	deleted = exemption("a static role was deleted", "static-roles.md",
+		"Deleting leaves the accounts as they are")
+	warned = exemption("static-creds warned", "static-roles.md",
+		"Without overlap, `static-creds` waits up to 2 seconds for that, and then warns")
+	retried = exemption("a rotation is retried", "static-roles.md",
+		"Failed rotations are retried")
+	suspended = exemption("no overlap ends in a freeze or hold", "static-roles.md",
+		"nothing is rotated, no overlap ends, and `rotate-role` is refused")
+	lostChange = exemption("the database lost a change", "static-roles.md",
+		"After a failover that lost changes, rotate")
+	oldFile = exemption("Redis loaded old passwords", "static-roles.md",
+		"A node that restarts or is new has the passwords of its own file.")
+	notSetAgain = exemption("Redis is not compared for this role", "static-roles.md",
+		"It does neither while the role is paused, before its first rotation, or in a freeze or hold.")
+	restoredOverlap = exemption("a restore begins an overlap", "static-roles.md",
+		"it works for one overlap after the release")
+	evenRotations = exemption("an even number of rotations was lost", "static-roles.md",
+		"If an even number of rotations was lost")
+	pausedRestore = exemption("restored while paused", "static-roles.md",
+		"A paused role gets neither a new password nor an overlap")
+	takenOverRestore = exemption("restored while taken over", "static-roles.md",
+		"A role that was taken over and not rotated before the snapshot gets no overlap either")
+	onlyNewest = exemption("several rotations were lost", "static-roles.md",
+		"after several lost rotations only the newest gets an overlap.")
+)

@@ -1,0 +1,162 @@
+// Package judge decides whether a run of whole servers kept Leasehold's promises. It compares what clients and operators were told
+// with what the targets recorded, at every change and at least twice a second. It reads nothing of the servers themselves.
+//
+// A call's outcome may be unknown, and calls overlap. So each rule asks what was surely promised, or what may have happened, whichever
+// favours the product. Where the manual promises less than a rule, an Exemption cites it.
+package judge
+
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/test/sim/target"
+)
+
+// Time is the time since the start of a run.
+type Time = time.Duration
+
+// Never is later than the end of every run.
+const Never Time = 1 << 60
+
+// Outcome is what a caller knows of its call.
+type Outcome uint8
+
+// The outcomes.
+const (
+	OK      Outcome = iota
+	Refused         // it had no effect
+	Unknown         // it may have had its effect, or a part of it
+)
+
+// Call is one call of the Go client, with its retries.
+type Call struct {
+	Sent, Got Time
+	Settled   Time // from then on no attempt of it can take effect
+	Outcome   Outcome
+}
+
+// Mount is a mount with a target of its own. Its name stays when it is moved, or disabled and enabled again.
+type Mount struct {
+	Name    string
+	Nodes   []string                  // of its target
+	IsOwn   func(account string) bool // reports whether an account is Leasehold's own
+	Repairs bool                      // Leasehold compares the nodes with its state all the time, as for Redis
+	Statics []Static
+}
+
+// Static is a static role.
+type Static struct {
+	Name     string
+	Accounts []string
+}
+
+// Credential is a leased credential that a client has received.
+type Credential struct {
+	Mount, Role, Token string
+	LeaseID            string
+	User, Hash         string
+	Issue              Call
+	Terms              []Term // the issuance, then the renewals
+}
+
+// Term is an issuance or a renewal. If its outcome is unknown, TTL is what was asked for.
+type Term struct {
+	Call
+	TTL time.Duration
+}
+
+// Ending is a call that ends leases, or shows that they are gone.
+type Ending struct {
+	Call
+	Covers    func(*Credential) bool
+	Confirmed bool // if it is OK, Leasehold says that the credentials are destroyed
+	Observed  bool // the call ends nothing
+	Forced    bool
+}
+
+// Showing is a response with the password of a static role.
+type Showing struct {
+	Call
+	Mount, Role string
+	User, Hash  string
+	TTL         time.Duration
+	Warned      bool
+}
+
+// Action is a kind of call by which an operator changes what is promised.
+type Action string
+
+// The actions.
+const (
+	Rotate      Action = "rotate"       // a static role
+	SkipOverlap Action = "skip overlap" // a rotation after a leak
+	Rewrite     Action = "rewrite"      // a static role's schedule or overlap
+	Recreate    Action = "recreate"     // a static role is created or deleted, also with its mount or namespace
+	TakeOver    Action = "take over"    // a static role is created without a rotation
+	RotateRoot  Action = "rotate root"  // a mount's own account
+	Repair      Action = "repair"       // users of restored leases are put back
+	Extend      Action = "extend"       // restored leases get the time since their snapshot
+	Reconcile   Action = "reconcile"    // an operator compares a mount with its target
+	Enable      Action = "enable"       // a mount
+	Break       Action = "break"        // a lock
+)
+
+// Event is an Action. An empty mount or role stands for all.
+type Event struct {
+	Call
+	Action      Action
+	Mount, Role string
+}
+
+// Restore is the restore of a snapshot.
+type Restore struct {
+	Call
+	Snapshot Call
+	Foreign  bool // into another cluster
+}
+
+// Trouble is a time of faults, with the time that recovering from them may take. An empty mount stands for all.
+type Trouble struct {
+	Mount       string
+	From, Until Time
+}
+
+// Access is a request that was granted, and the setting that had to allow it.
+type Access struct {
+	Call
+	Token, Path string
+	Waited      bool // it may have waited in a queue, and was granted just before its response
+	Allowed     func(policy string) bool
+}
+
+// Holding is the time in which a client believed that it held a lock.
+type Holding struct {
+	Lock         string
+	Limit        int
+	Acquire      Call
+	Until        Time
+	FencingToken uint64
+}
+
+// History is everything that is known of a run.
+type History struct {
+	Start time.Time
+	End   Time
+	Lag   time.Duration // the most by which log time has fallen behind
+
+	Mounts      []Mount
+	Credentials []*Credential
+	Endings     []Ending
+	Showings    []Showing
+	Events      []Event
+	Settings    []Setting
+	Restores    []Restore
+	Troubles    []Trouble
+	Accesses    []Access
+	Holdings    []Holding
+
+	Changes []target.Change
+	Outages []target.Outage
+	Calls   []target.Call
+	Drills  []string // the IP addresses of nodes that are drills
+	Copies  []string // those of other restored copies of the cluster, which stay held
+}

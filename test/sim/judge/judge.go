@@ -1,0 +1,133 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	// skew is the default of max_clock_skew, by which a lease may end early.
+	skew = 2 * time.Second
+	// promptly is the time in which a healthy cluster does what is due.
+	promptly = 4 * time.Second
+)
+
+// Rule is one of the invariants.
+type Rule string
+
+// The rules.
+const (
+	Works     Rule = "1, works until its end"
+	Dead      Rule = "2, dead after its end"
+	Permitted Rule = "3, only what policies allow"
+	Limited   Rule = "4, no more holders than the limit"
+	Untouched Rule = "5, drills, holds and freezes change nothing"
+	Healed    Rule = "6, whole after healing"
+)
+
+// Violation is a broken promise.
+type Violation struct {
+	Rule     Rule
+	At       Time
+	Text     string
+	Accounts []string // whose changes explain it
+}
+
+func (v Violation) String() string {
+	return fmt.Sprintf("invariant %s: at %.3f s %s", v.Rule, v.At.Seconds(), v.Text)
+}
+
+// Verdict is the result of Check.
+type Verdict struct {
+	Violations []Violation
+	Exempted   map[string]int // how many credentials, roles or calls each exemption has excused, by its name
+}
+
+type judge struct {
+	*History
+	restores  []Restore // that may have happened
+	timelines map[accountAt]timeline
+	writes    map[string][]write
+	counted   map[string]bool
+	verdict   Verdict
+}
+
+// Check judges a history. Each subject is reported once for a rule, with the oldest violation first.
+func Check(h *History) Verdict {
+	j := &judge{History: h, timelines: map[accountAt]timeline{}, writes: map[string][]write{}, counted: map[string]bool{}}
+	j.verdict.Exempted = map[string]int{}
+	j.restores = slices.DeleteFunc(slices.Clone(h.Restores), func(r Restore) bool { return r.Outcome == Refused })
+	for _, c := range h.Changes {
+		at := accountAt{c.Node, c.Name}
+		j.timelines[at] = append(j.timelines[at], c)
+	}
+	for i := range h.Mounts {
+		j.checkMount(&h.Mounts[i])
+	}
+	j.checkAccesses()
+	j.checkLocks()
+	j.checkCopies()
+	slices.SortStableFunc(j.verdict.Violations, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
+	return j.verdict
+}
+
+func (j *judge) checkMount(m *Mount) {
+	for _, c := range j.Credentials {
+		if c.Mount == m.Name {
+			j.checkWorks(m, c)
+			j.checkDead(m, c)
+			j.checkRights(m, c)
+			j.checkHolders(m, c)
+		}
+	}
+	for _, s := range m.Statics {
+		role := j.staticRole(m, s)
+		role.checkShown()
+		role.checkOverlaps()
+		role.checkReplaced()
+		role.checkLeaks()
+	}
+	j.checkUntouched(m)
+}
+
+// excuse is an exemption, and whether it applies.
+type excuse struct {
+	*Exemption
+	applies bool
+}
+
+func (e *Exemption) when(applies bool) excuse { return excuse{e, applies} }
+
+// finding is something that breaks a rule, unless it is excused.
+type finding struct {
+	rule     Rule
+	subject  string
+	at       Time
+	accounts []string
+}
+
+// excused counts the first excuse that applies, and reports whether there is one.
+func (j *judge) excused(f finding, excuses ...excuse) bool {
+	i := slices.IndexFunc(excuses, func(e excuse) bool { return e.applies })
+	if i >= 0 && j.first(excuses[i].Name+" "+f.subject) {
+		j.verdict.Exempted[excuses[i].Name]++
+	}
+	return i >= 0
+}
+
+func (j *judge) report(f finding, format string, args ...any) {
+	if j.first(string(f.rule) + " " + f.subject) {
+		text := f.subject + " " + fmt.Sprintf(format, args...)
+		j.verdict.Violations = append(j.verdict.Violations, Violation{f.rule, f.at, text, f.accounts})
+	}
+}
+
+func (j *judge) first(key string) bool {
+	seen := j.counted[key]
+	j.counted[key] = true
+	return !seen
+}
+
+func seconds(t Time) string { return fmt.Sprintf("%.3f s", t.Seconds()) }

@@ -1,0 +1,227 @@
+package judge
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// staticRole judges one static role.
+type staticRole struct {
+	*judge
+	Static
+	mount *Mount
+	shown []Showing // by the time of the response
+}
+
+func (j *judge) staticRole(m *Mount, s Static) staticRole {
+	r := staticRole{judge: j, Static: s, mount: m}
+	for _, one := range j.Showings {
+		if one.Mount == m.Name && one.Role == s.Name {
+			r.shown = append(r.shown, one)
+		}
+	}
+	slices.SortStableFunc(r.shown, func(a, b Showing) int { return cmp.Compare(a.Got, b.Got) })
+	return r
+}
+
+func (r staticRole) finding(rule Rule, s Showing, at Time) finding {
+	return finding{rule, "the password " + s.Hash[:6] + " of " + s.User + " (" + r.mount.Name + ", " + r.Name + ")", at, r.Accounts}
+}
+
+func (r staticRole) happened(a Action, from, until Time) bool {
+	return r.did(a, r.mount, r.Name, from, until)
+}
+
+func (r staticRole) maybePaused(from, until Time) bool {
+	return r.maybeOn(PausedKey(r.mount.Name, r.Name), from, until)
+}
+
+// lostByTarget returns the excuses for a password that a node lacks, although Leasehold did not take it away.
+func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
+	turn, had := r.turn(node, s.User, s.Hash, t)
+	lost, redis := had && !byLeasehold(turn), r.mount.Repairs
+	since := r.since(turn.At)
+	return []excuse{
+		oldFile.when(lost && redis && !r.calm(r.mount, t)),
+		notSetAgain.when(lost && redis && (r.maybePaused(t-promptly, t) || r.happened(TakeOver, 0, t))),
+		deleted.when(lost && redis && r.happened(Recreate, since, t)),
+		lostChange.when(!redis && r.setBack(0, t) && !r.mended(s, node, t)),
+	}
+}
+
+// mended reports whether a database has lost a password so soon after its rotation that Leasehold must have set it again by a time.
+func (r staticRole) mended(s Showing, node string, t Time) bool {
+	const noticed = 50 * time.Second
+	set := Never
+	for _, c := range r.until(node, s.User, t) {
+		switch has := slices.Contains(c.Secrets, s.Hash); {
+		case has && set == Never:
+			set = r.since(c.At)
+		case !has && set != Never && !byLeasehold(c):
+			lost := r.since(c.At)
+			return lost-set < noticed && r.calm(r.mount, t) && !r.setBack(lost+1, t) && len(r.restored(set, t)) == 0 &&
+				!r.maybePaused(set, t) && !r.heldWithin(set, t) && !r.happened(Recreate, lost, t) && r.lastShown(lost).Hash == s.Hash
+		}
+	}
+	return false
+}
+
+func (r staticRole) lastShown(t Time) Showing {
+	before, _ := r.around(t, t)
+	return before
+}
+
+// setBack reports whether a database has changed the role's accounts by itself between from and until.
+func (r staticRole) setBack(from, until Time) bool {
+	for _, node := range r.mount.Nodes {
+		for _, name := range r.Accounts {
+			past := r.until(node, name, until)
+			for i := 1; i < len(past); i++ {
+				if !byLeasehold(past[i]) && r.since(past[i].At) >= from && !slices.Equal(past[i].Secrets, past[i-1].Secrets) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// checkShown is invariant 1 at the moment of a read: the password that is shown works.
+func (r staticRole) checkShown() {
+	for _, s := range r.shown {
+		for _, node := range r.running(r.mount, s.Got) {
+			works := func(t Time) bool { return r.works(node, s.User, s.Hash, t) }
+			if slices.ContainsFunc(r.samples(r.mount, s.Sent, s.Got+1, s.User), works) {
+				continue
+			}
+			f := r.finding(Works, s, s.Got)
+			excuses := append(r.lostByTarget(s, node, s.Got),
+				warned.when(s.Warned),
+				pausedRestore.when(len(r.restored(0, s.Got)) > 0 && r.maybePaused(s.Sent-promptly, s.Got)))
+			if !r.excused(f, excuses...) {
+				r.report(f, "is shown without a warning, and does not work at %s", node)
+			}
+		}
+	}
+}
+
+// checkOverlaps is invariant 1 after a read: the password works for one more overlap, and for its ttl unless an operator interferes.
+func (r staticRole) checkOverlaps() {
+	for i, s := range r.shown {
+		if s.Warned {
+			continue
+		}
+		end, next := r.promisedTo(s), Never
+		if k := slices.IndexFunc(r.shown[i+1:], func(later Showing) bool { return later.Hash == s.Hash && !later.Warned }); k >= 0 {
+			next = r.shown[i+1+k].Got // which promises at least as much
+		}
+		for _, t := range r.samples(r.mount, s.Got, min(end, next), s.User) {
+			for _, node := range r.running(r.mount, t) {
+				if !r.works(node, s.User, s.Hash, t) {
+					r.explainDeath(s, node, t, end)
+				}
+			}
+		}
+	}
+}
+
+// promisedTo returns until when the reader of a password may use it.
+func (r staticRole) promisedTo(s Showing) Time {
+	_, longest := r.overlaps(r.mount, r.Name, s.Sent, Never)
+	horizon := s.Got + s.TTL + longest
+	from := s.Sent + s.TTL
+	for _, e := range r.Events {
+		if e.Outcome != Refused && e.Settled >= s.Sent && (e.concerns(Rotate, r.mount, r.Name) || e.concerns(Rewrite, r.mount, r.Name)) {
+			from = min(from, max(e.Sent, s.Sent))
+		}
+	}
+	for _, restore := range r.restored(s.Sent, from) {
+		from = max(restore.Sent, s.Sent)
+	}
+	shortest, _ := r.overlaps(r.mount, r.Name, s.Sent, horizon)
+	if restore, last := r.lastBeforeRestore(s); last && shortest > 0 {
+		from = r.release(restore)
+		shortest, _ = r.overlaps(r.mount, r.Name, s.Sent, from+longest)
+	}
+	return from + shortest
+}
+
+// lastBeforeRestore returns the restore before which a password was surely the current one.
+func (r staticRole) lastBeforeRestore(s Showing) (Restore, bool) {
+	list := r.restored(s.Got, Never)
+	if len(list) == 0 || list[0].Outcome != OK {
+		return Restore{}, false
+	}
+	for _, node := range r.mount.Nodes {
+		for _, name := range r.Accounts {
+			if len(r.until(node, name, list[0].Got)) != len(r.until(node, name, s.Sent)) {
+				return Restore{}, false
+			}
+		}
+	}
+	return list[0], s.Got <= list[0].Sent && list[0].Got < s.Sent+s.TTL
+}
+
+func (r staticRole) explainDeath(s Showing, node string, t, end Time) {
+	f := r.finding(Works, s, t)
+	turn, _ := r.turn(node, s.User, s.Hash, t)
+	died := r.since(turn.At)
+	restores := r.restored(s.Sent, died)
+	restored := len(restores) > 0
+	excuses := append(r.lostByTarget(s, node, t),
+		clockSkew.when(died >= end-skew),
+		leak.when(r.happened(SkipOverlap, s.Sent, died) || r.pendingLeak(s, died)),
+		created.when(r.happened(Recreate, s.Sent, died) || restored && r.happened(Recreate, restores[0].Snapshot.Sent, died)),
+		pausedRestore.when(len(r.restored(0, died)) > 0 && r.maybePaused(r.restored(0, died)[0].Sent, died)),
+		takenOverRestore.when(restored && r.happened(TakeOver, 0, died)),
+		evenRotations.when(restored && len(r.Accounts) == 2 && r.refusedAfter(restores, s, died)),
+		onlyNewest.when(restored && len(r.Accounts) == 1 && !r.mount.Repairs && r.replaced(s, died)))
+	if !r.excused(f, excuses...) {
+		r.report(f, "does not work at %s, although it was shown at %s and is promised until %s", node, seconds(s.Got), seconds(end))
+	}
+}
+
+// pendingLeak reports whether a rotation without overlap that failed may have been completed between a read and a time.
+func (r staticRole) pendingLeak(s Showing, t Time) bool {
+	return slices.ContainsFunc(r.Events, func(e Event) bool {
+		if !e.concerns(SkipOverlap, r.mount, r.Name) || e.Outcome == Refused || e.Sent > t {
+			return false
+		}
+		return e.Outcome == Unknown || slices.ContainsFunc(r.restored(e.Sent, t), func(x Restore) bool {
+			return x.Snapshot.Got >= e.Sent && x.Snapshot.Sent <= e.Settled
+		})
+	})
+}
+
+// refusedAfter reports whether a restore may have brought back another password of the same account as the current one.
+func (r staticRole) refusedAfter(restores []Restore, s Showing, t Time) bool {
+	return slices.ContainsFunc(restores, func(x Restore) bool {
+		before, after := r.around(x.Snapshot.Sent, x.Snapshot.Got)
+		candidates := []Showing{before, after}
+		if before.Hash == after.Hash {
+			return before.User == s.User && before.Hash != s.Hash
+		}
+		return slices.ContainsFunc(candidates, func(c Showing) bool { return c.Hash != s.Hash })
+	})
+}
+
+// around returns the last showing before from, and the first after until.
+func (r staticRole) around(from, until Time) (before, after Showing) {
+	for _, s := range r.shown {
+		if s.Got <= from {
+			before = s
+		}
+		if s.Sent >= until {
+			return before, s
+		}
+	}
+	return before, after
+}
+
+// replaced reports whether the account got another password between a read and a time.
+func (r staticRole) replaced(s Showing, t Time) bool {
+	node := r.mount.Nodes[0]
+	known := r.state(node, s.User, s.Sent).Secrets
+	return slices.ContainsFunc(r.state(node, s.User, t-time.Nanosecond).Secrets, func(h string) bool { return !slices.Contains(known, h) })
+}

@@ -1,0 +1,84 @@
+package judge
+
+import "slices"
+
+// checkReplaced is invariant 2 for static roles: one overlap after a password was first shown, older ones are dead, and so are the
+// sessions of the other account.
+func (r staticRole) checkReplaced() {
+	var first Showing
+	var older []Showing
+	for i, s := range r.shown {
+		if s.Hash != first.Hash {
+			first = s
+			older = append(older, s)
+		}
+		if i == 0 || r.shown[i-1].Hash != s.Hash || s.Warned {
+			continue
+		}
+		// Between the two reads, no rotation was completed.
+		t := r.shown[i-1].Got
+		_, overlap := r.overlaps(r.mount, r.Name, first.Sent-attemptLimit, t)
+		if t > s.Sent || t < first.Got+overlap+promptly {
+			continue
+		}
+		for _, old := range older {
+			for _, node := range r.running(r.mount, t) {
+				if old.Hash != s.Hash && r.outlives(old, s, node, t) {
+					r.explainSurvival(old, first, node, t, overlap)
+				}
+			}
+		}
+	}
+}
+
+// outlives reports whether an old password still logs in, or its account has sessions while it is not the one that is shown.
+func (r staticRole) outlives(old, current Showing, node string, t Time) bool {
+	return r.works(node, old.User, old.Hash, t) || old.User != current.User && r.state(node, old.User, t).Sessions > 0
+}
+
+func (r staticRole) explainSurvival(old, successor Showing, node string, t, overlap Time) {
+	f := r.finding(Dead, old, t)
+	turn, _ := r.turn(node, old.User, old.Hash, t)
+	returned := r.mount.Repairs && !byLeasehold(turn)
+	restores := r.restored(old.Sent, t)
+	restored := len(restores) > 0
+	if !r.excused(f,
+		suspended.when(r.suspended(r.mount, t)),
+		retried.when(r.troubled(r.mount, t-overlap, t)),
+		slowLogTime.when(t < successor.Got+overlap+promptly+r.Lag),
+		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.Lag, t)),
+		deleted.when(r.happened(Recreate, old.Sent, t) || restored && r.happened(Recreate, restores[0].Snapshot.Sent, t)),
+		notSetAgain.when(returned && (r.maybePaused(t-promptly, t) || r.happened(TakeOver, 0, t))),
+		pausedRestore.when(restored && r.maybePaused(restores[0].Sent, t)),
+		takenOverRestore.when(restored && r.happened(TakeOver, 0, t)),
+		lostChange.when(!r.mount.Repairs && r.setBack(old.Sent, t) && !r.mended(successor, node, t)),
+	) {
+		r.report(f, "is usable at %s, although its successor was shown at %s", node, seconds(successor.Got))
+	}
+}
+
+func (r staticRole) heldWithin(from, until Time) bool {
+	return r.maybeOn(HoldKey, from, until) || r.maybeOn(FrozenKey(r.mount.Name), from, until)
+}
+
+// checkLeaks is invariant 2 for a rotation without overlap: when it is acknowledged, all passwords that were shown before are dead.
+func (r staticRole) checkLeaks() {
+	for _, e := range r.Events {
+		if !e.concerns(SkipOverlap, r.mount, r.Name) || e.Outcome != OK {
+			continue
+		}
+		for i, old := range r.shown {
+			if old.Got > e.Sent || slices.ContainsFunc(r.shown[:i], func(s Showing) bool { return s.Hash == old.Hash }) {
+				continue
+			}
+			for _, node := range r.running(r.mount, e.Got) {
+				f := r.finding(Dead, old, e.Got)
+				turn, _ := r.turn(node, old.User, old.Hash, e.Got)
+				returned := !byLeasehold(turn) && r.since(turn.At) >= e.Sent
+				if r.works(node, old.User, old.Hash, e.Got) && !r.excused(f, oldFile.when(returned)) {
+					r.report(f, "works at %s after a rotation with skip_overlap", node)
+				}
+			}
+		}
+	}
+}

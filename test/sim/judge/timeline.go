@@ -1,0 +1,121 @@
+package judge
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/leasehold/leasehold/test/sim/target"
+)
+
+// sampleInterval is the longest time between two looks at an account that does not change.
+const sampleInterval = 500 * time.Millisecond
+
+type accountAt struct{ node, name string }
+
+// timeline is the changes of one account at one node, oldest first.
+type timeline []target.Change
+
+func (j *judge) since(t time.Time) Time { return t.Sub(j.Start) }
+
+// until returns the changes of an account up to a time.
+func (j *judge) until(node, name string, t Time) timeline {
+	all := j.timelines[accountAt{node, name}]
+	return all[:sort.Search(len(all), func(i int) bool { return j.since(all[i].At) > t })]
+}
+
+// state returns an account as it was at a time.
+func (j *judge) state(node, name string, t Time) target.Change {
+	if past := j.until(node, name, t); len(past) > 0 {
+		return past[len(past)-1]
+	}
+	return target.Change{Gone: true}
+}
+
+func (j *judge) works(node, name, hash string, t Time) bool {
+	return j.state(node, name, t).Accepts(hash, j.Start.Add(t))
+}
+
+// usable reports whether a password logs in, or its account has sessions.
+func (j *judge) usable(node, name, hash string, t Time) bool {
+	return j.works(node, name, hash, t) || j.state(node, name, t).Sessions > 0
+}
+
+// turn returns the last change that gave an account a password or took it away; false if it never had it.
+func (j *judge) turn(node, name, hash string, t Time) (target.Change, bool) {
+	past := j.until(node, name, t)
+	for i := len(past) - 1; i >= 0; i-- {
+		if had := i > 0 && slices.Contains(past[i-1].Secrets, hash); had != slices.Contains(past[i].Secrets, hash) {
+			return past[i], true
+		}
+	}
+	return target.Change{}, false
+}
+
+func byLeasehold(c target.Change) bool { return c.By.From != "" }
+
+// running returns the nodes of a mount's target that ran at a time.
+func (j *judge) running(m *Mount, t Time) []string {
+	return slices.DeleteFunc(slices.Clone(m.Nodes), func(node string) bool {
+		return slices.ContainsFunc(j.Outages, func(o target.Outage) bool {
+			return o.Node == node && j.since(o.From) <= t && (o.Until.IsZero() || t < j.since(o.Until))
+		})
+	})
+}
+
+// samples returns the times between from and until at which accounts are judged: from, each of their changes, and regular times.
+func (j *judge) samples(m *Mount, from, until Time, names ...string) (times []Time) {
+	until = min(until, j.End)
+	for t := from; t < until; t += sampleInterval {
+		times = append(times, t)
+	}
+	for _, node := range m.Nodes {
+		for _, name := range names {
+			for _, c := range j.timelines[accountAt{node, name}] {
+				if t := j.since(c.At); from <= t && t < until {
+					times = append(times, t)
+				}
+			}
+		}
+	}
+	slices.Sort(times)
+	return slices.Compact(times)
+}
+
+// troubled reports whether a mount was affected by a fault at some time between from and until.
+func (j *judge) troubled(m *Mount, from, until Time) bool {
+	return slices.ContainsFunc(j.Troubles, func(t Trouble) bool {
+		return (t.Mount == "" || m != nil && t.Mount == m.Name) && t.From <= until && from < t.Until
+	})
+}
+
+// suspended reports whether a hold or a freeze may have kept Leasehold from working at a mount shortly before a time.
+func (j *judge) suspended(m *Mount, t Time) bool {
+	return j.maybeOn(HoldKey, t-promptly, t) || j.maybeOn(FrozenKey(m.Name), t-promptly, t)
+}
+
+// calm reports whether Leasehold has had the time and the means to bring a mount's target into the promised state.
+func (j *judge) calm(m *Mount, t Time) bool {
+	return !j.troubled(m, t, t) && !j.suspended(m, t)
+}
+
+// did reports whether an action on a mount's role may have taken effect between from and until.
+func (j *judge) did(a Action, m *Mount, role string, from, until Time) bool {
+	return slices.ContainsFunc(j.Events, func(e Event) bool {
+		return e.concerns(a, m, role) && e.Outcome != Refused && e.Sent <= until && from <= e.Settled
+	})
+}
+
+func (e Event) concerns(a Action, m *Mount, role string) bool {
+	return e.Action == a && (e.Mount == "" || m != nil && e.Mount == m.Name) && (e.Role == "" || e.Role == role)
+}
+
+// restored returns the restores that may have taken effect between from and until.
+func (j *judge) restored(from, until Time) (list []Restore) {
+	for _, r := range j.restores {
+		if r.Sent <= until && from <= r.Settled {
+			list = append(list, r)
+		}
+	}
+	return list
+}

@@ -1,0 +1,64 @@
+package judge
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/test/sim/target"
+)
+
+// attemptLimit is how long work at a target may go on after it has begun, if a fault delays it.
+const attemptLimit = 45 * time.Second
+
+// checkUntouched is invariant 5 for holds and freezes: Leasehold takes no password and no session away, and gives none to an account
+// that it has not leased.
+func (j *judge) checkUntouched(m *Mount) {
+	for _, c := range j.Changes {
+		t := j.since(c.At)
+		if !byLeasehold(c) || !slices.Contains(m.Nodes, c.Node) {
+			continue
+		}
+		for _, key := range []string{HoldKey, FrozenKey(m.Name)} {
+			if !j.surelyOn(key, t, t) || !j.harms(m, c) {
+				continue
+			}
+			f := finding{Untouched, "the account " + c.Name, t, []string{c.Name}}
+			begun := t - time.Second
+			if j.troubled(m, t-time.Second, t) {
+				begun = min(t, j.since(c.By.At)) - attemptLimit
+			}
+			if !j.excused(f, begunBefore.when(!j.surelyOn(key, begun, t))) {
+				j.report(f, "was changed at %s by %q during %q", c.Node, c.By.What, key)
+			}
+		}
+	}
+}
+
+// harms reports whether a change destroys or rotates something that somebody may have.
+func (j *judge) harms(m *Mount, c target.Change) bool {
+	t := j.since(c.At)
+	before := j.state(c.Node, c.Name, t-1)
+	static := slices.ContainsFunc(m.Statics, func(s Static) bool { return slices.Contains(s.Accounts, c.Name) })
+	if static {
+		return !slices.Equal(before.Secrets, c.Secrets) || c.Sessions < before.Sessions
+	}
+	known := slices.ContainsFunc(j.Credentials, func(of *Credential) bool {
+		return of.User == c.Name && slices.Contains(before.Secrets, of.Hash) && !slices.Contains(c.Secrets, of.Hash)
+	})
+	own := m.IsOwn(c.Name) && !slices.Equal(before.Secrets, c.Secrets) && !j.did(RotateRoot, m, "", t, t)
+	return known || own || c.Sessions < before.Sessions
+}
+
+// checkCopies is invariant 5 for restored copies: a drill calls no target, and a held copy changes none.
+func (j *judge) checkCopies() {
+	for _, c := range j.Changes {
+		if slices.Contains(j.Copies, c.By.From) {
+			j.report(finding{Untouched, "a held copy", j.since(c.At), []string{c.Name}}, "changed %s at %s", c.Name, c.Node)
+		}
+	}
+	for _, c := range j.Calls {
+		if slices.Contains(j.Drills, c.From) {
+			j.report(finding{rule: Untouched, subject: "a drill", at: j.since(c.At)}, "called %s: %s", c.Host, c.What)
+		}
+	}
+}

@@ -1,0 +1,251 @@
+package sim
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/test/sim/judge"
+	"github.com/leasehold/leasehold/test/sim/target"
+)
+
+// recoveryTime is how long after a fault everything must be in order again. Calls to targets time out after 30 s, an intent ends
+// after 20 s here, and a static role is retried every 30 s.
+const recoveryTime = 40 * time.Second
+
+// clusterFaults returns the faults of nodes, networks, disks and clocks.
+func clusterFaults() []fault {
+	return slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return strings.HasPrefix(f.name, "target ") })
+}
+
+// targetFaults are those of the modelled targets.
+var targetFaults = []fault{
+	atTarget("a target's host restarts", restartHost),
+	atTarget("a target's host restarts at once", func(a *actor, m *mount) func() { restartHost(a, m)(); return func() {} }),
+	atTarget("a target fails over", failOver),
+	atTarget("a database fails over and loses changes", loseChanges),
+	atTarget("a target refuses calls", inject(target.Fault{Outcome: target.Refused})),
+	atTarget("a target refuses changes", inject(target.Fault{Outcome: target.Refused, WritesOnly: true})),
+	atTarget("a target loses responses", inject(target.Fault{Outcome: target.Lost, WritesOnly: true})),
+	atTarget("a target hangs", inject(target.Fault{Hang: true})),
+	atTarget("a target's link is cut", cutTarget),
+	atTarget("one call to a target fails", aim(failCall)),
+	atTarget("the leader dies at a call to a target", aim(killCaller)),
+	atTarget("the leader is cut off at a call to a target", aim(deposeCaller)),
+	atTarget("a target restarts at a call", aim(restartAtCall)),
+}
+
+// causeFaults plays the faults of the plan, one after the other and sometimes two at once, and returns at the end of the busy time.
+func (w *world) causeFaults() {
+	all := slices.Concat(clusterFaults(), targetFaults, []fault{clusterLost})
+	n := &nemesis{s: w.sim, rng: rand.New(rand.NewPCG(w.seed, 3))}
+	stop, stopAt := func() {}, judge.Never
+	until := func(t judge.Time) {
+		for ; w.since() < t; w.tend(false) {
+			time.Sleep(min(t-w.since(), max(stopAt-w.since(), 0), 250*time.Millisecond))
+			if w.since() >= stopAt {
+				stop()
+				stop, stopAt = func() {}, judge.Never
+			}
+		}
+	}
+	for _, st := range w.plan.Steps {
+		i := slices.IndexFunc(all, func(f fault) bool { return f.name == st.Name })
+		if i < 0 || n.stuck {
+			continue
+		}
+		until(w.begin + st.At)
+		if all[i].name == clusterLost.name && stopAt != judge.Never {
+			until(stopAt)
+		}
+		n.rng, n.overlapping = rand.New(rand.NewPCG(st.Seed, 3)), stopAt != judge.Never
+		if w.fragile && !w.damaged() && w.whole() {
+			w.fragile = false
+		}
+		earlier, this := stop, w.strike(n, all[i])
+		stop, stopAt = func() { this(); earlier() }, min(stopAt, w.since()+between(n.rng, 500*time.Millisecond, 8*time.Second))
+	}
+	until(w.begin + busyTime)
+	stop()
+}
+
+func (w *world) strike(n *nemesis, f fault) (stop func()) {
+	a, began := w.actor("fault", 0), w.since()
+	endTrouble := w.trouble("")
+	ctx, cancel := context.WithTimeout(context.Background(), busyTime)
+	defer cancel()
+	end := f.start(ctx, n)
+	if end == nil {
+		endTrouble(0)
+		return func() {}
+	}
+	w.addLine(line{at: began, text: "fault: " + f.name, kind: faultLine, step: f.name})
+	return func() {
+		end()
+		a.tell("%q ends", f.name)
+		// A node may stay down for some seconds more, and members may still change.
+		endTrouble(recoveryTime + 8*time.Second)
+	}
+}
+
+func atTarget(name string, start func(*actor, *mount) (stop func())) fault {
+	return fault{name, false, func(_ context.Context, n *nemesis) func() {
+		a := n.s.world.actor("fault", n.rng.Uint64())
+		return start(a, a.anyMount())
+	}}
+}
+
+func restartHost(a *actor, m *mount) (start func()) {
+	host := pick(a.rng, m.model.Hosts())
+	a.tell("%s stops", host)
+	m.model.Stop(host, a.chance(3))
+	return func() { m.model.Start(host) }
+}
+
+func failOver(a *actor, m *mount) func() {
+	if !m.model.FailOver() {
+		return nil
+	}
+	return func() {}
+}
+
+// loseChanges is the failover of an SQL server to a replica that lags.
+func loseChanges(a *actor, m *mount) func() {
+	server, is := m.model.(sqlModel)
+	lost := min(between(a.rng, time.Second, 30*time.Second), a.since()-a.begin)
+	lostAccount := a.accountChanged(m, a.since()-lost)
+	if !is || !server.FailOverLosing(lost) {
+		return nil
+	}
+	a.tell("%s loses the changes of %v", m.Name, lost.Round(time.Millisecond))
+	a.record(func(*judge.History) { m.orphans = true })
+	if lostAccount {
+		a.suspect(m)
+	}
+	a.trouble(m.Name)(time.Minute + 10*time.Second) // a static password is tried again a minute after its rotation
+	return func() {}
+}
+
+// someHosts returns one host of a target, or all.
+func (a *actor) someHosts(m *mount) []string {
+	if a.chance(2) {
+		return []string{pick(a.rng, m.model.Hosts())}
+	}
+	return m.model.Hosts()
+}
+
+func inject(f target.Fault) func(*actor, *mount) func() {
+	return func(a *actor, m *mount) func() {
+		f := f
+		f.Hosts = a.someHosts(m)
+		return a.env.Gate.Inject(f)
+	}
+}
+
+// cutTarget holds back what the leader sends to a target. It arrives when the link is restored.
+func cutTarget(a *actor, m *mount) func() {
+	leader, hosts := a.leader(), a.someHosts(m)
+	if leader == nil {
+		return nil
+	}
+	for _, host := range hosts {
+		a.net.Cut(leader.id, host)
+	}
+	return func() {
+		for _, host := range hosts {
+			a.net.Restore(leader.id, host)
+		}
+	}
+}
+
+// aim makes a fault that strikes just before or after the n-th change at a target. So that there is one, an operation begins too.
+func aim(prepare func(a *actor, m *mount, f *target.Fault) (strike func(target.Call), stop func())) func(*actor, *mount) func() {
+	return func(a *actor, m *mount) func() {
+		f := target.Fault{Hosts: m.Nodes, WritesOnly: true, Skip: a.rng.IntN(5), Times: 1}
+		strike, stop := prepare(a, m, &f)
+		side := pick(a.rng, []*func(target.Call){&f.Before, &f.After})
+		when := map[bool]string{true: "before", false: "after"}[side == &f.Before]
+		*side = func(c target.Call) {
+			a.tell("it strikes %s %q at %s", when, c.What, c.Host)
+			strike(c)
+		}
+		disarm := a.env.Gate.Inject(f)
+		client := a.actor("aimed at", a.rng.Uint64())
+		a.steps.Go(func() { client.changeTarget(m) })
+		return func() { disarm(); stop() }
+	}
+}
+
+// changeTarget does one of the things that make Leasehold change a target.
+func (a *actor) changeTarget(m *mount) {
+	switch choice := a.rng.IntN(5); {
+	case choice < 2 && len(m.Statics) > 0:
+		a.rotate(m, pick(a.rng, m.Statics), a.chance(5))
+	case choice == 2:
+		a.alone(func() { a.rotateRoot(m) })
+	default:
+		if c := a.issue(m, pick(a.rng, m.roles)); c != nil {
+			a.revoke(m, c)
+		}
+	}
+}
+
+func failCall(a *actor, _ *mount, f *target.Fault) (func(target.Call), func()) {
+	f.Outcome = pick(a.rng, []target.Outcome{target.Refused, target.Dropped, target.Lost})
+	return func(target.Call) {
+			a.tell("the call is %s", []string{"served", "refused", "dropped", "applied without a response"}[f.Outcome])
+		},
+		func() {}
+}
+
+// sender returns the node that has made a call, or nil.
+func (w *world) sender(c target.Call) *life {
+	for _, l := range w.up() {
+		if l.net.IP().String() == c.From {
+			return l
+		}
+	}
+	return nil
+}
+
+func killCaller(a *actor, _ *mount, _ *target.Fault) (func(target.Call), func()) {
+	power, down := a.chance(2), between(a.rng, time.Millisecond, 5*time.Second)
+	return func(c target.Call) {
+		if l := a.sender(c); l != nil {
+			a.crash(l, power, down)
+		}
+	}, func() {}
+}
+
+// deposeCaller cuts a node off from the others, but not from the target, where its call hangs until the fault ends.
+func deposeCaller(a *actor, _ *mount, f *target.Fault) (func(target.Call), func()) {
+	n := &nemesis{s: a.sim}
+	f.Hang = a.chance(2)
+	cut := make(chan string, 1)
+	depose := func(c target.Call) {
+		if l := a.sender(c); l != nil {
+			n.cuts(l.id, true, true, true)
+			cut <- l.id
+		}
+	}
+	strike := depose
+	if f.Hang {
+		f.Arrives, strike = depose, func(target.Call) {}
+	}
+	return strike, func() {
+		select {
+		case id := <-cut:
+			n.cuts(id, true, true, false)
+		default:
+		}
+	}
+}
+
+func restartAtCall(_ *actor, m *mount, _ *target.Fault) (func(target.Call), func()) {
+	return func(c target.Call) {
+		m.model.Stop(c.Host, false)
+		m.model.Start(c.Host)
+	}, func() {}
+}

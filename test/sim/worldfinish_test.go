@@ -1,0 +1,156 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	api "github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/test/sim/judge"
+)
+
+// healLimit is how long a step of the operator may keep failing when there are no more faults.
+const healLimit = 2 * time.Minute
+
+// finish heals all faults, does what is left to an operator, and checks invariant 6.
+func (w *world) finish() {
+	defer w.record(func(h *judge.History) { h.End = w.since() })
+	a := w.actor("after healing", w.plan.Seed+1)
+	if !a.healFaults() {
+		return
+	}
+	w.awaitSteps()
+	if !a.persist("release the hold", a.release) {
+		return
+	}
+	for _, m := range w.mounts {
+		if !a.persist("put "+m.Name+" in order", func() bool { return a.putInOrder(m) }) {
+			return
+		}
+	}
+	w.pass(w.calmFrom() + 2*readInterval + 5*time.Second)
+	for _, m := range w.mounts {
+		a.useOwnAccount(m)
+		a.empty(m)
+	}
+	w.audit.check(w)
+}
+
+func (a *actor) healFaults() bool {
+	a.tell("all faults are healed")
+	a.net.Heal()
+	a.env.Gate.Heal()
+	for _, h := range a.hosts {
+		h.disk.heal()
+	}
+	for _, m := range a.mounts {
+		for _, host := range m.model.Hosts() {
+			m.model.Start(host)
+		}
+	}
+	if a.whole() {
+		return true
+	}
+	defer a.trouble("")(recoveryTime)
+	if !a.awaitHealed(leadLimit+levelLimit, 100*time.Millisecond, a.whole) {
+		a.find(judge.Healed, nil, "the cluster is not whole: %s", a.lacking())
+		return false
+	}
+	return true
+}
+
+func (w *world) awaitSteps() {
+	done := make(chan struct{})
+	go func() {
+		w.steps.Wait()
+		close(done)
+	}()
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(time.Second):
+			w.tend(true)
+		}
+	}
+}
+
+// pass lets time pass until t.
+func (w *world) pass(t judge.Time) {
+	w.awaitHealed(t-w.since(), time.Second, func() bool { return false })
+}
+
+// calmFrom returns when Leasehold must have recovered from the last fault, and no attempt of a call is on its way any more.
+func (w *world) calmFrom() judge.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t := w.since()
+	for _, trouble := range w.facts.Troubles {
+		t = max(t, trouble.Until)
+	}
+	if w.plan.Flaky {
+		t = max(t, w.since()+longestDelay)
+	}
+	if slices.ContainsFunc(w.facts.Restores, func(r judge.Restore) bool { return r.Foreign }) {
+		t = max(t, w.since()+2*time.Minute) // for two scheduled comparisons
+	}
+	return t
+}
+
+// persist repeats a step of the operator until it succeeds. If it never does, that breaks invariant 6.
+func (a *actor) persist(what string, try func() bool) bool {
+	for pause, until := time.Second/2, a.since()+healLimit; a.since() < until; pause = min(2*pause, 8*time.Second) {
+		if a.tend(true); try() {
+			return true
+		}
+		time.Sleep(pause)
+	}
+	a.find(judge.Healed, staticAccounts, "the operator cannot %s", what)
+	return false
+}
+
+func (a *actor) putInOrder(m *mount) bool {
+	if list := a.locate(m); list != nil && list[a.pathOf(m)+"/"] != nil && !a.thaw(m) {
+		return false
+	}
+	return a.provide(m) && (len(a.facts.Restores) == 0 || a.repair(m))
+}
+
+// useOwnAccount proves that Leasehold can still do everything at a target.
+func (a *actor) useOwnAccount(m *mount) {
+	a.persist("put "+m.Name+" in order", func() bool { return a.provide(m) })
+	t := a.tokensOf(m)
+	for _, role := range []string{shortRole, longRole} {
+		a.persist("get a credential of "+role+" at "+m.Name, func() bool { return a.issueAs(t[len(t)-1], m, role) != nil })
+	}
+	for _, s := range m.Statics {
+		a.persist("rotate "+s.Name+" at "+m.Name, func() bool { return a.rotate(m, s, true) })
+	}
+}
+
+// empty revokes all leases of a mount. Then its target must have no leased account left.
+func (a *actor) empty(m *mount) {
+	if !a.persist("revoke all at "+m.Name, func() bool { return a.revokePrefix(m, a.pathOf(m), api.RevokeOptions{How: api.Waiting}) }) {
+		return
+	}
+	var left []string
+	a.awaitHealed(healLimit, 5*time.Second, func() bool {
+		if left = a.leasedAccounts(m); len(left) > 0 && m.orphans {
+			a.reconcile(m)
+		}
+		return len(left) == 0
+	})
+	if len(left) > 0 {
+		a.find(judge.Healed, left, "%s has accounts without a lease: %v", m.Name, left)
+	}
+}
+
+func (w *world) leasedAccounts(m *mount) (names []string) {
+	for _, node := range m.Nodes {
+		for _, account := range w.env.Ledger.Accounts(node) {
+			if m.isLeased(account) {
+				names = append(names, account.Name)
+			}
+		}
+	}
+	return names
+}

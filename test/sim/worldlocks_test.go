@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"context"
+	"time"
+
+	api "github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/test/sim/judge"
+)
+
+const locksPath = "mutex"
+
+// lockLimits has the number of holders of each lock.
+var lockLimits = map[string]int{"job": 1, "pool": 2}
+
+var lockOperations = []operation{
+	{name: "contend for a lock", times: 10, share: 35, run: (*actor).contend},
+	{name: "revoke the locks", times: 2, share: 20, needs: "contend for a lock", run: (*actor).revokeLocks},
+	{name: "break a lock", times: 2, share: 10, needs: "contend for a lock", run: (*actor).breakLock},
+}
+
+func (a *actor) anyLock() (m *mount, name string) {
+	return a.mounts[0], pick(a.rng, []string{"job", "job", "job", "pool"})
+}
+
+// contend acquires a lock several times with one value of the Go client, which carries a lost grant from one attempt to the next.
+func (a *actor) contend() {
+	m, name := a.anyLock()
+	t := a.anyToken(m)
+	if t == nil {
+		return
+	}
+	c, _ := a.client(caller{t.secret, m.namespace})
+	path := locksPath + "/" + name
+	acquire := c.Lock(path, api.LockConfig{}).Acquire
+	if lockLimits[name] > 1 {
+		acquire = c.Semaphore(path, lockLimits[name], api.LockConfig{}).Acquire
+	}
+	for range 1 + a.rng.IntN(4) {
+		ctx, cancel := context.WithTimeout(a.ending, between(a.rng, 200*time.Millisecond, 10*time.Second))
+		call := judge.Call{Sent: a.since()}
+		held, err := acquire(ctx)
+		cancel()
+		if err != nil {
+			a.tell("%s gives up waiting for %s: %v", t.name, path, err)
+			continue
+		}
+		call.Got = a.since()
+		a.granted(call, t, m, path, !a.flaky)
+		a.tell("%s holds %s with the fencing token %d", t.name, path, held.FencingToken())
+		select {
+		case <-held.Context().Done():
+		case <-time.After(between(a.rng, 0, 7*time.Second)):
+		}
+		holding := judge.Holding{Lock: name, Limit: lockLimits[name], Acquire: call, Until: a.since(), FencingToken: held.FencingToken()}
+		a.record(func(h *judge.History) { h.Holdings = append(h.Holdings, holding) })
+		a.tell("the holder of the fencing token %d stops", held.FencingToken())
+		_ = held.Release() // if this fails, the lock expires
+	}
+}
+
+// revokeLocks must not let anybody in before the holders know that they have lost their locks.
+func (a *actor) revokeLocks() {
+	m, _ := a.anyLock()
+	a.revokePrefix(m, locksPath, api.RevokeOptions{})
+}
+
+func (a *actor) breakLock() {
+	m, name := a.anyLock()
+	a.event(a.write(m.root(), "sys/locks/break/"+locksPath+"/"+name, nil).Call, judge.Break, "", name)
+}

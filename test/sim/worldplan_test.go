@@ -1,0 +1,82 @@
+package sim
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// busyTime is the part of a run in which steps begin.
+const busyTime = 50 * time.Second
+
+// plan is everything that a seed decides before a run. A run of whole servers takes a plan and not a seed, so that a failure can be
+// reduced by leaving steps out.
+type plan struct {
+	Seed       uint64
+	Kinds      []string // of the mounts' targets
+	Statics    bool     // the mounts have static roles, if their engine does
+	Audit      bool     // an audit device is enabled
+	Flaky      bool     // clients' requests and responses are delayed and lost
+	SlowTimers bool
+	Steps      []planStep
+}
+
+// planStep is one operation or fault. Its choices depend only on its own seed.
+type planStep struct {
+	At   time.Duration
+	Name string
+	Seed uint64
+}
+
+// operation is something that a client or an operator does. It runs in a goroutine of its own.
+type operation struct {
+	name  string
+	times int // the most that a plan has
+	share int // of the plans that have it, in percent
+	run   func(a *actor)
+	needs string // another operation, without which this one does nothing
+}
+
+// operations lists them all. To add one, see CONTRIBUTING.md.
+func operations() []operation {
+	return slices.Concat(clientOperations, lockOperations, staticOperations, operatorOperations, accessOperations, backupOperations)
+}
+
+// planOf returns the plan of a seed. Each has only some of the operations and faults, but has those several times, so that rare
+// pairs meet.
+func planOf(seed uint64) plan {
+	rng := rand.New(rand.NewPCG(seed, 4))
+	p := plan{Seed: seed, Statics: rng.IntN(4) > 0, Audit: rng.IntN(6) == 0, Flaky: rng.IntN(4) == 0, SlowTimers: rng.IntN(8) > 0}
+	for range 1 + rng.IntN(4)/3 {
+		p.Kinds = append(p.Kinds, pick(rng, weightedKinds))
+	}
+	add := func(name string, most int) {
+		for range 1 + rng.IntN(most) {
+			p.Steps = append(p.Steps, planStep{between(rng, 0, busyTime).Round(time.Millisecond), name, rng.Uint64()})
+		}
+	}
+	chosen := make(map[string]bool)
+	for _, o := range operations() {
+		if rng.IntN(100) < o.share && (o.needs == "" || chosen[o.needs]) {
+			chosen[o.name] = true
+			add(o.name, o.times)
+		}
+	}
+	if rng.IntN(3) > 0 { // without faults, the rules allow much less
+		for range 1 + rng.IntN(3) {
+			add(pick(rng, pick(rng, [][]fault{clusterFaults(), targetFaults, targetFaults})).name, 3)
+		}
+	}
+	if chosen[saveSnapshot] && rng.IntN(8) == 0 {
+		add(clusterLost.name, 1)
+	}
+	slices.SortStableFunc(p.Steps, func(a, b planStep) int { return cmp.Compare(a.At, b.At) })
+	return p
+}
+
+func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] }
+
+func between(rng *rand.Rand, least, most time.Duration) time.Duration {
+	return least + time.Duration(rng.Int64N(int64(most-least)))
+}
