@@ -151,13 +151,12 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	case accepted, absent:
 		return nil
 	case refused:
-		err := backend.Permanent(a.explain(revoke, refused, k))
-		if a.status == http.StatusConflict {
-			err = backend.Stale(err)
-		}
-		return err
+		return backend.Permanent(a.explain(revoke, refused, k))
 	}
 	err = a.explain(revoke, failed, k)
+	if a.status == http.StatusConflict {
+		return backend.Stale(err)
+	}
 	if pause := a.pause(b.now()); pause > 0 {
 		return backend.RetryAfter(err, pause)
 	}

@@ -137,6 +137,9 @@ func TestStatusTable(t *testing.T) {
 			check(t, "renew", status, test.renew, err)
 			err = m.engine.Destroy(t.Context(), m.destruction(internal))
 			check(t, "revoke", status, test.revoke, err)
+			if got, want := backend.IsStale(err), status == http.StatusConflict; got != want {
+				t.Errorf("revoke got the status %d: the fencing index counts as outdated: %t, want %t", status, got, want)
+			}
 		}
 	}
 }
