@@ -11,10 +11,12 @@ import (
 // healLimit is how long a step of the operator may keep failing when there are no more faults.
 const healLimit = 2 * time.Minute
 
+const healer = "after healing"
+
 // finish heals all faults, does what is left to an operator, and checks invariant 6.
 func (w *world) finish() {
 	defer w.record(func(h *judge.History) { h.End = w.since() })
-	a := w.actor("after healing", w.plan.Seed+1)
+	a := w.actor(healer, w.plan.Seed+1)
 	if !a.healFaults() {
 		return
 	}

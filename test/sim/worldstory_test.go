@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ type lineKind uint8
 const (
 	stepLine lineKind = iota
 	setUpLine
+	persistLine
 	faultLine
 	accountLine
 )
@@ -39,6 +41,8 @@ func (a *actor) tell(format string, args ...any) {
 	kind := stepLine
 	if a.begin == 0 {
 		kind = setUpLine
+	} else if a.name == healer {
+		kind = persistLine
 	}
 	a.addLine(line{at: a.since(), kind: kind, text: a.name + ": " + fmt.Sprintf(format, args...)})
 }
@@ -92,15 +96,20 @@ func (w *world) allLines() []line {
 	return lines
 }
 
+var numerals = regexp.MustCompile(`\d+`)
+
 // story returns the lines that lead to a violation, without the changes of other accounts.
 func story(lines []line, v judge.Violation) string {
 	var text strings.Builder
+	told := make(map[string]bool) // an operator who persists makes the same calls again and again
 	for _, l := range lines {
 		switch {
+		case l.kind == persistLine && told[numerals.ReplaceAllString(l.text, "")]:
 		case l.at > v.At:
 		case l.kind == setUpLine && !strings.Contains(l.text, "static-roles/") && !strings.Contains(l.text, "config/main"):
 		case l.kind == accountLine && !slices.Contains(v.Accounts, l.account) && (v.Rule != judge.Healed || l.account != "leasehold"):
 		default:
+			told[numerals.ReplaceAllString(l.text, "")] = true
 			fmt.Fprintf(&text, "%8.3f %s\n", l.at.Seconds(), l.text)
 		}
 	}

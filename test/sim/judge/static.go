@@ -137,7 +137,7 @@ func (r staticRole) promisedTo(s Showing) Time {
 		}
 	}
 	for _, restore := range r.restored(s.Sent, from) {
-		from = max(restore.Sent, s.Sent)
+		from = min(from, max(restore.Sent, s.Sent))
 	}
 	shortest, _ := r.overlaps(r.mount, r.Name, s.Sent, horizon)
 	if restore, last := r.lastBeforeRestore(s); last && shortest > 0 {
