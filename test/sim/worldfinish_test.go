@@ -8,8 +8,9 @@ import (
 	"github.com/leasehold/leasehold/test/sim/judge"
 )
 
-// healLimit is how long a step of the operator may keep failing when there are no more faults.
-const healLimit = 2 * time.Minute
+// healLimit is how long a step of the operator may keep failing when there are no more faults. For five minutes, AWS is not believed
+// that a new user does not exist.
+const healLimit = 8 * time.Minute
 
 const healer = "after healing"
 
@@ -100,7 +101,7 @@ func (w *world) calmFrom() judge.Time {
 
 // persist repeats a step of the operator until it succeeds. If it never does, that breaks invariant 6.
 func (a *actor) persist(what string, try func() bool) bool {
-	for pause, until := time.Second/2, a.since()+healLimit; a.since() < until; pause = min(2*pause, 8*time.Second) {
+	for pause, until := time.Second/2, a.since()+healLimit; a.since() < until; pause = min(2*pause, 20*time.Second) {
 		if a.tend(true); try() {
 			return true
 		}
@@ -135,7 +136,7 @@ func (a *actor) empty(m *mount) {
 		return
 	}
 	var left []string
-	a.awaitHealed(healLimit, 5*time.Second, func() bool {
+	a.awaitHealed(2*time.Minute, 5*time.Second, func() bool {
 		if left = a.leasedAccounts(m); len(left) > 0 && m.orphans {
 			a.reconcile(m)
 		}
