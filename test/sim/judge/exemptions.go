@@ -53,7 +53,7 @@ var (
 	mountReplaced = exemption("a lost mount was replaced", "locks.md",
 		"if it replaces a mount that was lost, compare it before you use it.")
 	lockBroken = exemption("a lock was broken", "locks.md",
-		"`lock break` frees the place at once and can make two holders")
+		"`lock break` frees the slot at once and can make two holders")
 	begunBefore = exemption("begun before a freeze or hold", "targets.md",
 		"Attempts that have already begun may still complete.")
 )
