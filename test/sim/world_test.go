@@ -34,7 +34,7 @@ type world struct {
 	facts     judge.History
 	findings  []judge.Violation // that need no judge
 	lines     []line
-	routes    map[string]bool // that have been called with success, as "METHOD path"
+	routes    map[string]bool // that have been called, as "METHOD path"
 	tokens    []*token
 	snapshots []savedSnapshot
 	retired   seal.StaticKeys // which older snapshots need

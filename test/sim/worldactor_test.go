@@ -167,12 +167,10 @@ var errBroken = errors.New("the connection broke")
 
 // RoundTrip implements http.RoundTripper.
 func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
+	w.record(func(*judge.History) { w.routes[r.Method+" "+strings.TrimPrefix(r.URL.Path, "/v1")] = true })
 	response, err := w.carry(r)
 	if err != nil || response.StatusCode >= 500 {
 		w.doubtful.Store(true)
-	} else if response.StatusCode < 300 {
-		route := r.Method + " " + strings.TrimPrefix(r.URL.Path, "/v1/")
-		w.record(func(*judge.History) { w.routes[route] = true })
 	}
 	return response, err
 }

@@ -29,7 +29,6 @@ type summary struct {
 	failed           []uint64
 	cpu              time.Duration
 	counts, exempted map[string]int
-	routes           map[string]bool
 }
 
 func (s *summary) add(seed uint64, o runReport) (failures int) {
@@ -45,9 +44,6 @@ func (s *summary) add(seed uint64, o runReport) (failures int) {
 	}
 	for name, n := range o.Exempted {
 		s.exempted[name] += n
-	}
-	for _, route := range o.Routes {
-		s.routes[route] = true
 	}
 	return len(s.failed)
 }
@@ -72,7 +68,7 @@ func TestWorld(t *testing.T) {
 	}
 	runs = number(t, "LEASEHOLD_SIM_RUNS", runs)
 	reduced := int(number(t, "LEASEHOLD_SIM_REDUCE", 1))
-	seen := &summary{counts: map[string]int{}, exempted: map[string]int{}, routes: map[string]bool{}}
+	seen := &summary{counts: map[string]int{}, exempted: map[string]int{}}
 	var workers errgroup.Group
 	workers.SetLimit(runtime.GOMAXPROCS(0))
 	for seed := first; seed < first+runs; seed++ {
