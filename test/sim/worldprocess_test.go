@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"testing"
 	"testing/cryptotest"
@@ -43,7 +44,7 @@ func runPlanWith(binary string, p plan) (o runReport) {
 	cmd := exec.Command(binary, "-test.run=^TestOnePlan$")
 	cmd.Env = append(os.Environ(), planVariable+"="+string(text), "HTTP_PROXY=", "http_proxy=") // the engine aws would use a proxy
 	if replays() {
-		cmd.Env = append(cmd.Env, "GOMAXPROCS=1", "GOGC=off", "GODEBUG=asyncpreemptoff=1")
+		cmd.Env = append(cmd.Env, "LEASEHOLD_SIM_REPLAY=1", "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=off")
 	} else {
 		cmd.Env = append(cmd.Env, "GOGC=400")
 	}
@@ -117,7 +118,11 @@ func (w *world) report() runReport {
 	return o
 }
 
-func replays() bool { return false }
+// replays reports whether the binary was built with the overlay of test/sim/overlay, which adds this method.
+func replays() bool {
+	_, overlaid := any(new(runtime.MemStats)).(interface{ Replays() })
+	return overlaid
+}
 
 // reduce leaves steps out of a plan for as long as the same rule is broken, and returns the smallest plan that it finds.
 func reduce(p plan, o runReport, runs int) (plan, runReport) {

@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# Runs the simulation of whole servers with the overlay of test/sim/overlay, with which a seed replays exactly.
+#
+#   scripts/simulate.sh [FIRST_SEED [COUNT]]          runs the seeds; a seed without a count runs alone
+#   scripts/simulate.sh replay [FIRST_SEED [COUNT]]   runs each seed twice, and fails if fewer than 99 of 100 give the same trace
+#   scripts/simulate.sh build FILE                    only builds the test binary
+#
+# The first run compiles everything again, including the standard library.
+set -euo pipefail
+caller=$PWD
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w" # as in scripts/test.sh
+
+usage() {
+  echo "usage: scripts/simulate.sh [replay] [FIRST_SEED [COUNT]] | build FILE" >&2
+  exit 2
+}
+
+# build FILE: the generator prints no flag if the overlay does not fit the installed Go.
+build() {
+  local overlay
+  overlay=$(go run ./test/sim/overlay)
+  go test -c -tags=manual ${overlay:+"$overlay"} -o "$1" ./test/sim
+}
+
+test=TestWorld
+case "${1:-}" in
+  build)
+    (($# == 2)) || usage
+    if [[ $2 == /* ]]; then build "$2"; else build "$caller/$2"; fi
+    exit
+    ;;
+  replay)
+    test=TestReplay
+    shift
+    ;;
+esac
+(($# <= 2)) || usage
+for number; do [[ $number =~ ^[1-9][0-9]*$ ]] || usage; done
+(($# < 1)) || export LEASEHOLD_SIM_SEED=$1 LEASEHOLD_SIM_RUNS=${2:-1}
+
+dir=$(mktemp -d)
+trap 'rm -r "$dir"' EXIT
+build "$dir/sim.test"
+cd test/sim
+"$dir/sim.test" -test.run="^$test\$"

@@ -1,0 +1,59 @@
+package main
+
+// edit replaces a text that occurs exactly once in a file.
+type edit struct{ file, old, new string }
+
+func before(file, text, added string) edit { return edit{file, text, added + text} }
+func after(file, text, added string) edit  { return edit{file, text, text + added} }
+
+// standardEdits change files below GOROOT/src. They add no line, so that stack traces match the installed files.
+var standardEdits = []edit{
+	after("runtime/proc.go", "\tgoenvs()", "; replayInit()"),
+
+	// Random numbers: math/rand, the seeds and the order of maps, select, and timers that are due at the same time. A new thread also
+	// draws numbers, at no fixed moment, but not on a goroutine's stack.
+	after("runtime/synctest.go", "type synctestBubble struct {", " randState uint64"),
+	after("runtime/rand.go", "func rand() uint64 {", " if replaying && getg() == getg().m.curg { return replayRand() }"),
+	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "replayRandn(uint32(norder + 1))"},
+	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = replayRandn(1<<32 - 1)"},
+
+	// The keys of the hash functions, with and without AES instructions.
+	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = 0x9e3779b97f4a7c15 * uint64(i+1)"},
+	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(0x9e3779b97f4a7c15 * uint64(i+1))"},
+
+	// Maps with pointers in their keys, such as a context's children, hash no addresses. The field Hasher becomes a method.
+	{"internal/abi/map.go", "\tHasher    func(", "\tCompiledHasher func("},
+	before("internal/abi/map.go", "func (mt *MapType) NeedKeyUpdate() bool {",
+		"var HashKeyWithPointers func(*Type, unsafe.Pointer, uintptr) uintptr; "+
+			"func (mt *MapType) Hasher(key unsafe.Pointer, seed uintptr) uintptr { "+
+			"if HashKeyWithPointers != nil && mt.Key.Pointers() { return HashKeyWithPointers(mt.Key, key, seed) }; "+
+			"return mt.CompiledHasher(key, seed) }; "),
+	{"reflect/map.go", "mt.Hasher = ", "mt.CompiledHasher = "},
+	{"runtime/alg.go", "h uintptr) uintptr {\n\tif t.TFlag&abi.TFlagRegularMemory != 0 {",
+		"h uintptr) uintptr { if k := t.Kind(); replaying && (k == abi.Pointer || k == abi.Chan || k == abi.UnsafePointer) { " +
+			"return replayPointerHash(*(*uintptr)(p), h) }\n" +
+			"\tif t.TFlag&abi.TFlagRegularMemory != 0 && !(replaying && t.Pointers()) {"},
+
+	// A select starts the timers of its channels in the order in which it locks them: by age instead of by address.
+	after("runtime/chan.go", "\tbubble   *synctestBubble", "; serial uintptr"),
+	after("runtime/chan.go", "\tc.dataqsiz = uint(size)", "; if replaying { replayChannels++; c.serial = replayChannels }"),
+	after("runtime/select.go", "func (c *hchan) sortkey() uintptr {", " if replaying { return c.serial }"),
+
+	// Real time neither preempts a goroutine, nor takes its P during a system call, nor makes a mutex starve.
+	after("runtime/proc.go", "func retake(now int64) uint32 {",
+		" if replaying && (runtimeInitTime == 0 || now-runtimeInitTime < replayPreemptAfter) { return 0 }"),
+	after("runtime/sema.go", "func internal_sync_nanotime() int64 {", " if b := getg().bubble; replaying && b != nil { return b.now }"),
+
+	// Goroutines outside the bubble do not change the order of those inside: they take nobody's turn to run next, and do not count
+	// towards the next look at the global queue, where runtime.Gosched puts a goroutine.
+	after("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", " if replaying && gp.bubble == nil { next = false }"),
+	{"runtime/proc.go", "if !inheritTime {\n\t\tmp.p.ptr().schedtick++",
+		"if !inheritTime && !(replaying && gp.bubble == nil) {\n\t\tmp.p.ptr().schedtick++"},
+	after("runtime/synctest.go", "\tbubble.now = synctestBaseTime", "; if replaying { gp.m.p.ptr().schedtick = 0 }"),
+}
+
+// moduleEdits change files of this module.
+var moduleEdits = []edit{
+	// The client compares two real clocks of the kernel, and on a busy machine the result varies by a millisecond.
+	{"client/lockterm.go", "return systemSuspended() + ", "return "},
+}

@@ -1,0 +1,111 @@
+// Command overlay writes an overlay for "go test" with which a seed of the simulation replays exactly, and prints the flag that
+// selects it. scripts/simulate.sh runs it.
+//
+// The overlay consists of edited copies of a few files, most of them of the Go runtime; GOROOT is not changed. It takes effect in a
+// process that starts with LEASEHOLD_SIM_REPLAY=1 and GOMAXPROCS=1, and needs GOGC=off there. Other processes keep the ordinary
+// scheduler. If the edits do not fit the installed Go, the command says so and prints no flag, and the simulation runs without it.
+package main
+
+import (
+	"crypto/sha256"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+)
+
+//go:embed replay.go.txt
+var addedToRuntime string
+
+// overlay has the new content of files, by their paths.
+type overlay map[string]string
+
+func main() {
+	flag, err := generate()
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "The simulation runs without the overlay for %s, so seeds do not replay: %v\n", runtime.Version(), err)
+		return
+	}
+	fmt.Println(flag)
+}
+
+func generate() (flag string, err error) {
+	out, err := exec.Command("go", "env", "-json", "GOROOT", "GOMOD").Output()
+	if err != nil {
+		return "", fmt.Errorf("go env: %w", err)
+	}
+	var env struct{ GOROOT, GOMOD string }
+	if err := json.Unmarshal(out, &env); err != nil {
+		return "", fmt.Errorf("go env: %w", err)
+	}
+	standard := filepath.Join(env.GOROOT, "src")
+	files := overlay{filepath.Join(standard, "runtime", "replay.go"): addedToRuntime}
+	if err := files.apply(standard, standardEdits); err != nil {
+		return "", err
+	}
+	if err := files.apply(filepath.Dir(env.GOMOD), moduleEdits); err != nil {
+		return "", err
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	index, err := files.write(filepath.Join(cache, "leasehold-overlay"))
+	if err != nil {
+		return "", err
+	}
+	// Edits can apply and still not compile, and Go refuses an overlay on a toolchain that it has downloaded into the module cache.
+	flag = "-overlay=" + index
+	if out, err := exec.Command("go", "build", flag, "reflect", "unique", "hash/maphash").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("go build: %w\n%s", err, out)
+	}
+	return flag, nil
+}
+
+// apply makes edits to the files below root.
+func (o overlay) apply(root string, edits []edit) error {
+	for _, e := range edits {
+		path := filepath.Join(root, e.file)
+		if _, read := o[path]; !read {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				return err
+			}
+			o[path] = string(text)
+		}
+		if n := strings.Count(o[path], e.old); n != 1 {
+			return fmt.Errorf("%s contains %q %d times instead of once: update test/sim/overlay/edits.go", e.file, e.old, n)
+		}
+		o[path] = strings.Replace(o[path], e.old, e.new, 1)
+	}
+	return nil
+}
+
+// write stores the files in dir, and returns the path of the index that the flag -overlay takes.
+func (o overlay) write(dir string) (index string, err error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	copies := make(map[string]string)
+	for path, text := range o {
+		if copies[path], err = store(dir, filepath.Base(path), []byte(text)); err != nil {
+			return "", err
+		}
+	}
+	text, _ := json.Marshal(map[string]any{"Replace": copies}) // never fails for this type
+	return store(dir, "overlay.json", text)
+}
+
+// store names a file after its content and writes it atomically, so that several checkouts can use the directory at the same time.
+func store(dir, name string, content []byte) (path string, err error) {
+	path = filepath.Join(dir, fmt.Sprintf("%.8x-%s", sha256.Sum256(content), name))
+	temporary := fmt.Sprintf("%s.%d", path, os.Getpid())
+	if err := os.WriteFile(temporary, content, 0o644); err != nil {
+		return "", err
+	}
+	return path, os.Rename(temporary, path)
+}
