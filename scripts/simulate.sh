@@ -3,6 +3,7 @@
 #
 #   scripts/simulate.sh [FIRST_SEED [COUNT]]          runs the seeds; a seed without a count runs alone
 #   scripts/simulate.sh replay [FIRST_SEED [COUNT]]   runs each seed twice, and fails if fewer than 99 of 100 give the same trace
+#   scripts/simulate.sh fixes [FIRST_SEED [COUNT]]    takes ten past fixes out, one at a time, and prints the first seed that fails
 #   scripts/simulate.sh build FILE                    only builds the test binary
 #
 # The first run compiles everything again, including the standard library.
@@ -12,7 +13,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w" # as in scripts/test.sh
 
 usage() {
-  echo "usage: scripts/simulate.sh [replay] [FIRST_SEED [COUNT]] | build FILE" >&2
+  echo "usage: scripts/simulate.sh [replay | fixes] [FIRST_SEED [COUNT]] | build FILE" >&2
   exit 2
 }
 
@@ -20,6 +21,7 @@ usage() {
 build() {
   local overlay
   overlay=$(go run ./test/sim/overlay)
+  export LEASEHOLD_SIM_OVERLAY=${overlay#-overlay=}
   go test -c -tags=manual ${overlay:+"$overlay"} -o "$1" ./test/sim
 }
 
@@ -34,6 +36,10 @@ case "${1:-}" in
     test=TestReplay
     shift
     ;;
+  fixes)
+    test=TestRemovedFixes
+    shift
+    ;;
 esac
 (($# <= 2)) || usage
 for number; do [[ $number =~ ^[1-9][0-9]*$ ]] || usage; done
@@ -43,4 +49,4 @@ dir=$(mktemp -d)
 trap 'rm -r "$dir"' EXIT
 build "$dir/sim.test"
 cd test/sim
-"$dir/sim.test" -test.run="^$test\$"
+"$dir/sim.test" -test.run="^$test\$" -test.timeout=0

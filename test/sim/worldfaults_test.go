@@ -24,8 +24,6 @@ func clusterFaults() []fault {
 var targetFaults = []fault{
 	atTarget("a target's host restarts", restartHost),
 	atTarget("a target's host restarts at once", func(a *actor, m *mount) func() { restartHost(a, m)(); return func() {} }),
-	atTarget("a target fails over", failOver),
-	atTarget("a database fails over and loses changes", loseChanges),
 	atTarget("a target refuses calls", inject(target.Fault{Outcome: target.Refused})),
 	atTarget("a target refuses changes", inject(target.Fault{Outcome: target.Refused, WritesOnly: true})),
 	atTarget("a target loses responses", inject(target.Fault{Outcome: target.Lost, WritesOnly: true})),
@@ -37,9 +35,21 @@ var targetFaults = []fault{
 	atTarget("a target restarts at a call", aim(restartAtCall)),
 }
 
+var (
+	failsOver    = atTarget("a target fails over", failOver)
+	losesChanges = atTarget("a database fails over and loses changes", loseChanges)
+	setsBack     = atTarget("a Redis node restarts from an older file", setBack)
+)
+
+// faultsOfKind are those that only some kinds of targets have.
+var faultsOfKind = map[string][]fault{
+	"redis": {setsBack}, "sentinel": {setsBack, failsOver},
+	"postgres": {losesChanges, losesChanges, failsOver}, "mysql": {losesChanges, losesChanges, failsOver},
+}
+
 // causeFaults plays the faults of the plan, one after the other and sometimes two at once, and returns at the end of the busy time.
 func (w *world) causeFaults() {
-	all := slices.Concat(clusterFaults(), targetFaults, []fault{clusterLost})
+	all := slices.Concat(clusterFaults(), targetFaults, []fault{clusterLost, failsOver, losesChanges, setsBack})
 	n := &nemesis{s: w.sim, rng: rand.New(rand.NewPCG(w.seed, 3))}
 	stop, stopAt := func() {}, judge.Never
 	until := func(t judge.Time) {
@@ -126,6 +136,24 @@ func loseChanges(a *actor, m *mount) func() {
 	}
 	a.trouble(m.Name)(time.Minute + 10*time.Second) // a static password is tried again a minute after its rotation
 	return func() {}
+}
+
+// setBack restarts a node of Redis with the users that it had when the fault began.
+func setBack(a *actor, m *mount) func() {
+	nodes, is := m.model.(redisModel)
+	if !is {
+		return nil
+	}
+	node, since := pick(a.rng, m.Nodes), a.since()
+	restore := nodes.Backup(node)
+	return func() {
+		lostAccount := a.accountChanged(m, since)
+		a.tell("%s restarts with the users of %.3f s", node, since.Seconds())
+		restore()
+		if lostAccount {
+			a.suspect(m)
+		}
+	}
 }
 
 // someHosts returns one host of a target, or all.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/all"
@@ -48,8 +49,8 @@ var targetKinds = map[string]kind{
 		return webhook.New(env, name, webhook.Options{EnforceExpiry: rng.IntN(2) == 0}), nil
 	}},
 	"rabbitmq": {start: func(env target.Env, name string, _ *rand.Rand) (model, error) { return rabbitmq.New(env, name), nil }},
-	"aws": {start: func(env target.Env, name string, _ *rand.Rand) (model, error) {
-		return aws.New(env, name, aws.Options{}), nil
+	"aws": {start: func(env target.Env, name string, rng *rand.Rand) (model, error) {
+		return aws.New(env, name, aws.Options{Lag: pick(rng, []time.Duration{0, 0, time.Second})}), nil
 	}},
 }
 

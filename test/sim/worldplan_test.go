@@ -67,6 +67,9 @@ func planOf(seed uint64) plan {
 		for range 1 + rng.IntN(3) {
 			add(pick(rng, pick(rng, [][]fault{clusterFaults(), targetFaults, targetFaults})).name, 3)
 		}
+		if own := faultsOfKind[p.Kinds[0]]; len(own) > 0 && rng.IntN(2) == 0 {
+			add(pick(rng, own).name, 3)
+		}
 	}
 	if chosen[saveSnapshot] && rng.IntN(8) == 0 {
 		add(clusterLost.name, 1)

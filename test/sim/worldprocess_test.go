@@ -70,7 +70,7 @@ func runPlanWith(binary string, p plan) (o runReport) {
 	return o
 }
 
-// TestOnePlan is the process that runPlan starts. Without a plan it runs that of seed 1.
+// TestOnePlan is the process that runPlan starts. Without a plan it runs one seed itself, which suits a debugger or a profile.
 func TestOnePlan(t *testing.T) {
 	p := planOf(number(t, "LEASEHOLD_SIM_SEED", 1))
 	text := os.Getenv(planVariable)

@@ -182,6 +182,25 @@ func (m *Model) ResetOwnAccount() {
 	}
 }
 
+// Backup copies the users of a node, as a backup of its file would. The function that it returns makes that copy the node's file, and
+// restarts the node.
+func (m *Model) Backup(name string) (restore func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h := m.host(name)
+	saved := h.savedUsers
+	if h.running() {
+		saved = maps.Clone(h.process.users)
+	}
+	return func() {
+		m.Stop(name, false)
+		m.mu.Lock()
+		h.savedUsers = saved
+		m.mu.Unlock()
+		m.Start(name)
+	}
+}
+
 // Close implements target.Model.
 func (m *Model) Close() {
 	m.mu.Lock()
