@@ -122,6 +122,11 @@ run_tests() {
   cat "$logs/background"
 }
 
+# Unlike the other tests below test/, the simulation runs the servers in its own process.
+simulate_with_detector() {
+  CGO_ENABLED=1 LEASEHOLD_SIM_RUNS=8 go test -count=1 "${detector[@]}" -run='^TestWorld$' ./test/sim
+}
+
 # packages_of TAG: names the packages that have tests with this tag.
 packages_of() { tagged_files "$1" | xargs dirname | sort -u | paste -sd' '; }
 
@@ -155,6 +160,7 @@ main() {
       step "scripts/peers" lint_peers
       step "build" make -s build
       run_tests system "$(tagged_files system)" 3
+      step "the simulation with the race detector" simulate_with_detector
       step "fuzzing with a fixed seed" scripts/fuzz.sh 2s 1
       ;;
     faults)

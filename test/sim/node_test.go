@@ -141,7 +141,8 @@ const (
 )
 
 func newSim(seed uint64, opts options) (*sim, error) {
-	s := &sim{opts: opts, seed: seed, start: time.Now(), target: fake.New(), names: make(map[string]string), rng: rand.New(rand.NewPCG(seed, 1))}
+	s := &sim{opts: opts, seed: seed, start: time.Now(), target: fake.New(), names: make(map[string]string)}
+	s.rng = rand.New(rand.NewPCG(seed, 1))
 	if seed%2 == 0 {
 		s.target.IgnoreFences()
 	}

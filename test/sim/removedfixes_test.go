@@ -20,7 +20,8 @@ var removedFixes = []removedFix{
 		"use the other one\n\t\treturn s.replaceRefused(ctx, r.idleUsername())",
 	},
 	{
-		"0ed11328", "after a failover of the database, the shown password is replaced, not set again", "backend/engine/database/staticcheck.go",
+		"0ed11328", "after a failover of the database, the shown password is replaced, not set again",
+		"backend/engine/database/staticcheck.go",
 		"\tif len(r.Usernames) > 1 && r.Former == nil { // what has lost",
 		"\tif refused {\n\t\treturn s.replaceRefused(ctx, r.idleUsername())\n\t}\n\tif false { // what has lost",
 	},
@@ -47,7 +48,8 @@ var removedFixes = []removedFix{
 	{
 		"79a20b1d", "the Go client takes back a lock whose release is on its way", "client/lockacquire.go",
 		"may free later\n\t\t\ta.revoke(leaving, granted.LeaseID)",
-		"may free later\n\t\t\ta.pending = a.c.forLease(a.path, granted.LeaseID).noRetries().RevokeLease(leaving, granted.LeaseID, Waiting) != nil",
+		"may free later\n\t\t\t" +
+			"a.pending = a.c.forLease(a.path, granted.LeaseID).noRetries().RevokeLease(leaving, granted.LeaseID, Waiting) != nil",
 	},
 	{
 		"b7e0de52", "after a restore, a repeated call gets a lock that somebody else holds", "fsm/lockqueue.go",

@@ -54,7 +54,8 @@ func (f removedFix) build(t *testing.T) string {
 	overlay.Replace["../../"+f.file] = write("without.go", f.source(t))
 	text, _ := json.Marshal(overlay) // never fails for this type
 	binary := filepath.Join(dir, "sim.test")
-	if out, err := exec.Command("go", "test", "-c", "-o", binary, "-overlay", write("overlay.json", text), ".").CombinedOutput(); err != nil {
+	build := exec.Command("go", "test", "-c", "-o", binary, "-overlay", write("overlay.json", text), ".")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return binary

@@ -1,6 +1,8 @@
-// Package sim runs whole clusters in virtual time. Each begins with three to five nodes with the real raft, state, lessor and scheduler,
-// in a synctest bubble. The network, the disks, the clocks and the target are simulated, and a seed chooses their faults. Clients
-// record what they see, and each run is checked by its history alone.
+// Package sim runs clusters of whole servers in virtual time, in a synctest bubble. The network, the disks, the clocks and the targets
+// are simulated, and a seed chooses their faults. Clients record what they see, and each run is checked by its history alone.
+//
+// There are two workloads. TestWorld (world*_test.go) uses the real engines against models of targets, and asks which passwords work;
+// docs/reliability.md has its commands. TestSimulation makes many more calls against a fake engine, and checks their order:
 //
 //	go test ./test/sim                                                    the first 50 seeds
 //	go test -tags system ./test/sim                                       and 100 more

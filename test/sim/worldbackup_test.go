@@ -124,7 +124,9 @@ func (a *actor) release() bool {
 	if a.chance(3) {
 		a.event(a.write(asRoot(""), "sys/storage/raft/hold/extend", nil).Call, judge.Extend, "", "")
 	}
-	r = a.call(asRoot(""), "release the hold", func(ctx context.Context, c *api.Client) error { return c.Release(ctx, api.ReleaseOptions{}) })
+	r = a.call(asRoot(""), "release the hold", func(ctx context.Context, c *api.Client) error {
+		return c.Release(ctx, api.ReleaseOptions{})
+	})
 	a.set(r.Call, judge.HoldKey, "")
 	return r.ok()
 }
@@ -165,7 +167,8 @@ func (a *actor) tryCopy() {
 	}
 	drill, ip := a.chance(2), a.net.Host(other.hosts[0].id).IP().String()
 	a.record(func(h *judge.History) {
-		if h.Copies = append(h.Copies, ip); drill {
+		h.Copies = append(h.Copies, ip)
+		if drill {
 			h.Drills = append(h.Drills, ip)
 		}
 	})

@@ -102,7 +102,8 @@ func (w *world) calmFrom() judge.Time {
 // persist repeats a step of the operator until it succeeds. If it never does, that breaks invariant 6.
 func (a *actor) persist(what string, try func() bool) bool {
 	for pause, until := time.Second/2, a.since()+healLimit; a.since() < until; pause = min(2*pause, 20*time.Second) {
-		if a.tend(true); try() {
+		a.tend(true)
+		if try() {
 			return true
 		}
 		time.Sleep(pause)

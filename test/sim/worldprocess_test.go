@@ -107,9 +107,9 @@ func (w *world) report() runReport {
 	o := runReport{
 		Violations: verdict.Violations, Exempted: verdict.Exempted, Trace: trace(lines), Routes: slices.Sorted(maps.Keys(w.routes)),
 		Counts: map[string]int{
-			"credentials": len(w.facts.Credentials), "reads of static passwords": len(w.facts.Showings), "locks held": len(w.facts.Holdings),
+			"credentials": len(w.facts.Credentials), "reads of static passwords": len(w.facts.Showings),
 			"restores": len(w.facts.Restores), "copies": len(w.facts.Copies), "calls to targets": len(w.facts.Calls),
-			"virtual seconds": int(w.facts.End.Seconds()),
+			"locks held": len(w.facts.Holdings), "virtual seconds": int(w.facts.End.Seconds()),
 		},
 	}
 	if len(o.Violations) > 0 {

@@ -44,7 +44,8 @@ func TestOnlyChecksOfStoredSettingsAreRecorded(t *testing.T) {
 		req.Checked = func(_ context.Context, connection string, err error) {
 			passed = append(passed, err == nil && connection == "config/main")
 		}
-		if _, err := m.engine.Handle(t.Context(), req); !slices.Equal(passed, want) {
+		_, err := m.engine.Handle(t.Context(), req)
+		if !slices.Equal(passed, want) {
 			t.Errorf("%s: got the checks %v and the error %v, want %v", what, passed, err, want)
 		}
 	}

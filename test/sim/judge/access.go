@@ -30,7 +30,8 @@ func (j *judge) checkRights(m *Mount, c *Credential) {
 			continue
 		}
 		t := j.since(change.At)
-		switch f := c.finding(Permitted, t); {
+		f := c.finding(Permitted, t)
+		switch {
 		case !slices.Contains(m.Nodes, change.Node):
 			j.report(f, "works at %s, which is the target of another mount", change.Node)
 		case t < c.Issue.Got && j.since(j.state(change.Node, c.User, c.Issue.Got).At) > t: // nobody had it yet

@@ -89,7 +89,8 @@ func (r run) access(t float64) {
 	r.set(0, judge.TokenKey("t"), "policy")
 	r.set(0, "policy", "allows")
 	r.set(10, "policy", "")
-	r.Accesses = append(r.Accesses, judge.Access{Call: call(t), Token: "t", Allowed: func(policy string) bool { return policy == "allows" }})
+	allows := func(policy string) bool { return policy == "allows" }
+	r.Accesses = append(r.Accesses, judge.Access{Call: call(t), Token: "t", Allowed: allows})
 }
 
 // Each rule has a history that breaks it, and one that differs only in what makes it acceptable.
@@ -136,8 +137,14 @@ func TestRules(t *testing.T) {
 			r.change(90.5, "u")
 			r.lease(choose(wrong, 90, 91), "v")
 		}, judge.Limited},
-		{"a lock has two holders", func(r run, wrong bool) { r.hold(1, 5, 1); r.hold(choose(wrong, 4, 5), 9, 2) }, judge.Limited},
-		{"a fencing token goes back", func(r run, wrong bool) { r.hold(1, 5, 2); r.hold(6, 9, uint64(choose(wrong, 1, 3))) }, judge.Limited},
+		{"a lock has two holders", func(r run, wrong bool) {
+			r.hold(1, 5, 1)
+			r.hold(choose(wrong, 4, 5), 9, 2)
+		}, judge.Limited},
+		{"a fencing token goes back", func(r run, wrong bool) {
+			r.hold(1, 5, 2)
+			r.hold(6, 9, uint64(choose(wrong, 1, 3)))
+		}, judge.Limited},
 		{"a credential is destroyed in a freeze", func(r run, wrong bool) {
 			r.lease(1, "u")
 			r.set(10, judge.FrozenKey("db"), judge.On)

@@ -137,7 +137,8 @@ func runRevocation(ctx context.Context, c *sql.Conn, l *dialect.Login, from, to 
 			return err
 		}
 		defer func() {
-			if _, reset := c.ExecContext(ctx, "SET SESSION lock_wait_timeout = DEFAULT, innodb_lock_wait_timeout = DEFAULT"); err == nil {
+			_, reset := c.ExecContext(ctx, "SET SESSION lock_wait_timeout = DEFAULT, innodb_lock_wait_timeout = DEFAULT")
+			if err == nil {
 				err = reset
 			}
 		}()

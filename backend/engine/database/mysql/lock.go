@@ -66,7 +66,8 @@ func (s *server) sessionAfter(ctx context.Context, idle time.Duration, take func
 // limitIdleTime must precede takeLock, because a caller can vanish while it waits. It saves the session's wait_timeout for release:
 // the URL may have set another one than the server's default.
 func limitIdleTime(ctx context.Context, c *sql.Conn, idle time.Duration) error {
-	_, err := c.ExecContext(ctx, fmt.Sprintf("SET @leasehold_timeout = @@SESSION.wait_timeout, SESSION wait_timeout = %.0f", idle.Seconds()))
+	const lower = "SET @leasehold_timeout = @@SESSION.wait_timeout, SESSION wait_timeout = %.0f"
+	_, err := c.ExecContext(ctx, fmt.Sprintf(lower, idle.Seconds()))
 	return err
 }
 

@@ -101,7 +101,8 @@ func Open(config Config) *Deployment {
 
 // Announced returns the sorted addresses of the nodes that were last announced; none for a fixed list.
 func (d *Deployment) Announced() (addrs []string) {
-	if members, _, _ := d.known(); d.config.Topology != Listed {
+	members, _, _ := d.known()
+	if d.config.Topology != Listed {
 		for _, m := range members {
 			addrs = append(addrs, m.addr)
 		}

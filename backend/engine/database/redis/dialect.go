@@ -72,7 +72,8 @@ func (s script) warnings() []string {
 func (Dialect) Address(c *dialect.Connection) string {
 	s := settingsOf(c)
 	topology, addrs, err := s.addrs()
-	switch list := strings.Join(addrs, ", "); {
+	list := strings.Join(addrs, ", ")
+	switch {
 	case err != nil:
 		return ""
 	case topology == Sentinel:

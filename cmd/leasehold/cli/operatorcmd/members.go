@@ -56,7 +56,7 @@ members' current problems follow.`,
 		if off := logTimeOffset(found.Data.Nodes); off.Abs() > time.Minute {
 			fmt.Fprintf(out.Stderr,
 				"\nWarning: log time, by which leases end, is %s from the clocks of the members. It follows them slowly; "+
-					"the logs of the nodes say how it came to that.\n", off.Round(time.Second))
+					"the logs of the nodes say why.\n", off.Round(time.Second))
 			if off < 0 {
 				fmt.Fprint(out.Stderr,
 					"If the clocks are right, it waits for you to confirm the time that passed: see leasehold operator clock.\n")
