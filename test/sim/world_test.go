@@ -22,6 +22,7 @@ type world struct {
 	mounts    []*mount
 	transport *http.Transport // of all clients
 	audit     *collector
+	struck    string     // the one mount that the newest fault affects, or ""; only for the goroutine of the run
 	begin     judge.Time // of the plan's first moment
 
 	steps      sync.WaitGroup // operations that have begun
@@ -152,9 +153,9 @@ func (w *world) trouble(mount string) (end func(recovery time.Duration)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	i := len(w.facts.Troubles)
-	w.facts.Troubles = append(w.facts.Troubles, judge.Trouble{Mount: mount, From: w.since(), Until: judge.Never})
+	w.facts.Troubles = append(w.facts.Troubles, judge.Trouble{Mount: mount, From: w.since(), Until: judge.Never, Ended: judge.Never})
 	return func(recovery time.Duration) {
-		w.record(func(h *judge.History) { h.Troubles[i].Until = w.since() + recovery })
+		w.record(func(h *judge.History) { h.Troubles[i].Ended, h.Troubles[i].Until = w.since(), w.since()+recovery })
 	}
 }
 

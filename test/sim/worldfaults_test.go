@@ -83,27 +83,36 @@ func (w *world) causeFaults() {
 
 func (w *world) strike(n *nemesis, f fault) (stop func()) {
 	a, began := w.actor("fault", 0), w.since()
-	endTrouble := w.trouble("")
+	endTrouble := w.trouble("") // a scenario takes its time
 	ctx, cancel := context.WithTimeout(context.Background(), busyTime)
 	defer cancel()
+	w.struck = ""
 	end := f.start(ctx, n)
 	if end == nil {
 		endTrouble(0)
 		return func() {}
 	}
+	if w.struck != "" {
+		endTrouble(0)
+		endTrouble = w.trouble(w.struck)
+	}
 	w.addLine(line{at: began, text: "fault: " + f.name, kind: faultLine, step: f.name})
 	return func() {
 		end()
 		a.tell("%q ends", f.name)
-		// A node may stay down for some seconds more, and members may still change.
-		endTrouble(recoveryTime + 8*time.Second)
+		w.background.Go(func() {
+			w.sleep(8 * time.Second) // a node may stay down for so long
+			endTrouble(recoveryTime)
+		})
 	}
 }
 
 func atTarget(name string, start func(*actor, *mount) (stop func())) fault {
 	return fault{name, false, func(_ context.Context, n *nemesis) func() {
 		a := n.s.world.actor("fault", n.rng.Uint64())
-		return start(a, a.anyMount())
+		m := a.anyMount()
+		a.struck = m.Name
+		return start(a, m)
 	}}
 }
 
@@ -121,39 +130,50 @@ func failOver(a *actor, m *mount) func() {
 	return func() {}
 }
 
-// loseChanges is the failover of an SQL server to a replica that lags.
+// loseChanges is the failover of an SQL server to a replica that lags. So that it loses something, an operation comes first.
 func loseChanges(a *actor, m *mount) func() {
 	server, is := m.model.(sqlModel)
-	lost := min(between(a.rng, time.Second, 30*time.Second), a.since()-a.begin)
-	lostAccount := a.accountChanged(m, a.since()-lost)
-	if !is || !server.FailOverLosing(lost) {
+	if !is {
 		return nil
 	}
-	a.tell("%s loses the changes of %v", m.Name, lost.Round(time.Millisecond))
-	a.record(func(*judge.History) { m.orphans = true })
-	if lostAccount {
-		a.suspect(m)
-	}
-	a.trouble(m.Name)(time.Minute + 10*time.Second) // a static password is tried again a minute after its rotation
+	since := max(a.since()-between(a.rng, 0, 5*time.Second), a.begin)
+	a.steps.Go(func() {
+		a.changeTarget(m)
+		a.wait(0, 20*time.Second)
+		lostAccount := a.accountChanged(m, since)
+		if !server.FailOverLosing(a.since() - since) {
+			return
+		}
+		a.tell("%s loses the changes since %.3f s", m.Name, since.Seconds())
+		a.trouble(m.Name)(time.Minute + 10*time.Second) // a static password is tried again a minute after its rotation
+		a.record(func(*judge.History) { m.orphans = true })
+		if lostAccount {
+			a.suspect(m)
+		}
+	})
 	return func() {}
 }
 
-// setBack restarts a node of Redis with the users that it had when the fault began.
+// setBack restarts a node of Redis with the users that it had just after an operation.
 func setBack(a *actor, m *mount) func() {
 	nodes, is := m.model.(redisModel)
 	if !is {
 		return nil
 	}
-	node, since := pick(a.rng, m.Nodes), a.since()
-	restore := nodes.Backup(node)
-	return func() {
+	a.steps.Go(func() {
+		a.changeTarget(m)
+		node, since := pick(a.rng, m.Nodes), a.since()
+		restore := nodes.Backup(node)
+		a.wait(0, 20*time.Second)
 		lostAccount := a.accountChanged(m, since)
 		a.tell("%s restarts with the users of %.3f s", node, since.Seconds())
 		restore()
+		a.trouble(m.Name)(recoveryTime)
 		if lostAccount {
 			a.suspect(m)
 		}
-	}
+	})
+	return func() {}
 }
 
 // someHosts returns one host of a target, or all.
@@ -188,10 +208,13 @@ func cutTarget(a *actor, m *mount) func() {
 	}
 }
 
-// aim makes a fault that strikes just before or after the n-th change at a target. So that there is one, an operation begins too.
+// aim makes a fault that strikes just before or after the n-th call to a target, or the n-th change. So that there is one, an operation begins too.
 func aim(prepare func(a *actor, m *mount, f *target.Fault) (strike func(target.Call), stop func())) func(*actor, *mount) func() {
 	return func(a *actor, m *mount) func() {
 		f := target.Fault{Hosts: m.Nodes, WritesOnly: true, Skip: a.rng.IntN(5), Times: 1}
+		if a.chance(3) {
+			f.WritesOnly, f.Skip = false, a.rng.IntN(16)
+		}
 		strike, stop := prepare(a, m, &f)
 		side := pick(a.rng, []*func(target.Call){&f.Before, &f.After})
 		when := map[bool]string{true: "before", false: "after"}[side == &f.Before]
@@ -208,10 +231,10 @@ func aim(prepare func(a *actor, m *mount, f *target.Fault) (strike func(target.C
 
 // changeTarget does one of the things that make Leasehold change a target.
 func (a *actor) changeTarget(m *mount) {
-	switch choice := a.rng.IntN(5); {
-	case choice < 2 && len(m.Statics) > 0:
-		a.rotate(m, pick(a.rng, m.Statics), a.chance(5))
-	case choice == 2:
+	switch choice := a.rng.IntN(6); {
+	case choice < 3 && len(m.Statics) > 0:
+		a.rotate(m, pick(a.rng, m.Statics), a.chance(6))
+	case choice == 3:
 		a.alone(func() { a.rotateRoot(m) })
 	default:
 		if c := a.issue(m, pick(a.rng, m.roles)); c != nil {
@@ -239,6 +262,7 @@ func (w *world) sender(c target.Call) *life {
 }
 
 func killCaller(a *actor, _ *mount, _ *target.Fault) (func(target.Call), func()) {
+	a.struck = ""
 	power, down := a.chance(2), between(a.rng, time.Millisecond, 5*time.Second)
 	return func(c target.Call) {
 		if l := a.sender(c); l != nil {
@@ -249,6 +273,7 @@ func killCaller(a *actor, _ *mount, _ *target.Fault) (func(target.Call), func())
 
 // deposeCaller cuts a node off from the others, but not from the target, where its call hangs until the fault ends.
 func deposeCaller(a *actor, _ *mount, f *target.Fault) (func(target.Call), func()) {
+	a.struck = ""
 	n := &nemesis{s: a.sim}
 	f.Hang = a.chance(2)
 	cut := make(chan string, 1)

@@ -30,10 +30,12 @@ func (w *world) finish() {
 			return
 		}
 	}
+	w.awaitHealed(time.Minute, time.Second, func() bool { return w.calmFrom() != judge.Never })
 	w.pass(w.calmFrom() + 2*readInterval + 5*time.Second)
 	for _, m := range w.mounts {
 		a.useOwnAccount(m)
 		a.empty(m)
+		a.useSlots(m)
 	}
 	w.audit.check(w)
 }
@@ -127,8 +129,40 @@ func (a *actor) useOwnAccount(m *mount) {
 		a.persist("get a credential of "+role+" at "+m.Name, func() bool { return a.issueAs(t[len(t)-1], m, role) != nil })
 	}
 	for _, s := range m.Statics {
-		a.persist("rotate "+s.Name+" at "+m.Name, func() bool { return a.rotate(m, s, true) })
+		if a.persist("rotate "+s.Name+" at "+m.Name, func() bool { return a.rotate(m, s, true) }) {
+			a.expectOneNewPassword(m, []string{s.FirstHash}, func(name string) bool { return slices.Contains(s.Accounts, name) })
+		}
 	}
+	var before []string
+	for _, account := range a.env.Ledger.Accounts(m.Nodes[0]) {
+		before = append(before, account.Secrets...)
+	}
+	if m.model.RotatePath() != "" && a.rotateRoot(m) { // behind Sentinel, it may be refused for good
+		a.expectOneNewPassword(m, before, m.IsOwn)
+	}
+}
+
+// expectOneNewPassword checks accounts after a rotation that leaves no older password, also none that was never shown.
+func (a *actor) expectOneNewPassword(m *mount, old []string, picked func(name string) bool) {
+	for _, node := range m.Nodes {
+		for _, account := range a.env.Ledger.Accounts(node) {
+			if picked(account.Name) && (len(account.Secrets) != 1 || slices.Contains(old, account.Secrets[0])) {
+				a.find(judge.Healed, []string{account.Name}, "%s has the passwords %.6s at %s after a rotation", account.Name, account.Secrets, node)
+			}
+		}
+	}
+}
+
+// useSlots proves that no lock and no slot of max_holders is blocked for good.
+func (a *actor) useSlots(m *mount) {
+	a.persist("take a lock", func() bool { return a.write(m.root(), locksPath+"/job", nil).ok() })
+	if !m.holders {
+		return
+	}
+	tokens := a.tokensOf(m)
+	a.persist("get a credential of "+soloRole+" at "+m.Name, func() bool {
+		return (!m.orphans || a.reconcile(m)) && a.issueAs(tokens[len(tokens)-1], m, soloRole) != nil
+	})
 }
 
 // empty revokes all leases of a mount. Then its target must have no leased account left.

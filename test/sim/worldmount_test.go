@@ -11,6 +11,7 @@ import (
 
 	api "github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/test/sim/judge"
+	"github.com/leasehold/leasehold/test/sim/target"
 )
 
 // A mount is at one of these paths. All mounts use the same paths and names, each in its own namespace.
@@ -49,7 +50,10 @@ func (w *world) newMount(i int, rng *rand.Rand) (*mount, error) {
 		m.roles = append(m.roles, soloRole)
 	}
 	if w.plan.Statics && m.isDatabase() {
-		m.Statics = []judge.Static{{Name: "one", Accounts: staticAccounts[:1]}, {Name: "two", Accounts: staticAccounts[1:]}}
+		m.Statics = []judge.Static{
+			{Name: "one", Accounts: staticAccounts[:1], FirstHash: target.Hash(firstPassword)},
+			{Name: "two", Accounts: staticAccounts[1:], FirstHash: target.Hash(firstPassword)},
+		}
 	}
 	return m, nil
 }

@@ -74,7 +74,9 @@ func (a *actor) deleteConnection(m *mount) {
 		return
 	}
 	a.alone(func() {
-		if a.delete(m.root(), a.pathOf(m)+"/config/spare").Outcome != judge.Refused {
+		r := a.delete(m.root(), a.pathOf(m)+"/config/spare")
+		a.event(r.Call, judge.Disconnect, m.Name, longRole)
+		if r.Outcome != judge.Refused {
 			a.suspect(m)
 		}
 	})
@@ -129,7 +131,7 @@ func (a *actor) disable(m *mount) {
 		path := a.pathOf(m)
 		r := a.delete(m.root(), "sys/mounts/"+path)
 		a.ended(judge.Ending{Call: r.partial(), Covers: issuedBelow(m, path), Confirmed: true})
-		a.event(r.partial(), judge.Recreate, m.Name, "")
+		a.event(r.partial(), judge.Delete, m.Name, "")
 	})
 }
 
@@ -141,7 +143,7 @@ func (a *actor) deleteNamespace(m *mount) {
 		known := a.tokensOf(m)
 		r := a.delete(asRoot(""), "sys/namespaces/"+m.namespace)
 		a.ended(judge.Ending{Call: r.partial(), Covers: func(c *judge.Credential) bool { return c.Mount == m.Name }})
-		a.event(r.partial(), judge.Recreate, m.Name, "")
+		a.event(r.partial(), judge.Delete, m.Name, "")
 		for _, t := range known {
 			a.set(r.partial(), judge.TokenKey(t.name), "")
 		}

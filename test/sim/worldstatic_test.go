@@ -72,7 +72,7 @@ func (a *actor) schedule(m *mount, s judge.Static) (fields map[string]any, overl
 	if len(s.Accounts) == 2 || m.twoPasswords && !a.chance(4) {
 		overlap = 5 + a.rng.IntN(6)
 	}
-	return map[string]any{"rotation_period": pick(a.rng, []int{0, 15, 25, 3600, 3600}), "overlap": overlap}, overlap
+	return map[string]any{"rotation_period": pick(a.rng, []int{0, 15, 25, 3600, 3600, 3600}), "overlap": overlap}, overlap
 }
 
 func (a *actor) createStatic(m *mount, s judge.Static) bool {
@@ -94,8 +94,9 @@ func (a *actor) createStatic(m *mount, s judge.Static) bool {
 	if takeOver {
 		a.event(r.Call, judge.TakeOver, m.Name, s.Name)
 	}
-	a.event(r.partial(), judge.Recreate, m.Name, s.Name)
+	a.event(r.partial(), judge.Create, m.Name, s.Name)
 	a.set(r.partial(), judge.OverlapKey(m.Name, s.Name), strconv.Itoa(overlap))
+	a.set(r.partial(), judge.PeriodKey(m.Name, s.Name), fmt.Sprint(fields["rotation_period"]))
 	a.set(r.partial(), judge.PausedKey(m.Name, s.Name), "")
 	return r.ok()
 }
@@ -113,6 +114,7 @@ func (a *actor) reschedule(m *mount, s judge.Static) {
 	fields, overlap := a.schedule(m, s)
 	r := a.writeAt(m, "static-roles/"+s.Name, fields)
 	a.event(r.Call, judge.Rewrite, m.Name, s.Name)
+	a.set(r.Call, judge.PeriodKey(m.Name, s.Name), fmt.Sprint(fields["rotation_period"]))
 	a.set(r.Call, judge.OverlapKey(m.Name, s.Name), strconv.Itoa(overlap))
 }
 
@@ -124,5 +126,5 @@ func (a *actor) pauseStatic(m *mount, s judge.Static) {
 }
 
 func (a *actor) deleteStatic(m *mount, s judge.Static) {
-	a.event(a.delete(m.root(), a.pathOf(m)+"/static-roles/"+s.Name).Call, judge.Recreate, m.Name, s.Name)
+	a.event(a.delete(m.root(), a.pathOf(m)+"/static-roles/"+s.Name).Call, judge.Delete, m.Name, s.Name)
 }

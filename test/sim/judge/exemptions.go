@@ -54,6 +54,10 @@ var (
 		"if it replaces a mount that was lost, compare it before you use it.")
 	lockBroken = exemption("a lock was broken", "locks.md",
 		"`lock break` frees the slot at once and can make two holders")
+	rotatedOnRequest = exemption("rotate-root on request", "rotate.md",
+		"`rotate-root` on request is not affected")
+	roundsEnded = exemption("Redis is no longer compared", "redis.md",
+		"Rounds end with the connection")
 	begunBefore = exemption("begun before a freeze or hold", "targets.md",
 		"Attempts that have already begun may still complete.")
 )

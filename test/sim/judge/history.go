@@ -45,8 +45,9 @@ type Mount struct {
 
 // Static is a static role.
 type Static struct {
-	Name     string
-	Accounts []string
+	Name      string
+	Accounts  []string
+	FirstHash string // of the password that they have at first
 }
 
 // Credential is a leased credential that a client has received.
@@ -90,7 +91,9 @@ const (
 	Rotate      Action = "rotate"       // a static role
 	SkipOverlap Action = "skip overlap" // a rotation after a leak
 	Rewrite     Action = "rewrite"      // a static role's schedule or overlap
-	Recreate    Action = "recreate"     // a static role is created or deleted, also with its mount or namespace
+	Create      Action = "create"       // a static role
+	Delete      Action = "delete"       // a static role, also with its mount or namespace
+	Disconnect  Action = "disconnect"   // the connection of a role is deleted, without force
 	TakeOver    Action = "take over"    // a static role is created without a rotation
 	RotateRoot  Action = "rotate root"  // a mount's own account
 	Repair      Action = "repair"       // users of restored leases are put back
@@ -118,6 +121,7 @@ type Restore struct {
 type Trouble struct {
 	Mount       string
 	From, Until Time
+	Ended       Time // the faults, without that time
 }
 
 // Access is a request that was granted, and the setting that had to allow it.

@@ -15,12 +15,10 @@ func (j *judge) checkHolders(m *Mount, c *Credential) {
 			continue
 		}
 		for _, node := range j.usableAt(m, other, t) {
-			// Unlike invariant 2, this one holds for leases that a restore has lost.
-			excuses := slices.DeleteFunc(j.survival(m, other, node, t), func(e excuse) bool { return e.Exemption == lostLease })
-			excuses = append(excuses,
+			excuses := append(j.survival(m, other, node, t),
+				lostRevocation.when(j.revived(m, other, node, t)),
 				mountReplaced.when(j.mayBeForgotten(other, t) && j.did(Enable, m, "", other.Issue.Sent, t)),
-				lostLease.when(len(j.restored(c.Issue.Sent, t)) > 0), // this credential may be one of the lost history
-				lockBroken.when(j.did(Break, m, "", other.Issue.Sent, t)))
+				lostLease.when(len(j.restored(c.Issue.Sent, t)) > 0)) // this credential may be one of the lost history
 			if !j.excused(other.finding(Limited, t), excuses...) {
 				holders++
 				f.accounts = append(f.accounts, other.User)

@@ -78,6 +78,7 @@ func (j *judge) checkMount(m *Mount) {
 		if c.Mount == m.Name {
 			j.checkWorks(m, c)
 			j.checkDead(m, c)
+			j.checkDisconnects(m, c)
 			j.checkRights(m, c)
 			j.checkHolders(m, c)
 		}
@@ -88,6 +89,7 @@ func (j *judge) checkMount(m *Mount) {
 		role.checkOverlaps()
 		role.checkReplaced()
 		role.checkLeaks()
+		role.checkSchedule()
 	}
 	j.checkUntouched(m)
 }

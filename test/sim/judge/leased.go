@@ -1,9 +1,6 @@
 package judge
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
 func (c *Credential) finding(rule Rule, at Time) finding {
 	return finding{rule, "the credential of " + c.LeaseID, at, []string{c.User}}
@@ -82,7 +79,9 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 	if j.excused(f,
 		clockSkew.when(!lost && died >= end-skew),
 		lostLease.when(j.mayBeForgotten(c, t) && (lost || j.mayDestroyOrphans(m, c, died))),
-		lostRenewal.when(j.releasedSince(c.Issue.Sent, died, func(r Restore) bool { return died >= c.endBefore(r.Snapshot.Got)-skew })),
+		lostRenewal.when(j.releasedSince(c.Issue.Sent, died, func(r Restore) bool {
+			return died >= c.endBefore(r.Snapshot.Got)-skew && !c.renewedBetween(r.Settled, died)
+		})),
 		putBack.when(lost && m.Repairs && elsewhere && (!j.calm(m, t) || t >= end-skew)),
 		unrepaired.when(lost && m.Repairs && j.awaitsRepair(m, c, t)),
 		lostAtTarget.when(lost && !m.Repairs && had),
@@ -103,6 +102,10 @@ func (c *Credential) endBefore(t Time) Time {
 	return end
 }
 
+func (c *Credential) renewedBetween(from, until Time) bool {
+	return slices.ContainsFunc(c.Terms, func(term Term) bool { return term.Outcome == OK && from < term.Sent && term.Got <= until })
+}
+
 // awaitsRepair reports whether a restore may have brought the lease back, and no operator has asked for its user since.
 func (j *judge) awaitsRepair(m *Mount, c *Credential, t Time) bool {
 	return slices.ContainsFunc(j.restored(c.Issue.Sent, t), func(r Restore) bool {
@@ -110,74 +113,4 @@ func (j *judge) awaitsRepair(m *Mount, c *Credential, t Time) bool {
 			return e.concerns(Repair, m, "") && e.Outcome == OK && e.Sent > r.Settled && e.Got+promptly < t
 		})
 	})
-}
-
-// ends returns when a credential's lease has surely ended, and when Leasehold has said that it is destroyed. Only calls after since
-// count as revocations.
-func (j *judge) ends(c *Credential, since Time) (ended, confirmed Time) {
-	for _, term := range c.Terms {
-		if term.Outcome != Refused {
-			ended = max(ended, term.Settled+term.TTL+time.Second) // a TTL is rounded down to seconds
-		}
-	}
-	confirmed = Never
-	for _, e := range j.Endings {
-		if e.Outcome == OK && e.Sent >= max(c.Issue.Got, since) && e.Covers(c) {
-			ended = min(ended, e.Got)
-			if e.Confirmed {
-				confirmed = min(confirmed, e.Got)
-			}
-		}
-	}
-	return ended, confirmed
-}
-
-// checkDead is invariant 2 for a leased credential.
-func (j *judge) checkDead(m *Mount, c *Credential) {
-	ended, confirmed := j.ends(c, 0)
-	for _, t := range j.samples(m, min(ended+promptly, confirmed), Never, c.User) {
-		for _, node := range j.running(m, t) {
-			switch f := c.finding(Dead, t); {
-			case !j.usable(node, c.User, c.Hash, t):
-			case j.excused(f, j.survival(m, c, node, t)...):
-			case t >= confirmed:
-				j.report(f, "is usable at %s, although Leasehold said at %s that it is destroyed", node, seconds(confirmed))
-			case !j.excused(f, j.delay(m, c, t, ended)...):
-				j.report(f, "is usable at %s, although its lease had ended by %s", node, seconds(ended))
-			}
-		}
-	}
-}
-
-// survival returns the excuses for a credential that is usable although Leasehold takes it for destroyed.
-func (j *judge) survival(m *Mount, c *Credential, node string, t Time) []excuse {
-	turn, _ := j.turn(node, c.User, c.Hash, t)
-	returned := j.works(node, c.User, c.Hash, t) && j.since(turn.At) > c.Issue.Got
-	return []excuse{
-		forced.when(slices.ContainsFunc(j.Endings, func(e Ending) bool {
-			return e.Forced && e.Outcome != Refused && e.Sent <= t && e.Settled >= c.Issue.Sent && e.Covers(c)
-		})),
-		lostLease.when(j.mayBeForgotten(c, t)),
-		savedFile.when(returned && m.Repairs && !byLeasehold(turn) && (!j.calm(m, t) || j.did(Recreate, m, "", c.Issue.Sent, t))),
-		lateWrite.when(returned && m.Repairs && byLeasehold(turn) && j.troubled(m, t, t)),
-		lostRevocation.when(returned && m.Repairs && len(j.restored(c.Issue.Sent, t)) > 0),
-		targetSetBack.when(returned && !m.Repairs && !byLeasehold(turn)),
-	}
-}
-
-// delay returns the excuses for a credential that is still usable after the end of its lease.
-func (j *judge) delay(m *Mount, c *Credential, t, ended Time) []excuse {
-	lastRestore := Time(0)
-	for _, r := range j.restored(c.Issue.Sent, t) {
-		lastRestore = r.Settled
-	}
-	endedAgain, _ := j.ends(c, lastRestore)
-	return []excuse{
-		held.when(j.maybeOn(HoldKey, t-promptly, t)),
-		frozen.when(j.suspended(m, t)),
-		retrying.when(j.troubled(m, t, t)),
-		slowLogTime.when(t < ended+promptly+j.Lag),
-		lostRevocation.when(t < endedAgain+promptly+j.Lag),
-		extended.when(j.did(Extend, m, "", c.Issue.Sent, t)),
-	}
 }

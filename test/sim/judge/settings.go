@@ -30,6 +30,9 @@ func HoldersKey(mount, role string) string { return "holders " + mount + " " + r
 // OverlapKey holds a static role's overlap in seconds.
 func OverlapKey(mount, role string) string { return "overlap " + mount + " " + role }
 
+// PeriodKey holds a static role's rotation period in seconds.
+func PeriodKey(mount, role string) string { return "period " + mount + " " + role }
+
 // PausedKey is On while a static role is paused.
 func PausedKey(mount, role string) string { return "paused " + mount + " " + role }
 
@@ -92,6 +95,17 @@ func (j *judge) maybeOn(key string, from, until Time) bool {
 
 func (j *judge) surelyOn(key string, from, until Time) bool {
 	return slices.Equal(j.possible(key, from, until), []string{On})
+}
+
+// onSince returns since when a setting has surely been on at a time.
+func (j *judge) onSince(key string, t Time) Time {
+	since := t
+	for _, w := range j.writesOf(key) {
+		if w.Got < since && j.surelyOn(key, w.Got, t) {
+			since = w.Got
+		}
+	}
+	return since
 }
 
 // numbers returns the least and the greatest number that a setting may have had, apart from the time before it was written.

@@ -33,6 +33,21 @@ func (r staticRole) happened(a Action, from, until Time) bool {
 	return r.did(a, r.mount, r.Name, from, until)
 }
 
+// recreated reports whether the role may have been deleted or created.
+func (r staticRole) recreated(from, until Time) bool {
+	return r.happened(Delete, from, until) || r.happened(Create, from, until)
+}
+
+// takenOver reports whether the role may not have been rotated yet at a time, in the history that restores have left.
+func (r staticRole) takenOver(t Time) bool {
+	known := t
+	for _, x := range r.restored(0, t) {
+		known = min(known, x.Snapshot.Sent)
+	}
+	rotated := slices.ContainsFunc(r.shown, func(s Showing) bool { return s.Got <= known && s.Hash != r.FirstHash })
+	return r.happened(TakeOver, 0, t) && !rotated
+}
+
 func (r staticRole) maybePaused(from, until Time) bool {
 	return r.maybeOn(PausedKey(r.mount.Name, r.Name), from, until)
 }
@@ -44,8 +59,8 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	since := r.since(turn.At)
 	return []excuse{
 		oldFile.when(lost && redis && !r.calm(r.mount, t)),
-		notSetAgain.when(lost && redis && (r.maybePaused(t-promptly, t) || r.happened(TakeOver, 0, t))),
-		deleted.when(lost && redis && r.happened(Recreate, since, t)),
+		notSetAgain.when(lost && redis && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
+		deleted.when(lost && redis && r.recreated(since, t)),
 		lostChange.when(!redis && r.setBack(0, t) && !r.mended(s, node, t)),
 	}
 }
@@ -61,7 +76,7 @@ func (r staticRole) mended(s Showing, node string, t Time) bool {
 		case !has && set != Never && !byLeasehold(c):
 			lost := r.since(c.At)
 			return lost-set < noticed && r.calm(r.mount, t) && !r.setBack(lost+1, t) && len(r.restored(set, t)) == 0 &&
-				!r.maybePaused(set, t) && !r.heldWithin(set, t) && !r.happened(Recreate, lost, t) && r.lastShown(lost).Hash == s.Hash
+				!r.maybePaused(set, t) && !r.heldWithin(set, t) && !r.recreated(lost, t) && r.lastShown(lost).Hash == s.Hash
 		}
 	}
 	return false
@@ -172,9 +187,9 @@ func (r staticRole) explainDeath(s Showing, node string, t, end Time) {
 	excuses := append(r.lostByTarget(s, node, t),
 		clockSkew.when(died >= end-skew),
 		leak.when(r.happened(SkipOverlap, s.Sent, died) || r.pendingLeak(s, died)),
-		created.when(r.happened(Recreate, s.Sent, died) || restored && r.happened(Recreate, restores[0].Snapshot.Sent, died)),
+		created.when(r.happened(Create, s.Sent, died) || restored && r.recreated(restores[0].Snapshot.Sent, died)),
 		pausedRestore.when(len(r.restored(0, died)) > 0 && r.maybePaused(r.restored(0, died)[0].Sent, died)),
-		takenOverRestore.when(restored && r.happened(TakeOver, 0, died)),
+		takenOverRestore.when(restored && r.takenOver(died)),
 		evenRotations.when(restored && len(r.Accounts) == 2 && r.refusedAfter(restores, s, died)),
 		onlyNewest.when(restored && len(r.Accounts) == 1 && !r.mount.Repairs && r.replaced(s, died)))
 	if !r.excused(f, excuses...) {
@@ -188,8 +203,9 @@ func (r staticRole) pendingLeak(s Showing, t Time) bool {
 		if !e.concerns(SkipOverlap, r.mount, r.Name) || e.Outcome == Refused || e.Sent > t {
 			return false
 		}
-		return e.Outcome == Unknown || slices.ContainsFunc(r.restored(e.Sent, t), func(x Restore) bool {
-			return x.Snapshot.Got >= e.Sent && x.Snapshot.Sent <= e.Settled
+		older := slices.ContainsFunc(r.shown, func(first Showing) bool { return first.Hash == s.Hash && first.Sent <= e.Settled+promptly })
+		return e.Outcome == Unknown && older || slices.ContainsFunc(r.restored(e.Sent, t), func(x Restore) bool {
+			return x.Snapshot.Got >= e.Sent && (x.Snapshot.Sent <= e.Settled || e.Outcome == Unknown)
 		})
 	})
 }

@@ -47,10 +47,10 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 		retried.when(r.troubled(r.mount, t-overlap, t)),
 		slowLogTime.when(t < successor.Got+overlap+promptly+r.Lag),
 		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.Lag, t)),
-		deleted.when(r.happened(Recreate, old.Sent, t) || restored && r.happened(Recreate, restores[0].Snapshot.Sent, t)),
-		notSetAgain.when(returned && (r.maybePaused(t-promptly, t) || r.happened(TakeOver, 0, t))),
+		deleted.when(r.recreated(old.Sent, t) || restored && r.recreated(restores[0].Snapshot.Sent, t)),
+		notSetAgain.when(returned && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
 		pausedRestore.when(restored && r.maybePaused(restores[0].Sent, t)),
-		takenOverRestore.when(restored && r.happened(TakeOver, 0, t)),
+		takenOverRestore.when(restored && r.takenOver(t)),
 		lostChange.when(!r.mount.Repairs && r.setBack(old.Sent, t) && !r.mended(successor, node, t)),
 	) {
 		r.report(f, "is usable at %s, although its successor was shown at %s", node, seconds(successor.Got))
@@ -75,10 +75,36 @@ func (r staticRole) checkLeaks() {
 				f := r.finding(Dead, old, e.Got)
 				turn, _ := r.turn(node, old.User, old.Hash, e.Got)
 				returned := !byLeasehold(turn) && r.since(turn.At) >= e.Sent
-				if r.works(node, old.User, old.Hash, e.Got) && !r.excused(f, oldFile.when(returned)) {
-					r.report(f, "works at %s after a rotation with skip_overlap", node)
+				_, current := r.around(e.Got, e.Got)
+				if !r.works(node, current.User, current.Hash, e.Got) || current.Hash == old.Hash {
+					current = old // which account the rotation has left is not known
+				}
+				if r.outlives(old, current, node, e.Got) && !r.excused(f, oldFile.when(returned)) {
+					r.report(f, "is usable at %s after a rotation with skip_overlap", node)
 				}
 			}
 		}
+	}
+}
+
+// checkSchedule is invariant 2 for a role's period: a rotation that is due happens, at the latest after the overlaps that it waits for.
+func (r staticRole) checkSchedule() {
+	var due Showing
+	for _, s := range r.shown {
+		if s.Hash != due.Hash || due.TTL > 0 || s.TTL > 0 || !r.calm(r.mount, due.Sent) {
+			due = s
+		}
+		_, overlap := r.overlaps(r.mount, r.Name, due.Sent-attemptLimit, s.Got)
+		period, _ := r.numbers(PeriodKey(r.mount.Name, r.Name), due.Sent, s.Got)
+		if s.Sent < due.Got+2*overlap+promptly+r.Lag {
+			continue
+		}
+		f := r.finding(Dead, s, s.Got)
+		if period == 0 || r.maybePaused(due.Sent, s.Got) ||
+			r.excused(f, suspended.when(r.heldWithin(due.Sent, s.Got)), retried.when(r.troubled(r.mount, due.Sent, s.Got))) {
+			due = s
+			continue
+		}
+		r.report(f, "is still shown, although its rotation has been due since %s", seconds(due.Got))
 	}
 }

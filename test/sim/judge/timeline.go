@@ -82,11 +82,17 @@ func (j *judge) samples(m *Mount, from, until Time, names ...string) (times []Ti
 	return slices.Compact(times)
 }
 
-// troubled reports whether a mount was affected by a fault at some time between from and until.
+// affects reports whether a trouble concerns a mount, or any mount for nil.
+func (t Trouble) affects(m *Mount) bool { return t.Mount == "" || m == nil || t.Mount == m.Name }
+
+// troubled reports whether a mount had a fault, or was recovering from one, at some time between from and until.
 func (j *judge) troubled(m *Mount, from, until Time) bool {
-	return slices.ContainsFunc(j.Troubles, func(t Trouble) bool {
-		return (t.Mount == "" || m != nil && t.Mount == m.Name) && t.From <= until && from < t.Until
-	})
+	return slices.ContainsFunc(j.Troubles, func(t Trouble) bool { return t.affects(m) && t.From <= until && from < t.Until })
+}
+
+// faulty reports whether a mount had a fault at a time, or just before.
+func (j *judge) faulty(m *Mount, at Time) bool {
+	return slices.ContainsFunc(j.Troubles, func(t Trouble) bool { return t.affects(m) && t.From <= at && at < t.Ended+promptly })
 }
 
 // suspended reports whether a hold or a freeze may have kept Leasehold from working at a mount shortly before a time.

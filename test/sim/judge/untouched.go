@@ -23,11 +23,11 @@ func (j *judge) checkUntouched(m *Mount) {
 				continue
 			}
 			f := finding{Untouched, "the account " + c.Name, t, []string{c.Name}}
-			begun := t - time.Second
-			if j.troubled(m, t-time.Second, t) {
-				begun = min(t, j.since(c.By.At)) - attemptLimit
-			}
-			if !j.excused(f, begunBefore.when(!j.surelyOn(key, begun, t))) {
+			on := j.onSince(key, t)
+			if !j.excused(f,
+				begunBefore.when(t < on+time.Second || j.faulty(m, on) && j.since(c.By.At) < on+attemptLimit),
+				rotatedOnRequest.when(m.IsOwn(c.Name) && j.did(RotateRoot, m, "", t, t)),
+			) {
 				j.report(f, "was changed at %s by %q during %q", c.Node, c.By.What, key)
 			}
 		}
@@ -45,7 +45,7 @@ func (j *judge) harms(m *Mount, c target.Change) bool {
 	known := slices.ContainsFunc(j.Credentials, func(of *Credential) bool {
 		return of.User == c.Name && slices.Contains(before.Secrets, of.Hash) && !slices.Contains(c.Secrets, of.Hash)
 	})
-	own := m.IsOwn(c.Name) && !slices.Equal(before.Secrets, c.Secrets) && !j.did(RotateRoot, m, "", t, t)
+	own := m.IsOwn(c.Name) && !slices.Equal(before.Secrets, c.Secrets)
 	return known || own || c.Sessions < before.Sessions
 }
 

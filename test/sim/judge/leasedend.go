@@ -1,0 +1,122 @@
+package judge
+
+import (
+	"slices"
+	"time"
+)
+
+// ends returns when a credential's lease has surely ended, and when Leasehold has said that it is destroyed. Only calls after since
+// count as revocations.
+func (j *judge) ends(c *Credential, since Time) (ended, confirmed Time) {
+	for _, term := range c.Terms {
+		if term.Outcome != Refused {
+			ended = max(ended, term.Settled+term.TTL+time.Second) // a TTL is rounded down to seconds
+		}
+	}
+	confirmed = Never
+	for _, e := range j.Endings {
+		if e.Outcome == OK && e.Sent >= max(c.Issue.Got, since) && e.Covers(c) {
+			ended = min(ended, e.Got)
+			if e.Confirmed {
+				confirmed = min(confirmed, e.Got)
+			}
+		}
+	}
+	return ended, confirmed
+}
+
+// checkDead is invariant 2 for a leased credential.
+func (j *judge) checkDead(m *Mount, c *Credential) {
+	ended, confirmed := j.ends(c, 0)
+	for _, t := range j.samples(m, min(ended+promptly, confirmed), Never, c.User) {
+		for _, node := range j.running(m, t) {
+			f := c.finding(Dead, t)
+			switch {
+			case !j.usable(node, c.User, c.Hash, t):
+			case j.excused(f, append(j.survival(m, c, node, t), lostLease.when(j.staysForgotten(m, c, t)))...):
+			case t >= confirmed && !j.revived(m, c, node, t):
+				j.report(f, "is usable at %s, although Leasehold said at %s that it is destroyed", node, seconds(confirmed))
+			case !j.excused(f, j.delay(m, c, t, ended)...):
+				j.report(f, "is usable at %s, although its lease had ended by %s", node, seconds(ended))
+			}
+		}
+	}
+}
+
+// staysForgotten reports whether a credential may be an orphan of a restore that only a comparison removes. Redis is compared all
+// the time, unless the cluster is another one.
+func (j *judge) staysForgotten(m *Mount, c *Credential, t Time) bool {
+	foreign := slices.ContainsFunc(j.restored(0, t), func(r Restore) bool { return r.Foreign })
+	return j.mayBeForgotten(c, t) && (!m.Repairs || foreign || !j.calm(m, t) || j.did(Delete, m, "", 0, t))
+}
+
+// lastRestore returns the time from which no restore can have undone a revocation before t; 0 if there was none.
+func (j *judge) lastRestore(c *Credential, t Time) (last Time) {
+	for _, r := range j.restored(c.Issue.Sent, t) {
+		last = max(last, r.Settled)
+	}
+	return last
+}
+
+// revived reports whether a restore has brought the lease back, and its user has returned to Redis from a file or on request.
+func (j *judge) revived(m *Mount, c *Credential, node string, t Time) bool {
+	restores := j.restored(c.Issue.Sent, t)
+	if _, confirmed := j.ends(c, j.lastRestore(c, t)); !m.Repairs || len(restores) == 0 || confirmed <= t {
+		return false
+	}
+	turn, _ := j.turn(node, c.User, c.Hash, t)
+	return j.since(turn.At) > c.Issue.Got && (!byLeasehold(turn) || j.did(Repair, m, "", restores[0].Sent, t))
+}
+
+// survival returns the excuses for a credential that is usable although Leasehold takes it for destroyed.
+func (j *judge) survival(m *Mount, c *Credential, node string, t Time) []excuse {
+	turn, _ := j.turn(node, c.User, c.Hash, t)
+	returned := j.works(node, c.User, c.Hash, t) && j.since(turn.At) > c.Issue.Got
+	return []excuse{
+		forced.when(slices.ContainsFunc(j.Endings, func(e Ending) bool {
+			failed := j.troubled(m, e.Sent, e.Settled) // or its one attempt has destroyed the credential
+			return e.Forced && failed && e.Outcome != Refused && e.Sent <= t && e.Settled >= c.Issue.Sent && e.Covers(c)
+		})),
+		savedFile.when(returned && m.Repairs && !byLeasehold(turn) && !j.calm(m, t)),
+		roundsEnded.when(returned && m.Repairs && j.did(Delete, m, "", c.Issue.Sent, t)),
+		lateWrite.when(returned && m.Repairs && byLeasehold(turn) && j.faulty(m, j.since(turn.At)) && !j.calm(m, t)),
+		targetSetBack.when(returned && !m.Repairs && !byLeasehold(turn)),
+	}
+}
+
+// delay returns the excuses for a credential that is still usable after the end of its lease.
+func (j *judge) delay(m *Mount, c *Credential, t, ended Time) []excuse {
+	endedAgain, _ := j.ends(c, j.lastRestore(c, t))
+	return []excuse{
+		held.when(j.maybeOn(HoldKey, t-promptly, t)),
+		frozen.when(j.suspended(m, t)),
+		retrying.when(j.troubled(m, t, t)),
+		slowLogTime.when(t < ended+promptly+j.Lag),
+		lostRevocation.when(t < endedAgain+promptly+j.Lag),
+		extended.when(t < endedAgain+j.extension(c, t)+promptly+j.Lag),
+	}
+}
+
+// extension returns the most that restores before a time have given back to a lease.
+func (j *judge) extension(c *Credential, t Time) (total time.Duration) {
+	for _, r := range j.restored(c.Issue.Sent, t) {
+		most := time.Duration(0)
+		for _, e := range j.Events {
+			if e.Action == Extend && e.Outcome != Refused && e.Sent <= t && e.Settled >= r.Sent {
+				most = max(most, e.Settled-r.Snapshot.Sent)
+			}
+		}
+		total += most
+	}
+	return total
+}
+
+// checkDisconnects is part of invariant 2: without its connection, a credential could not be destroyed.
+func (j *judge) checkDisconnects(m *Mount, c *Credential) {
+	for _, e := range j.Events {
+		if e.concerns(Disconnect, m, c.Role) && e.Outcome == OK && c.Issue.Got < e.Sent && e.Got < j.promised(c)-skew &&
+			len(j.restored(c.Issue.Sent, e.Got)) == 0 {
+			j.report(c.finding(Dead, e.Got), "has lost its connection, which was deleted without force")
+		}
+	}
+}
