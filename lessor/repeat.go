@@ -141,11 +141,14 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	if err != nil && !errors.Is(err, lease.ErrLeaseNotFound) {
 		return err
 	}
-	ended, held := false, false
+	ended, held, fence := false, false, res.Seq
 	i.l.replica.Read(func(v *fsm.View) {
 		cur := v.Lease(le.ID)
 		ended = cur == nil || v.EffectiveStatus(cur, res.Now) != lease.Active
 		held = v.RestoreHold() != nil
+		if cur != nil && cur.Ending != nil && cur.Ending.Claim != 0 {
+			fence = cur.Ending.Claim // with a higher one, the target would refuse that claim's call as if the log had gone back
+		}
 	})
 	switch {
 	case !ended:
@@ -157,7 +160,7 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	if err == nil {
 		err = i.target.Destroy(ctx, &backend.Destruction{
 			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: i.r.Mount, Generation: uint64(le.Generation),
-			Fence: res.Seq, Attempt: 1, ExpireTime: i.l.wall(), Internal: internal, Store: i.req.Store, Now: i.l.replica.Now(),
+			Fence: fence, Attempt: 1, ExpireTime: i.l.wall(), Internal: internal, Store: i.req.Store, Now: i.l.replica.Now(),
 		})
 	}
 	if err != nil {

@@ -269,3 +269,47 @@ func TestS20_ConcurrentRepeatsMakeOneLease(t *testing.T) {
 		t.Errorf("got leases %v and %v living, want one of each", seen, w.Fake.Living())
 	}
 }
+
+// A lease is revoked and claimed while its repeat is at the target. If the claim's call were refused as outdated, the leader would
+// conclude that its history went back.
+func TestARepeatDoesNotOutdateTheClaimOfItsLease(t *testing.T) {
+	w := lessortest.New(t)
+	m := w.Enable("db", "fake", lease.MountConfig{})
+	ctx := context.Background()
+	propose := w.Proposer.Propose
+	r := keyed(w, m, "creds/ci", nil)
+	first, err := w.Lessor.Issue(ctx, r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := first.Lease.ID
+	var claim uint64
+	w.Fake.Observe(func(c fake.Call) {
+		if c.Action != fake.Create {
+			return
+		}
+		if _, err := propose(ctx, &command.Revoke{Ids: []string{id}, Cause: "revoked"}); err != nil {
+			t.Error(err)
+		}
+		res, err := propose(ctx, &command.Claim{Epoch: w.Proposer.Term(), Ids: []string{id}, Timeout: int64(time.Minute)})
+		if err != nil || len(res.Leases) != 1 {
+			t.Fatalf("claim: %v, %v", res.Leases, err)
+		}
+		claim = res.Leases[0].Ending.Claim
+	})
+	if _, err = w.Lessor.Issue(ctx, r); lease.CodeOf(err) != lease.Conflict {
+		t.Fatalf("the repeat: got %v, want a conflict", err)
+	}
+
+	// The revoker's call arrives now.
+	internal, err := w.Barrier.OpenInternal(w.Lease(id))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = w.Fake.Destroy(ctx, &backend.Destruction{
+		LeaseID: id, ExternalName: first.Lease.ExternalName(), Mount: m, Fence: claim, Attempt: 1, Internal: internal,
+	})
+	if err != nil {
+		t.Errorf("the call of the claim: %v", err)
+	}
+}
