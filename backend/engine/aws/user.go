@@ -44,12 +44,17 @@ func (s *session) makeUser(ctx context.Context, in *backend.Intent, k *leaseData
 // replaceKey gives the user of an active lease a new access key, and changes nothing else. The old key works until there is a new one.
 func (s *session) replaceKey(ctx context.Context, in *backend.Intent, k *leaseData) (*backend.Created, error) {
 	u := &user{s, in.ExternalName}
+	var key *types.AccessKey
 	oldest, err := u.deleteSpareKeys(ctx, in)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		key, err = u.makeKey(ctx)
 	}
-	key, err := u.makeKey(ctx)
-	if absent(err) {
+	gone := absent(err)
+	if accessDenied(err) { // see endUser
+		listed, listErr := u.listed(ctx)
+		gone = listErr == nil && !listed
+	}
+	if gone {
 		return nil, in.Conflict("its user no longer exists at AWS")
 	} else if err != nil {
 		return nil, err

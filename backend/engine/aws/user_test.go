@@ -260,3 +260,18 @@ func TestCredentialsOfTheNode(t *testing.T) {
 		}
 	})
 }
+
+// Under such a policy, IAM denies all calls about a user that does not exist.
+func TestARepeatForADeletedUserUnderAPolicyForOnePath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMount(t)
+		m.write("roles/full", map[string]any{"user_path": "/leased/"})
+		m.server.Restrict("/leased/")
+		l, _ := m.issue("creds/full", nil)
+		m.end(l)
+		l.living = true
+		if _, err := m.create(m.Context(), m.engine, l); code(err) != lease.Conflict {
+			t.Errorf("got %v: %v, want a conflict", code(err), err)
+		}
+	})
+}

@@ -155,7 +155,7 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 	}
 	err = a.explain(revoke, failed, k)
 	if a.status == http.StatusConflict {
-		return backend.Stale(err)
+		err = backend.Stale(err)
 	}
 	if pause := a.pause(b.now()); pause > 0 {
 		return backend.RetryAfter(err, pause)

@@ -147,7 +147,7 @@ func (t *Template) DropsOwned() bool { return t.verb == "DROP" && t.second == "O
 func (t *Template) Lasting() bool {
 	switch t.verb {
 	case "SET", "RESET", "USE", "DISCARD", "PREPARE", "LISTEN", "LOCK":
-		return t.second != "LOCAL"
+		return t.second != "LOCAL" || t.syntax == MySQL // where it means the session
 	}
 	return false
 }

@@ -161,3 +161,12 @@ func TestT18_ValuesStayInTheirQuotes(t *testing.T) {
 		t.Errorf("an unknown placeholder: got %s, want an error", got)
 	}
 }
+
+func TestSetLocalLastsOnlyOnMySQL(t *testing.T) {
+	for syntax, want := range map[statement.Syntax]bool{statement.PostgreSQL: false, statement.MySQL: true} {
+		list, err := statement.Parse(syntax, "SET LOCAL a = 1")
+		if err != nil || list[0].Lasting() != want {
+			t.Errorf("syntax %v: got %v (%v), want lasting: %t", syntax, list, err, want)
+		}
+	}
+}
