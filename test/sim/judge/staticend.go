@@ -44,7 +44,7 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 	restored := len(restores) > 0
 	if !r.excused(f,
 		suspended.when(r.suspended(r.mount, t)),
-		retried.when(r.troubled(r.mount, t-overlap, t)),
+		retried.when(r.troubled(r.mount, t, t)),
 		slowLogTime.when(t < successor.Got+overlap+promptly+r.Lag),
 		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.Lag, t)),
 		deleted.when(r.recreated(old.Sent, t) || restored && r.recreated(restores[0].Snapshot.Sent, t)),
