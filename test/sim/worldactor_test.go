@@ -178,7 +178,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 // carry sends a request. On a flaky wire it may arrive late, also after its caller has given up, or its response may be lost.
 func (w *wire) carry(r *http.Request) (*http.Response, error) {
 	w.rngMu.Lock()
-	fate, delay := w.rng.IntN(6), between(w.rng, 0, longestDelay)
+	fate, delay := w.rng.IntN(5), between(w.rng, 0, pick(w.rng, []time.Duration{longestDelay / 4, longestDelay}))
 	w.rngMu.Unlock()
 	if !w.flaky || fate > 1 || strings.Contains(r.URL.Path, "/sys/storage/") {
 		return w.transport.RoundTrip(r)

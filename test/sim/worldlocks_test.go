@@ -14,7 +14,7 @@ const locksPath = "mutex"
 var lockLimits = map[string]int{"job": 1, "pool": 2}
 
 var lockOperations = []operation{
-	{name: "contend for a lock", times: 10, share: 35, run: (*actor).contend},
+	{name: "contend for a lock", times: 5, share: 35, run: (*actor).contend},
 	{name: "revoke the locks", times: 2, share: 20, needs: "contend for a lock", run: (*actor).revokeLocks},
 	{name: "break a lock", times: 2, share: 10, needs: "contend for a lock", run: (*actor).breakLock},
 }
@@ -23,9 +23,18 @@ func (a *actor) anyLock() (m *mount, name string) {
 	return a.mounts[0], pick(a.rng, []string{"job", "job", "job", "pool"})
 }
 
-// contend acquires a lock several times with one value of the Go client, which carries a lost grant from one attempt to the next.
+// contend lets several clients compete for one lock.
 func (a *actor) contend() {
 	m, name := a.anyLock()
+	for range 2 + a.rng.IntN(2) {
+		contender := a.actor(a.name, a.rng.Uint64())
+		contender.flaky = a.plan.Flaky && contender.chance(2)
+		a.steps.Go(func() { contender.useLock(m, name) })
+	}
+}
+
+// useLock acquires a lock several times with one value of the Go client, which carries a lost grant from one attempt to the next.
+func (a *actor) useLock(m *mount, name string) {
 	t := a.anyToken(m)
 	if t == nil {
 		return
@@ -36,8 +45,9 @@ func (a *actor) contend() {
 	if lockLimits[name] > 1 {
 		acquire = c.Semaphore(path, lockLimits[name], api.LockConfig{}).Acquire
 	}
-	for range 1 + a.rng.IntN(4) {
-		ctx, cancel := context.WithTimeout(a.ending, between(a.rng, 200*time.Millisecond, 10*time.Second))
+	longestWait := pick(a.rng, []time.Duration{time.Second, 3 * time.Second, 10 * time.Second})
+	for until := a.since() + between(a.rng, 0, 25*time.Second); a.since() <= until; a.wait(0, 500*time.Millisecond) {
+		ctx, cancel := context.WithTimeout(a.ending, between(a.rng, 100*time.Millisecond, longestWait))
 		call := judge.Call{Sent: a.since()}
 		held, err := acquire(ctx)
 		cancel()
@@ -50,7 +60,7 @@ func (a *actor) contend() {
 		a.tell("%s holds %s with the fencing token %d", t.name, path, held.FencingToken())
 		select {
 		case <-held.Context().Done():
-		case <-time.After(between(a.rng, 0, 7*time.Second)):
+		case <-time.After(between(a.rng, 0, longestWait)):
 		}
 		holding := judge.Holding{Lock: name, Limit: lockLimits[name], Acquire: call, Until: a.since(), FencingToken: held.FencingToken()}
 		a.record(func(h *judge.History) { h.Holdings = append(h.Holdings, holding) })

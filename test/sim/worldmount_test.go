@@ -140,7 +140,7 @@ func (a *actor) provideEngine(m *mount) bool {
 	}
 	// With these settings, the time in which everything is destroyed after a fault is short.
 	settings := map[string]any{"revoke_backoff": "1s", "revoke_backoff_max": "3s", "revoke_timeout": "5s", "revoke_attempts": 100}
-	if a.chance(2) {
+	if !a.chance(4) {
 		settings["reconcile_interval"] = "1m"
 	}
 	r := a.write(m.root(), "sys/mounts/"+a.pathOf(m), map[string]any{"type": m.model.MountType(), "config": settings})

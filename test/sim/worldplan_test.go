@@ -38,44 +38,62 @@ type operation struct {
 	needs string // another operation, without which this one does nothing
 }
 
-// operations lists them all. To add one, see CONTRIBUTING.md.
-func operations() []operation {
-	return slices.Concat(clientOperations, lockOperations, staticOperations, operatorOperations, accessOperations, backupOperations)
+// operationGroups lists all operations. To add one, see CONTRIBUTING.md.
+func operationGroups() [][]operation {
+	return [][]operation{clientOperations, lockOperations, staticOperations, operatorOperations, accessOperations, backupOperations}
 }
 
+func operations() []operation { return slices.Concat(operationGroups()...) }
+
 // planOf returns the plan of a seed. Each has only some of the operations and faults, but has those several times, so that rare
-// pairs meet.
+// pairs meet. One group of operations is twice as likely as usual.
 func planOf(seed uint64) plan {
 	rng := rand.New(rand.NewPCG(seed, 4))
-	p := plan{Seed: seed, Statics: rng.IntN(4) > 0, Audit: rng.IntN(6) == 0, Flaky: rng.IntN(4) == 0, SlowTimers: rng.IntN(8) > 0}
+	p := plan{Seed: seed, Statics: rng.IntN(4) > 0, Audit: rng.IntN(6) == 0, Flaky: rng.IntN(3) == 0, SlowTimers: rng.IntN(8) > 0}
 	for range 1 + rng.IntN(4)/3 {
 		p.Kinds = append(p.Kinds, pick(rng, weightedKinds))
 	}
-	add := func(name string, most int) {
-		for range 1 + rng.IntN(most) {
-			p.Steps = append(p.Steps, planStep{between(rng, 0, busyTime).Round(time.Millisecond), name, rng.Uint64()})
-		}
-	}
-	chosen := make(map[string]bool)
-	for _, o := range operations() {
-		if rng.IntN(100) < o.share && (o.needs == "" || chosen[o.needs]) {
-			chosen[o.name] = true
-			add(o.name, o.times)
+	favourite := rng.IntN(len(operationGroups()))
+	for i, group := range operationGroups() {
+		for _, o := range group {
+			if draw := rng.IntN(100); draw < o.share || i == favourite && draw < 2*o.share {
+				p.add(rng, o.name, o.times, o.needs)
+			}
 		}
 	}
 	if rng.IntN(3) > 0 { // without faults, the rules allow much less
-		for range 1 + rng.IntN(3) {
-			add(pick(rng, pick(rng, [][]fault{clusterFaults(), targetFaults, targetFaults})).name, 3)
-		}
-		if own := faultsOfKind[p.Kinds[0]]; len(own) > 0 && rng.IntN(2) == 0 {
-			add(pick(rng, own).name, 3)
-		}
-	}
-	if chosen[saveSnapshot] && rng.IntN(8) == 0 {
-		add(clusterLost.name, 1)
+		p.addFaults(rng)
 	}
 	slices.SortStableFunc(p.Steps, func(a, b planStep) int { return cmp.Compare(a.At, b.At) })
 	return p
+}
+
+func (p *plan) addFaults(rng *rand.Rand) {
+	for range 1 + rng.IntN(3) {
+		p.add(rng, pick(rng, pick(rng, [][]fault{clusterFaults(), targetFaults, targetFaults})).name, 3, "")
+	}
+	if own := faultsOfKind[p.Kinds[0]]; len(own) > 0 && rng.IntN(2) == 0 {
+		p.add(rng, pick(rng, own).name, 3, "")
+	}
+	if rng.IntN(4) == 0 {
+		p.add(rng, clusterLost.name, 1, saveSnapshot)
+	}
+}
+
+// add adds a step up to most times. If it needs another one, it comes after the first of those, or not at all.
+func (p *plan) add(rng *rand.Rand, name string, most int, needs string) {
+	earliest := time.Duration(0)
+	if needs != "" {
+		earliest = busyTime
+		for _, st := range p.Steps {
+			if st.Name == needs {
+				earliest = min(earliest, st.At)
+			}
+		}
+	}
+	for n := 1 + rng.IntN(most); n > 0 && earliest < busyTime; n-- {
+		p.Steps = append(p.Steps, planStep{between(rng, earliest, busyTime).Truncate(time.Millisecond), name, rng.Uint64()})
+	}
 }
 
 func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] }
