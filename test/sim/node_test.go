@@ -206,6 +206,7 @@ func (s *sim) settings(h *host) config.Config {
 	c := config.Default()
 	c.NodeID, c.ClusterName, c.UI, c.IntentDeadline, c.RequireJoinToken = h.id, "sim", false, intentDeadline, "false"
 	c.Listener.Address, c.Listener.ClusterAddress, c.APIAddr = h.id+":8200", addrOf(h.id), apiOf(h.id)
+	c.ClusterAddr = addrOf(h.id)
 	c.Storage.Path, c.Storage.FixedTimeouts = "", slices.Contains(s.opts.fixedTimeouts, h.id)
 	c.Storage.TrailingLogs = 100
 	if !s.opts.rareSnapshots {
