@@ -54,15 +54,10 @@ func (r *Reconciler) destroyOrphan(ctx context.Context, report *Report, it backe
 		ctx, cancel := context.WithTimeout(ctx, report.Mount.Config.WithDefaults().RevokeTimeout)
 		defer cancel()
 		orphan := &backend.Destruction{
-			ExternalName: it.ExternalName, Role: it.Role, Mount: report.Mount, Attempt: 1, ExpireTime: r.wall(),
-			Internal: it.Internal, Store: r.barrier.Store(report.Mount.ID), Fence: r.highestFence(), Now: r.replica.Now(),
+			ExternalName: it.ExternalName, Role: it.Role, Mount: report.Mount, ExpireTime: r.wall(),
+			Internal: it.Internal, Store: r.barrier.Store(report.Mount.ID), Now: r.replica.Now(),
 		}
-		if err = target.Destroy(ctx, orphan); backend.IsStale(err) { // a restore took the indexes back
-			if _, leapt := r.replica.Propose(ctx, &command.LeapFences{Claim: orphan.Fence}); leapt == nil {
-				orphan.Fence, orphan.Attempt = r.highestFence(), 2
-				err = target.Destroy(ctx, orphan)
-			}
-		}
+		err = r.destroyFenced(ctx, target, orphan)
 		if text := orphan.Warning.Text; err == nil && text != "" {
 			r.log.Warn("the destruction of an orphan has a warning", "mount", report.Mount.Path, "name", it.ExternalName, "warning", text)
 		}
@@ -77,6 +72,33 @@ func (r *Reconciler) destroyOrphan(ctx context.Context, report *Report, it backe
 		report.Error = lease.ErrorText(err)
 	}
 	r.log.Warn("an orphan could not be destroyed", "mount", report.Mount.Path, "name", it.ExternalName, "err", lease.CauseText(err))
+}
+
+// fencedAttempts is how often a target must refuse the newest fencing index before the log counts as rolled back. A single refusal
+// may only mean that another call of this cluster, with a newer index, has arrived first.
+const fencedAttempts = 3
+
+// destroyFenced destroys an orphan with the newest fencing index, and makes the indexes leap if the target has seen higher ones.
+func (r *Reconciler) destroyFenced(ctx context.Context, target backend.Target, orphan *backend.Destruction) (err error) {
+	destroy := func() error {
+		orphan.Fence = r.highestFence()
+		orphan.Attempt++
+		return target.Destroy(ctx, orphan)
+	}
+	for range fencedAttempts {
+		if err = destroy(); !backend.IsStale(err) {
+			return err
+		}
+	}
+	res, leapErr := r.replica.Propose(ctx, &command.LeapFences{Claim: orphan.Fence})
+	if leapErr != nil {
+		return err
+	}
+	if res.Count > 0 {
+		r.log.Error("a target has seen a higher fencing index than the log has issued: "+
+			"the cluster's state was rolled back, so fencing indexes skip ahead", "mount", orphan.Mount.Path, "fencing_index", orphan.Fence)
+	}
+	return destroy()
 }
 
 // firstSeen records when an orphan was first seen, by mount and name, because not every target reports the age of an item.
