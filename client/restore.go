@@ -21,7 +21,7 @@ func (c *Client) Restore(ctx context.Context, from io.Reader, o RestoreOptions) 
 	if from == nil {
 		return nil, errors.New("restore: there is no snapshot: the reader is nil")
 	}
-	r := request{method: http.MethodPost, path: "sys/storage/raft/snapshot", stream: from}
+	r := request{method: http.MethodPost, path: "sys/storage/raft/snapshot", stream: &stream{from: from}}
 	switch {
 	case o.Drill:
 		r.path += "-drill"

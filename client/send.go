@@ -33,7 +33,7 @@ type request struct {
 
 	// any accepts every status as a result; then no status is retried either.
 	any    bool
-	stream io.Reader // a body that is sent as a stream, only once; nil: body is used
+	stream *stream   // a body that is sent as a stream, only once; nil: body is used
 	key    *leaseKey // for a call that may create a lease; may be nil
 	begun  *bool     // the caller has received a part of the response, so that no retry is possible; may be nil
 
@@ -117,6 +117,7 @@ func (c *Client) round(ctx context.Context, r request, try func(context.Context,
 			return nil
 		}
 		last := ctx.Err() != nil || !canTryOtherNode(err) || r.once() && CodeOf(err) != Unavailable || r.begun != nil && *r.begun
+		last = last || r.stream != nil && r.stream.started.Load() // the next node would get only the rest
 		if CodeOf(failure) == Uncertain {
 			err = markUncertain(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -58,6 +59,18 @@ func (c *Client) streamed(ctx context.Context, r request, take func(*http.Respon
 		body, _ := io.ReadAll(io.LimitReader(response.Body, maxShownBody)) // best effort: the status is the error
 		return errorOf(r.method, shown(target), target.Query(), response.StatusCode, response.Header, body)
 	})
+}
+
+// stream is a request body that can be read only once.
+type stream struct {
+	from    io.Reader
+	started atomic.Bool
+}
+
+// Read implements io.Reader.
+func (s *stream) Read(p []byte) (int, error) {
+	s.started.Store(true)
+	return s.from.Read(p)
 }
 
 // SnapshotInfo is the description that a snapshot holds of itself. Only a cluster with the seal key can verify it.
