@@ -201,7 +201,7 @@ func (w *wire) carry(r *http.Request) (*http.Response, error) {
 	select {
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
-	case <-time.After(delay * 2 / 3):
+	case <-time.After(delay / 3):
 		return nil, fmt.Errorf("%s: %w", r.URL.Host, errBroken)
 	}
 }

@@ -139,7 +139,7 @@ func loseChanges(a *actor, m *mount) func() {
 	since := max(a.since()-between(a.rng, 0, 5*time.Second), a.begin)
 	a.steps.Go(func() {
 		a.changeTarget(m)
-		a.wait(0, 20*time.Second)
+		a.wait(0, 25*time.Second)
 		lostAccount := a.accountChanged(m, since)
 		if !server.FailOverLosing(a.since() - since) {
 			return
@@ -231,10 +231,10 @@ func aim(prepare func(a *actor, m *mount, f *target.Fault) (strike func(target.C
 
 // changeTarget does one of the things that make Leasehold change a target.
 func (a *actor) changeTarget(m *mount) {
-	switch choice := a.rng.IntN(6); {
-	case choice < 3 && len(m.Statics) > 0:
+	switch choice := a.rng.IntN(7); {
+	case choice < 4 && len(m.Statics) > 0:
 		a.rotate(m, pick(a.rng, m.Statics), a.chance(6))
-	case choice == 3:
+	case choice == 4:
 		a.alone(func() { a.rotateRoot(m) })
 	default:
 		if c := a.issue(m, pick(a.rng, m.roles)); c != nil {

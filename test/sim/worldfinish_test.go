@@ -133,6 +133,7 @@ func (a *actor) useOwnAccount(m *mount) {
 			a.expectOneNewPassword(m, []string{s.FirstHash}, func(name string) bool { return slices.Contains(s.Accounts, name) })
 		}
 	}
+	a.rotateRoot(m) // this may only complete one that was interrupted
 	var before []string
 	for _, account := range a.env.Ledger.Accounts(m.Nodes[0]) {
 		before = append(before, account.Secrets...)

@@ -28,7 +28,7 @@ func (a *actor) contend() {
 	m, name := a.anyLock()
 	for range 2 + a.rng.IntN(2) {
 		contender := a.actor(a.name, a.rng.Uint64())
-		contender.flaky = a.plan.Flaky && contender.chance(2)
+		contender.flaky = a.plan.Flaky && !contender.chance(3)
 		a.steps.Go(func() { contender.useLock(m, name) })
 	}
 }

@@ -72,8 +72,8 @@ func (p *plan) addFaults(rng *rand.Rand) {
 	for range 1 + rng.IntN(3) {
 		p.add(rng, pick(rng, pick(rng, [][]fault{clusterFaults(), targetFaults, targetFaults})).name, 3, "")
 	}
-	if own := faultsOfKind[p.Kinds[0]]; len(own) > 0 && rng.IntN(2) == 0 {
-		p.add(rng, pick(rng, own).name, 3, "")
+	if own := faultsOfKind[p.Kinds[0]]; len(own) > 0 && rng.IntN(4) > 0 {
+		p.add(rng, pick(rng, own).name, 2, "")
 	}
 	if rng.IntN(4) == 0 {
 		p.add(rng, clusterLost.name, 1, saveSnapshot)

@@ -79,6 +79,7 @@ func (j *judge) checkMount(m *Mount) {
 			j.checkWorks(m, c)
 			j.checkDead(m, c)
 			j.checkDisconnects(m, c)
+			j.checkForeignOrphan(m, c)
 			j.checkRights(m, c)
 			j.checkHolders(m, c)
 		}

@@ -151,6 +151,12 @@ func TestRules(t *testing.T) {
 			r.set(30, judge.FrozenKey("db"), "")
 			r.change(choose(wrong, 22, 31), "u")
 		}, judge.Untouched},
+		{"another cluster destroys an orphan", func(r run, wrong bool) {
+			r.lease(10, "u")
+			r.Restores = []judge.Restore{{Call: call(20), Snapshot: call(5), Foreign: wrong}}
+			r.set(21, judge.HoldKey, "")
+			r.change(60, "u")
+		}, judge.Untouched},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}

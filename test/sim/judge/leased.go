@@ -43,12 +43,10 @@ func (j *judge) releasedSince(from, t Time, also func(Restore) bool) bool {
 	return slices.ContainsFunc(j.restored(from, t), func(r Restore) bool { return j.release(r) <= t && also(r) })
 }
 
-// mayDestroyOrphans reports whether Leasehold may destroy a credential that a restore has lost. In another cluster, that needs an
+// mayDestroyOrphans reports whether Leasehold may destroy the credentials that a restore has lost. In another cluster, that needs an
 // operator's comparison.
-func (j *judge) mayDestroyOrphans(m *Mount, c *Credential, t Time) bool {
-	return j.releasedSince(c.Issue.Sent, t, func(r Restore) bool {
-		return !r.Foreign || j.did(Reconcile, m, "", r.Sent, t) || j.did(Enable, m, "", r.Sent, t)
-	})
+func (j *judge) mayDestroyOrphans(m *Mount, r Restore, t Time) bool {
+	return !r.Foreign || j.did(Reconcile, m, "", r.Sent, t) || j.did(Enable, m, "", r.Sent, t)
 }
 
 // checkWorks is invariant 1 for a leased credential.
@@ -76,9 +74,10 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 	if !lost && !expired {
 		died = j.since(turn.At)
 	}
+	orphaned := j.releasedSince(c.Issue.Sent, died, func(r Restore) bool { return j.mayDestroyOrphans(m, r, died) })
 	if j.excused(f,
 		clockSkew.when(!lost && died >= end-skew),
-		lostLease.when(j.mayBeForgotten(c, t) && (lost || j.mayDestroyOrphans(m, c, died))),
+		lostLease.when(j.mayBeForgotten(c, t) && (lost || orphaned)),
 		lostRenewal.when(j.releasedSince(c.Issue.Sent, died, func(r Restore) bool {
 			return died >= c.endBefore(r.Snapshot.Got)-skew && !c.renewedBetween(r.Settled, died)
 		})),

@@ -49,6 +49,24 @@ func (j *judge) harms(m *Mount, c target.Change) bool {
 	return known || own || c.Sessions < before.Sessions
 }
 
+// checkForeignOrphan is invariant 5 after a restore into another cluster: the old one may still run, so what it has issued after the
+// snapshot stays until an operator compares the mount.
+func (j *judge) checkForeignOrphan(m *Mount, c *Credential) {
+	for _, node := range m.Nodes {
+		turn, _ := j.turn(node, c.User, c.Hash, j.End)
+		t := j.since(turn.At)
+		restores := j.restored(0, t)
+		if !byLeasehold(turn) || slices.Contains(turn.Secrets, c.Hash) || len(restores) == 0 {
+			continue
+		}
+		r := restores[len(restores)-1]
+		lost := r.Snapshot.Got < c.Issue.Sent && c.Issue.Got < r.Sent && r.Got < j.since(turn.By.At)
+		if r.Foreign && lost && !j.mayDestroyOrphans(m, r, t) {
+			j.report(c.finding(Untouched, t), "was destroyed by another cluster, without an operator's comparison")
+		}
+	}
+}
+
 // checkCopies is invariant 5 for restored copies: a drill calls no target, and a held copy changes none.
 func (j *judge) checkCopies() {
 	for _, c := range j.Changes {
