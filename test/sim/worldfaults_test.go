@@ -130,7 +130,7 @@ func failOver(a *actor, m *mount) func() {
 	return func() {}
 }
 
-// loseChanges is the failover of an SQL server to a replica that lags. So that it loses something, an operation comes first.
+// loseChanges is the failover of an SQL server to a replica that lags. So that it loses something, some operations come first.
 func loseChanges(a *actor, m *mount) func() {
 	server, is := m.model.(sqlModel)
 	if !is {
@@ -138,7 +138,9 @@ func loseChanges(a *actor, m *mount) func() {
 	}
 	since := max(a.since()-between(a.rng, 0, 5*time.Second), a.begin)
 	a.steps.Go(func() {
-		a.changeTarget(m)
+		for range 1 + a.rng.IntN(3) {
+			a.changeTarget(m)
+		}
 		a.wait(0, 25*time.Second)
 		lostAccount := a.accountChanged(m, since)
 		if !server.FailOverLosing(a.since() - since) {

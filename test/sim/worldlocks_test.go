@@ -45,17 +45,19 @@ func (a *actor) useLock(m *mount, name string) {
 	if lockLimits[name] > 1 {
 		acquire = c.Semaphore(path, lockLimits[name], api.LockConfig{}).Acquire
 	}
+	asked := judge.Never // when the first of several attempts began, whose grant a later one may get
 	longestWait := pick(a.rng, []time.Duration{time.Second, 3 * time.Second, 10 * time.Second})
 	for until := a.since() + between(a.rng, 0, 25*time.Second); a.since() <= until; a.wait(0, 500*time.Millisecond) {
 		ctx, cancel := context.WithTimeout(a.ending, between(a.rng, 100*time.Millisecond, longestWait))
-		call := judge.Call{Sent: a.since()}
+		asked = min(asked, a.since())
 		held, err := acquire(ctx)
 		cancel()
 		if err != nil {
 			a.tell("%s gives up waiting for %s: %v", t.name, path, err)
 			continue
 		}
-		call.Got = a.since()
+		call := judge.Call{Sent: asked, Got: a.since()}
+		asked = judge.Never
 		a.granted(call, t, m, path, !a.flaky)
 		a.tell("%s holds %s with the fencing token %d", t.name, path, held.FencingToken())
 		select {

@@ -53,26 +53,38 @@ func planOf(seed uint64) plan {
 	for range 1 + rng.IntN(4)/3 {
 		p.Kinds = append(p.Kinds, pick(rng, weightedKinds))
 	}
+	// Each restore, pause or further fault brings exemptions, so a quiet plan finds what a busy one hides.
+	quiet := rng.IntN(4) == 0
 	favourite := rng.IntN(len(operationGroups()))
 	for i, group := range operationGroups() {
 		for _, o := range group {
-			if draw := rng.IntN(100); draw < o.share || i == favourite && draw < 2*o.share {
+			share := o.share
+			if quiet {
+				share /= 3
+			} else if i == favourite {
+				share *= 2
+			}
+			if rng.IntN(100) < share {
 				p.add(rng, o.name, o.times, o.needs)
 			}
 		}
 	}
-	if rng.IntN(3) > 0 { // without faults, the rules allow much less
-		p.addFaults(rng)
+	own := faultsOfKind[p.Kinds[0]]
+	switch {
+	case quiet && len(own) > 0:
+		p.add(rng, pick(rng, own).name, 1, "")
+	case rng.IntN(3) > 0: // without faults, the rules allow much less
+		p.addFaults(rng, own)
 	}
 	slices.SortStableFunc(p.Steps, func(a, b planStep) int { return cmp.Compare(a.At, b.At) })
 	return p
 }
 
-func (p *plan) addFaults(rng *rand.Rand) {
+func (p *plan) addFaults(rng *rand.Rand, own []fault) {
 	for range 1 + rng.IntN(3) {
 		p.add(rng, pick(rng, pick(rng, [][]fault{clusterFaults(), targetFaults, targetFaults})).name, 3, "")
 	}
-	if own := faultsOfKind[p.Kinds[0]]; len(own) > 0 && rng.IntN(4) > 0 {
+	if len(own) > 0 && rng.IntN(4) > 0 {
 		p.add(rng, pick(rng, own).name, 2, "")
 	}
 	if rng.IntN(4) == 0 {
