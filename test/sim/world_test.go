@@ -35,7 +35,7 @@ type world struct {
 	facts     judge.History
 	findings  []judge.Violation // that need no judge
 	lines     []line
-	routes    map[string]bool // that have been called, as "METHOD path"
+	routes    map[string]bool // that have succeeded, as "METHOD path"
 	tokens    []*token
 	snapshots []savedSnapshot
 	retired   seal.StaticKeys // which older snapshots need

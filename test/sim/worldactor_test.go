@@ -33,6 +33,7 @@ type actor struct {
 	flaky bool     // its requests and responses are delayed and lost
 	quiet bool     // its calls stay out of the story
 	nodes []string // the addresses that it calls; nil: those of the cluster
+	key   *ownKey  // replaces the keys of the Go client
 }
 
 func (w *world) actor(name string, seed uint64) *actor {
@@ -55,7 +56,7 @@ func (a *actor) client(as caller) (*api.Client, *wire) {
 		a.sim.mu.Unlock()
 		a.rng.Shuffle(len(nodes), func(i, k int) { nodes[i], nodes[k] = nodes[k], nodes[i] })
 	}
-	line := &wire{world: a.world, flaky: a.flaky, rng: rand.New(rand.NewPCG(a.rng.Uint64(), 7))}
+	line := &wire{world: a.world, flaky: a.flaky, key: a.key, rng: rand.New(rand.NewPCG(a.rng.Uint64(), 7))}
 	c, err := api.New(api.Config{
 		Address: strings.Join(nodes, ","), Token: as.token, Namespace: as.namespace, Timeout: clientTimeout, Transport: line,
 	})
@@ -157,6 +158,7 @@ func (a *actor) wait(least, most time.Duration) { time.Sleep(between(a.rng, leas
 type wire struct {
 	*world
 	flaky    bool
+	key      *ownKey
 	doubtful atomic.Bool
 
 	rngMu sync.Mutex // guards rng
@@ -167,10 +169,15 @@ var errBroken = errors.New("the connection broke")
 
 // RoundTrip implements http.RoundTripper.
 func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
-	w.record(func(*judge.History) { w.routes[r.Method+" "+strings.TrimPrefix(r.URL.Path, "/v1")] = true })
+	if w.key != nil && r.Header.Get("Idempotency-Key") != "" {
+		r = w.key.attach(r)
+	}
 	response, err := w.carry(r)
-	if err != nil || response.StatusCode >= 500 {
+	switch {
+	case err != nil || response.StatusCode >= 500:
 		w.doubtful.Store(true)
+	case response.StatusCode < 300:
+		w.record(func(*judge.History) { w.routes[r.Method+" "+strings.TrimPrefix(r.URL.Path, "/v1")] = true })
 	}
 	return response, err
 }

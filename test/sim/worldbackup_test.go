@@ -19,6 +19,7 @@ var backupOperations = []operation{
 	{name: saveSnapshot, times: 4, share: 50, run: (*actor).save},
 	{name: "restore", times: 3, share: 70, needs: saveSnapshot, run: (*actor).restoreAndRelease},
 	{name: "try a copy", times: 1, share: 25, needs: saveSnapshot, run: (*actor).tryCopy},
+	{name: "undo some changes", times: 1, share: 25, run: onMount((*actor).undoChanges)},
 }
 
 type savedSnapshot struct {
@@ -55,6 +56,16 @@ func (a *actor) sendSnapshot(as caller, s savedSnapshot, o api.RestoreOptions) r
 		_, err := c.Restore(ctx, bytes.NewReader(s.data), o)
 		return err
 	})
+}
+
+// undoChanges makes sure that a restore loses something at a target.
+func (a *actor) undoChanges(m *mount) {
+	a.save()
+	for range 1 + a.rng.IntN(3) {
+		a.changeTarget(m)
+	}
+	a.wait(0, 20*time.Second)
+	a.restoreAndRelease()
 }
 
 func (a *actor) restoreAndRelease() {

@@ -32,25 +32,37 @@ func (a *actor) issue(m *mount, role string) *judge.Credential {
 }
 
 func (a *actor) issueAs(t *token, m *mount, role string) *judge.Credential {
-	path, query := a.pathOf(m)+"/creds/"+role, url.Values{}
-	if role == soloRole {
-		query.Set("wait", "10s")
-	}
-	var secret *api.Secret
-	r := a.call(caller{t.secret, m.namespace}, "read "+path+" as "+t.name, func(ctx context.Context, c *api.Client) (err error) {
-		secret, err = c.Read(ctx, path, query)
-		return err
-	})
+	path := a.pathOf(m) + "/creds/" + role
+	secret, r := a.askForCredential(t, m, path)
 	if !r.ok() {
 		return nil
 	}
+	return a.received(t, m, path, secret, r.Call, r.Call)
+}
+
+func roleIn(path string) string { return path[strings.LastIndex(path, "/")+1:] }
+
+func (a *actor) askForCredential(t *token, m *mount, path string) (secret *api.Secret, r reply) {
+	query := url.Values{}
+	if roleIn(path) == soloRole {
+		query.Set("wait", "10s")
+	}
+	r = a.call(caller{t.secret, m.namespace}, "read "+path+" as "+t.name, func(ctx context.Context, c *api.Client) (err error) {
+		secret, err = c.Read(ctx, path, query)
+		return err
+	})
+	return secret, r
+}
+
+// received records a credential, and logs in with it. Its issuance may span several calls, the last of which has returned it.
+func (a *actor) received(t *token, m *mount, path string, secret *api.Secret, issuance, last judge.Call) *judge.Credential {
 	user, password := m.model.Credential(secret.Data)
 	c := &judge.Credential{
-		Mount: m.Name, Role: role, Token: t.name, LeaseID: secret.LeaseID, User: user, Hash: m.model.Secret(user, password),
-		Issue: r.Call, Terms: []judge.Term{{Call: r.Call, TTL: time.Duration(secret.LeaseDuration) * time.Second}},
+		Mount: m.Name, Role: roleIn(path), Token: t.name, LeaseID: secret.LeaseID, User: user, Hash: m.model.Secret(user, password),
+		Issue: issuance, Terms: []judge.Term{{Call: last, TTL: time.Duration(secret.LeaseDuration) * time.Second}},
 	}
 	a.record(func(h *judge.History) { h.Credentials = append(h.Credentials, c) })
-	a.granted(r.Call, t, m, path, role == soloRole)
+	a.granted(last, t, m, path, c.Role == soloRole)
 	a.audit.expect(secret.RequestID, password)
 	a.tell("%s is %s, for %d s", c.LeaseID, user, secret.LeaseDuration)
 	a.logIn(m, user, password)

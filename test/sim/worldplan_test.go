@@ -40,7 +40,9 @@ type operation struct {
 
 // operationGroups lists all operations. To add one, see CONTRIBUTING.md.
 func operationGroups() [][]operation {
-	return [][]operation{clientOperations, lockOperations, staticOperations, operatorOperations, accessOperations, backupOperations}
+	return [][]operation{
+		clientOperations, lockOperations, repeatOperations, staticOperations, operatorOperations, accessOperations, backupOperations,
+	}
 }
 
 func operations() []operation { return slices.Concat(operationGroups()...) }

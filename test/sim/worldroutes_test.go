@@ -111,7 +111,7 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 	}
 	for _, route := range routes {
 		if !called[route] && !excused[route] {
-			t.Errorf("no operation calls %s: add one, or a reason to excusedRoutes", route)
+			t.Errorf("no operation succeeds at %s: add one, or a reason to excusedRoutes", route)
 		}
 	}
 }
