@@ -76,15 +76,16 @@ func (b *Backend) logTime(t lease.Time) time.Time {
 	return t.Std()
 }
 
-// provenAbsent returns nil if the response "no such user" is reliable.
+// provenAbsent returns nil if the response "no such user" is reliable. Until then only this lease waits: IAM has responded, so
+// the pause must not hold up the other leases of the mount.
 func (u *user) provenAbsent(ctx context.Context, d *backend.Destruction, k *leaseData) error {
 	age := u.b.logTime(d.Now).Sub(k.Planned)
 	if age < settleTime {
 		wait := backoff.Delay(absentPause, settleTime, d.Attempt-1)
-		return backend.RetryAfter(
+		return backend.Waiting(backend.RetryAfter(
 			fmt.Errorf("IAM has no user %s, which was requested %v ago: it counts as absent after %v",
 				u.name, age.Round(time.Second), settleTime),
-			min(wait, max(settleTime-age, time.Second)))
+			min(wait, max(settleTime-age, time.Second))))
 	}
 	if k.Account == "" {
 		return nil

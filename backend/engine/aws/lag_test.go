@@ -88,6 +88,17 @@ func TestS12_NoSuchUserIsNotBelievedEarly(t *testing.T) {
 	})
 }
 
+// Otherwise the wait would open the mount's circuit breaker or keep it open, and the keys of other ended leases would work meanwhile.
+func TestWaitingForAnAbsentUserIsNoFailureOfAWS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMount(t)
+		neverCreated := m.prepare("creds/full", nil)
+		if err := m.destroy(t.Context(), m.engine, neverCreated); !backend.IsWaiting(err) {
+			t.Errorf("got %v, want an error that is marked as waiting", err)
+		}
+	})
+}
+
 // A node whose clock is wrong must not forget a user that IAM has not replicated yet.
 func TestS11_NoSuchUserIsNotBelievedEarlyByAWrongClock(t *testing.T) {
 	for name, c := range map[string]struct{ atIssue, atRevocation, repeatAfter time.Duration }{
