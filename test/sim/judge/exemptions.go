@@ -58,6 +58,8 @@ var (
 		"`rotate-root` on request is not affected")
 	roundsEnded = exemption("Redis is no longer compared", "redis.md",
 		"Rounds end with the connection")
+	roundsNotBegun = exemption("Redis is not compared in another cluster", "redis.md",
+		"After a restore into another cluster, rounds begin when you have [reconciled the mount]")
 	begunBefore = exemption("begun before a freeze or hold", "targets.md",
 		"Attempts that have already begun may still complete.")
 )

@@ -26,6 +26,29 @@ func (r run) show(from, until float64, user string) {
 	}
 }
 
+func TestASavedRedisUserStaysOnlyUntilAnotherClusterIsReconciled(t *testing.T) {
+	for name, c := range map[string]struct{ foreign, reconciled, wantViolation bool }{
+		"the same cluster":            {wantViolation: true},
+		"another cluster":             {foreign: true},
+		"another cluster, reconciled": {foreign: true, reconciled: true, wantViolation: true},
+	} {
+		r := newRun()
+		r.Mounts[0].Repairs = true
+		r.lease(1, "u")
+		r.revoke(2)
+		r.change(2.05, "u")
+		r.restore(3, 7, 8)
+		r.Restores[0].Foreign = c.foreign
+		r.change(20, "u", "u").By = target.Call{} // a restart
+		if c.reconciled {
+			r.Events = append(r.Events, judge.Event{Call: call(30), Action: judge.Reconcile, Mount: "db"})
+		}
+		if v := judge.Check(r.History); (len(v.Violations) > 0) != c.wantViolation {
+			t.Errorf("%s: got %v, want a violation: %v", name, v, c.wantViolation)
+		}
+	}
+}
+
 // Each history breaks a promise. Where there is a control, it is the same history without the irrelevant event.
 func TestExemptionsExcuseNoMoreThanTheManual(t *testing.T) {
 	tests := []struct {

@@ -50,6 +50,18 @@ func (j *judge) staysForgotten(m *Mount, c *Credential, t Time) bool {
 	return j.mayBeForgotten(c, t) && (!m.Repairs || foreign || !j.calm(m, t) || j.did(Delete, m, "", 0, t))
 }
 
+// mayAwaitReconcile reports whether a mount may come from another cluster, and not have been reconciled by a time. A snapshot that is
+// saved meanwhile keeps that state.
+func (j *judge) mayAwaitReconcile(m *Mount, t Time) bool {
+	return slices.ContainsFunc(j.restored(0, t), func(r Restore) bool {
+		reconciled := slices.ContainsFunc(j.Events, func(e Event) bool {
+			return e.concerns(Reconcile, m, "") && e.Outcome == OK && r.Settled <= e.Sent && e.Got <= t
+		})
+		foreign := slices.ContainsFunc(j.restored(r.Snapshot.Sent, r.Sent), func(since Restore) bool { return since.Foreign })
+		return !reconciled && (foreign || j.mayAwaitReconcile(m, r.Snapshot.Sent))
+	})
+}
+
 // lastRestore returns the time from which no restore can have undone a revocation before t; 0 if there was none.
 func (j *judge) lastRestore(c *Credential, t Time) (last Time) {
 	for _, r := range j.restored(c.Issue.Sent, t) {
@@ -78,6 +90,7 @@ func (j *judge) survival(m *Mount, c *Credential, node string, t Time) []excuse 
 			return e.Forced && failed && e.Outcome != Refused && e.Sent <= t && e.Settled >= c.Issue.Sent && e.Covers(c)
 		})),
 		savedFile.when(returned && m.Repairs && !byLeasehold(turn) && !j.calm(m, t)),
+		roundsNotBegun.when(returned && m.Repairs && !byLeasehold(turn) && j.mayAwaitReconcile(m, t-promptly)),
 		roundsEnded.when(returned && m.Repairs && j.did(Delete, m, "", c.Issue.Sent, t)),
 		lateWrite.when(returned && m.Repairs && byLeasehold(turn) && j.faulty(m, j.since(turn.At)) && !j.calm(m, t)),
 		targetSetBack.when(returned && !m.Repairs && !byLeasehold(turn)),
