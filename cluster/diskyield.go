@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"log/slog"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,8 +13,8 @@ import (
 )
 
 // While a leader's disk hangs, raft's main loop is stuck in an append. Its heartbeats go on, so nobody takes over, and it cannot
-// transfer its leadership. So the node itself sends the message of a transfer, and behaves like a follower until raft can notice
-// the new term. That only starts an election, which is safe at any time.
+// transfer its leadership. So the node has another voter start an election, and behaves like a follower until raft can notice
+// the new term.
 //
 // An election helps only if the disk hangs and the others work. So the leader probes its own disk: if that write ends, the disk is
 // merely slow. And it has the other voters probe theirs: if all share a disk, these writes hang too.
@@ -40,25 +39,19 @@ type probeResponse struct {
 	Leads     bool   `json:"leads,omitempty"`
 }
 
-// diskYield hands over the leadership of a node whose disk hangs.
+// diskYield detects that this node leads while its disk hangs.
 type diskYield struct {
-	*peers
+	*elections
 	stores  *disk.Stores
 	step    time.Duration
-	fit     func() bool // reports whether this node is healthy and votes
-	elect   func(raft.Server) error
+	fit     func() bool   // reports whether this node is healthy and votes
 	changed chan struct{} // receives a token when the node has yielded, or leads after all
-	log     *slog.Logger
 }
 
 func newDiskYield(n *Node) *diskYield {
-	return &diskYield{peers: n.peers, stores: n.stores, changed: n.leading.changed, log: n.log,
+	return &diskYield{elections: n.elections, stores: n.stores, changed: n.leading.changed,
 		step: max(n.cfg.HeartbeatTimeout, DefaultHeartbeatTimeout) / 2, // a shorter time-out speaks of the network, not of disks
-		fit:  func() bool { return n.healthy() && n.admission.votes() },
-		elect: func(s raft.Server) error {
-			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.self), Addr: []byte(n.peerAddr)}
-			return n.transport.TimeoutNow(s.ID, s.Address, &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse))
-		}}
+		fit:  func() bool { return n.healthy() && n.admission.votes() }}
 }
 
 // run watches the appends while this node leads.
@@ -93,60 +86,37 @@ func (y *diskYield) awaitLeadership(ctx context.Context) bool {
 // handOver makes another voter stand for election, unless the disk stops hanging before a majority has shown that theirs work, or
 // one of them leads already.
 func (y *diskYield) handOver(ctx context.Context, term uint64, hangs func() bool) (successor raft.Server, ok bool) {
-	for step, passed := 1, 0; sleep(ctx, y.step) && hangs(); step++ {
-		switch {
-		case step < stepsAlone:
-		case passed < probeRounds:
-			var leads bool
-			if successor, ok, leads = y.probeOthers(ctx, term); leads {
-				return successor, true
-			}
-			passed++
-			if !ok {
-				passed = 0
-			}
-		case y.elect(successor) == nil:
+	hangsForAStep := func() bool { return hangs() && sleep(ctx, y.step) && hangs() }
+	passed := 0
+	r := reason{leader: y.self, ask: y.askToProbe(term), limit: stepsToPass * y.step, holds: func() bool {
+		passed++
+		return passed == probeRounds && hangsForAStep()
+	}}
+	for step := 1; hangsForAStep(); step++ {
+		if step < stepsAlone {
+			continue
+		}
+		switch successor, outcome := y.elect(ctx, r); outcome {
+		case electionStarted, leaderFound:
 			return successor, true
-		default:
+		case tooFewAgree, startFailed:
 			passed = 0
 		}
 	}
 	return raft.Server{}, false
 }
 
-// probeOthers reports whether the other voters whose disks work are a majority, and returns the one with the longest log. Earlier
-// releases do not know the call, and do not count. If a voter leads in a later term, it returns that one.
-func (y *diskYield) probeOthers(ctx context.Context, term uint64) (best raft.Server, ok, leads bool) {
-	type result struct {
-		probeResponse
-		server   raft.Server
-		answered bool
-	}
-	ctx, cancel := cancelAfter(ctx, stepsToPass*y.step)
-	defer cancel()
-	others := y.otherVoters()
-	results := make(chan result, len(others))
-	for _, s := range others {
-		go func() {
-			r := result{server: s}
-			body, err := y.calls.Call(ctx, addrOf(s), peer.VerbProbeDisk, nil)
-			r.answered = err == nil && json.Unmarshal(body, &r.probeResponse) == nil
-			results <- r
-		}()
-	}
-	working, longest := 0, uint64(0)
-	for range others {
-		switch r := <-results; {
-		case r.answered && r.Leads && r.Term > term:
-			return r.server, false, true
-		case r.answered && !r.Leads && r.Term == term:
-			working++
-			if r.LastIndex >= longest {
-				best, longest = r.server, r.LastIndex
-			}
+// askToProbe returns the question whether a voter's disk works, or whether it leads in a later term.
+func (y *diskYield) askToProbe(term uint64) question {
+	return func(ctx context.Context, voter raft.Server) (opinion, bool) {
+		var r probeResponse
+		body, err := y.calls.Call(ctx, addrOf(voter), peer.VerbProbeDisk, nil)
+		if err != nil || json.Unmarshal(body, &r) != nil {
+			return opinion{}, false
 		}
+		o := opinion{lastIndex: r.LastIndex, agrees: !r.Leads && r.Term == term, hasLeader: r.Leads && r.Term > term}
+		return o, o.agrees || o.hasLeader
 	}
-	return best, working > (len(others)+1)/2, false
 }
 
 // standAside makes the node behave like a follower of its successor until the append has ended. If raft still leads then, the

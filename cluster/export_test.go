@@ -82,7 +82,10 @@ func (n *Node) ForgetLogTime() {
 }
 
 // Stand makes this node start an election at once.
-func (n *Node) Stand() error { return n.failover.stand() }
+func (n *Node) Stand() error {
+	self, _ := n.server(n.self)
+	return n.elections.start(self, "any leader")
+}
 
 // SeenStarts returns how often a member had been started when this node last received a report about its disk.
 func (n *Node) SeenStarts(id string) uint64 { return n.disks.seen.of(id).Starts }

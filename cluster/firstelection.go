@@ -2,106 +2,58 @@ package cluster
 
 import (
 	"context"
-	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// After its start, raft waits one to two heartbeat time-outs for a leader. If all nodes have just started there is none to wait for,
-// and the voters can tell each other so. Then they end that wait, one after the other. What follows is an ordinary election: it
-// begins with a pre-vote, which nobody grants who has a leader.
+// firstPause is the time between two looks at the other voters while too few of them are up.
+const firstPause = 20 * time.Millisecond
 
-const (
-	firstTurnShare = 4                     // each voter has this share of the heartbeat time-out for its election
-	firstPause     = 20 * time.Millisecond // between two looks at the other voters
-)
-
-// firstElection starts the election after a start of all nodes.
+// firstElection detects that all nodes have just started. After its start, raft waits one to two heartbeat time-outs for a leader.
+// If there is none to wait for, the voters can tell each other so.
 type firstElection struct {
-	*peers
+	*elections
 	admission *admission
 	status    *memberStatus
-	founding  bool          // the node had no state when it was opened
-	heartbeat time.Duration // the heartbeat time-out
-	log       *slog.Logger
-}
-
-func newFirstElection(n *Node) *firstElection {
-	return &firstElection{peers: n.peers, admission: n.admission, status: n.status, founding: n.bootstrap.fresh,
-		heartbeat: n.cfg.HeartbeatTimeout, log: n.log}
+	founding  bool // the node had no state when it was opened
 }
 
 // run ends when this node has stood for election, or there is no need to.
-func (e *firstElection) run(ctx context.Context) {
+func (f *firstElection) run(ctx context.Context) {
 	select {
-	case <-e.admission.judged:
+	case <-f.admission.judged:
 	case <-ctx.Done():
 		return
 	}
-	for ; e.waits() && ctx.Err() == nil; sleep(ctx, firstPause) {
-		self, member := e.server(e.self)
-		if !member && e.founding {
-			continue
-		}
-		if !member || self.Suffrage != raft.Voter || !e.admission.votes() {
+	for ctx.Err() == nil && f.waits() && f.founding && !f.isMember(f.self) {
+		sleep(ctx, firstPause)
+	}
+	// A new cluster waits for all, since its first leader needs them to agree on the feature level.
+	r := reason{ask: f.ask, limit: f.heartbeat / turnsPerTimeout, unanimous: f.founding, holds: f.waits}
+	for ctx.Err() == nil && f.waits() && f.isVoter() && f.admission.votes() {
+		turnEnds := time.Now().Add(f.heartbeat / turnsPerTimeout)
+		switch _, outcome := f.elect(ctx, r); outcome {
+		case tooFewAgree:
+			sleep(ctx, firstPause)
+		case notNow:
+			sleep(ctx, time.Until(turnEnds))
+			r.turn++
+		default:
 			return
 		}
-		others := e.otherVoters()
-		reports := e.ask(ctx, others)
-		if slices.ContainsFunc(reports, func(r memberReport) bool { return r.Contact >= 0 && r.Contact < e.heartbeat }) {
-			return // it has a leader, or has just voted for one
-		}
-		turn, ready := firstTurn(e.self, e.raft.LastIndex(), reports)
-		// A new cluster waits for all, since its first leader needs them to agree on the feature level.
-		if ready <= (len(others)+1)/2 || e.founding && ready <= len(others) {
-			continue
-		}
-		if sleep(ctx, time.Duration(turn)*e.heartbeat/firstTurnShare) && e.waits() {
-			if err := e.endWait(); err != nil {
-				e.log.Warn("could not start an election", "err", err)
-			}
-		}
-		return
 	}
 }
 
 // waits reports whether raft is still in its first wait for a leader.
-func (e *firstElection) waits() bool {
-	return e.raft.State() == raft.Follower && e.raft.LastContact().IsZero()
+func (f *firstElection) waits() bool {
+	return f.raft.State() == raft.Follower && f.raft.LastContact().IsZero()
 }
 
-// ask returns the reports of the voters that answer within a turn.
-func (e *firstElection) ask(ctx context.Context, voters []raft.Server) []memberReport {
-	ctx, cancel := cancelAfter(ctx, e.heartbeat/firstTurnShare)
-	defer cancel()
-	return e.status.askEach(ctx, voters)
-}
-
-// firstTurn returns how many voters stand before this one, and how many may vote, including it. Longer logs come first, since
-// shorter ones get fewer votes. Voters that may not vote yet have a turn too, so that all compute the same order.
-func firstTurn(self string, lastIndex uint64, others []memberReport) (turn, ready int) {
-	ready = 1
-	for _, r := range others {
-		if r.LastIndex > lastIndex || r.LastIndex == lastIndex && r.ID < self {
-			turn++
-		}
-		if r.Health != nil && r.Health.Votes {
-			ready++
-		}
-	}
-	return turn, ready
-}
-
-// endWait makes raft check at once whether it has heard from a leader, as it does whenever its heartbeat time-out is lowered.
-func (e *firstElection) endWait() error {
-	usual := e.raft.ReloadableConfig()
-	longer := usual
-	longer.HeartbeatTimeout++
-	longer.ElectionTimeout++
-	if err := e.raft.ReloadConfig(longer); err != nil {
-		return err
-	}
-	return e.raft.ReloadConfig(usual)
+// ask asks whether a voter may vote. One that may not yet has a turn too, so that all find the same order. A vote that it has just
+// given counts as contact with a leader.
+func (f *firstElection) ask(ctx context.Context, voter raft.Server) (opinion, bool) {
+	r, err := f.status.ask(ctx, voter, nil)
+	votes := r.Health != nil && r.Health.Votes
+	return opinion{lastIndex: r.LastIndex, agrees: votes, hasLeader: r.Contact >= 0 && r.Contact < f.heartbeat}, err == nil
 }

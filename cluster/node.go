@@ -50,7 +50,7 @@ type Node struct {
 	reads      *readIndex
 	clocks     *clockSync
 	transfer   *transfer
-	failover   *fastFailover
+	elections  *elections
 	silence    *silenceWatch
 	status     *memberStatus
 	hashes     *stateHashes
@@ -101,14 +101,14 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n.port.Serve(n.handlers())
 	n.start(n.leading.monitor)
-	n.start(n.failover.run)
+	n.start((&crashWatch{elections: n.elections, port: n.port}).run)
 	n.start(n.silence.run)
 	n.start(n.watchDisk)
 	n.start(n.yield.run)
 	n.start(n.reads.refreshAge)
 	n.start(n.watchMemory)
 	n.start(n.diskCheck.ask)
-	n.start(newFirstElection(n).run)
+	n.start((&firstElection{elections: n.elections, admission: n.admission, status: n.status, founding: n.bootstrap.fresh}).run)
 	n.start(func(ctx context.Context) { n.stores.KeepClock(ctx, n.log, n.readClock) })
 	n.start(func(ctx context.Context) { n.stores.KeepProgress(ctx, n.log, n.disks.progress) })
 	n.start(func(ctx context.Context) {

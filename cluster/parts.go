@@ -29,7 +29,7 @@ func (n *Node) makeParts(found startupState) {
 	n.proposer = newProposer(n.raft, n.clock, n.featureLevel, n.adapter.appliedAt)
 	n.reads = newReadIndex(n)
 	n.transfer = &transfer{peers: n.peers, electionTimeout: cfg.ElectionTimeout}
-	n.failover = &fastFailover{peers: n.peers, port: n.port, transport: n.transport, heartbeat: cfg.HeartbeatTimeout, log: n.log}
+	n.elections = &elections{peers: n.peers, timeoutNow: n.transport.TimeoutNow, heartbeat: cfg.HeartbeatTimeout, log: n.log}
 	n.silence = newSilenceWatch(n)
 
 	cleared, pilot := new(atomic.Uint64), new(atomic.Pointer[autopilotView])

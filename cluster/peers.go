@@ -89,6 +89,12 @@ func (m *peers) isMember(id string) bool {
 	return ok
 }
 
+// isVoter reports whether this node is a voter in the latest configuration.
+func (m *peers) isVoter() bool {
+	self, ok := m.server(m.self)
+	return ok && self.Suffrage == raft.Voter
+}
+
 // LeaderID returns the leader that this node knows, "" if there is none.
 func (m *peers) LeaderID() string { return m.leaderAddr().ID }
 

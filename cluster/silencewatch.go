@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -21,15 +19,13 @@ import (
 // the leader is slow.
 const pollLimit = 60 * time.Millisecond
 
-// silenceWatch replaces a leader that is frozen or cut off, sooner than raft would (decision 0021). Package silence decides; this
+// silenceWatch detects a leader that is frozen or cut off, sooner than raft would (decision 0021). Package silence decides; this
 // type takes the samples and makes the calls.
 type silenceWatch struct {
-	*peers
+	*elections
 	off   bool        // an operator has set the time-outs
 	votes func() bool // reports whether this node's disk allows it to vote
-	stand func() error
 	now   func() time.Time
-	log   *slog.Logger
 
 	suspect atomic.Pointer[peer.Addr] // the leader that does not answer, also after it was replaced; nil if there is none
 
@@ -40,8 +36,8 @@ type silenceWatch struct {
 func newSilenceWatch(n *Node) *silenceWatch {
 	// An append that has outlasted the leader's silence hangs. Raft would handle the election after it, when it is no longer needed.
 	votes := func() bool { return n.admission.votes() && n.stores.Outstanding() == 0 }
-	return &silenceWatch{peers: n.peers, off: n.cfg.FixedTimeouts, votes: votes,
-		stand: n.failover.stand, now: n.cfg.Now, log: n.log, detector: silence.New(n.cfg.HeartbeatTimeout)}
+	return &silenceWatch{elections: n.elections, off: n.cfg.FixedTimeouts, votes: votes, now: n.cfg.Now,
+		detector: silence.New(n.cfg.HeartbeatTimeout)}
 }
 
 // run takes samples. While the leader is suspected, it runs challenge beside that, so that the samples stay on time.
@@ -106,8 +102,8 @@ func (w *silenceWatch) challenge(ctx context.Context, first silence.Sample) {
 		case verdict == silence.Trusted || !sample.Contact.Equal(first.Contact):
 			w.setSuspect(nil)
 			return
-		case verdict == silence.Silent:
-			w.standIfAgreed(ctx, sample)
+		case verdict == silence.Silent && w.votes():
+			w.elect(ctx, w.silentSince(sample))
 		}
 		select {
 		case <-ctx.Done():
@@ -121,7 +117,7 @@ func (w *silenceWatch) challenge(ctx context.Context, first silence.Sample) {
 func (w *silenceWatch) probe(ctx context.Context, leader peer.Addr, since silence.Sample) {
 	for {
 		_, err := w.calls.Call(ctx, leader, peer.VerbTerm, nil)
-		if err == nil || errors.Is(err, syscall.ECONNREFUSED) { // a process that has ended is fastFailover's case
+		if err == nil || errors.Is(err, syscall.ECONNREFUSED) { // a process that has ended is crashWatch's case
 			break
 		}
 		select {
@@ -135,46 +131,26 @@ func (w *silenceWatch) probe(ctx context.Context, leader peer.Addr, since silenc
 	w.detector.Answered(since.Contact)
 }
 
-// standIfAgreed starts an election if a majority finds the leader silent, and this node is the one to do it.
-func (w *silenceWatch) standIfAgreed(ctx context.Context, before silence.Sample) {
-	if self, ok := w.server(w.self); !ok || self.Suffrage != raft.Voter || !w.votes() {
-		return
-	}
-	others := w.otherVoters()
-	voters := len(others) + 1
-	witnesses := w.poll(ctx, slices.DeleteFunc(others, func(s raft.Server) bool { return string(s.ID) == before.Leader }), before.Term)
-	if !silence.Stands(silence.Witness{ID: w.self, LastIndex: w.raft.LastIndex()}, witnesses, voters) {
-		return
-	}
-	after, verdict := w.observe()
-	if verdict != silence.Silent || !after.Contact.Equal(before.Contact) {
-		return
-	}
-	w.log.Warn("a majority finds the leader silent: starting an election", "leader", after.Leader,
-		"silence", after.At.Sub(after.Contact).Round(time.Millisecond))
-	if err := w.stand(); err != nil {
-		w.log.Warn("could not start an election", "err", err)
-	}
-}
-
-// poll returns the voters that find the leader of a term silent. A node of an earlier release does not know the call, and counts as no.
-func (w *silenceWatch) poll(ctx context.Context, voters []raft.Server, term uint64) []silence.Witness {
-	// Not a deadline, at which the client would close a connection that is only slow.
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer time.AfterFunc(pollLimit, cancel).Stop()
-	responses := make([]silence.Witness, len(voters))
-	var calls sync.WaitGroup
-	for i, s := range voters {
-		calls.Go(func() {
-			body, err := w.calls.Call(ctx, addrOf(s), peer.VerbSilence, binary.BigEndian.AppendUint64(nil, term))
-			if err == nil && len(body) == 8 {
-				responses[i] = silence.Witness{ID: string(s.ID), LastIndex: binary.BigEndian.Uint64(body)}
+// silentSince returns the reason to replace the leader that was silent in a sample.
+func (w *silenceWatch) silentSince(s silence.Sample) reason {
+	return reason{
+		leader: s.Leader, limit: pollLimit,
+		ask: func(ctx context.Context, voter raft.Server) (opinion, bool) {
+			body, err := w.calls.Call(ctx, addrOf(voter), peer.VerbSilence, binary.BigEndian.AppendUint64(nil, s.Term))
+			if err != nil || len(body) != 8 {
+				return opinion{}, false
 			}
-		})
+			return opinion{lastIndex: binary.BigEndian.Uint64(body), agrees: true}, true
+		},
+		holds: func() bool {
+			after, verdict := w.observe()
+			return verdict == silence.Silent && after.Contact.Equal(s.Contact)
+		},
+		announce: func() {
+			w.log.Warn("a majority finds the leader silent: starting an election", "leader", s.Leader,
+				"silence", w.now().Sub(s.Contact).Round(time.Millisecond))
+		},
 	}
-	calls.Wait()
-	return slices.DeleteFunc(responses, func(a silence.Witness) bool { return a.ID == "" })
 }
 
 // serve answers VerbSilence: with the last index of this node's log if it agrees, otherwise with nothing.

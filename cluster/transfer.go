@@ -65,34 +65,22 @@ func (t *transfer) possible() bool {
 func (t *transfer) target(ctx context.Context) (raft.Server, bool) {
 	ctx, cancel := context.WithTimeout(ctx, targetLimit)
 	defer cancel()
-	type candidate struct {
-		server      raft.Server
-		last        uint64
-		ok, healthy bool
-	}
-	servers := t.servers()
-	candidates := make(chan candidate, len(servers))
-	asked := 0
-	for _, s := range servers {
-		if s.Suffrage != raft.Voter || string(s.ID) == t.self {
-			continue
-		}
-		asked++
-		go func() {
-			body, err := t.calls.Call(ctx, addrOf(s), peer.VerbStats, nil)
-			if err != nil || len(body) != 24 {
-				candidates <- candidate{}
-				return
-			}
-			healthy := time.Duration(binary.BigEndian.Uint64(body)) != unreachable
-			candidates <- candidate{server: s, last: binary.BigEndian.Uint64(body[16:]), ok: true, healthy: healthy}
-		}()
-	}
-	var best candidate
-	for range asked {
-		if c := <-candidates; c.ok && (!best.ok || c.healthy && !best.healthy || c.healthy == best.healthy && c.last > best.last) {
-			best = c
+	var best opinion
+	opinions := poll(ctx, t.otherVoters(), t.askHealth)
+	for i, o := range opinions {
+		if i == 0 || o.agrees && !best.agrees || o.agrees == best.agrees && o.lastIndex > best.lastIndex {
+			best = o
 		}
 	}
-	return best.server, best.ok
+	return best.voter, len(opinions) > 0
+}
+
+// askHealth asks whether a voter is healthy.
+func (t *transfer) askHealth(ctx context.Context, voter raft.Server) (opinion, bool) {
+	body, err := t.calls.Call(ctx, addrOf(voter), peer.VerbStats, nil)
+	if err != nil || len(body) != 24 {
+		return opinion{}, false
+	}
+	healthy := time.Duration(binary.BigEndian.Uint64(body)) != unreachable
+	return opinion{lastIndex: binary.BigEndian.Uint64(body[16:]), agrees: healthy}, true
 }

@@ -1,7 +1,6 @@
 package silence_test
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -170,35 +169,6 @@ func TestAWorkingLeaderIsNeverSilent(t *testing.T) {
 					}
 				}
 			}
-		}
-	}
-}
-
-// TestOneWitnessStands: of a majority exactly one stands, and all others can vote for it. Of a minority none does.
-func TestOneWitnessStands(t *testing.T) {
-	for seed := range uint64(1000) {
-		rng := rand.New(rand.NewPCG(seed, 0))
-		voters := 2 + rng.IntN(6)
-		var all []silence.Witness
-		var longest uint64
-		for _, i := range rng.Perm(voters)[:rng.IntN(voters)] {
-			all = append(all, silence.Witness{ID: fmt.Sprint("n", i), LastIndex: rng.Uint64N(3)})
-			longest = max(longest, all[len(all)-1].LastIndex)
-		}
-		standing, want := 0, 0
-		if 2*len(all) > voters {
-			want = 1
-		}
-		for i, self := range all {
-			if silence.Stands(self, append(all[:i:i], all[i+1:]...), voters) {
-				standing++
-				if self.LastIndex != longest {
-					t.Errorf("seed %d: of %v, %v stands, whose log is behind", seed, all, self)
-				}
-			}
-		}
-		if standing != want {
-			t.Errorf("seed %d: of %v among %d voters, %d stand, want %d", seed, all, voters, standing, want)
 		}
 	}
 }

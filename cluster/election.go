@@ -1,0 +1,170 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// turnsPerTimeout divides the heartbeat time-out into turns, each of which is enough for one election.
+const turnsPerTimeout = 4
+
+// elections starts an election before raft would (decision 0023). Four detectors give it reasons: crashWatch, silenceWatch,
+// firstElection and diskYield. A wrong reason costs an election, never safety.
+type elections struct {
+	*peers
+	timeoutNow func(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error
+	heartbeat  time.Duration // the heartbeat time-out
+	log        *slog.Logger
+}
+
+// reason is why a detector wants an election now.
+type reason struct {
+	leader    string        // the leader to replace, which may be this node; "" if there is none
+	ask       question      // for the other voters; nil if the reason needs no majority
+	limit     time.Duration // for their responses
+	unanimous bool          // a majority is not enough
+	turn      int           // how many candidates have had their turn
+	holds     func() bool   // the last check, after the candidate was chosen
+	announce  func()        // logs that this node stands; may be nil
+}
+
+// question asks one voter. Without ok, the voter neither counts nor stands, like a node of a release that does not know the call.
+type question func(context.Context, raft.Server) (_ opinion, ok bool)
+
+// opinion is a voter's response to a question.
+type opinion struct {
+	voter     raft.Server // set by poll
+	lastIndex uint64      // of its log
+	agrees    bool
+	hasLeader bool // it is or knows a working leader
+}
+
+// electionOutcome says how far a reason got.
+type electionOutcome int
+
+const (
+	leaderFound electionOutcome = iota // by one of the voters
+	tooFewAgree
+	notNow // it is another voter's turn, or the last check has failed
+	startFailed
+	electionStarted
+)
+
+// elect asks the voters, chooses the candidate, and starts its election. It returns the candidate, or the voter that has a leader.
+func (e *elections) elect(ctx context.Context, r reason) (raft.Server, electionOutcome) {
+	yields := r.leader == e.self
+	if !yields && !e.isVoter() {
+		return raft.Server{}, notNow
+	}
+	opinions, voters := e.gather(ctx, r)
+	if i := slices.IndexFunc(opinions, func(o opinion) bool { return o.hasLeader }); i >= 0 {
+		return opinions[i].voter, leaderFound
+	}
+	candidate, ok := r.choose(opinions, voters)
+	if !ok {
+		return candidate, tooFewAgree
+	}
+	if !yields && string(candidate.ID) != e.self || !r.holds() {
+		return candidate, notNow
+	}
+	if r.announce != nil {
+		r.announce()
+	}
+	if err := e.start(candidate, r.leader); err != nil {
+		if !yields { // the log's output may be on the disk that hangs
+			e.log.Warn("could not start an election", "err", err)
+		}
+		return candidate, startFailed
+	}
+	return candidate, electionStarted
+}
+
+// gather returns the opinions of the voters without the leader, and the number of all voters.
+func (e *elections) gather(ctx context.Context, r reason) (opinions []opinion, voters int) {
+	others := e.otherVoters()
+	voters = len(others) + 1
+	others = slices.DeleteFunc(others, func(s raft.Server) bool { return string(s.ID) == r.leader })
+	own := opinion{voter: raft.Server{ID: raft.ServerID(e.self), Address: raft.ServerAddress(e.peerAddr)}, agrees: true}
+	if r.ask == nil { // all logs count as equal, so that each voter finds the same order
+		for _, s := range others {
+			opinions = append(opinions, opinion{voter: s})
+		}
+	} else {
+		ctx, cancel := cancelAfter(ctx, r.limit)
+		defer cancel()
+		opinions = poll(ctx, others, r.ask)
+		own.lastIndex = e.raft.LastIndex()
+	}
+	if r.leader != e.self {
+		opinions = append(opinions, own)
+	}
+	return opinions, voters
+}
+
+// poll asks voters at the same time, and returns their opinions in the order of arrival. It ends early if one has a leader.
+func poll(ctx context.Context, voters []raft.Server, ask question) (opinions []opinion) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	responses := make(chan opinion)
+	for _, s := range voters {
+		go func() {
+			o, ok := ask(ctx, s)
+			if ok {
+				o.voter = s
+			}
+			responses <- o
+		}()
+	}
+	for range voters {
+		if o := <-responses; o.voter.ID != "" {
+			opinions = append(opinions, o)
+			if o.hasLeader {
+				cancel()
+			}
+		}
+	}
+	return opinions
+}
+
+// choose returns the voter whose turn it is, if enough agree. Two candidates would take each other's votes, so all nodes, also those
+// of other releases, must find the same order: first the longest log, for which all can vote, then the lowest ID.
+func (r reason) choose(opinions []opinion, voters int) (candidate raft.Server, ok bool) {
+	agreed := 0
+	for _, o := range opinions {
+		if o.agrees {
+			agreed++
+		}
+	}
+	if r.ask != nil && agreed <= voters/2 || r.unanimous && agreed < voters {
+		return raft.Server{}, false
+	}
+	slices.SortFunc(opinions, func(a, b opinion) int {
+		return cmp.Or(cmp.Compare(b.lastIndex, a.lastIndex), cmp.Compare(a.voter.ID, b.voter.ID))
+	})
+	return opinions[r.turn%len(opinions)].voter, true
+}
+
+// start makes raft on the candidate start an election.
+//
+// To replace a leader, it sends the message of a transfer of leadership: there is no pre-vote, and the others vote although they
+// believe in that leader. Otherwise the candidate is this node, and raft only ends its wait for a leader, as it does whenever its
+// heartbeat time-out is lowered. Then it begins with a pre-vote, which nobody grants who has a leader.
+func (e *elections) start(candidate raft.Server, leader string) error {
+	if leader != "" {
+		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(e.self), Addr: []byte(e.peerAddr)}
+		return e.timeoutNow(candidate.ID, candidate.Address, &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse))
+	}
+	usual := e.raft.ReloadableConfig()
+	longer := usual
+	longer.HeartbeatTimeout++
+	longer.ElectionTimeout++
+	if err := e.raft.ReloadConfig(longer); err != nil {
+		return err
+	}
+	return e.raft.ReloadConfig(usual)
+}
