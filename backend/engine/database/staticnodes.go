@@ -15,7 +15,7 @@ import (
 )
 
 // dialect.Nodes have no lock for an account, and a node that restarts or is new has the passwords of its own file. So a task tries the
-// current passwords at all nodes every second, and sets them again where they are refused. That also mends a deposed leader's late call.
+// current passwords at all nodes every second, and sets them again where they are refused.
 // A file that was saved during an overlap has the old password beside the current one, so the task also sets them after each restart.
 // During an overlap, clients may hold passwords that are not stored, so a node that accepts the current one loses none.
 
@@ -158,7 +158,8 @@ func (b *Backend) mend(ctx context.Context, round *backend.Round, p *pool, name 
 		return err
 	}
 	defer done()
-	if err := cmp.Or(round.Barrier(ctx), round.Allowed()); err != nil {
+	leads := func() error { return cmp.Or(round.Barrier(ctx), round.Allowed()) }
+	if err := leads(); err != nil {
 		return err
 	}
 	r, err := staticRoles.Get(round.Store, name)
@@ -168,7 +169,7 @@ func (b *Backend) mend(ctx context.Context, round *backend.Round, p *pool, name 
 	now := round.CurrentTime()
 	// The current account comes last: until then, its password shows which nodes need the repair.
 	for _, username := range slices.Compact([]string{r.idleUsername(), r.Current.Username}) {
-		err = cmp.Or(err, p.mendUser(ctx, r, username, now))
+		err = cmp.Or(err, p.mendUser(ctx, r, username, now, leads))
 	}
 	if refusals, _ := p.nodes.Refusals(ctx, []dialect.Credential{tried}); refusals[0] != nil {
 		return cmp.Or(err, fmt.Errorf("its password was set again, and its user may be off: %w", refusals[0]))
@@ -179,12 +180,12 @@ func (b *Backend) mend(ctx context.Context, round *backend.Round, p *pool, name 
 	return nil
 }
 
-func (p *pool) mendUser(ctx context.Context, r *staticRole, username string, now lease.Time) error {
+func (p *pool) mendUser(ctx context.Context, r *staticRole, username string, now lease.Time, leads func() error) error {
 	want := r.passwordsOf(username, now)
 	if r.inOverlap(now) {
-		return p.nodes.SetPasswordsByLogin(ctx, r.Current, dialect.Passwords{Username: username, List: want.List}, want)
+		return p.nodes.SetPasswordsByLogin(ctx, r.Current, dialect.Passwords{Username: username, List: want.List}, want, leads)
 	}
-	err := p.nodes.SetPasswords(ctx, want)
+	err := p.nodes.SetPasswords(ctx, want, leads)
 	if len(want.List) == 0 { // a former account, which may have been open
 		err = cmp.Or(err, p.EndSessions(ctx, username))
 	}

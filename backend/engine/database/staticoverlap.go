@@ -157,5 +157,5 @@ func (s *staticRotation) discardAtNodes(ctx context.Context, change *dialect.Pas
 	}
 	return s.pool.nodes.SetPasswordsByLogin(ctx, r.Current,
 		dialect.Passwords{Username: change.Username, List: []string{change.Password}, Only: true},
-		dialect.Passwords{Username: change.Username, Without: r.Former.Password})
+		dialect.Passwords{Username: change.Username, Without: r.Former.Password}, change.Commit)
 }

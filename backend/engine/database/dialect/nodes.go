@@ -19,7 +19,7 @@ type Persistence struct {
 }
 
 // Nodes is the Server of a Distributed dialect. Every second the engine compares the nodes with its leases and static roles, and
-// repairs what differs. That also undoes late calls, so the nodes need no locks.
+// repairs what differs. That also undoes late calls for leases, and SetPasswords guards against its own, so the nodes need no locks.
 type Nodes interface {
 	// Hash returns a password in the form of User.Hash. Leases store it.
 	Hash(password string) string
@@ -38,10 +38,11 @@ type Nodes interface {
 	// Unsettled returns those of the accounts that may have further passwords at a node that responds, because they were not set
 	// with Passwords.Only since that node may have restarted.
 	Unsettled(ctx context.Context, usernames []string) map[string]bool
-	// SetPasswords changes an account on all nodes that respond and have it, and fails unless that is all.
-	SetPasswords(ctx context.Context, p Passwords) error
+	// SetPasswords changes an account on all nodes that respond and have it, and fails unless that is all. leads must fail on a
+	// deposed leader, and is called before a node is changed, one call at a time: a late change must not replace that of a later leader.
+	SetPasswords(ctx context.Context, p Passwords, leads func() error) error
 	// SetPasswordsByLogin is SetPasswords with one change for the nodes that accept a login, and another for those that refuse it.
-	SetPasswordsByLogin(ctx context.Context, login Credential, accepted, refused Passwords) error
+	SetPasswordsByLogin(ctx context.Context, login Credential, accepted, refused Passwords, leads func() error) error
 }
 
 // Listing has the users of each node at one time.

@@ -106,7 +106,7 @@ type PasswordChange struct {
 
 	// Commit must be called before anything is changed, while the account is locked at the server until the change is done. Its error
 	// is returned, and nothing is changed then. It fails on a deposed leader, and the next leader needs the same lock, so no change
-	// can arrive after a later one. Only a Server that implements Nodes needs no lock.
+	// can arrive after a later one. A Server that implements Nodes has no lock, and calls Commit again (see Nodes.SetPasswords).
 	Commit func() error
 
 	// SetPassword sets the following.

@@ -67,6 +67,10 @@ func lacksACLFile(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "not configured to use an ACL file")
 }
 
+func lacksPassword(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "password you are trying to remove")
+}
+
 // deniesCommand reports whether a client may not run a command at all, as opposed to not with these arguments.
 func deniesCommand(err error) bool {
 	if err == nil {
@@ -117,6 +121,8 @@ func replyError(addr string, cmd command, err error) *Error {
 		e.Kind, e.Reason = Unreachable, "it is loading its data, busy, or out of connections"
 	case code == "DENIED":
 		e.Reason = "it is in protected mode"
+	case lacksPassword(err): // see fence; an earlier attempt may have made the change, so this is no refusal
+		e.Kind, e.Reason = Unreachable, "the user's passwords were changed during the call"
 	case strings.Contains(text, "ACL SETUSER modifier"):
 		e.Reason = "it does not accept " + cmd.quotedRule(text)
 	case lacksACLFile(err):

@@ -26,41 +26,45 @@ func (n *node) hasUser(ctx context.Context, username string) error {
 }
 
 // SetPasswords changes a user on all nodes that respond and have it, and fails unless that is all.
-func (d *Deployment) SetPasswords(ctx context.Context, p dialect.Passwords) error {
+func (d *Deployment) SetPasswords(ctx context.Context, p dialect.Passwords, leads func() error) error {
 	members, doubt := d.nodes(ctx, maxAge)
-	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error { return m.setPasswords(ctx, p) })))
+	f := newFence(leads)
+	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error { return m.setPasswords(ctx, f, p) })))
 }
 
 // SetPasswordsByLogin is SetPasswords with one change for the nodes that accept a login, and another for those that refuse it.
-func (d *Deployment) SetPasswordsByLogin(ctx context.Context, login dialect.Credential, accepted, refused dialect.Passwords) error {
+func (d *Deployment) SetPasswordsByLogin(
+	ctx context.Context, login dialect.Credential, accepted, refused dialect.Passwords, leads func() error,
+) error {
 	members, doubt := d.nodes(ctx, maxAge)
+	f := newFence(leads)
 	return cmp.Or(doubt, awaited(members, each(members, func(_ int, m member) error {
 		refusals, err := m.refusals(ctx, []dialect.Credential{login})
 		if err != nil {
 			return err
 		}
 		if refusals[0] != nil {
-			return m.setPasswords(ctx, refused)
+			return m.setPasswords(ctx, f, refused)
 		}
-		return m.setPasswords(ctx, accepted)
+		return m.setPasswords(ctx, f, accepted)
 	})))
 }
 
-func (m member) setPasswords(ctx context.Context, p dialect.Passwords) error {
-	cmd := command{"ACL", "SETUSER", p.Username}
+func (m member) setPasswords(ctx context.Context, f *fence, p dialect.Passwords) error {
+	var rules command
 	if p.Only {
-		cmd = append(cmd, "resetpass")
+		rules = append(rules, "resetpass")
 	}
 	if p.Without != "" { // Redis refuses to remove a password that the user lacks
-		cmd = append(cmd, "#"+Hash(p.Without), "!"+Hash(p.Without))
+		rules = append(rules, "#"+Hash(p.Without), "!"+Hash(p.Without))
 	}
 	for _, password := range p.List {
-		cmd = append(cmd, "#"+Hash(password))
+		rules = append(rules, "#"+Hash(password))
 	}
 	loads := m.users.loadCount()
 	err := m.hasUser(ctx, p.Username) // SETUSER would create it, without rules
 	if err == nil {
-		_, err = m.do(ctx, cmd)
+		err = f.setUser(ctx, m.node, p.Username, rules)
 	}
 	if p.Only && (err == nil || KindOf(err) == Absent) {
 		m.users.noteExclusive(p.Username, loads)

@@ -59,7 +59,8 @@ func (d *Deployment) SetPassword(ctx context.Context, change *dialect.PasswordCh
 	if err := change.Commit(); err != nil {
 		return err
 	}
-	return d.SetPasswords(ctx, dialect.Passwords{Username: change.Username, List: []string{change.Password}, Only: !change.Retain})
+	p := dialect.Passwords{Username: change.Username, List: []string{change.Password}, Only: !change.Retain}
+	return d.SetPasswords(ctx, p, change.Commit)
 }
 
 // DiscardOldPassword does not wait for all nodes to respond: each that does stops accepting the old password.
@@ -67,7 +68,7 @@ func (d *Deployment) DiscardOldPassword(ctx context.Context, change *dialect.Pas
 	if err := change.Commit(); err != nil {
 		return err
 	}
-	return d.SetPasswords(ctx, dialect.Passwords{Username: change.Username, List: []string{change.Password}, Only: true})
+	return d.SetPasswords(ctx, dialect.Passwords{Username: change.Username, List: []string{change.Password}, Only: true}, change.Commit)
 }
 
 // Accepts fails unless all nodes accept the login.
