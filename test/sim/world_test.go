@@ -30,6 +30,8 @@ type world struct {
 	ending     context.Context
 	// operator is held for the changes that one person would not make at the same time, such as a restore and a move of a mount.
 	operator chan struct{}
+	// sealKey is held while the seal key is replaced, and while a disk is set back: its old image would need the key that was removed.
+	sealKey chan struct{}
 
 	mu        sync.Mutex // guards the fields below, and those that mounts mark
 	facts     judge.History
@@ -39,7 +41,6 @@ type world struct {
 	tokens    []*token
 	snapshots []savedSnapshot
 	retired   seal.StaticKeys // which older snapshots need
-	leastLag  time.Duration
 	copies    int
 }
 
@@ -49,7 +50,8 @@ func newWorld(p plan) (*world, error) {
 		return nil, err
 	}
 	w := &world{sim: s, plan: p, env: target.NewEnv(s.net), operator: make(chan struct{}, 1), routes: make(map[string]bool)}
-	w.facts.Start, w.leastLag, s.world = s.start, judge.Never, w
+	w.sealKey = make(chan struct{}, 1)
+	w.facts.Start, s.world = s.start, w
 	w.transport = &http.Transport{DialContext: s.net.Host("clients").DialContext, MaxIdleConnsPerHost: 8}
 	rng := rand.New(rand.NewPCG(p.Seed, 5))
 	for i := range p.Kinds {
@@ -106,15 +108,12 @@ func (w *world) startOperations() {
 	}
 }
 
-// watchLogTime records by how much log time falls behind, since leases live longer by that.
+// watchLogTime records log time, since leases live longer if it falls behind.
 func (w *world) watchLogTime() {
 	for w.sleep(time.Second) {
 		if l := w.leader(); l != nil {
-			lag := w.since() - w.logTime(l.node.Now())
-			w.record(func(h *judge.History) {
-				w.leastLag = min(w.leastLag, lag)
-				h.Lag = max(h.Lag, lag-w.leastLag)
-			})
+			reading := judge.Reading{At: w.since(), LogTime: w.logTime(l.node.Now())}
+			w.record(func(h *judge.History) { h.Clock = append(h.Clock, reading) })
 		}
 	}
 }

@@ -10,11 +10,14 @@ import (
 	"github.com/leasehold/leasehold/test/sim/judge"
 )
 
+const overstep = "try what no policy allows"
+
 var accessOperations = []operation{
 	{name: "change the policy", times: 6, share: 30, run: (*actor).changePolicy},
 	{name: "create a token", times: 3, share: 40, run: func(a *actor) { a.createToken(a.anyMount()) }},
 	{name: "revoke a token", times: 2, share: 60, needs: "create a token", run: (*actor).revokeToken},
 	{name: "reach into another namespace", times: 4, share: 40, run: (*actor).trespass},
+	{name: overstep, times: 3, share: 40, run: onMount((*actor).tryForbidden)},
 }
 
 // The texts of the one policy that a namespace has for its applications.
@@ -28,7 +31,12 @@ path "+/creds/solo" { capabilities = ["deny"] }
 path "mutex/job" { capabilities = ["deny"] }`
 )
 
+const createTokenPath = "auth/token/create"
+
 func allows(policy, path string) bool {
+	if !strings.Contains(path, "/creds/") && !strings.HasPrefix(path, locksPath+"/") && path != createTokenPath {
+		return false
+	}
 	waits := strings.HasSuffix(path, "/creds/"+soloRole) || path == locksPath+"/job"
 	return policy == allowsAll || policy == deniesWaits && !waits
 }
@@ -78,7 +86,9 @@ func (a *actor) anyToken(m *mount) *token {
 
 func (a *actor) createToken(m *mount) bool {
 	as, name := m.root(), "t"
-	if parent := a.anyToken(m); parent != nil && a.name == "create a token" && a.chance(2) {
+	parent := a.anyToken(m)
+	asChild := parent != nil && a.name == "create a token" && a.chance(2)
+	if asChild {
 		as.token, name = parent.secret, parent.name+"."
 	}
 	name += fmt.Sprint(a.rng.IntN(1e6))
@@ -87,6 +97,9 @@ func (a *actor) createToken(m *mount) bool {
 		secret, err = c.CreateToken(ctx, api.TokenCreateRequest{Policies: []string{"app"}})
 		return err
 	})
+	if r.ok() && asChild {
+		a.granted(r.Call, parent, m, createTokenPath, false)
+	}
 	if r.ok() {
 		a.set(r.Call, judge.TokenKey(name), policyKey(m))
 		a.record(func(*judge.History) {
@@ -147,4 +160,55 @@ func (a *actor) trespass() {
 		}
 	}
 	a.write(as, "sys/leases/revoke", map[string]any{"lease_id": id})
+}
+
+// tryForbidden sends some of the operator's requests with the token of an application.
+func (a *actor) tryForbidden(m *mount) {
+	t, at := a.anyToken(m), a.pathOf(m)+"/"
+	if t == nil {
+		return
+	}
+	as := caller{t.secret, m.namespace}
+	read := func(path string) (judge.Call, bool) {
+		secret, r := a.read(as, path)
+		return r.Call, secret != nil
+	}
+	write := func(fields map[string]any) func(string) (judge.Call, bool) {
+		return func(path string) (judge.Call, bool) {
+			r := a.write(as, path, fields)
+			return r.Call, r.ok()
+		}
+	}
+	remove := func(path string) (judge.Call, bool) {
+		r := a.delete(as, path)
+		return r.Call, r.ok()
+	}
+	connection, _ := m.model.Connection()
+	role, roleFields := m.model.Role(shortRole, 0)
+	requests := []struct {
+		path string
+		send func(path string) (call judge.Call, granted bool)
+	}{
+		{at + "static-creds/one", read},
+		{at + "static-creds/two", read},
+		{at + connection, read},
+		{"sys/policies/acl/app", read},
+		{"sys/policies/acl/app", write(map[string]any{"policy": `path "*" { capabilities = ["read", "update", "sudo"] }`})},
+		{at + role, write(roleFields)},
+		{at + "rotate-role/one", write(nil)},
+		{at + m.model.RotatePath(), write(nil)},
+		{"sys/mounts/" + at + "freeze", write(map[string]any{"reason": "a test"})},
+		{"sys/locks/break/" + locksPath + "/job", write(nil)},
+		{"auth/token/create-orphan", write(map[string]any{"policies": []string{"app"}})},
+		{"sys/step-down", write(nil)},
+		{at + role, remove},
+		{at + "static-roles/two", remove},
+		{"sys/mounts/" + a.pathOf(m), remove},
+	}
+	for range 4 {
+		request := pick(a.rng, requests)
+		if call, granted := request.send(request.path); granted {
+			a.granted(call, t, m, request.path, false)
+		}
+	}
 }

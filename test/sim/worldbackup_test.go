@@ -18,7 +18,7 @@ const saveSnapshot = "save a snapshot"
 var backupOperations = []operation{
 	{name: saveSnapshot, times: 4, share: 50, run: (*actor).save},
 	{name: "restore", times: 3, share: 70, needs: saveSnapshot, run: (*actor).restoreAndRelease},
-	{name: "try a copy", times: 1, share: 25, needs: saveSnapshot, run: (*actor).tryCopy},
+	{name: "try a copy", times: 1, share: 30, run: (*actor).tryCopy},
 	{name: "undo some changes", times: 1, share: 25, run: onMount((*actor).undoChanges)},
 }
 
@@ -160,6 +160,8 @@ func (a *actor) repair(m *mount) bool {
 // tryCopy restores a snapshot into a second cluster while the first one runs, as a drill or as a copy that stays held. There it does
 // what an operator might do by mistake.
 func (a *actor) tryCopy() {
+	a.save()
+	a.wait(0, 10*time.Second)
 	var s savedSnapshot
 	var other *sim
 	a.alone(func() {

@@ -82,6 +82,10 @@ func (w *world) causeFaults() {
 }
 
 func (w *world) strike(n *nemesis, f fault) (stop func()) {
+	if strings.Contains(f.name, "set back") {
+		w.sealKey <- struct{}{}
+		defer func() { <-w.sealKey }()
+	}
 	a, began := w.actor("fault", 0), w.since()
 	endTrouble := w.trouble("") // a scenario takes its time
 	ctx, cancel := context.WithTimeout(context.Background(), busyTime)
@@ -210,7 +214,8 @@ func cutTarget(a *actor, m *mount) func() {
 	}
 }
 
-// aim makes a fault that strikes just before or after the n-th call to a target, or the n-th change. So that there is one, an operation begins too.
+// aim makes a fault that strikes just before or after the n-th call to a target, or the n-th change. So that there is one, an operation
+// begins too.
 func aim(prepare func(a *actor, m *mount, f *target.Fault) (strike func(target.Call), stop func())) func(*actor, *mount) func() {
 	return func(a *actor, m *mount) func() {
 		f := target.Fault{Hosts: m.Nodes, WritesOnly: true, Skip: a.rng.IntN(5), Times: 1}

@@ -30,6 +30,8 @@ type model interface {
 	Secret(user, password string) string
 	IsOwnAccount(name string) bool
 	ResetOwnAccount()
+	// Bystander makes sure that the target has an account of somebody else, and returns its names in the ledger.
+	Bystander(name, password string) []string
 }
 
 // kind is a kind of target, with what its engine offers.
@@ -70,6 +72,9 @@ const firstPassword = "first-password"
 
 var staticAccounts = []string{"one", "two_a", "two_b"}
 
+// bystanders are accounts that Leasehold must leave alone: that of a person, and a lease of another cluster.
+var bystanders = []string{"alice", backend.DefaultName(backend.Mark("0a1b2c3d"), "4f7k2m9q1x")}
+
 // databaseEngine is what the models behind the engine database have in common.
 type databaseEngine struct{}
 
@@ -77,6 +82,9 @@ func (databaseEngine) MountType() string                { return "database" }
 func (databaseEngine) RotatePath() string               { return "rotate-root/main" }
 func (databaseEngine) Secret(_, password string) string { return target.Hash(password) }
 func (databaseEngine) IsOwnAccount(name string) bool    { return name == "leasehold" }
+
+// Bystander has nothing to create: a database starts with these accounts, so that its files have them too.
+func (databaseEngine) Bystander(name, _ string) []string { return []string{name} }
 
 func (databaseEngine) Credential(data map[string]any) (user, password string) {
 	user, _ = data["username"].(string)
@@ -94,7 +102,7 @@ func startRedis(sentinels int) func(target.Env, string, *rand.Rand) (model, erro
 	return func(env target.Env, name string, rng *rand.Rand) (model, error) {
 		options := redis.Options{Name: name, Nodes: 1 + sentinels + rng.IntN(2), Sentinels: sentinels}
 		options.File = pick(rng, []redis.File{redis.NoFile, redis.ConfigFile, redis.ACLFile})
-		for _, account := range staticAccounts {
+		for _, account := range slices.Concat(staticAccounts, bystanders) {
 			options.Users = append(options.Users, redis.User{Name: account, Password: firstPassword, Rules: "~* +@read"})
 		}
 		m, err := redis.New(env, options)
@@ -128,7 +136,7 @@ type sqlModel struct {
 func startSQL(flavour sql.Flavour) func(target.Env, string, *rand.Rand) (model, error) {
 	return func(env target.Env, name string, _ *rand.Rand) (model, error) {
 		options := sql.Options{Name: name, Flavour: flavour}
-		for _, account := range staticAccounts {
+		for _, account := range slices.Concat(staticAccounts, bystanders) {
 			options.Users = append(options.Users, sql.User{Name: account, Password: firstPassword})
 		}
 		return sqlModel{Model: sql.New(env, options)}, nil
@@ -144,5 +152,5 @@ func (sqlModel) Role(name string, variant int) (string, map[string]any) {
 
 // isLeased reports whether an account of a mount's target can only be that of a lease.
 func (m *mount) isLeased(a target.Account) bool {
-	return !m.model.IsOwnAccount(a.Name) && a.Name != "default" && !slices.Contains(staticAccounts, a.Name)
+	return !m.model.IsOwnAccount(a.Name) && a.Name != "default" && !slices.Contains(slices.Concat(staticAccounts, m.Bystanders), a.Name)
 }

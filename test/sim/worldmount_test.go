@@ -46,6 +46,12 @@ func (w *world) newMount(i int, rng *rand.Rand) (*mount, error) {
 		return nil, err
 	}
 	m.Nodes, m.Repairs, m.IsOwn = m.model.Nodes(), m.repairs, m.model.IsOwnAccount
+	for _, name := range bystanders {
+		m.Bystanders = append(m.Bystanders, m.model.Bystander(name, firstPassword)...)
+		for _, node := range m.Nodes {
+			m.model.LogIn(node, name, firstPassword)
+		}
+	}
 	if m.holders {
 		m.roles = append(m.roles, soloRole)
 	}
@@ -216,6 +222,7 @@ func (a *actor) writeRole(m *mount, role string) bool {
 		fields["max_holders"] = holders
 	}
 	r := a.writeAt(m, path, fields)
+	a.set(r.Call, judge.DeletedKey(m.Name, role), "")
 	a.set(r.Call, judge.RightsKey(m.Name, role), m.model.Rights(variant))
 	a.set(r.Call, judge.HoldersKey(m.Name, role), strconv.Itoa(holders))
 	return r.ok()

@@ -33,7 +33,8 @@ func onMount(do func(*actor, *mount)) func(*actor) {
 }
 
 func (a *actor) deleteRole(m *mount) {
-	a.delete(m.root(), a.pathOf(m)+"/roles/"+pick(a.rng, m.roles))
+	role := pick(a.rng, m.roles)
+	a.set(a.delete(m.root(), a.pathOf(m)+"/roles/"+role).Call, judge.DeletedKey(m.Name, role), judge.On)
 }
 
 func (a *actor) rotateRoot(m *mount) bool {
@@ -157,6 +158,8 @@ func (a *actor) stepDown() {
 
 // replaceSealKey follows docs/rotate.md, and stops where a step fails.
 func (a *actor) replaceSealKey() {
+	a.sealKey <- struct{}{}
+	defer func() { <-a.sealKey }()
 	key, err := seal.NewStaticKey(rand.Reader)
 	if err != nil {
 		panic(err)

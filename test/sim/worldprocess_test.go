@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -23,6 +24,10 @@ const planVariable = "LEASEHOLD_SIM_PLAN"
 
 // reportMark precedes the report in the output of a process.
 const reportMark = "\nreport: "
+
+// replayMemory limits a process that replays, in bytes. It has no garbage collector, whose work would change the order of goroutines,
+// so the kernel must stop one that runs away.
+const replayMemory = 2 << 30
 
 // runReport is what one run of a plan reports.
 type runReport struct {
@@ -80,6 +85,11 @@ func TestOnePlan(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if text != "" && replays() {
+		if err := syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: replayMemory, Max: replayMemory}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	watch := time.AfterFunc(standstill, func() { panic(fmt.Sprintf("seed %d stands still", p.Seed)) })
 	defer watch.Stop()
 	cryptotest.SetGlobalRandom(t, p.Seed)
@@ -109,11 +119,14 @@ func (w *world) report() runReport {
 		Counts: map[string]int{
 			"credentials": len(w.facts.Credentials), "reads of static passwords": len(w.facts.Showings),
 			"restores": len(w.facts.Restores), "copies": len(w.facts.Copies), "calls to targets": len(w.facts.Calls),
-			"locks held": len(w.facts.Holdings), "virtual seconds": int(w.facts.End.Seconds()),
+			"locks held": len(w.facts.Holdings), "virtual seconds": int(w.facts.End.Seconds()), "drills": len(w.facts.Drills),
 		},
 	}
+	if !slices.ContainsFunc(w.lines, func(l line) bool { return l.kind == faultLine }) {
+		o.Counts["seeds without a fault"] = 1
+	}
 	if len(o.Violations) > 0 {
-		o.Story = story(lines, o.Violations[0])
+		o.Story = story(lines, o.Violations[0], w.facts.Credentials)
 	}
 	return o
 }

@@ -88,7 +88,7 @@ func planOfEverything(seed uint64, kinds ...string) plan {
 // A new route must join the simulation, or say why it need not.
 func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 	routes, called := writingRoutes(t), make(map[string]bool)
-	for seed, kinds := range [][]string{{"redis", "redis"}, {"postgres", "mysql"}, {"rabbitmq", "webhook"}, {"aws"}} {
+	for seed, kinds := range [][]string{{"redis", "redis"}, {"postgres", "mysql"}, {"rabbitmq", "webhook"}, {"aws"}, {"rabbitmq"}} {
 		report := runPlan(planOfEverything(uint64(seed), kinds...))
 		if report.Story != "" {
 			t.Errorf("every operation at %v:\n%s", kinds, report.Story)

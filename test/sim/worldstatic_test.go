@@ -61,7 +61,7 @@ func (a *actor) readStatic(m *mount, s judge.Static, last string) string {
 	a.record(func(h *judge.History) { h.Showings = append(h.Showings, shown) })
 	now := shown.Hash + strings.Join(secret.Warnings, " ")
 	if now != last {
-		a.tellAbout(user, "%s shows %s with %.6s and a ttl of %d s %q", s.Name, user, shown.Hash, ttl, secret.Warnings)
+		a.tellAbout(m, user, "%s shows %s with %.6s and a ttl of %d s %q", s.Name, user, shown.Hash, ttl, secret.Warnings)
 		a.logIn(m, user, password)
 	}
 	return now
@@ -95,6 +95,7 @@ func (a *actor) createStatic(m *mount, s judge.Static) bool {
 		a.event(r.Call, judge.TakeOver, m.Name, s.Name)
 	}
 	a.event(r.partial(), judge.Create, m.Name, s.Name)
+	a.set(r.partial(), judge.DeletedKey(m.Name, s.Name), "")
 	a.set(r.partial(), judge.OverlapKey(m.Name, s.Name), strconv.Itoa(overlap))
 	a.set(r.partial(), judge.PeriodKey(m.Name, s.Name), fmt.Sprint(fields["rotation_period"]))
 	a.set(r.partial(), judge.PausedKey(m.Name, s.Name), "")
@@ -126,5 +127,7 @@ func (a *actor) pauseStatic(m *mount, s judge.Static) {
 }
 
 func (a *actor) deleteStatic(m *mount, s judge.Static) {
-	a.event(a.delete(m.root(), a.pathOf(m)+"/static-roles/"+s.Name).Call, judge.Delete, m.Name, s.Name)
+	r := a.delete(m.root(), a.pathOf(m)+"/static-roles/"+s.Name)
+	a.event(r.Call, judge.Delete, m.Name, s.Name)
+	a.set(r.Call, judge.DeletedKey(m.Name, s.Name), judge.On)
 }

@@ -28,6 +28,7 @@ type line struct {
 	kind    lineKind
 	step    string
 	account string // that it is about
+	mount   string // of that account
 	text    string
 }
 
@@ -44,11 +45,12 @@ func (a *actor) tell(format string, args ...any) {
 	} else if a.name == healer {
 		kind = persistLine
 	}
-	a.addLine(line{at: a.since(), kind: kind, text: a.name + ": " + fmt.Sprintf(format, args...)})
+	text := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ") // errors have several lines
+	a.addLine(line{at: a.since(), kind: kind, step: a.name, text: a.name + ": " + text})
 }
 
-func (a *actor) tellAbout(account, format string, args ...any) {
-	a.addLine(line{at: a.since(), kind: accountLine, account: account, text: fmt.Sprintf(format, args...)})
+func (a *actor) tellAbout(m *mount, account, format string, args ...any) {
+	a.addLine(line{at: a.since(), kind: accountLine, account: account, mount: m.Name, text: fmt.Sprintf(format, args...)})
 }
 
 func (a *actor) tellCall(as caller, what string, r reply) {
@@ -90,26 +92,66 @@ func (w *world) allLines() []line {
 		}
 	}
 	for _, c := range w.facts.Changes {
-		lines = append(lines, line{at: c.At.Sub(w.start), kind: accountLine, account: c.Name, text: describeChange(c)})
+		name, _, _ := strings.Cut(c.Node, "-") // nodes are named after their mount
+		lines = append(lines, line{at: c.At.Sub(w.start), kind: accountLine, account: c.Name, mount: name, text: describeChange(c)})
 	}
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.at, b.at) })
 	return lines
 }
 
-var numerals = regexp.MustCompile(`\d+`)
+var (
+	variable    = regexp.MustCompile(`=\S*|\d+`)
+	requestNote = regexp.MustCompile(` \((\w+ http://|before that: ).*`)
+	aboutLocks  = regexp.MustCompile(`\b` + locksPath + `\b|fencing token|\block\b|lost grant`)
+	aboutLease  = regexp.MustCompile(`\w+/creds/\w+/[\w.-]+`)
+	aboutAsking = regexp.MustCompile(`: read \w+/creds/|: the response for `)
+	aboutTokens = regexp.MustCompile(`: (let the policy |create the token t\d+ |create the namespace .* ok$)`)
+	aboutStatic = regexp.MustCompile(`/(static-roles|rotate-role)/(\w+)`)
+)
 
-// story returns the lines that lead to a violation, without the changes of other accounts.
-func story(lines []line, v judge.Violation) string {
+// matters reports whether a step can have a part in a violation that concerns some leases.
+func matters(l line, v judge.Violation, leaseIDs []string) bool {
+	lease, static := aboutLease.FindString(l.text), aboutStatic.FindStringSubmatch(l.text)
+	switch {
+	case l.step == overstep:
+		return strings.HasSuffix(l.text, "-> ok")
+	case aboutLocks.MatchString(l.text):
+		return aboutLocks.MatchString(v.Text)
+	case aboutTokens.MatchString(l.text):
+		return strings.HasPrefix(v.Text, "the token ")
+	case lease != "":
+		return slices.Contains(leaseIDs, lease) || strings.Contains(v.Text, lease)
+	case aboutAsking.MatchString(l.text): // one that failed may have left an account behind
+		return v.Rule == judge.Healed && !strings.HasSuffix(l.text, "-> ok") || strings.HasPrefix(v.Text, "the token ")
+	case static != nil: // the names of a role's accounts begin with its own
+		return slices.ContainsFunc(v.Accounts, func(name string) bool { return strings.HasPrefix(name, static[2]) })
+	}
+	return true
+}
+
+// story returns the lines that lead to a violation, without those about other accounts, leases and locks.
+func story(lines []line, v judge.Violation, credentials []*judge.Credential) string {
+	var leaseIDs []string
+	for _, c := range credentials {
+		if slices.Contains(v.Accounts, c.User) {
+			leaseIDs = append(leaseIDs, c.LeaseID)
+		}
+	}
+	namesMount := slices.ContainsFunc(lines, func(l line) bool { return l.mount != "" && strings.Contains(v.Text, l.mount) })
 	var text strings.Builder
 	told := make(map[string]bool) // an operator who persists makes the same calls again and again
 	for _, l := range lines {
+		l.text = requestNote.ReplaceAllString(l.text, "")
 		switch {
-		case l.kind == persistLine && told[numerals.ReplaceAllString(l.text, "")]:
+		case l.kind == persistLine && told[variable.ReplaceAllString(l.text, "")]:
+		case strings.Contains(l.text, "(login of ") && v.Rule != judge.Dead && v.Rule != judge.Limited:
 		case l.at > v.At:
+		case namesMount && !strings.Contains(v.Text, l.mount) && v.Rule != judge.Permitted:
+		case (l.kind == stepLine || l.kind == setUpLine) && !matters(l, v, leaseIDs):
 		case l.kind == setUpLine && !strings.Contains(l.text, "static-roles/") && !strings.Contains(l.text, "config/main"):
 		case l.kind == accountLine && !slices.Contains(v.Accounts, l.account) && (v.Rule != judge.Healed || l.account != "leasehold"):
 		default:
-			told[numerals.ReplaceAllString(l.text, "")] = true
+			told[variable.ReplaceAllString(l.text, "")] = true
 			fmt.Fprintf(&text, "%8.3f %s\n", l.at.Seconds(), l.text)
 		}
 	}

@@ -40,3 +40,18 @@ func (j *judge) checkRights(m *Mount, c *Credential) {
 		}
 	}
 }
+
+// checkDeletedRoles is invariant 3 for roles: one that is deleted gives nobody a credential or a password.
+func (j *judge) checkDeletedRoles(m *Mount) {
+	check := func(mount, role, user string, c Call) {
+		if mount == m.Name && j.surelyOn(DeletedKey(mount, role), c.Sent, c.Got) {
+			j.report(finding{Permitted, "the role " + role + " of " + mount, c.Got, []string{user}}, "is deleted, and has given out %s", user)
+		}
+	}
+	for _, c := range j.Credentials {
+		check(c.Mount, c.Role, c.User, c.Issue)
+	}
+	for _, s := range j.Showings {
+		check(s.Mount, s.Role, s.User, s.Call)
+	}
+}

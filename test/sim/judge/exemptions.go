@@ -74,12 +74,14 @@ var (
 		"Deleting leaves the accounts as they are")
 	warned = exemption("static-creds warned", "static-roles.md",
 		"Without overlap, `static-creds` waits up to 2 seconds for that, and then warns")
+	warnedRestore = exemption("static-creds warned after a restore", "static-roles.md",
+		"a restore | `static-creds` warns")
 	retried = exemption("a rotation is retried", "static-roles.md",
 		"Failed rotations are retried")
 	suspended = exemption("no overlap ends in a freeze or hold", "static-roles.md",
 		"nothing is rotated, no overlap ends, and `rotate-role` is refused")
 	lostChange = exemption("the database lost a change", "static-roles.md",
-		"After a failover that lost changes, rotate")
+		"the former password works until the next rotation. After a failover that lost changes, rotate")
 	oldFile = exemption("Redis loaded old passwords", "static-roles.md",
 		"A node that restarts or is new has the passwords of its own file.")
 	notSetAgain = exemption("Redis is not compared for this role", "static-roles.md",

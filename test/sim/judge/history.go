@@ -1,5 +1,5 @@
 // Package judge decides whether a run of whole servers kept Leasehold's promises. It compares what clients and operators were told
-// with what the targets recorded, at every change and at least twice a second. It reads nothing of the servers themselves.
+// with what the targets recorded, at every change and at least twice a second. Of the servers themselves it reads only log time.
 //
 // A call's outcome may be unknown, and calls overlap. So each rule asks what was surely promised, or what may have happened, whichever
 // favours the product. Where the manual promises less than a rule, an Exemption cites it.
@@ -41,6 +41,8 @@ type Mount struct {
 	IsOwn   func(account string) bool // reports whether an account is Leasehold's own
 	Repairs bool                      // Leasehold compares the nodes with its state all the time, as for Redis
 	Statics []Static
+
+	Bystanders []string // accounts of other people and other clusters
 }
 
 // Static is a static role.
@@ -141,11 +143,14 @@ type Holding struct {
 	FencingToken uint64
 }
 
+// Reading is the leader's log time at a time.
+type Reading struct{ At, LogTime Time }
+
 // History is everything that is known of a run.
 type History struct {
 	Start time.Time
 	End   Time
-	Lag   time.Duration // the most by which log time has fallen behind
+	Clock []Reading // oldest first
 
 	Mounts      []Mount
 	Credentials []*Credential

@@ -66,6 +66,7 @@ func Check(h *History) Verdict {
 	for i := range h.Mounts {
 		j.checkMount(&h.Mounts[i])
 	}
+	j.checkLogTime()
 	j.checkAccesses()
 	j.checkLocks()
 	j.checkCopies()
@@ -87,11 +88,16 @@ func (j *judge) checkMount(m *Mount) {
 	for _, s := range m.Statics {
 		role := j.staticRole(m, s)
 		role.checkShown()
+		role.checkWarnings()
 		role.checkOverlaps()
 		role.checkReplaced()
 		role.checkLeaks()
+		role.checkRotations()
+		role.checkTTLs()
 		role.checkSchedule()
 	}
+	j.checkDeletedRoles(m)
+	j.checkBystanders(m)
 	j.checkUntouched(m)
 }
 

@@ -2,6 +2,7 @@ package judge_test
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,6 +94,14 @@ func (r run) access(t float64) {
 	r.Accesses = append(r.Accesses, judge.Access{Call: call(t), Token: "t", Allowed: allows})
 }
 
+// clock lets log time run at another speed between two times.
+func (r run) clock(from, until, speed float64) {
+	for t := 0.0; t <= 100; t++ {
+		slow := min(max(t, from), until) - from
+		r.Clock = append(r.Clock, judge.Reading{At: at(t), LogTime: at(t - slow*(1-speed))})
+	}
+}
+
 // Each rule has a history that breaks it, and one that differs only in what makes it acceptable.
 func TestRules(t *testing.T) {
 	tests := []struct {
@@ -157,6 +166,95 @@ func TestRules(t *testing.T) {
 			r.set(21, judge.HoldKey, "")
 			r.change(60, "u")
 		}, judge.Untouched},
+		{"log time is slow without a fault", func(r run, wrong bool) { r.clock(0, 100, choose(wrong, 0.9, 0.991)) }, judge.Dead},
+		{"log time stands still in a fault of a target, not of the cluster", func(r run, wrong bool) {
+			r.clock(10, 20, 0)
+			r.Troubles = []judge.Trouble{{Mount: map[bool]string{true: "db"}[wrong], From: at(10), Ended: at(20), Until: at(21)}}
+		}, judge.Dead},
+		{"log time that was lost before a lease delays its end", func(r run, wrong bool) {
+			r.clock(10, 20, 0)
+			r.Troubles = []judge.Trouble{{From: at(10), Ended: at(20), Until: at(21)}}
+			issued := choose(wrong, 30, 5)
+			r.lease(issued, "u")
+			r.change(issued+30, "u")
+		}, judge.Dead},
+		{"an acknowledged rotation changes nothing", func(r run, wrong bool) {
+			r.rotate(30.2)
+			r.event(choose(wrong, 50, 20), judge.Rotate, judge.OK)
+		}, judge.Dead},
+		{"a rotation is undone without a restore", func(r run, wrong bool) {
+			r.change(0, "a", "a")
+			r.show(1, 10, "a")
+			r.event(10, judge.Rotate, judge.OK)
+			if !wrong {
+				r.restore(5, 12, 13)
+			}
+			r.show(14, 100, "a")
+		}, judge.Dead},
+		{"a ttl is longer than the period", func(r run, wrong bool) {
+			r.set(0, judge.PeriodKey("db", "shop"), "15")
+			r.change(0, "a", "a")
+			r.show(1, 2, "a")
+			r.Showings[0].TTL = at(choose(wrong, 20, 15))
+		}, judge.Dead},
+		{"a ttl does not count down", func(r run, wrong bool) {
+			r.set(0, judge.PeriodKey("db", "shop"), "60")
+			r.change(0, "a", "a")
+			r.show(1, 20, "a")
+			r.Showings[18].TTL = at(choose(wrong, 60, 42))
+		}, judge.Dead},
+		{"a password dies a rotation after the database lost a change", func(r run, wrong bool) {
+			r.rotate(30.2)
+			r.change(choose(wrong, 40, 85), "a", "lost").By = target.Call{}
+			r.Showings = r.Showings[:79]
+			r.change(80, "a", "next")
+			r.change(90, "b", "unknown")
+			r.Showings = append(r.Showings, judge.Showing{Call: call(95), Mount: "db", Role: "shop", User: "a", Hash: target.Hash("next")})
+			r.change(92, "a", "unknown")
+			slices.SortStableFunc(r.Changes, func(a, b target.Change) int { return a.At.Compare(b.At) })
+		}, judge.Works},
+		{"an overlap does not end a rotation after the database lost a change", func(r run, wrong bool) {
+			r.change(0, "b", "first")
+			r.rotate(60)
+			r.change(choose(wrong, 5, 25), "b", "b", "lost").By = target.Call{}
+			if wrong {
+				r.Changes[len(r.Changes)-1].Secrets = []string{target.Hash("lost")}
+			}
+			slices.SortStableFunc(r.Changes, func(a, b target.Change) int { return a.At.Compare(b.At) })
+		}, judge.Dead},
+		{"static-creds warns in a calm time", func(r run, wrong bool) {
+			r.change(0, "a", "a")
+			r.show(1, 100, "a")
+			r.restore(5, 20, 30)
+			r.Showings[int(choose(wrong, 50, 25))].Warned = true
+		}, judge.Works},
+		{"static-creds warns in a fault, although the role has an overlap", func(r run, wrong bool) {
+			r.set(0.5, judge.OverlapKey("db", "shop"), map[bool]string{true: "10", false: "0"}[wrong])
+			r.change(0.7, "a", "a")
+			r.show(1, 100, "a")
+			r.Troubles = []judge.Trouble{{From: at(20), Until: at(60)}}
+			r.Showings[25].Warned = true
+		}, judge.Works},
+		{"a deleted role issues", func(r run, wrong bool) {
+			r.set(choose(wrong, 80, 95), judge.DeletedKey("db", "app"), judge.On)
+			r.lease(90, "u")
+		}, judge.Permitted},
+		{"a deleted static role shows its password", func(r run, wrong bool) {
+			r.change(0, "a", "a")
+			r.show(1, 20, "a")
+			r.set(choose(wrong, 10, 20), judge.DeletedKey("db", "shop"), judge.On)
+		}, judge.Permitted},
+		{"somebody else's account is changed", func(r run, wrong bool) {
+			r.Mounts[0].Bystanders = []string{"alice"}
+			r.change(0, "alice", "hers").By = target.Call{}
+			if c := r.change(10, "alice"); !wrong {
+				c.By = target.Call{}
+			}
+		}, judge.Permitted},
+		{"a rotation changes rights", func(r run, wrong bool) {
+			r.change(0, "a", "first")
+			r.change(10, "a", "second").Rights = map[bool]string{true: "", false: "read"}[wrong]
+		}, judge.Permitted},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}

@@ -100,13 +100,14 @@ func (j *judge) survival(m *Mount, c *Credential, node string, t Time) []excuse 
 // delay returns the excuses for a credential that is still usable after the end of its lease.
 func (j *judge) delay(m *Mount, c *Credential, t, ended Time) []excuse {
 	endedAgain, _ := j.ends(c, j.lastRestore(c, t))
+	grace := promptly + j.lag(c.Issue.Sent, t)
 	return []excuse{
 		held.when(j.maybeOn(HoldKey, t-promptly, t)),
 		frozen.when(j.suspended(m, t)),
 		retrying.when(j.troubled(m, t, t)),
-		slowLogTime.when(t < ended+promptly+j.Lag),
-		lostRevocation.when(t < endedAgain+promptly+j.Lag),
-		extended.when(t < endedAgain+j.extension(c, t)+promptly+j.Lag),
+		slowLogTime.when(t < ended+grace),
+		lostRevocation.when(t < endedAgain+grace),
+		extended.when(t < endedAgain+j.extension(c, t)+grace),
 	}
 }
 

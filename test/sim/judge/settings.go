@@ -24,6 +24,9 @@ func FrozenKey(mount string) string { return "frozen " + mount }
 // RightsKey holds the rights that a role's credentials get, as the ledger shows them.
 func RightsKey(mount, role string) string { return "rights " + mount + " " + role }
 
+// DeletedKey is On from the deletion of a role or a static role until it is written again.
+func DeletedKey(mount, role string) string { return "deleted " + mount + " " + role }
+
 // HoldersKey holds a role's max_holders.
 func HoldersKey(mount, role string) string { return "holders " + mount + " " + role }
 

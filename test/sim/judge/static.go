@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/leasehold/leasehold/test/sim/target"
 )
 
 // staticRole judges one static role.
@@ -61,8 +63,20 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 		oldFile.when(lost && redis && !r.calm(r.mount, t)),
 		notSetAgain.when(lost && redis && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
 		deleted.when(lost && redis && r.recreated(since, t)),
-		lostChange.when(!redis && r.setBack(0, t) && !r.mended(s, node, t)),
+		lostChange.when(!redis && r.setBack(r.firstSet(s), t) && !r.mended(s, node, t)),
 	}
+}
+
+// firstSet returns when a password first reached the target. What a database has lost before that rotation excuses nothing after it.
+func (r staticRole) firstSet(s Showing) Time {
+	first := Never
+	for _, node := range r.mount.Nodes {
+		past := r.timelines[accountAt{node, s.User}]
+		if i := slices.IndexFunc(past, func(c target.Change) bool { return slices.Contains(c.Secrets, s.Hash) }); i >= 0 {
+			first = min(first, r.since(past[i].At))
+		}
+	}
+	return first
 }
 
 // mended reports whether a database has lost a password so soon after its rotation that Leasehold must have set it again by a time.
@@ -105,6 +119,9 @@ func (r staticRole) setBack(from, until Time) bool {
 // checkShown is invariant 1 at the moment of a read: the password that is shown works.
 func (r staticRole) checkShown() {
 	for _, s := range r.shown {
+		if s.Warned {
+			continue
+		}
 		for _, node := range r.running(r.mount, s.Got) {
 			works := func(t Time) bool { return r.works(node, s.User, s.Hash, t) }
 			if slices.ContainsFunc(r.samples(r.mount, s.Sent, s.Got+1, s.User), works) {
@@ -112,11 +129,28 @@ func (r staticRole) checkShown() {
 			}
 			f := r.finding(Works, s, s.Got)
 			excuses := append(r.lostByTarget(s, node, s.Got),
-				warned.when(s.Warned),
 				pausedRestore.when(len(r.restored(0, s.Got)) > 0 && r.maybePaused(s.Sent-promptly, s.Got)))
 			if !r.excused(f, excuses...) {
 				r.report(f, "is shown without a warning, and does not work at %s", node)
 			}
+		}
+	}
+}
+
+// checkWarnings is invariant 1 for reads with a warning, which promise nothing. The manual has two reasons for one: a rotation without
+// overlap that was interrupted, and a password from before a restore that has not been tried, or that a paused role cannot replace.
+func (r staticRole) checkWarnings() {
+	for _, s := range r.shown {
+		if !s.Warned {
+			continue
+		}
+		set := r.firstSet(s)
+		hindered := r.troubled(r.mount, s.Sent, s.Got) || r.heldWithin(s.Sent-promptly, s.Got)
+		overlap, _ := r.overlaps(r.mount, r.Name, set, s.Got)
+		interrupted := hindered && (overlap == 0 || r.happened(SkipOverlap, set, s.Got))
+		restored := len(r.restored(set, s.Got)) > 0 && (hindered || r.maybePaused(s.Sent-promptly, s.Got))
+		if f := r.finding(Works, s, s.Got); !r.excused(f, warned.when(interrupted), warnedRestore.when(restored)) {
+			r.report(f, "is shown with a warning, for which there is no reason")
 		}
 	}
 }

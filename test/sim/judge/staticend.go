@@ -45,13 +45,13 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 	if !r.excused(f,
 		suspended.when(r.suspended(r.mount, t)),
 		retried.when(r.troubled(r.mount, t, t)),
-		slowLogTime.when(t < successor.Got+overlap+promptly+r.Lag),
-		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.Lag, t)),
+		slowLogTime.when(t < successor.Got+overlap+promptly+r.lag(successor.Sent, t)),
+		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.lag(old.Sent, t), t)),
 		deleted.when(r.recreated(old.Sent, t) || restored && r.recreated(restores[0].Snapshot.Sent, t)),
 		notSetAgain.when(returned && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
 		pausedRestore.when(restored && r.maybePaused(restores[0].Sent, t)),
 		takenOverRestore.when(restored && r.takenOver(t)),
-		lostChange.when(!r.mount.Repairs && r.setBack(old.Sent, t) && !r.mended(successor, node, t)),
+		lostChange.when(!r.mount.Repairs && r.setBack(max(old.Sent, r.firstSet(successor)), t) && !r.mended(successor, node, t)),
 	) {
 		r.report(f, "is usable at %s, although its successor was shown at %s", node, seconds(successor.Got))
 	}
@@ -84,27 +84,5 @@ func (r staticRole) checkLeaks() {
 				}
 			}
 		}
-	}
-}
-
-// checkSchedule is invariant 2 for a role's period: a rotation that is due happens, at the latest after the overlaps that it waits for.
-func (r staticRole) checkSchedule() {
-	var due Showing
-	for _, s := range r.shown {
-		if s.Hash != due.Hash || due.TTL > 0 || s.TTL > 0 || !r.calm(r.mount, due.Sent) {
-			due = s
-		}
-		_, overlap := r.overlaps(r.mount, r.Name, due.Sent-attemptLimit, s.Got)
-		period, _ := r.numbers(PeriodKey(r.mount.Name, r.Name), due.Sent, s.Got)
-		if s.Sent < due.Got+2*overlap+promptly+r.Lag {
-			continue
-		}
-		f := r.finding(Dead, s, s.Got)
-		if period == 0 || r.maybePaused(due.Sent, s.Got) ||
-			r.excused(f, suspended.when(r.heldWithin(due.Sent, s.Got)), retried.when(r.troubled(r.mount, due.Sent, s.Got))) {
-			due = s
-			continue
-		}
-		r.report(f, "is still shown, although its rotation has been due since %s", seconds(due.Got))
 	}
 }

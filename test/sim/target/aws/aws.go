@@ -96,6 +96,16 @@ func (m *Model) ResetOwnAccount() {
 	})
 }
 
+// Bystander creates a user of somebody else, and returns the IDs of its keys. IAM chooses their secrets.
+func (m *Model) Bystander(name, _ string) (ids []string) {
+	m.Do(func() {
+		m.iam.AddUser(name)
+		m.record(name, target.Call{})
+		ids = m.keyIDs[name]
+	})
+	return ids
+}
+
 func describe(r *httphost.Request) (what string, writes bool) {
 	form := formOf(r)
 	action := form.Get("Action")

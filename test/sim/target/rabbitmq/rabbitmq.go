@@ -100,6 +100,16 @@ func (m *Model) ResetOwnAccount() {
 	})
 }
 
+// Bystander creates a user of somebody else, and returns its name in the ledger.
+func (m *Model) Bystander(name, password string) []string {
+	m.Do(func() {
+		m.setUser(name, hashOf(password), nil)
+		m.users[name].vhosts["/"] = permission{Read: ".*"}
+		m.record(name, target.Call{})
+	})
+	return []string{name}
+}
+
 // setUser creates a user, or replaces its password and tags.
 func (m *Model) setUser(name, hash string, tags []string) {
 	if m.users[name] == nil {

@@ -75,6 +75,15 @@ func (*Model) IsOwnAccount(name string) bool { return name == ownAccount }
 // ResetOwnAccount implements httphost.Model. The signing key never changes, so there is nothing to do.
 func (*Model) ResetOwnAccount() {}
 
+// Bystander creates an account of somebody else, and returns its name in the ledger.
+func (m *Model) Bystander(name, password string) []string {
+	m.Do(func() {
+		m.accounts[name] = &account{password: password, scope: "other", created: time.Now(), end: time.Now().Add(24 * time.Hour)}
+		m.record(name, target.Call{})
+	})
+	return []string{name}
+}
+
 func (m *Model) newPassword() string {
 	m.passwords++
 	return target.Hash(fmt.Sprintf("%s/%d", m.node, m.passwords))[:32]
