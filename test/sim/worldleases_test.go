@@ -14,6 +14,7 @@ import (
 
 var clientOperations = []operation{
 	{name: "lease", times: 12, share: 90, run: func(a *actor) { a.hold(a.anyMount(), shortRole) }},
+	{name: "keep a lease", times: 4, share: 75, run: onMount((*actor).keep)},
 	{name: "lease for long", times: 5, share: 70, run: func(a *actor) { a.issue(a.anyMount(), longRole) }},
 	{name: "wait for max_holders", times: 12, share: 40, run: func(a *actor) { a.hold(a.anyMount(), soloRole) }},
 	{name: "revoke a lease", times: 4, share: 40, run: func(a *actor) { a.withCredential(a.revoke) }},
@@ -92,7 +93,30 @@ func (a *actor) hold(m *mount, role string) {
 	}
 }
 
-func (a *actor) renew(m *mount, c *judge.Credential) {
+// keep is an application that renews in time, so that its credential must work for several TTLs. It stops with the busy time.
+func (a *actor) keep(m *mount) {
+	c := a.issue(m, shortRole)
+	if c == nil {
+		return
+	}
+	var term judge.Term
+	a.record(func(*judge.History) { term = c.Terms[0] })
+	for range 4 + a.rng.IntN(6) {
+		due := term.Sent + term.TTL*time.Duration(50+a.rng.IntN(30))/100
+		if due > a.begin+busyTime {
+			return
+		}
+		time.Sleep(due - a.since())
+		switch next := a.renew(m, c); next.Outcome {
+		case judge.OK:
+			term = next
+		case judge.Refused:
+			return
+		}
+	}
+}
+
+func (a *actor) renew(m *mount, c *judge.Credential) judge.Term {
 	ttl := time.Duration(6+a.rng.IntN(10)) * time.Second
 	r := a.call(m.root(), "renew "+c.LeaseID+" by "+ttl.String(), func(ctx context.Context, client *api.Client) error {
 		secret, err := client.RenewLease(ctx, c.LeaseID, ttl)
@@ -101,7 +125,9 @@ func (a *actor) renew(m *mount, c *judge.Credential) {
 		}
 		return err
 	})
-	a.record(func(*judge.History) { c.Terms = append(c.Terms, judge.Term{Call: r.Call, TTL: ttl}) })
+	term := judge.Term{Call: r.Call, TTL: ttl}
+	a.record(func(*judge.History) { c.Terms = append(c.Terms, term) })
+	return term
 }
 
 // withCredential does something to a random credential, whether it lives or not.

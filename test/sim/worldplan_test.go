@@ -2,8 +2,11 @@ package sim
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"testing"
 	"time"
 )
 
@@ -38,59 +41,103 @@ type operation struct {
 	needs string // another operation, without which this one does nothing
 }
 
+// operationGroup is a set of related operations, which some plans favour together.
+type operationGroup struct {
+	name       string
+	operations []operation
+}
+
 // operationGroups lists all operations. To add one, see CONTRIBUTING.md.
-func operationGroups() [][]operation {
-	return [][]operation{
-		clientOperations, lockOperations, repeatOperations, staticOperations, operatorOperations, accessOperations, backupOperations,
+func operationGroups() []operationGroup {
+	return []operationGroup{
+		{"clients", clientOperations},
+		{"locks", lockOperations},
+		{"repeats", repeatOperations},
+		{"static roles", staticOperations},
+		{"operator", operatorOperations},
+		{"access", accessOperations},
+		{"backups", backupOperations},
 	}
 }
 
-func operations() []operation { return slices.Concat(operationGroups()...) }
+func operations() (all []operation) {
+	for _, group := range operationGroups() {
+		all = append(all, group.operations...)
+	}
+	return all
+}
+
+// generators returns a function that gives each name its own random generator, seeded by the seed and the name. A new operation or
+// fault thus does not shift the choices of the others.
+func generators(seed uint64) func(name string) *rand.Rand {
+	byName := make(map[string]*rand.Rand)
+	return func(name string) *rand.Rand {
+		if byName[name] == nil {
+			byName[name] = rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendf(nil, "%d %s", seed, name))))
+		}
+		return byName[name]
+	}
+}
 
 // planOf returns the plan of a seed. Each has only some of the operations and faults, but has those several times, so that rare
-// pairs meet. One group of operations is twice as likely as usual.
-func planOf(seed uint64) plan {
-	rng := rand.New(rand.NewPCG(seed, 4))
+// pairs meet. In some plans, a group of operations is twice as likely as usual.
+func planOf(seed uint64) plan { return planFrom(seed, operationGroups(), targetFaults) }
+
+func planFrom(seed uint64, groups []operationGroup, atTargets []fault) plan {
+	rngOf := generators(seed)
+	rng := rngOf("plan")
 	p := plan{Seed: seed, Statics: rng.IntN(4) > 0, Audit: rng.IntN(6) == 0, Flaky: rng.IntN(3) == 0, SlowTimers: rng.IntN(8) > 0}
+	// Each restore, pause or further fault brings exemptions, so a quiet plan finds what a busy one hides.
+	quiet := rng.IntN(4) == 0
 	for range 1 + rng.IntN(4)/3 {
 		p.Kinds = append(p.Kinds, pick(rng, weightedKinds))
 	}
-	// Each restore, pause or further fault brings exemptions, so a quiet plan finds what a busy one hides.
-	quiet := rng.IntN(4) == 0
-	favourite := rng.IntN(len(operationGroups()))
-	for i, group := range operationGroups() {
-		for _, o := range group {
+	for _, group := range groups {
+		favoured := rngOf("group "+group.name).IntN(7) == 0
+		for _, o := range group.operations {
 			share := o.share
 			if quiet {
 				share /= 3
-			} else if i == favourite {
+			} else if favoured {
 				share *= 2
 			}
-			if rng.IntN(100) < share {
-				p.add(rng, o.name, o.times, o.needs)
+			if rngOf(o.name).IntN(100) < share {
+				p.add(rngOf(o.name), o.name, o.times, o.needs)
 			}
 		}
 	}
-	own := faultsOfKind[p.Kinds[0]]
-	switch {
-	case quiet && len(own) > 0:
-		p.add(rng, pick(rng, own).name, 1, "")
-	case rng.IntN(3) > 0: // without faults, the rules allow much less
-		p.addFaults(rng, own)
-	}
+	p.addFaults(rngOf, atTargets, quiet)
 	slices.SortStableFunc(p.Steps, func(a, b planStep) int { return cmp.Compare(a.At, b.At) })
 	return p
 }
 
-func (p *plan) addFaults(rng *rand.Rand, own []fault) {
-	for range 1 + rng.IntN(3) {
-		p.add(rng, pick(rng, pick(rng, [][]fault{clusterFaults(), targetFaults, targetFaults})).name, 3, "")
+func (p *plan) addFaults(rngOf func(string) *rand.Rand, atTargets []fault, quiet bool) {
+	// Each fault draws a number and the highest wins, so a new fault changes only the plans that get it.
+	addOneOf := func(faults []fault, most int) {
+		name, highest := "", uint64(0)
+		for _, f := range faults {
+			if n := rngOf("choice of " + f.name).Uint64(); n >= highest {
+				name, highest = f.name, n
+			}
+		}
+		p.add(rngOf(name), name, most, "")
 	}
-	if len(own) > 0 && rng.IntN(4) > 0 {
-		p.add(rng, pick(rng, own).name, 2, "")
+	rng, own := rngOf("faults"), faultsOfKind[p.Kinds[0]]
+	if quiet && len(own) > 0 {
+		addOneOf(own, 1)
+		return
+	}
+	if rng.IntN(3) == 0 { // without faults, the rules allow much less
+		return
+	}
+	for range 1 + rng.IntN(3) {
+		addOneOf(pick(rng, [][]fault{clusterFaults(), atTargets, atTargets}), 3)
+	}
+	if rng.IntN(4) > 0 && len(own) > 0 {
+		addOneOf(own, 2)
 	}
 	if rng.IntN(4) == 0 {
-		p.add(rng, clusterLost.name, 1, saveSnapshot)
+		p.add(rngOf(clusterLost.name), clusterLost.name, 1, saveSnapshot)
 	}
 }
 
@@ -114,4 +161,27 @@ func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] 
 
 func between(rng *rand.Rand, least, most time.Duration) time.Duration {
 	return least + time.Duration(rng.Int64N(int64(most-least)))
+}
+
+func TestANewOperationOrFaultLeavesOtherStepsAlone(t *testing.T) {
+	isNew := func(st planStep) bool { return st.Name == "new" }
+	groups := slices.Insert(operationGroups(), 0, operationGroup{"new", []operation{{name: "new", times: 3, share: 50}}})
+	atTargets := slices.Concat([]fault{{name: "new"}}, targetFaults)
+	withOperation, withFault := 0, 0
+	for seed := range uint64(200) {
+		want := planOf(seed).Steps
+		got := planFrom(seed, groups, targetFaults).Steps
+		withOperation += len(got) - len(want)
+		if got = slices.DeleteFunc(got, isNew); !slices.Equal(got, want) {
+			t.Fatalf("seed %d with a new operation: the other steps are %v, want %v", seed, got, want)
+		}
+		if got = planFrom(seed, operationGroups(), atTargets).Steps; slices.ContainsFunc(got, isNew) {
+			withFault++
+		} else if !slices.Equal(got, want) {
+			t.Fatalf("seed %d does not get the new fault: its steps are %v, want %v", seed, got, want)
+		}
+	}
+	if withOperation == 0 || withFault == 0 {
+		t.Errorf("the new operation has %d steps and the new fault is in %d plans, want some of each", withOperation, withFault)
+	}
 }

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"encoding/json"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -59,13 +58,16 @@ func writingRoutes(t *testing.T) (routes []string) {
 	return routes
 }
 
+// mountPaths are the paths at which operations mount engines.
+var mountPaths = []string{homePath, otherPath, locksPath}
+
 var parameter = regexp.MustCompile(`\{\w+\}`)
 
 // routeOf returns the route that serves a request: of those that match, the one with the most fixed text.
 func routeOf(request string, routes []string) (best string) {
 	request = strings.Replace(request, "PUT ", "POST ", 1)
 	for _, route := range routes {
-		pattern := strings.NewReplacer("{mount_path}", "("+homePath+"|"+otherPath+"|"+locksPath+")", "{name}", "[^/]+").Replace(route)
+		pattern := strings.NewReplacer("{mount_path}", "("+strings.Join(mountPaths, "|")+")", "{name}", "[^/]+").Replace(route)
 		matches := regexp.MustCompile("^" + parameter.ReplaceAllString(pattern, ".+") + "$").MatchString(request)
 		if matches && len(parameter.ReplaceAllString(route, "")) > len(parameter.ReplaceAllString(best, "")) {
 			best = route
@@ -76,8 +78,9 @@ func routeOf(request string, routes []string) (best string) {
 
 // planOfEverything has each operation several times, and no fault.
 func planOfEverything(seed uint64, kinds ...string) plan {
-	p, rng := plan{Seed: seed, Kinds: kinds, Statics: true, Audit: true, SlowTimers: true}, rand.New(rand.NewPCG(seed, 4))
+	p, rngOf := plan{Seed: seed, Kinds: kinds, Statics: true, Audit: true, SlowTimers: true}, generators(seed)
 	for _, o := range operations() {
+		rng := rngOf(o.name)
 		for range 4 {
 			p.Steps = append(p.Steps, planStep{between(rng, 0, busyTime), o.name, rng.Uint64()})
 		}
@@ -85,33 +88,49 @@ func planOfEverything(seed uint64, kinds ...string) plan {
 	return p
 }
 
+// routePlans limits the plans that are run to reach all routes. Only a route that no operation calls makes the test run them all.
+const routePlans = 60
+
 // A new route must join the simulation, or say why it need not.
 func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
-	routes, called := writingRoutes(t), make(map[string]bool)
-	for seed, kinds := range [][]string{{"redis", "redis"}, {"postgres", "mysql"}, {"rabbitmq", "webhook"}, {"aws"}, {"rabbitmq"}} {
-		report := runPlan(planOfEverything(uint64(seed), kinds...))
-		if report.Story != "" {
-			t.Errorf("every operation at %v:\n%s", kinds, report.Story)
-		}
-		for _, request := range report.Routes {
-			called[routeOf(request, routes)] = true
-		}
-	}
-	excused := make(map[string]bool)
+	routes := writingRoutes(t)
+	missing, excuses := slices.Clone(routes), make(map[string][]string) // the routes of each pattern that have not been called
 	for _, patterns := range excusedRoutes {
 		for _, pattern := range patterns {
 			matches := regexp.MustCompile("^" + pattern + "$").MatchString
 			if !slices.ContainsFunc(routes, matches) {
 				t.Errorf("%s is excused, and is no route", pattern)
+				continue
 			}
-			for _, route := range routes {
-				excused[route] = excused[route] || matches(route)
-			}
+			excuses[pattern] = slices.DeleteFunc(slices.Clone(routes), func(route string) bool { return !matches(route) })
+			missing = slices.DeleteFunc(missing, matches)
 		}
 	}
-	for _, route := range routes {
-		if !called[route] && !excused[route] {
-			t.Errorf("no operation succeeds at %s: add one, or a reason to excusedRoutes", route)
+	kinds := [][]string{{"redis", "redis"}, {"postgres", "mysql"}, {"rabbitmq", "webhook"}, {"aws"}}
+	// Whether a call succeeds depends on the steps before it, so some routes take several plans.
+	for seed := 0; seed < len(kinds) || len(missing) > 0 && seed < routePlans; seed++ {
+		p := planOfEverything(uint64(seed), kinds[seed%len(kinds)]...)
+		report := runPlan(p)
+		if report.Story != "" {
+			t.Fatalf("plan %d of every operation, at %v:\n%s", seed, p.Kinds, report.Story)
+		}
+		called := make(map[string]bool)
+		for _, request := range report.Routes {
+			called[routeOf(request, routes)] = true
+		}
+		isCalled := func(route string) bool { return called[route] }
+		missing = slices.DeleteFunc(missing, isCalled)
+		for pattern := range excuses {
+			excuses[pattern] = slices.DeleteFunc(excuses[pattern], isCalled)
+		}
+		t.Logf("after plan %d, %d routes are missing", seed, len(missing))
+	}
+	for _, route := range missing {
+		t.Errorf("no operation succeeds at %s in %d plans: add one, or a reason to excusedRoutes", route, routePlans)
+	}
+	for pattern, uncalled := range excuses {
+		if len(uncalled) == 0 {
+			t.Errorf("%s is excused, but all its routes are generated: remove it from excusedRoutes", pattern)
 		}
 	}
 }
