@@ -18,7 +18,7 @@ import (
 // TestRemovedFixes builds the simulation without each fix in turn, and prints the first seed that fails. A seed counts only if it
 // passes with the fix.
 func TestRemovedFixes(t *testing.T) {
-	first, runs := number(t, "LEASEHOLD_SIM_SEED", 1), number(t, "LEASEHOLD_SIM_RUNS", 200)
+	first, runs := seedRange(t, 1, 200)
 	for _, f := range removedFixes {
 		t.Run(f.commit, func(t *testing.T) {
 			seed, found := firstFailure(f.build(t), first, runs)

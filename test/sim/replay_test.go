@@ -23,7 +23,7 @@ func TestReplay(t *testing.T) {
 	if !replays() {
 		t.Fatal(`this binary was built without the overlay: run "scripts/simulate.sh replay"`)
 	}
-	first, runs := number(t, "LEASEHOLD_SIM_SEED", 1), number(t, "LEASEHOLD_SIM_RUNS", replayRuns)
+	first, runs := seedRange(t, 1, replayRuns)
 	var repeated atomic.Uint64
 	var workers errgroup.Group
 	workers.SetLimit(runtime.GOMAXPROCS(0))

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/test/sim/judge"
 	"github.com/leasehold/leasehold/test/sim/target"
@@ -74,8 +75,11 @@ func describeFields(fields map[string]any) (text string) {
 	return text
 }
 
-func describeChange(c target.Change) string {
+func describeChange(c target.Change, start time.Time) string {
 	state := fmt.Sprintf("has the passwords %.6s and %d sessions", c.Secrets, c.Sessions)
+	if !c.Until.IsZero() {
+		state += fmt.Sprintf(", and expires at %.3f", c.Until.Sub(start).Seconds())
+	}
 	if c.Gone {
 		state = fmt.Sprintf("is gone, with %d sessions", c.Sessions)
 	}
@@ -93,7 +97,7 @@ func (w *world) allLines() []line {
 	}
 	for _, c := range w.facts.Changes {
 		name, _, _ := strings.Cut(c.Node, "-") // nodes are named after their mount
-		lines = append(lines, line{at: c.At.Sub(w.start), kind: accountLine, account: c.Name, mount: name, text: describeChange(c)})
+		lines = append(lines, line{at: c.At.Sub(w.start), kind: accountLine, account: c.Name, mount: name, text: describeChange(c, w.start)})
 	}
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.at, b.at) })
 	return lines
