@@ -14,7 +14,7 @@ import (
 
 var clientOperations = []operation{
 	{name: "lease", times: 12, share: 90, run: func(a *actor) { a.hold(a.anyMount(), shortRole) }},
-	{name: "keep a lease", times: 4, share: 75, run: onMount((*actor).keep)},
+	{name: "keep a lease", times: 8, share: 90, run: onMount((*actor).keep)},
 	{name: "lease for long", times: 5, share: 70, run: func(a *actor) { a.issue(a.anyMount(), longRole) }},
 	{name: "wait for max_holders", times: 12, share: 40, run: func(a *actor) { a.hold(a.anyMount(), soloRole) }},
 	{name: "revoke a lease", times: 4, share: 40, run: func(a *actor) { a.withCredential(a.revoke) }},
