@@ -30,6 +30,8 @@ type Route struct {
 	// ChangesAccount marks a call that changes the engine's own account at the target. It is refused while another cluster may
 	// use that account.
 	ChangesAccount bool
+	// Once marks a login that uses something up outside, such as an authorization code. It is not continued after a failover.
+	Once bool
 }
 
 // Handler serves a request of one route. name is the part of the path that matched the braces.

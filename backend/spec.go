@@ -49,6 +49,9 @@ type Spec struct {
 	// HasItem reports whether inventories list the object of a lease with this Internal. Nil: they list all. They cannot list
 	// credentials that only expire, for example.
 	HasItem func(internal []byte) bool
+	// Fenced means that the Target refuses a call with a lower fencing index than it has seen for that name. At other targets, an
+	// issuance that a failover has interrupted continues under a new name.
+	Fenced bool
 	// Accounts is set if the engine logs in at its Target with stored credentials, which a restore may outdate.
 	Accounts Accounts
 	// Tasks are the periodic work at the Target.

@@ -96,6 +96,14 @@ func (n *Node) handlers() map[peer.Verb]peer.Handler {
 	}
 }
 
+// Leadership returns a context that ends with this node's present leadership; nil if it is not Ready.
+func (n *Node) Leadership() context.Context {
+	if l := n.term.Load(); l != nil {
+		return l.ctx
+	}
+	return nil
+}
+
 // Register adds a duty. It starts at once if the node leads.
 func (n *Node) Register(d Duty) { n.leading.duties.add(d) }
 

@@ -28,7 +28,10 @@ const (
 type Duty func(ctx context.Context) error
 
 // leadership is a leadership of this node that is ready.
-type leadership struct{ term uint64 }
+type leadership struct {
+	term uint64
+	ctx  context.Context // ends with it
+}
 
 // dutyList holds the duties. More can be registered while the node leads.
 type dutyList struct {
@@ -163,7 +166,7 @@ func (l *leading) serve(leading context.Context) error {
 	err := l.takeOver(ctx, term)
 	if err == nil {
 		l.age.record(l.state.Applied(), begun) // a majority has accepted entries of this term since
-		l.term.Store(&leadership{term: term})
+		l.term.Store(&leadership{term: term, ctx: ctx})
 		l.leaderChanges.notify()
 		l.log.Info("leading", "term", term)
 		l.problems.Report(health.LeadershipFails, "", nil)

@@ -33,6 +33,7 @@ func (s *State) Apply(index uint64, entry []byte) ([]Result, error) {
 		return nil, fmt.Errorf("entry %d: %w", index, err)
 	}
 	c.index = max(c.index, index)
+	epoch := c.epoch
 	var results []Result
 	if malformed {
 		c.malformed++
@@ -44,12 +45,7 @@ func (s *State) Apply(index uint64, entry []byte) ([]Result, error) {
 		c.prefetchRenewals(cmds)
 		for i, d := range cmds {
 			c.seq++
-			if d.cmd != nil {
-				d.apply(c, &results[i], d.cmd)
-			} else {
-				c.malformed++
-				results[i].Err = lease.Errorf(lease.Internal, "malformed command")
-			}
+			c.execute(d, &results[i])
 			c = s.core // a restore may have replaced it
 			results[i].Index, results[i].Seq, results[i].Now = index, c.seq, c.now
 			c.settleLocks()
@@ -61,8 +57,25 @@ func (s *State) Apply(index uint64, entry []byte) ([]Result, error) {
 		c.leases.Drain(c.now, drainLimit)
 	}
 	s.mu.Unlock()
+	s.calls.record(cmds, results)
+	if c.epoch != epoch {
+		s.calls.begin(c.epoch)
+	}
 	s.reached(index)
 	return results, nil
+}
+
+// execute applies one command. A step that comes after its term is refused, because its call may have been continued without it (S25).
+func (c *core) execute(d decoded, r *Result) {
+	switch {
+	case d.cmd == nil:
+		c.malformed++
+		r.Err = lease.Errorf(lease.Internal, "malformed command")
+	case d.step.Call != 0 && d.step.Term != c.epoch:
+		r.Err = lease.ErrNotLeader
+	default:
+		d.apply(c, r, d.cmd)
+	}
 }
 
 // prefetchRenewals prepares for the renewals among the commands of an entry.

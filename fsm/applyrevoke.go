@@ -125,7 +125,7 @@ func (c *core) end(rec *leases.Record, cause lease.Cause, job uint64, force bool
 // intent may still be at work. A target that is asked too early reports that there is nothing to destroy, and a credential that
 // is created afterwards would stay for ever. So an intent waits until its creator abandons it, or until its deadline (S8, S12).
 func (c *core) firstAttempt(l *lease.Lease, cause lease.Cause) lease.Time {
-	if l.Status == lease.Pending && cause != lease.CauseAbandoned && c.level >= feature.WaitingIntents {
+	if l.Status == lease.Pending && !cause.Unfinished() && c.level >= feature.WaitingIntents {
 		return max(l.ExpireTime, c.now)
 	}
 	return c.now

@@ -14,17 +14,48 @@ import (
 // entryVersion is the format of the entries that this build writes. It is also the newest that it can read.
 const entryVersion = 1
 
-// EncodeCommand encodes cmd for EncodeEntry: its length, its type number, its body.
+// stepNumber is no type of command. It precedes the Step of a command, which its own type number follows.
+const stepNumber = 170
+
+// maxStepSize is the most bytes that a Step takes, with stepNumber.
+const maxStepSize = 1 + 8 + binary.MaxVarintLen64 + binary.MaxVarintLen32
+
+// EncodeCommand encodes cmd for EncodeEntry: its length, its Step if it has one, its type number, its body.
 func EncodeCommand(cmd Command) ([]byte, error) {
+	step := make([]byte, 0, maxStepSize)
+	if in, ok := cmd.(*InCall); ok {
+		cmd, step = in.Command, in.Step.append(step)
+	}
 	t := byMessage[reflect.TypeOf(cmd)]
 	if t == nil {
 		return nil, fmt.Errorf("%T is not a command", cmd)
 	}
-	size := proto.Size(cmd)
-	buf := make([]byte, 0, size+1+binary.MaxVarintLen32)
-	buf = binary.AppendUvarint(buf, uint64(size+1))
-	buf = append(buf, t.number)
+	size := len(step) + 1 + proto.Size(cmd)
+	buf := make([]byte, 0, size+binary.MaxVarintLen32)
+	buf = binary.AppendUvarint(buf, uint64(size))
+	buf = append(append(buf, step...), t.number)
 	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(buf, cmd)
+}
+
+func (s Step) append(buf []byte) []byte {
+	buf = binary.LittleEndian.AppendUint64(append(buf, stepNumber), s.Call)
+	return binary.AppendUvarint(binary.AppendUvarint(buf, s.Term), uint64(s.Item))
+}
+
+// decodeStep decodes what follows stepNumber. rest is empty if the bytes are malformed.
+func decodeStep(body []byte) (s Step, rest []byte) {
+	if len(body) < 8 {
+		return s, nil
+	}
+	term, n := binary.Uvarint(body[8:])
+	if n <= 0 {
+		return s, nil
+	}
+	item, m := binary.Uvarint(body[8+n:])
+	if m <= 0 {
+		return s, nil
+	}
+	return Step{binary.LittleEndian.Uint64(body), term, uint32(item)}, body[8+n+m:]
 }
 
 // EncodeEntry packs encoded commands into one log entry with the log time now.
@@ -50,7 +81,8 @@ var errMalformed = errors.New("malformed")
 // decoded is one command of an entry; cmd is nil when its bytes are malformed.
 type decoded struct {
 	*commandType
-	cmd Command
+	cmd  Command
+	step Step // zero if it has none
 }
 
 // decodeEntry returns an entry's commands. It returns errMalformed for invalid bytes, and another error, which must stop the
@@ -98,6 +130,13 @@ func decodeEntry(entry []byte) (lease.Time, []decoded, error) {
 }
 
 func decodeCommand(number byte, body []byte) (decoded, error) {
+	var step Step
+	if number == stepNumber {
+		if step, body = decodeStep(body); len(body) == 0 {
+			return decoded{}, nil
+		}
+		number, body = body[0], body[1:]
+	}
 	t := byNumber[number]
 	if t == nil {
 		return decoded{}, fmt.Errorf("the log holds a command of type %d that this build does not know: "+
@@ -107,5 +146,5 @@ func decodeCommand(number byte, body []byte) (decoded, error) {
 	if err := proto.Unmarshal(body, cmd); err != nil {
 		return decoded{commandType: t}, nil
 	}
-	return decoded{t, cmd}, nil
+	return decoded{t, cmd, step}, nil
 }

@@ -125,6 +125,8 @@ var commandTypes = [...]commandType{
 	define(161, 9, func(c *core, _ *Result, m *command.DeletePasswordPolicy) {
 		c.passwordPolicies.Delete(m.Namespace, m.Name)
 	}),
+
+	// 170 is stepNumber.
 }
 
 // byNumber and byMessage find a row, nil if there is none. They never change after initialization.

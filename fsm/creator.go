@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/command"
@@ -25,8 +26,17 @@ func (c *core) applyResume(r *Result, cmd *command.Resume) {
 		r.Err = lease.ErrChanged
 		return
 	}
-	c.keys.ReplaceCreator(cmd.Id, c.seq, c.now.Add(time.Duration(max(cmd.Timeout, 1))))
-	l := *rec.Lease
+	l, deadline := *rec.Lease, c.now.Add(time.Duration(max(cmd.Timeout, 1)))
+	if cmd.ExternalName != "" {
+		if r.Err = c.leaveName(rec.Lease, cmd, deadline); r.Err != nil {
+			return
+		}
+		l.SetCredential(cmd.ExternalName, cmd.Internal)
+	}
+	if cmd.ExternalName != "" || cmd.Fenced {
+		c.keys.DisarmCreators(cmd.Id)
+	}
+	c.keys.ReplaceCreator(cmd.Id, c.seq, deadline)
 	l.Fence = c.seq
 	r.Lease = &l
 	c.seq++
@@ -34,6 +44,35 @@ func (c *core) applyResume(r *Result, cmd *command.Resume) {
 	kept.Fence = c.seq
 	c.replace(rec, &kept)
 }
+
+// leaveName gives the name of a lease's credential to a new lease, which ends at once. So the name is destroyed now, and again when
+// its creators must have finished, but not before earliest.
+func (c *core) leaveName(l *lease.Lease, cmd *command.Resume, earliest lease.Time) *lease.Error {
+	if !strings.HasPrefix(cmd.LeftoverId, l.Path()+"/") || c.leases.Get(cmd.LeftoverId) != nil {
+		return lease.Errorf(lease.Conflict, "lease ID %q is in use, or not below %q", cmd.LeftoverId, l.Path())
+	}
+	deadline := max(c.creatorDeadline(l), earliest)
+	left := &lease.Lease{
+		ID: cmd.LeftoverId, Source: l.Source, Request: l.Request, Status: lease.Pending, Seq: c.seq, Fence: c.seq,
+		IssueTime: c.now, ExpireTime: deadline,
+	}
+	left.With(lease.Details{Path: l.Path(), ExternalName: l.ExternalName(), Internal: cmd.LeftoverInternal, Labels: l.Labels()})
+	c.keys.ReplaceCreator(left.ID, c.seq, deadline)
+	c.leases.Insert(left)
+	c.end(c.leases.Get(left.ID), lease.CauseRenamed, 0, false)
+	return nil
+}
+
+// creatorDeadline returns until when any creator of a lease may be at work, 0 if none is.
+func (c *core) creatorDeadline(l *lease.Lease) lease.Time {
+	if l.Status == lease.Pending && !c.keys.HasCreator(l.ID) {
+		return l.ExpireTime
+	}
+	return c.keys.CreatorDeadline(l.ID)
+}
+
+// MayBeCreating reports whether a creator of a lease has not said that it is done. Its call may still reach the target.
+func (v *View) MayBeCreating(l *lease.Lease) bool { return v.c.creatorDeadline(l) != 0 }
 
 // leaseOfCreator returns the lease, provided that fence belongs to its latest creator.
 func (c *core) leaseOfCreator(id string, fence uint64) (*leases.Record, *lease.Error) {

@@ -50,6 +50,12 @@
 // activate or abandon the intent. An Idempotency-Key belongs to the lease that was created with it. If the intent never became
 // active, the key is free again when the lease is gone.
 //
+// # Calls
+//
+// A command may be a Step of a client's call, which is refused in any other term than the one it names. The node that the client
+// reached follows these steps in memory. So when it has applied a later Epoch, it knows the Progress of the call, and can have the
+// next leader continue it.
+//
 // # Locks
 //
 // A lock is a lease that holds a slot of a name. Requests that wait for a slot are state too, and have no lease yet. After every

@@ -10,6 +10,7 @@ func (c *core) applyPutEntry(r *Result, m *command.PutEntry) {
 
 func (c *core) applySwapEntry(r *Result, m *command.SwapEntry) {
 	if r.Err = c.mounts.CheckWritable(m.MountId); r.Err == nil {
+		r.Replaced, _, _ = c.entries.Get(m.MountId, m.Key, c.now)
 		r.Err = c.entries.Swap(m, c.now)
 	}
 }

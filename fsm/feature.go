@@ -10,6 +10,15 @@ import (
 
 // LevelOf returns the feature level that a cluster must have before cmd may be proposed.
 func LevelOf(cmd Command) uint32 {
+	if m, ok := cmd.(*InCall); ok {
+		return max(LevelOf(m.Command), feature.FinishedCalls)
+	}
+	if m, ok := cmd.(*command.Resume); ok && (m.ExternalName != "" || m.Fenced) {
+		return feature.FinishedCalls
+	}
+	if m, ok := cmd.(*command.Acquire); ok && (m.Followed || m.Replaces != "") {
+		return feature.FinishedCalls
+	}
 	if m, ok := cmd.(*command.CommitRestore); ok && (m.Drill || m.Previous != "") {
 		return feature.Drills
 	}

@@ -16,7 +16,7 @@ func forCredential(m *command.Acquire) bool { return m.Deadline > 0 }
 
 func (c *core) roleHasRoom(m *command.Acquire) bool {
 	g := m.Grant
-	return c.leases.RoleCounts(g.MountId, g.Role).Total() < int(m.Limit) && !c.provenance.hidesHolders(g.MountId)
+	return c.leases.Holders(g.MountId, g.Role) < int(m.Limit) && !c.provenance.hidesHolders(g.MountId)
 }
 
 // grantIntent stores the intent for a request whose turn has come. Its caller creates the credential.
@@ -43,8 +43,9 @@ func (c *core) roleRefusal(m *command.Acquire) *lease.Error {
 	g := m.Grant
 	mount, _ := c.mounts.Get(g.MountId)
 	n := c.leases.RoleCounts(g.MountId, g.Role)
-	ending := n.Of(lease.Revoking) + n.Of(lease.Irrevocable)
-	why := fmt.Sprintf("role %q has max_holders=%d, and leases in use: %d", g.Role, m.Limit, n.Total()-ending)
+	living := n.Of(lease.Pending) + n.Of(lease.Active)
+	ending := c.leases.Holders(g.MountId, g.Role) - living
+	why := fmt.Sprintf("role %q has max_holders=%d, and leases in use: %d", g.Role, m.Limit, living)
 	switch {
 	case c.provenance.hidesHolders(g.MountId):
 		why = fmt.Sprintf("after a restore or a recovery, role %q may have holders that the cluster does not know. They are "+

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"time"
 
@@ -34,6 +35,9 @@ func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 	w := &locks.Waiter{Name: name, Ticket: c.seq, Arrived: c.now, Request: m,
 		Until: c.now.Add(min(time.Duration(m.Wait), lease.MaxLockWait))}
 	earlier := c.locks.WaiterWithKey(m.Grant.Idempotency.GetKey())
+	if own := c.locks.Waiter(m.Replaces); own != nil {
+		earlier, w.Arrived = own, cmp.Or(own.Arrived, c.now)
+	}
 	l := c.locks.Get(name)
 	if r.Err = c.checkAcquire(l, w, earlier); r.Err != nil {
 		return
@@ -59,7 +63,7 @@ func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 	}
 }
 
-// checkAcquire returns why a request can neither have a slot nor wait. earlier is the waiter with its key, or nil.
+// checkAcquire returns why a request can neither have a slot nor wait. earlier is the waiter that it replaces, or nil.
 func (c *core) checkAcquire(l locks.Lock, w, earlier *locks.Waiter) *lease.Error {
 	m := w.Request
 	if _, _, used := c.locks.SlotOf(w.ID()); used || c.locks.Waiter(w.ID()) != nil {
@@ -68,9 +72,9 @@ func (c *core) checkAcquire(l locks.Lock, w, earlier *locks.Waiter) *lease.Error
 	if earlier != nil {
 		first, k := earlier.Request.Grant.Idempotency, m.Grant.Idempotency
 		switch {
-		case !bytes.Equal(first.Body, k.Body) || earlier.Name != w.Name:
+		case !bytes.Equal(first.GetBody(), k.GetBody()) || !bytes.Equal(first.GetKey(), k.GetKey()) || earlier.Name != w.Name:
 			return lease.Errorf(lease.Conflict, "this Idempotency-Key was used for another request")
-		case k.Attempt != 0 && k.Attempt < first.Attempt, m.Again && !earlier.Away:
+		case k.GetAttempt() != 0 && k.GetAttempt() < first.GetAttempt(), m.Again && !earlier.Away:
 			return lease.ErrSuperseded
 		}
 	}
@@ -225,6 +229,8 @@ func (c *core) settle(name string) {
 		switch l = c.locks.Get(name); {
 		case w.Until <= c.now:
 			c.endWait(w)
+		case w.Unattended:
+			return
 		case c.hasRoom(l, w.Request):
 			c.dismiss(w)
 			var r Result // the caller of one that is refused asks again, and learns why
@@ -253,7 +259,7 @@ func (c *core) dismissWaitersOf(mountID string) {
 	}
 }
 
-// endWait removes a waiter whose time is over, or whose caller has left. One with a key is away first.
+// endWait removes a waiter whose time is over, or whose caller has left. One that can come back is away first.
 func (c *core) endWait(w *locks.Waiter) {
 	c.dismiss(w)
 	if !w.Away {
@@ -261,14 +267,18 @@ func (c *core) endWait(w *locks.Waiter) {
 	}
 }
 
-// keepTicket stores a waiter as away, if it has a key with which it can come back.
+// keepTicket stores a waiter as away, if it can come back: with its key, or through the node that follows its call.
 func (c *core) keepTicket(w *locks.Waiter) {
-	if w.Key() == "" || c.locks.WaiterCount() >= maxWaiters {
+	if w.Key() == "" && !w.Unattended || c.locks.WaiterCount() >= maxWaiters {
 		return
 	}
 	g := w.Request.Grant
-	c.locks.AddWaiter(&locks.Waiter{Name: w.Name, Ticket: w.Ticket, Until: c.now.Add(lease.LockAbsence), Away: true,
-		Request: &command.Acquire{Grant: &command.Grant{Id: g.Id, MountId: g.MountId, Idempotency: g.Idempotency}}})
+	away := &locks.Waiter{Name: w.Name, Ticket: w.Ticket, Until: c.now.Add(lease.LockAbsence), Away: true,
+		Request: &command.Acquire{Grant: &command.Grant{Id: g.Id, MountId: g.MountId, Idempotency: g.Idempotency}}}
+	if w.Unattended {
+		away.Arrived = w.Arrived
+	}
+	c.locks.AddWaiter(away)
 }
 
 // applyLeave takes back an Acquire whose caller gets no response. A lease that it was granted is released, unless another call knows it.
@@ -296,13 +306,16 @@ func (c *core) applyLeave(_ *Result, m *command.Leave) {
 	c.end(rec, lease.CauseAbandoned, 0, false)
 }
 
-// handOverWaiters begins a leadership. The calls that waited have ended with the last one, and only those with a key can come back.
+// handOverWaiters begins a leadership. The calls that waited have ended with the last one, and only those can come back that have
+// a key or are followed. A followed one without a key is granted nothing before it is back, since its node may have died.
 // It cannot wait for the Epoch: the Lineage before it already grants the slots that have run out during the election.
 func (c *core) handOverWaiters() {
 	back := c.now.Add(lease.LockAbsence)
 	for _, w := range c.locks.Waiters() {
 		switch {
-		case w.Key() == "":
+		case w.Key() == "" && w.Request.Followed:
+			c.locks.ChangeWaiter(w, func(w *locks.Waiter) { w.Unattended, w.Until = true, c.now.Add(lease.LockHandOver) })
+		case w.Key() == "" && !w.Away:
 			c.dismiss(w)
 		case w.Away || w.Until > back:
 			c.locks.ChangeWaiter(w, func(w *locks.Waiter) { w.Until = back })

@@ -26,6 +26,7 @@ type State struct {
 	toCompare        newest[*Snapshot]
 	requestedRetries requestedRetries
 	watch            watchers
+	calls            calls
 }
 
 // New returns the empty state.
@@ -51,12 +52,21 @@ type Result struct {
 	Job      *lease.Job   // OpenJob, OpenTidy, RevokeToken, DisableMount, MoveMount, CloseNamespace, and Revoke of a token's lease
 	Cap      *lease.Cap   // the limit that shortened the grant
 	Quotas   []*QuotaUse  // the quotas that the new lease leaves nearly or entirely full
+	Replaced []byte       // SwapEntry: the sealed value before it
 	Slot     *LockSlot    // Acquire: that of the Lease
 	Waiting  bool         // Acquire: the request is in the queue
 	Repeated bool         // the result existed already: the Lease of the idempotency key, or the open tidy Job
 	Count    int          // of the leases that ended (Expire, Revoke, Sweep), are due (RetryRevocations) or are covered (OpenJob)
 
 	governing governing // the quotas that allowed a new lease, until it is stored
+}
+
+// Failure returns Err as an error: nil, and not a nil *lease.Error, if there is none.
+func (r *Result) Failure() error {
+	if r.Err == nil {
+		return nil
+	}
+	return r.Err
 }
 
 // Read calls fn with a consistent view of the state. fn must be short, must not block and must not call State. Values taken from

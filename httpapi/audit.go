@@ -145,6 +145,13 @@ func (a *auditor) recordHandOver(c *call) {
 	}
 }
 
+// recordInterruption closes the records of an attempt on this node. The next one has records of its own, with the same ID.
+func (a *auditor) recordInterruption(c *call) {
+	if c.requestRecorded && !c.responseRecorded {
+		_ = a.devices.Response(a.entry(c, true), &audit.Response{Error: "interrupted, and continued by the next leader"})
+	}
+}
+
 // entry returns the record of a request.
 func (a *auditor) entry(c *call, allowed bool) *audit.Request {
 	if c.auditCall != nil {

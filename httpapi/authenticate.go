@@ -50,7 +50,8 @@ type authenticator struct {
 // tokenHolder is the token of a request, read in one consistent view of the state.
 type tokenHolder struct {
 	token     *lease.Token
-	alive     bool
+	valid     bool      // neither revoked nor expired
+	alive     bool      // valid, and it has uses left
 	namespace namespace // the namespace of the token
 }
 
@@ -72,6 +73,8 @@ func (a *authenticator) authenticate(c *call) error {
 		return err
 	}
 	switch {
+	case c.committed():
+		return nil
 	case c.token.Wrapping():
 		// The only use of a wrapping token is for unwrapping; other requests must not consume it.
 		if c.route == nil || !c.route.unwraps {
@@ -94,6 +97,9 @@ func (a *authenticator) identify(c *call) error {
 		return err
 	}
 	h := a.holderOf(c, hash)
+	if earlier := c.earlier(); earlier.Used != nil || c.committed() {
+		return c.recallToken(earlier, h)
+	}
 	if secret == "" || !h.alive || !tokenparams.Permits(h.token.BoundCIDRs, c.clientAddr()) {
 		if c.badToken == nil {
 			c.badToken = a.failures.count(c, c.tokenRefusal(secret))
@@ -171,12 +177,11 @@ func (h *tokenHolder) find(v *fsm.View, hash string, now lease.Time) {
 		t = unknownToken
 	}
 	same := subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1
-	h.alive = v.TokenAlive(t, now) && same && t.NumUses != lease.SpentUses
-	h.token = t
-	if ns := v.Namespace(t.Namespace); ns != nil {
+	ns := v.Namespace(t.Namespace)
+	h.token, h.valid = t, v.TokenAlive(t, now) && same && ns != nil
+	h.alive = h.valid && t.NumUses != lease.SpentUses
+	if ns != nil {
 		h.namespace = namespace{ns.ID, ns.Path}
-	} else {
-		h.alive = false
 	}
 }
 

@@ -37,6 +37,9 @@ func (a *authorizer) authorize(c *call) error {
 		}
 	}
 	c.acl = a.acls.get(c.token)
+	if c.committed() {
+		return c.pathErr
+	}
 	if c.token.Wrapping() {
 		return c.pathErr // a wrapping token's permissions were checked when it was identified; policies do not apply
 	}

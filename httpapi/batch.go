@@ -53,7 +53,7 @@ func partSizeFor(memoryLimit uint64) int {
 
 func (h *batchHandlers) routes() []route {
 	return []route{
-		{path: "sys/leases/batch", operation: write, where: onLeader, access: unlessDenied,
+		{path: "sys/leases/batch", operation: write, where: onLeader, access: unlessDenied, finish: finished,
 			input: batchFields, body: client.LeaseBatch{}, output: client.LeaseBatchResults{},
 			serve: h.runBatch, aboutSelf: true, batch: true, help: "Issues, renews, looks up and revokes many leases: items."},
 	}
@@ -122,6 +122,10 @@ func (h *batchHandlers) runParts(b *batch, texts [][]byte) (parts []*batchPart, 
 		}
 		err := b.together.Run(b.call.ctx)
 		finish()
+		if stop := h.interruption(b, part, apart); stop != nil {
+			h.recordInterruption(parts)
+			return nil, stop
+		}
 		if err != nil && first == 0 && len(apart) == 0 && !anyProposed(part.items) {
 			return nil, err
 		}
@@ -137,6 +141,22 @@ func (h *batchHandlers) runParts(b *batch, texts [][]byte) (parts []*batchPart, 
 		b.call.extendTurn()
 	}
 	return parts, nil
+}
+
+// interruption returns what ends the attempt if it has lost its leadership and items have failed, else nil.
+func (h *batchHandlers) interruption(b *batch, part *batchPart, apart []*batchItem) *interruption {
+	attempt := b.call.attempt
+	if attempt == nil || b.call.ctx.Err() != nil || !h.pipeline.finish.deposed(attempt) {
+		return nil
+	}
+	failed := slices.ContainsFunc(apart, func(it *batchItem) bool { return it.err != nil })
+	for i := range part.items {
+		failed = failed || part.items[i].err != nil
+	}
+	if !failed {
+		return nil
+	}
+	return &interruption{effective: attempt.Effective()}
 }
 
 // admitItems takes items through the pipeline, and returns those that may wait for a target. first is the position of the first one.
@@ -163,7 +183,7 @@ func (h *batchHandlers) admitItems(b *batch, items []batchItem, first int, texts
 func (h *batchHandlers) newBatch(c *call) *batch {
 	b := &batch{pipeline: h.pipeline, call: c, useLeft: c.useTaken}
 	b.confirm = sync.OnceValue(func() error {
-		err := h.pipeline.consistency.confirm(&call{ctx: c.ctx, term: c.term})
+		err := h.pipeline.consistency.confirm(&call{ctx: c.ctx, decided: decided{term: c.term}})
 		b.confirmed.Store(err == nil)
 		return err
 	})

@@ -63,6 +63,9 @@ func (it *batchItem) begin(b *batch, index int, text []byte) {
 	c.askedNS, c.tokenHash = of.namedNS, of.tokenHash
 	c.badToken = lease.ErrDenied // a token that ends during its batch is no guess
 	c.now, c.term, c.confirmed = of.now, of.term, b.confirmed.Load()
+	if of.attempt != nil {
+		c.ctx = of.attempt.Item(of.ctx, uint32(index)+1)
+	}
 }
 
 // read takes from an item what a request by itself has in its method, path and body.
@@ -148,7 +151,7 @@ func (it *batchItem) isRecorded() bool { return it.recordsRefusal || it.call.tok
 
 // together returns the commands that a handler may add the call's command to; nil if it has to propose by itself.
 func (c *call) together() *lessor.Batch {
-	if c.item == nil || c.item.hasTurn {
+	if c.item == nil || c.item.hasTurn || c.committed() {
 		return nil
 	}
 	return c.item.batch.together

@@ -74,6 +74,15 @@ func (h *batchHandlers) recordPart(part *batchPart) {
 	}
 }
 
+// recordInterruption closes the records of the items of an attempt that the next leader continues.
+func (h *batchHandlers) recordInterruption(parts []*batchPart) {
+	for _, part := range parts {
+		for i := range part.items {
+			h.pipeline.audit.recordInterruption(&part.items[i].call)
+		}
+	}
+}
+
 // record records the result of an item. A success that no device accepts becomes a failure.
 func (h *batchHandlers) record(it *batchItem) {
 	p, c := h.pipeline, &it.call

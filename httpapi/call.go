@@ -92,6 +92,15 @@ type call struct {
 	// streamBegan is when a stream without an end began; zero for all other responses, whose duration is measured.
 	streamBegan time.Time
 
+	continuation continuation
+	decided
+}
+
+// decided is what a node has found out and done for a call. If the call is continued after a failover, that begins anew.
+type decided struct {
+	attempt       *replica.Attempt // nil unless this node serves a call that can be continued
+	beforeAttempt context.Context  // ctx without the attempt
+
 	fieldReader *field.Reader
 
 	now       lease.Time // log time for which the response is valid
@@ -114,8 +123,8 @@ type call struct {
 	confirmed bool
 	// useTaken means that the call has consumed its use of a limited-use token.
 	useTaken bool
-	badToken error           // the response to an invalid token, once the failure is counted
-	writes   replica.Witness // of the handler
+	badToken error            // the response to an invalid token, once the failure is counted
+	writes   *replica.Witness // of the handler; nil before it
 }
 
 // request is what the client sent, and how it arrived.

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // A write is served from the leader's state without asking the others, since its log entry proves that the state was current. A
@@ -44,8 +45,8 @@ func (cs *consistency) recheck(c *call, result error) (outdated bool, err error)
 
 // handleConfirmed calls the handler, and confirms its result unless a log entry does.
 func (p *pipeline) handleConfirmed(c *call) (response, error) {
-	c.writes.Context = c.ctx
-	c.ctx = &c.writes
+	c.writes = &replica.Witness{Context: c.ctx}
+	c.ctx = c.writes
 	a, err := p.handle(c)
 	if err == errJoined || err == nil && !c.nothingProposed && c.isProven() {
 		return a, err
@@ -65,7 +66,9 @@ func (p *pipeline) handleConfirmed(c *call) (response, error) {
 
 // isProven reports whether a success needs no confirmation. Changes of the cluster go through raft by themselves, and the items of a
 // batch are confirmed each for itself.
-func (c *call) isProven() bool { return c.writes.Proposed() || c.route.rootOnly || c.route.batch }
+func (c *call) isProven() bool {
+	return c.writes.Proposed() || c.route.rootOnly || c.route.batch || c.committed()
+}
 
 // repeatable reports whether the handler has left no trace: in the log, at a target, or in a count of failed logins.
 func (c *call) repeatable(result error) bool {

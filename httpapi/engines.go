@@ -40,9 +40,10 @@ func (h *engineHandlers) routes() *mountRoutes {
 		byClass: map[backend.Class]*route{
 			backend.Query:  {path: "<mount>", serve: h.handleMount},
 			backend.Change: {path: "<mount>", where: onLeader, serve: h.handleMount},
-			backend.Issue:  {path: "<mount>", where: onLeader, serve: h.issue, class: backend.Issue},
-			backend.Login:  {path: "<mount>", where: onLeader, access: open, serve: h.login, class: backend.Login},
-			backend.Open:   {path: "<mount>", access: open, serve: h.handleWithoutToken, class: backend.Open},
+			backend.Issue:  {path: "<mount>", where: onLeader, finish: finished, serve: h.issue, class: backend.Issue},
+			backend.Login: {path: "<mount>", where: onLeader, access: open, finish: finishedWithToken,
+				serve: h.login, class: backend.Login},
+			backend.Open: {path: "<mount>", access: open, serve: h.handleWithoutToken, class: backend.Open},
 		},
 		scan: route{path: "<mount>", input: field.Paging, serve: h.scanMount},
 	}
@@ -94,7 +95,7 @@ var errTokenUsedUp = lease.Errorf(lease.Invalid, "Secret cannot be returned; tok
 
 // issue serves paths of a mount that create a lease.
 func (h *engineHandlers) issue(c *call) (response, error) {
-	if c.token.NumUses == lease.SpentUses {
+	if c.token.NumUses == lease.SpentUses && !c.committed() {
 		return response{}, errTokenUsedUp
 	}
 	req := c.mountRequest()

@@ -39,6 +39,8 @@ var (
 		Message: "this node has not been up to date with a leader in the last 10s: its state is too old even for consistency=stale"}
 	errLostLeadership = &lease.Error{Code: lease.Unavailable,
 		Message: "this node stopped leading while it served the request: nothing was done, try again"}
+	errOutcomeUnknown = &lease.Error{Code: lease.Uncertain,
+		Message: "the leader was lost while it served the request: it may have happened, check before you retry"}
 	errInternal = &lease.Error{Code: lease.Internal, Message: "internal error"}
 )
 

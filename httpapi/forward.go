@@ -70,6 +70,9 @@ type forwarder struct {
 	log           *slog.Logger
 	leaderTimeout time.Duration // how long to wait for a leader
 
+	readAhead int64 // bytes of a response that are read before it is passed on, if the call can be continued
+	finish    *finisher
+
 	leaders     leaderWatch
 	small       multiplex.Client         // to the leader's listener for peers, for small requests
 	waiting     multiplex.Client         // the same, for those that wait for a lock
@@ -161,6 +164,19 @@ func (c *countingConn) Write(b []byte) (int, error) {
 // errResponseWritten or the reason why that failed.
 func (f *forwarder) toLeader(c *call) error {
 	c.limitTime(f.now)
+	if c.attempt != nil { // it is decided a second time
+		if f.finish.deposed(c.attempt) {
+			return errLostLeadership
+		}
+		return nil
+	}
+	if err := f.reachLeader(c); err != nil {
+		return err
+	}
+	return f.finish.begin(c)
+}
+
+func (f *forwarder) reachLeader(c *call) error {
 	if f.leads(c) {
 		return nil
 	}
@@ -178,8 +194,8 @@ func (f *forwarder) toLeader(c *call) error {
 		case f.leads(c):
 			return nil
 		case leader == "" || leader == f.node.ID():
-		case f.node.IsSilent(leader): // a request that is held can go to the next leader, one that was sent cannot (S25)
-		case c.r.Header.Get(headerNoForward) != "":
+		case f.node.IsSilent(leader): // a request that is held is sure to have had no effect there
+		case c.r.Header.Get(headerNoForward) != "" && c.continuation.earlier == nil:
 			if addr := f.node.LeaderAPIAddr(); addr != "" {
 				return &redirect{addr + c.r.URL.RequestURI()}
 			}
@@ -212,7 +228,7 @@ func (f *forwarder) awaitTakeover(c *call) bool {
 		if f.leads(c) {
 			return true
 		}
-		if f.node.LeaderID() != f.node.ID() {
+		if f.node.LeaderID() != f.node.ID() || f.node.Ready() && c.isForOtherTerm(f.node.Term()) {
 			return false
 		}
 		select {
@@ -228,61 +244,91 @@ func (f *forwarder) awaitTakeover(c *call) bool {
 // leads reports whether this node may serve requests as the leader, and stores the term.
 func (f *forwarder) leads(c *call) bool {
 	term := f.node.Term()
-	if !f.node.Ready() {
+	if !f.node.Ready() || c.isForOtherTerm(term) {
 		return false
 	}
 	c.term, c.now = term, f.node.Now()
 	return true
 }
 
+// isForOtherTerm reports whether another node has sent an attempt that the leader of a term must not make.
+func (c *call) isForOtherTerm(term uint64) bool {
+	return c.fromPeer && c.continuation.id != 0 && c.continuation.term != term
+}
+
 // errNotSent means that the request did not reach another node, so that it may be sent again.
 var errNotSent = errors.New("not sent")
 
-// sendTo forwards the request to a node. It never repeats a request that may have arrived (S25).
+// sendTo forwards the request to a node. If it may have arrived, only the finisher sends it again (S25).
 func (f *forwarder) sendTo(c *call, leader string) error {
+	if err := f.finish.aim(c, f.node.Term()); err != nil {
+		return err
+	}
 	ctx, cancel := f.leaders.bind(c.ctx, leader)
 	defer cancel()
-	if c.endless() || c.waits {
-		defer context.AfterFunc(f.streams.closing, cancel)()
-	}
-	out := c.outgoing(ctx, leader)
-	if c.itemsCounted {
-		out.Header[headerLimitedItems] = c.limitedItems.header()
-	}
-	_, span := telemetry.BeginCall(ctx, "forward", out.Header)
-	span.Set("leasehold.leader", leader)
-	var resp *http.Response
-	var err error
-	switch {
-	case c.waits && len(c.body) <= maxSmall && f.understands(leader):
-		resp, err = f.waiting.RoundTrip(out)
-	case c.isSmall() && f.understands(leader):
-		resp, err = f.small.RoundTrip(out)
-	default:
-		resp, err = sendAlone(out, f.transportFor(c))
-	}
-	span.End(err != nil)
+	defer f.endWaits(c, cancel)()
+	resp, err := f.send(ctx, c, leader)
 	if err != nil {
-		if errors.Is(err, errNotSent) || errors.Is(err, multiplex.ErrNotSent) {
-			return errNotSent
-		}
-		if gone := c.ctx.Err(); gone != nil { // the caller's context, not that of the leadership
-			return gone
-		}
-		return &lease.Error{Code: lease.Uncertain, Err: err,
-			Message: "the leader was lost while it served the request: it may have happened, check before you retry"}
+		return c.sendingFailed(err)
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusServiceUnavailable && resp.Header.Get(headerNotLeader) != "" {
+	if stop := interruptionIn(resp); stop != nil {
 		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10) // so that the connection can be reused
+		return stop
+	}
+	if resp.StatusCode == http.StatusServiceUnavailable && resp.Header.Get(headerNotLeader) != "" {
+		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10)
 		if c.streamed != nil {
 			c.streamed.read.Store(true) // the transport may still be reading it
 		}
 		return errNotSent
 	}
+	if c.continuation.id != 0 {
+		if err := readAhead(resp, f.readAhead); err != nil {
+			return c.sendingFailed(err)
+		}
+	}
 	c.forwarded = true
 	f.relay(c, resp)
 	return errResponseWritten
+}
+
+// send sends the request on the kind of connection that suits it.
+func (f *forwarder) send(ctx context.Context, c *call, leader string) (resp *http.Response, err error) {
+	out := c.outgoing(ctx, leader)
+	if c.itemsCounted {
+		out.Header[headerLimitedItems] = c.limitedItems.header()
+	}
+	if c.continuation.id != 0 {
+		if err := c.continuation.attach(out, c.body); err != nil {
+			return nil, err
+		}
+	}
+	_, span := telemetry.BeginCall(ctx, "forward", out.Header)
+	span.Set("leasehold.leader", leader)
+	switch small := out.ContentLength <= maxSmall; {
+	case small && c.waits && f.understands(leader):
+		resp, err = f.waiting.RoundTrip(out)
+	case small && c.sharesConnection() && f.understands(leader):
+		resp, err = f.small.RoundTrip(out)
+	default:
+		resp, err = sendAlone(out, f.transportFor(c))
+	}
+	span.End(err != nil)
+	return resp, err
+}
+
+// sendingFailed returns the error for a request that has got no complete response from the leader.
+func (c *call) sendingFailed(err error) error {
+	switch {
+	case errors.Is(err, errNotSent) || errors.Is(err, multiplex.ErrNotSent):
+		return errNotSent
+	case c.ctx.Err() != nil: // the caller's context, not that of the leadership
+		return c.ctx.Err()
+	case c.continuation.id != 0:
+		return &interruption{effective: true}
+	}
+	return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
 }
 
 func (f *forwarder) transportFor(c *call) *http.Transport {
@@ -312,9 +358,10 @@ func sendAlone(out *http.Request, transport *http.Transport) (*http.Response, er
 	return resp, err
 }
 
-// isSmall reports whether the request and its response are small enough for a connection that all such requests share.
-func (c *call) isSmall() bool {
-	return c.streamed == nil && len(c.body) <= maxSmall && !c.waitsForTarget && c.op == opWrite &&
+// sharesConnection reports whether a small request is quick enough, and its response small enough, for a connection that all such
+// requests share.
+func (c *call) sharesConnection() bool {
+	return c.streamed == nil && !c.waitsForTarget && c.op == opWrite &&
 		c.route != nil && !c.route.batch && (!c.route.slow || c.route.oneLease != "")
 }
 

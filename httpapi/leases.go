@@ -37,25 +37,25 @@ type leaseHandlers struct {
 
 func (h *leaseHandlers) routes() []route {
 	renamed := []route{ // they also have their first paths, without "leases/"
-		{path: "sys/leases/renew", operation: write, where: onLeader, oneLease: "renew",
+		{path: "sys/leases/renew", operation: write, where: onLeader, finish: finished, oneLease: "renew",
 			input: renewFields, body: client.LeaseRequest{}, statuses: "200", serve: h.renewLease,
 			output: new(client.LockRenewal), help: "Extends a lease: lease_id, increment (from now)."},
-		{path: "sys/leases/renew/{lease_id}", operation: write, where: onLeader, oneLease: "renew",
+		{path: "sys/leases/renew/{lease_id}", operation: write, where: onLeader, finish: finished, oneLease: "renew",
 			input: renewFields, body: client.LeaseRequest{}, statuses: "200", serve: h.renewLease,
 			output: new(client.LockRenewal), help: "Extends the lease in the path: increment (from now)."},
-		{path: "sys/leases/revoke", operation: write, where: onLeader, oneLease: "revoke",
+		{path: "sys/leases/revoke", operation: write, where: onLeader, finish: finished, oneLease: "revoke",
 			input: revokeFields, body: client.LeaseRequest{}, output: client.RevocationPreview{}, statuses: queuedOrPreview,
 			serve: h.revokeLease, preview: oneLeaseID, slow: true, slowIfSync: true,
 			help: "Revokes a lease: lease_id, sync (wait until its credential is destroyed)."},
-		{path: "sys/leases/revoke/{lease_id}", operation: write, where: onLeader, oneLease: "revoke",
+		{path: "sys/leases/revoke/{lease_id}", operation: write, where: onLeader, finish: finished, oneLease: "revoke",
 			input: revokeFields, body: client.LeaseRequest{}, output: client.RevocationPreview{}, statuses: queuedOrPreview,
 			serve: h.revokeLease, preview: oneLeaseID, slow: true, slowIfSync: true,
 			help: "Revokes the lease in the path: sync (wait until its credential is destroyed)."},
-		{path: "sys/leases/revoke-prefix/{prefix}", operation: write, where: onLeader, access: sudo,
+		{path: "sys/leases/revoke-prefix/{prefix}", operation: write, where: onLeader, finish: finished, access: sudo,
 			input: prefixFields, body: client.LeaseRequest{}, output: client.RevocationPreview{}, statuses: queuedOrPreview,
 			serve: h.revokePrefix, preview: capturedPrefix, slow: true, slowIfSync: true,
 			help: "Revokes all leases below a prefix: sync (wait until their credentials are destroyed)."},
-		{path: "sys/leases/revoke-force/{prefix}", operation: write, where: onLeader, access: sudo,
+		{path: "sys/leases/revoke-force/{prefix}", operation: write, where: onLeader, finish: finished, access: sudo,
 			input: prefixOnly, output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeForce,
 			preview: capturedPrefix, slow: true, help: "Revokes all leases below a prefix, even if their credentials cannot be destroyed."},
 	}
@@ -68,7 +68,7 @@ func (h *leaseHandlers) routes() []route {
 		{path: "sys/leases/lookup/{prefix}", operation: list, access: sudo, input: leaseList,
 			output: client.LeaseList{}, serve: h.listLeases, help: "Lists one level of lease IDs below a prefix: after, limit, details."},
 	}, renamed, []route{
-		{path: "sys/leases/revoke-search", operation: write, where: onLeader, access: sudo,
+		{path: "sys/leases/revoke-search", operation: write, where: onLeader, finish: finished, access: sudo,
 			input: revokeSearchFields, statuses: queued, serve: h.revokeFound, slow: true, slowIfSync: true, queryOnWrite: true,
 			help: "Revokes all leases that match a search: its criteria, sync (wait until the credentials are destroyed)."},
 		{path: "sys/leases/tidy", operation: write, where: onLeader, statuses: "202w",
@@ -172,7 +172,7 @@ func (h *leaseHandlers) renewLease(c *call) (response, error) {
 	}
 	if together := c.together(); together != nil {
 		then := func(le *lease.Lease, warnings []string, err error) { c.joined(c.renewed(le, warnings, err)) }
-		if joined, err := together.Renew(c.ns.id, c.leaseID, increment, then); joined {
+		if joined, err := together.Renew(c.ctx, c.ns.id, c.leaseID, increment, then); joined {
 			return response{}, cmp.Or(err, errJoined)
 		}
 	}
@@ -204,7 +204,7 @@ func (h *leaseHandlers) revokeLease(c *call) (response, error) {
 		return response{}, err
 	}
 	if together := c.together(); together != nil && !sync {
-		together.Revoke(c.token.Hash, c.ns.id, c.leaseID, func(job uint64, err error) { c.joined(c.revoked(job, false, err)) })
+		together.Revoke(c.ctx, c.token.Hash, c.ns.id, c.leaseID, func(job uint64, err error) { c.joined(c.revoked(job, false, err)) })
 		return response{}, errJoined
 	}
 	r, err := h.lessor.RevokeLease(c.ctx, c.token.Hash, c.ns.id, c.leaseID, sync)

@@ -33,12 +33,19 @@ func withOpenMetrics(table []route) []route {
 // requestBuckets are the histogram bounds for request durations, in seconds. A request may wait for targets.
 var requestBuckets = []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60}
 
+// These are the results of interrupted calls.
+const (
+	resultContinued = "continued"
+	resultUnknown   = "unknown"
+)
+
 // metrics are a Server's metrics about its requests.
 type metrics struct {
-	registry  *telemetry.Registry
-	durations *prometheus.HistogramVec
-	forwarded prometheus.Counter
-	handled   *telemetry.Sample
+	registry    *telemetry.Registry
+	durations   *prometheus.HistogramVec
+	forwarded   prometheus.Counter
+	interrupted *prometheus.CounterVec
+	handled     *telemetry.Sample
 
 	requestsUnrecorded, responsesUnrecorded *telemetry.Counter // no audit device accepted them
 }
@@ -53,6 +60,10 @@ func newMetrics(reg *telemetry.Registry) *metrics {
 		forwarded: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "leasehold_forwarded_total", Help: "Requests that this node forwarded to the leader.",
 		}),
+		interrupted: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "leasehold_interrupted_calls_total",
+			Help: "Calls of this node's clients whose leader was lost while it served them, by whether they were continued.",
+		}, []string{"result"}),
 		handled: reg.NewSample("Requests that this node served itself, including those that others forwarded.", "core", "handle_request"),
 	}
 	m.requestsUnrecorded = reg.NewCounter("Requests that no audit device recorded, and that were not carried out.",
@@ -60,7 +71,9 @@ func newMetrics(reg *telemetry.Registry) *metrics {
 	m.responsesUnrecorded = reg.NewCounter("Responses that no audit device recorded, "+
 		"and that were not sent.", "audit", "log_response_failure")
 	m.durations.WithLabelValues(metricsPath, http.MethodGet, "200")
-	reg.MustRegister(m.durations, m.forwarded)
+	m.interrupted.WithLabelValues(resultContinued)
+	m.interrupted.WithLabelValues(resultUnknown)
+	reg.MustRegister(m.durations, m.forwarded, m.interrupted)
 	return m
 }
 

@@ -90,6 +90,7 @@ type pipeline struct {
 	decision steps // decides by the state; repeated if a refusal came from an outdated one
 
 	forward      *forwarder
+	finish       *finisher
 	locate       *locator
 	consistency  *consistency
 	authenticate *authenticator
@@ -104,10 +105,15 @@ type pipeline struct {
 
 func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 	forward := newForwarder(cfg.Node, multiplexes(cfg.State), cfg.Now, cfg.Log, cfg.ForwardHold)
+	forward.readAhead = readAheadFor(cfg.MemoryLimit)
+	forward.finish = &finisher{
+		node: cfg.Node, state: cfg.State, core: cfg.Core, leaders: &forward.leaders, closing: forward.streams.closing,
+		now: cfg.Now, hold: cfg.ForwardHold, metrics: m,
+	}
 	locate := &locator{state: cfg.State, engines: cfg.Core.Router}
 	p := &pipeline{
 		node: cfg.Node, state: cfg.State, engines: cfg.Core.Router, wrapping: cfg.Core.Wrapping,
-		now: cfg.Now, log: cfg.Log, metrics: m, tracer: cfg.Tracer, forward: forward,
+		now: cfg.Now, log: cfg.Log, metrics: m, tracer: cfg.Tracer, forward: forward, finish: forward.finish,
 		locate:            locate,
 		initializesItself: cfg.InitializesItself,
 		consistency:       &consistency{node: cfg.Node, state: cfg.State, forward: forward, locate: locate},
@@ -121,6 +127,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 	}
 	p.limits = newRateLimiter(cfg, forward)
 	p.intake = steps{
+		(*call).readContinuation,
 		(*call).readTarget,
 		locate.resolve,
 		p.limits.admit,
@@ -221,12 +228,21 @@ func (q *request) identify() {
 
 // admit runs the steps and records the request.
 func (p *pipeline) admit(c *call) error {
+	if err := p.receive(c); err != nil {
+		return err
+	}
+	return p.decide(c)
+}
+
+// receive runs the steps that a call passes once, however many attempts it takes.
+func (p *pipeline) receive(c *call) error {
 	if err := p.intake.run(c); err != nil {
 		return err
 	}
-	if err := p.arrival.run(c); err != nil {
-		return err
-	}
+	return p.arrival.run(c)
+}
+
+func (p *pipeline) decide(c *call) error {
 	if refusal := p.decision.run(c); refusal != nil {
 		outdated, err := p.consistency.recheck(c, refusal)
 		if outdated {
@@ -239,9 +255,37 @@ func (p *pipeline) admit(c *call) error {
 	return p.audit.recordRequest(c)
 }
 
-// run calls the handler of an admitted request.
+// run carries out a request, with as many attempts as it takes.
 func (p *pipeline) run(c *call) (response, error) {
-	if err := p.admit(c); err != nil {
+	if err := p.receive(c); err != nil {
+		return response{}, c.truthful(err)
+	}
+	for {
+		a, err := p.attempt(c)
+		stop := p.finish.interruption(c, err)
+		switch {
+		case stop == nil && c.fromPeer && c.w.Header()[headerNotLeader] != nil:
+			return a, err
+		case stop == nil:
+			return a, c.truthful(err)
+		case c.fromPeer:
+			stop.tell(c.w.Header())
+			return response{}, stop
+		}
+		if err := p.finish.next(c, stop); err != nil {
+			return response{}, c.truthful(err)
+		}
+		p.audit.recordInterruption(c)
+		p.budget.release(c)
+		c.decided = decided{}
+		delete(c.w.Header(), client.RevokedHeader)
+		delete(c.w.Header(), client.JobHeader)
+	}
+}
+
+// attempt decides about a request and calls its handler, or has the leader do that.
+func (p *pipeline) attempt(c *call) (response, error) {
+	if err := p.decide(c); err != nil {
 		p.authenticate.revokeIfUsedUp(c)
 		return response{}, err
 	}
@@ -292,6 +336,9 @@ func (c *call) atEnd(do func()) {
 
 // end runs what atEnd has registered.
 func (c *call) end() {
+	if c.continuation.followed != nil {
+		c.continuation.followed.Stop()
+	}
 	if c.cancel != nil {
 		c.cancel()
 	}
@@ -368,6 +415,7 @@ func (p *pipeline) fail(c *call, err error) {
 // refuse records and logs an error, and returns what the client is told.
 func (p *pipeline) refuse(c *call, err error) failure {
 	f := p.audit.recordRefusal(c, describeError(p.withoutCluster(err)))
+	p.finish.discardEarlier(c, err)
 	if isFault(err) {
 		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", err)
 	} else if why := c.loginRefusal(err); why != "" {

@@ -14,7 +14,7 @@ import (
 // do not notice the orderly stop of a node.
 func (p *pipeline) handle(c *call) (response, error) {
 	switch {
-	case c.item != nil: // its batch is repeated as a whole
+	case c.item != nil, c.attempt != nil: // run repeats the batch, or the call
 		return p.perform(c)
 	case c.route.where != onLeader:
 		return p.budget.read(c, p.perform)

@@ -44,6 +44,7 @@ type route struct {
 	operation operations // the required capability follows from it
 	where     where
 	access    access
+	finish    finishing
 	// oneLease is the operation below sys/leases/ for routes that act on a single lease, which is in the parameter lease_id
 	// or in the path. Access is checked for the canonical path of that lease, and may be limited to own leases.
 	oneLease string

@@ -21,7 +21,7 @@ var roleFields = []string{"token_period", "token_explicit_max_ttl", "token_bound
 
 func (h *tokenHandlers) roleRoutes() []route {
 	return []route{
-		{path: "auth/token/create/{name}", operation: write, where: onLeader,
+		{path: "auth/token/create/{name}", operation: write, where: onLeader, finish: finishedWithToken,
 			input: field.NewTable(append(newTokenFields, roleName)...),
 			body:  client.TokenCreateRequest{}, form: apidoc.NewToken, serve: h.createRoleToken,
 			help: "Creates a token with a role, which can allow policies that the caller does not have. " +

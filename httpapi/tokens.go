@@ -32,11 +32,11 @@ type tokenHandlers struct {
 
 func (h *tokenHandlers) routes() []route {
 	return slices.Concat([]route{
-		{path: "auth/token/create", operation: write, where: onLeader,
+		{path: "auth/token/create", operation: write, where: onLeader, finish: finishedWithToken,
 			input: field.NewTable(newTokenFields...), body: client.TokenCreateRequest{}, form: apidoc.NewToken, serve: h.createToken,
 			help: "Creates a child of the calling token: ttl, explicit_max_ttl, " +
 				"period, policies, num_uses, no_parent, meta, display_name."},
-		{path: "auth/token/create-orphan", operation: write, where: onLeader,
+		{path: "auth/token/create-orphan", operation: write, where: onLeader, finish: finishedWithToken,
 			input: field.NewTable(newTokenFields...), body: client.TokenCreateRequest{}, form: apidoc.NewToken, serve: h.createToken,
 			help: "Creates a token without a parent."},
 	}, h.roleRoutes(), []route{
@@ -48,29 +48,29 @@ func (h *tokenHandlers) routes() []route {
 			output: client.TokenLookup{}, serve: h.lookupToken, help: "Describes a token: token; default: the calling one."},
 		{path: "auth/token/lookup-accessor", operation: write, input: field.NewTable(accessorField), body: client.TokenRequest{},
 			output: client.TokenLookup{}, serve: h.lookupAccessor, help: "Describes the token with an accessor: accessor."},
-		{path: "auth/token/renew-self", operation: write, where: onLeader,
+		{path: "auth/token/renew-self", operation: write, where: onLeader, finish: finished,
 			input: field.NewTable(tokenField, increment), body: client.TokenRequest{},
 			form: apidoc.NewToken, serve: h.renewSelf, aboutSelf: true, help: "Extends the calling token: increment."},
-		{path: "auth/token/renew", operation: write, where: onLeader,
+		{path: "auth/token/renew", operation: write, where: onLeader, finish: finished,
 			input: field.NewTable(tokenField, increment), body: client.TokenRequest{}, form: apidoc.NewToken, serve: h.renewToken,
 			help: "Extends a token: token, increment."},
-		{path: "auth/token/renew-accessor", operation: write, where: onLeader,
+		{path: "auth/token/renew-accessor", operation: write, where: onLeader, finish: finished,
 			input: field.NewTable(accessorField, increment), body: client.TokenRequest{}, form: apidoc.NewToken, serve: h.renewAccessor,
 			help: "Extends the token with an accessor: accessor, increment."},
-		{path: "auth/token/revoke-self", operation: write, where: onLeader,
+		{path: "auth/token/revoke-self", operation: write, where: onLeader, finish: finished,
 			input: field.NewTable(previewField), output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeSelf,
 			aboutSelf: true, preview: h.ownAccessor, help: "Revokes the calling token, its children and all their leases."},
-		{path: "auth/token/revoke", operation: write, where: onLeader,
+		{path: "auth/token/revoke", operation: write, where: onLeader, finish: finished,
 			input: field.NewTable(tokenField, previewField), body: client.TokenRequest{},
 			output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeToken, preview: h.accessorOfBearer,
 			help: "Revokes a token, its children and all their leases: token."},
-		{path: "auth/token/revoke-accessor", operation: write, where: onLeader,
+		{path: "auth/token/revoke-accessor", operation: write, where: onLeader, finish: finished,
 			input: field.NewTable(accessorField, previewField), body: client.TokenRequest{},
 			output: client.RevocationPreview{}, statuses: doneOrPreview, serve: h.revokeAccessor, preview: givenAccessor,
 			help: "Revokes the token with an accessor, its children and all their leases: accessor."},
 		{path: "auth/token/tidy", operation: write, where: onLeader, statuses: "202w", serve: h.tidyTokens,
 			help: "Revokes leases whose token no longer exists, like sys/leases/tidy."},
-		{path: "auth/token/revoke-orphan", operation: write, where: onLeader, access: sudo,
+		{path: "auth/token/revoke-orphan", operation: write, where: onLeader, finish: finished, access: sudo,
 			input: field.NewTable(tokenField, previewField), body: client.TokenRequest{},
 			serve: h.revokeOrphan, preview: noPreview("a token that is revoked without its children"),
 			help: "Revokes a token and its leases, but not its children: token."},
@@ -145,6 +145,9 @@ func (h *tokenHandlers) tokenRequest(c *call) (tokens.Request, error) {
 
 // findToken returns a valid token of the call's namespace.
 func findToken(state *fsm.State, c *call, find func(*fsm.View) *lease.Token) (tokenDetails, bool) {
+	if done := c.earlier().Done; done != nil { // the call has renewed or revoked the token, which may be gone
+		return tokenDetails{token: done.Token}, done.Token != nil
+	}
 	var d tokenDetails
 	state.Read(func(v *fsm.View) {
 		t := find(v)

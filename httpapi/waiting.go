@@ -55,10 +55,27 @@ func (f *forwarder) whileServing(c *call) (restore func()) {
 	} else {
 		c.ctx, cancel = context.WithCancel(before)
 	}
-	stop := context.AfterFunc(f.streams.closing, cancel)
+	stop := f.endWaits(c, cancel)
 	return func() {
 		stop()
 		cancel()
 		c.ctx = before
+	}
+}
+
+// endWaits cancels a call that has no end of its own when this node stops. A waiter that can be continued is also cancelled when the
+// next leader has begun, since its queue waits for it. The caller must call stop.
+func (f *forwarder) endWaits(c *call, cancel context.CancelFunc) (stop func()) {
+	if !c.endless() && !c.waits {
+		return func() {}
+	}
+	closing := context.AfterFunc(f.streams.closing, cancel)
+	if c.continuation.id == 0 {
+		return func() { closing() }
+	}
+	replaced := context.AfterFunc(f.finish.state.DuringTerm(c.continuation.term), cancel)
+	return func() {
+		closing()
+		replaced()
 	}
 }

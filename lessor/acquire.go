@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 const (
@@ -49,12 +50,18 @@ func (l *Lessor) takeLock(ctx context.Context, r engines.Request, p *plannedIssu
 // acquire gets a lease with a slot, and waits for it as long as the plan allows. If a wait ends without a lease, it asks again: the
 // state machine then says why, or puts the request back into the queue.
 func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue) (*acquired, error) {
-	wait := p.plan.Exclusive.Wait
-	var first lease.Time
-	for {
-		cmd, err := l.acquireCommand(p, wait, first != 0)
+	earlier := replica.Earlier(ctx)
+	if got := l.grantedBefore(earlier, p); got != nil {
+		return got, nil
+	}
+	first, wait := earlier.Asked, l.waitLeft(p, earlier.Asked)
+	for again := false; ; again = true {
+		cmd, err := l.acquireCommand(p, wait, again)
 		if err != nil {
 			return nil, err
+		}
+		if cmd.Followed = wait > 0 && replica.InAttempt(ctx); !again {
+			cmd.Replaces = earlier.LeaseID
 		}
 		res, warnings, err := l.quotas.Propose(ctx, cmd, leaseRequest(r, p.grant))
 		var got *acquired
@@ -85,7 +92,7 @@ func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue
 		if first == 0 {
 			first = res.Now
 		}
-		wait = max(p.plan.Exclusive.Wait-l.replica.Now().Sub(first), 0)
+		wait = l.waitLeft(p, first)
 		if p, err = l.planAgain(ctx, r); err != nil {
 			return nil, err
 		}
@@ -93,6 +100,14 @@ func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue
 			return &acquired{plan: p}, nil
 		}
 	}
+}
+
+// waitLeft returns how long a request may still wait. first is when it first asked, 0 if it has not.
+func (l *Lessor) waitLeft(p *plannedIssue, first lease.Time) time.Duration {
+	if first == 0 {
+		return p.plan.Exclusive.Wait
+	}
+	return max(p.plan.Exclusive.Wait-l.replica.Now().Sub(first), 0)
 }
 
 // planAgain plans a request that has waited. It gets another ID, since the last one may have had a lease.

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // Batch collects requests that each need one command and no target, and carries them out with few log entries. Every
@@ -41,8 +42,8 @@ func (b *Batch) Issue(ctx context.Context, r engines.Request, then func(*Issued,
 	if err := b.l.quotas.Admit(w); err != nil {
 		return true, err
 	}
-	b.add(p.command(), b.l.metrics.register, func(res fsm.Result) {
-		err := errorOf(res)
+	b.add(ctx, p.command(), b.l.metrics.register, func(res fsm.Result) {
+		err := res.Failure()
 		if err != nil && b.l.quotas.Exempts(w, err) {
 			res, err = b.l.replica.Propose(ctx, p.command())
 		}
@@ -56,7 +57,9 @@ func (b *Batch) Issue(ctx context.Context, r engines.Request, then func(*Issued,
 }
 
 // Renew adds a request as for Lessor.Renew. It returns false if the lease has a target.
-func (b *Batch) Renew(ns, id string, increment time.Duration, then func(*lease.Lease, []string, error)) (bool, error) {
+func (b *Batch) Renew(
+	ctx context.Context, ns, id string, increment time.Duration, then func(*lease.Lease, []string, error),
+) (bool, error) {
 	found, err := b.l.renewable(ns, id)
 	if err != nil {
 		return true, err
@@ -64,7 +67,7 @@ func (b *Batch) Renew(ns, id string, increment time.Duration, then func(*lease.L
 	if found.lease.Kind == lease.Target {
 		return false, nil
 	}
-	b.add(renewal(ns, id, increment), b.l.metrics.renew, func(res fsm.Result) {
+	b.add(ctx, renewal(ns, id, increment), b.l.metrics.renew, func(res fsm.Result) {
 		if res.Err != nil {
 			then(nil, nil, res.Err)
 			return
@@ -75,30 +78,22 @@ func (b *Batch) Renew(ns, id string, increment time.Duration, then func(*lease.L
 }
 
 // Revoke adds a request as for Lessor.RevokeLease without sync.
-func (b *Batch) Revoke(caller, ns, id string, then func(jobID uint64, err error)) {
+func (b *Batch) Revoke(ctx context.Context, caller, ns, id string, then func(jobID uint64, err error)) {
 	if lease.CheckPath(id) != nil {
 		then(0, nil)
 		return
 	}
-	b.add(b.l.revocationOf(caller, ns, id), b.l.metrics.revoke, func(res fsm.Result) {
+	b.add(ctx, b.l.revocationOf(caller, ns, id), b.l.metrics.revoke, func(res fsm.Result) {
 		if res.Err != nil || res.Count == 0 {
-			then(0, errorOf(res))
+			then(0, res.Failure())
 			return
 		}
 		then(b.l.jobOf(res, id), nil)
 	})
 }
 
-// errorOf returns the error of a result; nil, and not a nil *lease.Error, if there is none.
-func errorOf(res fsm.Result) error {
-	if res.Err == nil {
-		return nil
-	}
-	return res.Err
-}
-
-func (b *Batch) add(cmd fsm.Command, s *telemetry.Sample, then func(fsm.Result)) {
-	b.cmds, b.samples, b.then = append(b.cmds, cmd), append(b.samples, s), append(b.then, then)
+func (b *Batch) add(ctx context.Context, cmd fsm.Command, s *telemetry.Sample, then func(fsm.Result)) {
+	b.cmds, b.samples, b.then = append(b.cmds, replica.AsStep(ctx, cmd)), append(b.samples, s), append(b.then, then)
 }
 
 // Run carries out the requests and calls their functions in order. If the node refuses the first command because it does not

@@ -2,6 +2,7 @@ package lessor
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -10,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/engines"
 	"github.com/leasehold/leasehold/lessor/quotas"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // Issued is a new lease with the data for the client.
@@ -29,7 +30,9 @@ type Issued struct {
 func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) {
 	measured := l.replica.Measure(l.metrics.register)
 	p, err := l.planIssue(ctx, r)
-	if err == nil && p.plan.Exclusive != nil { // its wait has a metric of its own
+	earlier := replica.Earlier(ctx)
+	unfinished := l.unfinished(r, earlier)
+	if err == nil && p.plan.Exclusive != nil && unfinished == nil { // its wait has a metric of its own
 		if p.plan.Target {
 			return l.issueInTurn(ctx, r, p)
 		}
@@ -38,6 +41,9 @@ func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) 
 	defer measured()
 	if err != nil {
 		return nil, err
+	}
+	if done := earlier.Done; done != nil {
+		return l.issuedAtOnce(p, *done, l.quotas.Warnings(*done)), nil
 	}
 	if !p.plan.Target {
 		res, warnings, err := l.quotas.Propose(ctx, p.command(), leaseRequest(r, p.grant))
@@ -50,7 +56,10 @@ func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) 
 	if err != nil {
 		return nil, err
 	}
-	return i.run(ctx, p.grant, p.externalName())
+	if unfinished != nil {
+		return i.repeat(ctx, unfinished)
+	}
+	return i.run(ctx, p.grant)
 }
 
 func (l *Lessor) newIssue(r engines.Request, p *plannedIssue) (*issue, error) {
@@ -58,7 +67,7 @@ func (l *Lessor) newIssue(r engines.Request, p *plannedIssue) (*issue, error) {
 	if !ok {
 		return nil, lease.Errorf(lease.Internal, "the backend %q plans for a target and has none", r.Mount.Type)
 	}
-	return &issue{l: l, r: r, plan: p.plan, target: target, req: p.req, id: p.grant.Id}, nil
+	return &issue{l: l, r: r, plan: p.plan, target: target, req: p.req, id: p.grant.Id, name: p.externalName()}, nil
 }
 
 // plannedIssue is a request for a lease that the backend has accepted, before anything is in the log.
@@ -161,6 +170,7 @@ type issue struct {
 	target backend.Target
 	req    *backend.Request
 	id     string // of the lease
+	name   string // for the credential, unless the lease has one that it can keep
 	fence  uint64 // fencing index that the log assigned to this caller; 0 if there is none yet
 	// nothingCreated is set if the target was not reached. There is then nothing to destroy, which might never succeed: the
 	// mount's settings may be wrong, and cannot be corrected while a lease needs them.
@@ -168,7 +178,7 @@ type issue struct {
 }
 
 // run locks the lease before it proposes the intent, so that a repeated request waits for this one.
-func (i *issue) run(ctx context.Context, grant *command.Grant, externalName string) (*Issued, error) {
+func (i *issue) run(ctx context.Context, grant *command.Grant) (*Issued, error) {
 	unlock, err := i.l.locks.Lock(ctx, i.r.Mount.ID, i.id)
 	if err != nil {
 		return nil, err
@@ -179,7 +189,7 @@ func (i *issue) run(ctx context.Context, grant *command.Grant, externalName stri
 		return nil, err
 	}
 	res, warnings, err := i.l.quotas.Propose(ctx, &command.Reserve{
-		Grant: grant, ExternalName: externalName, Internal: blob, Deadline: int64(i.l.intentDeadline),
+		Grant: grant, ExternalName: i.name, Internal: blob, Deadline: int64(i.l.intentDeadline),
 	}, leaseRequest(i.r, grant))
 	switch {
 	case err != nil:
@@ -206,7 +216,10 @@ func (i *issue) create(ctx context.Context, intent *lease.Lease) (*Issued, error
 	if err != nil {
 		return nil, i.rollBack(ctx, err)
 	}
-	made, err := i.callCreate(ctx, intent, ttl)
+	made, err := i.callCreate(ctx, intent, ttl, false)
+	if errors.Is(err, lease.ErrNotLeader) {
+		return nil, i.activationFailed(ctx, err)
+	}
 	if err != nil {
 		i.nothingCreated = backend.IsNothingCreated(err) && i.l.replica.FeatureLevel() >= feature.NothingCreated
 		return nil, i.rollBack(ctx, lease.UpstreamError(err))
@@ -249,21 +262,20 @@ func (i *issue) ttl(intent *lease.Lease, now lease.Time) (time.Duration, *lease.
 }
 
 // callCreate passes the lease's stored data and not that of the plan: a repeat was planned with the role as it is now, which may
-// grant other rights or name another target.
-func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Duration) (*backend.Created, error) {
+// grant other rights or name another target. living is that of backend.Intent.
+func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Duration, living bool) (*backend.Created, error) {
 	internal, err := i.l.barrier.OpenInternal(le)
 	if err != nil {
 		return nil, backend.NothingCreated(&lease.Error{Code: lease.Internal, Message: "the lease's data cannot be decrypted", Err: err})
 	}
-	ctx, cancel := context.WithTimeout(ctx, i.l.createTimeout)
-	defer cancel()
-	ctx, span := telemetry.BeginBackend(ctx, "create", i.r.Mount.Type)
-	made, err := i.target.Create(ctx, &backend.Intent{
-		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Generation: uint64(le.Generation), Fence: le.Fence,
-		TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: internal, Request: i.req,
-		Living: le.Status == lease.Active,
+	var made *backend.Created
+	err = i.l.callTarget(ctx, "create", i.r.Mount, i.l.createTimeout, func(ctx context.Context) (err error) {
+		made, err = i.target.Create(ctx, &backend.Intent{
+			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Generation: uint64(le.Generation), Fence: le.Fence,
+			TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: internal, Request: i.req, Living: living,
+		})
+		return err
 	})
-	span.End(err != nil)
 	if err != nil {
 		return made, err
 	}

@@ -1,10 +1,12 @@
 package lessor
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/engines"
@@ -65,4 +67,22 @@ func New(c Config) *Lessor {
 		createTimeout: min(targetTimeout, c.IntentDeadline/2),
 		labelCounts:   make(chan struct{}, maxLabelCounts),
 	}
+}
+
+// callTarget makes a call to the target of a mount. If this node stops leading, that ends the call with lease.ErrNotLeader (S24).
+func (l *Lessor) callTarget(ctx context.Context, name string, m *lease.Mount, limit time.Duration, call func(context.Context) error) error {
+	leading, stop := l.replica.WhileLeading(ctx)
+	defer stop()
+	if context.Cause(leading) == lease.ErrNotLeader {
+		return lease.ErrNotLeader
+	}
+	ctx, cancel := context.WithTimeout(leading, limit)
+	defer cancel()
+	ctx, span := telemetry.BeginBackend(ctx, name, m.Type)
+	err := call(ctx)
+	span.End(err != nil)
+	if err != nil && context.Cause(leading) == lease.ErrNotLeader {
+		return lease.ErrNotLeader
+	}
+	return err
 }

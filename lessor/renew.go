@@ -10,13 +10,17 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
-	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // Renew sets the remaining time of a lease to increment, within the current limits of its role and mount. Zero asks for the TTL
 // of its issue, or for the default of its role if that has changed since. It returns the renewed lease and warnings.
 func (l *Lessor) Renew(ctx context.Context, ns, id string, increment time.Duration) (*lease.Lease, []string, error) {
 	defer l.replica.Measure(l.metrics.renew)()
+	if done := replica.Earlier(ctx).Done; done != nil {
+		le, warnings := l.renewedBefore(done, increment)
+		return le, warnings, nil
+	}
 	found, err := l.renewable(ns, id)
 	if err != nil {
 		return nil, nil, err
@@ -110,6 +114,9 @@ func (l *Lessor) renewTarget(
 		return le, found.warnings(le, cut), nil
 	}
 	allowed, err := l.callRenew(ctx, t, le, mount, ttl)
+	if err == lease.ErrNotLeader {
+		return nil, nil, err
+	}
 	if err != nil {
 		if _, ended := l.renewable(ns, id); ended != nil {
 			return nil, nil, ended // the lease was revoked meanwhile, so the target refused
@@ -170,20 +177,19 @@ func (l *Lessor) shorten(ctx context.Context, t backend.Target, mount *lease.Mou
 // callRenew asks the target to set the expiry of le's credential to ttl from now.
 func (l *Lessor) callRenew(
 	ctx context.Context, t backend.Target, le *lease.Lease, mount *lease.Mount, ttl time.Duration,
-) (time.Duration, error) {
+) (granted time.Duration, err error) {
 	internal, err := l.barrier.OpenInternal(le)
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, targetTimeout)
-	defer cancel()
-	ctx, span := telemetry.BeginBackend(ctx, "renew", mount.Type)
-	granted, err := t.Renew(ctx, &backend.Renewal{
-		LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: mount,
-		Generation: uint64(le.Generation) + 1, Fence: le.Fence, TTL: ttl, ExpireTime: l.targetExpiry(ttl),
-		Internal: internal, Store: l.barrier.Store(le.MountID),
+	err = l.callTarget(ctx, "renew", mount, targetTimeout, func(ctx context.Context) (err error) {
+		granted, err = t.Renew(ctx, &backend.Renewal{
+			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Mount: mount,
+			Generation: uint64(le.Generation) + 1, Fence: le.Fence, TTL: ttl, ExpireTime: l.targetExpiry(ttl),
+			Internal: internal, Store: l.barrier.Store(le.MountID),
+		})
+		return err
 	})
-	span.End(err != nil)
 	return granted, err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // idempotency converts a client's key to the form for the log. It is bound to the caller, the path and the parameters.
@@ -54,8 +55,8 @@ func digest(parts ...string) []byte {
 	return h.Sum(nil)
 }
 
-// repeat serves a request whose key has already created a lease. The secret was not stored, so a new one is created under
-// the same name. That is not allowed after a renewal, which shows that the first secret is in use. An intent that the first
+// repeat serves a request whose key or earlier attempt has already created a lease. The secret was not stored, so a new one is
+// created. That is not allowed after a renewal, which shows that the first secret is in use. An intent that the first
 // request left open is completed. In both cases a log entry comes first, which makes the remaining work of earlier requests
 // ineffective.
 func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error) {
@@ -65,22 +66,22 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	}
 	defer unlock()
 	i.id = first.ID
-	le, now, err := i.repeatable()
+	found, now, err := i.repeatable()
+	if lease.CodeOf(err) == lease.Conflict && replica.Earlier(ctx).LeaseID == i.id {
+		return nil, errSecretLost // its caller has repeated nothing
+	}
 	if err != nil {
 		return nil, err
 	}
-	if i.l.supportsIssueFencing() {
-		res, err := i.l.replica.Propose(ctx, &command.Resume{Id: i.id, Timeout: int64(i.l.createTimeout)})
-		if err != nil {
-			return nil, err
-		}
-		le = res.Lease
+	le, err := i.resume(ctx, found)
+	if err != nil {
+		return nil, err
 	}
 	if le.Status == lease.Pending {
 		return i.create(ctx, le)
 	}
 	i.fence = le.Fence
-	made, err := i.callCreate(ctx, le, le.Remaining(now))
+	made, err := i.callCreate(ctx, le, le.Remaining(now), le.ExternalName() == found.ExternalName())
 	ended := i.confirmActive(ctx, le, made) // in any case: a failed call may have created something
 	if err != nil {
 		return nil, lease.UpstreamError(err)
@@ -89,6 +90,49 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 		return nil, ended
 	}
 	return i.l.issued(i.r.Mount, le, made.Data, now, i.plan.Warnings, made.Warnings), nil
+}
+
+// resume makes this caller the creator of a lease's credential, and returns the lease.
+func (i *issue) resume(ctx context.Context, le *lease.Lease) (*lease.Lease, error) {
+	if !i.l.supportsIssueFencing() {
+		return le, nil
+	}
+	cmd := &command.Resume{Id: i.id, Timeout: int64(i.l.createTimeout)}
+	contested := false
+	i.l.replica.Read(func(v *fsm.View) { contested = v.FeatureLevel() >= feature.FinishedCalls && v.MayBeCreating(le) })
+	switch engine := i.l.backends.OfType(i.req.Mount.Type); {
+	case !contested:
+	case engine.Fenced, !i.l.barrier.HasItem(engine, le): // without an item, a late call has nothing to overwrite
+		cmd.Fenced = true
+	default:
+		if err := i.rename(cmd, le); err != nil {
+			return nil, err
+		}
+	}
+	res, err := i.l.replica.Propose(ctx, cmd)
+	return res.Lease, err
+}
+
+// rename gives the credential a new name. The call of an earlier creator may still arrive, from a process that was paused, and would
+// overwrite the secret that this one returns.
+func (i *issue) rename(cmd *command.Resume, le *lease.Lease) error {
+	random, err := i.l.replica.RandomText(lease.RandomLen)
+	if err != nil {
+		return err
+	}
+	internal, err := i.l.barrier.OpenInternal(le)
+	if err != nil {
+		return err
+	}
+	cmd.ExternalName, cmd.LeftoverId = i.name, lease.NewID(le.Path(), random, le.Namespace)
+	if cmd.LeftoverInternal, err = i.l.sealInternal(cmd.LeftoverId, internal); err != nil {
+		return err
+	}
+	if le.Status == lease.Active { // it no longer has what is needed to create a credential
+		internal = i.plan.Internal
+	}
+	cmd.Internal, err = i.l.sealInternal(le.ID, internal)
+	return err
 }
 
 // repeatable returns the lease if its credential may be created, for the first time or again.

@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
 	"github.com/leasehold/leasehold/lessor/revocation"
 )
 
@@ -37,7 +38,7 @@ func (l *Lessor) RevokeLease(ctx context.Context, caller, ns, id string, sync bo
 			failures, r.Leases = le.Ending.Attempts, 1
 		}
 	})
-	res, err := l.replica.Propose(ctx, l.revocationOf(caller, ns, id))
+	res, err := l.replica.ProposeLast(ctx, l.revocationOf(caller, ns, id))
 	switch {
 	case err != nil:
 		return Revoked{}, err
@@ -98,6 +99,7 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, k Criteria, display
 	var accessor string
 	l.replica.Read(func(v *fsm.View) { criteria, accessor, err = l.resolve(v, ns, k) })
 	switch {
+	case replica.Earlier(ctx).Done != nil: // what the criteria name may have ended with it
 	case err != nil:
 		return 0, err
 	case accessor != "":
@@ -113,7 +115,7 @@ func (l *Lessor) RevokeFound(ctx context.Context, ns string, k Criteria, display
 	if err := l.replica.CheckLevel(cmd); err != nil {
 		return 0, err
 	}
-	res, err := l.replica.Propose(ctx, cmd)
+	res, err := l.replica.ProposeLast(ctx, cmd)
 	if err != nil {
 		return 0, err
 	}
@@ -152,7 +154,7 @@ func (l *Lessor) RevokeBelow(ctx context.Context, ns, prefix string, o PrefixOpt
 		cause, sample = lease.CauseForce, l.metrics.revokeForce
 	}
 	defer l.replica.Measure(sample)()
-	res, err := l.replica.Propose(ctx, &command.OpenJob{
+	res, err := l.replica.ProposeLast(ctx, &command.OpenJob{
 		Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Namespace: ns, Value: prefix, Display: prefix},
 		Cause:    string(cause), Force: o.Force,
 	})

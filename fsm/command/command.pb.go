@@ -1889,11 +1889,17 @@ func (x *Activate) GetTtl() int64 {
 // Resume lets its author ask the target for what the lease of an Idempotency-Key stands for: it carries on an
 // open intent, or makes the secret of an active lease anew. From here on those before it are refused.
 type Resume struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Timeout       int64                  `protobuf:"varint,2,opt,name=timeout,proto3" json:"timeout,omitempty"` // duration after which its author asks nothing more, whatever it says
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Timeout int64                  `protobuf:"varint,2,opt,name=timeout,proto3" json:"timeout,omitempty"` // duration after which its author asks nothing more, whatever it says
+	// With a name, the credential gets that one. The old name goes to a new lease, which ends at once.
+	ExternalName     string `protobuf:"bytes,3,opt,name=external_name,json=externalName,proto3" json:"external_name,omitempty"`
+	Internal         []byte `protobuf:"bytes,4,opt,name=internal,proto3" json:"internal,omitempty"` // sealed, for the new name
+	LeftoverId       string `protobuf:"bytes,5,opt,name=leftover_id,json=leftoverId,proto3" json:"leftover_id,omitempty"`
+	LeftoverInternal []byte `protobuf:"bytes,6,opt,name=leftover_internal,json=leftoverInternal,proto3" json:"leftover_internal,omitempty"` // sealed, for the old name
+	Fenced           bool   `protobuf:"varint,7,opt,name=fenced,proto3" json:"fenced,omitempty"`                                            // the target refuses the calls of earlier authors
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Resume) Reset() {
@@ -1938,6 +1944,41 @@ func (x *Resume) GetTimeout() int64 {
 		return x.Timeout
 	}
 	return 0
+}
+
+func (x *Resume) GetExternalName() string {
+	if x != nil {
+		return x.ExternalName
+	}
+	return ""
+}
+
+func (x *Resume) GetInternal() []byte {
+	if x != nil {
+		return x.Internal
+	}
+	return nil
+}
+
+func (x *Resume) GetLeftoverId() string {
+	if x != nil {
+		return x.LeftoverId
+	}
+	return ""
+}
+
+func (x *Resume) GetLeftoverInternal() []byte {
+	if x != nil {
+		return x.LeftoverInternal
+	}
+	return nil
+}
+
+func (x *Resume) GetFenced() bool {
+	if x != nil {
+		return x.Fenced
+	}
+	return false
 }
 
 // Complete says that its author is done at the target, and makes an open intent active as Activate does. What
@@ -2618,11 +2659,13 @@ func (x *Fail) GetWaiting() bool {
 
 // Acquire makes an active lease that holds a slot of the name at its path, at once or when its turn comes.
 type Acquire struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Grant *Grant                 `protobuf:"bytes,1,opt,name=grant,proto3" json:"grant,omitempty"`
-	Limit uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"` // of holders
-	Wait  int64                  `protobuf:"varint,3,opt,name=wait,proto3" json:"wait,omitempty"`   // duration; 0: now or not at all
-	Again bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"` // its author's wait has ended without a lease: it takes over from no other call
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Grant    *Grant                 `protobuf:"bytes,1,opt,name=grant,proto3" json:"grant,omitempty"`
+	Limit    uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`       // of holders
+	Wait     int64                  `protobuf:"varint,3,opt,name=wait,proto3" json:"wait,omitempty"`         // duration; 0: now or not at all
+	Again    bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`       // its author's wait has ended without a lease: it takes over from no other call
+	Followed bool                   `protobuf:"varint,5,opt,name=followed,proto3" json:"followed,omitempty"` // the node that its client reached continues the call after a failover
+	Replaces string                 `protobuf:"bytes,6,opt,name=replaces,proto3" json:"replaces,omitempty"`  // the ID with which that call has waited under an earlier leader
 	// With a deadline it makes an intent instead, as Reserve does, and limit is for all leases of the grant's role.
 	ExternalName  string `protobuf:"bytes,10,opt,name=external_name,json=externalName,proto3" json:"external_name,omitempty"`
 	Internal      []byte `protobuf:"bytes,11,opt,name=internal,proto3" json:"internal,omitempty"`  // sealed
@@ -2687,6 +2730,20 @@ func (x *Acquire) GetAgain() bool {
 		return x.Again
 	}
 	return false
+}
+
+func (x *Acquire) GetFollowed() bool {
+	if x != nil {
+		return x.Followed
+	}
+	return false
+}
+
+func (x *Acquire) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
 }
 
 func (x *Acquire) GetExternalName() string {
@@ -8100,6 +8157,7 @@ type LockWaiter struct {
 	Away          bool                   `protobuf:"varint,5,opt,name=away,proto3" json:"away,omitempty"`
 	Request       *Acquire               `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"` // labels empty, see below
 	Labels        []*Pair                `protobuf:"bytes,7,rep,name=labels,proto3" json:"labels,omitempty"`   // sorted by key
+	Unattended    bool                   `protobuf:"varint,8,opt,name=unattended,proto3" json:"unattended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8181,6 +8239,431 @@ func (x *LockWaiter) GetLabels() []*Pair {
 		return x.Labels
 	}
 	return nil
+}
+
+func (x *LockWaiter) GetUnattended() bool {
+	if x != nil {
+		return x.Unattended
+	}
+	return false
+}
+
+// CallProgress is neither in the log nor in snapshots. With it, the node that a client reached tells the next leader what the
+// client's call has done.
+type CallProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lineage       string                 `protobuf:"bytes,1,opt,name=lineage,proto3" json:"lineage,omitempty"`
+	Items         []*Progress            `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallProgress) Reset() {
+	*x = CallProgress{}
+	mi := &file_command_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallProgress) ProtoMessage() {}
+
+func (x *CallProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallProgress.ProtoReflect.Descriptor instead.
+func (*CallProgress) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *CallProgress) GetLineage() string {
+	if x != nil {
+		return x.Lineage
+	}
+	return ""
+}
+
+func (x *CallProgress) GetItems() []*Progress {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+type Progress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Item          uint32                 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
+	Used          *Token                 `protobuf:"bytes,2,opt,name=used,proto3" json:"used,omitempty"`
+	Swapped       []*Swapped             `protobuf:"bytes,3,rep,name=swapped,proto3" json:"swapped,omitempty"`
+	LeaseId       string                 `protobuf:"bytes,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Asked         int64                  `protobuf:"varint,5,opt,name=asked,proto3" json:"asked,omitempty"`
+	Done          *Outcome               `protobuf:"bytes,6,opt,name=done,proto3" json:"done,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_command_proto_msgTypes[112]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[112]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{112}
+}
+
+func (x *Progress) GetItem() uint32 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
+func (x *Progress) GetUsed() *Token {
+	if x != nil {
+		return x.Used
+	}
+	return nil
+}
+
+func (x *Progress) GetSwapped() []*Swapped {
+	if x != nil {
+		return x.Swapped
+	}
+	return nil
+}
+
+func (x *Progress) GetLeaseId() string {
+	if x != nil {
+		return x.LeaseId
+	}
+	return ""
+}
+
+func (x *Progress) GetAsked() int64 {
+	if x != nil {
+		return x.Asked
+	}
+	return 0
+}
+
+func (x *Progress) GetDone() *Outcome {
+	if x != nil {
+		return x.Done
+	}
+	return nil
+}
+
+type Swapped struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MountId       string                 `protobuf:"bytes,1,opt,name=mount_id,json=mountId,proto3" json:"mount_id,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Before        []byte                 `protobuf:"bytes,3,opt,name=before,proto3" json:"before,omitempty"` // sealed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Swapped) Reset() {
+	*x = Swapped{}
+	mi := &file_command_proto_msgTypes[113]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Swapped) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Swapped) ProtoMessage() {}
+
+func (x *Swapped) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[113]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Swapped.ProtoReflect.Descriptor instead.
+func (*Swapped) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{113}
+}
+
+func (x *Swapped) GetMountId() string {
+	if x != nil {
+		return x.MountId
+	}
+	return ""
+}
+
+func (x *Swapped) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Swapped) GetBefore() []byte {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+type Outcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Now           int64                  `protobuf:"varint,1,opt,name=now,proto3" json:"now,omitempty"`
+	Lease         *Lease                 `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	Token         *Token                 `protobuf:"bytes,3,opt,name=token,proto3" json:"token,omitempty"`
+	Job           uint64                 `protobuf:"varint,4,opt,name=job,proto3" json:"job,omitempty"`
+	Count         int64                  `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
+	Repeated      bool                   `protobuf:"varint,6,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	Cap           *Cap                   `protobuf:"bytes,7,opt,name=cap,proto3" json:"cap,omitempty"`
+	Quotas        []*QuotaUse            `protobuf:"bytes,8,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outcome) Reset() {
+	*x = Outcome{}
+	mi := &file_command_proto_msgTypes[114]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outcome) ProtoMessage() {}
+
+func (x *Outcome) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[114]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
+func (*Outcome) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{114}
+}
+
+func (x *Outcome) GetNow() int64 {
+	if x != nil {
+		return x.Now
+	}
+	return 0
+}
+
+func (x *Outcome) GetLease() *Lease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+func (x *Outcome) GetToken() *Token {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *Outcome) GetJob() uint64 {
+	if x != nil {
+		return x.Job
+	}
+	return 0
+}
+
+func (x *Outcome) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Outcome) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
+	}
+	return false
+}
+
+func (x *Outcome) GetCap() *Cap {
+	if x != nil {
+		return x.Cap
+	}
+	return nil
+}
+
+func (x *Outcome) GetQuotas() []*QuotaUse {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
+}
+
+type Cap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Wanted        int64                  `protobuf:"varint,1,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	Limit         int64                  `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	Periodic      bool                   `protobuf:"varint,3,opt,name=periodic,proto3" json:"periodic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Cap) Reset() {
+	*x = Cap{}
+	mi := &file_command_proto_msgTypes[115]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Cap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Cap) ProtoMessage() {}
+
+func (x *Cap) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[115]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Cap.ProtoReflect.Descriptor instead.
+func (*Cap) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{115}
+}
+
+func (x *Cap) GetWanted() int64 {
+	if x != nil {
+		return x.Wanted
+	}
+	return 0
+}
+
+func (x *Cap) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *Cap) GetPeriodic() bool {
+	if x != nil {
+		return x.Periodic
+	}
+	return false
+}
+
+type QuotaUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Used          int64                  `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"`
+	Max           int64                  `protobuf:"varint,3,opt,name=max,proto3" json:"max,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaUse) Reset() {
+	*x = QuotaUse{}
+	mi := &file_command_proto_msgTypes[116]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaUse) ProtoMessage() {}
+
+func (x *QuotaUse) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[116]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaUse.ProtoReflect.Descriptor instead.
+func (*QuotaUse) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{116}
+}
+
+func (x *QuotaUse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *QuotaUse) GetUsed() int64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *QuotaUse) GetMax() int64 {
+	if x != nil {
+		return x.Max
+	}
+	return 0
 }
 
 var File_command_proto protoreflect.FileDescriptor
@@ -8324,10 +8807,16 @@ const file_command_proto_rawDesc = "" +
 	"\bActivate\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binternal\x18\x02 \x01(\fR\binternal\x12\x10\n" +
-	"\x03ttl\x18\x03 \x01(\x03R\x03ttl\"2\n" +
+	"\x03ttl\x18\x03 \x01(\x03R\x03ttl\"\xd9\x01\n" +
 	"\x06Resume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\atimeout\x18\x02 \x01(\x03R\atimeout\"^\n" +
+	"\atimeout\x18\x02 \x01(\x03R\atimeout\x12#\n" +
+	"\rexternal_name\x18\x03 \x01(\tR\fexternalName\x12\x1a\n" +
+	"\binternal\x18\x04 \x01(\fR\binternal\x12\x1f\n" +
+	"\vleftover_id\x18\x05 \x01(\tR\n" +
+	"leftoverId\x12+\n" +
+	"\x11leftover_internal\x18\x06 \x01(\fR\x10leftoverInternal\x12\x16\n" +
+	"\x06fenced\x18\a \x01(\bR\x06fenced\"^\n" +
 	"\bComplete\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x1a\n" +
@@ -8381,12 +8870,14 @@ const file_command_proto_rawDesc = "" +
 	"\vretry_after\x18\x04 \x01(\x03R\n" +
 	"retryAfter\x12\x1c\n" +
 	"\tpermanent\x18\x05 \x01(\bR\tpermanent\x12\x18\n" +
-	"\awaiting\x18\x06 \x01(\bR\awaiting\"\xd6\x01\n" +
+	"\awaiting\x18\x06 \x01(\bR\awaiting\"\x8e\x02\n" +
 	"\aAcquire\x12.\n" +
 	"\x05grant\x18\x01 \x01(\v2\x18.leasehold.command.GrantR\x05grant\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04wait\x18\x03 \x01(\x03R\x04wait\x12\x14\n" +
-	"\x05again\x18\x04 \x01(\bR\x05again\x12#\n" +
+	"\x05again\x18\x04 \x01(\bR\x05again\x12\x1a\n" +
+	"\bfollowed\x18\x05 \x01(\bR\bfollowed\x12\x1a\n" +
+	"\breplaces\x18\x06 \x01(\tR\breplaces\x12#\n" +
 	"\rexternal_name\x18\n" +
 	" \x01(\tR\fexternalName\x12\x1a\n" +
 	"\binternal\x18\v \x01(\fR\binternal\x12\x1a\n" +
@@ -8874,7 +9365,7 @@ const file_command_proto_rawDesc = "" +
 	"\ablocked\x18\x06 \x01(\bR\ablocked\x12\x16\n" +
 	"\x06waited\x18\a \x01(\x03R\x06waited\x12\x16\n" +
 	"\x06ticket\x18\b \x01(\x04R\x06ticket\x12\x1a\n" +
-	"\brepeated\x18\t \x01(\bR\brepeated\"\xe3\x01\n" +
+	"\brepeated\x18\t \x01(\bR\brepeated\"\x83\x02\n" +
 	"\n" +
 	"LockWaiter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -8883,7 +9374,41 @@ const file_command_proto_rawDesc = "" +
 	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x12\n" +
 	"\x04away\x18\x05 \x01(\bR\x04away\x124\n" +
 	"\arequest\x18\x06 \x01(\v2\x1a.leasehold.command.AcquireR\arequest\x12/\n" +
-	"\x06labels\x18\a \x03(\v2\x17.leasehold.command.PairR\x06labelsB,Z*github.com/leasehold/leasehold/fsm/commandb\x06proto3"
+	"\x06labels\x18\a \x03(\v2\x17.leasehold.command.PairR\x06labels\x12\x1e\n" +
+	"\n" +
+	"unattended\x18\b \x01(\bR\n" +
+	"unattended\"[\n" +
+	"\fCallProgress\x12\x18\n" +
+	"\alineage\x18\x01 \x01(\tR\alineage\x121\n" +
+	"\x05items\x18\x02 \x03(\v2\x1b.leasehold.command.ProgressR\x05items\"\xe3\x01\n" +
+	"\bProgress\x12\x12\n" +
+	"\x04item\x18\x01 \x01(\rR\x04item\x12,\n" +
+	"\x04used\x18\x02 \x01(\v2\x18.leasehold.command.TokenR\x04used\x124\n" +
+	"\aswapped\x18\x03 \x03(\v2\x1a.leasehold.command.SwappedR\aswapped\x12\x19\n" +
+	"\blease_id\x18\x04 \x01(\tR\aleaseId\x12\x14\n" +
+	"\x05asked\x18\x05 \x01(\x03R\x05asked\x12.\n" +
+	"\x04done\x18\x06 \x01(\v2\x1a.leasehold.command.OutcomeR\x04done\"N\n" +
+	"\aSwapped\x12\x19\n" +
+	"\bmount_id\x18\x01 \x01(\tR\amountId\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
+	"\x06before\x18\x03 \x01(\fR\x06before\"\x9e\x02\n" +
+	"\aOutcome\x12\x10\n" +
+	"\x03now\x18\x01 \x01(\x03R\x03now\x12.\n" +
+	"\x05lease\x18\x02 \x01(\v2\x18.leasehold.command.LeaseR\x05lease\x12.\n" +
+	"\x05token\x18\x03 \x01(\v2\x18.leasehold.command.TokenR\x05token\x12\x10\n" +
+	"\x03job\x18\x04 \x01(\x04R\x03job\x12\x14\n" +
+	"\x05count\x18\x05 \x01(\x03R\x05count\x12\x1a\n" +
+	"\brepeated\x18\x06 \x01(\bR\brepeated\x12(\n" +
+	"\x03cap\x18\a \x01(\v2\x16.leasehold.command.CapR\x03cap\x123\n" +
+	"\x06quotas\x18\b \x03(\v2\x1b.leasehold.command.QuotaUseR\x06quotas\"O\n" +
+	"\x03Cap\x12\x16\n" +
+	"\x06wanted\x18\x01 \x01(\x03R\x06wanted\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x1a\n" +
+	"\bperiodic\x18\x03 \x01(\bR\bperiodic\"D\n" +
+	"\bQuotaUse\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x10\n" +
+	"\x03max\x18\x03 \x01(\x03R\x03maxB,Z*github.com/leasehold/leasehold/fsm/commandb\x06proto3"
 
 var (
 	file_command_proto_rawDescOnce sync.Once
@@ -8897,7 +9422,7 @@ func file_command_proto_rawDescGZIP() []byte {
 	return file_command_proto_rawDescData
 }
 
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 116)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
 var file_command_proto_goTypes = []any{
 	(*Init)(nil),                 // 0: leasehold.command.Init
 	(*Epoch)(nil),                // 1: leasehold.command.Epoch
@@ -9010,17 +9535,23 @@ var file_command_proto_goTypes = []any{
 	(*Lock)(nil),                 // 108: leasehold.command.Lock
 	(*LockPlace)(nil),            // 109: leasehold.command.LockPlace
 	(*LockWaiter)(nil),           // 110: leasehold.command.LockWaiter
-	nil,                          // 111: leasehold.command.Grant.LabelsEntry
-	nil,                          // 112: leasehold.command.EnableMount.OptionsEntry
-	nil,                          // 113: leasehold.command.TuneMount.OptionsEntry
-	nil,                          // 114: leasehold.command.PutNamespace.MetadataEntry
-	nil,                          // 115: leasehold.command.PutAudit.OptionsEntry
+	(*CallProgress)(nil),         // 111: leasehold.command.CallProgress
+	(*Progress)(nil),             // 112: leasehold.command.Progress
+	(*Swapped)(nil),              // 113: leasehold.command.Swapped
+	(*Outcome)(nil),              // 114: leasehold.command.Outcome
+	(*Cap)(nil),                  // 115: leasehold.command.Cap
+	(*QuotaUse)(nil),             // 116: leasehold.command.QuotaUse
+	nil,                          // 117: leasehold.command.Grant.LabelsEntry
+	nil,                          // 118: leasehold.command.EnableMount.OptionsEntry
+	nil,                          // 119: leasehold.command.TuneMount.OptionsEntry
+	nil,                          // 120: leasehold.command.PutNamespace.MetadataEntry
+	nil,                          // 121: leasehold.command.PutAudit.OptionsEntry
 }
 var file_command_proto_depIdxs = []int32{
 	93,  // 0: leasehold.command.Init.root:type_name -> leasehold.command.Token
 	67,  // 1: leasehold.command.Init.token_mount:type_name -> leasehold.command.EnableMount
 	23,  // 2: leasehold.command.Reseal.values:type_name -> leasehold.command.Resealed
-	111, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
+	117, // 3: leasehold.command.Grant.labels:type_name -> leasehold.command.Grant.LabelsEntry
 	26,  // 4: leasehold.command.Grant.idempotency:type_name -> leasehold.command.Idempotency
 	25,  // 5: leasehold.command.Issue.grant:type_name -> leasehold.command.Grant
 	25,  // 6: leasehold.command.Reserve.grant:type_name -> leasehold.command.Grant
@@ -9036,14 +9567,14 @@ var file_command_proto_depIdxs = []int32{
 	93,  // 16: leasehold.command.CreateToken.token:type_name -> leasehold.command.Token
 	34,  // 17: leasehold.command.RenewToken.limits:type_name -> leasehold.command.RoleLimits
 	62,  // 18: leasehold.command.PutPolicy.templates:type_name -> leasehold.command.PolicyTemplates
-	112, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
+	118, // 19: leasehold.command.EnableMount.options:type_name -> leasehold.command.EnableMount.OptionsEntry
 	66,  // 20: leasehold.command.EnableMount.config:type_name -> leasehold.command.MountConfig
-	113, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
+	119, // 21: leasehold.command.TuneMount.options:type_name -> leasehold.command.TuneMount.OptionsEntry
 	66,  // 22: leasehold.command.TuneMount.config:type_name -> leasehold.command.MountConfig
-	114, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
+	120, // 23: leasehold.command.PutNamespace.metadata:type_name -> leasehold.command.PutNamespace.MetadataEntry
 	78,  // 24: leasehold.command.CreateNamespace.namespace:type_name -> leasehold.command.PutNamespace
 	67,  // 25: leasehold.command.CreateNamespace.token_mount:type_name -> leasehold.command.EnableMount
-	115, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
+	121, // 26: leasehold.command.PutAudit.options:type_name -> leasehold.command.PutAudit.OptionsEntry
 	86,  // 27: leasehold.command.Header.restore_hold:type_name -> leasehold.command.RestoreHold
 	85,  // 28: leasehold.command.Header.seal_change:type_name -> leasehold.command.SealChange
 	7,   // 29: leasehold.command.Header.identity:type_name -> leasehold.command.Identify
@@ -9068,11 +9599,19 @@ var file_command_proto_depIdxs = []int32{
 	109, // 48: leasehold.command.Lock.places:type_name -> leasehold.command.LockPlace
 	41,  // 49: leasehold.command.LockWaiter.request:type_name -> leasehold.command.Acquire
 	92,  // 50: leasehold.command.LockWaiter.labels:type_name -> leasehold.command.Pair
-	51,  // [51:51] is the sub-list for method output_type
-	51,  // [51:51] is the sub-list for method input_type
-	51,  // [51:51] is the sub-list for extension type_name
-	51,  // [51:51] is the sub-list for extension extendee
-	0,   // [0:51] is the sub-list for field type_name
+	112, // 51: leasehold.command.CallProgress.items:type_name -> leasehold.command.Progress
+	93,  // 52: leasehold.command.Progress.used:type_name -> leasehold.command.Token
+	113, // 53: leasehold.command.Progress.swapped:type_name -> leasehold.command.Swapped
+	114, // 54: leasehold.command.Progress.done:type_name -> leasehold.command.Outcome
+	91,  // 55: leasehold.command.Outcome.lease:type_name -> leasehold.command.Lease
+	93,  // 56: leasehold.command.Outcome.token:type_name -> leasehold.command.Token
+	115, // 57: leasehold.command.Outcome.cap:type_name -> leasehold.command.Cap
+	116, // 58: leasehold.command.Outcome.quotas:type_name -> leasehold.command.QuotaUse
+	59,  // [59:59] is the sub-list for method output_type
+	59,  // [59:59] is the sub-list for method input_type
+	59,  // [59:59] is the sub-list for extension type_name
+	59,  // [59:59] is the sub-list for extension extendee
+	0,   // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -9087,7 +9626,7 @@ func file_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   116,
+			NumMessages:   122,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7,7 +7,7 @@ package feature
 
 // Current is the highest level that this build supports. It grows by one with every release that adds commands or changes what one
 // does.
-const Current = 10
+const Current = 11
 
 // The feature levels, with what each brought.
 const (
@@ -69,4 +69,8 @@ const (
 	SkippedImport = 10 // skip_static_role_import_rotation of a connection; an older leader would rotate an account that is in use
 	SavedKeys     = 10 // the leader stores the keys of JWT issuers, in which an older leader would leave a withdrawn key
 	Warnings      = 10 // events and history have the warning of a revocation
+
+	// Level 11: commands may be steps of a call.
+
+	FinishedCalls = 11 // a call is continued after a failover; its waiter keeps its place, and its credential may get a new name
 )

@@ -58,6 +58,7 @@ const (
 	CauseTokenSpent   Cause = "token-spent"
 	CauseDisabled     Cause = "mount-disabled"
 	CauseAbandoned    Cause = "abandoned"
+	CauseRenamed      Cause = "renamed" // the name that an interrupted issuance had asked for
 	CauseTidy         Cause = "tidy"
 	CauseMoved        Cause = "mount-moved"
 	CauseOrphan       Cause = "orphan"
@@ -65,6 +66,9 @@ const (
 	CauseUnwrapped    Cause = "unwrapped"
 	CauseLockBroken   Cause = "lock-broken"
 )
+
+// Unfinished reports whether the cause ends an issuance, whose credential may never have been created.
+func (c Cause) Unfinished() bool { return c == CauseAbandoned || c == CauseRenamed }
 
 // Lease is the right to use something until a certain time. Stored values are immutable.
 type Lease struct {

@@ -13,6 +13,8 @@ const (
 	MaxLockWait  = 50 * time.Second // of one call: Vault's clients give up after 60 s
 	// LockAbsence is how long a waiter with an Idempotency-Key keeps its place in the queue without a call.
 	LockAbsence = 10 * time.Second
+	// LockHandOver is how long after a failover a queue waits for the call of its first waiter to reach the new leader.
+	LockHandOver = time.Second
 )
 
 // IsLock reports whether the leases are locks: the only periodic ones that are not tokens.

@@ -137,3 +137,6 @@ func NewCallLog(state *fsm.State, now replica.Clock) *backend.CallLog {
 		return exists
 	})
 }
+
+// NewCallID returns the ID for a call that is continued after a failover.
+func (c *Core) NewCallID() (uint64, error) { return c.replica.NewCallID() }

@@ -81,12 +81,24 @@ func (r *Router) HasTarget(mount *lease.Mount) bool {
 
 // Waits reports whether a call of an operation on a path within mount can ask to wait.
 func (r *Router) Waits(mount *lease.Mount, op backend.Operation, path string) bool {
-	b := r.backends.Of(mount)
-	if b == nil {
-		return false
+	route := r.find(mount, op, path)
+	return route != nil && route.Waits
+}
+
+// IsOnce reports whether an operation on a path within mount uses something up outside, so that it cannot be continued.
+func (r *Router) IsOnce(mount *lease.Mount, op backend.Operation, path string) bool {
+	route := r.find(mount, op, path)
+	return route != nil && route.Once
+}
+
+// find returns the route of an operation on a path within mount, or nil.
+func (r *Router) find(mount *lease.Mount, op backend.Operation, path string) *backend.Route {
+	if b := r.backends.Of(mount); b != nil {
+		if route, _, err := b.Find(op, path); err == nil {
+			return route
+		}
 	}
-	route, _, err := b.Find(op, path)
-	return err == nil && route.Waits
+	return nil
 }
 
 // Fields returns how the backend interprets the parameters of an operation on a path within mount, and the value in the

@@ -47,7 +47,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, er
 	defer p.mu.Unlock()
 	outcome := Commit
 	if p.outcome != nil {
-		outcome = p.outcome(cmd)
+		outcome = p.outcome(fsm.Unwrap(cmd))
 	}
 	switch outcome {
 	case Refuse:
@@ -71,7 +71,7 @@ func (p *Proposer) apply(cmd fsm.Command) fsm.Result {
 		panic(fmt.Sprintf("encode %T: %v", cmd, err))
 	}
 	p.index++
-	p.commands = append(p.commands, cmd)
+	p.commands = append(p.commands, fsm.Unwrap(cmd))
 	results, err := p.state.Apply(p.index, fsm.EncodeEntry(p.clock.Now(), [][]byte{framed}))
 	if err != nil {
 		panic(fmt.Sprintf("apply %T: %v", cmd, err))

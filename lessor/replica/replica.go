@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/feature"
@@ -31,6 +32,8 @@ type Replica struct {
 	Now      Clock
 	Rand     io.Reader // safe for concurrent use
 	Memory   Memory    // nil: no limit
+
+	lastCall atomic.Uint64 // see NewCallID
 }
 
 // Read calls f with a view of the state, which is valid until f returns.
@@ -42,7 +45,11 @@ func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, err
 		return fsm.Result{}, err
 	}
 	tellWitness(ctx)
-	res, err := r.Proposer.Propose(ctx, cmd)
+	in := attemptOf(ctx)
+	res, err := r.Proposer.Propose(ctx, in.step(cmd))
+	if in != nil {
+		in.attempt.note(err)
+	}
 	if err != nil {
 		return res, lease.AsError(err)
 	}
@@ -55,7 +62,7 @@ func (r *Replica) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Resu
 	admitted := make([]fsm.Command, 0, len(cmds))
 	var refused []fsm.Result // by position; nil if all are admitted
 	for i, cmd := range cmds {
-		err := r.admit(ctx, cmd, nil) // each belongs to a request of its own
+		err := r.admit(ctx, fsm.Unwrap(cmd), nil) // each belongs to a request of its own
 		if err == nil {
 			admitted = append(admitted, cmd)
 			continue
@@ -66,6 +73,11 @@ func (r *Replica) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Resu
 		refused[i].Err, _ = errors.AsType[*lease.Error](lease.AsError(err))
 	}
 	results := r.proposeAll(ctx, admitted)
+	if in := attemptOf(ctx); in != nil {
+		for i := range results {
+			in.attempt.note(results[i].Failure())
+		}
+	}
 	if refused == nil {
 		return results
 	}

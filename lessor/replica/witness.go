@@ -22,8 +22,8 @@ func (w *Witness) Value(key any) any {
 	return w.Context.Value(key)
 }
 
-// Proposed reports whether a command was proposed, whatever became of it.
-func (w *Witness) Proposed() bool { return w.proposed.Load() }
+// Proposed reports whether a command was proposed, whatever became of it. w may be nil.
+func (w *Witness) Proposed() bool { return w != nil && w.proposed.Load() }
 
 // witnessOf returns the innermost Witness of ctx, nil if there is none.
 func witnessOf(ctx context.Context) *Witness {

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"unicode/utf8"
@@ -31,12 +32,19 @@ func (s *Store) authenticator(mount *lease.Mount, path string) (*backend.Auth, e
 // Login creates a token for a request of class Login. The token's lease belongs to the auth method's mount, so disabling
 // the mount or revoking the login path as a prefix revokes it.
 func (s *Store) Login(ctx context.Context, r engines.Request) (*Created, error) {
+	earlier := replica.Earlier(ctx)
+	if earlier.Done != nil {
+		return s.createdBefore(ctx, earlier.Done, "")
+	}
 	method, err := s.authenticator(r.Mount, r.Path)
 	if err != nil {
 		return nil, err
 	}
 	req := s.router.BackendRequest(r)
 	written := &recordingStore{Store: req.Store}
+	if len(earlier.Swapped) > 0 {
+		written.Store = s.barrier.RewoundStore(r.Mount.ID, earlier.Swapped)
+	}
 	req.Store, req.CacheStore = written, req.Store
 	req.CheckLogin = func(plan *backend.LoginPlan) error {
 		_, err := s.admitLogin(r, plan)
@@ -114,7 +122,7 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 	if err != nil {
 		return nil, err
 	}
-	if bearer, err = assignIDs(s.replica, ring, t, bearer); err != nil {
+	if bearer, err = assignIDs(s.replica, ring, t, cmp.Or(bearer, replica.Bearer(ctx))); err != nil {
 		return nil, err
 	}
 	if err := lease.CheckPath(t.LeaseID); err != nil {
@@ -129,7 +137,21 @@ func (s *Store) propose(ctx context.Context, caller, t *lease.Token, bearer stri
 	if err != nil {
 		return nil, err
 	}
+	return s.created(res, bearer, warnings), nil
+}
+
+// createdBefore returns the token that an earlier attempt of the call has created. custom is the secret that its caller chose, or "".
+func (s *Store) createdBefore(ctx context.Context, done *fsm.Result, custom string) (*Created, error) {
+	bearer := cmp.Or(custom, replica.Bearer(ctx))
+	if bearer == "" {
+		return nil, lease.Errorf(lease.Uncertain, "the leader was lost after it had created the token: ask for another one")
+	}
+	return s.created(*done, bearer, s.quotas.Warnings(*done)), nil
+}
+
+// created returns the token of a result. The warnings are those of the quotas.
+func (s *Store) created(res fsm.Result, bearer string, warnings []string) *Created {
 	outlived := s.replica.TokenWarnings(res.Lease, res.Lease.IssueTime)
 	return &Created{Bearer: bearer, Token: res.Token, Lease: res.Lease,
-		Warnings: slices.Concat(res.Cap.Warnings(), s.missingPolicies(res.Token), warnings, outlived)}, nil
+		Warnings: slices.Concat(res.Cap.Warnings(), s.missingPolicies(res.Token), warnings, outlived)}
 }

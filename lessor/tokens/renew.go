@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/mounts"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // Renew sets the remaining time of a token to increment, within the current limits of its role and mount. Zero asks for the
@@ -21,6 +22,7 @@ func (s *Store) Renew(ctx context.Context, t *lease.Token, increment time.Durati
 	cmd := &command.RenewToken{Hash: t.Hash, Increment: int64(max(increment, 0))}
 	var err error
 	switch byToken := strings.HasPrefix(t.Path, mounts.TokenPath); {
+	case replica.Earlier(ctx).Done != nil:
 	case byToken && t.Role != "":
 		err = s.limitByTokenRole(t, cmd)
 	case !byToken && strings.HasPrefix(t.Path, mounts.AuthPrefix):
@@ -29,7 +31,7 @@ func (s *Store) Renew(ctx context.Context, t *lease.Token, increment time.Durati
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	res, err := s.replica.Propose(ctx, cmd)
+	res, err := s.replica.ProposeLast(ctx, cmd)
 	if err != nil {
 		return nil, nil, nil, err
 	}

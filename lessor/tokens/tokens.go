@@ -99,6 +99,9 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 	if caller == nil {
 		return nil, lease.ErrDenied
 	}
+	if done := replica.Earlier(ctx).Done; done != nil {
+		return s.createdBefore(ctx, done, req.ID)
+	}
 	role, err := s.roles.asked(req)
 	if err != nil {
 		return nil, err
@@ -128,15 +131,22 @@ func (s *Store) Create(ctx context.Context, caller *lease.Token, req Request) (*
 	return made, nil
 }
 
+// NewBearer returns the secret for a new token.
+func (s *Store) NewBearer() (string, error) { return newBearer(s.replica) }
+
+func newBearer(r *replica.Replica) (string, error) {
+	text, err := r.RandomText(bearerLen)
+	return bearerPrefix + text, err
+}
+
 // assignIDs sets the accessor, the hash and the lease ID of t, and returns the bearer secret: the given one, or a generated
 // one.
 func assignIDs(r *replica.Replica, ring *seal.Keyring, t *lease.Token, bearer string) (string, error) {
 	if bearer == "" {
-		text, err := r.RandomText(bearerLen)
-		if err != nil {
+		var err error
+		if bearer, err = newBearer(r); err != nil {
 			return "", err
 		}
-		bearer = bearerPrefix + text
 	}
 	accessor, err := r.RandomText(accessorLen)
 	if err != nil {
@@ -164,7 +174,9 @@ func (s *Store) missingPolicies(t *lease.Token) []string {
 // children become orphans. When it returns, all of them are unusable, and the job removes them; its ID is zero if nothing
 // depended on the token. An unknown token is not an error.
 func (s *Store) Revoke(ctx context.Context, hash string, orphanChildren bool) (jobID uint64, err error) {
-	return s.revoke(ctx, hash, lease.CauseTokenRevoked, orphanChildren)
+	return jobOf(s.replica.ProposeLast(ctx, &command.RevokeToken{
+		Hash: hash, Cause: string(lease.CauseTokenRevoked), OrphanChildren: orphanChildren,
+	}))
 }
 
 // RevokeSpent revokes a limited-use token after the request that used it for the last time, even if the caller has
@@ -177,7 +189,10 @@ func (s *Store) RevokeSpent(ctx context.Context, hash string) error {
 }
 
 func (s *Store) revoke(ctx context.Context, hash string, cause lease.Cause, orphanChildren bool) (uint64, error) {
-	res, err := s.replica.Propose(ctx, &command.RevokeToken{Hash: hash, Cause: string(cause), OrphanChildren: orphanChildren})
+	return jobOf(s.replica.Propose(ctx, &command.RevokeToken{Hash: hash, Cause: string(cause), OrphanChildren: orphanChildren}))
+}
+
+func jobOf(res fsm.Result, err error) (uint64, error) {
 	if err != nil || res.Job == nil {
 		return 0, err
 	}

@@ -104,7 +104,7 @@ func (b *Backend) routes() []backend.Route {
 		{Path: "login", Operation: backend.Write, Class: backend.Login, Input: loginFields, Help: "Logs a workload in: role, jwt."},
 		{Path: "oidc/auth_url", Operation: backend.Write, Class: backend.Open, Input: authURLFields, Output: authURL, Serve: b.authURL,
 			Help: "Starts a login through a browser and returns the URL for it: role, redirect_uri, client_nonce."},
-		{Path: callbackPath, Operation: backend.Read, Class: backend.Login, Input: callbackFields,
+		{Path: callbackPath, Operation: backend.Read, Class: backend.Login, Input: callbackFields, Once: true,
 			Help: "Completes a login through a browser: state, code, client_nonce."},
 		{Path: "explain", Operation: backend.Write, Class: backend.Query, Input: explainFields, Output: explained, Serve: b.explain,
 			Help: "Explains whether a login would succeed, and why not: role with jwt or redirect_uri, or state, code and client_nonce."},

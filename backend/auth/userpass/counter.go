@@ -74,10 +74,8 @@ func hashKey(ctx context.Context, req *backend.Request) ([]byte, error) {
 		if _, err := io.ReadFull(req.Random, key); err != nil {
 			return nil, fmt.Errorf("generate the key of the lock-out: %w", err)
 		}
-		if err = req.Store.CompareAndSwap(ctx, keyKey, "", key, 0); err == nil {
-			return key, nil
-		}
-		if !errors.Is(err, lease.ErrChanged) {
+		// The next round reads the key that is stored: that of another login, or of this one before a failover.
+		if err = req.Store.CompareAndSwap(ctx, keyKey, "", key, 0); err != nil && !errors.Is(err, lease.ErrChanged) {
 			return nil, err
 		}
 	}

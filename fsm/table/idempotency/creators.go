@@ -40,6 +40,18 @@ func (t *Table) ReplaceCreator(id string, fence uint64, until lease.Time) {
 	t.putCreator(id, creator{fence: fence, until: until, earlierUntil: max(m.earlierUntil, m.until), key: m.key})
 }
 
+// DisarmCreators records that the creators of a lease so far can no longer change its credential.
+func (t *Table) DisarmCreators(id string) {
+	m, _ := t.creators.Get(id)
+	t.putCreator(id, creator{fence: m.fence, key: m.key})
+}
+
+// HasCreator reports whether a lease has a record of its creator.
+func (t *Table) HasCreator(id string) bool {
+	_, ok := t.creators.Get(id)
+	return ok
+}
+
 // CreatorFence returns the fencing index of a lease's latest creator.
 func (t *Table) CreatorFence(l *lease.Lease) uint64 {
 	if m, ok := t.creators.Get(l.ID); ok {

@@ -16,6 +16,7 @@ type counters struct {
 	mounts  map[string]*lease.Tally
 	roles   map[roleKey]*lease.Tally
 	ownedBy map[string]*lease.Tally
+	renamed map[roleKey]int // the leases of roles that ended with lease.CauseRenamed
 	byTime  timeHistograms
 }
 
@@ -24,6 +25,7 @@ func newCounters() counters {
 		mounts:  make(map[string]*lease.Tally),
 		roles:   make(map[roleKey]*lease.Tally),
 		ownedBy: make(map[string]*lease.Tally),
+		renamed: make(map[roleKey]int),
 		byTime:  newTimeHistograms(),
 	}
 }
@@ -47,6 +49,9 @@ func (n *counters) tally(l *lease.Lease, delta int) {
 	bump(n.mounts, l.MountID, l.Status, delta)
 	if l.Role != "" {
 		bump(n.roles, roleKey{l.MountID, l.Role}, l.Status, delta)
+	}
+	if l.Ending != nil && l.Ending.Cause == lease.CauseRenamed {
+		table.Count(n.renamed, roleKey{l.MountID, l.Role}, delta)
 	}
 	if l.Owner != "" && l.Kind != lease.OfToken {
 		bump(n.ownedBy, l.Owner, l.Status, delta)
@@ -81,6 +86,11 @@ func (t *Table) MountCounts(mountID string) lease.Tally { return tallyOf(t.count
 // RoleCounts is Counts for a role of a mount.
 func (t *Table) RoleCounts(mountID, role string) lease.Tally {
 	return tallyOf(t.counts.roles, roleKey{mountID, role})
+}
+
+// Holders returns the number of a role's leases whose credentials somebody may have. A name that an issuance has left is none of them.
+func (t *Table) Holders(mountID, role string) int {
+	return t.RoleCounts(mountID, role).Total() - t.counts.renamed[roleKey{mountID, role}]
 }
 
 // OwnerCounts is Counts for the secrets of a token.

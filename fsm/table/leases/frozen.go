@@ -121,6 +121,16 @@ func (t *Table) CountByLabel(mu *sync.RWMutex, namespace, key string) func() map
 	}
 }
 
+// Summary converts a lease for another node that only describes it: it has no sealed values and no labels.
+func Summary(l *lease.Lease) *command.Lease {
+	rec := leaseRecord(new(command.Lease), l)
+	rec.Data, rec.Internal, rec.Labels = nil, nil, nil
+	return rec
+}
+
+// FromSummary undoes Summary.
+func FromSummary(rec *command.Lease) *lease.Lease { return leaseFromRecord(rec, new(leaseParts)) }
+
 // leaseRecord overwrites rec with l, and returns it.
 func leaseRecord(rec *command.Lease, l *lease.Lease) *command.Lease {
 	address, data := rec.Address[:0], append(rec.Data[:0], l.Data...)

@@ -57,7 +57,7 @@ func (t *Table) FreezeWaiters() table.Frozen {
 		request := table.Clone(w.Request)
 		request.Grant.Labels = nil
 		return &command.LockWaiter{Name: w.Name, Ticket: w.Ticket, Arrived: int64(w.Arrived), Until: int64(w.Until), Away: w.Away,
-			Request: request, Labels: table.Pairs(w.Request.Grant.Labels)}
+			Unattended: w.Unattended, Request: request, Labels: table.Pairs(w.Request.Grant.Labels)}
 	})
 }
 
@@ -68,5 +68,5 @@ func (t *Table) LoadWaiter(m *command.LockWaiter) {
 	}
 	m.Request.Grant.Labels = table.FromPairs(m.Labels)
 	t.AddWaiter(&Waiter{Name: m.Name, Ticket: m.Ticket, Arrived: lease.Time(m.Arrived), Until: lease.Time(m.Until), Away: m.Away,
-		Request: m.Request})
+		Unattended: m.Unattended, Request: m.Request})
 }

@@ -16,6 +16,8 @@ type Waiter struct {
 	Until   lease.Time // the end of its wait, or of the time for which it may be away
 	Away    bool       // no call waits: it is passed over, but a call with its key gets its ticket
 	Request *command.Acquire
+	// Unattended means that its call is on the way to a new leader. It gets no slot, and the waiters behind it get none either.
+	Unattended bool
 }
 
 // ID returns the ID of the lease that the waiter is to get.

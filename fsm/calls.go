@@ -1,0 +1,145 @@
+package fsm
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+)
+
+// Step says for which call of a client a command is proposed.
+type Step struct {
+	Call uint64 // chosen by the node that the client reached; never 0
+	Term uint64 // the command is refused in any other epoch
+	Item uint32 // in a batch, the position of the item, from 1; otherwise 0
+}
+
+// InCall is a command that is a step of a call.
+type InCall struct {
+	Command
+	Step
+}
+
+// Unwrap returns a command without its Step, if it has one.
+func Unwrap(cmd Command) Command {
+	if in, ok := cmd.(*InCall); ok {
+		return in.Command
+	}
+	return cmd
+}
+
+// calls tells the calls that this node follows what the log does with their commands. It is not part of the state.
+type calls struct {
+	count atomic.Int64 // of followed, so that Apply has no extra cost if there are none
+
+	mu       sync.Mutex // guards the fields below, and those of each FollowedCall
+	followed map[uint64]*FollowedCall
+	epoch    uint64 // of the last entry whose steps are recorded
+	terms    map[uint64]openTerm
+}
+
+// openTerm is a term whose end somebody waits for.
+type openTerm struct {
+	ctx context.Context
+	end context.CancelFunc
+}
+
+// FollowedCall collects the committed steps of one call.
+type FollowedCall struct {
+	ID uint64
+
+	state    *State
+	progress CallProgress
+	lost     bool // the state was replaced, or a step cannot be continued
+}
+
+// FollowCall begins to collect the steps of a call, none of which may have been proposed yet. The caller must call Stop.
+func (s *State) FollowCall(id uint64) *FollowedCall {
+	f, cs := &FollowedCall{ID: id, state: s}, &s.calls
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.followed == nil {
+		cs.followed = make(map[uint64]*FollowedCall)
+	}
+	cs.followed[id] = f
+	cs.count.Add(1)
+	return f
+}
+
+// Stop ends the collection.
+func (f *FollowedCall) Stop() {
+	cs := &f.state.calls
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	delete(cs.followed, f.ID)
+	cs.count.Add(-1)
+}
+
+// Progress returns what the call has done so far. For an attempt it is final once DuringTerm has ended for its term. known is false
+// if this node may have missed a step, or if the call cannot be continued.
+func (f *FollowedCall) Progress() (progress *CallProgress, known bool) {
+	var lineage string
+	f.state.Read(func(v *View) { lineage = v.Lineage() }) // first: a restore after it is seen below, or by the next leader
+	f.state.calls.mu.Lock()
+	defer f.state.calls.mu.Unlock()
+	progress = f.progress.clone()
+	progress.Lineage = lineage
+	return progress, !f.lost
+}
+
+// DuringTerm returns a context that ends when this node has applied the Epoch of a later term. From then on no step of that term
+// takes effect.
+func (s *State) DuringTerm(term uint64) context.Context {
+	cs := &s.calls
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	t, ok := cs.terms[term]
+	if ok {
+		return t.ctx
+	}
+	t.ctx, t.end = context.WithCancel(context.Background())
+	if term < cs.epoch {
+		t.end()
+		return t.ctx
+	}
+	if cs.terms == nil {
+		cs.terms = make(map[uint64]openTerm)
+	}
+	cs.terms[term] = t
+	return t.ctx
+}
+
+// record notes the steps of an entry that took effect.
+func (cs *calls) record(cmds []decoded, results []Result) {
+	if cs.count.Load() == 0 {
+		return
+	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for i, d := range cmds {
+		if f := cs.followed[d.step.Call]; f != nil && results[i].Err == nil && !f.progress.add(d.step.Item, d.cmd, &results[i]) {
+			f.lost = true
+		}
+	}
+}
+
+// begin ends the terms before an epoch.
+func (cs *calls) begin(epoch uint64) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.epoch = epoch
+	for term, t := range cs.terms {
+		if term < epoch {
+			t.end()
+			delete(cs.terms, term)
+		}
+	}
+}
+
+// lose is called when the state is replaced. A snapshot hides the steps that it covers, and a restore undoes them.
+func (cs *calls) lose() {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, f := range cs.followed {
+		f.lost = true
+	}
+}

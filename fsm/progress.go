@@ -1,0 +1,132 @@
+package fsm
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Progress is what the committed steps of a call have done, or those of one item of a batch.
+type Progress struct {
+	Used    *lease.Token // the caller's token, after the call has taken one of its uses
+	Swapped []Swapped    // by a login
+	// LeaseID is that of the lease or token that the call has created or asked for. The state says what has become of it.
+	LeaseID string
+	Asked   lease.Time // when it first asked
+	Done    *Result    // of the step after which only the response is missing
+}
+
+// Swapped is a value of a mount that a call has replaced.
+type Swapped struct {
+	MountID, Key string
+	Before       []byte // sealed; nil: there was none
+}
+
+// CallProgress is the Progress of a call and of its items.
+type CallProgress struct {
+	Lineage string // of the state in which it was made
+
+	own   Progress
+	items map[uint32]Progress
+	begun bool
+}
+
+// Begun reports whether any step was committed. p may be nil.
+func (p *CallProgress) Begun() bool { return p != nil && p.begun }
+
+// HasItems reports whether a step of an item was committed. p may be nil.
+func (p *CallProgress) HasItems() bool { return p != nil && len(p.items) > 0 }
+
+// Of returns the progress of a Step's Item. p may be nil.
+func (p *CallProgress) Of(item uint32) Progress {
+	switch {
+	case p == nil:
+		return Progress{}
+	case item == 0:
+		return p.own
+	}
+	return p.items[item]
+}
+
+func (p *CallProgress) put(item uint32, of Progress) {
+	p.begun = true
+	if item == 0 {
+		p.own = of
+		return
+	}
+	if p.items == nil {
+		p.items = make(map[uint32]Progress)
+	}
+	p.items[item] = of
+}
+
+func (p *CallProgress) clone() *CallProgress {
+	other := *p
+	other.items = maps.Clone(p.items)
+	return &other
+}
+
+// add notes a step that took effect, and reports whether the call can be continued after it.
+func (p *CallProgress) add(item uint32, cmd Command, r *Result) bool {
+	of := p.Of(item)
+	ok := of.add(cmd, r)
+	p.put(item, of)
+	return ok
+}
+
+func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
+	switch m := cmd.(type) {
+	case *command.Renew:
+		if !m.Final {
+			p.Done = r
+		}
+	case *command.RenewToken, *command.OpenJob, *command.RevokeFound:
+		p.Done = r
+	case *command.Issue:
+		p.Done = r
+		p.ask(m.GetGrant().GetId(), r)
+	case *command.CreateToken:
+		p.Done = r
+		p.ask(r.Lease.ID, r)
+	case *command.Reserve:
+		p.ask(m.GetGrant().GetId(), r)
+	case *command.Acquire:
+		p.ask(m.GetGrant().GetId(), r)
+	case *command.Revoke:
+		return p.revoke(lease.Cause(m.Cause), r)
+	case *command.RevokeToken:
+		return p.revoke(lease.Cause(m.Cause), r)
+	case *command.UseToken:
+		p.Used = r.Token
+	case *command.SwapEntry:
+		p.Swapped = append(slices.Clip(p.Swapped), Swapped{m.MountId, m.Key, r.Replaced})
+	case *command.Resume, *command.Complete, *command.Abandon, *command.Leave: // the state shows what they did
+	default:
+		return false
+	}
+	return true
+}
+
+// ask notes a request for a lease, unless that belongs to an earlier call with the same Idempotency-Key.
+func (p *Progress) ask(id string, r *Result) {
+	if r.Repeated {
+		return
+	}
+	p.LeaseID = id
+	if p.Asked == 0 {
+		p.Asked = r.Now
+	}
+}
+
+func (p *Progress) revoke(cause lease.Cause, r *Result) (continuable bool) {
+	switch cause {
+	case lease.CauseRevoked, lease.CauseTokenRevoked:
+		p.Done = r
+	case lease.CauseTokenSpent:
+	default:
+		return false // the call has taken back what it had created
+	}
+	return true
+}

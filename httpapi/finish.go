@@ -1,0 +1,245 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/core"
+	"github.com/leasehold/leasehold/lessor/replica"
+)
+
+// The node that a client has reached finishes its call, exactly once (S25). Each attempt is meant for the leader of one term, which
+// may be this node, and the log refuses its commands in any other. If an attempt is interrupted, this node waits until it has applied
+// a later term. It then knows which steps were committed, and sends that with the next attempt. See decision 0024.
+
+// finishing says whether the calls of a route are continued after a failover.
+type finishing uint8
+
+const (
+	_                 finishing = iota // they get 504
+	finished                           // the handler goes on from replica.Earlier
+	finishedWithToken                  // the same, and it creates a token, whose secret the entry node draws
+)
+
+// continuation is what the attempts of a call have in common.
+type continuation struct {
+	id      uint64 // 0: the call is not continued
+	term    uint64 // that the latest attempt is meant for
+	bearer  string
+	earlier *fsm.CallProgress // nil: nothing was committed
+
+	// Only on the node that the client reached:
+	followed     *fsm.FollowedCall
+	refusedSince time.Time // when the leader of term first refused an attempt; zero if it has not
+}
+
+// interruption ends an attempt whose leader was lost or has stopped leading.
+type interruption struct {
+	effective bool // some of its commands may be in the log
+}
+
+func (*interruption) Error() string { return "interrupted" }
+
+// Unwrap returns what the client and the audit log are told.
+func (i *interruption) Unwrap() error {
+	if i.effective {
+		return errOutcomeUnknown
+	}
+	return errLostLeadership
+}
+
+// finisher continues calls after a failover. It is safe for concurrent use.
+type finisher struct {
+	node    forwardingNode
+	state   *fsm.State
+	core    *core.Core
+	leaders *leaderWatch
+	closing context.Context // ends when this node stops
+	now     func() time.Time
+	hold    time.Duration // how long to wait for a leader
+	metrics *metrics
+
+	hasLevel atomic.Bool // the cluster has reached feature.FinishedCalls, and never goes back
+}
+
+// aim prepares the next attempt of a client's call for a term, if the call is one that can be continued.
+func (f *finisher) aim(c *call, term uint64) (err error) {
+	if c.fromPeer || c.continuation.id == 0 && !f.finishes(c) {
+		return nil
+	}
+	if term != c.continuation.term {
+		c.continuation.term, c.continuation.refusedSince = term, time.Time{}
+	}
+	if c.continuation.id != 0 {
+		return nil
+	}
+	if c.route.finish == finishedWithToken {
+		if c.continuation.bearer, err = f.core.Tokens.NewBearer(); err != nil {
+			return err
+		}
+	}
+	if c.continuation.id, err = f.core.NewCallID(); err == nil {
+		c.continuation.followed = f.state.FollowCall(c.continuation.id)
+	}
+	return err
+}
+
+func (f *finisher) finishes(c *call) bool {
+	if c.route == nil || c.route.finish == 0 || c.wrapTTL != 0 || c.help || c.writes.Proposed() || c.useTaken {
+		return false
+	}
+	if c.route.class == backend.Login && f.core.Router.IsOnce(c.mount, c.op.backend(), c.pathInMount) {
+		return false
+	}
+	if !f.hasLevel.Load() {
+		f.state.Read(func(v *fsm.View) { f.hasLevel.Store(v.FeatureLevel() >= feature.FinishedCalls) })
+	}
+	return f.hasLevel.Load()
+}
+
+// begin begins an attempt on this node, which leads in c.term.
+func (f *finisher) begin(c *call) error {
+	if err := f.aim(c, c.term); err != nil || c.continuation.id == 0 {
+		return err
+	}
+	if earlier := c.continuation.earlier; earlier != nil {
+		restored := false
+		f.state.Read(func(v *fsm.View) { restored = v.Lineage() != earlier.Lineage })
+		if restored || c.route != nil && c.route.finish == 0 {
+			return errOutcomeUnknown
+		}
+	}
+	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.term, Bearer: c.continuation.bearer, Earlier: c.continuation.earlier}
+	c.beforeAttempt = c.ctx
+	c.ctx = c.attempt.Begin(c.ctx)
+	return nil
+}
+
+// deposed reports whether this node's attempt has lost its leadership.
+func (f *finisher) deposed(a *replica.Attempt) bool {
+	return a.Interrupted() || !f.node.Ready() || f.node.Term() != a.Term
+}
+
+// interruption returns the interruption that an attempt's error stands for, nil if the error is the call's own.
+func (f *finisher) interruption(c *call, err error) *interruption {
+	if stop, is := errors.AsType[*interruption](err); is {
+		return stop
+	}
+	if err == nil || c.attempt == nil || c.ctx.Err() != nil || !f.deposed(c.attempt) {
+		return nil
+	}
+	return &interruption{effective: c.attempt.Effective()}
+}
+
+// next waits until a client's call can have another attempt, and prepares it.
+func (f *finisher) next(c *call, stop *interruption) error {
+	if c.attempt != nil {
+		c.ctx = c.beforeAttempt
+	}
+	if c.waits && f.closing.Err() != nil {
+		return stop
+	}
+	if !stop.effective {
+		return f.pause(c, stop)
+	}
+	if !f.awaitLaterTerm(c) {
+		f.metrics.interrupted.WithLabelValues(resultUnknown).Inc()
+		return stop
+	}
+	progress, known := c.continuation.followed.Progress()
+	if !known {
+		f.metrics.interrupted.WithLabelValues(resultUnknown).Inc()
+		return stop
+	}
+	f.metrics.interrupted.WithLabelValues(resultContinued).Inc()
+	if progress.Begun() {
+		c.continuation.earlier = progress
+	}
+	return nil
+}
+
+// pause follows an attempt that has done nothing. The same leader may accept the next one, as after a transfer that failed.
+func (f *finisher) pause(c *call, stop *interruption) error {
+	if c.continuation.refusedSince.IsZero() {
+		c.continuation.refusedSince = f.now()
+	}
+	if f.now().Sub(c.continuation.refusedSince) > f.hold {
+		return stop
+	}
+	select {
+	case <-f.state.DuringTerm(c.continuation.term).Done():
+	case <-time.After(leaderPause + rand.N(leaderPause)):
+	case <-c.ctx.Done():
+		return stop
+	}
+	return nil
+}
+
+// awaitLaterTerm reports whether this node has applied a later term than that of a call's attempt. It waits for the election as long
+// as a new request would, and as long again for the new leader's first entries.
+func (f *finisher) awaitLaterTerm(c *call) bool {
+	term := f.state.DuringTerm(c.continuation.term)
+	ends := func(limit time.Duration) bool {
+		select {
+		case <-term.Done():
+		case <-time.After(limit):
+		case <-c.ctx.Done():
+		}
+		return term.Err() != nil
+	}
+	return ends(f.hold-f.leaders.lost(f.now())) || f.node.LeaderID() != "" && f.node.Term() > c.continuation.term && ends(f.hold)
+}
+
+// discardEarlier ends what earlier attempts have created for a call that fails, unless its client can ask for it with its key.
+func (f *finisher) discardEarlier(c *call, err error) {
+	if c.earlier().LeaseID == "" || c.route != nil && c.route.class == backend.Issue && c.r.Header.Get(headerIdempotency) != "" {
+		return
+	}
+	if _, interrupted := errors.AsType[*interruption](err); !interrupted {
+		f.core.Lessor.DiscardEarlier(c.ctx)
+	}
+}
+
+// truthful returns the error for a call whose earlier attempts may contradict that nothing was done.
+func (c *call) truthful(err error) error {
+	code := lease.CodeOf(err)
+	if c.continuation.earlier != nil && (code == lease.Unavailable || code == lease.Limited && c.committed()) {
+		return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
+	}
+	return err
+}
+
+// earlier returns what earlier attempts have done for a call or an item.
+func (c *call) earlier() fsm.Progress {
+	if c.item != nil {
+		return c.item.batch.call.continuation.earlier.Of(uint32(c.item.index) + 1)
+	}
+	return c.continuation.earlier.Of(0)
+}
+
+// committed reports whether an earlier attempt has done what the call asks for, or a part of a batch. Then the call was allowed,
+// whatever has become of its token since.
+func (c *call) committed() bool { return c.earlier().Done != nil || c.continuation.earlier.HasItems() }
+
+// recallToken sets the token of a call that an earlier attempt has authenticated. h is what the state has of it now.
+func (c *call) recallToken(earlier fsm.Progress, h tokenHolder) error {
+	if used := earlier.Used; !c.committed() && !h.valid && used.NumUses != lease.SpentUses {
+		return lease.ErrDenied
+	}
+	if h.token.Hash != c.tokenHash { // it is gone, perhaps through this call
+		h.token, h.namespace = &lease.Token{Hash: c.tokenHash, Namespace: c.ns.id}, c.ns
+		if done := earlier.Done; done != nil && done.Token != nil && done.Token.Hash == c.tokenHash {
+			h.token = done.Token
+		}
+	}
+	c.token, c.tokenNS, c.useTaken = cmp.Or(earlier.Used, h.token), h.namespace, earlier.Used != nil
+	return nil
+}

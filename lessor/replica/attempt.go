@@ -1,0 +1,143 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"sync/atomic"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// Attempt is one leader's work on a call that the next leader can continue. Commands that are proposed with its context are steps of
+// that call, and take effect only in its term.
+type Attempt struct {
+	Call, Term uint64
+	Bearer     string            // the secret for a token that the call creates; the same in all attempts
+	Earlier    *fsm.CallProgress // of the earlier attempts; nil if they did nothing
+
+	own         attemptContext
+	effective   atomic.Bool
+	interrupted atomic.Bool
+}
+
+// attemptContext is the context of an attempt, or of one of its items.
+type attemptContext struct {
+	context.Context
+	attempt *Attempt
+	item    uint32
+}
+
+type attemptKey struct{}
+
+// Value implements context.Context.
+func (c *attemptContext) Value(key any) any {
+	if key == (attemptKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+func attemptOf(ctx context.Context) *attemptContext {
+	c, _ := ctx.Value(attemptKey{}).(*attemptContext)
+	return c
+}
+
+// Begin returns the context of the attempt. It must be called once.
+func (a *Attempt) Begin(parent context.Context) context.Context {
+	a.own = attemptContext{Context: parent, attempt: a}
+	return &a.own
+}
+
+// Item returns the context for an item of a batch, counted from 1.
+func (a *Attempt) Item(parent context.Context, item uint32) context.Context {
+	return &attemptContext{parent, a, item}
+}
+
+// Effective reports whether a command of the attempt has taken effect, or may still do so.
+func (a *Attempt) Effective() bool { return a.effective.Load() }
+
+// Interrupted reports whether a step has failed because this node stopped leading.
+func (a *Attempt) Interrupted() bool { return a.interrupted.Load() }
+
+// note records the outcome of a command.
+func (a *Attempt) note(err error) {
+	uncertain := err != nil && lease.CodeOf(err) == lease.Uncertain
+	if err == nil || uncertain {
+		a.effective.Store(true)
+	}
+	if uncertain || errors.Is(err, lease.ErrNotLeader) {
+		a.interrupted.Store(true)
+	}
+}
+
+// InAttempt reports whether ctx belongs to an Attempt.
+func InAttempt(ctx context.Context) bool { return attemptOf(ctx) != nil }
+
+// Earlier returns what earlier attempts have done for the call or the item of ctx.
+func Earlier(ctx context.Context) fsm.Progress {
+	if c := attemptOf(ctx); c != nil {
+		return c.attempt.Earlier.Of(c.item)
+	}
+	return fsm.Progress{}
+}
+
+// Bearer returns the Bearer of the Attempt of ctx, "" if there is none.
+func Bearer(ctx context.Context) string {
+	if c := attemptOf(ctx); c != nil {
+		return c.attempt.Bearer
+	}
+	return ""
+}
+
+// AsStep returns a command as a step of the Attempt of ctx, if there is one. Propose does that by itself, ProposeAll does not.
+func AsStep(ctx context.Context, cmd fsm.Command) fsm.Command { return attemptOf(ctx).step(cmd) }
+
+func (c *attemptContext) step(cmd fsm.Command) fsm.Command {
+	if c == nil {
+		return cmd
+	}
+	return &fsm.InCall{Command: cmd, Step: fsm.Step{Call: c.attempt.Call, Term: c.attempt.Term, Item: c.item}}
+}
+
+// ProposeLast is Propose for the last step of a call. If an earlier attempt has taken that step, it returns that result.
+func (r *Replica) ProposeLast(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
+	if done := Earlier(ctx).Done; done != nil {
+		return *done, nil
+	}
+	return r.Propose(ctx, cmd)
+}
+
+// NewCallID returns an ID that no other call of any node has. The IDs of a process count up from a random number.
+func (r *Replica) NewCallID() (uint64, error) {
+	if r.lastCall.Load() == 0 {
+		var first [8]byte
+		if _, err := io.ReadFull(r.Rand, first[:]); err != nil {
+			return 0, noRandomness(err)
+		}
+		r.lastCall.CompareAndSwap(0, binary.LittleEndian.Uint64(first[:])>>1)
+	}
+	return r.lastCall.Add(1), nil
+}
+
+// WhileLeading returns a context for a call to a target. It ends with this node's leadership, and its cause is then lease.ErrNotLeader
+// (S24). A Proposer that cannot tell when that is always leads.
+func (r *Replica) WhileLeading(ctx context.Context) (context.Context, context.CancelFunc) {
+	p, ok := r.Proposer.(interface{ Leadership() context.Context })
+	if !ok {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	leadership := p.Leadership()
+	if leadership == nil || leadership.Err() != nil {
+		cancel(lease.ErrNotLeader)
+		return ctx, func() {}
+	}
+	stop := context.AfterFunc(leadership, func() { cancel(lease.ErrNotLeader) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
