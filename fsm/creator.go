@@ -80,7 +80,9 @@ func (c *core) leaseOfCreator(id string, fence uint64) (*leases.Record, *lease.E
 	if rec == nil {
 		return nil, lease.ErrLeaseNotFound
 	}
-	if c.keys.CreatorFence(rec.Lease) != fence {
+	// A lease whose earlier creators were disarmed loses its record when the last one is done.
+	done := rec.Lease.Status == lease.Active && !c.keys.HasCreator(id) && c.level >= feature.FinishedCalls
+	if done || c.keys.CreatorFence(rec.Lease) != fence {
 		return nil, lease.ErrSuperseded
 	}
 	return rec, nil

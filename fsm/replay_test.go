@@ -162,7 +162,7 @@ var unshrunk = map[string]string{
 	"it bounds one number in a command":        "MaxHistoryBytes MaxJobRate",
 	"it is a duration, and histories cross it": "idempotencyKept JoinTokenMaxTTL",
 	"it is about the bytes of a snapshot":      "maxRecordLength",
-	"it is no limit":                           "RateLimit",
+	"it is no limit":                           "RateLimit maxStepSize",
 }
 
 // TestEveryLimitIsShrunk: a new limit is shrunk in exportlimits_test.go, or has a reason in unshrunk.

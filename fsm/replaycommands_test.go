@@ -76,6 +76,13 @@ var historyCommands = []struct {
 	{ofLeases, 2, func(h *history) fsm.Command {
 		return &command.Resume{Id: h.lease(isIntent).ID, Timeout: int64(time.Minute)}
 	}},
+	{ofLeases, 3, func(h *history) fsm.Command {
+		l := h.lease(isIntent)
+		return oneOf(h, &command.Resume{Id: l.ID, Timeout: int64(time.Minute), Fenced: true}, &command.Resume{
+			Id: l.ID, Timeout: int64(time.Minute), ExternalName: h.fresh("x"), Internal: h.sealed(),
+			LeftoverId: l.Path() + "/" + h.name("left", 50), LeftoverInternal: h.sealed(),
+		})
+	}},
 	{ofLeases, 2, func(h *history) fsm.Command {
 		l := h.lease(isIntent)
 		return &command.Abandon{Id: l.ID, Fence: oneOf(h, l.Seq, l.Fence-1), Open: h.often()}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -17,8 +18,12 @@ func (h *history) acquire() fsm.Command {
 	}
 	g.Path, g.Role = m.Path+oneOf(h, "a", "a", "b"), ""
 	g.Id = g.Path + "/" + h.name("", 24)
-	return &command.Acquire{Grant: g, Limit: oneOf[uint32](h, 1, 1, 1, 2), Again: h.rarely(),
+	cmd := &command.Acquire{Grant: g, Limit: oneOf[uint32](h, 1, 1, 1, 2), Again: h.rarely(),
 		Wait: int64(oneOf(h, 0, 2*time.Second, lease.MaxLockWait, lease.MaxLockWait))}
+	if h.v.FeatureLevel() >= feature.FinishedCalls {
+		cmd.Followed, cmd.Replaces = h.often(), oneOf(h, "", g.Path+"/"+h.name("", 24))
+	}
+	return cmd
 }
 
 func (h *history) lock() *lease.Lease {

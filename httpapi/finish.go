@@ -175,7 +175,7 @@ func (f *finisher) pause(c *call, stop *interruption) error {
 		return stop
 	}
 	select {
-	case <-f.state.DuringTerm(c.continuation.term).Done():
+	case <-f.node.LeaderChanged():
 	case <-time.After(leaderPause + rand.N(leaderPause)):
 	case <-c.ctx.Done():
 		return stop

@@ -263,7 +263,8 @@ func TestHoldThroughAnElection(t *testing.T) {
 		p.follower.change(func(n *node) { n.leader = "" })
 		go func() { answered <- p.via("POST", "locks/x", "root", "") }()
 		time.Sleep(30 * time.Millisecond)
-		p.follower.change(func(n *node) { n.leader, n.ready, n.term = "n2", true, 2 })
+		p.nextTerm()
+		p.follower.change(func(n *node) { n.leader, n.ready = "n2", true })
 		want(t, "held, and elected itself", <-answered, 200)
 	})
 }
@@ -352,7 +353,7 @@ func TestADeposedLeaderRefusesNothing(t *testing.T) {
 		want(t, "a mount that is not there", p.root("DELETE", "sys/mounts/none", ""), 503)
 		want(t, "a token that is not there", p.root("PUT", "auth/token/revoke", `{"token":"lhs.none"}`), 503)
 		p.node.change(func(n *node) { n.alone = false; n.onReading = func() { n.change(func(n *node) { n.term++ }) } })
-		want(t, "deposed and elected again meanwhile", p.root("PUT", "sys/leases/renew", `{"lease_id":"none"}`), 504)
+		want(t, "deposed and elected again meanwhile", p.root("PUT", "sys/leases/jobs/1", `{"rate":1}`), 504)
 	})
 }
 
@@ -404,6 +405,10 @@ func TestAHangingLeaderIsGivenUp(t *testing.T) {
 			go func() { answered <- p.via("POST", "locks/x", "root", "") }()
 			<-arrived
 			p.follower.change(func(n *node) { n.leader = next })
+			if next != "" {
+				p.nextTerm()
+				p.sync() // by a snapshot, so it cannot continue the call
+			}
 			select {
 			case got := <-answered:
 				want(t, what, got, 504, "the leader was lost while it served the request: it may have happened, check before you retry")

@@ -45,6 +45,18 @@ func (r *rig) serve(h http.Handler) site {
 
 // newFollower returns the node n2, whose leader n1 serves forwarded requests with a handler.
 func (r *rig) newFollower(state *fsm.State, leader http.Handler) *node {
-	return &node{id: "n2", world: r.World, state: state, host: r.network.Host("n2"), leader: "n1", term: 1,
+	n := &node{id: "n2", world: r.World, state: state, host: r.network.Host("n2"), leader: "n1", term: 1,
 		peers: map[string]string{"n1": r.serve(leader).addr}}
+	r.followers = append(r.followers, n)
+	return n
+}
+
+// nextTerm begins a term in the log and at all nodes, and returns it.
+func (r *rig) nextTerm() uint64 {
+	r.Proposer.Elect()
+	term := r.Proposer.Term()
+	for _, n := range append(r.followers, r.node) {
+		n.change(func(n *node) { n.term = term })
+	}
+	return term
 }

@@ -51,9 +51,8 @@ func eachRevocation(t *testing.T, test func(t *testing.T, l *warnedLease)) {
 
 // elect begins a term, and runs the leader's scheduler until kill is called.
 func (l *warnedLease) elect(ctx context.Context) (kill func()) {
-	l.Proposer.Elect()
-	term := l.Proposer.Term()
-	l.node.change(func(n *node) { n.leader, n.ready, n.term = n.id, true, term })
+	term := l.nextTerm()
+	l.node.change(func(n *node) { n.leader, n.ready = n.id, true })
 	scheduler := expiration.New(expiration.Config{
 		State: l.State, Proposer: l.Proposer, Now: l.Clock.Now, Epoch: func() uint64 { return term },
 		Backends: l.Backends, Secrets: l.Barrier, Log: slog.New(slog.NewTextHandler(&l.logged, nil)),

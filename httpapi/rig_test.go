@@ -194,6 +194,7 @@ type rig struct {
 	server *httpapi.Server
 	audits map[string]*audit.Log // by node
 
+	followers []*node
 	network   *simnet.Network
 	dialer    *dialtest.Dialer // of the servers that are made from now on
 	collector collector

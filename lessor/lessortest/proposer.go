@@ -32,6 +32,7 @@ type Proposer struct {
 	term     uint64
 	outcome  func(fsm.Command) Outcome
 	commands []fsm.Command
+	highest  uint32 // the feature level that they need
 }
 
 func newProposer(state *fsm.State, clock *Clock) *Proposer {
@@ -71,6 +72,7 @@ func (p *Proposer) apply(cmd fsm.Command) fsm.Result {
 		panic(fmt.Sprintf("encode %T: %v", cmd, err))
 	}
 	p.index++
+	p.highest = max(p.highest, fsm.LevelOf(cmd))
 	p.commands = append(p.commands, fsm.Unwrap(cmd))
 	results, err := p.state.Apply(p.index, fsm.EncodeEntry(p.clock.Now(), [][]byte{framed}))
 	if err != nil {
@@ -100,6 +102,13 @@ func (p *Proposer) Commands() []fsm.Command {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return append([]fsm.Command(nil), p.commands...)
+}
+
+// HighestLevel returns the feature level that the commands so far need.
+func (p *Proposer) HighestLevel() uint32 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.highest
 }
 
 // Fault makes outcome decide the result of each proposal from now on; nil lets all succeed. outcome is called by one

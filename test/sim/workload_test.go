@@ -131,7 +131,7 @@ func (c *client) batch(ctx context.Context, l *life) {
 				})
 			case n < 5:
 				it.Kind, it.ID = kRenew, c.pick()
-				joined, err = b.Renew("", it.ID, it.Inc, func(le *lease.Lease, _ []string, err error) {
+				joined, err = b.Renew(ctx, "", it.ID, it.Inc, func(le *lease.Lease, _ []string, err error) {
 					it.err = err
 					if err == nil {
 						it.Gen, it.Exp = uint64(le.Generation), c.s.logTime(le.ExpireTime)
@@ -139,7 +139,7 @@ func (c *client) batch(ctx context.Context, l *life) {
 				})
 			default:
 				it.Kind, it.ID = kRevoke, c.pick()
-				b.Revoke("", "", it.ID, func(_ uint64, err error) { it.err = err })
+				b.Revoke(ctx, "", "", it.ID, func(_ uint64, err error) { it.err = err })
 			}
 			it.err = err
 			if joined {

@@ -1,0 +1,239 @@
+package httpapi_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// withFailover runs a test with the client at the follower, which the next attempt also leaves.
+func withFailover(t *testing.T, test func(t *testing.T, f *failover)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { test(t, newFailover(t, "n2", "n1")) })
+}
+
+// The first leader is paused in its call to the target, and thaws after the response.
+func TestS25_ALateCreationOverwritesNothing(t *testing.T) {
+	for name, edit := range map[string]func(*http.Request){"plain": header("Accept", "*/*"), "own key": header("Idempotency-Key", "k")} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFailover(t, "n2", "n2")
+				f.servers["n2"].Open(f.listen(), nil) // to give up the silent leader
+				release := f.Fake.Hang(fake.Create)
+				response := later(func() reply { return f.ask("GET", "db/creds/r", "root", "", edit) })
+				synctest.Wait()
+				old := f.Fake.Calls(fake.Create)[0].ExternalName
+				f.afterwards = f.Fake.Heal
+				f.depose()
+				got := <-response
+				release()
+				if want(t, "issue", got, 200); strings.Contains(got.text, old) {
+					t.Fatalf("the credential has the name that the first leader was creating: %s", got.text)
+				}
+				f.Settle()
+				f.Fake.Add(old, f.Clock.Wall())
+				f.Clock.Advance(lessor.DefaultIntentDeadline)
+				f.Settle()
+				if living := f.Fake.Living(); !slices.Equal(living, []string{f.Lease(got.str("lease_id")).ExternalName()}) {
+					t.Errorf("the target has %v after the deadline, want only the credential of %s", living, got.text)
+				}
+			})
+		})
+	}
+}
+
+// The lock is released before any waiter is back, and the waiters come back in any order.
+func TestS31_AWaiterWithoutAKeyKeepsItsPlace(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		held := f.must("POST", "mutex/job", `{"ttl":"1m"}`).str("lease_id")
+		var waiters []<-chan reply
+		for n := range 5 {
+			waiters = append(waiters, later(func() reply { return f.ask("POST", "mutex/job", "root", `{"wait":"50s"}`) }))
+			f.awaitWaiters(n + 1)
+		}
+		f.Clock.Advance(20 * time.Second)
+		f.afterwards = func() {
+			if _, err := f.Lessor.RevokeLease(t.Context(), f.Root().Hash, "", held, false); err != nil {
+				t.Error(err)
+			}
+		}
+		f.depose()
+		time.Sleep(time.Second)
+		for n, waiter := range waiters {
+			f.awaitWaiters(len(waiters) - n - 1)
+			got := <-waiter
+			if want(t, fmt.Sprint("waiter ", n), got, 200); fmt.Sprint(got.data()["waited_ms"]) != "19800" {
+				t.Errorf("got %s, want the whole wait, less 1 %%", got.text)
+			}
+			f.must("POST", "sys/leases/revoke/"+got.str("lease_id"), "")
+		}
+	})
+}
+
+func TestTheWaiterOfADeadNodeGetsNothing(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		held := f.must("POST", "mutex/job", `{"ttl":"1m"}`).str("lease_id")
+		ctx, die := context.WithCancel(t.Context())
+		dead := later(func() reply {
+			return f.root("POST", "mutex/job", `{"wait":"50s"}`, func(r *http.Request) { *r = *r.WithContext(ctx) })
+		})
+		f.awaitWaiters(1)
+		living := later(func() reply { return f.ask("POST", "mutex/job", "root", `{"wait":"50s"}`) })
+		f.awaitWaiters(2)
+		f.Proposer.CrashAt(0, lessortest.Refuse)
+		die()
+		<-dead
+		f.depose()
+		time.Sleep(time.Second)
+		f.must("POST", "sys/leases/revoke/"+held, "")
+		f.wantCount("mutex/", 0)
+		f.Clock.Advance(lease.LockHandOver)
+		f.Settle()
+		want(t, "the next waiter", <-living, 200)
+	})
+}
+
+func TestWhereTheOutcomeStaysUnknown(t *testing.T) {
+	const unknown = "it may have happened"
+	reload := func(f *failover) {
+		var saved bytes.Buffer
+		if err := f.State.Snapshot().Write(&saved); err != nil || f.State.Restore(&saved) != nil {
+			f.t.Error("the state cannot be saved and loaded")
+		}
+	}
+	for name, c := range map[string]struct {
+		path   string
+		edit   func(*http.Request)
+		during func(*failover)
+	}{
+		"the node has installed a snapshot": {path: "plain/a", during: reload},
+		"the response is wrapped":           {path: "plain/a", edit: header("X-Vault-Wrap-TTL", "60")},
+		"another write":                     {path: "sys/namespaces/blue"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFailover(t, func(t *testing.T, f *failover) {
+				if c.edit == nil {
+					c.edit = func(*http.Request) {}
+				}
+				if c.during != nil {
+					time.AfterFunc(electionTime/2, func() { c.during(f) })
+				}
+				f.loseResponse.Store(true)
+				before := len(f.Proposer.Commands())
+				got := f.ask("POST", c.path, "root", "", c.edit)
+				time.Sleep(time.Second)
+				after := f.Proposer.Commands()[before:]
+				if _, last := after[len(after)-1].(*command.Epoch); got.status != 504 || !strings.Contains(got.text, unknown) || !last {
+					t.Errorf("got %d %s, and the log has %v", got.status, got.text, after)
+				}
+			})
+		})
+	}
+}
+
+func TestT30_CallsAreNotContinuedBelowTheirLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWith(t, lessortest.Options{FeatureLevel: feature.FinishedCalls - 1})
+		r.Enable("plain/", "lease", lease.MountConfig{})
+		r.Proposer.CrashAt(0, lessortest.LoseAfter)
+		time.AfterFunc(electionTime, r.Proposer.Elect)
+		want(t, "issue", r.root("POST", "plain/a", ""), 504)
+		if highest := r.Proposer.HighestLevel(); highest >= feature.FinishedCalls {
+			t.Errorf("a command needs the level %d", highest)
+		}
+		time.Sleep(electionTime)
+	})
+}
+
+func TestS26_AttemptsAreAuditedUnderOneID(t *testing.T) {
+	for _, entry := range []string{"n1", "n2"} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFailover(t, entry, "n1")
+			file := f.auditFile()
+			f.loseAt(0, lessortest.LoseAfter)
+			got := f.must("POST", "auth/token/create", `{"ttl":"1h"}`)
+			lines, text := auditLines(t, file)
+			var kinds []string
+			for _, line := range lines {
+				if line.Request.ID == got.str("request_id") {
+					kinds = append(kinds, fmt.Sprint(line.Type, " ", line.Error != ""))
+				}
+			}
+			if !slices.Equal(kinds, []string{"request false", "response true", "request false", "response false"}) {
+				t.Errorf("at %s the call has the records %q", entry, kinds)
+			}
+			if bytes.Contains(text, []byte(f.tokenIn(got))) {
+				t.Error("the audit log has the token")
+			}
+			for _, cmd := range f.Proposer.Commands() {
+				if encoded, _ := fsm.EncodeCommand(cmd); bytes.Contains(encoded, []byte(f.tokenIn(got))) {
+					t.Errorf("%T has the token", cmd)
+				}
+			}
+		})
+	}
+}
+
+func TestS26_WhatAnEarlierAttemptCreatedIsRevokedIfItCannotBeAudited(t *testing.T) {
+	for path, prefix := range map[string]string{"auth/token/create": "auth/token/create/", "plain/a": "plain/", "mutex/job": "mutex/"} {
+		withFailover(t, func(t *testing.T, f *failover) {
+			f.enableCollector(`"socket_type":"tcp"`)
+			f.loseResponse.Store(true)
+			f.afterwards = func() {
+				f.collector.stop()
+				f.exhaust()
+			}
+			want(t, path, f.ask("POST", path, "root", `{"ttl":"1m"}`), 500)
+			f.wantCount(prefix, 0)
+		})
+	}
+}
+
+func TestARateLimitCountsAContinuedCallOnce(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		f.must("POST", "sys/quotas/rate-limit/two", `{"path":"plain/","rate":2,"interval":"1h"}`)
+		f.loseAt(0, lessortest.LoseAfter)
+		for _, status := range []int{200, 200, 429} {
+			want(t, "issue", f.ask("POST", "plain/a", "root", ""), status)
+		}
+	})
+}
+
+func TestAContinuedCallIsAuthorizedAgainUnlessItWasCommitted(t *testing.T) {
+	for outcome, status := range map[lessortest.Outcome]int{lessortest.LoseBefore: 403, lessortest.LoseAfter: 200} {
+		withFailover(t, func(t *testing.T, f *failover) {
+			token := f.policyToken("app", `path "plain/*" { capabilities = ["update"] }`)
+			f.loseAt(0, outcome)
+			f.afterwards = func() {
+				if err := f.Policies.Delete(t.Context(), "", "app"); err != nil {
+					t.Error(err)
+				}
+			}
+			want(t, "issue", f.ask("POST", "plain/a", token, ""), status)
+		})
+	}
+}
+
+func TestT6_AClientCannotClaimProgress(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		chosen := header("X-Leasehold-New-Token", "lhs.chosen")
+		got := f.ask("POST", "auth/token/create", "root", `{"ttl":"1h"}`, header("X-Leasehold-Call", "1 1 4"), chosen)
+		if want(t, "create", got, 200); f.tokenIn(got) == "lhs.chosen" {
+			t.Error("the client has chosen the secret")
+		}
+	})
+}
