@@ -223,7 +223,7 @@ func (x *seamTrial) rateLimit(path string) (got, want string) {
 	token := x.holder(x.home, "admin", 0).Bearer
 	x.must("", "POST", fmt.Sprint("sys/quotas/rate-limit/r", x.count),
 		fmt.Sprintf(`{"path":%q,"rate":2,"interval":"1h"}`, x.home.path+path))
-	x.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.LoseBefore }) // so that each request meets the same state
+	x.Proposer.Fault(func(fsm.Command) lessortest.Outcome { return lessortest.Busy }) // so that each request meets the same state
 	var limited []bool
 	for i := range 4 {
 		if i == 3 {

@@ -19,6 +19,7 @@ const (
 	Refuse             // Unavailable: it is not in the log and never will be
 	LoseBefore         // Uncertain: it is not in the log
 	LoseAfter          // Uncertain: it is in the log
+	Busy               // Unavailable, from a node that goes on leading
 )
 
 // Proposer applies commands to the state immediately, each as a separate entry that is encoded and decoded like those of
@@ -53,6 +54,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, er
 	switch outcome {
 	case Refuse:
 		return fsm.Result{}, lease.Errorf(lease.Unavailable, "this node is not the leader")
+	case Busy:
+		return fsm.Result{}, lease.Errorf(lease.Unavailable, "too many writes are waiting")
 	case LoseBefore:
 		return fsm.Result{}, lease.Errorf(lease.Uncertain, "leadership was lost: it may have happened")
 	}
