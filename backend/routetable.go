@@ -32,6 +32,9 @@ type Route struct {
 	ChangesAccount bool
 	// Once marks a login that uses something up outside, such as an authorization code. It is not continued after a failover.
 	Once bool
+	// Connection marks a call that shows or sets how the engine reaches its target and logs in there. It is also served while the
+	// mount is being moved or disabled, or its namespace deleted, which cannot end without that. It stores with CompareAndSwap.
+	Connection bool
 }
 
 // Handler serves a request of one route. name is the part of the path that matched the braces.

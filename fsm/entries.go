@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/leasehold/leasehold/fsm/command"
+import (
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
+)
 
 func (c *core) applyPutEntry(r *Result, m *command.PutEntry) {
 	if r.Err = c.mounts.CheckWritable(m.MountId); r.Err == nil {
@@ -9,7 +12,12 @@ func (c *core) applyPutEntry(r *Result, m *command.PutEntry) {
 }
 
 func (c *core) applySwapEntry(r *Result, m *command.SwapEntry) {
-	if r.Err = c.mounts.CheckWritable(m.MountId); r.Err == nil {
+	// A mount that is being emptied needs a working connection to get rid of its leases.
+	correction := m.ForConnection && c.level >= feature.Corrections && c.mounts.Exists(m.MountId)
+	if !correction {
+		r.Err = c.mounts.CheckWritable(m.MountId)
+	}
+	if r.Err == nil {
 		r.Replaced, _, _ = c.entries.Get(m.MountId, m.Key, c.now)
 		r.Err = c.entries.Swap(m, c.now)
 	}

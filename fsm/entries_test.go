@@ -190,3 +190,24 @@ func TestS17_ManyEntriesEndInSteps(t *testing.T) {
 	drained("expired")
 	w.must(mountCommand(plainMount, "", "again/", "lease"))
 }
+
+func TestAMountThatIsEmptiedStoresAConnectionFromLevelTen(t *testing.T) {
+	w := newWorld(t)
+	stores := func(forConnection bool) bool {
+		return w.one(&command.SwapEntry{MountId: targetMnt, Key: "config", Value: []byte("x"), ForConnection: forConnection}).Err == nil
+	}
+	w.must(&command.SetFeatureLevel{Level: 9})
+	job := w.must(&command.DisableMount{Id: targetMnt})[0].Job.ID
+	if stores(true) {
+		t.Error("a connection was stored at level 9")
+	}
+	w.must(&command.SetFeatureLevel{Level: 10})
+	if other, connection := stores(false), stores(true); other || !connection {
+		t.Errorf("stored another value: %v, a connection: %v; want only the connection", other, connection)
+	}
+	w.sweep(job, 10)
+	if stores(true) {
+		t.Error("a connection was stored for a mount that is gone")
+	}
+	w.check()
+}

@@ -5071,9 +5071,10 @@ type SwapEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	MountId       string                 `protobuf:"bytes,1,opt,name=mount_id,json=mountId,proto3" json:"mount_id,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Seen          []byte                 `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`   // the sealed value that the author saw; empty: there was none
-	Value         []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"` // empty: delete
-	Ttl           int64                  `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`    // as in PutEntry
+	Seen          []byte                 `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`                                         // the sealed value that the author saw; empty: there was none
+	Value         []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`                                       // empty: delete
+	Ttl           int64                  `protobuf:"varint,5,opt,name=ttl,proto3" json:"ttl,omitempty"`                                          // as in PutEntry
+	ForConnection bool                   `protobuf:"varint,6,opt,name=for_connection,json=forConnection,proto3" json:"for_connection,omitempty"` // also accepted while the mount or its namespace is being emptied; since feature level 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5141,6 +5142,13 @@ func (x *SwapEntry) GetTtl() int64 {
 		return x.Ttl
 	}
 	return 0
+}
+
+func (x *SwapEntry) GetForConnection() bool {
+	if x != nil {
+		return x.ForConnection
+	}
+	return false
 }
 
 type DeleteEntry struct {
@@ -9063,13 +9071,14 @@ const file_command_proto_rawDesc = "" +
 	"\bmount_id\x18\x01 \x01(\tR\amountId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x10\n" +
-	"\x03ttl\x18\x04 \x01(\x03R\x03ttl\"t\n" +
+	"\x03ttl\x18\x04 \x01(\x03R\x03ttl\"\x9b\x01\n" +
 	"\tSwapEntry\x12\x19\n" +
 	"\bmount_id\x18\x01 \x01(\tR\amountId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
 	"\x04seen\x18\x03 \x01(\fR\x04seen\x12\x14\n" +
 	"\x05value\x18\x04 \x01(\fR\x05value\x12\x10\n" +
-	"\x03ttl\x18\x05 \x01(\x03R\x03ttl\":\n" +
+	"\x03ttl\x18\x05 \x01(\x03R\x03ttl\x12%\n" +
+	"\x0efor_connection\x18\x06 \x01(\bR\rforConnection\":\n" +
 	"\vDeleteEntry\x12\x19\n" +
 	"\bmount_id\x18\x01 \x01(\tR\amountId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\xba\x01\n" +

@@ -69,6 +69,7 @@ const (
 	SkippedImport = 10 // skip_static_role_import_rotation of a connection; an older leader would rotate an account that is in use
 	SavedKeys     = 10 // the leader stores the keys of JWT issuers, in which an older leader would leave a withdrawn key
 	Warnings      = 10 // events and history have the warning of a revocation
+	Corrections   = 10 // a connection can be written while its mount is being moved or disabled, or its namespace deleted
 
 	// Level 11: commands may be steps of a call.
 

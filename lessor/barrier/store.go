@@ -69,7 +69,7 @@ func (s *store) GetVersioned(key string) ([]byte, backend.Version, error) {
 
 // CompareAndSwap seals value and stores it if the current version is still seen. A nil value deletes the key.
 func (s *store) CompareAndSwap(ctx context.Context, key string, seen backend.Version, value []byte, ttl time.Duration) error {
-	cmd := &command.SwapEntry{MountId: s.mountID, Key: key, Seen: []byte(seen), Ttl: int64(ttl)}
+	cmd := &command.SwapEntry{MountId: s.mountID, Key: key, Seen: []byte(seen), Ttl: int64(ttl), ForConnection: isForConnection(ctx)}
 	if value != nil {
 		blob, err := s.barrier.Seal(seal.MountPath(s.mountID, key), value)
 		if err != nil {
@@ -79,6 +79,16 @@ func (s *store) CompareAndSwap(ctx context.Context, key string, seen backend.Ver
 	}
 	return s.write(ctx, cmd)
 }
+
+type connectionKey struct{}
+
+// ForConnection returns a context in which CompareAndSwap also works while the mount or its namespace is being emptied. It needs
+// feature.Corrections.
+func ForConnection(ctx context.Context) context.Context {
+	return context.WithValue(ctx, connectionKey{}, true)
+}
+
+func isForConnection(ctx context.Context) bool { return ctx.Value(connectionKey{}) != nil }
 
 // Put seals value and returns when the change is committed.
 func (s *store) Put(ctx context.Context, key string, value []byte) error {

@@ -56,9 +56,9 @@ type Request struct {
 }
 
 // Route returns the class of a request to a path of mount. The error is NotFound for an unknown path, a type without a
-// backend or a mount that is being disabled, and Unsupported for an operation that the path does not have.
+// backend or a mount that is being disabled (see backendFor), and Unsupported for an operation that the path does not have.
 func (r *Router) Route(mount *lease.Mount, op backend.Operation, path string) (backend.Class, error) {
-	b, err := r.Backend(mount, path)
+	b, err := r.backendFor(mount, op, path)
 	if err != nil {
 		return 0, err
 	}
@@ -112,7 +112,7 @@ func (r *Router) Fields(mount *lease.Mount, op backend.Operation, path string) (
 
 // Handle serves requests of the classes Query and Change. A nil Response means 204 for a Change and 404 for a Query.
 func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, error) {
-	b, err := r.Backend(req.Mount, req.Path)
+	b, err := r.backendFor(req.Mount, req.Operation, req.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -126,6 +126,9 @@ func (r *Router) Handle(ctx context.Context, req Request) (*backend.Response, er
 	}
 	if req.Operation == backend.Write || req.Operation == backend.Patch {
 		r.equipForChange(ctx, call)
+		if r.isCorrection(b, req.Operation, req.Path) {
+			ctx = barrier.ForConnection(ctx)
+		}
 	}
 	if len(b.Tasks)+len(b.Rotators) > 0 && req.Operation != backend.Read && req.Operation != backend.List {
 		defer r.changed(req.Mount.ID) // also after an error, which may leave a part of the change
@@ -220,7 +223,7 @@ func (r *Router) countLeases(mountID, role string) int {
 // Exists reports whether the resource that a write names exists, for backends that distinguish create from update. For all
 // others known is false.
 func (r *Router) Exists(ctx context.Context, req Request) (exists, known bool, err error) {
-	b, err := r.Backend(req.Mount, req.Path)
+	b, err := r.backendFor(req.Mount, req.Operation, req.Path)
 	if err != nil || b.Exists == nil {
 		return false, false, err
 	}

@@ -78,9 +78,9 @@ func (b *Backend) Spec() *backend.Spec {
 
 func (b *Backend) routes() []backend.Route {
 	return []backend.Route{
-		{Path: "config/root", Operation: backend.Read, Output: rootFields, Serve: readRoot,
+		{Path: "config/root", Operation: backend.Read, Output: rootFields, Serve: readRoot, Connection: true,
 			Help: "Reads the account and the endpoints, without the secret key."},
-		{Path: "config/root", Operation: backend.Write, Input: rootFields, Serve: writeRoot,
+		{Path: "config/root", Operation: backend.Write, Input: rootFields, Serve: writeRoot, Connection: true,
 			Help: "Sets the key that manages the account, and the endpoints: access_key, secret_key, region, iam_endpoint, " +
 				"sts_endpoint, max_retries, username_template."},
 		{Path: "config/rotate-root", Operation: backend.Write, Output: accessKeyField, Serve: b.rotateRoot, ChangesAccount: true,

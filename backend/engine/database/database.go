@@ -92,11 +92,13 @@ func (b *Backend) Spec() *backend.Spec {
 
 func (b *Backend) routes() []backend.Route {
 	return []backend.Route{
-		{Path: "config", Operation: backend.List, Input: field.Paging, Serve: connections.ServeList,
+		{Path: "config", Operation: backend.List, Input: field.Paging, Serve: connections.ServeList, Connection: true,
 			Help: "Lists the connections: after, limit."},
 		{Path: "config/{name}", Operation: backend.Read, Input: onlyName, Output: b.dialects.shownConnection, Serve: b.readConnection,
-			Help: "Reads a connection, without its password."},
+			Connection: true,
+			Help:       "Reads a connection, without its password."},
 		{Path: "config/{name}", Operation: backend.Write, Input: b.dialects.connectionFields, Serve: named(b.writeConnection),
+			Connection: true,
 			Help: "Creates or changes a connection to a server: plugin_name, connection_url, username, password, " +
 				"allowed_roles, verify_connection, " +
 				"root_rotation_statements, max_open_connections and others."},

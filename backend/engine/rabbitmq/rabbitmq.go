@@ -49,9 +49,9 @@ func (b *Backend) Spec() *backend.Spec {
 
 func (b *Backend) routes() []backend.Route {
 	return []backend.Route{
-		{Path: "config/connection", Operation: backend.Read, Output: connectionFields, Serve: readConnection,
+		{Path: "config/connection", Operation: backend.Read, Output: connectionFields, Serve: readConnection, Connection: true,
 			Help: "Reads the connection, without its password."},
-		{Path: "config/connection", Operation: backend.Write, Input: connectionFields, Serve: b.writeConnection,
+		{Path: "config/connection", Operation: backend.Write, Input: connectionFields, Serve: b.writeConnection, Connection: true,
 			Help: "Sets the broker and the account that manages it: connection_uri, username, password, ca_cert, " +
 				"verify_connection, username_template, force."},
 		{Path: "config/check", Operation: backend.Write, Output: checkFields, Serve: b.check,

@@ -65,14 +65,17 @@ func (b *Backend) Spec() *backend.Spec {
 
 func routes() []backend.Route {
 	return []backend.Route{
-		{Path: "config", Operation: backend.Read, Output: configFields, Serve: readConfig,
+		{Path: "config", Operation: backend.Read, Output: configFields, Serve: readConfig, Connection: true,
 			Help: "Reads the allowed hosts and the settings of calls."},
-		{Path: "config", Operation: backend.Write, Input: configFields, Serve: writeConfig,
+		{Path: "config", Operation: backend.Write, Input: configFields, Serve: writeConfig, Connection: true,
 			Help: "Sets the allowed hosts and how to call them: allowed_hosts, ca_cert, client_cert, client_key, " +
 				"tls_server_name, timeout, max_answer."},
-		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Help: "Lists the roles: after, limit."},
-		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Help: "Reads a role."},
-		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole,
+		// A role has the address of its service, and the secret.
+		{Path: "roles", Operation: backend.List, Input: field.Paging, Serve: roles.ServeList, Connection: true,
+			Help: "Lists the roles: after, limit."},
+		{Path: "roles/{name}", Operation: backend.Read, Input: onlyName, Output: roleFields, Serve: readRole, Connection: true,
+			Help: "Reads a role."},
+		{Path: "roles/{name}", Operation: backend.Write, Input: roleFields, Serve: writeRole, Connection: true,
 			TTLs: []string{"default_ttl", "max_ttl"},
 			Help: "Creates or changes a role: issue_url, renew_url, revoke_url, inventory_url, secret, default_ttl, max_ttl, " +
 				"renewable, params."},
