@@ -2,13 +2,13 @@ package httpapi
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // These are the headers between nodes for calls that are continued after a failover.
@@ -24,7 +24,7 @@ const (
 // maxProgress is the maximum size of a call's encoded progress, in bytes.
 const maxProgress = 64 << 20
 
-var errBadCall = lease.Errorf(lease.Internal, "another node has sent a call that cannot be read")
+var errBadCall = errors.New("another node has sent a call that cannot be read")
 
 // attach adds the continuation to a request for the leader.
 func (k *continuation) attach(out *http.Request, body []byte) error {

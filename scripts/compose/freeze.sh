@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Freezes the leader of docker-compose.yml while a client writes through another node, prints the longest time without an acknowledged
-# write, and lets the leader go on.
+# write and the number of failed calls, and lets the leader go on. The client never retries.
 #
 #   scripts/compose/freeze.sh [pause | disconnect]    with "docker pause" (the default), or "docker network disconnect"
 #
@@ -49,16 +49,21 @@ enable_mount() {
   fail "cannot enable the mount freeze/ (status $status): if it is left over, 'leasehold secrets disable freeze'"
 }
 
-# longest_gap: reads statuses until a success comes a second or more after the fault. It prints the longest time between two successes.
+# longest_gap: reads statuses until a success comes a second or more after the fault. It prints the longest time between two successes,
+# the number of failed calls, and that of all.
 longest_gap() {
-  local begin=${EPOCHREALTIME//[.,]/} last=0 gap=0 now status
+  local begin=${EPOCHREALTIME//[.,]/} last=0 gap=0 calls=0 failed=0 now status
   while read -r status; do
     now=${EPOCHREALTIME//[.,]/}
     ((now - begin < 60000000)) || break
-    [[ "$status" == 200 ]] || continue
+    calls=$((calls + 1))
+    if [[ "$status" != 200 ]]; then
+      failed=$((failed + 1))
+      continue
+    fi
     ((last == 0 || now - last < gap)) || gap=$((now - last))
     last=$now
-    [[ ! -e "$struck" ]] || ((now - $(<"$struck") < 1000000)) || { echo $((gap / 1000)); return; }
+    [[ ! -e "$struck" ]] || ((now - $(<"$struck") < 1000000)) || { echo $((gap / 1000)) $failed $calls; return; }
   done
   echo none
   fail "no write was acknowledged after the $how"
@@ -83,4 +88,5 @@ sleep 0.5
 "${strike[@]}" >/dev/null
 echo "${EPOCHREALTIME//[.,]/}" >"$work/now" && mv "$work/now" "$struck"
 wait $writer
-echo "$how of $container: no write was acknowledged for $(<"$work/gap") ms"
+read -r gap failed calls <"$work/gap"
+echo "$how of $container: no write was acknowledged for $gap ms; $failed of $calls calls failed, without retries"

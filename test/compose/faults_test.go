@@ -14,7 +14,7 @@ func (s *stack) freeze() {
 	s.t.Helper()
 	out := s.run("scripts/compose/freeze.sh")
 	s.t.Log(out)
-	if !regexp.MustCompile(`pause of ` + s.name + `-n\d: no write was acknowledged for \d+ ms`).MatchString(out) {
+	if !regexp.MustCompile(`pause of ` + s.name + `-n\d: no write was acknowledged for \d+ ms; \d+ of \d+ calls failed`).MatchString(out) {
 		s.t.Errorf("freeze.sh printed %q, want the gap", out)
 	}
 }

@@ -15,6 +15,7 @@ import (
 var figures = []string{
 	`up and serving after \d+ ms`, `issued   demo/jobs/nightly/\w{24} in \d+ ms`, `renewed  in \d+ ms`, `(?m)^ttl +(2h|1h59m\S+)$`,
 	`(?m)^n[123]  leader`, `gone \d+ ms after`, `all gone after \d+ ms`, `Done in \d+ s`,
+	`\d+ of \d+ calls failed, without retries`,
 	`pause of the leader to next acknowledged write.* median \d.*, 0 lost`,
 	`kill of the leader to next acknowledged write.* \d+ acknowledged leases looked up, 0 lost`, `1\d{4} done, 0 failed`,
 	`(?s)first  has the lock, with the token \d+\n.*locks/demo +held.* 1\n.*second has the lock, with the token \d+\n`,

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,7 +25,8 @@ func failoverCommand(t *target) *cobra.Command {
 		Long: `Repeatedly kills, stops or pauses the leader of the local cluster, measures how long writes through
 the survivors go unacknowledged, then brings the node back and waits until all are healthy. One
 writer per survivor issues leases continuously. The time runs from the signal until the first write
-that started after it is acknowledged. At the end, every acknowledged lease is looked up.`,
+that started after it is acknowledged. At the end, every acknowledged lease is looked up. The writers
+never retry, and their failed calls are counted.`,
 		Example: "  leasehold bench failover -runs=20 -how=kill",
 		Args:    kit.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return failover(cmd, t, runs, script, how) },
@@ -49,8 +51,9 @@ func failover(cmd *cobra.Command, t *target, runs int, script, how string) error
 	nodes := t.localNodes()
 	var gaps []time.Duration
 	var acked []string
+	var failed atomic.Int64
 	for run := range runs {
-		gap, ids, err := failoverOnce(ctx, t, nodes, script, how)
+		gap, ids, err := failoverOnce(ctx, t, nodes, script, how, &failed)
 		if err != nil {
 			return fmt.Errorf("run %d: %w", run+1, err)
 		}
@@ -63,6 +66,7 @@ func failover(cmd *cobra.Command, t *target, runs int, script, how string) error
 		return err
 	}
 	report(out, how, gaps, len(acked), lost)
+	fmt.Fprintf(out, "%d of %d calls failed, without retries\n", failed.Load(), failed.Load()+int64(len(acked)))
 	t.addresses = nodes
 	if lost > 0 {
 		return fmt.Errorf("%d acknowledged leases are lost", lost)
@@ -78,14 +82,16 @@ func report(out io.Writer, how string, gaps []time.Duration, acked, lost int) {
 }
 
 // failoverOnce stops the leader. It returns the longest time without an acknowledged write, and the IDs of all leases
-// acknowledged in the meantime.
-func failoverOnce(ctx context.Context, t *target, nodes []string, script, how string) (time.Duration, []string, error) {
+// acknowledged in the meantime. It adds the other calls to failures.
+func failoverOnce(
+	ctx context.Context, t *target, nodes []string, script, how string, failures *atomic.Int64,
+) (time.Duration, []string, error) {
 	leader, err := awaitSettled(ctx, t, nodes)
 	if err != nil {
 		return 0, nil, err
 	}
 	acks := make(chan ack, 1<<16)
-	stopWriters := writeAll(t, slices.Delete(slices.Clone(nodes), leader, leader+1), acks)
+	stopWriters := writeAll(t, slices.Delete(slices.Clone(nodes), leader, leader+1), acks, failures)
 	defer stopWriters()
 	time.Sleep(300 * time.Millisecond)
 	ended := time.Now()
@@ -111,7 +117,7 @@ func failoverOnce(ctx context.Context, t *target, nodes []string, script, how st
 
 // writeAll issues leases through each of nodes continuously, and sends the acknowledged ones to acks. The returned
 // function stops it.
-func writeAll(t *target, nodes []string, acks chan<- ack) (stop func()) {
+func writeAll(t *target, nodes []string, acks chan<- ack, failures *atomic.Int64) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for _, addr := range nodes {
@@ -124,6 +130,8 @@ func writeAll(t *target, nodes []string, acks chan<- ack) (stop func()) {
 			for ctx.Err() == nil {
 				if id, err := issue(c, t.mount+"/failover", 3600); err == nil {
 					acks <- ack{time.Now(), id}
+				} else {
+					failures.Add(1)
 				}
 				time.Sleep(2 * time.Millisecond)
 			}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -189,7 +190,7 @@ func (s *scale) snapshot(ctx context.Context) error {
 
 func (s *scale) failover(ctx context.Context) error {
 	return s.repeat("kill of the leader to the next write", func() (time.Duration, error) {
-		gap, _, err := failoverOnce(ctx, s.t, s.nodes, s.script, "kill")
+		gap, _, err := failoverOnce(ctx, s.t, s.nodes, s.script, "kill", new(atomic.Int64))
 		for i := 0; i < len(s.nodes) && err == nil; i++ {
 			err = s.awaitRead(ctx, s.nodes[i])
 		}
