@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/jobs"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -46,7 +47,7 @@ func onlyPrefix(k lease.Criteria) bool {
 var lookFactor = 16
 
 // found looks at the next leases in order of IDs, ends those that match the search, and reports whether there may be more. It
-// skips leases that are being revoked already, and stops at a token, whose descendants are processed first.
+// stops at a token, whose descendants are processed first.
 func (s *sweep) found() bool {
 	sel := s.j.Selector
 	var found []*lease.Lease
@@ -57,7 +58,7 @@ func (s *sweep) found() bool {
 		}
 		looked++
 		s.j.Cursor = l.ID
-		if l.Ending == nil && l.Seq < s.j.ID && s.c.matches(l, sel.Criteria) {
+		if s.takes(l) && l.Seq < s.j.ID && s.c.matches(l, sel.Criteria) {
 			found = append(found, l)
 			token = l.Kind == lease.OfToken
 		}
@@ -72,6 +73,12 @@ func (s *sweep) found() bool {
 		}
 	}
 	return looked > 0
+}
+
+// takes reports whether the job of a search has to count a lease if it matches. One that has ended before may still have its
+// credential, so the job waits for it too. Those that it counts already are left to unmatched, or they would be paced twice.
+func (s *sweep) takes(l *lease.Lease) bool {
+	return l.Ending == nil || s.c.level >= feature.SearchWaits && !l.Ending.CountedBy(s.j.ID)
 }
 
 // CriteriaRecord converts criteria for RevokeFound.

@@ -70,6 +70,7 @@ const (
 	SavedKeys     = 10 // the leader stores the keys of JWT issuers, in which an older leader would leave a withdrawn key
 	Warnings      = 10 // events and history have the warning of a revocation
 	Corrections   = 10 // a connection can be written while its mount is being moved or disabled, or its namespace deleted
+	SearchWaits   = 10 // the revocation of a search also counts and retries the matching leases that had ended before
 
 	// Level 11: commands may be steps of a call.
 

@@ -204,8 +204,8 @@ func IsSuspended(l *lease.Lease) bool {
 	return l.Ending != nil && l.Ending.Paced && l.Ending.NextAttempt == 0
 }
 
-// FindsAgain reports whether another round of a job finds a lease that has ended. Jobs of tokens, searches and tidying only find
-// leases that have not.
+// FindsAgain reports whether another round of a job finds a lease that it has ended. Jobs of tokens, searches and tidying do
+// not.
 func FindsAgain(sel lease.Selector, l *lease.Lease) bool {
 	return (sel.Kind == lease.SelectPrefix || sel.Kind == lease.SelectMount || sel.Kind == lease.SelectNamespace) &&
 		!Misses(sel, l)
