@@ -70,10 +70,12 @@ func (s *staticRotation) checkAfterRestore(ctx context.Context) error {
 	case refused: // a lost rotation has closed this account, and clients use the other one
 		return s.replaceRefused(ctx, r.Current.Username)
 	case s.mayHaveLostOverlap(ctx):
-		r.Pending = nil
-		r.Former = &former{
-			Credential: dialect.Credential{Username: r.idleUsername()}, Until: s.req.CurrentTime().Add(r.Overlap), Restored: true,
+		until := s.req.CurrentTime().Add(r.Overlap)
+		if r.Former != nil {
+			until = max(until, r.Former.Until) // the role's overlap may have been longer when this one began
 		}
+		r.Pending = nil
+		r.Former = &former{Credential: dialect.Credential{Username: r.idleUsername()}, Until: until, Restored: true}
 	case r.unfinished():
 		return s.rotate(ctx, r.idleUsername(), false)
 	}
@@ -118,8 +120,10 @@ func (s *staticRotation) mayHaveLostOverlap(ctx context.Context) bool {
 	switch {
 	case r.Overlap == 0, r.Rotated == 0, r.Current.Password == "", r.Pending != nil && r.Pending.SkipOverlap:
 		return false
-	case r.Former != nil:
-		return !s.works(ctx, r.Former.Credential) // otherwise the snapshot's overlap has not ended, and no rotation has followed
+	case r.Former != nil && r.Former.Until <= r.Rotated: // the overlap was skipped, so a former password that works must end now
+		return !s.works(ctx, r.Former.Credential)
+	case r.Former != nil: // even if no rotation has followed: the restore of an older snapshot may have shown the former password again
+		return true
 	case r.Schedule.Paused:
 		return false
 	}

@@ -3,9 +3,11 @@
 package database_test
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -172,16 +174,40 @@ func TestRotatingAPausedRoleAfterARestoreLeavesTheAccountOfClientsAlone(t *testi
 	s.wantOverlap(held)
 }
 
-func TestARestoreDoesNotProlongAnOverlapThatNoRotationHasFollowed(t *testing.T) {
+// The first restore makes clients go back to the password that the second snapshot has as the former one.
+func TestARestoreGivesAnOverlapToAFormerPasswordThatAnotherRestoreHasShown(t *testing.T) {
+	everyOverlap(t, func(t *testing.T, s *statics) {
+		held := s.after(10 * time.Minute)
+		restoreOlder := s.snapshot()
+		s.after(time.Hour)
+		restoreNewer := s.snapshot()
+		s.Clock.Advance(9 * time.Minute)
+		restoreOlder()
+		s.wantSame(s.after(0), held)
+		restoreNewer()
+		s.wantOverlap(held)
+	})
+}
+
+func TestARestoreDoesNotProlongAnOverlapThatWasSkipped(t *testing.T) {
 	s := newStatics(t, "mariadb")
 	s.create(s.pair())
-	former := s.after(10 * time.Minute)
+	leaked := s.after(10 * time.Minute)
 	s.after(time.Hour)
-	restore := s.snapshot()
-	s.Clock.Advance(10 * time.Minute)
-	restore()
+
+	// The role as skip_overlap leaves it until the former account is closed.
+	saved, _, err := s.round().Store.Get("static-roles/app")
+	must(t, err)
+	role, err := field.ParseObject(saved)
+	must(t, err)
+	role["former"].(map[string]any)["until"] = role["rotated"]
+	saved, err = json.Marshal(role)
+	must(t, err)
+	must(t, s.round().Store.Put(t.Context(), "static-roles/app", saved))
+
+	s.snapshot()()
 	s.after(0)
-	s.wantWorks(former, false)
+	s.wantWorks(leaked, false)
 }
 
 func TestAnAccountThatMayNotLogInAfterARestoreClosesNoOther(t *testing.T) {
