@@ -91,6 +91,9 @@ func planOfEverything(seed uint64, kinds ...string) plan {
 // routePlans limits the plans that are run to reach all routes. Only a route that no operation calls makes the test run them all.
 const routePlans = 60
 
+// judgedPlans is the number of first plans that always run, and must break no rule. How many follow depends on the routes.
+const judgedPlans = 4
+
 // A new route must join the simulation, or say why it need not.
 func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 	routes := writingRoutes(t)
@@ -108,13 +111,15 @@ func TestEveryWritingRouteIsGeneratedOrExcused(t *testing.T) {
 	}
 	kinds := [][]string{{"redis", "redis"}, {"postgres", "mysql"}, {"rabbitmq", "webhook"}, {"aws"}}
 	// Whether a call succeeds depends on the steps before it, so some routes take several plans.
-	for seed := 0; seed < len(kinds) || len(missing) > 0 && seed < routePlans; seed++ {
+	for seed := 0; seed < judgedPlans || len(missing) > 0 && seed < routePlans; seed++ {
 		p := planOfEverything(uint64(seed), kinds[seed%len(kinds)]...)
 		report := runPlan(p)
+		if seed < judgedPlans && report.Story != "" {
+			t.Fatalf("plan %d of every operation, at %v:\n%s", seed, p.Kinds, report.Story)
+		}
 		if len(report.Routes) == 0 {
 			t.Fatalf("plan %d, at %v, reached no route:\n%s", seed, p.Kinds, report.Story)
 		}
-		// Which rule such a crowded plan breaks depends on the scheduler and on every operation, so the verdict is left to TestWorld.
 		if len(report.Violations) > 0 {
 			t.Logf("plan %d, at %v: %s", seed, p.Kinds, report.Violations[0])
 		}
