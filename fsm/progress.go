@@ -15,6 +15,7 @@ type Progress struct {
 	// LeaseID is that of the lease or token that the call has created or asked for. The state says what has become of it.
 	LeaseID string
 	Asked   lease.Time // when it first asked
+	Granted bool       // the lease has existed, and the call has not given it up
 	Done    *Result    // of the step after which only the response is missing
 }
 
@@ -27,6 +28,7 @@ type Swapped struct {
 // CallProgress is the Progress of a call and of its items.
 type CallProgress struct {
 	Lineage string // of the state in which it was made
+	Spent   bool   // the call has ended its token after the last use
 
 	own   Progress
 	items map[uint32]Progress
@@ -50,6 +52,19 @@ func (p *CallProgress) Of(item uint32) Progress {
 	return p.items[item]
 }
 
+// LeaseIDs returns the LeaseID of the call and of each item that has one. p may be nil.
+func (p *CallProgress) LeaseIDs() (ids []string) {
+	if p == nil {
+		return nil
+	}
+	for _, item := range append(slices.Sorted(maps.Keys(p.items)), 0) {
+		if id := p.Of(item).LeaseID; id != "" {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 func (p *CallProgress) put(item uint32, of Progress) {
 	p.begun = true
 	if item == 0 {
@@ -70,6 +85,10 @@ func (p *CallProgress) clone() *CallProgress {
 
 // add notes a step that took effect, and reports whether the call can be continued after it.
 func (p *CallProgress) add(item uint32, cmd Command, r *Result) bool {
+	if m, ok := cmd.(*command.RevokeToken); ok && lease.Cause(m.Cause) == lease.CauseTokenSpent {
+		p.Spent = p.Spent || r.Count > 0 // otherwise somebody has revoked it before
+		return true
+	}
 	of := p.Of(item)
 	ok := of.add(cmd, r)
 	p.put(item, of)
@@ -102,7 +121,10 @@ func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
 		p.Used = r.Token
 	case *command.SwapEntry:
 		p.Swapped = append(slices.Clip(p.Swapped), Swapped{m.MountId, m.Key, r.Replaced})
-	case *command.Resume, *command.Complete, *command.Abandon, *command.Leave: // the state shows what they did
+	case *command.Resume, *command.Complete:
+		p.Granted = p.LeaseID != ""
+	case *command.Abandon, *command.Leave:
+		p.Granted = false
 	default:
 		return false
 	}
@@ -114,19 +136,13 @@ func (p *Progress) ask(id string, r *Result) {
 	if r.Repeated {
 		return
 	}
-	p.LeaseID = id
+	p.LeaseID, p.Granted = id, r.Lease != nil
 	if p.Asked == 0 {
 		p.Asked = r.Now
 	}
 }
 
 func (p *Progress) revoke(cause lease.Cause, r *Result) (continuable bool) {
-	switch cause {
-	case lease.CauseRevoked, lease.CauseTokenRevoked:
-		p.Done = r
-	case lease.CauseTokenSpent:
-	default:
-		return false // the call has taken back what it had created
-	}
-	return true
+	p.Done = r
+	return cause == lease.CauseRevoked || cause == lease.CauseTokenRevoked // otherwise the call has taken back what it had created
 }

@@ -13,7 +13,7 @@ import (
 
 // Encode returns the progress in the form for another node. Of each Result it keeps what responses need.
 func (p *CallProgress) Encode() ([]byte, error) {
-	m := &command.CallProgress{Lineage: p.Lineage, Items: []*command.Progress{progressRecord(0, p.own)}}
+	m := &command.CallProgress{Lineage: p.Lineage, Spent: p.Spent, Items: []*command.Progress{progressRecord(0, p.own)}}
 	for item, of := range p.items {
 		m.Items = append(m.Items, progressRecord(item, of))
 	}
@@ -26,7 +26,7 @@ func DecodeProgress(data []byte) (*CallProgress, error) {
 	if err := proto.Unmarshal(data, &m); err != nil {
 		return nil, err
 	}
-	p := &CallProgress{Lineage: m.Lineage}
+	p := &CallProgress{Lineage: m.Lineage, Spent: m.Spent}
 	for _, rec := range m.Items {
 		p.put(rec.Item, progressFrom(rec))
 	}
@@ -34,7 +34,7 @@ func DecodeProgress(data []byte) (*CallProgress, error) {
 }
 
 func progressRecord(item uint32, p Progress) *command.Progress {
-	rec := &command.Progress{Item: item, LeaseId: p.LeaseID, Asked: int64(p.Asked)}
+	rec := &command.Progress{Item: item, LeaseId: p.LeaseID, Asked: int64(p.Asked), Granted: p.Granted}
 	if p.Used != nil {
 		rec.Used = tokens.Record(p.Used)
 	}
@@ -48,7 +48,7 @@ func progressRecord(item uint32, p Progress) *command.Progress {
 }
 
 func progressFrom(rec *command.Progress) Progress {
-	p := Progress{LeaseID: rec.LeaseId, Asked: lease.Time(rec.Asked)}
+	p := Progress{LeaseID: rec.LeaseId, Asked: lease.Time(rec.Asked), Granted: rec.Granted}
 	if rec.Used != nil {
 		p.Used = tokens.FromRecord(rec.Used)
 	}

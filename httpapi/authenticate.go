@@ -50,8 +50,7 @@ type authenticator struct {
 // tokenHolder is the token of a request, read in one consistent view of the state.
 type tokenHolder struct {
 	token     *lease.Token
-	valid     bool      // neither revoked nor expired
-	alive     bool      // valid, and it has uses left
+	alive     bool
 	namespace namespace // the namespace of the token
 }
 
@@ -64,10 +63,15 @@ func (a *authenticator) authenticate(c *call) error {
 	if c.item != nil {
 		c.item.takeUse()
 	}
-	if !c.useTaken { // which may have been the last
-		if err := a.identify(c); err != nil {
-			return err
-		}
+	var err error
+	switch {
+	case c.earlierUse() != nil, c.committed():
+		err = a.recall(c)
+	case !c.useTaken: // which may have been the last
+		err = a.identify(c)
+	}
+	if err != nil {
+		return err
 	}
 	if err := c.enterNamespace(); err != nil {
 		return err
@@ -97,9 +101,6 @@ func (a *authenticator) identify(c *call) error {
 		return err
 	}
 	h := a.holderOf(c, hash)
-	if earlier := c.earlier(); earlier.Used != nil || c.committed() {
-		return c.recallToken(earlier, h)
-	}
 	if secret == "" || !h.alive || !tokenparams.Permits(h.token.BoundCIDRs, c.clientAddr()) {
 		if c.badToken == nil {
 			c.badToken = a.failures.count(c, c.tokenRefusal(secret))
@@ -177,11 +178,12 @@ func (h *tokenHolder) find(v *fsm.View, hash string, now lease.Time) {
 		t = unknownToken
 	}
 	same := subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1
-	ns := v.Namespace(t.Namespace)
-	h.token, h.valid = t, v.TokenAlive(t, now) && same && ns != nil
-	h.alive = h.valid && t.NumUses != lease.SpentUses
-	if ns != nil {
+	h.alive = v.TokenAlive(t, now) && same && t.NumUses != lease.SpentUses
+	h.token = t
+	if ns := v.Namespace(t.Namespace); ns != nil {
 		h.namespace = namespace{ns.ID, ns.Path}
+	} else {
+		h.alive = false
 	}
 }
 

@@ -29,6 +29,7 @@ type batchItem struct {
 	operation string
 	// recordsRefusal means that a refusal is worth audit records of its own, even if no valid token was seen.
 	recordsRefusal bool
+	hasBatchUse    bool  // it has got the use of a limited-use token that the batch has consumed
 	hasTurn        bool  // it runs beside the others, because it may wait for a target
 	charged        int64 // bytes of the batch's budget for responses
 
@@ -140,7 +141,7 @@ func (l *locator) findIssuing(c *call) {
 // takeUse gives the use of a limited-use token that the batch has consumed to the first item that asks for it.
 func (it *batchItem) takeUse() {
 	if b, c := it.batch, &it.call; b.useLeft {
-		b.useLeft = false
+		b.useLeft, it.hasBatchUse = false, true
 		c.token, c.tokenNS, c.useTaken = b.call.token, b.call.tokenNS, true
 	}
 }

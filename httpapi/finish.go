@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -11,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/feature"
-	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -196,50 +194,4 @@ func (f *finisher) awaitLaterTerm(c *call) bool {
 		return term.Err() != nil
 	}
 	return ends(f.hold-f.leaders.lost(f.now())) || f.node.LeaderID() != "" && f.node.Term() > c.continuation.term && ends(f.hold)
-}
-
-// discardEarlier ends what earlier attempts have created for a call that fails, unless its client can ask for it with its key.
-func (f *finisher) discardEarlier(c *call, err error) {
-	if c.earlier().LeaseID == "" || c.route != nil && c.route.class == backend.Issue && c.r.Header.Get(headerIdempotency) != "" {
-		return
-	}
-	if _, interrupted := errors.AsType[*interruption](err); !interrupted {
-		f.core.Lessor.DiscardEarlier(c.ctx)
-	}
-}
-
-// truthful returns the error for a call whose earlier attempts may contradict that nothing was done.
-func (c *call) truthful(err error) error {
-	code := lease.CodeOf(err)
-	if c.continuation.earlier != nil && (code == lease.Unavailable || code == lease.Limited && c.committed()) {
-		return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
-	}
-	return err
-}
-
-// earlier returns what earlier attempts have done for a call or an item.
-func (c *call) earlier() fsm.Progress {
-	if c.item != nil {
-		return c.item.batch.call.continuation.earlier.Of(uint32(c.item.index) + 1)
-	}
-	return c.continuation.earlier.Of(0)
-}
-
-// committed reports whether an earlier attempt has done what the call asks for, or a part of a batch. Then the call was allowed,
-// whatever has become of its token since.
-func (c *call) committed() bool { return c.earlier().Done != nil || c.continuation.earlier.HasItems() }
-
-// recallToken sets the token of a call that an earlier attempt has authenticated. h is what the state has of it now.
-func (c *call) recallToken(earlier fsm.Progress, h tokenHolder) error {
-	if used := earlier.Used; !c.committed() && !h.valid && used.NumUses != lease.SpentUses {
-		return lease.ErrDenied
-	}
-	if h.token.Hash != c.tokenHash { // it is gone, perhaps through this call
-		h.token, h.namespace = &lease.Token{Hash: c.tokenHash, Namespace: c.ns.id}, c.ns
-		if done := earlier.Done; done != nil && done.Token != nil && done.Token.Hash == c.tokenHash {
-			h.token = done.Token
-		}
-	}
-	c.token, c.tokenNS, c.useTaken = cmp.Or(earlier.Used, h.token), h.namespace, earlier.Used != nil
-	return nil
 }

@@ -108,6 +108,9 @@ var finishedCalls = map[string]finishedCall{
 			want(f.t, "locked", f.ask("POST", "auth/up/login/ann", "", `{"password":"right-password"}`), 403)
 		}
 	},
+	"renew a token with the last use":              aboutToken("renew", 200),
+	"revoke a token with the last use":             aboutToken("revoke-orphan", 204),
+	"a batch that spends the token of a namespace": batchInNamespace,
 	"a batch":                     batchOfAll(`"num_uses":0`, 0),
 	"a batch with limited uses":   batchOfAll(`"num_uses":9`, 3),
 	"a batch that ends its token": batchThatEndsItsToken,
@@ -162,6 +165,22 @@ func revocationBy(request func(id string) (verb, body string)) finishedCall {
 	}
 }
 
+func aboutToken(verb string, status int) finishedCall {
+	return func(f *failover) func() {
+		caller, token := f.newToken(`"policies":["root"],"num_uses":1`), f.newToken(`"policies":["default"]`)
+		return func() { want(f.t, verb, f.ask("POST", "auth/token/"+verb, caller, `{"token":"`+token+`"}`), status) }
+	}
+}
+
+func batchInNamespace(f *failover) func() {
+	f.must("POST", "sys/namespaces/blue", "")
+	f.must("POST", "blue/sys/mounts/own", `{"type":"lease"}`)
+	f.must("POST", "blue/sys/policies/acl/all", `{"policy":"path \"*\" { capabilities = [\"update\"] }"}`)
+	token := f.tokenIn(f.must("POST", "blue/auth/token/create", `{"ttl":"1h","policies":["all"],"num_uses":2}`))
+	id := f.must("POST", "blue/own/a", "").str("lease_id")
+	return func() { f.batch(token, item("renew", "lease_id", id), item("lookup", "lease_id", id)) }
+}
+
 func appRoleLogin(uses int) finishedCall {
 	return func(f *failover) func() {
 		f.must("POST", "sys/auth/approle", `{"type":"approle"}`)
@@ -185,7 +204,7 @@ func appRoleLogin(uses int) finishedCall {
 // batch sends items that must all succeed.
 func (f *failover) batch(token string, items ...string) {
 	f.t.Helper()
-	got := f.ask("POST", "sys/leases/batch", token, `{"items":[`+strings.Join(items, ",")+`]}`)
+	got := f.ask("POST", "sys/leases/batch", token, batchBody(items...))
 	if want(f.t, "batch", got, 200); strings.Count(got.text, `"status":20`) != len(items) {
 		f.t.Errorf("got %s", got.text)
 	}

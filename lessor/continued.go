@@ -16,19 +16,24 @@ import (
 var errSecretLost = lease.Errorf(lease.Uncertain,
 	"the leader was lost after it had created the credential, whose secret cannot be given again: ask for another one")
 
-// unfinished returns the living lease with a target that an earlier attempt of a request has asked for, or nil. A request with an
-// Idempotency-Key finds it by that key, so that the log can refuse it if a later request has taken over.
-func (l *Lessor) unfinished(r engines.Request, earlier fsm.Progress) (le *lease.Lease) {
-	if earlier.LeaseID == "" || r.IdempotencyKey != "" {
-		return nil
+// unfinished returns the living lease with a target that an earlier attempt of a request has asked for, or nil. If that attempt has got
+// a lease that something else has ended since, the request gets no second one. A request with an Idempotency-Key finds its lease by
+// that key, so that the log can refuse it if a later request has taken over.
+func (l *Lessor) unfinished(r engines.Request, earlier fsm.Progress) (le *lease.Lease, err error) {
+	if earlier.LeaseID == "" || earlier.Done != nil || r.IdempotencyKey != "" {
+		return nil, nil
 	}
 	now := l.replica.Now()
 	l.replica.Read(func(v *fsm.View) {
-		if found := v.Lease(earlier.LeaseID); found != nil && found.Kind == lease.Target && v.EffectiveStatus(found, now) <= lease.Active {
+		found := v.Lease(earlier.LeaseID)
+		switch ended := found == nil || v.EffectiveStatus(found, now) > lease.Active; {
+		case ended && earlier.Granted:
+			err = lease.ErrChanged
+		case !ended && found.Kind == lease.Target:
 			le = found
 		}
 	})
-	return le
+	return le, err
 }
 
 // grantedBefore returns the lock that an earlier attempt was granted, if it is still valid, or nil.
@@ -53,29 +58,28 @@ func (l *Lessor) renewedBefore(done *fsm.Result, increment time.Duration) (*leas
 	return le, append(cut.Warnings(), l.replica.TokenWarnings(le, le.LastRenewal)...)
 }
 
-// DiscardEarlier ends the lease or token that an earlier attempt has created for a call that has now failed, so that nobody will get it.
+// Discard ends the leases and tokens that earlier attempts have created for a call that has now failed, so that nobody will get them.
 // An intent is left to its deadline, since its creator may still be at work.
-func (l *Lessor) DiscardEarlier(ctx context.Context) {
-	id := replica.Earlier(ctx).LeaseID
-	if id == "" {
-		return
-	}
-	var cmd fsm.Command
+func (l *Lessor) Discard(ctx context.Context, ids []string) {
+	var cmds []fsm.Command
 	l.replica.Read(func(v *fsm.View) {
-		switch le := v.Lease(id); {
-		case le == nil || le.Status != lease.Active:
-		case le.IsLock():
-			cmd = &command.Leave{Id: id}
-		default:
-			cmd = &command.Revoke{Ids: []string{id}, Namespace: le.Namespace, Cause: string(lease.CauseAbandoned)}
+		for _, id := range ids {
+			switch le := v.Lease(id); {
+			case le == nil || le.Status != lease.Active:
+			case le.IsLock():
+				cmds = append(cmds, replica.AsStep(ctx, &command.Leave{Id: id}))
+			default:
+				revoke := &command.Revoke{Ids: []string{id}, Namespace: le.Namespace, Cause: string(lease.CauseAbandoned)}
+				cmds = append(cmds, replica.AsStep(ctx, revoke))
+			}
 		}
 	})
-	if cmd == nil {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	if _, err := l.replica.Propose(ctx, cmd); err != nil {
-		l.log.Warn("a lease whose response was lost is left to expire", "lease_id", id, "err", err)
+	for _, res := range l.replica.ProposeAll(ctx, cmds) {
+		if res.Err != nil {
+			l.log.Warn("leases whose response was lost are left to expire", "first_lease_id", ids[0], "err", res.Err)
+			return
+		}
 	}
 }

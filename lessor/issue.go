@@ -29,9 +29,12 @@ type Issued struct {
 // is active. If either step fails, the credential is destroyed like that of a revoked lease.
 func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) {
 	measured := l.replica.Measure(l.metrics.register)
-	p, err := l.planIssue(ctx, r)
 	earlier := replica.Earlier(ctx)
-	unfinished := l.unfinished(r, earlier)
+	unfinished, err := l.unfinished(r, earlier)
+	if err != nil {
+		return nil, err
+	}
+	p, err := l.planIssue(ctx, r)
 	if err == nil && p.plan.Exclusive != nil && unfinished == nil { // its wait has a metric of its own
 		if p.plan.Target {
 			return l.issueInTurn(ctx, r, p)

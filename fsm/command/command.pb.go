@@ -8262,6 +8262,7 @@ type CallProgress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lineage       string                 `protobuf:"bytes,1,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	Items         []*Progress            `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
+	Spent         bool                   `protobuf:"varint,3,opt,name=spent,proto3" json:"spent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8310,6 +8311,13 @@ func (x *CallProgress) GetItems() []*Progress {
 	return nil
 }
 
+func (x *CallProgress) GetSpent() bool {
+	if x != nil {
+		return x.Spent
+	}
+	return false
+}
+
 type Progress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Item          uint32                 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
@@ -8318,6 +8326,7 @@ type Progress struct {
 	LeaseId       string                 `protobuf:"bytes,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	Asked         int64                  `protobuf:"varint,5,opt,name=asked,proto3" json:"asked,omitempty"`
 	Done          *Outcome               `protobuf:"bytes,6,opt,name=done,proto3" json:"done,omitempty"`
+	Granted       bool                   `protobuf:"varint,7,opt,name=granted,proto3" json:"granted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8392,6 +8401,13 @@ func (x *Progress) GetDone() *Outcome {
 		return x.Done
 	}
 	return nil
+}
+
+func (x *Progress) GetGranted() bool {
+	if x != nil {
+		return x.Granted
+	}
+	return false
 }
 
 type Swapped struct {
@@ -9386,17 +9402,19 @@ const file_command_proto_rawDesc = "" +
 	"\x06labels\x18\a \x03(\v2\x17.leasehold.command.PairR\x06labels\x12\x1e\n" +
 	"\n" +
 	"unattended\x18\b \x01(\bR\n" +
-	"unattended\"[\n" +
+	"unattended\"q\n" +
 	"\fCallProgress\x12\x18\n" +
 	"\alineage\x18\x01 \x01(\tR\alineage\x121\n" +
-	"\x05items\x18\x02 \x03(\v2\x1b.leasehold.command.ProgressR\x05items\"\xe3\x01\n" +
+	"\x05items\x18\x02 \x03(\v2\x1b.leasehold.command.ProgressR\x05items\x12\x14\n" +
+	"\x05spent\x18\x03 \x01(\bR\x05spent\"\xfd\x01\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\rR\x04item\x12,\n" +
 	"\x04used\x18\x02 \x01(\v2\x18.leasehold.command.TokenR\x04used\x124\n" +
 	"\aswapped\x18\x03 \x03(\v2\x1a.leasehold.command.SwappedR\aswapped\x12\x19\n" +
 	"\blease_id\x18\x04 \x01(\tR\aleaseId\x12\x14\n" +
 	"\x05asked\x18\x05 \x01(\x03R\x05asked\x12.\n" +
-	"\x04done\x18\x06 \x01(\v2\x1a.leasehold.command.OutcomeR\x04done\"N\n" +
+	"\x04done\x18\x06 \x01(\v2\x1a.leasehold.command.OutcomeR\x04done\x12\x18\n" +
+	"\agranted\x18\a \x01(\bR\agranted\"N\n" +
 	"\aSwapped\x12\x19\n" +
 	"\bmount_id\x18\x01 \x01(\tR\amountId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +

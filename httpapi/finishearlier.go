@@ -1,0 +1,118 @@
+package httpapi
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
+)
+
+// This file has what the earlier attempts of a call mean for the present one: see finisher.
+
+// whole returns the continuation of a call, which for an item is that of its batch.
+func (c *call) whole() *continuation {
+	if c.item != nil {
+		return &c.item.batch.call.continuation
+	}
+	return &c.continuation
+}
+
+// earlier returns what earlier attempts have done for a call or an item.
+func (c *call) earlier() fsm.Progress {
+	if c.item != nil {
+		return c.whole().earlier.Of(uint32(c.item.index) + 1)
+	}
+	return c.continuation.earlier.Of(0)
+}
+
+// committed reports whether an earlier attempt has done what the call asks for, or a part of a batch. Then the call only responds,
+// whatever has become of its token since. The items of a batch decide each for itself.
+func (c *call) committed() bool { return c.earlier().Done != nil || c.continuation.earlier.HasItems() }
+
+// earlierUse returns the call's token after the use that an earlier attempt has taken for it, or nil.
+func (c *call) earlierUse() *lease.Token {
+	if c.item != nil && c.item.hasBatchUse {
+		return c.item.batch.call.earlier().Used
+	}
+	return c.earlier().Used
+}
+
+// recall sets the token of a call that an earlier attempt has authenticated. Unless the call is committed, that token must not have
+// ended, except through its last use.
+func (a *authenticator) recall(c *call) error {
+	hash, err := c.hashToken(a.barrier)
+	if err != nil {
+		return err
+	}
+	used, allowed := c.earlierUse(), c.committed()
+	var home *fsm.Namespace
+	a.state.Read(func(v *fsm.View) {
+		stored := v.Token(hash)
+		if c.token = cmp.Or(used, stored, selfRevoked(c.earlier().Done, hash)); c.token != nil {
+			home = v.Namespace(c.token.Namespace)
+		}
+		allowed = allowed || home != nil && (v.TokenAlive(stored, c.now) || c.whole().earlier.Spent || endedAsSpent(v, stored))
+	})
+	switch {
+	case !allowed:
+		c.token = nil
+		return lease.ErrDenied
+	case home == nil: // only the audit log and the response need these
+		c.token, c.tokenNS = cmp.Or(c.token, &lease.Token{Hash: hash, Namespace: c.ns.id}), c.ns
+	default:
+		c.tokenNS = namespace{home.ID, home.Path}
+	}
+	c.useTaken = used != nil
+	return nil
+}
+
+// selfRevoked returns the token of a result if it has a hash, else nil. done may be nil.
+func selfRevoked(done *fsm.Result, hash string) *lease.Token {
+	if done == nil || done.Token == nil || done.Token.Hash != hash {
+		return nil
+	}
+	return done.Token
+}
+
+// endedAsSpent reports whether a token, which may be nil, is being revoked because its last use was taken.
+func endedAsSpent(v *fsm.View, t *lease.Token) bool {
+	if t == nil {
+		return false
+	}
+	le := v.Lease(t.LeaseID)
+	return le != nil && le.Ending != nil && le.Ending.Cause == lease.CauseTokenSpent
+}
+
+// truthful returns the error for a call whose earlier attempts contradict that nothing was done.
+func (c *call) truthful(err error) error {
+	if code := lease.CodeOf(err); code != lease.Unavailable && code != lease.Limited {
+		return err
+	}
+	if earlier := c.earlier(); !c.committed() && earlier.LeaseID == "" && len(earlier.Swapped) == 0 {
+		return err
+	}
+	return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
+}
+
+// discardEarlier ends what earlier attempts have created for a call that has failed for good, unless its client can ask for that with
+// its key.
+func (f *finisher) discardEarlier(c *call, err error) {
+	whole := c.whole()
+	_, interrupted := errors.AsType[*interruption](err)
+	if whole.earlier == nil || interrupted || c.w.Header()[headerNotLeader] != nil || !f.node.Ready() {
+		return
+	}
+	if issues := c.route != nil && (c.route.class == backend.Issue || c.route.batch); issues && c.r.Header.Get(headerIdempotency) != "" {
+		return
+	}
+	ids := []string{c.earlier().LeaseID}
+	if c.item == nil {
+		ids = whole.earlier.LeaseIDs()
+	}
+	// As a step, so that no later attempt hands out what was ended here. The call may have been refused before its own attempt began.
+	attempt := &replica.Attempt{Call: whole.id, Term: whole.term}
+	f.core.Lessor.Discard(attempt.Begin(c.ctx), ids)
+}
