@@ -115,8 +115,11 @@ func (a *actor) persist(what string, try func() bool) bool {
 }
 
 func (a *actor) putInOrder(m *mount) bool {
-	if list := a.locate(m); list != nil && list[a.pathOf(m)+"/"] != nil && !a.thaw(m) {
-		return false
+	if list := a.locate(m); list != nil && list[a.pathOf(m)+"/"] != nil {
+		// The connection comes first: the deletion of its namespace cannot end without it, and provide waits for that.
+		if !a.thaw(m) || !a.provideConnection(m) {
+			return false
+		}
 	}
 	return a.provide(m) && (len(a.facts.Restores) == 0 || a.repair(m))
 }
