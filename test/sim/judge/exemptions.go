@@ -40,6 +40,8 @@ var (
 		"every lease and token gets back the time that has passed since the snapshot")
 	lostAtTarget = exemption("the target lost the credential", "targets.md",
 		"Missing credentials are only reported")
+	lostExpiry = exemption("the database lost a renewal", "database.md",
+		"A server that loses recent changes in a failover applies the older time until the next renewal.")
 	targetSetBack = exemption("the target lost the revocation", "targets.md",
 		"restoring a backup of the target.")
 	putBack = exemption("Redis gets the user later", "redis.md",

@@ -161,3 +161,16 @@ func TestExemptionsExcuseNoMoreThanTheManual(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyTheTargetMaySetAnExpiryBack(t *testing.T) {
+	for by, violations := range map[string]int{"": 0, "10.0.0.1": 1} {
+		r := newRun()
+		r.lease(1, "app").Until = r.Start.Add(at(26))
+		back := r.change(5, "app", "app")
+		back.Until, back.By.From = r.Start.Add(at(10)), by
+		r.change(22, "app")
+		if got := judge.Check(r.History).Violations; len(got) != violations {
+			t.Errorf("set back by %q: got %v, want %d", by, got, violations)
+		}
+	}
+}

@@ -84,10 +84,22 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 		putBack.when(lost && m.Repairs && elsewhere && (!j.calm(m, t) || t >= end-skew)),
 		unrepaired.when(lost && m.Repairs && j.awaitsRepair(m, c, t)),
 		lostAtTarget.when(lost && !m.Repairs && had),
+		lostExpiry.when(expired && j.expirySetBack(c, node, t)),
 	) {
 		return
 	}
 	j.report(f, "does not work at %s, although it is promised until %s", node, seconds(end))
+}
+
+// expirySetBack reports whether the target itself was the last to change a credential's expiry, and no renewal has followed.
+func (j *judge) expirySetBack(c *Credential, node string, t Time) bool {
+	past := j.until(node, c.User, t)
+	for i := len(past) - 1; i > 0; i-- {
+		if !past[i].Until.Equal(past[i-1].Until) {
+			return !byLeasehold(past[i]) && !c.renewedBetween(j.since(past[i].At), t)
+		}
+	}
+	return false
 }
 
 // endBefore returns the earliest end that the lease may have had at a time.
