@@ -29,7 +29,8 @@ faults: build ## every kind of fault, long runs and new seeds; needs root and Do
 	go test -tags=integration,system -count=1 -timeout=60m ./test/sim ./fsm ./cluster ./backend/...
 	scripts/simulate.sh replay
 	LEASEHOLD_SIM_RUNS=1000 scripts/simulate.sh
-	LEASEHOLD_KILLS=100 LEASEHOLD_RESTARTS=20 LEASEHOLD_ROTATIONS=500 go test -tags=integration,system -count=1 -timeout=2h -v ./test/credentials
+	LEASEHOLD_KILLS=100 LEASEHOLD_RESTARTS=20 LEASEHOLD_ROTATIONS=500 LEASEHOLD_FAULTS=20 \
+		go test -tags=integration,system -count=1 -timeout=2h -v ./test/credentials
 
 fuzz: ## look for inputs that break a parser, 30 s each; "make test-system" tries the same inputs each time
 	scripts/fuzz.sh 30s

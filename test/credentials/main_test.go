@@ -6,6 +6,7 @@
 // For long runs:
 //
 //	LEASEHOLD_KILLS=500 go test -tags=system -timeout=2h -run=TestNoOrphanAfterLeaderKills -v ./test/credentials
+//	LEASEHOLD_FAULTS=20 go test -tags=system -timeout=1h -run=TestUnnoticedFailover -v ./test/credentials
 //	LEASEHOLD_OUTAGE=10m LEASEHOLD_LEASES=10000 go test -tags=system -timeout=1h -run=TestTargetDown -v ./test/credentials
 //
 // LEASEHOLD_SEED sets the seed, which repeats the random choices of an earlier run. scripts/bench.sh runs the benchmarks.
@@ -93,6 +94,13 @@ func (c *cluster) leader() int {
 // strike sends SIGKILL to a node at once.
 func (c *cluster) strike(node int) {
 	c.t.Helper()
+	c.signal(node, syscall.SIGKILL)
+	c.script("kill", strconv.Itoa(node)) // waits until the process is gone
+}
+
+// signal sends a signal to a node, without the delay of the script.
+func (c *cluster) signal(node int, sig syscall.Signal) {
+	c.t.Helper()
 	text, err := os.ReadFile(filepath.Join(c.Dir, fmt.Sprintf("n%d", node), "pid"))
 	if err != nil {
 		c.t.Fatal(err)
@@ -101,10 +109,9 @@ func (c *cluster) strike(node int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-		c.t.Fatalf("kill node %d: %v", node, err)
+	if err := syscall.Kill(pid, sig); err != nil {
+		c.t.Fatalf("signal node %d: %v", node, err)
 	}
-	c.script("kill", strconv.Itoa(node)) // waits until the process is gone
 }
 
 // logged counts the lines in the logs of all nodes that contain all the texts.
