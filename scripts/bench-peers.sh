@@ -4,11 +4,12 @@
 #
 #   scripts/bench-peers.sh [FLAGS]            rates and CPU time, then again with 2 ms between the nodes; about 8 minutes
 #   scripts/bench-peers.sh failover [FLAGS]   from the freezing of the leader to the next write
+#   scripts/bench-peers.sh failed [FLAGS]     failed calls of clients without retries, while the leader is killed, frozen and stalled
 #
 # -h lists the flags. It needs Linux. LEASEHOLD_BIN is a binary to measure instead of building one.
 set -euo pipefail
 run=$(dirname "${BASH_SOURCE[0]}")/peers/run.sh
-[[ "${1:-}" != failover ]] || exec "$run" "$@"
+[[ "${1:-}" != failover && "${1:-}" != failed ]] || exec "$run" "$@"
 [[ "${1:-}" != -h ]] || exec "$run" leases -h
 "$run" leases "$@"
 echo

@@ -3,6 +3,7 @@
 //
 //	peers leases     rates and CPU time of calls for leases (scripts/bench-peers.sh)
 //	peers failover   the gap after the leader is frozen (scripts/bench-peers.sh failover)
+//	peers failed     failed calls of clients without retries, through faults of the leader (scripts/bench-peers.sh failed)
 //	peers locks      rates and latencies of locks (scripts/bench-locks.sh)
 //	peers lost       lost updates under paused holders, with a real PostgreSQL (scripts/lost-updates.sh)
 //
@@ -34,7 +35,7 @@ type comparison func(context.Context, *setting) error
 
 // commands define their flags.
 var commands = map[string]func(*flag.FlagSet, *setting) comparison{
-	"leases": leasesCommand, "failover": failoverCommand, "locks": locksCommand, "lost": lostCommand,
+	"leases": leasesCommand, "failover": failoverCommand, "failed": failedCommand, "locks": locksCommand, "lost": lostCommand,
 }
 
 func run() error {
@@ -48,7 +49,7 @@ func run() error {
 	case name == "worker":
 		return work(args)
 	case commands[name] == nil:
-		return errors.New("name a command: leases, failover, locks or lost")
+		return errors.New("name a command: leases, failover, failed, locks or lost")
 	}
 	s, flags := new(setting), flag.NewFlagSet(name, flag.ExitOnError)
 	flags.StringVar(&s.binary, "leasehold", "bin/leasehold", "the binary to measure")

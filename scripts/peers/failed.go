@@ -1,0 +1,212 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// These are the clients and faults of TestUnnoticedFailover in test/credentials.
+const (
+	plainClients = 24
+	plainPause   = 50 * time.Millisecond // before a call, on average
+	freezeLength = 3 * time.Second
+	callLimit    = 30 * time.Second // longer than either system takes to give up
+)
+
+var leaderFaults = []string{"kill", "freeze", "stall"}
+
+// plainClient never repeats a call. It is safe for concurrent use.
+type plainClient interface {
+	issue(ctx context.Context) (id string, err error)
+	renew(ctx context.Context, id string) error
+	revoke(ctx context.Context, id string) error
+}
+
+// struck is a cluster whose leader fails while clients call it.
+type struck struct {
+	name    string
+	nodes   processes
+	leader  func(context.Context) (int, error) // waits until all nodes serve
+	leases  func(context.Context) ([]string, error)
+	clients []plainClient // by node
+
+	mu         sync.Mutex // guards the fields below
+	avoided    int        // the node that is about to be struck, or -1
+	inProgress [3]int     // calls, by node
+	told       map[string]bool
+	calls      int
+	failed     int
+	causes     map[string]int
+}
+
+func failedCommand(flags *flag.FlagSet, s *setting) comparison {
+	faults := flags.Int("faults", 20, "how often each leader is killed, frozen and stalled")
+	flags.BoolVar(&s.production, "production", true, "false: no TLS, no audit log, and the root token")
+	return func(ctx context.Context, s *setting) error {
+		if *faults < 1 {
+			return fmt.Errorf("-faults must be positive")
+		}
+		fmt.Printf("| %d clients without retries | fault | times | leader replaced | calls | failed | leases that nobody was told of |\n",
+			plainClients)
+		fmt.Println("|---|---|---|---|---|---|---|")
+		for _, start := range []func(context.Context) (*struck, error){s.struckLeasehold, s.struckEtcd} {
+			c, err := start(ctx)
+			if err != nil {
+				return err
+			}
+			c.avoided, c.told = -1, map[string]bool{}
+			for _, fault := range leaderFaults {
+				if err := c.printRow(ctx, s, fault, *faults); err != nil {
+					return fmt.Errorf("%s: %s: %w", c.name, fault, err)
+				}
+			}
+			c.nodes.kill()
+		}
+		return nil
+	}
+}
+
+func (c *struck) printRow(ctx context.Context, s *setting, fault string, times int) error {
+	c.calls, c.failed, c.causes = 0, 0, map[string]int{}
+	replaced, err := c.play(ctx, s, fault, times)
+	if err != nil {
+		return err
+	}
+	leases, err := c.leases(ctx)
+	if err != nil {
+		return err
+	}
+	untold := 0
+	for _, id := range leases {
+		if !c.told[id] {
+			c.told[id] = true // the next row does not count it again
+			untold++
+		}
+	}
+	for _, cause := range slices.Sorted(maps.Keys(c.causes)) {
+		progress("%s, %s: %d times %s", c.name, fault, c.causes[cause], cause)
+	}
+	fmt.Printf("| %s | %s | %d | %d | %d | %d | %d |\n", c.name, fault, times, replaced, c.calls, c.failed, untold)
+	return nil
+}
+
+// play strikes the leader under load, and returns how often another node led afterwards.
+func (c *struck) play(ctx context.Context, s *setting, fault string, times int) (replaced int, err error) {
+	var stop atomic.Bool
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop.Store(true)
+	for i := range plainClients {
+		running.Go(func() {
+			for !stop.Load() && ctx.Err() == nil {
+				c.useLease(ctx, i)
+			}
+		})
+	}
+	for range times {
+		sleep(ctx, time.Second+rand.N(500*time.Millisecond))
+		before, err := c.leader(ctx)
+		if err != nil {
+			return 0, err
+		}
+		if err := c.strike(ctx, s, fault, before); err != nil {
+			return 0, err
+		}
+		sleep(ctx, 500*time.Millisecond) // for a thawed leader to learn that it was deposed
+		after, err := c.leader(ctx)
+		if err != nil {
+			return 0, err
+		}
+		c.avoid(-1)
+		if after != before {
+			replaced++
+		}
+	}
+	return replaced, nil
+}
+
+// strike returns when the node runs again. Only a stalled leader keeps its clients.
+func (c *struck) strike(ctx context.Context, s *setting, fault string, node int) error {
+	length := 350*time.Millisecond + rand.N(150*time.Millisecond)
+	if fault != "stall" {
+		length = freezeLength
+		for c.avoid(node) > 0 && sleep(ctx, time.Millisecond) {
+		}
+	}
+	old := c.nodes[node]
+	if fault == "kill" {
+		processes{old}.kill()
+		sleep(ctx, length)
+		again := command(old.Path, old.Args[1:]...)
+		again.Env, again.Stdout = old.Env, old.Stdout
+		if err := s.start(again); err != nil {
+			return err
+		}
+		c.nodes[node] = again
+		return nil
+	}
+	if err := old.Process.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	sleep(ctx, length)
+	return old.Process.Signal(syscall.SIGCONT)
+}
+
+// avoid keeps new calls away from a node, and returns how many it still has.
+func (c *struck) avoid(node int) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.avoided = node; node < 0 {
+		return 0
+	}
+	return c.inProgress[node]
+}
+
+func (c *struck) useLease(ctx context.Context, client int) {
+	var id string
+	if !c.call(ctx, client, "issue", func(ctx context.Context, p plainClient) (err error) {
+		id, err = p.issue(ctx)
+		return err
+	}) {
+		return
+	}
+	c.mu.Lock()
+	c.told[id] = true
+	c.mu.Unlock()
+	c.call(ctx, client, "renew", func(ctx context.Context, p plainClient) error { return p.renew(ctx, id) })
+	c.call(ctx, client, "revoke", func(ctx context.Context, p plainClient) error { return p.revoke(ctx, id) })
+}
+
+// call counts one call of a client, and reports whether it has succeeded.
+func (c *struck) call(ctx context.Context, client int, kind string, do func(context.Context, plainClient) error) bool {
+	sleep(ctx, rand.N(2*plainPause))
+	c.mu.Lock()
+	node := client % 3
+	if node == c.avoided {
+		node = (node + 1 + client/3%2) % 3
+	}
+	c.inProgress[node]++
+	c.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	err := do(ctx, c.clients[node])
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.inProgress[node]--
+	c.calls++
+	if err != nil {
+		c.failed++
+		c.causes[kind+": "+err.Error()]++
+	}
+	return err == nil
+}
