@@ -4,6 +4,7 @@
 #   scripts/simulate.sh [FIRST_SEED [COUNT]]          runs the seeds; a seed without a count runs alone
 #   scripts/simulate.sh replay [FIRST_SEED [COUNT]]   runs each seed twice, and fails if fewer than 99 of 100 give the same trace
 #   scripts/simulate.sh fixes [FIRST_SEED [COUNT]]    takes ten past fixes out, one at a time, and prints the first seed that fails
+#   scripts/simulate.sh failover [FIRST_SEED [COUNT]] runs seeds of TestFailover, in which clients never retry
 #   scripts/simulate.sh build FILE                    only builds the test binary
 #
 # The first run compiles everything again, including the standard library.
@@ -13,7 +14,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w" # as in scripts/test.sh
 
 usage() {
-  echo "usage: scripts/simulate.sh [replay | fixes] [FIRST_SEED [COUNT]] | build FILE" >&2
+  echo "usage: scripts/simulate.sh [replay | fixes | failover] [FIRST_SEED [COUNT]] | build FILE" >&2
   exit 2
 }
 
@@ -34,6 +35,10 @@ case "${1:-}" in
     ;;
   replay)
     test=TestReplay
+    shift
+    ;;
+  failover)
+    test=TestFailover
     shift
     ;;
   fixes)

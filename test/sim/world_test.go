@@ -38,6 +38,7 @@ type world struct {
 	findings  []judge.Violation // that need no judge
 	lines     []line
 	routes    map[string]bool // that have succeeded, as "METHOD path"
+	counts    map[string]int  // for the summary
 	tokens    []*token
 	snapshots []savedSnapshot
 	retired   seal.StaticKeys // which older snapshots need
@@ -45,12 +46,12 @@ type world struct {
 }
 
 func newWorld(p plan) (*world, error) {
-	s, err := newSim(p.Seed, options{nodes: 3, rareSnapshots: p.Seed%3 == 0, slowTimers: p.SlowTimers})
+	s, err := newSim(p.Seed, options{nodes: 3, rareSnapshots: p.Seed%3 == 0 || p.Failover, slowTimers: p.SlowTimers})
 	if err != nil {
 		return nil, err
 	}
 	w := &world{sim: s, plan: p, env: target.NewEnv(s.net), operator: make(chan struct{}, 1), routes: make(map[string]bool)}
-	w.sealKey = make(chan struct{}, 1)
+	w.sealKey, w.counts = make(chan struct{}, 1), make(map[string]int)
 	w.facts.Start, s.world = s.start, w
 	w.transport = &http.Transport{DialContext: s.net.Host("clients").DialContext, MaxIdleConnsPerHost: 8}
 	rng := rand.New(rand.NewPCG(p.Seed, 5))
@@ -80,6 +81,10 @@ func (w *world) run() {
 	}
 	w.begin = w.since()
 	w.background.Go(w.watchLogTime)
+	if w.plan.Failover {
+		w.runFailover()
+		return
+	}
 	w.startReaders()
 	w.startOperations()
 	w.causeFaults()
@@ -134,6 +139,8 @@ func (w *world) record(change func(h *judge.History)) {
 	defer w.mu.Unlock()
 	change(&w.facts)
 }
+
+func (w *world) count(what string) { w.record(func(*judge.History) { w.counts[what]++ }) }
 
 func (w *world) set(c judge.Call, key, value string) {
 	w.record(func(h *judge.History) {

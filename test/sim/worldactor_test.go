@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"strings"
@@ -32,6 +33,7 @@ type actor struct {
 	rng   *rand.Rand
 	flaky bool     // its requests and responses are delayed and lost
 	quiet bool     // its calls stay out of the story
+	plain bool     // it calls one node, once, and without a key
 	nodes []string // the addresses that it calls; nil: those of the cluster
 	key   *ownKey  // replaces the keys of the Go client
 }
@@ -57,9 +59,11 @@ func (a *actor) client(as caller) (*api.Client, *wire) {
 		a.rng.Shuffle(len(nodes), func(i, k int) { nodes[i], nodes[k] = nodes[k], nodes[i] })
 	}
 	line := &wire{world: a.world, flaky: a.flaky, key: a.key, rng: rand.New(rand.NewPCG(a.rng.Uint64(), 7))}
-	c, err := api.New(api.Config{
-		Address: strings.Join(nodes, ","), Token: as.token, Namespace: as.namespace, Timeout: clientTimeout, Transport: line,
-	})
+	config := api.Config{Address: strings.Join(nodes, ","), Token: as.token, Namespace: as.namespace, Timeout: clientTimeout, Transport: line}
+	if a.plain {
+		config.Address, config.MaxRetries, line.keyless = nodes[0], api.NoRetries, true
+	}
+	c, err := api.New(config)
 	if err != nil {
 		panic(err)
 	}
@@ -158,6 +162,7 @@ func (a *actor) wait(least, most time.Duration) { time.Sleep(between(a.rng, leas
 type wire struct {
 	*world
 	flaky    bool
+	keyless  bool
 	key      *ownKey
 	doubtful atomic.Bool
 
@@ -171,6 +176,10 @@ var errBroken = errors.New("the connection broke")
 func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	if w.key != nil && r.Header.Get("Idempotency-Key") != "" {
 		r = w.key.attach(r)
+	}
+	if w.keyless {
+		r = r.Clone(r.Context())
+		maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return strings.HasPrefix(name, "Idempotency-Key") })
 	}
 	response, err := w.carry(r)
 	switch {

@@ -17,6 +17,7 @@ var clientOperations = []operation{
 	{name: "keep a lease", times: 8, share: 90, run: onMount((*actor).keep)},
 	{name: "lease for long", times: 5, share: 70, run: func(a *actor) { a.issue(a.anyMount(), longRole) }},
 	{name: "wait for max_holders", times: 12, share: 40, run: func(a *actor) { a.hold(a.anyMount(), soloRole) }},
+	{name: "lease without a key or retries", times: 8, share: 40, run: onMount((*actor).holdPlainly)},
 	{name: "revoke a lease", times: 4, share: 40, run: func(a *actor) { a.withCredential(a.revoke) }},
 	{name: "look a lease up", times: 6, share: 30, run: func(a *actor) { a.withCredential(a.lookUp) }},
 	{name: "revoke a prefix", times: 3, share: 25, run: (*actor).revokeSomePrefix},
@@ -91,6 +92,12 @@ func (a *actor) hold(m *mount, role string) {
 		a.wait(0, 4*time.Second)
 		a.revoke(m, c)
 	}
+}
+
+// holdPlainly is hold by a program that leaves it to its node to finish a call.
+func (a *actor) holdPlainly(m *mount) {
+	a.plain = true
+	a.hold(m, pick(a.rng, []string{shortRole, shortRole, soloRole}))
 }
 
 // keep is an application that renews in time, so that its credential must work for several TTLs. It stops with the busy time.

@@ -22,6 +22,7 @@ type plan struct {
 	Audit      bool     // an audit device is enabled
 	Flaky      bool     // clients' requests and responses are delayed and lost
 	SlowTimers bool
+	Failover   bool // the steps are the rounds of TestFailover
 	Steps      []planStep
 }
 

@@ -122,6 +122,7 @@ func (w *world) report() runReport {
 			"locks held": len(w.facts.Holdings), "virtual seconds": int(w.facts.End.Seconds()), "drills": len(w.facts.Drills),
 		},
 	}
+	maps.Copy(o.Counts, w.counts)
 	if !slices.ContainsFunc(w.lines, func(l line) bool { return l.kind == faultLine }) {
 		o.Counts["seeds without a fault"] = 1
 	}

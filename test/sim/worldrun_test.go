@@ -71,12 +71,18 @@ func (s *summary) progress(now time.Time, total uint64) string {
 	return fmt.Sprintf("%s %d of %d seeds done, %d failed\n", now.Format(time.TimeOnly), s.runs, total, len(s.failed))
 }
 
-func (s *summary) String() string {
+func (s *summary) totals() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%d seeds in %.0f s of CPU time; failed: %v\n", s.runs, s.cpu.Seconds(), slices.Sorted(slices.Values(s.failed)))
 	for _, name := range slices.Sorted(maps.Keys(s.counts)) {
 		fmt.Fprintf(&text, "%9d %s\n", s.counts[name], name)
 	}
+	return text.String()
+}
+
+func (s *summary) String() string {
+	var text strings.Builder
+	text.WriteString(s.totals())
 	for _, o := range operations() {
 		fmt.Fprintf(&text, "%9d operation: %s\n", s.steps[o.name], o.name)
 	}
@@ -88,13 +94,22 @@ func (s *summary) String() string {
 
 // TestWorld runs whole servers with real engines against modelled targets, under a random operator, random clients and faults.
 func TestWorld(t *testing.T) {
-	first, runs := uint64(1), uint64(worldRuns)
+	first, runs := worldSeeds(t, worldRuns)
+	fmt.Print(runWorlds(t, first, runs, planOf))
+}
+
+// worldSeeds returns the first seed and the number of seeds of a test that has so many by default.
+func worldSeeds(t *testing.T, byDefault uint64) (first, runs uint64) {
+	first, runs = 1, byDefault
 	if os.Getenv("LEASEHOLD_SIM_SEED") != "" {
 		runs = 1
 	} else if os.Getenv("LEASEHOLD_SEED") != "" {
 		first = max(testseed.Get(t), 1)
 	}
-	first, runs = seedRange(t, first, runs)
+	return seedRange(t, first, runs)
+}
+
+func runWorlds(t *testing.T, first, runs uint64, planOf func(seed uint64) plan) *summary {
 	reduced := number(t, "LEASEHOLD_SIM_REDUCE", 1)
 	seen := newSummary()
 	var workers errgroup.Group
@@ -114,16 +129,19 @@ func TestWorld(t *testing.T) {
 		})
 	}
 	_ = workers.Wait() // none returns an error
-	fmt.Print(seen)
 	if len(seen.failed) > 0 {
 		t.Errorf("%d of %d seeds failed; their stories are above", len(seen.failed), runs)
 	}
+	return seen
 }
 
 // printFailure prints at once, whereas the log of a test appears only at its end.
 func printFailure(p plan, o runReport, reduceFirst bool) {
 	all := len(p.Steps)
 	replay := fmt.Sprint("replay it with: scripts/simulate.sh ", p.Seed)
+	if p.Failover {
+		replay = fmt.Sprint("replay it with: scripts/simulate.sh failover ", p.Seed)
+	}
 	if !replays() {
 		replay += " (this run had Go's ordinary scheduler, so the replay may differ)"
 	}
