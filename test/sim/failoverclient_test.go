@@ -67,7 +67,8 @@ func (s *session) send(bearer, path string, body map[string]any, want int) (*api
 	call, term := judge.Call{Sent: s.since()}, s.entry.node.Term()
 	status, text := s.exchange(bearer, path, body)
 	call.Got, call.Settled = s.since(), s.since()
-	what := fmt.Sprintf("%s%s at %s (sent at %.4f, key: %v) -> %d", path, describeFields(body), s.entry.id, call.Sent.Seconds(), s.keyed, status)
+	what := fmt.Sprintf("%s%s at %s (sent at %.4f, key: %v) -> %d",
+		path, describeFields(body), s.entry.id, call.Sent.Seconds(), s.keyed, status)
 	secret := new(api.Secret)
 	if status != want || status == http.StatusOK && json.Unmarshal(text, secret) != nil {
 		s.fail(&call, fmt.Sprintf("%s %s, want %d", what, bytes.TrimSpace(text), want))
@@ -133,14 +134,12 @@ func (s *session) hold(id string, call judge.Call, seconds int64) {
 
 // checkFailures runs when the round is over, and its gaps are known.
 func (s *session) checkFailures() {
-	switch f := s.failure; {
-	case f == nil:
-	case f.entryDied:
-		s.count("failed calls: the node died")
-	case s.run.lackedLeader(s.entry.id, f.Call):
-		s.count("failed calls: the node had no leader within its wait")
-	default:
-		s.violate(ruleFinished, "%s", f.text)
+	if f := s.failure; f != nil {
+		if excuse := s.run.excuse(s.entry.id, f); excuse != "" {
+			s.count("failed calls: " + excuse)
+		} else {
+			s.violate(ruleFinished, "%s", f.text)
+		}
 	}
 	for _, child := range s.children {
 		child.checkFailures()
@@ -156,7 +155,8 @@ func (s *session) checkHoldings() {
 	s.run.inspect(func(v *fsm.View, now lease.Time) {
 		owners := make(map[string]bool)
 		v.Tokens("", func(t *lease.Token) bool {
-			if owners[t.Hash] = t.Meta["session"] == s.name; owners[t.Hash] && v.TokenAlive(t, now) {
+			owners[t.Hash] = t.Meta["session"] == s.name && !expiresSpent(v, t, now)
+			if owners[t.Hash] && v.TokenAlive(t, now) {
 				living[t.Accessor] = v.Lease(t.LeaseID).Generation
 			}
 			return true
@@ -180,6 +180,12 @@ func (s *session) checkHoldings() {
 			s.violate(ruleOnce, "%s is held, and does not live", id)
 		}
 	}
+}
+
+// expiresSpent reports whether a token has no use left, and ends within a minute. A leader that is lost between the last use and the
+// revocation leaves it so, with its leases.
+func expiresSpent(v *fsm.View, t *lease.Token, now lease.Time) bool {
+	return t.NumUses == lease.SpentUses && v.TokenAlive(t, now) && v.Lease(t.LeaseID).Remaining(now) <= time.Minute
 }
 
 // slug returns the session's name in a form for paths.

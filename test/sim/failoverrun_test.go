@@ -42,6 +42,7 @@ type failover struct {
 type gap struct {
 	node        string
 	from, until judge.Time
+	cutOff      bool // for a part of it
 }
 
 // runFailover takes the place of the operations, the faults and the healing of TestWorld.
@@ -148,7 +149,8 @@ func (f *failover) watchGaps(ctx context.Context) {
 					open[h.id] = &gap{node: h.id, from: f.since()}
 					f.gaps = append(f.gaps, open[h.id])
 				}
-				open[h.id].until = f.since()
+				g := open[h.id]
+				g.until, g.cutOff = f.since(), g.cutOff || f.isCutOff(h.id)
 			})
 		}
 	}
@@ -156,22 +158,29 @@ func (f *failover) watchGaps(ctx context.Context) {
 
 func (f *failover) follows(id string, leader *life) bool {
 	l := f.at(id)
-	if l == nil || leader == nil || l.node.LeaderID() != leader.id {
-		return false
-	}
-	if l != leader {
-		return !f.net.IsCut(leader.id, id)
-	}
-	return slices.ContainsFunc(f.up(), func(other *life) bool { return other != l && !f.net.IsCut(id, other.id) })
+	return l != nil && leader != nil && l.node.LeaderID() == leader.id && !f.isCutOff(id) && !f.isCutOff(leader.id)
 }
 
-// lackedLeader reports whether a node was without a leader during a call, for longer than a call waits.
-func (f *failover) lackedLeader(node string, c judge.Call) bool {
+func (f *failover) isCutOff(id string) bool {
+	return !slices.ContainsFunc(f.hosts, func(other *host) bool { return other.id != id && !f.net.IsCut(id, other.id) })
+}
+
+// excuse returns why a call at a node was allowed to fail, or "".
+func (f *failover) excuse(node string, c *failure) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.ContainsFunc(f.gaps, func(g *gap) bool {
-		return g.node == node && g.from <= c.Got && min(g.until, c.Got)-g.from >= excusingGap && c.Sent <= g.until+gapStep
+	i := slices.IndexFunc(f.gaps, func(g *gap) bool {
+		return g.node == node && min(g.until, c.Got)-g.from >= excusingGap && c.Sent <= g.until+gapStep
 	})
+	switch {
+	case c.entryDied:
+		return "the node died"
+	case i < 0:
+		return ""
+	case f.gaps[i].cutOff:
+		return "the node was cut off, and had no leader within its wait"
+	}
+	return "no leader was elected within the wait"
 }
 
 // inspect reads a state that has everything that was acknowledged.

@@ -88,7 +88,8 @@ func (s *session) gotCredential(role string, secret *api.Secret, call judge.Call
 
 func (s *session) renewLease(id string) judge.Term {
 	const increment = 15 * time.Second
-	secret, call := s.send(s.token.secret, "sys/leases/renew", map[string]any{"lease_id": id, "increment": increment.String()}, http.StatusOK)
+	fields := map[string]any{"lease_id": id, "increment": increment.String()}
+	secret, call := s.send(s.token.secret, "sys/leases/renew", fields, http.StatusOK)
 	if secret == nil {
 		return judge.Term{Call: call, TTL: increment}
 	}
@@ -221,6 +222,7 @@ func (s *session) useLimitedToken() {
 	s.checkHoldings()
 	last := s.revokeLease(id, true)
 	if c != nil {
+		last.Outcome = judge.Unknown // see expiresSpent
 		s.ended(judge.Ending{Call: last, Covers: only(c)})
 	}
 	clear(s.held) // its leases end with it

@@ -59,7 +59,9 @@ func (a *actor) client(as caller) (*api.Client, *wire) {
 		a.rng.Shuffle(len(nodes), func(i, k int) { nodes[i], nodes[k] = nodes[k], nodes[i] })
 	}
 	line := &wire{world: a.world, flaky: a.flaky, key: a.key, rng: rand.New(rand.NewPCG(a.rng.Uint64(), 7))}
-	config := api.Config{Address: strings.Join(nodes, ","), Token: as.token, Namespace: as.namespace, Timeout: clientTimeout, Transport: line}
+	config := api.Config{
+		Address: strings.Join(nodes, ","), Token: as.token, Namespace: as.namespace, Timeout: clientTimeout, Transport: line,
+	}
 	if a.plain {
 		config.Address, config.MaxRetries, line.keyless = nodes[0], api.NoRetries, true
 	}
