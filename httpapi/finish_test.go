@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
@@ -235,5 +236,17 @@ func TestT6_AClientCannotClaimProgress(t *testing.T) {
 		if want(t, "create", got, 200); f.tokenIn(got) == "lhs.chosen" {
 			t.Error("the client has chosen the secret")
 		}
+	})
+}
+
+// The last connection attempt to the old leader ends after the wait. By then there is a new one, which must be asked.
+func TestALeaderThatIsElectedDuringAConnectionAttemptIsAsked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailover(t, "n2", "n2")
+		f.nodes["n2"].change(func(n *node) { n.peers = map[string]string{"n1": f.network.Host("n1").IP().String() + ":8300"} })
+		f.network.Cut("n2", "n1")
+		time.AfterFunc(httpapi.DefaultForwardHold-150*time.Millisecond, f.depose)
+		want(t, "the call", f.ask("POST", "plain/job", "root", `{"ttl":"1h"}`), 200)
+		f.wantCount("plain/", 1)
 	})
 }

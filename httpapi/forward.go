@@ -206,6 +206,9 @@ func (f *forwarder) reachLeader(c *call) error {
 			if c.streamed.begun() {
 				return errStreamConsumed
 			}
+			if next := f.node.LeaderID(); next != "" && next != leader && c.ctx.Err() == nil {
+				continue // it was elected while this node tried to connect, which may have used up the wait
+			}
 		}
 		pause := leaderPause + rand.N(leaderPause)
 		if f.now().Sub(begin)+pause > f.leaderTimeout {
