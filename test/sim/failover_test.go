@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	failoverRuns   = 14
+	failoverRuns   = 14 // each kind of target twice
 	failoverRounds = 8
 	failoverStep   = "failover"
 )

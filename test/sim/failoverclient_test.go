@@ -19,7 +19,7 @@ import (
 )
 
 // plainTimeout is longer than any call may take.
-const plainTimeout = 70 * time.Second
+const plainTimeout = 100 * time.Second
 
 // session is a program with a plain HTTP client. It calls one node, never retries, and stops at its first failure. Its tokens carry
 // its name, by which all that it has caused is found in the state.

@@ -59,14 +59,19 @@ func (s *session) queue(path string, acquire func(c *session) (release func())) 
 		}
 		var ended atomic.Bool
 		waiters.Go(func() {
+			asked := c.since()
 			release := acquire(c)
 			ended.Store(true)
-			if release != nil {
-				s.record(func(*judge.History) { served = append(served, place) })
-				c.wait(0, 5*time.Millisecond)
-				release()
-				c.checkHoldings()
+			if release == nil {
+				return
 			}
+			if !c.run.mayBeLate(c.entry.id, asked, c.since()) {
+				c.count("waiters whose order was checked")
+				c.record(func(*judge.History) { served = append(served, place) })
+			}
+			c.wait(0, 5*time.Millisecond)
+			release()
+			c.checkHoldings()
 		})
 		for pause := time.Millisecond; !ended.Load() && !c.waitsFor(path); pause = min(2*pause, time.Second) {
 			time.Sleep(pause)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,8 +25,9 @@ const (
 	countSurvived = "calls that got their response across a change of the leader"
 	// gapStep is how often a run looks whether each node has a leader.
 	gapStep = 20 * time.Millisecond
-	// excusingGap is for how long a node must be without a leader before its calls may fail.
-	excusingGap = httpapi.DefaultForwardHold - 2*gapStep
+	// excusingGap is for how long a node must be without a leader before its calls may fail. A call gives up when its next
+	// pause would exceed the wait, and a gap is measured short at both ends.
+	excusingGap = httpapi.DefaultForwardHold - 5*gapStep
 )
 
 // failover is a run of TestFailover.
@@ -181,6 +183,23 @@ func (f *failover) excuse(node string, c *failure) string {
 		return "the node was cut off, and had no leader within its wait"
 	}
 	return "no leader was elected within the wait"
+}
+
+// mayBeLate reports whether a waiter may have come back to a new leader after lease.LockHandOver, and have been passed over: its
+// node was cut off, or that leader was soon lost too.
+func (f *failover) mayBeLate(node string, from, until judge.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var first *gap
+	for _, g := range f.gaps {
+		if g.node != node || g.until < from || g.from > until {
+			continue
+		}
+		if first = cmp.Or(first, g); g.cutOff || g.until-first.until >= lease.LockHandOver-5*gapStep {
+			return true
+		}
+	}
+	return false
 }
 
 // inspect reads a state that has everything that was acknowledged.

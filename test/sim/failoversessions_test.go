@@ -105,7 +105,8 @@ func (s *session) revokeLease(id string, sync bool) judge.Call {
 }
 
 func (s *session) revokeCredential(c *judge.Credential) {
-	sync := s.chance(2)
+	// If a lost leader has deleted a new user at AWS, the next one does not believe for five minutes that it is gone.
+	sync := s.chance(2) && s.run.mount.model.MountType() != "aws"
 	s.ended(judge.Ending{Call: s.revokeLease(c.LeaseID, sync), Covers: only(c), Confirmed: sync})
 }
 
