@@ -112,7 +112,7 @@ func (c *struck) play(ctx context.Context, s *setting, fault string, times int) 
 		})
 	}
 	for range times {
-		sleep(ctx, time.Second+rand.N(500*time.Millisecond))
+		sleep(ctx, time.Second+rand.N(3*time.Second))
 		before, err := c.leader(ctx)
 		if err != nil {
 			return 0, err

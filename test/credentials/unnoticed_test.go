@@ -130,7 +130,8 @@ func (r *faultRun) play(clients []func()) {
 			r.t.Fatalf("no call was continued in %d faults of each kind", n)
 		}
 		for _, fault := range leaderFaults {
-			time.Sleep(time.Second + time.Duration(chance.IntN(500))*time.Millisecond)
+			// A node that was just started leaves a silent leader to raft's time-outs, so both ways to an election occur.
+			time.Sleep(time.Second + time.Duration(chance.IntN(3000))*time.Millisecond)
 			leader := r.chooseLeader(fault.survives)
 			before := r.continued()
 			r.beginFault(fault.name)
