@@ -199,6 +199,7 @@ func (c *core) renew(r *Result, rec *leases.Record, increment time.Duration, rol
 		r.Err = asError(err)
 		return
 	}
+	r.Shortened = c.now.Add(ttl) < l.ExpireTime
 	l.ExpireTime, l.LastRenewal, l.Fence = c.now.Add(ttl), c.now, c.seq
 	l.Generation++
 	c.replace(rec, &l)

@@ -62,7 +62,7 @@ func progressFrom(rec *command.Progress) Progress {
 }
 
 func outcomeRecord(r *Result) *command.Outcome {
-	rec := &command.Outcome{Now: int64(r.Now), Count: int64(r.Count), Repeated: r.Repeated}
+	rec := &command.Outcome{Now: int64(r.Now), Count: int64(r.Count), Repeated: r.Repeated, Shortened: r.Shortened}
 	if r.Lease != nil {
 		rec.Lease = leases.Summary(r.Lease)
 	}
@@ -82,7 +82,7 @@ func outcomeRecord(r *Result) *command.Outcome {
 }
 
 func outcomeFrom(rec *command.Outcome) *Result {
-	r := &Result{Now: lease.Time(rec.Now), Count: int(rec.Count), Repeated: rec.Repeated}
+	r := &Result{Now: lease.Time(rec.Now), Count: int(rec.Count), Repeated: rec.Repeated, Shortened: rec.Shortened}
 	if rec.Lease != nil {
 		r.Lease = leases.FromSummary(rec.Lease)
 	}

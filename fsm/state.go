@@ -44,19 +44,20 @@ type Result struct {
 	Seq   uint64       // sequence number of the command
 	Now   lease.Time   // log time of the entry
 
-	Lease    *lease.Lease   // the lease after Issue, Reserve, Activate, Renew, CreateToken, RenewToken, UseToken, Fail
-	Leases   []*lease.Lease // Claim: those claimed
-	Ended    []*lease.Lease // Expire, Sweep: the leases that ended now; those that are gone are as they were before
-	Token    *lease.Token
-	Mount    *lease.Mount // the mount after a command about it
-	Job      *lease.Job   // OpenJob, OpenTidy, RevokeToken, DisableMount, MoveMount, CloseNamespace, and Revoke of a token's lease
-	Cap      *lease.Cap   // the limit that shortened the grant
-	Quotas   []*QuotaUse  // the quotas that the new lease leaves nearly or entirely full
-	Replaced []byte       // SwapEntry: the sealed value before it
-	Slot     *LockSlot    // Acquire: that of the Lease
-	Waiting  bool         // Acquire: the request is in the queue
-	Repeated bool         // the result existed already: the Lease of the idempotency key, or the open tidy Job
-	Count    int          // of the leases that ended (Expire, Revoke, Sweep), are due (RetryRevocations) or are covered (OpenJob)
+	Lease     *lease.Lease   // the lease after Issue, Reserve, Activate, Renew, CreateToken, RenewToken, UseToken, Fail
+	Leases    []*lease.Lease // Claim: those claimed
+	Ended     []*lease.Lease // Expire, Sweep: the leases that ended now; those that are gone are as they were before
+	Token     *lease.Token
+	Mount     *lease.Mount // the mount after a command about it
+	Job       *lease.Job   // OpenJob, OpenTidy, RevokeToken, DisableMount, MoveMount, CloseNamespace, and Revoke of a token's lease
+	Cap       *lease.Cap   // the limit that shortened the grant
+	Quotas    []*QuotaUse  // the quotas that the new lease leaves nearly or entirely full
+	Replaced  []byte       // SwapEntry: the sealed value before it
+	Slot      *LockSlot    // Acquire: that of the Lease
+	Shortened bool         // Renew, RenewToken: the lease ends earlier than before
+	Waiting   bool         // Acquire: the request is in the queue
+	Repeated  bool         // the result existed already: the Lease of the idempotency key, or the open tidy Job
+	Count     int          // of the leases that ended (Expire, Revoke, Sweep), are due (RetryRevocations) or are covered (OpenJob)
 
 	governing governing // the quotas that allowed a new lease, until it is stored
 }

@@ -37,12 +37,22 @@ func (a *authorizer) authorize(c *call) error {
 		}
 	}
 	c.acl = a.acls.get(c.token)
-	if c.committed() {
+	switch {
+	case c.token.Wrapping(): // its permissions were checked when it was identified; policies do not apply
 		return c.pathErr
+	case c.committed() && c.route != nil && c.route.batch:
+		c.itemRefusal = a.checkAccess(c)
+		return nil
+	case c.committed():
+		return c.pathErr
+	case c.item != nil && c.item.batch.call.itemRefusal != nil:
+		return c.item.batch.call.itemRefusal
 	}
-	if c.token.Wrapping() {
-		return c.pathErr // a wrapping token's permissions were checked when it was identified; policies do not apply
-	}
+	return a.checkAccess(c)
+}
+
+// checkAccess checks a request against the ACL of its token.
+func (a *authorizer) checkAccess(c *call) error {
 	if c.help && c.route != nil && c.mount != nil {
 		// Only callers with some permission at or below the path learn about mounts.
 		if !c.acl.Root() && !c.reaches(c.path) {

@@ -123,8 +123,10 @@ type decided struct {
 	confirmed bool
 	// useTaken means that the call has consumed its use of a limited-use token.
 	useTaken bool
-	badToken error            // the response to an invalid token, once the failure is counted
-	writes   *replica.Witness // of the handler; nil before it
+	// itemRefusal is why a batch that is partly committed is no longer allowed. Its other items get that error.
+	itemRefusal error
+	badToken    error            // the response to an invalid token, once the failure is counted
+	writes      *replica.Witness // of the handler; nil before it
 }
 
 // request is what the client sent, and how it arrived.

@@ -34,8 +34,8 @@ type failover struct {
 	afterwards   func()      // runs during the election; may be nil
 }
 
-func newFailover(t *testing.T, entry, next string) *failover {
-	r := newRigWith(t, lessortest.Options{Backends: []backend.Backend{lock.New(), approle.New(), userpass.New()}})
+func newFailover(t *testing.T, entry, next string, more ...backend.Backend) *failover {
+	r := newRigWith(t, lessortest.Options{Backends: append(more, lock.New(), approle.New(), userpass.New())})
 	f := &failover{rig: r, entry: entry, next: next}
 	second := &node{id: "n2", world: r.World, state: r.State, leader: "n1", term: 1}
 	f.nodes = map[string]*node{"n1": r.node, "n2": second}

@@ -11,10 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/backend/auth/jwt"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
@@ -144,6 +146,58 @@ func TestWhereTheOutcomeStaysUnknown(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The restore comes before the entry node has looked at the call's progress, or after that.
+func TestACallIsNotContinuedAcrossARestore(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		withFailover(t, func(t *testing.T, f *failover) {
+			var packed bytes.Buffer
+			if err := f.State.Snapshot().Pack(&packed); err != nil {
+				t.Fatal(err)
+			}
+			restore := func() {
+				synctest.Wait()
+				epoch := f.Proposer.Term()
+				for _, cmd := range []fsm.Command{
+					&command.StageRestore{Restore: "r", Epoch: epoch, Data: packed.Bytes()},
+					&command.CommitRestore{Restore: "r", Epoch: epoch, Parts: 1},
+				} {
+					if _, err := f.Proposer.Propose(t.Context(), cmd); err != nil {
+						t.Error(err)
+					}
+				}
+			}
+			if late {
+				f.afterwards = restore
+			} else {
+				time.AfterFunc(electionTime/2, restore)
+			}
+			f.loseResponse.Store(true)
+			want(t, "issue", f.ask("POST", "plain/a", "root", ""), 504)
+		})
+	}
+}
+
+func TestASecretThatCannotBeGivenAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		target := fake.New()
+		sts := target.Spec()
+		sts.Type, sts.HasItem = "sts", func([]byte) bool { return false }
+		f := newFailover(t, "n2", "n1", sts, jwt.New(jwt.Options{Dialer: dialtest.New(t)}))
+		f.Enable("sts/", "sts", lease.MountConfig{})
+		f.loseResponse.Store(true)
+		want(t, "STS", f.ask("GET", "sts/creds/r", "root", ""), 504)
+		f.wantCount("sts/", 0)
+		if calls := target.Calls(fake.Create); len(calls) != 1 {
+			t.Errorf("got %d credentials, want one", len(calls))
+		}
+
+		f.must("POST", "sys/auth/oidc", `{"type":"jwt"}`)
+		f.loseResponse.Store(true)
+		want(t, "a callback", f.ask("GET", "auth/oidc/oidc/callback?state=s&code=c", "", ""), 504)
+		time.Sleep(electionTime)
+	})
 }
 
 func TestT30_CallsAreNotContinuedBelowTheirLevel(t *testing.T) {

@@ -54,7 +54,7 @@ func (a *authenticator) recall(c *call) error {
 		if c.token = cmp.Or(used, stored, selfRevoked(c.earlier().Done, hash)); c.token != nil {
 			home = v.Namespace(c.token.Namespace)
 		}
-		allowed = allowed || home != nil && (v.TokenAlive(stored, c.now) || c.whole().earlier.Spent || endedAsSpent(v, stored))
+		allowed = allowed || home != nil && (v.TokenAlive(stored, c.now) || c.isOnlySpent(v, stored))
 	})
 	switch {
 	case !allowed:
@@ -77,24 +77,27 @@ func selfRevoked(done *fsm.Result, hash string) *lease.Token {
 	return done.Token
 }
 
-// endedAsSpent reports whether a token, which may be nil, is being revoked because its last use was taken.
-func endedAsSpent(v *fsm.View, t *lease.Token) bool {
-	if t == nil {
+// isOnlySpent reports whether the call's token has ended because its last use was taken, and would be valid otherwise. stored is what
+// the state has of it, or nil.
+func (c *call) isOnlySpent(v *fsm.View, stored *lease.Token) bool {
+	if parent := c.token.Parent; parent != "" && !v.TokenAlive(v.Token(parent), c.now) {
 		return false
 	}
-	le := v.Lease(t.LeaseID)
+	if c.whole().earlier.Spent || stored == nil {
+		return c.whole().earlier.Spent
+	}
+	le := v.Lease(stored.LeaseID)
 	return le != nil && le.Ending != nil && le.Ending.Cause == lease.CauseTokenSpent
 }
 
 // truthful returns the error for a call whose earlier attempts contradict that nothing was done.
 func (c *call) truthful(err error) error {
-	if code := lease.CodeOf(err); code != lease.Unavailable && code != lease.Limited {
-		return err
+	earlier := c.earlier()
+	created, charged := c.committed() || earlier.LeaseID != "", c.earlierUse() != nil || len(earlier.Swapped) > 0
+	if code := lease.CodeOf(err); code == lease.Unavailable && (created || charged) || code == lease.Limited && created {
+		return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
 	}
-	if earlier := c.earlier(); !c.committed() && earlier.LeaseID == "" && len(earlier.Swapped) == 0 {
-		return err
-	}
-	return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
+	return err
 }
 
 // discardEarlier ends what earlier attempts have created for a call that has failed for good, unless its client can ask for that with

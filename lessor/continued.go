@@ -20,7 +20,7 @@ var errSecretLost = lease.Errorf(lease.Uncertain,
 // a lease that something else has ended since, the request gets no second one. A request with an Idempotency-Key finds its lease by
 // that key, so that the log can refuse it if a later request has taken over.
 func (l *Lessor) unfinished(r engines.Request, earlier fsm.Progress) (le *lease.Lease, err error) {
-	if earlier.LeaseID == "" || earlier.Done != nil || r.IdempotencyKey != "" {
+	if earlier.LeaseID == "" || r.IdempotencyKey != "" {
 		return nil, nil
 	}
 	now := l.replica.Now()
@@ -49,13 +49,48 @@ func (l *Lessor) grantedBefore(earlier fsm.Progress, p *plannedIssue) (got *acqu
 	return got
 }
 
+// issuedBefore returns the lease without a target that an earlier attempt has created.
+func (l *Lessor) issuedBefore(ctx context.Context, r engines.Request, done *fsm.Result) (*Issued, error) {
+	if done.Lease.MountID != r.Mount.ID {
+		return nil, lease.ErrChanged
+	}
+	p, err := l.planIssue(ctx, r) // for the data of the response
+	if err != nil {
+		return nil, err
+	}
+	return l.issuedAtOnce(p, *done, l.quotas.Warnings(*done)), nil
+}
+
 // renewedBefore returns the result of a renewal that an earlier attempt has committed.
-func (l *Lessor) renewedBefore(done *fsm.Result, increment time.Duration) (*lease.Lease, []string) {
+func (l *Lessor) renewedBefore(ctx context.Context, done *fsm.Result, increment time.Duration) (_ *lease.Lease, _ []string, err error) {
 	le, cut := done.Lease, done.Cap
 	if ttl := le.Remaining(le.LastRenewal).Round(time.Second); cut == nil && ttl < increment-targetTimeout {
 		cut = &lease.Cap{Wanted: increment, Limit: ttl} // at a target, the leader applies the limits before the log does
 	}
-	return le, append(cut.Warnings(), l.replica.TokenWarnings(le, le.LastRenewal)...)
+	if done.Shortened && le.Kind == lease.Target {
+		if le, err = l.finishShortening(ctx, le); err != nil {
+			return nil, nil, err
+		}
+	}
+	return le, append(cut.Warnings(), l.replica.TokenWarnings(le, le.LastRenewal)...), nil
+}
+
+// finishShortening tells the target of a lease that was shortened, unless the lease has ended or was renewed since.
+func (l *Lessor) finishShortening(ctx context.Context, shortened *lease.Lease) (*lease.Lease, error) {
+	unlock, err := l.lockRenewal(ctx, shortened)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	found, ended := l.renewable(shortened.Namespace, shortened.ID)
+	if ended != nil || found.lease.Generation != shortened.Generation {
+		return shortened, nil
+	}
+	target, ok := l.backends.Target(found.mount.Type)
+	if !ok {
+		return shortened, nil
+	}
+	return l.lowerAtTarget(ctx, target, found.mount, found.lease, &command.Renew{Id: shortened.ID, Namespace: shortened.Namespace})
 }
 
 // Discard ends the leases and tokens that earlier attempts have created for a call that has now failed, so that nobody will get them.

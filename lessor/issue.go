@@ -30,6 +30,9 @@ type Issued struct {
 func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) {
 	measured := l.replica.Measure(l.metrics.register)
 	earlier := replica.Earlier(ctx)
+	if earlier.Done != nil {
+		return l.issuedBefore(ctx, r, earlier.Done)
+	}
 	unfinished, err := l.unfinished(r, earlier)
 	if err != nil {
 		return nil, err
@@ -44,9 +47,6 @@ func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) 
 	defer measured()
 	if err != nil {
 		return nil, err
-	}
-	if done := earlier.Done; done != nil {
-		return l.issuedAtOnce(p, *done, l.quotas.Warnings(*done)), nil
 	}
 	if !p.plan.Target {
 		res, warnings, err := l.quotas.Propose(ctx, p.command(), leaseRequest(r, p.grant))

@@ -18,8 +18,7 @@ import (
 func (l *Lessor) Renew(ctx context.Context, ns, id string, increment time.Duration) (*lease.Lease, []string, error) {
 	defer l.replica.Measure(l.metrics.renew)()
 	if done := replica.Earlier(ctx).Done; done != nil {
-		le, warnings := l.renewedBefore(done, increment)
-		return le, warnings, nil
+		return l.renewedBefore(ctx, done, increment)
 	}
 	found, err := l.renewable(ns, id)
 	if err != nil {
@@ -36,12 +35,17 @@ func (l *Lessor) Renew(ctx context.Context, ns, id string, increment time.Durati
 	if !ok {
 		return nil, nil, renewFailure(fmt.Errorf("this node has no backend of type %q", found.mount.Type))
 	}
-	unlock, err := l.locks.Lock(ctx, "renew\x00"+found.mount.ID, id) // counted apart from calls that create credentials
+	unlock, err := l.lockRenewal(ctx, found.lease)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer unlock()
 	return l.renewTarget(ctx, target, ns, id, increment)
+}
+
+// lockRenewal lets one renewal of a lease at a time call the target. They are counted apart from calls that create credentials.
+func (l *Lessor) lockRenewal(ctx context.Context, le *lease.Lease) (unlock func(), err error) {
+	return l.locks.Lock(ctx, "renew\x00"+le.MountID, le.ID)
 }
 
 func renewal(ns, id string, increment time.Duration) fsm.Command {
@@ -148,7 +152,13 @@ func (l *Lessor) shorten(ctx context.Context, t backend.Target, mount *lease.Mou
 	if err != nil {
 		return nil, err
 	}
-	le := res.Lease
+	return l.lowerAtTarget(ctx, t, mount, res.Lease, renew)
+}
+
+// lowerAtTarget tells the target of a lease that renew has shortened. If the target allows still less, the lease is shortened again.
+func (l *Lessor) lowerAtTarget(
+	ctx context.Context, t backend.Target, mount *lease.Mount, le *lease.Lease, renew *command.Renew,
+) (*lease.Lease, error) {
 	// The lease has already been renewed, so the target must get the Generation of le. callRenew adds one for a renewal
 	// that is still to come.
 	before := *le
@@ -160,12 +170,15 @@ func (l *Lessor) shorten(ctx context.Context, t backend.Target, mount *lease.Mou
 		if final := l.endRenewals(ctx, le); final != nil {
 			le = final
 		}
+	case err == lease.ErrNotLeader && replica.InAttempt(ctx):
+		return nil, err
 	case err != nil:
 		l.log.Warn("a target's limit could not be lowered", "mount", mount.Path, "err", lease.ErrorText(err))
 	case allowed > 0:
 		if left := remainingTTL(le.Remaining(asked), allowed, asked, l.replica.Now()); left > 0 {
 			renew.Increment = int64(left)
-			if res, err = l.replica.Propose(ctx, renew); err != nil {
+			res, err := l.replica.Propose(ctx, renew)
+			if err != nil {
 				return nil, err
 			}
 			le = res.Lease

@@ -8480,6 +8480,7 @@ type Outcome struct {
 	Repeated      bool                   `protobuf:"varint,6,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	Cap           *Cap                   `protobuf:"bytes,7,opt,name=cap,proto3" json:"cap,omitempty"`
 	Quotas        []*QuotaUse            `protobuf:"bytes,8,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	Shortened     bool                   `protobuf:"varint,9,opt,name=shortened,proto3" json:"shortened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8568,6 +8569,13 @@ func (x *Outcome) GetQuotas() []*QuotaUse {
 		return x.Quotas
 	}
 	return nil
+}
+
+func (x *Outcome) GetShortened() bool {
+	if x != nil {
+		return x.Shortened
+	}
+	return false
 }
 
 type Cap struct {
@@ -9418,7 +9426,7 @@ const file_command_proto_rawDesc = "" +
 	"\aSwapped\x12\x19\n" +
 	"\bmount_id\x18\x01 \x01(\tR\amountId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
-	"\x06before\x18\x03 \x01(\fR\x06before\"\x9e\x02\n" +
+	"\x06before\x18\x03 \x01(\fR\x06before\"\xbc\x02\n" +
 	"\aOutcome\x12\x10\n" +
 	"\x03now\x18\x01 \x01(\x03R\x03now\x12.\n" +
 	"\x05lease\x18\x02 \x01(\v2\x18.leasehold.command.LeaseR\x05lease\x12.\n" +
@@ -9427,7 +9435,8 @@ const file_command_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x03R\x05count\x12\x1a\n" +
 	"\brepeated\x18\x06 \x01(\bR\brepeated\x12(\n" +
 	"\x03cap\x18\a \x01(\v2\x16.leasehold.command.CapR\x03cap\x123\n" +
-	"\x06quotas\x18\b \x03(\v2\x1b.leasehold.command.QuotaUseR\x06quotas\"O\n" +
+	"\x06quotas\x18\b \x03(\v2\x1b.leasehold.command.QuotaUseR\x06quotas\x12\x1c\n" +
+	"\tshortened\x18\t \x01(\bR\tshortened\"O\n" +
 	"\x03Cap\x12\x16\n" +
 	"\x06wanted\x18\x01 \x01(\x03R\x06wanted\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x1a\n" +

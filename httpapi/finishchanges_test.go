@@ -1,0 +1,151 @@
+package httpapi_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// atNext makes requests of root at the next leader, before the interrupted call is continued there.
+func (f *failover) atNext(requests ...[3]string) {
+	f.afterwards = func() {
+		term := f.Proposer.Term()
+		f.nodes["n1"].change(func(n *node) { n.leader, n.ready, n.term = "n1", true, term })
+		for _, r := range requests {
+			if got := f.root(r[0], r[1], r[2]); got.status >= 300 {
+				f.t.Errorf("%v: %d %s", r, got.status, got.text)
+			}
+			f.Settle()
+		}
+	}
+}
+
+func TestACommittedCallTakesNoLockWithoutAuthorization(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		token := f.policyToken("app", `path "plain/*" { capabilities = ["update"] }`)
+		f.loseAt(0, lessortest.LoseAfter)
+		f.afterwards = func() {
+			if err := f.Policies.Delete(t.Context(), "", "app"); err != nil {
+				t.Error(err)
+			}
+			disabled := make(chan error, 1)
+			go func() {
+				_, err := f.Mounts.Disable(t.Context(), "", "plain/")
+				disabled <- err
+			}()
+			synctest.Wait()
+			f.Settle()
+			if err := <-disabled; err != nil {
+				t.Error(err)
+			}
+			f.Enable("plain/", "lock", lease.MountConfig{})
+		}
+		got := f.ask("POST", "plain/a", token, "")
+		if strings.Contains(got.text, "fencing_token") {
+			t.Errorf("a token without a policy has got a lock: %d %s", got.status, got.text)
+		}
+	})
+}
+
+func TestACallThatHasTakenAUseDoesNotSayThatNothingWasDone(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		token, id := f.newToken(`"policies":["root"],"num_uses":1`), f.issue("plain/a", "root", "")
+		f.Proposer.Fault(func(fsm.Command) lessortest.Outcome {
+			for _, n := range f.nodes {
+				n.change(func(n *node) { n.leader, n.ready = "", false })
+			}
+			time.AfterFunc(electionTime, f.Proposer.Elect) // that leader is lost too
+			return lessortest.LoseAfter
+		})
+		got := f.ask("POST", "sys/leases/renew/"+id, token, "")
+		if strings.Contains(got.text, "nothing was done") {
+			t.Errorf("got %d %s, and the token has %d uses", got.status, got.text, f.Token(token).NumUses)
+		}
+	})
+}
+
+func TestASpentTokenDoesNothingAfterItsParentWasRevoked(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		parent := f.newToken(`"policies":["root"]`)
+		f.must("POST", "sys/policies/acl/app", `{"policy":"path \"x\" { capabilities = [\"read\"] }"}`)
+		token := f.tokenIn(f.ask("POST", "auth/token/create", parent, `{"ttl":"1h","policies":["app"],"num_uses":1}`))
+		f.issue("plain/victim", "root", "")
+		f.loseResponse.Store(true)
+		f.atNext([3]string{"POST", "auth/token/revoke", `{"token":"` + parent + `"}`},
+			[3]string{"POST", "sys/policies/acl/app", `{"policy":"path \"*\" { capabilities = [\"update\",\"sudo\"] }"}`})
+		want(t, "revoke", f.ask("POST", "sys/leases/revoke-prefix/plain", token, ""), 403)
+	})
+}
+
+func TestAShortenedLeaseDoesNotOutlastItsCredential(t *testing.T) {
+	for _, lose := range []bool{false, true} {
+		t.Run(fmt.Sprint(lose), func(t *testing.T) {
+			withFailover(t, func(t *testing.T, f *failover) {
+				id := f.must("GET", "db/creds/r?ttl=1h", "").str("lease_id")
+				f.Fake.LimitTTL(time.Minute)
+				if lose {
+					f.loseAt(1, lessortest.LoseBefore)
+				}
+				got := f.must("POST", "sys/leases/renew/"+id, `{"increment":600}`)
+				if d := fmt.Sprint(got.body["lease_duration"]); d != "60" {
+					t.Errorf("lease_duration is %s, and the target has granted 60", d)
+				}
+			})
+		})
+	}
+}
+
+func TestTheOldNameOfACredentialTakesNoQuota(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		f.must("POST", "sys/quotas/lease-count/q", `{"path":"db/","max_leases":2}`)
+		token := f.policyToken("app", `path "db/*" { capabilities = ["read"] }`)
+		f.loseAt(1, lessortest.LoseBefore)
+		want(t, "issue", f.ask("GET", "db/creds/r", token, ""), 200)
+		before := fmt.Sprint(f.must("GET", "sys/quotas/lease-count/q", "").data())
+		var saved bytes.Buffer
+		if err := f.State.Snapshot().Write(&saved); err != nil {
+			t.Fatal(err)
+		}
+		if err := f.State.Restore(&saved); err != nil {
+			t.Fatal(err)
+		}
+		if after := fmt.Sprint(f.must("GET", "sys/quotas/lease-count/q", "").data()); after != before {
+			t.Errorf("%s became %s", before, after)
+		}
+		want(t, "second", f.ask("GET", "db/creds/r", token, ""), 200)
+		want(t, "third", f.ask("GET", "db/creds/r", token, ""), 429)
+	})
+}
+
+// The credential is created again while its target is down.
+func TestAFailedContinuationLeavesNoLease(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		f.loseResponse.Store(true)
+		f.afterwards = func() { f.Fake.Hang(fake.Create) }
+		if got := f.ask("GET", "db/creds/r", "root", ""); got.status < 500 {
+			t.Errorf("got %d %s", got.status, got.text)
+		}
+		f.wantCount("db/", 0)
+		f.Fake.Heal()
+	})
+}
+
+func TestABatchThatIsDeniedMeanwhileDoesNothingNew(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		const rule = `path \"mutex/*\" { capabilities = [\"update\"] }`
+		token := f.policyToken("app", `path "mutex/*" { capabilities = ["update"] }`)
+		f.loseAt(0, lessortest.LoseAfter)
+		f.atNext([3]string{"POST", "sys/policies/acl/app",
+			`{"policy":"` + rule + ` path \"sys/leases/batch\" { capabilities = [\"deny\"] }"}`})
+		f.ask("POST", "sys/leases/batch", token, batchBody(item("issue", "path", "mutex/a"), item("issue", "path", "mutex/b")))
+		f.wantCount("mutex/b", 0)
+	})
+}
