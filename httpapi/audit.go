@@ -148,8 +148,9 @@ func (a *auditor) recordHandOver(c *call) {
 // recordInterruption closes the records of an attempt on this node. The next one has records of its own, with the same ID.
 func (a *auditor) recordInterruption(c *call) {
 	if c.requestRecorded && !c.responseRecorded {
-		_ = a.devices.Response(a.entry(c, true), &audit.Response{Error: "interrupted, and continued by the next leader"})
+		_ = a.devices.Response(a.entry(c, true), &audit.Response{Error: "interrupted by a change of the leader"})
 	}
+	c.responseRecorded = true
 }
 
 // entry returns the record of a request.

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/feature"
+	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -143,7 +144,7 @@ func (f *finisher) next(c *call, stop *interruption) error {
 		c.ctx = c.beforeAttempt
 	}
 	if c.waits && f.closing.Err() != nil {
-		return stop
+		return lessor.ErrWaitCutOff
 	}
 	if !stop.effective {
 		return f.pause(c, stop)

@@ -270,6 +270,7 @@ func (p *pipeline) run(c *call) (response, error) {
 			return a, c.truthful(err)
 		case c.fromPeer:
 			stop.tell(c.w.Header())
+			p.audit.recordInterruption(c)
 			return response{}, stop
 		}
 		if err := p.finish.next(c, stop); err != nil {

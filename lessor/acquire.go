@@ -18,7 +18,8 @@ const (
 	fastShare = 100
 )
 
-var errWaitCutOff = lease.Errorf(lease.Uncertain, "the wait was interrupted, and a lease may have been granted: "+
+// ErrWaitCutOff ends the wait of a call whose node stops or has lost the leader.
+var ErrWaitCutOff = lease.Errorf(lease.Uncertain, "the wait was interrupted, and a lease may have been granted: "+
 	"repeat the call with the same Idempotency-Key. An unclaimed lease expires on its own")
 
 // acquired is a lease with a slot, as one call got it.
@@ -72,9 +73,9 @@ func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue
 		default:
 			got, err = l.awaitGrant(ctx, p.grant.Id, wait)
 		}
-		if ctx.Err() != nil && (err == nil || lease.CodeOf(err) == lease.Uncertain) || err == errWaitCutOff {
+		if ctx.Err() != nil && (err == nil || lease.CodeOf(err) == lease.Uncertain) || err == ErrWaitCutOff {
 			l.leave(ctx, p.grant)
-			return nil, errWaitCutOff
+			return nil, ErrWaitCutOff
 		}
 		if err != nil {
 			return nil, err
@@ -145,7 +146,7 @@ func (l *Lessor) awaitGrant(ctx context.Context, id string, wait time.Duration) 
 			select {
 			case <-changed:
 			case <-ctx.Done():
-				err = errWaitCutOff
+				err = ErrWaitCutOff
 			}
 		}
 		stop()

@@ -13,8 +13,11 @@ import (
 
 // This file has what only the later attempts of a call do, after a failover: see replica.Attempt.
 
-var errSecretLost = lease.Errorf(lease.Uncertain,
-	"the leader was lost after it had created the credential, whose secret cannot be given again: ask for another one")
+var (
+	errSecretLost = lease.Errorf(lease.Uncertain,
+		"the leader was lost after it had created the credential, whose secret cannot be given again: ask for another one")
+	errEndedMeanwhile = lease.Errorf(lease.Conflict, "the lease was revoked or has expired while the leader changed: ask for another one")
+)
 
 // unfinished returns the living lease with a target that an earlier attempt of a request has asked for, or nil. If that attempt has got
 // a lease that something else has ended since, the request gets no second one. A request with an Idempotency-Key finds its lease by
@@ -28,7 +31,7 @@ func (l *Lessor) unfinished(r engines.Request, earlier fsm.Progress) (le *lease.
 		found := v.Lease(earlier.LeaseID)
 		switch ended := found == nil || v.EffectiveStatus(found, now) > lease.Active; {
 		case ended && earlier.Granted:
-			err = lease.ErrChanged
+			err = errEndedMeanwhile
 		case !ended && found.Kind == lease.Target:
 			le = found
 		}
@@ -52,7 +55,7 @@ func (l *Lessor) grantedBefore(earlier fsm.Progress, p *plannedIssue) (got *acqu
 // issuedBefore returns the lease without a target that an earlier attempt has created.
 func (l *Lessor) issuedBefore(ctx context.Context, r engines.Request, done *fsm.Result) (*Issued, error) {
 	if done.Lease.MountID != r.Mount.ID {
-		return nil, lease.ErrChanged
+		return nil, errEndedMeanwhile
 	}
 	p, err := l.planIssue(ctx, r) // for the data of the response
 	if err != nil {
