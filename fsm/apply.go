@@ -43,9 +43,9 @@ func (s *State) Apply(index uint64, entry []byte) ([]Result, error) {
 		c.now = max(c.now, now, 1) // never zero, since zero means "never"
 		results = make([]Result, len(cmds))
 		c.prefetchRenewals(cmds)
-		for i, d := range cmds {
+		for i := range cmds {
 			c.seq++
-			c.execute(d, &results[i])
+			c.execute(&cmds[i], &results[i])
 			c = s.core // a restore may have replaced it
 			results[i].Index, results[i].Seq, results[i].Now = index, c.seq, c.now
 			c.settleLocks()
@@ -66,7 +66,7 @@ func (s *State) Apply(index uint64, entry []byte) ([]Result, error) {
 }
 
 // execute applies one command. A step that comes after its term is refused, because its call may have been continued without it (S25).
-func (c *core) execute(d decoded, r *Result) {
+func (c *core) execute(d *decoded, r *Result) {
 	switch {
 	case d.cmd == nil:
 		c.malformed++

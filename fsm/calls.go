@@ -49,7 +49,20 @@ type FollowedCall struct {
 
 	state    *State
 	progress CallProgress
-	lost     bool // the state was replaced, or a step cannot be continued
+	items    []itemStep // not yet in progress: few batches are ever interrupted
+	lost     bool       // the state was replaced, or a step cannot be continued
+}
+
+// itemStep is a step of an item of a batch.
+type itemStep struct {
+	cmd    *decoded
+	result *Result
+}
+
+func (f *FollowedCall) add(d *decoded, r *Result) {
+	if !f.progress.add(d.step.Item, d.cmd, r) {
+		f.lost = true
+	}
 }
 
 // FollowCall begins to collect the steps of a call, none of which may have been proposed yet. The caller must call Stop.
@@ -81,6 +94,10 @@ func (f *FollowedCall) Progress() (progress *CallProgress, known bool) {
 	f.state.Read(func(v *View) { lineage = v.Lineage() }) // first: a restore after it is seen below, or by the next leader
 	f.state.calls.mu.Lock()
 	defer f.state.calls.mu.Unlock()
+	for _, s := range f.items {
+		f.add(s.cmd, s.result)
+	}
+	f.items = nil
 	progress = f.progress.clone()
 	progress.Lineage = lineage
 	return progress, !f.lost
@@ -115,9 +132,18 @@ func (cs *calls) record(cmds []decoded, results []Result) {
 	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	for i, d := range cmds {
-		if f := cs.followed[d.step.Call]; f != nil && results[i].Err == nil && !f.progress.add(d.step.Item, d.cmd, &results[i]) {
-			f.lost = true
+	var f *FollowedCall
+	for i := range cmds {
+		d, r := &cmds[i], &results[i]
+		if i == 0 || d.step.Call != cmds[i-1].step.Call {
+			f = cs.followed[d.step.Call]
+		}
+		switch {
+		case f == nil, r.Err != nil:
+		case d.step.Item == 0:
+			f.add(d, r)
+		default:
+			f.items = append(f.items, itemStep{d, r})
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 var errIssuesNoLeases = lease.Errorf(lease.Invalid, "path: it issues no leases: send this request separately")
@@ -21,10 +22,11 @@ var itemPaths = map[string]string{
 
 // batchItem is one request of a batch. It is also the http.ResponseWriter of its call, of which only the header is used.
 type batchItem struct {
-	call  call
-	batch *batch
-	index int
-	text  []byte
+	call      call
+	batch     *batch
+	index     int
+	text      []byte
+	inAttempt replica.Context
 
 	operation string
 	// recordsRefusal means that a refusal is worth audit records of its own, even if no valid token was seen.
@@ -61,11 +63,11 @@ func (it *batchItem) begin(b *batch, index int, text []byte) {
 	c.r, c.fromPeer, c.addr, c.entryNode = of.r, of.fromPeer, of.addr, of.entryNode
 	c.id = of.id + "." + strconv.Itoa(index)
 	c.position = c.id[len(of.id):]
-	c.askedNS, c.tokenHash = of.namedNS, of.tokenHash
+	c.askedNS, c.tokenHash, c.continuation = of.namedNS, of.tokenHash, of.continuation
 	c.badToken = lease.ErrDenied // a token that ends during its batch is no guess
 	c.now, c.term, c.confirmed = of.now, of.term, b.confirmed.Load()
 	if of.attempt != nil {
-		c.ctx = of.attempt.Item(of.ctx, uint32(index)+1)
+		c.ctx = of.attempt.Item(&it.inAttempt, of.ctx, uint32(index)+1)
 	}
 }
 

@@ -92,7 +92,8 @@ type call struct {
 	// streamBegan is when a stream without an end began; zero for all other responses, whose duration is measured.
 	streamBegan time.Time
 
-	continuation continuation
+	continuation *continuation   // nil unless the call can be continued after a failover; items have that of their batch
+	firstWrites  replica.Witness // for writes in the first attempt, so that it needs no allocation
 	decided
 }
 

@@ -45,7 +45,10 @@ func (cs *consistency) recheck(c *call, result error) (outdated bool, err error)
 
 // handleConfirmed calls the handler, and confirms its result unless a log entry does.
 func (p *pipeline) handleConfirmed(c *call) (response, error) {
-	c.writes = &replica.Witness{Context: c.ctx}
+	if c.writes = &c.firstWrites; c.writes.Context != nil {
+		c.writes = new(replica.Witness)
+	}
+	c.writes.Context = c.ctx
 	c.ctx = c.writes
 	a, err := p.handle(c)
 	if err == errJoined || err == nil && !c.nothingProposed && c.isProven() {

@@ -30,7 +30,7 @@ const (
 
 // continuation is what the attempts of a call have in common.
 type continuation struct {
-	id      uint64 // 0: the call is not continued
+	id      uint64
 	term    uint64 // that the latest attempt is meant for
 	bearer  string
 	earlier *fsm.CallProgress // nil: nothing was committed
@@ -71,24 +71,30 @@ type finisher struct {
 
 // aim prepares the next attempt of a client's call for a term, if the call is one that can be continued.
 func (f *finisher) aim(c *call, term uint64) (err error) {
-	if c.fromPeer || c.continuation.id == 0 && !f.finishes(c) {
+	if c.fromPeer {
 		return nil
 	}
-	if term != c.continuation.term {
-		c.continuation.term, c.continuation.refusedSince = term, time.Time{}
+	if c.continuation == nil && f.finishes(c) {
+		c.continuation, err = f.follow(c.route)
 	}
-	if c.continuation.id != 0 {
-		return nil
-	}
-	if c.route.finish == finishedWithToken {
-		if c.continuation.bearer, err = f.core.Tokens.NewBearer(); err != nil {
-			return err
-		}
-	}
-	if c.continuation.id, err = f.core.NewCallID(); err == nil {
-		c.continuation.followed = f.state.FollowCall(c.continuation.id)
+	if k := c.continuation; k != nil && k.term != term {
+		k.term, k.refusedSince = term, time.Time{}
 	}
 	return err
+}
+
+func (f *finisher) follow(row *route) (_ *continuation, err error) {
+	k := new(continuation)
+	if row.finish == finishedWithToken {
+		if k.bearer, err = f.core.Tokens.NewBearer(); err != nil {
+			return nil, err
+		}
+	}
+	if k.id, err = f.core.NewCallID(); err != nil {
+		return nil, err
+	}
+	k.followed = f.state.FollowCall(k.id)
+	return k, nil
 }
 
 func (f *finisher) finishes(c *call) bool {
@@ -106,7 +112,7 @@ func (f *finisher) finishes(c *call) bool {
 
 // begin begins an attempt on this node, which leads in c.term.
 func (f *finisher) begin(c *call) error {
-	if err := f.aim(c, c.term); err != nil || c.continuation.id == 0 {
+	if err := f.aim(c, c.term); err != nil || c.continuation == nil {
 		return err
 	}
 	if earlier := c.continuation.earlier; earlier != nil {

@@ -12,30 +12,35 @@ import (
 
 // This file has what the earlier attempts of a call mean for the present one: see finisher.
 
-// whole returns the continuation of a call, which for an item is that of its batch.
-func (c *call) whole() *continuation {
-	if c.item != nil {
-		return &c.item.batch.call.continuation
+// progress returns what earlier attempts have committed, for an item those of its whole batch. It is nil for nearly all calls.
+func (c *call) progress() *fsm.CallProgress {
+	if c.continuation == nil {
+		return nil
 	}
-	return &c.continuation
+	return c.continuation.earlier
 }
 
 // earlier returns what earlier attempts have done for a call or an item.
 func (c *call) earlier() fsm.Progress {
 	if c.item != nil {
-		return c.whole().earlier.Of(uint32(c.item.index) + 1)
+		return c.progress().Of(uint32(c.item.index) + 1)
 	}
-	return c.continuation.earlier.Of(0)
+	return c.progress().Of(0)
 }
 
 // committed reports whether an earlier attempt has done what the call asks for, or a part of a batch. Then the call only responds,
 // whatever has become of its token since. The items of a batch decide each for itself.
-func (c *call) committed() bool { return c.earlier().Done != nil || c.continuation.earlier.HasItems() }
+func (c *call) committed() bool {
+	return c.progress() != nil && (c.earlier().Done != nil || c.item == nil && c.progress().HasItems())
+}
 
 // earlierUse returns the call's token after the use that an earlier attempt has taken for it, or nil.
 func (c *call) earlierUse() *lease.Token {
-	if c.item != nil && c.item.hasBatchUse {
-		return c.item.batch.call.earlier().Used
+	switch {
+	case c.progress() == nil:
+		return nil
+	case c.item != nil && c.item.hasBatchUse:
+		return c.progress().Of(0).Used
 	}
 	return c.earlier().Used
 }
@@ -83,8 +88,8 @@ func (c *call) isOnlySpent(v *fsm.View, stored *lease.Token) bool {
 	if parent := c.token.Parent; parent != "" && !v.TokenAlive(v.Token(parent), c.now) {
 		return false
 	}
-	if c.whole().earlier.Spent || stored == nil {
-		return c.whole().earlier.Spent
+	if c.progress().Spent || stored == nil {
+		return c.progress().Spent
 	}
 	le := v.Lease(stored.LeaseID)
 	return le != nil && le.Ending != nil && le.Ending.Cause == lease.CauseTokenSpent
@@ -103,9 +108,8 @@ func (c *call) truthful(err error) error {
 // discardEarlier ends what earlier attempts have created for a call that has failed for good, unless its client can ask for that with
 // its key.
 func (f *finisher) discardEarlier(c *call, err error) {
-	whole := c.whole()
 	_, interrupted := errors.AsType[*interruption](err)
-	if whole.earlier == nil || interrupted || c.w.Header()[headerNotLeader] != nil || !f.node.Ready() {
+	if c.progress() == nil || interrupted || c.w.Header()[headerNotLeader] != nil || !f.node.Ready() {
 		return
 	}
 	if issues := c.route != nil && (c.route.class == backend.Issue || c.route.batch); issues && c.r.Header.Get(headerIdempotency) != "" {
@@ -113,9 +117,9 @@ func (f *finisher) discardEarlier(c *call, err error) {
 	}
 	ids := []string{c.earlier().LeaseID}
 	if c.item == nil {
-		ids = whole.earlier.LeaseIDs()
+		ids = c.progress().LeaseIDs()
 	}
 	// As a step, so that no later attempt hands out what was ended here. The call may have been refused before its own attempt began.
-	attempt := &replica.Attempt{Call: whole.id, Term: whole.term}
+	attempt := &replica.Attempt{Call: c.continuation.id, Term: c.continuation.term}
 	f.core.Lessor.Discard(attempt.Begin(c.ctx), ids)
 }

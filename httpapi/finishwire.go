@@ -62,7 +62,7 @@ func (c *call) readContinuation() error {
 			return errBadCall
 		}
 	}
-	c.continuation = continuation{id: numbers[0], term: numbers[1], bearer: c.r.Header.Get(headerBearer)}
+	c.continuation = &continuation{id: numbers[0], term: numbers[1], bearer: c.r.Header.Get(headerBearer)}
 	size := int64(min(numbers[2], maxProgress))
 	if size == 0 {
 		return nil

@@ -195,7 +195,7 @@ func (f *forwarder) reachLeader(c *call) error {
 			return nil
 		case leader == "" || leader == f.node.ID():
 		case f.node.IsSilent(leader): // a request that is held is sure to have had no effect there
-		case c.r.Header.Get(headerNoForward) != "" && c.continuation.earlier == nil:
+		case c.r.Header.Get(headerNoForward) != "" && c.progress() == nil:
 			if addr := f.node.LeaderAPIAddr(); addr != "" {
 				return &redirect{addr + c.r.URL.RequestURI()}
 			}
@@ -256,7 +256,7 @@ func (f *forwarder) leads(c *call) bool {
 
 // isForOtherTerm reports whether another node has sent an attempt that the leader of a term must not make.
 func (c *call) isForOtherTerm(term uint64) bool {
-	return c.fromPeer && c.continuation.id != 0 && c.continuation.term != term
+	return c.fromPeer && c.continuation != nil && c.continuation.term != term
 }
 
 // errNotSent means that the request did not reach another node, so that it may be sent again.
@@ -286,7 +286,7 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 		}
 		return errNotSent
 	}
-	if c.continuation.id != 0 {
+	if c.continuation != nil {
 		if err := readAhead(resp, f.readAhead); err != nil {
 			return c.sendingFailed(err)
 		}
@@ -302,7 +302,7 @@ func (f *forwarder) send(ctx context.Context, c *call, leader string) (resp *htt
 	if c.itemsCounted {
 		out.Header[headerLimitedItems] = c.limitedItems.header()
 	}
-	if c.continuation.id != 0 {
+	if c.continuation != nil {
 		if err := c.continuation.attach(out, c.body); err != nil {
 			return nil, err
 		}
@@ -328,7 +328,7 @@ func (c *call) sendingFailed(err error) error {
 		return errNotSent
 	case c.ctx.Err() != nil: // the caller's context, not that of the leadership
 		return c.ctx.Err()
-	case c.continuation.id != 0:
+	case c.continuation != nil:
 		return &interruption{effective: true}
 	}
 	return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}

@@ -337,7 +337,7 @@ func (c *call) atEnd(do func()) {
 
 // end runs what atEnd has registered.
 func (c *call) end() {
-	if c.continuation.followed != nil {
+	if c.continuation != nil && !c.fromPeer && c.item == nil {
 		c.continuation.followed.Stop()
 	}
 	if c.cancel != nil {

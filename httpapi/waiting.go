@@ -70,7 +70,7 @@ func (f *forwarder) endWaits(c *call, cancel context.CancelFunc) (stop func()) {
 		return func() {}
 	}
 	closing := context.AfterFunc(f.streams.closing, cancel)
-	if c.continuation.id == 0 {
+	if c.continuation == nil {
 		return func() { closing() }
 	}
 	replaced := context.AfterFunc(f.finish.state.DuringTerm(c.continuation.term), cancel)

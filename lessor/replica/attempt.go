@@ -18,42 +18,45 @@ type Attempt struct {
 	Bearer     string            // the secret for a token that the call creates; the same in all attempts
 	Earlier    *fsm.CallProgress // of the earlier attempts; nil if they did nothing
 
-	own         attemptContext
+	own         Context
 	effective   atomic.Bool
 	interrupted atomic.Bool
 }
 
-// attemptContext is the context of an attempt, or of one of its items.
-type attemptContext struct {
+// Context is the context of an attempt, or of one of its items.
+type Context struct {
 	context.Context
 	attempt *Attempt
 	item    uint32
+
+	first     fsm.InCall // most have a single step, which then needs no allocation
+	firstUsed atomic.Bool
 }
 
 type attemptKey struct{}
 
 // Value implements context.Context.
-func (c *attemptContext) Value(key any) any {
+func (c *Context) Value(key any) any {
 	if key == (attemptKey{}) {
 		return c
 	}
 	return c.Context.Value(key)
 }
 
-func attemptOf(ctx context.Context) *attemptContext {
-	c, _ := ctx.Value(attemptKey{}).(*attemptContext)
+func attemptOf(ctx context.Context) *Context {
+	c, _ := ctx.Value(attemptKey{}).(*Context)
 	return c
 }
 
 // Begin returns the context of the attempt. It must be called once.
 func (a *Attempt) Begin(parent context.Context) context.Context {
-	a.own = attemptContext{Context: parent, attempt: a}
-	return &a.own
+	return a.Item(&a.own, parent, 0)
 }
 
-// Item returns the context for an item of a batch, counted from 1.
-func (a *Attempt) Item(parent context.Context, item uint32) context.Context {
-	return &attemptContext{parent, a, item}
+// Item makes an unused Context that of an item of a batch, counted from 1, and returns it.
+func (a *Attempt) Item(c *Context, parent context.Context, item uint32) context.Context {
+	c.Context, c.attempt, c.item = parent, a, item
+	return c
 }
 
 // Effective reports whether a command of the attempt has taken effect, or may still do so.
@@ -95,11 +98,16 @@ func Bearer(ctx context.Context) string {
 // AsStep returns a command as a step of the Attempt of ctx, if there is one. Propose does that by itself, ProposeAll does not.
 func AsStep(ctx context.Context, cmd fsm.Command) fsm.Command { return attemptOf(ctx).step(cmd) }
 
-func (c *attemptContext) step(cmd fsm.Command) fsm.Command {
+func (c *Context) step(cmd fsm.Command) fsm.Command {
 	if c == nil {
 		return cmd
 	}
-	return &fsm.InCall{Command: cmd, Step: fsm.Step{Call: c.attempt.Call, Term: c.attempt.Term, Item: c.item}}
+	step := &c.first
+	if c.firstUsed.Swap(true) {
+		step = new(fsm.InCall)
+	}
+	*step = fsm.InCall{Command: cmd, Step: fsm.Step{Call: c.attempt.Call, Term: c.attempt.Term, Item: c.item}}
+	return step
 }
 
 // ProposeLast is Propose for the last step of a call. If an earlier attempt has taken that step, it returns that result.
