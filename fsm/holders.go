@@ -53,6 +53,8 @@ func (c *core) roleRefusal(m *command.Acquire) *lease.Error {
 		if c.restoreHold != nil {
 			why += ", once the hold is released"
 		}
+	case living+ending < int(m.Limit):
+		why = keptForWaiter
 	case ending > 0:
 		why += fmt.Sprintf(". Ended leases whose credentials are not destroyed yet: %d", ending)
 		switch {

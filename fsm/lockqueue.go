@@ -25,7 +25,8 @@ func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 	}
 	name := c.lockName(m.Grant.Namespace, m.Grant.Path)
 	c.settle(name)
-	if l, err := c.newLease(r, m.Grant, lease.Plain); l == nil {
+	returns := c.locks.Waiter(m.Replaces) != nil // then only the grant checks the quotas, as if it had never left
+	if l, err := c.newLease(r, m.Grant, lease.Plain); l == nil && !(returns && isFullQuota(err)) {
 		r.Err = err
 		if r.Repeated {
 			c.repeatGrant(r, m)
@@ -61,6 +62,10 @@ func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 			c.keepTicket(w)
 		}
 	}
+}
+
+func isFullQuota(err *lease.Error) bool {
+	return err != nil && err.ErrorCode == lease.CodeLeaseQuotaExceeded
 }
 
 // checkAcquire returns why a request can neither have a slot nor wait. earlier is the waiter that it replaces, or nil.
@@ -154,6 +159,8 @@ func (c *core) grant(r *Result, l locks.Lock, w *locks.Waiter) {
 	c.holdersChanged(l.With(*r.Slot))
 }
 
+const keptForWaiter = "it is kept for an earlier waiter, whose call is on its way to the new leader"
+
 // refusal says why a request gets no slot. It names the slot that ends first.
 func (c *core) refusal(l locks.Lock, m *command.Acquire) *lease.Error {
 	if forCredential(m) {
@@ -161,7 +168,11 @@ func (c *core) refusal(l locks.Lock, m *command.Acquire) *lease.Error {
 	}
 	why := fmt.Sprintf("after a restore or a recovery, no lock is granted until any that the cluster has forgotten have expired, at %s",
 		c.grantsFrom(m))
-	if len(l.Slots) >= max(l.Limit, 1) && c.grantsFrom(m) <= c.now {
+	switch {
+	case c.grantsFrom(m) > c.now:
+	case len(l.Slots) < max(l.Limit, 1):
+		why = keptForWaiter
+	default:
 		first := l.Slots[0]
 		for _, p := range l.Slots {
 			if p.Until < first.Until {

@@ -17,6 +17,8 @@ type Progress struct {
 	Asked   lease.Time // when it first asked
 	Granted bool       // the lease has existed, and the call has not given it up
 	Done    *Result    // of the step after which only the response is missing
+	// RevokedIn is the ID of the namespace in which that step has revoked a lease; nil for other steps. The call need not have named it.
+	RevokedIn *string
 }
 
 // Swapped is a value of a mount that a call has replaced.
@@ -91,6 +93,9 @@ func (p *CallProgress) add(item uint32, cmd Command, r *Result) bool {
 	}
 	of := p.Of(item)
 	ok := of.add(cmd, r)
+	if m, named := cmd.(*command.Revoke); named {
+		of.RevokedIn = &m.Namespace
+	}
 	p.put(item, of)
 	return ok
 }

@@ -118,7 +118,7 @@ func (f *finisher) begin(c *call) error {
 	if earlier := c.continuation.earlier; earlier != nil {
 		restored := false
 		f.state.Read(func(v *fsm.View) { restored = v.Lineage() != earlier.Lineage })
-		if restored || c.route != nil && c.route.finish == 0 {
+		if restored {
 			return errOutcomeUnknown
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
@@ -147,5 +148,74 @@ func TestABatchThatIsDeniedMeanwhileDoesNothingNew(t *testing.T) {
 			`{"policy":"` + rule + ` path \"sys/leases/batch\" { capabilities = [\"deny\"] }"}`})
 		f.ask("POST", "sys/leases/batch", token, batchBody(item("issue", "path", "mutex/a"), item("issue", "path", "mutex/b")))
 		f.wantCount("mutex/b", 0)
+	})
+}
+
+// The entry node is the next leader, so the call still has the route of its first attempt when the next one begins.
+func TestACommittedCallWritesNothingWithoutAuthorization(t *testing.T) {
+	for _, entry := range []string{"n1", "n2"} {
+		t.Run(entry, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFailover(t, entry, entry)
+				token := f.policyToken("app", `path "plain/*" { capabilities = ["update"] }`)
+				f.loseAt(0, lessortest.LoseAfter)
+				f.afterwards = func() {
+					if _, err := f.Tokens.Revoke(t.Context(), f.Token(token).Hash, false); err != nil {
+						t.Error(err)
+					}
+					disabled := make(chan error, 1)
+					go func() {
+						_, err := f.Mounts.Disable(t.Context(), "", "plain/")
+						disabled <- err
+					}()
+					synctest.Wait()
+					f.Settle()
+					if err := <-disabled; err != nil {
+						t.Error(err)
+					}
+					f.Enable("plain/", "fake", lease.MountConfig{})
+				}
+				got := f.ask("POST", "plain/config", token, `{"value":"unauthorized"}`)
+				if stored := f.ask("GET", "plain/config", "root", ""); strings.Contains(stored.text, "unauthorized") {
+					t.Errorf("a revoked token has written the configuration of a new mount: %d %s", got.status, got.text)
+				}
+			})
+		})
+	}
+}
+
+// The token of a namespace revokes a lease of the root namespace, which does nothing. It is gone when the call is continued.
+func TestACommittedCallOfAnEndedTokenStaysInItsNamespace(t *testing.T) {
+	for _, lose := range []bool{false, true} {
+		t.Run(fmt.Sprint(lose), func(t *testing.T) {
+			withFailover(t, func(t *testing.T, f *failover) {
+				f.must("POST", "sys/namespaces/blue", "")
+				f.must("POST", "blue/sys/policies/acl/all", `{"policy":"path \"*\" { capabilities = [\"update\"] }"}`)
+				token := f.tokenIn(f.must("POST", "blue/auth/token/create", `{"ttl":"1h","policies":["all"]}`))
+				id := f.must("GET", "db/creds/r", "").str("lease_id")
+				f.must("POST", "sys/leases/revoke/"+id, "") // its credential is not destroyed yet
+				f.afterwards = func() {
+					if _, err := f.Tokens.Revoke(t.Context(), f.Token(token).Hash, false); err != nil {
+						t.Error(err)
+					}
+				}
+				f.loseResponse.Store(lose)
+				got := f.ask("POST", "sys/leases/revoke", token, `{"lease_id":"`+id+`"}`)
+				if n := got.header.Get(client.RevokedHeader); n != "0" {
+					t.Errorf("a token of blue/ is told that it has revoked %q leases of the root namespace: %d %s", n, got.status, got.text)
+				}
+			})
+		})
+	}
+}
+
+// The next leader's attempt to destroy the credential fails before the call is back.
+func TestAContinuedRevocationReportsTheFirstFailure(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		id := f.must("GET", "db/creds/r", "").str("lease_id")
+		f.Fake.Inject(fake.Fault{Action: fake.Destroy})
+		f.loseAt(0, lessortest.LoseAfter)
+		f.afterwards = f.Settle
+		want(t, "revoke", f.ask("POST", "sys/leases/revoke/"+id, "root", `{"sync":true}`), 400)
 	})
 }

@@ -56,30 +56,35 @@ func (a *authenticator) recall(c *call) error {
 	var home *fsm.Namespace
 	a.state.Read(func(v *fsm.View) {
 		stored := v.Token(hash)
-		if c.token = cmp.Or(used, stored, selfRevoked(c.earlier().Done, hash)); c.token != nil {
-			home = v.Namespace(c.token.Namespace)
-		}
+		c.token = cmp.Or(used, stored, c.goneToken(hash))
+		home = v.Namespace(c.token.Namespace)
 		allowed = allowed || home != nil && (v.TokenAlive(stored, c.now) || c.isOnlySpent(v, stored))
 	})
 	switch {
 	case !allowed:
 		c.token = nil
 		return lease.ErrDenied
-	case home == nil: // only the audit log and the response need these
-		c.token, c.tokenNS = cmp.Or(c.token, &lease.Token{Hash: hash, Namespace: c.ns.id}), c.ns
-	default:
-		c.tokenNS = namespace{home.ID, home.Path}
+	case home == nil:
+		return errOutcomeUnknown
 	}
-	c.useTaken = used != nil
+	c.tokenNS, c.useTaken = namespace{home.ID, home.Path}, used != nil
 	return nil
 }
 
-// selfRevoked returns the token of a result if it has a hash, else nil. done may be nil.
-func selfRevoked(done *fsm.Result, hash string) *lease.Token {
-	if done == nil || done.Token == nil || done.Token.Hash != hash {
-		return nil
+// goneToken stands for the token of a committed call that the state no longer has. It allows nothing, and is at home in the namespace
+// that has served the call.
+func (c *call) goneToken(hash string) *lease.Token {
+	gone := &lease.Token{Hash: hash, Namespace: c.ns.id}
+	switch earlier := c.earlier(); {
+	case earlier.Done == nil:
+	case earlier.Done.Token != nil && earlier.Done.Token.Hash == hash:
+		return earlier.Done.Token
+	case earlier.RevokedIn != nil:
+		gone.Namespace = *earlier.RevokedIn
+	case earlier.Done.Lease != nil:
+		gone.Namespace = earlier.Done.Lease.Namespace
 	}
-	return done.Token
+	return gone
 }
 
 // isOnlySpent reports whether the call's token has ended because its last use was taken, and would be valid otherwise. stored is what

@@ -64,12 +64,17 @@ func (l *Lessor) acquire(ctx context.Context, r engines.Request, p *plannedIssue
 		if cmd.Followed = wait > 0 && replica.InAttempt(ctx); !again {
 			cmd.Replaces = earlier.LeaseID
 		}
-		res, warnings, err := l.quotas.Propose(ctx, cmd, leaseRequest(r, p.grant))
+		request := leaseRequest(r, p.grant)
+		request.Keyed = request.Keyed || cmd.Replaces != ""
+		res, warnings, err := l.quotas.Propose(ctx, cmd, request)
 		var got *acquired
 		switch {
 		case err != nil:
 		case !res.Waiting:
 			got = &acquired{lease: res.Lease, slot: res.Slot, from: res.Now, warnings: append(res.Cap.Warnings(), warnings...)}
+			if res.Slot != nil && !res.Repeated { // under an earlier leader
+				got.waited = res.Slot.Waited
+			}
 		default:
 			got, err = l.awaitGrant(ctx, p.grant.Id, wait)
 		}

@@ -1,6 +1,8 @@
 package lessor
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"time"
 
@@ -37,6 +39,21 @@ func (l *Lessor) unfinished(r engines.Request, earlier fsm.Progress) (le *lease.
 		}
 	})
 	return le, err
+}
+
+// finish creates the credential for a lease of an earlier attempt. A request that has waited for its turn gets none if its role has
+// changed, as in stillWanted.
+func (i *issue) finish(ctx context.Context, le *lease.Lease) (*Issued, error) {
+	if i.plan.Exclusive != nil && le.Status == lease.Pending {
+		internal, err := i.l.barrier.OpenInternal(le)
+		if err != nil {
+			return nil, err
+		}
+		if !bytes.Equal(internal, i.plan.Internal) || le.MaxTTL != i.plan.MaxTTL || le.TTL != cmp.Or(i.plan.TTL, i.plan.DefaultTTL) {
+			return nil, errRoleChanged
+		}
+	}
+	return i.repeat(ctx, le)
 }
 
 // grantedBefore returns the lock that an earlier attempt was granted, if it is still valid, or nil.

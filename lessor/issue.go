@@ -60,7 +60,7 @@ func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) 
 		return nil, err
 	}
 	if unfinished != nil {
-		return i.repeat(ctx, unfinished)
+		return i.finish(ctx, unfinished)
 	}
 	return i.run(ctx, p.grant)
 }

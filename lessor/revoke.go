@@ -36,6 +36,9 @@ func (l *Lessor) RevokeLease(ctx context.Context, caller, ns, id string, sync bo
 	l.replica.Read(func(v *fsm.View) {
 		if le := v.Lease(id); le != nil && le.Ending != nil && le.Namespace == ns {
 			failures, r.Leases = le.Ending.Attempts, 1
+			if done := replica.Earlier(ctx).Done; done != nil && le.Ending.Since >= done.Now { // all its failures are news to this call
+				failures = 0
+			}
 		}
 	})
 	res, err := l.replica.ProposeLast(ctx, l.revocationOf(caller, ns, id))

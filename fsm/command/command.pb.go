@@ -8327,6 +8327,7 @@ type Progress struct {
 	Asked         int64                  `protobuf:"varint,5,opt,name=asked,proto3" json:"asked,omitempty"`
 	Done          *Outcome               `protobuf:"bytes,6,opt,name=done,proto3" json:"done,omitempty"`
 	Granted       bool                   `protobuf:"varint,7,opt,name=granted,proto3" json:"granted,omitempty"`
+	RevokedIn     *string                `protobuf:"bytes,8,opt,name=revoked_in,json=revokedIn,proto3,oneof" json:"revoked_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8408,6 +8409,13 @@ func (x *Progress) GetGranted() bool {
 		return x.Granted
 	}
 	return false
+}
+
+func (x *Progress) GetRevokedIn() string {
+	if x != nil && x.RevokedIn != nil {
+		return *x.RevokedIn
+	}
+	return ""
 }
 
 type Swapped struct {
@@ -9414,7 +9422,7 @@ const file_command_proto_rawDesc = "" +
 	"\fCallProgress\x12\x18\n" +
 	"\alineage\x18\x01 \x01(\tR\alineage\x121\n" +
 	"\x05items\x18\x02 \x03(\v2\x1b.leasehold.command.ProgressR\x05items\x12\x14\n" +
-	"\x05spent\x18\x03 \x01(\bR\x05spent\"\xfd\x01\n" +
+	"\x05spent\x18\x03 \x01(\bR\x05spent\"\xb0\x02\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\rR\x04item\x12,\n" +
 	"\x04used\x18\x02 \x01(\v2\x18.leasehold.command.TokenR\x04used\x124\n" +
@@ -9422,7 +9430,10 @@ const file_command_proto_rawDesc = "" +
 	"\blease_id\x18\x04 \x01(\tR\aleaseId\x12\x14\n" +
 	"\x05asked\x18\x05 \x01(\x03R\x05asked\x12.\n" +
 	"\x04done\x18\x06 \x01(\v2\x1a.leasehold.command.OutcomeR\x04done\x12\x18\n" +
-	"\agranted\x18\a \x01(\bR\agranted\"N\n" +
+	"\agranted\x18\a \x01(\bR\agranted\x12\"\n" +
+	"\n" +
+	"revoked_in\x18\b \x01(\tH\x00R\trevokedIn\x88\x01\x01B\r\n" +
+	"\v_revoked_in\"N\n" +
 	"\aSwapped\x12\x19\n" +
 	"\bmount_id\x18\x01 \x01(\tR\amountId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
@@ -9656,6 +9667,7 @@ func file_command_proto_init() {
 		return
 	}
 	file_command_proto_msgTypes[52].OneofWrappers = []any{}
+	file_command_proto_msgTypes[112].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

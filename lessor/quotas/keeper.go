@@ -36,7 +36,7 @@ type LeaseRequest struct {
 	Owner  *lease.Token // the token that leases, or the new token
 	Caller *lease.Token // of the request; nil: none
 	Exempt *bool        // the command's field that exempts it from quotas
-	// Keyed means that the request may repeat an earlier one, whose lease exists. Only the state machine can tell.
+	// Keyed means that the request may repeat an earlier one, whose lease or waiter exists. Only the state machine can tell.
 	Keyed bool
 }
 

@@ -116,7 +116,9 @@ func (r *Replica) mayUseReserve(cmd fsm.Command) (may bool) {
 	case *command.PutQuota, *command.SetQuotaConfig, *command.TuneMount:
 		may = true
 	case interface{ GetGrant() *command.Grant }:
-		r.Read(func(v *fsm.View) { may = v.RemembersKey(m.GetGrant().GetIdempotency()) })
+		acquire, _ := cmd.(*command.Acquire)
+		returns := acquire.GetReplaces() != ""
+		r.Read(func(v *fsm.View) { may = v.RemembersKey(m.GetGrant().GetIdempotency()) || returns })
 	}
 	return may
 }

@@ -1,0 +1,128 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// The quota has room when the waiter arrives and when the lock is released, and is full in between.
+func TestAWaiterKeepsItsPlaceAtAFullQuota(t *testing.T) {
+	for _, lose := range []bool{false, true} {
+		t.Run(fmt.Sprint(lose), func(t *testing.T) {
+			withFailover(t, func(t *testing.T, f *failover) {
+				f.must("POST", "sys/quotas/lease-count/two", `{"path":"mutex/","max_leases":2}`)
+				token := f.policyToken("app", `path "mutex/*" { capabilities = ["update"] }`)
+				held := f.must("POST", "mutex/job", `{"ttl":"1m"}`).str("lease_id")
+				waiter := later(func() reply { return f.ask("POST", "mutex/job", token, `{"wait":"50s"}`) })
+				f.awaitWaiters(1)
+				f.must("POST", "mutex/other", `{"ttl":"1m"}`)
+				if lose {
+					f.depose()
+				}
+				time.Sleep(time.Second)
+				f.must("POST", "sys/leases/revoke/"+held, "")
+				want(t, "the waiter", <-waiter, 200)
+			})
+		})
+	}
+}
+
+// The lock is free and nobody else waits when the waiter is back. Its deadline is sent + waited_ms + ttl_ms.
+func TestTheOnlyWaiterIsToldItsWholeWait(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		held := f.must("POST", "mutex/job", `{"ttl":"1m"}`).str("lease_id")
+		waiter := later(func() reply { return f.ask("POST", "mutex/job", "root", `{"ttl":"15s","wait":"50s"}`) })
+		f.awaitWaiters(1)
+		f.Clock.Advance(20 * time.Second)
+		f.afterwards = func() {
+			if _, err := f.Lessor.RevokeLease(t.Context(), f.Root().Hash, "", held, false); err != nil {
+				t.Error(err)
+			}
+		}
+		f.depose()
+		got := <-waiter
+		if want(t, "the waiter", got, 200); fmt.Sprint(got.data()["waited_ms"]) != "19800" {
+			t.Errorf("got %s, want the whole wait, less 1 %%", got.text)
+		}
+	})
+}
+
+// The lock is free, and is kept for a waiter that is not back yet.
+func TestARefusalDuringTheHandOverNamesNoRestore(t *testing.T) {
+	withFailover(t, func(t *testing.T, f *failover) {
+		held := f.must("POST", "mutex/job", `{"ttl":"1m"}`).str("lease_id")
+		waiter := later(func() reply { return f.ask("POST", "mutex/job", "root", `{"wait":"50s"}`) })
+		f.awaitWaiters(1)
+		f.afterwards = func() {
+			term := f.Proposer.Term()
+			f.nodes["n1"].change(func(n *node) { n.leader, n.ready, n.term = "n1", true, term })
+			if _, err := f.Lessor.RevokeLease(t.Context(), f.Root().Hash, "", held, false); err != nil {
+				t.Error(err)
+			}
+			if got := f.root("POST", "mutex/job", ""); got.status != 409 || strings.Contains(got.text, "restore") {
+				t.Errorf("got %d %s, want a refusal that says that others wait", got.status, got.text)
+			}
+		}
+		f.depose()
+		want(t, "the waiter", <-waiter, 200)
+	})
+}
+
+// oneHolderAPI gives every role of the fake engine max_holders=1, a wait, and a TTL that the test can change.
+type oneHolderAPI struct {
+	backend.API
+	ttl *atomic.Int64
+}
+
+func (a oneHolderAPI) Prepare(ctx context.Context, req *backend.Request) (*backend.Plan, error) {
+	plan, err := a.API.Prepare(ctx, req)
+	if err == nil {
+		plan.Exclusive = &backend.Exclusive{Limit: 1, Wait: 50 * time.Second}
+		plan.DefaultTTL, plan.MaxTTL = time.Duration(a.ttl.Load()), time.Duration(a.ttl.Load())
+	}
+	return plan, err
+}
+
+// The role is narrowed during the wait. The leader notices that after the grant, and is lost before it can take the intent back.
+func TestAContinuedWaiterGetsNothingOfAnOutdatedRole(t *testing.T) {
+	for _, lose := range []bool{false, true} {
+		t.Run(fmt.Sprint(lose), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var ttl atomic.Int64
+				ttl.Store(int64(time.Hour))
+				engine := fake.New().Spec()
+				engine.Type, engine.API = "limited", oneHolderAPI{engine.API, &ttl}
+				f := newFailover(t, "n2", "n1", engine)
+				f.Enable("one/", "limited", lease.MountConfig{})
+				held := f.must("GET", "one/creds/r", "").str("lease_id")
+				waiter := later(func() reply { return f.ask("GET", "one/creds/r", "root", "") })
+				f.awaitWaiters(1)
+				ttl.Store(int64(time.Minute))
+				f.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
+					if _, leaves := cmd.(*command.Leave); !leaves || !lose {
+						return lessortest.Commit
+					}
+					f.depose()
+					return lessortest.LoseBefore
+				})
+				f.must("POST", "sys/leases/revoke/"+held, "")
+				f.Settle()
+				if got := <-waiter; got.status == 200 && fmt.Sprint(got.body["lease_duration"]) != "60" {
+					t.Errorf("the role allows a minute, and the waiter has got %s", got.text)
+				}
+			})
+		})
+	}
+}
