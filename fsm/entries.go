@@ -18,7 +18,8 @@ func (c *core) applySwapEntry(r *Result, m *command.SwapEntry) {
 		r.Err = c.mounts.CheckWritable(m.MountId)
 	}
 	if r.Err == nil {
-		r.Replaced, _, _ = c.entries.Get(m.MountId, m.Key, c.now)
+		before, _, _ := c.entries.Get(m.MountId, m.Key, c.now)
+		r.Replaced = &Swapped{m.MountId, m.Key, before}
 		r.Err = c.entries.Swap(m, c.now)
 	}
 }

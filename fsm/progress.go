@@ -125,7 +125,7 @@ func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
 	case *command.UseToken:
 		p.Used = r.Token
 	case *command.SwapEntry:
-		p.Swapped = append(slices.Clip(p.Swapped), Swapped{m.MountId, m.Key, r.Replaced})
+		p.Swapped = append(slices.Clip(p.Swapped), *r.Replaced)
 	case *command.Resume, *command.Complete:
 		p.Granted = p.LeaseID != ""
 	case *command.Abandon, *command.Leave:

@@ -52,7 +52,7 @@ type Result struct {
 	Job       *lease.Job   // OpenJob, OpenTidy, RevokeToken, DisableMount, MoveMount, CloseNamespace, and Revoke of a token's lease
 	Cap       *lease.Cap   // the limit that shortened the grant
 	Quotas    []*QuotaUse  // the quotas that the new lease leaves nearly or entirely full
-	Replaced  []byte       // SwapEntry: the sealed value before it
+	Replaced  *Swapped     // SwapEntry
 	Slot      *LockSlot    // Acquire: that of the Lease
 	Shortened bool         // Renew, RenewToken: the lease ends earlier than before
 	Waiting   bool         // Acquire: the request is in the queue

@@ -41,12 +41,12 @@ func (a *authorizer) authorize(c *call) error {
 	case c.token.Wrapping(): // its permissions were checked when it was identified; policies do not apply
 		return c.pathErr
 	case c.committed() && c.route != nil && c.route.batch:
-		c.itemRefusal = a.checkAccess(c)
+		c.continuation.itemRefusal = a.checkAccess(c)
 		return nil
 	case c.committed():
 		return c.pathErr
-	case c.item != nil && c.item.batch.call.itemRefusal != nil:
-		return c.item.batch.call.itemRefusal
+	case c.item != nil && c.progress() != nil && c.continuation.itemRefusal != nil:
+		return c.continuation.itemRefusal
 	}
 	return a.checkAccess(c)
 }

@@ -99,8 +99,7 @@ type call struct {
 
 // decided is what a node has found out and done for a call. If the call is continued after a failover, that begins anew.
 type decided struct {
-	attempt       *replica.Attempt // nil unless this node serves a call that can be continued
-	beforeAttempt context.Context  // ctx without the attempt
+	attempt *replica.Attempt // nil unless this node serves a call that can be continued
 
 	fieldReader *field.Reader
 
@@ -124,10 +123,8 @@ type decided struct {
 	confirmed bool
 	// useTaken means that the call has consumed its use of a limited-use token.
 	useTaken bool
-	// itemRefusal is why a batch that is partly committed is no longer allowed. Its other items get that error.
-	itemRefusal error
-	badToken    error            // the response to an invalid token, once the failure is counted
-	writes      *replica.Witness // of the handler; nil before it
+	badToken error            // the response to an invalid token, once the failure is counted
+	writes   *replica.Witness // of the handler; nil before it
 }
 
 // request is what the client sent, and how it arrived.

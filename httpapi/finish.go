@@ -35,6 +35,10 @@ type continuation struct {
 	bearer  string
 	earlier *fsm.CallProgress // nil: nothing was committed
 
+	// Only on a node that makes an attempt:
+	beforeAttempt context.Context // the call's context without the attempt
+	itemRefusal   error           // why a batch that is partly committed is no longer allowed; its other items get this error
+
 	// Only on the node that the client reached:
 	followed     *fsm.FollowedCall
 	refusedSince time.Time // when the leader of term first refused an attempt; zero if it has not
@@ -123,7 +127,7 @@ func (f *finisher) begin(c *call) error {
 		}
 	}
 	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.term, Bearer: c.continuation.bearer, Earlier: c.continuation.earlier}
-	c.beforeAttempt = c.ctx
+	c.continuation.beforeAttempt = c.ctx
 	c.ctx = c.attempt.Begin(c.ctx)
 	return nil
 }
@@ -147,7 +151,7 @@ func (f *finisher) interruption(c *call, err error) *interruption {
 // next waits until a client's call can have another attempt, and prepares it.
 func (f *finisher) next(c *call, stop *interruption) error {
 	if c.attempt != nil {
-		c.ctx = c.beforeAttempt
+		c.ctx = c.continuation.beforeAttempt
 	}
 	if c.waits && f.closing.Err() != nil {
 		return lessor.ErrWaitCutOff
