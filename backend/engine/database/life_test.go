@@ -100,6 +100,16 @@ func TestT19_PostgresEndsLoginsByItself(t *testing.T) {
 	must(t, l.destroy(t.Context()))
 }
 
+// A leader that is lost in a renewal keeps the lock of the login. Its successor must get that before the renewal times out.
+func TestS25_PostgresSoonEndsTheRenewalOfALostLeader(t *testing.T) {
+	m := newMount(t, "postgres")
+	m.connect(m.srv.Addr, nil)
+	m.role("app", map[string]any{
+		"renew_statements": `SELECT 1 / (current_setting('idle_in_transaction_session_timeout') = '10s')::int`,
+	})
+	must(t, m.issue("app").renew(t.Context()))
+}
+
 // The suite's fault does what it claims: the work is done and the response lost (S12, no credential is forgotten).
 func TestS12_WorkIsDoneWhenTheAnswerIsLost(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {

@@ -61,7 +61,7 @@ func (s *server) disable(ctx context.Context, name string, lock ...string) (oid,
 	look := "SELECT oid::text || ' ' || " + identity + " || ' ' || pg_has_role(current_user, oid, 'USAGE')::text || ' ' ||" +
 		" CASE WHEN pg_has_role(oid, current_user, 'MEMBER') THEN quote_ident(current_user::text) ELSE '' END" +
 		" FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(name)
-	err = s.transactAfter(ctx, append(lock, look), func(conn *pgconn.PgConn, found string) error {
+	err = s.transactAfter(ctx, append(lock, idleBriefly, look), func(conn *pgconn.PgConn, found string) error {
 		var rest string
 		oid, rest, _ = strings.Cut(found, " ")
 		if oid == "" {

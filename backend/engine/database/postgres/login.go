@@ -110,7 +110,8 @@ func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
 	if err != nil {
 		return err
 	}
-	return s.transact(ctx, l.Name, laterEnd(l.Name, l.Expiration()), func(conn *pgconn.PgConn, end string) error {
+	first := []string{idleBriefly, lockName(l.Name), laterEnd(l.Name, l.Expiration())}
+	return s.transactAfter(ctx, first, func(conn *pgconn.PgConn, end string) error {
 		if end == "" {
 			return dialect.ErrAbsent
 		}

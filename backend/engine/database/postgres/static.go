@@ -27,8 +27,7 @@ func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange
 	if len(steps) == 0 {
 		steps = []string{"ALTER ROLE " + syntax.QuoteName(change.Username) + " PASSWORD " + syntax.QuoteText(change.Secret)}
 	}
-	timeout := fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = %d", sqldb.IdleLockTimeout.Milliseconds())
-	first := []string{timeout, lockName(sqldb.AccountLock(change.Username)), oidOf(change.Username)}
+	first := []string{idleBriefly, lockName(sqldb.AccountLock(change.Username)), oidOf(change.Username)}
 	return s.transactAfter(ctx, first, func(conn *pgconn.PgConn, oid string) error {
 		if oid == "" {
 			return dialect.ErrAbsent

@@ -124,6 +124,9 @@ var errStandby = errors.New("the database is a read-only standby: point connecti
 // serverTimeout limits both how long the server waits for the next command of a transaction and how long a statement runs.
 const serverTimeout = 2 * time.Minute
 
+// idleBriefly is for a transaction that waits for nothing but the server. If its node is lost, the next leader soon gets its locks.
+var idleBriefly = "SET LOCAL idle_in_transaction_session_timeout = " + strconv.FormatInt(sqldb.IdleLockTimeout.Milliseconds(), 10)
+
 // transact runs fn in a transaction that holds the lock of a login's name, with the first column of the query look.
 func (s *server) transact(ctx context.Context, name, look string, fn func(conn *pgconn.PgConn, found string) error) error {
 	return s.transactAfter(ctx, []string{lockName(name), look}, fn)

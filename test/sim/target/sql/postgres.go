@@ -93,7 +93,9 @@ func (s *postgresServer) Create(ctx context.Context, l *dialect.Login) (warnings
 }
 
 func (s *postgresServer) Renew(ctx context.Context, l *dialect.Login) error {
-	return s.transact(ctx, postgresLock(l.Name), l.Name, func(found response) ([]step, error) {
+	lock := postgresLock(l.Name)
+	lock.Idle = sqldb.IdleLockTimeout
+	return s.transact(ctx, lock, l.Name, func(found response) ([]step, error) {
 		if !found.Exists {
 			return nil, dialect.ErrAbsent
 		}
@@ -104,6 +106,9 @@ func (s *postgresServer) Renew(ctx context.Context, l *dialect.Login) error {
 func (s *postgresServer) Drop(ctx context.Context, l *dialect.Login) error {
 	exists := false
 	ifExists := func(lock request, v verb) error {
+		if v == verbDisable {
+			lock.Idle = sqldb.IdleLockTimeout
+		}
 		return s.transact(ctx, lock, l.Name, func(found response) ([]step, error) {
 			if exists = found.Exists; !exists {
 				return nil, nil
