@@ -27,6 +27,9 @@ func (n *Node) LeaderChanged() <-chan struct{} { return n.leaderChanges.next() }
 // IsSilent reports whether a node is the leader and has stopped answering, or was replaced in that state.
 func (n *Node) IsSilent(id string) bool { return n.silence.isSilent(id) }
 
+// MajorityResponds reports whether this node reaches enough voters for an election, itself included.
+func (n *Node) MajorityResponds(ctx context.Context) bool { return n.peers.majorityResponds(ctx) }
+
 // APIAddr returns the address of a member's API, "" if it is not known.
 func (n *Node) APIAddr(id string) string {
 	var node fsm.Node

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/peer"
 )
 
 // turnsPerTimeout divides the heartbeat time-out into turns, each of which is enough for one election.
@@ -129,6 +131,23 @@ func poll(ctx context.Context, voters []raft.Server, ask question) (opinions []o
 		}
 	}
 	return opinions
+}
+
+// majorityResponds waits for the voters for at most majorityLimit. One that may not vote gives no term.
+func (p *peers) majorityResponds(ctx context.Context) bool {
+	const majorityLimit = 250 * time.Millisecond
+	ctx, cancel := cancelAfter(ctx, majorityLimit)
+	defer cancel()
+	others := p.otherVoters()
+	voters := len(others)
+	responded := len(poll(ctx, others, func(ctx context.Context, s raft.Server) (opinion, bool) {
+		_, err := p.calls.Call(ctx, addrOf(s), peer.VerbTerm, nil)
+		return opinion{}, err == nil
+	}))
+	if p.isVoter() {
+		responded, voters = responded+1, voters+1
+	}
+	return responded > voters/2
 }
 
 // choose returns the voter whose turn it is, if enough agree. Two candidates would take each other's votes, so all nodes, also those

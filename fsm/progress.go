@@ -30,6 +30,7 @@ type Swapped struct {
 // CallProgress is the Progress of a call and of its items.
 type CallProgress struct {
 	Lineage string // of the state in which it was made
+	Route   string // that the call's path led to; set by the node that follows it
 	Spent   bool   // the call has ended its token after the last use
 
 	own   Progress
@@ -103,7 +104,7 @@ func (p *CallProgress) add(item uint32, cmd Command, r *Result) bool {
 func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
 	switch m := cmd.(type) {
 	case *command.Renew:
-		if !m.Final {
+		if !m.Final || p.Done != nil {
 			p.Done = r
 		}
 	case *command.RenewToken, *command.OpenJob, *command.RevokeFound:

@@ -13,7 +13,7 @@ import (
 
 // Encode returns the progress in the form for another node. Of each Result it keeps what responses need.
 func (p *CallProgress) Encode() ([]byte, error) {
-	m := &command.CallProgress{Lineage: p.Lineage, Spent: p.Spent, Items: []*command.Progress{progressRecord(0, p.own)}}
+	m := &command.CallProgress{Lineage: p.Lineage, Route: p.Route, Spent: p.Spent, Items: []*command.Progress{progressRecord(0, p.own)}}
 	for item, of := range p.items {
 		m.Items = append(m.Items, progressRecord(item, of))
 	}
@@ -26,7 +26,7 @@ func DecodeProgress(data []byte) (*CallProgress, error) {
 	if err := proto.Unmarshal(data, &m); err != nil {
 		return nil, err
 	}
-	p := &CallProgress{Lineage: m.Lineage, Spent: m.Spent}
+	p := &CallProgress{Lineage: m.Lineage, Route: m.Route, Spent: m.Spent}
 	for _, rec := range m.Items {
 		p.put(rec.Item, progressFrom(rec))
 	}

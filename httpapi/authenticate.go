@@ -57,7 +57,7 @@ type tokenHolder struct {
 // authenticate looks up the token in a sufficiently new state, so that a follower that lags does not accept a revoked one.
 // Missing, invalid, expired and revoked tokens go through the same steps and get the same response (T2, T29).
 func (a *authenticator) authenticate(c *call) error {
-	if c.progress() != nil && c.item == nil && c.route != nil && c.route.finish == 0 {
+	if c.progress() != nil && c.item == nil && c.route != nil && c.route.name() != c.progress().Route {
 		return errOutcomeUnknown // its path leads to something else than in the earlier attempts
 	}
 	if c.needsNoToken() {

@@ -24,10 +24,11 @@ const electionTime = 200 * time.Millisecond
 // failover is two nodes with one state, whose leader n1 is lost at a point that the test chooses.
 type failover struct {
 	*rig
-	nodes   map[string]*node
-	servers map[string]*httpapi.Server
-	entry   string // the node that clients reach
-	next    string // the leader after n1
+	nodes    map[string]*node
+	servers  map[string]*httpapi.Server
+	entry    string // the node that clients reach
+	next     string // the leader after n1
+	election time.Duration
 
 	struck       atomic.Bool
 	loseResponse atomic.Bool // of the next forwarded request
@@ -36,7 +37,7 @@ type failover struct {
 
 func newFailover(t *testing.T, entry, next string, more ...backend.Backend) *failover {
 	r := newRigWith(t, lessortest.Options{Backends: append(more, lock.New(), approle.New(), userpass.New())})
-	f := &failover{rig: r, entry: entry, next: next}
+	f := &failover{rig: r, entry: entry, next: next, election: electionTime}
 	second := &node{id: "n2", world: r.World, state: r.State, leader: "n1", term: 1}
 	f.nodes = map[string]*node{"n1": r.node, "n2": second}
 	f.servers = map[string]*httpapi.Server{"n1": r.server, "n2": r.serverOf(second, r.NewCore(nil))}
@@ -80,13 +81,13 @@ func (f *failover) loseAt(n int, outcome lessortest.Outcome) {
 	})
 }
 
-// depose ends the leadership, and begins the next one after electionTime.
+// depose ends the leadership, and begins the next one after an election.
 func (f *failover) depose() {
 	f.struck.Store(true)
 	for _, n := range f.nodes {
 		n.change(func(n *node) { n.leader, n.ready = "", false })
 	}
-	time.AfterFunc(electionTime, func() {
+	time.AfterFunc(f.election, func() {
 		f.Proposer.Elect()
 		if do := f.afterwards; do != nil {
 			f.afterwards = nil

@@ -40,6 +40,7 @@ type continuation struct {
 	itemRefusal   error           // why a batch that is partly committed is no longer allowed; its other items get this error
 
 	// Only on the node that the client reached:
+	route        *route // of the first attempt
 	followed     *fsm.FollowedCall
 	refusedSince time.Time // when the leader of term first refused an attempt; zero if it has not
 }
@@ -61,14 +62,14 @@ func (i *interruption) Unwrap() error {
 
 // finisher continues calls after a failover. It is safe for concurrent use.
 type finisher struct {
-	node    forwardingNode
-	state   *fsm.State
-	core    *core.Core
-	leaders *leaderWatch
-	closing context.Context // ends when this node stops
-	now     func() time.Time
-	hold    time.Duration // how long to wait for a leader
-	metrics *metrics
+	node      forwardingNode
+	state     *fsm.State
+	core      *core.Core
+	leaders   *leaderWatch
+	closing   context.Context // ends when this node stops
+	now       func() time.Time
+	elections *electionWatch
+	metrics   *metrics
 
 	hasLevel atomic.Bool // the cluster has reached feature.FinishedCalls, and never goes back
 }
@@ -88,7 +89,7 @@ func (f *finisher) aim(c *call, term uint64) (err error) {
 }
 
 func (f *finisher) follow(row *route) (_ *continuation, err error) {
-	k := new(continuation)
+	k := &continuation{route: row}
 	if row.finish == finishedWithToken {
 		if k.bearer, err = f.core.Tokens.NewBearer(); err != nil {
 			return nil, err
@@ -170,6 +171,7 @@ func (f *finisher) next(c *call, stop *interruption) error {
 	}
 	f.metrics.interrupted.WithLabelValues(resultContinued).Inc()
 	if progress.Begun() {
+		progress.Route = c.continuation.route.name()
 		c.continuation.earlier = progress
 	}
 	return nil
@@ -180,7 +182,7 @@ func (f *finisher) pause(c *call, stop *interruption) error {
 	if c.continuation.refusedSince.IsZero() {
 		c.continuation.refusedSince = f.now()
 	}
-	if f.now().Sub(c.continuation.refusedSince) > f.hold {
+	if f.now().Sub(c.continuation.refusedSince) > f.elections.limit() {
 		return stop
 	}
 	select {
@@ -193,16 +195,22 @@ func (f *finisher) pause(c *call, stop *interruption) error {
 }
 
 // awaitLaterTerm reports whether this node has applied a later term than that of a call's attempt. It waits for the election as long
-// as a new request would, and as long again for the new leader's first entries.
+// as a new request would, and somewhat longer for the new leader's first entries.
 func (f *finisher) awaitLaterTerm(c *call) bool {
-	term := f.state.DuringTerm(c.continuation.term)
-	ends := func(limit time.Duration) bool {
+	term, begin := f.state.DuringTerm(c.continuation.term), f.now().Add(-f.leaders.lost(f.now()))
+	for term.Err() == nil && c.ctx.Err() == nil {
+		left := f.elections.limit() - f.now().Sub(begin)
+		if f.node.LeaderID() != "" && f.node.Term() > c.continuation.term {
+			left += f.elections.hold
+		}
+		if left <= 0 {
+			break
+		}
 		select {
 		case <-term.Done():
-		case <-time.After(limit):
+		case <-time.After(min(left, majorityPoll)):
 		case <-c.ctx.Done():
 		}
-		return term.Err() != nil
 	}
-	return ends(f.hold-f.leaders.lost(f.now())) || f.node.LeaderID() != "" && f.node.Term() > c.continuation.term && ends(f.hold)
+	return term.Err() != nil
 }

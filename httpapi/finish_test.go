@@ -110,6 +110,28 @@ func TestTheWaiterOfADeadNodeGetsNothing(t *testing.T) {
 	})
 }
 
+// One call is in progress when the leader is lost, and one arrives afterwards.
+func TestL14_ASlowElectionIsAwaitedOnlyWithAMajority(t *testing.T) {
+	for majority, statuses := range map[bool][2]int{true: {200, 200}, false: {504, 503}} {
+		withFailover(t, func(t *testing.T, f *failover) {
+			f.election = 3 * time.Second
+			f.nodes["n2"].change(func(n *node) { n.alone = !majority })
+			f.loseResponse.Store(true)
+			issue := func() reply { return f.ask("POST", "plain/a", "root", "") }
+			first := later(issue)
+			synctest.Wait()
+			f.servers["n2"].Open(f.listen(), nil)
+			begin := time.Now()
+			want(t, "the new call", issue(), statuses[1])
+			want(t, "the call in progress", <-first, statuses[0])
+			if took := time.Since(begin); !majority && took > 2*time.Second {
+				t.Errorf("they were refused after %v", took)
+			}
+			time.Sleep(f.election)
+		})
+	}
+}
+
 func TestWhereTheOutcomeStaysUnknown(t *testing.T) {
 	const unknown = "it may have happened"
 	reload := func(f *failover) {

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
@@ -218,4 +219,59 @@ func TestAContinuedRevocationReportsTheFirstFailure(t *testing.T) {
 		f.afterwards = f.Settle
 		want(t, "revoke", f.ask("POST", "sys/leases/revoke/"+id, "root", `{"sync":true}`), 400)
 	})
+}
+
+// The target refuses a renewal that shortens the lease, which is then no longer renewable.
+func TestAContinuedRenewalSaysThatItWasTheLast(t *testing.T) {
+	for _, lose := range []bool{false, true} {
+		t.Run(fmt.Sprint(lose), func(t *testing.T) {
+			withFailover(t, func(t *testing.T, f *failover) {
+				id := f.must("GET", "db/creds/r?ttl=1h", "").str("lease_id")
+				f.Fake.Inject(fake.Fault{Action: fake.Renew, Err: backend.ErrRefused})
+				f.loseResponse.Store(lose)
+				got := f.must("POST", "sys/leases/renew/"+id, `{"increment":600}`)
+				if got.body["renewable"] != false {
+					t.Errorf("got %s, and the lease has renewable=%v", got.text, f.Lease(id).Renewable)
+				}
+			})
+		})
+	}
+}
+
+// The path of a committed issuance leads to another route that is continued too: a namespace has taken the place of its mount.
+func TestACommittedCallReachesNoOtherRoute(t *testing.T) {
+	for name, c := range map[string]struct{ path, body string }{
+		"a write":   {"plain/sys/leases/revoke-prefix/own", ""},
+		"a preview": {"plain/sys/leases/revoke-prefix/own", `{"preview":true}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFailover(t, func(t *testing.T, f *failover) {
+				token := f.policyToken("app", `path "plain/*" { capabilities = ["update"] }`)
+				f.loseAt(0, lessortest.LoseAfter)
+				f.atNext([3]string{"POST", "sys/namespaces/plain", ""}, [3]string{"POST", "plain/sys/mounts/own", `{"type":"lease"}`},
+					[3]string{"POST", "plain/own/secret-name", ""})
+				create := f.afterwards
+				f.afterwards = func() {
+					disabled := make(chan error, 1)
+					go func() {
+						_, err := f.Mounts.Disable(t.Context(), "", "plain/")
+						disabled <- err
+					}()
+					synctest.Wait()
+					f.Settle()
+					if err := <-disabled; err != nil {
+						t.Error(err)
+					}
+					create()
+				}
+				got := f.ask("POST", c.path, token, c.body)
+				if !f.struck.Load() {
+					t.Fatalf("the first attempt has issued nothing: %d %s", got.status, got.text)
+				}
+				if got.status < 300 || got.status == 500 {
+					t.Errorf("a token without sudo has got %d %s", got.status, got.text)
+				}
+			})
+		})
+	}
 }

@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -80,38 +81,45 @@ func TestARefusalDuringTheHandOverNamesNoRestore(t *testing.T) {
 	})
 }
 
-// oneHolderAPI gives every role of the fake engine max_holders=1, a wait, and a TTL that the test can change.
-type oneHolderAPI struct {
+// changingRole gives every role of the fake engine a wait, and a max_holders and a TTL that the test can change.
+type changingRole struct {
 	backend.API
-	ttl *atomic.Int64
+	holders, ttl atomic.Int64
 }
 
-func (a oneHolderAPI) Prepare(ctx context.Context, req *backend.Request) (*backend.Plan, error) {
+func (a *changingRole) Prepare(ctx context.Context, req *backend.Request) (*backend.Plan, error) {
 	plan, err := a.API.Prepare(ctx, req)
 	if err == nil {
-		plan.Exclusive = &backend.Exclusive{Limit: 1, Wait: 50 * time.Second}
+		plan.Exclusive = &backend.Exclusive{Limit: int(a.holders.Load()), Wait: 50 * time.Second}
 		plan.DefaultTTL, plan.MaxTTL = time.Duration(a.ttl.Load()), time.Duration(a.ttl.Load())
 	}
 	return plan, err
 }
 
-// The role is narrowed during the wait. The leader notices that after the grant, and is lost before it can take the intent back.
-func TestAContinuedWaiterGetsNothingOfAnOutdatedRole(t *testing.T) {
+// waitThroughChange fills a role, changes it while a call waits, and ends one holder. The leader grants an intent, notices the change,
+// and in one of the two runs is lost before it can take the intent back.
+func waitThroughChange(
+	t *testing.T, holders int64, change func(*changingRole), check func(*testing.T, *failover, reply), edit ...func(*http.Request),
+) {
 	for _, lose := range []bool{false, true} {
 		t.Run(fmt.Sprint(lose), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var ttl atomic.Int64
-				ttl.Store(int64(time.Hour))
 				engine := fake.New().Spec()
-				engine.Type, engine.API = "limited", oneHolderAPI{engine.API, &ttl}
+				role := &changingRole{API: engine.API}
+				role.holders.Store(holders)
+				role.ttl.Store(int64(time.Hour))
+				engine.Type, engine.API = "limited", role
 				f := newFailover(t, "n2", "n1", engine)
 				f.Enable("one/", "limited", lease.MountConfig{})
-				held := f.must("GET", "one/creds/r", "").str("lease_id")
-				waiter := later(func() reply { return f.ask("GET", "one/creds/r", "root", "") })
+				var held string
+				for range holders {
+					held = f.must("GET", "one/creds/r", "").str("lease_id")
+				}
+				waiter := later(func() reply { return f.ask("GET", "one/creds/r", "root", "", edit...) })
 				f.awaitWaiters(1)
-				ttl.Store(int64(time.Minute))
+				change(role)
 				f.Proposer.Fault(func(cmd fsm.Command) lessortest.Outcome {
-					if _, leaves := cmd.(*command.Leave); !leaves || !lose {
+					if _, leaves := cmd.(*command.Leave); !leaves || !lose || f.struck.Load() {
 						return lessortest.Commit
 					}
 					f.depose()
@@ -119,10 +127,29 @@ func TestAContinuedWaiterGetsNothingOfAnOutdatedRole(t *testing.T) {
 				})
 				f.must("POST", "sys/leases/revoke/"+held, "")
 				f.Settle()
-				if got := <-waiter; got.status == 200 && fmt.Sprint(got.body["lease_duration"]) != "60" {
-					t.Errorf("the role allows a minute, and the waiter has got %s", got.text)
-				}
+				check(t, f, <-waiter)
 			})
 		})
 	}
+}
+
+func shortenRole(role *changingRole) { role.ttl.Store(int64(time.Minute)) }
+
+func TestAContinuedWaiterFollowsALoweredMaxHolders(t *testing.T) {
+	lower := func(role *changingRole) { role.holders.Store(1) }
+	waitThroughChange(t, 2, lower, func(t *testing.T, f *failover, got reply) {
+		if got.status == 200 {
+			t.Errorf("the role has max_holders=1 and %d holders: %s", f.count("one/"), got.text)
+		}
+	})
+}
+
+func TestAContinuedWaiterGetsNothingOfAnOutdatedRole(t *testing.T) {
+	check := func(t *testing.T, _ *failover, got reply) {
+		if got.status == 200 && fmt.Sprint(got.body["lease_duration"]) != "60" {
+			t.Errorf("the role allows a minute, and the waiter has got %s", got.text)
+		}
+	}
+	waitThroughChange(t, 1, shortenRole, check)
+	waitThroughChange(t, 1, shortenRole, check, header("Idempotency-Key", "k"))
 }

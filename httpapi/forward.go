@@ -59,6 +59,8 @@ type forwardingNode interface {
 	IsSilent(id string) bool
 	// LeaderChanged returns a channel that is closed when LeaderID, Ready or IsSilent may have a new result.
 	LeaderChanged() <-chan struct{}
+	// MajorityResponds reports whether this node reaches enough voters for an election.
+	MajorityResponds(ctx context.Context) bool
 	// DialPeer connects to a member's listener for forwarded requests.
 	DialPeer(ctx context.Context, id string) (net.Conn, error)
 }
@@ -73,6 +75,7 @@ type forwarder struct {
 	readAhead int64 // bytes of a response that are read before it is passed on, if the call can be continued
 	finish    *finisher
 
+	elections   electionWatch
 	leaders     leaderWatch
 	small       multiplex.Client         // to the leader's listener for peers, for small requests
 	waiting     multiplex.Client         // the same, for those that wait for a lock
@@ -90,6 +93,7 @@ func newForwarder(
 	f := &forwarder{
 		node: node, understands: understands, now: now, log: log, leaderTimeout: leaderTimeout, dials: make(chan struct{}, maxDials),
 	}
+	f.elections.node, f.elections.now, f.elections.hold = node, now, leaderTimeout
 	f.small.Dial = func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
 	f.waiting.Dial, f.waiting.MaxCalls = f.small.Dial, maxWaiting
 	f.transport, f.targetCalls = f.newTransport(maxPeers), f.newTransport(maxForwarded)
@@ -211,7 +215,7 @@ func (f *forwarder) reachLeader(c *call) error {
 			}
 		}
 		pause := leaderPause + rand.N(leaderPause)
-		if f.now().Sub(begin)+pause > f.leaderTimeout {
+		if f.now().Sub(begin)+pause > f.elections.limit() {
 			return errNoLeader
 		}
 		select {

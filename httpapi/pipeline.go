@@ -108,7 +108,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 	forward.readAhead = readAheadFor(cfg.MemoryLimit)
 	forward.finish = &finisher{
 		node: cfg.Node, state: cfg.State, core: cfg.Core, leaders: &forward.leaders, closing: forward.streams.closing,
-		now: cfg.Now, hold: cfg.ForwardHold, metrics: m,
+		now: cfg.Now, elections: &forward.elections, metrics: m,
 	}
 	locate := &locator{state: cfg.State, engines: cfg.Core.Router}
 	p := &pipeline{

@@ -74,6 +74,12 @@ func (n *node) IsSilent(id string) bool        { n.mu.Lock(); defer n.mu.Unlock(
 func (n *node) LeaderChanged() <-chan struct{} { return nil }
 func (n *node) StateAge() time.Duration        { n.mu.Lock(); defer n.mu.Unlock(); return n.age }
 
+func (n *node) MajorityResponds(context.Context) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.alone
+}
+
 func (n *node) ReadIndex(ctx context.Context) (lease.Time, error) {
 	n.mu.Lock()
 	hook, alone := n.onReading, n.alone

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -91,6 +92,11 @@ const (
 	queuedOrPreview = "200w 200 202 204"
 	doneOrPreview   = "200w 200 204"
 )
+
+// name tells routes apart that can be continued after a failover.
+func (r *route) name() string {
+	return r.path + " " + strconv.Itoa(int(r.class)) + " " + strconv.Itoa(int(r.finish))
+}
 
 // access is what a route requires of its caller in addition to the method's capability.
 type access uint8

@@ -192,6 +192,7 @@ func (s *Server) Open(api, peers net.Listener) {
 	s.stop = cancel
 	s.mu.Unlock()
 	s.start(func() { s.watchLeader(ctx) })
+	s.start(func() { s.pipeline.forward.elections.run(ctx) })
 	s.start(func() { s.pipeline.limits.exchange(ctx) })
 	api = limitConnections(api)
 	if s.tls != nil {
@@ -211,7 +212,7 @@ func (s *Server) watchLeader(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		changed := forward.node.LeaderChanged()
-		forward.leaders.update(s.node.LeaderID(), forward.node.IsSilent, s.now(), forward.leaderTimeout)
+		forward.leaders.update(s.node.LeaderID(), forward.node.IsSilent, s.now(), forward.elections.limit())
 		select {
 		case <-ctx.Done():
 			forward.leaders.endAll()

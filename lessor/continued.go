@@ -44,14 +44,18 @@ func (l *Lessor) unfinished(r engines.Request, earlier fsm.Progress) (le *lease.
 // finish creates the credential for a lease of an earlier attempt. A request that has waited for its turn gets none if its role has
 // changed, as in stillWanted.
 func (i *issue) finish(ctx context.Context, le *lease.Lease) (*Issued, error) {
-	if i.plan.Exclusive != nil && le.Status == lease.Pending {
-		internal, err := i.l.barrier.OpenInternal(le)
-		if err != nil {
-			return nil, err
-		}
-		if !bytes.Equal(internal, i.plan.Internal) || le.MaxTTL != i.plan.MaxTTL || le.TTL != cmp.Or(i.plan.TTL, i.plan.DefaultTTL) {
-			return nil, errRoleChanged
-		}
+	if i.plan.Exclusive == nil || le.Status != lease.Pending {
+		return i.repeat(ctx, le)
+	}
+	internal, err := i.l.barrier.OpenInternal(le)
+	if err != nil {
+		return nil, err
+	}
+	var n lease.Tally
+	i.l.replica.Read(func(v *fsm.View) { n = v.RoleCounts(le.MountID, le.Role) })
+	sameTerms := le.MaxTTL == i.plan.MaxTTL && le.TTL == cmp.Or(i.plan.TTL, i.plan.DefaultTTL) && le.Renewable == i.plan.Renewable
+	if !sameTerms || !bytes.Equal(internal, i.plan.Internal) || n.Of(lease.Pending)+n.Of(lease.Active) > i.plan.Exclusive.Limit {
+		return nil, errRoleChanged
 	}
 	return i.repeat(ctx, le)
 }

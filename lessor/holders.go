@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/engines"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 var errRoleChanged = lease.Errorf(lease.Unavailable, "the role was changed while the request waited: nothing was created, try again")
@@ -26,6 +27,9 @@ func (l *Lessor) issueInTurn(ctx context.Context, r engines.Request, p *plannedI
 	i, err := l.newIssue(r, got.plan)
 	if err != nil {
 		return nil, err
+	}
+	if got.lease.ID == replica.Earlier(ctx).LeaseID {
+		return i.finish(ctx, got.lease)
 	}
 	if got.lease.ID != i.id {
 		return i.repeat(ctx, got.lease)

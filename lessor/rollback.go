@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/replica"
 )
 
 // supportsIssueFencing reports whether the log can distinguish several callers that ask a target for the same lease with
@@ -53,7 +54,8 @@ func (i *issue) clean(ctx context.Context, cmd fsm.Command) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	_, err := i.l.replica.Propose(ctx, cmd)
-	if err != nil && !errors.Is(err, lease.ErrSuperseded) {
+	continued := replica.InAttempt(ctx) && errors.Is(err, lease.ErrNotLeader)
+	if err != nil && !errors.Is(err, lease.ErrSuperseded) && !continued {
 		i.l.log.Warn("an unfinished issuance will be rolled back at its deadline", "mount", i.r.Mount.Path, "role", i.plan.Role, "err", err)
 	}
 	return err

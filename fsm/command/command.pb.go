@@ -8263,6 +8263,7 @@ type CallProgress struct {
 	Lineage       string                 `protobuf:"bytes,1,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	Items         []*Progress            `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
 	Spent         bool                   `protobuf:"varint,3,opt,name=spent,proto3" json:"spent,omitempty"`
+	Route         string                 `protobuf:"bytes,4,opt,name=route,proto3" json:"route,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8316,6 +8317,13 @@ func (x *CallProgress) GetSpent() bool {
 		return x.Spent
 	}
 	return false
+}
+
+func (x *CallProgress) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
 }
 
 type Progress struct {
@@ -9418,11 +9426,12 @@ const file_command_proto_rawDesc = "" +
 	"\x06labels\x18\a \x03(\v2\x17.leasehold.command.PairR\x06labels\x12\x1e\n" +
 	"\n" +
 	"unattended\x18\b \x01(\bR\n" +
-	"unattended\"q\n" +
+	"unattended\"\x87\x01\n" +
 	"\fCallProgress\x12\x18\n" +
 	"\alineage\x18\x01 \x01(\tR\alineage\x121\n" +
 	"\x05items\x18\x02 \x03(\v2\x1b.leasehold.command.ProgressR\x05items\x12\x14\n" +
-	"\x05spent\x18\x03 \x01(\bR\x05spent\"\xb0\x02\n" +
+	"\x05spent\x18\x03 \x01(\bR\x05spent\x12\x14\n" +
+	"\x05route\x18\x04 \x01(\tR\x05route\"\xb0\x02\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\rR\x04item\x12,\n" +
 	"\x04used\x18\x02 \x01(\v2\x18.leasehold.command.TokenR\x04used\x124\n" +

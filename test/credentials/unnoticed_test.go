@@ -43,7 +43,7 @@ func TestUnnoticedFailover(t *testing.T) {
 	t.Run("PostgreSQL", func(t *testing.T) {
 		r := startFaultRun(t)
 		e := r.engine("database", dbtest.StartPostgres(t), nil)
-		e.connect(map[string]any{"max_open_connections": 16})
+		e.connect(map[string]any{"max_open_connections": 12})
 		// Without the pause, hardly any fault would interrupt a transaction.
 		e.roleFields["creation_statements"] = append([]string{"SELECT pg_sleep(0.1)"}, statements...)
 		r.play(r.loginClients(e, time.Second))

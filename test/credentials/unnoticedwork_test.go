@@ -182,6 +182,7 @@ func (c *plainClient) logIn(s *secretID) {
 // loginClients returns the work of clients that lease logins at a target. Each has a role of its own. A login is tried and revoked
 // when the leader that may have begun to create it runs again, which is two faults later at the latest.
 func (r *faultRun) loginClients(e *engine, pace time.Duration) (clients []func()) {
+	trying := make(chan struct{}, 8) // the server has few connections beside the pools of three nodes
 	for i := range plainClients + keyedClients {
 		c, role := r.newClient(i, pace/2), fmt.Sprint("c", i)
 		e.role(role, 4*time.Hour)
@@ -195,7 +196,9 @@ func (r *faultRun) loginClients(e *engine, pace time.Duration) (clients []func()
 				}
 			}
 			if len(mine) > 0 && rounds[0]+2 <= c.currentRound() {
+				trying <- struct{}{}
 				e.wantLogin(c.t, mine[0], true)
+				<-trying
 				c.revokeLease("revoke", mine[0].id)
 				mine, rounds = mine[1:], rounds[1:]
 			}
