@@ -135,9 +135,8 @@ func TestL14_ASlowElectionIsAwaitedOnlyWithAMajority(t *testing.T) {
 func TestWhereTheOutcomeStaysUnknown(t *testing.T) {
 	const unknown = "it may have happened"
 	reload := func(f *failover) {
-		var saved bytes.Buffer
-		if err := f.State.Snapshot().Write(&saved); err != nil || f.State.Restore(&saved) != nil {
-			f.t.Error("the state cannot be saved and loaded")
+		if err := f.Proposer.Reload(); err != nil {
+			f.t.Error(err)
 		}
 	}
 	for name, c := range map[string]struct {

@@ -1,7 +1,6 @@
 package httpapi_test
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -112,11 +111,7 @@ func TestTheOldNameOfACredentialTakesNoQuota(t *testing.T) {
 		f.loseAt(1, lessortest.LoseBefore)
 		want(t, "issue", f.ask("GET", "db/creds/r", token, ""), 200)
 		before := fmt.Sprint(f.must("GET", "sys/quotas/lease-count/q", "").data())
-		var saved bytes.Buffer
-		if err := f.State.Snapshot().Write(&saved); err != nil {
-			t.Fatal(err)
-		}
-		if err := f.State.Restore(&saved); err != nil {
+		if err := f.Proposer.Reload(); err != nil {
 			t.Fatal(err)
 		}
 		if after := fmt.Sprint(f.must("GET", "sys/quotas/lease-count/q", "").data()); after != before {

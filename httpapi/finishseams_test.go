@@ -83,7 +83,7 @@ func TestS26_WhatTheFirstLeaderTookBackIsNotDelivered(t *testing.T) {
 					f.exhaust()
 					return lessortest.Commit
 				})
-				f.afterwards = func() { f.Proposer.Fault(nil); f.collector.start() }
+				time.AfterFunc(electionTime/2, f.collector.start)
 				f.loseResponse.Store(true)
 				method := "POST"
 				if path == "db/creds/r" {

@@ -1,6 +1,7 @@
 package lessortest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"sync"
@@ -91,6 +92,17 @@ func (p *Proposer) Elect() {
 	p.outcome = nil
 	p.term++
 	p.apply(&command.Epoch{Term: p.term, Leader: "n1"})
+}
+
+// Reload replaces the state by its own snapshot, between two entries.
+func (p *Proposer) Reload() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var saved bytes.Buffer
+	if err := p.state.Snapshot().Write(&saved); err != nil {
+		return err
+	}
+	return p.state.Restore(&saved)
 }
 
 // Term returns the term of the current leadership.
