@@ -54,7 +54,7 @@ func (c *core) roleRefusal(m *command.Acquire) *lease.Error {
 			why += ", once the hold is released"
 		}
 	case living+ending < int(m.Limit):
-		why = keptForWaiter
+		why = heldForWaiter
 	case ending > 0:
 		why += fmt.Sprintf(". Ended leases whose credentials are not destroyed yet: %d", ending)
 		switch {

@@ -159,7 +159,7 @@ func (c *core) grant(r *Result, l locks.Lock, w *locks.Waiter) {
 	c.holdersChanged(l.With(*r.Slot))
 }
 
-const keptForWaiter = "it is kept for an earlier waiter, whose call is on its way to the new leader"
+const heldForWaiter = "it is kept for an earlier waiter, whose call is on its way to the new leader"
 
 // refusal says why a request gets no slot. It names the slot that ends first.
 func (c *core) refusal(l locks.Lock, m *command.Acquire) *lease.Error {
@@ -171,7 +171,7 @@ func (c *core) refusal(l locks.Lock, m *command.Acquire) *lease.Error {
 	switch {
 	case c.grantsFrom(m) > c.now:
 	case len(l.Slots) < max(l.Limit, 1):
-		why = keptForWaiter
+		why = heldForWaiter
 	default:
 		first := l.Slots[0]
 		for _, p := range l.Slots {
