@@ -118,7 +118,12 @@ func (h indexedHistory) auditStale() (wrong []violation) {
 // auditTarget checks the calls to the target. Nothing is destroyed before its end unless somebody revoked it (S2). A name always
 // belongs to the same lease (S13), and each destruction has a fencing index (S14). Only a leader destroys (S24).
 func (h indexedHistory) auditTarget() (wrong []violation) {
-	owner := make(map[string]string)
+	owner, delivered := make(map[string]string), make(map[string]bool)
+	for _, o := range h.Ops {
+		if o.Kind == kIssue && o.Out == ok {
+			delivered[o.Name] = true
+		}
+	}
 	for _, e := range h.Events {
 		if e.Action != string(fake.Create) && e.Action != string(fake.Destroy) || e.Done {
 			continue
@@ -127,8 +132,10 @@ func (h indexedHistory) auditTarget() (wrong []violation) {
 			wrong = append(wrong,
 				violation{guarantee, fmt.Sprintf("at %v %s of %s (%s): ", e.At, e.Action, e.Name, e.ID) + fmt.Sprintf(format, args...)})
 		}
+		// A name that an issuance has left for a new one is destroyed under a lease of its own.
+		left := e.Action == string(fake.Destroy) && e.ID != "" && e.ID != owner[e.Name] && !delivered[e.Name]
 		switch first := owner[e.Name]; {
-		case e.ID == "": // an orphan has no lease
+		case e.ID == "", left: // an orphan has no lease
 		case first == "":
 			owner[e.Name] = e.ID
 		case first != e.ID:
@@ -144,7 +151,7 @@ func (h indexedHistory) auditTarget() (wrong []violation) {
 			bad("S24", "node %s does not lead", e.Node)
 		}
 		book := h.books[owner[e.Name]]
-		if book != nil && !revoked(book, e.At) && e.At < earliestEnd(book, e.At)-epsilon {
+		if book != nil && !left && !revoked(book, e.At) && e.At < earliestEnd(book, e.At)-epsilon {
 			bad("S2", "its end is not before %v:\n%s", earliestEnd(book, e.At), listing(book))
 		}
 	}

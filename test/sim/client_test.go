@@ -306,7 +306,7 @@ func (c *client) lookup(ctx context.Context, l *life, id string, stale bool) {
 // hasCredential reports whether the credential of a lease exists at the target.
 func (s *sim) hasCredential(id string) bool {
 	s.mu.Lock()
-	name := s.names[id]
+	name := s.names[id].Name
 	s.mu.Unlock()
 	return name != "" && slices.Contains(s.target.Living(), name)
 }

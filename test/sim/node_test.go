@@ -102,8 +102,8 @@ type sim struct {
 	rng    *rand.Rand // for latencies; the order of its use does not depend on the seed alone
 	hosts  []*host
 	keys   seal.StaticKeys
-	leases []string          // acknowledged leases, oldest first
-	names  map[string]string // names at the target, by lease
+	leases []string         // acknowledged leases, oldest first
+	names  map[string]event // the creation with the highest fencing index, by lease
 	hist   history
 	lives  int
 }
@@ -141,7 +141,7 @@ const (
 )
 
 func newSim(seed uint64, opts options) (*sim, error) {
-	s := &sim{opts: opts, seed: seed, start: time.Now(), target: fake.New(), names: make(map[string]string)}
+	s := &sim{opts: opts, seed: seed, start: time.Now(), target: fake.New(), names: make(map[string]event)}
 	s.rng = rand.New(rand.NewPCG(seed, 1))
 	if seed%2 == 0 {
 		s.target.IgnoreFences()
@@ -419,7 +419,7 @@ func (s *sim) note(e event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hist.Events = append(s.hist.Events, e)
-	if e.Action == string(fake.Create) && e.ID != "" {
-		s.names[e.ID] = e.Name
+	if e.Action == string(fake.Create) && e.ID != "" && e.Fence >= s.names[e.ID].Fence {
+		s.names[e.ID] = e
 	}
 }
