@@ -238,7 +238,8 @@ type Plan struct {
 	Target   bool
 	Internal []byte
 	// ExternalName makes the name of the object from the cluster's mark, which the name must contain, and the random part of the
-	// lease ID, which makes the name unique. Nil means DefaultName.
+	// lease ID, which makes the name unique. A second name for the same lease has a dash and a tag at the end of mark. Nil means
+	// DefaultName.
 	ExternalName func(mark, random string) string
 	Warnings     []string
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,9 @@ func TestS25_ALateCreationOverwritesNothing(t *testing.T) {
 				f.Fake.Add(old, f.Clock.Wall())
 				f.Clock.Advance(lessor.DefaultIntentDeadline)
 				f.Settle()
+				if name := f.Lease(got.str("lease_id")).ExternalName(); !strings.HasSuffix(name, "-"+path.Base(got.str("lease_id"))) {
+					t.Errorf("the name %s lacks the random part of the lease %s", name, got.str("lease_id"))
+				}
 				if living := f.Fake.Living(); !slices.Equal(living, []string{f.Lease(got.str("lease_id")).ExternalName()}) {
 					t.Errorf("the target has %v after the deadline, want only the credential of %s", living, got.text)
 				}

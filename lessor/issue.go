@@ -100,11 +100,14 @@ func (l *Lessor) planIssue(ctx context.Context, r engines.Request) (*plannedIssu
 
 // externalName returns the name of the credential at the target.
 func (p *plannedIssue) externalName() string {
-	name := p.plan.ExternalName
-	if name == nil {
-		name = backend.DefaultName
+	return nameOf(p.plan, backend.Mark(p.req.Cluster), p.random)
+}
+
+func nameOf(plan *backend.Plan, mark, random string) string {
+	if plan.ExternalName == nil {
+		return backend.DefaultName(mark, random)
 	}
-	return name(backend.Mark(p.req.Cluster), p.random)
+	return plan.ExternalName(mark, random)
 }
 
 // command returns the command that issues a lease without an external target.

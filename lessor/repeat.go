@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -124,7 +125,10 @@ func (i *issue) rename(cmd *command.Resume, le *lease.Lease) error {
 	if err != nil {
 		return err
 	}
-	cmd.ExternalName, cmd.LeftoverId = i.name, lease.NewID(le.Path(), random, le.Namespace)
+	if cmd.ExternalName, err = i.otherName(le); err != nil {
+		return err
+	}
+	cmd.LeftoverId = lease.NewID(le.Path(), random, le.Namespace)
 	if cmd.LeftoverInternal, err = i.l.sealInternal(cmd.LeftoverId, internal); err != nil {
 		return err
 	}
@@ -133,6 +137,24 @@ func (i *issue) rename(cmd *command.Resume, le *lease.Lease) error {
 	}
 	cmd.Internal, err = i.l.sealInternal(le.ID, internal)
 	return err
+}
+
+// nameTagLen is short, because MySQL allows only 32 characters in a name.
+const nameTagLen = 3
+
+// otherName returns a new name for the credential of a lease. It still has the lease's random part, by which people find the lease of a
+// login, and differs by a tag after the mark.
+func (i *issue) otherName(le *lease.Lease) (string, error) {
+	for {
+		tag, err := i.l.replica.RandomText(nameTagLen)
+		if err != nil {
+			return "", err
+		}
+		name := nameOf(i.plan, backend.Mark(i.req.Cluster)+"-"+tag, lease.RandomPart(le.ID))
+		if !strings.EqualFold(name, le.ExternalName()) {
+			return name, nil
+		}
+	}
 }
 
 // repeatable returns the lease if its credential may be created, for the first time or again.

@@ -23,6 +23,12 @@ func NewID(path, random, namespace string) string {
 	return id
 }
 
+// RandomPart returns the random part of an ID that NewID has made.
+func RandomPart(id string) string {
+	random, _, _ := strings.Cut(id[strings.LastIndexByte(id, '/')+1:], namespaceSep)
+	return random
+}
+
 // CheckPath returns an error that names the fault when p cannot be a lease ID or part of one. Each segment consists of
 // [A-Za-z0-9._:@=+-] and is not empty, "." or "..". The whole is at most MaxIDLen bytes long. p is checked as it is: nothing is
 // decoded or normalized.

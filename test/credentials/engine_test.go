@@ -223,7 +223,11 @@ func (e *engine) inventory(t testing.TB, role string) map[string]string {
 	found := make(map[string]string)
 	for _, name := range e.target.logins(t) {
 		if strings.Contains(name, "-"+role+"-lh-") {
-			found[name[strings.LastIndexByte(name, '-')+1:]] = name
+			random := name[strings.LastIndexByte(name, '-')+1:]
+			if found[random] != "" { // a lease that got a new name has left the old one
+				random = name
+			}
+			found[random] = name
 		}
 	}
 	return found

@@ -28,7 +28,7 @@ type ledger struct {
 	stop chan struct{}
 	wg   sync.WaitGroup
 
-	unknown atomic.Int64 // calls whose outcome is unknown
+	unknown atomic.Int64 // calls whose outcome is unknown: those at the node that was killed
 
 	mu   sync.Mutex // guards the fields below
 	held []*held
@@ -148,8 +148,10 @@ func killLeaders(t *testing.T, e *engine) {
 	l.audit()
 }
 
-// abandoned counts the intents that were resolved by their deadline or by their caller.
-func (c *cluster) abandoned() int { return c.logged(`msg="lease revoked"`, "cause=abandoned") }
+// abandoned counts the intents that were resolved by their deadline or by their caller, or continued under a new name.
+func (c *cluster) abandoned() int {
+	return c.logged(`msg="lease revoked"`, "cause=abandoned") + c.logged(`msg="lease revoked"`, "cause=renamed")
+}
 
 // exercised reports whether n issuances were interrupted, and whether a login was issued that will expire.
 func (l *ledger) exercised(n int) bool {
