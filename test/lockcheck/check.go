@@ -19,6 +19,9 @@ const (
 // keptFor is how long a waiter without a call surely keeps its place in the queue: the promised 10 s, less max_clock_skew.
 const keptFor = 8 * time.Second
 
+// awaitedFor is how long a queue surely waits for a call without a key after a failover: the promised second, less a margin.
+const awaitedFor = 900 * time.Millisecond
+
 // Violation is a broken rule, with its evidence.
 type Violation struct{ Rule, What string }
 
@@ -124,7 +127,8 @@ func (c *checker) checkTokens(grants []*Acquisition) {
 }
 
 // checkOrder checks that no acquisition is granted while one that was in the queue before its first call still waits. A waiter may be
-// passed over between two of its calls. all is sorted by the first call.
+// passed over between two of its calls, and one without a key when its node has not found a new leader within a second, which its caller
+// cannot see. all is sorted by the first call.
 func (c *checker) checkOrder(all []*Acquisition) {
 	for i, a := range all {
 		stays := a.stays()
@@ -140,7 +144,8 @@ func (c *checker) checkOrder(all []*Acquisition) {
 					continue
 				}
 				before := s.granted && b.Token < a.Token || b.last().Back < s.until
-				if before && b.grantedAfter() > s.from {
+				mayBeAway := a.Key == "" && b.last().Back > a.Calls[0].Sent+awaitedFor
+				if before && b.grantedAfter() > s.from && !mayBeAway {
 					c.report(RuleOrder, "the second has overtaken the first", a, b)
 				} else if s.granted && b.Token > a.Token {
 					c.tally.Ordered++

@@ -57,6 +57,13 @@ func TestCheckFindsPlantedBugs(t *testing.T) {
 		{"a token that JSON rounds", func(h history) { h[2].Token = 1 << 53 }, lockcheck.RuleTokens},
 		{"a place in the queue that a failover loses", overtake, lockcheck.RuleOrder},
 		{"a waiter that is forgotten", func(h history) { h[3].Calls[0] = call(lockcheck.Refused, 800, 2810, 2000) }, lockcheck.RuleOrder},
+		{"a waiter without a key that is overtaken", func(h history) {
+			h[3].Key, h[3].Token, h[3].Calls[0] = "", 40, call(lockcheck.Granted, 1700, 3010, 1300)
+			h[2].Calls[0] = call(lockcheck.Granted, 1800, 2510, 700)
+		}, lockcheck.RuleOrder},
+		{"a waiter without a key whose node may have been away for a second", func(h history) {
+			h[3].Key, h[3].Token, h[3].Calls[0] = "", 40, call(lockcheck.Granted, 800, 3010, 2200)
+		}, ""},
 		{"a waiter that is passed over between its calls", func(h history) {
 			overtake(h)
 			h[1].Calls[2] = call(lockcheck.Granted, 2100, 2510, 390)
