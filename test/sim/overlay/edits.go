@@ -34,6 +34,9 @@ var standardEdits = []edit{
 			"return replayPointerHash(*(*uintptr)(p), h) }\n" +
 			"\tif t.TFlag&abi.TFlagRegularMemory != 0 && !(replaying && t.Pointers()) {"},
 
+	// A process without a garbage collector spends a quarter of its time on page faults, unless it has huge pages.
+	{"runtime/mem_linux.go", "\tif debug.disablethp != 0 {", "\tif replaying { sysHugePageOS(v, n) } else if debug.disablethp != 0 {"},
+
 	// A select starts the timers of its channels in the order in which it locks them: by age instead of by address.
 	after("runtime/chan.go", "\tbubble   *synctestBubble", "; serial uintptr"),
 	after("runtime/chan.go", "\tc.dataqsiz = uint(size)", "; if replaying { replayChannels++; c.serial = replayChannels }"),
