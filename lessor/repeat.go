@@ -82,8 +82,9 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 		return i.create(ctx, le)
 	}
 	i.fence = le.Fence
-	made, err := i.callCreate(ctx, le, le.Remaining(now), le.ExternalName() == found.ExternalName())
-	ended := i.confirmActive(ctx, le, made) // in any case: a failed call may have created something
+	living := le.ExternalName() == found.ExternalName()
+	made, err := i.callCreate(ctx, le, le.Remaining(now), living)
+	ended := i.confirmActive(ctx, le, made, living) // in any case: a failed call may have created something
 	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}
@@ -196,10 +197,10 @@ func (i *issue) repeatable() (*lease.Lease, lease.Time, error) {
 // confirmActive checks that the lease did not end while its credential was created again, possibly after it had been
 // destroyed. It proposes an entry to be sure: a destruction claimed after that entry will find the new credential, and one
 // claimed before it is visible now.
-func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backend.Created) error {
+func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backend.Created, living bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), targetTimeout)
 	defer cancel()
-	done, err := i.reissueDone(made)
+	done, err := i.reissueDone(made, living)
 	if err != nil {
 		return err
 	}
@@ -236,9 +237,10 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key created has ended", le.ID)
 }
 
-// reissueDone returns the entry that records that the target has responded for a lease that was already active.
-func (i *issue) reissueDone(made *backend.Created) (fsm.Command, error) {
-	if !i.l.supportsIssueFencing() {
+// reissueDone returns the entry that records that the target has responded for a lease that was already active. If a credential
+// with a new name was not created, its creator does not count as done, so that the next repeat starts over under another name.
+func (i *issue) reissueDone(made *backend.Created, living bool) (fsm.Command, error) {
+	if !i.l.supportsIssueFencing() || made == nil && !living {
 		return &command.Tick{}, nil
 	}
 	done := &command.Complete{Id: i.id, Fence: i.fence}
