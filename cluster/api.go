@@ -27,8 +27,8 @@ func (n *Node) LeaderChanged() <-chan struct{} { return n.leaderChanges.next() }
 // IsSilent reports whether a node is the leader and has stopped answering, or was replaced in that state.
 func (n *Node) IsSilent(id string) bool { return n.silence.isSilent(id) }
 
-// MajorityResponds reports whether this node reaches enough voters for an election, itself included.
-func (n *Node) MajorityResponds(ctx context.Context) bool { return n.peers.majorityResponds(ctx) }
+// CouldElect reports whether this node reaches enough voters without a leader for an election, itself included.
+func (n *Node) CouldElect(ctx context.Context) bool { return n.elections.couldElect(ctx, n.status) }
 
 // APIAddr returns the address of a member's API, "" if it is not known.
 func (n *Node) APIAddr(id string) string {

@@ -5,11 +5,11 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/cluster/peer"
 )
 
 // turnsPerTimeout divides the heartbeat time-out into turns, each of which is enough for one election.
@@ -133,21 +133,26 @@ func poll(ctx context.Context, voters []raft.Server, ask question) (opinions []o
 	return opinions
 }
 
-// majorityResponds waits for the voters for at most majorityLimit. One that may not vote gives no term.
-func (p *peers) majorityResponds(ctx context.Context) bool {
+// couldElect reports whether a majority of the voters responds, may vote, and has no leader. A voter that has one refuses its vote.
+func (e *elections) couldElect(ctx context.Context, status *memberStatus) bool {
 	const majorityLimit = 250 * time.Millisecond
 	ctx, cancel := cancelAfter(ctx, majorityLimit)
 	defer cancel()
-	others := p.otherVoters()
-	voters := len(others)
-	responded := len(poll(ctx, others, func(ctx context.Context, s raft.Server) (opinion, bool) {
-		_, err := p.calls.Call(ctx, addrOf(s), peer.VerbTerm, nil)
-		return opinion{}, err == nil
-	}))
-	if p.isVoter() {
-		responded, voters = responded+1, voters+1
+	others := e.otherVoters()
+	var missing atomic.Int32
+	missing.Store(int32(len(others)/2 + 1))
+	if e.isVoter() {
+		missing.Store(int32((len(others) + 1) / 2))
 	}
-	return responded > voters/2
+	poll(ctx, others, func(ctx context.Context, s raft.Server) (opinion, bool) {
+		r, err := status.ask(ctx, s, nil)
+		votes := r.Health == nil || r.Health.Votes
+		if err == nil && votes && !r.hasLeader(e.heartbeat) && missing.Add(-1) == 0 {
+			cancel()
+		}
+		return opinion{}, false
+	})
+	return missing.Load() <= 0
 }
 
 // choose returns the voter whose turn it is, if enough agree. Two candidates would take each other's votes, so all nodes, also those

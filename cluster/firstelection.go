@@ -55,5 +55,5 @@ func (f *firstElection) waits() bool {
 func (f *firstElection) ask(ctx context.Context, voter raft.Server) (opinion, bool) {
 	r, err := f.status.ask(ctx, voter, nil)
 	votes := r.Health != nil && r.Health.Votes
-	return opinion{lastIndex: r.LastIndex, agrees: votes, hasLeader: r.Contact >= 0 && r.Contact < f.heartbeat}, err == nil
+	return opinion{lastIndex: r.LastIndex, agrees: votes, hasLeader: r.hasLeader(f.heartbeat)}, err == nil
 }

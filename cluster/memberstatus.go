@@ -79,6 +79,11 @@ type memberReport struct {
 	Leaderships []fsm.Leadership `json:"leaderships,omitempty"` // in its state at Applied; only the leader sends them, if asked
 }
 
+// hasLeader reports whether the member has heard from a leader, or has given its vote, within a heartbeat timeout.
+func (r memberReport) hasLeader(heartbeat time.Duration) bool {
+	return r.Contact >= 0 && r.Contact < heartbeat
+}
+
 // memberRequest is an optional body of VerbMember.
 type memberRequest struct {
 	Seen map[string]disk.Report `json:"seen,omitempty"`

@@ -10,8 +10,8 @@ const (
 	// electionFactor is by how much longer a request waits for a leader while a majority could elect one. An election by raft's own
 	// timeouts, with a split vote, takes longer than the usual wait.
 	electionFactor = 3
-	majorityPoll   = 400 * time.Millisecond // between two questions to the voters, and before the first
-	majorityAge    = 3 * majorityPoll       // for how long their responses count
+	majorityPoll   = 200 * time.Millisecond // between two questions to the voters
+	majorityAge    = time.Second            // for how long their responses count for a request that arrives later
 )
 
 // electionWatch knows how long a request should wait for a leader. It is safe for concurrent use.
@@ -20,12 +20,13 @@ type electionWatch struct {
 	now  func() time.Time
 	hold time.Duration // without a majority (L14)
 
-	majorityAt atomic.Pointer[time.Time] // when a majority last responded while there was no leader; nil: never
+	majorityAt atomic.Pointer[time.Time] // when a majority could last have elected a leader; nil: never
 }
 
-// limit returns how long a request may have waited for a leader by now.
-func (w *electionWatch) limit() time.Duration {
-	if at := w.majorityAt.Load(); at != nil && w.now().Sub(*at) < majorityAge {
+// limit returns how long a request may wait that began to wait at a time. It never shrinks: a leader that was just elected ends the
+// questions, and is not ready yet.
+func (w *electionWatch) limit(begin time.Time) time.Duration {
+	if at := w.majorityAt.Load(); at != nil && begin.Sub(*at) < majorityAge {
 		return electionFactor * w.hold
 	}
 	return w.hold
@@ -43,13 +44,13 @@ func (w *electionWatch) run(ctx context.Context) {
 				return
 			}
 		}
+		if w.node.CouldElect(ctx) {
+			w.majorityAt.Store(new(w.now()))
+		}
 		select {
 		case <-time.After(majorityPoll):
 		case <-ctx.Done():
 			return
-		}
-		if w.leaderless() && w.node.MajorityResponds(ctx) {
-			w.majorityAt.Store(new(w.now()))
 		}
 	}
 }

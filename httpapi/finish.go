@@ -182,7 +182,7 @@ func (f *finisher) pause(c *call, stop *interruption) error {
 	if c.continuation.refusedSince.IsZero() {
 		c.continuation.refusedSince = f.now()
 	}
-	if f.now().Sub(c.continuation.refusedSince) > f.elections.limit() {
+	if f.now().Sub(c.continuation.refusedSince) > f.elections.limit(c.continuation.refusedSince) {
 		return stop
 	}
 	select {
@@ -199,7 +199,7 @@ func (f *finisher) pause(c *call, stop *interruption) error {
 func (f *finisher) awaitLaterTerm(c *call) bool {
 	term, begin := f.state.DuringTerm(c.continuation.term), f.now().Add(-f.leaders.lost(f.now()))
 	for term.Err() == nil && c.ctx.Err() == nil {
-		left := f.elections.limit() - f.now().Sub(begin)
+		left := f.elections.limit(begin) - f.now().Sub(begin)
 		if f.node.LeaderID() != "" && f.node.Term() > c.continuation.term {
 			left += f.elections.hold
 		}

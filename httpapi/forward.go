@@ -59,8 +59,8 @@ type forwardingNode interface {
 	IsSilent(id string) bool
 	// LeaderChanged returns a channel that is closed when LeaderID, Ready or IsSilent may have a new result.
 	LeaderChanged() <-chan struct{}
-	// MajorityResponds reports whether this node reaches enough voters for an election.
-	MajorityResponds(ctx context.Context) bool
+	// CouldElect reports whether this node reaches enough voters without a leader for an election.
+	CouldElect(ctx context.Context) bool
 	// DialPeer connects to a member's listener for forwarded requests.
 	DialPeer(ctx context.Context, id string) (net.Conn, error)
 }
@@ -215,7 +215,7 @@ func (f *forwarder) reachLeader(c *call) error {
 			}
 		}
 		pause := leaderPause + rand.N(leaderPause)
-		if f.now().Sub(begin)+pause > f.elections.limit() {
+		if f.now().Sub(begin)+pause > f.elections.limit(begin) {
 			return errNoLeader
 		}
 		select {

@@ -74,7 +74,7 @@ func (n *node) IsSilent(id string) bool        { n.mu.Lock(); defer n.mu.Unlock(
 func (n *node) LeaderChanged() <-chan struct{} { return nil }
 func (n *node) StateAge() time.Duration        { n.mu.Lock(); defer n.mu.Unlock(); return n.age }
 
-func (n *node) MajorityResponds(context.Context) bool {
+func (n *node) CouldElect(context.Context) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return !n.alone

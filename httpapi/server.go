@@ -212,7 +212,9 @@ func (s *Server) watchLeader(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		changed := forward.node.LeaderChanged()
-		forward.leaders.update(s.node.LeaderID(), forward.node.IsSilent, s.now(), forward.elections.limit())
+		now := s.now()
+		limit := forward.elections.limit(now.Add(-forward.leaders.lost(now)))
+		forward.leaders.update(s.node.LeaderID(), forward.node.IsSilent, now, limit)
 		select {
 		case <-ctx.Done():
 			forward.leaders.endAll()

@@ -32,7 +32,7 @@ var Settings = []Setting{
 		"true: new nodes need a join token; default: true unless listener.cluster_address is loopback"},
 	{"max_clock_skew", func(c *Config) any { return &c.MaxClockSkew }, "how far apart the nodes' clocks may be and still agree"},
 	{"forward_hold", func(c *Config) any { return &c.ForwardHold },
-		"how long a request waits for a leader; a write waits three times as long while a majority of the voters responds"},
+		"how long a request waits for a leader; a write waits three times as long while a majority could elect one"},
 	{"intent_deadline", func(c *Config) any { return &c.IntentDeadline },
 		"age at which the leader rolls back an issuance that never completed"},
 	{"memory_limit", func(c *Config) any { return &c.MemoryLimit },
