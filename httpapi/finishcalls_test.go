@@ -58,6 +58,32 @@ var finishedCalls = map[string]finishedCall{
 			f.wantCount("plain/", 0)
 		}
 	},
+	"renew by the older path, with a bound token and a rule for parameters": func(f *failover) func() {
+		f.must("POST", "sys/policies/acl/renewer",
+			`{"policy":"path \"sys/leases/renew\" { capabilities = [\"update\"] denied_parameters = { increment = [] } }"}`)
+		f.must("POST", "auth/token/roles/bound", `{"token_bound_cidrs":"192.0.2.0/24"}`)
+		token := f.tokenIn(f.must("POST", "auth/token/create/bound", `{"policies":["renewer"],"no_default_policy":true}`))
+		id := f.issue("plain/a", "root", "")
+		from := func(addr string) func(*http.Request) { return func(r *http.Request) { r.RemoteAddr = addr } }
+		return func() {
+			want(f.t, "renew", f.ask("POST", "sys/renew", token, `{"lease_id":"`+id+`"}`, from("192.0.2.7:1")), 200)
+			want(f.t, "from elsewhere", f.ask("POST", "sys/renew", token, `{"lease_id":"`+id+`"}`, from("198.51.100.7:1")), 403)
+			want(f.t, "a denied parameter", f.ask("POST", "sys/renew", token, `{"lease_id":"`+id+`","increment":9}`, from("192.0.2.7:1")), 403)
+			f.wantRenewals(id, 1)
+		}
+	},
+	"issue in a namespace, by header and path": func(f *failover) func() {
+		f.must("POST", "sys/namespaces/a", "")
+		f.must("POST", "a/sys/namespaces/b", "")
+		f.must("POST", "a/b/sys/mounts/plain", `{"type":"lease"}`)
+		return func() {
+			want(f.t, "issue", f.ask("POST", "b/plain/x", "root", "", header("X-Vault-Namespace", "a")), 200)
+			if keys, _ := f.must("LIST", "a/b/sys/leases/lookup/plain/x", "").data()["keys"].([]any); len(keys) != 1 {
+				f.t.Errorf("the namespace has the leases %v, want one", keys)
+			}
+			f.wantCount("plain/", 0)
+		}
+	},
 	"create a token": func(f *failover) func() {
 		return func() {
 			token := f.newToken(`"policies":["default"]`)
