@@ -58,6 +58,10 @@ func (r run) change(t float64, name string, passwords ...string) *target.Change 
 	return &r.Changes[len(r.Changes)-1]
 }
 
+func (r run) sortChanges() {
+	slices.SortStableFunc(r.Changes, func(a, b target.Change) int { return a.At.Compare(b.At) })
+}
+
 // lease issues a credential for 20 s.
 func (r run) lease(t float64, name string) *target.Change {
 	r.Credentials = append(r.Credentials, &judge.Credential{
@@ -211,7 +215,7 @@ func TestRules(t *testing.T) {
 			r.change(90, "b", "unknown")
 			r.Showings = append(r.Showings, judge.Showing{Call: call(95), Mount: "db", Role: "shop", User: "a", Hash: target.Hash("next")})
 			r.change(92, "a", "unknown")
-			slices.SortStableFunc(r.Changes, func(a, b target.Change) int { return a.At.Compare(b.At) })
+			r.sortChanges()
 		}, judge.Works},
 		{"an overlap does not end a rotation after the database lost a change", func(r run, wrong bool) {
 			r.change(0, "b", "first")
@@ -220,7 +224,7 @@ func TestRules(t *testing.T) {
 			if wrong {
 				r.Changes[len(r.Changes)-1].Secrets = []string{target.Hash("lost")}
 			}
-			slices.SortStableFunc(r.Changes, func(a, b target.Change) int { return a.At.Compare(b.At) })
+			r.sortChanges()
 		}, judge.Dead},
 		{"static-creds warns in a calm time", func(r run, wrong bool) {
 			r.change(0, "a", "a")
@@ -255,6 +259,17 @@ func TestRules(t *testing.T) {
 			r.change(0, "a", "first")
 			r.change(10, "a", "second").Rights = map[bool]string{true: "", false: "read"}[wrong]
 		}, judge.Permitted},
+		{"the sessions of a credential are ended early", func(r run, wrong bool) {
+			r.lease(1, "u").Sessions = 1
+			r.change(choose(wrong, 15, 21.4), "u", "u")
+			r.change(21.5, "u")
+		}, judge.Works},
+		{"the sessions of a static password are ended in its overlap", func(r run, wrong bool) {
+			r.rotate(30.2)
+			r.change(2, "a", "a").Sessions = 1
+			r.change(choose(wrong, 21, 30.1), "a", "a")
+			r.sortChanges()
+		}, judge.Works},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}

@@ -59,6 +59,27 @@ func (j *judge) checkWorks(m *Mount, c *Credential) {
 			}
 		}
 	}
+	for _, node := range m.Nodes {
+		for _, t := range j.sessionCuts(node, c.User, c.Hash, c.Issue.Got, end) {
+			f := c.finding(Works, t)
+			if !j.excused(f, clockSkew.when(t >= end-skew), lostLease.when(j.mayBeForgotten(c, t) && j.orphaned(m, c, t)),
+				lostRenewal.when(j.renewalLost(c, t))) {
+				j.report(f, "loses its sessions at %s, although it is promised until %s", node, seconds(end))
+			}
+		}
+	}
+}
+
+// orphaned reports whether Leasehold may destroy a credential at a time, if a restore has lost its lease.
+func (j *judge) orphaned(m *Mount, c *Credential, t Time) bool {
+	return j.releasedSince(c.Issue.Sent, t, func(r Restore) bool { return j.mayDestroyOrphans(m, r, t) })
+}
+
+// renewalLost reports whether a restore may have brought back a term that is over at a time.
+func (j *judge) renewalLost(c *Credential, t Time) bool {
+	return j.releasedSince(c.Issue.Sent, t, func(r Restore) bool {
+		return t >= c.endBefore(r.Snapshot.Got)-skew && !c.renewedBetween(r.Settled, t)
+	})
 }
 
 func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) {
@@ -74,13 +95,10 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 	if !lost && !expired {
 		died = j.since(turn.At)
 	}
-	orphaned := j.releasedSince(c.Issue.Sent, died, func(r Restore) bool { return j.mayDestroyOrphans(m, r, died) })
 	if j.excused(f,
 		clockSkew.when(!lost && died >= end-skew),
-		lostLease.when(j.mayBeForgotten(c, t) && (lost || orphaned)),
-		lostRenewal.when(j.releasedSince(c.Issue.Sent, died, func(r Restore) bool {
-			return died >= c.endBefore(r.Snapshot.Got)-skew && !c.renewedBetween(r.Settled, died)
-		})),
+		lostLease.when(j.mayBeForgotten(c, t) && (lost || j.orphaned(m, c, died))),
+		lostRenewal.when(j.renewalLost(c, died)),
 		putBack.when(lost && m.Repairs && elsewhere && (!j.calm(m, t) || t >= end-skew)),
 		unrepaired.when(lost && m.Repairs && j.awaitsRepair(m, c, t)),
 		lostAtTarget.when(lost && !m.Repairs && had),

@@ -172,6 +172,11 @@ func (r staticRole) checkOverlaps() {
 				}
 			}
 		}
+		for _, node := range r.mount.Nodes {
+			for _, t := range r.sessionCuts(node, s.User, s.Hash, s.Got, min(end, next)) {
+				r.explainCut(s, node, t, end)
+			}
+		}
 	}
 }
 
@@ -215,19 +220,30 @@ func (r staticRole) lastBeforeRestore(s Showing) (Restore, bool) {
 func (r staticRole) explainDeath(s Showing, node string, t, end Time) {
 	f := r.finding(Works, s, t)
 	turn, _ := r.turn(node, s.User, s.Hash, t)
-	died := r.since(turn.At)
+	if !r.excused(f, append(r.lostByTarget(s, node, t), r.endedEarly(s, r.since(turn.At), end)...)...) {
+		r.report(f, "does not work at %s, although it was shown at %s and is promised until %s", node, seconds(s.Got), seconds(end))
+	}
+}
+
+func (r staticRole) explainCut(s Showing, node string, t, end Time) {
+	f := r.finding(Works, s, t)
+	if !r.excused(f, append(r.endedEarly(s, t, end), lateKill.when(r.mount.Repairs && r.faulty(r.mount, t)))...) {
+		r.report(f, "loses its sessions at %s, although it was shown at %s and is promised until %s", node, seconds(s.Got), seconds(end))
+	}
+}
+
+// endedEarly returns the excuses for a password, or its sessions, that Leasehold has ended before the promised time.
+func (r staticRole) endedEarly(s Showing, died, end Time) []excuse {
 	restores := r.restored(s.Sent, died)
 	restored := len(restores) > 0
-	excuses := append(r.lostByTarget(s, node, t),
+	return []excuse{
 		clockSkew.when(died >= end-skew),
 		leak.when(r.happened(SkipOverlap, s.Sent, died) || r.pendingLeak(s, died)),
 		created.when(r.happened(Create, s.Sent, died) || restored && r.recreated(restores[0].Snapshot.Sent, died)),
 		pausedRestore.when(len(r.restored(0, died)) > 0 && r.maybePaused(r.restored(0, died)[0].Sent, died)),
 		takenOverRestore.when(restored && r.takenOver(died)),
 		evenRotations.when(restored && len(r.Accounts) == 2 && r.refusedAfter(restores, s, died)),
-		onlyNewest.when(restored && len(r.Accounts) == 1 && !r.mount.Repairs && r.replaced(s, died)))
-	if !r.excused(f, excuses...) {
-		r.report(f, "does not work at %s, although it was shown at %s and is promised until %s", node, seconds(s.Got), seconds(end))
+		onlyNewest.when(restored && len(r.Accounts) == 1 && !r.mount.Repairs && r.replaced(s, died)),
 	}
 }
 

@@ -125,3 +125,15 @@ func (j *judge) restored(from, until Time) (list []Restore) {
 	}
 	return list
 }
+
+// sessionCuts returns the times between from and until at which Leasehold ended sessions of an account, and left it a password.
+func (j *judge) sessionCuts(node, name, hash string, from, until Time) (times []Time) {
+	past := j.until(node, name, until-1)
+	for i := 1; i < len(past); i++ {
+		c, t := past[i], j.since(past[i].At)
+		if t > from && byLeasehold(c) && c.Sessions < past[i-1].Sessions && c.Accepts(hash, c.At) {
+			times = append(times, t)
+		}
+	}
+	return times
+}
