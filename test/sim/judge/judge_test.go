@@ -270,6 +270,14 @@ func TestRules(t *testing.T) {
 			r.change(choose(wrong, 21, 30.1), "a", "a")
 			r.sortChanges()
 		}, judge.Works},
+		{"an account keeps its original password", func(r run, wrong bool) {
+			r.Mounts[0].Statics[0].FirstHash = target.Hash("first")
+			r.change(0, "a", "first").By = target.Call{}
+			r.event(0.5, judge.Create, judge.OK)
+			r.change(0.55, "b", "b")
+			r.show(1, 100, "b")
+			r.change(choose(wrong, 50, 11), "a", "unknown")
+		}, judge.Dead},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}

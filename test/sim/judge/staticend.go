@@ -6,7 +6,7 @@ import "slices"
 // sessions of the other account.
 func (r staticRole) checkReplaced() {
 	var first Showing
-	var older []Showing
+	older := r.originals()
 	for i, s := range r.shown {
 		if s.Hash != first.Hash {
 			first = s
@@ -29,6 +29,19 @@ func (r staticRole) checkReplaced() {
 			}
 		}
 	}
+}
+
+// originals returns the passwords that the accounts had before the role, as if they had been shown just after its creation.
+func (r staticRole) originals() (list []Showing) {
+	i := slices.IndexFunc(r.Events, func(e Event) bool { return e.concerns(Create, r.mount, r.Name) && e.Outcome == OK })
+	if i < 0 {
+		return nil
+	}
+	t := r.Events[i].Settled + 1
+	for _, name := range r.Accounts {
+		list = append(list, Showing{Call: Call{Sent: t, Got: t, Settled: t}, User: name, Hash: r.FirstHash})
+	}
+	return list
 }
 
 // outlives reports whether an old password still logs in, or its account has sessions while it is not the one that is shown.
