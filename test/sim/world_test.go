@@ -52,7 +52,7 @@ func newWorld(p plan) (*world, error) {
 	}
 	w := &world{sim: s, plan: p, env: target.NewEnv(s.net), operator: make(chan struct{}, 1), routes: make(map[string]bool)}
 	w.sealKey, w.counts = make(chan struct{}, 1), make(map[string]int)
-	w.facts.Start, s.world = s.start, w
+	w.facts.Start, w.facts.IntentDeadline, s.world = s.start, intentDeadline, w
 	w.transport = &http.Transport{DialContext: s.net.Host("clients").DialContext, MaxIdleConnsPerHost: 8}
 	rng := rand.New(rand.NewPCG(p.Seed, 5))
 	for i := range p.Kinds {

@@ -152,6 +152,8 @@ type History struct {
 	End   Time
 	Clock []Reading // oldest first
 
+	IntentDeadline time.Duration // the age from which an orphan is destroyed
+
 	Mounts      []Mount
 	Credentials []*Credential
 	Endings     []Ending

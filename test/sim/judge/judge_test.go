@@ -278,6 +278,56 @@ func TestRules(t *testing.T) {
 			r.show(1, 100, "b")
 			r.change(choose(wrong, 50, 11), "a", "unknown")
 		}, judge.Dead},
+		{"a fault that begins with a freeze delays nothing", func(r run, wrong bool) {
+			r.lease(1, "u")
+			r.set(15, judge.FrozenKey("db"), judge.On)
+			r.set(30, judge.FrozenKey("db"), "")
+			r.Troubles = []judge.Trouble{{From: call(choose(wrong, 15, 14)).Got, Ended: at(22), Until: at(60)}}
+			r.change(22, "u")
+		}, judge.Untouched},
+		{"a new cluster destroys a lease in its hold", func(r run, wrong bool) {
+			r.lease(1, "u")
+			r.Troubles = []judge.Trouble{{From: at(15), Ended: at(40), Until: at(80)}}
+			r.restore(5, 20, 40)
+			r.Restores[0].Foreign = wrong
+			r.change(28, "u")
+		}, judge.Untouched},
+		{"a restore forgets a renewal that its snapshot has", func(r run, wrong bool) {
+			r.lease(1, "u")
+			r.Credentials[0].Terms = append(r.Credentials[0].Terms, judge.Term{Call: call(15), TTL: time.Minute})
+			r.restore(choose(wrong, 25, 10), 30, 32)
+			r.change(33, "u")
+		}, judge.Works},
+		{"the snapshot lacks that renewal because of an earlier restore", func(r run, wrong bool) {
+			r.lease(1, "u")
+			c := r.Credentials[0]
+			c.Terms = append(c.Terms, judge.Term{Call: call(10), TTL: time.Minute}, judge.Term{Call: call(18), TTL: time.Minute})
+			if !wrong {
+				r.restore(5, 12, 13)
+			}
+			r.restore(15, 30, 32)
+			r.change(33, "u")
+		}, judge.Works},
+		{"an old orphan outlives reconcile -fix", func(r run, wrong bool) {
+			r.IntentDeadline = 20 * time.Second
+			r.lease(10, "u")
+			r.restore(5, 15, 16)
+			for _, t := range []float64{40, choose(wrong, 65, 55)} {
+				r.Events = append(r.Events, judge.Event{Call: call(t), Action: judge.Reconcile, Mount: "db"})
+			}
+		}, judge.Dead},
+		{"an overlap is cut short in a pause long after a restore", func(r run, wrong bool) {
+			r.rotate(25)
+			r.set(choose(wrong, 22, 1), judge.PausedKey("db", "shop"), judge.On)
+			r.restore(2, 5, 6)
+		}, judge.Works},
+		{"it is for a password from after the restore of a paused role", func(r run, wrong bool) {
+			r.set(1, judge.PausedKey("db", "shop"), judge.On)
+			r.restore(2, 5, 6)
+			r.change(choose(wrong, 10, 4), "a", "a")
+			r.show(11, 20, "a")
+			r.change(22, "a", "unknown")
+		}, judge.Works},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}

@@ -78,7 +78,7 @@ func (j *judge) orphaned(m *Mount, c *Credential, t Time) bool {
 // renewalLost reports whether a restore may have brought back a term that is over at a time.
 func (j *judge) renewalLost(c *Credential, t Time) bool {
 	return j.releasedSince(c.Issue.Sent, t, func(r Restore) bool {
-		return t >= c.endBefore(r.Snapshot.Got)-skew && !c.renewedBetween(r.Settled, t)
+		return t >= j.endIn(r.Snapshot, c)-skew && !c.renewedBetween(r.Settled, t)
 	})
 }
 
@@ -120,11 +120,17 @@ func (j *judge) expirySetBack(c *Credential, node string, t Time) bool {
 	return false
 }
 
-// endBefore returns the earliest end that the lease may have had at a time.
-func (c *Credential) endBefore(t Time) Time {
+// endIn returns the earliest end that a lease may have in a snapshot.
+func (j *judge) endIn(snapshot Call, c *Credential) Time {
+	var last Time // terms that had settled before this were replaced
+	for _, term := range c.Terms {
+		if term.Outcome == OK && term.Got <= snapshot.Sent && len(j.restored(term.Sent, snapshot.Got)) == 0 {
+			last = max(last, term.Sent)
+		}
+	}
 	end := Never
 	for _, term := range c.Terms {
-		if term.Outcome != Refused && term.Sent <= t {
+		if term.Outcome != Refused && term.Sent <= snapshot.Got && term.Settled >= last {
 			end = min(end, term.Sent+term.TTL)
 		}
 	}

@@ -47,7 +47,29 @@ func (j *judge) checkDead(m *Mount, c *Credential) {
 // the time, unless the cluster is another one.
 func (j *judge) staysForgotten(m *Mount, c *Credential, t Time) bool {
 	foreign := slices.ContainsFunc(j.restored(0, t), func(r Restore) bool { return r.Foreign })
-	return j.mayBeForgotten(c, t) && (!m.Repairs || foreign || !j.calm(m, t) || j.did(Delete, m, "", 0, t))
+	return j.mayBeForgotten(c, t) && (!m.Repairs || foreign || !j.calm(m, t) || j.did(Delete, m, "", 0, t)) && !j.reconciled(m, c, t)
+}
+
+// reconciled reports whether an operator's comparison must have destroyed an orphan by a time. Not every target tells an account's age,
+// so that takes two: the leader counts from the first.
+func (j *judge) reconciled(m *Mount, c *Credential, t Time) bool {
+	since := max(c.Issue.Settled, j.lastRestore(c, t))
+	var comparisons []Event
+	for _, e := range j.Events {
+		if e.concerns(Reconcile, m, "") && e.Outcome == OK && since <= e.Sent && e.Got <= t {
+			comparisons = append(comparisons, e)
+		}
+	}
+	for _, first := range comparisons {
+		for _, second := range comparisons {
+			from, until := first.Sent, second.Got
+			if age := second.Sent - first.Got; age > j.IntentDeadline && !j.troubled(m, from, until) && !j.suspended(m, until) &&
+				!j.did(Delete, m, "", from, until) && age > j.IntentDeadline+j.lag(from, until) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // mayAwaitReconcile reports whether a mount may come from another cluster, and not have been reconciled by a time. A snapshot that is

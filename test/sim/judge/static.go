@@ -240,11 +240,22 @@ func (r staticRole) endedEarly(s Showing, died, end Time) []excuse {
 		clockSkew.when(died >= end-skew),
 		leak.when(r.happened(SkipOverlap, s.Sent, died) || r.pendingLeak(s, died)),
 		created.when(r.happened(Create, s.Sent, died) || restored && r.recreated(restores[0].Snapshot.Sent, died)),
-		pausedRestore.when(len(r.restored(0, died)) > 0 && r.maybePaused(r.restored(0, died)[0].Sent, died)),
+		pausedRestore.when(r.restoredPaused(s, died)),
 		takenOverRestore.when(restored && r.takenOver(died)),
 		evenRotations.when(restored && len(r.Accounts) == 2 && r.refusedAfter(restores, s, died)),
 		onlyNewest.when(restored && len(r.Accounts) == 1 && !r.mount.Repairs && r.replaced(s, died)),
 	}
+}
+
+// restoredPaused reports whether a restore has met a password, and the role may have been paused before Leasehold could begin an overlap.
+func (r staticRole) restoredPaused(s Showing, t Time) bool {
+	return slices.ContainsFunc(r.restored(r.firstSet(s), t), func(x Restore) bool {
+		tried := x.Settled
+		for tried < t && !r.calm(r.mount, tried) {
+			tried += sampleInterval
+		}
+		return r.maybePaused(min(x.Got, t), min(tried, t))
+	})
 }
 
 // pendingLeak reports whether a rotation without overlap that failed may have been completed between a read and a time.

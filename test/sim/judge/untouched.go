@@ -25,13 +25,22 @@ func (j *judge) checkUntouched(m *Mount) {
 			f := finding{Untouched, "the account " + c.Name, t, []string{c.Name}}
 			on := j.onSince(key, t)
 			if !j.excused(f,
-				begunBefore.when(t < on+time.Second || j.faulty(m, on) && j.since(c.By.At) < on+attemptLimit),
+				begunBefore.when(t < on+time.Second || j.mayBeDelayed(m, on) && j.since(c.By.At) < on+attemptLimit),
 				rotatedOnRequest.when(m.IsOwn(c.Name) && j.did(RotateRoot, m, "", t, t)),
 			) {
 				j.report(f, "was changed at %s by %q during %q", c.Node, c.By.What, key)
 			}
 		}
 	}
+}
+
+// mayBeDelayed reports whether a fault may have held up work that began before a time. A cluster that is restored just then in place
+// of another one has begun none.
+func (j *judge) mayBeDelayed(m *Mount, at Time) bool {
+	if slices.ContainsFunc(j.restores, func(r Restore) bool { return r.Foreign && r.Got == at }) {
+		return false
+	}
+	return slices.ContainsFunc(j.Troubles, func(t Trouble) bool { return t.affects(m) && t.From < at && at < t.Ended+promptly })
 }
 
 // harms reports whether a change destroys or rotates something that somebody may have.
