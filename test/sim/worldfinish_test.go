@@ -1,7 +1,10 @@
 package sim
 
 import (
+	"errors"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	api "github.com/leasehold/leasehold/client"
@@ -32,6 +35,8 @@ func (w *world) finish() {
 	}
 	w.awaitHealed(time.Minute, time.Second, func() bool { return w.calmFrom() != judge.Never })
 	w.pass(w.calmFrom() + 2*readInterval + 5*time.Second)
+	// The judge lets a rotation wait for two overlaps. Until then, one by hand would hide that it is stuck.
+	w.awaitHealed(2*longestOverlap*time.Second+4*readInterval+5*time.Second, time.Second, func() bool { return !w.rotationDue() })
 	for _, m := range w.mounts {
 		a.useOwnAccount(m)
 		a.empty(m)
@@ -101,6 +106,17 @@ func (w *world) calmFrom() judge.Time {
 	return t
 }
 
+// rotationDue reports whether the last read of any static role had a ttl of 0.
+func (w *world) rotationDue() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	due := make(map[[2]string]bool)
+	for _, s := range w.facts.Showings {
+		due[[2]string{s.Mount, s.Role}] = s.TTL == 0
+	}
+	return slices.Contains(slices.Collect(maps.Values(due)), true)
+}
+
 // persist repeats a step of the operator until it succeeds. If it never does, that breaks invariant 6.
 func (a *actor) persist(what string, try func() bool) bool {
 	for pause, until := time.Second/2, a.since()+healLimit; a.since() < until; pause = min(2*pause, 20*time.Second) {
@@ -132,18 +148,49 @@ func (a *actor) useOwnAccount(m *mount) {
 		a.persist("get a credential of "+role+" at "+m.Name, func() bool { return a.issueAs(t[len(t)-1], m, role) != nil })
 	}
 	for _, s := range m.Statics {
+		a.expectPassword(m, s)
 		if a.persist("rotate "+s.Name+" at "+m.Name, func() bool { return a.rotate(m, s, true) }) {
 			a.expectOneNewPassword(m, []string{s.FirstHash}, func(name string) bool { return slices.Contains(s.Accounts, name) })
+			a.expectPassword(m, s)
 		}
 	}
-	a.rotateRoot(m) // this may only complete one that was interrupted
+	if m.model.RotatePath() == "" || !a.expectRootRotation(m) { // this may only complete one that was interrupted
+		return
+	}
 	var before []string
 	for _, account := range a.env.Ledger.Accounts(m.Nodes[0]) {
 		before = append(before, account.Secrets...)
 	}
-	if m.model.RotatePath() != "" && a.rotateRoot(m) { // behind Sentinel, it may be refused for good
+	if a.expectRootRotation(m) {
 		a.expectOneNewPassword(m, before, m.IsOwn)
 	}
+}
+
+// expectPassword reads a static role until it gets a password without a warning. The judge checks that it works.
+func (a *actor) expectPassword(m *mount, s judge.Static) {
+	a.persist("read "+s.Name+" at "+m.Name+" without a warning", func() bool {
+		_, err := a.readStatic(m, s, "")
+		if err != nil {
+			a.tellCall(m.root(), "read "+a.pathOf(m)+"/static-creds/"+s.Name, reply{judge.Call{Sent: a.since()}, err})
+		}
+		if errors.Is(err, errWarned) { // after a restore, a paused role cannot replace its password
+			a.setPaused(m, s, "")
+		}
+		return err == nil
+	})
+}
+
+// expectRootRotation reports whether rotate-root has succeeded. The judge decides whether a mount may have reached a limit of rotations.
+func (a *actor) expectRootRotation(m *mount) bool {
+	var r reply
+	a.persist("rotate the root at "+m.Name, func() bool {
+		if r = a.rotateRoot(m); r.ok() || !strings.Contains(r.err.Error(), "another rotation would forget a password") {
+			return r.ok()
+		}
+		a.record(func(h *judge.History) { h.RootLimits = append(h.RootLimits, judge.Event{Call: r.Call, Mount: m.Name}) })
+		return true
+	})
+	return r.ok()
 }
 
 // expectOneNewPassword checks accounts after a rotation that leaves no older password, also none that was never shown.

@@ -37,13 +37,13 @@ func (a *actor) deleteRole(m *mount) {
 	a.set(a.delete(m.root(), a.pathOf(m)+"/roles/"+role).Call, judge.DeletedKey(m.Name, role), judge.On)
 }
 
-func (a *actor) rotateRoot(m *mount) bool {
+func (a *actor) rotateRoot(m *mount) reply {
 	if m.model.RotatePath() == "" {
-		return true
+		return reply{}
 	}
 	r := a.writeAt(m, m.model.RotatePath(), nil)
 	a.event(r.partial(), judge.RotateRoot, m.Name, "")
-	return r.ok()
+	return r
 }
 
 // changeConnection writes some fields of a connection, or uses one of its other routes. None of that may cost its password.

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"strconv"
@@ -13,6 +15,11 @@ import (
 
 // readInterval is how often a reader asks for a static password. Each response is a promise, so frequent ones make the rules tight.
 const readInterval = 1500 * time.Millisecond
+
+// shortestOverlap and longestOverlap limit a role's overlap, in seconds.
+const shortestOverlap, longestOverlap = 5, 10
+
+var errWarned = errors.New("it has a warning")
 
 var staticOperations = []operation{
 	{name: "rotate a static role", times: 6, share: 60, run: onStatic(func(a *actor, m *mount, s judge.Static) { a.rotate(m, s, false) })},
@@ -36,7 +43,7 @@ func (w *world) startReaders() {
 			a := w.actor("reader", w.plan.Seed+uint64(10*i+k))
 			w.background.Go(func() {
 				for last := ""; ; {
-					last = a.readStatic(m, s, last)
+					last, _ = a.readStatic(m, s, last)
 					if !w.sleep(readInterval) {
 						return
 					}
@@ -46,11 +53,12 @@ func (w *world) startReaders() {
 	}
 }
 
-// readStatic reads a role's password, and logs in with it unless that is the last one. It returns the newest that it knows.
-func (a *actor) readStatic(m *mount, s judge.Static, last string) string {
+// readStatic reads a role's password, and logs in with it unless that is the last one. It returns the newest that it knows,
+// and an error unless it has got one without a warning.
+func (a *actor) readStatic(m *mount, s judge.Static, last string) (string, error) {
 	secret, r := a.read(m.root(), a.pathOf(m)+"/static-creds/"+s.Name)
 	if secret == nil || !r.ok() {
-		return last
+		return last, cmp.Or(r.err, errors.New("it does not exist"))
 	}
 	user, password := m.model.Credential(secret.Data)
 	ttl, _ := strconv.Atoi(fmt.Sprint(secret.Data["ttl"]))
@@ -64,13 +72,16 @@ func (a *actor) readStatic(m *mount, s judge.Static, last string) string {
 		a.tellAbout(m, user, "%s shows %s with %.6s and a ttl of %d s %q", s.Name, user, shown.Hash, ttl, secret.Warnings)
 		a.logIn(m, user, password)
 	}
-	return now
+	if shown.Warned {
+		return now, errWarned
+	}
+	return now, nil
 }
 
 // schedule returns a random period and overlap for a role.
 func (a *actor) schedule(m *mount, s judge.Static) (fields map[string]any, overlap int) {
 	if len(s.Accounts) == 2 || m.twoPasswords && !a.chance(4) {
-		overlap = 5 + a.rng.IntN(6)
+		overlap = shortestOverlap + a.rng.IntN(longestOverlap-shortestOverlap+1)
 	}
 	return map[string]any{"rotation_period": pick(a.rng, []int{0, 15, 25, 3600, 3600, 3600}), "overlap": overlap}, overlap
 }
@@ -120,7 +131,10 @@ func (a *actor) reschedule(m *mount, s judge.Static) {
 }
 
 func (a *actor) pauseStatic(m *mount, s judge.Static) {
-	paused := pick(a.rng, []string{"", judge.On})
+	a.setPaused(m, s, pick(a.rng, []string{"", judge.On}))
+}
+
+func (a *actor) setPaused(m *mount, s judge.Static, paused string) {
 	r := a.writeAt(m, "static-roles/"+s.Name, map[string]any{"paused": paused == judge.On})
 	a.event(r.Call, judge.Rewrite, m.Name, s.Name)
 	a.set(r.Call, judge.PausedKey(m.Name, s.Name), paused)

@@ -58,6 +58,8 @@ var (
 		"`lock break` frees the slot at once and can make two holders")
 	rotatedOnRequest = exemption("rotate-root on request", "rotate.md",
 		"`rotate-root` on request is not affected")
+	rootLimit = exemption("no more rotate-root behind Sentinel", "redis.md",
+		"So without `persistence` the fifth rotation is refused")
 	roundsEnded = exemption("Redis is no longer compared", "redis.md",
 		"Rounds end with the connection")
 	roundsNotBegun = exemption("Redis is not compared in another cluster", "redis.md",

@@ -328,6 +328,10 @@ func TestRules(t *testing.T) {
 			r.show(11, 20, "a")
 			r.change(22, "a", "unknown")
 		}, judge.Works},
+		{"rotate-root is refused for good", func(r run, wrong bool) {
+			r.Mounts[0].UnsavedBehindSentinel = !wrong
+			r.RootLimits = []judge.Event{{Call: call(90), Mount: "db"}}
+		}, judge.Healed},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}
