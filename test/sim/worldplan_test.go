@@ -57,6 +57,7 @@ func operationGroups() []operationGroup {
 		{"static roles", staticOperations},
 		{"operator", operatorOperations},
 		{"access", accessOperations},
+		{"tokens", tokenOperations},
 		{"backups", backupOperations},
 	}
 }

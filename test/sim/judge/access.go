@@ -22,6 +22,33 @@ func (j *judge) checkAccesses() {
 	}
 }
 
+// checkTokenUses is invariant 3 for a token's TTL.
+func (j *judge) checkTokenUses() {
+	for _, u := range j.TokenUses {
+		end := u.Created.Settled + u.TTL
+		if u.Sent < end+skew {
+			continue
+		}
+		f := finding{rule: Permitted, subject: "the token " + u.Token, at: u.Got}
+		latest := end + skew + j.lag(u.Created.Sent, u.Got)
+		if !j.excused(f, slowLogTime.when(u.Sent < latest), extended.when(u.Sent < latest+j.extension(u.Created.Sent, u.Got))) {
+			j.report(f, "got a credential, although it had expired by %s", seconds(end))
+		}
+	}
+}
+
+// checkOwners is invariant 3 for Idempotency-Keys: no token gets the lease of another.
+func (j *judge) checkOwners() {
+	owners := make(map[string]string)
+	for _, c := range j.Credentials {
+		if owner, known := owners[c.LeaseID]; known && owner != c.Token {
+			f := finding{Permitted, "the token " + c.Token, c.Issue.Got, []string{c.User}}
+			j.report(f, "got the lease %s of the token %s", c.LeaseID, owner)
+		}
+		owners[c.LeaseID] = c.Token
+	}
+}
+
 // checkRights is invariant 3 at the target: a credential has the rights of its role at its issuance, and no other target knows it.
 func (j *judge) checkRights(m *Mount, c *Credential) {
 	rights := j.possible(RightsKey(m.Name, c.Role), c.Issue.Sent, c.Issue.Got)

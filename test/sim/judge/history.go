@@ -136,6 +136,14 @@ type Access struct {
 	Allowed     func(policy string) bool
 }
 
+// TokenUse is a request that was granted to a token with a TTL.
+type TokenUse struct {
+	Call
+	Token   string
+	Created Call
+	TTL     time.Duration
+}
+
 // Holding is the time in which a client believed that it held a lock.
 type Holding struct {
 	Lock         string
@@ -165,6 +173,7 @@ type History struct {
 	Restores    []Restore
 	Troubles    []Trouble
 	Accesses    []Access
+	TokenUses   []TokenUse
 	Holdings    []Holding
 
 	RootLimits []Event // after healing, rotate-root was refused because Leasehold would forget a password

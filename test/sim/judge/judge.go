@@ -68,6 +68,8 @@ func Check(h *History) Verdict {
 	}
 	j.checkLogTime()
 	j.checkAccesses()
+	j.checkTokenUses()
+	j.checkOwners()
 	j.checkLocks()
 	j.checkCopies()
 	slices.SortStableFunc(j.verdict.Violations, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })

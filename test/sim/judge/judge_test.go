@@ -332,6 +332,24 @@ func TestRules(t *testing.T) {
 			r.Mounts[0].UnsavedBehindSentinel = !wrong
 			r.RootLimits = []judge.Event{{Call: call(90), Mount: "db"}}
 		}, judge.Healed},
+		{"an expired token is used", func(r run, wrong bool) {
+			r.TokenUses = []judge.TokenUse{{Call: call(choose(wrong, 12, 5)), Token: "t", Created: call(1), TTL: 6 * time.Second}}
+		}, judge.Permitted},
+		{"it is after a restore that has not extended it", func(r run, wrong bool) {
+			r.TokenUses = []judge.TokenUse{{Call: call(14), Token: "t", Created: call(1), TTL: 6 * time.Second}}
+			r.restore(2, 10, 12)
+			if !wrong {
+				r.event(11, judge.Extend, judge.OK)
+			}
+		}, judge.Permitted},
+		{"a token gets the lease of another", func(r run, wrong bool) {
+			r.lease(90, "u")
+			repeat := *r.Credentials[0]
+			if wrong {
+				repeat.Token = "other"
+			}
+			r.Credentials = append(r.Credentials, &repeat)
+		}, judge.Permitted},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}

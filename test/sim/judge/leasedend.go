@@ -129,13 +129,13 @@ func (j *judge) delay(m *Mount, c *Credential, t, ended Time) []excuse {
 		retrying.when(j.troubled(m, t, t)),
 		slowLogTime.when(t < ended+grace),
 		lostRevocation.when(t < endedAgain+grace),
-		extended.when(t < endedAgain+j.extension(c, t)+grace),
+		extended.when(t < endedAgain+j.extension(c.Issue.Sent, t)+grace),
 	}
 }
 
-// extension returns the most that restores before a time have given back to a lease.
-func (j *judge) extension(c *Credential, t Time) (total time.Duration) {
-	for _, r := range j.restored(c.Issue.Sent, t) {
+// extension returns the most that restores before a time have given back to a lease or a token.
+func (j *judge) extension(issued, t Time) (total time.Duration) {
+	for _, r := range j.restored(issued, t) {
 		most := time.Duration(0)
 		for _, e := range j.Events {
 			if e.Action == Extend && e.Outcome != Refused && e.Sent <= t && e.Settled >= r.Sent {
