@@ -23,6 +23,7 @@ type world struct {
 	transport *http.Transport // of all clients
 	audit     *collector
 	struck    string     // the one mount that the newest fault affects, or ""; only for the goroutine of the run
+	aimedAt   string     // likewise the mount whose target it is aimed at, even if it affects the cluster
 	begin     judge.Time // of the plan's first moment
 
 	steps      sync.WaitGroup // operations that have begun

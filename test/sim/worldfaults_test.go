@@ -90,7 +90,7 @@ func (w *world) strike(n *nemesis, f fault) (stop func()) {
 	endTrouble := w.trouble("") // a scenario takes its time
 	ctx, cancel := context.WithTimeout(context.Background(), busyTime)
 	defer cancel()
-	w.struck = ""
+	w.struck, w.aimedAt = "", ""
 	end := f.start(ctx, n)
 	if end == nil {
 		endTrouble(0)
@@ -100,10 +100,14 @@ func (w *world) strike(n *nemesis, f fault) (stop func()) {
 		endTrouble(0)
 		endTrouble = w.trouble(w.struck)
 	}
-	w.addLine(line{at: began, text: "fault: " + f.name, kind: faultLine, step: f.name})
+	name := f.name
+	if w.aimedAt != "" {
+		name += " (" + w.aimedAt + ")"
+	}
+	w.addLine(line{at: began, text: "fault: " + name, kind: faultLine, step: f.name})
 	return func() {
 		end()
-		a.tell("%q ends", f.name)
+		a.tell("%q ends", name)
 		w.background.Go(func() {
 			w.sleep(8 * time.Second) // a node may stay down for so long
 			endTrouble(recoveryTime)
@@ -115,7 +119,7 @@ func atTarget(name string, start func(*actor, *mount) (stop func())) fault {
 	return fault{name, false, func(_ context.Context, n *nemesis) func() {
 		a := n.s.world.actor("fault", n.rng.Uint64())
 		m := a.anyMount()
-		a.struck = m.Name
+		a.struck, a.aimedAt = m.Name, m.Name
 		return start(a, m)
 	}}
 }
@@ -252,10 +256,7 @@ func (a *actor) changeTarget(m *mount) {
 
 func failCall(a *actor, _ *mount, f *target.Fault) (func(target.Call), func()) {
 	f.Outcome = pick(a.rng, []target.Outcome{target.Refused, target.Dropped, target.Lost})
-	return func(target.Call) {
-			a.tell("the call is %s", []string{"served", "refused", "dropped", "applied without a response"}[f.Outcome])
-		},
-		func() {}
+	return func(target.Call) { a.tell("the call is %s", f.Outcome) }, func() {}
 }
 
 // sender returns the node that has made a call, or nil.

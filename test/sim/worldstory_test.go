@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/test/sim/judge"
@@ -21,6 +22,7 @@ const (
 	persistLine
 	faultLine
 	accountLine
+	failedCallLine
 )
 
 // line is one line of a run's story.
@@ -99,12 +101,33 @@ func (w *world) allLines() []line {
 		name, _, _ := strings.Cut(c.Node, "-") // nodes are named after their mount
 		lines = append(lines, line{at: c.At.Sub(w.start), kind: accountLine, account: c.Name, mount: name, text: describeChange(c, w.start)})
 	}
+	lines = append(lines, w.failedCalls()...)
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.at, b.at) })
+	return lines
+}
+
+// failedCalls returns the calls that targets have not served. One that names no account, or Leasehold's own, may be for any.
+func (w *world) failedCalls() (lines []line) {
+	accounts := make(map[string]bool)
+	for _, c := range w.facts.Changes {
+		accounts[c.Name] = !slices.ContainsFunc(w.mounts, func(m *mount) bool { return m.IsOwn(c.Name) })
+	}
+	for _, f := range w.env.Gate.Failures() {
+		l := line{at: f.At.Sub(w.start), kind: failedCallLine, text: fmt.Sprintf("    %s: %q is %s", f.Host, f.What, f.Outcome)}
+		l.mount, _, _ = strings.Cut(f.Host, "-")
+		for _, name := range accountName.FindAllString(f.What, -1) {
+			if accounts[name] {
+				l.account = name
+			}
+		}
+		lines = append(lines, l)
+	}
 	return lines
 }
 
 var (
 	variable    = regexp.MustCompile(`=\S*|\d+`)
+	accountName = regexp.MustCompile(`[\w.-]+`)
 	requestNote = regexp.MustCompile(` \((\w+ http://|before that: ).*`)
 	aboutLocks  = regexp.MustCompile(`\b` + locksPath + `\b|fencing token|\block\b|lost grant`)
 	aboutLease  = regexp.MustCompile(`\w+/creds/\w+/[\w.-]+`)
@@ -143,11 +166,18 @@ func story(lines []line, v judge.Violation, credentials []*judge.Credential) str
 	}
 	namesMount := slices.ContainsFunc(lines, func(l line) bool { return l.mount != "" && strings.Contains(v.Text, l.mount) })
 	var text strings.Builder
-	told := make(map[string]bool) // an operator who persists makes the same calls again and again
+	told := make(map[string]bool)   // an operator who persists makes the same calls again and again
+	failed := make(map[string]bool) // and so does Leasehold during a fault
 	for _, l := range lines {
 		l.text = requestNote.ReplaceAllString(l.text, "")
+		if l.kind == faultLine {
+			clear(failed)
+		}
 		switch {
 		case l.kind == persistLine && told[variable.ReplaceAllString(l.text, "")]:
+		case l.kind == persistLine && l.at < v.At && strings.HasSuffix(l.text, "-> ok"):
+		case l.kind == persistLine && aboutLease.MatchString(l.text) && !matters(l, v, leaseIDs):
+		case l.kind == failedCallLine && (failed[l.text] || l.account != "" && !slices.Contains(v.Accounts, l.account)):
 		case strings.Contains(l.text, "(login of ") && v.Rule != judge.Dead && v.Rule != judge.Limited:
 		case l.at > v.At:
 		case namesMount && !strings.Contains(v.Text, l.mount) && v.Rule != judge.Permitted:
@@ -156,6 +186,7 @@ func story(lines []line, v judge.Violation, credentials []*judge.Credential) str
 		case l.kind == accountLine && !slices.Contains(v.Accounts, l.account) && (v.Rule != judge.Healed || l.account != "leasehold"):
 		default:
 			told[variable.ReplaceAllString(l.text, "")] = true
+			failed[l.text] = true
 			fmt.Fprintf(&text, "%8.3f %s\n", l.at.Seconds(), l.text)
 		}
 	}
@@ -169,4 +200,20 @@ func trace(lines []line) string {
 		fmt.Fprintf(&text, "%14.9f %s\n", l.at.Seconds(), l.text)
 	}
 	return text.String()
+}
+
+func TestAStoryHasFailedCallsAndNoSuccessfulHealing(t *testing.T) {
+	lines := []line{
+		{kind: failedCallLine, account: "one", text: "ALTER one is refused"},
+		{kind: failedCallLine, account: "one", text: "ALTER one is refused"},
+		{kind: failedCallLine, account: "two_a", text: "ALTER two_a is refused"},
+		{kind: failedCallLine, text: "COMMIT is dropped"},
+		{kind: persistLine, text: "thaw -> ok"},
+		{kind: persistLine, text: "rotate -> 500"},
+	}
+	v := judge.Violation{Rule: judge.Healed, At: time.Second, Accounts: []string{"one"}}
+	want := "   0.000 ALTER one is refused\n   0.000 COMMIT is dropped\n   0.000 rotate -> 500\n" + v.String() + "\n"
+	if got := story(lines, v, nil); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
 }

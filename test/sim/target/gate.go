@@ -34,6 +34,10 @@ const (
 	Lost                   // it was applied: close the connection without a response
 )
 
+func (o Outcome) String() string {
+	return [...]string{"served", "refused", "dropped", "applied without a response"}[o]
+}
+
 // Fault changes what happens to some calls.
 type Fault struct {
 	Hosts      []string // that it affects; none: all
@@ -48,6 +52,12 @@ type Fault struct {
 	Arrives, Before, After func(Call)
 }
 
+// Failure is a call that was not served.
+type Failure struct {
+	Call
+	Outcome Outcome
+}
+
 type activeFault struct {
 	Fault
 	seen    int
@@ -56,9 +66,10 @@ type activeFault struct {
 
 // Gate is the one place where calls to targets meet faults. It is safe for concurrent use, and its zero value has none.
 type Gate struct {
-	mu     sync.Mutex // guards the fields below
-	faults []*activeFault
-	calls  []Call
+	mu       sync.Mutex // guards the fields below
+	faults   []*activeFault
+	calls    []Call
+	failures []Failure
 }
 
 // Inject starts a fault, and returns the function that stops it.
@@ -91,6 +102,16 @@ func (g *Gate) Heal() {
 // of the connection: a server carries out what it has received.
 func (g *Gate) Pass(ctx context.Context, c Call, apply func(Call)) Outcome {
 	c.At = time.Now()
+	outcome := g.pass(ctx, c, apply)
+	if outcome != Served {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.failures = append(g.failures, Failure{c, outcome})
+	}
+	return outcome
+}
+
+func (g *Gate) pass(ctx context.Context, c Call, apply func(Call)) Outcome {
 	f := g.match(c)
 	if f.Arrives != nil {
 		f.Arrives(c)
@@ -138,4 +159,11 @@ func (g *Gate) Calls() []Call {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.calls)
+}
+
+// Failures returns the calls that were not served.
+func (g *Gate) Failures() []Failure {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Clone(g.failures)
 }
