@@ -90,6 +90,8 @@ var (
 		"A node that restarts or is new has the passwords of its own file.")
 	notSetAgain = exemption("Redis is not compared for this role", "static-roles.md",
 		"It does neither while the role is paused, before its first rotation, or in a freeze or hold.")
+	resumed = exemption("a resumed role waits for its next attempt", "rotate.md",
+		"retried with growing pauses: of up to 10 minutes for a connection, and 30 seconds for a static role")
 	lateKill = exemption("Redis got a late CLIENT KILL", "static-roles.md",
 		"A late `CLIENT KILL` is not refused: it closes the account's connections once")
 	restoredOverlap = exemption("a restore begins an overlap", "static-roles.md",

@@ -350,6 +350,14 @@ func TestRules(t *testing.T) {
 			}
 			r.Credentials = append(r.Credentials, &repeat)
 		}, judge.Permitted},
+		{"static-creds warns long after a restored role was resumed", func(r run, wrong bool) {
+			r.change(0, "a", "a")
+			r.show(1, 100, "a")
+			r.set(1, judge.PausedKey("db", "shop"), judge.On)
+			r.restore(5, 20, 30)
+			r.set(40, judge.PausedKey("db", "shop"), "")
+			r.Showings[int(choose(wrong, 80, 65))].Warned = true
+		}, judge.Works},
 		{"a drill calls a target", func(r run, wrong bool) {
 			r.Drills = []string{"10.0.0.9"}
 			r.Calls = []target.Call{{From: map[bool]string{true: "10.0.0.9", false: "10.0.0.1"}[wrong], At: r.Start}}
