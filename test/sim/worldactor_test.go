@@ -34,6 +34,7 @@ type actor struct {
 	flaky bool     // its requests and responses are delayed and lost
 	quiet bool     // its calls stay out of the story
 	plain bool     // it calls one node, once, and without a key
+	stuck bool     // it has given up a step that it must persist in
 	nodes []string // the addresses that it calls; nil: those of the cluster
 	key   *ownKey  // replaces the keys of the Go client
 }

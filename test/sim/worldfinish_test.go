@@ -117,8 +117,12 @@ func (w *world) rotationDue() bool {
 	return slices.Contains(slices.Collect(maps.Values(due)), true)
 }
 
-// persist repeats a step of the operator until it succeeds. If it never does, that breaks invariant 6.
+// persist repeats a step of the operator until it succeeds. If it never does, that breaks invariant 6, and the operator tries no other:
+// a process that replays has no memory for that.
 func (a *actor) persist(what string, try func() bool) bool {
+	if a.stuck {
+		return false
+	}
 	for pause, until := time.Second/2, a.since()+healLimit; a.since() < until; pause = min(2*pause, 20*time.Second) {
 		a.tend(true)
 		if try() {
@@ -127,6 +131,7 @@ func (a *actor) persist(what string, try func() bool) bool {
 		time.Sleep(pause)
 	}
 	a.find(judge.Healed, staticAccounts, "the operator cannot %s", what)
+	a.stuck = true
 	return false
 }
 
@@ -183,14 +188,14 @@ func (a *actor) expectPassword(m *mount, s judge.Static) {
 // expectRootRotation reports whether rotate-root has succeeded. The judge decides whether a mount may have reached a limit of rotations.
 func (a *actor) expectRootRotation(m *mount) bool {
 	var r reply
-	a.persist("rotate the root at "+m.Name, func() bool {
+	done := a.persist("rotate the root at "+m.Name, func() bool {
 		if r = a.rotateRoot(m); r.ok() || !strings.Contains(r.err.Error(), "another rotation would forget a password") {
 			return r.ok()
 		}
 		a.record(func(h *judge.History) { h.RootLimits = append(h.RootLimits, judge.Event{Call: r.Call, Mount: m.Name}) })
 		return true
 	})
-	return r.ok()
+	return done && r.ok()
 }
 
 // expectOneNewPassword checks accounts after a rotation that leaves no older password, also none that was never shown.
