@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
 )
 
 // turnsPerTimeout divides the heartbeat time-out into turns, each of which is enough for one election.
