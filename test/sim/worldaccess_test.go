@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	api "github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/test/sim/judge"
@@ -28,7 +29,7 @@ path "sys/leases/*" { capabilities = ["update", "sudo"] }
 path "auth/token/create" { capabilities = ["update"] }`
 	deniesWaits = allowsAll + `
 path "+/creds/solo" { capabilities = ["deny"] }
-path "mutex/job" { capabilities = ["deny"] }`
+path "mutex/job*" { capabilities = ["deny"] }`
 )
 
 const createTokenPath = "auth/token/create"
@@ -37,7 +38,7 @@ func allows(policy, path string) bool {
 	if !strings.Contains(path, "/creds/") && !strings.HasPrefix(path, locksPath+"/") && path != createTokenPath {
 		return false
 	}
-	waits := strings.HasSuffix(path, "/creds/"+soloRole) || path == locksPath+"/job"
+	waits := strings.HasSuffix(path, "/creds/"+soloRole) || strings.HasPrefix(path, locksPath+"/job")
 	return policy == allowsAll || policy == deniesWaits && !waits
 }
 
@@ -50,13 +51,18 @@ func (a *actor) writePolicy(m *mount, text string) bool {
 	return r.ok()
 }
 
+// changePolicy takes rights away, and mostly gives them back: clients that are refused for the rest of a run would try little.
 func (a *actor) changePolicy() {
 	m := a.anyMount()
-	if text := pick(a.rng, []string{"", deniesWaits, allowsAll, allowsAll}); text != "" {
-		a.writePolicy(m, text)
-		return
+	if a.chance(2) {
+		a.writePolicy(m, deniesWaits)
+	} else {
+		a.set(a.delete(m.root(), "sys/policies/acl/app").Call, policyKey(m), "")
 	}
-	a.set(a.delete(m.root(), "sys/policies/acl/app").Call, policyKey(m), "")
+	if !a.chance(10) {
+		a.wait(time.Second, 8*time.Second)
+		a.writePolicy(m, allowsAll)
+	}
 }
 
 // token is a token of an application. Its name begins with that of its parent.
@@ -138,6 +144,9 @@ func (w *world) granted(call judge.Call, t *token, m *mount, path string, waited
 	access := judge.Access{Call: call, Token: t.name, Path: path, Waited: waited, Allowed: func(policy string) bool {
 		return t.mount == m && allows(policy, path)
 	}}
+	if strings.Contains(path, "/creds/") {
+		access.Mount = m.Name
+	}
 	w.record(func(h *judge.History) { h.Accesses = append(h.Accesses, access) })
 }
 

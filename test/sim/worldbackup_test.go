@@ -13,13 +13,16 @@ import (
 	"github.com/leasehold/leasehold/test/sim/target"
 )
 
-const saveSnapshot = "save a snapshot"
+const (
+	saveSnapshot = "save a snapshot"
+	undoChanges  = "undo some changes"
+)
 
 var backupOperations = []operation{
 	{name: saveSnapshot, times: 4, share: 50, run: (*actor).save},
 	{name: "restore", times: 3, share: 70, needs: saveSnapshot, run: (*actor).restoreAndRelease},
 	{name: "try a copy", times: 1, share: 30, run: (*actor).tryCopy},
-	{name: "undo some changes", times: 1, share: 25, run: onMount((*actor).undoChanges)},
+	{name: undoChanges, times: 1, share: 25, run: onMount((*actor).undoChanges)},
 }
 
 type savedSnapshot struct {
@@ -61,9 +64,7 @@ func (a *actor) sendSnapshot(as caller, s savedSnapshot, o api.RestoreOptions) r
 // undoChanges makes sure that a restore loses something at a target.
 func (a *actor) undoChanges(m *mount) {
 	a.save()
-	for range 1 + a.rng.IntN(3) {
-		a.changeTarget(m)
-	}
+	a.changeTargetOften(m)
 	a.wait(0, 20*time.Second)
 	a.restoreAndRelease()
 }

@@ -146,9 +146,7 @@ func loseChanges(a *actor, m *mount) func() {
 	}
 	since := max(a.since()-between(a.rng, 0, 5*time.Second), a.begin)
 	a.steps.Go(func() {
-		for range 1 + a.rng.IntN(3) {
-			a.changeTarget(m)
-		}
+		a.changeTargetOften(m)
 		a.wait(0, 25*time.Second)
 		lostAccount := a.accountChanged(m, since)
 		if !server.FailOverLosing(a.since() - since) {
@@ -164,14 +162,14 @@ func loseChanges(a *actor, m *mount) func() {
 	return func() {}
 }
 
-// setBack restarts a node of Redis with the users that it had just after an operation.
+// setBack restarts a node of Redis with the users that it had just after some operations.
 func setBack(a *actor, m *mount) func() {
 	nodes, is := m.model.(redisModel)
 	if !is {
 		return nil
 	}
 	a.steps.Go(func() {
-		a.changeTarget(m)
+		a.changeTargetOften(m)
 		node, since := pick(a.rng, m.Nodes), a.since()
 		restore := nodes.Backup(node)
 		a.wait(0, 20*time.Second)
@@ -251,6 +249,13 @@ func (a *actor) changeTarget(m *mount) {
 		if c := a.issue(m, pick(a.rng, m.roles)); c != nil {
 			a.revoke(m, c)
 		}
+	}
+}
+
+// changeTargetOften makes a piece of history that can be lost.
+func (a *actor) changeTargetOften(m *mount) {
+	for range 1 + a.rng.IntN(5) {
+		a.changeTarget(m)
 	}
 }
 

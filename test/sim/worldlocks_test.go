@@ -11,7 +11,7 @@ import (
 const locksPath = "mutex"
 
 // lockLimits has the number of holders of each lock.
-var lockLimits = map[string]int{"job": 1, "pool": 2}
+var lockLimits = map[string]int{"job": 1, "job-b": 1, "job-c": 1, "pool": 2}
 
 var lockOperations = []operation{
 	{name: "contend for a lock", times: 5, share: 35, run: (*actor).contend},
@@ -20,7 +20,7 @@ var lockOperations = []operation{
 }
 
 func (a *actor) anyLock() (m *mount, name string) {
-	return a.mounts[0], pick(a.rng, []string{"job", "job", "job", "pool"})
+	return a.mounts[0], pick(a.rng, []string{"job", "job", "job-b", "job-c", "pool"})
 }
 
 // contend lets several clients compete for one lock.
@@ -46,7 +46,8 @@ func (a *actor) useLock(m *mount, name string) {
 		acquire = c.Semaphore(path, lockLimits[name], api.LockConfig{}).Acquire
 	}
 	asked := judge.Never // when the first of several attempts began, whose grant a later one may get
-	longestWait := pick(a.rng, []time.Duration{time.Second, 3 * time.Second, 10 * time.Second})
+	longestWait := pick(a.rng, []time.Duration{300 * time.Millisecond, time.Second, 10 * time.Second, 20 * time.Second})
+	longestHold := pick(a.rng, []time.Duration{time.Second, 4 * time.Second, 8 * time.Second})
 	for until := a.since() + between(a.rng, 0, 25*time.Second); a.since() <= until; a.wait(0, 500*time.Millisecond) {
 		ctx, cancel := context.WithTimeout(a.ending, between(a.rng, 100*time.Millisecond, longestWait))
 		asked = min(asked, a.since())
@@ -62,7 +63,7 @@ func (a *actor) useLock(m *mount, name string) {
 		a.tell("%s holds %s with the fencing token %d", t.name, path, held.FencingToken())
 		select {
 		case <-held.Context().Done():
-		case <-time.After(between(a.rng, 0, longestWait)):
+		case <-time.After(between(a.rng, 0, longestHold)):
 		}
 		holding := judge.Holding{Lock: name, Limit: lockLimits[name], Acquire: call, Until: a.since(), FencingToken: held.FencingToken()}
 		a.record(func(h *judge.History) { h.Holdings = append(h.Holdings, holding) })

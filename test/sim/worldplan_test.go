@@ -81,39 +81,82 @@ func generators(seed uint64) func(name string) *rand.Rand {
 	}
 }
 
+// style is the mix of a plan. Each restore, pause or further fault brings exemptions, so a narrow plan finds what a busy one hides.
+type style int
+
+const (
+	busy    style = iota // many operations, and several faults
+	focused              // some groups of operations very often, the others rarely, and at most one kind of fault
+	lossy                // few operations, and one loss of recent history, at a target or in the cluster
+)
+
 // planOf returns the plan of a seed. Each has only some of the operations and faults, but has those several times, so that rare
-// pairs meet. In some plans, a group of operations is twice as likely as usual.
+// pairs meet.
 func planOf(seed uint64) plan { return planFrom(seed, operationGroups(), targetFaults) }
 
 func planFrom(seed uint64, groups []operationGroup, atTargets []fault) plan {
 	rngOf := generators(seed)
 	rng := rngOf("plan")
 	p := plan{Seed: seed, Statics: rng.IntN(4) > 0, Audit: rng.IntN(6) == 0, Flaky: rng.IntN(3) == 0, SlowTimers: rng.IntN(8) > 0}
-	// Each restore, pause or further fault brings exemptions, so a quiet plan finds what a busy one hides.
-	quiet := rng.IntN(4) == 0
+	style := pick(rng, []style{busy, focused, lossy})
 	for range 1 + rng.IntN(4)/3 {
 		p.Kinds = append(p.Kinds, pick(rng, weightedKinds))
 	}
+	if style == focused {
+		p.Flaky = rng.IntN(2) == 0
+	}
 	for _, group := range groups {
-		favoured := rngOf("group "+group.name).IntN(7) == 0
+		favoured := style == focused && rngOf("group "+group.name).IntN(2) == 0
 		for _, o := range group.operations {
-			share := o.share
-			if quiet {
+			share, times := o.share, o.times
+			if favoured {
+				share, times = share*5/2, times*2
+			} else if style != busy {
 				share /= 3
-			} else if favoured {
-				share *= 2
 			}
 			if rngOf(o.name).IntN(100) < share {
-				p.add(rngOf(o.name), o.name, o.times, o.needs)
+				p.add(rngOf(o.name), o.name, times, o.needs)
 			}
 		}
 	}
-	p.addFaults(rngOf, atTargets, quiet)
+	if style == lossy {
+		p.addLoss(rngOf("loss"))
+	} else {
+		p.addFaults(rngOf, atTargets, style)
+	}
+	if style == focused && rng.IntN(2) == 0 {
+		p.crowd()
+	}
 	slices.SortStableFunc(p.Steps, func(a, b planStep) int { return cmp.Compare(a.At, b.At) })
 	return p
 }
 
-func (p *plan) addFaults(rngOf func(string) *rand.Rand, atTargets []fault, quiet bool) {
+// crowd moves all steps into a part of the busy time, so that more of them overlap.
+func (p *plan) crowd() {
+	for i := range p.Steps {
+		p.Steps[i].At = (p.Steps[i].At / 3).Truncate(time.Millisecond)
+	}
+}
+
+// addLoss gives the plan a target that has something to lose, and one step that loses it.
+func (p *plan) addLoss(rng *rand.Rand) {
+	switch rng.IntN(4) {
+	case 0:
+		p.Statics = true
+		p.add(rng, undoChanges, 1, "")
+	case 1:
+		p.add(rng, saveSnapshot, 1, "")
+		p.add(rng, clusterLost.name, 1, saveSnapshot)
+	case 2:
+		p.Kinds, p.Statics = []string{pick(rng, []string{"redis", "sentinel"})}, true
+		p.add(rng, setsBack.name, 1, "")
+	default:
+		p.Kinds, p.Statics = []string{pick(rng, []string{"postgres", "mysql"})}, true
+		p.add(rng, losesChanges.name, 1, "")
+	}
+}
+
+func (p *plan) addFaults(rngOf func(string) *rand.Rand, atTargets []fault, style style) {
 	// Each fault draws a number and the highest wins, so a new fault changes only the plans that get it.
 	addOneOf := func(faults []fault, most int) {
 		name, highest := "", uint64(0)
@@ -125,15 +168,18 @@ func (p *plan) addFaults(rngOf func(string) *rand.Rand, atTargets []fault, quiet
 		p.add(rngOf(name), name, most, "")
 	}
 	rng, own := rngOf("faults"), faultsOfKind[p.Kinds[0]]
-	if quiet && len(own) > 0 {
-		addOneOf(own, 1)
+	families := [][]fault{clusterFaults(), atTargets, atTargets}
+	if style == focused {
+		if rng.IntN(2) == 0 { // without faults, the rules allow much less
+			addOneOf(pick(rng, families), 3)
+		}
 		return
 	}
-	if rng.IntN(3) == 0 { // without faults, the rules allow much less
+	if rng.IntN(8) == 0 {
 		return
 	}
 	for range 1 + rng.IntN(3) {
-		addOneOf(pick(rng, [][]fault{clusterFaults(), atTargets, atTargets}), 3)
+		addOneOf(pick(rng, families), 3)
 	}
 	if rng.IntN(4) > 0 && len(own) > 0 {
 		addOneOf(own, 2)

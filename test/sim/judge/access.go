@@ -9,8 +9,8 @@ import (
 func (j *judge) checkAccesses() {
 	for _, a := range j.Accesses {
 		from := a.Sent
-		if a.Waited && !j.troubled(nil, a.Sent, a.Got) {
-			from = max(from, a.Got-time.Second)
+		if a.Waited && !j.troubled(&Mount{Name: a.Mount}, a.Sent, a.Got) {
+			from = max(from, a.Got-a.responseTime())
 		}
 		allowed := slices.ContainsFunc(j.possible(TokenKey(a.Token), from, a.Got), func(policy string) bool {
 			return policy != "" && slices.ContainsFunc(j.possible(policy, from, a.Got), a.Allowed)
@@ -20,6 +20,14 @@ func (j *judge) checkAccesses() {
 				"was granted %s, which it has not been allowed since %s", a.Path, seconds(from))
 		}
 	}
+}
+
+// responseTime is the longest time from the end of a wait to its response, without faults.
+func (a Access) responseTime() time.Duration {
+	if a.Mount == "" {
+		return 300 * time.Millisecond
+	}
+	return time.Second
 }
 
 // checkTokenUses is invariant 3 for a token's TTL.

@@ -132,7 +132,8 @@ type Trouble struct {
 type Access struct {
 	Call
 	Token, Path string
-	Waited      bool // it may have waited in a queue, and was granted just before its response
+	Mount       string // whose target it has called, if any
+	Waited      bool   // it may have waited in a queue, and was granted just before its response
 	Allowed     func(policy string) bool
 }
 
