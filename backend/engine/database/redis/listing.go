@@ -18,6 +18,8 @@ const (
 	maxRewrites = 4 * batch
 	// commitTime is how long a lease may still have the former password of a user that was created again.
 	commitTime = 30 * time.Second
+	// lateTime is how long a write that has got no response may still arrive: a kernel retransmits for a closed socket for about 100 s.
+	lateTime = 2 * time.Minute
 )
 
 // listing is the dialect.Listing of a Deployment.
@@ -142,7 +144,7 @@ func (l *listing) missing(n listed, goal *dialect.Goal) (list []*dialect.User) {
 func (w write) settles(u *dialect.User, listed bool, listedAt time.Time) bool {
 	there := listed || w.confirmed && w.at.After(listedAt)
 	if w.hash == u.Hash {
-		return there && w.confirmed
+		return there && w.confirmed && (listedAt.Sub(w.contested) > lateTime || w.at.After(listedAt))
 	}
 	return there && !w.repair && listedAt.Sub(w.at) < commitTime
 }
@@ -196,7 +198,9 @@ func (l *listing) restore(ctx context.Context, n listed, list []*dialect.User, w
 	replies, err := n.do(ctx, cmds...)
 	n.users.changes.Add(1)
 	for i, reply := range replies {
-		n.users.note(list[i].Name, write{hash: list[i].Hash, confirmed: reply.Err() == nil, repair: true})
+		w := outcome(list[i].Hash, reply.Err())
+		w.repair = true
+		n.users.note(list[i].Name, w)
 	}
 	return err
 }

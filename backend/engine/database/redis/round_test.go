@@ -140,6 +140,26 @@ func TestS20_ANodeThatMissedARepeatedIssueGetsTheNewPassword(t *testing.T) {
 	second.wantAt(true, nodes...)
 }
 
+func TestS20_AFirstPasswordThatArrivesLateIsReplaced(t *testing.T) {
+	t.Parallel()
+	nodes := startNodes(t, 2)
+	proxy := dbtest.StartProxy(t, nodes[1].Addr)
+	m := newMount(t, params{"nodes": []any{nodes[0].Addr, proxy.Addr}})
+	proxy.Plant(dbtest.Fault{At: []string{"SETUSER"}, Hang: true})
+	first, err := m.tryIssue("key")
+	must(t, err)
+	proxy.Heal()
+	eventually(t, "the breaker closes", func() bool { return m.tryRound(t.Context(), always) == nil })
+	second, err := m.tryIssue("key")
+	must(t, err)
+	m.round()
+
+	nodes[1].Do("ACL", "SETUSER", first.name, "resetpass", ">"+first.password) // the write that had no response
+	m.round()
+	first.wantAt(false, nodes...)
+	second.wantAt(true, nodes...)
+}
+
 func TestAfterARestoreOrRecoveryOlderLeasesAreRepairedOnRequest(t *testing.T) {
 	t.Parallel()
 	srv := dbtest.StartRedis(t)
