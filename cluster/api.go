@@ -58,6 +58,9 @@ func (n *Node) AppliedIndex() uint64 { return n.cfg.State.Applied() }
 // Term returns this node's raft term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
+// StandsAside reports whether this node has made another one lead because its disk hangs. Its term and its log stand still meanwhile.
+func (n *Node) StandsAside() bool { return n.successor() != nil }
+
 // StepDown transfers leadership to another voter.
 func (n *Node) StepDown(ctx context.Context) error {
 	if !n.IsLeader() {

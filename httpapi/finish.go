@@ -109,6 +109,9 @@ func (f *finisher) finishes(c *call) bool {
 	if c.route.class == backend.Login && f.core.Router.IsOnce(c.mount, c.op.backend(), c.pathInMount) {
 		return false
 	}
+	if f.node.StandsAside() { // the leader would refuse an attempt for this node's term
+		return false
+	}
 	if !f.hasLevel.Load() {
 		f.state.Read(func(v *fsm.View) { f.hasLevel.Store(v.FeatureLevel() >= feature.FinishedCalls) })
 	}

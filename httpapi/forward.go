@@ -50,6 +50,8 @@ type forwardingNode interface {
 	// that it may serve requests.
 	Ready() bool
 	Term() uint64
+	// StandsAside reports whether this node forwards to a leader whose term and log it cannot follow, because its disk hangs.
+	StandsAside() bool
 	// Now returns this node's log time.
 	Now() lease.Time
 	// LeaderID returns "" if no leader is known. LeaderAPIAddr returns the leader's address for clients, "" if it is unknown.

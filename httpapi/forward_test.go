@@ -70,6 +70,16 @@ func (p *pair) via(method, path, token, body string, edit ...func(*http.Request)
 	return ask(p.t, p.second.Handler(), method, path, token, body, edit...)
 }
 
+func TestANodeThatStandsAsideForwardsDespiteItsOldTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.follower.change(func(n *node) { n.term-- })
+		want(t, "a follower that is behind", p.via("POST", "locks/a", "root", ""), 503)
+		p.follower.change(func(n *node) { n.aside = true })
+		want(t, "a former leader whose disk hangs", p.via("POST", "locks/a", "root", ""), 200)
+	})
+}
+
 func TestForwardedWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)

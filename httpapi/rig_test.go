@@ -42,6 +42,7 @@ type node struct {
 	ready     bool
 	term      uint64
 	age       time.Duration
+	aside     bool   // its disk hangs
 	alone     bool   // there is no majority
 	silent    string // the leader that does not answer
 	apiAddr   string
@@ -73,6 +74,12 @@ func (n *node) LeaderAPIAddr() string          { n.mu.Lock(); defer n.mu.Unlock(
 func (n *node) IsSilent(id string) bool        { n.mu.Lock(); defer n.mu.Unlock(); return n.silent == id }
 func (n *node) LeaderChanged() <-chan struct{} { return nil }
 func (n *node) StateAge() time.Duration        { n.mu.Lock(); defer n.mu.Unlock(); return n.age }
+
+func (n *node) StandsAside() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.aside
+}
 
 func (n *node) CouldElect(context.Context) bool {
 	n.mu.Lock()
