@@ -117,8 +117,7 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 		return nil, err
 	}
 	if r.Former != nil && r.Former.Until > req.Now && !skipOverlap {
-		return nil, lease.Errorf(lease.Conflict, "clients may still use the old password until %s: rotate afterwards, or send "+
-			"skip_overlap=true", r.Former.Until.Std().UTC().Format(time.RFC3339))
+		return nil, errInOverlap(r.Former)
 	}
 	if r.Overlap > 0 && !skipOverlap && r.longestTTL(req.Now) >= r.Overlap {
 		s.advice = append(s.advice, "clients that wait for their ttl to run out will read again only after the overlap: make them read now")
@@ -129,8 +128,23 @@ func (b *Backend) rotateRole(ctx context.Context, req *backend.Request, name str
 	return backend.Advised(append(in.Warnings(), s.warnings...), s.advice), nil
 }
 
+func errInOverlap(f *former) error {
+	return lease.Errorf(lease.Conflict, "clients may still use the old password until %s: rotate afterwards, or send "+
+		"skip_overlap=true", f.Until.Std().UTC().Format(time.RFC3339))
+}
+
 // onRequest ends an overlap first. After a leak, nothing that fails there holds up the rotation.
 func (s *staticRotation) onRequest(ctx context.Context, skipOverlap bool) error {
+	// A request that comes before the check of a restored role must not end the password that clients may have got since.
+	if r := s.role; !skipOverlap && r.Lineage != s.req.Lineage() && s.mayHaveLostOverlap(ctx) {
+		stored := r.Current
+		if err := s.checkAfterRestore(ctx); err != nil || r.Current != stored {
+			return err
+		}
+		if r.inOverlap(s.req.Now) {
+			return errInOverlap(r.Former)
+		}
+	}
 	if r := s.role; r.Former != nil && r.Lineage == s.req.Lineage() {
 		r.Former.Until = min(r.Former.Until, s.req.Now) // if this call fails, the leader's loop goes on at once
 		if err := s.retire(ctx); err != nil && !skipOverlap {

@@ -174,6 +174,18 @@ func TestRotatingAPausedRoleAfterARestoreLeavesTheAccountOfClientsAlone(t *testi
 	s.wantOverlap(held)
 }
 
+func TestARotationThatComesBeforeTheCheckAfterARestoreWaitsForTheOverlap(t *testing.T) {
+	everyOverlap(t, func(t *testing.T, s *statics) {
+		s.after(10 * time.Minute)
+		restore := s.snapshot()
+		s.write("rotate-role/app", nil)
+		held := s.creds()
+		restore()
+		wantError(t, s.try("rotate-role/app", nil), lease.Conflict, "clients may still use the old password")
+		s.wantOverlap(held)
+	})
+}
+
 // The first restore makes clients go back to the password that the second snapshot has as the former one.
 func TestARestoreGivesAnOverlapToAFormerPasswordThatAnotherRestoreHasShown(t *testing.T) {
 	everyOverlap(t, func(t *testing.T, s *statics) {
