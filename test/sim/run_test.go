@@ -252,6 +252,11 @@ func (s *sim) remaining() (ids []string) {
 // close stops all nodes, and waits for them and for those that crashed earlier.
 func (s *sim) close() {
 	s.net.Heal()
+	s.closeNodes()
+}
+
+// closeNodes leaves the network as it is, for a cluster that shares it with another.
+func (s *sim) closeNodes() {
 	for _, h := range s.hosts {
 		h.disk.heal()
 	}

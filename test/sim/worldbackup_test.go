@@ -174,7 +174,7 @@ func (a *actor) tryCopy() {
 	if other == nil {
 		return
 	}
-	defer other.close()
+	defer other.closeNodes()
 	if err := other.revive(true); err != nil {
 		a.recordError(err)
 		return

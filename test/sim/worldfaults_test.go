@@ -82,7 +82,7 @@ func (w *world) causeFaults() {
 }
 
 func (w *world) strike(n *nemesis, f fault) (stop func()) {
-	if strings.Contains(f.name, "set back") {
+	if strings.Contains(f.name, "set back") || strings.Contains(f.name, "got a snapshot") { // both bring back an old disk
 		w.sealKey <- struct{}{}
 		defer func() { <-w.sealKey }()
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"time"
 
 	api "github.com/leasehold/leasehold/client"
@@ -80,6 +81,9 @@ func (a *actor) deleteConnection(m *mount) {
 		if r.Outcome != judge.Refused {
 			a.suspect(m)
 		}
+		if a.flaky { // an attempt that arrives late would delete the connection that the next step provides
+			time.Sleep(longestDelay)
+		}
 	})
 }
 
@@ -117,8 +121,12 @@ func (a *actor) move(m *mount) {
 		defer end(recoveryTime)
 		r := a.call(m.root(), "move "+from+" to "+to, func(ctx context.Context, c *api.Client) error {
 			started, err := c.MoveMount(ctx, from, to)
-			if err == nil {
-				_, err = c.WaitMigration(ctx, started.Data.ID, nil)
+			if err != nil {
+				return err
+			}
+			ended, err := c.WaitMigration(ctx, started.Data.ID, nil)
+			if err == nil && ended.Data.Info.Status != api.MigrationSucceeded {
+				return errors.New("a lease could not be revoked yet, and the move goes on")
 			}
 			return err
 		})

@@ -34,6 +34,8 @@ var (
 		"leases that were renewed | expire at the older time.")
 	lostLease = exemption("a restore lost the lease", "backup.md",
 		"credentials that were issued | exist at their targets but in no lease.")
+	lostRepeat = exemption("a restore lost the repeat", "backup.md",
+		"If the lease is older than the snapshot, a late attempt or a repair can replace the password that a later repeat has returned")
 	lostRevocation = exemption("a restore lost the revocation", "backup.md",
 		"credentials that were revoked | their leases are back")
 	extended = exemption("extended after a restore", "backup.md",
@@ -52,6 +54,8 @@ var (
 		"A user that a Redis node brings back from a saved file lives until the")
 	lateWrite = exemption("Redis got a late write", "redis.md",
 		"that no lease or intent of any mount has is deleted at once.")
+	lateOldPassword = exemption("Redis got the first password late", "redis.md",
+		"the first password may still reach that node and replace the second until the next round")
 	mountReplaced = exemption("a lost mount was replaced", "locks.md",
 		"if it replaces a mount that was lost, compare it before you use it.")
 	lockBroken = exemption("a lock was broken", "locks.md",
@@ -90,6 +94,8 @@ var (
 		"A node that restarts or is new has the passwords of its own file.")
 	notSetAgain = exemption("Redis is not compared for this role", "static-roles.md",
 		"It does neither while the role is paused, before its first rotation, or in a freeze or hold.")
+	notReconciled = exemption("Redis is not compared for a role in another cluster", "static-roles.md",
+		"After a restore into another cluster, it begins when you have")
 	resumed = exemption("a resumed role waits for its next attempt", "rotate.md",
 		"retried with growing pauses: of up to 10 minutes for a connection, and 30 seconds for a static role")
 	lateKill = exemption("Redis got a late CLIENT KILL", "static-roles.md",

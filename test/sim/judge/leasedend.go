@@ -34,7 +34,7 @@ func (j *judge) checkDead(m *Mount, c *Credential) {
 			switch {
 			case !j.usable(node, c.User, c.Hash, t):
 			case j.excused(f, append(j.survival(m, c, node, t), lostLease.when(j.staysForgotten(m, c, t)))...):
-			case t >= confirmed && !j.revived(m, c, node, t):
+			case t >= confirmed && !j.revived(m, c, node, t) && !j.remembered(c, confirmed, t):
 				j.report(f, "is usable at %s, although Leasehold said at %s that it is destroyed", node, seconds(confirmed))
 			case !j.excused(f, j.delay(m, c, t, ended)...):
 				j.report(f, "is usable at %s, although its lease had ended by %s", node, seconds(ended))
@@ -100,6 +100,11 @@ func (j *judge) revived(m *Mount, c *Credential, node string, t Time) bool {
 	}
 	turn, _ := j.turn(node, c.User, c.Hash, t)
 	return j.since(turn.At) > c.Issue.Got && (!byLeasehold(turn) || j.did(Repair, m, "", restores[0].Sent, t))
+}
+
+// remembered reports whether a restore may have brought back a lease that was only said to be gone because an earlier one had lost it.
+func (j *judge) remembered(c *Credential, said, t Time) bool {
+	return j.mayBeForgotten(c, said) && len(j.restored(said, t)) > 0
 }
 
 // survival returns the excuses for a credential that is usable although Leasehold takes it for destroyed.

@@ -62,6 +62,7 @@ func (r staticRole) lostByTarget(s Showing, node string, t Time) []excuse {
 	return []excuse{
 		oldFile.when(lost && redis && !r.calm(r.mount, t)),
 		notSetAgain.when(lost && redis && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
+		notReconciled.when(lost && redis && (r.mayAwaitReconcile(r.mount, t-promptly) || r.mayAwaitReconcile(r.mount, s.Sent))),
 		deleted.when(lost && redis && r.recreated(since, t)),
 		lostChange.when(!redis && r.setBack(r.firstSet(s), t) && !r.mended(s, node, t)),
 	}

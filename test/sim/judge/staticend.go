@@ -62,6 +62,7 @@ func (r staticRole) explainSurvival(old, successor Showing, node string, t, over
 		restoredOverlap.when(restored && r.heldWithin(t-2*overlap-promptly-r.lag(old.Sent, t), t)),
 		deleted.when(r.recreated(old.Sent, t) || restored && r.recreated(restores[0].Snapshot.Sent, t)),
 		notSetAgain.when(returned && (r.maybePaused(t-promptly, t) || r.takenOver(t))),
+		notReconciled.when(returned && r.mayAwaitReconcile(r.mount, t-promptly)),
 		pausedRestore.when(restored && r.maybePaused(restores[0].Sent, t)),
 		takenOverRestore.when(restored && r.takenOver(t)),
 		lostChange.when(!r.mount.Repairs && r.setBack(max(old.Sent, r.firstSet(successor)), t) && !r.mended(successor, node, t)),
