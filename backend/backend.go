@@ -259,6 +259,8 @@ type Intent struct {
 	// Living means that the lease is active and only its secret is being replaced. The object gets no further rights, and after an
 	// error it stays as it is.
 	Living bool
+	// Repeated means that Create has been called for this lease before, and that call may still reach the target.
+	Repeated bool
 }
 
 // Conflict returns the error of Create for a Living intent whose secret cannot be replaced, as when its object is gone.

@@ -278,7 +278,8 @@ func (i *issue) callCreate(ctx context.Context, le *lease.Lease, ttl time.Durati
 	err = i.l.callTarget(ctx, "create", i.r.Mount, i.l.createTimeout, func(ctx context.Context) (err error) {
 		made, err = i.target.Create(ctx, &backend.Intent{
 			LeaseID: le.ID, ExternalName: le.ExternalName(), Role: le.Role, Generation: uint64(le.Generation), Fence: le.Fence,
-			TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: internal, Request: i.req, Living: living,
+			TTL: ttl, ExpireTime: i.l.targetExpiry(ttl), Internal: internal, Request: i.req,
+			Living: living, Repeated: le.Fence != le.Seq,
 		})
 		return err
 	})

@@ -74,7 +74,7 @@ func (p *pool) makeLogin(ctx context.Context, in *backend.Intent, k *leaseData) 
 		return "", nil, p.conn.failure("make the login", err, password, l.Secret)
 	}
 	if p.nodes != nil {
-		k.Repair = &repairable{Hash: p.nodes.Hash(password), Lineage: in.Request.Lineage(), Replaced: in.Living}
+		k.Repair = &repairable{Hash: p.nodes.Hash(password), Lineage: in.Request.Lineage(), Replaced: in.Living || in.Repeated}
 	}
 	if _, ok := p.Server.(dialect.SessionTracker); ok {
 		k.Mark, k.Older = backend.Mark(in.Request.Cluster), l.Older

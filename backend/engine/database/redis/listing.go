@@ -18,7 +18,7 @@ const (
 	maxRewrites = 4 * batch
 	// commitTime is how long a lease may still have the former password of a user that was created again.
 	commitTime = 30 * time.Second
-	// lateTime is how long a write that has got no response may still arrive: a kernel retransmits for a closed socket for about 100 s.
+	// lateTime is how long the write of a former password may still arrive: a kernel retransmits for a closed socket for about 100 s.
 	lateTime = 2 * time.Minute
 )
 
@@ -118,15 +118,18 @@ func (l *listing) Meets(goal *dialect.Goal) bool {
 	return len(goal.Absent) == 0 && !slices.ContainsFunc(l.nodes, func(n listed) bool { return len(l.missing(n, goal)) > 0 })
 }
 
-// missing returns the users to write to a node. A listing has no passwords, so each user is written once by each process.
+// missing returns the users to write to a node. A listing has no passwords, so each user is written once by each process,
+// and one that had another password again and again for lateTime.
 // Those that are not suspected to differ come last, and only some at a time: they must not delay the others, or the next round.
 func (l *listing) missing(n listed, goal *dialect.Goal) (list []*dialect.User) {
 	n.users.mu.Lock()
 	defer n.users.mu.Unlock()
-	var rewrites []*dialect.User
+	var rewrites, repeats []*dialect.User
 	for name, u := range goal.Present {
 		switch w, tried := n.users.written[name]; {
 		case w.settles(u, n.names[name], l.begun):
+		case n.names[name] && w.hash == u.Hash && w.confirmed:
+			repeats = append(repeats, u)
 		case tried || u.Replaced || !n.names[name]:
 			list = append(list, u)
 		case len(rewrites) < maxRewrites:
@@ -137,14 +140,14 @@ func (l *listing) missing(n listed, goal *dialect.Goal) (list []*dialect.User) {
 	maps.DeleteFunc(n.users.written, func(name string, w write) bool {
 		return goal.Present[name] == nil && l.begun.Sub(w.at) > commitTime
 	})
-	return append(list, rewrites...)
+	return slices.Concat(list, rewrites, repeats[:min(len(repeats), maxRewrites-len(rewrites))])
 }
 
 // settles reports whether u need not be written again after w.
 func (w write) settles(u *dialect.User, listed bool, listedAt time.Time) bool {
 	there := listed || w.confirmed && w.at.After(listedAt)
 	if w.hash == u.Hash {
-		return there && w.confirmed && (listedAt.Sub(w.contested) > lateTime || w.at.After(listedAt))
+		return there && w.confirmed && (!u.Replaced || listedAt.Sub(w.since) > lateTime || w.at.After(listedAt))
 	}
 	return there && !w.repair && listedAt.Sub(w.at) < commitTime
 }
@@ -198,9 +201,7 @@ func (l *listing) restore(ctx context.Context, n listed, list []*dialect.User, w
 	replies, err := n.do(ctx, cmds...)
 	n.users.changes.Add(1)
 	for i, reply := range replies {
-		w := outcome(list[i].Hash, reply.Err())
-		w.repair = true
-		n.users.note(list[i].Name, w)
+		n.users.note(list[i].Name, write{hash: list[i].Hash, confirmed: reply.Err() == nil, repair: true})
 	}
 	return err
 }

@@ -102,11 +102,20 @@ func TestANewLeaderWritesMissingUsersAtOnceAndTheOthersOverSeveralRounds(t *test
 	lead := func(wants ...int) {
 		d := redis.Open(redis.Config{Dialer: dialtest.New(t), Addrs: []string{srv.Addr}, MaxOpen: 1, MaxIdle: 1})
 		defer d.Close()
+		written := map[string]bool{}
 		for round, want := range wants {
-			got := 0
-			must(t, d.List(t.Context(), "lh-").Repair(t.Context(), goal, always, func(*dialect.User) bool { got++; return true }))
-			if got != want {
-				t.Errorf("round %d wrote %d users, want %d", round+1, got, want)
+			got, again := 0, 0
+			must(t, d.List(t.Context(), "lh-").Repair(t.Context(), goal, always, func(u *dialect.User) bool {
+				if written[u.Name] && u.Replaced { // its former password may still arrive
+					again++
+				} else {
+					got++
+				}
+				written[u.Name] = true
+				return true
+			}))
+			if got != want || again > 0 && got+again > 1024 {
+				t.Errorf("round %d wrote %d users and %d again, want %d and at most 1,024 in all", round+1, got, again, want)
 			}
 		}
 	}

@@ -58,20 +58,9 @@ const alone = math.MaxInt32
 type write struct {
 	hash      string
 	at        time.Time
+	since     time.Time // of the first attempt with this hash
 	confirmed bool
 	repair    bool
-
-	unanswered string    // the hash of this or an earlier write that has got no response, and may still arrive
-	contested  time.Time // when another hash was last written after that one
-}
-
-// outcome returns the write that has ended with err.
-func outcome(hash string, err error) write {
-	w := write{hash: hash, confirmed: err == nil}
-	if err != nil && mayHaveArrived(err) {
-		w.unanswered = hash
-	}
-	return w
 }
 
 func newUsers() *users {
@@ -82,12 +71,11 @@ func newUsers() *users {
 func (u *users) note(name string, w write) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	before := u.written[name]
-	w.at, w.contested = time.Now(), before.contested
-	if before.unanswered != "" && before.unanswered != w.hash && before.hash != w.hash {
-		w.contested = w.at
+	w.at = time.Now()
+	w.since = w.at
+	if before := u.written[name]; before.hash == w.hash {
+		w.since = before.since
 	}
-	w.unanswered = cmp.Or(w.unanswered, before.unanswered)
 	u.written[name] = w
 }
 
@@ -142,7 +130,7 @@ func (n *node) create(ctx context.Context, u *dialect.User) error {
 	}
 	n.users.note(u.Name, write{hash: u.Hash})
 	_, err := n.do(ctx, setUser(u))
-	n.users.note(u.Name, outcome(u.Hash, err))
+	n.users.note(u.Name, write{hash: u.Hash, confirmed: err == nil})
 	n.users.order.Release(1)
 	if err != nil {
 		return err
