@@ -136,7 +136,7 @@ func errInOverlap(f *former) error {
 // onRequest ends an overlap first. After a leak, nothing that fails there holds up the rotation.
 func (s *staticRotation) onRequest(ctx context.Context, skipOverlap bool) error {
 	// A request that comes before the check of a restored role must not end the password that clients may have got since.
-	if r := s.role; !skipOverlap && r.Lineage != s.req.Lineage() && s.mayHaveLostOverlap(ctx) {
+	if r := s.role; !skipOverlap && r.Lineage != s.req.Lineage() && (s.firstOverlapEnd() > s.req.Now || s.mayHaveLostOverlap(ctx)) {
 		stored := r.Current
 		if err := s.checkAfterRestore(ctx); err != nil || r.Current != stored {
 			return err
