@@ -46,7 +46,8 @@ func (s *session) replaceKey(ctx context.Context, in *backend.Intent, k *leaseDa
 	u := &user{s, in.ExternalName}
 	var key *types.AccessKey
 	oldest, err := u.deleteSpareKeys(ctx, in)
-	if err == nil {
+	// A policy for one path also denies the list for a user that IAM does not show yet.
+	if err == nil || accessDenied(err) && s.b.logTime(in.Request.CurrentTime()).Sub(k.Planned) < settleTime {
 		key, err = u.makeKey(ctx)
 	}
 	gone := absent(err)
