@@ -79,6 +79,13 @@ func (f *finisher) aim(c *call, term uint64) (err error) {
 	if c.fromPeer {
 		return nil
 	}
+	if f.node.StandsAside() && c.progress() == nil { // the leader would refuse an attempt for this node's term
+		if c.continuation != nil {
+			c.continuation.followed.Stop()
+			c.continuation = nil
+		}
+		return nil
+	}
 	if c.continuation == nil && f.finishes(c) {
 		c.continuation, err = f.follow(c.route)
 	}
@@ -107,9 +114,6 @@ func (f *finisher) finishes(c *call) bool {
 		return false
 	}
 	if c.route.class == backend.Login && f.core.Router.IsOnce(c.mount, c.op.backend(), c.pathInMount) {
-		return false
-	}
-	if f.node.StandsAside() { // the leader would refuse an attempt for this node's term
 		return false
 	}
 	if !f.hasLevel.Load() {

@@ -269,15 +269,13 @@ func (s *Server) Close(ctx context.Context) error {
 	servers, stop := s.servers, s.stop
 	s.mu.Unlock()
 	s.pipeline.forward.streams.close() // these requests have no end of their own
-	shared := make(chan error, 1)
-	go func() { shared <- s.peerHandler.Shutdown(ctx) }()
 	var errs []error
 	for _, server := range servers {
 		if err := server.Shutdown(ctx); err != nil {
 			errs = append(errs, err, server.Close())
 		}
 	}
-	errs = append(errs, <-shared)
+	errs = append(errs, s.peerHandler.Shutdown(ctx)) // last, since this node may be elected while it waits for its own clients
 	if stop != nil {
 		stop()
 	}
