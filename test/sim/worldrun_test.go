@@ -148,6 +148,11 @@ func printFailure(p plan, o runReport, reduceFirst bool) {
 	if reduceFirst {
 		fmt.Printf("seed %d FAILED (%s) and is being reduced; %s\n", p.Seed, o.Violations[0].Rule, replay)
 		p, o = reduce(p, o, reductionRuns)
+		if os.Getenv("LEASEHOLD_SIM_TRACE") != "" {
+			fmt.Printf("trace of seed %d with %d of its steps, which the story below is about:\n%s", p.Seed, len(p.Steps), o.Trace)
+		}
+	} else {
+		replay += ", which also reduces it to the steps that matter"
 	}
 	fmt.Printf("seed %d FAILED, at %v, with %d of its %d steps:\n%s\n%s\n\n",
 		p.Seed, p.Kinds, len(p.Steps), all, strings.TrimRight(o.Story, "\n"), replay)

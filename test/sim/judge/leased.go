@@ -1,6 +1,9 @@
 package judge
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 func (c *Credential) finding(rule Rule, at Time) finding {
 	return finding{rule, "the credential of " + c.LeaseID, at, []string{c.User}}
@@ -31,6 +34,29 @@ func (j *judge) promised(c *Credential) Time {
 // mayBeForgotten reports whether a restore before a time may have lost the lease.
 func (j *judge) mayBeForgotten(c *Credential, t Time) bool {
 	return slices.ContainsFunc(j.restored(c.Issue.Sent, t), func(r Restore) bool { return !j.inSnapshot(c, r) })
+}
+
+// mayBeUnknown is mayBeForgotten, unless the last restore has surely brought the lease back.
+func (j *judge) mayBeUnknown(c *Credential, t Time) bool {
+	restores := j.restored(c.Issue.Sent, t)
+	if len(restores) == 0 {
+		return false
+	}
+	last := slices.MaxFunc(restores, func(a, b Restore) int { return cmp.Compare(a.Sent, b.Sent) })
+	if last.Outcome != OK || last.Got > t || len(j.restored(last.Sent, t)) > 1 {
+		return j.mayBeForgotten(c, t)
+	}
+	return !j.inSnapshot(c, last) || j.mayBeUnknown(c, min(last.Snapshot.Got, last.Sent-1))
+}
+
+// savedDuring reports whether a snapshot from the time of a call may have been restored by t.
+func (j *judge) savedDuring(c Call, t Time) bool {
+	return slices.ContainsFunc(j.restored(c.Sent, t), func(r Restore) bool { return c.Sent <= r.Snapshot.Got && r.Snapshot.Sent <= c.Got })
+}
+
+// mayBeRepeated reports whether a credential's issuance had an attempt without a response, or more than one call.
+func (c *Credential) mayBeRepeated() bool {
+	return c.Issue.Settled > c.Issue.Got || c.Issue.Sent < c.Terms[0].Sent
 }
 
 // inSnapshot reports whether a restored snapshot surely has the lease.
@@ -91,6 +117,7 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 		_, had := j.turn(other, c.User, c.Hash, c.Issue.Got)
 		return had
 	})
+	replaced := !lost && !expired && len(turn.Secrets) > 0 && c.mayBeRepeated()
 	died := t
 	if !lost && !expired {
 		died = j.since(turn.At)
@@ -98,11 +125,11 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 	if j.excused(f,
 		clockSkew.when(!lost && died >= end-skew),
 		lostLease.when(j.mayBeForgotten(c, t) && (lost || j.orphaned(m, c, died))),
-		lostRepeat.when(j.mayBeForgotten(c, t) && !lost && !expired && len(turn.Secrets) > 0),
+		lostRepeat.when(replaced && j.savedDuring(c.Issue, t)),
 		lostRenewal.when(j.renewalLost(c, died)),
 		putBack.when(lost && m.Repairs && elsewhere && (!j.calm(m, t) || t >= end-skew)),
-		roundsNotBegun.when(lost && m.Repairs && j.mayAwaitReconcile(m, t-promptly)),
-		lateOldPassword.when(m.Repairs && had && byLeasehold(turn) && !turn.Gone && j.faulty(m, t)),
+		roundsNotBegun.when(lost && m.Repairs && elsewhere && j.mayAwaitReconcile(m, t-promptly)),
+		lateOldPassword.when(replaced && m.Repairs && j.faulty(m, t)),
 		unrepaired.when(lost && m.Repairs && j.awaitsRepair(m, c, t)),
 		lostAtTarget.when(lost && !m.Repairs && had),
 		lostExpiry.when(expired && j.expirySetBack(c, node, t)),

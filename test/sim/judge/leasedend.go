@@ -47,7 +47,7 @@ func (j *judge) checkDead(m *Mount, c *Credential) {
 // the time, unless the cluster is another one.
 func (j *judge) staysForgotten(m *Mount, c *Credential, t Time) bool {
 	foreign := slices.ContainsFunc(j.restored(0, t), func(r Restore) bool { return r.Foreign })
-	return j.mayBeForgotten(c, t) && (!m.Repairs || foreign || !j.calm(m, t) || j.did(Delete, m, "", 0, t)) && !j.reconciled(m, c, t)
+	return j.mayBeUnknown(c, t) && (!m.Repairs || foreign || !j.calm(m, t) || j.did(Delete, m, "", 0, t)) && !j.reconciled(m, c, t)
 }
 
 // reconciled reports whether an operator's comparison must have destroyed an orphan by a time. Not every target tells an account's age,
