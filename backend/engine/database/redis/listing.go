@@ -147,7 +147,8 @@ func (l *listing) missing(n listed, goal *dialect.Goal) (list []*dialect.User) {
 func (w write) settles(u *dialect.User, listed bool, listedAt time.Time) bool {
 	there := listed || w.confirmed && w.at.After(listedAt)
 	if w.hash == u.Hash {
-		return there && w.confirmed && (!u.Replaced || listedAt.Sub(w.since) > lateTime || w.at.After(listedAt))
+		contested := (u.Replaced || w.replaces) && w.at.Sub(w.since) <= lateTime // so that one write follows that time
+		return there && w.confirmed && (!contested || w.at.After(listedAt))
 	}
 	return there && !w.repair && listedAt.Sub(w.at) < commitTime
 }

@@ -59,6 +59,7 @@ type write struct {
 	hash      string
 	at        time.Time
 	since     time.Time // of the first attempt with this hash
+	replaces  bool      // this process has sent another hash before
 	confirmed bool
 	repair    bool
 }
@@ -74,7 +75,9 @@ func (u *users) note(name string, w write) {
 	w.at = time.Now()
 	w.since = w.at
 	if before := u.written[name]; before.hash == w.hash {
-		w.since = before.since
+		w.since, w.replaces = before.since, before.replaces
+	} else {
+		w.replaces = before.hash != ""
 	}
 	u.written[name] = w
 }
