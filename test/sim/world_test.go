@@ -87,6 +87,9 @@ func (w *world) run() {
 		return
 	}
 	w.startReaders()
+	if w.plan.Contenders {
+		w.actor("steady contender", w.plan.Seed).contendFor(func() time.Duration { return busyTime })
+	}
 	w.startOperations()
 	w.causeFaults()
 	w.finish()

@@ -23,18 +23,23 @@ func (a *actor) anyLock() (m *mount, name string) {
 	return a.mounts[0], pick(a.rng, []string{"job", "job", "job-b", "job-c", "pool"})
 }
 
-// contend lets several clients compete for one lock.
 func (a *actor) contend() {
+	a.contendFor(func() time.Duration { return between(a.rng, 0, 25*time.Second) })
+}
+
+// contendFor lets several clients compete for one lock, each for a time.
+func (a *actor) contendFor(draw func() time.Duration) {
 	m, name := a.anyLock()
-	for range 2 + a.rng.IntN(2) {
+	for range 2 + a.rng.IntN(3) {
 		contender := a.actor(a.name, a.rng.Uint64())
 		contender.flaky = a.plan.Flaky && !contender.chance(3)
-		a.steps.Go(func() { contender.useLock(m, name) })
+		until := a.since() + draw()
+		a.steps.Go(func() { contender.useLock(m, name, until) })
 	}
 }
 
 // useLock acquires a lock several times with one value of the Go client, which carries a lost grant from one attempt to the next.
-func (a *actor) useLock(m *mount, name string) {
+func (a *actor) useLock(m *mount, name string, until judge.Time) {
 	t := a.anyToken(m)
 	if t == nil {
 		return
@@ -48,7 +53,7 @@ func (a *actor) useLock(m *mount, name string) {
 	asked := judge.Never // when the first of several attempts began, whose grant a later one may get
 	longestWait := pick(a.rng, []time.Duration{300 * time.Millisecond, time.Second, 10 * time.Second, 20 * time.Second})
 	longestHold := pick(a.rng, []time.Duration{time.Second, 4 * time.Second, 8 * time.Second})
-	for until := a.since() + between(a.rng, 0, 25*time.Second); a.since() <= until; a.wait(0, 500*time.Millisecond) {
+	for ; a.since() <= until; a.wait(0, 500*time.Millisecond) {
 		ctx, cancel := context.WithTimeout(a.ending, between(a.rng, 100*time.Millisecond, longestWait))
 		asked = min(asked, a.since())
 		held, err := acquire(ctx)

@@ -19,6 +19,7 @@ type plan struct {
 	Seed       uint64
 	Kinds      []string // of the mounts' targets
 	Statics    bool     // the mounts have static roles, if their engine does
+	Contenders bool     // clients compete for a lock all the time, so that every step meets holders and waiters
 	Audit      bool     // an audit device is enabled
 	Flaky      bool     // clients' requests and responses are delayed and lost
 	SlowTimers bool
@@ -102,6 +103,7 @@ func planFrom(seed uint64, groups []operationGroup, atTargets []fault) plan {
 	for range 1 + rng.IntN(4)/3 {
 		p.Kinds = append(p.Kinds, pick(rng, weightedKinds))
 	}
+	p.Contenders = style != lossy && rngOf("contenders").IntN(4) > 0
 	if style == focused {
 		p.Flaky = rng.IntN(2) == 0
 	}

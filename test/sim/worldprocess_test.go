@@ -163,6 +163,10 @@ func reduce(p plan, o runReport, runs int) (plan, runReport) {
 		return smaller
 	}
 	try(without(func(_ int, st planStep) bool { return st.At > o.Violations[0].At }))
+	if calm := p; calm.Contenders {
+		calm.Contenders = false
+		try(calm)
+	}
 	for size := (len(p.Steps) + 1) / 2; size > 0 && runs > 0; size /= 2 {
 		for from := 0; from < len(p.Steps); {
 			if !try(without(func(i int, _ planStep) bool { return from <= i && i < from+size })) {
