@@ -163,6 +163,7 @@ func (l *Lessor) lowerAtTarget(
 	// that is still to come.
 	before := *le
 	before.Generation--
+	before.Fence-- // the next extension has that of le, and must win if this call arrives after it
 	asked := l.replica.Now()
 	allowed, err := l.callRenew(ctx, t, &before, mount, le.Remaining(asked))
 	switch {
