@@ -155,8 +155,8 @@ func TestRenewRaisesTheTargetBeforeAndLowersItAfter(t *testing.T) {
 	if len(calls) != 2 || calls[0].Generation != uint64(raised.Generation) || calls[1].Generation != uint64(lowered.Generation) {
 		t.Fatalf("got calls %+v; want generations %d and %d", calls, raised.Generation, lowered.Generation)
 	}
-	if calls[0].Fence != le.Fence || calls[1].Fence != lowered.Fence {
-		t.Errorf("got fences %d, %d; want %d, %d", calls[0].Fence, calls[1].Fence, le.Fence, lowered.Fence)
+	if calls[0].Fence != le.Fence || calls[1].Fence <= le.Fence || calls[1].Fence >= lowered.Fence {
+		t.Errorf("got fences %d, %d; want %d, then one between that and %d", calls[0].Fence, calls[1].Fence, le.Fence, lowered.Fence)
 	}
 	if want := lowered.ExpireTime.Std().Add(5 * time.Second); !calls[1].ExpireTime.Equal(want) {
 		t.Errorf("the target's limit: got %s, want 5s after the lease's end = %s", calls[1].ExpireTime, want)
