@@ -131,7 +131,7 @@ func (a *actor) revokeToken() {
 		}
 		return c.WithToken(t.secret).RevokeSelf(ctx)
 	})
-	a.ended(judge.Ending{Call: r.partial(), Covers: func(c *judge.Credential) bool { return t.hasBelowIt(c.Token) }})
+	a.ended(judge.Ending{Call: r.partial(), OfToken: true, Covers: func(c *judge.Credential) bool { return t.hasBelowIt(c.Token) }})
 	for _, other := range known {
 		if t.hasBelowIt(other.name) {
 			a.set(r.partial(), judge.TokenKey(other.name), "")

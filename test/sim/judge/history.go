@@ -76,6 +76,7 @@ type Ending struct {
 	Confirmed bool // if it is OK, Leasehold says that the credentials are destroyed
 	Observed  bool // the call ends nothing
 	Forced    bool
+	OfToken   bool // it also covers what is issued while it runs
 }
 
 // Showing is a response with the password of a static role.

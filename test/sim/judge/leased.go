@@ -11,24 +11,30 @@ func (c *Credential) finding(rule Rule, at Time) finding {
 
 // promised returns the time until which a credential must work, by its terms and the calls that may have ended it.
 func (j *judge) promised(c *Credential) Time {
-	end, doubtful := Never, Never
+	last := c.lastTerm()
+	end := last.Sent + last.TTL
 	for _, term := range c.Terms {
-		switch {
-		case term.Outcome == Refused:
-		case term.Outcome == Unknown || term.Settled > term.Got: // an attempt may arrive after later renewals, and shorten them
-			doubtful = min(doubtful, term.Sent+term.TTL)
-		}
-		if term.Outcome == OK {
-			end = term.Sent + term.TTL
+		doubtful := term.Outcome == Unknown || term.Outcome == OK && term.Settled > term.Got
+		if doubtful && term.Settled >= last.Sent { // an attempt may arrive after the last renewal, and shorten it
+			end = min(end, max(term.Sent, last.Sent)+term.TTL)
 		}
 	}
-	end = min(end, doubtful)
 	for _, e := range j.Endings {
 		if e.Outcome != Refused && !e.Observed && e.Settled >= c.Issue.Sent && e.Covers(c) {
 			end = min(end, e.Sent)
 		}
 	}
 	return end
+}
+
+// lastTerm returns the last term that was acknowledged.
+func (c *Credential) lastTerm() (last Term) {
+	for _, term := range c.Terms {
+		if term.Outcome == OK {
+			last = term
+		}
+	}
+	return last
 }
 
 // mayBeForgotten reports whether a restore before a time may have lost the lease.

@@ -8,10 +8,14 @@ import (
 // ends returns when a credential's lease has surely ended, and when Leasehold has said that it is destroyed. Only calls after since
 // count as revocations.
 func (j *judge) ends(c *Credential, since Time) (ended, confirmed Time) {
+	restored := len(j.restores) > 0 // then an earlier term may count again, or a token that had ended
 	for _, term := range c.Terms {
-		if term.Outcome != Refused {
+		if replaced := !restored && term.Settled < c.lastTerm().Sent; term.Outcome != Refused && !replaced {
 			ended = max(ended, term.Settled+term.TTL+time.Second) // a TTL is rounded down to seconds
 		}
+	}
+	if !restored {
+		ended = min(ended, max(j.tokenEnd(c), c.Issue.Got))
 	}
 	confirmed = Never
 	for _, e := range j.Endings {
@@ -23,6 +27,22 @@ func (j *judge) ends(c *Credential, since Time) (ended, confirmed Time) {
 		}
 	}
 	return ended, confirmed
+}
+
+// tokenEnd returns when the token of a credential has surely been revoked or expired, even during the issuance. (S17)
+func (j *judge) tokenEnd(c *Credential) Time {
+	end := Never
+	for _, e := range j.Endings {
+		if e.OfToken && e.Outcome == OK && e.Covers(c) {
+			end = min(end, e.Got)
+		}
+	}
+	for _, u := range j.TokenUses {
+		if u.Token == c.Token {
+			end = min(end, u.Created.Settled+u.TTL+time.Second+j.lag(u.Created.Sent, c.Issue.Got))
+		}
+	}
+	return end
 }
 
 // checkDead is invariant 2 for a leased credential.
