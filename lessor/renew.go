@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/replica"
 )
@@ -58,11 +59,22 @@ type toRenew struct {
 	mount    *lease.Mount
 	tokenEnd lease.Time // see fsm.View.TokenEnd
 	level    uint32     // the cluster's feature level
+	seq      uint64     // the newest sequence number, below that of any command that ends the lease
 }
 
 // warnings returns the warnings for the lease after its renewal.
 func (r toRenew) warnings(renewed *lease.Lease, cut *lease.Cap) []string {
 	return append(cut.Warnings(), renewed.TokenWarnings(renewed.LastRenewal, r.tokenEnd)...)
+}
+
+// fenced returns the lease with the fencing index for an extension. That reaches the target before the log, so a former leader may
+// have sent one with the lease's own index, which must lose if it arrives later. Older leaders would go back to that index.
+func (r toRenew) fenced() *lease.Lease {
+	le := *r.lease
+	if r.level >= feature.FinishedCalls {
+		le.Fence = max(le.Fence, r.seq)
+	}
+	return &le
 }
 
 // renewable returns the lease if it appears renewable; the state machine makes the final decision. The order of the checks
@@ -74,7 +86,7 @@ func (l *Lessor) renewable(ns, id string) (toRenew, error) {
 	var status lease.Status
 	l.replica.Read(func(v *fsm.View) {
 		if le = v.Lease(id); le != nil {
-			status, found = v.EffectiveStatus(le, now), toRenew{le, v.Mount(le.MountID), v.TokenEnd(le), v.FeatureLevel()}
+			status, found = v.EffectiveStatus(le, now), toRenew{le, v.Mount(le.MountID), v.TokenEnd(le), v.FeatureLevel(), v.Seq()}
 		}
 	})
 	switch {
@@ -117,7 +129,7 @@ func (l *Lessor) renewTarget(
 		}
 		return le, found.warnings(le, cut), nil
 	}
-	allowed, err := l.callRenew(ctx, t, le, mount, ttl)
+	allowed, err := l.callRenew(ctx, t, found.fenced(), mount, ttl)
 	if err == lease.ErrNotLeader {
 		return nil, nil, err
 	}

@@ -91,7 +91,12 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	if ended != nil {
 		return nil, ended
 	}
-	return i.l.issued(i.r.Mount, le, made.Data, now, i.plan.Warnings, made.Warnings), nil
+	done := i.l.replica.Now()
+	issued := i.l.issued(i.r.Mount, le, made.Data, done, i.plan.Warnings, made.Warnings)
+	if made.TTL > 0 { // the target may grant the new secret less time than the lease has
+		issued.Duration = min(issued.Duration, max(made.TTL-done.Sub(now), 0).Round(time.Second))
+	}
+	return issued, nil
 }
 
 // resume makes this caller the creator of a lease's credential, and returns the lease.
