@@ -61,6 +61,11 @@ func TestL9_ReturnedLeaderWithUncommittedEntriesCatchesUp(t *testing.T) {
 			body.Close()
 		}
 		mustPut(t, leader, "r", "after the snapshot")
+		// This leader may hold a message for the node that is down, with the entries that it has deleted since.
+		if err := leader.StepDown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.WaitLeaderOtherThan(leader.ID())
 
 		back := c.Restart(id)
 		mustGet(t, back, "p", "second")
