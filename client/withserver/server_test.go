@@ -49,6 +49,7 @@ type lead struct {
 func (n lead) ID() string                                        { return "n1" }
 func (n lead) IsLeader() bool                                    { return true }
 func (n lead) Ready() bool                                       { return true }
+func (n lead) StandsAside() bool                                 { return false }
 func (n lead) Term() uint64                                      { return 1 }
 func (n lead) Now() lease.Time                                   { return n.c.Clock.Now() }
 func (n lead) ReadIndex(ctx context.Context) (lease.Time, error) { return n.Now(), ctx.Err() }
