@@ -201,7 +201,14 @@ var plantedBugs = []struct {
 		return true
 	}},
 	{"a destruction of another's credential", "S13", func(h *history) bool {
-		return h.destroy(func(e *event) { e.ID += "2" })
+		i := slices.IndexFunc(h.Events, func(e event) bool { // a name that nobody has got may pass to another lease
+			delivered := func(o op) bool { return o.Kind == kIssue && o.Out == ok && o.Name == e.Name }
+			return e.Action == string(fake.Destroy) && !e.Done && e.ID != "" && slices.ContainsFunc(h.Ops, delivered)
+		})
+		if i >= 0 {
+			h.Events[i].ID += "2"
+		}
+		return i >= 0
 	}},
 	{"a destruction without a fence", "S14", func(h *history) bool {
 		return h.destroy(func(e *event) { e.Fence = 0 })

@@ -134,7 +134,7 @@ func (r *Redis) begin(settings ...string) *Redis {
 func (r *Redis) Start() {
 	r.t.Helper()
 	cmd := exec.Command(r.program, filepath.Join(r.dir, "redis.conf"))
-	cmd.Dir, cmd.SysProcAttr = r.dir, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Dir, cmd.SysProcAttr = r.dir, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		r.t.Fatal(missing(r.program), err)
 	}
@@ -155,7 +155,7 @@ func (r *Redis) await(holds func() bool) {
 // Kill stops the server without letting it save anything.
 func (r *Redis) Kill() {
 	if r.cmd != nil {
-		_ = r.cmd.Process.Kill()
+		_ = syscall.Kill(-r.cmd.Process.Pid, syscall.SIGKILL) // with a child that is writing a file
 		_ = r.cmd.Wait()
 		r.cmd, r.password = nil, ""
 	}
