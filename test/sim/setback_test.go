@@ -35,6 +35,9 @@ func setBackDisk(ctx context.Context, n *nemesis) func() {
 		return nil
 	}
 	old := victim.disk.image()
+	if !n.s.serves() { // in an idle cluster, the others would know of nothing that the image lacks
+		return nil
+	}
 	began := n.s.since()
 	n.sleep(ctx, reportsLimit, reportsLimit+time.Second)
 	if n.s.since() < began+reportsLimit {
