@@ -184,7 +184,9 @@ func (a *actor) provideConnection(m *mount) bool {
 	a.tell("an administrator resets Leasehold's account at %s", m.Name)
 	m.model.ResetOwnAccount()
 	paths, fields := m.connections()
-	if slices.ContainsFunc(paths, func(path string) bool { return !a.writeAt(m, path, fields).ok() }) {
+	direct := *a
+	direct.flaky = false // an attempt that arrives late would put this password back after a rotation
+	if slices.ContainsFunc(paths, func(path string) bool { return !direct.writeAt(m, path, fields).ok() }) {
 		return false
 	}
 	if m.model.MountType() == "aws" && !a.writeAt(m, "config/lease", map[string]any{"lease": "20s", "lease_max": "1h"}).ok() {
