@@ -64,7 +64,7 @@ func (s *Schedule) Read(in *field.Reader, last, now lease.Time) {
 	switch {
 	case s.Period == before.Period && s.Cron == before.Cron:
 	case s.Period > 0:
-		s.Next = s.After(min(cmp.Or(last, now), now)) // last may be ahead, so that each rotation has a second of its own
+		s.Next = s.After(cmp.Or(last, now))
 	default:
 		s.Next = s.After(now)
 	}

@@ -94,10 +94,6 @@ func TestOnlyAChangeMovesTheDate(t *testing.T) {
 	if s.Next != monday.Add(2*time.Hour) {
 		t.Errorf("a new period gives %s, want it to count from the last rotation", s.Next)
 	}
-	s.Read(table.Read(params{"rotation_period": "1h"}), later.Add(3*time.Second), later)
-	if s.Next != later.Add(time.Hour) {
-		t.Errorf("a last rotation that is dated ahead gives %s, want at most one period from now", s.Next)
-	}
 }
 
 func TestWhenARotationBegins(t *testing.T) {

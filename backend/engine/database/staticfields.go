@@ -120,7 +120,7 @@ func (r *staticRole) read(in *field.Reader, now lease.Time) error {
 	if err := r.readUsernames(in); err != nil {
 		return err
 	}
-	r.Schedule.Read(in, r.Rotated, now)
+	r.Schedule.Read(in, r.Rotated.Add(-r.Ahead), now)
 	if isNew && !r.Schedule.IsSet() && (in.Raw("rotation_period") == nil || in.Raw("rotation_period") == "") {
 		return invalid(in, "rotation_period is required to create static accounts: send it, or rotation_schedule, "+
 			"or rotation_period=0 to rotate only on request")

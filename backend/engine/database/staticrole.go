@@ -32,6 +32,7 @@ type staticRole struct {
 
 	Current   dialect.Credential `json:"current"`              // what static-creds shows; the password is "" if it is not known
 	Rotated   lease.Time         `json:"rotated,omitempty"`    // since when it does
+	Ahead     time.Duration      `json:"ahead,omitempty"`      // by how much show has postdated Rotated
 	TakenOver bool               `json:"taken_over,omitempty"` // the password is not from a rotation
 	Moved     bool               `json:"moved,omitempty"`      // it is from another connection, and has not worked at this one
 	Pending   *pending           `json:"pending,omitempty"`
@@ -99,7 +100,8 @@ func (r *staticRole) otherUsername(username string) string {
 // show makes a password the current one. The Secrets Operator compares whole seconds, so two changes never share one.
 func (r *staticRole) show(c dialect.Credential, req *backend.Request) {
 	nextSecond := lease.At(r.Rotated.Std().Truncate(time.Second).Add(time.Second))
-	r.Current, r.Rotated = c, max(req.CurrentTime(), nextSecond)
+	now := req.CurrentTime()
+	r.Current, r.Rotated, r.Ahead = c, max(now, nextSecond), max(nextSecond.Sub(now), 0)
 	r.Pending, r.Lineage, r.CheckAt, r.Moved = nil, req.Lineage(), 0, false
 }
 

@@ -53,6 +53,19 @@ func TestClientsThatReadBeforeAChangeOfTheScheduleAreWarnedOf(t *testing.T) {
 	}
 }
 
+func TestANewPeriodCountsFromTheRealTimeOfTheLastRotation(t *testing.T) {
+	s := newStatics(t, "postgres")
+	s.create(nil)
+	for range 3 { // each gets a second of its own in last_vault_rotation
+		s.write("rotate-role/app", nil)
+	}
+	s.after(10 * time.Second)
+	s.write("static-roles/app", fields{"rotation_period": "30s"})
+	if ttl := s.after(0).data["ttl"]; ttl != int64(20) {
+		t.Errorf("got a ttl of %v, want 20", ttl)
+	}
+}
+
 func TestARoleThatIsReadAndWrittenBackTakesTheEditedPause(t *testing.T) {
 	const long = "disable_automated_rotation"
 	s := newStatics(t, "mariadb")
