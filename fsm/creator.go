@@ -170,6 +170,9 @@ func (c *core) leaseOfKey(k *command.Idempotency) (*lease.Lease, *lease.Error) {
 	return r.Lease, nil
 }
 
+// KeySuperseded reports whether the client has made a later attempt with this key, which may be nil.
+func (v *View) KeySuperseded(k *command.Idempotency) bool { return v.c.keys.Superseded(k, v.c.now) }
+
 // RemembersKey reports whether an earlier request had this key, so that another one creates no lease.
 func (v *View) RemembersKey(k *command.Idempotency) bool {
 	return v.c.keys.Remembers(k, v.c.now) || v.c.locks.WaiterWithKey(k.GetKey()) != nil

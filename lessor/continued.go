@@ -22,10 +22,10 @@ var (
 )
 
 // unfinished returns the living lease with a target that an earlier attempt of a request has asked for, or nil. If that attempt has got
-// a lease that something else has ended since, the request gets no second one. A request with an Idempotency-Key finds its lease by
-// that key, so that the log can refuse it if a later request has taken over.
-func (l *Lessor) unfinished(r engines.Request, earlier fsm.Progress) (le *lease.Lease, err error) {
-	if earlier.LeaseID == "" || r.IdempotencyKey != "" {
+// a lease that something else has ended since, the request gets no second one. An Idempotency-Key is of no help here: a short-lived one
+// may have been dropped.
+func (l *Lessor) unfinished(earlier fsm.Progress) (le *lease.Lease, err error) {
+	if earlier.LeaseID == "" {
 		return nil, nil
 	}
 	now := l.replica.Now()

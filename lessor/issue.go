@@ -33,7 +33,7 @@ func (l *Lessor) Issue(ctx context.Context, r engines.Request) (*Issued, error) 
 	if earlier.Done != nil {
 		return l.issuedBefore(ctx, r, earlier.Done)
 	}
-	unfinished, err := l.unfinished(r, earlier)
+	unfinished, err := l.unfinished(earlier)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,8 @@ func (l *Lessor) newIssue(r engines.Request, p *plannedIssue) (*issue, error) {
 	if !ok {
 		return nil, lease.Errorf(lease.Internal, "the backend %q plans for a target and has none", r.Mount.Type)
 	}
-	return &issue{l: l, r: r, plan: p.plan, target: target, req: p.req, id: p.grant.Id, name: p.externalName()}, nil
+	return &issue{l: l, r: r, plan: p.plan, target: target, req: p.req, id: p.grant.Id, name: p.externalName(),
+		key: p.grant.Idempotency}, nil
 }
 
 // plannedIssue is a request for a lease that the backend has accepted, before anything is in the log.
@@ -175,9 +176,10 @@ type issue struct {
 	plan   *backend.Plan
 	target backend.Target
 	req    *backend.Request
-	id     string // of the lease
-	name   string // for the credential, unless the lease has one that it can keep
-	fence  uint64 // fencing index that the log assigned to this caller; 0 if there is none yet
+	key    *command.Idempotency // nil: none
+	id     string               // of the lease
+	name   string               // for the credential, unless the lease has one that it can keep
+	fence  uint64               // fencing index that the log assigned to this caller; 0 if there is none yet
 	// nothingCreated is set if the target was not reached. There is then nothing to destroy, which might never succeed: the
 	// mount's settings may be wrong, and cannot be corrected while a lease needs them.
 	nothingCreated bool

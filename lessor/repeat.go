@@ -67,10 +67,7 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	}
 	defer unlock()
 	i.id = first.ID
-	found, now, err := i.repeatable()
-	if lease.CodeOf(err) == lease.Conflict && replica.Earlier(ctx).LeaseID == i.id {
-		return nil, errSecretLost // its caller has repeated nothing
-	}
+	found, now, err := i.repeatable(replica.Earlier(ctx).LeaseID == i.id)
 	if err != nil {
 		return nil, err
 	}
@@ -163,26 +160,36 @@ func (i *issue) otherName(le *lease.Lease) (string, error) {
 	}
 }
 
-// repeatable returns the lease if its credential may be created, for the first time or again.
-func (i *issue) repeatable() (*lease.Lease, lease.Time, error) {
+// repeatable returns the lease if its credential may be created, for the first time or again. own means that an earlier attempt
+// of this call has asked for it, so its caller has repeated nothing.
+func (i *issue) repeatable(own bool) (*lease.Lease, lease.Time, error) {
 	now := i.l.replica.Now()
 	var le *lease.Lease
 	var status lease.Status
 	var ended *lease.Error
 	restored := false // it may have been renewed after the restored snapshot was taken
+	superseded := false
 	i.l.replica.Read(func(v *fsm.View) {
+		superseded = v.KeySuperseded(i.key)
 		if le = v.Lease(i.id); le != nil {
 			status, ended = v.EffectiveStatus(le, now), v.WhyEnded(i.id)
 			restored = v.RestoreHold() != nil && le.IssueTime <= v.RestoreHold().Since
 		}
 	})
 	conflict := func(why string) (*lease.Lease, lease.Time, error) {
+		if own {
+			return nil, 0, errSecretLost
+		}
 		return nil, 0, lease.Errorf(lease.Conflict, "this Idempotency-Key already created the lease %q, which %s", i.id, why)
 	}
 	switch {
+	case superseded:
+		return nil, 0, lease.ErrSuperseded
 	case le == nil, status == lease.Pending && le.Remaining(now) < i.l.createTimeout:
 		return nil, 0, lease.ErrRollingBack
 	case status == lease.Pending:
+	case own && (status != lease.Active || le.Remaining(now) < time.Second):
+		return nil, 0, errEndedMeanwhile
 	case status != lease.Active:
 		return nil, 0, ended
 	case restored:

@@ -15,8 +15,8 @@ import (
 const idempotencyKept = 24 * time.Hour
 
 // Limits of the two kinds of idempotency keys. Keys that are kept for a day were chosen by the client, and new ones are refused when
-// there are too many. Short-lived keys are made by client libraries for their own retries, and the oldest are dropped to make
-// room.
+// there are too many. Short-lived keys are made by client libraries for their own retries, and those that end first are dropped
+// to make room.
 var (
 	IdempotencyMax         = 100_000 // of each kind
 	IdempotencyForgetLimit = 8       // removed per command and kind: more than one command can add
@@ -61,7 +61,7 @@ func (t *Table) Attempt(k *command.Idempotency, now lease.Time) (leaseID string,
 		return "", nil
 	case first.body != string(k.Body):
 		return "", lease.Errorf(lease.Conflict, "this Idempotency-Key was used for another request")
-	case k.Attempt != 0 && k.Attempt < first.attempt:
+	case t.Superseded(k, now):
 		return "", lease.ErrSuperseded
 	case k.Attempt > first.attempt:
 		next := *first
@@ -69,6 +69,12 @@ func (t *Table) Attempt(k *command.Idempotency, now lease.Time) (leaseID string,
 		t.put(&next)
 	}
 	return first.leaseID, nil
+}
+
+// Superseded reports whether a later attempt with a key was recorded.
+func (t *Table) Superseded(k *command.Idempotency, now lease.Time) bool {
+	first, ok := t.byKey.Get(string(k.GetKey()))
+	return ok && first.expires > now && k.Attempt != 0 && k.Attempt < first.attempt
 }
 
 // Remembers reports whether a key belongs to a lease at now.
