@@ -16,9 +16,18 @@ type Progress struct {
 	LeaseID string
 	Asked   lease.Time // when it first asked
 	Granted bool       // the lease has existed, and the call has not given it up
+	Fence   uint64     // that its last Resume or Complete has left on the lease; 0: there was none
 	Done    *Result    // of the step after which only the response is missing
 	// RevokedIn is the ID of the namespace in which that step has revoked a lease; nil for other steps. The call need not have named it.
 	RevokedIn *string
+}
+
+// TakenOver reports whether another call has become the creator of a lease's credential since this call was.
+func (p Progress) TakenOver(l *lease.Lease) bool {
+	if p.Fence == 0 {
+		return p.LeaseID == l.ID && l.Fence != l.Seq
+	}
+	return l.Fence != p.Fence
 }
 
 // Swapped is a value of a mount that a call has replaced.
@@ -127,8 +136,10 @@ func (p *Progress) add(cmd Command, r *Result) (continuable bool) {
 		p.Used = r.Token
 	case *command.SwapEntry:
 		p.Swapped = append(slices.Clip(p.Swapped), *r.Replaced)
-	case *command.Resume, *command.Complete:
-		p.Granted = p.LeaseID != ""
+	case *command.Resume:
+		p.Granted, p.Fence = p.LeaseID != "", r.Lease.Fence+1 // see applyResume
+	case *command.Complete:
+		p.Granted, p.Fence = p.LeaseID != "", r.Lease.Fence
 	case *command.Abandon, *command.Leave:
 		p.Granted = false
 	default:
@@ -142,7 +153,7 @@ func (p *Progress) ask(id string, r *Result) {
 	if r.Repeated {
 		return
 	}
-	p.LeaseID, p.Granted = id, r.Lease != nil
+	p.LeaseID, p.Granted, p.Fence = id, r.Lease != nil, 0
 	if p.Asked == 0 {
 		p.Asked = r.Now
 	}

@@ -1,9 +1,16 @@
 package httpapi_test
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/fsm/table/idempotency"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // The table of short-lived keys is full of keys that last longer than that of the call. One more arrives at the next
@@ -42,4 +49,49 @@ func TestS25_ALeaseThatIsAboutToEndIsNotIssuedAgain(t *testing.T) {
 		f.afterwards = func() { f.Clock.Advance(electionTime) }
 		want(t, "issue", f.ask("GET", "db/creds/r?ttl=1s", "root", ""), 409)
 	})
+}
+
+// pausedCreation holds back its first creation until thaw is closed.
+type pausedCreation struct {
+	backend.Target
+	used atomic.Bool
+	thaw chan struct{}
+}
+
+func (p *pausedCreation) Create(ctx context.Context, in *backend.Intent) (*backend.Created, error) {
+	if !p.used.Swap(true) {
+		<-p.thaw
+	}
+	return p.Target.Create(ctx, in)
+}
+
+// The client has reached the leader, which is paused in its call to the target. The client gives up, which that node does not see (a
+// balancer, a cut link), repeats its key at the next leader, and gets a password. Then the first leader thaws.
+func TestS25_AThawedEntryNodeKeepsThePasswordOfARepeat(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			target := fake.New()
+			if !fenced {
+				target.IgnoreFences()
+			}
+			paused := &pausedCreation{Target: target, thaw: make(chan struct{})}
+			engine := target.With(paused)
+			engine.Type, engine.Fenced = "paused", fenced
+			f := newFailover(t, "n2", "n2", engine)
+			f.Enable("p/", "paused", lease.MountConfig{})
+			key := header("Idempotency-Key", "k")
+			first := later(func() reply { return f.root("GET", "p/creds/r", "", key) })
+			synctest.Wait()
+			f.depose()
+			time.Sleep(5 * time.Second)
+			got := f.ask("GET", "p/creds/r", "root", "", key)
+			want(t, "the repeat", got, 200)
+			before := f.Lease(got.str("lease_id"))
+			close(paused.thaw)
+			want(t, "the first call", <-first, 504)
+			if after := f.Lease(before.ID); after.Fence != before.Fence || after.Status != lease.Active {
+				t.Errorf("the thawed node has changed the lease from %+v to %+v", before, after)
+			}
+		})
+	}
 }

@@ -67,7 +67,7 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	}
 	defer unlock()
 	i.id = first.ID
-	found, now, err := i.repeatable(replica.Earlier(ctx).LeaseID == i.id)
+	found, now, err := i.repeatable(replica.Earlier(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -160,9 +160,9 @@ func (i *issue) otherName(le *lease.Lease) (string, error) {
 	}
 }
 
-// repeatable returns the lease if its credential may be created, for the first time or again. own means that an earlier attempt
-// of this call has asked for it, so its caller has repeated nothing.
-func (i *issue) repeatable(own bool) (*lease.Lease, lease.Time, error) {
+// repeatable returns the lease if its credential may be created, for the first time or again.
+func (i *issue) repeatable(earlier fsm.Progress) (*lease.Lease, lease.Time, error) {
+	own := earlier.LeaseID == i.id // so its caller has repeated nothing
 	now := i.l.replica.Now()
 	var le *lease.Lease
 	var status lease.Status
@@ -187,6 +187,8 @@ func (i *issue) repeatable(own bool) (*lease.Lease, lease.Time, error) {
 		return nil, 0, lease.ErrSuperseded
 	case le == nil, status == lease.Pending && le.Remaining(now) < i.l.createTimeout:
 		return nil, 0, lease.ErrRollingBack
+	case i.key != nil && status <= lease.Active && earlier.TakenOver(le): // its client has given up, and holds the secret of a repeat
+		return nil, 0, lease.ErrSuperseded
 	case status == lease.Pending:
 	case own && (status != lease.Active || le.Remaining(now) < time.Second):
 		return nil, 0, errEndedMeanwhile

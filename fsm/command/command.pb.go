@@ -8336,6 +8336,7 @@ type Progress struct {
 	Done          *Outcome               `protobuf:"bytes,6,opt,name=done,proto3" json:"done,omitempty"`
 	Granted       bool                   `protobuf:"varint,7,opt,name=granted,proto3" json:"granted,omitempty"`
 	RevokedIn     *string                `protobuf:"bytes,8,opt,name=revoked_in,json=revokedIn,proto3,oneof" json:"revoked_in,omitempty"`
+	Fence         uint64                 `protobuf:"varint,9,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8424,6 +8425,13 @@ func (x *Progress) GetRevokedIn() string {
 		return *x.RevokedIn
 	}
 	return ""
+}
+
+func (x *Progress) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
 }
 
 type Swapped struct {
@@ -9431,7 +9439,7 @@ const file_command_proto_rawDesc = "" +
 	"\alineage\x18\x01 \x01(\tR\alineage\x121\n" +
 	"\x05items\x18\x02 \x03(\v2\x1b.leasehold.command.ProgressR\x05items\x12\x14\n" +
 	"\x05spent\x18\x03 \x01(\bR\x05spent\x12\x14\n" +
-	"\x05route\x18\x04 \x01(\tR\x05route\"\xb0\x02\n" +
+	"\x05route\x18\x04 \x01(\tR\x05route\"\xc6\x02\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\rR\x04item\x12,\n" +
 	"\x04used\x18\x02 \x01(\v2\x18.leasehold.command.TokenR\x04used\x124\n" +
@@ -9441,7 +9449,8 @@ const file_command_proto_rawDesc = "" +
 	"\x04done\x18\x06 \x01(\v2\x1a.leasehold.command.OutcomeR\x04done\x12\x18\n" +
 	"\agranted\x18\a \x01(\bR\agranted\x12\"\n" +
 	"\n" +
-	"revoked_in\x18\b \x01(\tH\x00R\trevokedIn\x88\x01\x01B\r\n" +
+	"revoked_in\x18\b \x01(\tH\x00R\trevokedIn\x88\x01\x01\x12\x14\n" +
+	"\x05fence\x18\t \x01(\x04R\x05fenceB\r\n" +
 	"\v_revoked_in\"N\n" +
 	"\aSwapped\x12\x19\n" +
 	"\bmount_id\x18\x01 \x01(\tR\amountId\x12\x10\n" +
