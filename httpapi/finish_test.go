@@ -45,6 +45,7 @@ func TestS25_ALateCreationOverwritesNothing(t *testing.T) {
 				f.depose()
 				got := <-response
 				release()
+				synctest.Wait() // for the late call
 				if want(t, "issue", got, 200); strings.Contains(got.text, old) {
 					t.Fatalf("the credential has the name that the first leader was creating: %s", got.text)
 				}

@@ -42,7 +42,7 @@ func TestARepeatCreatesTheCredentialOfARenamedLease(t *testing.T) {
 				if twice {
 					f.afterwards = func() {
 						f.afterwards = failOnce
-						f.loseAt(1, lessortest.LoseAfter) // Reserve finds the key, then comes Resume
+						f.loseAt(0, lessortest.LoseAfter) // Resume
 					}
 				}
 				f.loseResponse.Store(true)
@@ -52,6 +52,7 @@ func TestARepeatCreatesTheCredentialOfARenamedLease(t *testing.T) {
 				}
 				f.Settle()
 				want(t, "the repeat", issue(), 200)
+				f.Settle()
 				if leases, living := f.count("strict/"), target.Living(); leases != len(living) {
 					t.Errorf("%d leases live, and the target has %v", leases, living)
 				}

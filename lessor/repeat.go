@@ -81,7 +81,7 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	i.fence = le.Fence
 	living := le.ExternalName() == found.ExternalName()
 	made, err := i.callCreate(ctx, le, le.Remaining(now), living)
-	ended := i.confirmActive(ctx, le, made, living) // in any case: a failed call may have created something
+	ended := i.confirmActive(ctx, le, made, living && !i.mayStillArrive(err)) // in any case: a failed call may have created something
 	if err != nil {
 		return nil, lease.UpstreamError(err)
 	}
@@ -96,6 +96,14 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	return issued, nil
 }
 
+// mayStillArrive reports whether the target may yet carry out a call that has failed, and so overwrite the secret of the next repeat.
+func (i *issue) mayStillArrive(err error) bool {
+	if err == nil || backend.IsNothingCreated(err) || i.l.replica.FeatureLevel() < feature.FinishedCalls {
+		return false
+	}
+	return lease.CodeOf(lease.UpstreamError(err)) != lease.Conflict && !i.l.backends.OfType(i.req.Mount.Type).Fenced
+}
+
 // resume makes this caller the creator of a lease's credential, and returns the lease.
 func (i *issue) resume(ctx context.Context, le *lease.Lease) (*lease.Lease, error) {
 	if !i.l.supportsIssueFencing() {
@@ -103,7 +111,10 @@ func (i *issue) resume(ctx context.Context, le *lease.Lease) (*lease.Lease, erro
 	}
 	cmd := &command.Resume{Id: i.id, Timeout: int64(i.l.createTimeout)}
 	contested := false
-	i.l.replica.Read(func(v *fsm.View) { contested = v.FeatureLevel() >= feature.FinishedCalls && v.MayBeCreating(le) })
+	i.l.replica.Read(func(v *fsm.View) {
+		// The creator of an intent that is still open has not waited for the target, which may yet carry out its call.
+		contested = v.FeatureLevel() >= feature.FinishedCalls && (v.MayBeCreating(le) || le.Status == lease.Pending)
+	})
 	switch engine := i.l.backends.OfType(i.req.Mount.Type); {
 	case !contested:
 	case engine.Fenced, !i.l.barrier.HasItem(engine, le): // without an item, a late call has nothing to overwrite
@@ -211,10 +222,10 @@ func (i *issue) repeatable(earlier fsm.Progress) (*lease.Lease, lease.Time, erro
 // confirmActive checks that the lease did not end while its credential was created again, possibly after it had been
 // destroyed. It proposes an entry to be sure: a destruction claimed after that entry will find the new credential, and one
 // claimed before it is visible now.
-func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backend.Created, living bool) error {
+func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backend.Created, settled bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), targetTimeout)
 	defer cancel()
-	done, err := i.reissueDone(made, living)
+	done, err := i.reissueDone(made, settled)
 	if err != nil {
 		return err
 	}
@@ -251,10 +262,11 @@ func (i *issue) confirmActive(ctx context.Context, le *lease.Lease, made *backen
 	return lease.Errorf(lease.Conflict, "the lease %q that this Idempotency-Key created has ended", le.ID)
 }
 
-// reissueDone returns the entry that records that the target has responded for a lease that was already active. If a credential
-// with a new name was not created, its creator does not count as done, so that the next repeat starts over under another name.
-func (i *issue) reissueDone(made *backend.Created, living bool) (fsm.Command, error) {
-	if !i.l.supportsIssueFencing() || made == nil && !living {
+// reissueDone returns the entry that records that the target has responded for a lease that was already active. After a failure,
+// the creator counts as done only if the credential is settled: it has its old name, and no call can still change it. Otherwise the next
+// repeat starts over under another name.
+func (i *issue) reissueDone(made *backend.Created, settled bool) (fsm.Command, error) {
+	if !i.l.supportsIssueFencing() || made == nil && !settled {
 		return &command.Tick{}, nil
 	}
 	done := &command.Complete{Id: i.id, Fence: i.fence}
