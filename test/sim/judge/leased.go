@@ -133,6 +133,7 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 		lostLease.when(j.mayBeForgotten(c, t) && (lost || j.orphaned(m, c, died))),
 		lostRepeat.when(replaced && j.savedDuring(c.Issue, t)),
 		lostRenewal.when(j.renewalLost(c, died)),
+		lostRevocation.when(!lost && c.hadExpired(died) && len(j.restored(died, Never)) > 0),
 		putBack.when(lost && m.Repairs && elsewhere && (!j.calm(m, t) || t >= end-skew)),
 		roundsNotBegun.when(lost && m.Repairs && elsewhere && j.mayAwaitReconcile(m, t-promptly)),
 		lateOldPassword.when(replaced && m.Repairs && j.faulty(m, t)),
@@ -171,6 +172,17 @@ func (j *judge) endIn(snapshot Call, c *Credential) Time {
 		}
 	}
 	return end
+}
+
+// hadExpired reports whether the last term that was acknowledged before a time was over then. Only a restore lets another one follow.
+func (c *Credential) hadExpired(t Time) bool {
+	end := Never
+	for _, term := range c.Terms {
+		if term.Outcome == OK && term.Got <= t {
+			end = term.Sent + term.TTL
+		}
+	}
+	return end <= t
 }
 
 func (c *Credential) renewedBetween(from, until Time) bool {
