@@ -1,7 +1,7 @@
 // Package seal encrypts secrets at rest. It is pure except for LoadKeyFile, and uses only the standard library.
 //
 // There are two layers. All nodes have the same static key: 32 random bytes in base64, in a file outside the data
-// directory. It is only used to wrap the keyring, which is replicated and stored in that form. The keyring contains
+// directory, or a WrappedKey. It is only used to wrap the keyring, which is replicated and stored in that form. The keyring contains
 //
 //   - data keys, numbered by version, which encrypt the secret fields; one of them is active;
 //   - the token key, with a version of its own, which hashes tokens.

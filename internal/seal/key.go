@@ -1,6 +1,7 @@
 package seal
 
 import (
+	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
@@ -12,7 +13,7 @@ import (
 // KeySize is the length of every key, in bytes.
 const KeySize = 32
 
-// StaticKey wraps keyrings. It comes from a file outside the data directory and is never stored by the product.
+// StaticKey wraps keyrings. It comes from a file outside the data directory, or from a WrappedKey.
 type StaticKey struct {
 	key Secret // a Secret stays hidden when a struct that holds the key is printed
 	id  string
@@ -36,8 +37,23 @@ func newKey(rand io.Reader) (Secret, error) {
 }
 
 func newStaticKey(key Secret) *StaticKey {
-	sum := sha256.Sum256([]byte("leasehold static key id v1" + key.Reveal()))
-	return &StaticKey{key: key, id: hex.EncodeToString(sum[:keyIDSize])}
+	k := &StaticKey{key: key}
+	k.id = k.Hash()[:2*keyIDSize]
+	return k
+}
+
+// Hash returns 64 hex digits that begin with the fingerprint. Unlike the fingerprint, they are too many to find another key for.
+func (k *StaticKey) Hash() string {
+	sum := sha256.Sum256([]byte("leasehold static key id v1" + k.key.Reveal()))
+	return hex.EncodeToString(sum[:])
+}
+
+// Derive returns a key of KeySize bytes for one use and one subject. It reveals nothing about the static key.
+func (k *StaticKey) Derive(use string, subject []byte) []byte {
+	mac := hmac.New(sha256.New, []byte(k.key.Reveal()))
+	mac.Write([]byte("leasehold derived key v1\x00" + use + "\x00"))
+	mac.Write(subject)
+	return mac.Sum(nil)
 }
 
 // ParseStaticKey reads 32 bytes in standard or URL-safe base64, with or without padding. Errors do not quote the text.

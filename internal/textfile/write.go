@@ -44,6 +44,27 @@ func Update(path string, text []byte) error {
 	return write(path, text, old, os.Rename)
 }
 
+// Put is Update if the file exists. Otherwise it creates a file that only the owner of its directory can read, so that a node can read
+// what root has prepared for it.
+func Put(path string, text []byte) error {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return Update(path, text)
+	}
+	dir, err := os.Stat(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	if os.Geteuid() != 0 {
+		return write(path, text, nil, os.Rename)
+	}
+	return write(path, text, private{dir}, os.Rename)
+}
+
+// private describes a file that only its owner can read.
+type private struct{ fs.FileInfo }
+
+func (private) Mode() fs.FileMode { return 0o600 }
+
 // write fills a temporary file, with the owner and mode of like unless that is nil, and has publish give it its name. When it
 // returns nil, the file survives a power failure.
 func write(path string, text []byte, like fs.FileInfo, publish func(temp, path string) error) error {

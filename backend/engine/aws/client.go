@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/internal/awsconfig"
 	"github.com/leasehold/leasehold/internal/dial"
 )
 
@@ -153,7 +154,7 @@ func (c *clients) newClient(ctx context.Context, r *root) (*client, error) {
 			options = append(options, config.WithRegion(r.Region))
 		}
 		var err error
-		if conf, err = loadNodeConfig(ctx, c.dialer, options...); err != nil {
+		if conf, err = awsconfig.LoadNode(ctx, c.dialer, options...); err != nil {
 			return nil, fmt.Errorf("find the credentials of the node: %w", err)
 		}
 		conf.HTTPClient = c.http

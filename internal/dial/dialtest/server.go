@@ -42,3 +42,11 @@ func (d *Dialer) NewServer(t testing.TB, h http.Handler) *httptest.Server {
 	})
 	return srv
 }
+
+// Serve starts a NewServer without TLS, and returns its URL.
+func (d *Dialer) Serve(t testing.TB, h http.Handler) string {
+	t.Helper()
+	srv := d.NewServer(t, h)
+	srv.Start()
+	return srv.URL
+}

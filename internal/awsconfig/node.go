@@ -1,4 +1,4 @@
-package aws
+package awsconfig
 
 import (
 	"context"
@@ -21,9 +21,9 @@ const (
 	metadataResponseTimeout = 500 * time.Millisecond
 )
 
-// loadNodeConfig is config.LoadDefaultConfig with sources of credentials that connect through dialer: STS, SSO, a container's
+// LoadNode is config.LoadDefaultConfig with sources of credentials that connect through dialer: STS, SSO, a container's
 // endpoint and the instance metadata service.
-func loadNodeConfig(ctx context.Context, dialer dial.Dialer, options ...func(*config.LoadOptions) error) (awssdk.Config, error) {
+func LoadNode(ctx context.Context, dialer dial.Dialer, options ...func(*config.LoadOptions) error) (awssdk.Config, error) {
 	// AWS_CA_BUNDLE works only with this type of client.
 	client := withDialer(awshttp.NewBuildableClient(), dialer, awshttp.DefaultDialConnectTimeout)
 	metadata := new(metadataClient)

@@ -1,0 +1,117 @@
+// Package awsconfig configures the AWS SDK so that all of its connections go through a node's dialer.
+package awsconfig
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/smithy-go"
+
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+const (
+	defaultRegion   = "us-east-1"
+	dialTimeout     = 5 * time.Second
+	responseTimeout = time.Minute // from the end of a request to the start of its response
+	idleTimeout     = 30 * time.Second
+)
+
+// Access says how to reach a service. What is empty comes from the SDK's usual sources.
+type Access struct {
+	Region, Endpoint                   string
+	AccessKey, SecretKey, SessionToken string
+}
+
+// EndpointURL returns the endpoint with a scheme, which Vault's settings may omit.
+func (a Access) EndpointURL() string {
+	if a.Endpoint == "" || strings.Contains(a.Endpoint, "://") {
+		return a.Endpoint
+	}
+	return "https://" + a.Endpoint
+}
+
+// BaseEndpoint returns the endpoint for the options of a client; usual is the one that the SDK has found.
+func (a Access) BaseEndpoint(usual *string) *string {
+	if a.Endpoint == "" {
+		return usual
+	}
+	return new(a.EndpointURL())
+}
+
+// Load returns the SDK's configuration, and a function that closes its idle connections. Redirects are not followed.
+func (a Access) Load(ctx context.Context, dialer dial.Dialer) (conf awssdk.Config, closeIdle func(), err error) {
+	roots, err := bundle()
+	if err != nil {
+		return conf, nil, err
+	}
+	conf.Region = cmp.Or(a.Region, os.Getenv("AWS_REGION"))
+	if a.AccessKey != "" {
+		conf.Credentials = credentials.NewStaticCredentialsProvider(a.AccessKey, a.SecretKey, a.SessionToken)
+	} else if conf, err = LoadNode(ctx, dialer, config.WithRegion(a.Region)); err != nil {
+		return conf, nil, fmt.Errorf("find credentials for AWS: %w", err)
+	}
+	transport := &http.Transport{
+		Proxy:                 http.ProxyFromEnvironment,
+		DialContext:           dial.Func(dialer, dial.Options{Timeout: dialTimeout}),
+		TLSClientConfig:       &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
+		TLSHandshakeTimeout:   dialTimeout,
+		ResponseHeaderTimeout: responseTimeout,
+		ExpectContinueTimeout: time.Second,
+		IdleConnTimeout:       idleTimeout,
+	}
+	conf.Region = cmp.Or(conf.Region, defaultRegion)
+	conf.HTTPClient = &http.Client{
+		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return conf, transport.CloseIdleConnections, nil
+}
+
+// bundle returns the certificates that AWS_CA_BUNDLE names; nil means those of the system.
+func bundle() (*x509.CertPool, error) {
+	file := os.Getenv("AWS_CA_BUNDLE")
+	if file == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate", file)
+	}
+	return roots, nil
+}
+
+// Error is the refusal of a service.
+type Error struct{ Code, Message string }
+
+func (e *Error) Error() string { return strings.TrimSuffix(e.Code+": "+e.Message, ": ") }
+
+// Cause returns the part of an SDK error that says what went wrong, without the operation, the attempts and the request's IDs. It
+// keeps the steps of a search for credentials, whose connections would otherwise seem to be those to the service.
+func Cause(err error) error {
+	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
+		return &Error{refusal.ErrorCode(), refusal.ErrorMessage()}
+	}
+	if failure, ok := errors.AsType[*url.Error](err); ok && !strings.Contains(err.Error(), "credentials") {
+		return failure.Err
+	}
+	if operation, ok := errors.AsType[*smithy.OperationError](err); ok {
+		return operation.Err
+	}
+	return err
+}

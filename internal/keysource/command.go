@@ -1,0 +1,53 @@
+package keysource
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// Command is a pair of programs with their arguments. Each turns its standard input into its standard output. No shell is involved.
+type Command struct{ Wrap, Unwrap []string }
+
+func (c Command) encrypt(ctx context.Context, plaintext []byte) ([]byte, string, error) {
+	data, err := run(ctx, c.Wrap, plaintext)
+	return data, "", err
+}
+
+func (c Command) decrypt(ctx context.Context, wrapped seal.Copy) ([]byte, error) {
+	return run(ctx, c.Unwrap, wrapped.Data)
+}
+
+func run(ctx context.Context, argv []string, input []byte) ([]byte, error) {
+	var stdout, stderr beginning
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), &stdout, &stderr
+	cmd.WaitDelay = time.Second // a child of the program may keep its output open
+	if err := cmd.Run(); err != nil {
+		return nil, fmt.Errorf("%s: %w: %s", argv[0], err, withoutKeys(string(stderr)))
+	}
+	return stdout, nil
+}
+
+// withoutKeys returns a program's message as a short line. A script that traces its commands prints the key.
+func withoutKeys(message string) string {
+	message = keyText.ReplaceAllString(message, seal.Redacted)
+	return fmt.Sprintf("%.300s", strings.Join(strings.Fields(message), " "))
+}
+
+var keyText = regexp.MustCompile(`[A-Za-z0-9+/]{43}=`)
+
+// beginning keeps enough of an output to tell that it is too long.
+type beginning []byte
+
+// Write implements io.Writer.
+func (b *beginning) Write(p []byte) (int, error) {
+	*b = append(*b, p[:min(len(p), maxCopy+1-len(*b))]...)
+	return len(p), nil
+}

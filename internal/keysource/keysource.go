@@ -1,0 +1,171 @@
+// Package keysource wraps the seal key with keys that are held elsewhere: in AWS KMS, in a transit server, behind a command, or offline.
+//
+// Sources come only from a Config. A copy, which may be from a backup that anyone has written, is just data for a source of its type.
+package keysource
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+const (
+	// Timeout limits one call to a source.
+	Timeout = 15 * time.Second
+
+	maxCopy   = 4 << 10 // bytes; all copies of a key must fit into the manifest of a snapshot
+	maxCopies = 16      // of one key that are tried
+)
+
+// Config has the sources of a node.
+type Config struct {
+	KMS        KMS
+	Transit    Transit
+	Command    Command
+	Recipients []string // of age
+}
+
+// Unattended reports whether there is a source that a node can use by itself.
+func (c Config) Unattended() bool {
+	return c.KMS.KeyID != "" || c.Transit.Address != "" || len(c.Command.Unwrap) > 0
+}
+
+// Any reports whether there is a source.
+func (c Config) Any() bool { return c.Unattended() || len(c.Recipients) > 0 }
+
+// Sources returns the sources. It contacts none of them.
+func (c Config) Sources(dialer dial.Dialer) (all []Source) {
+	if c.KMS.KeyID != "" {
+		all = append(all, Source{Type: "awskms", Name: "awskms " + c.KMS.KeyID, cipher: kmsCipher{c.KMS, dialer}})
+	}
+	if c.Transit.Address != "" {
+		all = append(all, Source{Type: "transit", Name: "transit " + c.Transit.name(), cipher: transitCipher{c.Transit, dialer}})
+	}
+	if len(c.Command.Unwrap) > 0 {
+		all = append(all, Source{Type: "command", Name: "command " + c.Command.Unwrap[0], cipher: c.Command})
+	}
+	for _, r := range c.Recipients {
+		if source := recipientSource(r); !slices.ContainsFunc(all, func(s Source) bool { return s.Name == source.Name }) {
+			all = append(all, source)
+		}
+	}
+	return all
+}
+
+// Source wraps and unwraps keys. It is safe for concurrent use.
+type Source struct {
+	Type, Name string
+	Offline    bool // it cannot unwrap, so its copies are never proved
+	cipher     cipher
+}
+
+// cipher is what the types of sources differ in. The plaintext is a line of a key file.
+type cipher interface {
+	encrypt(ctx context.Context, plaintext []byte) (data []byte, keyID string, err error)
+	decrypt(ctx context.Context, c seal.Copy) (plaintext []byte, err error)
+}
+
+// Wrap returns a new copy of a key. Unless the source is offline, the copy was proved.
+func (s Source) Wrap(ctx context.Context, key *seal.StaticKey) (seal.Copy, error) {
+	text := key.Encode().Reveal()
+	limited, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	data, keyID, err := s.cipher.encrypt(limited, []byte(text+"\n"))
+	switch {
+	case err != nil: // a command or a proxy may repeat its input
+		return seal.Copy{}, fmt.Errorf("cannot wrap: %s", strings.ReplaceAll(explain(limited, err).Error(), text, seal.Redacted))
+	case len(data) == 0 || len(data) > maxCopy:
+		return seal.Copy{}, fmt.Errorf("the wrapped key has %d bytes, and must have 1 to %d", len(data), maxCopy)
+	case bytes.Contains(data, []byte(text)):
+		return seal.Copy{}, errors.New("the wrapped key contains the key itself")
+	}
+	made := seal.Copy{Type: s.Type, Source: s.Name, KeyID: keyID, Data: data}
+	return made, s.Prove(ctx, made, key)
+}
+
+// Prove returns an error unless the source gives the key for a copy.
+func (s Source) Prove(ctx context.Context, c seal.Copy, key *seal.StaticKey) error {
+	if s.Offline {
+		return nil
+	}
+	got, err := s.unwrap(ctx, c)
+	if err == nil && got.Hash() != key.Hash() {
+		return errors.New("it unwraps another key than was wrapped")
+	}
+	return err
+}
+
+func (s Source) unwrap(ctx context.Context, c seal.Copy) (*seal.StaticKey, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	plaintext, err := s.cipher.decrypt(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("cannot unwrap: %w", explain(ctx, err))
+	}
+	key, err := seal.ParseStaticKey(string(plaintext))
+	if err != nil {
+		return nil, fmt.Errorf("what it unwraps %w", err)
+	}
+	return key, nil
+}
+
+func explain(ctx context.Context, err error) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("no response within %v", Timeout)
+	}
+	return err
+}
+
+// Open returns the key that the first source gives for one of the copies. hash is the key's hash or its beginning; any other key is
+// refused. All sources are asked at once, so one that hangs delays nothing.
+func Open(ctx context.Context, sources []Source, wrapped seal.WrappedKey, hash string) (*seal.StaticKey, error) {
+	type result struct {
+		key *seal.StaticKey
+		err error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	copies := wrapped.Copies[:min(len(wrapped.Copies), maxCopies)]
+	results, asked := make(chan result, len(sources)*len(copies)), 0
+	for _, s := range sources {
+		for _, c := range copies {
+			if s.Offline || s.Type != c.Type {
+				continue
+			}
+			asked++
+			go func() {
+				key, err := s.unwrap(ctx, c)
+				if err == nil && !strings.HasPrefix(key.Hash(), hash) {
+					err = ErrOtherKey
+				}
+				if err != nil {
+					err = fmt.Errorf("%s: %w", s.Name, err)
+				}
+				results <- result{key, err}
+			}()
+		}
+	}
+	if asked == 0 {
+		return nil, fmt.Errorf("no source here can open the seal key %q, which is wrapped for %q", wrapped.Fingerprint, wrapped.Sources())
+	}
+	var failures []error
+	for range asked {
+		r := <-results
+		if r.err == nil {
+			return r.key, nil
+		}
+		failures = append(failures, r.err)
+	}
+	slices.SortFunc(failures, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return nil, errors.Join(failures...)
+}
+
+// ErrOtherKey means that a copy was opened, and holds a key with another hash than expected.
+var ErrOtherKey = errors.New("its copy holds another key than the expected one")

@@ -1,0 +1,72 @@
+package keysource
+
+import (
+	"cmp"
+	"context"
+
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/arn"
+	"github.com/aws/aws-sdk-go-v2/service/kms"
+
+	"github.com/leasehold/leasehold/internal/awsconfig"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// KMS is a symmetric key in AWS KMS.
+type KMS struct {
+	KeyID string // an ID, an alias or an ARN
+	awsconfig.Access
+}
+
+// encryptionContext binds a copy to its purpose. A key's policy can demand it, and CloudTrail shows it.
+var encryptionContext = map[string]string{"purpose": "leasehold seal key"}
+
+type kmsCipher struct {
+	KMS
+	dialer dial.Dialer
+}
+
+// connect makes a client for one call, since calls are minutes apart.
+func (k kmsCipher) connect(ctx context.Context) (client *kms.Client, done func(), err error) {
+	if named, err := arn.Parse(k.KeyID); err == nil {
+		k.Region = cmp.Or(k.Region, named.Region)
+	}
+	conf, done, err := k.Load(ctx, k.dialer)
+	if err != nil {
+		return nil, nil, err
+	}
+	return kms.NewFromConfig(conf, func(o *kms.Options) { o.BaseEndpoint = k.BaseEndpoint(o.BaseEndpoint) }), done, nil
+}
+
+// encrypt returns the key's full ARN, because an alias can move.
+func (k kmsCipher) encrypt(ctx context.Context, plaintext []byte) ([]byte, string, error) {
+	client, done, err := k.connect(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	defer done()
+	out, err := client.Encrypt(ctx, &kms.EncryptInput{KeyId: &k.KeyID, Plaintext: plaintext, EncryptionContext: encryptionContext})
+	if err != nil {
+		return nil, "", awsconfig.Cause(err)
+	}
+	return out.CiphertextBlob, awssdk.ToString(out.KeyId), nil
+}
+
+func (k kmsCipher) decrypt(ctx context.Context, c seal.Copy) ([]byte, error) {
+	client, done, err := k.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	in := &kms.DecryptInput{KeyId: &k.KeyID, CiphertextBlob: c.Data, EncryptionContext: encryptionContext}
+	if used, err := arn.Parse(c.KeyID); err == nil {
+		used.Region = client.Options().Region // the replica of a multi-Region key differs only in that
+		in.KeyId = new(used.String())
+	}
+	out, err := client.Decrypt(ctx, in)
+	if err != nil {
+		return nil, awsconfig.Cause(err)
+	}
+	return out.Plaintext, nil
+}

@@ -1,0 +1,143 @@
+package keysource
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/textfile"
+)
+
+const (
+	maxResponse = 64 << 10 // of a transit server, in bytes
+	maxPEM      = 1 << 20
+)
+
+// Transit is a key in the transit engine of Vault or OpenBao.
+type Transit struct {
+	Address, Token, KeyName, MountPath, Namespace string
+	CACert, ClientCert, ClientKey, ServerName     string
+	DisableRenewal                                bool
+}
+
+func (t Transit) mount() string { return cmp.Or(strings.Trim(t.MountPath, "/"), "transit") }
+
+func (t Transit) name() string {
+	host := t.Address
+	if u, err := url.Parse(t.Address); err == nil {
+		host = u.Host // without a password
+	}
+	return strings.Join(strings.Fields(strings.Join([]string{host, strings.Trim(t.Namespace, "/"), t.mount(), t.KeyName}, " ")), "/")
+}
+
+// TLS reads the files of the certificates.
+func (t Transit) TLS() (*tls.Config, error) {
+	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName}
+	if t.CACert != "" {
+		text, err := textfile.ReadASCII(t.CACert, maxPEM)
+		if err != nil {
+			return nil, fmt.Errorf("tls_ca_cert: %w", err)
+		}
+		if conf.RootCAs = x509.NewCertPool(); !conf.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("tls_ca_cert: %s has no certificate", t.CACert)
+		}
+	}
+	if t.ClientCert == "" && t.ClientKey == "" {
+		return conf, nil
+	}
+	chain, err := textfile.ReadASCII(t.ClientCert, maxPEM)
+	if err != nil {
+		return nil, fmt.Errorf("tls_client_cert: %w", err)
+	}
+	key, err := textfile.ReadASCII(t.ClientKey, maxPEM)
+	if err != nil {
+		return nil, fmt.Errorf("tls_client_key: %w", err)
+	}
+	pair, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return nil, fmt.Errorf("tls_client_cert: %w", err)
+	}
+	conf.Certificates = []tls.Certificate{pair}
+	return conf, nil
+}
+
+type transitCipher struct {
+	Transit
+	dialer dial.Dialer
+}
+
+// transitData is the body of a request, and the data of a response.
+type transitData struct {
+	Plaintext  []byte `json:"plaintext,omitempty"`
+	Ciphertext string `json:"ciphertext,omitempty"`
+}
+
+func (t transitCipher) encrypt(ctx context.Context, plaintext []byte) ([]byte, string, error) {
+	out, err := t.post(ctx, t.mount()+"/encrypt/"+t.KeyName, transitData{Plaintext: plaintext})
+	return []byte(out.Ciphertext), "", err
+}
+
+// decrypt also renews the token, so the checks of a running node keep it alive. A token that cannot be renewed works until it ends,
+// which the checks then report.
+func (t transitCipher) decrypt(ctx context.Context, c seal.Copy) ([]byte, error) {
+	out, err := t.post(ctx, t.mount()+"/decrypt/"+t.KeyName, transitData{Ciphertext: string(c.Data)})
+	if err == nil && !t.DisableRenewal {
+		_, _ = t.post(ctx, "auth/token/renew-self", transitData{})
+	}
+	return out.Plaintext, err
+}
+
+func (t transitCipher) post(ctx context.Context, path string, in transitData) (out transitData, err error) {
+	conf, err := t.TLS()
+	if err != nil {
+		return out, err
+	}
+	address, err := url.JoinPath(t.Address, "v1", path)
+	if err != nil {
+		return out, err
+	}
+	body, _ := json.Marshal(in) // never fails for this type
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
+	if err != nil {
+		return out, err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("X-Vault-Request", "true")
+	for name, value := range map[string]string{"X-Vault-Token": t.Token, "X-Vault-Namespace": t.Namespace} {
+		if value != "" {
+			request.Header.Set(name, strings.TrimSpace(value))
+		}
+	}
+	// A bare transport follows no redirect, which would send the key to an address that is not in the configuration.
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: dial.Func(t.dialer, dial.Options{}), TLSClientConfig: conf, DisableKeepAlives: true,
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return out, err
+	}
+	defer response.Body.Close()
+	var parsed struct {
+		Data   transitData `json:"data"`
+		Errors []string    `json:"errors"`
+	}
+	err = json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(&parsed)
+	switch {
+	case response.StatusCode != http.StatusOK:
+		reasons := strings.Join(strings.Fields(strings.Join(parsed.Errors, "; ")), " ")
+		return out, fmt.Errorf("%s responds with %d: %.300s", path, response.StatusCode, cmp.Or(reasons, http.StatusText(response.StatusCode)))
+	case err != nil:
+		return out, fmt.Errorf("%s does not respond like a transit server: %w", path, err)
+	}
+	return parsed.Data, nil
+}

@@ -1,0 +1,154 @@
+package keystore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/keysource"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+const (
+	checkInterval = 5 * time.Minute
+	checkRetry    = 30 * time.Second // after a failure
+)
+
+// Run tries each source at intervals until ctx ends, and wraps the keys for those that have no copy that works.
+func (s *Store) Run(ctx context.Context) {
+	for {
+		before := s.state.Load()
+		if s.change(ctx, func(st *state) error { s.check(ctx, st, false); return ctx.Err() }) != nil {
+			return
+		}
+		wait := checkInterval
+		if err := cmp.Or(s.RestartFailure(), s.SourceFailure()); err != nil {
+			s.cfg.Log.Error("the check of the seal key's sources has failed", "restart_would_fail", s.RestartFailure() != nil,
+				"err", oneLine(err))
+			wait = checkRetry
+		} else if before.restart != nil || before.sourceFailure() != nil {
+			s.cfg.Log.Info("all sources of the seal key work again")
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		case <-time.After(wait):
+		}
+	}
+}
+
+func (s *Store) checkSoon() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// SourceFailure returns the errors of the sources that failed the last check.
+func (s *Store) SourceFailure() error { return s.state.Load().sourceFailure() }
+
+// RestartFailure returns why, by the last check, the node would not get its seal key at a restart.
+func (s *Store) RestartFailure() error { return s.state.Load().restart }
+
+func (st *state) sourceFailure() error {
+	var all []error
+	for _, name := range slices.Sorted(maps.Keys(st.failures)) {
+		if err := st.failures[name]; err != nil {
+			all = append(all, fmt.Errorf("%s: %w", name, err))
+		}
+	}
+	return errors.Join(all...)
+}
+
+// check brings the wrapped file up to date, and records what fails. With fresh, it also replaces copies that work.
+func (s *Store) check(ctx context.Context, st *state, fresh bool) {
+	if !st.Sources.Any() && !fresh && len(st.wrapped) == 0 {
+		st.failures, st.restart = nil, nil
+		return
+	}
+	if err := st.load(); err != nil {
+		s.cfg.Log.Warn("the file of the wrapped seal keys is written again", "err", err)
+	}
+	if inUse := s.keyInUse(); st.fromFile && st.keys.Find(inUse) != nil {
+		kept := st.keys
+		st.forget(func(fingerprint string) bool { return kept.Find(fingerprint) == nil })
+	}
+	proved := s.wrapAll(ctx, st, fresh)
+	if ctx.Err() != nil { // the node may be stopping, and its successor may have the file
+		st.restart = ctx.Err()
+		return
+	}
+	saveErr := st.save()
+	if saveErr != nil {
+		st.failures["file"] = saveErr
+	}
+	var inFile seal.StaticKeys
+	var fileErr error
+	if st.KeyFile != "" {
+		inFile, _, fileErr = s.cfg.ReadKeyFile(st.KeyFile)
+	}
+	switch {
+	case s.suffices(inFile), proved && saveErr == nil:
+		st.restart = nil
+	case st.Sources.Unattended():
+		st.restart = st.sourceFailure()
+	default:
+		st.restart = cmp.Or(fileErr, fmt.Errorf("%s lacks the key in use", st.KeyFile))
+	}
+}
+
+// wrapAll gives every key a copy for every source. It reports whether an unattended source has opened all of them.
+func (s *Store) wrapAll(ctx context.Context, st *state, fresh bool) (proved bool) {
+	sources := st.Sources.Sources(s.cfg.Dialer)
+	copies, errs := make([][]seal.Copy, len(sources)), make([]error, len(sources))
+	var working sync.WaitGroup
+	for i, source := range sources {
+		working.Go(func() {
+			for _, key := range st.keys {
+				var c seal.Copy
+				if c, errs[i] = s.workingCopy(ctx, source, key, find(st.wrapped, key.ID()), fresh); errs[i] != nil {
+					return
+				}
+				copies[i] = append(copies[i], c)
+			}
+		})
+	}
+	working.Wait()
+	st.failures = make(map[string]error)
+	for i, source := range sources {
+		for k, c := range copies[i] {
+			st.put(withCopy(find(st.wrapped, st.keys[k].ID()), c))
+		}
+		st.failures[source.Name] = errs[i]
+		proved = proved || errs[i] == nil && !source.Offline
+	}
+	return proved
+}
+
+// workingCopy returns a copy that the source has just opened: the present one, or a new one.
+func (s *Store) workingCopy(ctx context.Context, source keysource.Source, key *seal.StaticKey, present seal.WrappedKey, fresh bool,
+) (seal.Copy, error) {
+	i := slices.Index(present.Sources(), source.Name)
+	if i < 0 {
+		return source.Wrap(ctx, key)
+	}
+	broken := source.Prove(ctx, present.Copies[i], key)
+	if broken == nil && !fresh {
+		return present.Copies[i], nil
+	}
+	made, err := source.Wrap(ctx, key)
+	if err != nil { // an account that may only decrypt is enough for the present copy
+		return present.Copies[i], broken
+	}
+	if broken != nil {
+		s.cfg.Log.Warn("the seal key was wrapped again, because a source did not open its copy: it may not open earlier backups either",
+			"source", source.Name, "err", broken)
+	}
+	return made, nil
+}

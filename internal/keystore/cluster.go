@@ -1,0 +1,142 @@
+package keystore
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// This file has the leader's part of the commands that concern all members.
+
+// quickLimit is how long a member may take for a step that calls no source.
+const quickLimit = time.Second
+
+// call returns the reports of the members that have carried out a request, and an error that names the others.
+func (s *Store) call(ctx context.Context, r request) (reports []Report, err error) {
+	if r.Step == stepStatus || r.Step == stepCopies {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, quickLimit)
+		defer cancel()
+	}
+	body, _ := json.Marshal(r) // never fails for this type
+	var failures []error
+	for _, reply := range s.node.CallMembers(ctx, body) {
+		report := Report{Member: reply.Member}
+		if reply.Err == nil {
+			reply.Err = json.Unmarshal(reply.Body, &report)
+		}
+		if reply.Err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", reply.Member, reply.Err))
+			continue
+		}
+		reports = append(reports, report)
+	}
+	return reports, errors.Join(failures...)
+}
+
+func refusal(outcome string, err error) error {
+	return lease.Errorf(lease.Conflict, "%s: %s", outcome, oneLine(err))
+}
+
+// Reports returns how the members keep their keys, without those that do not respond or run an earlier release.
+func (s *Store) Reports(ctx context.Context) []Report {
+	reports, _ := s.call(ctx, request{Step: stepStatus})
+	return reports
+}
+
+// WrapEverywhere has each member read its settings, and wrap its keys for the sources there. Only if all of those work on all members
+// are the copies of other sources removed. It can be repeated.
+func (s *Store) WrapEverywhere(ctx context.Context) (warnings []string, err error) {
+	reports, err := s.call(ctx, request{Step: stepWrap})
+	if err != nil {
+		return nil, refusal("not every member could wrap the seal key, so no source was removed", err)
+	}
+	var removed, unprotected []string
+	for _, r := range reports {
+		for _, source := range r.Sources {
+			if source.Removed && !slices.Contains(removed, source.Name) {
+				removed = append(removed, source.Name)
+			}
+		}
+		if !r.KeyFile && !slices.ContainsFunc(r.Sources, func(source SourceReport) bool { return source.Offline }) {
+			unprotected = append(unprotected, r.Member)
+		}
+	}
+	if len(unprotected) > 0 {
+		warnings = append(warnings, fmt.Sprintf(`there is no offline key in the settings of %s: if the sources are lost, so are `+
+			`the cluster and its backups. Add a block seal "age"`, list(unprotected)))
+	}
+	if len(removed) == 0 {
+		return warnings, nil
+	}
+	if _, err := s.call(ctx, request{Step: stepRemove}); err != nil {
+		return nil, refusal("not every member has removed "+list(removed), err)
+	}
+	s.cfg.Log.Warn("sources of the seal key were removed", "sources", list(removed))
+	return append(warnings, fmt.Sprintf(`%s was removed, but still opens earlier backups and disks, and with the key from those all `+
+		`later ones, until the seal key is replaced`, list(removed))), nil
+}
+
+// NewKey gives all members a new key, and returns its fingerprint. The cluster does not use it yet.
+func (s *Store) NewKey(ctx context.Context) (fingerprint string, err error) {
+	const unchanged = "the seal key was not replaced"
+	reports, err := s.call(ctx, request{Step: stepWrap})
+	if err != nil {
+		return "", refusal(unchanged, err)
+	}
+	if i := slices.IndexFunc(reports, func(r Report) bool { return r.KeyFile }); i >= 0 {
+		return "", refusal(unchanged, fmt.Errorf("%s: %w", reports[i].Member, errKeyFile))
+	}
+	key, err := s.nextKey()
+	if err != nil {
+		return "", err
+	}
+	offer := state{Settings: s.state.Load().Settings, keys: seal.StaticKeys{key}}
+	if !s.wrapAll(ctx, &offer, true) {
+		return "", refusal(unchanged, offer.sourceFailure())
+	}
+	if _, err := s.call(ctx, request{stepAdopt, offer.wrapped[0]}); err != nil {
+		return "", refusal(unchanged, err)
+	}
+	s.pending.Store(nil)
+	return key.ID(), nil
+}
+
+// nextKey returns the key of an attempt that has failed, so that attempts do not pile up keys on some members, or else a new one.
+func (s *Store) nextKey() (*seal.StaticKey, error) {
+	keys := s.Keys()
+	if key := s.pending.Load(); key != nil {
+		ids := keys.IDs()
+		if slices.Index(ids, key.ID()) > slices.Index(ids, s.keyInUse()) {
+			return key, nil
+		}
+	}
+	for {
+		key, err := seal.NewStaticKey(rand.Reader)
+		if err != nil {
+			return nil, lease.AsError(err)
+		}
+		if keys.Find(key.ID()) == nil {
+			s.pending.Store(key)
+			return key, nil
+		}
+	}
+}
+
+// ForgetReplaced has the members whose keys are wrapped forget those that a finished change has replaced.
+func (s *Store) ForgetReplaced(ctx context.Context) error {
+	if !slices.ContainsFunc(s.Reports(ctx), func(r Report) bool { return !r.KeyFile }) {
+		return nil // and members of an earlier release are not asked
+	}
+	if _, err := s.call(ctx, request{Step: stepForget}); err != nil {
+		return refusal("the change is finished, but not every member has forgotten the old key: finish it again", err)
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package keystore
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/textfile"
+)
+
+const (
+	fileFormat = 1
+	maxFile    = 4 << 20 // bytes
+)
+
+// wrappedFile is the content of the file of wrapped keys.
+type wrappedFile struct {
+	Format int               `json:"format"`
+	Keys   []seal.WrappedKey `json:"keys"` // oldest first
+}
+
+// ReadFile returns the keys of a file of wrapped keys; none if it does not exist.
+func ReadFile(path string) ([]seal.WrappedKey, error) {
+	text, err := textfile.Read(path, maxFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the wrapped seal keys: %w", err)
+	}
+	var file wrappedFile
+	if err := json.Unmarshal(text, &file); err != nil || file.Format == 0 { // the error might quote a plain key
+		return nil, fmt.Errorf("%s is damaged, or is no file of wrapped seal keys: copy it from another node", path)
+	}
+	if file.Format != fileFormat {
+		return nil, fmt.Errorf("%s has format %d, but only %d is supported: run a newer leasehold", path, file.Format, fileFormat)
+	}
+	return file.Keys, nil
+}
+
+// load adds what is in the file, which an operator may have changed, to the copies in memory. The file decides the order.
+func (st *state) load() error {
+	stored, err := ReadFile(st.WrappedFile)
+	for _, known := range st.wrapped {
+		i := slices.IndexFunc(stored, func(w seal.WrappedKey) bool { return w.Fingerprint == known.Fingerprint })
+		if i < 0 {
+			stored = append(stored, known)
+			continue
+		}
+		for _, c := range known.Copies {
+			if !slices.Contains(stored[i].Sources(), c.Source) {
+				stored[i] = withCopy(stored[i], c)
+			}
+		}
+	}
+	st.wrapped = stored
+	return err
+}
+
+// save writes the file if it differs.
+func (st *state) save() error {
+	text, _ := json.MarshalIndent(wrappedFile{fileFormat, st.wrapped}, "", "  ") // never fails for this type
+	text = append(text, '\n')
+	if present, err := os.ReadFile(st.WrappedFile); bytes.Equal(present, text) || len(st.wrapped) == 0 && errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	err := os.MkdirAll(filepath.Dir(st.WrappedFile), 0o700)
+	if err == nil {
+		err = textfile.Put(st.WrappedFile, text)
+	}
+	if err != nil {
+		return fmt.Errorf("the wrapped seal keys cannot be written to %s: %w", st.WrappedFile, err)
+	}
+	return nil
+}
+
+// put replaces the copies of a key, or adds them at the end.
+func (st *state) put(key seal.WrappedKey) {
+	st.wrapped = slices.Clone(st.wrapped)
+	if i := slices.IndexFunc(st.wrapped, func(w seal.WrappedKey) bool { return w.Fingerprint == key.Fingerprint }); i >= 0 {
+		st.wrapped[i] = key
+	} else {
+		st.wrapped = append(st.wrapped, key)
+	}
+}
+
+// forget removes keys with their copies.
+func (st *state) forget(gone func(fingerprint string) bool) {
+	st.keys = slices.DeleteFunc(slices.Clone(st.keys), func(k *seal.StaticKey) bool { return gone(k.ID()) })
+	st.wrapped = slices.DeleteFunc(slices.Clone(st.wrapped), func(w seal.WrappedKey) bool { return gone(w.Fingerprint) })
+}
+
+// find returns the copies of a key, which may be none.
+func find(all []seal.WrappedKey, fingerprint string) seal.WrappedKey {
+	for _, w := range all {
+		if w.Fingerprint == fingerprint {
+			return w
+		}
+	}
+	return seal.WrappedKey{Fingerprint: fingerprint}
+}
+
+// withCopy returns a key in which c is the only copy of its source.
+func withCopy(key seal.WrappedKey, c seal.Copy) seal.WrappedKey {
+	key.Copies = slices.Clone(key.Copies)
+	if i := slices.Index(key.Sources(), c.Source); i >= 0 {
+		key.Copies[i] = c
+	} else {
+		key.Copies = append(key.Copies, c)
+	}
+	return key
+}
+
+func list(names []string) string { return strings.Join(names, ", ") }
+
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }

@@ -1,0 +1,227 @@
+package keystore
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/keysource"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// step is what one member asks of another. A key travels only in wrapped form, and no step names a source.
+type step string
+
+const (
+	stepStatus step = "status"
+	stepCopies step = "copies" // return those of a key
+	stepWrap   step = "wrap"   // read the settings again, and wrap the keys for their sources
+	stepRemove step = "remove" // the copies of sources that are no longer in the settings
+	stepAdopt  step = "adopt"  // a new key
+	stepForget step = "forget" // the keys before the one in use, if the change is finished
+)
+
+type request struct {
+	Step step            `json:"step"`
+	Key  seal.WrappedKey `json:"key,omitzero"`
+}
+
+// Report is how a member keeps its keys.
+type Report struct {
+	Member  string          `json:"-"`
+	KeyFile bool            `json:"key_file,omitempty"` // they come from its key file
+	Sources []SourceReport  `json:"sources,omitempty"`
+	Key     seal.WrappedKey `json:"key,omitzero"` // that was asked for
+}
+
+// SourceReport is the result of the last check of a source.
+type SourceReport struct {
+	Name    string `json:"name"`
+	Offline bool   `json:"offline,omitempty"`
+	Removed bool   `json:"removed,omitempty"` // from the settings, but it still has a copy
+	Error   string `json:"error,omitempty"`
+}
+
+// Serve carries out the request of a member.
+func (s *Store) Serve(ctx context.Context, body []byte) ([]byte, error) {
+	var r request
+	if err := json.Unmarshal(body, &r); err != nil {
+		return nil, lease.InvalidError(err)
+	}
+	var err error
+	switch r.Step {
+	case stepStatus, stepCopies:
+	case stepWrap:
+		err = s.wrap(ctx)
+	case stepRemove:
+		err = s.change(ctx, func(st *state) error { return s.remove(ctx, st) })
+	case stepAdopt:
+		err = s.change(ctx, func(st *state) error { return s.adopt(ctx, st, r.Key) })
+	case stepForget:
+		err = s.change(ctx, func(st *state) error { return s.forgetReplaced(ctx, st) })
+	default:
+		err = fmt.Errorf("it does not know the step %q: upgrade it", r.Step)
+	}
+	if err != nil {
+		return nil, lease.Errorf(lease.Conflict, "%s", oneLine(err))
+	}
+	report := s.report()
+	if r.Step == stepCopies {
+		report.Key = s.Wrapped(r.Key.Fingerprint)
+	}
+	return json.Marshal(report)
+}
+
+func (s *Store) report() Report {
+	st := s.state.Load()
+	report := Report{KeyFile: st.fromFile}
+	for _, source := range st.Sources.Sources(s.cfg.Dialer) {
+		one := SourceReport{Name: source.Name, Offline: source.Offline}
+		if err, tried := st.failures[source.Name]; !tried {
+			one.Error = "it was not tried yet"
+		} else if err != nil {
+			one.Error = oneLine(err)
+		}
+		report.Sources = append(report.Sources, one)
+	}
+	for _, w := range st.wrapped {
+		for _, name := range w.Sources() {
+			if !slices.ContainsFunc(report.Sources, func(r SourceReport) bool { return r.Name == name }) {
+				report.Sources = append(report.Sources, SourceReport{Name: name, Removed: true})
+			}
+		}
+	}
+	return report
+}
+
+// wrap keeps the new settings even if a source fails, so that the checks go on showing what a restart would meet.
+func (s *Store) wrap(ctx context.Context) (failure error) {
+	defer s.checkSoon() // for the interval that goes with the result
+	err := s.change(ctx, func(st *state) error {
+		if s.node == nil {
+			return errStarting
+		}
+		if err := s.reread(st); err != nil {
+			return err
+		}
+		if err := s.gather(ctx, st); err != nil {
+			return err
+		}
+		s.check(ctx, st, true)
+		failure = st.failure()
+		return ctx.Err()
+	})
+	return errors.Join(err, failure)
+}
+
+var errStarting = errors.New("it is still starting")
+
+// failure returns an error unless the last check found nothing wrong.
+func (st *state) failure() error {
+	if st.restart != nil {
+		return st.restart
+	}
+	return st.sourceFailure()
+}
+
+func (s *Store) remove(ctx context.Context, st *state) error {
+	if s.node == nil {
+		return errStarting
+	}
+	if s.check(ctx, st, false); st.restart != nil {
+		return fmt.Errorf("no other source works unattended: %w", st.restart)
+	}
+	for _, w := range st.wrapped {
+		if st.keys.Find(w.Fingerprint) != nil { // a key that is not in memory has no other copy
+			st.put(st.ownCopies(w))
+		}
+	}
+	return st.save()
+}
+
+// ownCopies returns a key without the copies of sources that are not in the settings.
+func (st *state) ownCopies(key seal.WrappedKey) seal.WrappedKey {
+	sources := st.Sources.Sources(nil)
+	key.Copies = slices.DeleteFunc(slices.Clone(key.Copies), func(c seal.Copy) bool {
+		return !slices.ContainsFunc(sources, func(s keysource.Source) bool { return s.Name == c.Source })
+	})
+	return key
+}
+
+// adopt adds a key. The node shows it only once it is on the disk for all sources, because the cluster may then begin to use it.
+func (s *Store) adopt(ctx context.Context, st *state, wrapped seal.WrappedKey) error {
+	if s.node == nil {
+		return errStarting
+	}
+	if st.fromFile {
+		return errKeyFile
+	}
+	key, err := keysource.Open(ctx, st.Sources.Sources(s.cfg.Dialer), wrapped, wrapped.Fingerprint)
+	if err != nil {
+		return fmt.Errorf("it needs a source in common with the leader: %w", err)
+	}
+	st.keys = union(st.keys, seal.StaticKeys{key})
+	s.check(ctx, st, false)
+	return st.failure()
+}
+
+var errKeyFile = errors.New("its seal key is in a key file, which it cannot write: see docs/rotate.md for the steps with key files")
+
+// forgetReplaced decides by the node's own state, and keeps newer keys. So a late request cannot take away a key that is about to be used.
+func (s *Store) forgetReplaced(ctx context.Context, st *state) error {
+	if s.node == nil {
+		return errStarting
+	}
+	if st.fromFile {
+		return nil
+	}
+	inUse, err := s.node.FinishedKey(ctx)
+	if err != nil {
+		return err
+	}
+	ids := st.keys.IDs()
+	older := ids[:max(slices.Index(ids, inUse), 0)]
+	if len(older) == 0 {
+		return nil
+	}
+	_ = st.load() // a damaged file is written again
+	if len(find(st.wrapped, inUse).Copies) == 0 {
+		return errors.New("the key in use is not wrapped yet")
+	}
+	st.forget(func(fingerprint string) bool { return slices.Contains(older, fingerprint) })
+	return st.save()
+}
+
+// Obtain gets the key in use, which the node lacks: from its own file, or wrapped from another member. That is how a new node, or one
+// whose disk was emptied, gets the key.
+func (s *Store) Obtain(ctx context.Context) error {
+	wanted := s.keyInUse()
+	offers, _ := s.call(ctx, request{stepCopies, seal.WrappedKey{Fingerprint: wanted}}) // one member is enough
+	err := s.change(ctx, func(st *state) error {
+		if err := s.gather(ctx, st); err != nil || st.keys.Find(wanted) != nil {
+			return err
+		}
+		err := errors.New("neither this node nor another member has a wrapped copy of it")
+		for _, offer := range offers {
+			if len(offer.Key.Copies) == 0 {
+				continue
+			}
+			var key *seal.StaticKey
+			if key, err = keysource.Open(ctx, st.Sources.Sources(s.cfg.Dialer), offer.Key, wanted); err == nil {
+				st.keys = union(st.keys, seal.StaticKeys{key})
+				st.put(st.ownCopies(offer.Key))
+				st.forget(func(fingerprint string) bool { return fingerprint == s.created })
+				return st.save()
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("the cluster's keyring needs the seal key with fingerprint %s: %s. See docs/seal-key.md", wanted, oneLine(err))
+	}
+	s.checkSoon()
+	return nil
+}

@@ -1,0 +1,279 @@
+// Package keystore keeps the seal keys of a node. They come from a key file, or from a file of wrapped keys that the node's sources
+// open. Once they are in memory, the node needs no source: it only checks that a restart would work.
+//
+// A key file that has the key in use decides which keys the node has. Otherwise the node has all keys of the wrapped file, oldest
+// first, and forgets one only when a change of the key is finished.
+package keystore
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/keysource"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// Settings are those of a node's configuration.
+type Settings struct {
+	KeyFile     string // "": none
+	WrappedFile string
+	Sources     keysource.Config
+}
+
+// Config configures a Store.
+type Config struct {
+	Settings Settings
+	Reread   func() (Settings, error) // nil: they never change
+	// ReadKeyFile replaces seal.LoadKeyFile, unless it is nil.
+	ReadKeyFile func(path string) (keys seal.StaticKeys, warnings []string, err error)
+	// MayCreate lets a node without any key start with a new one. That needs nodes that recognize each other without the seal key.
+	MayCreate bool
+	Dialer    dial.Dialer
+	Log       *slog.Logger
+}
+
+// Node is the running node.
+type Node interface {
+	// SetSealKeys refuses keys that lack the one in use.
+	SetSealKeys(seal.StaticKeys) error
+	// KeyInUse returns the fingerprint of the key that the node's state needs, "" if it needs none.
+	KeyInUse() string
+	// FinishedKey returns the key in use if the cluster has finished the change to it, and otherwise "".
+	FinishedKey(ctx context.Context) (string, error)
+	// CallMembers has every member, including this one, pass a request to Store.Serve.
+	CallMembers(ctx context.Context, request []byte) []Reply
+}
+
+// Reply is the result of Store.Serve at a member.
+type Reply struct {
+	Member string
+	Body   []byte
+	Err    error
+}
+
+// Store has the seal keys of a node. It is safe for concurrent use.
+type Store struct {
+	cfg   Config
+	node  Node          // nil until Attach
+	turn  chan struct{} // holds a token during a change
+	wake  chan struct{} // asks for a check
+	state atomic.Pointer[state]
+
+	created string                         // the key that this node made up in Start
+	pending atomic.Pointer[seal.StaticKey] // made by NewKey, and not in use yet
+}
+
+// state is never changed once it is published.
+type state struct {
+	Settings
+	keys     seal.StaticKeys
+	fromFile bool // the key file decides
+	wrapped  []seal.WrappedKey
+
+	// These are the results of the last check.
+	failures map[string]error // by source; nil for one that works
+	restart  error            // why a restart would fail
+}
+
+// New returns a Store without keys.
+func New(cfg Config) *Store {
+	if cfg.ReadKeyFile == nil {
+		cfg.ReadKeyFile = seal.LoadKeyFile
+	}
+	s := &Store{cfg: cfg, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	s.state.Store(&state{Settings: cfg.Settings})
+	return s
+}
+
+// change calls do with a copy of the state, and publishes that unless do fails.
+func (s *Store) change(ctx context.Context, do func(*state) error) error {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	before := s.state.Load()
+	next := *before
+	if err := do(&next); err != nil {
+		return err
+	}
+	if s.node != nil && !slices.Equal(before.keys.IDs(), next.keys.IDs()) {
+		if err := s.node.SetSealKeys(next.keys); err != nil {
+			return fmt.Errorf("this node cannot open the cluster's keyring: %w", err)
+		}
+		s.cfg.Log.Info("the seal keys were reloaded", "keys", list(next.keys.IDs()), "were", list(before.keys.IDs()))
+	}
+	s.state.Store(&next)
+	return nil
+}
+
+// sourceError is a failure that may pass, or that a change of the settings may end.
+type sourceError struct{ error }
+
+// Start returns the node's keys. While no source opens one, it logs why and tries again, with the settings as they are then.
+func (s *Store) Start(ctx context.Context) (seal.StaticKeys, error) {
+	for pauses := backoff.New(time.Second, 15*time.Second); ; {
+		err := s.change(ctx, func(st *state) error { return s.open(ctx, st) })
+		if _, passing := errors.AsType[sourceError](err); !passing {
+			return s.state.Load().keys, err
+		}
+		pause := pauses.Next()
+		s.cfg.Log.Error("this node cannot start until a source gives it the seal key", "err", oneLine(err), "retry_in", pause)
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(pause):
+		}
+		if err := s.change(ctx, s.reread); err != nil && ctx.Err() == nil {
+			s.cfg.Log.Error("the settings were not reloaded", "err", err)
+		}
+	}
+}
+
+func (s *Store) open(ctx context.Context, st *state) error {
+	err := s.gather(ctx, st)
+	if !errors.Is(err, errNoKey) || !s.cfg.MayCreate {
+		return err
+	}
+	key, err := seal.NewStaticKey(rand.Reader)
+	if err != nil {
+		return err
+	}
+	st.keys, s.created = seal.StaticKeys{key}, key.ID()
+	if !s.wrapAll(ctx, st, false) {
+		return sourceError{st.sourceFailure()}
+	}
+	s.cfg.Log.Info("this node has no seal key, and made one: a new cluster may use it, otherwise the members provide theirs",
+		"file", st.WrappedFile)
+	return st.save()
+}
+
+var errNoKey = errors.New("there is no wrapped seal key")
+
+// gather reads the keys that the settings name. It asks the sources only for keys that it does not have.
+func (s *Store) gather(ctx context.Context, st *state) error {
+	var inFile seal.StaticKeys
+	var fileErr error
+	if st.KeyFile != "" {
+		inFile, fileErr = s.readKeyFile(st)
+		if st.fromFile = !st.Sources.Unattended() || s.suffices(inFile); st.fromFile {
+			st.keys = inFile
+			return fileErr
+		}
+	}
+	st.fromFile = false
+	if err := st.load(); err != nil && len(st.keys) == 0 { // a running node writes the file again
+		return err
+	}
+	var keys seal.StaticKeys
+	var failures []error
+	for _, w := range st.wrapped {
+		key, err := cmp.Or(st.keys.Find(w.Fingerprint), inFile.Find(w.Fingerprint)), error(nil)
+		if key == nil {
+			key, err = keysource.Open(ctx, st.Sources.Sources(s.cfg.Dialer), w, w.Fingerprint)
+		}
+		if err != nil {
+			failures = append(failures, err)
+			continue
+		}
+		keys = append(keys, key)
+	}
+	st.keys = union(keys, st.keys, inFile)
+	switch failure := errors.Join(failures...); {
+	case len(st.keys) == 0 && failure != nil:
+		return sourceError{failure}
+	case len(st.keys) == 0:
+		return cmp.Or(fileErr, fmt.Errorf("%w in %s: copy that file from another node, or start with seal.key_file", errNoKey, st.WrappedFile))
+	case failure != nil:
+		s.cfg.Log.Warn("a wrapped seal key was not opened", "err", oneLine(failure))
+	case fileErr != nil:
+		s.cfg.Log.Warn("the key file is not used, because the seal key is wrapped: remove seal.key_file from the settings", "err", fileErr)
+	}
+	return nil
+}
+
+func (s *Store) readKeyFile(st *state) (seal.StaticKeys, error) {
+	keys, warnings, err := s.cfg.ReadKeyFile(st.KeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("seal.key_file: %w", err)
+	}
+	for _, w := range warnings {
+		s.cfg.Log.Warn(w, "setting", "seal.key_file")
+	}
+	return keys, nil
+}
+
+// suffices reports whether a node can start with these keys.
+func (s *Store) suffices(keys seal.StaticKeys) bool {
+	inUse := s.keyInUse()
+	return len(keys) > 0 && (inUse == "" || keys.Find(inUse) != nil)
+}
+
+func (s *Store) keyInUse() string {
+	if s.node == nil {
+		return ""
+	}
+	return s.node.KeyInUse()
+}
+
+func union(lists ...seal.StaticKeys) (all seal.StaticKeys) {
+	for _, key := range slices.Concat(lists...) {
+		if all.Find(key.ID()) == nil {
+			all = append(all, key)
+		}
+	}
+	return all
+}
+
+// Attach gives the keys to a node whose state is open. One with sources may lack the key in use, and then has to Obtain it.
+func (s *Store) Attach(node Node) error {
+	s.turn <- struct{}{} // members may be calling already
+	defer func() { <-s.turn }()
+	s.node = node
+	st := s.state.Load()
+	if err := node.SetSealKeys(st.keys); err != nil && !st.Sources.Unattended() {
+		return fmt.Errorf("seal.key_file: this node cannot open the cluster's keyring: %w", err)
+	}
+	return nil
+}
+
+// Reload reads the settings and the files again. If the settings cannot be read, the earlier ones stay. After an error, so do the keys.
+func (s *Store) Reload(ctx context.Context) error {
+	defer s.checkSoon()
+	return s.change(ctx, func(st *state) error {
+		_ = s.reread(st) // the caller reads the settings too, and reports that
+		return s.gather(ctx, st)
+	})
+}
+
+func (s *Store) reread(st *state) error {
+	if s.cfg.Reread == nil {
+		return nil
+	}
+	settings, err := s.cfg.Reread()
+	if err == nil {
+		st.Settings = settings
+	}
+	return err
+}
+
+// HasSources reports whether the node can open wrapped keys.
+func (s *Store) HasSources() bool { return s.state.Load().Sources.Unattended() }
+
+// Keys returns the node's keys.
+func (s *Store) Keys() seal.StaticKeys { return s.state.Load().keys }
+
+// Wrapped returns the copies of a key, for a backup.
+func (s *Store) Wrapped(fingerprint string) seal.WrappedKey {
+	return find(s.state.Load().wrapped, fingerprint)
+}

@@ -1,0 +1,29 @@
+package seal
+
+import (
+	"crypto/hmac"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Recovery is what a holder of the static key allows: that one empty cluster restores one snapshot. A proof is of no use for
+// anything else.
+type Recovery struct {
+	StorageID string // of the empty cluster
+	Snapshot  string // SHA-256 of the archive, in hex
+	Drill     bool
+	Time      int64 // Unix seconds at which it was allowed
+}
+
+// ProveRecovery returns the proof that a holder of the key allows r.
+func (k *StaticKey) ProveRecovery(r Recovery) []byte {
+	return k.Derive("recovery", fmt.Appendf(nil, "%q %q %t %d", r.StorageID, r.Snapshot, r.Drill, r.Time))
+}
+
+// AllowsRecovery reports whether one of the proofs was made for r with this key, at most RootRequestLife from now.
+func (k *StaticKey) AllowsRecovery(r Recovery, proofs [][]byte, now time.Time) bool {
+	want := k.ProveRecovery(r)
+	proved := slices.ContainsFunc(proofs, func(proof []byte) bool { return hmac.Equal(proof, want) })
+	return proved && now.Sub(time.Unix(r.Time, 0)).Abs() <= RootRequestLife
+}

@@ -1,0 +1,25 @@
+package seal
+
+// WrappedKey is a static key in the form in which it may be stored: encrypted once for each source. It is no secret. Nor is it
+// authentic: anyone can wrap a key of their own for a public recipient.
+type WrappedKey struct {
+	Fingerprint string `json:"fingerprint"`
+	Copies      []Copy `json:"copies,omitempty"` // any one of them gives the key
+}
+
+// Copy is a static key that one source has encrypted.
+type Copy struct {
+	Type   string `json:"type"`             // of the source
+	Source string `json:"source"`           // tells sources apart, for people; never used as an address
+	KeyID  string `json:"key_id,omitempty"` // the source's own name for the key that it used
+	Data   []byte `json:"data"`
+}
+
+// Sources returns the names of the sources that have a copy.
+func (w WrappedKey) Sources() []string {
+	names := make([]string, len(w.Copies))
+	for i, c := range w.Copies {
+		names[i] = c.Source
+	}
+	return names
+}
