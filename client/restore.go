@@ -2,10 +2,13 @@ package client
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
 )
 
 // RestoreOptions say what a restore may replace.
@@ -18,16 +21,39 @@ type RestoreOptions struct {
 // Restore replaces the cluster's state with a snapshot. The restored state is on hold: nothing is destroyed until Release. The
 // warnings say, among other things, where the state from before was saved. The request is sent once, and only ctx limits its time.
 func (c *Client) Restore(ctx context.Context, from io.Reader, o RestoreOptions) (warnings []string, err error) {
+	path := "sys/storage/raft/snapshot"
+	switch {
+	case o.Drill:
+		path += "-drill"
+	case o.Force:
+		path += "-force"
+	}
+	return c.sendSnapshot(ctx, path, nil, from)
+}
+
+// Recovery allows one empty cluster to restore one snapshot. "leasehold operator raft snapshot recover" creates it with the seal key.
+type Recovery struct {
+	SHA256 string // of the archive, in hex
+	Drill  bool
+	Time   int64    // Unix seconds
+	Proofs [][]byte // one for each seal key that the cluster may use
+}
+
+// Recover is Restore for a cluster that holds no data, and need not be initialized. It takes no token.
+func (c *Client) Recover(ctx context.Context, from io.Reader, r Recovery) (warnings []string, err error) {
+	proofs := make([]string, len(r.Proofs))
+	for i, proof := range r.Proofs {
+		proofs[i] = hex.EncodeToString(proof)
+	}
+	return c.sendSnapshot(ctx, "sys/storage/raft/snapshot-recover", url.Values{"sha256": {r.SHA256},
+		"drill": {strconv.FormatBool(r.Drill)}, "time": {strconv.FormatInt(r.Time, 10)}, "proof": {strings.Join(proofs, ",")}}, from)
+}
+
+func (c *Client) sendSnapshot(ctx context.Context, path string, query url.Values, from io.Reader) (warnings []string, err error) {
 	if from == nil {
 		return nil, errors.New("restore: there is no snapshot: the reader is nil")
 	}
-	r := request{method: http.MethodPost, path: "sys/storage/raft/snapshot", stream: &stream{from: from}}
-	switch {
-	case o.Drill:
-		r.path += "-drill"
-	case o.Force:
-		r.path += "-force"
-	}
+	r := request{method: http.MethodPost, path: path, query: query, stream: &stream{from: from}}
 	err = c.streamed(ctx, r, func(response *http.Response) error {
 		warnings = response.Header.Values(WarningHeader)
 		return nil

@@ -24,3 +24,15 @@ func (c *Client) UseSealKey(ctx context.Context, fingerprint string) (*Envelope[
 func (c *Client) FinishSealKey(ctx context.Context) (*Envelope[SealKeyStatus], error) {
 	return call[SealKeyStatus](ctx, c, request{method: http.MethodPost, path: "sys/seal-key/finish"})
 }
+
+// WrapSealKey has each member read its configuration again, and wrap the seal key for exactly the sources there. No source is removed
+// unless all others work on all members. It may be repeated.
+func (c *Client) WrapSealKey(ctx context.Context) (*Envelope[SealKeyStatus], error) {
+	return call[SealKeyStatus](ctx, c, request{method: http.MethodPost, path: "sys/seal-key/wrap"})
+}
+
+// ReplaceSealKey makes a cluster whose members have sources use a new seal key; FinishSealKey completes that. While a change is under
+// way, it only returns its status.
+func (c *Client) ReplaceSealKey(ctx context.Context) (*Envelope[SealKeyStatus], error) {
+	return call[SealKeyStatus](ctx, c, request{method: http.MethodPost, path: "sys/seal-key/replace"})
+}

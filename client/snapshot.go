@@ -85,6 +85,22 @@ type SnapshotInfo struct {
 	Created     time.Time `json:"created"`
 	Leases      int       `json:"leases"`          // including those of tokens; 0 for the snapshot of another product
 	Drill       bool      `json:"drill,omitempty"` // it was saved in a drill, and can only be restored as one
+	// SealKey is the key that the snapshot needs; nil for one of an earlier release.
+	SealKey *WrappedSealKey `json:"seal_key,omitempty"`
+}
+
+// WrappedSealKey names a seal key, and has it encrypted once for each of its sources.
+type WrappedSealKey struct {
+	Fingerprint string        `json:"fingerprint"`
+	Copies      []SealKeyCopy `json:"copies,omitempty"`
+}
+
+// SealKeyCopy is a seal key that one source has encrypted.
+type SealKeyCopy struct {
+	Type   string `json:"type"`
+	Source string `json:"source"`
+	KeyID  string `json:"key_id,omitempty"`
+	Data   []byte `json:"data"`
 }
 
 // ReadSnapshot reads a whole archive and compares each part with its checksum.

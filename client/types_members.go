@@ -117,14 +117,26 @@ type SealKeyStatus struct {
 	Total    int             `json:"total"`    // values to encrypt with the new key
 	Left     int             `json:"left"`     // values not yet encrypted with it
 	Members  []SealKeyMember `json:"members"`
+	// Hash is the full hash of the key in use. It is no secret. A recovery needs it, from a place that nobody else can write.
+	Hash string `json:"hash,omitempty"`
 }
 
 // SealKeyMember describes the seal keys of one member.
 type SealKeyMember struct {
-	NodeID   string   `json:"node_id"`
-	Answered bool     `json:"answered"`
-	Keys     []string `json:"keys"`
-	Cleared  bool     `json:"cleared"` // nothing on its disk needs the previous key
+	NodeID   string          `json:"node_id"`
+	Answered bool            `json:"answered"`
+	Keys     []string        `json:"keys"`
+	Cleared  bool            `json:"cleared"`           // nothing on its disk needs the previous key
+	Wrapped  bool            `json:"wrapped,omitempty"` // it gets its keys from its sources, not from a key file
+	Sources  []SealKeySource `json:"sources,omitempty"`
+}
+
+// SealKeySource is something for which a member wraps the seal key, with the result of its last check.
+type SealKeySource struct {
+	Name    string `json:"name"`
+	Offline bool   `json:"offline,omitempty"` // only a person can use it, so it is not checked
+	Removed bool   `json:"removed,omitempty"` // from the member's configuration, but it still has a copy of the key
+	Error   string `json:"error,omitempty"`
 }
 
 // RaftJoin is the response of sys/storage/raft/join, without an envelope.

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // Origin says which cluster and which restore a state comes from.
@@ -22,6 +23,18 @@ type Origin struct {
 func (v *View) Origin() Origin {
 	c := v.c
 	return Origin{ClusterID: c.cluster.ID, Lineage: c.lineage, Held: c.restoreHold != nil, Drill: c.provenance.drill}
+}
+
+// Empty reports whether the state has nothing but what the initialization creates.
+func (v *View) Empty() bool {
+	mounts := 0
+	v.EachMount(func(*lease.Mount) { mounts++ })
+	more := len(v.Namespaces()) + len(v.Policies("")) + len(v.PasswordPolicies("")) + len(v.AuditDevices())
+	v.Entries(v.c.cluster.TokenMountID, "", func(string) bool { more++; return false })
+	for _, kind := range []QuotaKind{RateLimit, LeaseCount} {
+		v.Quotas(kind, func(*Quota) bool { more++; return false })
+	}
+	return mounts <= 1 && v.TokenCount() <= 1 && more == 0 && v.c.lineage == ""
 }
 
 // ReadOrigin returns the origin of the state in a snapshot. It reads little more than the header, and verifies nothing.

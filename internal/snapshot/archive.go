@@ -45,6 +45,8 @@ type Manifest struct {
 	Meta        string    `json:"meta_sha256"`
 	State       string    `json:"state_sha256"`
 	Drill       bool      `json:"drill,omitempty"` // for inspection; a restore goes by the state
+	// SealKey is the key that opens the state, for a recovery. Earlier releases neither write nor read it.
+	SealKey seal.WrappedKey `json:"seal_key,omitzero"`
 }
 
 // manifestFormat is the format that this build writes, and the newest one that it reads.
@@ -57,6 +59,7 @@ const macUse = "snapshot manifest"
 type Cluster struct {
 	ID, Name string
 	Drill    bool
+	SealKey  seal.WrappedKey
 }
 
 // Write writes an archive of body, which must have meta.Size bytes. now is the time of its creation. After an error,
@@ -80,7 +83,7 @@ func Write(w io.Writer, meta Meta, body io.Reader, of Cluster, ring *seal.Keyrin
 		return fmt.Errorf("read snapshot: %w", err)
 	}
 	m := Manifest{Format: manifestFormat, ClusterID: of.ID, ClusterName: of.Name, Index: meta.Index, Term: meta.Term, Size: meta.Size,
-		Created: now.UTC(), Meta: hexSum(text), State: hex.EncodeToString(hash.Sum(nil)), Drill: of.Drill}
+		Created: now.UTC(), Meta: hexSum(text), State: hex.EncodeToString(hash.Sum(nil)), Drill: of.Drill, SealKey: of.SealKey}
 	if err := addFile(archive, sumsFile, m.sums(), now); err != nil {
 		return err
 	}

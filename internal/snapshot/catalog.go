@@ -85,13 +85,13 @@ func (c *catalog) forgetRemoved(listed []scheduled) {
 	}
 }
 
-// newest returns the time of the newest known archive of the present cluster, 0 if there is none. It does not touch the disk.
-func (c *catalog) newest(present fsm.Origin) (newest lease.Time) {
+// newest returns the newest known archive of the present cluster, zero if there is none. It does not touch the disk.
+func (c *catalog) newest(present fsm.Origin) (newest File) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, e := range c.entries {
-		if sameCluster(e.origin, present) {
-			newest = max(newest, e.taken)
+	for name, e := range c.entries {
+		if sameCluster(e.origin, present) && e.taken > newest.Taken {
+			newest = File{filepath.Join(c.dir, name), e.taken}
 		}
 	}
 	return newest

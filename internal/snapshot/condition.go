@@ -41,9 +41,18 @@ func (s *Schedule) Survey(ctx context.Context) {
 	}
 }
 
-// Newest returns the log time of the newest archive of the present cluster that this node knows of, 0 if there is none. It waits
-// for neither the disk nor the state.
-func (s *Schedule) Newest(present fsm.Origin) lease.Time { return s.catalog.newest(present) }
+// File is an archive in the directory of a schedule.
+type File struct {
+	Path  string
+	Taken lease.Time
+}
+
+// NewestFile returns the newest archive of the present cluster that this node knows of, zero if there is none. It waits for neither the
+// disk nor the state.
+func (s *Schedule) NewestFile(present fsm.Origin) File { return s.catalog.newest(present) }
+
+// Newest returns the log time of NewestFile.
+func (s *Schedule) Newest(present fsm.Origin) lease.Time { return s.NewestFile(present).Taken }
 
 // Failing returns an error while this node should save archives and cannot, or has not been able to write since its start.
 func (s *Schedule) Failing() error {

@@ -8,6 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // prune removes this cluster's archives beyond Keep, except during a hold, in which the operator may still want another one.
@@ -33,16 +36,23 @@ func (s *Schedule) prune(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// leastNeeded returns the index of the first archive that was saved during a hold, else of the first whose neighbours are less than a
-// period apart, else of the oldest. So neither a long hold nor a series of requested archives displaces those of earlier periods.
+// leastNeeded prefers the first archive that was saved during a hold, so that a long hold does not displace those of earlier periods.
 func (s *Schedule) leastNeeded(ctx context.Context, files []scheduled) int {
-	for i, file := range files[:len(files)-1] {
-		if s.catalog.origin(ctx, file).Held {
+	taken := make([]lease.Time, len(files))
+	for i, file := range files {
+		if i < len(files)-1 && s.catalog.origin(ctx, file).Held {
 			return i
 		}
+		taken[i] = file.taken
 	}
-	for i := 1; i < len(files)-1; i++ {
-		if files[i+1].taken.Sub(files[i-1].taken) < s.cfg.Every {
+	return LeastNeeded(taken, s.cfg.Every)
+}
+
+// LeastNeeded returns the index of the first of the ascending times whose neighbours are less than a period apart, else of the oldest.
+// So a series of requested archives does not shorten the history.
+func LeastNeeded(taken []lease.Time, period time.Duration) int {
+	for i := 1; i < len(taken)-1; i++ {
+		if taken[i+1].Sub(taken[i-1]) < period {
 			return i
 		}
 	}

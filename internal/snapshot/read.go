@@ -252,10 +252,7 @@ func (a *Archive) Verify(keys seal.StaticKeys) error {
 	}
 	ring, err := keys.Unwrap(cluster.Keyring)
 	if wrong := (*seal.WrongKeyError)(nil); errors.As(err, &wrong) {
-		return lease.Errorf(lease.Invalid,
-			"the snapshot is sealed with another key: it needs the seal key with fingerprint %s, and the key file "+
-				"of this node has %s. Add the key on each node with 'operator seal-key add', and reload the nodes (SIGHUP)",
-			wrong.Needed, wrong.Given)
+		return OtherKeyError(wrong)
 	}
 	if err != nil {
 		return lease.Errorf(lease.Invalid, "the keyring in the snapshot cannot be opened: %v", err)
@@ -269,4 +266,12 @@ func (a *Archive) Verify(keys seal.StaticKeys) error {
 		return lease.Errorf(lease.Invalid, "the snapshot was not made by the cluster that it names, or was changed since: %v", err)
 	}
 	return nil
+}
+
+// OtherKeyError tells an operator how to give the nodes the key that a snapshot needs.
+func OtherKeyError(wrong *seal.WrongKeyError) error {
+	return lease.Errorf(lease.Invalid,
+		"the snapshot is sealed with another key: it needs the seal key with fingerprint %s, and this node has %s. "+
+			"Add the key on each node with 'operator seal-key add' or 'operator raft snapshot prepare', and reload the nodes (SIGHUP)",
+		lease.Printable(wrong.Needed), wrong.Given)
 }

@@ -279,6 +279,11 @@ func (s *Schedule) save(ctx context.Context) error {
 	return s.prune(ctx)
 }
 
+// CreateTemp creates a file in the directory. If this node dies before it is removed, it is removed like an unfinished archive.
+func (s *Schedule) CreateTemp() (*os.File, error) {
+	return os.CreateTemp(s.cfg.Dir, s.partialPrefix()+"*")
+}
+
 // writeFile writes an unfinished file, syncs it and returns its path. After an error no file is left.
 func (s *Schedule) writeFile(write func(io.Writer) error) (name string, err error) {
 	return writeTemp(s.cfg.Dir, s.partialPrefix()+"*", write)

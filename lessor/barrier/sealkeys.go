@@ -9,6 +9,15 @@ import (
 // SealKeyIDs returns the fingerprints of this node's seal keys.
 func (b *Barrier) SealKeyIDs() []string { return b.keys.Load().IDs() }
 
+// SealKeyID returns the fingerprint of the key that wraps the keyring, "" if there is no keyring.
+func (b *Barrier) SealKeyID() string {
+	id, _, _ := b.wrappedBy()
+	return id
+}
+
+// SealKeys returns this node's seal keys.
+func (b *Barrier) SealKeys() seal.StaticKeys { return *b.keys.Load() }
+
 // PeerKeys returns secrets that this node shares with all nodes that have one of its seal keys.
 func (b *Barrier) PeerKeys() ([][]byte, error) { return b.keys.Load().PeerKeys() }
 

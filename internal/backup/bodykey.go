@@ -1,0 +1,36 @@
+package backup
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+
+	"filippo.io/age"
+
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+const stanzaType = "leasehold"
+
+// bodyKey is the recipient and the identity of one backup's body. It depends on the header, so that no other header fits the body.
+type bodyKey struct{ aead cipher.AEAD }
+
+func newBodyKey(key *seal.StaticKey, header []byte) bodyKey {
+	block, _ := aes.NewCipher(key.Derive("backup body", header)) // the size is right
+	aead, _ := cipher.NewGCMWithRandomNonce(block)               // and so is the cipher
+	return bodyKey{aead}
+}
+
+// Wrap implements age.Recipient.
+func (k bodyKey) Wrap(fileKey []byte) ([]*age.Stanza, error) {
+	return []*age.Stanza{{Type: stanzaType, Body: k.aead.Seal(nil, nil, fileKey, nil)}}, nil
+}
+
+// Unwrap implements age.Identity.
+func (k bodyKey) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	if len(stanzas) == 1 && stanzas[0].Type == stanzaType {
+		if fileKey, err := k.aead.Open(nil, nil, stanzas[0].Body, nil); err == nil {
+			return fileKey, nil
+		}
+	}
+	return nil, &DamagedError{"its body does not belong to its header"}
+}

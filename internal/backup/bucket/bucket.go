@@ -1,0 +1,167 @@
+// Package bucket stores backups in S3 or a compatible server, and finds them there.
+package bucket
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	awssdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/logging"
+
+	"github.com/leasehold/leasehold/internal/awsconfig"
+	"github.com/leasehold/leasehold/internal/backup"
+	"github.com/leasehold/leasehold/internal/dial"
+)
+
+const (
+	callTimeout = 30 * time.Second // for a call that moves no body
+	maxObject   = 5 << 30          // of one PUT, in bytes
+
+	// Scheme begins the address of a bucket or an object.
+	Scheme = "s3://"
+)
+
+// Config has the settings of a bucket.
+type Config struct {
+	Bucket, Prefix string
+	awsconfig.Access
+	PathStyle bool
+	// The server encrypts the objects once more, with its own key or with one of KMS; KMSKey "" is the account's default.
+	ServerSideEncryption, EnableKMS bool
+	KMSKey                          string
+}
+
+// Folder returns the prefix as the beginning of keys: empty, or with a slash at the end and none at the start.
+func (c Config) Folder() string { return strings.TrimPrefix(strings.Trim(c.Prefix, "/")+"/", "/") }
+
+// Bucket is a connection to a bucket. It is safe for concurrent use.
+type Bucket struct {
+	Config
+	client *s3.Client
+	// Close closes the idle connections.
+	Close func()
+}
+
+// Open returns a bucket. It does not connect.
+func Open(ctx context.Context, c Config, dialer dial.Dialer) (*Bucket, error) {
+	conf, closeIdle, err := c.Load(ctx, dialer)
+	if err != nil {
+		return nil, err
+	}
+	client := s3.NewFromConfig(conf, func(o *s3.Options) {
+		// An endpoint from the environment has no setting for the style, and few servers have a name for each bucket.
+		o.UsePathStyle = c.PathStyle || c.Endpoint == "" && o.BaseEndpoint != nil
+		o.BaseEndpoint, o.Logger = c.BaseEndpoint(o.BaseEndpoint), logging.Nop{}
+		// Several servers reject the SDK's newer checksums.
+		o.RequestChecksumCalculation = awssdk.RequestChecksumCalculationWhenRequired
+		o.ResponseChecksumValidation = awssdk.ResponseChecksumValidationWhenRequired
+	})
+	return &Bucket{c, client, closeIdle}, nil
+}
+
+// Address returns the s3:// address of a key.
+func (b *Bucket) Address(key string) string { return Scheme + b.Bucket + "/" + key }
+
+func (b *Bucket) failed(doing, key string, err error) error {
+	return fmt.Errorf("%s %s: %w", doing, b.Address(key), awsconfig.Cause(err))
+}
+
+// IsDenied reports whether the account lacks the right for a call.
+func IsDenied(err error) bool {
+	refusal, ok := errors.AsType[*awsconfig.Error](err)
+	return ok && (refusal.Code == "AccessDenied" || refusal.Code == "Forbidden")
+}
+
+// Put stores an object. It sends Content-MD5, which every server knows and a bucket with Object Lock demands.
+func (b *Bucket) Put(ctx context.Context, key string, body io.ReadSeeker) error {
+	sum := md5.New()
+	size, err := io.Copy(sum, body)
+	if err != nil {
+		return err
+	}
+	if size > maxObject {
+		return fmt.Errorf("the backup has %d MiB, and at most %d MiB can be uploaded", size>>20, maxObject>>20)
+	}
+	if _, err := body.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	in := &s3.PutObjectInput{Bucket: &b.Bucket, Key: &key, Body: body, ContentLength: &size,
+		ContentMD5: new(base64.StdEncoding.EncodeToString(sum.Sum(nil)))}
+	switch {
+	case b.EnableKMS && b.KMSKey != "":
+		in.ServerSideEncryption, in.SSEKMSKeyId = types.ServerSideEncryptionAwsKms, &b.KMSKey
+	case b.EnableKMS:
+		in.ServerSideEncryption = types.ServerSideEncryptionAwsKms
+	case b.ServerSideEncryption:
+		in.ServerSideEncryption = types.ServerSideEncryptionAes256
+	}
+	if _, err := b.client.PutObject(ctx, in); err != nil {
+		return b.failed("upload", key, err)
+	}
+	return nil
+}
+
+// Get opens an object, and returns its size. Only ctx limits the time.
+func (b *Bucket) Get(ctx context.Context, key string) (body io.ReadCloser, size int64, err error) {
+	out, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.Bucket, Key: &key})
+	if err != nil {
+		return nil, 0, b.failed("read", key, err)
+	}
+	return out.Body, awssdk.ToInt64(out.ContentLength), nil
+}
+
+// Header reads the beginning of an object. The error is a *backup.DamagedError if that is not the header of a backup.
+func (b *Bucket) Header(ctx context.Context, e Entry) (*backup.Object, error) {
+	if e.Size == 0 { // it has no range
+		return backup.Read(strings.NewReader(""))
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	out, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.Bucket, Key: &e.Key,
+		Range: new(fmt.Sprintf("bytes=0-%d", min(e.Size, backup.MaxHeader)-1))})
+	if err != nil {
+		return nil, b.failed("read", e.Key, err)
+	}
+	defer out.Body.Close()
+	return backup.Read(out.Body)
+}
+
+// Delete removes an object.
+func (b *Bucket) Delete(ctx context.Context, key string) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if _, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.Bucket, Key: &key}); err != nil {
+		return b.failed("delete", key, err)
+	}
+	return nil
+}
+
+// List returns the objects below a folder that are named like backups, oldest first.
+func (b *Bucket) List(ctx context.Context, folder string) (all []Entry, err error) {
+	pages := s3.NewListObjectsV2Paginator(b.client, &s3.ListObjectsV2Input{Bucket: &b.Bucket, Prefix: &folder},
+		func(o *s3.ListObjectsV2PaginatorOptions) { o.StopOnDuplicateToken = true })
+	for pages.HasMorePages() {
+		limited, cancel := context.WithTimeout(ctx, callTimeout)
+		page, err := pages.NextPage(limited)
+		cancel()
+		if err != nil {
+			return nil, b.failed("list", folder, err)
+		}
+		for _, object := range page.Contents {
+			if e, ok := parseKey(awssdk.ToString(object.Key)); ok {
+				e.Size = awssdk.ToInt64(object.Size)
+				all = append(all, e)
+			}
+		}
+	}
+	sortEntries(all)
+	return all, nil
+}

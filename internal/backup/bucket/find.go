@@ -1,0 +1,93 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/leasehold/leasehold/internal/backup"
+)
+
+const readersAtOnce = 8
+
+// Backup is an object with what its header says, which nobody has authenticated.
+type Backup struct {
+	Entry
+	Header backup.Header
+	Err    error // why the header could not be read
+}
+
+// Of reports whether the backup is of the cluster with this name, ID or storage ID. All are of "".
+func (b Backup) Of(cluster string) bool {
+	return cluster == "" || slices.Contains([]string{b.Header.ClusterName, b.Header.ClusterID, b.Header.StorageID}, cluster)
+}
+
+// Describe reads the headers of objects.
+func (b *Bucket) Describe(ctx context.Context, entries []Entry) []Backup {
+	all := make([]Backup, len(entries))
+	var readers errgroup.Group
+	readers.SetLimit(readersAtOnce)
+	for i, e := range entries {
+		readers.Go(func() error {
+			o, err := b.Header(ctx, e)
+			if all[i] = (Backup{Entry: e, Err: err}); err == nil {
+				all[i].Header = o.Header
+			}
+			return nil
+		})
+	}
+	_ = readers.Wait() // none returns an error
+	return all
+}
+
+// Newest returns the newest backup of a cluster, given as for Backup.Of. It never guesses: it fails if several clusters match, as a
+// lost one and its restored copy do by name and ID, and if the newest object of a cluster that might match is unreadable.
+func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
+	entries, err := b.List(ctx, b.Folder())
+	if err != nil {
+		return Backup{}, err
+	}
+	newest := make(map[string]Entry)
+	for _, e := range entries {
+		newest[e.Folder()] = e
+	}
+	candidates := slices.Collect(maps.Values(newest))
+	sortEntries(candidates)
+	all := b.Describe(ctx, candidates)
+	matching := slices.DeleteFunc(slices.Clone(all), func(one Backup) bool { return !one.Of(cluster) && one.Err == nil })
+	if i := slices.IndexFunc(all, func(one Backup) bool { return one.Folder() == b.FolderOf(cluster) }); i >= 0 {
+		matching = all[i : i+1]
+	}
+	switch {
+	case len(all) == 0:
+		return Backup{}, fmt.Errorf("there is no backup in %s", b.Address(b.Folder()))
+	case len(matching) == 0:
+		return Backup{}, fmt.Errorf("there is no backup of the cluster %q in %s, only of:%s", cluster, b.Address(b.Folder()), b.clusters(all))
+	case len(matching) > 1:
+		return Backup{}, fmt.Errorf("%w:%s", ErrSeveralClusters, b.clusters(matching))
+	case matching[0].Err != nil:
+		return Backup{}, fmt.Errorf("the newest backup, %s: %w", b.Address(matching[0].Key), matching[0].Err)
+	}
+	return matching[0], nil
+}
+
+// ErrSeveralClusters means that it is not clear whose backup is meant.
+var ErrSeveralClusters = errors.New("there are backups of several clusters")
+
+func (b *Bucket) clusters(newest []Backup) string {
+	var text strings.Builder
+	for _, one := range newest {
+		if one.Err != nil {
+			fmt.Fprintf(&text, "\n  %q, which cannot be read", b.Address(one.Key))
+			continue
+		}
+		fmt.Fprintf(&text, "\n  storage ID %q: %q, until %s", one.Header.StorageID, one.Header.ClusterName, one.Taken.Format(time.RFC3339))
+	}
+	return text.String()
+}

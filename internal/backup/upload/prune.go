@@ -1,0 +1,69 @@
+package upload
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/backup"
+	"github.com/leasehold/leasehold/internal/backup/bucket"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/snapshot"
+)
+
+// pruneAtOnce limits the work after one upload. An account that may not delete collects objects without end.
+const pruneAtOnce = 50
+
+// prune removes this cluster's backups beyond Keep. A failure takes nothing from the upload, so it is only logged.
+func (w *worker) prune(ctx context.Context, cluster Cluster) {
+	switch err := w.removeSurplus(ctx, cluster); {
+	case err == nil, ctx.Err() != nil:
+	case !bucket.IsDenied(err):
+		w.cfg.Log.Warn("old backups were not deleted", "err", err)
+	case !w.denied:
+		w.denied = true
+		w.cfg.Log.Info("old backups stay in the store, because the account may not delete them", "err", err)
+	}
+}
+
+func (w *worker) removeSurplus(ctx context.Context, cluster Cluster) error {
+	entries, err := w.list(ctx, cluster)
+	if err != nil || len(entries) <= w.cfg.Keep {
+		return err
+	}
+	own, err := w.newestOwn(ctx, cluster, entries)
+	for err == nil && len(own) > w.cfg.Keep && w.cfg.Cluster() == cluster {
+		taken := make([]lease.Time, len(own))
+		for i, e := range own {
+			taken[i] = lease.At(e.Taken)
+		}
+		i := snapshot.LeastNeeded(taken, w.cfg.Every)
+		err = w.bucket.Delete(ctx, own[i].Key)
+		own = slices.Delete(own, i, i+1)
+	}
+	return err
+}
+
+// newestOwn returns the newest objects whose headers say that this cluster wrote them, oldest first. All others neither count nor go.
+func (w *worker) newestOwn(ctx context.Context, cluster Cluster, entries []bucket.Entry) (own []bucket.Entry, err error) {
+	known := make(map[string]bool)
+	defer func() { w.own = known }()
+	for _, e := range slices.Backward(entries) {
+		isOwn, seen := w.own[e.Key]
+		if !seen {
+			o, err := w.bucket.Header(ctx, e)
+			if _, damaged := errors.AsType[*backup.DamagedError](err); err != nil && !damaged {
+				return nil, err
+			}
+			isOwn = err == nil && cluster.wrote(o.Header) && o.Index == e.Index
+		}
+		if known[e.Key] = isOwn; isOwn {
+			own = append(own, e)
+		}
+		if len(own) == w.cfg.Keep+pruneAtOnce {
+			break
+		}
+	}
+	slices.Reverse(own)
+	return own, nil
+}

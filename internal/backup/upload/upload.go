@@ -1,0 +1,293 @@
+// Package upload copies the scheduled snapshots of a cluster to a bucket.
+package upload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/backoff"
+	"github.com/leasehold/leasehold/internal/backup"
+	"github.com/leasehold/leasehold/internal/backup/bucket"
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/snapshot"
+)
+
+const (
+	lookInterval = time.Second     // between checks for a new snapshot
+	firstRetry   = 2 * time.Second // after a failure
+	lastRetry    = time.Minute
+	abandonAfter = 2 * time.Second // how long the end of a leadership waits for a disk that hangs
+
+	// A transfer may take transferBase, and a second for each slowestRate bytes.
+	transferBase = time.Minute
+	slowestRate  = 128 << 10
+)
+
+// Cluster is the present state, as far as uploads depend on it.
+type Cluster struct {
+	fsm.Origin
+	StorageID string
+	Empty     bool
+}
+
+// uploads reports whether the cluster's snapshots are backups. One that is empty or held may be the wrong one after a loss, and must not
+// hide or displace those of the lost cluster.
+func (c Cluster) uploads() bool { return c.surveys() && !c.Held && !c.Empty }
+
+func (c Cluster) surveys() bool { return c.ClusterID != "" && c.StorageID != "" && !c.Drill }
+
+// Config configures an Uploader. All fields must be set.
+type Config struct {
+	Bucket   bucket.Config
+	Schedule *snapshot.Schedule
+	Name     string        // begins the names of the objects
+	Every    time.Duration // as for the schedule
+	Keep     int           // likewise
+	Cluster  func() Cluster
+	Keys     func() seal.StaticKeys
+	Now      func() lease.Time // log time
+	Dialer   dial.Dialer
+	Log      *slog.Logger
+}
+
+// Uploader uploads the newest snapshot of a schedule, reads it back, and prunes the bucket. The schedule never waits for it: if the
+// store is slow, snapshots are skipped. It is safe for concurrent use.
+type Uploader struct {
+	cfg      Config
+	busy     chan struct{}            // holds a token while a worker runs; the worker may outlast its leadership
+	verified atomic.Pointer[verified] // the newest that this node has read back; nil: none
+	failure  atomic.Pointer[error]    // of the last attempt in this leadership
+}
+
+type verified struct {
+	backup.Header
+	taken lease.Time
+}
+
+// New returns an Uploader.
+func New(cfg Config) *Uploader { return &Uploader{cfg: cfg, busy: make(chan struct{}, 1)} }
+
+// Newest returns the log time of the newest backup of a cluster that this node has verified, 0 if there is none.
+func (u *Uploader) Newest(clusterID string) lease.Time {
+	if v := u.verified.Load(); v != nil && v.ClusterID == clusterID {
+		return v.taken
+	}
+	return 0
+}
+
+// Failing returns an error while this node should upload and cannot.
+func (u *Uploader) Failing() error {
+	if err := u.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Run is a duty of the leader.
+func (u *Uploader) Run(ctx context.Context) error {
+	select {
+	case u.busy <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	done := make(chan struct{})
+	go func() {
+		defer func() { <-u.busy; close(done) }()
+		(&worker{Uploader: u}).run(ctx)
+	}()
+	<-ctx.Done()
+	defer u.failure.Store(nil) // the next leader takes over
+	select {
+	case <-done:
+	case <-time.After(abandonAfter):
+	}
+	return ctx.Err()
+}
+
+// worker is the Uploader during one leadership. A restore ends that, so the cluster's ID and lineage do not change meanwhile.
+type worker struct {
+	*Uploader
+	bucket   *bucket.Bucket // nil until it is needed
+	surveyed bool
+	since    lease.Time      // from when on the cluster's snapshots are known to be backups; 0: they are not
+	own      map[string]bool // by key: whether the object's header is of this cluster
+	denied   bool            // the account may not delete, which was logged
+}
+
+func (w *worker) run(ctx context.Context) {
+	defer func() {
+		if w.bucket != nil {
+			w.bucket.Close()
+		}
+	}()
+	for pauses := backoff.New(firstRetry, lastRetry); ; {
+		wait, err := lookInterval, w.step(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err != nil:
+			wait = pauses.Next()
+			w.cfg.Log.Error("the backup was not uploaded", "err", err, "retry_in", wait)
+		default:
+			pauses.Reset()
+		}
+		w.failure.Store(&err)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+	}
+}
+
+func (w *worker) step(ctx context.Context) (err error) {
+	cluster := w.cfg.Cluster()
+	if !cluster.uploads() {
+		w.since = 0
+	} else if w.since == 0 {
+		w.since = w.cfg.Now()
+	}
+	if !cluster.surveys() {
+		return nil
+	}
+	if !w.surveyed { // also in an empty cluster, so that wrong settings show at once
+		if err := w.survey(ctx, cluster); err != nil {
+			return err
+		}
+	}
+	if !cluster.uploads() {
+		return nil
+	}
+	var last verified
+	if v := w.verified.Load(); v != nil && v.ClusterID == cluster.ClusterID && v.Lineage == cluster.Lineage {
+		last = *v
+	}
+	switch file := w.cfg.Schedule.NewestFile(cluster.Origin); {
+	case last.taken != 0 && file.Taken.Sub(last.taken) < time.Millisecond: // the precision of names
+		return nil
+	case file.Taken >= w.since:
+		return w.upload(ctx, cluster, file)
+	default: // it may be from the time of a hold, or of an empty cluster
+		return w.cfg.Schedule.SaveNow(ctx)
+	}
+}
+
+// survey verifies the newest backup in the store, which an earlier leader has uploaded.
+func (w *worker) survey(ctx context.Context, cluster Cluster) (err error) {
+	if w.bucket == nil {
+		if w.bucket, err = bucket.Open(ctx, w.cfg.Bucket, w.cfg.Dialer); err != nil {
+			return err
+		}
+	}
+	entries, err := w.list(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	w.surveyed = true
+	if len(entries) == 0 {
+		w.verified.Store(nil)
+		return nil
+	}
+	newest := entries[len(entries)-1]
+	if err := w.verify(ctx, newest, cluster.wrote); err != nil && ctx.Err() == nil {
+		w.cfg.Log.Warn("the newest backup in the store does not count, so another one is due", "err", err)
+		w.verified.Store(nil)
+	}
+	return nil
+}
+
+func (c Cluster) wrote(h backup.Header) bool {
+	return h.StorageID == c.StorageID && h.ClusterID == c.ClusterID
+}
+
+// list returns the objects in the cluster's own folder, oldest first. Log time never runs backwards, so one from the future is not its own.
+func (w *worker) list(ctx context.Context, cluster Cluster) ([]bucket.Entry, error) {
+	folder := w.bucket.FolderOf(cluster.StorageID)
+	entries, err := w.bucket.List(ctx, folder)
+	now := w.cfg.Now()
+	return slices.DeleteFunc(entries, func(e bucket.Entry) bool { return e.Folder() != folder || lease.At(e.Taken) > now }), err
+}
+
+func transferLimit(ctx context.Context, size int64) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, transferBase+time.Duration(size/slowestRate)*time.Second)
+}
+
+// verify reads an object back, and lets it count if it is the expected one.
+func (w *worker) verify(ctx context.Context, e bucket.Entry, expected func(backup.Header) bool) error {
+	ctx, cancel := transferLimit(ctx, e.Size)
+	defer cancel()
+	body, _, err := w.bucket.Get(ctx, e.Key)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	h, err := backup.Verify(body, w.cfg.Keys())
+	if err == nil && (h.Index != e.Index || !expected(h)) {
+		err = errors.New("it is another backup than its name says")
+	}
+	if err != nil {
+		return fmt.Errorf("verify %s: %w", w.bucket.Address(e.Key), err)
+	}
+	w.verified.Store(&verified{h, lease.At(e.Taken)})
+	return nil
+}
+
+func (w *worker) upload(ctx context.Context, cluster Cluster, file snapshot.File) error {
+	object, err := w.cfg.Schedule.CreateTemp()
+	if err != nil {
+		return err
+	}
+	defer os.Remove(object.Name())
+	defer object.Close()
+	h, err := w.encrypt(object, cluster, file)
+	if err != nil {
+		w.since = w.cfg.Now() // the next attempt takes a new snapshot: this one may be gone, or need a key that was replaced
+		return fmt.Errorf("encrypt %s: %w", file.Path, err)
+	}
+	e := bucket.Entry{Key: w.bucket.KeyOf(cluster.StorageID, w.cfg.Name, file.Taken.Std(), h.Index), Taken: file.Taken.Std(), Index: h.Index}
+	if e.Size, err = object.Seek(0, io.SeekCurrent); err != nil {
+		return err
+	}
+	limited, cancel := transferLimit(ctx, e.Size)
+	defer cancel()
+	if err := w.bucket.Put(limited, e.Key, io.NewSectionReader(object, 0, e.Size)); err != nil {
+		return err
+	}
+	if err := w.verify(ctx, e, func(stored backup.Header) bool { return stored.SHA256 == h.SHA256 }); err != nil {
+		_ = w.bucket.Delete(ctx, e.Key) // so that nobody takes it for the newest backup; the next attempt overwrites it otherwise
+		return err
+	}
+	w.cfg.Log.Info("backup uploaded and verified", "object", w.bucket.Address(e.Key), "bytes", e.Size, "leases", h.Leases)
+	w.prune(ctx, cluster)
+	return nil
+}
+
+func (w *worker) encrypt(to io.Writer, cluster Cluster, file snapshot.File) (h backup.Header, err error) {
+	archive, err := os.Open(file.Path)
+	if err != nil {
+		return h, err
+	}
+	defer archive.Close()
+	if h, err = backup.Describe(archive); err != nil {
+		return h, err
+	}
+	h.StorageID, h.Lineage = cluster.StorageID, cluster.Lineage
+	key := w.cfg.Keys().Find(h.SealKey.Fingerprint)
+	if key == nil {
+		return h, fmt.Errorf("it needs the seal key %q, which this node does not have", h.SealKey.Fingerprint)
+	}
+	if _, err := archive.Seek(0, io.SeekStart); err != nil {
+		return h, err
+	}
+	return h, backup.Write(to, h, key, archive)
+}

@@ -1,0 +1,289 @@
+package upload_test
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/backup"
+	"github.com/leasehold/leasehold/internal/backup/bucket"
+	"github.com/leasehold/leasehold/internal/backup/bucket/buckettest"
+	"github.com/leasehold/leasehold/internal/backup/upload"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/snapshot"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+const (
+	period = time.Hour
+	keep   = 3
+)
+
+// site is a cluster with a store.
+type site struct {
+	t       *testing.T
+	world   *lessortest.World
+	dialer  *dialtest.Dialer
+	store   *buckettest.Server
+	bucket  bucket.Config
+	hangs   atomic.Bool
+	calls   atomic.Int32
+	index   atomic.Uint64
+	cluster atomic.Pointer[upload.Cluster]
+}
+
+func run(t *testing.T, test func(*testing.T, *site)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &site{t: t, world: lessortest.New(t), dialer: dialtest.InMemory(), store: buckettest.New()}
+		s.bucket = s.store.Config(s.dialer.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			for s.calls.Add(1); s.hangs.Load() && t.Context().Err() == nil; {
+				time.Sleep(time.Minute)
+			}
+			s.store.ServeHTTP(w, r)
+		})))
+		s.world.State.Read(func(v *fsm.View) { s.cluster.Store(&upload.Cluster{Origin: v.Origin(), StorageID: "ours"}) })
+		test(t, s)
+	})
+}
+
+func (s *site) change(edit func(*upload.Cluster)) {
+	c := *s.cluster.Load()
+	edit(&c)
+	s.cluster.Store(&c)
+}
+
+func (s *site) take(w io.Writer) (uint64, error) {
+	var state bytes.Buffer
+	ring, err := s.world.Barrier.Keyring()
+	if err == nil {
+		err = s.world.State.Snapshot().Write(&state)
+	}
+	if err != nil {
+		return 0, err
+	}
+	meta := snapshot.Meta{Index: 1000 + s.index.Add(1), Size: int64(state.Len())}
+	of := snapshot.Cluster{ID: s.cluster.Load().ClusterID, Name: "prod", SealKey: seal.WrappedKey{Fingerprint: s.world.SealKey.ID()}}
+	return meta.Index, snapshot.Write(w, meta, &state, of, ring, time.Now())
+}
+
+// leader is a node with a directory of its own.
+type leader struct {
+	*upload.Uploader
+	schedule *snapshot.Schedule
+	dir      string
+	stop     func()
+}
+
+func (s *site) lead() *leader {
+	l, origin := &leader{dir: s.t.TempDir()}, s.cluster.Load().Origin
+	now, log := func() lease.Time { return lease.At(time.Now()) }, slog.New(slog.DiscardHandler)
+	l.schedule = snapshot.NewSchedule(snapshot.ScheduleConfig{Dir: l.dir, Every: period, Keep: keep, Cluster: "prod", Node: "n",
+		Take: s.take, Origin: func() fsm.Origin { return fsm.Origin{ClusterID: origin.ClusterID} }, Now: now, Log: log})
+	l.Uploader = upload.New(upload.Config{Bucket: s.bucket, Schedule: l.schedule, Name: "prod", Every: period, Keep: keep,
+		Cluster: func() upload.Cluster { return *s.cluster.Load() }, Keys: s.world.Barrier.SealKeys, Now: now, Dialer: s.dialer, Log: log})
+	ctx, cancel := context.WithCancel(context.Background())
+	var duties sync.WaitGroup
+	duties.Go(func() { _ = l.schedule.Run(ctx) })
+	duties.Go(func() { _ = l.Run(ctx) })
+	l.stop = func() { cancel(); duties.Wait() }
+	s.t.Cleanup(l.stop)
+	time.Sleep(10 * time.Second)
+	return l
+}
+
+// age returns that of the last verified backup.
+func (s *site) age(l *leader) time.Duration {
+	return time.Since(l.Newest(s.cluster.Load().ClusterID).Std())
+}
+
+func (s *site) wantObjects(n int) {
+	s.t.Helper()
+	if keys := s.store.Keys(); len(keys) != n {
+		s.t.Fatalf("the store has %q, want %d objects", keys, n)
+	}
+}
+
+func TestEachSnapshotIsUploadedAndTheOldestArePruned(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		l := s.lead()
+		s.wantObjects(1)
+		first := s.store.Keys()[0]
+		h, err := backup.Verify(bytes.NewReader(s.store.Get(first)), s.world.Barrier.SealKeys())
+		if err != nil || h.StorageID != "ours" || h.Leases != 1 || !strings.HasPrefix(first, "site/ours/prod-") {
+			t.Errorf("%s: got %+v, %v", first, h, err)
+		}
+		time.Sleep(keep * period)
+		s.wantObjects(keep)
+		if slices.Contains(s.store.Keys(), first) || s.age(l) > time.Minute || l.Failing() != nil {
+			t.Errorf("got %q, the last one %v ago, and %v", s.store.Keys(), s.age(l), l.Failing())
+		}
+		second := s.store.Keys()[0]
+		for range 2 * keep { // as after rotate-root
+			if err := l.schedule.SaveNow(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(5 * time.Second)
+		}
+		if left, _ := os.ReadDir(l.dir); len(left) != keep || s.age(l) > 5*time.Second || len(s.store.Keys()) != keep {
+			t.Errorf("after %s and requested snapshots: got %q, and the files %v", second, s.store.Keys(), left)
+		}
+	})
+}
+
+func TestPruningTouchesOnlyWhatThisClusterWrote(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		s.lead().stop()
+		lost := s.store.Keys()[0]
+		s.change(func(c *upload.Cluster) { c.StorageID = "copy" }) // a restored copy has the same cluster ID
+		moved := strings.Replace(lost, "ours", "copy", 1)
+		s.store.Put(moved, s.store.Get(lost))
+		s.store.Put("site/copy/notes.txt", []byte("keep"))
+		s.store.Put("site/copy/prod-19990101T000000.000Z-1.backup", nil)
+		others := s.store.Keys()
+		s.lead()
+		time.Sleep(2 * keep * period)
+		s.wantObjects(len(others) + keep)
+		for _, key := range others {
+			if !slices.Contains(s.store.Keys(), key) {
+				t.Errorf("%s was deleted", key)
+			}
+		}
+	})
+}
+
+func TestAnAccountThatMayNotDeleteIsNoFailure(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		s.store.DeniesDelete.Store(true)
+		l := s.lead()
+		time.Sleep((keep + 1) * period)
+		s.wantObjects(keep + 2)
+		if err := l.Failing(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestABackupThatDoesNotReadBackNeitherCountsNorPrunes(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		l := s.lead()
+		time.Sleep((keep - 1) * period)
+		good := s.store.Keys()
+		s.store.Corrupts.Store(true)
+		time.Sleep(2*period + 30*time.Second)
+		if got := s.store.Keys(); !slices.Equal(got, good) || s.age(l) < 2*period || l.Failing() == nil {
+			t.Errorf("got %q, the last one %v ago, and %v; want %q", got, s.age(l), l.Failing(), good)
+		}
+		s.store.Corrupts.Store(false)
+		time.Sleep(2 * time.Minute)
+		if s.age(l) > 3*time.Minute || l.Failing() != nil {
+			t.Errorf("the last one is %v old, and it fails with %v", s.age(l), l.Failing())
+		}
+	})
+}
+
+func TestAStoreThatHangsDelaysNoLocalSnapshotAndNoChangeOfTheLeader(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		l := s.lead()
+		s.hangs.Store(true)
+		before := l.schedule.Stats().Taken
+		time.Sleep(2*period + 5*time.Minute)
+		if taken := l.schedule.Stats().Taken - before; taken != 2 || l.Failing() == nil {
+			t.Errorf("%d snapshots were saved, and the upload fails with %v", taken, l.Failing())
+		}
+		begin := time.Now()
+		if l.stop(); time.Since(begin) > 0 || l.Failing() != nil {
+			t.Errorf("the leadership took %v to end, and left the failure %v", time.Since(begin), l.Failing())
+		}
+	})
+}
+
+func TestADrillAndAnEmptyOrHeldClusterChangeNothing(t *testing.T) {
+	for name, flag := range map[string]func(*upload.Cluster) *bool{
+		"drill": func(c *upload.Cluster) *bool { return &c.Drill },
+		"empty": func(c *upload.Cluster) *bool { return &c.Empty },
+		"held":  func(c *upload.Cluster) *bool { return &c.Held },
+	} {
+		run(t, func(t *testing.T, s *site) {
+			s.change(func(c *upload.Cluster) { *flag(c) = true })
+			s.lead()
+			time.Sleep(period + time.Minute)
+			s.wantObjects(0)
+			if name == "drill" && s.calls.Load() > 0 {
+				t.Error("a drill has called the store")
+			}
+			ended := time.Now()
+			s.change(func(c *upload.Cluster) { *flag(c) = false })
+			time.Sleep(5 * time.Second)
+			s.wantObjects(1)
+			if o, err := backup.Read(bytes.NewReader(s.store.Get(s.store.Keys()[0]))); err != nil || o.Created.Before(ended) {
+				t.Errorf("%s: a snapshot from that time was uploaded: %+v, %v", name, o, err)
+			}
+		})
+	}
+}
+
+func TestANewLeaderCountsOnlyWhatItHasVerified(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		s.lead().stop()
+		key := s.store.Keys()[0]
+		s.change(func(c *upload.Cluster) { c.Held = true })
+		l := s.lead()
+		if l.stop(); s.age(l) > time.Minute {
+			t.Errorf("the backup of the last leader does not count")
+		}
+		data := s.store.Get(key)
+		s.store.Put(key, data[:len(data)-1])
+		if l = s.lead(); l.Newest(s.cluster.Load().ClusterID) != 0 {
+			t.Errorf("a damaged backup counts")
+		}
+	})
+}
+
+func TestTheNewestBackupIsNeverGuessed(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		b, err := bucket.Open(t.Context(), s.bucket, s.dialer)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close()
+		want := func(cluster, text string) {
+			t.Helper()
+			got, err := b.Newest(t.Context(), cluster)
+			if err != nil {
+				got.Key = err.Error()
+			}
+			if !strings.Contains(got.Key, text) {
+				t.Errorf("the newest of %q: got %s, want %q", cluster, got.Key, text)
+			}
+		}
+		want("", "there is no backup")
+		s.lead().stop()
+		s.lead().stop()
+		newest := s.store.Keys()[1]
+		want("", newest)
+		want("prod", newest)
+		want("test", `no backup of the cluster "test"`)
+		s.change(func(c *upload.Cluster) { c.StorageID = "copy" })
+		s.lead().stop()
+		for _, ambiguous := range []string{"", "prod", s.cluster.Load().ClusterID} {
+			want(ambiguous, "several clusters")
+		}
+		want("ours", newest)
+		s.store.Put(newest, []byte("damaged"))
+		want("prod", "several clusters")
+		want("ours", "cannot be used")
+	})
+}
