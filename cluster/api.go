@@ -97,6 +97,7 @@ func (n *Node) handlers() map[peer.Verb]peer.Handler {
 		peer.VerbKeyring:    {Serve: n.keyrings.Serve},
 		peer.VerbProbeAudit: {Serve: n.serveProbeAudit},
 		peer.VerbProbeDisk:  {Serve: n.yield.serve},
+		peer.VerbSealKeys:   {Serve: n.serveSealKeys},
 		peer.VerbReach:      {Serve: n.membership.serveReach},
 		peer.VerbSilence:    {Quick: true, Serve: n.silence.serve},
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -72,6 +73,8 @@ type Config struct {
 	HashJoinToken    func(token string) (string, error)
 	// SealKeys returns the fingerprints of this node's seal keys. May be nil.
 	SealKeys func() []string
+	// ServeSealKeys answers the requests of Node.CallSealKeys. It may be nil.
+	ServeSealKeys func(ctx context.Context, request []byte) ([]byte, error)
 	// ProbeAudit returns why this node could not use an audit device. It may be nil.
 	ProbeAudit func(kind string, options map[string]string) error
 	// Memory returns this node's use of memory and its limit. It must be quick. If it is nil, they are unknown.

@@ -1,6 +1,9 @@
 package httpapi
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // handlers contains the groups of handlers. Each group has only the dependencies that it uses.
 type handlers struct {
@@ -37,6 +40,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 	targets := targetStatus{core.Router, core.Calls}
 	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets}
 	p.leases = leases
+	keys := cmp.Or(cfg.SealKeys, SealKeys(unwrappedKeys{}))
 	return &handlers{
 		leases:       leases,
 		locks:        newLockHandlers(cfg, p.authorize),
@@ -59,9 +63,10 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 		join:       &joinHandlers{node: cfg.Operator, dialer: cfg.Dialer, log: cfg.Log},
 		snapshots: &snapshotHandlers{node: cfg.Operator, nodeID: node.ID(), state: state, barrier: core.Barrier,
 			sealKey: core.SealKeyChange, now: cfg.Now, log: cfg.Log, maxSize: cfg.MaxSnapshot, checkMemory: cfg.CheckMemory,
-			sent: cfg.SnapshotSent, previousDir: cfg.PreviousDir, restoring: make(chan struct{}, 1)},
-		hold:     &holdHandlers{state: state, lessor: core.Lessor, engines: core.Router, dialer: cfg.Dialer, log: cfg.Log},
-		sealKey:  &sealKeyHandlers{node: cfg.Operator, change: core.SealKeyChange},
+			sent: cfg.SnapshotSent, previousDir: cfg.PreviousDir, restoring: make(chan struct{}, 1), keys: keys, core: core},
+		hold: &holdHandlers{state: state, lessor: core.Lessor, engines: core.Router, dialer: cfg.Dialer, log: cfg.Log},
+		sealKey: &sealKeyHandlers{node: cfg.Operator, change: core.SealKeyChange, barrier: core.Barrier, keys: keys,
+			changing: make(chan struct{}, 1)},
 		clock:    &clockHandlers{node: cfg.Operator, state: state, barrier: core.Barrier, log: cfg.Log},
 		metrics:  &metricsHandlers{registry: cfg.Metrics, now: cfg.Now},
 		audit:    &auditHandlers{state: state, devices: core.AuditDevices, auditor: p.audit},

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/backup"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/snapshot"
 )
 
@@ -29,15 +32,19 @@ const previousKept = 2
 // restoreAs returns the handler of a restore. Its response says one of three things: done, not done, or how to find out.
 func (h *snapshotHandlers) restoreAs(kind restoreKind) func(*call) (response, error) {
 	return func(c *call) (response, error) {
-		warnings, err := h.restore(c, kind)
-		if err != nil {
-			return response{}, restoreFailure(err)
-		}
-		for _, text := range warnings {
-			c.advise(fmt.Sprintf("%.1000s", lease.Printable(text))) // Vault's clients expect no body
-		}
-		return response{status: noContent.status, warnings: warnings, irreversible: true}, nil
+		warnings, err := h.restore(c, kind, nil)
+		return restoreResponse(c, warnings, err)
 	}
+}
+
+func restoreResponse(c *call, warnings []string, err error) (response, error) {
+	if err != nil {
+		return response{}, restoreFailure(err)
+	}
+	for _, text := range warnings {
+		c.advise(fmt.Sprintf("%.1000s", lease.Printable(text))) // Vault's clients expect no body
+	}
+	return response{status: noContent.status, warnings: warnings, irreversible: true}, nil
 }
 
 func restoreFailure(err error) error {
@@ -53,13 +60,39 @@ func restoreFailure(err error) error {
 	return &reported
 }
 
-// restore reads and verifies the whole snapshot before it changes anything (T11).
-func (h *snapshotHandlers) restore(c *call, kind restoreKind) (warnings []string, err error) {
-	archive, err := snapshot.ReadIf(c.r.Body, h.maxSize, h.fits)
+// receive reads and verifies an archive, or an uploaded backup of one. In a recovery, it must be the one that was allowed.
+func (h *snapshotHandlers) receive(c *call, recovery *seal.Recovery) (*snapshot.Archive, error) {
+	body, err := h.decrypted(bufio.NewReader(c.r.Body))
+	if wrong, ok := errors.AsType[*seal.WrongKeyError](err); ok {
+		return nil, snapshot.OtherKeyError(wrong)
+	} else if err != nil {
+		return nil, lease.Errorf(lease.Invalid, "%v", err)
+	}
+	if recovery != nil {
+		body = backup.Expect(body, recovery.Snapshot)
+	}
+	archive, err := snapshot.ReadIf(body, h.maxSize, h.fits)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.barrier.Verify(archive); err != nil {
+	return archive, h.barrier.Verify(archive)
+}
+
+func (h *snapshotHandlers) decrypted(body *bufio.Reader) (io.Reader, error) {
+	if !backup.Is(body) {
+		return body, nil
+	}
+	object, err := backup.Read(body)
+	if err != nil {
+		return nil, err
+	}
+	return object.Open(h.barrier.SealKeys())
+}
+
+// restore reads and verifies the whole snapshot before it changes anything (T11). recovery is nil for a caller with a token.
+func (h *snapshotHandlers) restore(c *call, kind restoreKind, recovery *seal.Recovery) (warnings []string, err error) {
+	archive, err := h.receive(c, recovery)
+	if err != nil {
 		return nil, err
 	}
 	select { // one at a time, so that each saves the state that it replaces
@@ -67,6 +100,11 @@ func (h *snapshotHandlers) restore(c *call, kind restoreKind) (warnings []string
 		defer func() { <-h.restoring }()
 	case <-c.ctx.Done():
 		return nil, lease.Errorf(lease.Unavailable, "another restore is still running")
+	}
+	if recovery != nil {
+		if err := h.initializeEmpty(c.ctx); err != nil {
+			return nil, err
+		}
 	}
 	if warnings, err = h.check(c.ctx, archive, kind); err != nil {
 		return nil, err

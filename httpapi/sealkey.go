@@ -17,8 +17,11 @@ type sealKeyNode interface {
 
 // sealKeyHandlers change the seal key. Requests contain only fingerprints, never a key.
 type sealKeyHandlers struct {
-	node   sealKeyNode
-	change *barrier.SealKeyChange
+	node     sealKeyNode
+	change   *barrier.SealKeyChange
+	barrier  *barrier.Barrier
+	keys     SealKeys
+	changing chan struct{} // holds a token during a write, so that no key is forgotten while another request begins to use it
 }
 
 func (h *sealKeyHandlers) routes() []route {
@@ -27,9 +30,28 @@ func (h *sealKeyHandlers) routes() []route {
 			help: "Returns the current seal key, the keys that the members have, and the progress of a change."},
 		{path: "sys/seal-key/use", operation: write, where: onLeader, access: sudo,
 			input: field.NewTable(textField("key", "The fingerprint of the seal key.")).Named("SealKey"), output: client.SealKeyStatus{},
-			serve: h.useSealKey, slow: true, help: "Changes to a seal key that all members have, and re-encrypts everything: key."},
+			serve: h.alone(h.useSealKey), slow: true,
+			help: "Changes to a seal key that all members have, and re-encrypts everything: key."},
 		{path: "sys/seal-key/finish", operation: write, where: onLeader, access: sudo, output: client.SealKeyStatus{},
-			serve: h.finishSealKey, slow: true, help: "Completes the change of the seal key when no member needs the old one."},
+			serve: h.alone(h.finishSealKey), slow: true, help: "Completes the change of the seal key when no member needs the old one."},
+		{path: "sys/seal-key/wrap", operation: write, where: onLeader, access: sudo, output: client.SealKeyStatus{},
+			serve: h.alone(h.wrapSealKey), slow: true,
+			help: "Has each member wrap the seal key for exactly the sources in its own configuration."},
+		{path: "sys/seal-key/replace", operation: write, where: onLeader, access: sudo, output: client.SealKeyStatus{},
+			serve: h.alone(h.replaceSealKey), slow: true,
+			help: "Changes to a new seal key that the members wrap for their sources, unless a change is under way."},
+	}
+}
+
+func (h *sealKeyHandlers) alone(serve func(*call) (response, error)) func(*call) (response, error) {
+	return func(c *call) (response, error) {
+		select {
+		case h.changing <- struct{}{}:
+			defer func() { <-h.changing }()
+			return serve(c)
+		case <-c.ctx.Done():
+			return response{}, lease.Errorf(lease.Unavailable, "another change of the seal key is still running")
+		}
 	}
 }
 
@@ -53,10 +75,14 @@ func (h *sealKeyHandlers) sealKey(c *call) (response, error) {
 		at := end.Std().UTC()
 		shown.Finished = &at
 	}
-	change := status.Change
+	if key := h.barrier.SealKeys().Find(status.Key); key != nil {
+		shown.Hash = key.Hash()
+	}
+	change, storage := status.Change, h.keys.Storage(c.ctx)
 	for _, m := range members {
 		shown.Members = append(shown.Members, client.SealKeyMember{NodeID: m.ID, Answered: m.Answered, Keys: append([]string{}, m.Keys...),
-			Cleared: m.Answered && (change.ID == 0 || change.Clear != 0 && m.Cleared == change.Clear)})
+			Cleared: m.Answered && (change.ID == 0 || change.Clear != 0 && m.Cleared == change.Clear),
+			Wrapped: storage[m.ID].Wrapped, Sources: storage[m.ID].Sources})
 	}
 	return response{data: shown, warnings: status.Warnings, mountType: systemType}, nil
 }
@@ -72,6 +98,10 @@ func (h *sealKeyHandlers) useSealKey(c *call) (response, error) {
 	if err := in.Err(); err != nil {
 		return response{}, err
 	}
+	return h.use(c, key)
+}
+
+func (h *sealKeyHandlers) use(c *call, key string) (response, error) {
 	members, err := h.node.SealKeyMembers(c.ctx)
 	if err != nil {
 		return response{}, err
@@ -92,6 +122,9 @@ func (h *sealKeyHandlers) finishSealKey(c *call) (response, error) {
 		return response{}, err
 	}
 	if err := h.change.Finish(c.ctx, members); err != nil {
+		return response{}, err
+	}
+	if err := h.keys.Finished(c.ctx); err != nil {
 		return response{}, err
 	}
 	return h.sealKey(c)

@@ -51,6 +51,7 @@ const DefaultForwardHold = 1500 * time.Millisecond
 type Config struct {
 	Node     Node
 	Operator Operator
+	SealKeys SealKeys // nil: they are in a key file, and not wrapped
 	State    *fsm.State
 	Core     *core.Core
 	Now      func() time.Time // wall time, for deadlines and for times in responses

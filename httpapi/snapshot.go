@@ -10,8 +10,10 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
+	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/snapshot"
 	"github.com/leasehold/leasehold/lessor/barrier"
+	"github.com/leasehold/leasehold/lessor/core"
 )
 
 // DefaultMaxSnapshot is the default for the maximum size of a snapshot to restore, in bytes.
@@ -35,6 +37,8 @@ type snapshotHandlers struct {
 	nodeID      string
 	barrier     *barrier.Barrier
 	sealKey     *barrier.SealKeyChange
+	keys        SealKeys
+	core        *core.Core
 	now         func() time.Time
 	log         *slog.Logger
 	sent        func()                   // may be nil
@@ -60,6 +64,10 @@ func (h *snapshotHandlers) routes() []route {
 		{path: "sys/storage/raft/snapshot-drill", operation: write, where: onLeader, access: sudo,
 			bodyMedia: "application/gzip", serve: h.restoreAs(restoreDrill), slow: true, stream: true,
 			help: "Replaces the whole state with a snapshot of another cluster, as a drill: this cluster never calls a target again."},
+		{path: "sys/storage/raft/snapshot-recover", operation: write, where: onLeader, access: open, input: recoveryFields,
+			query: []string{"sha256 string", "drill boolean", "time integer", "proof string"}, queryOnWrite: true,
+			bodyMedia: "application/gzip", serve: h.recoverSnapshot, slow: true, stream: true,
+			help: "Initializes an empty cluster and restores a snapshot there, for a holder of the seal key: sha256, drill, time, proof."},
 	}
 }
 
@@ -67,14 +75,16 @@ func (h *snapshotHandlers) routes() []route {
 func (h *snapshotHandlers) take() (write func(io.Writer) error, id string, err error) {
 	var meta snapshot.Meta
 	var body io.ReadCloser
+	var key seal.WrappedKey
 	ring, err := h.barrier.KeyringOf(func() (_ io.Closer, err error) {
+		key = h.keys.Wrapped(h.barrier.SealKeyID())
 		meta, body, err = h.node.Snapshot()
 		return body, err
 	})
 	return func(w io.Writer) error {
 		defer body.Close()
 		cluster := clusterIn(h.state)
-		of := snapshot.Cluster{ID: cluster.ID, Name: cluster.Name, Drill: h.state.IsDrill()}
+		of := snapshot.Cluster{ID: cluster.ID, Name: cluster.Name, Drill: h.state.IsDrill(), SealKey: key}
 		return snapshot.Write(w, meta, body, of, ring, h.now())
 	}, meta.ID, err
 }

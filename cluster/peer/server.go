@@ -42,6 +42,7 @@ const (
 	VerbProbeAudit Verb = 32 // from the leader: asks whether the node could use the audit devices of a snapshot
 	VerbSilence    Verb = 40 // between followers: asks whether the node finds the leader of a term silent too
 	VerbProbeDisk  Verb = 41 // from the leader: asks whether the node's disk finishes a write
+	VerbSealKeys   Verb = 42 // a request for the node's store of seal keys
 )
 
 const (

@@ -141,8 +141,9 @@ func (n newNode) clusterOf(folders []nodeFolder) (c *newCluster, err error) {
 	if err != nil {
 		return nil, err
 	}
+	dir := filepath.Dir(cmp.Or(model.config.Seal.KeyFile, filepath.Dir(model.config.Gossip.KeyFile)))
 	c = &newCluster{
-		Name: model.config.ClusterName, Dir: filepath.Dir(model.config.Seal.KeyFile), Data: model.config.Storage.Path,
+		Name: model.config.ClusterName, Dir: dir, Data: model.config.Storage.Path,
 		Joins: true, seal: model.seal, gossip: model.gossip,
 	}
 	if c.certLife, err = lifetimeOf(n.days); err != nil {
@@ -216,9 +217,12 @@ func readNodeFolder(path string) (f nodeFolder, err error) {
 	}
 	host, _ := config.SplitAddr(l.Config.ClusterAddr)
 	f = nodeFolder{member: member{ID: l.Config.NodeID, Host: host}, path: path, config: l.Config, sets: l.Sets}
-	sealKeys, _, err := seal.LoadKeyFile(filepath.Join(path, "seal.key"))
-	if err != nil {
-		return f, err
+	if l.Config.Seal.KeyFile != "" {
+		sealKeys, _, err := seal.LoadKeyFile(filepath.Join(path, "seal.key"))
+		if err != nil {
+			return f, err
+		}
+		f.seal = []byte(sealKeys.Encode().Reveal())
 	}
 	gossipKeys, err := server.LoadGossipKeys(filepath.Join(path, "gossip", "gossip.key"))
 	if err != nil {
@@ -228,6 +232,6 @@ func readNodeFolder(path string) (f nodeFolder, err error) {
 	if err != nil {
 		return f, err
 	}
-	f.seal, f.gossip, f.names = []byte(sealKeys.Encode().Reveal()), server.EncodeGossipKeys(gossipKeys), cert.ExtraNames(chain[0])
+	f.gossip, f.names = server.EncodeGossipKeys(gossipKeys), cert.ExtraNames(chain[0])
 	return f, nil
 }

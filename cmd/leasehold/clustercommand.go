@@ -244,10 +244,14 @@ func (c *newCluster) nodeFiles(m member) (map[string][]byte, error) {
 	if err := c.writeConfig(&config, m); err != nil {
 		return nil, err
 	}
-	return map[string][]byte{
-		"leasehold.hcl": config.Bytes(), "seal.key": c.seal, "gossip/gossip.key": c.gossip,
+	files := map[string][]byte{
+		"leasehold.hcl": config.Bytes(), "gossip/gossip.key": c.gossip,
 		"tls/ca.pem": c.caPEM, "tls/node.pem": certPEM, "tls/node-key.pem": keyPEM,
-	}, nil
+	}
+	if c.HasKeyFile() {
+		files["seal.key"] = c.seal
+	}
+	return files, nil
 }
 
 // printSummary prints what was created and what to do next.

@@ -37,7 +37,8 @@ func (c *newCluster) Others(m member) []string {
 }
 
 var nodeConfig = template.Must(template.New("leasehold.hcl").Funcs(template.FuncMap{
-	"at": func(host, port string) string { return fmt.Sprintf("%q", net.JoinHostPort(host, port)) },
+	"sources": func() []string { return []string{"awskms", "transit", "command", "age"} },
+	"at":      func(host, port string) string { return fmt.Sprintf("%q", net.JoinHostPort(host, port)) },
 }).Parse(`# Node {{.Node.ID}} of the cluster {{.Name}}. "leasehold validate {{.Dir}}/leasehold.hcl" checks this file.
 node_id          = "{{.Node.ID}}"
 cluster_name     = "{{.Name}}"
@@ -76,6 +77,11 @@ storage "raft" {
   #snapshot_dir = "/var/backups/leasehold"
 {{- end}}
 {{- .Shared.In "storage"}}
+{{- with .Shared.In "storage.snapshot_upload"}}
+
+  snapshot_upload { {{- .}}
+  }
+{{- end}}
 }
 
 gossip {
@@ -84,16 +90,26 @@ gossip {
   key_file       = "{{.Dir}}/gossip/gossip.key"
   retry_join     = [{{range $i, $host := .Others .Node}}{{if $i}}, {{end}}{{at $host "8301"}}{{end}}]
 }
+{{- if .HasKeyFile}}
 
 seal "static" {
   key_file = "{{.Dir}}/seal.key"
 }
+{{- end}}
+{{- range $type := sources}}{{with $.Shared.In (print "seal." $type)}}
+
+seal "{{$type}}" { {{- .}}
+}
+{{- end}}{{end}}
 {{- with .Shared.In "telemetry"}}
 
 telemetry { {{- .}}
 }
 {{- end}}
 `))
+
+// HasKeyFile reports whether the nodes get a key file. A node that joins a cluster with sources gets the key from the members.
+func (c *newCluster) HasKeyFile() bool { return c.seal != nil }
 
 // URLHost returns the host in the format for a URL.
 func (m member) URLHost() string {

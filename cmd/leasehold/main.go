@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"os"
 	"os/signal"
 	"syscall"
@@ -14,14 +13,14 @@ import (
 
 	"github.com/leasehold/leasehold/backend/all"
 	"github.com/leasehold/leasehold/backend/dryrun"
-	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/operatorcmd"
 	"github.com/leasehold/leasehold/cmd/leasehold/importer"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/policy"
-	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/server"
 )
 
 // version is the product's version; a release build sets it with -ldflags "-X main.version=...".
@@ -56,40 +55,13 @@ func cliOptions() cli.Options {
 		MountTypes:  all.Types,
 		ImportAPI:   importAPI,
 		Audit:       []*cobra.Command{auditVerifyCommand()},
-
-		RootRequests:  rootRequests,
-		ClockRequests: clockRequests,
+		Machine:     operatorcmd.Machine{ReadNode: readNode, Dialer: machineDialer},
 	}
 }
 
-// rootRequests makes a request for a root token with each key of a file.
-func rootRequests(sealKeyFile string) ([]operatorcmd.RootRequest, error) {
-	keys, _, err := seal.LoadKeyFile(sealKeyFile)
-	if err != nil {
-		return nil, err
-	}
-	requests := make([]operatorcmd.RootRequest, len(keys))
-	for i, key := range keys {
-		r, token, err := key.NewRootRequest(rand.Reader, time.Now())
-		if err != nil {
-			return nil, err
-		}
-		requests[i] = operatorcmd.RootRequest{RootRequest: client.RootRequest(r), Token: token.Reveal()}
-	}
-	return requests, nil
-}
-
-// clockRequests makes a request to advance log time with each key of a file.
-func clockRequests(sealKeyFile string, logTime, by int64) ([]client.ClockRequest, error) {
-	keys, _, err := seal.LoadKeyFile(sealKeyFile)
-	if err != nil {
-		return nil, err
-	}
-	requests := make([]client.ClockRequest, len(keys))
-	for i, key := range keys {
-		requests[i] = client.ClockRequest(key.NewClockRequest(logTime, by))
-	}
-	return requests, nil
+func readNode(file string) (operatorcmd.Node, error) {
+	c, err := config.LoadOffsite(file, os.Environ())
+	return operatorcmd.Node{Keys: server.KeySettings(c), Bucket: c.Storage.Upload}, err
 }
 
 // checkPolicy parses a policy as the server does, and returns its warnings.

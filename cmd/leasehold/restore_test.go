@@ -94,7 +94,7 @@ func TestADrillNeverCallsATarget(t *testing.T) {
 	}
 	ofDrill := drill.backUp()
 	production.says(0, `(?m)^Drill +saved in a drill`, snapshotCommand+"inspect "+ofDrill)
-	production.says(0, `Leases +\d+\s*$`, snapshotCommand+"inspect "+backup)
+	production.says(0, `Leases +\d+\nSeal Key +\w{8}\s*$`, snapshotCommand+"inspect "+backup)
 	production.says(2, "is from a drill", snapshotCommand+"restore -force "+ofDrill)
 	production.says(1, `(?s)is a directory.*Try: one of the \.snap files`, snapshotCommand+"restore "+t.TempDir())
 	if saved, _ := os.ReadDir(backups); calls.Load() != 1 || len(saved) > 0 {

@@ -44,7 +44,8 @@ func (w escapingWriter) Write(lines []byte) (int, error) {
 	return len(lines), nil
 }
 
-// reloader handles SIGHUP: it reads the log level again, and has the node read its files. All other settings need a restart.
+// reloader handles SIGHUP: it reads the log level again, and has the node read its files and the settings of its seal key.
+// All other settings need a restart.
 type reloader struct {
 	reread  func() (config.Config, error)
 	running config.Config // as read at the start
@@ -84,18 +85,21 @@ func (r reloader) reloadSettings(log *slog.Logger) error {
 	return nil
 }
 
+// machineDialer opens every connection of a node, and those of commands to its key sources and its bucket.
+var machineDialer = dial.System()
+
 // openNode starts a node on this machine. fail ends the process with a reason.
-func openNode(ctx context.Context, c config.Config, log *slog.Logger, fail func(error)) (*server.Node, error) {
+func openNode(ctx context.Context, c config.Config, reread func() (config.Config, error), log *slog.Logger, fail func(error),
+) (*server.Node, error) {
 	opened := make(chan struct{})
 	defer close(opened)
 	go tuneCollector(ctx, opened)
 	metrics := telemetry.New(c.Telemetry.MetricsPrefix)
 	metrics.AddProcess(version)
 	metrics.AddLibraries()
-	dialer := dial.System()
 	return server.Open(ctx, c, server.Machine{
-		Version: version, Log: log, Dialer: dialer, Listen: socket.Listen, Wall: wall, Memory: openMemoryMeter(ctx, c, log).read,
-		Metrics: metrics, Backends: all.List(dialer), Fail: fail,
+		Version: version, Log: log, Dialer: machineDialer, Listen: socket.Listen, Wall: wall,
+		Memory: openMemoryMeter(ctx, c, log).read, Metrics: metrics, Backends: all.List(machineDialer), Fail: fail, Reread: reread,
 	})
 }
 
@@ -111,7 +115,11 @@ func serve(ctx context.Context, c config.Config, log *slog.Logger, reload reload
 	defer fail(nil)
 	log = log.With("node", c.NodeID)
 	relaxTimers()
-	n, err := openNode(ctx, c, log, fail)
+	n, err := openNode(ctx, c, reload.reread, log, fail)
+	if errors.Is(err, context.Canceled) { // while it waited for its seal key
+		log.Info("stopped")
+		return nil
+	}
 	if err != nil {
 		return err
 	}

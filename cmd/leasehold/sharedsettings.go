@@ -68,12 +68,43 @@ var sharingOf = map[string]sharing{
 	"storage.snapshot_keep":        shared,
 	"storage.trailing_logs":        shared,
 
+	"storage.snapshot_upload.aws_s3_bucket":                 shared,
+	"storage.snapshot_upload.path_prefix":                   shared,
+	"storage.snapshot_upload.aws_s3_region":                 shared,
+	"storage.snapshot_upload.aws_s3_endpoint":               shared,
+	"storage.snapshot_upload.aws_s3_force_path_style":       shared,
+	"storage.snapshot_upload.aws_access_key_id":             shared,
+	"storage.snapshot_upload.aws_secret_access_key":         shared,
+	"storage.snapshot_upload.aws_session_token":             shared,
+	"storage.snapshot_upload.aws_s3_server_side_encryption": shared,
+	"storage.snapshot_upload.aws_s3_enable_kms":             shared,
+	"storage.snapshot_upload.aws_s3_kms_key":                shared,
+
 	"gossip.address":        notCopied,
 	"gossip.advertise_addr": notCopied,
 	"gossip.key_file":       notCopied,
 	"gossip.retry_join":     notCopied,
 
-	"seal.key_file": notCopied,
+	"seal.key_file":                notCopied,
+	"seal.awskms.kms_key_id":       shared,
+	"seal.awskms.region":           shared,
+	"seal.awskms.endpoint":         shared,
+	"seal.awskms.access_key":       shared,
+	"seal.awskms.secret_key":       shared,
+	"seal.awskms.session_token":    shared,
+	"seal.transit.address":         shared,
+	"seal.transit.token":           shared,
+	"seal.transit.key_name":        shared,
+	"seal.transit.mount_path":      shared,
+	"seal.transit.namespace":       shared,
+	"seal.transit.disable_renewal": shared,
+	"seal.transit.tls_ca_cert":     shared,
+	"seal.transit.tls_client_cert": shared,
+	"seal.transit.tls_client_key":  shared,
+	"seal.transit.tls_server_name": shared,
+	"seal.command.wrap":            shared,
+	"seal.command.unwrap":          shared,
+	"seal.age.recipients":          shared,
 
 	"telemetry.metrics_prefix": shared,
 	"telemetry.otlp_endpoint":  shared,
@@ -105,7 +136,9 @@ func settingsOf(sources, all []nodeFolder) (copied sharedSettings, warnings []st
 				value, copied[s.Key] = theirs, theirs
 			}
 		}
-		if i := slices.IndexFunc(all, differsFrom(value)); i >= 0 {
+		if i := slices.IndexFunc(all, differsFrom(value)); i >= 0 && s.Secret() {
+			warnings = append(warnings, fmt.Sprintf("the nodes differ in %s: the new one gets another value than %s has", s.Key, all[i].path))
+		} else if i >= 0 {
 			warnings = append(warnings, fmt.Sprintf("the nodes differ in %s: the new one gets %s, and %s has %s",
 				s.Key, hclValue(value), all[i].path, hclValue(config.PlainValue(&all[i].config, s))))
 		}
@@ -117,7 +150,7 @@ func settingsOf(sources, all []nodeFolder) (copied sharedSettings, warnings []st
 func (values sharedSettings) In(block string) string {
 	indent := ""
 	if block != "" {
-		indent = strings.Repeat("  ", 1+strings.Count(block, "."))
+		indent = strings.Repeat("  ", 1+strings.Count(strings.TrimPrefix(block, "seal."), ".")) // a source is a label, not a block
 	}
 	var text strings.Builder
 	for _, s := range config.Settings {

@@ -33,7 +33,9 @@ func (c *Config) Validate() []Fault {
 	check.advertised()
 	check.gossip()
 	check.storage()
+	check.upload()
 	check.sealKey()
+	check.sources()
 	check.times()
 	check.memory()
 	check.logs()
@@ -205,7 +207,10 @@ func (c *checker) sealKey() {
 			c.fault("seal.key_file",
 				"%q is inside storage.snapshot_dir, so a copy of the snapshots would include the key: keep it elsewhere", c.Seal.KeyFile)
 		}
-	case !c.Dev:
+	case len(c.Seal.Recipients) > 0 && !c.Seal.Unattended():
+		c.fault("seal.key_file", "is missing, and a node cannot start with an offline key: name a key file, or add a source such as "+
+			"seal \"awskms\"")
+	case !c.Dev && !c.Seal.Unattended():
 		c.fault("seal.key_file", "is missing: secrets at rest are sealed with a key of 32 bytes; "+
 			"create one with 'leasehold operator seal-key generate seal.key', give every node the same key, "+
 			"and keep it out of storage.path")

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/backup/bucket"
+	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor"
 )
@@ -53,12 +55,16 @@ type Config struct {
 		SnapshotDir                       string
 		SnapshotEvery                     time.Duration
 		SnapshotKeep                      int
+		Upload                            bucket.Config
 	}
 	Gossip struct {
 		Address, AdvertiseAddr, KeyFile string
 		RetryJoin                       []string
 	}
-	Seal      struct{ KeyFile string }
+	Seal struct {
+		KeyFile string
+		keysource.Config
+	}
 	Telemetry struct{ MetricsPrefix, OTLPEndpoint string }
 
 	Dev            bool // one node, in memory

@@ -35,6 +35,7 @@ type Loader struct {
 	origins map[string]origin // by key; none for defaults
 	faults  []string          // with their places
 	faulty  map[string]bool   // keys that have a fault already
+	sources []string          // types of the file's blocks for sources of the seal key
 }
 
 // origin is the source of a value: a range of the file, or the name of a variable or flag.
@@ -77,7 +78,7 @@ func Load(base Config, file string, environ []string, flags map[string]string) (
 	}
 	l.Config.complete()
 	if readable { // after a syntax error other settings would only seem to be missing
-		for _, f := range l.Config.Validate() {
+		for _, f := range append(l.Config.Validate(), l.Config.sourceFaults(l.sources...)...) {
 			l.fault(f.Key, f.Text)
 		}
 	}
@@ -211,7 +212,9 @@ func (l *Loader) report(diags hcl.Diagnostics) {
 func elsewhere(word string) string {
 	for _, s := range Settings {
 		block, attr := SplitKey(s.Key)
-		switch {
+		switch source, ok := strings.CutPrefix(block, "seal."); {
+		case ok && attr == word:
+			return fmt.Sprintf("%q in block seal %q", attr, source)
 		case block != "" && (attr == word || strings.ReplaceAll(s.Key, ".", "_") == word):
 			at := fmt.Sprintf("%q", attr)
 			for path := block; path != ""; {
@@ -256,7 +259,7 @@ func schemaOf(block string) *hcl.BodySchema {
 			schema.Attributes = append(schema.Attributes, hcl.AttributeSchema{Name: attr})
 			continue
 		}
-		if name := blockIn(block, in); name != "" && !slices.Contains(blocks, name) {
+		if name := blockIn(block, in); name != "" && block != "seal" && !slices.Contains(blocks, name) {
 			blocks = append(blocks, name)
 			head := hcl.BlockHeaderSchema{Type: name}
 			if block == "" && blockLabels[name] != "" {
@@ -291,15 +294,32 @@ func (l *Loader) decode(body hcl.Body, block string) {
 	}
 	seen := make(map[string]bool)
 	for _, b := range content.Blocks {
-		if want := blockLabels[b.Type]; block == "" && want != "" && b.Labels[0] != want {
-			l.faults = append(l.faults, l.located(b.LabelRanges[0],
-				fmt.Sprintf("%s %q is unknown: the only type is %q", b.Type, b.Labels[0], want)))
-		} else if seen[b.Type] {
+		key, known := l.keyOf(block, b)
+		if known && seen[key] {
 			l.faults = append(l.faults, l.located(b.DefRange, fmt.Sprintf("a second block %q: put its settings into the first", b.Type)))
 		}
-		seen[b.Type] = true
-		l.decode(b.Body, strings.TrimPrefix(block+"."+b.Type, "."))
+		seen[key] = true
+		l.decode(b.Body, key)
 	}
+}
+
+// keyOf returns the key of a block inside outer, and whether its label is known. A source of the seal key has its label in its key.
+func (l *Loader) keyOf(outer string, b *hcl.Block) (key string, known bool) {
+	key = strings.TrimPrefix(outer+"."+b.Type, ".")
+	want := blockLabels[key]
+	if want == "" || b.Labels[0] == want {
+		return key, true
+	}
+	advice := fmt.Sprintf("the only type is %q", want)
+	if key == "seal" {
+		if _, isSource := sourceSettings[b.Labels[0]]; isSource {
+			l.sources = append(l.sources, b.Labels[0])
+			return key + "." + b.Labels[0], true
+		}
+		advice = `use "static" for a key file, "awskms", "transit", "age", or "command" for any other store of keys`
+	}
+	l.faults = append(l.faults, l.located(b.LabelRanges[0], fmt.Sprintf("%s %q is unknown: %s", b.Type, b.Labels[0], advice)))
+	return key, false
 }
 
 func (l *Loader) loadEnv(environ []string) {
@@ -325,7 +345,16 @@ func (l *Loader) set(key, text, from string) {
 	}
 }
 
-var errWantList = errors.New(`must be a list of strings, such as ["10.0.0.2:8301", "10.0.0.3:8301"]`)
+func wantList(key string) error {
+	example := `["10.0.0.2:8301", "10.0.0.3:8301"]`
+	switch block, _ := SplitKey(key); block {
+	case "seal.command":
+		example = `["/usr/local/bin/program", "argument"]`
+	case "seal.age":
+		example = `["age1..."]`
+	}
+	return errors.New("must be a list of strings, such as " + example)
+}
 
 func setFromValue(c *Config, key string, v cty.Value) error {
 	if v.IsNull() {
@@ -334,13 +363,13 @@ func setFromValue(c *Config, key string, v cty.Value) error {
 	s, _ := Find(key)
 	if list, ok := s.Field(c).(*[]string); ok {
 		if !v.CanIterateElements() {
-			return errWantList
+			return wantList(key)
 		}
 		*list = nil
 		for it := v.ElementIterator(); it.Next(); {
 			_, e := it.Element()
 			if e.IsNull() || e.Type() != cty.String {
-				return errWantList
+				return wantList(key)
 			}
 			*list = append(*list, e.AsString())
 		}

@@ -150,7 +150,7 @@ func TestSourcesSayTheSame(t *testing.T) {
 			}
 		}
 	}
-	if got, want := len(flags), len(Settings)-2; got != want { // all except two files that exclude other settings
+	if got, want := len(flags), len(Settings)-2-len(offsiteSettings()); got != want { // two files exclude other settings
 		t.Fatalf("settings that the test names: got %d, want %d", got, want)
 	}
 	for name, source := range map[string]struct {

@@ -6,12 +6,17 @@ import (
 )
 
 // secretSettings are the settings whose values must not appear on a screen or in a log.
-var secretSettings = []string{"bootstrap_root_token", "join_token"}
+var secretSettings = []string{
+	"bootstrap_root_token", "join_token", "storage.snapshot_upload.aws_secret_access_key", "storage.snapshot_upload.aws_session_token",
+	"seal.awskms.secret_key", "seal.awskms.session_token", "seal.transit.token",
+}
 
 // secretLine matches a line of a file that sets one of them.
-var secretLine = regexp.MustCompile(`\b(bootstrap_root_token|join_token)\b`)
+var secretLine = regexp.MustCompile(
+	`\b(bootstrap_root_token|join_token|(aws_)?session_token|aws_secret_access_key|secret_key|token)\b|AGE-SECRET-KEY`)
 
-func (s Setting) secret() bool { return slices.Contains(secretSettings, s.Key) }
+// Secret reports whether the value must not be shown.
+func (s Setting) Secret() bool { return slices.Contains(secretSettings, s.Key) }
 
 // serviceLink matches the variables, with their values, that Kubernetes sets for each service of a namespace. Those of a service
 // named leasehold look like settings.

@@ -81,6 +81,28 @@ var Settings = []Setting{
 	{"storage.snapshot_every", func(c *Config) any { return &c.Storage.SnapshotEvery }, "how often to save a scheduled snapshot"},
 	{"storage.snapshot_keep", func(c *Config) any { return &c.Storage.SnapshotKeep }, "how many scheduled snapshots to keep"},
 	{"storage.trailing_logs", func(c *Config) any { return &c.Storage.TrailingLogs }, "number of log entries to keep after a snapshot"},
+	{"storage.snapshot_upload.aws_s3_bucket", func(c *Config) any { return &c.Storage.Upload.Bucket },
+		"bucket to which scheduled snapshots are uploaded; empty: none"},
+	{"storage.snapshot_upload.path_prefix", func(c *Config) any { return &c.Storage.Upload.Prefix },
+		"folder in the bucket"},
+	{"storage.snapshot_upload.aws_s3_region", func(c *Config) any { return &c.Storage.Upload.Region },
+		"region of the bucket"},
+	{"storage.snapshot_upload.aws_s3_endpoint", func(c *Config) any { return &c.Storage.Upload.Endpoint },
+		"URL of a server that is compatible with S3; empty: AWS"},
+	{"storage.snapshot_upload.aws_s3_force_path_style", func(c *Config) any { return &c.Storage.Upload.PathStyle },
+		"true: the bucket is named in the path, not in the host name"},
+	{"storage.snapshot_upload.aws_access_key_id", func(c *Config) any { return &c.Storage.Upload.AccessKey },
+		"access key for the bucket; empty: the machine's credentials"},
+	{"storage.snapshot_upload.aws_secret_access_key", func(c *Config) any { return &c.Storage.Upload.SecretKey },
+		"its secret key"},
+	{"storage.snapshot_upload.aws_session_token", func(c *Config) any { return &c.Storage.Upload.SessionToken },
+		"its session token, if it is temporary"},
+	{"storage.snapshot_upload.aws_s3_server_side_encryption", func(c *Config) any { return &c.Storage.Upload.ServerSideEncryption },
+		"true: the server also encrypts the objects, with AES256"},
+	{"storage.snapshot_upload.aws_s3_enable_kms", func(c *Config) any { return &c.Storage.Upload.EnableKMS },
+		"true: the server also encrypts the objects, with KMS"},
+	{"storage.snapshot_upload.aws_s3_kms_key", func(c *Config) any { return &c.Storage.Upload.KMSKey },
+		"the KMS key for that; empty: the account's default"},
 	{"gossip.address", func(c *Config) any { return &c.Gossip.Address }, "address on which gossip listens; empty: no discovery"},
 	{"gossip.advertise_addr", func(c *Config) any { return &c.Gossip.AdvertiseAddr }, "host:port at which others reach gossip"},
 	{"gossip.key_file", func(c *Config) any { return &c.Gossip.KeyFile },
@@ -88,6 +110,44 @@ var Settings = []Setting{
 	{"gossip.retry_join", func(c *Config) any { return &c.Gossip.RetryJoin }, "gossip addresses of other nodes, tried until one responds"},
 	{"seal.key_file", func(c *Config) any { return &c.Seal.KeyFile },
 		"file with the 32-byte key that seals secrets at rest, in base64; while it is replaced, one key on each line"},
+	{"seal.awskms.kms_key_id", func(c *Config) any { return &c.Seal.KMS.KeyID },
+		"ID, alias or ARN of the AWS KMS key that wraps the seal key; empty: none"},
+	{"seal.awskms.region", func(c *Config) any { return &c.Seal.KMS.Region },
+		"region of that key"},
+	{"seal.awskms.endpoint", func(c *Config) any { return &c.Seal.KMS.Endpoint },
+		"URL of KMS; empty: AWS"},
+	{"seal.awskms.access_key", func(c *Config) any { return &c.Seal.KMS.AccessKey },
+		"access key for KMS; empty: the machine's credentials"},
+	{"seal.awskms.secret_key", func(c *Config) any { return &c.Seal.KMS.SecretKey },
+		"its secret key"},
+	{"seal.awskms.session_token", func(c *Config) any { return &c.Seal.KMS.SessionToken },
+		"its session token, if it is temporary"},
+	{"seal.transit.address", func(c *Config) any { return &c.Seal.Transit.Address },
+		"URL of the Vault or OpenBao server whose transit engine wraps the seal key; empty: none"},
+	{"seal.transit.token", func(c *Config) any { return &c.Seal.Transit.Token },
+		"token for that server"},
+	{"seal.transit.key_name", func(c *Config) any { return &c.Seal.Transit.KeyName },
+		"name of the transit key"},
+	{"seal.transit.mount_path", func(c *Config) any { return &c.Seal.Transit.MountPath },
+		"path of the transit engine; empty: transit"},
+	{"seal.transit.namespace", func(c *Config) any { return &c.Seal.Transit.Namespace },
+		"namespace of the transit engine"},
+	{"seal.transit.disable_renewal", func(c *Config) any { return &c.Seal.Transit.DisableRenewal },
+		"true: the token is not renewed"},
+	{"seal.transit.tls_ca_cert", func(c *Config) any { return &c.Seal.Transit.CACert },
+		"PEM file of the transit server's CA; empty: those of the system"},
+	{"seal.transit.tls_client_cert", func(c *Config) any { return &c.Seal.Transit.ClientCert },
+		"PEM file of the client certificate for the transit server"},
+	{"seal.transit.tls_client_key", func(c *Config) any { return &c.Seal.Transit.ClientKey },
+		"PEM file of its key"},
+	{"seal.transit.tls_server_name", func(c *Config) any { return &c.Seal.Transit.ServerName },
+		"name to expect in the transit server's certificate"},
+	{"seal.command.wrap", func(c *Config) any { return &c.Seal.Command.Wrap },
+		"program and arguments that encrypt the seal key from standard input to standard output"},
+	{"seal.command.unwrap", func(c *Config) any { return &c.Seal.Command.Unwrap },
+		"program and arguments that do the reverse; empty: none"},
+	{"seal.age.recipients", func(c *Config) any { return &c.Seal.Recipients },
+		"public age keys for which the seal key is wrapped too; their secret keys stay offline"},
 	{"telemetry.metrics_prefix", func(c *Config) any { return &c.Telemetry.MetricsPrefix }, "prefix of the metrics that are also in Vault"},
 	{"telemetry.otlp_endpoint", func(c *Config) any { return &c.Telemetry.OTLPEndpoint },
 		"URL of an OpenTelemetry collector that traces are sent to (OTLP over HTTP, or gRPC if " +
@@ -103,10 +163,11 @@ func envName(key string) string {
 // FlagName returns the name of the flag for a key.
 func FlagName(key string) string { return strings.NewReplacer(".", "-", "_", "-").Replace(key) }
 
-// Changed returns the settings that differ and need a restart, which are all but log_level.
+// Changed returns the settings that differ and need a restart, which are all but log_level and those of the seal key.
 func Changed(a, b Config) (keys []string) {
 	for _, s := range Settings {
-		if s.Key != "log_level" && !reflect.DeepEqual(PlainValue(&a, s), PlainValue(&b, s)) {
+		reloaded := s.Key == "log_level" || strings.HasPrefix(s.Key, "seal.")
+		if !reloaded && !reflect.DeepEqual(PlainValue(&a, s), PlainValue(&b, s)) {
 			keys = append(keys, s.Key)
 		}
 	}

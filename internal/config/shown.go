@@ -23,7 +23,7 @@ func (l *Loader) Show(s Setting) Shown {
 	if key == "bootstrap_root_token" && l.Config.DevRootTokenID != "" { // it takes that setting's place
 		key, one.Value = DevRootTokenID, l.Config.DevRootTokenID
 	}
-	if s.secret() && one.Value != "" {
+	if s.Secret() && one.Value != "" {
 		one.Value = redacted
 	}
 	standard := Default()

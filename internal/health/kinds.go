@@ -25,6 +25,9 @@ const (
 	AuditFails        Kind = "audit_fails"
 	AuditAltered      Kind = "audit_altered"
 	BackupFails       Kind = "backup_fails"
+	UploadFails       Kind = "upload_fails"
+	RestartWouldFail  Kind = "restart_would_fail"
+	SealSourceFails   Kind = "seal_source_fails"
 	CertificateEnds   Kind = "certificate_ends"
 	ReloadFailed      Kind = "reload_failed"
 	GossipKeysUnsaved Kind = "gossip_keys_unsaved"
@@ -53,6 +56,7 @@ var kinds = []description{
 	{JoinRefused, "the cluster refuses to let the node join"},
 	{LeadershipFails, "the node was elected but cannot serve as the leader"},
 	{ListenerEnded, "a port has stopped accepting connections: restart the node"},
+	{RestartWouldFail, "the node would not get its seal key at a start: do not stop it, see docs/seal-key.md"},
 	{MemoryLow, "memory is running out: raise the limit, or revoke leases"},
 	{DiskLow, "the disk is almost full: free up space in storage.path"},
 	{DiskErrors, "a file in storage.path cannot be written: check the disk"},
@@ -61,6 +65,8 @@ var kinds = []description{
 	{AuditFails, "an audit device is not accepting records"},
 	{AuditAltered, "an audit log was altered or truncated: verify it, then restart the node"},
 	{BackupFails, "this node cannot save scheduled snapshots: check storage.snapshot_dir"},
+	{UploadFails, "backups do not reach the store: check storage.snapshot_upload"},
+	{SealSourceFails, "a source of the seal key does not work"},
 	{CertificateEnds, "a certificate has expired or expires soon: replace its files"},
 	{ReloadFailed, "a file could not be reloaded, and the next start may fail: fix it and reload"},
 	{GossipKeysUnsaved, "the gossip keys were not saved, so a restart would bring back the old ones"},

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -64,7 +65,7 @@ func (n *Node) facts() [][2]string {
 		{"gossip", or(c.Gossip.Address, "off")},
 		{"data", or(c.Storage.Path, "in memory: all data is lost when this node stops")},
 		{"join", n.joinFact()},
-		{"seal", or(c.Seal.KeyFile, "a random key, lost when this node stops")},
+		{"seal", n.sealFact()},
 		{"tls", n.certs.fact()},
 	}
 	if c.Dev {
@@ -99,4 +100,16 @@ func reachable(addr string) string {
 		}
 	}
 	return addr
+}
+
+// sealFact says where the seal key comes from.
+func (n *Node) sealFact() string {
+	var from []string
+	if n.config.Seal.KeyFile != "" {
+		from = append(from, n.config.Seal.KeyFile)
+	}
+	for _, source := range n.config.Seal.Sources(nil) {
+		from = append(from, source.Name)
+	}
+	return cmp.Or(strings.Join(from, ", "), "a random key, lost when this node stops")
 }

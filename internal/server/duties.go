@@ -22,6 +22,9 @@ func (n *Node) registerDuties() {
 	if n.schedule != nil {
 		n.cluster.Register(n.runSchedule)
 	}
+	if n.uploader != nil {
+		n.cluster.Register(n.uploader.Run)
+	}
 	if n.rootToken == "" {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/seal"
 )
 
@@ -28,7 +29,13 @@ func CheckFiles(c config.Config) (faults []config.Fault) {
 		_, err := f.open()
 		check(f.setting, err)
 	}
-	if c.Seal.KeyFile != "" {
+	var wrapped []seal.WrappedKey
+	if c.Seal.Unattended() {
+		var err error
+		wrapped, err = keystore.ReadFile(KeySettings(c).WrappedFile)
+		check("storage.path", err)
+	}
+	if c.Seal.KeyFile != "" && len(wrapped) == 0 {
 		_, _, err := seal.LoadKeyFile(c.Seal.KeyFile)
 		check("seal.key_file", err)
 	}

@@ -20,6 +20,11 @@ func (n *Node) watchProblems() {
 	if n.schedule != nil {
 		n.problems.Watch(health.BackupFails, n.schedule.Failing)
 	}
+	if n.uploader != nil {
+		n.problems.Watch(health.UploadFails, n.uploader.Failing)
+	}
+	n.problems.Watch(health.SealSourceFails, n.keys.SourceFailure)
+	n.problems.Watch(health.RestartWouldFail, n.keys.RestartFailure)
 	for _, w := range n.certs.watched {
 		w.problems = &n.problems
 		n.problems.Watch(health.CertificateEnds, w.checkEnd)

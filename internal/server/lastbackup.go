@@ -33,11 +33,14 @@ func (n *Node) noteSnapshotSent() {
 }
 
 // lastBackup returns the log time of this cluster's newest snapshot that this node has in its directory or has sent to a client;
-// zero for none.
+// zero for none. Where snapshots are uploaded, only one that it has verified in the store counts.
 func (n *Node) lastBackup() (last time.Time) {
 	present := n.backups.origin.Load()
 	if present == nil {
 		return last
+	}
+	if n.uploader != nil {
+		return n.uploader.Newest(present.ClusterID).Std()
 	}
 	if sent := n.backups.sent.Load(); sent != nil && sent.clusterID == present.ClusterID {
 		last = sent.at
@@ -60,7 +63,8 @@ func (n *Node) watchBackups(ctx context.Context) {
 	}
 	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "leasehold_last_backup_timestamp_seconds",
-		Help: "Log time of this cluster's newest snapshot that this node has in its directory or has sent to a client, 0 if there is none.",
+		Help: "Log time of this cluster's newest snapshot that this node has verified in the store of uploads or, " +
+			"without uploads, has in its directory or has sent to a client; 0 if there is none.",
 	}, func() float64 { return float64(max(n.lastBackup().Unix(), 0)) }))
 }
 

@@ -19,9 +19,11 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/audit"
+	"github.com/leasehold/leasehold/internal/backup/upload"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 	"github.com/leasehold/leasehold/internal/snapshot"
@@ -53,6 +55,8 @@ type Machine struct {
 	Fail func(error)
 	// SealKeys, if set, returns the seal keys in place of seal.key_file.
 	SealKeys func() seal.StaticKeys
+	// Reread, if set, reads the node's settings again. Only those of the seal key take effect.
+	Reread func() (config.Config, error)
 	// AdjustCluster, if set, changes the cluster's configuration last. A simulation replaces the network and the disk there.
 	AdjustCluster func(*cluster.Config)
 }
@@ -78,13 +82,16 @@ type Node struct {
 	backups   backupStatus
 	tracer    *telemetry.Tracer  // nil: tracing is off
 	schedule  *snapshot.Schedule // nil: none
+	uploader  *upload.Uploader   // nil: none
+	keys      *keystore.Store
 }
 
 // Open creates all components in dependency order, and starts them. The node's background work ends with ctx, but it
 // serves until Close.
 func Open(ctx context.Context, c config.Config, m Machine) (*Node, error) {
 	n := &Node{config: c, machine: m, log: m.Log, metrics: m.Metrics, state: fsm.New()}
-	keys, err := n.readSealKeys()
+	n.keys = n.newKeyStore()
+	keys, err := n.keys.Start(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +110,7 @@ func Open(ctx context.Context, c config.Config, m Machine) (*Node, error) {
 		return nil, err
 	}
 	go n.watchKey(ctx)
+	go n.keys.Run(ctx)
 	go n.announceDrill(ctx)
 	n.watchBackups(ctx)
 	n.registerDuties()
@@ -126,6 +134,7 @@ func (n *Node) prepare(ctx context.Context) (err error) {
 	}
 	n.certs.register(n.metrics)
 	n.schedule, err = n.openSchedule(n.log)
+	n.uploader = n.newUploader()
 	return err
 }
 
@@ -151,7 +160,7 @@ func (n *Node) openState(keys seal.StaticKeys) error {
 		Audit: n.audit.Record, Calls: n.calls,
 	})
 	n.barrier.Store(n.core.Barrier)
-	if err := n.useKeys(keys); err != nil {
+	if err := n.keys.Attach(keyedNode{n}); err != nil {
 		return errors.Join(err, n.cluster.Close(), n.audit.Close())
 	}
 	return nil
@@ -160,7 +169,8 @@ func (n *Node) openState(keys seal.StaticKeys) error {
 func (n *Node) newAPI() *httpapi.Server {
 	c, m := n.config, n.machine
 	return httpapi.New(httpapi.Config{
-		Node: n.cluster, Operator: operator{n.cluster}, State: n.state, Core: n.core, Dialer: m.Dialer, Now: time.Now,
+		Node: n.cluster, Operator: operator{n.cluster}, SealKeys: sealKeys{n.keys, n}, State: n.state, Core: n.core,
+		Dialer: m.Dialer, Now: time.Now,
 		Log: n.log.With("component", "http"), Version: m.Version, Audit: n.audit, ForwardHold: c.ForwardHold,
 		TLS:         n.certs.apiConfig(requestsClientCerts(n.state, n.backends)),
 		MaxSnapshot: int64(c.Storage.SnapshotMaxSize) << 20, MemoryLimit: m.Memory().Limit, Metrics: n.metrics,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/backup/upload"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/snapshot"
@@ -38,6 +39,24 @@ func (n *Node) openSchedule(log *slog.Logger) (*snapshot.Schedule, error) {
 	return schedule, schedule.Register(n.metrics)
 }
 
+// newUploader returns nil unless snapshots are uploaded.
+func (n *Node) newUploader() *upload.Uploader {
+	s := n.config.Storage
+	if s.Upload.Bucket == "" {
+		return nil
+	}
+	return upload.New(upload.Config{
+		Bucket: s.Upload, Schedule: n.schedule, Name: n.config.ClusterName, Every: s.SnapshotEvery, Keep: s.SnapshotKeep,
+		Keys: n.keys.Keys, Now: func() lease.Time { return n.cluster.Now() }, Dialer: n.machine.Dialer, Log: n.log.With("component", "upload"),
+		Cluster: func() (c upload.Cluster) {
+			n.state.Read(func(v *fsm.View) {
+				c = upload.Cluster{Origin: v.Origin(), StorageID: v.Identity().Cluster, Empty: v.Empty()}
+			})
+			return c
+		},
+	})
+}
+
 func (n *Node) origin() (origin fsm.Origin) {
 	n.state.Read(func(v *fsm.View) { origin = v.Origin() })
 	return origin
@@ -55,7 +74,9 @@ func (n *Node) extraSnapshot() func(context.Context) error {
 func (n *Node) writeSnapshot(w io.Writer) (index uint64, err error) {
 	var meta snapshot.Meta
 	var body io.ReadCloser
+	var key string
 	ring, err := n.core.Barrier.KeyringOf(func() (_ io.Closer, err error) {
+		key = n.core.Barrier.SealKeyID()
 		meta, body, err = n.cluster.Snapshot()
 		return body, err
 	})
@@ -65,5 +86,6 @@ func (n *Node) writeSnapshot(w io.Writer) (index uint64, err error) {
 	defer func() { err = errors.Join(err, body.Close()) }()
 	var source fsm.Cluster
 	n.state.Read(func(v *fsm.View) { source = v.Cluster() })
-	return meta.Index, snapshot.Write(w, meta, body, snapshot.Cluster{ID: source.ID, Name: source.Name}, ring, time.Now())
+	of := snapshot.Cluster{ID: source.ID, Name: source.Name, SealKey: n.keys.Wrapped(key)}
+	return meta.Index, snapshot.Write(w, meta, body, of, ring, time.Now())
 }

@@ -5,66 +5,60 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/health"
+	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 )
 
 const (
-	keyInterval   = 500 * time.Millisecond // between checks whether this node can open the keyring
-	verifyTimeout = 5 * time.Second        // for the leader to confirm that the keyring is the newest
+	keyInterval      = 500 * time.Millisecond // between checks whether this node can open the keyring
+	firstKeyInterval = 20 * time.Millisecond  // the same before it has one, if its own key may not be the cluster's
+	verifyTimeout    = 5 * time.Second        // for the leader to confirm that the keyring is the newest
 )
 
-// readSealKeys reads the seal keys that the settings name.
-func (n *Node) readSealKeys() (seal.StaticKeys, error) {
-	if n.machine.SealKeys != nil {
-		return n.machine.SealKeys(), nil
+// wrappedKeysName is the file in storage.path that has the wrapped seal keys.
+const wrappedKeysName = "seal-keys.json"
+
+// KeySettings returns the settings of a node's seal keys.
+func KeySettings(c config.Config) keystore.Settings {
+	return keystore.Settings{KeyFile: c.Seal.KeyFile, WrappedFile: filepath.Join(c.Storage.Path, wrappedKeysName), Sources: c.Seal.Config}
+}
+
+func (n *Node) newKeyStore() *keystore.Store {
+	c, m := n.config, n.machine
+	cfg := keystore.Config{
+		Settings: KeySettings(c), MayCreate: c.ClusterTLS.CertFile != "" || c.BootstrapExpect == 1, Dialer: m.Dialer, Log: n.log,
 	}
-	c := n.config
-	if c.Seal.KeyFile == "" { // -dev: no data outlives the process
+	switch {
+	case m.SealKeys != nil:
+		cfg.Settings.KeyFile = "in memory"
+		cfg.ReadKeyFile = func(string) (seal.StaticKeys, []string, error) { return m.SealKeys(), nil, nil }
+	case c.Dev && c.Seal.KeyFile == "": // no data outlives the process
 		key, err := seal.NewStaticKey(rand.Reader)
-		return seal.StaticKeys{key}, err
+		cfg.Settings.KeyFile = "in memory"
+		cfg.ReadKeyFile = func(string) (seal.StaticKeys, []string, error) { return seal.StaticKeys{key}, nil, err }
+	case m.Reread != nil:
+		cfg.Reread = func() (keystore.Settings, error) {
+			again, err := m.Reread()
+			again.Storage.Path = c.Storage.Path // a change needs a restart
+			return KeySettings(again), err
+		}
 	}
-	keys, warnings, err := seal.LoadKeyFile(c.Seal.KeyFile)
-	if err != nil {
-		return nil, fmt.Errorf("seal.key_file: %w", err)
-	}
-	for _, w := range warnings {
-		n.log.Warn(w, "setting", "seal.key_file")
-	}
-	return keys, nil
+	return keystore.New(cfg)
 }
 
-// useKeys makes the node use its seal keys. The error names the missing key if the keyring on its disk needs another
-// one.
-func (n *Node) useKeys(keys seal.StaticKeys) error {
-	if err := n.core.Barrier.SetSealKeys(keys); err != nil {
-		return fmt.Errorf("seal.key_file: this node cannot open the cluster's keyring: %w", err)
-	}
-	return nil
-}
-
-// rereadKeys reads the file again and makes the node use its seal keys. If that fails, the node keeps its current
-// keys.
-func (n *Node) rereadKeys() {
-	if n.config.Seal.KeyFile == "" && n.machine.SealKeys == nil {
-		return
-	}
-	before := strings.Join(n.core.Barrier.SealKeyIDs(), ", ")
-	keys, err := n.readSealKeys()
-	if err == nil {
-		err = n.useKeys(keys)
-	}
+// ReloadKeys has the node read the settings and the files of its seal keys again. If that fails, it keeps its current keys.
+func (n *Node) ReloadKeys(ctx context.Context) {
+	err := n.keys.Reload(ctx)
 	n.problems.Report(health.ReloadFailed, "seal keys", err)
 	if err != nil {
-		n.log.Error("the seal keys were not reloaded: the previous ones stay in use", "keys", before, "err", err)
-		return
-	}
-	if now := strings.Join(keys.IDs(), ", "); now != before {
-		n.log.Info("the seal keys were reloaded", "keys", now, "were", before)
+		n.log.Error("the seal keys were not reloaded: the previous ones stay in use", "keys", strings.Join(n.sealKeyIDs(), ", "), "err", err)
 	}
 }
 
@@ -76,23 +70,37 @@ func (n *Node) sealKeyIDs() []string {
 	return nil
 }
 
-// watchKey stops the node when the cluster's keyring needs a seal key that the node does not have. A node that is
+// watchKey stops the node when the cluster's keyring needs a seal key that the node does not have and cannot obtain. A node that is
 // catching up may apply an older keyring on the way, so only the newest counts.
 func (n *Node) watchKey(ctx context.Context) {
-	ticker := time.NewTicker(keyInterval)
-	defer ticker.Stop()
 	for {
-		if n.missingKey() != nil && n.isCurrent(ctx) {
-			if err := n.missingKey(); err != nil {
-				n.machine.Fail(fmt.Errorf("seal.key_file: %w", err))
+		if n.missingKey() != nil {
+			current := n.isCurrent(ctx)
+			if err := n.obtainKey(ctx); err != nil && current && ctx.Err() == nil {
+				n.machine.Fail(err)
 				return
 			}
+		}
+		pause := keyInterval
+		if n.keys.HasSources() && n.core.Barrier.SealKeyID() == "" {
+			pause = firstKeyInterval
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(pause):
 		}
+	}
+}
+
+func (n *Node) obtainKey(ctx context.Context) error {
+	switch err := n.missingKey(); {
+	case err == nil:
+		return nil
+	case n.keys.HasSources():
+		return n.keys.Obtain(ctx)
+	default:
+		return fmt.Errorf("seal.key_file: %w", err)
 	}
 }
 

@@ -53,9 +53,8 @@ type Options struct {
 	ImportAPI func() importer.API
 	// Audit commands are added to the group of audit commands. Their errors exit with 1.
 	Audit []*cobra.Command
-	// RootRequests and ClockRequests make the requests of commands that take the seal key instead of a token.
-	RootRequests  operatorcmd.RootRequests
-	ClockRequests operatorcmd.ClockRequests
+	// Machine is for commands that use a node's seal key or its bucket.
+	Machine operatorcmd.Machine
 }
 
 // Run executes one command line, without the program's name, and returns the exit code.
@@ -158,7 +157,7 @@ func addCommands(root *cobra.Command, options Options, conn *kit.Connection, out
 		tokencmd.Command(conn, out),
 		tokencmd.PrintCommand(conn, out),
 		kvcmd.Command(conn, out, in),
-		operatorcmd.Command(conn, out, in, confirm, rep, options.RootRequests, options.ClockRequests),
+		operatorcmd.Command(conn, out, in, confirm, rep, options.Machine),
 		importcmd.Command(conn, out, options.ImportAPI),
 		pathcmd.PathHelpCommand(conn, out))
 	admin := admincmd.Options{Login: login.Command(conn, out, auth), Audit: options.Audit, CheckPolicy: options.CheckPolicy}

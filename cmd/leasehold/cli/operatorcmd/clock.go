@@ -2,7 +2,6 @@ package operatorcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -10,13 +9,10 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
-// ClockRequests reads seal keys and returns a request that advances log time for each of them. Both times are in
-// milliseconds.
-type ClockRequests func(sealKeyFile string, logTime, by int64) ([]client.ClockRequest, error)
-
-func clockCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, clockRequests ClockRequests) *cobra.Command {
+func clockCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, machine Machine) *cobra.Command {
 	status := clockStatusCommand(conn, out)
 	cmd := kit.NewGroup("clock", "Compare log time, the clock that expires leases, with the members' clocks",
 		`After an outage of all nodes, log time (the clock that expires leases) can be far behind. If the
@@ -24,7 +20,7 @@ cluster cannot verify how much time has passed, leases are extended by that time
 confirms it. Without a subcommand, this shows the clocks, like "clock status".`,
 		`  leasehold operator clock
   leasehold operator clock confirm`,
-		status, clockConfirmCommand(conn, out, confirm, clockRequests))
+		status, clockConfirmCommand(conn, out, confirm, machine))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return status.RunE(cmd, args)
@@ -52,11 +48,10 @@ operator's confirmation, and how many leases and tokens would then expire. The t
 	return cmd
 }
 
-func clockConfirmCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, clockRequests ClockRequests) *cobra.Command {
+func clockConfirmCommand(conn *kit.Connection, out *kit.Output, confirm kit.ConfirmFunc, machine Machine) *cobra.Command {
 	var (
-		file string
-		by   kit.Seconds
-		yes  bool
+		by  kit.Seconds
+		yes bool
 	)
 	cmd := &cobra.Command{
 		Use:   "confirm",
@@ -68,24 +63,24 @@ is only used to read the clocks. The audit log records the call.`,
 		Example: `  leasehold operator clock confirm
   leasehold operator clock confirm -by=24h`,
 	}
-	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "file that contains the nodes' seal key")
+	flags := newNodeFlags(cmd, machine).withKeyFile()
 	cmd.Flags().Var(&by, "by", "how far to advance log time (default: up to the clocks)")
 	kit.YesFlag(cmd, &yes)
 	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
 		if cmd.Flags().Changed("by") && by <= 0 {
 			return kit.Usagef("Log time can only move forward: give -by a duration above 0.")
 		}
-		if _, err := clockRequests(file, 1, 1); err != nil { // check the key before the confirmation prompt
-			return kit.Local(err, "reading the seal key", "-seal-key-file, on a node, as root or as the user leasehold.")
+		keys, err := flags.keys(cmd.Context())
+		if err != nil {
+			return err
 		}
-		return confirmClock(cmd.Context(), c, out, confirm, clockRequests, file, time.Duration(by), yes)
+		return confirmClock(cmd.Context(), c, out, confirm, keys, time.Duration(by), yes)
 	})
 	return cmd
 }
 
 func confirmClock(
-	ctx context.Context, c *client.Client, out *kit.Output, confirm kit.ConfirmFunc, clockRequests ClockRequests, file string,
-	by time.Duration, yes bool,
+	ctx context.Context, c *client.Client, out *kit.Output, confirm kit.ConfirmFunc, keys seal.StaticKeys, by time.Duration, yes bool,
 ) error {
 	found, err := unconfirmed(ctx, c, out, by)
 	if err != nil {
@@ -111,13 +106,9 @@ func confirmClock(
 	if by <= all { // log time may have advanced a little in the meantime
 		by = min(by, found.Data.Unconfirmed())
 	}
-	requests, err := clockRequests(file, found.Data.LogTime.UnixMilli(), by.Milliseconds())
-	if err != nil {
-		return kit.Local(err, "reading the seal key", "")
-	}
-	for _, r := range requests { // while the seal key is being changed, the file also holds a key that is not in use
-		found, err = c.ConfirmClock(ctx, r)
-		if refusal := (*client.Error)(nil); !errors.As(err, &refusal) || refusal.Code != client.Denied {
+	logTime := found.Data.LogTime.UnixMilli()
+	for _, key := range keys { // while the seal key is being changed, a node also has one that is not in use
+		if found, err = c.ConfirmClock(ctx, client.ClockRequest(key.NewClockRequest(logTime, by.Milliseconds()))); !isDenied(err) {
 			break
 		}
 	}

@@ -1,29 +1,19 @@
 package operatorcmd
 
 import (
-	"errors"
+	"context"
+	"crypto/rand"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
-// defaultSealKey is the path of the seal key in the Debian package.
-const defaultSealKey = "/etc/leasehold/seal.key"
-
-// RootRequest is a request for a root token, with the token that it creates.
-type RootRequest struct {
-	client.RootRequest
-	Token string
-}
-
-// RootRequests reads seal keys and returns a request for a root token for each of them.
-type RootRequests func(sealKeyFile string) ([]RootRequest, error)
-
-func generateRootCommand(conn *kit.Connection, out *kit.Output, rootRequests RootRequests) *cobra.Command {
-	var file string
+func generateRootCommand(conn *kit.Connection, out *kit.Output, machine Machine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "generate-root",
 		Short: "Create a root token with the seal key, when no other token is left",
@@ -33,34 +23,50 @@ the call. Revoke the token once you have created others.`,
 		Example: `  leasehold operator generate-root
   leasehold operator generate-root -seal-key-file=cluster/n1/seal.key`,
 	}
-	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "file that contains the nodes' seal key")
+	flags := newNodeFlags(cmd, machine).withKeyFile()
 	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
-		requests, err := rootRequests(file)
+		keys, err := flags.keys(cmd.Context())
 		if err != nil {
-			return kit.Local(err, "reading the seal key", "-seal-key-file, on a node, as root or as the user leasehold.")
+			return err
 		}
-		var made *client.Envelope[client.RootToken]
-		var token string
-		for _, r := range requests { // while the seal key is being changed, the file also holds a key that is not in use
-			token = r.Token
-			made, err = c.GenerateRoot(cmd.Context(), r.RootRequest)
-			if refusal := (*client.Error)(nil); !errors.As(err, &refusal) || refusal.Code != client.Denied {
-				break
-			}
-		}
+		token, err := generateRoot(cmd.Context(), c, keys)
 		if err != nil {
 			return kit.Failed(err, "creating a root token")
 		}
-		if out.Format() != kit.FormatTable {
-			return out.Value(struct {
-				RootToken string `json:"root_token"`
-				Accessor  string `json:"accessor"`
-			}{token, made.Data.Accessor})
-		}
-		fmt.Fprintf(out.Stdout, "Root Token: %s\n", token)
-		fmt.Fprint(out.Stderr,
-			"\nIt is not shown again. Create tokens or logins for operators with it, then revoke it: leasehold token revoke -self\n")
-		return nil
+		return token.print(out)
 	})
 	return cmd
+}
+
+type rootToken struct {
+	RootToken string `json:"root_token"`
+	Accessor  string `json:"accessor"`
+}
+
+// generateRoot tries each key: while the seal key is being changed, a node also has one that is not in use.
+func generateRoot(ctx context.Context, c *client.Client, keys seal.StaticKeys) (token rootToken, refusal error) {
+	for _, key := range keys {
+		request, secret, err := key.NewRootRequest(rand.Reader, time.Now())
+		if err != nil {
+			return token, err
+		}
+		made, err := c.GenerateRoot(ctx, client.RootRequest(request))
+		if err == nil {
+			return rootToken{secret.Reveal(), made.Data.Accessor}, nil
+		}
+		if refusal = err; !isDenied(err) {
+			break
+		}
+	}
+	return token, refusal
+}
+
+func (t rootToken) print(out *kit.Output) error {
+	if out.Format() != kit.FormatTable {
+		return out.Value(t)
+	}
+	fmt.Fprintf(out.Stdout, "Root Token: %s\n", t.RootToken)
+	fmt.Fprint(out.Stderr,
+		"\nIt is not shown again. Create tokens or logins for operators with it, then revoke it: leasehold token revoke -self\n")
+	return nil
 }

@@ -15,8 +15,7 @@ import (
 
 // Command returns "operator" with its subcommands.
 func Command(
-	conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, rep *kit.Reporter, rootRequests RootRequests,
-	clockRequests ClockRequests,
+	conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, rep *kit.Reporter, machine Machine,
 ) *cobra.Command {
 	raft := kit.NewGroup("raft", "Manage members and snapshots",
 		`Manages the members of the cluster and snapshots of its state.`,
@@ -24,14 +23,14 @@ func Command(
   leasehold operator raft snapshot save backup.snap`,
 		raftListPeersCommand(conn, out), raftRemovePeerCommand(conn, out, confirm), raftJoinTokenCommand(conn, out),
 		raftJoinCommand(conn, out), raftAutopilotCommand(conn, out),
-		snapshotCommand(conn, out, in, confirm))
+		snapshotCommand(conn, out, in, confirm, machine))
 	return kit.NewGroup("operator", "Initialize and run a cluster",
 		`Commands for operators of the cluster.`,
 		`  leasehold operator init
   leasehold operator raft list-peers
   leasehold operator step-down`,
-		operatorInitCommand(conn, out, rep), generateRootCommand(conn, out, rootRequests),
-		operatorMembersCommand(conn, out), clockCommand(conn, out, confirm, clockRequests), stepDownCommand(conn, out),
+		operatorInitCommand(conn, out, rep), generateRootCommand(conn, out, machine),
+		operatorMembersCommand(conn, out), clockCommand(conn, out, confirm, machine), stepDownCommand(conn, out),
 		sealCommand(conn, out), unsealCommand(conn, out, in), keyStatusCommand(conn, out),
 		gossipCommand(conn, out, in), sealKeyCommand(conn, out), raft)
 }
@@ -45,8 +44,8 @@ func operatorInitCommand(conn *kit.Connection, out *kit.Output, rep *kit.Reporte
 		Use:   "init",
 		Short: "Initialize the cluster and print its root token",
 		Long: `Initializes a new cluster and prints its root token, which is shown only once. If the nodes were
-just started, it waits up to 15 seconds for a leader. There are no unseal keys: each node reads the
-key that seals secrets from a file. With -status the command only checks whether the cluster is
+just started, it waits up to 15 seconds for a leader. There are no unseal keys: each node gets the
+key that seals secrets by itself. With -status the command only checks whether the cluster is
 initialized: exit code 0 if it is, 2 if not.`,
 		Example: `  leasehold operator init
   leasehold operator init -format=json > init.json

@@ -16,13 +16,14 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/revocation"
+	"github.com/leasehold/leasehold/internal/backup"
 )
 
-func snapshotRestoreCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc) *cobra.Command {
+func snapshotRestoreCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, machine Machine) *cobra.Command {
 	var options client.RestoreOptions
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "restore FILE",
+		Use:   "restore SNAPSHOT",
 		Short: "Restore the cluster from a snapshot",
 		Long: `Replaces the state of the cluster with a snapshot from a file or, with "-", from standard input.
 Nothing changes unless the snapshot is complete, authentic and from this cluster. -force also
@@ -33,7 +34,9 @@ The restored state is held: expired leases cannot be used, but nothing is destro
 renewals after the snapshot are unknown. Check the leases, then run "snapshot release".
 
 To try a backup, restore it with -drill on a new cluster. That cluster never calls a target again,
-so it cannot harm the credentials of the cluster that still runs.`,
+so it cannot harm the credentials of the cluster that still runs.
+
+` + backupHelp,
 		Example: `  leasehold operator raft snapshot restore backup.snap
   leasehold operator raft snapshot restore -force backup.snap
   leasehold operator raft snapshot restore -drill backup.snap`,
@@ -41,35 +44,66 @@ so it cannot harm the credentials of the cluster that still runs.`,
 	cmd.Flags().BoolVar(&options.Force, "force", false, "accept a snapshot of another cluster that had the same seal key")
 	cmd.Flags().BoolVar(&options.Drill, "drill", false, "make this cluster a trial copy that never calls a target; cannot be undone")
 	kit.YesFlag(cmd, &yes)
-	want := kit.OneArg("give the snapshot file.")
-	cmd.RunE = conn.WithArg(want, func(cmd *cobra.Command, c *client.Client, name string) error {
-		file, err := openSnapshot(in, name)
+	flags := newBackupFlags(cmd, machine)
+	cmd.RunE = conn.Run(func(cmd *cobra.Command, c *client.Client, args []string) error {
+		ctx := cmd.Context()
+		name, err := flags.argument("give the snapshot file.").First(args)
 		if err != nil {
 			return err
 		}
-		defer file.Close()
+		at, err := flags.locate(ctx, in, name)
+		if err != nil {
+			return err
+		}
+		file, size, err := at.open()
+		if err != nil {
+			return err
+		}
+		defer func() { file.Close() }()
+		if at.remote {
+			fmt.Fprintln(out.Stderr, at.name)
+		}
+		asked := false
 		about := func() string {
-			return describeSnapshot(file) + revocation.LeasesBelow(cmd.Context(), c, "", "in the cluster now")
+			asked = true
+			return describeSnapshot(at, file) + revocation.LeasesBelow(ctx, c, "", "in the cluster now")
 		}
 		question := "Replace them, and everything else, with the snapshot's contents?"
 		if options.Drill {
 			question = "Replace them, and everything else, and permanently make this cluster a drill?"
 		}
-		if err := confirm(cmd.Context(), yes || name == "-", about, question, "Nothing was restored."); err != nil {
+		if err := confirm(ctx, yes || name == "-", about, question, "Nothing was restored."); err != nil {
 			return err
 		}
-		return restoreSnapshot(cmd.Context(), c, out, file, options)
+		if asked && at.remote { // the store does not wait as long as a person thinks
+			again, _, err := at.open()
+			if err != nil {
+				return err
+			}
+			file.Close()
+			file = again
+		}
+		return restoreSnapshot(out, file, size, options.Drill, func(body io.Reader) ([]string, error) { return c.Restore(ctx, body, options) })
 	})
 	return cmd
 }
 
 // describeSnapshot returns a line about a snapshot, without consuming it; "" if that is not possible, as with a pipe.
-func describeSnapshot(from io.Reader) string {
-	file, ok := from.(*os.File)
-	if !ok || sizeOf(file) == 0 {
+func describeSnapshot(at location, from io.Reader) string {
+	var r *bufio.Reader
+	if file, ok := from.(*os.File); ok && sizeOf(file) > 0 {
+		r = bufio.NewReader(io.NewSectionReader(file, 0, sizeOf(file)))
+	} else if !at.remote {
 		return ""
 	}
-	info, err := client.ReadSnapshot(bufio.NewReader(io.NewSectionReader(file, 0, sizeOf(file))))
+	if at.remote || backup.Is(r) {
+		h, _, err := at.describe()
+		if err != nil {
+			return kit.Sentence(err.Error()) + "\n"
+		}
+		return summary(h)
+	}
+	info, err := client.ReadSnapshot(r)
 	if err != nil {
 		return fmt.Sprintf("The file is damaged or not a snapshot: %v.\n", err)
 	}
@@ -82,15 +116,15 @@ func describeSnapshot(from io.Reader) string {
 }
 
 // restoreSnapshot sends a snapshot, and says one of three things: done, not done, or how to find out.
-func restoreSnapshot(ctx context.Context, c *client.Client, out *kit.Output, file io.Reader, options client.RestoreOptions) error {
-	p, total := out.StartProgress(), sizeOf(file)
+func restoreSnapshot(out *kit.Output, file io.Reader, total int64, drill bool, send func(io.Reader) (warnings []string, err error)) error {
+	p := out.StartProgress()
 	sent := &upload{from: &counted{reader: file, moved: func(bytes int64) { p.Show(bytes, total, "%s sent", kit.FormatSize(bytes)) }}}
-	warnings, err := c.Restore(ctx, sent, options)
+	warnings, err := send(sent)
 	p.End()
 	if err != nil {
-		return restoreFailure(out, err, options, sent.abort())
+		return restoreFailure(out, err, drill, sent.abort())
 	}
-	if options.Drill {
+	if drill {
 		fmt.Fprintln(out.Stderr, "The snapshot is restored and held, as a drill: this cluster never calls a target.")
 	} else {
 		fmt.Fprintln(out.Stderr,
@@ -103,13 +137,13 @@ func restoreSnapshot(ctx context.Context, c *client.Client, out *kit.Output, fil
 }
 
 // restoreFailure reports a restore without a successful response. incomplete means that the server never got the whole snapshot.
-func restoreFailure(out *kit.Output, err error, options client.RestoreOptions, incomplete bool) error {
+func restoreFailure(out *kit.Output, err error, drill, incomplete bool) error {
 	refused, responded := errors.AsType[*client.Error](err)
 	definite := responded && (refused.StatusCode < http.StatusInternalServerError ||
 		refused.StatusCode == http.StatusServiceUnavailable && len(refused.Errors) > 0) // not the 503 of a proxy
 	if incomplete || definite || client.CodeOf(err) == client.Unavailable && !responded {
 		f := &kit.Failure{Doing: "installing the snapshot", Err: err, Outcome: "Nothing was restored."}
-		if options.Drill && responded && refused.StatusCode == http.StatusNotFound {
+		if drill && responded && refused.StatusCode == http.StatusNotFound {
 			f.Try = "upgrade every node of this cluster: earlier releases have no drills."
 		}
 		return f

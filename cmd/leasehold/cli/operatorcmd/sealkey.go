@@ -16,26 +16,28 @@ import (
 const sealKeyPause = time.Second
 
 func sealKeyCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
-	return kit.NewGroup("seal-key", "Replace the seal key without downtime",
-		`Replaces the seal key while the members run: generate a key, add it on each node and reload the
-node, use it, finish, and remove the old key on each node. Every step can be repeated. Keys are
-named by their fingerprints and are never sent.`,
-		`  leasehold operator seal-key generate new.key
+	return kit.NewGroup("seal-key", "Wrap or replace the seal key without downtime",
+		`With sources such as a KMS, "wrap" and "replace" do everything. With key files, replace the seal
+key in steps: generate a key, add it on each node and reload the node, use it, finish, and remove
+the old key on each node. Every step can be repeated. Keys are named by their fingerprints.`,
+		`  leasehold operator seal-key wrap
+  leasehold operator seal-key replace
+  leasehold operator seal-key generate new.key
   leasehold operator seal-key add new.key
   leasehold operator seal-key use 4e5f6071
   leasehold operator seal-key finish
   leasehold operator seal-key remove 0a1b2c3d`,
 		sealKeyStatusCommand(conn, out), sealKeyGenerateCommand(out), sealKeyAddCommand(out), sealKeyUseCommand(conn, out),
-		sealKeyFinishCommand(conn, out), sealKeyRemoveCommand(conn, out))
+		sealKeyFinishCommand(conn, out), sealKeyRemoveCommand(conn, out), sealKeyWrapCommand(conn, out), sealKeyReplaceCommand(conn, out))
 }
 
 func sealKeyStatusCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the seal key in use and the progress of its rotation",
-		Long: `Shows which seal key is in use, which keys each member has, and the progress of a change: "sealing"
-while values are resealed, "clearing" while members remove data sealed with the old key from their
-disks, "ready" when it can be finished.`,
+		Long: `Shows the seal key in use with its hash, the keys and the sources of each member, and the progress
+of a change: "sealing" while values are resealed, "clearing" while members remove data sealed with
+the old key from their disks, "ready" when it can be finished.`,
 		Example: `  leasehold operator seal-key status`,
 	}
 	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
@@ -82,18 +84,22 @@ what is left.`,
 	}
 	cmd.Flags().BoolVar(&wait, "wait", true, "wait until the change can be finished; false: fail if it cannot")
 	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
-		if wait {
-			if err := awaitSealKey(cmd.Context(), c, out); err != nil {
-				return err
-			}
-		}
-		found, err := c.FinishSealKey(cmd.Context())
-		if err != nil {
-			return kit.Failed(err, "finishing the change of the seal key")
-		}
-		return printSealKey(out, found)
+		return finishSealKey(cmd.Context(), c, out, wait)
 	})
 	return cmd
+}
+
+func finishSealKey(ctx context.Context, c *client.Client, out *kit.Output, wait bool) error {
+	if wait {
+		if err := awaitSealKey(ctx, c, out); err != nil {
+			return err
+		}
+	}
+	found, err := c.FinishSealKey(ctx)
+	if err != nil {
+		return kit.Failed(err, "finishing the change of the seal key")
+	}
+	return printSealKey(out, found)
 }
 
 // awaitSealKey waits until a key change can be finished. It returns at once if there is no change.
@@ -144,7 +150,7 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 		return out.Value(found.Data)
 	}
 	s := found.Data
-	rows := [][]string{{"Key", "Value"}, {"key in use", s.Key}, {"state", s.State}}
+	rows := [][]string{{"Key", "Value"}, {"key in use", s.Key}, {"hash", s.Hash}, {"state", s.State}}
 	if s.Changed != nil {
 		rows = append(rows, []string{"changed", s.Changed.Format(time.RFC3339)},
 			[]string{"resealed", fmt.Sprintf("%d of %d", s.Total-s.Left, s.Total)})
@@ -156,7 +162,7 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 	fmt.Fprintln(out.Stdout)
 	rows, several := [][]string{{"Member", "Keys", "Needs The Old Key"}}, false
 	for _, m := range s.Members {
-		several = several || len(m.Keys) > 1
+		several = several || len(m.Keys) > 1 && !m.Wrapped
 		needs := "no"
 		switch {
 		case !m.Answered:
@@ -167,6 +173,7 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 		rows = append(rows, []string{m.NodeID, strings.Join(m.Keys, ", "), needs})
 	}
 	out.Table(rows)
+	printSources(out, s.Members)
 	switch {
 	case s.State == "ready":
 		fmt.Fprintln(out.Stderr, "\nTo finish the change: leasehold operator seal-key finish")

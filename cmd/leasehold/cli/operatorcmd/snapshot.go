@@ -1,7 +1,6 @@
 package operatorcmd
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,15 +15,17 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
 
-func snapshotCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc) *cobra.Command {
+func snapshotCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, confirm kit.ConfirmFunc, machine Machine) *cobra.Command {
 	return kit.NewGroup("snapshot", "Save and restore the cluster's state",
-		`Saves the whole state of the cluster to a file, and restores it.`,
+		`Saves the whole state of the cluster to a file, and restores it. After the loss of all nodes,
+"prepare" and "recover" bring the cluster back from a backup.`,
 		`  leasehold operator raft snapshot save backup.snap
   leasehold operator raft snapshot inspect backup.snap
   leasehold operator raft snapshot restore backup.snap
   leasehold operator raft snapshot release`,
-		snapshotSaveCommand(conn, out), snapshotInspectCommand(out, in), snapshotRestoreCommand(conn, out, in, confirm),
-		snapshotReleaseCommand(conn, out, confirm))
+		snapshotSaveCommand(conn, out), snapshotListCommand(out, machine), snapshotInspectCommand(out, in, machine),
+		snapshotRestoreCommand(conn, out, in, confirm, machine), snapshotPrepareCommand(out, in, machine),
+		snapshotRecoverCommand(conn, out, in, machine), snapshotReleaseCommand(conn, out, confirm))
 }
 
 func snapshotSaveCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
@@ -114,42 +114,4 @@ func sizeOf(from io.Reader) int64 {
 		return 0
 	}
 	return info.Size()
-}
-
-func snapshotInspectCommand(out *kit.Output, in *kit.Input) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "inspect FILE",
-		Short: "Check a snapshot file and show what it contains",
-		Long: `Verifies the checksums of a snapshot file and shows its cluster, its time and how many leases
-it has. It needs no server. Only a cluster with the right seal key can verify that the snapshot is
-authentic; it does so on restore.`,
-		Example: `  leasehold operator raft snapshot inspect backup.snap`,
-	}
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		name, err := kit.OneArg("which file?").First(args)
-		if err != nil {
-			return err
-		}
-		file, err := openSnapshot(in, name)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		info, err := client.ReadSnapshot(bufio.NewReader(file))
-		if err != nil {
-			return kit.Local(err, "reading the snapshot", "another file: this one is damaged or not a snapshot.")
-		}
-		if out.Format() != kit.FormatTable {
-			return out.Value(info)
-		}
-		rows := [][]string{{"Key", "Value"}, {"ID", info.ID}, {"Size", fmt.Sprint(info.Size)}, {"Index", fmt.Sprint(info.Index)},
-			{"Term", fmt.Sprint(info.Term)}, {"Version", fmt.Sprint(info.Version)}, {"Cluster ID", info.ClusterID},
-			{"Cluster Name", info.ClusterName}, {"Created", info.Created.Format(time.RFC3339)}, {"Leases", fmt.Sprint(info.Leases)}}
-		if info.Drill {
-			rows = append(rows, []string{"Drill", "saved in a drill: it is not a backup, and can only be restored with -drill"})
-		}
-		out.Table(rows)
-		return nil
-	}
-	return cmd
 }

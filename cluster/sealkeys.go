@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/leasehold/leasehold/cluster/peer"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// SealKeysReply is the result of Config.ServeSealKeys at a member.
+type SealKeysReply struct {
+	Member string
+	Body   []byte
+	Err    error
+}
+
+var errNoSources = errors.New("it runs an earlier release, which has no sources for the seal key: upgrade it")
+
+// CallSealKeys passes a request to Config.ServeSealKeys of all members, including this node. It works on any member.
+func (n *Node) CallSealKeys(ctx context.Context, request []byte) []SealKeysReply {
+	servers := n.servers()
+	replies := make([]SealKeysReply, len(servers))
+	var calling sync.WaitGroup
+	for i, s := range servers {
+		calling.Go(func() {
+			r := SealKeysReply{Member: string(s.ID)}
+			if r.Member == n.cfg.NodeID {
+				r.Body, r.Err = n.cfg.ServeSealKeys(ctx, request)
+			} else if r.Body, r.Err = n.calls.Call(ctx, addrOf(s), peer.VerbSealKeys, request); lease.CodeOf(r.Err) == lease.Unsupported {
+				r.Err = errNoSources
+			}
+			replies[i] = r
+		})
+	}
+	calling.Wait()
+	return replies
+}
+
+// serveSealKeys answers VerbSealKeys.
+func (n *Node) serveSealKeys(ctx context.Context, request []byte) ([]byte, error) {
+	if n.cfg.ServeSealKeys == nil {
+		return nil, lease.Errorf(lease.Unsupported, "this node has no seal keys")
+	}
+	if caller, known := peer.Caller(ctx); known && !n.isMember(caller) {
+		return nil, lease.Errorf(lease.Denied, "%s is not a member", caller)
+	}
+	return n.cfg.ServeSealKeys(ctx, request)
+}

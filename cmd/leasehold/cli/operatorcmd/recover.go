@@ -1,0 +1,127 @@
+package operatorcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/lease/charset"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+func snapshotRecoverCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, machine Machine) *cobra.Command {
+	var drill bool
+	cmd := &cobra.Command{
+		Use:   "recover [SNAPSHOT]",
+		Short: "Restore a backup on an empty cluster: the second step of a recovery",
+		Long: `Initializes a new cluster, restores a backup there, and prints a root token for it. The state is
+held, as after every restore, until "snapshot release". A cluster that holds data is refused. Run it
+on a node, as a user who can read the seal key, which is used instead of a token and is never sent.
+
+With -drill the cluster never calls a target, so you can try a backup while its cluster runs.
+
+` + backupHelp + ` Without SNAPSHOT it is
+the newest backup in the bucket of -config.`,
+		Example: `  leasehold operator raft snapshot recover
+  leasehold operator raft snapshot recover -drill -seal-key-file=seal.key backup.snap`,
+	}
+	flags := newBackupFlags(cmd, machine)
+	flags.withKeyFile()
+	cmd.Flags().BoolVar(&drill, "drill", false, "make this cluster a trial copy that never calls a target; cannot be undone")
+	cmd.RunE = conn.WithArg(kit.Args{Max: 1}, func(cmd *cobra.Command, c *client.Client, name string) error {
+		ctx := cmd.Context()
+		if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+			return kit.Usagef("A recovery reads the snapshot twice: save it to a file first.")
+		}
+		keys, err := flags.keys(ctx)
+		if err != nil {
+			return err
+		}
+		at, err := flags.locate(ctx, in, name)
+		if err != nil {
+			return err
+		}
+		if err := recoverSnapshot(ctx, c, out, at, keys, drill); err != nil {
+			return err
+		}
+		var token rootToken
+		err = whileUnavailable(ctx, func() (err error) { token, err = generateRoot(ctx, c, keys); return err })
+		if err != nil {
+			return &kit.Failure{Doing: "creating a root token", Err: err, Outcome: "The snapshot is restored, and its tokens work.",
+				Try: "leasehold operator generate-root"}
+		}
+		return token.print(out)
+	})
+	return cmd
+}
+
+func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at location, keys seal.StaticKeys, drill bool) error {
+	h, object, err := at.describe()
+	if err != nil {
+		return err
+	}
+	if needed := h.SealKey.Fingerprint; needed != "" && keys.Find(needed) == nil {
+		return kit.Local(fmt.Errorf("%s needs the seal key %s, which is not here", at.name, charset.Escape(needed)), "reading the seal key",
+			"leasehold operator raft snapshot prepare")
+	}
+	if object != nil {
+		if _, err := object.Authenticate(keys); err != nil {
+			return errUnreadable(err)
+		}
+	}
+	fmt.Fprint(out.Stderr, at.name+"\n"+summary(h))
+	storageID, err := awaitCluster(ctx, c)
+	if err != nil {
+		return kit.Failed(err, "waiting for the new cluster")
+	}
+	body, size, err := at.open()
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	request := client.Recovery{SHA256: h.SHA256, Drill: drill, Time: time.Now().Unix()}
+	for _, key := range keys {
+		allowed := seal.Recovery{StorageID: storageID, Snapshot: h.SHA256, Drill: drill, Time: request.Time}
+		request.Proofs = append(request.Proofs, key.ProveRecovery(allowed))
+	}
+	return restoreSnapshot(out, body, size, drill, func(body io.Reader) ([]string, error) { return c.Recover(ctx, body, request) })
+}
+
+// awaitCluster returns the storage ID of a cluster whose nodes may just have been started.
+func awaitCluster(ctx context.Context, c *client.Client) (storageID string, err error) {
+	err = whileUnavailable(ctx, func() error {
+		health, _, err := c.Health(ctx)
+		if err != nil {
+			return err
+		}
+		if storageID = health.StorageID; storageID == "" {
+			return errNoCluster
+		}
+		return nil
+	})
+	return storageID, err
+}
+
+var errNoCluster = errors.New("the nodes have not formed a cluster: start all of them, and look at their logs")
+
+// whileUnavailable repeats a call for up to initLimit while the cluster is starting.
+func whileUnavailable(ctx context.Context, call func() error) error {
+	for begin := time.Now(); ; {
+		err := call()
+		if client.CodeOf(err) != client.Unavailable && !errors.Is(err, errNoCluster) || time.Since(begin) > initLimit {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(initPause):
+		}
+	}
+}

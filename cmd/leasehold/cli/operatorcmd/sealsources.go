@@ -1,0 +1,93 @@
+package operatorcmd
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+)
+
+func sealKeyWrapCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "wrap",
+		Short: "Wrap the seal key for exactly the sources in the members' settings",
+		Long: `Has each member read its configuration file again, wrap the seal key for each source there, and
+prove that the source opens it. Only if that works on all members are the copies for other sources
+removed. So it moves a cluster from a key file to sources, adds a source, or removes one: edit the
+file on every node, then run this once. It can be repeated.`,
+		Example: `  leasehold operator seal-key wrap`,
+	}
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		found, err := c.WrapSealKey(cmd.Context())
+		if err != nil {
+			return kit.Failed(err, "wrapping the seal key")
+		}
+		if err := printSealKey(out, found); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(found.Data.Members, func(m client.SealKeyMember) bool { return len(m.Sources) > 0 }) {
+			fmt.Fprintln(out.Stderr, "\n"+keepHash)
+		}
+		if !slices.ContainsFunc(found.Data.Members, func(m client.SealKeyMember) bool { return !m.Wrapped }) {
+			fmt.Fprintln(out.Stderr, "No member reads a key file: delete any that are left on the nodes. Earlier backups still need a copy.")
+		}
+		return nil
+	})
+	return cmd
+}
+
+const keepHash = "Keep the hash with the offline key, apart from the backups: a recovery needs it."
+
+func sealKeyReplaceCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "replace",
+		Short: "Replace a seal key that the members get from sources",
+		Long: `Makes a new seal key, has each member wrap it for its sources, and changes to it. Then it waits like
+"finish", after which the members forget the old key. All members must run. If it is interrupted,
+run it again: it continues a change that is not finished.`,
+		Example: `  leasehold operator seal-key replace`,
+	}
+	cmd.RunE = conn.WithoutArgs(func(cmd *cobra.Command, c *client.Client) error {
+		found, err := c.ReplaceSealKey(cmd.Context())
+		if err != nil {
+			return kit.Failed(err, "replacing the seal key")
+		}
+		out.Warn(found.Warnings)
+		fmt.Fprintf(out.Stderr, "The seal key now has the hash %s.\n%s Earlier backups need the earlier hash.\n", found.Data.Hash, keepHash)
+		if err := finishSealKey(cmd.Context(), c, out, true); err != nil {
+			return err
+		}
+		fmt.Fprintln(out.Stderr, "\nRestart the nodes one at a time, so that each rewrites the file of its log.")
+		return nil
+	})
+	return cmd
+}
+
+// printSources prints nothing for a cluster that has only key files.
+func printSources(out *kit.Output, members []client.SealKeyMember) {
+	rows := [][]string{{"Member", "Source", "State"}}
+	for _, m := range members {
+		if !m.Wrapped && len(m.Sources) > 0 {
+			rows = append(rows, []string{m.NodeID, "key file", "in use"})
+		}
+		for _, source := range m.Sources {
+			state := "works"
+			switch {
+			case source.Error != "":
+				state = "fails: " + source.Error
+			case source.Removed:
+				state = `no longer in the settings: "seal-key wrap" removes its copy`
+			case source.Offline:
+				state = "offline"
+			}
+			rows = append(rows, []string{m.NodeID, source.Name, state})
+		}
+	}
+	if len(rows) > 1 {
+		fmt.Fprintln(out.Stdout)
+		out.Table(rows)
+	}
+}

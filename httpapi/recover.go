@@ -1,0 +1,90 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/field"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+var recoveryFields = field.NewTable(textField("sha256", "The SHA-256 of the archive, in hex."),
+	flagField("drill", "Whether the cluster becomes a drill."),
+	numberField("time", "When the request was made, in seconds since 1970."),
+	textField("proof", "Proofs that the caller has the seal key, in hex and separated by commas."))
+
+var errHoldsData = lease.Errorf(lease.Conflict,
+	`this cluster holds data, so it is not recovered: check the address, or replace its data with "operator raft snapshot restore"`)
+
+// recoverSnapshot serves sys/storage/raft/snapshot-recover. It reads no byte of the body before it has checked the proof.
+func (h *snapshotHandlers) recoverSnapshot(c *call) (response, error) {
+	recovery, err := h.allowedRecovery(c)
+	if err == nil && !h.empty() {
+		err = errHoldsData
+	}
+	if err != nil {
+		return restoreResponse(c, nil, err)
+	}
+	kind := restoreForced
+	if recovery.Drill {
+		kind = restoreDrill
+	}
+	h.log.Warn("a holder of the seal key recovers a snapshot", "request_id", c.id, "from", c.addr, "sha256", recovery.Snapshot)
+	warnings, err := h.restore(c, kind, recovery)
+	return restoreResponse(c, warnings, err)
+}
+
+// allowedRecovery returns what a request asks for, if it was allowed with the key that this cluster uses or is going to use.
+func (h *snapshotHandlers) allowedRecovery(c *call) (*seal.Recovery, error) {
+	in := c.reader()
+	r := seal.Recovery{
+		StorageID: storageIn(h.state), Snapshot: in.String("sha256"), Drill: in.Bool("drill", false), Time: int64(in.Int("time", 0)),
+	}
+	var proofs [][]byte
+	for text := range strings.SplitSeq(in.String("proof"), ",") {
+		proof, err := hex.DecodeString(text)
+		if err != nil || len(proof) == 0 {
+			in.Failf("proof must be hex: \"leasehold operator raft snapshot recover\" builds the request")
+			break
+		}
+		proofs = append(proofs, proof)
+	}
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	key, err := h.barrier.SealKeyInUse()
+	if errors.Is(err, lease.ErrNotInitialized) {
+		key, err = h.barrier.SealKeys()[0], nil
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case r.StorageID == "":
+		return nil, lease.Errorf(lease.Unavailable, "the cluster is still forming: try again")
+	case !key.AllowsRecovery(r, proofs, h.now()):
+		return nil, lease.Errorf(lease.Denied, "the request was not made for this cluster with its seal key, or is older than 5 minutes: "+
+			`run "operator raft snapshot prepare" on each node before it starts, and compare the clocks`)
+	}
+	return &r, nil
+}
+
+func (h *snapshotHandlers) empty() (empty bool) {
+	h.state.Read(func(v *fsm.View) { empty = v.Empty() })
+	return empty
+}
+
+// initializeEmpty prepares an empty cluster for a restore. Nobody gets its root token, which the restore is about to end.
+func (h *snapshotHandlers) initializeEmpty(ctx context.Context) error {
+	if !h.empty() {
+		return errHoldsData
+	}
+	err := h.core.EnsureInit(ctx, "", "")
+	if lease.CodeOf(err) == lease.Uncertain { // either way, it is still empty
+		return lease.Errorf(lease.Unavailable, "the leader was lost during the initialization: try again")
+	}
+	return err
+}

@@ -1,0 +1,87 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/keystore"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// snapshotWait is how long a change of the seal key waits for the snapshot that follows it.
+const snapshotWait = 10 * time.Second
+
+// keyedNode adapts a node to keystore.Node.
+type keyedNode struct{ *Node }
+
+// SetSealKeys implements keystore.Node.
+func (n keyedNode) SetSealKeys(keys seal.StaticKeys) error { return n.core.Barrier.SetSealKeys(keys) }
+
+// KeyInUse implements keystore.Node.
+func (n keyedNode) KeyInUse() string { return n.core.Barrier.SealKeyID() }
+
+// FinishedKey implements keystore.Node.
+func (n keyedNode) FinishedKey(ctx context.Context) (string, error) {
+	if _, err := n.cluster.ReadIndex(ctx); err != nil {
+		return "", err
+	}
+	var c fsm.Cluster
+	n.state.Read(func(v *fsm.View) { c = v.Cluster() })
+	if c.SealChange == nil || c.SealChange.Finished == 0 {
+		return "", nil
+	}
+	return seal.WrappedBy(c.Keyring)
+}
+
+// CallMembers implements keystore.Node.
+func (n keyedNode) CallMembers(ctx context.Context, request []byte) (replies []keystore.Reply) {
+	for _, r := range n.cluster.CallSealKeys(ctx, request) {
+		replies = append(replies, keystore.Reply(r))
+	}
+	return replies
+}
+
+// sealKeys adapts a node's store to httpapi.SealKeys.
+type sealKeys struct {
+	*keystore.Store
+	node *Node
+}
+
+// Storage implements httpapi.SealKeys.
+func (k sealKeys) Storage(ctx context.Context) map[string]client.SealKeyMember {
+	members := make(map[string]client.SealKeyMember)
+	for _, r := range k.Reports(ctx) {
+		m := client.SealKeyMember{Wrapped: !r.KeyFile}
+		for _, source := range r.Sources {
+			m.Sources = append(m.Sources, client.SealKeySource(source))
+		}
+		members[r.Member] = m
+	}
+	return members
+}
+
+// Wrap implements httpapi.SealKeys.
+func (k sealKeys) Wrap(ctx context.Context) (warnings []string, err error) {
+	if warnings, err = k.WrapEverywhere(ctx); err == nil {
+		k.saveSnapshot(ctx)
+	}
+	return warnings, err
+}
+
+// Finished implements httpapi.SealKeys.
+func (k sealKeys) Finished(ctx context.Context) error {
+	defer k.saveSnapshot(ctx)
+	return k.ForgetReplaced(ctx)
+}
+
+// saveSnapshot saves a snapshot with the present key and its present copies, which earlier ones lack.
+func (k sealKeys) saveSnapshot(ctx context.Context) {
+	if k.node.schedule == nil || k.node.state.IsDrill() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, snapshotWait)
+	defer cancel()
+	_ = k.node.schedule.SaveNow(ctx) // the schedule reports a failure, and repeats the attempt
+}
