@@ -39,12 +39,13 @@ func apiOf(id string) string  { return "http://" + id + ":8200" }
 
 // host is a node in all its lives.
 type host struct {
-	id   string
-	disk *disk         // of the current life
-	new  bool          // the disk is not the first one of the node
-	wall atomic.Int64  // error of its wall clock in nanoseconds
-	life *life         // nil if the node is down; guarded by sim.mu
-	back time.Duration // when the node is started again; 0: not automatically; guarded by sim.mu
+	booting bool // guarded by sim.mu
+	id      string
+	disk    *disk         // of the current life
+	new     bool          // the disk is not the first one of the node
+	wall    atomic.Int64  // error of its wall clock in nanoseconds
+	life    *life         // nil if the node is down; guarded by sim.mu
+	back    time.Duration // when the node is started again; 0: not automatically; guarded by sim.mu
 
 	off      bool        // the machine is destroyed
 	damaged  bool        // a bit has flipped on its disk
@@ -90,6 +91,7 @@ type sim struct {
 	net    *simnet.Network
 	target *fake.Backend
 	world  *world         // nil unless the run has modelled targets
+	site   *site          // nil unless its plan says Offsite
 	wg     sync.WaitGroup // for lives that are ending
 
 	installs atomic.Int32 // snapshots that nodes received from a leader
@@ -217,6 +219,9 @@ func (s *sim) settings(h *host) config.Config {
 		c.Storage.HeartbeatTimeout, c.Storage.ElectionTimeout, c.Storage.LeaderLeaseTimeout = 2*time.Second, 2*time.Second, 2*time.Second
 		c.Storage.CommitTimeout = 500 * time.Millisecond
 	}
+	if s.site != nil {
+		s.site.configure(&c)
+	}
 	return c
 }
 
@@ -228,7 +233,7 @@ func (l *life) machine() server.Machine {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", h.id)
 	}
 	dialer := dialtest.Simulated(s.net, h.id)
-	return server.Machine{
+	m := server.Machine{
 		Version: "sim", Log: log, Dialer: dialer, Listen: l.net.Listen, Fail: l.exit, SealKeys: s.sealKeys,
 		Wall:          func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) },
 		Memory:        func() cluster.Memory { return cluster.Memory{} },
@@ -236,11 +241,15 @@ func (l *life) machine() server.Machine {
 		Backends:      append(enginesOf(dialer), s.target.With(gate{s.target, l})),
 		AdjustCluster: l.adjustCluster,
 	}
+	if s.site != nil {
+		m.SealKeys, m.Reread = nil, func() (config.Config, error) { return s.settings(h), nil }
+	}
+	return m
 }
 
 // adjustCluster gives the cluster the simulated network and disk, and lets the run watch it.
 func (l *life) adjustCluster(cfg *cluster.Config) {
-	l.state = cfg.State
+	l.state, cfg.DataDir = cfg.State, ""
 	cfg.Network, cfg.Stores, cfg.Applied = l.net, l.disk.stores(), l.applied
 	cfg.Stabilization, cfg.CompareInterval = 2*time.Second, 3*time.Second
 	cfg.Duties = append(cfg.Duties, l.noteLeadership)
@@ -304,6 +313,16 @@ func (s *sim) startHost(h *host) error {
 // boot starts a host that is down.
 func (s *sim) boot(h *host) error {
 	s.mu.Lock()
+	if h.booting { // it waits for a source of its seal key
+		s.mu.Unlock()
+		return nil
+	}
+	h.booting = true
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		h.booting = false
+	}()
 	s.lives++
 	l := &life{
 		sim: s, host: h, id: h.id, number: s.lives, disk: h.disk,
@@ -314,7 +333,10 @@ func (s *sim) boot(h *host) error {
 	l.ended, l.end = context.WithCancel(context.Background())
 	l.disk.broken = func() { s.crash(l, true, 2*time.Second) }
 	l.disk.installing = func() { s.installs.Add(1) }
-	var err error
+	err := s.supplyKeys(h)
+	if err != nil {
+		return err
+	}
 	if l.server, err = server.Open(l.ended, s.settings(h), l.machine()); err != nil {
 		l.net.Kill()
 		l.end()

@@ -73,6 +73,9 @@ func (w *world) run() {
 	w.ending, end = context.WithCancel(context.Background())
 	defer w.close()
 	defer end()
+	if w.plan.Offsite {
+		w.recordError(w.openSite())
+	}
 	if err := w.bootstrap(); err != nil {
 		w.recordError(err)
 		return
@@ -121,6 +124,7 @@ func (w *world) startOperations() {
 func (w *world) watchLogTime() {
 	for w.sleep(time.Second) {
 		if l := w.leader(); l != nil {
+			w.site.noteKey(l)
 			reading := judge.Reading{At: w.since(), LogTime: w.logTime(l.node.Now())}
 			w.record(func(h *judge.History) { h.Clock = append(h.Clock, reading) })
 		}
@@ -187,6 +191,7 @@ func (w *world) close() {
 		m.model.Close()
 	}
 	w.audit.close(w)
+	w.site.close()
 	time.Sleep(time.Minute) // libraries end some goroutines by timers
 }
 

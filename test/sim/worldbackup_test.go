@@ -50,7 +50,8 @@ func (a *actor) anySnapshot() (savedSnapshot, bool) {
 	if len(list) == 0 {
 		return savedSnapshot{}, false
 	}
-	return pick(a.rng, list), true
+	s := pick(a.rng, list)
+	return s, a.site == nil || a.prepareFor(s.data, a.currentHosts(), a.up())
 }
 
 func (a *actor) sendSnapshot(as caller, s savedSnapshot, o api.RestoreOptions) reply {
@@ -170,6 +171,9 @@ func (a *actor) tryCopy() {
 		if s, ok = a.anySnapshot(); ok {
 			other = a.secondCluster()
 		}
+		if ok && a.site != nil && !a.prepareFor(s.data, other.hosts, nil) {
+			other = nil
+		}
 	})
 	if other == nil {
 		return
@@ -202,6 +206,7 @@ func (w *world) secondCluster() *sim {
 	id := fmt.Sprint("copy", w.copies)
 	w.mu.Unlock()
 	other := &sim{opts: w.opts, start: w.start, net: w.net, target: w.target, keys: w.sealKeys(), rng: rand.New(rand.NewPCG(w.seed, 8))}
+	other.site = w.site
 	other.hist.Results = make(map[uint64][]result)
 	other.hosts = []*host{{id: id, disk: newDisk(rand.New(rand.NewPCG(w.seed, 9)))}}
 	return other
@@ -249,7 +254,11 @@ var clusterLost = fault{"all disks lost", false, func(_ context.Context, n *neme
 	a := w.actor("rebuild", n.rng.Uint64())
 	a.alone(func() {
 		wrongClock := slices.ContainsFunc(w.hosts, func(h *host) bool { return h.wall.Load() != 0 })
-		if s, ok := a.anySnapshot(); ok && !w.fragile && !wrongClock && w.whole() {
+		if a.site != nil {
+			if !w.fragile && !wrongClock && w.whole() && a.recoverSite() {
+				stop = func() {}
+			}
+		} else if s, ok := a.anySnapshot(); ok && !w.fragile && !wrongClock && w.whole() {
 			a.rebuild(s)
 			stop = func() {}
 		}
@@ -263,8 +272,9 @@ var clusterLost = fault{"all disks lost", false, func(_ context.Context, n *neme
 	return stop
 }}
 
-func (a *actor) rebuild(s savedSnapshot) {
-	lost := a.since()
+// loseDisks returns when it was.
+func (a *actor) loseDisks() (lost judge.Time) {
+	lost = a.since()
 	for _, l := range a.up() {
 		a.crash(l, true, 0)
 	}
@@ -274,6 +284,11 @@ func (a *actor) rebuild(s savedSnapshot) {
 	a.sim.mu.Lock()
 	clear(a.hist.Results)
 	a.sim.mu.Unlock()
+	return lost
+}
+
+func (a *actor) rebuild(s savedSnapshot) {
+	lost := a.loseDisks()
 	var as caller
 	var r reply
 	if a.persist("initialize new nodes", func() (ok bool) { as, ok = a.initialize(); return ok }) &&

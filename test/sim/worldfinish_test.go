@@ -43,6 +43,7 @@ func (w *world) finish() {
 		a.useSlots(m)
 	}
 	w.audit.check(w)
+	a.checkSite()
 }
 
 func (a *actor) healFaults() bool {

@@ -8,7 +8,6 @@ import (
 
 	api "github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/server"
 	"github.com/leasehold/leasehold/test/sim/judge"
 )
 
@@ -168,6 +167,10 @@ func (a *actor) stepDown() {
 func (a *actor) replaceSealKey() {
 	a.sealKey <- struct{}{}
 	defer func() { <-a.sealKey }()
+	if a.site != nil {
+		a.replaceWrappedKey()
+		return
+	}
 	key, err := seal.NewStaticKey(rand.Reader)
 	if err != nil {
 		panic(err)
@@ -197,8 +200,6 @@ func (a *actor) setSealKeys(keys seal.StaticKeys) {
 	a.keys = keys
 	a.sim.mu.Unlock()
 	for _, l := range a.up() {
-		ended, cancel := context.WithCancel(l.ended)
-		cancel() // there are no certificates to wait for
-		server.NewReloader(l.server).Reload(ended, nil)
+		l.server.ReloadKeys(l.ended)
 	}
 }

@@ -23,6 +23,7 @@ type plan struct {
 	Audit      bool     // an audit device is enabled
 	Flaky      bool     // clients' requests and responses are delayed and lost
 	SlowTimers bool
+	Offsite    bool // the seal key is wrapped for sources, and snapshots are uploaded
 	Failover   bool // the steps are the rounds of TestFailover
 	Steps      []planStep
 }
@@ -60,6 +61,7 @@ func operationGroups() []operationGroup {
 		{"access", accessOperations},
 		{"tokens", tokenOperations},
 		{"backups", backupOperations},
+		{"site", siteOperations},
 	}
 }
 
@@ -125,6 +127,9 @@ func planFrom(seed uint64, groups []operationGroup, atTargets []fault) plan {
 		p.addLoss(rngOf("loss"))
 	} else {
 		p.addFaults(rngOf, atTargets, style)
+	}
+	if p.Offsite = rngOf("offsite").IntN(offsiteShare) == 0; p.Offsite {
+		p.addSiteSteps(rngOf("site"))
 	}
 	if style == focused && rng.IntN(2) == 0 {
 		p.crowd()

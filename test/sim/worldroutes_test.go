@@ -25,6 +25,7 @@ var excusedRoutes = map[string][]string{
 		`.* /auth/{mount_path}/.*`, `.* /sys/auth/.*`, `.* /auth/token/(create-orphan|create/.*|renew.*|revoke-orphan|roles/.*)`,
 		`POST /sys/(generate-root|wrapping/(wrap|rewrap|unwrap))`,
 	},
+	"the fault \"all disks lost\" calls it":              {`POST /sys/storage/raft/snapshot-recover`},
 	"it can only refuse requests, and reaches no target": {`.* /sys/quotas/.*`},
 	"it stores data that reaches no target": {
 		`.* /{mount_path}/(data|delete|destroy|metadata|undelete)/{path}`, `DELETE /{mount_path}/{path}`,
@@ -78,7 +79,7 @@ func routeOf(request string, routes []string) (best string) {
 
 // planOfEverything has each operation several times, and no fault.
 func planOfEverything(seed uint64, kinds ...string) plan {
-	p, rngOf := plan{Seed: seed, Kinds: kinds, Statics: true, Audit: true, SlowTimers: true}, generators(seed)
+	p, rngOf := plan{Seed: seed, Kinds: kinds, Statics: true, Audit: true, SlowTimers: true, Offsite: seed%2 == 1}, generators(seed)
 	for _, o := range operations() {
 		rng := rngOf(o.name)
 		for range 4 {
