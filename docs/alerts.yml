@@ -169,7 +169,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cluster has no recent backup
-          description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
+          description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
       - alert: LeaseholdClockOff
         expr: abs(leasehold_log_time_offset_seconds) > 2
         for: 5m
