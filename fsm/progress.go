@@ -22,12 +22,16 @@ type Progress struct {
 	RevokedIn *string
 }
 
-// TakenOver reports whether another call has become the creator of a lease's credential since this call was.
-func (p Progress) TakenOver(l *lease.Lease) bool {
-	if p.Fence == 0 {
-		return p.LeaseID == l.ID && l.Fence != l.Seq
+// TakenOver reports whether another call has become the creator of a lease's credential since this call was. If this call never
+// was, what counts is whether that happened at the sequence number since or later; 0 means never.
+func (p Progress) TakenOver(l *lease.Lease, since uint64) bool {
+	switch {
+	case p.Fence != 0:
+		return l.Fence != p.Fence
+	case p.LeaseID == l.ID:
+		return l.Fence != l.Seq
 	}
-	return l.Fence != p.Fence
+	return since != 0 && l.Fence >= since
 }
 
 // Swapped is a value of a mount that a call has replaced.

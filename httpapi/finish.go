@@ -34,6 +34,7 @@ type continuation struct {
 	term    uint64 // that the latest attempt is meant for
 	bearer  string
 	earlier *fsm.CallProgress // nil: nothing was committed
+	since   uint64            // see replica.Attempt
 
 	// Only on a node that makes an attempt:
 	beforeAttempt context.Context // the call's context without the attempt
@@ -41,6 +42,7 @@ type continuation struct {
 
 	// Only on the node that the client reached:
 	route        *route // of the first attempt
+	began        uint64 // becomes since when the term changes
 	followed     *fsm.FollowedCall
 	refusedSince time.Time // when the leader of term first refused an attempt; zero if it has not
 }
@@ -87,17 +89,23 @@ func (f *finisher) aim(c *call, term uint64) (err error) {
 		return nil
 	}
 	if c.continuation == nil && f.finishes(c) {
-		c.continuation, err = f.follow(c.route)
+		c.continuation, err = f.follow(c)
 	}
 	if k := c.continuation; k != nil && k.term != term {
+		if k.term != 0 {
+			k.since = k.began
+		}
 		k.term, k.refusedSince = term, time.Time{}
 	}
 	return err
 }
 
-func (f *finisher) follow(row *route) (_ *continuation, err error) {
-	k := &continuation{route: row}
-	if row.finish == finishedWithToken {
+func (f *finisher) follow(c *call) (_ *continuation, err error) {
+	k := &continuation{route: c.route}
+	if c.r.Header[headerIdempotency] != nil {
+		f.state.Read(func(v *fsm.View) { k.began = v.Seq() + 1 })
+	}
+	if c.route.finish == finishedWithToken {
 		if k.bearer, err = f.core.Tokens.NewBearer(); err != nil {
 			return nil, err
 		}
@@ -134,7 +142,8 @@ func (f *finisher) begin(c *call) error {
 			return errOutcomeUnknown
 		}
 	}
-	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.term, Bearer: c.continuation.bearer, Earlier: c.continuation.earlier}
+	c.attempt = &replica.Attempt{Call: c.continuation.id, Term: c.term, Bearer: c.continuation.bearer, Earlier: c.continuation.earlier,
+		Since: c.continuation.since}
 	c.continuation.beforeAttempt = c.ctx
 	c.ctx = c.attempt.Begin(c.ctx)
 	return nil

@@ -13,7 +13,7 @@ import (
 
 // These are the headers between nodes for calls that are continued after a failover.
 const (
-	// headerCall has the call's ID, the term of the attempt, and the length of the encoded progress, which precedes the body.
+	// headerCall has the call's ID, the term of the attempt, the length of the encoded progress, which precedes the body, and since.
 	headerCall = "X-Leasehold-Call"
 	// headerBearer has the secret for the token that the call creates.
 	headerBearer = "X-Leasehold-New-Token"
@@ -40,6 +40,7 @@ func (k *continuation) attach(out *http.Request, body []byte) error {
 	text := strconv.AppendUint(make([]byte, 0, 48), k.id, 16)
 	text = strconv.AppendUint(append(text, ' '), k.term, 16)
 	text = strconv.AppendUint(append(text, ' '), uint64(len(progress)), 16)
+	text = strconv.AppendUint(append(text, ' '), k.since, 16)
 	out.Header[headerCall] = []string{string(text)}
 	if k.bearer != "" {
 		out.Header[headerBearer] = []string{k.bearer}
@@ -53,7 +54,7 @@ func (c *call) readContinuation() error {
 		return nil
 	}
 	text := c.r.Header.Get(headerCall)
-	var numbers [3]uint64
+	var numbers [4]uint64
 	for i := range numbers {
 		var word string
 		var err error
@@ -62,7 +63,7 @@ func (c *call) readContinuation() error {
 			return errBadCall
 		}
 	}
-	c.continuation = &continuation{id: numbers[0], term: numbers[1], bearer: c.r.Header.Get(headerBearer)}
+	c.continuation = &continuation{id: numbers[0], term: numbers[1], since: numbers[3], bearer: c.r.Header.Get(headerBearer)}
 	size := int64(min(numbers[2], maxProgress))
 	if size == 0 {
 		return nil

@@ -67,7 +67,7 @@ func (i *issue) repeat(ctx context.Context, first *lease.Lease) (*Issued, error)
 	}
 	defer unlock()
 	i.id = first.ID
-	found, now, err := i.repeatable(replica.Earlier(ctx))
+	found, now, err := i.repeatable(replica.Earlier(ctx), replica.Since(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -172,8 +172,11 @@ func (i *issue) otherName(le *lease.Lease) (string, error) {
 }
 
 // repeatable returns the lease if its credential may be created, for the first time or again.
-func (i *issue) repeatable(earlier fsm.Progress) (*lease.Lease, lease.Time, error) {
+func (i *issue) repeatable(earlier fsm.Progress, since uint64) (*lease.Lease, lease.Time, error) {
 	own := earlier.LeaseID == i.id // so its caller has repeated nothing
+	if i.key.GetAttempt() != 0 {   // the numbers tell which call is the later one
+		since = 0
+	}
 	now := i.l.replica.Now()
 	var le *lease.Lease
 	var status lease.Status
@@ -198,7 +201,8 @@ func (i *issue) repeatable(earlier fsm.Progress) (*lease.Lease, lease.Time, erro
 		return nil, 0, lease.ErrSuperseded
 	case le == nil, status == lease.Pending && le.Remaining(now) < i.l.createTimeout:
 		return nil, 0, lease.ErrRollingBack
-	case i.key != nil && status <= lease.Active && earlier.TakenOver(le): // its client has given up, and holds the secret of a repeat
+	case i.key != nil && status <= lease.Active && earlier.TakenOver(le, since):
+		// Its client may have given up, and hold the secret of a repeat.
 		return nil, 0, lease.ErrSuperseded
 	case status == lease.Pending:
 	case own && (status != lease.Active || le.Remaining(now) < time.Second):

@@ -17,6 +17,8 @@ type Attempt struct {
 	Call, Term uint64
 	Bearer     string            // the secret for a token that the call creates; the same in all attempts
 	Earlier    *fsm.CallProgress // of the earlier attempts; nil if they did nothing
+	// Since is the first sequence number after the arrival of a call with an Idempotency-Key, once the leader has changed; otherwise 0.
+	Since uint64
 
 	own         Context
 	effective   atomic.Bool
@@ -85,6 +87,14 @@ func Earlier(ctx context.Context) fsm.Progress {
 		return c.attempt.Earlier.Of(c.item)
 	}
 	return fsm.Progress{}
+}
+
+// Since returns that of the Attempt of ctx, 0 if there is none.
+func Since(ctx context.Context) uint64 {
+	if c := attemptOf(ctx); c != nil {
+		return c.attempt.Since
+	}
+	return 0
 }
 
 // Bearer returns the Bearer of the Attempt of ctx, "" if there is none.
