@@ -179,7 +179,8 @@ func (a *actor) expectPassword(m *mount, s judge.Static) {
 		if err != nil {
 			a.tellCall(m.root(), "read "+a.pathOf(m)+"/static-creds/"+s.Name, reply{judge.Call{Sent: a.since()}, err})
 		}
-		if errors.Is(err, errWarned) { // after a restore, a paused role cannot replace its password
+		// A paused role gets neither its first password, nor a new one after a restore.
+		if errors.Is(err, errWarned) || err != nil && strings.Contains(err.Error(), "it is paused") {
 			a.setPaused(m, s, "")
 		}
 		return err == nil

@@ -34,6 +34,8 @@ func (b *Backend) readStaticCreds(ctx context.Context, req *backend.Request, nam
 		return nil, err
 	case !c.allows(name):
 		return nil, errNotAllowed(name)
+	case r.Rotated == 0 && !r.unfinished():
+		return nil, lease.Errorf(lease.Upstream, "static role %q has no password yet: it is paused, so resume or rotate it", name)
 	case r.Rotated == 0:
 		return nil, lease.Errorf(lease.Upstream, "static role %q has no password yet: its first rotation is not complete", name)
 	}
