@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
@@ -85,6 +86,21 @@ func (h *snapshotHandlers) initializeEmpty(ctx context.Context) error {
 	err := h.core.EnsureInit(ctx, "", "")
 	if lease.CodeOf(err) == lease.Uncertain { // either way, it is still empty
 		return lease.Errorf(lease.Unavailable, "the leader was lost during the initialization: try again")
+	}
+	return err
+}
+
+// checkPrepared returns an error if a member lacks the seal key of a snapshot, so that it would have to stop.
+func (h *snapshotHandlers) checkPrepared(ctx context.Context, state *fsm.State) error {
+	key, err := seal.WrappedBy(clusterIn(state).Keyring)
+	if err != nil {
+		return err
+	}
+	members, err := h.node.SealKeyMembers(ctx)
+	for _, m := range members {
+		if m.Answered && !slices.Contains(m.Keys, key) {
+			return lease.Errorf(lease.Conflict, `%s lacks the seal key %s: run "operator raft snapshot prepare" there, and reload it`, m.ID, key)
+		}
 	}
 	return err
 }

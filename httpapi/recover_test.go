@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/lessor/barrier"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -89,4 +90,17 @@ func TestARecoveryRefusesAClusterWithAnyData(t *testing.T) {
 			want(t, path, r.call("POST", recoverPath(r.SealKey, allowed, allowed), "", archive), 409)
 		})
 	}
+}
+
+func TestARecoveryRefusesAMemberWithoutTheKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newEmptyRig(t)
+		archive, allowed := r.recovery()
+		r.node.change(func(n *node) {
+			n.sealKeys = []barrier.SealKeyMember{{ID: "n2", Answered: true, Keys: []string{"0a1b2c3d"}}}
+		})
+		if got := r.call("POST", recoverPath(r.SealKey, allowed, allowed), "", archive); got.status != 409 || !strings.Contains(got.text, "n2") {
+			t.Errorf("got %d %s", got.status, got.text)
+		}
+	})
 }

@@ -101,13 +101,13 @@ func (h *snapshotHandlers) restore(c *call, kind restoreKind, recovery *seal.Rec
 	case <-c.ctx.Done():
 		return nil, lease.Errorf(lease.Unavailable, "another restore is still running")
 	}
+	if warnings, err = h.check(c.ctx, archive, kind, recovery != nil); err != nil {
+		return nil, err
+	}
 	if recovery != nil {
 		if err := h.initializeEmpty(c.ctx); err != nil {
 			return nil, err
 		}
-	}
-	if warnings, err = h.check(c.ctx, archive, kind); err != nil {
-		return nil, err
 	}
 	plan := snapshot.Restore{
 		Reason: "restored from the snapshot of " + archive.Manifest.Created.Format(time.RFC3339), Drill: kind == restoreDrill,
@@ -153,8 +153,10 @@ func (h *snapshotHandlers) fits(size int64) error {
 	return h.checkMemory(uint64(size) * 5 / 2)
 }
 
-// check returns why a snapshot must not be restored here, and puts it under the seal key in use.
-func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive, kind restoreKind) (warnings []string, err error) {
+// check returns why a snapshot must not be restored here, and puts it under the seal key in use. In a recovery it keeps its own
+// key, whose hash the operator has.
+func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive, kind restoreKind, recovery bool,
+) (warnings []string, err error) {
 	if err := archive.State.MayDrill(h.state, kind == restoreDrill); err != nil {
 		return nil, err
 	}
@@ -162,7 +164,12 @@ func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive,
 		return nil, lease.Errorf(lease.Invalid, "the snapshot is from the cluster %s, but this is %s: "+
 			"restore it with -force to replace all of this cluster's data, or with -drill for a trial", there, here)
 	}
-	if err := h.sealKey.AdoptSnapshot(archive.State); err != nil {
+	if recovery {
+		err = h.checkPrepared(ctx, archive.State)
+	} else {
+		err = h.sealKey.AdoptSnapshot(archive.State)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return h.node.CheckRestore(ctx, archive.State)

@@ -21,6 +21,7 @@ const DefaultMaxSnapshot = 16 << 30
 
 // snapshotNode saves and replaces the state of the cluster.
 type snapshotNode interface {
+	sealKeyNode
 	// Snapshot opens a snapshot of this node's state.
 	Snapshot() (snapshot.Meta, io.ReadCloser, error)
 	// Restore replaces the state of the cluster by that of a snapshot, which must not be in use elsewhere, and holds

@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/seal"
@@ -34,14 +32,6 @@ func run(ctx context.Context, argv []string, input []byte) ([]byte, error) {
 	}
 	return stdout, nil
 }
-
-// withoutKeys returns a program's message as a short line. A script that traces its commands prints the key.
-func withoutKeys(message string) string {
-	message = keyText.ReplaceAllString(message, seal.Redacted)
-	return fmt.Sprintf("%.300s", strings.Join(strings.Fields(message), " "))
-}
-
-var keyText = regexp.MustCompile(`[A-Za-z0-9+/]{43}=`)
 
 // beginning keeps enough of an output to tell that it is too long.
 type beginning []byte

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -79,8 +80,8 @@ func (s Source) Wrap(ctx context.Context, key *seal.StaticKey) (seal.Copy, error
 	defer cancel()
 	data, keyID, err := s.cipher.encrypt(limited, []byte(text+"\n"))
 	switch {
-	case err != nil: // a command or a proxy may repeat its input
-		return seal.Copy{}, fmt.Errorf("cannot wrap: %s", strings.ReplaceAll(explain(limited, err).Error(), text, seal.Redacted))
+	case err != nil:
+		return seal.Copy{}, fmt.Errorf("cannot wrap: %s", withoutKeys(explain(limited, err).Error()))
 	case len(data) == 0 || len(data) > maxCopy:
 		return seal.Copy{}, fmt.Errorf("the wrapped key has %d bytes, and must have 1 to %d", len(data), maxCopy)
 	case bytes.Contains(data, []byte(text)):
@@ -114,6 +115,14 @@ func (s Source) unwrap(ctx context.Context, c seal.Copy) (*seal.StaticKey, error
 		return nil, fmt.Errorf("what it unwraps %w", err)
 	}
 	return key, nil
+}
+
+// keyText matches a key in base64, also encoded once more for a request.
+var keyText = regexp.MustCompile(`[A-Za-z0-9+/]{60,}|[A-Za-z0-9+/]{43}=`)
+
+// withoutKeys returns a message of a source as a short line. A proxy may repeat its input, and a script may trace its commands.
+func withoutKeys(message string) string {
+	return fmt.Sprintf("%.500s", strings.Join(strings.Fields(keyText.ReplaceAllString(message, seal.Redacted)), " "))
 }
 
 func explain(ctx context.Context, err error) error {

@@ -134,8 +134,8 @@ func (t transitCipher) post(ctx context.Context, path string, in transitData) (o
 	err = json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(&parsed)
 	switch {
 	case response.StatusCode != http.StatusOK:
-		reasons := strings.Join(strings.Fields(strings.Join(parsed.Errors, "; ")), " ")
-		return out, fmt.Errorf("%s responds with %d: %.300s", path, response.StatusCode, cmp.Or(reasons, http.StatusText(response.StatusCode)))
+		reasons := cmp.Or(withoutKeys(strings.Join(parsed.Errors, "; ")), http.StatusText(response.StatusCode))
+		return out, fmt.Errorf("%s responds with %d: %s", path, response.StatusCode, reasons)
 	case err != nil:
 		return out, fmt.Errorf("%s does not respond like a transit server: %w", path, err)
 	}

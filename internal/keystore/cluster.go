@@ -60,6 +60,12 @@ func (s *Store) WrapEverywhere(ctx context.Context) (warnings []string, err erro
 	}
 	var removed, unprotected []string
 	for _, r := range reports {
+		for _, name := range r.Exchanged {
+			text := name + " did not open its former copy: its former key still opens earlier backups, until the seal key is replaced"
+			if !slices.Contains(warnings, text) {
+				warnings = append(warnings, text)
+			}
+		}
 		for _, source := range r.Sources {
 			if source.Removed && !slices.Contains(removed, source.Name) {
 				removed = append(removed, source.Name)
@@ -69,6 +75,7 @@ func (s *Store) WrapEverywhere(ctx context.Context) (warnings []string, err erro
 			unprotected = append(unprotected, r.Member)
 		}
 	}
+	warnings = append(warnings, differences(reports)...)
 	if len(unprotected) > 0 {
 		warnings = append(warnings, fmt.Sprintf(`there is no offline key in the settings of %s: if the sources are lost, so are `+
 			`the cluster and its backups. Add a block seal "age"`, list(unprotected)))
@@ -82,6 +89,32 @@ func (s *Store) WrapEverywhere(ctx context.Context) (warnings []string, err erro
 	s.cfg.Log.Warn("sources of the seal key were removed", "sources", list(removed))
 	return append(warnings, fmt.Sprintf(`%s was removed, but still opens earlier backups and disks, and with the key from those all `+
 		`later ones, until the seal key is replaced`, list(removed))), nil
+}
+
+// differences warns of members whose files may not have been edited.
+func differences(reports []Report) (warnings []string) {
+	describe := func(r Report) string {
+		var names []string
+		if r.KeyFile {
+			names = append(names, "a key file")
+		}
+		for _, source := range r.Sources {
+			if !source.Removed {
+				names = append(names, source.Name)
+			}
+		}
+		return list(names)
+	}
+	for _, r := range reports {
+		if first := reports[0]; describe(r) != describe(first) {
+			warnings = append(warnings,
+				fmt.Sprintf("the settings differ: %s has %s, but %s has %s", first.Member, describe(first), r.Member, describe(r)))
+		}
+	}
+	if !slices.ContainsFunc(reports, func(r Report) bool { return len(r.Sources) > 0 }) {
+		warnings = append(warnings, "nothing was wrapped, because no member has a source in its configuration file")
+	}
+	return warnings
 }
 
 // NewKey gives all members a new key, and returns its fingerprint. The cluster does not use it yet.
@@ -102,7 +135,7 @@ func (s *Store) NewKey(ctx context.Context) (fingerprint string, err error) {
 	if !s.wrapAll(ctx, &offer, true) {
 		return "", refusal(unchanged, offer.sourceFailure())
 	}
-	if _, err := s.call(ctx, request{stepAdopt, offer.wrapped[0]}); err != nil {
+	if _, err := s.call(ctx, request{Step: stepAdopt, Key: offer.wrapped[0], Replaces: s.keyInUse()}); err != nil {
 		return "", refusal(unchanged, err)
 	}
 	s.pending.Store(nil)
@@ -113,10 +146,7 @@ func (s *Store) NewKey(ctx context.Context) (fingerprint string, err error) {
 func (s *Store) nextKey() (*seal.StaticKey, error) {
 	keys := s.Keys()
 	if key := s.pending.Load(); key != nil {
-		ids := keys.IDs()
-		if slices.Index(ids, key.ID()) > slices.Index(ids, s.keyInUse()) {
-			return key, nil
-		}
+		return key, nil
 	}
 	for {
 		key, err := seal.NewStaticKey(rand.Reader)

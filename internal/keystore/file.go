@@ -23,7 +23,7 @@ const (
 // wrappedFile is the content of the file of wrapped keys.
 type wrappedFile struct {
 	Format int               `json:"format"`
-	Keys   []seal.WrappedKey `json:"keys"` // oldest first
+	Keys   []seal.WrappedKey `json:"keys"` // a new cluster uses the first
 }
 
 // ReadFile returns the keys of a file of wrapped keys; none if it does not exist.
@@ -120,4 +120,7 @@ func withCopy(key seal.WrappedKey, c seal.Copy) seal.WrappedKey {
 
 func list(names []string) string { return strings.Join(names, ", ") }
 
-func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+func oneLine(err error) string {
+	lines := strings.FieldsFunc(err.Error(), func(r rune) bool { return r == '\n' })
+	return strings.ReplaceAll(strings.Join(lines, "; "), ":; ", ": ")
+}

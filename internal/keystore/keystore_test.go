@@ -259,6 +259,32 @@ func TestAKeyIsForgottenOnlyAfterItsReplacementIsFinished(t *testing.T) {
 	})
 }
 
+func TestAKeyThatWasAddedForAnOldBackupIsForgottenAgain(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		m, file := c.members[0], c.members[0].settings.KeyFile
+		c.mustWrapFor(c.all)
+		old, err := seal.NewStaticKey(rand.Reader)
+		must(t, errors.Join(err, os.WriteFile(file, []byte(old.Encode().Reveal()), 0o600)))
+		m.settings.KeyFile = file
+		must(t, m.Reload(t.Context()))
+		c.mustWrapFor(c.all)
+		c.finished = true
+		must(t, m.ForgetReplaced(t.Context()))
+		c.wantStored(2, c.inUse)
+	})
+}
+
+func TestMembersWhoseFilesWereNotEditedAreNamed(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		for _, want := range []string{"nothing was wrapped", "but n3 has a key file"} {
+			if warnings, err := c.members[0].WrapEverywhere(t.Context()); err != nil || !strings.Contains(fmt.Sprint(warnings), want) {
+				t.Errorf("got %q, %v, want %q", warnings, err, want)
+			}
+			c.members[0].settings.Sources = c.all
+		}
+	})
+}
+
 func TestAMemberThatCannotStoreANewKeyDoesNotShowIt(t *testing.T) {
 	run(t, func(t *testing.T, c *cluster) {
 		c.mustWrapFor(keysource.Config{KMS: c.all.KMS})

@@ -21,12 +21,13 @@ const (
 	stepWrap   step = "wrap"   // read the settings again, and wrap the keys for their sources
 	stepRemove step = "remove" // the copies of sources that are no longer in the settings
 	stepAdopt  step = "adopt"  // a new key
-	stepForget step = "forget" // the keys before the one in use, if the change is finished
+	stepForget step = "forget" // the keys that a finished change has replaced
 )
 
 type request struct {
-	Step step            `json:"step"`
-	Key  seal.WrappedKey `json:"key,omitzero"`
+	Step     step            `json:"step"`
+	Key      seal.WrappedKey `json:"key,omitzero"`
+	Replaces string          `json:"replaces,omitempty"` // the key in use, for stepAdopt
 }
 
 // Report is how a member keeps its keys.
@@ -35,6 +36,8 @@ type Report struct {
 	KeyFile bool            `json:"key_file,omitempty"` // they come from its key file
 	Sources []SourceReport  `json:"sources,omitempty"`
 	Key     seal.WrappedKey `json:"key,omitzero"` // that was asked for
+	// Exchanged are the sources that have another key than before, under the same name.
+	Exchanged []string `json:"exchanged,omitempty"`
 }
 
 // SourceReport is the result of the last check of a source.
@@ -59,7 +62,7 @@ func (s *Store) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	case stepRemove:
 		err = s.change(ctx, func(st *state) error { return s.remove(ctx, st) })
 	case stepAdopt:
-		err = s.change(ctx, func(st *state) error { return s.adopt(ctx, st, r.Key) })
+		err = s.change(ctx, func(st *state) error { return s.adopt(ctx, st, r.Key, r.Replaces) })
 	case stepForget:
 		err = s.change(ctx, func(st *state) error { return s.forgetReplaced(ctx, st) })
 	default:
@@ -69,8 +72,15 @@ func (s *Store) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, lease.Errorf(lease.Conflict, "%s", oneLine(err))
 	}
 	report := s.report()
-	if r.Step == stepCopies {
+	switch r.Step {
+	case stepCopies:
 		report.Key = s.Wrapped(r.Key.Fingerprint)
+	case stepWrap:
+		for _, source := range report.Sources {
+			if _, was := s.exchanged.LoadAndDelete(source.Name); was {
+				report.Exchanged = append(report.Exchanged, source.Name)
+			}
+		}
 	}
 	return json.Marshal(report)
 }
@@ -152,7 +162,7 @@ func (st *state) ownCopies(key seal.WrappedKey) seal.WrappedKey {
 }
 
 // adopt adds a key. The node shows it only once it is on the disk for all sources, because the cluster may then begin to use it.
-func (s *Store) adopt(ctx context.Context, st *state, wrapped seal.WrappedKey) error {
+func (s *Store) adopt(ctx context.Context, st *state, wrapped seal.WrappedKey, replaces string) error {
 	if s.node == nil {
 		return errStarting
 	}
@@ -163,14 +173,15 @@ func (s *Store) adopt(ctx context.Context, st *state, wrapped seal.WrappedKey) e
 	if err != nil {
 		return fmt.Errorf("it needs a source in common with the leader: %w", err)
 	}
-	st.keys = union(st.keys, seal.StaticKeys{key})
+	st.keys, s.successors[key.ID()] = union(st.keys, seal.StaticKeys{key}), replaces
 	s.check(ctx, st, false)
 	return st.failure()
 }
 
 var errKeyFile = errors.New("its seal key is in a key file, which it cannot write: see docs/rotate.md for the steps with key files")
 
-// forgetReplaced decides by the node's own state, and keeps newer keys. So a late request cannot take away a key that is about to be used.
+// forgetReplaced decides by the node's own state, and keeps a key that was made to follow the one in use. So a late request
+// cannot take away a key that is about to be used.
 func (s *Store) forgetReplaced(ctx context.Context, st *state) error {
 	if s.node == nil {
 		return errStarting
@@ -179,19 +190,14 @@ func (s *Store) forgetReplaced(ctx context.Context, st *state) error {
 		return nil
 	}
 	inUse, err := s.node.FinishedKey(ctx)
-	if err != nil {
+	if err != nil || inUse == "" {
 		return err
-	}
-	ids := st.keys.IDs()
-	older := ids[:max(slices.Index(ids, inUse), 0)]
-	if len(older) == 0 {
-		return nil
 	}
 	_ = st.load() // a damaged file is written again
 	if len(find(st.wrapped, inUse).Copies) == 0 {
 		return errors.New("the key in use is not wrapped yet")
 	}
-	st.forget(func(fingerprint string) bool { return slices.Contains(older, fingerprint) })
+	st.forget(func(fingerprint string) bool { return fingerprint != inUse && s.successors[fingerprint] != inUse })
 	return st.save()
 }
 
@@ -199,7 +205,7 @@ func (s *Store) forgetReplaced(ctx context.Context, st *state) error {
 // whose disk was emptied, gets the key.
 func (s *Store) Obtain(ctx context.Context) error {
 	wanted := s.keyInUse()
-	offers, _ := s.call(ctx, request{stepCopies, seal.WrappedKey{Fingerprint: wanted}}) // one member is enough
+	offers, _ := s.call(ctx, request{Step: stepCopies, Key: seal.WrappedKey{Fingerprint: wanted}}) // one member is enough
 	err := s.change(ctx, func(st *state) error {
 		if err := s.gather(ctx, st); err != nil || st.keys.Find(wanted) != nil {
 			return err

@@ -1,8 +1,8 @@
 // Package keystore keeps the seal keys of a node. They come from a key file, or from a file of wrapped keys that the node's sources
 // open. Once they are in memory, the node needs no source: it only checks that a restart would work.
 //
-// A key file that has the key in use decides which keys the node has. Otherwise the node has all keys of the wrapped file, oldest
-// first, and forgets one only when a change of the key is finished.
+// A key file that has the key in use decides which keys the node has. Otherwise the node has all keys of the wrapped file, and
+// forgets one only when a change of the key is finished.
 package keystore
 
 import (
@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -68,8 +69,11 @@ type Store struct {
 	wake  chan struct{} // asks for a check
 	state atomic.Pointer[state]
 
-	created string                         // the key that this node made up in Start
-	pending atomic.Pointer[seal.StaticKey] // made by NewKey, and not in use yet
+	exchanged sync.Map // names of the sources whose copies were replaced since the last stepWrap, because they did not open
+
+	successors map[string]string              // the key that each adopted one is to replace; for the holder of turn
+	created    string                         // the key that this node made up in Start
+	pending    atomic.Pointer[seal.StaticKey] // made by NewKey, which has not returned it, so it was never in use
 }
 
 // state is never changed once it is published.
@@ -89,7 +93,7 @@ func New(cfg Config) *Store {
 	if cfg.ReadKeyFile == nil {
 		cfg.ReadKeyFile = seal.LoadKeyFile
 	}
-	s := &Store{cfg: cfg, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	s := &Store{cfg: cfg, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), successors: make(map[string]string)}
 	s.state.Store(&state{Settings: cfg.Settings})
 	return s
 }
@@ -168,6 +172,7 @@ func (s *Store) gather(ctx context.Context, st *state) error {
 		inFile, fileErr = s.readKeyFile(st)
 		if st.fromFile = !st.Sources.Unattended() || s.suffices(inFile); st.fromFile {
 			st.keys = inFile
+			_ = st.load() // for backups until the first check, which reports a damaged file
 			return fileErr
 		}
 	}

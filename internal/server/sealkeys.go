@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/backoff"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/keystore"
@@ -19,6 +20,8 @@ import (
 const (
 	keyInterval      = 500 * time.Millisecond // between checks whether this node can open the keyring
 	firstKeyInterval = 20 * time.Millisecond  // the same before it has one, if its own key may not be the cluster's
+	obtainAttempts   = 10                     // of a follower with sources, before it stops
+	obtainPause      = 10 * time.Second       // the longest between two of them
 	verifyTimeout    = 5 * time.Second        // for the leader to confirm that the keyring is the newest
 )
 
@@ -73,17 +76,21 @@ func (n *Node) sealKeyIDs() []string {
 // watchKey stops the node when the cluster's keyring needs a seal key that the node does not have and cannot obtain. A node that is
 // catching up may apply an older keyring on the way, so only the newest counts.
 func (n *Node) watchKey(ctx context.Context) {
-	for {
-		if n.missingKey() != nil {
-			current := n.isCurrent(ctx)
-			if err := n.obtainKey(ctx); err != nil && current && ctx.Err() == nil {
-				n.machine.Fail(err)
-				return
-			}
-		}
+	for attempts := 0; ; {
 		pause := keyInterval
-		if n.keys.HasSources() && n.core.Barrier.SealKeyID() == "" {
+		switch current, err := n.missingKey() != nil && n.isCurrent(ctx), n.obtainKey(ctx); {
+		case err == nil && n.keys.HasSources() && n.core.Barrier.SealKeyID() == "":
 			pause = firstKeyInterval
+		case err == nil:
+			attempts = 0
+		case !current, ctx.Err() != nil:
+		case n.keys.HasSources() && attempts < obtainAttempts && !n.cluster.IsLeader():
+			pause = backoff.Delay(keyInterval, obtainPause, attempts)
+			attempts++
+			n.log.Error("this node cannot serve until it has the seal key", "err", err, "retry_in", pause)
+		default:
+			n.machine.Fail(err)
+			return
 		}
 		select {
 		case <-ctx.Done():

@@ -14,6 +14,12 @@ func copyOwner(to *os.File, from fs.FileInfo) error {
 	return to.Chown(int(stat.Uid), int(stat.Gid))
 }
 
+// OnlyRootReads reports whether a process that is not root cannot read a file.
+func OnlyRootReads(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Sys().(*syscall.Stat_t).Uid == 0 && info.Mode().Perm()&0o044 == 0
+}
+
 // readThroughGroup reports whether a file belongs to another user, and to a group of this process.
 func readThroughGroup(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)

@@ -44,7 +44,8 @@ func TestFromAKeyFileToTheLossOfEverything(t *testing.T) {
 
 	c.configure(c.transitBlock)
 	wantIn(t, c.succeeds("operator", "seal-key", "wrap"), "No member reads a key file", "there is no offline key")
-	must(t, os.Remove(keyFile))
+	keptFile := keyFile + ".kept"
+	must(t, os.Rename(keyFile, keptFile))
 	c.configure(strings.Replace(c.kmsBlock, "alias/leasehold", "alias/typo", 1), c.ageBlock)
 	c.fails("no source was removed", "operator", "seal-key", "wrap")
 	wantIn(t, c.succeeds("operator", "members"), "would not get its seal key", "alias/typo")
@@ -65,6 +66,7 @@ func TestFromAKeyFileToTheLossOfEverything(t *testing.T) {
 	}
 	c.awaitBackup(func(b listed) bool { return b.SealKey == now.Key })
 	c.fails("snapshot prepare", snapshot("restore", "-yes", "-config="+c.nodes[0].config(), oldBackup.Address)...)
+	wantIn(t, c.succeeds("operator", "seal-key", "add", keptFile, "-config="+c.nodes[0].config()), old.Key, "seal-keys.json")
 
 	c.nodes[1].kill()
 	c.start(c.nodes[1])
@@ -136,6 +138,30 @@ func TestANewClusterWithSourcesAndADrill(t *testing.T) {
 	drill.recover(file, "-drill")
 	drill.wantSecret()
 	wantIn(t, drill.succeeds("status"), "Drill")
+}
+
+// Later backups must not need the hash of the key that the new node has made up.
+func TestARecoveryKeepsTheKeyOfTheBackup(t *testing.T) {
+	t.Parallel()
+	c := newOutside(t).machines(1)
+	c.configure(c.kmsBlock)
+	c.start(c.nodes...)
+	c.initialize()
+	c.storeSecret()
+	c.awaitBackup(func(listed) bool { return true })
+	hash := c.keyStatus().Hash
+	c.lose()
+	c.start(c.nodes...)
+	c.initialize()
+	c.prepare("-hash=" + hash)
+	c.nodes[0].kill()
+	c.start(c.nodes...)
+	c.awaitServing()
+	c.recover()
+	c.wantSecret()
+	if got := c.keyStatus().Hash; got != hash {
+		t.Errorf("the cluster has the hash %s, want %s", got, hash)
+	}
 }
 
 func TestANodeWaitsForItsSourceAndSaysWhy(t *testing.T) {

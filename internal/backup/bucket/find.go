@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -53,13 +54,7 @@ func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 	if err != nil {
 		return Backup{}, err
 	}
-	newest := make(map[string]Entry)
-	for _, e := range entries {
-		newest[e.Folder()] = e
-	}
-	candidates := slices.Collect(maps.Values(newest))
-	sortEntries(candidates)
-	all := b.Describe(ctx, candidates)
+	all := b.newestOfEach(ctx, entries)
 	matching := slices.DeleteFunc(slices.Clone(all), func(one Backup) bool { return !one.Of(cluster) && one.Err == nil })
 	if i := slices.IndexFunc(all, func(one Backup) bool { return one.Folder() == b.FolderOf(cluster) }); i >= 0 {
 		matching = all[i : i+1]
@@ -75,6 +70,30 @@ func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 		return Backup{}, fmt.Errorf("the newest backup, %s: %w", b.Address(matching[0].Key), matching[0].Err)
 	}
 	return matching[0], nil
+}
+
+// newestOfEach returns the newest of each cluster's entries. A cluster writes to a folder of its own, but people copy backups to others.
+func (b *Bucket) newestOfEach(ctx context.Context, entries []Entry) (all []Backup) {
+	byFolder := make(map[string][]Entry)
+	for _, e := range entries {
+		byFolder[e.Folder()] = append(byFolder[e.Folder()], e)
+	}
+	for _, folder := range slices.Sorted(maps.Keys(byFolder)) {
+		in := byFolder[folder]
+		found := b.Describe(ctx, in[len(in)-1:])
+		if found[0].Err == nil && path.Base(folder) != found[0].Header.StorageID {
+			found = b.Describe(ctx, in)
+		}
+		for _, one := range found {
+			i := slices.IndexFunc(all, func(o Backup) bool { return o.Err == nil && o.Header.StorageID == one.Header.StorageID })
+			if i < 0 || one.Err != nil {
+				all = append(all, one)
+			} else if one.Taken.After(all[i].Taken) {
+				all[i] = one
+			}
+		}
+	}
+	return all
 }
 
 // ErrSeveralClusters means that it is not clear whose backup is meant.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"slices"
@@ -172,14 +173,18 @@ func (w *worker) step(ctx context.Context) (err error) {
 	if v := w.verified.Load(); v != nil && v.ClusterID == cluster.ClusterID && v.Lineage == cluster.Lineage {
 		last = *v
 	}
-	switch file := w.cfg.Schedule.NewestFile(cluster.Origin); {
-	case last.taken != 0 && file.Taken.Sub(last.taken) < time.Millisecond: // the precision of names
+	file := w.cfg.Schedule.NewestFile(cluster.Origin)
+	if last.taken != 0 && file.Taken.Sub(last.taken) < time.Millisecond { // the precision of names
 		return nil
-	case file.Taken >= w.since:
-		return w.upload(ctx, cluster, file)
-	default: // it may be from the time of a hold, or of an empty cluster
-		return w.cfg.Schedule.SaveNow(ctx)
 	}
+	// An earlier one may be from the time of a hold, or of an empty cluster.
+	if file.Taken < w.since {
+		if err := w.cfg.Schedule.SaveNow(ctx); err != nil {
+			return err
+		}
+		file = w.cfg.Schedule.NewestFile(cluster.Origin)
+	}
+	return w.upload(ctx, cluster, file)
 }
 
 // survey verifies the newest backup in the store, which an earlier leader has uploaded.
@@ -250,8 +255,10 @@ func (w *worker) upload(ctx context.Context, cluster Cluster, file snapshot.File
 	defer os.Remove(object.Name())
 	defer object.Close()
 	h, err := w.encrypt(object, cluster, file)
+	if errors.Is(err, fs.ErrNotExist) {
+		w.since = w.cfg.Now() // so that the next attempt takes a new snapshot
+	}
 	if err != nil {
-		w.since = w.cfg.Now() // the next attempt takes a new snapshot: this one may be gone, or need a key that was replaced
 		return fmt.Errorf("encrypt %s: %w", file.Path, err)
 	}
 	e := bucket.Entry{Key: w.bucket.KeyOf(cluster.StorageID, w.cfg.Name, file.Taken.Std(), h.Index), Taken: file.Taken.Std(), Index: h.Index}

@@ -3,6 +3,7 @@ package upload_test
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"io"
 	"log/slog"
 	"net/http"
@@ -285,5 +286,42 @@ func TestTheNewestBackupIsNeverGuessed(t *testing.T) {
 		s.store.Put(newest, []byte("damaged"))
 		want("prod", "several clusters")
 		want("ours", "cannot be used")
+	})
+}
+
+// The missing key stands for any lasting failure, such as a disk with room for the snapshot but not for its copy.
+func TestALastingFailureToEncryptIsAProblemAndNoStorm(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		s.world.SealKey, _ = seal.NewStaticKey(rand.Reader)
+		l, fine := s.lead(), 0
+		for range 120 {
+			if time.Sleep(time.Second); l.Failing() == nil {
+				fine++
+			}
+		}
+		if taken := l.schedule.Stats().Taken; taken > 10 || fine > 0 {
+			t.Errorf("in two minutes: %d snapshots, and no problem in %d of 120 samples", taken, fine)
+		}
+	})
+}
+
+func TestTwoClustersInOneFolderAreNotGuessed(t *testing.T) {
+	run(t, func(t *testing.T, s *site) {
+		for i, name := range []string{"prod", "staging"} {
+			var object bytes.Buffer
+			_ = backup.Write(&object, backup.Header{ClusterID: name, ClusterName: name, StorageID: name}, s.world.SealKey, strings.NewReader(""))
+			s.store.Put(s.bucket.KeyOf("copies", name, time.Now().Add(time.Duration(i)*time.Hour), 1), object.Bytes())
+		}
+		b, err := bucket.Open(t.Context(), s.bucket, s.dialer)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close()
+		if got, err := b.Newest(t.Context(), ""); err == nil {
+			t.Errorf("it guessed %s", got.Key)
+		}
+		if _, err := b.Newest(t.Context(), "prod"); err != nil {
+			t.Error(err)
+		}
 	})
 }

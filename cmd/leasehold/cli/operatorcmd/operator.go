@@ -32,7 +32,7 @@ func Command(
 		operatorInitCommand(conn, out, rep), generateRootCommand(conn, out, machine),
 		operatorMembersCommand(conn, out), clockCommand(conn, out, confirm, machine), stepDownCommand(conn, out),
 		sealCommand(conn, out), unsealCommand(conn, out, in), keyStatusCommand(conn, out),
-		gossipCommand(conn, out, in), sealKeyCommand(conn, out), raft)
+		gossipCommand(conn, out, in), sealKeyCommand(conn, out, machine), raft)
 }
 
 // keyFlags are Vault's flags for unseal and recovery keys, which Leasehold does not have.

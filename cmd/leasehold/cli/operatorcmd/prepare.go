@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 var fullHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
@@ -64,18 +65,28 @@ the newest backup in the bucket of -config.`,
 		} else if output != "" {
 			node.Keys.WrappedFile = output
 		}
-		file, skipped, err := keystore.Prepare(ctx, node.Keys, key, machine.Dialer)
+		return prepareKeys(ctx, out, node.Keys, machine, key)
+	}
+	return cmd
+}
+
+// prepareKeys stores keys where a node expects them.
+func prepareKeys(ctx context.Context, out *kit.Output, settings keystore.Settings, machine Machine, keys ...*seal.StaticKey) error {
+	for _, key := range keys {
+		file, skipped, err := keystore.Prepare(ctx, settings, key, machine.Dialer)
 		if err != nil {
 			return kit.Local(err, "storing the seal key", "")
 		}
 		if skipped != nil {
 			out.Warn(strings.Split(skipped.Error(), "\n"))
 		}
+		if textfile.OnlyRootReads(file) {
+			out.Warn([]string{"only root can read " + file + ": unless the node runs as root, give it to the node's user with chown"})
+		}
 		fmt.Fprintf(out.Stdout, "Success! The seal key %s is in %s.\n", key.ID(), file)
-		fmt.Fprintln(out.Stderr, "When all nodes have it and run: leasehold operator raft snapshot recover")
-		return nil
 	}
-	return cmd
+	fmt.Fprintln(out.Stderr, "The node reads it when it is started or reloaded.")
+	return nil
 }
 
 // openSealKey returns the key of a snapshot if it has the hash.

@@ -91,7 +91,11 @@ func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at 
 		allowed := seal.Recovery{StorageID: storageID, Snapshot: h.SHA256, Drill: drill, Time: request.Time}
 		request.Proofs = append(request.Proofs, key.ProveRecovery(allowed))
 	}
-	return restoreSnapshot(out, body, size, drill, func(body io.Reader) ([]string, error) { return c.Recover(ctx, body, request) })
+	err = restoreSnapshot(out, body, size, drill, func(body io.Reader) ([]string, error) { return c.Recover(ctx, body, request) })
+	if failure, ok := errors.AsType[*kit.Failure](err); ok && client.CodeOf(failure.Err) != client.Unavailable {
+		failure.Try = `see "If it fails" in docs/site-loss.md. In place of a damaged backup, name an earlier one.`
+	}
+	return err
 }
 
 // awaitCluster returns the storage ID of a cluster whose nodes may just have been started.

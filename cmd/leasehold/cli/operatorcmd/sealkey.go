@@ -15,7 +15,7 @@ import (
 // sealKeyPause is the polling interval while a key change is being finished.
 const sealKeyPause = time.Second
 
-func sealKeyCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
+func sealKeyCommand(conn *kit.Connection, out *kit.Output, machine Machine) *cobra.Command {
 	return kit.NewGroup("seal-key", "Wrap or replace the seal key without downtime",
 		`With sources such as a KMS, "wrap" and "replace" do everything. With key files, replace the seal
 key in steps: generate a key, add it on each node and reload the node, use it, finish, and remove
@@ -27,8 +27,9 @@ the old key on each node. Every step can be repeated. Keys are named by their fi
   leasehold operator seal-key use 4e5f6071
   leasehold operator seal-key finish
   leasehold operator seal-key remove 0a1b2c3d`,
-		sealKeyStatusCommand(conn, out), sealKeyGenerateCommand(out), sealKeyAddCommand(out), sealKeyUseCommand(conn, out),
-		sealKeyFinishCommand(conn, out), sealKeyRemoveCommand(conn, out), sealKeyWrapCommand(conn, out), sealKeyReplaceCommand(conn, out))
+		sealKeyStatusCommand(conn, out), sealKeyGenerateCommand(out), sealKeyAddCommand(out, machine),
+		sealKeyUseCommand(conn, out), sealKeyFinishCommand(conn, out), sealKeyRemoveCommand(conn, out),
+		sealKeyWrapCommand(conn, out), sealKeyReplaceCommand(conn, out))
 }
 
 func sealKeyStatusCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
@@ -167,7 +168,7 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 		switch {
 		case !m.Answered:
 			needs = "does not respond"
-		case !m.Cleared:
+		case !m.Cleared && s.State != "finished": // a newer member has never had it
 			needs = "yes"
 		}
 		rows = append(rows, []string{m.NodeID, strings.Join(m.Keys, ", "), needs})

@@ -1,6 +1,7 @@
 package operatorcmd
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -65,17 +66,18 @@ func createKeyFile(out *kit.Output, file, text string) error {
 	return nil
 }
 
-func sealKeyAddCommand(out *kit.Output) *cobra.Command {
-	var file string
+func sealKeyAddCommand(out *kit.Output, machine Machine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add FILE",
 		Short: "Add a key to the seal key file of this machine",
 		Long: `Adds the keys of FILE to a node's seal key file, unless they are already in it. The file keeps its
-other keys, its owner and its mode. The node reads it at the next reload (SIGHUP) or start.`,
+other keys, its owner and its mode. The node reads it at the next reload (SIGHUP) or start. If the
+node has sources and no key file, the keys are wrapped for those.`,
 		Example: `  leasehold operator seal-key add new.key`,
 	}
-	cmd.Flags().StringVar(&file, "seal-key-file", defaultSealKey, "seal key file to change")
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
+	flags := newNodeFlags(cmd, machine)
+	cmd.Flags().StringVar(&flags.keyFile, "seal-key-file", defaultSealKey, "seal key file to change")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		from, err := kit.OneArg("which file has the new key?").First(args)
 		if err != nil {
 			return err
@@ -86,6 +88,17 @@ other keys, its owner and its mode. The node reads it at the next reload (SIGHUP
 		added, err := readSealKeys(from)
 		if err != nil {
 			return err
+		}
+		file := flags.keyFile
+		if !flags.given("seal-key-file") {
+			switch node, err := flags.node(); {
+			case err != nil && flags.given("config"):
+				return err
+			case err == nil && node.Keys.KeyFile == "" && node.Keys.Sources.Unattended():
+				return prepareKeys(cmd.Context(), out, node.Keys, machine, added...)
+			case flags.given("config"):
+				file = cmp.Or(node.Keys.KeyFile, file)
+			}
 		}
 		keys, err := readSealKeys(file)
 		if err != nil {

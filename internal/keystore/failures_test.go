@@ -1,0 +1,98 @@
+package keystore_test
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/leasehold/leasehold/internal/keysource"
+)
+
+func TestABackupAfterARestartHasTheCopiesOnTheDisk(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		var hangs atomic.Bool
+		offline, _ := age.GenerateX25519Identity()
+		m := c.members[0]
+		m.settings.Sources = keysource.Config{Recipients: []string{offline.Recipient().String()},
+			KMS: c.kms.Config(c.dialer.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				for hangs.Load() && t.Context().Err() == nil {
+					time.Sleep(time.Second)
+				}
+				c.kms.ServeHTTP(w, r)
+			})))}
+		_, err := m.WrapEverywhere(t.Context())
+		must(t, err)
+		hangs.Store(true)
+		must(t, m.start(t.Context()))
+		m.runChecks()
+		time.Sleep(25 * time.Second)
+		if got := m.Wrapped(c.inUse).Sources(); len(got) != 2 {
+			t.Errorf("25 s after the start a backup gets the copies %q, although the disk has 2", got)
+		}
+		hangs.Store(false)
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestAnOldKeyThatWasNotOpenedIsForgottenToo(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		c.mustWrapFor(keysource.Config{KMS: c.all.KMS})
+		m := c.members[0]
+		made, err := m.NewKey(t.Context())
+		must(t, err)
+		c.inUse = made
+		var calls atomic.Int32
+		m.settings.Sources.KMS = c.kms.Config(c.dialer.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if calls.Add(1) == 1 { // one failure, at a restart during the change
+				w.WriteHeader(http.StatusBadRequest)
+				return
+			}
+			c.kms.ServeHTTP(w, r)
+		})))
+		must(t, m.start(t.Context()))
+		c.finished = true
+		must(t, m.ForgetReplaced(t.Context()))
+		c.wantStored(1, made)
+	})
+}
+
+func TestATransitErrorDoesNotRepeatTheKey(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		echo := c.transit.Config(c.dialer.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			w.WriteHeader(http.StatusBadRequest)
+			_ = json.NewEncoder(w).Encode(map[string][]string{"errors": {"rejected: " + string(body)}})
+		})))
+		_, err := c.wrapFor(keysource.Config{Transit: echo})
+		sent := base64.StdEncoding.EncodeToString([]byte(c.key.Encode().Reveal() + "\n"))
+		if err == nil || strings.Contains(err.Error(), sent) {
+			t.Errorf("the error has the key: %.200v", err)
+		}
+	})
+}
+
+func TestExchangingACommandsKeyWarns(t *testing.T) {
+	dir := t.TempDir()
+	script := filepath.Join(dir, "hsm")
+	const text = "if [ $1 = wrap ]; then echo $2; base64; else read k; [ $k = $2 ] && base64 -d; fi\n"
+	must(t, os.WriteFile(script, []byte(text), 0o600))
+	run(t, func(t *testing.T, c *cluster) {
+		with := func(key string) keysource.Config {
+			wrap, unwrap := []string{"sh", script, "wrap", key}, []string{"sh", script, "unwrap", key}
+			return keysource.Config{Command: keysource.Command{Wrap: wrap, Unwrap: unwrap}}
+		}
+		c.mustWrapFor(with("leaked"))
+		if warnings, err := c.wrapFor(with("new")); err != nil || !strings.Contains(warnings, "still opens earlier backups") {
+			t.Errorf("got %q, %v", warnings, err)
+		}
+	})
+}
