@@ -142,11 +142,17 @@ func (s *Store) NewKey(ctx context.Context) (fingerprint string, err error) {
 	return key.ID(), nil
 }
 
+// pendingKey is a key that NewKey has made, but could not give to all members.
+type pendingKey struct {
+	key      *seal.StaticKey
+	replaces string
+}
+
 // nextKey returns the key of an attempt that has failed, so that attempts do not pile up keys on some members, or else a new one.
 func (s *Store) nextKey() (*seal.StaticKey, error) {
 	keys := s.Keys()
-	if key := s.pending.Load(); key != nil {
-		return key, nil
+	if p := s.pending.Load(); p != nil && p.replaces == s.keyInUse() {
+		return p.key, nil
 	}
 	for {
 		key, err := seal.NewStaticKey(rand.Reader)
@@ -154,7 +160,7 @@ func (s *Store) nextKey() (*seal.StaticKey, error) {
 			return nil, lease.AsError(err)
 		}
 		if keys.Find(key.ID()) == nil {
-			s.pending.Store(key)
+			s.pending.Store(&pendingKey{key, s.keyInUse()})
 			return key, nil
 		}
 	}

@@ -71,9 +71,9 @@ type Store struct {
 
 	exchanged sync.Map // names of the sources whose copies were replaced since the last stepWrap, because they did not open
 
-	successors map[string]string              // the key that each adopted one is to replace; for the holder of turn
-	created    string                         // the key that this node made up in Start
-	pending    atomic.Pointer[seal.StaticKey] // made by NewKey, which has not returned it, so it was never in use
+	successors map[string]string // the key that each adopted one is to replace; for the holder of turn
+	created    string            // the key that this node made up in Start
+	pending    atomic.Pointer[pendingKey]
 }
 
 // state is never changed once it is published.
