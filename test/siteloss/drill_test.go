@@ -21,6 +21,8 @@ const (
 	shortLeases = 2_000 // they and the logins are renewed all the time, and have expired in the backup when the hold is released
 	shortTTL    = 30 * time.Second
 	batchSize   = 1_000
+
+	intentDeadline = 5 * time.Second
 )
 
 // TestSiteLossDrill deletes the data of all three nodes under load, and recovers them from the bucket. It logs the times.
@@ -35,7 +37,7 @@ type login struct{ lease, user, password string }
 
 func drill(t *testing.T, kmsGone bool) {
 	database, c := dbtest.StartPostgres(t), newOutside(t).machines(3)
-	c.every, c.env = "10s", nil
+	c.every, c.env = "10s", []string{"LEASEHOLD_INTENT_DEADLINE=" + intentDeadline.String()}
 	c.configure(c.kmsBlock, c.ageBlock)
 	c.start(c.nodes...)
 	c.initialize()
@@ -82,8 +84,10 @@ func drill(t *testing.T, kmsGone bool) {
 	early += len(long) - countOK(t, api, client.BatchLookup, long)
 	found := len(orphans(t, api, database))
 	c.succeeds("lease", "reconcile", "-fix", "db")
-	left := orphans(t, api, database)
 	countOK(t, api, client.BatchRenew, short)
+	time.Sleep(intentDeadline + time.Second) // PostgreSQL does not say how old a login is
+	c.succeeds("lease", "reconcile", "-fix", "db")
+	left := orphans(t, api, database)
 	for _, l := range logins {
 		if session, err := database.Login(t.Context(), l.user, l.password); err != nil {
 			early++

@@ -2,6 +2,7 @@
 package bucket
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -131,7 +132,11 @@ func (b *Bucket) Header(ctx context.Context, e Entry) (*backup.Object, error) {
 		return nil, b.failed("read", e.Key, err)
 	}
 	defer out.Body.Close()
-	return backup.Read(out.Body)
+	start, err := io.ReadAll(io.LimitReader(out.Body, backup.MaxHeader)) // all of it, so that the connection can be used again
+	if err != nil {
+		return nil, b.failed("read", e.Key, err)
+	}
+	return backup.Read(bytes.NewReader(start))
 }
 
 // Delete removes an object.
