@@ -36,7 +36,8 @@ func (k kmsCipher) connect(ctx context.Context) (client *kms.Client, done func()
 	if err != nil {
 		return nil, nil, err
 	}
-	return kms.NewFromConfig(conf, func(o *kms.Options) { o.BaseEndpoint = k.BaseEndpoint(o.BaseEndpoint) }), done, nil
+	// The key must not go to an endpoint from the environment, which is usually that of the store with the backups.
+	return kms.NewFromConfig(conf, func(o *kms.Options) { o.BaseEndpoint = k.BaseEndpoint(nil) }), done, nil
 }
 
 // encrypt returns the key's full ARN, because an alias can move.

@@ -149,6 +149,8 @@ func (s *Store) workingCopy(ctx context.Context, source keysource.Source, key *s
 	if broken != nil {
 		s.cfg.Log.Warn("the seal key was wrapped again, because a source did not open its copy: it may not open earlier backups either",
 			"source", source.Name, "err", broken)
+	}
+	if broken != nil || made.KeyID != present.Copies[i].KeyID {
 		s.exchanged.Store(source.Name, true)
 	}
 	return made, nil

@@ -61,7 +61,7 @@ func (s *Store) WrapEverywhere(ctx context.Context) (warnings []string, err erro
 	var removed, unprotected []string
 	for _, r := range reports {
 		for _, name := range r.Exchanged {
-			text := name + " did not open its former copy: its former key still opens earlier backups, until the seal key is replaced"
+			text := name + " has another key than before: the former one still opens earlier backups, until the seal key is replaced"
 			if !slices.Contains(warnings, text) {
 				warnings = append(warnings, text)
 			}

@@ -96,3 +96,41 @@ func TestExchangingACommandsKeyWarns(t *testing.T) {
 		}
 	})
 }
+
+// The network is in memory, and has no other server.
+func TestTheSealKeyIsNotSentToTheEndpointOfTheBucket(t *testing.T) {
+	none := filepath.Join(t.TempDir(), "none")
+	for name, value := range map[string]string{"AWS_ACCESS_KEY_ID": "AKIDBACKUP", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_PROFILE": "",
+		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": none, "AWS_SHARED_CREDENTIALS_FILE": none, "AWS_CA_BUNDLE": ""} {
+		t.Setenv(name, value)
+	}
+	run(t, func(t *testing.T, c *cluster) {
+		var got atomic.Bool
+		sent := base64.StdEncoding.EncodeToString([]byte(c.key.Encode().Reveal() + "\n"))
+		store := c.dialer.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), sent) {
+				got.Store(true)
+			}
+			w.WriteHeader(http.StatusBadRequest)
+		}))
+		t.Setenv("AWS_ENDPOINT_URL", store)
+		_, err := c.wrapFor(keysource.Config{KMS: keysource.KMS{KeyID: "alias/leasehold"}})
+		if got.Load() {
+			t.Errorf("the plain seal key was sent to %s, which the settings do not name; wrap says: %.150v", store, err)
+		}
+	})
+}
+
+func TestAMovedAliasWarnsOfTheFormerKey(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		kms := keysource.Config{KMS: c.all.KMS}
+		c.mustWrapFor(kms)
+		before := c.members[0].Wrapped(c.inUse).Copies[0].KeyID
+		c.kms.MoveAlias()
+		warnings, err := c.wrapFor(kms)
+		must(t, err)
+		if after := c.members[0].Wrapped(c.inUse).Copies[0].KeyID; after != before && !strings.Contains(warnings, "earlier backups") {
+			t.Errorf("%s gave way to %s, with the warnings %q", before, after, warnings)
+		}
+	})
+}

@@ -47,6 +47,9 @@ func ReadFile(path string) ([]seal.WrappedKey, error) {
 
 // load adds what is in the file, which an operator may have changed, to the copies in memory. The file decides the order.
 func (st *state) load() error {
+	if st.WrappedFile == "" {
+		return nil
+	}
 	stored, err := ReadFile(st.WrappedFile)
 	for _, known := range st.wrapped {
 		i := slices.IndexFunc(stored, func(w seal.WrappedKey) bool { return w.Fingerprint == known.Fingerprint })

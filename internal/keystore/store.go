@@ -26,7 +26,7 @@ import (
 // Settings are those of a node's configuration.
 type Settings struct {
 	KeyFile     string // "": none
-	WrappedFile string
+	WrappedFile string // "": none, for a node that stores nothing
 	Sources     keysource.Config
 }
 
@@ -69,7 +69,7 @@ type Store struct {
 	wake  chan struct{} // asks for a check
 	state atomic.Pointer[state]
 
-	exchanged sync.Map // names of the sources whose copies were replaced since the last stepWrap, because they did not open
+	exchanged sync.Map // names of the sources that have got another key since the last stepWrap
 
 	successors map[string]string // the key that each adopted one is to replace; for the holder of turn
 	created    string            // the key that this node made up in Start

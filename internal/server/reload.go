@@ -23,7 +23,7 @@ func (r *Reloader) Run(ctx context.Context) { r.node.certs.watch(ctx, r.node.log
 func (r *Reloader) Reload(ctx context.Context, settingsErr error) {
 	n := r.node
 	n.problems.Report(health.ReloadFailed, "settings", settingsErr)
-	n.ReloadKeys(ctx)
+	defer n.ReloadKeys(ctx) // last, because it may have to wait for a source
 	if err := n.audit.Reopen(); err != nil {
 		n.log.Error("an audit device could not be reopened", "err", err)
 	} else if n.audit.Enabled() {

@@ -30,7 +30,11 @@ const wrappedKeysName = "seal-keys.json"
 
 // KeySettings returns the settings of a node's seal keys.
 func KeySettings(c config.Config) keystore.Settings {
-	return keystore.Settings{KeyFile: c.Seal.KeyFile, WrappedFile: filepath.Join(c.Storage.Path, wrappedKeysName), Sources: c.Seal.Config}
+	settings := keystore.Settings{KeyFile: c.Seal.KeyFile, Sources: c.Seal.Config}
+	if dir := c.DataDir(); dir != "" {
+		settings.WrappedFile = filepath.Join(dir, wrappedKeysName)
+	}
+	return settings
 }
 
 func (n *Node) newKeyStore() *keystore.Store {
