@@ -89,6 +89,10 @@ type call struct {
 	waits bool
 	// forwarded means that another node answered the request.
 	forwarded bool
+	// held means that it has waited for a leader.
+	held bool
+	// arrived becomes replica.Attempt.Since once the call was held or its leader has changed.
+	arrived uint64
 	// streamBegan is when a stream without an end began; zero for all other responses, whose duration is measured.
 	streamBegan time.Time
 

@@ -42,7 +42,6 @@ type continuation struct {
 
 	// Only on the node that the client reached:
 	route        *route // of the first attempt
-	began        uint64 // becomes since when the term changes
 	followed     *fsm.FollowedCall
 	refusedSince time.Time // when the leader of term first refused an attempt; zero if it has not
 }
@@ -89,23 +88,28 @@ func (f *finisher) aim(c *call, term uint64) (err error) {
 		return nil
 	}
 	if c.continuation == nil && f.finishes(c) {
-		c.continuation, err = f.follow(c)
+		c.continuation, err = f.follow(c.route)
 	}
-	if k := c.continuation; k != nil && k.term != term {
-		if k.term != 0 {
-			k.since = k.began
-		}
+	k := c.continuation
+	if k != nil && (c.held || k.term != 0 && k.term != term) {
+		k.since = c.arrived
+	}
+	if k != nil && k.term != term {
 		k.term, k.refusedSince = term, time.Time{}
 	}
 	return err
 }
 
-func (f *finisher) follow(c *call) (_ *continuation, err error) {
-	k := &continuation{route: c.route}
-	if c.r.Header[headerIdempotency] != nil {
-		f.state.Read(func(v *fsm.View) { k.began = v.Seq() + 1 })
+// noteArrival records where the log was when a client's call with a key first needed the leader.
+func (f *finisher) noteArrival(c *call) {
+	if c.arrived == 0 && !c.fromPeer && c.r.Header[headerIdempotency] != nil {
+		f.state.Read(func(v *fsm.View) { c.arrived = v.Seq() + 1 })
 	}
-	if c.route.finish == finishedWithToken {
+}
+
+func (f *finisher) follow(row *route) (_ *continuation, err error) {
+	k := &continuation{route: row}
+	if row.finish == finishedWithToken {
 		if k.bearer, err = f.core.Tokens.NewBearer(); err != nil {
 			return nil, err
 		}

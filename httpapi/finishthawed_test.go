@@ -82,3 +82,17 @@ func TestS25_AThawedProposerKeepsThePasswordOfARepeat(t *testing.T) {
 		})
 	}
 }
+
+// A keyed call reaches a node just after the leader was lost, and is held there. Its client gives up (unseen, as behind a balancer),
+// repeats the key at the next leader and gets a password. Then the first node learns of the new leader.
+func TestS25_AHeldCallKeepsThePasswordOfARepeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailover(t, "n2", "n2")
+		key := header("Idempotency-Key", "k")
+		f.nodes["n1"].change(func(n *node) { n.leader, n.ready = "", false })
+		first := later(func() reply { return f.root("GET", "db/creds/r", "", key) })
+		time.Sleep(time.Second)
+		thaw := f.replaceUnnoticed()
+		wantSecretKept(t, f, f.Fake, f.ask("GET", "db/creds/r", "root", "", key), thaw, first)
+	})
+}

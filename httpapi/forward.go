@@ -176,6 +176,7 @@ func (f *forwarder) toLeader(c *call) error {
 		}
 		return nil
 	}
+	f.finish.noteArrival(c)
 	if err := f.reachLeader(c); err != nil {
 		return err
 	}
@@ -193,8 +194,7 @@ func (f *forwarder) reachLeader(c *call) error {
 		c.w.Header()[headerNotLeader] = valueRetry
 		return &lease.Error{Code: lease.Unavailable, Message: "this node does not lead: nothing was done, try again"}
 	}
-	begin := f.now()
-	for {
+	for begin := f.now(); ; c.held = true {
 		changed := f.node.LeaderChanged()
 		switch leader := f.node.LeaderID(); {
 		case f.leads(c):

@@ -17,7 +17,7 @@ type Attempt struct {
 	Call, Term uint64
 	Bearer     string            // the secret for a token that the call creates; the same in all attempts
 	Earlier    *fsm.CallProgress // of the earlier attempts; nil if they did nothing
-	// Since is the first sequence number after the arrival of a call with an Idempotency-Key, once the leader has changed; otherwise 0.
+	// Since is the first sequence number after the arrival of a call with an Idempotency-Key, once a failover has delayed it; else 0.
 	Since uint64
 
 	own         Context
