@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
+
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -129,6 +131,13 @@ func TestANewClusterWithSourcesAndADrill(t *testing.T) {
 	file := filepath.Join(o.dir, "backup.snap")
 	c.succeeds(snapshot("save", file)...)
 	wantIn(t, c.succeeds(snapshot("inspect", file)...), "awskms alias/leasehold")
+
+	wrong, err := age.GenerateX25519Identity()
+	must(t, err)
+	wrongFile := filepath.Join(o.dir, "wrong.key")
+	must(t, os.WriteFile(wrongFile, []byte(wrong.String()), 0o600))
+	c.fails("is not the secret key", // although KMS works
+		snapshot("prepare", file, "-config="+c.nodes[0].config(), "-hash="+c.keyStatus().Hash, "-identity="+wrongFile)...)
 
 	drill := o.machines(1)
 	drill.configure(block(`seal "static"`, "key_file", filepath.Join(o.dir, "drill.key")))

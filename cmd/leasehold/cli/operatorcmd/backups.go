@@ -202,7 +202,7 @@ func printBackups(out *kit.Output, listed []listedBackup) error {
 		leases := kit.Thousands(b.Leases)
 		if b.Error != "" {
 			leases = ""
-			out.Warn([]string{b.Address + ": " + b.Error})
+			fmt.Fprintln(out.Stderr, "Warning: "+charset.Escape(b.Address+": "+b.Error))
 		}
 		rows = append(rows, []string{kit.FormatTime(b.Time), b.ClusterName, b.StorageID, leases, kit.FormatSize(b.Size), b.SealKey, b.Address})
 	}

@@ -36,7 +36,7 @@ the newest backup in the bucket of -config.`,
 	}
 	flags := newBackupFlags(cmd, machine)
 	cmd.Flags().StringVar(&hash, "hash", "", `hash of the seal key, as "operator seal-key status" showed it; required`)
-	cmd.Flags().StringVar(&identity, "identity", "", "file with the secret age key, if no source in -config can open the backup")
+	cmd.Flags().StringVar(&identity, "identity", "", "file with the secret age key, with which the backup is opened in place of the sources")
 	cmd.Flags().StringVar(&output, "output", "", "file to write in place of the node's own, for another machine")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
@@ -78,10 +78,10 @@ func prepareKeys(ctx context.Context, out *kit.Output, settings keystore.Setting
 			return kit.Local(err, "storing the seal key", "")
 		}
 		if skipped != nil {
-			out.Warn(strings.Split(skipped.Error(), "\n"))
+			fmt.Fprintln(out.Stderr, "Warning: "+charset.Escape(strings.ReplaceAll(skipped.Error(), "\n", "; ")))
 		}
 		if textfile.OnlyRootReads(file) {
-			out.Warn([]string{"only root can read " + file + ": unless the node runs as root, give it to the node's user with chown"})
+			fmt.Fprintf(out.Stderr, "Warning: only root can read %s. Unless the node runs as root, give it to the node's user.\n", file)
 		}
 		fmt.Fprintf(out.Stdout, "Success! The seal key %s is in %s.\n", key.ID(), file)
 	}
@@ -98,7 +98,7 @@ func openSealKey(ctx context.Context, out *kit.Output, at location, sources []ke
 		if err != nil {
 			return nil, kit.Local(err, "reading -identity", "")
 		}
-		sources = append(sources, offline)
+		sources = []keysource.Source{offline} // alone, or a drill would pass with a wrong key
 	}
 	h, object, err := at.describe()
 	switch {
@@ -116,6 +116,8 @@ func openSealKey(ctx context.Context, out *kit.Output, at location, sources []ke
 	if errors.Is(err, keysource.ErrOtherKey) {
 		return nil, kit.Local(fmt.Errorf("the key in %s does not have this hash", at.name), doing,
 			"check the hash. If it is right, the backup is forged: choose another one.")
+	} else if err != nil && identity != "" {
+		return nil, kit.Local(err, doing, `"leasehold operator raft snapshot inspect" shows for which offline keys a backup is wrapped.`)
 	} else if err != nil {
 		return nil, kit.Local(err, doing, "another source in -config, or -identity with the offline key.")
 	}

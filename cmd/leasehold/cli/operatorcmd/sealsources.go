@@ -56,8 +56,10 @@ run it again: it continues a change that is not finished.`,
 			return kit.Failed(err, "replacing the seal key")
 		}
 		out.Warn(found.Warnings)
-		fmt.Fprintf(out.Stderr, "The seal key now has the hash %s.\n%s Earlier backups need the earlier hash.\n", found.Data.Hash, keepHash)
+		fmt.Fprintf(out.Stderr, "The seal key now has the hash %s.\n%s\n", found.Data.Hash, keepHash)
+		fmt.Fprintln(out.Stderr, "Earlier backups need the earlier hash or, if they are from before the key was wrapped, the key file.")
 		if err := finishSealKey(cmd.Context(), c, out, true); err != nil {
+			fmt.Fprintln(out.Stderr, `The new key is in use. To complete the change: leasehold operator seal-key finish`)
 			return err
 		}
 		fmt.Fprintln(out.Stderr, "\nRestart the nodes one at a time, so that each rewrites the file of its log.")
