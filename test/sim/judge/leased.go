@@ -131,6 +131,7 @@ func (j *judge) explainDeath(m *Mount, c *Credential, node string, t, end Time) 
 	if j.excused(f,
 		clockSkew.when(!lost && died >= end-skew),
 		lostLease.when(j.mayBeForgotten(c, t) && (lost || j.orphaned(m, c, died))),
+		lostLease.when(!lost && !replaced && j.savedDuring(c.Issue, t) && j.releasedSince(c.Issue.Sent, died, anyRestore)), // as an intent
 		lostRepeat.when(replaced && j.savedDuring(c.Issue, t)),
 		lostRenewal.when(j.renewalLost(c, died)),
 		lostRevocation.when(!lost && c.hadExpired(died) && len(j.restored(died, Never)) > 0),
@@ -173,6 +174,8 @@ func (j *judge) endIn(snapshot Call, c *Credential) Time {
 	}
 	return end
 }
+
+func anyRestore(Restore) bool { return true }
 
 // hadExpired reports whether the last term that was acknowledged before a time was over then. Only a restore lets another one follow.
 func (c *Credential) hadExpired(t Time) bool {
