@@ -75,10 +75,7 @@ func (s *Store) check(ctx context.Context, st *state, fresh bool) {
 	if err := st.load(); err != nil {
 		s.cfg.Log.Warn("the file of the wrapped seal keys is written again", "err", err)
 	}
-	if inUse := s.keyInUse(); st.fromFile && st.keys.Find(inUse) != nil {
-		kept := st.keys
-		st.forget(func(fingerprint string) bool { return kept.Find(fingerprint) == nil })
-	}
+	s.followKeyFile(ctx, st)
 	proved := s.wrapAll(ctx, st, fresh)
 	if ctx.Err() != nil { // the node may be stopping, and its successor may have the file
 		st.restart = ctx.Err()
@@ -100,6 +97,18 @@ func (s *Store) check(ctx context.Context, st *state, fresh bool) {
 		st.restart = st.sourceFailure()
 	default:
 		st.restart = cmp.Or(fileErr, fmt.Errorf("%s lacks the key in use", st.KeyFile))
+	}
+}
+
+// followKeyFile forgets the copies of keys that were removed from the key file, once the cluster has confirmed that it needs none of
+// them. The node's own state is not enough: it may be replaying its log, and the key file may be outdated.
+func (s *Store) followKeyFile(ctx context.Context, st *state) {
+	inFile := st.keys
+	if !st.fromFile || !slices.ContainsFunc(st.wrapped, func(w seal.WrappedKey) bool { return inFile.Find(w.Fingerprint) == nil }) {
+		return
+	}
+	if inUse, err := s.node.FinishedKey(ctx); err == nil && inFile.Find(inUse) != nil {
+		st.forget(func(fingerprint string) bool { return inFile.Find(fingerprint) == nil && s.successors[fingerprint] != inUse })
 	}
 }
 

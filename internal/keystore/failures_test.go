@@ -1,6 +1,8 @@
 package keystore_test
 
 import (
+	"context"
+	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
 	"io"
@@ -15,6 +17,8 @@ import (
 	"filippo.io/age"
 
 	"github.com/leasehold/leasehold/internal/keysource"
+	"github.com/leasehold/leasehold/internal/keystore"
+	"github.com/leasehold/leasehold/internal/seal"
 )
 
 func TestABackupAfterARestartHasTheCopiesOnTheDisk(t *testing.T) {
@@ -132,5 +136,72 @@ func TestAMovedAliasWarnsOfTheFormerKey(t *testing.T) {
 		if after := c.members[0].Wrapped(c.inUse).Copies[0].KeyID; after != before && !strings.Contains(warnings, "earlier backups") {
 			t.Errorf("%s gave way to %s, with the warnings %q", before, after, warnings)
 		}
+	})
+}
+
+// The settings still name the key file, which is missing during "replace" and is back (configuration management) at a restart.
+func TestAnOldKeyFileDoesNotEraseTheNewKeyDuringReplay(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		old := c.inUse
+		for _, m := range c.members {
+			m.settings.Sources = c.all
+		}
+		_, err := c.members[0].WrapEverywhere(t.Context())
+		must(t, err)
+		for _, m := range c.members {
+			must(t, os.Remove(m.settings.KeyFile))
+		}
+		made, err := c.members[0].NewKey(t.Context())
+		must(t, err)
+		c.wantStored(2, old, made)
+		// "use" is committed. All restart; their state shows the old key until the log is replayed.
+		for _, m := range c.members {
+			must(t, os.WriteFile(m.settings.KeyFile, []byte(c.key.Encode().Reveal()), 0o600))
+			must(t, m.start(t.Context()))
+			m.runChecks()
+		}
+		time.Sleep(time.Second)
+		c.locked(func() { c.inUse = made })
+		if err := c.members[0].Obtain(t.Context()); err != nil {
+			t.Errorf("the key in use is on no disk: %v", err)
+		}
+	})
+}
+
+// The member names the same KMS key in another way than the others.
+func TestAnObtainedKeyIsStoredWithACopy(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		c.mustWrapFor(keysource.Config{KMS: c.all.KMS})
+		m := c.members[2]
+		m.settings.Sources.KMS.KeyID = m.Wrapped(c.inUse).Copies[0].KeyID
+		must(t, os.Remove(m.settings.WrappedFile))
+		must(t, m.start(t.Context()))
+		must(t, m.Obtain(t.Context()))
+		stored, _ := keystore.ReadFile(m.settings.WrappedFile)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := m.start(ctx); err != nil {
+			t.Errorf("with all sources and members up, no start within an hour: %v; the file has %+v", err, stored)
+		}
+	})
+}
+
+func TestAKeyThatLeftTheKeyFileIsForgottenOnceItsChangeIsFinished(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		old, err := seal.NewStaticKey(rand.Reader)
+		must(t, err)
+		for _, keys := range []seal.StaticKeys{{c.key, old}, {c.key}} {
+			for _, m := range c.members {
+				m.settings.Sources = c.all
+				must(t, os.WriteFile(m.settings.KeyFile, []byte(keys.Encode().Reveal()), 0o600))
+			}
+			_, err = c.members[0].WrapEverywhere(t.Context())
+			must(t, err)
+			c.wantStored(2, c.inUse, old.ID())
+		}
+		c.finished = true
+		_, err = c.members[0].WrapEverywhere(t.Context())
+		must(t, err)
+		c.wantStored(2, c.inUse)
 	})
 }

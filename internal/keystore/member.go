@@ -218,7 +218,7 @@ func (s *Store) Obtain(ctx context.Context) error {
 			var key *seal.StaticKey
 			if key, err = keysource.Open(ctx, st.Sources.Sources(s.cfg.Dialer), offer.Key, wanted); err == nil {
 				st.keys = union(st.keys, seal.StaticKeys{key})
-				st.put(st.ownCopies(offer.Key))
+				st.put(offer.Key) // its sources may have other names here
 				st.forget(func(fingerprint string) bool { return fingerprint == s.created })
 				return st.save()
 			}

@@ -56,7 +56,10 @@ func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 	}
 	all := b.newestOfEach(ctx, entries)
 	matching := slices.DeleteFunc(slices.Clone(all), func(one Backup) bool { return !one.Of(cluster) && one.Err == nil })
-	if i := slices.IndexFunc(all, func(one Backup) bool { return one.Folder() == b.FolderOf(cluster) }); i >= 0 {
+	hasStorageID := func(one Backup) bool {
+		return one.Err == nil && one.Header.StorageID == cluster || one.Err != nil && one.Folder() == b.FolderOf(cluster)
+	}
+	if i := slices.IndexFunc(all, hasStorageID); i >= 0 && cluster != "" {
 		matching = all[i : i+1]
 	}
 	switch {
