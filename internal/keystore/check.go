@@ -108,7 +108,9 @@ func (s *Store) followKeyFile(ctx context.Context, st *state) {
 		return
 	}
 	if inUse, err := s.node.FinishedKey(ctx); err == nil && inFile.Find(inUse) != nil {
-		st.forget(func(fingerprint string) bool { return inFile.Find(fingerprint) == nil && s.successors[fingerprint] != inUse })
+		st.forget(func(fingerprint string) bool {
+			return inFile.Find(fingerprint) == nil && s.successors[fingerprint] != inUse
+		})
 	}
 }
 

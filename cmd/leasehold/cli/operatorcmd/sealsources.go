@@ -28,16 +28,19 @@ file on every node, then run this once. It can be repeated.`,
 		if err := printSealKey(out, found); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(found.Data.Members, func(m client.SealKeyMember) bool { return len(m.Sources) > 0 }) {
+		if slices.ContainsFunc(found.Data.Members, hasSources) {
 			fmt.Fprintln(out.Stderr, "\n"+keepHash)
 		}
-		if !slices.ContainsFunc(found.Data.Members, func(m client.SealKeyMember) bool { return !m.Wrapped }) {
+		mayNeedFile := func(m client.SealKeyMember) bool { return !m.Wrapped || !slices.Contains(m.Keys, found.Data.Key) }
+		if !slices.ContainsFunc(found.Data.Members, mayNeedFile) {
 			fmt.Fprintln(out.Stderr, "No member reads a key file: delete any that are left on the nodes. Earlier backups still need a copy.")
 		}
 		return nil
 	})
 	return cmd
 }
+
+func hasSources(m client.SealKeyMember) bool { return len(m.Sources) > 0 }
 
 const keepHash = "Keep the hash with the offline key, apart from the backups: a recovery needs it."
 
@@ -70,9 +73,12 @@ run it again: it continues a change that is not finished.`,
 
 // printSources prints nothing for a cluster that has only key files.
 func printSources(out *kit.Output, members []client.SealKeyMember) {
+	if !slices.ContainsFunc(members, hasSources) {
+		return
+	}
 	rows := [][]string{{"Member", "Source", "State"}}
 	for _, m := range members {
-		if !m.Wrapped && len(m.Sources) > 0 {
+		if !m.Wrapped && m.Answered {
 			rows = append(rows, []string{m.NodeID, "key file", "in use"})
 		}
 		for _, source := range m.Sources {
@@ -88,8 +94,6 @@ func printSources(out *kit.Output, members []client.SealKeyMember) {
 			rows = append(rows, []string{m.NodeID, source.Name, state})
 		}
 	}
-	if len(rows) > 1 {
-		fmt.Fprintln(out.Stdout)
-		out.Table(rows)
-	}
+	fmt.Fprintln(out.Stdout)
+	out.Table(rows)
 }
