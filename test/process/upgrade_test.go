@@ -4,7 +4,9 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/internal/feature"
 	"github.com/leasehold/leasehold/test/harness"
 )
@@ -107,6 +110,30 @@ func TestT30_RollingUpgrade(t *testing.T) {
 			upgradeFrom(t, commit)
 		})
 	}
+}
+
+// While the feature level is that of the last release, a rollback must not cost the snapshots that were saved meanwhile.
+func TestTheLastReleaseRestoresASnapshotOfThisBuild(t *testing.T) {
+	text, err := os.ReadFile("../../scripts/upgrade-from")
+	if err != nil {
+		t.Fatal(err)
+	}
+	commits := strings.Fields(string(text))
+	old := oldBinary{root: "../..", commit: commits[len(commits)-1]}.build(t, t.TempDir())
+	c := started(t)(harness.StartBinary(old, 3, takePorts(t)))
+	l := c.startLoad(1)
+	c.roll(l, cmp.Or(os.Getenv("LEASEHOLD_BIN"), filepath.Join(c.Root, "bin/leasehold")), 1)
+	l.end(t)
+	archive := c.must(200, 1, "GET", "sys/storage/raft/snapshot", "").body
+	if info, err := client.ReadSnapshot(strings.NewReader(archive)); err != nil || info.SealKey == nil {
+		t.Fatalf("the snapshot is not one of this build: %+v, %v", info, err)
+	}
+	eventually(t, "a node of the last release restores it", func() bool {
+		c.moveLeadership(3)
+		return c.send(3, "POST", "sys/storage/raft/snapshot", archive, func(r *http.Request) {
+			r.Header.Set("X-Vault-No-Request-Forwarding", "true")
+		}).status == 204
+	})
 }
 
 func upgradeFrom(t *testing.T, commit string) {
