@@ -75,12 +75,14 @@ func (s *Store) check(ctx context.Context, st *state, fresh bool) {
 	if err := st.load(); err != nil {
 		s.cfg.Log.Warn("the file of the wrapped seal keys is written again", "err", err)
 	}
+	loaded := st.wrapped
 	s.followKeyFile(ctx, st)
 	proved := s.wrapAll(ctx, st, fresh)
 	if ctx.Err() != nil { // the node may be stopping, and its successor may have the file
 		st.restart = ctx.Err()
 		return
 	}
+	st.loadAdded(loaded) // the sources may have taken long
 	saveErr := st.save()
 	if saveErr != nil {
 		st.failures["file"] = saveErr

@@ -205,3 +205,46 @@ func TestAKeyThatLeftTheKeyFileIsForgottenOnceItsChangeIsFinished(t *testing.T) 
 		c.wantStored(2, c.inUse)
 	})
 }
+
+func TestACheckDoesNotEraseAPreparedKey(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		var slow atomic.Bool
+		sources := c.all
+		sources.KMS = c.kms.Config(c.dialer.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if slow.CompareAndSwap(true, false) {
+				time.Sleep(10 * time.Second)
+			}
+			c.kms.ServeHTTP(w, r)
+		})))
+		c.mustWrapFor(sources)
+		m := c.members[0]
+		slow.Store(true)
+		m.runChecks()
+		time.Sleep(time.Second)
+		key, _ := seal.NewStaticKey(rand.Reader)
+		_, _, err := keystore.Prepare(t.Context(), m.settings, key, c.dialer)
+		must(t, err)
+		time.Sleep(time.Minute)
+		must(t, m.Reload(t.Context()))
+		if m.Keys().Find(key.ID()) == nil {
+			t.Errorf("prepare succeeded for %s, but after a reload the node has %v", key.ID(), m.Keys().IDs())
+		}
+	})
+}
+
+// The settings name the key file beside the sources. It is deleted, and something puts another key there.
+func TestAStrayKeyFileDoesNotHideTheWrappedKey(t *testing.T) {
+	run(t, func(t *testing.T, c *cluster) {
+		m, file := c.members[0], c.members[0].settings.KeyFile
+		c.mustWrapFor(keysource.Config{KMS: c.all.KMS})
+		other, _ := seal.NewStaticKey(rand.Reader)
+		must(t, os.WriteFile(file, []byte(other.Encode().Reveal()), 0o600))
+		m.settings.KeyFile = file
+		_, err := m.WrapEverywhere(t.Context())
+		must(t, err)
+		must(t, m.RestartFailure())
+		if keys, err := keystore.Load(t.Context(), m.settings, c.dialer); err != nil || keys.Find(c.inUse) == nil {
+			t.Errorf("got %v, %v, want %s", keys.IDs(), err, c.inUse)
+		}
+	})
+}

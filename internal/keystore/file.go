@@ -67,6 +67,15 @@ func (st *state) load() error {
 	return err
 }
 
+// loadAdded takes over the keys that an operator has put into the file since it was loaded.
+func (st *state) loadAdded(loaded []seal.WrappedKey) {
+	stored, _ := ReadFile(st.WrappedFile) // load has reported a damaged file
+	added := slices.DeleteFunc(stored, func(w seal.WrappedKey) bool {
+		return slices.ContainsFunc(slices.Concat(loaded, st.wrapped), func(o seal.WrappedKey) bool { return o.Fingerprint == w.Fingerprint })
+	})
+	st.wrapped = append(added, st.wrapped...)
+}
+
 // save writes the file if it differs.
 func (st *state) save() error {
 	text, _ := json.MarshalIndent(wrappedFile{fileFormat, st.wrapped}, "", "  ") // never fails for this type

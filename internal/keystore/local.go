@@ -20,10 +20,14 @@ func local(settings Settings, dialer dial.Dialer) (*Store, *state) {
 	return New(Config{Settings: settings, Dialer: dialer, Log: slog.New(slog.DiscardHandler)}), &state{Settings: settings}
 }
 
-// Load returns the keys with which a node would start. It tries once, and writes nothing.
+// Load returns the keys of a node's key file, and the wrapped ones that its sources open. It tries once, and writes nothing.
 func Load(ctx context.Context, settings Settings, dialer dial.Dialer) (seal.StaticKeys, error) {
 	s, st := local(settings, dialer)
 	err := s.gather(ctx, st)
+	if err == nil && st.fromFile && settings.Sources.Unattended() { // the key file may be outdated
+		st.KeyFile = ""
+		err = s.gather(ctx, st)
+	}
 	return st.keys, err
 }
 
