@@ -20,6 +20,9 @@ var unseen = map[string]string{
 	"POST /sys/storage/raft/snapshot-drill":         "nothing ends a drill; cmd/leasehold has clusters for it",
 	"POST /sys/storage/raft/hold/extend":            "it would save the leases whose end is awaited here; cmd/leasehold extends some",
 	"POST /sys/storage/raft/clock":                  "there is no outage to confirm; test/process has one",
+	"POST /sys/storage/raft/snapshot-recover":       "it needs an empty cluster; test/siteloss has those",
+	"POST /sys/seal-key/wrap":                       noSources,
+	"POST /sys/seal-key/replace":                    noSources,
 	"POST /sys/seal-key/use":                        noSealKey,
 	"POST /sys/seal-key/finish":                     noSealKey,
 	"POST /sys/storage/raft/gossip-keyring/install": noGossipKey,
@@ -77,3 +80,5 @@ func allSelected() bool {
 	}
 	return true
 }
+
+const noSources = "it needs sources of the seal key; test/siteloss has those"

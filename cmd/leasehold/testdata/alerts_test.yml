@@ -644,7 +644,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "The cluster has no recent backup"
-              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
+              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
   - name: "BackupOld: no schedule, and nothing was ever saved (the clock of the test starts at 0)"
     interval: 5m
     input_series:
@@ -658,7 +658,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "The cluster has no recent backup"
-              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
+              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
   - name: "BackupOld: a client saves one daily, and the node restarts"
     interval: 5m
     input_series:
@@ -674,7 +674,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "The cluster has no recent backup"
-              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
+              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
   - name: "BackupOld: a leader of an earlier release saves them"
     interval: 5m
     input_series:
@@ -710,7 +710,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "The cluster has no recent backup"
-              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader?'
+              description: '"leasehold operator members" shows the last one. Is storage.snapshot_dir set on every node, including the leader? With uploads, only one that was read back from the store counts.'
   - name: "BackupOld: a drill"
     interval: 5m
     input_series:
