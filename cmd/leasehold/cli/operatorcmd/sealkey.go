@@ -151,7 +151,10 @@ func printSealKey(out *kit.Output, found *client.Envelope[client.SealKeyStatus])
 		return out.Value(found.Data)
 	}
 	s := found.Data
-	rows := [][]string{{"Key", "Value"}, {"key in use", s.Key}, {"hash", s.Hash}, {"state", s.State}}
+	rows := [][]string{{"Key", "Value"}, {"key in use", s.Key}, {"state", s.State}}
+	if s.Hash != "" { // an earlier release sends none
+		rows = append(rows, []string{"hash", s.Hash})
+	}
 	if s.Changed != nil {
 		rows = append(rows, []string{"changed", s.Changed.Format(time.RFC3339)},
 			[]string{"resealed", fmt.Sprintf("%d of %d", s.Total-s.Left, s.Total)})
