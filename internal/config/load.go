@@ -5,14 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclparse"
-	"github.com/zclconf/go-cty/cty"
-	"github.com/zclconf/go-cty/cty/convert"
 
 	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/textfile"
@@ -343,85 +339,6 @@ func (l *Loader) set(key, text, from string) {
 	if err := setFromText(&l.Config, key, text); err != nil {
 		l.fault(key, err.Error())
 	}
-}
-
-func wantList(key string) error {
-	example := `["10.0.0.2:8301", "10.0.0.3:8301"]`
-	switch block, _ := SplitKey(key); block {
-	case "seal.command":
-		example = `["/usr/local/bin/program", "argument"]`
-	case "seal.age":
-		example = `["age1..."]`
-	}
-	return errors.New("must be a list of strings, such as " + example)
-}
-
-func setFromValue(c *Config, key string, v cty.Value) error {
-	if v.IsNull() {
-		return nil
-	}
-	s, _ := Find(key)
-	if list, ok := s.Field(c).(*[]string); ok {
-		if !v.CanIterateElements() {
-			return wantList(key)
-		}
-		*list = nil
-		for it := v.ElementIterator(); it.Next(); {
-			_, e := it.Element()
-			if e.IsNull() || e.Type() != cty.String {
-				return wantList(key)
-			}
-			*list = append(*list, e.AsString())
-		}
-		return nil
-	}
-	text, err := convert.Convert(v, cty.String)
-	if err != nil {
-		return errors.New("must be a single value")
-	}
-	return setFromText(c, key, text.AsString())
-}
-
-// setFromText sets a key from its text form in the environment and in flags. Lists are separated by commas; durations
-// are "500ms" or a number of seconds.
-func setFromText(c *Config, key, text string) error {
-	s, ok := Find(key)
-	if !ok {
-		return fmt.Errorf("unknown setting %q", key)
-	}
-	switch p := s.Field(c).(type) {
-	case *string:
-		*p = text
-	case *bool:
-		b, err := strconv.ParseBool(text)
-		if err != nil {
-			return fmt.Errorf("%q is neither true nor false", text)
-		}
-		*p = b
-	case *int:
-		n, err := strconv.Atoi(text)
-		if err != nil {
-			return fmt.Errorf("%q is not a whole number", text)
-		}
-		*p = n
-	case *time.Duration:
-		d, err := time.ParseDuration(text)
-		if seconds, numeric := strconv.ParseInt(text, 10, 32); numeric == nil {
-			d, err = time.Duration(seconds)*time.Second, nil
-		}
-		if err != nil {
-			return fmt.Errorf(`%q is not a duration: write a number with a unit, such as "500ms" or "2s", or a number of seconds`, text)
-		}
-		*p = d
-	case *[]string:
-		*p = nil
-		for _, part := range strings.Split(text, ",") {
-			if part = strings.TrimSpace(part); part != "" {
-				*p = append(*p, part)
-			}
-		}
-	}
-	return nil
 }
 
 func Find(key string) (Setting, bool) {
