@@ -36,7 +36,7 @@ fuzz: ## look for inputs that break a parser, 30 s each; "make test-system" trie
 	scripts/fuzz.sh 30s
 	go test -count=1 ./internal/policy ./backend/all ./backend/backendtest ./backend/engine/kv -rapid.seed=0 -rapid.checks=2000
 
-bench: build ## measure; prints what docs/benchmarks.md records
+bench: build ## measure; prints what docs/internals/benchmarks.md records
 	scripts/bench.sh
 
 generate: ## rebuild generated code

@@ -368,7 +368,7 @@ func forbid(t *testing.T, pattern *regexp.Regexp, dirs ...string) {
 }
 
 // TestPinnedVersions: newer releases of the raft family do not build together with the newest
-// raft-boltdb; see docs/decisions/0001-versions.md.
+// raft-boltdb; see docs/internals/decisions/0001-versions.md.
 func TestPinnedVersions(t *testing.T) {
 	want := map[string]string{
 		"github.com/hashicorp/raft":           "v1.7.3",

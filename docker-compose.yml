@@ -1,8 +1,8 @@
 # Three nodes, with their APIs on the ports 8210, 8220 and 8230 of this host. "docker-compose up" builds the image if there is none,
-# creates the keys in .compose, starts the nodes and prints how to connect. See docs/compose.md.
+# creates the keys in .compose, starts the nodes and prints how to connect. See docs/start/compose.md.
 #
 # Variables, in the environment or in .env: N1_PORT to N5_PORT publish other ports; GO_IMAGE is the image that compiles.
-# Profiles: "extra" has nodes 4 and 5 (docs/membership.md), "database" a PostgreSQL to lease logins of (docs/database.md).
+# Profiles: "extra" has nodes 4 and 5 (docs/operate/members.md), "database" a PostgreSQL to lease logins of (docs/engines/database.md).
 #
 # Clients and nodes use TLS. Each node has its own certificate in .compose/n<i>, signed by .compose/ca.pem. No node gets the CA's key.
 

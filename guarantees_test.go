@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// TestGuaranteesHaveTheirKey: every number of a guarantee that the code cites has a row in docs/guarantees.md, and every test
+// TestGuaranteesHaveTheirKey: every number of a guarantee that the code cites has a row in docs/internals/guarantees.md, and every test
 // that a row names exists.
 func TestGuaranteesHaveTheirKey(t *testing.T) {
-	page, err := os.ReadFile("docs/guarantees.md")
+	page, err := os.ReadFile("docs/internals/guarantees.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestGuaranteesHaveTheirKey(t *testing.T) {
 		}
 		for _, n := range number.FindAllString(strings.Join(cites, " "), -1) {
 			if !rows[n] {
-				t.Errorf("%s cites %s, which docs/guarantees.md does not explain", path, n)
+				t.Errorf("%s cites %s, which docs/internals/guarantees.md does not explain", path, n)
 			}
 		}
 		return err
@@ -53,7 +53,7 @@ func TestGuaranteesHaveTheirKey(t *testing.T) {
 	}
 	for _, m := range named {
 		if !tests[string(m[1])] {
-			t.Errorf("docs/guarantees.md names %s, which is not there", m[1])
+			t.Errorf("docs/internals/guarantees.md names %s, which is not there", m[1])
 		}
 	}
 }

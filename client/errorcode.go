@@ -7,7 +7,7 @@ const ErrorCodeHeader = "X-Leasehold-Error-Code"
 // and Vault, OpenBao and older nodes send none at all. Later versions may add codes.
 type ErrorCode string
 
-// The error codes. docs/errors.md says what each means.
+// The error codes. docs/reference/errors.md says what each means.
 const (
 	CodeLeaseNotFound      ErrorCode = "lease_not_found"
 	CodeLeaseExpired       ErrorCode = "lease_expired"

@@ -38,7 +38,7 @@ type LockConfig struct {
 // concurrent use; each acquisition needs a slot of its own, also within one process.
 //
 // Nothing stops a holder that was paused from going on after its deadline, unless the resource checks the fencing token.
-// docs/locks.md shows how.
+// docs/use/locks.md shows how.
 type Semaphore struct {
 	c      *Client
 	path   string

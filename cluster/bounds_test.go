@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 )
 
-// These tests assert the times in docs/guarantees.md, with the timeouts of production. Raft draws its timeouts at random, so each
+// These tests assert the times in docs/internals/guarantees.md, with the timeouts of production. Raft draws its timeouts at random, so each
 // fault is played on many clusters.
 
 // leaderFault is a fault of the leader of a cluster.

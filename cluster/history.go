@@ -24,7 +24,7 @@ import (
 
 // errDiverged is the reason why a node stops that has committed entries which the cluster lacks.
 var errDiverged = errors.New("the cluster has lost what this node had applied: nothing was deleted here. " +
-	"Read \"When history went back\" in docs/recovery.md, and choose which copy to keep")
+	"Read \"When history went back\" in docs/operate/lost-majority.md, and choose which copy to keep")
 
 // entryID identifies an entry, even among those of two histories.
 type entryID struct {

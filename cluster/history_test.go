@@ -253,7 +253,7 @@ func TestAStartingNodeGetsAllLeaderships(t *testing.T) {
 	})
 }
 
-// TestS1_ALossThatNoRunningNodeCanKnow is the limit that docs/reliability.md states. The only node that can say how far a disk was
+// TestS1_ALossThatNoRunningNodeCanKnow is the limit that docs/internals/reliability.md states. The only node that can say how far a disk was
 // has been down since before the image was made. So the two go on without an acknowledged write. The node that has the write keeps
 // it, and stops when it returns.
 func TestS1_ALossThatNoRunningNodeCanKnow(t *testing.T) {

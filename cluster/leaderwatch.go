@@ -109,6 +109,6 @@ func (w *leaderWatch) logNoLeader(ctx context.Context) {
 		w.log.Warn("no leader, although a majority of the members responds", "silent", silent)
 	default:
 		w.log.Error("no leader, and no majority of the members responds: nothing can be written until one does", "silent", silent,
-			"voters", voters, "help", "docs/recovery.md")
+			"voters", voters, "help", "docs/operate/lost-majority.md")
 	}
 }

@@ -83,7 +83,7 @@ func (n *Node) checkLostFiles() error {
 	if !n.admission.isJudged() {
 		n.log.Error("a file that may have contained acknowledged writes is missing: "+
 			"this node does not vote until the other members have readmitted it. "+
-			"If there are none, read \"Damaged data\" in docs/recovery.md", "path", path)
+			"If there are none, read \"Damaged data\" in docs/operate/lost-majority.md", "path", path)
 	}
 	if err := n.admission.judge(false); err != nil {
 		return err

@@ -23,7 +23,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} belongs to one of two clusters after a recovery"
-          description: Both sides may accept writes, which cannot be merged. Stop the nodes of one side; see docs/recovery.md.
+          description: Both sides may accept writes, which cannot be merged. Stop the nodes of one side; see docs/operate/lost-majority.md.
       - alert: LeaseholdNodeDown
         expr: up{job="leasehold"} == 0
         for: 1m
@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has the problem {{ $labels.kind }}"
-          description: Run "leasehold operator members" for the details; docs/health.md says what to do.
+          description: Run "leasehold operator members" for the details; docs/operate/monitor.md says what to do.
       - alert: LeaseholdPeerLags
         expr: leasehold_peer_lag_entries > 10000
         for: 2m
@@ -64,7 +64,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: The state of {{ $labels.peer }} differs from that of the others
-          description: It was stopped, unless no majority agrees. Its memory or disk may be faulty; see docs/recovery.md.
+          description: It was stopped, unless no majority agrees. Its memory or disk may be faulty; see docs/operate/lost-majority.md.
       - alert: LeaseholdElections
         expr: increase(vault_raft_state_candidate[15m]) > 3
         labels: {severity: warning}
@@ -132,13 +132,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
-          description: At 85%, new leases, tokens and data are refused. Raise its limit, or revoke leases; see docs/memory.md.
+          description: At 85%, new leases, tokens and data are refused. Raise its limit, or revoke leases; see docs/operate/memory.md.
       - alert: LeaseholdMemoryFull
         expr: max by (job) (max_over_time(leasehold_memory_full[2m])) == 1
         labels: {severity: page}
         annotations:
           summary: New leases, tokens and data are refused because a voter is low on memory
-          description: The leader's log names it. Raise its limit, or revoke leases; see docs/memory.md.
+          description: The leader's log names it. Raise its limit, or revoke leases; see docs/operate/memory.md.
       - alert: LeaseholdDiskSlow
         expr: vault_raft_leader_dispatchLog{quantile="0.99"} > 500 or vault_raft_rpc_appendEntries_storeLogs{quantile="0.99"} > 500 or vault_raft_boltdb_storeLogs{quantile="0.99"} > 500
         for: 5m
@@ -183,28 +183,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Log time is {{ $value }} s or more from the clocks of all nodes
-          description: Leases end by log time. It follows the clocks by 1 %; see docs/how-leases-live.md, "When all nodes were down".
+          description: Leases end by log time. It follows the clocks by 1 %; see docs/use/leases.md, "When all nodes were down".
       - alert: LeaseholdClockUnconfirmed
         expr: max by (job) (leasehold_log_time_unconfirmed_seconds) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: Leases live on by {{ $value }} s until an operator confirms that this time has passed
-          description: If the clocks of the nodes are right, run "leasehold operator clock confirm" on one; see docs/recovery.md, "After a long outage".
+          description: If the clocks of the nodes are right, run "leasehold operator clock confirm" on one; see docs/operate/lost-majority.md, "After a long outage".
       - alert: LeaseholdRestoreHeld
         expr: max by (job) (leasehold_restore_held) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: A restored state is held and nothing ends
-          description: Compare it with the targets, then release it; see docs/backup.md.
+          description: Compare it with the targets, then release it; see docs/operate/backup.md.
       - alert: LeaseholdRotationOverdue
         expr: max by (job) (leasehold_rotations_overdue) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Scheduled rotations are overdue: {{ $value }}"
-          description: Passwords stay in use for longer than they should. "leasehold operator members" says which, and why; see docs/rotate.md.
+          description: Passwords stay in use for longer than they should. "leasehold operator members" says which, and why; see docs/operate/rotate.md.
       - alert: LeaseholdMalformed
         expr: leasehold_malformed_commands > 0
         labels: {severity: warning}

@@ -139,9 +139,9 @@ func TestTheGoSampleNeedsTheStandardLibraryAlone(t *testing.T) {
 	}
 }
 
-// The Python code in docs/webhook.md that verifies a signature is that of the sample.
+// The Python code in docs/engines/webhook.md that verifies a signature is that of the sample.
 func TestThePageShowsTheSample(t *testing.T) {
-	page, err := os.ReadFile("../docs/webhook.md")
+	page, err := os.ReadFile("../docs/engines/webhook.md")
 	if err != nil {
 		t.Fatal(err)
 	}

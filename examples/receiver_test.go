@@ -89,7 +89,7 @@ func start(t *testing.T, command []string, environment ...string) string {
 	return ""
 }
 
-// signature follows docs/webhook.md, not the code of the product.
+// signature follows docs/engines/webhook.md, not the code of the product.
 func signature(key string, at time.Time, body string) string {
 	mac := hmac.New(sha256.New, []byte(key))
 	fmt.Fprintf(mac, "%d.%s", at.Unix(), body)

@@ -127,13 +127,13 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 	})
 }
 
-// wantDocumentedKinds checks that there was an event of every kind in docs/audit.md, but the one that the audit log writes itself, and
+// wantDocumentedKinds checks that there was an event of every kind in docs/operate/audit.md, but the one that the audit log writes itself, and
 // those of rotations, which lessor/periodic records and tests.
 func (j *journal) wantDocumentedKinds(t *testing.T) {
-	page, err := os.ReadFile("../docs/audit.md")
+	page, err := os.ReadFile("../docs/operate/audit.md")
 	_, table, found := strings.Cut(string(page), "| `event.kind` | meaning |\n|---|---|\n")
 	if !found {
-		t.Errorf("docs/audit.md has no table of kinds: %v", err)
+		t.Errorf("docs/operate/audit.md has no table of kinds: %v", err)
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
 	j.mu.Lock()
@@ -142,7 +142,7 @@ func (j *journal) wantDocumentedKinds(t *testing.T) {
 		kind := strings.Split(row, "`")[1]
 		elsewhere := kind == audit.Lost || kind == audit.Rotated || kind == audit.RotateFailed
 		if !elsewhere && !slices.ContainsFunc(j.events, func(e audit.Event) bool { return e.Kind == kind }) {
-			t.Errorf("docs/audit.md has the kind %s, and no such event was recorded", kind)
+			t.Errorf("docs/operate/audit.md has the kind %s, and no such event was recorded", kind)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func isDenied(a reply) bool {
 }
 
 func TestEveryRouteIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../docs/api.md")
+	text, err := os.ReadFile("../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestEveryRouteIsDocumented(t *testing.T) {
 			shown = rest + "/" + name
 		}
 		if !strings.Contains(string(text), "`"+shown+"`") {
-			t.Errorf("docs/api.md does not name `%s`", shown)
+			t.Errorf("docs/reference/api.md does not name `%s`", shown)
 		}
 		if row.Help == "" {
 			t.Errorf("%s %s has no help text", row.Method, row.Path)

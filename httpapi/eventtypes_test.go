@@ -17,10 +17,10 @@ import (
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
-// documentedEventTypes returns the types in the table of docs/events.md.
+// documentedEventTypes returns the types in the table of docs/reference/events.md.
 func documentedEventTypes(t *testing.T) (types []string) {
 	t.Helper()
-	page, err := os.ReadFile("../docs/events.md")
+	page, err := os.ReadFile("../docs/reference/events.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,13 +33,13 @@ func documentedEventTypes(t *testing.T) (types []string) {
 	}
 	for kind := journal.Kind(1); kind.String() != "unknown"; kind++ {
 		if !slices.Contains(types, kind.String()) {
-			t.Fatalf("docs/events.md lacks the type %s; it has %q", kind, types)
+			t.Fatalf("docs/reference/events.md lacks the type %s; it has %q", kind, types)
 		}
 	}
 	return types
 }
 
-// TestEveryDocumentedEventOccurs: whoever watches for just one type of docs/events.md gets such an event. A new type needs a cause
+// TestEveryDocumentedEventOccurs: whoever watches for just one type of docs/reference/events.md gets such an event. A new type needs a cause
 // here.
 func TestEveryDocumentedEventOccurs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -104,7 +104,7 @@ func TestEveryDocumentedEventOccurs(t *testing.T) {
 		sees("gap", "")
 
 		for kind := range streams {
-			t.Errorf("docs/events.md has the type %s, and nothing here causes it", kind)
+			t.Errorf("docs/reference/events.md has the type %s, and nothing here causes it", kind)
 		}
 	})
 }

@@ -2,7 +2,7 @@
 #
 # - One of three: "leasehold cluster create n1=HOST n2=HOST n3=HOST", run anywhere, writes a folder for each node, to be copied
 #   to /etc/leasehold in place of this one.
-# - A new member of a cluster that runs: see membership.md.
+# - A new member of a cluster that runs: see docs/operate/members.md.
 # - Alone: set bootstrap_expect = 1 below. A node that has run alone has founded a cluster of its own, and cannot join another
 #   one with that data.
 #

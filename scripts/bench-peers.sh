@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares Leasehold with etcd as both are run in production: three nodes of each on this machine, with TLS on all ports, do the same
-# work in turns. Leasehold also checks an ordinary token and writes an audit log. It prints tables in Markdown for docs/benchmarks.md.
+# work in turns. Leasehold also checks an ordinary token and writes an audit log. It prints tables in Markdown for docs/internals/benchmarks.md.
 #
 #   scripts/bench-peers.sh [FLAGS]            rates and CPU time, then again with 2 ms between the nodes; about 8 minutes
 #   scripts/bench-peers.sh failover [FLAGS]   from the freezing of the leader to the next write

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures a new cluster on this machine and prints the figures for docs/benchmarks.md. The client and the three
+# Measures a new cluster on this machine and prints the figures for docs/internals/benchmarks.md. The client and the three
 # nodes share the machine.
 #
 #   scripts/bench.sh                      everything, in about twelve minutes

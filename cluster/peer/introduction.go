@@ -91,12 +91,12 @@ func (c Identity) mismatch(other Identity) error {
 	case c.RecoveredApartFrom(other):
 		return &mismatchError{fmt.Sprintf("node %s and this one (%s) have continued from different recoveries by peers.json (%s here, "+
 			"%s there), so they are two clusters now: "+
-			"see \"Two clusters after a recovery\" in docs/recovery.md", other.Node, c.Node, orNone(c.Recovery), orNone(other.Recovery))}
+			"see \"Two clusters after a recovery\" in docs/operate/lost-majority.md", other.Node, c.Node, orNone(c.Recovery), orNone(other.Recovery))}
 	case c.Cluster == other.Cluster:
 		return nil
 	}
 	return &mismatchError{fmt.Sprintf("node %s has the data of cluster %s, and this one (%s) that of cluster %s: "+
-		"see \"Data of another cluster\" in docs/recovery.md", other.Node, other.dataOf(), c.Node, c.dataOf())}
+		"see \"Data of another cluster\" in docs/operate/lost-majority.md", other.Node, other.dataOf(), c.Node, c.dataOf())}
 }
 
 func (c Identity) dataOf() string {

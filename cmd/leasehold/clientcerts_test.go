@@ -249,7 +249,7 @@ func (c *tlsNodes) refusesOthers(at, token string) {
 	}
 }
 
-// throughNginx logs in through an nginx that terminates TLS, configured as in docs/cert.md.
+// throughNginx logs in through an nginx that terminates TLS, configured as in docs/auth/cert.md.
 func (c *tlsNodes) throughNginx(nodes []string) {
 	t, addr, dir := c.t, clustertest.FreeAddr(c.t), c.t.TempDir()
 	t.Helper()

@@ -80,7 +80,7 @@ func TestTheReleasedInterfaceStays(t *testing.T) {
 	o.addRoutes(t, readPage(t, "openapi.json"))
 	o.addCommands(commandTree(t))
 	o.addSettings()
-	o.addMetrics(readPage(t, "metrics.md"))
+	o.addMetrics(readPage(t, "reference/metrics.md"))
 	if *recordInterface != "" {
 		if err := os.WriteFile(*recordInterface, []byte(o.String()), 0o644); err != nil {
 			t.Fatal(err)
@@ -194,7 +194,7 @@ var (
 	metricLabel = regexp.MustCompile("`(\\w+)`")
 )
 
-// addMetrics reads docs/metrics.md, which compareMetricsPage checks against what a node exports.
+// addMetrics reads docs/reference/metrics.md, which compareMetricsPage checks against what a node exports.
 func (o offer) addMetrics(page string) {
 	for _, row := range metricRow.FindAllStringSubmatch(page, -1) {
 		o.add("metric "+row[1], row[2])

@@ -58,7 +58,7 @@ func (r *imported) warnsNotOf(policies ...string) {
 
 // documentedDrainPolicy returns the rights that the manual gives for -drain.
 func documentedDrainPolicy(t *testing.T) string {
-	page, err := os.ReadFile("../../docs/moving.md")
+	page, err := os.ReadFile("../../docs/operate/moving.md")
 	block := regexp.MustCompile("(?s)```hcl\n(.*?)```").FindSubmatch(page)
 	if err != nil || block == nil {
 		t.Fatalf("got no policy from the manual: %v", err)

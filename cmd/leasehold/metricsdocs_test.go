@@ -113,14 +113,14 @@ func readPage(t *testing.T, name string) string {
 	return string(text)
 }
 
-// compareMetricsPage compares docs/metrics.md with the exported metrics. A row whose name ends in "*" covers series
+// compareMetricsPage compares docs/reference/metrics.md with the exported metrics. A row whose name ends in "*" covers series
 // that other libraries define.
 func compareMetricsPage(t *testing.T, families map[string]string) {
 	t.Helper()
 	kinds := make(map[string]string)
 	var groups []string
 	tableRow := regexp.MustCompile("(?m)^\\| `(\\w+\\*?)` \\| (\\w*) \\|.*\\| .+ \\|$")
-	for _, m := range tableRow.FindAllStringSubmatch(readPage(t, "metrics.md"), -1) {
+	for _, m := range tableRow.FindAllStringSubmatch(readPage(t, "reference/metrics.md"), -1) {
 		if prefix, group := strings.CutSuffix(m[1], "*"); group {
 			groups = append(groups, prefix)
 		} else {
@@ -129,17 +129,17 @@ func compareMetricsPage(t *testing.T, families map[string]string) {
 	}
 	for name, kind := range kinds {
 		if families[name] != kind {
-			t.Errorf("docs/metrics.md has %s as a %s, the node as a %q", name, kind, families[name])
+			t.Errorf("docs/reference/metrics.md has %s as a %s, the node as a %q", name, kind, families[name])
 		}
 	}
 	for name := range families {
 		if kinds[name] == "" && !slices.ContainsFunc(groups, func(g string) bool { return strings.HasPrefix(name, g) }) {
-			t.Errorf("docs/metrics.md lacks %s", name)
+			t.Errorf("docs/reference/metrics.md lacks %s", name)
 		}
 	}
 	for _, g := range groups {
 		if strings.HasPrefix("leasehold_", g) || strings.HasPrefix("vault_expire_", g) {
-			t.Errorf("docs/metrics.md describes %s* as one", g)
+			t.Errorf("docs/reference/metrics.md describes %s* as one", g)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // Command webhook-go is a template for a service that issues credentials which Leasehold leases: here passwords in
 // a map. Replace them with your own accounts, keys or machines, and keep both maps in a database, because they must
-// survive a restart. docs/webhook.md describes the calls and the rules for a service.
+// survive a restart. docs/engines/webhook.md describes the calls and the rules for a service.
 //
 //	WEBHOOK_SECRET=<the role's secret> go run ./examples/webhook-go
 package main

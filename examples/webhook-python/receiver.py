@@ -2,7 +2,7 @@
 """A service to start from whose things Leasehold leases: here passwords in a dictionary.
 
 Put your own accounts, keys or machines in their place, and both dictionaries into a database, since
-they must outlive a restart. docs/webhook.md says what a service is called with and must keep to.
+they must outlive a restart. docs/engines/webhook.md says what a service is called with and must keep to.
 
     WEBHOOK_SECRET=<the role's secret> examples/webhook-python/receiver.py
 """

@@ -215,9 +215,9 @@ func TestDerivedAddresses(t *testing.T) {
 	}
 }
 
-// TestDocumentsNameEverySetting compares docs/configuration.md with the table of settings.
+// TestDocumentsNameEverySetting compares docs/reference/configuration.md with the table of settings.
 func TestDocumentsNameEverySetting(t *testing.T) {
-	page, err := os.ReadFile("../../docs/configuration.md")
+	page, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,14 +273,14 @@ func TestDocumentsNameEverySetting(t *testing.T) {
 
 // TestDocumentedFileIsSound: the documented sample file is a valid configuration.
 func TestDocumentedFileIsSound(t *testing.T) {
-	page, err := os.ReadFile("../../docs/configuration.md")
+	page, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, found := strings.Cut(string(page), "```hcl\n")
 	sample, _, ended := strings.Cut(rest, "```")
 	if !found || !ended {
-		t.Fatal("docs/configuration.md has no sample")
+		t.Fatal("docs/reference/configuration.md has no sample")
 	}
 	if _, _, err := readConfig(Default(), writeConfig(t, "leasehold.hcl", sample), nil, nil); err != nil {
 		t.Errorf("the sample: %v", err)

@@ -46,17 +46,17 @@ type description struct {
 
 // kinds describes every kind, the gravest first.
 var kinds = []description{
-	{TwoClusters, "there are two clusters after a recovery: stop the nodes of one side, see docs/recovery.md"},
+	{TwoClusters, "there are two clusters after a recovery: stop the nodes of one side, see docs/operate/lost-majority.md"},
 	{DiskFull, "the disk is full: free up space in storage.path"},
 	{NotStoring, "log entries cannot be stored: check the disk"},
 	{NotApplying, "log entries are not being applied: check the node's CPU and memory"},
 	{StateTooOld, "the node's state is too old to serve: it is catching up or cut off, or there is no leader"},
-	{StateDiffers, "a member's state differs from that of the others: see docs/recovery.md"},
+	{StateDiffers, "a member's state differs from that of the others: see docs/operate/lost-majority.md"},
 	{NoVote, "the node does not vote until it has caught up: do not stop another node"},
 	{JoinRefused, "the cluster refuses to let the node join"},
 	{LeadershipFails, "the node was elected but cannot serve as the leader"},
 	{ListenerEnded, "a port has stopped accepting connections: restart the node"},
-	{RestartWouldFail, "the node would not get its seal key at a start: do not stop it, see docs/seal-key.md"},
+	{RestartWouldFail, "the node would not get its seal key at a start: do not stop it, see docs/operate/seal-key.md"},
 	{MemoryLow, "memory is running out: raise the limit, or revoke leases"},
 	{DiskLow, "the disk is almost full: free up space in storage.path"},
 	{DiskErrors, "a file in storage.path cannot be written: check the disk"},

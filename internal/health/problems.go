@@ -5,7 +5,7 @@
 // when the condition ends.
 //
 // A component that tries something repeatedly passes each outcome to Report. A component that knows its state at any time is
-// asked through Watch. To add a kind, give it a summary in kinds.go and a row in docs/health.md.
+// asked through Watch. To add a kind, give it a summary in kinds.go and a row in docs/operate/monitor.md.
 package health
 
 import (

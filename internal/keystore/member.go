@@ -178,7 +178,7 @@ func (s *Store) adopt(ctx context.Context, st *state, wrapped seal.WrappedKey, r
 	return st.failure()
 }
 
-var errKeyFile = errors.New("its seal key is in a key file, which it cannot write: see docs/rotate.md for the steps with key files")
+var errKeyFile = errors.New("its seal key is in a key file, which it cannot write: see docs/operate/rotate.md for the steps with key files")
 
 // forgetReplaced decides by the node's own state, and keeps a key that was made to follow the one in use. So a late request
 // cannot take away a key that is about to be used.
@@ -226,7 +226,7 @@ func (s *Store) Obtain(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("the cluster's keyring needs the seal key with fingerprint %s: %s. See docs/seal-key.md", wanted, oneLine(err))
+		return fmt.Errorf("the cluster's keyring needs the seal key with fingerprint %s: %s. See docs/operate/seal-key.md", wanted, oneLine(err))
 	}
 	s.checkSoon()
 	return nil

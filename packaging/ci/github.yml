@@ -1,4 +1,4 @@
-# A job that leases a database login, works with it, and ends it, also when it fails or is cancelled: docs/ci.md.
+# A job that leases a database login, works with it, and ends it, also when it fails or is cancelled: docs/use/ci.md.
 name: migrate
 on:
   push:

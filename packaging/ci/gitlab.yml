@@ -1,4 +1,4 @@
-# A job that leases a database login, works with it, and ends it, also when it fails or is cancelled: docs/ci.md.
+# A job that leases a database login, works with it, and ends it, also when it fails or is cancelled: docs/use/ci.md.
 migrate:
   image: postgres:17-alpine # has psql; any image will do that has curl and jq, or can install them
   timeout: 30 minutes # less than the token_ttl of the role

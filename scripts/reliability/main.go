@@ -1,5 +1,5 @@
 // Command reliability adds up the results of "scripts/failover.sh -out DIR" and writes them to the table in
-// docs/reliability.md, between its markers.
+// docs/internals/reliability.md, between its markers.
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	page  = "docs/reliability.md"
+	page  = "docs/internals/reliability.md"
 	begin = "<!-- matrix: written by scripts/reliability.sh -->"
 	end   = "<!-- end of matrix -->"
 )

@@ -50,7 +50,7 @@ func TestReplace(t *testing.T) {
 func TestWriteTable(t *testing.T) {
 	runs := t.TempDir()
 	t.Chdir(t.TempDir())
-	if err := os.Mkdir("docs", 0o755); err != nil {
+	if err := os.MkdirAll("docs/internals", 0o755); err != nil {
 		t.Fatal(err)
 	}
 	text := begin + "\n\nold\n" + end + "\n"

@@ -90,7 +90,7 @@ func (s *stack) checkStrangersAreRefused() {
 	}
 }
 
-// join lets a node of the profile extra join as described in docs/membership.md. It is refused without a join token, and becomes
+// join lets a node of the profile extra join as described in docs/operate/members.md. It is refused without a join token, and becomes
 // a voter with one. (T9)
 func (s *stack) join(node int) {
 	s.t.Helper()

@@ -173,7 +173,7 @@ func create(b *testing.B, pool *pgxpool.Pool, names []string) {
 	})
 }
 
-// drop removes logins in the steps that docs/database.md describes.
+// drop removes logins in the steps that docs/engines/database.md describes.
 func drop(b *testing.B, pool *pgxpool.Pool, names []string) {
 	inParallel(b, clients, len(names), func(i int) error {
 		name := `"` + names[i] + `"`

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// accounts is a service for the webhook engine that follows docs/webhook.md. It finishes an issue whose caller has gone, and gives a
+// accounts is a service for the webhook engine that follows docs/engines/webhook.md. It finishes an issue whose caller has gone, and gives a
 // repeated one a new password.
 type accounts struct {
 	delay time.Duration // of an issue

@@ -20,7 +20,7 @@ import (
 )
 
 // tutorial is one long session: its blocks depend on each other.
-const tutorial = "docs/tutorial.md"
+const tutorial = "docs/start/tutorial.md"
 
 // prelude makes curl fail if the server returns an error, because no sample in a document may fail.
 const prelude = `set -euo pipefail
@@ -41,7 +41,7 @@ func run(t *testing.T, dir, shell string, env ...string) string {
 	return string(out)
 }
 
-// TestTutorial runs the blocks of docs/tutorial.md in one shell, in the root directory of the repository, because later blocks
+// TestTutorial runs the blocks of docs/start/tutorial.md in one shell, in the root directory of the repository, because later blocks
 // use the variables of earlier ones. They also start a service and kill a node of this package's cluster.
 func TestTutorial(t *testing.T) {
 	var all strings.Builder
@@ -64,7 +64,7 @@ func TestTutorial(t *testing.T) {
 	}
 }
 
-// receiver is the service of docs/webhook.md, at the address that the page uses.
+// receiver is the service of docs/engines/webhook.md, at the address that the page uses.
 type receiver struct {
 	t    *testing.T
 	seen map[string]int // number of calls by action
@@ -93,7 +93,7 @@ func (s *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNotFound) // the page requires this for an unknown name
 }
 
-// TestWebhookPage runs the blocks of docs/webhook.md. The only change is the host name of the page's service, which is replaced
+// TestWebhookPage runs the blocks of docs/engines/webhook.md. The only change is the host name of the page's service, which is replaced
 // by one on this machine.
 func TestWebhookPage(t *testing.T) {
 	service := &receiver{t: t, seen: make(map[string]int)}
@@ -101,7 +101,7 @@ func TestWebhookPage(t *testing.T) {
 	defer server.Close()
 	host := strings.TrimPrefix(server.URL, "http://")
 	here := strings.NewReplacer("https://accounts.example.com", server.URL, "accounts.example.com", host)
-	page := document{"docs/webhook.md", read(t, "docs/webhook.md")}
+	page := document{"docs/engines/webhook.md", read(t, "docs/engines/webhook.md")}
 
 	dir := t.TempDir()
 	vector := regexp.MustCompile(`(?m)^    (\{"action":"revoke".*\})$`).FindStringSubmatch(page.text)
@@ -124,7 +124,7 @@ func TestWebhookPage(t *testing.T) {
 			shell = "set -euo pipefail\n" + here.Replace(b.text)
 		}
 		if out := run(t, dir, shell, "SECRET="+pageSecret); !strings.Contains(out, wants[i]) {
-			t.Errorf("docs/webhook.md:%d prints no %q:\n%s", b.line, wants[i], out)
+			t.Errorf("docs/engines/webhook.md:%d prints no %q:\n%s", b.line, wants[i], out)
 		}
 	}
 	if service.seen["issue"] != 1 || service.seen["revoke"] != 1 {
@@ -134,7 +134,7 @@ func TestWebhookPage(t *testing.T) {
 }
 
 // withOwnTest are the pages whose blocks another test runs.
-var withOwnTest = []string{"README.md", "docs/webhook.md", "docs/jwt.md", "docs/oidc.md", "docs/redis.md", locksPage, tutorial}
+var withOwnTest = []string{"README.md", "docs/engines/webhook.md", "docs/auth/jwt.md", "docs/auth/oidc.md", "docs/engines/redis.md", locksPage, tutorial}
 
 // TestOtherPages runs all other blocks, each page in its own directory.
 func TestOtherPages(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// setting matches a row of the table in docs/configuration.md.
+// setting matches a row of the table in docs/reference/configuration.md.
 var setting = regexp.MustCompile("(?m)^\\| `([a-z_.]+)` \\| `([A-Z_]+)` \\| .* \\| (.+) \\|$")
 
 // TestConfigurationPage: the page lists exactly the settings of the server, and describes them as the server's help does.
@@ -33,7 +33,7 @@ func TestConfigurationPage(t *testing.T) {
 		t.Fatalf("leasehold server --help shows %d settings:\n%s", len(has), help)
 	}
 	says := make(map[string]string)
-	for _, m := range setting.FindAllStringSubmatch(read(t, "docs/configuration.md"), -1) {
+	for _, m := range setting.FindAllStringSubmatch(read(t, "docs/reference/configuration.md"), -1) {
 		flag := strings.NewReplacer(".", "-", "_", "-").Replace(m[1])
 		says[flag] = m[3]
 		if want := "LEASEHOLD_" + strings.ToUpper(strings.ReplaceAll(m[1], ".", "__")); m[2] != want {
@@ -54,7 +54,7 @@ func TestConfigurationPage(t *testing.T) {
 
 // TestConfigurationExample: the server accepts the configuration file on the page.
 func TestConfigurationExample(t *testing.T) {
-	m := regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(read(t, "docs/configuration.md"))
+	m := regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(read(t, "docs/reference/configuration.md"))
 	if m == nil {
 		t.Fatal("the page has no example")
 	}

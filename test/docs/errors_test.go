@@ -14,7 +14,7 @@ import (
 )
 
 // errorsPage explains every error text that users may see.
-const errorsPage = "docs/errors.md"
+const errorsPage = "docs/reference/errors.md"
 
 // errorRow is a row in a table of errors: the text, the HTTP status or a note that the node exits with it, and what to do.
 var errorRow = regexp.MustCompile("(?m)^\\| `([^`\n]+)` \\|(.*)\\|$")

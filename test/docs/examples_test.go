@@ -6,50 +6,50 @@ const inUse = "already in use"
 
 // examples are the blocks that need a target, an issuer, TLS or a cluster of their own, and the blocks that prepare them.
 var examples = []step{
-	{page: "database.md", block: "sys/mounts/postgresql", refusals: []string{inUse}},
+	{page: "engines/database.md", block: "sys/mounts/postgresql", refusals: []string{inUse}},
 	// Repeated, the first call has the password from before the rotation, and must not replace the one that works.
-	{page: "database.md", block: "v1/postgresql/rotate-root", refusals: []string{"password authentication failed"},
+	{page: "engines/database.md", block: "v1/postgresql/rotate-root", refusals: []string{"password authentication failed"},
 		with: []string{"db.example.com:5432/app?sslmode=verify-full", `'"$PGHOST:$PGPORT/$PGDATABASE"'?sslmode=disable`, "…", "first"}},
-	{page: "database.md", block: "v1/postgresql/creds/readonly", prints: `"username":"v-`},
-	{page: "database.md", block: "database check", prints: `Success!`},
-	{page: "static-roles.md", block: "static-creds/shop", prints: `username +shop_b`},
-	{page: "static-roles.md", block: "rotate-role/shop"},
-	{page: "targets.md", block: "lease reconcile"},
-	{page: "cli.md", block: "-env=PGUSER", prints: `v-\S+readonly`,
+	{page: "engines/database.md", block: "v1/postgresql/creds/readonly", prints: `"username":"v-`},
+	{page: "engines/database.md", block: "database check", prints: `Success!`},
+	{page: "engines/static-roles.md", block: "static-creds/shop", prints: `username +shop_b`},
+	{page: "engines/static-roles.md", block: "rotate-role/shop"},
+	{page: "operate/targets.md", block: "lease reconcile"},
+	{page: "reference/cli.md", block: "-env=PGUSER", prints: `v-\S+readonly`,
 		with: []string{"db/creds/app", "postgresql/creds/readonly", "-h db app", "-Atc 'SELECT current_user'", "./server", "true"}},
 
-	{page: "aws.md", block: "secrets enable aws", refusals: []string{inUse},
+	{page: "engines/aws.md", block: "secrets enable aws", refusals: []string{inUse},
 		// so that nothing can call the real AWS
 		with:  []string{"region=eu-central-1", "region=eu-central-1 iam_endpoint=$AWS sts_endpoint=$AWS"},
 		after: `leasehold write aws/config/root access_key=$KEY_ID secret_key=$KEY_SECRET iam_endpoint=$AWS sts_endpoint=$AWS`},
-	{page: "aws.md", block: "config/rotate-root"},
-	{page: "aws.md", block: "read aws/creds/deploy", prints: `access_key +AKIA`},
+	{page: "engines/aws.md", block: "config/rotate-root"},
+	{page: "engines/aws.md", block: "read aws/creds/deploy", prints: `access_key +AKIA`},
 
-	{page: "rotate.md", block: "secret=@new-secret",
+	{page: "operate/rotate.md", block: "secret=@new-secret",
 		before: `leasehold secrets enable -path=hooks webhook; echo 'another correct horse battery staple' >new-secret
 leasehold write hooks/config allowed_hosts=${HOOK#http://}
 leasehold write hooks/roles/ci issue_url=$HOOK/issue revoke_url=$HOOK/revoke inventory_url=$HOOK/inventory secret='correct horse battery staple'`},
-	{page: "cli.md", block: "secrets freeze"},
-	{page: "cli.md", block: "completion bash", with: []string{"/usr/local/share", "$SITE"}, before: "mkdir -p man/man1"},
+	{page: "reference/cli.md", block: "secrets freeze"},
+	{page: "reference/cli.md", block: "completion bash", with: []string{"/usr/local/share", "$SITE"}, before: "mkdir -p man/man1"},
 
-	{page: "cert.md", block: "-out=clients", refusals: []string{"not overwritten", "not overwritten"}},
-	{page: "cert.md", block: "auth enable cert", refusals: []string{inUse}},
-	{page: "cert.md", block: "login -method=cert", prints: `"web"`},
-	{page: "cert.md", block: "crl=@",
+	{page: "auth/cert.md", block: "-out=clients", refusals: []string{"not overwritten", "not overwritten"}},
+	{page: "auth/cert.md", block: "auth enable cert", refusals: []string{inUse}},
+	{page: "auth/cert.md", block: "login -method=cert", prints: `"web"`},
+	{page: "auth/cert.md", block: "crl=@",
 		after: `if leasehold login -method=cert -client-cert=web-1.pem -client-key=web-1-key.pem; then exit 1; fi`,
 		before: `printf '[ca]\ndefault_ca=c\n[c]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\ncrlnumber=number\n' >ca.cnf
 touch index; echo 01 >number
 ca() { openssl ca -config ca.cnf -cert clients.pem -keyfile clients-key.pem "$@"; }
 ca -revoke web-1.pem; ca -gencrl -out clients.crl`},
-	{page: "kubernetes.md", block: "auth enable kubernetes", refusals: []string{inUse},
+	{page: "auth/kubernetes.md", block: "auth enable kubernetes", refusals: []string{inUse},
 		with: []string{"https://10.0.0.1:6443", "$KUBE kubernetes_ca_cert=@kube.pem token_reviewer_jwt=@reviewer"}},
-	{page: "kubernetes.md", block: "login -method=kubernetes", with: []string{"/var/run/secrets/tokens/leasehold", "pod"},
+	{page: "auth/kubernetes.md", block: "login -method=kubernetes", with: []string{"/var/run/secrets/tokens/leasehold", "pod"},
 		prints: `"client_token"`},
-	{page: "jwt.md", block: "auth/github/config", with: []string{"https://token.actions.githubusercontent.com", "$ISSUER"},
+	{page: "auth/jwt.md", block: "auth/github/config", with: []string{"https://token.actions.githubusercontent.com", "$ISSUER"},
 		refusals: []string{inUse}},
-	{page: "jwt.md", block: "login -explain", prints: `(?s)accepted +false.*it is "refs/heads/dev"`},
+	{page: "auth/jwt.md", block: "login -explain", prints: `(?s)accepted +false.*it is "refs/heads/dev"`},
 
-	{page: "events.md", block: "lease watch", prints: `postgresql/creds/readonly/`,
+	{page: "reference/events.md", block: "lease watch", prints: `postgresql/creds/readonly/`,
 		before: `echo 'path "postgresql/creds/*" { capabilities = ["read"] }' | leasehold policy write builds -
 leasehold write auth/kubernetes/role/builds bound_service_account_names=billing bound_service_account_namespaces=shop \
   audience=leasehold token_policies=builds
@@ -57,21 +57,21 @@ token=$(leasehold login -token-only -method=kubernetes role=builds jwt=@pod)
 lease() { VAULT_TOKEN=$token leasehold read -format=json postgresql/creds/readonly | jq -r .lease_id; }
 export MY_LEASE=$(lease); leasehold lease revoke -sync $MY_LEASE; lease`,
 		with: []string{"leasehold lease watch", "interrupted leasehold lease watch", "database/creds/app/0YC32hl…", "$MY_LEASE"}},
-	{page: "events.md", block: "history/config"},
-	{page: "who-leased-this.md", block: "lease stats"},
-	{page: "who-leased-this.md", block: "-accessor=", prints: `postgresql/creds/readonly/`},
-	{page: "who-leased-this.md", block: "-sort=expire_time", prints: `postgresql/creds/readonly/`},
-	{page: "who-leased-this.md", block: "-irrevocable"},
-	{page: "who-leased-this.md", block: "revoke -search"},
-	{page: "who-leased-this.md", block: "format=csv", with: []string{"=database", "=postgresql"}, after: "grep readonly leases.csv"},
+	{page: "reference/events.md", block: "history/config"},
+	{page: "operate/who-leased-this.md", block: "lease stats"},
+	{page: "operate/who-leased-this.md", block: "-accessor=", prints: `postgresql/creds/readonly/`},
+	{page: "operate/who-leased-this.md", block: "-sort=expire_time", prints: `postgresql/creds/readonly/`},
+	{page: "operate/who-leased-this.md", block: "-irrevocable"},
+	{page: "operate/who-leased-this.md", block: "revoke -search"},
+	{page: "operate/who-leased-this.md", block: "format=csv", with: []string{"=database", "=postgresql"}, after: "grep readonly leases.csv"},
 	// Go builds its pprof tool at the first use, which takes too long here.
-	{page: "configuration.md", block: "pprof -top", with: []string{"seconds=10", "seconds=1", "go tool pprof -top", "gzip -t <"}},
-	{page: "audit.md", block: "audit verify audit.log.1", prints: `records 1 to \d+ form`,
+	{page: "reference/configuration.md", block: "pprof -top", with: []string{"seconds=10", "seconds=1", "go tool pprof -top", "gzip -t <"}},
+	{page: "operate/audit.md", block: "audit verify audit.log.1", prints: `records 1 to \d+ form`,
 		before: "mv audit.log audit.log.1; on n1 systemctl reload leasehold; eventually test -e audit.log; leasehold secrets list"},
 
 	// One namespace stands for Vault, and another one for the new cluster.
-	{page: "moving.md", block: "jq -r 'select", prints: `sys/mounts`},
-	{page: "moving.md", block: "leasehold import", prints: `work here`,
+	{page: "operate/moving.md", block: "jq -r 'select", prints: `sys/mounts`},
+	{page: "operate/moving.md", block: "leasehold import", prints: `work here`,
 		before: `leasehold namespace create old; leasehold namespace create new
 echo 'path "slots/*" { capabilities = ["read"] }' | leasehold policy write -ns=old moved -`,
 		with: []string{
@@ -79,24 +79,24 @@ echo 'path "slots/*" { capabilities = ["read"] }' | leasehold policy write -ns=o
 			"https://vault.example.com:8200", "$VAULT_ADDR -from-ca-cert=$VAULT_CACERT -from-namespace=old -ns=new",
 		},
 		after: "leasehold policy read -ns=new moved"},
-	{page: "backup.md", block: "snapshot save"},
-	{page: "backup.md", block: "snapshot restore backup.snap", prints: `Held`},
-	{page: "recovery.md", block: "save recovered.snap"},
-	{page: "backup.md", block: "release -extend", prints: `Released the hold`},
-	{page: "quotas.md", block: "-rate logins"},
-	{page: "password-policies.md", block: "strict/generate", prints: `password +\S{24}\n`},
+	{page: "operate/backup.md", block: "snapshot save"},
+	{page: "operate/backup.md", block: "snapshot restore backup.snap", prints: `Held`},
+	{page: "operate/lost-majority.md", block: "save recovered.snap"},
+	{page: "operate/backup.md", block: "release -extend", prints: `Released the hold`},
+	{page: "operate/quotas.md", block: "-rate logins"},
+	{page: "engines/password-policies.md", block: "strict/generate", prints: `password +\S{24}\n`},
 }
 
 const managementURL = "https://rabbitmq.example.com:15671"
 
 var rabbitMQ = []step{
-	{page: "rabbitmq.md", block: "api/users/leasehold",
+	{page: "engines/rabbitmq.md", block: "api/users/leasehold",
 		with: []string{managementURL, "$BROKER", "-u admin", "-u " + rabbittest.User + ":" + rabbittest.Password}},
-	{page: "rabbitmq.md", block: "secrets enable", with: []string{managementURL, "$BROKER"},
+	{page: "engines/rabbitmq.md", block: "secrets enable", with: []string{managementURL, "$BROKER"},
 		refusals: []string{inUse, "leave the password out"}},
-	{page: "rabbitmq.md", block: "write rabbitmq/roles/orders", prints: `ready +true`},
-	{page: "rabbitmq.md", block: "read rabbitmq/creds/orders", prints: `username +root-orders-lh-[0-9a-f]{8}-\w{24}\n`},
-	{page: "rabbitmq.md", block: "leasehold run", prints: `root-orders-\S+ received two apples`,
+	{page: "engines/rabbitmq.md", block: "write rabbitmq/roles/orders", prints: `ready +true`},
+	{page: "engines/rabbitmq.md", block: "read rabbitmq/creds/orders", prints: `username +root-orders-lh-[0-9a-f]{8}-\w{24}\n`},
+	{page: "engines/rabbitmq.md", block: "leasehold run", prints: `root-orders-\S+ received two apples`,
 		with: []string{"./orders amqps://rabbitmq.example.com", "$PROGRAM amqp://$AMQP"}},
-	{page: "rabbitmq.md", block: "lease reconcile"},
+	{page: "engines/rabbitmq.md", block: "lease reconcile"},
 }

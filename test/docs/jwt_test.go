@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
-// TestJWTPage runs the blocks of docs/jwt.md, and logs in with the roles that they create and with tokens like those of the
+// TestJWTPage runs the blocks of docs/auth/jwt.md, and logs in with the roles that they create and with tokens like those of the
 // platforms. The only change is the platforms' host names, which are replaced by issuers on this machine.
 func TestJWTPage(t *testing.T) {
 	github, gitlab := jwttest.New(t), jwttest.New(t)
@@ -31,7 +31,7 @@ func TestJWTPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	blocks := document{"docs/jwt.md", read(t, "docs/jwt.md")}.blocks(t)
+	blocks := document{"docs/auth/jwt.md", read(t, "docs/auth/jwt.md")}.blocks(t)
 	if len(blocks) != 3 {
 		t.Fatalf("%d blocks, want 3: one for each platform, and the last one ends their tokens", len(blocks))
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-const locksPage = "docs/locks.md"
+const locksPage = "docs/use/locks.md"
 
 // TestLocksPage runs the page's commands, and its program with a token that has only the page's policy.
 func TestLocksPage(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/jwt/jwttest"
 )
 
-// TestOIDCPage runs the block of docs/oidc.md, and logs in with a headless browser. The only change is the provider's host name,
+// TestOIDCPage runs the block of docs/auth/oidc.md, and logs in with a headless browser. The only change is the provider's host name,
 // which is replaced by one on this machine.
 func TestOIDCPage(t *testing.T) {
 	provider := jwttest.NewProvider(t)
@@ -21,7 +21,7 @@ func TestOIDCPage(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "client-secret"), []byte(provider.ClientSecret), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	blocks := document{"docs/oidc.md", read(t, "docs/oidc.md")}.blocks(t)
+	blocks := document{"docs/auth/oidc.md", read(t, "docs/auth/oidc.md")}.blocks(t)
 	if len(blocks) != 1 {
 		t.Fatalf("%d blocks, want 1", len(blocks))
 	}

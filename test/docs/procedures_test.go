@@ -9,9 +9,9 @@ const stillServes = `for n in n1 n2 n3; do on $n systemctl restart leasehold; do
 eventually voters 3; test "$(leasehold kv get -field=password vault/db)" = hunter2`
 
 var deploy = []step{
-	{page: "deploy.md", block: "cluster create", refusals: []string{"not overwritten"}},
-	{page: "deploy.md", block: "dpkg -i"},
-	{page: "deploy.md", block: "operator init", prints: `lease_id +slots/first/`,
+	{page: "operate/deploy.md", block: "cluster create", refusals: []string{"not overwritten"}},
+	{page: "operate/deploy.md", block: "dpkg -i"},
+	{page: "operate/deploy.md", block: "operator init", prints: `lease_id +slots/first/`,
 		with: []string{
 			"leasehold operator init", "leasehold operator init | tee -a init.out",
 			"VAULT_TOKEN=…", `VAULT_TOKEN=$(awk '/Root Token/ {print $NF}' init.out)`,
@@ -20,80 +20,80 @@ var deploy = []step{
 		after: `leasehold status | grep -E '^Cluster Name +leasehold$'
 leasehold operator raft autopilot set-config -server-stabilization-time=1s
 leasehold secrets enable -path=vault kv; leasehold kv put vault/db password=hunter2`},
-	{page: "deploy.md", block: "-path=journal", refusals: []string{"already in use", "already in use"}},
+	{page: "operate/deploy.md", block: "-path=journal", refusals: []string{"already in use", "already in use"}},
 }
 
 var replaceKeys = []step{
-	{page: "rotate.md", block: "policy write operators", refusals: []string{"already in use"}},
-	{page: "rotate.md", block: "token revoke -self", with: []string{"<the root token>", "$VAULT_TOKEN"},
+	{page: "operate/rotate.md", block: "policy write operators", refusals: []string{"already in use"}},
+	{page: "operate/rotate.md", block: "token revoke -self", with: []string{"<the root token>", "$VAULT_TOKEN"},
 		refusals: []string{"permission denied"}},
-	{page: "rotate.md", block: "generate-root", on: []string{"n1"}, with: []string{"ca.pem", "ca.pem | tee root.out"},
+	{page: "operate/rotate.md", block: "generate-root", on: []string{"n1"}, with: []string{"ca.pem", "ca.pem | tee root.out"},
 		after: `export VAULT_TOKEN=$(awk '/Root Token/ {print $NF}' root.out); leasehold token lookup`},
 
-	{page: "rotate.md", block: "seal-key generate",
+	{page: "operate/rotate.md", block: "seal-key generate",
 		after: `export MY_NEW=$(leasehold operator seal-key generate new.key) MY_OLD=$(leasehold operator seal-key status -format=json | jq -r .key)`},
-	{page: "rotate.md", block: "systemctl reload", on: threeNodes,
+	{page: "operate/rotate.md", block: "systemctl reload", on: threeNodes,
 		after: `eventually eval '[[ $(leasehold operator seal-key status | grep -c "$MY_OLD, $MY_NEW") == 3 ]]'
 if on n1 leasehold operator seal-key remove $MY_OLD; then exit 1; fi`},
-	{page: "rotate.md", block: "seal-key use", with: []string{"4e5f6071", "$MY_NEW"},
+	{page: "operate/rotate.md", block: "seal-key use", with: []string{"4e5f6071", "$MY_NEW"},
 		after: `if on n1 leasehold operator seal-key remove $MY_OLD; then exit 1; fi`},
-	{page: "rotate.md", block: "seal-key finish", prints: `state +finished`},
-	{page: "rotate.md", block: "systemctl restart", on: threeNodes, with: []string{"0a1b2c3d", "$MY_OLD"},
+	{page: "operate/rotate.md", block: "seal-key finish", prints: `state +finished`},
+	{page: "operate/rotate.md", block: "systemctl restart", on: threeNodes, with: []string{"0a1b2c3d", "$MY_OLD"},
 		after: `for n in n1 n2 n3; do cmp new.key $n/etc/leasehold/seal.key; done`},
-	{page: "rotate.md", block: "cluster/*/seal.key", with: []string{"0a1b2c3d", "$MY_OLD"}, after: `cmp new.key cluster/n3/seal.key`},
+	{page: "operate/rotate.md", block: "cluster/*/seal.key", with: []string{"0a1b2c3d", "$MY_OLD"}, after: `cmp new.key cluster/n3/seal.key`},
 
-	{page: "membership.md", block: "gossip install", with: []string{"0a1b2c3d", "$MY_OLD"}, refusals: []string{"no member has this key"},
+	{page: "operate/members.md", block: "gossip install", with: []string{"0a1b2c3d", "$MY_OLD"}, refusals: []string{"no member has this key"},
 		before: `eventually voters 3; export MY_OLD=$(leasehold operator gossip list -format=json | jq -r '.keys[0].fingerprint')`,
 		after:  `cmp new-gossip.key n2/etc/leasehold/gossip/gossip.key`},
-	{page: "membership.md", block: "gossip save", after: `cmp new-gossip.key cluster/n2/gossip/gossip.key`},
+	{page: "operate/members.md", block: "gossip save", after: `cmp new-gossip.key cluster/n2/gossip/gossip.key`},
 
-	{page: "tls.md", block: "tls ca create -out=new", refusals: []string{"not overwritten"}},
-	{page: "tls.md", block: "tls ca add", on: threeNodes,
+	{page: "operate/tls.md", block: "tls ca create -out=new", refusals: []string{"not overwritten"}},
+	{page: "operate/tls.md", block: "tls ca add", on: threeNodes,
 		after: `cp cluster/ca.pem trusted.pem; leasehold tls ca add new/ca.pem trusted.pem; export VAULT_CACERT=trusted.pem`},
-	{page: "tls.md", block: "-ca=new/ca.pem", on: threeNodes, with: []string{"n1.example.com", "$HOST", "n1", "$NODE"},
+	{page: "operate/tls.md", block: "-ca=new/ca.pem", on: threeNodes, with: []string{"n1.example.com", "$HOST", "n1", "$NODE"},
 		refusals: []string{"not overwritten"}},
-	{page: "tls.md", block: "install new/", on: threeNodes, with: []string{"n1", "$NODE"},
+	{page: "operate/tls.md", block: "install new/", on: threeNodes, with: []string{"n1", "$NODE"},
 		after: `for n in n1 n2 n3; do on $n systemctl reload leasehold; done`},
-	{page: "tls.md", block: "tls ca remove", on: threeNodes, after: "export VAULT_CACERT=new/ca.pem\n" + stillServes},
+	{page: "operate/tls.md", block: "tls ca remove", on: threeNodes, after: "export VAULT_CACERT=new/ca.pem\n" + stillServes},
 
 	// A node that is added later gets the new keys.
-	{page: "membership.md", block: "cluster add n4", with: []string{"add n4=", "add -ca=new/ca.pem -ca-key=new/ca-key.pem n4="}},
-	{page: "membership.md", block: "tar -C cluster/n4", after: "eventually voters 4"},
+	{page: "operate/members.md", block: "cluster add n4", with: []string{"add n4=", "add -ca=new/ca.pem -ca-key=new/ca-key.pem n4="}},
+	{page: "operate/members.md", block: "tar -C cluster/n4", after: "eventually voters 4"},
 }
 
 var replaceMachines = []step{
-	{page: "tls.md", block: "tls ca create -allow", with: []string{"10.0.0.0/8", "10.0.0.0/8 -allow=127.0.0.0/8"},
+	{page: "operate/tls.md", block: "tls ca create -allow", with: []string{"10.0.0.0/8", "10.0.0.0/8 -allow=127.0.0.0/8"},
 		refusals: slices.Repeat([]string{"not overwritten"}, 4)},
-	{page: "tls.md", block: "install next/", refusals: []string{"not overwritten"}, after: "cmp next/n1-key.pem n1-key.pem"},
-	{page: "tls.md", block: "export VAULT_CACERT", before: "cp cluster/ca.pem ca.pem"},
-	{page: "health.md", block: "leasehold status"},
-	{page: "upgrade.md", block: "dpkg -i", on: []string{"n2"}},
-	{page: "membership.md", block: "list-peers", before: "eventually voters 3"},
-	{page: "membership.md", block: "remove-peer n3", before: "on n3 die; eventually leasehold write slots/second ttl=1h",
+	{page: "operate/tls.md", block: "install next/", refusals: []string{"not overwritten"}, after: "cmp next/n1-key.pem n1-key.pem"},
+	{page: "operate/tls.md", block: "export VAULT_CACERT", before: "cp cluster/ca.pem ca.pem"},
+	{page: "operate/monitor.md", block: "leasehold status"},
+	{page: "operate/upgrade.md", block: "dpkg -i", on: []string{"n2"}},
+	{page: "operate/members.md", block: "list-peers", before: "eventually voters 3"},
+	{page: "operate/members.md", block: "remove-peer n3", before: "on n3 die; eventually leasehold write slots/second ttl=1h",
 		with:     []string{"leasehold operator raft autopilot state", "eventually voters 3"}, // "until n5 is a voter"
 		refusals: []string{`there is no member "n3"`, "is a member already"}},
-	{page: "membership.md", block: "raft join -address", with: []string{"https://n4", "https://$NET.4", "https://n1", "https://$NET.1"},
+	{page: "operate/members.md", block: "raft join -address", with: []string{"https://n4", "https://$NET.4", "https://n1", "https://$NET.1"},
 		before: `leasehold cluster add n4=$NET.4; leasehold operator raft join-token -field=token n4 >cluster/n4/join-token
 sed -i '/^gossip {/,/^}/d' cluster/n4/leasehold.hcl
 mkdir -p n4/etc; cp -r cluster/n4 n4/etc/leasehold; on n4 systemctl start leasehold`,
 		after: "eventually voters 4"},
-	{page: "membership.md", block: "-cleanup-dead-servers"},
-	{page: "recovery.md", block: "operator clock\n"},
+	{page: "operate/members.md", block: "-cleanup-dead-servers"},
+	{page: "operate/lost-majority.md", block: "operator clock\n"},
 
-	{page: "recovery.md", block: "peers.json", on: []string{"n1"}, with: []string{"10.0.0.1", "$HOST", "<<'END'", "<<END"},
+	{page: "operate/lost-majority.md", block: "peers.json", on: []string{"n1"}, with: []string{"10.0.0.1", "$HOST", "<<'END'", "<<END"},
 		before: "for n in n2 n4 n5; do on $n die; done; on n1 systemctl stop leasehold",
 		after:  "on n1 systemctl start leasehold; eventually voters 1"},
 	// The whole recovery once more, with a file that was saved on Windows.
-	{page: "recovery.md", block: "peers.json", on: []string{"n1"},
+	{page: "operate/lost-majority.md", block: "peers.json", on: []string{"n1"},
 		with:   []string{"10.0.0.1", "$HOST", "<<'END'", "<<END", "cat >", "iconv -t UTF-16 >"},
 		before: "on n1 systemctl stop leasehold",
 		after: `on n1 systemctl start leasehold; eventually voters 1; test ! -e n1/var/lib/leasehold/raft/peers.json
 test "$(leasehold kv get -field=password vault/db)" = hunter2`},
-	{page: "recovery.md", block: "recovered.snap"},
-	{page: "backup.md", block: "release -extend"},
+	{page: "operate/lost-majority.md", block: "recovered.snap"},
+	{page: "operate/backup.md", block: "release -extend"},
 
 	// The first restore replaces the token of the new cluster.
-	{page: "backup.md", block: "restore -drill", prints: `Drill`, refusals: []string{"permission denied"},
+	{page: "operate/backup.md", block: "restore -drill", prints: `Drill`, refusals: []string{"permission denied"},
 		with: []string{"leasehold lease stats", "VAULT_TOKEN=$MY_PRODUCTION leasehold lease stats"},
 		before: `leasehold operator raft snapshot save backup.snap
 leasehold cluster create -out=trial n6=$NET.6; cp cluster/n1/seal.key trial/n6

@@ -90,7 +90,7 @@ type database struct {
 func newDatabase(t *testing.T) *database {
 	t.Helper()
 	d := &database{Server: dbtest.StartPostgres(t)}
-	policy := code(t, "docs/go.md", "hcl", 1)[0]
+	policy := code(t, "docs/use/go.md", "hcl", 1)[0]
 	env := []string{"URL=" + d.URL(d.Addr), "LOGIN=" + d.User, "SECRET=" + d.Password, "POLICY=" + policy}
 	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable database; leasehold auth disable approle") })
 	ids := run(t, t.TempDir(), `set -e
@@ -184,7 +184,7 @@ func (d *database) awaitNoLogins(t *testing.T) {
 // TestPrograms runs every program on the pages for programmers with a real database, and every test that they show.
 func TestPrograms(t *testing.T) {
 	d := newDatabase(t)
-	ours, stock, python := code(t, "docs/go.md", "go", 3), code(t, "docs/vault-go.md", "go", 2), code(t, "docs/python.md", "python", 2)
+	ours, stock, python := code(t, "docs/use/go.md", "go", 3), code(t, "docs/use/vault-go.md", "go", 2), code(t, "docs/use/python.md", "python", 2)
 	t.Run("a service in Go", func(t *testing.T) { d.runService(t, program(t, ours[0])) })
 	t.Run("its test", func(t *testing.T) { runTest(t, ours[0], ours[2]) })
 	t.Run("a job in Go", func(t *testing.T) {

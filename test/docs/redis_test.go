@@ -10,10 +10,10 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
-// TestRedisPage runs the blocks of docs/redis.md in one shell. Only the addresses are changed.
+// TestRedisPage runs the blocks of docs/engines/redis.md in one shell. Only the addresses are changed.
 func TestRedisPage(t *testing.T) {
 	t.Parallel()
-	page := document{"docs/redis.md", read(t, "docs/redis.md")}
+	page := document{"docs/engines/redis.md", read(t, "docs/engines/redis.md")}
 	if !strings.Contains(page.text, dbtest.RedisRights+"'") {
 		t.Errorf("the page's account does not have the rights with which the engine is tested: %s", dbtest.RedisRights)
 	}

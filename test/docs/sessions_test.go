@@ -12,22 +12,22 @@ import (
 
 // sessions are the pages whose blocks share one shell, with what they must print, in this order.
 var sessions = map[string][]string{
-	"docs/tokens.md": {
+	"docs/use/tokens.md": {
 		`display_name +token-deploy`, `token_duration +2h`, `permission denied`, `the token is revoked`,
 		`token_duration +30m`, `Success! Revoked any leases with prefix: auth/token/create/daemon`,
 	},
-	"docs/policies.md": {
+	"docs/reference/policies.md": {
 		`create, update\n`, `queued successfully`, `permission denied`, `production is denied`,
 		`path "sys/leases/lookup/runners/staging"`, `(?m)^deny$`, `create, read, update\ndeny\n`,
 	},
-	"docs/wrapping.md": {
+	"docs/reference/wrapping.md": {
 		`auth/token/create\n`, `token_duration +10m`, `wrapping token is not valid`, `it opens only once`, `hello`,
 	},
-	"docs/namespaces.md": {
+	"docs/operate/namespaces.md": {
 		`lease_id +workers/1/`, `the token belongs to another namespace`, `lease_id +workers/2/`,
 		`Namespace deleted: payments/ \(3 leases revoked\)`,
 	},
-	"docs/lease.md": {
+	"docs/engines/lease.md": {
 		`url\W+https://pr-42`, `lease_duration +2h`, `previews/shop/pr-42/\w+\n`, `previews/shop/pr-42/\w+ +active`,
 		`Success! Revoked any leases`,
 	},

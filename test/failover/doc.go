@@ -1,5 +1,5 @@
 // Package failover strikes three real nodes with faults while clients call all of them. Package history then checks what the
-// clients and a target saw. scripts/failover.sh runs it, and docs/reliability.md has the results.
+// clients and a target saw. scripts/failover.sh runs it, and docs/internals/reliability.md has the results.
 //
 // A run is a series of strikes. Before each one the cluster is healthy and under load. A fault then strikes a node, lasts for a
 // while, and is healed. When every node serves again, the clients pause for an audit: every acknowledged lease is looked up on

@@ -25,7 +25,7 @@ import (
 )
 
 // target is a service whose credentials the webhook engine leases, and which can list them at any time. It follows
-// docs/webhook.md.
+// docs/engines/webhook.md.
 type target struct {
 	url    string
 	ca     string // PEM

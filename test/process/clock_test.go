@@ -37,7 +37,7 @@ func startWithClock(t *testing.T, n int) (c *cluster, set func(off string)) {
 	return c, set
 }
 
-// TestS2_AnOperatorConfirmsThatALongOutagePassed follows "After a long outage" in docs/recovery.md. Three days pass while all
+// TestS2_AnOperatorConfirmsThatALongOutagePassed follows "After a long outage" in docs/operate/lost-majority.md. Three days pass while all
 // nodes are down, and one node does not come back. Leases whose time is over stay active until an operator who has the seal key
 // confirms the time. (S2)
 func TestS2_AnOperatorConfirmsThatALongOutagePassed(t *testing.T) {

@@ -39,7 +39,7 @@ func (c *cluster) renewNode(node int, by int) {
 	c.script("start", fmt.Sprint(node))
 }
 
-// TestS1_LostMajorityIsRecovered follows docs/recovery.md step by step. Two of three nodes are lost with their data. The third
+// TestS1_LostMajorityIsRecovered follows docs/operate/lost-majority.md step by step. Two of three nodes are lost with their data. The third
 // continues by means of peers.json, with every acknowledged lease and token. Two new nodes join with join tokens, and the cluster
 // survives the loss of one node again. (S1)
 func TestS1_LostMajorityIsRecovered(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestReplaceDeadMachines follows "Replace a dead machine" in docs/membership.md, command by command. Two machines die one after
+// TestReplaceDeadMachines follows "Replace a dead machine" in docs/operate/members.md, command by command. Two machines die one after
 // the other. One is replaced under its old name, the other under a new one. No lease is lost, and the cluster survives the loss
 // of a node again.
 func TestReplaceDeadMachines(t *testing.T) {

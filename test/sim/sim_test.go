@@ -2,7 +2,7 @@
 // are simulated, and a seed chooses their faults. Clients record what they see, and each run is checked by its history alone.
 //
 // There are two workloads. TestWorld (world*_test.go) uses the real engines against models of targets, and asks which passwords work;
-// docs/reliability.md has its commands. TestSimulation makes many more calls against a fake engine, and checks their order:
+// docs/internals/reliability.md has its commands. TestSimulation makes many more calls against a fake engine, and checks their order:
 //
 //	go test ./test/sim                                                    the first 50 seeds
 //	go test -tags system ./test/sim                                       and 100 more

@@ -122,7 +122,7 @@ func (a *actor) wrapFor(sources ...string) bool {
 	}).ok()
 }
 
-// changeSources follows docs/seal-key.md: it removes a source only after another one was added.
+// changeSources follows docs/operate/seal-key.md: it removes a source only after another one was added.
 func (a *actor) changeSources() {
 	a.sealKey <- struct{}{}
 	defer func() { <-a.sealKey }()
@@ -206,7 +206,7 @@ func (a *actor) newestBackup() (h backup.Header, data []byte, err error) {
 // staleness is how much older than its time the state in a backup may be, if its leader was deposed without knowing.
 const staleness = 5 * time.Second
 
-// recoverSite destroys all nodes with everything on them, and follows docs/site-loss.md.
+// recoverSite destroys all nodes with everything on them, and follows docs/operate/site-loss.md.
 func (a *actor) recoverSite() bool {
 	h, data, err := a.newestBackup()
 	taken := h.Created.Sub(a.start)

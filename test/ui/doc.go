@@ -3,5 +3,5 @@
 // page's content security policy.
 //
 // The tests have the build tag system. Two tools have the tag manual: one takes pictures of every page (see
-// scripts/screenshots.sh), the other measures how long the pages of a running cluster take to load (see docs/benchmarks.md).
+// scripts/screenshots.sh), the other measures how long the pages of a running cluster take to load (see docs/internals/benchmarks.md).
 package ui

@@ -34,7 +34,7 @@ type view struct {
 func TestMeasure(t *testing.T) {
 	addresses, token := strings.Fields(os.Getenv(measureVar)), os.Getenv("VAULT_TOKEN")
 	if len(addresses) == 0 {
-		t.Fatalf("%s is not set: see docs/benchmarks.md", measureVar)
+		t.Fatalf("%s is not set: see docs/internals/benchmarks.md", measureVar)
 	}
 	for _, place := range []string{"overview", "leases/bench", "leases/bench/fill", "leases?display_name=root&sort=expire_time"} {
 		fresh, again := make([][]view, len(addresses)), make([][]view, len(addresses))

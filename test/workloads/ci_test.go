@@ -73,7 +73,7 @@ sleep 60`,
 func TestJobsLeaseALogin(t *testing.T) {
 	w := newWorld(t, "deploy")
 	github, gitlab := jwttest.New(t), jwttest.New(t)
-	w.shell(t, w.dir, block(t, "ci.md", "echo 'path")+`
+	w.shell(t, w.dir, block(t, "use/ci.md", "echo 'path")+`
 for at in "github $1" "gitlab $2"; do
   set -- $at
   leasehold auth enable -path=$1 jwt

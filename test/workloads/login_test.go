@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/backend/auth/kubernetes/kubetest"
 )
 
-// TestPodWithADatabaseLogin follows docs/on-kubernetes.md until a program has its own login. The commands of the page let pods
+// TestPodWithADatabaseLogin follows docs/use/pods.md until a program has its own login. The commands of the page let pods
 // log in, and the command of examples/run.yaml runs psql instead of the program. When psql exits, its login is gone.
 func TestPodWithADatabaseLogin(t *testing.T) {
 	w, api := newWorld(t, "shop"), kubetest.New(t)
@@ -20,7 +20,7 @@ func TestPodWithADatabaseLogin(t *testing.T) {
 	w.write(t, "ca.pem", api.CA())
 	w.write(t, "token", api.Pod("shop", "shop", "leasehold"))
 	const host = "kubernetes_host=https://kubernetes.default.svc"
-	page := block(t, "on-kubernetes.md", "leasehold auth enable kubernetes")
+	page := block(t, "use/pods.md", "leasehold auth enable kubernetes")
 	if strings.Count(page, host) != 1 {
 		t.Fatalf("the page does not configure %s", host)
 	}

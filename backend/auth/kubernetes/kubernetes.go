@@ -5,7 +5,7 @@
 //	POST role/shop  {"bound_service_account_names": "billing", "bound_service_account_namespaces": "shop", "token_policies": "shop"}
 //	POST login      {"role": "shop", "jwt": "…"}
 //
-// Paths and fields are Vault's; docs/kubernetes.md is the page for operators.
+// Paths and fields are Vault's; docs/auth/kubernetes.md is the page for operators.
 //
 // What the package guarantees:
 //   - Each login is verified by the API server (TokenReview), so the token of a deleted pod is refused.

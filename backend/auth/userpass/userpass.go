@@ -4,7 +4,7 @@
 //	POST users/alice {"password": "…", "token_policies": ["dev"], "token_ttl": "8h"}
 //	POST login/alice {"password": "…"}
 //
-// Paths, fields and texts are Vault's. docs/userpass.md is the page for operators.
+// Paths, fields and texts are Vault's. docs/auth/userpass.md is the page for operators.
 //
 // What the package guarantees:
 //   - Only a bcrypt hash of a password is stored, encrypted like all data of a mount, and no response contains it.

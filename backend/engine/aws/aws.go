@@ -1,5 +1,5 @@
 // Package aws is the "aws" engine: IAM users with access keys that live as long as their leases, and temporary credentials of
-// STS. docs/aws.md describes the setup.
+// STS. docs/engines/aws.md describes the setup.
 //
 // A mount has config/root (the account and the credentials to manage it), config/lease (the TTLs of IAM users) and roles. Each
 // role has one credential type. iam_user creates a user whose name is never used again; assumed_role, federation_token and

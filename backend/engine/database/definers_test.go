@@ -12,7 +12,7 @@ import (
 
 const createDefiner = `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT ALL ON defs.* TO '{{name}}'@'%'`
 
-// newDefinersMount returns a mount with the account of docs/database.md, whose role app may do everything in the database defs.
+// newDefinersMount returns a mount with the account of docs/engines/database.md, whose role app may do everything in the database defs.
 func newDefinersMount(t *testing.T) *mount {
 	m := newMount(t, "mariadb")
 	m.srv.Exec(t, documented(t, "### MySQL and MariaDB", statement.MySQL)...)

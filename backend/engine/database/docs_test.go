@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
 )
 
-// The account that docs/database.md describes is no superuser, and is enough for the whole life of a login that has objects and
+// The account that docs/engines/database.md describes is no superuser, and is enough for the whole life of a login that has objects and
 // sessions (T19, accounts with too many rights).
 func TestT19_DocumentedGrantsAreEnough(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
@@ -65,7 +65,7 @@ func TestT19_DocumentedGrantsAreEnough(t *testing.T) {
 	})
 }
 
-// The PostgreSQL of docker-compose.yml gives Leasehold's account exactly the rights that docs/database.md describes, and they are
+// The PostgreSQL of docker-compose.yml gives Leasehold's account exactly the rights that docs/engines/database.md describes, and they are
 // enough (T19, accounts with too many rights). The script runs as it does in the image.
 func TestT19_TheAccountOfTheComposeFileIsEnough(t *testing.T) {
 	const script = "../../../scripts/compose/postgres.sql"
@@ -88,7 +88,7 @@ func TestT19_TheAccountOfTheComposeFileIsEnough(t *testing.T) {
 	for _, want := range documented(t, "### PostgreSQL", statement.PostgreSQL) {
 		want = strings.Replace(want, "'change-me-by-rotate-root'", ":'password'", 1)
 		if !strings.Contains(string(text), want+";\n") {
-			t.Errorf("%s has no %q, which docs/database.md has", script, want)
+			t.Errorf("%s has no %q, which docs/engines/database.md has", script, want)
 		}
 	}
 	if got := srv.Column(t, `SELECT rolname FROM pg_roles WHERE rolname IN ('leasehold', 'app_reader')

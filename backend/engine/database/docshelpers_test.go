@@ -11,10 +11,10 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
 )
 
-// documented returns the statements of the first SQL block below a heading of docs/database.md.
+// documented returns the statements of the first SQL block below a heading of docs/engines/database.md.
 func documented(t *testing.T, heading string, syntax statement.Syntax) []string {
 	t.Helper()
-	return documentedIn(t, "docs/database.md", heading, syntax)
+	return documentedIn(t, "docs/engines/database.md", heading, syntax)
 }
 
 func documentedIn(t *testing.T, file, heading string, syntax statement.Syntax) []string {

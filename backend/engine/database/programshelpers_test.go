@@ -19,7 +19,7 @@ const (
 	createCaller = `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT ALL ON test.* TO '{{name}}'@'%'`
 )
 
-// programs is a mount with the account of docs/database.md. Its server has stored programs that wait at a gate.
+// programs is a mount with the account of docs/engines/database.md. Its server has stored programs that wait at a gate.
 type programs struct {
 	*mount
 	gate *sql.Conn

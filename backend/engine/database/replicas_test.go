@@ -24,7 +24,7 @@ func (l *login) sessionAt(t *testing.T, replica *dbtest.Server) (s *dbtest.Sessi
 	return s
 }
 
-// replicated is a primary and its replica, with the account and the role that docs/database.md describes.
+// replicated is a primary and its replica, with the account and the role that docs/engines/database.md describes.
 type replicated struct {
 	*mount
 	replica       *dbtest.Server

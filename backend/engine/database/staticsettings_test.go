@@ -130,7 +130,7 @@ func TestTheDocumentedGrantsForStaticRolesAreEnough(t *testing.T) {
 
 	s.srv.Exec(t, "ALTER ROLE "+own+" CREATEROLE")
 	names := strings.NewReplacer("leasehold", own, "shop", "shop_"+s.a)
-	for _, text := range documentedIn(t, "docs/static-roles.md", "## Set it up", statement.PostgreSQL) {
+	for _, text := range documentedIn(t, "docs/engines/static-roles.md", "## Set it up", statement.PostgreSQL) {
 		s.srv.Exec(t, names.Replace(text))
 	}
 	s.a, s.b = names.Replace("shop_a"), names.Replace("shop_b")

@@ -1,5 +1,5 @@
 // Package rabbitmq is the "rabbitmq" engine: users of a broker that live as long as their leases. It calls the broker's management
-// API. docs/rabbitmq.md describes the setup.
+// API. docs/engines/rabbitmq.md describes the setup.
 //
 // A mount has config/connection (the broker and the account that manages it), config/lease (TTLs for all roles) and roles.
 //

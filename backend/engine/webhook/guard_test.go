@@ -224,7 +224,7 @@ func TestClientsAreKeptPerConfigAndBounded(t *testing.T) {
 
 // Authors of services test their code with the values on the page (T17, forged calls).
 func TestT17_TheVectorOnThePage(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/webhook.md")
+	page, err := os.ReadFile("../../../docs/engines/webhook.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ const (
 	handle = "internal-handle-of-the-thing"
 )
 
-// service behaves as docs/webhook.md requires: it checks the signature and the fencing index, repeats the response to an issue, and
+// service behaves as docs/engines/webhook.md requires: it checks the signature and the fencing index, repeats the response to an issue, and
 // responds to a revoke of an unknown name with success.
 type service struct {
 	t   *testing.T

@@ -22,7 +22,7 @@ const (
 	refused                 // permanent: a retry does not help
 )
 
-// verdictOf implements the table of docs/webhook.md. Other status codes count as failed, because they prove nothing.
+// verdictOf implements the table of docs/engines/webhook.md. Other status codes count as failed, because they prove nothing.
 func verdictOf(status int) verdict {
 	switch status {
 	case http.StatusOK, http.StatusNoContent:

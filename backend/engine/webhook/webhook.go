@@ -3,7 +3,7 @@
 //
 // A mount has one config (the allowed hosts and the settings for calls) and roles (the URLs, and the key that signs the calls).
 // The service creates the object for a lease at creds/<role>. To find it again, the service gets the external name and the
-// "internal" data of its own response. docs/webhook.md is the page for authors of such services.
+// "internal" data of its own response. docs/engines/webhook.md is the page for authors of such services.
 //
 // What the package guarantees:
 //   - Only hosts in the mount's config are called, and only over https, except for loopback. The address is checked when the

@@ -1,5 +1,5 @@
 // Package bench is "leasehold bench": it measures a running cluster through its HTTP API and prints figures that
-// anyone can reproduce with the same command. docs/benchmarks.md records them.
+// anyone can reproduce with the same command. docs/internals/benchmarks.md records them.
 //
 // The package has its own small HTTP client, because in most runs the load generator and the servers share a machine,
 // and the processor time of the generator is lost to the nodes.

@@ -54,9 +54,9 @@ func TestHelpIsWhole(t *testing.T) {
 	}
 }
 
-// docs/cli.md lists exactly the existing commands with their summaries.
+// docs/reference/cli.md lists exactly the existing commands with their summaries.
 func TestCommandPage(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/cli.md")
+	page, err := os.ReadFile("../../../docs/reference/cli.md")
 	if err != nil {
 		t.Fatal(err)
 	}

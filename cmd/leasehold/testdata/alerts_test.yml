@@ -143,7 +143,7 @@ tests:
           - exp_labels: {job: "leasehold", peer: "n2", severity: "page"}
             exp_annotations:
               summary: "The state of n2 differs from that of the others"
-              description: "It was stopped, unless no majority agrees. Its memory or disk may be faulty; see docs/recovery.md."
+              description: "It was stopped, unless no majority agrees. Its memory or disk may be faulty; see docs/operate/lost-majority.md."
   - name: "StateDiffers: all states are alike"
     interval: 1m
     input_series:
@@ -368,7 +368,7 @@ tests:
           - exp_labels: {instance: "n1", job: "leasehold", kind: "audit_fails", severity: "warning"}
             exp_annotations:
               summary: "n1 has the problem audit_fails"
-              description: 'Run "leasehold operator members" for the details; docs/health.md says what to do.'
+              description: 'Run "leasehold operator members" for the details; docs/operate/monitor.md says what to do.'
   - name: "TwoClusters: the lost nodes return, and are stopped again"
     interval: 1m
     input_series:
@@ -380,7 +380,7 @@ tests:
           - exp_labels: {instance: "n1", job: "leasehold", kind: "two_clusters", severity: "page"}
             exp_annotations:
               summary: "n1 belongs to one of two clusters after a recovery"
-              description: "Both sides may accept writes, which cannot be merged. Stop the nodes of one side; see docs/recovery.md."
+              description: "Both sides may accept writes, which cannot be merged. Stop the nodes of one side; see docs/operate/lost-majority.md."
       - eval_time: 4m
         alertname: LeaseholdProblem
         exp_alerts: []
@@ -427,14 +427,14 @@ tests:
           - exp_labels: {instance: "n1", job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "n1 uses 85% of its memory"
-              description: "At 85%, new leases, tokens and data are refused. Raise its limit, or revoke leases; see docs/memory.md."
+              description: "At 85%, new leases, tokens and data are refused. Raise its limit, or revoke leases; see docs/operate/memory.md."
       - eval_time: 4m
         alertname: LeaseholdMemoryFull
         exp_alerts:
           - exp_labels: {job: "leasehold", severity: "page"}
             exp_annotations:
               summary: "New leases, tokens and data are refused because a voter is low on memory"
-              description: "The leader's log names it. Raise its limit, or revoke leases; see docs/memory.md."
+              description: "The leader's log names it. Raise its limit, or revoke leases; see docs/operate/memory.md."
       - eval_time: 8m
         alertname: LeaseholdMemoryFull
         exp_alerts: []
@@ -511,7 +511,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "Log time is 120 s or more from the clocks of all nodes"
-              description: "Leases end by log time. It follows the clocks by 1 %; see docs/how-leases-live.md, \"When all nodes were down\"."
+              description: "Leases end by log time. It follows the clocks by 1 %; see docs/use/leases.md, \"When all nodes were down\"."
   - name: "LogTimeOff: one clock is wrong"
     interval: 1m
     input_series:
@@ -535,7 +535,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "Leases live on by 90000 s until an operator confirms that this time has passed"
-              description: "If the clocks of the nodes are right, run \"leasehold operator clock confirm\" on one; see docs/recovery.md, \"After a long outage\"."
+              description: "If the clocks of the nodes are right, run \"leasehold operator clock confirm\" on one; see docs/operate/lost-majority.md, \"After a long outage\"."
   - name: "ClockUnconfirmed: nothing is unconfirmed"
     interval: 1m
     input_series:
@@ -556,7 +556,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "A restored state is held and nothing ends"
-              description: "Compare it with the targets, then release it; see docs/backup.md."
+              description: "Compare it with the targets, then release it; see docs/operate/backup.md."
   - name: "RestoreHeld: it was released after five minutes"
     interval: 1m
     input_series:
@@ -577,7 +577,7 @@ tests:
           - exp_labels: {job: "leasehold", severity: "warning"}
             exp_annotations:
               summary: "Scheduled rotations are overdue: 2"
-              description: 'Passwords stay in use for longer than they should. "leasehold operator members" says which, and why; see docs/rotate.md.'
+              description: 'Passwords stay in use for longer than they should. "leasehold operator members" says which, and why; see docs/operate/rotate.md.'
   - name: "RotationOverdue: they caught up after an outage"
     interval: 1m
     input_series:

@@ -143,7 +143,7 @@ chown leasehold: /var/backups/leasehold
 rm /var/log/leasehold/audit.log
 
 say three nodes
-# As docs/deploy.md has it, but that the three machines are folders of this one, on addresses of its own.
+# As docs/operate/deploy.md has it, but that the three machines are folders of this one, on addresses of its own.
 (cd /opt/try && leasehold cluster create n1=127.0.0.1 n2=127.0.0.2 n3=127.0.0.3)
 nodes=()
 for n in n1 n2 n3; do

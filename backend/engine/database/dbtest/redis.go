@@ -21,7 +21,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 )
 
-// The account for Leasehold that each Redis has, with the rights that docs/redis.md describes.
+// The account for Leasehold that each Redis has, with the rights that docs/engines/redis.md describes.
 const (
 	RedisUser     = "leasehold"
 	RedisPassword = "change-me-by-rotate-root"

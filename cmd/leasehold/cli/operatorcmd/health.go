@@ -75,7 +75,7 @@ func printLevelHold(out *kit.Output, nodes []client.HANode) {
 	}
 	if len(holders) > 0 {
 		fmt.Fprintf(out.Stderr,
-			"\nFeature level %d is held by %s. To let it rise, restart without hold_feature_level: see docs/upgrade.md.\n",
+			"\nFeature level %d is held by %s. To let it rise, restart without hold_feature_level: see docs/operate/upgrade.md.\n",
 			level, strings.Join(holders, ", "))
 	}
 }

@@ -49,7 +49,7 @@ members' current problems follow.`,
 		for _, n := range found.Data.Nodes {
 			if n.StateDiffers {
 				fmt.Fprintf(out.Stderr,
-					"\nWarning: the state of %s differed from that of the others when they were last compared: see docs/recovery.md.\n",
+					"\nWarning: the state of %s differed from that of the others when they were last compared: see docs/operate/lost-majority.md.\n",
 					n.NodeID)
 			}
 		}
@@ -89,7 +89,7 @@ func explainMissing(out *kit.Output, found client.HAStatus) {
 		"This is what the node that you asked knows by itself.\n")
 	if need := voters/2 + 1; responding < need {
 		fmt.Fprintf(out.Stderr, "%d of %d voters respond, and %d are needed: start the missing ones with their data. "+
-			"If they are lost for good, see docs/recovery.md.\n",
+			"If they are lost for good, see docs/operate/lost-majority.md.\n",
 			responding, voters, need)
 	} else {
 		fmt.Fprintf(out.Stderr, "%d of %d voters respond, which is enough: "+

@@ -93,7 +93,7 @@ func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at 
 	}
 	err = restoreSnapshot(out, body, size, drill, func(body io.Reader) ([]string, error) { return c.Recover(ctx, body, request) })
 	if failure, ok := errors.AsType[*kit.Failure](err); ok && client.CodeOf(failure.Err) != client.Unavailable {
-		failure.Try = `see "If it fails" in docs/site-loss.md.`
+		failure.Try = `see "If it fails" in docs/operate/site-loss.md.`
 	}
 	return err
 }

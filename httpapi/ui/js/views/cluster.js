@@ -74,7 +74,7 @@ function remedy(nodes) {
   const answering = `${count(answer)} of ${plural(voters.length, "voter")} ${answer === 1 ? "answers" : "answer"}`;
   if (answer >= need) return `${answering}, which is enough: they elect a leader once they reach each other at their cluster_addr. Their logs say more.`;
   return [`${answering}, and ${count(need)} are needed. Start the others with their data: `, voters.filter((n) => !n.answered).map((n, i) => [i ? ", " : "", h("strong", { class: "mono" }, n.node_id)]),
-    ". If they are lost for good, see “When the majority is lost” in the manual (docs/recovery.md)."];
+    ". If they are lost for good, see “When the majority is lost” in the manual (docs/operate/lost-majority.md)."];
 }
 
 // outage says that there is no leader, what that means, and what to do.

@@ -22,7 +22,7 @@ func (f File) Persistence() string {
 	return [...]string{NoFile: "none", ConfigFile: "rewrite", ACLFile: "aclfile"}[f]
 }
 
-// AccountRules are the rights that docs/redis.md asks for, with those for static roles.
+// AccountRules are the rights that docs/engines/redis.md asks for, with those for static roles.
 const AccountRules = "+acl|setuser +acl|deluser +acl|users +acl|whoami +acl|save +config|rewrite +cluster|nodes +info +client|kill"
 
 // PrimaryName is the name of the primary at the sentinels.

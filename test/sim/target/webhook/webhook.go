@@ -1,4 +1,4 @@
-// Package webhook models a service behind the webhook engine, as docs/webhook.md specifies it. Its resources are accounts with a
+// Package webhook models a service behind the webhook engine, as docs/engines/webhook.md specifies it. Its resources are accounts with a
 // password and without sessions. Their rights are the parameter "scope" of the role. Leasehold's own account is the key that signs
 // the calls.
 //
