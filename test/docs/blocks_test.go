@@ -17,6 +17,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // tutorial is one long session: its blocks depend on each other.
@@ -133,8 +135,28 @@ func TestWebhookPage(t *testing.T) {
 	run(t, dir, prelude+"leasehold lease revoke -prefix -sync hooks && leasehold secrets disable hooks")
 }
 
+// TestMySQLPage follows docs/engines/mysql.md on an empty MariaDB. The address is changed, and echo stands in for the mysql client.
+func TestMySQLPage(t *testing.T) {
+	server := dbtest.StartMariaDB(t)
+	server.Exec(t, "CREATE DATABASE app")
+	here := strings.NewReplacer("db.example.com:3306)/?tls=true", server.Addr+")/", "mysql -h db.example.com", "echo login")
+	script := prelude
+	for _, b := range (document{"docs/engines/mysql.md", read(t, "docs/engines/mysql.md")}).allBlocks(t) {
+		switch b.kind {
+		case "sql":
+			server.Exec(t, strings.Split(strings.TrimSuffix(b.text, ";\n"), ";\n")...)
+		case "sh":
+			script += here.Replace(b.text)
+		}
+	}
+	out := run(t, t.TempDir(), script+"leasehold secrets disable mysql")
+	out = strings.Replace(out, "WARNING", "", 1) // the page announces one
+	wantInOrder(t, out, `snapshots from before`, `lease_id +mysql/creds/readonly/`, `login -u v-`)
+}
+
 // withOwnTest are the pages whose blocks another test runs.
-var withOwnTest = []string{"README.md", "docs/engines/webhook.md", "docs/auth/jwt.md", "docs/auth/oidc.md", "docs/engines/redis.md", locksPage, tutorial}
+var withOwnTest = []string{"README.md", "docs/engines/webhook.md", "docs/auth/jwt.md", "docs/auth/oidc.md", "docs/engines/redis.md",
+	"docs/engines/mysql.md", locksPage, tutorial}
 
 // TestOtherPages runs all other blocks, each page in its own directory.
 func TestOtherPages(t *testing.T) {

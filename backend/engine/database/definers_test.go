@@ -12,10 +12,10 @@ import (
 
 const createDefiner = `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT ALL ON defs.* TO '{{name}}'@'%'`
 
-// newDefinersMount returns a mount with the account of docs/engines/database.md, whose role app may do everything in the database defs.
+// newDefinersMount returns a mount with the account of docs/engines/mysql.md, whose role app may do everything in the database defs.
 func newDefinersMount(t *testing.T) *mount {
 	m := newMount(t, "mariadb")
-	m.srv.Exec(t, documented(t, "### MySQL and MariaDB", statement.MySQL)...)
+	m.srv.Exec(t, documented(t, statement.MySQL)...)
 	m.srv.Exec(t, "CREATE DATABASE defs", "CREATE TABLE defs.items (n int)", "GRANT ALL ON defs.* TO leasehold WITH GRANT OPTION",
 		"GRANT SELECT ON test.* TO leasehold WITH GRANT OPTION")
 	t.Cleanup(func() { m.srv.Exec(t, "DROP DATABASE defs", "DROP USER leasehold") })

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
 )
 
-// The account that docs/engines/database.md describes is no superuser, and is enough for the whole life of a login that has objects and
+// The account that each dialect's page describes is no superuser, and is enough for the whole life of a login that has objects and
 // sessions (T19, accounts with too many rights).
 func TestT19_DocumentedGrantsAreEnough(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
@@ -23,13 +23,13 @@ func TestT19_DocumentedGrantsAreEnough(t *testing.T) {
 		create, own := "", ""
 		switch kind {
 		case "postgres":
-			m.srv.Exec(t, documented(t, "### PostgreSQL", statement.PostgreSQL)...)
+			m.srv.Exec(t, documented(t, statement.PostgreSQL)...)
 			m.srv.Exec(t, "GRANT CREATE ON SCHEMA public TO app_reader")
 			create = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}' IN ROLE app_reader`
 			own = "CREATE TABLE owned_by_login (id int)"
 		case "mariadb":
 			m.srv.Exec(t, "CREATE DATABASE app")
-			m.srv.Exec(t, documented(t, "### MySQL and MariaDB", statement.MySQL)...)
+			m.srv.Exec(t, documented(t, statement.MySQL)...)
 			create = `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT SELECT ON app.* TO '{{name}}'@'%'`
 			own = "SELECT * FROM app.nothing" // a login without the right to create anything
 			m.srv.Exec(t, "CREATE TABLE app.nothing (id int)")
@@ -65,7 +65,7 @@ func TestT19_DocumentedGrantsAreEnough(t *testing.T) {
 	})
 }
 
-// The PostgreSQL of docker-compose.yml gives Leasehold's account exactly the rights that docs/engines/database.md describes, and they are
+// The PostgreSQL of docker-compose.yml gives Leasehold's account exactly the rights that docs/engines/postgresql.md describes, and they are
 // enough (T19, accounts with too many rights). The script runs as it does in the image.
 func TestT19_TheAccountOfTheComposeFileIsEnough(t *testing.T) {
 	const script = "../../../scripts/compose/postgres.sql"
@@ -85,10 +85,10 @@ func TestT19_TheAccountOfTheComposeFileIsEnough(t *testing.T) {
 	}
 	text, err := os.ReadFile(script)
 	must(t, err)
-	for _, want := range documented(t, "### PostgreSQL", statement.PostgreSQL) {
+	for _, want := range documented(t, statement.PostgreSQL) {
 		want = strings.Replace(want, "'change-me-by-rotate-root'", ":'password'", 1)
 		if !strings.Contains(string(text), want+";\n") {
-			t.Errorf("%s has no %q, which docs/engines/database.md has", script, want)
+			t.Errorf("%s has no %q, which docs/engines/postgresql.md has", script, want)
 		}
 	}
 	if got := srv.Column(t, `SELECT rolname FROM pg_roles WHERE rolname IN ('leasehold', 'app_reader')

@@ -11,10 +11,11 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
 )
 
-// documented returns the statements of the first SQL block below a heading of docs/engines/database.md.
-func documented(t *testing.T, heading string, syntax statement.Syntax) []string {
+// documented returns the statements with which the page of a dialect creates Leasehold's account.
+func documented(t *testing.T, syntax statement.Syntax) []string {
 	t.Helper()
-	return documentedIn(t, "docs/engines/database.md", heading, syntax)
+	pages := map[statement.Syntax]string{statement.PostgreSQL: "docs/engines/postgresql.md", statement.MySQL: "docs/engines/mysql.md"}
+	return documentedIn(t, pages[syntax], "### Create Leasehold's account", syntax)
 }
 
 func documentedIn(t *testing.T, file, heading string, syntax statement.Syntax) []string {

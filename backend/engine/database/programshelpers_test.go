@@ -19,14 +19,14 @@ const (
 	createCaller = `CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT ALL ON test.* TO '{{name}}'@'%'`
 )
 
-// programs is a mount with the account of docs/engines/database.md. Its server has stored programs that wait at a gate.
+// programs is a mount with the account of docs/engines/mysql.md. Its server has stored programs that wait at a gate.
 type programs struct {
 	*mount
 	gate *sql.Conn
 }
 
 func newPrograms(t *testing.T, srv *dbtest.Server) *programs {
-	srv.Exec(t, documented(t, "### MySQL and MariaDB", statement.MySQL)...)
+	srv.Exec(t, documented(t, statement.MySQL)...)
 	srv.Exec(t, "CREATE USER dba IDENTIFIED BY 'p', near@'127.0.0.1' IDENTIFIED BY 'p', visitor IDENTIFIED BY 'p'", "CREATE ROLE owners",
 		"GRANT ALL ON test.* TO dba, near@'127.0.0.1', visitor, owners", "GRANT ALL ON test.* TO leasehold WITH GRANT OPTION",
 		"CREATE TABLE test.items (n int)",

@@ -24,7 +24,7 @@ func (l *login) sessionAt(t *testing.T, replica *dbtest.Server) (s *dbtest.Sessi
 	return s
 }
 
-// replicated is a primary and its replica, with the account and the role that docs/engines/database.md describes.
+// replicated is a primary and its replica, with the account and the role that the dialect's page describes.
 type replicated struct {
 	*mount
 	replica       *dbtest.Server
@@ -34,12 +34,12 @@ type replicated struct {
 func newReplicated(t *testing.T, kind string) *replicated {
 	if kind == "mariadb" {
 		primary, replica := dbtest.StartMariaDBPair(t)
-		primary.Exec(t, documented(t, "### MySQL and MariaDB", statement.MySQL)...)
+		primary.Exec(t, documented(t, statement.MySQL)...)
 		primary.Exec(t, "GRANT SELECT ON test.* TO leasehold WITH GRANT OPTION")
 		return &replicated{mountBefore(t, kind, primary), replica, "STOP SLAVE SQL_THREAD", "START SLAVE SQL_THREAD"}
 	}
 	primary := dbtest.StartPostgres(t)
-	primary.Exec(t, documented(t, "### PostgreSQL", statement.PostgreSQL)...)
+	primary.Exec(t, documented(t, statement.PostgreSQL)...)
 	return &replicated{mountBefore(t, kind, primary), dbtest.StartPostgresStandby(t, primary),
 		"SELECT pg_wal_replay_pause()", "SELECT pg_wal_replay_resume()"}
 }
