@@ -1,0 +1,64 @@
+// Command job-go runs one query with a leased PostgreSQL login, and stops if that login can no longer be renewed. It needs
+// VAULT_ADDR, VAULT_TOKEN and DATABASE_URL: see docs/use/go.md.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+func main() {
+	if err := work(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func work(ctx context.Context) error {
+	config, err := client.ConfigFromEnv() // VAULT_ADDR, VAULT_TOKEN, ...
+	if err != nil {
+		return err
+	}
+	c, err := client.New(config)
+	if err != nil {
+		return err
+	}
+	keeper, err := c.Keep(ctx, client.KeeperConfig{
+		Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+			return c.Read(ctx, "postgresql/creds/readonly", nil)
+		},
+		NoReplace: true,
+	})
+	if err != nil {
+		return err
+	}
+	defer keeper.Stop()
+	secret, err := keeper.Secret(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() { cancel(keeper.Err()) }() // Err waits until the login can be kept no longer
+
+	database, err := pgx.ParseConfig(os.Getenv("DATABASE_URL"))
+	if err != nil {
+		return err
+	}
+	database.User, database.Password = secret.Data["username"].(string), secret.Data["password"].(string)
+	connection, err := pgx.ConnectConfig(ctx, database)
+	if err != nil {
+		return err
+	}
+	defer connection.Close(context.Background())
+	var user string
+	if err := connection.QueryRow(ctx, "SELECT current_user FROM pg_sleep(1)").Scan(&user); err != nil {
+		return fmt.Errorf("%w: %w", err, context.Cause(ctx))
+	}
+	fmt.Println("done by", user)
+	return nil
+}

@@ -1,0 +1,111 @@
+// Command service-go is an HTTP service whose connection pool uses a leased PostgreSQL login. It responds with the name of that
+// login. docs/use/go.md says how to run it.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/client"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := serve(ctx); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func serve(ctx context.Context) error {
+	config, err := client.ConfigFromEnv() // VAULT_ADDR, VAULT_CACERT, ...
+	if err != nil {
+		return err
+	}
+	c, err := client.New(config)
+	if err != nil {
+		return err
+	}
+	keeper, err := keepLogin(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer keeper.Stop() // drops the login
+	pool, err := connect(ctx, keeper)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+
+	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		var user string
+		err := pool.QueryRow(r.Context(), "SELECT current_user").Scan(&user)
+		if refused, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(refused.Code, "28") {
+			keeper.Check() // the login was refused: perhaps somebody revoked it
+		}
+		if err != nil {
+			http.Error(w, "the database is not available", http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprint(w, user)
+	})
+	server := &http.Server{Addr: os.Getenv("LISTEN")}
+	failed := make(chan error, 1)
+	go func() { failed <- server.ListenAndServe() }()
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return server.Shutdown(context.Background())
+	}
+}
+
+// keepLogin keeps a login of the database.
+func keepLogin(ctx context.Context, c *client.Client) (*client.Keeper, error) {
+	return c.Keep(ctx, client.KeeperConfig{
+		Login: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+			return c.LoginAppRole(ctx, "approle", os.Getenv("ROLE_ID"), os.Getenv("SECRET_ID"))
+		},
+		Fetch: func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+			return c.Read(ctx, "postgresql/creds/readonly", nil)
+		},
+		OnError: func(err error) { log.Print("database login: ", err) },
+	})
+}
+
+// connect makes a pool whose connections use the login that is valid when they are opened.
+func connect(ctx context.Context, keeper *client.Keeper) (*pgxpool.Pool, error) {
+	config, err := pgxpool.ParseConfig(os.Getenv("DATABASE_URL")) // without a user and a password
+	if err != nil {
+		return nil, err
+	}
+	config.BeforeConnect = func(ctx context.Context, connection *pgx.ConnConfig) error {
+		secret, err := keeper.Secret(ctx) // waits while there is none
+		if err != nil {
+			return err
+		}
+		connection.User, connection.Password = secret.Data["username"].(string), secret.Data["password"].(string)
+		return nil
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		for range keeper.Changes() {
+			pool.Reset() // closes the connections of the old login, each when it is free
+		}
+	}()
+	return pool, nil
+}
