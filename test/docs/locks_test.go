@@ -15,25 +15,33 @@ import (
 
 const locksPage = "docs/use/locks.md"
 
-// TestLocksPage runs the page's commands, and its program with a token that has only the page's policy.
+// TestLocksPage runs the page's commands, and its cron script and its program with only the page's policy.
 func TestLocksPage(t *testing.T) {
 	script := prelude
 	for _, b := range (document{locksPage, read(t, locksPage)}).blocks(t) {
 		script += strings.ReplaceAll(b.text, "sleep 60", "true") // TestCronRecipe covers it
 	}
-	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable locks") })
-	wantInOrder(t, run(t, t.TempDir(), script), `working with the token \d{16}\n`, `this machine runs the job`, `building in slot 0`,
+	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable locks; leasehold auth disable approle") })
+	dir := t.TempDir()
+	wantInOrder(t, run(t, dir, script), `working with the token \d{16}\n`, `this machine runs the job`, `building in slot 0`,
 		`"address": "10.0.0.7:9000"`, `locks/jobs/stuck +held`, `Broke the lock: locks/jobs/stuck`)
 
-	out := run(t, t.TempDir(), prelude+`leasehold policy write holder - <<<"$POLICY"
-VAULT_TOKEN=$(leasehold token create -policy=holder -field=token) "$PROGRAM"`,
-		"POLICY="+code(t, locksPage, "hcl", 1)[0], "PROGRAM="+program(t, code(t, locksPage, "go", 1)[0]).Path)
+	cron := step{page: "use/locks.md", block: "#!/bin/sh"}.find(t).text
+	cron = regexp.MustCompile(`https://\S+`).ReplaceAllString(cron, strings.Join(cluster.Nodes, ","))
+	cron = strings.NewReplacer("/etc/jobs/ca.pem", "", "/etc/jobs", dir, "/usr/local", cluster.Root, "sleep 60", "true").Replace(cron)
+	for range 2 { // the second run needs the release of the first
+		wantInOrder(t, run(t, dir, `env -i PATH=/usr/bin:/bin sh -c "$CRON"`, "CRON="+cron), `^this machine runs the job\n`)
+	}
+
+	wantExcerpts(t, locksPage, "go", "lock-go/main.go")
+	out := run(t, dir, prelude+`VAULT_TOKEN=$(leasehold token create -policy=holder -field=token) "$PROGRAM"`,
+		"PROGRAM="+goExample(t, "lock-go").Path)
 	wantInOrder(t, out, `writing the report with the token \d{16}\n`, `the leader is at 10.0.0.7:9000\n`, `nobody leads\n`)
 }
 
 // TestCronRecipe starts the page's line on three machines, of which two come when the job has ended. The minute lasts until they are done.
 func TestCronRecipe(t *testing.T) {
-	line := regexp.MustCompile(`(?m)^# From cron.*\n(.*)$`).FindStringSubmatch(read(t, locksPage))
+	line := regexp.MustCompile(`(?m)^ *# From cron.*\n(.*)$`).FindStringSubmatch(read(t, locksPage))
 	if line == nil {
 		t.Fatal("the page has no line for cron")
 	}

@@ -71,13 +71,30 @@ func program(t *testing.T, source string) *exec.Cmd {
 	return exec.Command(binary)
 }
 
-// runTest compiles a program with its test, and runs the test.
-func runTest(t *testing.T, source, test string) {
+// goExample compiles a program below examples/.
+func goExample(t *testing.T, name string) *exec.Cmd {
 	t.Helper()
-	binary := filepath.Join(t.TempDir(), "program.test")
-	compile(t, map[string]string{"main.go": source, "main_test.go": test}, "test", "-c", "-o="+binary)
-	if out, err := exec.Command(binary, "-test.v").CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: Test")) {
-		t.Errorf("%v\n%s", err, out)
+	binary := filepath.Join(t.TempDir(), name)
+	build := exec.Command("go", "build", "-buildvcs=false", "-o="+binary, "./examples/"+name)
+	build.Dir = cluster.Root
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", name, err, out)
+	}
+	return exec.Command(binary)
+}
+
+func pythonExample(file string) *exec.Cmd {
+	return exec.Command("/usr/bin/python3", filepath.Join(cluster.Root, "examples", file))
+}
+
+// wantExcerpts checks that a page has one block in the language for each file below examples/, and that it is a part of that file.
+func wantExcerpts(t *testing.T, page, language string, files ...string) {
+	t.Helper()
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	for i, excerpt := range code(t, page, language, len(files)) {
+		if !strings.Contains(words(read(t, "examples/"+files[i])), words(excerpt)) {
+			t.Errorf("%s shows code that is not in examples/%s:\n%s", page, files[i], excerpt)
+		}
 	}
 }
 
@@ -87,23 +104,24 @@ type database struct {
 	env []string // environment of the programs
 }
 
-func newDatabase(t *testing.T) *database {
+// newDatabase sets up the engine, and grants access with the commands of a page below docs/.
+func newDatabase(t *testing.T, page string) *database {
 	t.Helper()
 	d := &database{Server: dbtest.StartPostgres(t)}
-	policy := code(t, "docs/use/go.md", "hcl", 1)[0]
-	env := []string{"URL=" + d.URL(d.Addr), "LOGIN=" + d.User, "SECRET=" + d.Password, "POLICY=" + policy}
-	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable database; leasehold auth disable approle") })
+	access := step{page: page, block: "export ROLE_ID"}.find(t).text
+	env := []string{"URL=" + d.URL(d.Addr), "LOGIN=" + d.User, "SECRET=" + d.Password, "ACCESS=" + access}
+	t.Cleanup(func() { run(t, t.TempDir(), "leasehold secrets disable postgresql; leasehold auth disable approle") })
 	ids := run(t, t.TempDir(), `set -e
 		{
-			leasehold secrets enable database
-			leasehold write database/config/app plugin_name=postgresql-database-plugin connection_url="$URL" username="$LOGIN" password="$SECRET" allowed_roles=app
-			leasehold write database/roles/app db_name=app default_ttl=1h max_ttl=24h \
+			leasehold secrets disable postgresql # other pages use this path too
+			leasehold secrets enable -path=postgresql database
+			leasehold write postgresql/config/app plugin_name=postgresql-database-plugin connection_url="$URL" \
+				username="$LOGIN" password="$SECRET" allowed_roles=readonly
+			leasehold write postgresql/roles/readonly db_name=app default_ttl=1h max_ttl=24h \
 				creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'"
-			printf %s "$POLICY" | leasehold policy write app -
-			leasehold auth enable approle
-			leasehold write auth/approle/role/app token_policies=app token_ttl=2h
+			eval "$ACCESS"
 		} > log 2>&1 || { cat log; exit 1; }
-		echo $(leasehold read -field=role_id auth/approle/role/app/role-id) $(leasehold write -f -field=secret_id auth/approle/role/app/secret-id)`, env...)
+		echo $ROLE_ID $SECRET_ID`, env...)
 	role, secret, _ := strings.Cut(strings.TrimSpace(ids), " ")
 	_, address, _ := strings.Cut(d.URL(d.Addr), "@")
 	d.env = append(cluster.Env(), "ROLE_ID="+role, "SECRET_ID="+secret, "DATABASE_URL=postgresql://"+address, "LISTEN=127.0.0.1:8590")
@@ -152,7 +170,7 @@ func (d *database) runService(t *testing.T, cmd *exec.Cmd) {
 		return name
 	}
 	first := user("")
-	run(t, t.TempDir(), "leasehold lease revoke -prefix -sync database/creds/app")
+	run(t, t.TempDir(), "leasehold lease revoke -prefix -sync postgresql/creds/readonly")
 	second := user(first)
 	if got := d.logins(t); len(got) != 1 || got[0] != second {
 		t.Errorf("the logins %q live, want only the second, %s", got, second)
@@ -181,33 +199,30 @@ func (d *database) awaitNoLogins(t *testing.T) {
 	}
 }
 
-// TestPrograms runs every program on the pages for programmers with a real database, and every test that they show.
-func TestPrograms(t *testing.T) {
-	d := newDatabase(t)
-	ours, stock, python := code(t, "docs/use/go.md", "go", 3), code(t, "docs/use/vault-go.md", "go", 2), code(t, "docs/use/python.md", "python", 2)
-	t.Run("a service in Go", func(t *testing.T) { d.runService(t, program(t, ours[0])) })
-	t.Run("its test", func(t *testing.T) { runTest(t, ours[0], ours[2]) })
-	t.Run("a job in Go", func(t *testing.T) {
-		job := program(t, ours[1])
-		out, ended := d.start(t, job)
-		if err := <-ended; err != nil || !regexp.MustCompile(`^done by v-\S+\n$`).MatchString(out.String()) {
-			t.Errorf("got %v and %q, want who has done it", err, out)
-		}
-		d.awaitNoLogins(t)
-	})
-	t.Run("a service with Vault's client", func(t *testing.T) { d.runService(t, program(t, stock[0])) })
-	t.Run("the test of that", func(t *testing.T) { runTest(t, stock[0], stock[1]) })
-	for i, name := range []string{"a service in Python", "a test in Python"} {
-		t.Run(name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), fmt.Sprintf("page%d.py", i))
-			if err := os.WriteFile(file, []byte(python[i]), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if i == 0 {
-				d.runService(t, exec.Command("/usr/bin/python3", file))
-				return
-			}
-			run(t, t.TempDir(), "/usr/bin/python3 "+file)
-		})
+// runJob runs a program that prints its login, and must leave none behind.
+func (d *database) runJob(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	out, ended := d.start(t, cmd)
+	if err := <-ended; err != nil || !regexp.MustCompile(`^done by v-\S+\n$`).MatchString(out.String()) {
+		t.Errorf("got %v and %q, want who has done it", err, out)
 	}
+	d.awaitNoLogins(t)
+}
+
+// TestPrograms follows the pages for programmers, and runs their examples with a real database. The Go examples have unit tests too.
+func TestPrograms(t *testing.T) {
+	t.Run("Go", func(t *testing.T) {
+		wantExcerpts(t, "docs/use/go.md", "go", "service-go/main.go", "service-go/main.go")
+		d := newDatabase(t, "use/go.md")
+		t.Run("service", func(t *testing.T) { d.runService(t, goExample(t, "service-go")) })
+		t.Run("job", func(t *testing.T) { d.runJob(t, goExample(t, "job-go")) })
+		t.Run("service with Vault's client", func(t *testing.T) { d.runService(t, goExample(t, "service-vault-go")) })
+	})
+	t.Run("Python", func(t *testing.T) {
+		wantExcerpts(t, "docs/use/python.md", "python", "job-python/job.py", "service-python/service.py", "service-python/service.py")
+		d := newDatabase(t, "use/python.md")
+		t.Run("service", func(t *testing.T) { d.runService(t, pythonExample("service-python/service.py")) })
+		t.Run("job", func(t *testing.T) { d.runJob(t, pythonExample("job-python/job.py")) })
+		t.Run("test", func(t *testing.T) { run(t, cluster.Root, "/usr/bin/python3 examples/service-python/test_lease.py") })
+	})
 }

@@ -12,8 +12,13 @@ import (
 
 // sessions are the pages whose blocks share one shell, with what they must print, in this order.
 var sessions = map[string][]string{
+	"docs/use/leases.md": {
+		`status +active`, `lease_duration +2h`, `Success! Revoked lease: sandboxes/ann/`, `working under sandboxes/ann/`,
+		`lease_id +sandboxes/bob/`,
+	},
+	"docs/engines/lock.md": {`lease_id +mutexes/report/`, `lease_duration +30s`},
 	"docs/use/tokens.md": {
-		`display_name +token-deploy`, `token_duration +2h`, `permission denied`, `the token is revoked`,
+		`(?m)^read$`, `display_name +token-deploy`, `token_duration +2h`, `permission denied`, `the token is revoked`,
 		`token_duration +30m`, `Success! Revoked any leases with prefix: auth/token/create/daemon`,
 	},
 	"docs/reference/policies.md": {
@@ -71,6 +76,14 @@ until grep -qs 'In another terminal' "$LOG"; do kill -0 $! || { cat "$LOG"; exit
 	// A server refuses variables with its prefix that are not settings, and the harness sets some.
 	out := run(t, cluster.Root, prelude+"unset ${!LEASEHOLD_@}\n"+script, "LOG="+t.TempDir()+"/log")
 	wantInOrder(t, out, `lease_id +demo/first/`, `lease_duration +1h`, `queued successfully`)
+}
+
+// TestComposePageFailsOverAsTheREADMEDoes: TestFreshClone runs only the README's copy of these commands.
+func TestComposePageFailsOverAsTheREADMEDoes(t *testing.T) {
+	commands := step{page: "start/compose.md", block: "docker-compose kill"}.find(t)
+	if !strings.Contains(read(t, "README.md"), commands.above+"\n```text\n"+commands.text+"```") {
+		t.Errorf("the README has no such block:\n%s", commands.text)
+	}
 }
 
 // wantInOrder checks that the patterns match one after the other, and that no warning surprises the reader.

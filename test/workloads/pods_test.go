@@ -88,7 +88,7 @@ func (p *pods) makeSecret() {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	shell := exec.Command("bash", "-euc", block(p.t, "use/pods.md", "leasehold cluster create"))
+	shell := exec.Command("bash", "-euc", block(p.t, "operate/kubernetes.md", "leasehold cluster create"))
 	shell.Dir, shell.Env = p.keys, append(os.Environ(), "PATH="+tool+":"+os.Getenv("PATH"))
 	if out, err := shell.CombinedOutput(); err != nil {
 		p.t.Fatalf("%v\n%s", err, out)
