@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -42,9 +43,17 @@ func isDenied(a reply) bool {
 }
 
 func TestEveryRouteIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../docs/reference/api.md")
+	pages, err := filepath.Glob("../docs/reference/api/*.md")
 	if err != nil {
 		t.Fatal(err)
+	}
+	var text []byte
+	for _, name := range append(pages, "../docs/reference/api.md") {
+		page, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	for _, row := range httpapi.Rows() {
 		shown := row.Path
@@ -73,7 +82,7 @@ func TestEveryRouteIsDocumented(t *testing.T) {
 			shown = rest + "/" + name
 		}
 		if !strings.Contains(string(text), "`"+shown+"`") {
-			t.Errorf("docs/reference/api.md does not name `%s`", shown)
+			t.Errorf("neither docs/reference/api.md nor a page in docs/reference/api names `%s`", shown)
 		}
 		if row.Help == "" {
 			t.Errorf("%s %s has no help text", row.Method, row.Path)

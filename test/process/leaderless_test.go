@@ -110,17 +110,17 @@ type prometheus struct {
 	address string
 }
 
-// startPrometheus starts a Prometheus that scrapes the nodes every second, with the configuration in docs/reference/metrics.md and the rules in
+// startPrometheus starts a Prometheus that scrapes the nodes every second, with the configuration in docs/operate/monitor.md and the rules in
 // docs/alerts.yml.
 func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(c.Root, "docs/reference/metrics.md"))
+	page, err := os.ReadFile(filepath.Join(c.Root, "docs/operate/monitor.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	config := regexp.MustCompile("(?s)```yaml\n(scrape_configs:.*?)```").FindStringSubmatch(string(page))
 	if config == nil {
-		t.Fatal("docs/reference/metrics.md has no scrape_configs")
+		t.Fatal("docs/operate/monitor.md has no scrape_configs")
 	}
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -139,7 +139,7 @@ func startPrometheus(t testing.TB, c *cluster, token string) prometheus {
 		{"leasehold-alerts.yml", filepath.Join(c.Root, "docs/alerts.yml")},
 	} {
 		if !strings.Contains(text, local[0]) {
-			t.Fatalf("the configuration in docs/reference/metrics.md has no %q:\n%s", local[0], text)
+			t.Fatalf("the configuration in docs/operate/monitor.md has no %q:\n%s", local[0], text)
 		}
 		text = strings.ReplaceAll(text, local[0], local[1])
 	}
