@@ -4,12 +4,9 @@ package docs
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
-	"go/format"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -33,42 +30,6 @@ func code(t *testing.T, page, language string, want int) []string {
 		t.Fatalf("%s has %d blocks in %s, want %d: say here what runs a new one", page, len(found), language, want)
 	}
 	return found
-}
-
-// compile runs the go command on files as if they were a package of this module, without writing them into it.
-func compile(t *testing.T, files map[string]string, args ...string) {
-	t.Helper()
-	dir := t.TempDir()
-	overlay := map[string]map[string]string{"Replace": {}}
-	for name, text := range files {
-		if formatted, err := format.Source([]byte(text)); err != nil || string(formatted) != text {
-			t.Errorf("%s on the page is not as gofmt has it (%v)", name, err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		overlay["Replace"][filepath.Join(cluster.Root, "test/docs/onthepage", name)] = filepath.Join(dir, name)
-	}
-	text, err := json.Marshal(overlay)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "overlay.json"), text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command("go", append(args, "-overlay="+filepath.Join(dir, "overlay.json"), "./test/docs/onthepage")...)
-	cmd.Dir = cluster.Root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v\n%s", args, err, out)
-	}
-}
-
-// program compiles a program of one file.
-func program(t *testing.T, source string) *exec.Cmd {
-	t.Helper()
-	binary := filepath.Join(t.TempDir(), "program")
-	compile(t, map[string]string{"main.go": source}, "build", "-o="+binary)
-	return exec.Command(binary)
 }
 
 // goExample compiles a program below examples/.

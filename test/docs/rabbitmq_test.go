@@ -11,7 +11,8 @@ import (
 // TestRabbitMQPage follows the page with a real broker, from its first account to the program.
 func TestRabbitMQPage(t *testing.T) {
 	t.Parallel()
-	orders, broker := program(t, code(t, "docs/engines/rabbitmq.md", "go", 1)[0]), rabbittest.Start(t)
+	wantExcerpts(t, "docs/engines/rabbitmq.md", "go", "rabbitmq-go/main.go")
+	orders, broker := goExample(t, "rabbitmq-go"), rabbittest.Start(t)
 	s := newSite(t, 9, "BROKER="+broker.URL, "AMQP="+broker.Addr, "PROGRAM="+orders.Path)
 	s.must("start", "", oneNode)
 	s.follow(rabbitMQ)
