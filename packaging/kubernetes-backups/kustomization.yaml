@@ -1,4 +1,4 @@
-# The nodes of ../kubernetes with scheduled snapshots: see "Backups" in docs/use/pods.md.
+# The nodes of ../kubernetes with scheduled snapshots: see "Backups" in docs/operate/kubernetes.md.
 # The pods share one claim, because the claim templates of an existing stateful set cannot be changed.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -1,4 +1,4 @@
-# Three nodes of Leasehold: docs/use/pods.md says how to begin.
+# Three nodes of Leasehold: docs/operate/kubernetes.md says how to begin.
 # The namespace must exist, and hold the secret leasehold-keys.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -1,4 +1,4 @@
--- Makes Leasehold's account, with the rights that docs/engines/database.md says and no more, in the database of
+-- Makes Leasehold's account, with the rights that docs/engines/postgresql.md says and no more, in the database of
 -- docker-compose.yml's profile "database". psql runs it when the volume is new.
 \set password `cat "$ACCOUNT_PASSWORD_FILE"`
 

@@ -95,7 +95,7 @@ func (g *staticClients) logIn(login *staticLogin) error {
 }
 
 // TestStaticRolesAcrossLeaderKills counts the failed logins of clients that reconnect all the time, with an overlap and without, while
-// the leader is killed. Afterwards each role shows a password that works. The figure of docs/engines/static-roles.md comes from
+// the leader is killed. Afterwards each role shows a password that works. The figure in docs/internals/reliability.md comes from
 //
 //	LEASEHOLD_ROTATIONS=500 go test -tags=integration -run=TestStaticRoles -v ./test/credentials
 //

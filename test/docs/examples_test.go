@@ -6,11 +6,15 @@ const inUse = "already in use"
 
 // examples are the blocks that need a target, an issuer, TLS or a cluster of their own, and the blocks that prepare them.
 var examples = []step{
-	{page: "engines/database.md", block: "sys/mounts/postgresql", refusals: []string{inUse}},
+	{page: "engines/postgresql.md", block: "default_ttl=1h max_ttl=24h", refusals: []string{inUse}},
 	// Repeated, the first call has the password from before the rotation, and must not replace the one that works.
-	{page: "engines/database.md", block: "v1/postgresql/rotate-root", refusals: []string{"password authentication failed"},
-		with: []string{"db.example.com:5432/app?sslmode=verify-full", `'"$PGHOST:$PGPORT/$PGDATABASE"'?sslmode=disable`, "…", "first"}},
-	{page: "engines/database.md", block: "v1/postgresql/creds/readonly", prints: `"username":"v-`},
+	{page: "engines/postgresql.md", block: "sslmode=verify-full", refusals: []string{"password authentication failed"},
+		with: []string{"db.example.com:5432/app?sslmode=verify-full", "$PGHOST:$PGPORT/$PGDATABASE?sslmode=disable",
+			"change-me-by-rotate-root", "first"}},
+	{page: "engines/postgresql.md", block: "policy write", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}},
+	{page: "engines/postgresql.md", block: "lease_renewable", with: []string{"APP_TOKEN", "MY_APP_TOKEN"}, prints: `username +v-`},
+	{page: "engines/postgresql.md", block: "leasehold run", prints: `v-token-readonly`,
+		with: []string{"APP_TOKEN", "MY_APP_TOKEN", "-h db.example.com -d app ", ""}},
 	{page: "engines/database.md", block: "database check", prints: `Success!`},
 	{page: "engines/static-roles.md", block: "static-creds/shop", prints: `username +shop_b`},
 	{page: "engines/static-roles.md", block: "rotate-role/shop"},

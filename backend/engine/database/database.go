@@ -1,5 +1,5 @@
 // Package database is the "database" engine: logins of PostgreSQL, MySQL, MariaDB, Redis and Valkey that live as long as their
-// leases. docs/engines/database.md and docs/engines/redis.md describe the setup.
+// leases. docs/engines/database.md has the fields, and links to the setup for each server.
 //
 // A mount has connections (config/<name>: the server and the account that manages its logins) and roles (roles/<name>: the
 // connection, and the statements that create and drop a login). A lease at creds/<role> is a login whose name is never used

@@ -42,7 +42,7 @@ var (
 		"every lease and token gets back the time that has passed since the snapshot")
 	lostAtTarget = exemption("the target lost the credential", "operate/targets.md",
 		"Missing credentials are only reported")
-	lostExpiry = exemption("the database lost a renewal", "engines/database.md",
+	lostExpiry = exemption("the database lost a renewal", "engines/postgresql.md",
 		"A server that loses recent changes in a failover applies the older time until the next renewal.")
 	targetSetBack = exemption("the target lost the revocation", "operate/targets.md",
 		"restoring a backup of the target.")
@@ -56,7 +56,7 @@ var (
 		"that no lease or intent of any mount has is deleted at once.")
 	lateOldPassword = exemption("Redis got the first password late", "engines/redis.md",
 		"the first password may still reach that node and replace the second until the next round")
-	mountReplaced = exemption("a lost mount was replaced", "use/locks.md",
+	mountReplaced = exemption("a lost mount was replaced", "engines/lock.md",
 		"if it replaces a mount that was lost, compare it before you use it.")
 	lockBroken = exemption("a lock was broken", "use/locks.md",
 		"`lock break` frees the slot at once and can make two holders")
