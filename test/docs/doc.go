@@ -1,5 +1,5 @@
 // Package docs tests the documentation. The tests without a build tag read it: they check links, the names of files and make
-// targets, the lists of errors, and that every block of commands is accounted for.
+// targets, the pages that the code names, the lists of errors, and that every page and every block of commands is accounted for.
 //
 // The tests with the tag system run every shell block of the README and of docs/ as it is printed, in order, on their own cluster,
 // and "make demo". Commands in blocks marked text need more than that cluster: they are steps of procedures, which run twice on
