@@ -33,6 +33,6 @@ func TestRedisPage(t *testing.T) {
 	}
 	out := run(t, t.TempDir(), script+"leasehold secrets disable redis")
 	out = strings.Replace(out, "WARNING", "", 1) // the page announces one
-	wantInOrder(t, out, `snapshots from before`, `redis/roles/app`, `(?m)^hello$`, `redis/config/cluster`, `redis/repair/main`,
-		`redis/config/list`)
+	wantInOrder(t, out, `snapshots from before`, `redis/roles/app`, `(?m)^hello$`, `redis/config/cluster`, `redis/config/list`,
+		`redis/repair/main`)
 }
