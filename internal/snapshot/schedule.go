@@ -17,11 +17,10 @@ import (
 )
 
 const (
-	scheduleRetry = time.Minute     // after a failure, or the schedule's period if that is shorter
-	originCheck   = time.Second     // between checks whether the cluster was initialized, restored or released
-	surveyEvery   = time.Minute     // between two listings of the directory for Newest
-	abandonAfter  = 2 * time.Second // how long the end of a leadership waits for a write that hangs
-	leftoverAge   = 24 * time.Hour  // age at which another node's unfinished file is removed
+	scheduleRetry = time.Minute    // after a failure, or the schedule's period if that is shorter
+	originCheck   = time.Second    // between checks whether the cluster was initialized, restored or released
+	surveyEvery   = time.Minute    // between two listings of the directory for Newest
+	leftoverAge   = 24 * time.Hour // age at which another node's unfinished file is removed
 	dirMode       = 0o700
 )
 
@@ -49,7 +48,7 @@ type ScheduleConfig struct {
 type Schedule struct {
 	cfg     ScheduleConfig
 	catalog catalog
-	busy    chan struct{} // holds a token while a worker runs; the worker may outlast the leadership that started it
+	worker  Worker
 	wake    chan struct{} // tells the worker that an archive was requested
 
 	mu        sync.Mutex // guards the fields below
@@ -77,7 +76,7 @@ type ScheduleStats struct {
 func NewSchedule(cfg ScheduleConfig) *Schedule {
 	return &Schedule{
 		cfg: cfg, catalog: catalog{dir: cfg.Dir, entries: make(map[string]catalogEntry)},
-		busy: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		worker: NewWorker(), wake: make(chan struct{}, 1),
 	}
 }
 
@@ -163,23 +162,10 @@ func (s *Schedule) saveIfDue(ctx context.Context, present fsm.Origin) (wait time
 
 // Run saves archives until ctx ends, and then returns soon even if the disk hangs.
 func (s *Schedule) Run(ctx context.Context) error {
-	select {
-	case s.busy <- struct{}{}: // blocks while a write of an earlier leadership still hangs
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	done := make(chan struct{})
-	go func() {
-		defer func() { <-s.busy; close(done) }()
-		s.work(ctx)
-	}()
-	<-ctx.Done()
-	defer s.note(func(c *condition) { c.failure = nil }) // the next leader takes over
-	select {
-	case <-done:
-	case <-time.After(abandonAfter):
+	if s.worker.Run(ctx, s.work) {
 		s.cfg.Log.Error("writing a scheduled snapshot hangs and is abandoned", "dir", s.cfg.Dir)
 	}
+	s.note(func(c *condition) { c.failure = nil }) // the next leader takes over
 	return ctx.Err()
 }
 

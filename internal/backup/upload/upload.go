@@ -27,7 +27,6 @@ const (
 	lookInterval = time.Second     // between checks for a new snapshot
 	firstRetry   = 2 * time.Second // after a failure
 	lastRetry    = time.Minute
-	abandonAfter = 2 * time.Second // how long the end of a leadership waits for a disk that hangs
 
 	// A transfer may take transferBase, and a second for each slowestRate bytes.
 	transferBase = time.Minute
@@ -65,7 +64,7 @@ type Config struct {
 // store is slow, snapshots are skipped. It is safe for concurrent use.
 type Uploader struct {
 	cfg      Config
-	busy     chan struct{}            // holds a token while a worker runs; the worker may outlast its leadership
+	worker   snapshot.Worker
 	verified atomic.Pointer[verified] // the newest that this node has read back; nil: none
 	failure  atomic.Pointer[error]    // of the last attempt in this leadership
 }
@@ -76,7 +75,7 @@ type verified struct {
 }
 
 // New returns an Uploader.
-func New(cfg Config) *Uploader { return &Uploader{cfg: cfg, busy: make(chan struct{}, 1)} }
+func New(cfg Config) *Uploader { return &Uploader{cfg: cfg, worker: snapshot.NewWorker()} }
 
 // Newest returns the log time of the newest backup of a cluster that this node has verified, 0 if there is none.
 func (u *Uploader) Newest(clusterID string) lease.Time {
@@ -96,22 +95,8 @@ func (u *Uploader) Failing() error {
 
 // Run is a duty of the leader.
 func (u *Uploader) Run(ctx context.Context) error {
-	select {
-	case u.busy <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	done := make(chan struct{})
-	go func() {
-		defer func() { <-u.busy; close(done) }()
-		(&worker{Uploader: u}).run(ctx)
-	}()
-	<-ctx.Done()
-	defer u.failure.Store(nil) // the next leader takes over
-	select {
-	case <-done:
-	case <-time.After(abandonAfter):
-	}
+	u.worker.Run(ctx, (&worker{Uploader: u}).run)
+	u.failure.Store(nil) // the next leader takes over
 	return ctx.Err()
 }
 
