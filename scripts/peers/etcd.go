@@ -21,7 +21,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// etcd is three processes with etcd's default settings. Its locks are concurrency.Mutex.
+// etcd is three processes with etcd's default settings, and a port for gRPC alone, which is faster under TLS. Its locks
+// are concurrency.Mutex.
 type etcd struct {
 	endpoints []string
 	clients   []*clientv3.Client
@@ -64,10 +65,7 @@ func (s *setting) startEtcd(ctx context.Context) (*etcd, error) {
 		members[i] = fmt.Sprintf("e%d=%s", i, s.url(reached[i]))
 	}
 	for i := range members {
-		name, api, http := fmt.Sprint("e", i), s.url(s.address()), ""
-		if s.etcdSplit {
-			http = s.url(s.address())
-		}
+		name, api, http := fmt.Sprint("e", i), s.url(s.address()), s.url(s.address())
 		ca, cert, key := s.certificate(i)
 		node := child("etcd", name, filepath.Join(s.dir, name), strings.Join(members[:], ","), api, http,
 			s.url(listens[i]), s.url(reached[i]), ca, cert, key)

@@ -85,7 +85,10 @@ func (l *leaseholdNodes) prepare(ctx context.Context) error {
 	if _, err := admin.call(ctx, "POST", "sys/mounts/bench", fields{"type": "lease"}); err != nil || !l.setting.production {
 		return err
 	}
-	_, auditErr := admin.call(ctx, "PUT", "sys/audit/file", fields{"type": "file", "options": fields{"file_path": "stdout"}})
+	var auditErr error
+	if l.setting.audit {
+		_, auditErr = admin.call(ctx, "PUT", "sys/audit/file", fields{"type": "file", "options": fields{"file_path": "stdout"}})
+	}
 	_, policyErr := admin.call(ctx, "PUT", "sys/policies/acl/bench", fields{"policy": policy})
 	made, err := admin.call(ctx, "POST", "auth/token/create", fields{"policies": []string{"bench"}, "ttl": "24h"})
 	l.token = made.Auth.ClientToken

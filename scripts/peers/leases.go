@@ -44,10 +44,10 @@ func leasesCommand(flags *flag.FlagSet, s *setting) comparison {
 	rounds := flags.Int("rounds", 6, "how often each is measured")
 	length := flags.Duration("duration", 2*time.Second, "of each operation")
 	against := flags.String("against", "", "other binaries of Leasehold to compare with instead of etcd, separated by commas")
-	http2 := flags.Bool("http2", false, "with -against: the clients use HTTP/2")
+	http2 := flags.Bool("http2", true, "false: the clients of Leasehold use HTTP/1.1, as they always do without TLS")
 	flags.BoolVar(&s.production, "production", true, "false: no TLS, no audit log, and the root token")
 	flags.DurationVar(&s.delay, "delay", 0, "added to a round trip between two nodes")
-	flags.BoolVar(&s.etcdSplit, "etcd-split", false, "give etcd's HTTP a port of its own, which makes its gRPC faster under TLS")
+	flags.BoolVar(&s.audit, "audit", false, "with -against: all write an audit log")
 	return func(ctx context.Context, s *setting) error {
 		if *rounds < 1 || *length <= 0 {
 			return fmt.Errorf("-rounds and -duration must be positive")
@@ -76,12 +76,16 @@ func leasesCommand(flags *flag.FlagSet, s *setting) comparison {
 		for _, c := range all[1:] {
 			printLeases(c, all[0])
 		}
+		if *against == "" && s.production {
+			printAuditCost(all[1], all[2])
+		}
 		return nil
 	}
 }
 
 // contenders starts the clusters. The first is the one that all others are compared with.
 func (s *setting) contenders(ctx context.Context, against string, http2 bool) ([]*contender, error) {
+	s.audit = s.audit && against != ""
 	ours, err := s.startLeasehold(ctx, s.binary)
 	if err != nil {
 		return nil, err
@@ -101,14 +105,19 @@ func (s *setting) contenders(ctx context.Context, against string, http2 bool) ([
 	if err != nil {
 		return nil, err
 	}
-	all := []*contender{{name: theirs.String(), nodes: theirs.nodes, streams: true}, ours.contender("Leasehold, HTTP/1.1", false)}
+	all := []*contender{{name: theirs.String(), nodes: theirs.nodes, streams: true}, ours.contender("Leasehold", http2)}
 	for _, c := range theirs.clients {
 		all[0].clients = append(all[0].clients, &etcdClient{Client: c})
 	}
-	if s.production { // without TLS there is no HTTP/2
-		all = append(all, ours.contender("Leasehold, HTTP/2", true))
+	if !s.production {
+		return all, nil
 	}
-	return all, nil
+	s.audit = true
+	audited, err := s.startLeasehold(ctx, s.binary)
+	if err != nil {
+		return nil, err
+	}
+	return append(all, audited.contender("with an audit log", http2)), nil
 }
 
 func (l *leaseholdNodes) contender(name string, http2 bool) *contender {
@@ -194,6 +203,17 @@ func printLeases(c, base *contender) {
 		fmt.Printf("| %s | %.0f | %.0f | %.2f | %.0f µs | %.0f µs | %.2f (%.2f to %.2f) |\n", name,
 			median(c.rates[op]), median(base.rates[op]), median(ratios(c.rates[op], base.rates[op])),
 			median(c.cpu[op]), median(base.cpu[op]), median(cpu), quantile(cpu, 0.25), quantile(cpu, 0.75))
+	}
+}
+
+func printAuditCost(without, with *contender) {
+	fmt.Print("\n| the audit log adds | CPU time (quartiles) |\n|---|---|\n")
+	for _, op := range []int{issue, renew, lookUp, revoke} {
+		var added []float64
+		for round, cpu := range with.cpu[op] {
+			added = append(added, cpu-without.cpu[op][round])
+		}
+		fmt.Printf("| %s | %.0f µs (%.0f to %.0f) |\n", operations[op], median(added), quantile(added, 0.25), quantile(added, 0.75))
 	}
 }
 

@@ -2,6 +2,8 @@
 // It is a module of its own, so that nothing else has to download or build etcd.
 //
 //	peers leases     rates and CPU time of calls for leases (scripts/bench-peers.sh)
+//	peers kept       CPU time of the renewals that the Go clients make by themselves (scripts/bench-peers.sh kept)
+//	peers idle       how often an idle follower wakes (scripts/bench-peers.sh idle)
 //	peers failover   the gap after the leader is frozen (scripts/bench-peers.sh failover)
 //	peers failed     failed calls of clients without retries, through faults of the leader (scripts/bench-peers.sh failed)
 //	peers locks      rates and latencies of locks (scripts/bench-locks.sh)
@@ -36,6 +38,7 @@ type comparison func(context.Context, *setting) error
 // commands define their flags.
 var commands = map[string]func(*flag.FlagSet, *setting) comparison{
 	"leases": leasesCommand, "failover": failoverCommand, "failed": failedCommand, "locks": locksCommand, "lost": lostCommand,
+	"kept": keptCommand, "idle": idleCommand,
 }
 
 func run() error {
@@ -49,9 +52,9 @@ func run() error {
 	case name == "worker":
 		return work(args)
 	case commands[name] == nil:
-		return errors.New("name a command: leases, failover, failed, locks or lost")
+		return errors.New("name a command: leases, kept, idle, failover, failed, locks or lost")
 	}
-	s, flags := new(setting), flag.NewFlagSet(name, flag.ExitOnError)
+	s, flags := &setting{audit: true}, flag.NewFlagSet(name, flag.ExitOnError)
 	flags.StringVar(&s.binary, "leasehold", "bin/leasehold", "the binary to measure")
 	flags.IntVar(&s.procs, "procs", max(runtime.NumCPU()/3, 1), "GOMAXPROCS of each node")
 	parent := flags.String("dir", ".cluster", "where to make a temporary directory for the nodes' data")

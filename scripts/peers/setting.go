@@ -21,9 +21,9 @@ import (
 type setting struct {
 	binary     string
 	procs      int           // GOMAXPROCS of each node
-	production bool          // TLS on all ports; for Leasehold also an ordinary token and an audit log
+	production bool          // TLS on all ports; for Leasehold also an ordinary token
 	delay      time.Duration // added to a round trip between two nodes
-	etcdSplit  bool          // etcd has one port for gRPC and another for HTTP
+	audit      bool          // Leasehold writes an audit log; only with production
 
 	dir      string
 	roots    *x509.CertPool
