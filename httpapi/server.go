@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/cork"
 	"github.com/leasehold/leasehold/httpapi/multiplex"
 	"github.com/leasehold/leasehold/httpapi/ui"
 	"github.com/leasehold/leasehold/internal/audit"
@@ -43,6 +44,9 @@ const (
 	slowTimeout    = 90 * time.Second
 	slowWrite      = 10 * time.Minute // for the response to a slow request, which may be a snapshot
 )
+
+// bufferedBody is the size below which net/http sends no part of a response before the handler returns, in bytes.
+const bufferedBody = 4 << 10
 
 // DefaultForwardHold is how long a request waits for a leader before it is refused.
 const DefaultForwardHold = 1500 * time.Millisecond
@@ -174,7 +178,11 @@ func (s *Server) newEcho(peer bool) *echo.Echo {
 	e.HideBanner, e.HidePort = true, true
 	e.IPExtractor = echo.ExtractIPDirect()
 	e.RouteNotFound("/*", func(ec echo.Context) error {
-		s.pipeline.serve(ec.Response(), ec.Request(), peer)
+		w, r := ec.Response(), ec.Request()
+		s.pipeline.serve(w, r, peer)
+		if r.ProtoMajor == 2 && r.Method != http.MethodHead && w.Size > 0 && w.Size < bufferedBody {
+			cork.Next(r.Context())
+		}
 		return nil
 	})
 	return e
@@ -197,7 +205,7 @@ func (s *Server) Open(api, peers net.Listener) {
 	s.start(func() { s.pipeline.limits.exchange(ctx) })
 	api = limitConnections(api)
 	if s.tls != nil {
-		api = tls.NewListener(api, s.tls)
+		api = tls.NewListener(cork.Listener{Listener: api}, s.tls)
 	}
 	s.listen(api, s.clientHandler)
 	if peers != nil {
@@ -245,6 +253,7 @@ func (s *Server) listen(l net.Listener, h http.Handler) {
 	server := &http.Server{
 		Handler:           h,
 		BaseContext:       func(net.Listener) context.Context { return awake.NewContext(context.Background(), s.awake) },
+		ConnContext:       cork.ConnContext,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
