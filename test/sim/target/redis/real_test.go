@@ -46,7 +46,6 @@ func realNode(t *testing.T, file redis.File) *server {
 
 func realReplicated(t *testing.T) (sentinel *server, nodes []*server) {
 	s, started := dbtest.StartSentinel(t, 2)
-	s.Do("SENTINEL", "DEBUG", "info-period", "100", "publish-period", "100") // or the former primary keeps its role for ten seconds
 	for _, r := range started {
 		nodes = append(nodes, withAdmin(t, r, "CONFIG", "REWRITE"))
 	}

@@ -98,6 +98,10 @@ func testFailover(t *testing.T, start servers) {
 	}
 
 	eventually(t, "the failover begins", func() bool { return s.do("SENTINEL FAILOVER cache") == "OK" })
+	primary := "[" + nodes[0].ip + " …]"
+	eventually(t, "a replica is promoted", func() bool { return !matches(s.do("SENTINEL GET-MASTER-ADDR-BY-NAME cache"), primary) })
+	// This saves ten seconds at a real sentinel. Not earlier: it gives a failover up if its news of the replicas is three periods old.
+	s.do("SENTINEL DEBUG info-period 100 publish-period 100")
 	for _, app := range sessions {
 		eventually(t, "the session ends", func() bool { return app.do("PING") == closed })
 	}
