@@ -3,6 +3,7 @@
 package credentials
 
 import (
+	"crypto/rand"
 	"fmt"
 	"math"
 	"regexp"
@@ -53,6 +54,60 @@ func BenchmarkRotationDelay(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 	b.Logf("%d roles, period %s: %.0f rotations began a mean of %.1f ms after their dates, p99 at most %g s; %.0f attempts failed",
 		b.N, period, count, 1000*sample(metrics, delay+"_sum")/count, p99, sample(metrics, `leasehold_rotations_total{result="failed"}`))
+}
+
+// BenchmarkSameDate measures how long the rotations of b.N static roles of PostgreSQL take if all have the same cron date. Before and
+// after them, plain pgx runs the same statements on as many connections.
+//
+//	go test -tags=integration -run=NONE -bench=SameDate -benchtime=1000x ./test/credentials
+func BenchmarkSameDate(b *testing.B) {
+	if b.N < clients {
+		return // every benchmark first runs once with b.N = 1
+	}
+	const connections = 4 // the default of max_open_connections
+	srv := dbtest.StartPostgresWith(b, production...)
+	srv.Exec(b, fmt.Sprintf(`DO $$ BEGIN FOR i IN 0..%d LOOP EXECUTE format('CREATE ROLE static_%%s LOGIN', i); END LOOP; END $$`, b.N-1))
+	e := startWith(b).engine("database", srv, map[string]any{"max_open_connections": connections})
+	pool := barePool(b, srv, connections)
+	defer pool.Close()
+	var alone tally
+	statements := func() {
+		inParallel(b, connections, b.N, func(i int) error {
+			_, err := pool.Exec(b.Context(), fmt.Sprintf("ALTER ROLE static_%d PASSWORD '%s'", i, rand.Text()))
+			return err
+		})
+	}
+	alone.time(b.N, statements)
+	took := e.rotateOnOneDate(b)
+	alone.time(b.N, statements)
+	b.ReportMetric(0, "ns/op")
+	b.Logf("%d roles were rotated %.1f s after their date; the statements alone take %.1f s; ratio %.2f",
+		b.N, took.Seconds(), alone.took.Seconds()/2, 2*took.Seconds()/alone.took.Seconds())
+}
+
+// rotateOnOneDate creates b.N static roles, and returns the time from their date until all have a new password.
+func (e *engine) rotateOnOneDate(b *testing.B) time.Duration {
+	const creation = 15 * time.Millisecond // allowed for each role
+	lead, date := e.leader(), time.Now().UTC().Add(time.Minute+time.Duration(b.N)*creation).Truncate(time.Minute)
+	inParallel(b, clients, b.N, func(i int) error {
+		body := fmt.Sprintf(`{"db_name":"main","username":"static_%d","rotation_schedule":"%d %d * * *","skip_import_rotation":true}`,
+			i, date.Minute(), date.Hour())
+		if r := e.send(lead, "POST", fmt.Sprintf("database/static-roles/app-%d", i), body); r.status/100 != 2 {
+			return fmt.Errorf("a static role: got %v", r)
+		}
+		return nil
+	})
+	if time.Now().After(date) {
+		b.Fatal("the roles were not created before their date")
+	}
+	time.Sleep(time.Until(date))
+	for sample(e.must(lead, "GET", "sys/metrics?format=prometheus", "").body, `leasehold_rotations_total{result="ok"}`) < float64(b.N) {
+		if time.Since(date) > 10*time.Minute {
+			b.Fatal("the rotations did not end under one leader")
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+	return time.Since(date)
 }
 
 // sample returns the value of a series in Prometheus' text format, 0 if it is missing.
