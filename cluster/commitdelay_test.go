@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leasehold/leasehold/fsm"
 )
 
 func TestCommitDelay(t *testing.T) {
@@ -39,6 +41,32 @@ func TestCommitDelay(t *testing.T) {
 			arrive(c.returning)
 			if got := len(log.commit(t)); got != c.returning || time.Since(begin) != c.delay {
 				t.Errorf("%s: got %d commands after %s, want %d after %s", name, got, time.Since(begin), c.returning, c.delay)
+			}
+		})
+	}
+}
+
+func TestACommandThatCanWaitSharesTheNextEntry(t *testing.T) {
+	const step = maxCommitDelay / 3
+	for name, c := range map[string]struct {
+		canWait []bool // of commands that arrive a step apart
+		delay   time.Duration
+	}{
+		"alone":                         {[]bool{true}, maxCommitDelay},
+		"others do not extend the wait": {[]bool{true, true, true}, maxCommitDelay},
+		"an urgent one ends the wait":   {[]bool{true, false}, step},
+		"an urgent one does not wait":   {[]bool{false}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := newStillLog()
+			p := runProposer(t, log)
+			begin := time.Now()
+			p.canWait = func(fsm.Command) bool { return c.canWait[time.Since(begin)/step] }
+			for i := range c.canWait {
+				time.AfterFunc(time.Duration(i)*step, func() { p.propose(t.Context(), policy(i, 1)) })
+			}
+			if got := len(log.commit(t)); got != len(c.canWait) || time.Since(begin) != c.delay {
+				t.Errorf("%s: got %d commands after %s, want %d after %s", name, got, time.Since(begin), len(c.canWait), c.delay)
 			}
 		})
 	}

@@ -27,6 +27,7 @@ type startupState struct {
 func (n *Node) makeParts(found startupState) {
 	cfg := n.cfg
 	n.proposer = newProposer(n.raft, n.clock, n.featureLevel, n.adapter.appliedAt)
+	n.proposer.canWait = cfg.State.OnlyQueues
 	n.reads = newReadIndex(n)
 	n.transfer = &transfer{peers: n.peers, electionTimeout: cfg.ElectionTimeout}
 	n.elections = &elections{peers: n.peers, timeoutNow: n.transport.TimeoutNow, heartbeat: cfg.HeartbeatTimeout, log: n.log}

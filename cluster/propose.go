@@ -34,13 +34,14 @@ const (
 
 // proposal is what waits to be committed in one entry: a command, or several of one caller.
 type proposal struct {
-	framed [][]byte // the encoded commands
-	size   int      // of all of them
-	one    [1][]byte
-	stage  atomic.Int32
-	done   chan outcome // cap 1, so that sending never blocks
-	span   telemetry.Span
-	queued time.Time // zero unless span is recorded
+	framed  [][]byte // the encoded commands
+	size    int      // of all of them
+	one     [1][]byte
+	canWait bool // see proposer.canWait
+	stage   atomic.Int32
+	done    chan outcome // cap 1, so that sending never blocks
+	span    telemetry.Span
+	queued  time.Time // zero unless span is recorded
 }
 
 // outcome has a result for each command of a proposal, unless err is set.
@@ -80,15 +81,18 @@ type proposer struct {
 	clock     *logClock
 	level     func() uint32 // returns the cluster's feature level
 	appliedAt applyTimes    // for traces; may be nil
-	slots     chan struct{}
-	freed     chan struct{} // receives a token when a slot becomes free
-	crowd     chan struct{} // receives a token when the queue reaches secondEntryAt
-	delay     *commitDelay
-	queue     chan *proposal
-	commands  atomic.Int64 // in queue
-	held      *proposal    // taken from the queue, but too large for the last entry; used by run only
-	wait      sync.WaitGroup
-	gone      chan struct{} // closed when raft is shut down, which may leave futures unanswered
+	// canWait reports whether nothing is gained by committing a command at once; may be nil. Such commands wait up to maxCommitDelay
+	// to share another's entry. Otherwise the entry of a lock's new waiter would hold up the release that all waiters wait for.
+	canWait  func(fsm.Command) bool
+	slots    chan struct{}
+	freed    chan struct{} // receives a token when a slot becomes free
+	crowd    chan struct{} // receives a token when the queue reaches secondEntryAt
+	delay    *commitDelay
+	queue    chan *proposal
+	commands atomic.Int64 // in queue
+	held     *proposal    // taken from the queue, but too large for the last entry; used by run only
+	wait     sync.WaitGroup
+	gone     chan struct{} // closed when raft is shut down, which may leave futures unanswered
 
 	mu   sync.RWMutex // guards open, and excludes senders while the queue is emptied
 	open bool
@@ -132,7 +136,7 @@ func (p *proposer) offer(ctx context.Context, cmd fsm.Command, span telemetry.Sp
 		return fsm.Result{}, notQueued(err)
 	}
 	prop := &proposal{one: [1][]byte{framed}, size: len(framed), done: make(chan outcome, 1), span: span}
-	prop.framed = prop.one[:]
+	prop.framed, prop.canWait = prop.one[:], p.canWait != nil && p.canWait(cmd)
 	if span.On() {
 		prop.queued = p.clock.mono()
 	}
@@ -286,8 +290,8 @@ func (p *proposer) proposeNext(ctx context.Context) bool {
 func (p *proposer) gather(ctx context.Context) []*proposal {
 	var batch []*proposal
 	size, count, yielded := 0, 0, false
-	for count < maxBatchCommands {
-		prop := p.next(ctx, len(batch) == 0)
+	for urgent := false; count < maxBatchCommands; {
+		prop := p.next(ctx, !urgent)
 		if prop == nil && len(batch) > 0 && !yielded {
 			yielded = true
 			runtime.Gosched() // requests that have arrived already get the chance to join
@@ -306,6 +310,12 @@ func (p *proposer) gather(ctx context.Context) []*proposal {
 		size += prop.size
 		count += len(prop.framed)
 		batch = append(batch, prop)
+		urgent = urgent || !prop.canWait
+		if !urgent && len(batch) == 1 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, maxCommitDelay)
+			defer cancel()
+		}
 	}
 	return batch
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"strings"
 
+	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/fsm/table/locks"
 	"github.com/leasehold/leasehold/internal/lease"
 )
@@ -65,6 +66,14 @@ func (v *View) Lock(namespace, path string, now lease.Time, waiters int) Lock {
 		out.NoGrantsUntil = until
 	}
 	return out
+}
+
+// OnlyQueues reports whether a command would at present only add a waiter behind others.
+func (s *State) OnlyQueues(cmd Command) (queues bool) {
+	if a, ok := Unwrap(cmd).(*command.Acquire); ok && a.Wait > 0 {
+		s.Read(func(v *View) { queues = v.c.locks.Queued(v.c.lockName(a.Grant.GetNamespace(), a.Grant.GetPath())) > 0 })
+	}
+	return queues
 }
 
 // EachLock calls fn with the paths of a namespace's locks that begin with prefix and sort after after, in order, while it returns true.
