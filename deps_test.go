@@ -165,6 +165,7 @@ var allowedImports = map[string][]string{
 		"internal/awake", "internal/backup",
 	},
 	"httpapi/apidoc":    {"internal/lease", "client", "backend"},
+	"httpapi/cork":      {},
 	"httpapi/multiplex": {},
 
 	"cmd/leasehold":               {"client", "backend", "cluster", "httpapi", "internal", "cmd/leasehold"},
