@@ -140,6 +140,7 @@ func (y *diskYield) standAside(ctx context.Context, term uint64, successor raft.
 	}
 	leads := y.successor() != nil
 	y.yielded.Store(nil)
+	y.leaderChanges.notify()
 	if leads {
 		signal(y.changed)
 	}

@@ -8,6 +8,7 @@ import (
 
 const (
 	leaderWatchInterval = 50 * time.Millisecond
+	followingInterval   = time.Second            // replaces it while another node leads; a change of the leader ends the wait
 	leaderGrace         = 500 * time.Millisecond // for a former leader to answer pending requests
 )
 

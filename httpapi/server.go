@@ -217,19 +217,26 @@ func (s *Server) Open(api, peers net.Listener) {
 // the leader, and updates the audit devices from the state.
 func (s *Server) watchLeader(ctx context.Context) {
 	forward := s.pipeline.forward
-	tick := time.NewTicker(leaderWatchInterval)
-	defer tick.Stop()
+	last, since := "", s.now()
 	for {
 		changed := forward.node.LeaderChanged()
 		now := s.now()
 		limit := forward.elections.limit(now.Add(-forward.leaders.lost(now)))
-		forward.leaders.update(s.node.LeaderID(), forward.node.IsSilent, now, limit)
+		leader, interval := s.node.LeaderID(), leaderWatchInterval
+		forward.leaders.update(leader, forward.node.IsSilent, now, limit)
+		if leader != last {
+			last, since = leader, now
+		}
+		// Just after a change, a request may still be bound to the former leader.
+		if leader != "" && leader != forward.node.ID() && now.Sub(since) > followingInterval {
+			interval = followingInterval
+		}
 		select {
 		case <-ctx.Done():
 			forward.leaders.endAll()
 			return
 		case <-changed:
-		case <-tick.C:
+		case <-time.After(interval):
 			if err := s.pipeline.audit.refresh(); !errors.Is(err, lease.ErrNotInitialized) {
 				s.problems.Report(health.AuditFails, "all devices", err)
 			}

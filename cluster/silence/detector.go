@@ -6,8 +6,10 @@ import (
 )
 
 const (
-	// Interval is the time between two samples.
+	// Interval is the shortest time between two samples.
 	Interval = 20 * time.Millisecond
+	// harmlessGap is a silence from which there is nothing to learn: gapFactor times it is less than MinLimit.
+	harmlessGap = 60 * time.Millisecond
 	// restInterval replaces Interval on a starved machine, where samples decide nothing and take processor time from raft.
 	restInterval = 400 * time.Millisecond
 	// MinLimit is the shortest silence that counts as a failure. It is longer than the 200 ms after which TCP sends a lost packet
@@ -97,10 +99,13 @@ func (d *Detector) learn(s Sample) {
 	switch {
 	case d.last.Leads:
 		gap = max(late+Interval, 0) // for so long the others have heard nothing from this node
-	case d.Next() != Interval:
+	case d.rests():
 		gap = s.At.Sub(s.Contact) // most messages lie between two samples
 	case !s.Contact.Equal(d.last.Contact):
 		gap = s.Contact.Sub(d.last.Contact)
+		if d.Next() > Interval { // several messages lie between the samples
+			gap = min(gap, max(harmlessGap, late+Interval))
+		}
 	}
 	// An outage, of this node or of its link, is no measure of what is normal. But the node cannot tell what happened meanwhile.
 	// Raft notices a gap only after one to two time-outs, so a leader can survive a shorter one.
@@ -121,13 +126,21 @@ func (d *Detector) learn(s Sample) {
 	}
 }
 
-// Next returns the time until the next sample is due.
+// Next returns the time until the next sample is due. While all is well, a follower sleeps until a heartbeat could be missing, and so
+// may overlook a shorter gap. It watches closely once it has seen one, or a stall of its own.
 func (d *Detector) Next() time.Duration {
-	if time.Duration(lateFactor*d.late) > 2*d.timeout { // so it still watches closely for a half-life before it decides again
+	switch quiet := d.last.At.Sub(d.last.Contact); {
+	case d.rests():
 		return restInterval
+	case d.last.Leads, d.Limit() > MinLimit, quiet > harmlessGap:
+		return Interval
+	default:
+		return suspectAfter - quiet
 	}
-	return Interval
 }
+
+// rests reports whether the machine is starved. The factor 2 lets a node watch closely for a half-life before it decides again.
+func (d *Detector) rests() bool { return time.Duration(lateFactor*d.late) > 2*d.timeout }
 
 func fade(value float64, passed, halfLife time.Duration) float64 {
 	return value * math.Exp2(-float64(passed)/float64(halfLife))

@@ -86,8 +86,8 @@ func TestWhenALeaderCountsAsSilent(t *testing.T) {
 		{"a lost packet five minutes ago", func(n *node) { n.gap(220 * ms); n.hear(5 * time.Minute) }, soon},
 		{"a lost packet under the leader before", func(n *node) { n.gap(220 * ms); n.elect("n2"); n.hear(5 * time.Second) }, never},
 		{"a gap that raft has not noticed", func(n *node) { n.gap(700 * ms); n.hear(time.Minute) }, never},
-		{"a sample that was 30 ms late", func(n *node) { n.step(50*ms, true) }, never},
-		{"the same half a minute ago", func(n *node) { n.step(50*ms, true); n.hear(30 * time.Second) }, soon},
+		{"a sample that was 30 ms late", func(n *node) { n.step(n.Next()+30*ms, true) }, never},
+		{"the same half a minute ago", func(n *node) { n.step(n.Next()+30*ms, true); n.hear(30 * time.Second) }, soon},
 		{"a node that stalls during the silence", func(n *node) { n.step(300*ms, false) }, never},
 		{"a node that has just woken up", func(n *node) { n.step(time.Minute, true) }, never},
 		{"a node that woke up some seconds ago", func(n *node) { n.step(time.Minute, true); n.hear(2 * time.Second) }, soon},
@@ -125,15 +125,37 @@ func TestPatienceShowsThatRaftDecides(t *testing.T) {
 func TestAStarvedNodeRestsAndRecovers(t *testing.T) {
 	n := newNode()
 	n.hear(5 * time.Second)
-	n.step(80*ms, true)
-	if n.Next() <= silence.Interval {
+	usual := n.Next()
+	n.step(usual+60*ms, true)
+	if n.Next() <= usual {
 		t.Errorf("after a stall, the next sample is due in %v, want a rest", n.Next())
 	}
 	for end := n.now.At.Add(2 * time.Minute); n.now.At.Before(end); {
 		n.step(n.Next(), true)
 	}
-	if n.Next() != silence.Interval || n.Limit() != silence.MinLimit {
+	if n.Next() != usual || n.Limit() != silence.MinLimit {
 		t.Errorf("two minutes later: a sample in %v and a limit of %v, want both as at first", n.Next(), n.Limit())
+	}
+}
+
+func TestAnIdleFollowerTakesFewSamplesAndDecidesAsSoon(t *testing.T) {
+	for seed := range uint64(20) {
+		n, rng := newNode(), rand.New(rand.NewPCG(seed, 0))
+		n.hear(5 * time.Second)
+		samples, message := 0, n.now.At
+		for end := n.now.At.Add(time.Minute); n.now.At.Before(end); samples++ {
+			wait := n.Next() + time.Duration(rng.Int64N(int64(5*ms)))
+			for !message.After(n.now.At.Add(wait)) { // raft sends one every 20 to 40 ms
+				n.now.Contact, message = message, message.Add(20*ms+time.Duration(rng.Int64N(int64(20*ms))))
+			}
+			n.step(wait, false)
+		}
+		for n.verdict != silence.Silent && n.now.At.Sub(n.now.Contact) < timeout {
+			n.step(n.Next(), false)
+		}
+		if after := n.now.At.Sub(n.now.Contact); samples > 15*60 || after > silence.MinLimit+silence.Interval {
+			t.Errorf("seed %d: %d samples a second, and silent after %v; want at most 15 and 270ms", seed, samples/60, after)
+		}
 	}
 }
 
@@ -162,8 +184,8 @@ func TestAWorkingLeaderIsNeverSilent(t *testing.T) {
 			for end := n.now.At.Add(10 * time.Minute); n.now.At.Before(end); {
 				gap, late := play(rng)
 				for heard := false; !heard; {
-					heard = n.now.At.Sub(n.now.Contact)+silence.Interval+late >= gap
-					n.step(silence.Interval+late, heard)
+					heard = n.now.At.Sub(n.now.Contact)+n.Next()+late >= gap
+					n.step(n.Next()+late, heard)
 					if n.verdict == silence.Silent {
 						t.Fatalf("%s, seed %d: silent %v before the end, with a limit of %v", name, seed, end.Sub(n.now.At), n.Limit())
 					}
