@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	maxCommitDelay = 3 * time.Millisecond
+	maxCommitDelay = 6 * time.Millisecond
 	commitSiblings = 24 // callers that must be active at the same time before an entry waits for them
 	returningShare = 90 // percent of them for which it waits
 )
