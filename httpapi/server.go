@@ -267,6 +267,9 @@ func (s *Server) listen(l net.Listener, h http.Handler) {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+		// No table of sent headers (0 would be the default size). Each response has its own request ID and index, so keeping the
+		// table costs more CPU time than it saves.
+		HTTP2: &http.HTTP2Config{MaxEncoderHeaderTableSize: 1},
 	}
 	s.mu.Lock()
 	s.servers = append(s.servers, server)
