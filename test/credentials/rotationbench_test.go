@@ -67,7 +67,8 @@ func BenchmarkSameDate(b *testing.B) {
 	const connections = 4 // the default of max_open_connections
 	srv := dbtest.StartPostgresWith(b, production...)
 	srv.Exec(b, fmt.Sprintf(`DO $$ BEGIN FOR i IN 0..%d LOOP EXECUTE format('CREATE ROLE static_%%s LOGIN', i); END LOOP; END $$`, b.N-1))
-	e := startWith(b).engine("database", srv, map[string]any{"max_open_connections": connections})
+	e := startWith(b).engine("database", srv, nil)
+	e.connect(map[string]any{"max_open_connections": connections})
 	pool := barePool(b, srv, connections)
 	defer pool.Close()
 	var alone tally
