@@ -14,7 +14,7 @@ const longestJoin = 5 * time.Second
 // renewals joins the renewals of all Renewers and Keepers that share connections, so that a process with many leases sends few
 // requests. Each set has one token and namespace.
 type renewals struct {
-	mu   sync.Mutex // guards sets and the items of its members
+	mu   sync.Mutex // guards sets, and the items and the due time of each
 	sets map[renewer]*renewalSet
 }
 
@@ -26,6 +26,8 @@ type renewalSet struct {
 	waiting int // callers that still want the result
 	ctx     context.Context
 	cancel  context.CancelFunc
+	due     time.Time   // the earliest end of a member's wait
+	timer   *time.Timer // fires then
 	done    chan struct{}
 	sent    time.Time
 	results []BatchResult // these are written before done is closed, and read after
@@ -43,15 +45,18 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 	}
 	all, by := &c.shared.renewals, renewer{c.token, c.namespace}
 	all.mu.Lock()
-	set := all.sets[by]
+	set, due := all.sets[by], time.Now().Add(wait)
 	if set == nil || len(set.items) == MaxBatch {
-		set = &renewalSet{done: make(chan struct{})}
+		set = &renewalSet{done: make(chan struct{}), due: due, timer: time.NewTimer(wait)}
 		set.ctx, set.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		if all.sets == nil {
 			all.sets = make(map[renewer]*renewalSet)
 		}
 		all.sets[by] = set
-		go c.sendRenewals(set, by, wait)
+		go c.sendRenewals(set, by)
+	} else if due.Before(set.due) {
+		set.due = due
+		set.timer.Reset(wait)
 	}
 	n := len(set.items)
 	set.items = append(set.items, BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)})
@@ -89,10 +94,14 @@ func (r *renewals) close(set *renewalSet, by renewer) {
 	}
 }
 
-// sendRenewals sends a set after the wait of its first member.
-func (c *Client) sendRenewals(set *renewalSet, by renewer, wait time.Duration) {
+// sendRenewals sends a set when it is due.
+func (c *Client) sendRenewals(set *renewalSet, by renewer) {
 	defer close(set.done)
-	set.err = sleep(set.ctx, wait)
+	select {
+	case <-set.timer.C:
+	case <-set.ctx.Done():
+		set.err = set.ctx.Err()
+	}
 	all := &c.shared.renewals
 	set.sent = time.Now()
 	all.mu.Lock()
