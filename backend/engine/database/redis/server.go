@@ -42,11 +42,16 @@ func (d *Deployment) Names(ctx context.Context, mark, after string, _ int) ([]st
 	return slices.Sorted(maps.Keys(found.Names())), found.Err()
 }
 
+// absentError is dialect.ErrAbsent with the text of another error, which names the node.
+type absentError struct{ error }
+
+func (e absentError) Unwrap() []error { return []error{dialect.ErrAbsent, e.error} }
+
 // Inspect fails unless all nodes have the user.
 func (d *Deployment) Inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
 	err = d.hasUser(ctx, username)
 	if KindOf(err) == Absent {
-		err = errors.Join(dialect.ErrAbsent, err)
+		err = absentError{err}
 	}
 	return true, err
 }
