@@ -38,8 +38,9 @@ type rateLimiter struct {
 	refused *prometheus.CounterVec
 	names   telemetry.Values
 
-	counts ratelimit.Counts
-	index  atomic.Pointer[rateRules]
+	counts   ratelimit.Counts
+	counting chan struct{} // gets a token when a request is counted
+	index    atomic.Pointer[rateRules]
 }
 
 // rateRules is the index of the rules at one state.
@@ -50,6 +51,7 @@ type rateRules struct {
 
 func newRateLimiter(cfg *Config, forward *forwarder) *rateLimiter {
 	l := &rateLimiter{state: cfg.State, engines: cfg.Core.Router, barrier: cfg.Core.Barrier, forward: forward, now: cfg.Now, log: cfg.Log,
+		counting: make(chan struct{}, 1),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "quota_rate_limit_violation",
 			Help: "Requests that a rate limit has refused on this node since it started."}, []string{"name"})}
 	cfg.Metrics.Vault().MustRegister(l.refused)
@@ -173,6 +175,10 @@ func (l *rateLimiter) take(c *call, x *rateRules, role string) error {
 		counts[i] = l.count(c, q, role)
 	}
 	a := l.counts.Take(counts, l.now())
+	select {
+	case l.counting <- struct{}{}:
+	default:
+	}
 	if c.item != nil {
 		c.item.noteCount(rules, a.Allowed)
 	}
@@ -271,6 +277,11 @@ const (
 
 // exchange exchanges counts with the leader until ctx ends. Without rules for the cluster there is no traffic.
 func (l *rateLimiter) exchange(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-l.counting: // a node without rate limits is never woken
+	}
 	tick := time.NewTicker(exchangeInterval)
 	defer tick.Stop()
 	for {
