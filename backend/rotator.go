@@ -24,6 +24,23 @@ type Rotator struct {
 	// Run does what is due for an account, which may be nothing by now. It never runs twice at once for an account, but may run
 	// beside a request. After an error it runs again, with growing pauses, for as long as Due asks for it.
 	Run func(ctx context.Context, r *Round, path string) error
+	// Describe returns an account for a list, or nil if it is gone. Like Due, it calls nothing outside.
+	Describe func(req *Request, path string) (*RotatedAccount, error)
+}
+
+// RotatedAccount describes an account of a Rotator. It contains no secret. Times are 0 if there is none, or it is unknown.
+type RotatedAccount struct {
+	Role       string   // the static role; "" for a connection's own account
+	Usernames  []string // at the target, if they are known
+	RotatePath string   // within the mount: a write there rotates now
+
+	Period     time.Duration
+	Cron       string
+	Paused     bool
+	Last, Next lease.Time // rotations
+
+	Overlap     time.Duration
+	OverlapEnds lease.Time // set until the old password has stopped working
 }
 
 // Due is what an account is waiting for.

@@ -62,6 +62,13 @@ func ScheduledRoot(
 	if r := reports[0]; r.Err != nil || r.Path != path || r.Account == "" {
 		t.Errorf("got the report %+v", r)
 	}
+	account, err := engine.Rotators[i].Describe(base, path)
+	if err != nil || account.Period != time.Minute || account.Next != base.Now.Add(4*time.Minute) {
+		t.Fatalf("got the description %+v and %v", account, err)
+	}
+	if route, _, err := engine.Find(backend.Write, account.RotatePath); err != nil || !route.ChangesAccount {
+		t.Errorf("%s is not the path that rotates: %v", account.RotatePath, err)
+	}
 	if err := engine.Accounts.TryConnection(t.Context(), base.Store, path); err != nil {
 		t.Errorf("after the rotation: %v", err)
 	}

@@ -43,6 +43,8 @@ type Root struct {
 	// Several means that a mount can have several connections, whose paths name them for backend.NoteContactAt.
 	Several bool
 	Paths   func(backend.Store) ([]string, error)
+	// RotatePath returns the path of rotate-root for a connection.
+	RotatePath func(path string) string
 	// Load returns the schedule of a connection and the name of its account; zero values if it is gone.
 	Load func(store backend.Store, path string) (s Schedule, account string, err error)
 	// Try, which may be nil, logs in first. Accounts of the same name take turns, so a server that hangs would delay the others.
@@ -58,7 +60,7 @@ var errNotDue = errors.New("no rotation is due")
 
 // Rotator returns what the engine declares in its Spec.
 func (r Root) Rotator() backend.Rotator {
-	return backend.Rotator{Timeout: rootTimeout, MaxRetryPause: rootRetryPause, Paths: r.Paths, Due: r.due,
+	return backend.Rotator{Timeout: rootTimeout, MaxRetryPause: rootRetryPause, Paths: r.Paths, Due: r.due, Describe: r.describe,
 		Run: func(ctx context.Context, round *backend.Round, path string) error {
 			if err := r.run(ctx, round, path); !errors.Is(err, errNotDue) {
 				return err
@@ -72,6 +74,19 @@ func (r Root) due(req *backend.Request, path string) (backend.Due, error) {
 	due := s.Due(req.Now)
 	due.Server = path
 	return due, err
+}
+
+func (r Root) describe(req *backend.Request, path string) (*backend.RotatedAccount, error) {
+	s, username, err := r.Load(req.Store, path)
+	if err != nil {
+		return nil, err
+	}
+	account := s.Describe(req.Now)
+	account.RotatePath = r.RotatePath(path)
+	if username != "" {
+		account.Usernames = []string{username}
+	}
+	return account, nil
 }
 
 func (r Root) run(ctx context.Context, round *backend.Round, path string) error {

@@ -71,6 +71,11 @@ func (s Schedule) Due(now lease.Time) backend.Due {
 	return backend.Due{At: s.Begins(now), Date: s.Next}
 }
 
+// Describe returns what the schedule tells about its account.
+func (s Schedule) Describe(now lease.Time) *backend.RotatedAccount {
+	return &backend.RotatedAccount{Period: s.Period, Cron: s.Cron, Paused: s.Paused, Next: s.Begins(now)}
+}
+
 // TTL returns the whole seconds until the next rotation may begin: 0 while one is due, so that it never runs ahead of the password.
 // ok is false if none is planned.
 func (s Schedule) TTL(now lease.Time) (ttl time.Duration, ok bool) {

@@ -96,6 +96,7 @@ func (s *session) rotate(ctx context.Context, req *backend.Request) (name string
 // rootRotator rotates the key if config/root has a schedule.
 func (b *Backend) rootRotator() backend.Rotator {
 	return rotation.Root{Paths: b.Connections,
+		RotatePath: func(string) string { return "config/rotate-root" },
 		Load: func(store backend.Store, _ string) (rotation.Schedule, string, error) {
 			r, err := rootConfig.GetOrDefault(store, "")
 			if err != nil {

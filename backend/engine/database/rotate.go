@@ -69,6 +69,7 @@ func (c *connection) readSchedule(ctx context.Context, req *backend.Request, in 
 // rootRotator rotates the accounts of connections that have a schedule.
 func (b *Backend) rootRotator() backend.Rotator {
 	return rotation.Root{Several: true, Paths: b.Connections, Try: b.TryConnection,
+		RotatePath: func(path string) string { return "rotate-root/" + strings.TrimPrefix(path, connections.Prefix) },
 		Load: func(store backend.Store, path string) (rotation.Schedule, string, error) {
 			c, err := connections.Get(store, strings.TrimPrefix(path, connections.Prefix))
 			if c == nil {

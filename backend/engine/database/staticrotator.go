@@ -26,8 +26,27 @@ func (b *Backend) staticRotator() backend.Rotator {
 			}
 			return r.due(req), nil
 		},
-		Run: b.runStatic,
+		Run:      b.runStatic,
+		Describe: describeStatic,
 	}
+}
+
+func describeStatic(req *backend.Request, path string) (*backend.RotatedAccount, error) {
+	name := strings.TrimPrefix(path, staticRoles.Prefix)
+	r, err := staticRoles.Get(req.Store, name)
+	if r == nil {
+		return nil, err
+	}
+	account := r.Schedule.Describe(req.Now)
+	account.Role, account.Usernames, account.RotatePath = name, r.Usernames, "rotate-role/"+name
+	account.Next, account.Overlap = r.nextRotation(req.Now), r.Overlap
+	if !r.TakenOver {
+		account.Last = r.Rotated.Add(-r.Ahead)
+	}
+	if r.Former != nil {
+		account.OverlapEnds = r.Former.Until
+	}
+	return account, nil
 }
 
 func (b *Backend) runStatic(ctx context.Context, round *backend.Round, path string) error {

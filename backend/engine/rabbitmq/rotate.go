@@ -45,6 +45,7 @@ func (b *Backend) rotateRoot(ctx context.Context, req *backend.Request, _ string
 // rootRotator rotates the account if the connection has a schedule.
 func (b *Backend) rootRotator() backend.Rotator {
 	return rotation.Root{Paths: b.Connections, Try: b.TryConnection,
+		RotatePath: func(string) string { return "config/rotate-root" },
 		Load: func(store backend.Store, _ string) (rotation.Schedule, string, error) {
 			c, err := connections.GetOrDefault(store, "")
 			if err != nil {
