@@ -104,6 +104,9 @@ func (r *Router) Rotators() (all []*periodic.Rotator) {
 				Due: func(m *lease.Mount, path string) (backend.Due, error) {
 					return rotator.Due(r.BackendRequest(Request{Mount: m}), path)
 				},
+				Describe: func(m *lease.Mount, path string) (*backend.RotatedAccount, error) {
+					return rotator.Describe(r.BackendRequest(Request{Mount: m}), path)
+				},
 				Run: func(ctx context.Context, a periodic.Attempt) error {
 					round := r.round(ctx, a.Mount, a.Allowed)
 					round.Report = r.reporter(ctx, a.Mount, a.Number)

@@ -61,6 +61,7 @@ type Loop struct {
 
 	failures sync.Map // from key or *timers to a description of the last run's error
 	overdue  sync.Map // from *timers to backlog
+	troubles sync.Map // from timersKey to a map of Trouble by path, which is never changed
 
 	mu      sync.Mutex      // guards changed
 	changed map[string]bool // by mount ID

@@ -24,6 +24,7 @@ type Rotator struct {
 	Applies       func(*lease.Mount) bool
 	Paths         func(*lease.Mount) ([]string, error)
 	Due           func(m *lease.Mount, path string) (backend.Due, error)
+	Describe      func(m *lease.Mount, path string) (*backend.RotatedAccount, error)
 	Run           func(context.Context, Attempt) error
 }
 
@@ -94,7 +95,7 @@ func (t *timers) publish(now lease.Time, held error) {
 	for _, a := range t.accounts {
 		switch {
 		case errors.Is(held, lease.ErrDrill), errors.Is(held, errGone):
-		case a.due.Date != 0 && now.Sub(a.due.Date) > OverdueAfter:
+		case a.isOverdue(now):
 			overdue.add(a.due.Date, func() string {
 				return fmt.Sprintf("%s%s was due at %s: %s",
 					t.mount.Path, a.path, a.due.Date.Std().Format(time.RFC3339), a.obstacle(now, held))
@@ -116,6 +117,10 @@ func (t *timers) publish(now lease.Time, held error) {
 	} else {
 		t.failures.Delete(t)
 	}
+}
+
+func (a *account) isOverdue(now lease.Time) bool {
+	return a.due.Date != 0 && now.Sub(a.due.Date) > OverdueAfter
 }
 
 // obstacle says why an overdue rotation has not happened.

@@ -76,6 +76,7 @@ func (a *account) startsAt() lease.Time { return max(a.due.At, a.notBefore) }
 func (t *timers) run(ctx context.Context) {
 	defer t.overdue.Delete(t)
 	defer t.failures.Delete(t)
+	defer t.troubles.Delete(timersKey{t.rotator, t.mount.ID})
 	defer t.runs.Wait()
 	for ctx.Err() == nil {
 		select {
@@ -113,6 +114,7 @@ func (t *timers) step(ctx context.Context) time.Duration {
 	}
 	t.working = held == nil
 	t.publish(now, held)
+	t.publishTroubles(now, held)
 	return pause
 }
 
