@@ -44,7 +44,7 @@ func (c *core) applyAcquire(r *Result, m *command.Acquire) {
 		return
 	}
 	if earlier != nil {
-		w.Ticket = earlier.Ticket
+		w.Ticket, w.FirstSeen = earlier.Ticket, earlier.WaitingSince()
 		c.dismiss(earlier)
 	}
 	l.Limit = int(m.Limit)
@@ -284,7 +284,7 @@ func (c *core) keepTicket(w *locks.Waiter) {
 		return
 	}
 	g := w.Request.Grant
-	away := &locks.Waiter{Name: w.Name, Ticket: w.Ticket, Until: c.now.Add(lease.LockAbsence), Away: true,
+	away := &locks.Waiter{Name: w.Name, Ticket: w.Ticket, Until: c.now.Add(lease.LockAbsence), Away: true, FirstSeen: w.WaitingSince(),
 		Request: &command.Acquire{Grant: &command.Grant{Id: g.Id, MountId: g.MountId, Idempotency: g.Idempotency}}}
 	if w.Unattended {
 		away.Arrived = w.Arrived

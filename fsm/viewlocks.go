@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"net/netip"
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/command"
@@ -33,8 +34,9 @@ type LockHolder struct {
 
 // LockWaiter is a request in the queue of a lock.
 type LockWaiter struct {
-	DisplayName string     // of its token
-	Since       lease.Time // its last call
+	lease.Origin            // without the accessor
+	Since        lease.Time // its last call
+	WaitingSince lease.Time // its first call, or a later one if this node has loaded a snapshot since
 }
 
 // unheldIndex is the index of every name that nobody holds: nothing is stored about most of them. No grant has so low a number.
@@ -56,9 +58,13 @@ func (v *View) Lock(namespace, path string, now lease.Time, waiters int) Lock {
 		if len(out.Queue) >= waiters {
 			break
 		}
-		waiter := LockWaiter{Since: w.Arrived}
+		waiter := LockWaiter{Since: w.Arrived, WaitingSince: w.WaitingSince()}
+		if address, ok := netip.AddrFromSlice(w.Request.Grant.Address); ok {
+			waiter.Address = address.Unmap()
+		}
 		if t := c.tokens.Get(w.Request.Grant.Owner); t != nil {
 			waiter.DisplayName = t.DisplayName
+			waiter.Login, _ = v.LoginOf(t)
 		}
 		out.Queue = append(out.Queue, waiter)
 	}

@@ -74,6 +74,6 @@ func (t *Table) Advance(from, to lease.Time) {
 		t.store(l)
 	}
 	for _, w := range t.Waiters() {
-		t.ChangeWaiter(w, func(w *Waiter) { move(&w.Arrived, &w.Until) })
+		t.ChangeWaiter(w, func(w *Waiter) { move(&w.Arrived, &w.Until, &w.FirstSeen) })
 	}
 }

@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"cmp"
 	"iter"
 
 	"github.com/leasehold/leasehold/fsm/command"
@@ -18,7 +19,13 @@ type Waiter struct {
 	Request *command.Acquire
 	// Unattended means that its call is on the way to a new leader. It gets no slot, and the waiters behind it get none either.
 	Unattended bool
+	// FirstSeen is the arrival of the first of its earlier calls; 0: this node knows of none. Snapshots do not have it, so nodes
+	// can differ: it is only for display, and no decision may depend on it.
+	FirstSeen lease.Time
 }
+
+// WaitingSince returns when the waiter joined the queue, for display: see FirstSeen.
+func (w *Waiter) WaitingSince() lease.Time { return cmp.Or(w.FirstSeen, w.Arrived) }
 
 // ID returns the ID of the lease that the waiter is to get.
 func (w *Waiter) ID() string { return w.Request.GetGrant().GetId() }
