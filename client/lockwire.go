@@ -53,6 +53,9 @@ type BlockedPlace struct {
 type LockWaiter struct {
 	DisplayName string    `json:"display_name"` // of its token
 	Since       time.Time `json:"since"`        // its last call
+	// WaitingSince is its first call. A node that has restarted since may only know of a later one.
+	WaitingSince time.Time  `json:"waiting_since,omitzero"`
+	Requester    *Requester `json:"requester,omitempty"` // without the accessor
 }
 
 // LockList is a page of the names that are in use.

@@ -9,6 +9,7 @@ import (
 type handlers struct {
 	leases       *leaseHandlers
 	locks        *lockHandlers
+	rotations    *rotationHandlers
 	events       *eventHandlers
 	batch        *batchHandlers
 	tokens       *tokenHandlers
@@ -44,6 +45,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 	return &handlers{
 		leases:       leases,
 		locks:        newLockHandlers(cfg, p.authorize),
+		rotations:    &rotationHandlers{loop: core.Periodic},
 		events:       newEventHandlers(cfg, p),
 		batch:        &batchHandlers{pipeline: p, lessor: core.Lessor, partSize: partSizeFor(cfg.MemoryLimit)},
 		tokens:       &tokenHandlers{state: state, tokens: core.Tokens, roles: core.Roles, barrier: core.Barrier, leases: leases},
@@ -80,7 +82,7 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 func (h *handlers) routes() []route {
 	return slices.Concat(h.leases.routes(), h.batch.routes(), h.events.routes(),
 		h.tokens.routes(), h.policies.routes(), h.capabilities.routes(), h.mounts.routes(),
-		h.namespaces.routes(), h.wrapping.routes(), h.locks.routes(), h.maintenance.routes(), h.passwords.routes(),
+		h.namespaces.routes(), h.wrapping.routes(), h.locks.routes(), h.rotations.routes(), h.maintenance.routes(), h.passwords.routes(),
 		inRoot(h.status.routes()), inRoot(h.rootTokens.routes()),
 		inRoot(h.members.routes()), inRoot(h.gossip.routes()), inRoot(h.join.routes()),
 		inRoot(h.snapshots.routes()), inRoot(h.hold.routes()), inRoot(h.sealKey.routes()), inRoot(h.clock.routes()),

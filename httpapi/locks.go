@@ -153,7 +153,8 @@ func (h *lockHandlers) describeLock(l fsm.Lock) (client.LockState, error) {
 		out.Blocked = append(out.Blocked, client.BlockedPlace{Slot: p.Number, FencingToken: p.FencingToken, Until: p.Until.Std()})
 	}
 	for _, w := range l.Queue {
-		out.Queue = append(out.Queue, client.LockWaiter{DisplayName: w.DisplayName, Since: w.Since.Std()})
+		out.Queue = append(out.Queue, client.LockWaiter{DisplayName: w.DisplayName, Since: w.Since.Std(),
+			WaitingSince: w.WaitingSince.Std(), Requester: describeRequester(w.Origin)})
 	}
 	if l.NoGrantsUntil != 0 {
 		out.NoGrantsUntil = new(l.NoGrantsUntil.Std())

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/lock"
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
@@ -121,6 +123,13 @@ func TestARepeatKeepsItsPlaceAfterItsWait(t *testing.T) {
 		want(t, "the end of the wait", <-early, 409, "lock is held")
 		early = later(func() reply { return r.root("POST", "mutex/a", `{"wait":"50s"}`, key) })
 		r.awaitWaiters(2)
+		var list client.Envelope[client.LockList]
+		if err := json.Unmarshal([]byte(r.root("GET", "sys/locks", "").text), &list); err != nil {
+			t.Fatal(err)
+		}
+		if w := list.Data.Locks[0].Queue[0]; w.Since.Sub(w.WaitingSince) != 5*time.Second || w.Requester.Auth != "auth/token/" {
+			t.Errorf("got %+v by %+v, want its login, and its first call 5s before the last", w, w.Requester)
+		}
 		r.root("PUT", "sys/leases/revoke/"+first, "")
 		r.root("PUT", "sys/leases/revoke/"+(<-early).str("lease_id"), "")
 		want(t, "the later one", <-late, 200)

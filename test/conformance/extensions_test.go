@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 // These tests call the paths that Vault does not have, so that their responses are compared with the OpenAPI document too.
@@ -28,6 +29,16 @@ func TestEveryPathOfLocks(t *testing.T) {
 		_, err = at(3).Renew(held.LeaseID, 0)
 		refused(t, at(3), err, 400)
 	})
+}
+
+func TestListOfRotations(t *testing.T) {
+	path := mount(t, "aws", nil) + "/config/root"
+	call(t, "POST", path, map[string]any{"access_key": "AKIAEXAMPLE", "secret_key": "not-shown",
+		"iam_endpoint": "http://" + harness.Refused(t), "sts_endpoint": "http://" + harness.Refused(t)}).want(204)
+	list := call(t, "GET", "sys/rotations?contains="+path, nil).want(200)
+	if !strings.Contains(list.body, path) || strings.Contains(list.body, "not-shown") {
+		t.Errorf("sys/rotations shows %s, want %s without its key", list.body, path)
+	}
 }
 
 // TestSearchAndHistory finds a lease, revokes it by that search, and then finds it in the history and among the events.

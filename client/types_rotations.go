@@ -1,0 +1,32 @@
+package client
+
+import "time"
+
+// RotationList is a page of the accounts whose passwords Leasehold replaces.
+type RotationList struct {
+	Accounts []RotatedAccount `json:"accounts"`
+	Total    int              `json:"total"`          // accounts in the namespace, whatever the filters
+	Failing  int              `json:"failing"`        // those of them that are overdue or have an error
+	Next     string           `json:"next,omitempty"` // the parameter after for the next page; "" on the last
+}
+
+// RotatedAccount is a static role, or the account with which an engine logs in at its target. It contains no password.
+type RotatedAccount struct {
+	Path       string   `json:"path"`           // of the role or connection, with that of the mount
+	Role       string   `json:"role,omitempty"` // "": an engine's own account
+	Usernames  []string `json:"usernames,omitempty"`
+	RotatePath string   `json:"rotate_path,omitempty"` // a write there rotates now; "" if the account cannot be read
+
+	RotationPeriod   int64      `json:"rotation_period,omitempty"` // seconds
+	RotationSchedule string     `json:"rotation_schedule,omitempty"`
+	Paused           bool       `json:"paused,omitempty"`
+	LastRotation     *time.Time `json:"last_rotation,omitempty"` // only of a static role
+	NextRotation     *time.Time `json:"next_rotation,omitempty"` // in the past while it is due
+	Overlap          int64      `json:"overlap,omitempty"`       // seconds
+	OverlapEnds      *time.Time `json:"overlap_ends,omitempty"`  // set until the old password has stopped working
+
+	Held      string `json:"held,omitempty"` // why nothing is rotated on schedule at its mount, such as a freeze
+	Overdue   bool   `json:"overdue,omitempty"`
+	LastError string `json:"last_error,omitempty"` // of the present leader's last attempt, until one succeeds
+	Failures  int    `json:"failures,omitempty"`   // in a row
+}
