@@ -64,8 +64,9 @@ export function typed(self, { want, label, action, kind = "danger", act, note = 
 }
 
 // ask shows fields and sends their values: {name, label, hint, value, placeholder, most, mono, check}. check returns what is
-// wrong with a value, "" if nothing is. The dialog closes after a success, and shows the error after a failure.
-export function ask(title, { text, fields, action, send }) {
+// wrong with a value, "" if nothing is. The dialog closes after a success, and shows the error after a failure. kind is that
+// of its button: "danger" for what cannot be undone.
+export function ask(title, { text, fields, action, kind = "primary", send }) {
   const state = { busy: false, fault: "", values: Object.fromEntries(fields.map((f) => [f.name, f.value ?? ""])) };
   const inputs = fields.map((f, i) => ({ ...f, id: unique("ask"), first: i === 0 }));
   const wrong = () => fields.map((f) => f.check?.(state.values[f.name].trim()) ?? "").find(Boolean) ?? "";
@@ -85,10 +86,10 @@ export function ask(title, { text, fields, action, send }) {
     };
     const input = (f) => keep(h("input", { id: f.id, class: f.mono ? "field mono" : "field", type: "text", key: f.name, autocomplete: "off", spellcheck: "false", maxlength: f.most,
       placeholder: f.placeholder, value: f.value ?? "", "data-first": f.first, on: { input: (event) => ((state.values[f.name] = event.target.value), self.redraw()) } }));
-    return h("form", { class: "typed", key: "ask", on: { submit } }, h("p", null, text),
+    return h("form", { class: "typed", key: "ask", on: { submit } }, h("p", { class: "breaks" }, text),
       inputs.map((f) => h("div", { class: "form-row", key: f.name }, h("label", { for: f.id }, f.label, h("span", { class: "quiet" }, ` ${f.hint}`)), input(f))),
       state.fault || wrong() ? h("p", { class: "error", role: "alert" }, state.fault || wrong()) : null,
       h("div", { class: "dialog-actions" }, button("Cancel", { click: self.close, key: "cancel" }),
-        button(action, { kind: "primary", type: "submit", reason: wrong(), busy: state.busy, key: "go" })));
+        button(action, { kind, type: "submit", reason: wrong(), busy: state.busy, key: "go" })));
   }).then(refresh);
 }

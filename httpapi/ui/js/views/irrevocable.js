@@ -133,7 +133,7 @@ function group(g, health, may, force) {
     why(denied),
     h("ul", { class: "rows" }, shown.map((id) => h("li", { key: id }, h("a", { class: "mono breaks", href: href("lease", id) }, icon("lease"), h("span", null, id)),
       h("div", { class: "actions" }, retryButton("Try again", id, [{ lease_id: id }], may, "small"),
-        button("Give up …", { kind: "small", key: "force", reason: denied, click: () => revoke.force([id]) }))))),
+        button("Give up …", { kind: "small danger", key: "force", reason: denied, click: () => revoke.force([id]) }))))),
     g.leases.length > rows ? button(whole ? "Show fewer" : `Show all ${count(g.leases.length)}`, { kind: "small", key: "more", click: () => {
       if (whole) open.delete(g.key);
       else open.add(g.key);

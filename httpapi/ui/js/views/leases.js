@@ -1,17 +1,17 @@
 // Leases: a tree of prefixes with counts, and one level of it as a table with pages.
 
 import { data, encode } from "../api.js";
-import { h, keep } from "../dom.js";
+import { h } from "../dom.js";
 import { count, parseTime, plural } from "../format.js";
 import { badge, body, button, empty, icon, lacks, when, why } from "../parts.js";
 import * as charts from "../charts.js";
-import { go, href, read } from "../routes.js";
+import { filterField, pager } from "../lists.js";
+import { href } from "../routes.js";
 import * as revoke from "../revoke.js";
 import * as search from "./search.js";
 import { branch, tree } from "./tree.js";
 
 const page = 50; // rows per page
-const pause = 180; // ms without typing before the filter is applied
 
 export const title = (place) => (place.rest ? `${place.rest}/` : "Leases");
 
@@ -58,7 +58,7 @@ export function draw(view, place) {
   return [
     trail(place),
     h("div", { class: "split", key: "tree" }, tree(view.data?.branches ?? null, place.rest), h("div", { class: "split-main", key: "main" },
-      filterField(place), search.bar(place),
+      filterField(place, "Names that begin with"), search.bar(place),
       body(view, (found) => content(found, place), { needs: "Leases are listed to tokens with list and sudo on sys/leases/lookup, and counted to those with read and sudo on sys/leases/stats." }))),
   ];
 }
@@ -73,32 +73,9 @@ function trail(place) {
       : h("a", { href: href("leases", parts.slice(0, i + 1).join("/")) }, `${part}/`)))));
 }
 
-let timer = 0;
-
-// filterField remains unchanged while the rows below it change.
-function filterField(place) {
-  return keep(h("div", { class: "filter", key: `filter ${place.rest}` },
-    h("label", { for: "filter", class: "hidden" }, "Names that begin with"),
-    h("input", { id: "filter", class: "field mono", type: "search", placeholder: "Names that begin with …", autocomplete: "off", spellcheck: "false", value: place.query.filter ?? "",
-      on: {
-        input: (event) => {
-          clearTimeout(timer);
-          const { value } = event.target;
-          timer = setTimeout(() => {
-            const here = read();
-            if (here.name === "leases") go(href("leases", here.rest, { filter: value }), true);
-          }, pause);
-        },
-        keydown: (event) => {
-          if (event.key === "Escape") event.target.blur();
-        },
-      } }),
-    h("kbd", { "aria-hidden": "true" }, "/")));
-}
-
 function content(found, place) {
   const { stats } = found;
-  return h("div", { class: "stack tight", key: "content" }, summary(stats, place, found.may), found.rows.length ? table(found, place) : nothing(stats, place), pager(found, place));
+  return h("div", { class: "stack tight", key: "content" }, summary(stats, place, found.may), found.rows.length ? table(found, place) : nothing(stats, place), pager(place, found.rows.length, found.next));
 }
 
 function summary(stats, place, may) {
@@ -149,13 +126,3 @@ function leaf({ key, info }, place) {
     h("td", { class: "num drop" }, info ? when(parseTime(info.issue_time)) : ""),
     h("td", { class: "num" }, info ? when(parseTime(info.expire_time), { coming: info.status === "active" }) : ""));
 }
-
-function pager({ next, rows: list }, place) {
-  const { after, filter } = place.query;
-  if (!after && !next) return null;
-  return h("nav", { class: "pager", "aria-label": "Pages", key: "pager" },
-    after ? h("a", { class: "button", href: href("leases", place.rest, { filter }) }, icon("back"), "First page") : h("span", { class: "quiet" }, "First page"),
-    h("span", { class: "quiet num" }, `${count(list.length)} shown`),
-    next ? h("a", { class: "button", href: href("leases", place.rest, { filter, after: next }) }, "Next page", icon("next")) : h("span", { class: "quiet" }, "Last page"));
-}
-

@@ -4,8 +4,10 @@ import { call, capabilities, data, encode } from "../api.js";
 import { h } from "../dom.js";
 import { ask } from "../dialogs.js";
 import { count, parseTime, plural } from "../format.js";
+import { filterField, pager } from "../lists.js";
 import { body, button, copyable, empty, head, icon, lacks, panel, toast, when } from "../parts.js";
 import { href } from "../routes.js";
+import * as who from "../who.js";
 
 const page = 50;
 const longestData = 200; // characters of a holder's data that are shown
@@ -15,21 +17,22 @@ export const title = () => "Locks";
 const breakPath = (lock) => `sys/locks/break/${lock.path}`;
 
 export async function load(place, signal) {
-  const answer = await call("GET", "sys/locks", { query: { limit: page, after: place.query.after ?? "" }, signal, accept: [404] });
+  const answer = await call("GET", "sys/locks", { query: { limit: page, prefix: place.query.filter, after: place.query.after ?? "" }, signal, accept: [404] });
   const list = answer.body?.data ?? null;
   return { list, allowed: await capabilities((list?.locks ?? []).map(breakPath), signal) };
 }
 
 export const draw = (view, place) => [
   head("Locks", "Who holds each lock, and who is waiting for it"),
-  body(view, (loaded) => content(loaded, place), { needs: "Locks are shown to tokens with read and sudo on sys/locks." }),
+  h("div", { class: "stack tight", key: "locks" }, filterField(place, "Paths that begin with"),
+    body(view, (loaded) => content(loaded, place), { needs: "Locks are shown to tokens with read and sudo on sys/locks." })),
 ];
 
 function content({ list, allowed }, place) {
   if (!list) return empty("This node has no locks", "It runs an earlier version.");
-  const pages = h("p", { class: "actions" }, place.query.after ? h("a", { href: href("locks") }, "First page") : null,
-    list.next ? h("a", { href: href("locks", "", { after: list.next }) }, "Next page") : null);
+  const pages = pager(place, list.locks.length, list.next);
   if (!list.locks.length && place.query.after) return empty("No more locks", "", pages);
+  if (!list.locks.length && place.query.filter) return empty("No match", `No lock in use begins with “${place.query.filter}”. A path begins with its mount, as in locks/nightly.`);
   if (!list.locks.length) {
     return h("div", { class: "stack", key: "none" }, panel("No lock is in use", h("div", { class: "same" },
       h("p", null, "A name is shown here while it is held, blocked or waited for. With a mount of type lock at locks/:"),
@@ -71,16 +74,21 @@ const tokenOf = (lock, place) => `${lock.limit > 1 ? `Slot ${place.slot}, token`
 function waiters(lock) {
   const first = lock.queue ?? [];
   if (!lock.waiters) return h("span", { class: "quiet" }, "nobody");
-  return [h("ol", null, first.map((w) => h("li", { class: "breaks" }, w.display_name))),
+  return [h("ol", null, first.map(waiter)),
     lock.waiters > first.length ? h("p", { class: "hint" }, `and ${count(lock.waiters - first.length)} more`) : null];
 }
 
+// A node of an earlier version reports only the display name, and the time of the waiter's last call.
+const waiter = (w) => h("li", { class: "breaks", "data-waiter": true }, who.name(w.requester) || w.display_name || "not known",
+  h("p", { class: "hint" }, w.waiting_since ? "Began to wait " : "Last asked ", when(parseTime(w.waiting_since ?? w.since), { alone: true }),
+    w.requester?.address ? `, from ${w.requester.address}` : null));
+
 // The request names the fencing token, so that it cannot hit a holder that came while the dialog was open.
 const breakButton = (lock, place, reason) => button("Break …", {
-  kind: "small", key: "break", reason,
+  kind: "small danger", key: "break", reason,
   click: () => ask("Break this lock?", {
     text: `The next waiter gets ${lock.path} at once. If the holder with the token ${place.fencing_token} is still running, there are two holders until it notices. Break the lock only if you know that its holder is gone.`,
-    fields: [], action: "Break the lock",
+    fields: [], action: "Break the lock", kind: "danger",
     send: async () => {
       const result = await data("POST", encode(breakPath(lock)), { body: { fencing_token: place.fencing_token } });
       toast(result?.broken ? "The lock is broken." : "Nothing was broken: that holder no longer has the lock.");
