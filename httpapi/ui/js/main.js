@@ -18,8 +18,9 @@ import * as cluster from "./views/cluster.js";
 import * as engines from "./views/engines.js";
 import * as quotas from "./views/quotas.js";
 import * as locks from "./views/locks.js";
+import * as rotations from "./views/rotations.js";
 
-const views = { overview, leases, lease, irrevocable, jobs, cluster, engines, quotas, locks };
+const views = { overview, leases, lease, irrevocable, jobs, cluster, engines, quotas, locks, rotations };
 const root = document.getElementById("app");
 let frame = null;
 let shown = "";

@@ -9,7 +9,7 @@ import { href } from "./routes.js";
 
 export const places = [
   ["overview", "Overview"], ["leases", "Leases"], ["irrevocable", "Irrevocable"], ["jobs", "Jobs"], ["cluster", "Cluster"], ["engines", "Engines"],
-  ["quotas", "Quotas"], ["locks", "Locks"],
+  ["quotas", "Quotas"], ["locks", "Locks"], ["rotations", "Rotations"],
 ];
 
 const owner = { lease: "leases" };
