@@ -1,8 +1,36 @@
-// Health: the problems that nodes report, and the members' disks, memory, certificates and backups.
+// Health: nodes that are down, the problems that nodes report, and the members' disks, memory, certificates and backups.
 
 import { h } from "../dom.js";
-import { parseTime } from "../format.js";
+import { count, parseTime, plural } from "../format.js";
 import { icon, panel, when } from "../parts.js";
+import { href } from "../routes.js";
+
+// nodesDown names the members that do not answer, and says how many more may fail.
+export function nodesDown(cluster) {
+  const down = cluster?.nodes?.filter((n) => !n.answered) ?? [];
+  if (!down.length) return null;
+  const voters = cluster.nodes.filter((n) => n.role !== "non-voter");
+  const working = voters.filter((n) => n.answered && n.health?.healthy !== false && n.health?.votes !== false).length;
+  const spare = working - Math.floor(voters.length / 2) - 1;
+  const outlook = spare > 0 ? `${count(spare)} more may fail` : spare === 0 ? "one more failure stops the cluster" : "that is no majority";
+  return h("section", { class: "notice bad", key: "nodes", "aria-label": "Nodes that are down" }, icon("cluster"),
+    h("ul", { class: "down" }, down.map((n) => h("li", { key: n.node_id, class: "breaks", "data-node-down": n.node_id },
+      h("strong", null, `Node ${n.node_id} is down or cannot be reached. `), parseTime(n.last_echo) > 0 ? ["Last contact: ", when(parseTime(n.last_echo), { alone: true }), "."] : null)),
+    h("li", null, `${count(working)} of ${plural(voters.length, "voter")} ${working === 1 ? "works" : "work"}: ${outlook}.`)),
+    h("a", { class: "button", href: href("cluster") }, "See the cluster"));
+}
+
+// lastBackup shows the newest backup that any member reports. Each knows only its own, from when it was the leader.
+export function lastBackup(cluster) {
+  const reports = cluster?.nodes?.map((n) => n.health).filter(Boolean) ?? [];
+  if (!reports.length) return null;
+  const newest = Math.max(...reports.map((r) => parseTime(r.last_backup) ?? 0));
+  const fails = reports.some((r) => r.problems?.some((p) => p.kind === "backup_fails" || p.kind === "upload_fails"));
+  return h("p", { class: "backup", key: "backup" }, "Last backup: ",
+    newest ? when(newest, { alone: true }) : h("span", { class: "warn-text" }, "none known"),
+    fails ? h("span", { class: "bad-text" }, ", and new ones fail") : null,
+    reports.length < cluster.nodes.length ? h("span", { class: "quiet" }, " (of the nodes that answer)") : null);
+}
 
 // problems lists what is gravely wrong on any member. A token that may not see the members gets this node's problems, without details.
 export function problems(cluster) {

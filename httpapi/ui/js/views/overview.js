@@ -8,11 +8,12 @@ import * as charts from "../charts.js";
 import * as rates from "../rates.js";
 import { href } from "../routes.js";
 import { members, tone } from "./cluster.js";
-import { problems } from "./health.js";
+import { lastBackup, nodesDown, problems } from "./health.js";
 import { engines, stuck, waiting, waitingAt } from "./engines.js";
 import * as fullQuotas from "./fullquotas.js";
 import * as most from "./most.js";
 import * as restored from "./restored.js";
+import * as rotations from "./rotations.js";
 
 const prefixes = 200; // requested
 const rows = 6; // shown: the largest ones
@@ -23,19 +24,19 @@ export const title = () => "Overview";
 export async function load(place, signal, part) {
   const counts = data("GET", "sys/leases/stats", { query: { limit: prefixes, mounts: true }, signal });
   counts.then((stats) => part({ stats, cluster: null }), () => {}); // the cluster is slower
-  const [stats, cluster, largest, full] = await Promise.all([counts, members(signal), most.load(signal), fullQuotas.load(signal)]);
+  const [stats, cluster, largest, full, unrotated] = await Promise.all([counts, members(signal), most.load(signal), fullQuotas.load(signal), rotations.countFailing(signal)]);
   rates.note(stats.node, stats.counters);
-  return { stats, cluster, largest, full, failing: restored.load(cluster?.health?.hold) };
+  return { stats, cluster, largest, full, unrotated, failing: restored.load(cluster?.health?.hold) };
 }
 
 export const draw = (view) => [
-  head("Overview", view.data?.cluster?.health?.cluster_name ? `Cluster ${view.data.cluster.health.cluster_name}` : ""),
+  head("Overview", view.data?.cluster?.health?.cluster_name ? `Cluster ${view.data.cluster.health.cluster_name}` : "", lastBackup(view.data?.cluster)),
   body(view, content, { needs: "The counts are shown to tokens with read and sudo on sys/leases/stats." }),
 ];
 
-function content({ stats, cluster, largest, full, failing }) {
+function content({ stats, cluster, largest, full, unrotated, failing }) {
   return h("div", { class: "stack", key: "content" },
-    problems(cluster), held(cluster), restored.draw(failing), silent(stats), alarm(stats), fullQuotas.draw(full), figures(stats),
+    nodesDown(cluster), problems(cluster), held(cluster), restored.draw(failing), silent(stats), alarm(stats), fullQuotas.draw(full), rotations.notice(unrotated), figures(stats),
     h("div", { class: stats.counters ? "columns" : "" }, expiring(stats), stats.counters ? speed() : null),
     strip(cluster), most.draw(largest, stats.total), children(stats));
 }
