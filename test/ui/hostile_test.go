@@ -76,7 +76,7 @@ func TestHostileNames(t *testing.T) {
 		t.Error("a name became an element")
 	}
 	known := []string{"sys/leases", "sys/health", "sys/ha-status", "sys/capabilities-self", "sys/internal/ui/mounts",
-		"auth/token/lookup-self", "sys/leader", "sys/quotas/usage"}
+		"auth/token/lookup-self", "sys/leader", "sys/quotas/usage", "sys/rotations"}
 	for _, r := range p.requests() {
 		ok := false
 		for _, k := range known {

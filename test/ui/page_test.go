@@ -226,7 +226,7 @@ path "sys/leases/stats" { capabilities = ["read", "sudo"] }`)
 	poor.expect("status of 403")
 	poor.logIn(token(t, "poor", ""))
 	poor.sees("No permission", "read and sudo on sys/leases/stats")
-	for _, place := range []string{"leases", "irrevocable", "jobs", "cluster", "engines", "quotas", "locks"} {
+	for _, place := range []string{"leases", "irrevocable", "jobs", "cluster", "engines", "quotas", "locks", "rotations"} {
 		poor.goTo(place)
 		poor.sees("No permission")
 	}

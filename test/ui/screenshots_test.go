@@ -14,6 +14,8 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
+
+	"github.com/leasehold/leasehold/client"
 )
 
 // screenshotsVar names the directory for the pictures.
@@ -26,6 +28,11 @@ func TestScreenshots(t *testing.T) {
 		t.Fatalf("%s is not set: run scripts/screenshots.sh", screenshotsVar)
 	}
 	lived := fillCluster(t)
+	cache := rotating(t)
+	locked(t)
+	if _, errs, code := cluster.CLI("operator", "raft", "snapshot", "save", filepath.Join(t.TempDir(), "backup.snap")); code != 0 {
+		t.Fatal(errs)
+	}
 	p := newTab(t, cluster.Nodes[0])
 	p.expect("status of 400", "status of 429")
 	shoot(p, dir, "login", `document.querySelector("#token")`)
@@ -41,11 +48,18 @@ func TestScreenshots(t *testing.T) {
 		{"cluster", "cluster", `document.querySelectorAll("[data-node]").length === 3`},
 		{"engines", "engines", `document.querySelectorAll(".engine").length > 4`},
 		{"quotas", "quotas", `document.querySelector("[data-quota]") && document.querySelector("[data-rate]")`},
+		{"locks", "locks", `document.querySelectorAll("[data-waiter]").length === 2`},
+		{"rotations", "rotations", `document.querySelector("[data-account]")`},
 	}
 	for _, c := range places {
+		if c.name == "rotations" { // only now, since the failure would show on other views too
+			cache.failingRole("worker")
+			c.ready = `document.querySelector("[data-account] .said")`
+		}
 		p.goTo(c.place)
 		shoot(p, dir, c.name, c.ready)
 	}
+	ask(t, 204, "DELETE", "cache/static-roles/worker", "")
 	p.goTo("leases/database")
 	p.press("main", "Revoke all …")
 	shoot(p, dir, "revoke-prefix", `document.querySelector("dialog .typed")`)
@@ -60,6 +74,20 @@ func TestScreenshots(t *testing.T) {
 		p.run(chromedp.Sleep(250 * time.Millisecond))
 		write(p, filepath.Join(dir, c.name+"-360.png"))
 	}
+	shootNodeDown(p, dir)
+}
+
+// shootNodeDown kills a follower other than the first node, which serves the page.
+func shootNodeDown(p *tab, dir string) {
+	leader, err := cluster.Leader()
+	if err == nil {
+		_, err = cluster.Script("kill", []string{"3", "3", "2"}[leader])
+	}
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.goTo("overview")
+	shoot(p, dir, "node-down", `/\d\ds ago/.test(document.querySelector("[data-node-down]")?.innerText)`)
 }
 
 const (
@@ -218,5 +246,32 @@ func failing(t testing.TB) {
 		s := newTarget(t)
 		s.hooks(t, c.mount, c.role)
 		s.irrevocable(t, c.mount, c.role, c.n, c.no)
+	}
+}
+
+// rotating creates static roles in different states.
+func rotating(t testing.TB) accounts {
+	t.Helper()
+	a := newAccounts(t, "", "cache")
+	a.role("billing", "billing", `"rotation_schedule":"0 3 * * SAT"`)
+	a.role("legacy", "erp", `"rotation_period":"168h","paused":true`)
+	a.role("shop", "shop", `"rotation_period":"24h","overlap":"15m"`)
+	return a
+}
+
+// locked takes two locks until the test ends. Two clients wait for one of them.
+func locked(t testing.TB) {
+	t.Helper()
+	mount(t, "locks", "lock", "{}")
+	for i, name := range []string{"migrations", "nightly-report", "nightly-report", "nightly-report"} {
+		host := fmt.Sprint("worker-", i+1)
+		c, err := client.New(client.Config{Addresses: cluster.Nodes, Token: token(t, host, `path "*" { capabilities = ["update"] }`)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		lock := c.Lock("locks/"+name, client.LockConfig{TTL: time.Minute, Data: map[string]any{"host": host}})
+		go func() {
+			_ = lock.Do(t.Context(), func(ctx context.Context, _ *client.HeldLock) error { <-ctx.Done(); return nil })
+		}()
 	}
 }

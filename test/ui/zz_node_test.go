@@ -37,7 +37,8 @@ func TestNodeDies(t *testing.T) {
 		leader+1)+`" && r.textContent.includes("leader"))`)
 	p.sees("2 of 3")
 	p.goTo("overview")
-	p.sees("What expires next", "not answering")
+	p.sees("What expires next", "not answering", fmt.Sprintf("Node n%d is down", leader+1),
+		"2 of 3 voters work: one more failure stops the cluster.", "(of the nodes that answer)")
 	// The page of the dead node keeps its data and shows how old it is.
 	lost.sees("Reconnecting", "What expires next")
 	lost.until("the age of the data", `/What you see is \d+[sm]/.test(document.querySelector(".banner")?.textContent)`)
@@ -45,6 +46,7 @@ func TestNodeDies(t *testing.T) {
 		t.Fatal(err)
 	}
 	lost.until("it goes on by itself", `document.querySelector(".link.live") && !document.querySelector(".banner")`)
+	p.until("no banner", `!document.querySelector("[data-node-down]")`)
 	p.goTo("cluster")
 	p.until("three members again", `document.querySelectorAll("[data-node] .badge.good").length === 3`)
 }
