@@ -107,11 +107,12 @@ run_files() {
 }
 
 # run_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing: the
-# tests below test/, which drive other processes, and those in files marked !race. Of these, N packages run at a time.
+# tests below test/, which drive other processes, and those in files marked !race. The tests below cmd/ join them, and get the detector
+# in commands_with_detector. Of these, N packages run at a time.
 run_tests() {
   local tag=$1 files=$2 at_once=$3 raced=""
   if command -v "$(go env CC)" >/dev/null; then
-    raced=$(comm -12 <(echo "$files") <(test_files "$tag,race") | sed '\,^\./test/,d')
+    raced=$(comm -12 <(echo "$files") <(test_files "$tag,race") | sed -E '\,^\./(test|cmd)/,d')
   else
     not_run "the race detector, which needs a C compiler"
   fi
@@ -120,6 +121,12 @@ run_tests() {
   CGO_ENABLED=1 step "tests with the race detector" run_files -tags="$tag" -timeout=30m -p=2 -parallel=3 "${detector[@]}" <<<"$raced"
   wait $!
   cat "$logs/background"
+}
+
+# These tests start the program thousands of times, which takes several times as long with the detector.
+commands_with_detector() {
+  test_files integration,system,race | grep '^\./cmd/' |
+    CGO_ENABLED=1 run_files -tags=integration,system -timeout=30m -p=2 -parallel=3 "${detector[@]}"
 }
 
 # Unlike the other tests below test/, the simulation runs the servers in its own process.
@@ -160,6 +167,7 @@ main() {
       step "scripts/peers" lint_peers
       step "build" make -s build
       run_tests system "$(tagged_files system)" 3
+      step "the command line with the race detector" commands_with_detector
       step "the simulation with the race detector" simulate_with_detector
       step "fuzzing with a fixed seed" scripts/fuzz.sh 2s 1
       ;;
