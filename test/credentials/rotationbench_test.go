@@ -11,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/lessor/periodic"
 )
 
 // BenchmarkRotationDelay measures how long after their dates the rotations of b.N static roles of PostgreSQL begin. The roles are
@@ -57,7 +60,8 @@ func BenchmarkRotationDelay(b *testing.B) {
 }
 
 // BenchmarkSameDate measures how long the rotations of b.N static roles of PostgreSQL take if all have the same cron date. Before and
-// after them, plain pgx runs the same statements on as many connections.
+// after them, plain pgx runs the same statements on as many connections: alone, and each followed by a login, with which Leasehold
+// proves a password before it shows it.
 //
 //	go test -tags=integration -run=NONE -bench=SameDate -benchtime=1000x ./test/credentials
 func BenchmarkSameDate(b *testing.B) {
@@ -71,19 +75,32 @@ func BenchmarkSameDate(b *testing.B) {
 	e.connect(map[string]any{"max_open_connections": connections})
 	pool := barePool(b, srv, connections)
 	defer pool.Close()
-	var alone tally
-	statements := func() {
-		inParallel(b, connections, b.N, func(i int) error {
-			_, err := pool.Exec(b.Context(), fmt.Sprintf("ALTER ROLE static_%d PASSWORD '%s'", i, rand.Text()))
-			return err
-		})
+	var alone, proved tally
+	bare := func() {
+		alone.time(b.N/2, func() { setPasswords(b, pool, b.N/2, nil) })
+		proved.time(b.N/2, func() { setPasswords(b, pool, b.N/2, srv) })
 	}
-	alone.time(b.N, statements)
-	took := e.rotateOnOneDate(b)
-	alone.time(b.N, statements)
+	bare()
+	took := e.rotateOnOneDate(b).Seconds()
+	bare()
 	b.ReportMetric(0, "ns/op")
-	b.Logf("%d roles were rotated %.1f s after their date; the statements alone take %.1f s; ratio %.2f",
-		b.N, took.Seconds(), alone.took.Seconds()/2, 2*took.Seconds()/alone.took.Seconds())
+	b.Logf("%d roles were rotated %.1f s after their date; the statements take %.1f s alone, and %.1f s with a login each",
+		b.N, took, alone.took.Seconds(), proved.took.Seconds())
+}
+
+// setPasswords gives n accounts a new password, and logs in with it unless loginAt is nil.
+func setPasswords(b *testing.B, pool *pgxpool.Pool, n int, loginAt *dbtest.Server) {
+	inParallel(b, periodic.MaxPerServer, n, func(i int) error {
+		user, password := fmt.Sprint("static_", i), rand.Text()
+		if _, err := pool.Exec(b.Context(), "ALTER ROLE "+user+" PASSWORD '"+password+"'"); err != nil || loginAt == nil {
+			return err
+		}
+		session, err := loginAt.Login(b.Context(), user, password)
+		if err == nil {
+			session.Close()
+		}
+		return err
+	})
 }
 
 // rotateOnOneDate creates b.N static roles, and returns the time from their date until all have a new password.
