@@ -124,9 +124,10 @@ run_tests() {
 }
 
 # These tests start the program thousands of times, which takes several times as long with the detector.
+command_files() { test_files integration,system,race | grep '^\./cmd/'; }
+
 commands_with_detector() {
-  test_files integration,system,race | grep '^\./cmd/' |
-    CGO_ENABLED=1 run_files -tags=integration,system -timeout=30m -p=2 -parallel=3 "${detector[@]}"
+  command_files | CGO_ENABLED=1 run_files -tags=integration,system -timeout=30m -p=2 -parallel=3 "${detector[@]}"
 }
 
 # Unlike the other tests below test/, the simulation runs the servers in its own process.
@@ -166,7 +167,7 @@ main() {
       step "files for other systems" lint_other_systems
       step "scripts/peers" lint_peers
       step "build" make -s build
-      run_tests system "$(tagged_files system)" 3
+      run_tests system "$(comm -23 <(tagged_files system) <(command_files))" 3
       step "the command line with the race detector" commands_with_detector
       step "the simulation with the race detector" simulate_with_detector
       step "fuzzing with a fixed seed" scripts/fuzz.sh 2s 1
