@@ -73,7 +73,7 @@ var kinds = []description{
 	{OldSealKey, "a replaced seal key can still decrypt some data"},
 	{PolicyUnreadable, "a stored policy cannot be parsed, so its tokens are denied everything: write it again"},
 	{OrphansRemain, "a target has credentials without a lease that could not be destroyed"},
-	{TargetWorkFails, "periodic work at a target is failing, as it does while a Redis node is down"},
+	{TargetWorkFails, "periodic work at a target is failing, such as a rotation or a comparison of accounts"},
 	{RotationOverdue, "a scheduled rotation is overdue, so a password stays in use for longer than it should"},
 	{LogTimeOff, "log time, which expires leases, is far from the clocks: see leasehold operator clock"},
 }

@@ -47,7 +47,7 @@ func (f *backupFlags) openBucket(ctx context.Context, address string) (b *bucket
 			return nil, "", kit.Usagef("%s", kit.Sentence(err.Error()))
 		}
 	} else if settings.Bucket == "" {
-		return nil, "", kit.Usagef("Name a snapshot or a bucket, or give -config a file with the block snapshot_upload.")
+		return nil, "", kit.Usagef("No bucket is known: name an s3:// address, or give -config a file with the block snapshot_upload.")
 	}
 	if b, err = bucket.Open(ctx, settings, f.Dialer); err != nil {
 		return nil, "", kit.Local(err, "opening the bucket", "")
