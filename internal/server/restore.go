@@ -17,14 +17,13 @@ const drillInterval = 500 * time.Millisecond
 
 // announceDrill logs that the cluster is a drill: after the restore, and after each start.
 func (n *Node) announceDrill(ctx context.Context) {
-	tick := time.NewTicker(drillInterval)
-	defer tick.Stop()
-	for !n.state.IsDrill() {
+	for applied := n.state.Applied(); !n.state.IsDrill(); applied = n.state.Applied() {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(drillInterval):
 		}
+		n.awaitChange(ctx, applied)
 	}
 	n.log.Warn("this cluster is a drill: it never calls a target and saves no scheduled snapshots")
 }

@@ -81,7 +81,7 @@ func (n *Node) sealKeyIDs() []string {
 // catching up may apply an older keyring on the way, so only the newest counts.
 func (n *Node) watchKey(ctx context.Context) {
 	for attempts := 0; ; {
-		pause := keyInterval
+		pause, applied := keyInterval, n.state.Applied()
 		switch current, err := n.missingKey() != nil && n.isCurrent(ctx), n.obtainKey(ctx); {
 		case err == nil && n.keys.HasSources() && n.core.Barrier.SealKeyID() == "":
 			pause = firstKeyInterval
@@ -100,6 +100,9 @@ func (n *Node) watchKey(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
+		}
+		if pause == keyInterval && n.missingKey() == nil {
+			n.awaitChange(ctx, applied)
 		}
 	}
 }
