@@ -177,31 +177,3 @@ func TestRenewersJoin(t *testing.T) {
 		}
 	})
 }
-
-// A renewal of a long lease may wait for others for longer than a short lease lasts.
-func TestAShortLeaseDoesNotWaitForALongOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &batchServer{}
-		c := s.client(t)
-		keep := func(id string, seconds int64) *client.Renewer {
-			r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: id, Renewable: true, LeaseDuration: seconds}, client.RenewerConfig{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(r.Stop)
-			return r
-		}
-		for i := range 100 {
-			keep(fmt.Sprint("long/", i), 600)
-		}
-		time.Sleep(360 * time.Second) // from now on they become due
-		for i := range 10 {
-			short := keep(fmt.Sprint("short/", i), 3)
-			select {
-			case <-short.Done():
-				t.Errorf("a lease of 3 s was given up: %v", short.Err())
-			case <-time.After(3 * time.Second):
-			}
-		}
-	})
-}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,17 +23,18 @@ type renewer struct{ token, namespace string }
 
 // renewalSet is a batch that is being collected, and then sent.
 type renewalSet struct {
-	items   []BatchItem
-	waiting int // callers that still want the result
-	ctx     context.Context
-	cancel  context.CancelFunc
-	due     time.Time   // the earliest end of a member's wait
-	timer   *time.Timer // fires then
-	done    chan struct{}
-	sent    time.Time
-	results []BatchResult // these are written before done is closed, and read after
-	only    *Secret       // the result if nobody has joined
-	err     error
+	items    []BatchItem
+	waiting  int // callers that still want the result
+	ctx      context.Context
+	cancel   context.CancelFunc
+	due      time.Time       // the earliest end of a member's wait
+	timer    *time.Timer     // fires then
+	isBatch  atomic.Bool     // it was sent with several members
+	answered context.Context // ends when the fields below are set
+	sent     time.Time
+	results  []BatchResult
+	only     *Secret // the result if nobody has joined
+	err      error
 }
 
 // joinRenewal is RenewLease, which may wait for others to join it. It also returns when the request was sent.
@@ -47,13 +49,17 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 	all.mu.Lock()
 	set, due := all.sets[by], time.Now().Add(wait)
 	if set == nil || len(set.items) == MaxBatch {
-		set = &renewalSet{done: make(chan struct{}), due: due, timer: time.NewTimer(wait)}
+		answered, finish := context.WithCancel(context.Background())
+		set = &renewalSet{answered: answered, due: due, timer: time.NewTimer(wait)}
 		set.ctx, set.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		if all.sets == nil {
 			all.sets = make(map[renewer]*renewalSet)
 		}
 		all.sets[by] = set
-		go c.sendRenewals(set, by)
+		go func() {
+			defer finish()
+			c.sendRenewals(set, by)
+		}()
 	} else if due.Before(set.due) {
 		set.due = due
 		set.timer.Reset(wait)
@@ -63,16 +69,40 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 	set.waiting++
 	all.mu.Unlock()
 	defer all.leave(set, by)
+	if secret, sent = c.awaitSet(ctx, set, id, increment); secret != nil {
+		return secret, sent, nil
+	}
 	select {
 	case <-ctx.Done():
 		return nil, time.Now(), &noResponse{is: Uncertain, err: ctx.Err()}
-	case <-set.done:
+	case <-set.answered.Done():
 	}
 	if set.err != nil || set.only != nil {
 		return set.only, set.sent, set.err
 	}
 	secret, err = set.results[n].secret()
 	return secret, set.sent, err
+}
+
+// awaitSet waits for a set for half of the time that ctx has left. A batch responds only when its slowest target has, so the lease is
+// then also renewed by itself. The result is nil unless that request succeeds first.
+func (c *Client) awaitSet(ctx context.Context, set *renewalSet, id string, increment time.Duration) (secret *Secret, sent time.Time) {
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		return nil, sent
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(set.answered, cancel)()
+	if sleep(ctx, time.Until(deadline)/2) != nil || !set.isBatch.Load() {
+		return nil, sent
+	}
+	sent = time.Now()
+	secret, err := c.RenewLease(ctx, id, increment)
+	if err != nil {
+		return nil, sent // the set may still succeed
+	}
+	return secret, sent
 }
 
 // leave gives a set up when nobody waits for it any longer.
@@ -96,7 +126,6 @@ func (r *renewals) close(set *renewalSet, by renewer) {
 
 // sendRenewals sends a set when it is due.
 func (c *Client) sendRenewals(set *renewalSet, by renewer) {
-	defer close(set.done)
 	select {
 	case <-set.timer.C:
 	case <-set.ctx.Done():
@@ -113,6 +142,7 @@ func (c *Client) sendRenewals(set *renewalSet, by renewer) {
 	case len(items) == 1:
 		set.only, set.err = c.RenewLease(set.ctx, items[0].LeaseID, time.Duration(*items[0].Increment)*time.Second)
 	default:
+		set.isBatch.Store(true)
 		set.results, set.err = c.renewTogether(set.ctx, items)
 	}
 }
