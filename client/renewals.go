@@ -4,22 +4,28 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // longestJoin is how long a renewal waits at most for others to join it.
 const longestJoin = 5 * time.Second
 
+// batchShare is the part of its time for which a renewal relies on its batch alone.
+const batchShare = 5
+
 // renewals joins the renewals of all Renewers and Keepers that share connections, so that a process with many leases sends few
-// requests. Each set has one token and namespace.
+// requests. Each set has one token and namespace, and one mount, so that a slow target does not hold up the leases of others.
 type renewals struct {
 	mu   sync.Mutex // guards sets, and the items and the due time of each
 	sets map[renewer]*renewalSet
 }
 
-type renewer struct{ token, namespace string }
+type renewer struct{ token, namespace, mount string }
 
 // renewalSet is a batch that is being collected, and then sent.
 type renewalSet struct {
@@ -45,7 +51,8 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 		secret, err = c.RenewLease(ctx, id, increment)
 		return secret, sent, err
 	}
-	all, by := &c.shared.renewals, renewer{c.token, c.namespace}
+	mount, _, _ := strings.Cut(id, "/") // or only its first segment
+	all, by := &c.shared.renewals, renewer{c.token, c.namespace, mount}
 	all.mu.Lock()
 	set, due := all.sets[by], time.Now().Add(wait)
 	if set == nil || len(set.items) == MaxBatch {
@@ -84,8 +91,8 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 	return secret, set.sent, err
 }
 
-// awaitSet waits for a set for half of the time that ctx has left. A batch responds only when its slowest target has, so the lease is
-// then also renewed by itself. The result is nil unless that request succeeds first.
+// awaitSet waits for a set for a part of the time that ctx has left. A batch responds only when its slowest target has, so the lease is
+// then also renewed by itself, with retries. The result is nil unless that succeeds first.
 func (c *Client) awaitSet(ctx context.Context, set *renewalSet, id string, increment time.Duration) (secret *Secret, sent time.Time) {
 	deadline, limited := ctx.Deadline()
 	if !limited {
@@ -94,15 +101,16 @@ func (c *Client) awaitSet(ctx context.Context, set *renewalSet, id string, incre
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(set.answered, cancel)()
-	if sleep(ctx, time.Until(deadline)/2) != nil || !set.isBatch.Load() {
-		return nil, sent
+	delays := backoff.New(firstRenewWait, longestRenewWait)
+	for pause := time.Until(deadline) / batchShare; sleep(ctx, pause) == nil && set.isBatch.Load(); pause = jitter(delays.Next()) {
+		sent = time.Now()
+		if secret, err := c.RenewLease(ctx, id, increment); err == nil {
+			return secret, sent
+		} else if finalRefusal(err) {
+			break
+		}
 	}
-	sent = time.Now()
-	secret, err := c.RenewLease(ctx, id, increment)
-	if err != nil {
-		return nil, sent // the set may still succeed
-	}
-	return secret, sent
+	return nil, sent
 }
 
 // leave gives a set up when nobody waits for it any longer.

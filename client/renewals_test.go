@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,10 +13,11 @@ import (
 	"github.com/leasehold/leasehold/client"
 )
 
-// slowTarget delays every request that renews a lease below long/.
+// slowTarget delays every request that renews a lease below long/, and fails every second one of the others.
 type slowTarget struct {
 	batchServer
-	delay time.Duration
+	delay  time.Duration
+	others atomic.Int64
 }
 
 func (s *slowTarget) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -30,6 +32,8 @@ func (s *slowTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		}
+	} else if s.others.Add(1)%2 == 1 {
+		return respond(http.StatusServiceUnavailable, `{"errors":["try again"]}`), nil
 	}
 	return s.batchServer.RoundTrip(r)
 }
@@ -38,7 +42,7 @@ func (s *slowTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestAShortLeaseDoesNotWaitForLongOnes(t *testing.T) {
 	for _, delay := range []time.Duration{0, 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newClient(t, client.Config{Transport: &slowTarget{delay: delay}})
+			c := newClient(t, client.Config{Transport: &slowTarget{delay: delay}, MaxRetries: client.NoRetries})
 			keep := func(id string, seconds int64) *client.Renewer {
 				secret := &client.Secret{LeaseID: id, Renewable: true, LeaseDuration: seconds}
 				r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{})
@@ -48,17 +52,18 @@ func TestAShortLeaseDoesNotWaitForLongOnes(t *testing.T) {
 				t.Cleanup(r.Stop)
 				return r
 			}
-			for i := range 100 {
-				keep(fmt.Sprint("long/", i), 600)
+			for i := range 500 {
+				keep(fmt.Sprint("db/long/", i), 600)
 			}
 			time.Sleep(360 * time.Second) // from now on they become due
 			for i := range 5 {
-				short := keep(fmt.Sprint("short/", i), 3)
+				short := keep(fmt.Sprint("db/short/", i), 6)
 				select {
 				case <-short.Done():
-					t.Errorf("with a target that takes %v, a lease of 3 s was given up: %v", delay, short.Err())
-				case <-time.After(3 * time.Second):
+					t.Errorf("with a target that takes %v, a lease of 6 s was given up: %v", delay, short.Err())
+				case <-time.After(6 * time.Second):
 				}
+				short.Stop()
 			}
 		})
 	}
