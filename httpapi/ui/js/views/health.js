@@ -25,7 +25,8 @@ export function lastBackup(cluster) {
   const reports = cluster?.nodes?.map((n) => n.health).filter(Boolean) ?? [];
   if (!reports.length) return null;
   const newest = Math.max(...reports.map((r) => parseTime(r.last_backup) ?? 0));
-  const fails = reports.some((r) => r.problems?.some((p) => p.kind === "backup_fails" || p.kind === "upload_fails"));
+  const leader = cluster.nodes.find((n) => n.active_node); // only it takes backups
+  const fails = leader?.health?.problems?.some((p) => p.kind === "backup_fails" || p.kind === "upload_fails");
   return h("p", { class: "backup", key: "backup" }, "Last backup: ",
     newest ? when(newest, { alone: true }) : h("span", { class: "warn-text" }, "none known"),
     fails ? h("span", { class: "bad-text" }, ", and new ones fail") : null,

@@ -105,7 +105,7 @@ function obstacle(a, allowed) {
 function consequence(a) {
   if (!a.role) return "Only Leasehold will know it: anything else that uses this account is locked out, and earlier backups have a password that no longer works.";
   if (a.overlap) return `The old one works for another ${duration(a.overlap)}: clients must read the new one in that time.`;
-  return "The old one stops working at once: clients cannot log in until they read the new one.";
+  return "The old one stops working at once, unless the role's own statements retain it: clients cannot log in until they read the new one.";
 }
 
 async function rotate(a) {
