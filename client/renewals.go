@@ -45,7 +45,9 @@ type renewalSet struct {
 
 // joinRenewal is RenewLease, which may wait for others to join it. It also returns when the request was sent.
 func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait time.Duration) (secret *Secret, sent time.Time, err error) {
-	wait = min(wait, longestJoin)
+	deadline, _ := ctx.Deadline() // without one, it does not wait
+	patience := time.Until(deadline) / batchShare
+	wait = min(wait, longestJoin, patience/2)
 	if wait <= 0 || c.wrapTTL != "" {
 		sent = time.Now()
 		secret, err = c.RenewLease(ctx, id, increment)
@@ -76,8 +78,8 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 	set.waiting++
 	all.mu.Unlock()
 	defer all.leave(set, by)
-	if secret, sent = c.awaitSet(ctx, set, id, increment); secret != nil {
-		return secret, sent, nil
+	if secret, sent, err = c.awaitSet(ctx, set, id, increment, patience); secret != nil || err != nil {
+		return secret, sent, err
 	}
 	select {
 	case <-ctx.Done():
@@ -91,26 +93,23 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 	return secret, set.sent, err
 }
 
-// awaitSet waits for a set for a part of the time that ctx has left. A batch responds only when its slowest target has, so the lease is
-// then also renewed by itself, with retries. The result is nil unless that succeeds first.
-func (c *Client) awaitSet(ctx context.Context, set *renewalSet, id string, increment time.Duration) (secret *Secret, sent time.Time) {
-	deadline, limited := ctx.Deadline()
-	if !limited {
-		return nil, sent
-	}
+// awaitSet waits for a set. A batch responds only when its slowest target has, so after patience the lease is also renewed by itself,
+// with retries. It returns the success or the final refusal of that, and neither if the set responds first.
+func (c *Client) awaitSet(ctx context.Context, set *renewalSet, id string, increment, patience time.Duration) (*Secret, time.Time, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(set.answered, cancel)()
 	delays := backoff.New(firstRenewWait, longestRenewWait)
-	for pause := time.Until(deadline) / batchShare; sleep(ctx, pause) == nil && set.isBatch.Load(); pause = jitter(delays.Next()) {
-		sent = time.Now()
-		if secret, err := c.RenewLease(ctx, id, increment); err == nil {
-			return secret, sent
-		} else if finalRefusal(err) {
-			break
+	for pause := patience; sleep(ctx, pause) == nil; pause = jitter(delays.Next()) {
+		if !set.isBatch.Load() {
+			continue
+		}
+		sent := time.Now()
+		if secret, err := c.RenewLease(ctx, id, increment); err == nil || ctx.Err() == nil && finalRefusal(err) {
+			return secret, sent, err
 		}
 	}
-	return nil, sent
+	return nil, time.Time{}, nil
 }
 
 // leave gives a set up when nobody waits for it any longer.
