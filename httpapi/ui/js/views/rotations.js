@@ -89,10 +89,15 @@ function status(a) {
   return a.next_rotation ? ["on schedule", "good", "active"] : ["on request", "quiet", "pending"];
 }
 
+function overlap(a) {
+  if (a.held) return hint("The old password keeps working while rotations are on hold.");
+  return hint(inOverlap(a) ? "The old password stops working " : "The old password was to stop working ", time(a.overlap_ends));
+}
+
 function state(a) {
   const [word, tone, picture] = status(a);
   return [h("span", { class: `badge ${tone}` }, icon(picture), word),
-    a.overlap_ends ? hint(inOverlap(a) ? "The old password stops working " : "The old password was to stop working ", time(a.overlap_ends)) : null,
+    a.overlap_ends ? overlap(a) : null,
     a.held ? hint(`Nothing runs on schedule: ${a.held}`) : null,
     a.last_error ? h("p", { class: "said breaks" }, a.failures > 1 ? `Failed ${count(a.failures)} times: ` : "", h("span", { class: "mono" }, a.last_error)) : null];
 }
