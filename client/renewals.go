@@ -4,71 +4,73 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"path"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/leasehold/leasehold/internal/backoff"
 )
 
 // longestJoin is how long a renewal waits at most for others to join it.
 const longestJoin = 5 * time.Second
 
-// batchShare is the part of its time for which a renewal relies on its batch alone.
-const batchShare = 5
+// deadlineShare limits that wait to a part of the time until the renewal is given up.
+const deadlineShare = 10
 
 // renewals joins the renewals of all Renewers and Keepers that share connections, so that a process with many leases sends few
-// requests. Each set has one token and namespace, and one mount, so that a slow target does not hold up the leases of others.
+// requests. Each set has one token, namespace and role.
 type renewals struct {
 	mu   sync.Mutex // guards sets, and the items and the due time of each
 	sets map[renewer]*renewalSet
 }
 
-type renewer struct{ token, namespace, mount string }
+type renewer struct{ token, namespace, role string }
+
+// roleOf returns the path of the role that has created a lease's credential, "" if it has none. A batch responds only when its slowest
+// target has, so leases at different targets must not share one.
+func roleOf(leaseID string) string {
+	if !strings.Contains(leaseID, "/creds/") && !strings.Contains(leaseID, "/sts/") {
+		return ""
+	}
+	return path.Dir(leaseID)
+}
 
 // renewalSet is a batch that is being collected, and then sent.
 type renewalSet struct {
-	items    []BatchItem
-	waiting  int // callers that still want the result
-	ctx      context.Context
-	cancel   context.CancelFunc
-	due      time.Time       // the earliest end of a member's wait
-	timer    *time.Timer     // fires then
-	isBatch  atomic.Bool     // it was sent with several members
-	answered context.Context // ends when the fields below are set
-	sent     time.Time
-	results  []BatchResult
-	only     *Secret // the result if nobody has joined
-	err      error
+	items   []BatchItem
+	waiting int // callers that still want the result
+	ctx     context.Context
+	cancel  context.CancelFunc
+	due     time.Time   // the earliest end of a member's wait
+	timer   *time.Timer // fires then
+	done    chan struct{}
+	sent    time.Time
+	results []BatchResult // these are written before done is closed, and read after
+	only    *Secret       // the result if nobody has joined
+	err     error
 }
 
 // joinRenewal is RenewLease, which may wait for others to join it. It also returns when the request was sent.
 func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait time.Duration) (secret *Secret, sent time.Time, err error) {
-	deadline, _ := ctx.Deadline() // without one, it does not wait
-	patience := time.Until(deadline) / batchShare
-	wait = min(wait, longestJoin, patience/2)
+	wait = min(wait, longestJoin)
+	if deadline, limited := ctx.Deadline(); limited {
+		wait = min(wait, time.Until(deadline)/deadlineShare)
+	}
 	if wait <= 0 || c.wrapTTL != "" {
 		sent = time.Now()
 		secret, err = c.RenewLease(ctx, id, increment)
 		return secret, sent, err
 	}
-	mount, _, _ := strings.Cut(id, "/") // or only its first segment
-	all, by := &c.shared.renewals, renewer{c.token, c.namespace, mount}
+	all, by := &c.shared.renewals, renewer{c.token, c.namespace, roleOf(id)}
 	all.mu.Lock()
 	set, due := all.sets[by], time.Now().Add(wait)
 	if set == nil || len(set.items) == MaxBatch {
-		answered, finish := context.WithCancel(context.Background())
-		set = &renewalSet{answered: answered, due: due, timer: time.NewTimer(wait)}
+		set = &renewalSet{done: make(chan struct{}), due: due, timer: time.NewTimer(wait)}
 		set.ctx, set.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		if all.sets == nil {
 			all.sets = make(map[renewer]*renewalSet)
 		}
 		all.sets[by] = set
-		go func() {
-			defer finish()
-			c.sendRenewals(set, by)
-		}()
+		go c.sendRenewals(set, by)
 	} else if due.Before(set.due) {
 		set.due = due
 		set.timer.Reset(wait)
@@ -78,38 +80,16 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 	set.waiting++
 	all.mu.Unlock()
 	defer all.leave(set, by)
-	if secret, sent, err = c.awaitSet(ctx, set, id, increment, patience); secret != nil || err != nil {
-		return secret, sent, err
-	}
 	select {
 	case <-ctx.Done():
 		return nil, time.Now(), &noResponse{is: Uncertain, err: ctx.Err()}
-	case <-set.answered.Done():
+	case <-set.done:
 	}
 	if set.err != nil || set.only != nil {
 		return set.only, set.sent, set.err
 	}
 	secret, err = set.results[n].secret()
 	return secret, set.sent, err
-}
-
-// awaitSet waits for a set. A batch responds only when its slowest target has, so after patience the lease is also renewed by itself,
-// with retries. It returns the success or the final refusal of that, and neither if the set responds first.
-func (c *Client) awaitSet(ctx context.Context, set *renewalSet, id string, increment, patience time.Duration) (*Secret, time.Time, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(set.answered, cancel)()
-	delays := backoff.New(firstRenewWait, longestRenewWait)
-	for pause := patience; sleep(ctx, pause) == nil; pause = jitter(delays.Next()) {
-		if !set.isBatch.Load() {
-			continue
-		}
-		sent := time.Now()
-		if secret, err := c.RenewLease(ctx, id, increment); err == nil || ctx.Err() == nil && finalRefusal(err) {
-			return secret, sent, err
-		}
-	}
-	return nil, time.Time{}, nil
 }
 
 // leave gives a set up when nobody waits for it any longer.
@@ -133,6 +113,7 @@ func (r *renewals) close(set *renewalSet, by renewer) {
 
 // sendRenewals sends a set when it is due.
 func (c *Client) sendRenewals(set *renewalSet, by renewer) {
+	defer close(set.done)
 	select {
 	case <-set.timer.C:
 	case <-set.ctx.Done():
@@ -149,7 +130,6 @@ func (c *Client) sendRenewals(set *renewalSet, by renewer) {
 	case len(items) == 1:
 		set.only, set.err = c.RenewLease(set.ctx, items[0].LeaseID, time.Duration(*items[0].Increment)*time.Second)
 	default:
-		set.isBatch.Store(true)
 		set.results, set.err = c.renewTogether(set.ctx, items)
 	}
 }

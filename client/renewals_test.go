@@ -40,7 +40,7 @@ func (s *slowTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // Long leases may wait, for each other and for their target, for longer than a short lease lasts.
 func TestAShortLeaseDoesNotWaitForLongOnes(t *testing.T) {
-	for _, delay := range []time.Duration{0, 10 * time.Second} {
+	for prefix, delay := range map[string]time.Duration{"names/": 0, "db/creds/": 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newClient(t, client.Config{Transport: &slowTarget{delay: delay}, MaxRetries: client.NoRetries})
 			keep := func(id string, seconds int64) *client.Renewer {
@@ -53,11 +53,11 @@ func TestAShortLeaseDoesNotWaitForLongOnes(t *testing.T) {
 				return r
 			}
 			for i := range 500 {
-				keep(fmt.Sprint("db/long/", i), 600)
+				keep(fmt.Sprint(prefix+"long/", i), 600)
 			}
 			time.Sleep(360 * time.Second) // from now on they become due
 			for i := range 5 {
-				short := keep(fmt.Sprint("db/short/", i), 6)
+				short := keep(fmt.Sprint(prefix+"short/", i), 6)
 				select {
 				case <-short.Done():
 					t.Errorf("with a target that takes %v, a lease of 6 s was given up: %v", delay, short.Err())
