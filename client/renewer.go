@@ -23,7 +23,7 @@ const (
 )
 
 // joinShare is the part of the remaining time for which a renewal waits for others, to be sent together with them.
-const joinShare = 20
+const joinShare = 50
 
 // shortenedFrom is how much earlier an expiry must be to count as shortened, and not as rounded or delayed on its way.
 const shortenedFrom = 2 * time.Second
