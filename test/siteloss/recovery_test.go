@@ -153,11 +153,15 @@ func TestANewClusterWithSourcesAndADrill(t *testing.T) {
 func TestARecoveryKeepsTheKeyOfTheBackup(t *testing.T) {
 	t.Parallel()
 	c := newOutside(t).machines(1)
+	c.every = "1s"
 	c.configure(c.kmsBlock)
 	c.start(c.nodes...)
 	c.initialize()
+	c.succeeds("secrets", "enable", "lease")
+	first := c.awaitBackup(func(listed) bool { return true })
 	c.storeSecret()
-	c.awaitBackup(func(listed) bool { return true })
+	c.succeeds("write", "lease/after-the-secret", "ttl=1h") // a list shows only how many leases a backup has
+	c.awaitBackup(func(b listed) bool { return b.Leases > first.Leases })
 	hash := c.keyStatus().Hash
 	c.lose()
 	c.start(c.nodes...)
