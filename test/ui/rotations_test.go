@@ -116,7 +116,7 @@ func TestOneOfAThousandRotationsFails(t *testing.T) {
 	p.sees("1 rotation is failing or overdue.")
 	p.press("main", "See which")
 	rows(1, "fleet/static-roles/worker")
-	p.seesAccount("fleet/static-roles/worker", "due ", "does not exist")
+	p.seesAccount("fleet/static-roles/worker", "due ", `it has no user "worker"`)
 	a.Do("ACL", "SETUSER", "worker", "on")
 	p.sees("No rotation is failing")
 
