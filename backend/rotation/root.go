@@ -81,6 +81,9 @@ func (r Root) describe(req *backend.Request, path string) (*backend.RotatedAccou
 	if err != nil {
 		return nil, err
 	}
+	if _, exists, err := req.Store.Get(path); err != nil || !exists { // zero values from Load are also those of some connections
+		return nil, err
+	}
 	account := s.Describe(req.Now)
 	account.RotatePath = r.RotatePath(path)
 	if username != "" {
