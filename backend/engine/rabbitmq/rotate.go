@@ -132,7 +132,7 @@ func (b *Backend) rotate(ctx context.Context, req *backend.Request, s *session) 
 		failure := s.with(r.new).failure(doing, err)
 		failure.Message += "; the broker may have the new password, so both are kept: rotate again"
 		if failure.Err != nil {
-			failure.Err = errors.New(s.scrub(failure.Err.Error()))
+			failure.Err = errors.New(s.scrub(err.Error(), r.new)) // in one pass, since each also reformats and cuts the text
 		}
 		return nil, true, failure
 	}
