@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/core"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
@@ -25,6 +26,7 @@ const electionTime = 200 * time.Millisecond
 type failover struct {
 	*rig
 	nodes    map[string]*node
+	cores    map[string]*core.Core
 	servers  map[string]*httpapi.Server
 	entry    string // the node that clients reach
 	next     string // the leader after n1
@@ -40,7 +42,8 @@ func newFailover(t *testing.T, entry, next string, more ...backend.Backend) *fai
 	f := &failover{rig: r, entry: entry, next: next, election: electionTime}
 	second := &node{id: "n2", world: r.World, state: r.State, leader: "n1", term: 1}
 	f.nodes = map[string]*node{"n1": r.node, "n2": second}
-	f.servers = map[string]*httpapi.Server{"n1": r.server, "n2": r.serverOf(second, r.NewCore(nil))}
+	f.cores = map[string]*core.Core{"n1": r.Core, "n2": r.NewCore(nil)}
+	f.servers = map[string]*httpapi.Server{"n1": r.server, "n2": r.serverOf(second, f.cores["n2"])}
 	peers := map[string]string{}
 	for id, n := range f.nodes {
 		peers[id] = r.serve(f.losing(f.servers[id].PeerHandler())).addr
