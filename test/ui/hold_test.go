@@ -19,6 +19,7 @@ func TestHeldAfterRestore(t *testing.T) {
 	mount(t, "helddb", "database", "{}")
 	command(t, "write", "helddb/config/main", "plugin_name=postgresql-database-plugin", "verify_connection=false",
 		"connection_url=postgresql://leasehold@"+harness.Refused(t)+"/app")
+	newAccounts(t, "", "heldcache").role("web", "web", `"rotation_period":"24h"`)
 	p := newTab(t, cluster.Nodes[0])
 	p.expect("status of 503", "status of 412", "status of 429") // while the state is replaced
 	p.logIn(cluster.Token)
@@ -30,14 +31,19 @@ func TestHeldAfterRestore(t *testing.T) {
 	command(t, "operator", "raft", "snapshot", "save", file)
 	command(t, "operator", "raft", "snapshot", "restore", file)
 	t.Cleanup(func() { cluster.CLI("operator", "raft", "snapshot", "release") }) // for the other tests, if this one fails
-	p.sees("Nothing is destroyed: a restored snapshot is held.")
+	p.sees("Nothing is destroyed: a restored snapshot is held (restored from the snapshot of ", "). Release it with")
 	p.sees("The connection helddb/config/main does not work.")
 	named := js[string](p, `document.querySelector(".notice.warn code").textContent`)
 	args, ok := strings.CutPrefix(named, "leasehold ")
 	if !ok {
 		t.Fatalf("the page names %q, which is no command of this program", named)
 	}
+	p.goTo("rotations")
+	p.cannotRotate("heldcache/static-roles/web", "releases the hold")
+	p.canRotate("heldcache/config/main") // the server allows it, since the snapshot is of this cluster
 	command(t, strings.Fields(args)...)
+	p.canRotate("heldcache/static-roles/web")
+	p.goTo("overview")
 	p.until("no notice", `!document.querySelector(".notice.warn") && document.querySelector(".figures")`)
 }
 

@@ -23,6 +23,17 @@ func (p *tab) seesAccount(path string, texts ...string) {
 	}
 }
 
+func (p *tab) canRotate(path string) {
+	p.t.Helper()
+	p.until(path+": an enabled button", fmt.Sprintf(`document.querySelector(%q)`, accountRow(path)+" button:not([aria-disabled])"))
+}
+
+func (p *tab) cannotRotate(path, reason string) {
+	p.t.Helper()
+	p.until(path+": a disabled button",
+		fmt.Sprintf(`document.querySelector(%q)?.dataset.tip.includes(%q)`, accountRow(path)+" button[aria-disabled]", reason))
+}
+
 func (p *tab) rotate(path, consequence string) {
 	p.t.Helper()
 	p.press(accountRow(path), "Rotate now …")
@@ -69,7 +80,13 @@ func TestRotations(t *testing.T) {
 
 	ask(t, 204, "PUT", "shop/sys/mounts/cache/freeze", `{"reason":"a test"}`)
 	p.seesAccount(web, "on hold", "the mount is frozen")
-	p.rotate(web, "The old one works for another 1h")
+	p.cannotRotate(web, "the mount is frozen")
+	ask(t, 204, "PUT", "shop/sys/mounts/cache/thaw", "")
+	p.canRotate(web)
+	p.press(accountRow(web), "Rotate now …")
+	p.sees("The old one works for another 1h")
+	ask(t, 204, "PUT", "shop/sys/mounts/cache/freeze", `{"reason":"while the dialog is open"}`)
+	p.press("dialog", "Rotate now")
 	p.sees("no password is rotated until it is thawed")
 	ask(t, 204, "PUT", "shop/sys/mounts/cache/thaw", "")
 	p.press("dialog", "Rotate now")
@@ -92,6 +109,17 @@ func TestRotations(t *testing.T) {
 			t.Errorf("the page has requested %s", r.URL)
 		}
 	}
+}
+
+// TestAnUnreadableAccountHasNoKnownDate replaces the response, since no request can damage a stored account.
+func TestAnUnreadableAccountHasNoKnownDate(t *testing.T) {
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	js[bool](p, `(globalThis.fetch = ((send) => async (to, how) => String(to).includes("sys/rotations")
+		? Response.json({ data: { total: 1, failing: 1, accounts: [{ path: "db/config/main", last_error: "it is damaged" }] } })
+		: send(to, how))(fetch), true)`)
+	p.goTo("rotations")
+	p.seesAccount("db/config/main", "it is damaged", "unknown")
 }
 
 // TestOneOfAThousandRotationsFails: the overview leads to it, although it is on the last page, and only the leader knows of it.

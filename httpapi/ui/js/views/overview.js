@@ -45,8 +45,9 @@ function content({ stats, cluster, largest, full, unrotated, failing }) {
 function held(cluster) {
   const { health } = cluster ?? {};
   if (!health?.hold) return null;
+  const reason = health.hold.reason ? ` (${health.hold.reason})` : "";
   return h("section", { class: "notice warn", key: "hold" }, icon("pending"), h("p", null, h("strong", null, "Nothing is destroyed: "),
-    `a restored snapshot is held. ${health.hold.reason ?? ""} Release it with `, h("code", null, "leasehold operator raft snapshot release"), "."));
+    `a restored snapshot is held${reason}. Release it with `, h("code", null, "leasehold operator raft snapshot release"), "."));
 }
 
 // silent names the targets that do not answer, with the error and the number of leases that wait for them.

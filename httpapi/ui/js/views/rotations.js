@@ -70,7 +70,7 @@ const row = (a, allowed) => h("tr", { key: a.path, "data-account": a.path },
   h("td", null, a.rotate_path ? button("Rotate now …", { kind: "small danger", key: "rotate", reason: obstacle(a, allowed), click: () => rotate(a) }) : null));
 
 function next(a) {
-  if (!a.next_rotation) return h("p", { class: "quiet" }, "none planned");
+  if (!a.next_rotation) return h("p", { class: "quiet" }, a.rotate_path ? "none planned" : "unknown"); // no path: it could not be read
   return h("p", null, parseTime(a.next_rotation) < now() ? "due " : "", time(a.next_rotation));
 }
 
@@ -104,6 +104,8 @@ function state(a) {
 
 function obstacle(a, allowed) {
   if (!allowed(a.rotate_path, "update")) return lacks(a.rotate_path, "update");
+  // An engine's own account can still be rotated on request during a freeze, and after a restore of the cluster's own snapshot.
+  if (a.held && a.role) return `Rotations are on hold: ${a.held}.`;
   return inOverlap(a) ? `Wait until the overlap ends. After a leak, write skip_overlap=true to ${a.rotate_path}.` : "";
 }
 
