@@ -85,12 +85,8 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 		return c.oneByOne(ctx, items), nil
 	}
 	c = c.WithWrapTTL(0)
-	resp, err := call[LeaseBatchResults](ctx, c, request{
-		method: http.MethodPost, path: "sys/leases/batch", body: LeaseBatch{Items: items}, key: newLeaseKey(keyTTL),
-	})
-	switch CodeOf(err) {
-	case NotFound, Unsupported, Denied: // an older server refuses the unknown path to a token without a policy for it
-		c.shared.noteRefusal(c.token)
+	results, err := c.sendBatch(ctx, items)
+	if refusesBatches(err) {
 		return c.oneByOne(ctx, items), nil
 	}
 	if CodeOf(err) == TooLarge && len(items) > 1 {
@@ -105,10 +101,6 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 	if err != nil {
 		return nil, err
 	}
-	results := resp.Data.Results
-	if len(results) != len(items) {
-		return nil, fmt.Errorf("the server responded to %d items of %d", len(results), len(items))
-	}
 	for i := range results {
 		// The lease exists, but the response with its secret was lost.
 		if id, lost := lostLease(results[i].Err()); lost && items[i].Operation == BatchIssue {
@@ -119,6 +111,30 @@ func (c *Client) batch(ctx context.Context, items []BatchItem) ([]BatchResult, e
 	}
 	c.resendOverBudget(ctx, items, results)
 	return results, nil
+}
+
+// sendBatch sends the items in one request.
+func (c *Client) sendBatch(ctx context.Context, items []BatchItem) ([]BatchResult, error) {
+	resp, err := call[LeaseBatchResults](ctx, c, request{
+		method: http.MethodPost, path: "sys/leases/batch", body: LeaseBatch{Items: items}, key: newLeaseKey(keyTTL),
+	})
+	if refusesBatches(err) {
+		c.shared.noteRefusal(c.token)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Data.Results) != len(items) {
+		return nil, fmt.Errorf("the server responded to %d items of %d", len(resp.Data.Results), len(items))
+	}
+	return resp.Data.Results, nil
+}
+
+// refusesBatches reports whether the server does not know batches, or denies them. An older server denies the unknown path to a token
+// without a policy for it.
+func refusesBatches(err error) bool {
+	code := CodeOf(err)
+	return code == NotFound || code == Unsupported || code == Denied
 }
 
 // resendOverBudget sends the items again whose responses exceeded the batch's budget, and replaces their results.

@@ -29,6 +29,7 @@ type Client struct {
 	foreign        bool          // the caller has set Config.Transport
 	onlyKnown      bool          // redirects are followed only to nodes
 	longPoll       bool          // its calls wait at the server
+	wantedBy       time.Time     // when the first of the callers that share a request gives up; zero for a single caller
 	shared         *batching
 	key            *leaseKey         // for all calls that create leases; nil: each call has its own key
 	onResponse     func(http.Header) // may be nil

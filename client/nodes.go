@@ -111,7 +111,11 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 		return ctx, stop
 	}
 	timeout := longestSilence
-	if end, ok := ctx.Deadline(); ok { // leaves time for the other nodes
+	end, limited := ctx.Deadline()
+	if time.Now().Before(c.wantedBy) && c.wantedBy.Before(end) {
+		end = c.wantedBy
+	}
+	if limited { // leaves time for the other nodes
 		timeout = max(min(timeout, time.Until(end)/time.Duration(2*len(c.nodes.bases))), shortestSilence)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,36 +17,38 @@ const longestJoin = 5 * time.Second
 const deadlineShare = 10
 
 // renewals joins the renewals of all Renewers and Keepers that share connections, so that a process with many leases sends few
-// requests. Each set has one token, namespace and role.
+// requests. Their callers did not ask for a batch, so a renewal that is refused in one is sent again by itself.
 type renewals struct {
-	mu   sync.Mutex // guards sets, and the items and the due time of each
+	mu   sync.Mutex // guards sets, and the fields of each
 	sets map[renewer]*renewalSet
 }
 
-type renewer struct{ token, namespace, role string }
-
-// roleOf returns the path of the role that has created a lease's credential, "" if it has none. A batch responds only when its slowest
-// target has, so leases at different targets must not share one.
-func roleOf(leaseID string) string {
-	if !strings.Contains(leaseID, "/creds/") && !strings.Contains(leaseID, "/sts/") {
-		return ""
-	}
-	return path.Dir(leaseID)
-}
+type renewer struct{ token, namespace string }
 
 // renewalSet is a batch that is being collected, and then sent.
 type renewalSet struct {
-	items   []BatchItem
-	waiting int // callers that still want the result
-	ctx     context.Context
+	members []*renewal
+	waiting int // members that still want the result
 	cancel  context.CancelFunc
 	due     time.Time   // the earliest end of a member's wait
 	timer   *time.Timer // fires then
 	done    chan struct{}
-	sent    time.Time
-	results []BatchResult // these are written before done is closed, and read after
-	only    *Secret       // the result if nobody has joined
-	err     error
+}
+
+// renewal is a member of a set.
+type renewal struct {
+	ctx  context.Context
+	item BatchItem
+
+	// These are written before the set is done, and read after.
+	sent   time.Time
+	result *BatchResult // nil if it has to be sent by itself
+}
+
+// mayHaveTarget reports whether a lease may be that of a credential. A batch responds only when its slowest item has, so one call
+// that hangs at a target would end the other leases.
+func mayHaveTarget(leaseID string) bool {
+	return strings.Contains(leaseID, "/creds/") || strings.Contains(leaseID, "/sts/")
 }
 
 // joinRenewal is RenewLease, which may wait for others to join it. It also returns when the request was sent.
@@ -55,41 +57,48 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait tim
 	if deadline, limited := ctx.Deadline(); limited {
 		wait = min(wait, time.Until(deadline)/deadlineShare)
 	}
-	if wait <= 0 || c.wrapTTL != "" {
-		sent = time.Now()
-		secret, err = c.RenewLease(ctx, id, increment)
-		return secret, sent, err
+	if wait > 0 && c.wrapTTL == "" && !mayHaveTarget(id) && !c.shared.isRefused(c.token) {
+		r := &renewal{ctx: ctx, item: BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)}}
+		if err := c.awaitSet(r, wait); err != nil {
+			return nil, time.Now(), err
+		}
+		if r.result != nil {
+			secret, err = r.result.secret()
+			return secret, r.sent, err
+		}
 	}
-	all, by := &c.shared.renewals, renewer{c.token, c.namespace, roleOf(id)}
+	sent = time.Now()
+	secret, err = c.RenewLease(ctx, id, increment)
+	return secret, sent, err
+}
+
+// awaitSet adds a renewal to a set that is sent after wait at the latest, and returns when the set is done.
+func (c *Client) awaitSet(r *renewal, wait time.Duration) error {
+	all, by := &c.shared.renewals, renewer{c.token, c.namespace}
 	all.mu.Lock()
 	set, due := all.sets[by], time.Now().Add(wait)
-	if set == nil || len(set.items) == MaxBatch {
-		set = &renewalSet{done: make(chan struct{}), due: due, timer: time.NewTimer(wait)}
-		set.ctx, set.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	if set == nil || len(set.members) == MaxBatch {
+		ctx, cancel := context.WithCancel(context.WithoutCancel(r.ctx))
+		set = &renewalSet{done: make(chan struct{}), due: due, timer: time.NewTimer(wait), cancel: cancel}
 		if all.sets == nil {
 			all.sets = make(map[renewer]*renewalSet)
 		}
 		all.sets[by] = set
-		go c.sendRenewals(set, by)
+		go c.sendWhenDue(ctx, set, by)
 	} else if due.Before(set.due) {
 		set.due = due
 		set.timer.Reset(wait)
 	}
-	n := len(set.items)
-	set.items = append(set.items, BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)})
+	set.members = append(set.members, r)
 	set.waiting++
 	all.mu.Unlock()
 	defer all.leave(set, by)
 	select {
-	case <-ctx.Done():
-		return nil, time.Now(), &noResponse{is: Uncertain, err: ctx.Err()}
+	case <-r.ctx.Done():
+		return &noResponse{is: Uncertain, err: r.ctx.Err()}
 	case <-set.done:
+		return nil
 	}
-	if set.err != nil || set.only != nil {
-		return set.only, set.sent, set.err
-	}
-	secret, err = set.results[n].secret()
-	return secret, set.sent, err
 }
 
 // leave gives a set up when nobody waits for it any longer.
@@ -111,41 +120,60 @@ func (r *renewals) close(set *renewalSet, by renewer) {
 	}
 }
 
-// sendRenewals sends a set when it is due.
-func (c *Client) sendRenewals(set *renewalSet, by renewer) {
+func (c *Client) sendWhenDue(ctx context.Context, set *renewalSet, by renewer) {
 	defer close(set.done)
 	select {
 	case <-set.timer.C:
-	case <-set.ctx.Done():
-		set.err = set.ctx.Err()
+	case <-ctx.Done():
+		return
 	}
 	all := &c.shared.renewals
-	set.sent = time.Now()
 	all.mu.Lock()
 	all.close(set, by)
-	items := set.items
+	members := set.members
 	all.mu.Unlock()
-	switch {
-	case set.err != nil: // everyone has left
-	case len(items) == 1:
-		set.only, set.err = c.RenewLease(set.ctx, items[0].LeaseID, time.Duration(*items[0].Increment)*time.Second)
-	default:
-		set.results, set.err = c.renewTogether(set.ctx, items)
+	c.renewTogether(ctx, members)
+}
+
+// renewTogether gives the members their results. It retries as a single call does, but each attempt is made for those that still wait:
+// the lease of a Renewer that was stopped must not be extended.
+func (c *Client) renewTogether(ctx context.Context, members []*renewal) {
+	for attempt := 0; ; attempt++ {
+		members = slices.DeleteFunc(members, func(r *renewal) bool { return r.ctx.Err() != nil })
+		if len(members) < 2 {
+			return
+		}
+		err := c.sendRenewals(ctx, members)
+		refusal, refused := errors.AsType[*Error](err)
+		if err == nil || refused && refusal.StatusCode < http.StatusInternalServerError {
+			return
+		}
+		// The cluster is in trouble, and single requests would only add to it.
+		if attempt >= c.retries || !worthRetry(ctx, err) || sleep(ctx, retryDelay(attempt, requestedWait(err))) != nil {
+			for _, r := range members {
+				r.result = &BatchResult{err: err}
+			}
+			return
+		}
 	}
 }
 
-// renewTogether is Batch for renewals. Their callers did not ask for a batch, so a refusal of the batch must not end their leases: then
-// they are sent one by one. If the first of them meets a rate limit too, the others would only add to the load.
-func (c *Client) renewTogether(ctx context.Context, items []BatchItem) ([]BatchResult, error) {
-	results, err := c.Batch(ctx, items)
-	refusal, refused := errors.AsType[*Error](err)
-	if !refused || refusal.StatusCode >= http.StatusInternalServerError {
-		return results, err
+// sendRenewals makes one attempt at each node until one responds, and gives results to the members that were renewed.
+func (c *Client) sendRenewals(ctx context.Context, members []*renewal) error {
+	once := *c
+	once.retries = 0
+	items, sent := make([]BatchItem, len(members)), time.Now()
+	for i, r := range members {
+		items[i] = r.item
+		if end, limited := r.ctx.Deadline(); limited && (once.wantedBy.IsZero() || end.Before(once.wantedBy)) {
+			once.wantedBy = end
+		}
 	}
-	first := c.single(ctx, items[len(results)])
-	if CodeOf(first.Err()) == Limited {
-		return nil, first.Err()
+	results, err := once.sendBatch(ctx, items)
+	for i := range results {
+		if results[i].Err() == nil {
+			members[i].sent, members[i].result = sent, &results[i]
+		}
 	}
-	results = append(results, first)
-	return append(results, c.oneByOne(ctx, items[len(results):])...), nil
+	return err
 }

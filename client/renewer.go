@@ -23,7 +23,10 @@ const (
 )
 
 // joinShare is the part of the remaining time for which a renewal waits for others, to be sent together with them.
-const joinShare = 50
+const joinShare = 15
+
+// leadShare is the part of its sleep by which a renewal begins early, to make up for that wait.
+const leadShare = 25
 
 // shortenedFrom is how much earlier an expiry must be to count as shortened, and not as rounded or delayed on its way.
 const shortenedFrom = 2 * time.Second
@@ -42,6 +45,8 @@ type RenewerConfig struct {
 // jitter, so that leases created together are not renewed together. It retries through failures of the cluster and of
 // the target until about a tenth of the TTL is left. If the token of a lease cannot live as long as the lease, the
 // token's end counts as that of the lease.
+//
+// Renewals of leases without a credential at a target share a batch if they are due at about the same time.
 type Renewer struct {
 	config    RenewerConfig
 	renew     func(context.Context, time.Duration) (*Secret, error)
@@ -179,7 +184,7 @@ func (r *Renewer) run(ctx context.Context) error {
 			return ctx.Err()
 		case <-r.doubts: // the renewal shows whether it is gone
 			r.doubted = true
-		case <-time.After(wait - wait/joinShare - rand.N(wait/10-wait/joinShare+1)): // then the renewal may wait for others
+		case <-time.After(wait - wait/leadShare - rand.N(wait/10-wait/leadShare+1)):
 		}
 		secret, err := r.renewInTime(ctx)
 		if err != nil {

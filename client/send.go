@@ -92,14 +92,18 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 		if n >= c.retries || !worthRetry(ctx, err) || doubt && r.once() {
 			return nil, err
 		}
-		var requested time.Duration
-		if refused, ok := errors.AsType[*Error](err); ok {
-			requested = refused.RetryAfter
-		}
-		if sleep(ctx, retryDelay(n, requested)) != nil {
+		if sleep(ctx, retryDelay(n, requestedWait(err))) != nil {
 			return nil, fmt.Errorf("%w (gave up: %w)", err, ctx.Err())
 		}
 	}
+}
+
+// requestedWait returns the wait that the server has asked for, 0 if it has not.
+func requestedWait(err error) time.Duration {
+	if refused, ok := errors.AsType[*Error](err); ok {
+		return refused.RetryAfter
+	}
+	return 0
 }
 
 // round tries one node after the other until one responds. It returns the error of the last one, together with the

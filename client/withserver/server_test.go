@@ -116,6 +116,9 @@ func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	if away {
 		return nil, errors.New("connect: connection refused")
 	}
+	if r.Body == nil {
+		r.Body = http.NoBody
+	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err

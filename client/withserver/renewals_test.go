@@ -1,0 +1,143 @@
+package withserver_test
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+// These tests show that joining renewals ends no lease that would have lived if it had been renewed by itself.
+
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// withLeases returns a cluster with n leases at path, which is names/a or db/creds/app.
+func withLeases(t *testing.T, path string, n int, ttl time.Duration) (*cluster, []*client.Secret) {
+	w := newCluster(t, ttl, time.Hour)
+	w.Enable("names/", "lease", lease.MountConfig{DefaultTTL: ttl, MaxTTL: time.Hour})
+	all := make([]*client.Secret, n)
+	for i := range all {
+		all[i] = w.must(path, map[string]any{})
+	}
+	return w, all
+}
+
+// keepAll renews the leases through a client that knows three nodes.
+func keepAll(t *testing.T, transport transportFunc, all []*client.Secret) (renewers []*client.Renewer) {
+	c := newClient(t, client.Config{Token: lessortest.RootToken, Transport: transport,
+		Address: "http://n1:8200", Addresses: []string{"http://n2:8200", "http://n3:8200"}})
+	for _, secret := range all {
+		r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(r.Stop)
+		renewers = append(renewers, r)
+	}
+	return renewers
+}
+
+func wantRunning(t *testing.T, renewers []*client.Renewer) {
+	t.Helper()
+	for i, r := range renewers {
+		select {
+		case <-r.Done():
+			t.Fatalf("lease %d of %d was given up: %v", i, len(renewers), r.Err())
+		default:
+		}
+	}
+}
+
+func TestShortLeasesOutliveAFrozenNode(t *testing.T) {
+	for _, n := range []int{1, 30} {
+		synctest.Test(t, func(t *testing.T) {
+			w, all := withLeases(t, "names/a", n, 10*time.Second)
+			var frozen atomic.Value // the first node that is called
+			renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+				frozen.CompareAndSwap(nil, r.URL.Host)
+				if r.URL.Host == frozen.Load() {
+					<-r.Context().Done()
+					return nil, r.Context().Err()
+				}
+				return w.RoundTrip(r)
+			}, all)
+			time.Sleep(20 * time.Second)
+			wantRunning(t, renewers)
+		})
+	}
+}
+
+func TestACredentialThatHangsEndsNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 50, time.Minute)
+		w.Fake.Inject(fake.Fault{Action: fake.Renew, Name: all[0].Data["username"].(string), Until: make(chan struct{})})
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(2 * time.Minute)
+		wantRunning(t, renewers[1:])
+	})
+}
+
+func TestRenewalsAtASlowServerWithoutBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 300, 10*time.Second)
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			switch r.URL.Path {
+			case "/v1/sys/leases/batch":
+				refusal := httptest.NewRecorder()
+				http.Error(refusal, `{"errors":["unsupported path"]}`, http.StatusNotFound)
+				return refusal.Result(), nil
+			case "/v1/sys/leases/renew":
+				time.Sleep(time.Second)
+			}
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(20 * time.Second)
+		wantRunning(t, renewers)
+	})
+}
+
+func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 220, time.Minute)
+		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 20})
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(70 * time.Second)
+		wantRunning(t, renewers)
+	})
+}
+
+func TestNoRenewalIsSentAfterStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 200, time.Minute)
+		var stopped atomic.Int64
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			body, _ := io.ReadAll(r.Body)
+			for _, secret := range all[:stopped.Load()] {
+				if strings.Contains(string(body), secret.LeaseID) {
+					t.Errorf("%s was renewed after Stop had returned", secret.LeaseID)
+				}
+			}
+			r.Body = io.NopCloser(strings.NewReader(string(body)))
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(37 * time.Second) // some of them wait for others
+		for _, r := range renewers[:100] {
+			time.Sleep(10 * time.Millisecond)
+			synctest.Wait()
+			r.Stop()
+			stopped.Add(1)
+		}
+		time.Sleep(5 * time.Second)
+	})
+}
