@@ -6,6 +6,7 @@
 #   scripts/bench-peers.sh                    leases, then kept; about 5 minutes
 #   scripts/bench-peers.sh [leases] FLAGS     rates and CPU time of single calls, without and with an audit log
 #   scripts/bench-peers.sh kept [FLAGS]       CPU time of a renewal by package client, against etcd's keepalive streams
+#   scripts/bench-peers.sh batches FLAGS      CPU time of an item of a batch, -against other builds of Leasehold
 #   scripts/bench-peers.sh idle [FLAGS]       how often an idle follower wakes
 #   scripts/bench-peers.sh failover [FLAGS]   from the freezing of the leader to the next write
 #   scripts/bench-peers.sh failed [FLAGS]     failed calls of clients without retries, while the leader is killed, frozen and stalled

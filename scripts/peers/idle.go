@@ -15,7 +15,8 @@ import (
 // settle is how long a new cluster takes to raise its feature level and come to rest.
 const settle = 5 * time.Second
 
-func idleCommand(flags *flag.FlagSet, _ *setting) comparison {
+func idleCommand(flags *flag.FlagSet, s *setting) comparison {
+	s.production = true
 	length := flags.Duration("duration", 10*time.Second, "for how long the followers are watched")
 	against := flags.String("against", "", "other binaries of Leasehold to measure too, separated by commas")
 	return func(ctx context.Context, s *setting) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +27,7 @@ type keeper struct {
 }
 
 func keptCommand(flags *flag.FlagSet, s *setting) comparison {
-	rounds := flags.Int("rounds", 3, "how often each is measured")
+	rounds := flags.Int("rounds", 4, "how often each is measured")
 	leases := flags.Int("leases", 2000, "of each of the three clients")
 	flags.BoolVar(&s.audit, "audit", false, "Leasehold writes an audit log")
 	s.production = true
@@ -43,9 +44,11 @@ func keptCommand(flags *flag.FlagSet, s *setting) comparison {
 			return err
 		}
 		theirs := &keeper{nodes: e.nodes, keep: e.keep, drained: e.drained}
+		order := []*keeper{ours, theirs}
 		for round := range *rounds {
+			slices.Reverse(order)
 			progress("round %d of %d", round+1, *rounds)
-			for _, k := range []*keeper{ours, theirs} {
+			for _, k := range order {
 				if err := k.addRound(ctx, *leases); err != nil {
 					return err
 				}

@@ -3,6 +3,7 @@
 //
 //	peers leases     rates and CPU time of calls for leases (scripts/bench-peers.sh)
 //	peers kept       CPU time of the renewals that the Go clients make by themselves (scripts/bench-peers.sh kept)
+//	peers batches    CPU time of an item of a batch, in several builds of Leasehold (scripts/bench-peers.sh batches)
 //	peers idle       how often an idle follower wakes (scripts/bench-peers.sh idle)
 //	peers failover   the gap after the leader is frozen (scripts/bench-peers.sh failover)
 //	peers failed     failed calls of clients without retries, through faults of the leader (scripts/bench-peers.sh failed)
@@ -38,7 +39,7 @@ type comparison func(context.Context, *setting) error
 // commands define their flags.
 var commands = map[string]func(*flag.FlagSet, *setting) comparison{
 	"leases": leasesCommand, "failover": failoverCommand, "failed": failedCommand, "locks": locksCommand, "lost": lostCommand,
-	"kept": keptCommand, "idle": idleCommand,
+	"kept": keptCommand, "idle": idleCommand, "batches": batchesCommand,
 }
 
 func run() error {
@@ -52,7 +53,7 @@ func run() error {
 	case name == "worker":
 		return work(args)
 	case commands[name] == nil:
-		return errors.New("name a command: leases, kept, idle, failover, failed, locks or lost")
+		return errors.New("name a command: leases, kept, batches, idle, failover, failed, locks or lost")
 	}
 	s, flags := &setting{audit: true}, flag.NewFlagSet(name, flag.ExitOnError)
 	flags.StringVar(&s.binary, "leasehold", "bin/leasehold", "the binary to measure")
