@@ -1,7 +1,9 @@
 package backend
 
 import (
+	"encoding/json"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
@@ -27,9 +29,17 @@ func ScrubUserMessage(text string, secrets []string) string {
 func withoutSecrets(text string, secrets []string) string {
 	text = strings.ToValidUTF8(text, "?")
 	for _, secret := range secrets {
-		if secret != "" {
-			text = strings.ReplaceAll(text, secret, "[redacted]")
+		if secret == "" {
+			continue
 		}
+		// A target may quote it in JSON, with or without escapes for HTML.
+		encoded, _ := json.Marshal(secret)
+		for _, quoted := range []string{string(encoded), strconv.Quote(secret)} {
+			if escaped := quoted[1 : len(quoted)-1]; escaped != secret {
+				text = strings.ReplaceAll(text, escaped, "[redacted]")
+			}
+		}
+		text = strings.ReplaceAll(text, secret, "[redacted]")
 	}
 	return text
 }

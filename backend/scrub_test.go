@@ -18,3 +18,11 @@ func TestScrubRemovesQueries(t *testing.T) {
 		}
 	}
 }
+
+func TestScrubFindsAnEscapedSecret(t *testing.T) {
+	for _, quoted := range []string{`a"b\c<d`, `a\"b\\c<d`, `a\"b\\c\u003cd`} {
+		if got := backend.Scrub("bad "+quoted+".", []string{`a"b\c<d`}); got != "bad [redacted]." {
+			t.Errorf("got %q", got)
+		}
+	}
+}

@@ -155,14 +155,10 @@ func (s *session) send(ctx context.Context, method, path string, body []byte, li
 func (s *session) scrub(text string, more ...string) string {
 	var secrets []string
 	for _, password := range slices.Concat(s.conn.passwords(), []string{s.password}, more) {
-		secrets = append(secrets, base64.StdEncoding.EncodeToString([]byte(s.conn.Username+":"+password)),
-			jsonEscapes.Replace(password), password)
+		secrets = append(secrets, base64.StdEncoding.EncodeToString([]byte(s.conn.Username+":"+password)), password)
 	}
 	return backend.Scrub(text, secrets)
 }
-
-// jsonEscapes spells a password as the body of a response would.
-var jsonEscapes = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`)
 
 // user is a user as the broker shows it.
 type user struct {
