@@ -16,13 +16,13 @@ import (
 type Batch struct {
 	l       *Lessor
 	cmds    []fsm.Command
-	samples []*telemetry.Sample
+	samples map[*telemetry.Sample]int // how many commands each counts
 	then    []func(fsm.Result)
 }
 
 // NewBatch returns an empty collection with room for n requests.
 func (l *Lessor) NewBatch(n int) *Batch {
-	return &Batch{l: l, cmds: make([]fsm.Command, 0, n), samples: make([]*telemetry.Sample, 0, n), then: make([]func(fsm.Result), 0, n)}
+	return &Batch{l: l, cmds: make([]fsm.Command, 0, n), samples: make(map[*telemetry.Sample]int), then: make([]func(fsm.Result), 0, n)}
 }
 
 // Issue adds a request as for Lessor.Issue; then is called with its result. It returns false if the request needs a target or
@@ -93,7 +93,8 @@ func (b *Batch) Revoke(ctx context.Context, caller, ns, id string, then func(job
 }
 
 func (b *Batch) add(ctx context.Context, cmd fsm.Command, s *telemetry.Sample, then func(fsm.Result)) {
-	b.cmds, b.samples, b.then = append(b.cmds, replica.AsStep(ctx, cmd)), append(b.samples, s), append(b.then, then)
+	b.cmds, b.then = append(b.cmds, replica.AsStep(ctx, cmd)), append(b.then, then)
+	b.samples[s]++
 }
 
 // Run carries out the requests and calls their functions in order. If the node refuses the first command because it does not
@@ -108,8 +109,10 @@ func (b *Batch) Run(ctx context.Context) error {
 		return lease.ErrNotLeader
 	}
 	took := max(b.l.replica.Now().Sub(begin), 0)
+	for sample, n := range b.samples {
+		sample.ObserveMany(took, n)
+	}
 	for i, res := range results {
-		b.samples[i].Observe(took)
 		b.then[i](res)
 	}
 	return nil

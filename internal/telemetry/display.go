@@ -53,7 +53,7 @@ func (r *Registry) Display(now time.Time) (Display, error) {
 		Timestamp: now.UTC().Round(time.Second).String(),
 		Gauges:    []Gauge{}, Points: []Point{}, Counters: []Sampled{}, Samples: []Sampled{},
 	}
-	d.events(r.recent, "")
+	r.recent.show(&d)
 	if r.shared != nil {
 		d.events(r.shared.recent, r.prefix+".")
 	}
@@ -79,16 +79,19 @@ func (d *Display) events(sink *metrics.InmemSink, prefix string) {
 	}
 	take := func(list []metrics.SampledValue) (taken []Sampled) {
 		for _, s := range list {
-			rate, least, most, deviation := finite(s.Rate), finite(s.Min), finite(s.Max), finite(s.Stddev)
-			taken = append(taken, Sampled{
-				Name: prefix + s.Name, Count: uint64(s.Count), Rate: &rate, Sum: finite(s.Sum), Min: &least, Max: &most,
-				Mean: finite(s.Mean), Stddev: &deviation, Labels: s.DisplayLabels,
-			})
+			taken = append(taken, summarize(prefix+s.Name, s.AggregateSample, s.DisplayLabels))
 		}
 		return taken
 	}
 	d.Counters = append(d.Counters, take(summary.Counters)...)
 	d.Samples = append(d.Samples, take(summary.Samples)...)
+}
+
+func summarize(name string, a *metrics.AggregateSample, labels map[string]string) Sampled {
+	return Sampled{
+		Name: name, Labels: labels, Count: uint64(a.Count), Sum: finite(a.Sum), Rate: new(finite(a.Sum / interval.Seconds())),
+		Min: new(finite(a.Min)), Max: new(finite(a.Max)), Mean: finite(a.Mean()), Stddev: new(finite(a.Stddev())),
+	}
 }
 
 // families adds the metrics that are registered on r.

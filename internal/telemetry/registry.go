@@ -2,9 +2,9 @@ package telemetry
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
-	metrics "github.com/hashicorp/go-metrics/compat"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -26,7 +26,7 @@ type Registry struct {
 	prefix               string
 
 	events *prometheus.Registry // Samples, Counters and the libraries' series
-	recent *metrics.InmemSink   // the same events in Vault's JSON form
+	recent recentEvents         // the same events in Vault's JSON form
 	shared *libraries           // nil if the libraries' series are not shown
 }
 
@@ -37,7 +37,7 @@ func New(prefix string) *Registry {
 	}
 	return &Registry{
 		Registry: prometheus.NewRegistry(), prefix: prefix,
-		events: prometheus.NewRegistry(), recent: metrics.NewInmemSink(interval, retained),
+		events: prometheus.NewRegistry(),
 	}
 }
 
@@ -72,15 +72,16 @@ func (r *Registry) Prometheus() http.Handler {
 // Sample is one of Vault's metrics for the duration of an event.
 type Sample struct {
 	summary prometheus.Summary
-	recent  *metrics.InmemSink
-	key     []string
+	recent  *recentEvents
+	series  series
 }
 
 // NewSample returns a Sample with Vault's name, given as separate words: "expire", "renew".
 func (r *Registry) NewSample(help string, key ...string) *Sample {
-	s := &Sample{recent: r.recent, key: append([]string{r.prefix}, key...)}
+	key = append([]string{r.prefix}, key...)
+	s := &Sample{recent: &r.recent, series: series{name: strings.Join(key, ".")}}
 	s.summary = prometheus.NewSummary(prometheus.SummaryOpts{
-		Name: flatten(s.key), Help: help + " In milliseconds.", MaxAge: interval,
+		Name: flatten(key), Help: help + " In milliseconds.", MaxAge: interval,
 		Objectives: map[float64]float64{0.5: 0.05, 0.9: 0.01, 0.99: 0.001},
 	})
 	r.events.MustRegister(s.summary)
@@ -88,23 +89,29 @@ func (r *Registry) NewSample(help string, key ...string) *Sample {
 }
 
 // Observe records one event and its duration.
-func (s *Sample) Observe(took time.Duration) {
+func (s *Sample) Observe(took time.Duration) { s.ObserveMany(took, 1) }
+
+// ObserveMany records n events of the same duration.
+func (s *Sample) ObserveMany(took time.Duration, n int) {
 	millis := float64(took) / float64(time.Millisecond)
-	s.summary.Observe(millis)
-	s.recent.AddSample(s.key, float32(millis))
+	for range n {
+		s.summary.Observe(millis)
+	}
+	s.recent.add(&s.series, millis, n)
 }
 
 // Counter is one of Vault's metrics for the number of events.
 type Counter struct {
 	counter prometheus.Counter
-	recent  *metrics.InmemSink
-	key     []string
+	recent  *recentEvents
+	series  series
 }
 
 // NewCounter returns a Counter with Vault's name, given as separate words: "expire", "lease_expiration".
 func (r *Registry) NewCounter(help string, key ...string) *Counter {
-	c := &Counter{recent: r.recent, key: append([]string{r.prefix}, key...)}
-	c.counter = prometheus.NewCounter(prometheus.CounterOpts{Name: flatten(c.key), Help: help})
+	key = append([]string{r.prefix}, key...)
+	c := &Counter{recent: &r.recent, series: series{name: strings.Join(key, "."), isCounter: true}}
+	c.counter = prometheus.NewCounter(prometheus.CounterOpts{Name: flatten(key), Help: help})
 	r.events.MustRegister(c.counter)
 	return c
 }
@@ -115,5 +122,5 @@ func (c *Counter) Add(n int) {
 		return
 	}
 	c.counter.Add(float64(n))
-	c.recent.IncrCounter(c.key, float32(n))
+	c.recent.add(&c.series, float64(n), 1)
 }
