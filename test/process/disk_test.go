@@ -24,7 +24,7 @@ func (c *cluster) smallDisk(node int) {
 	if err := os.Rename(data, kept); err != nil {
 		c.t.Fatal(err)
 	}
-	harness.SmallDisk(c.t, data, "24m")
+	harness.SmallDisk(c.t, data, "40m") // beside its journal of 8 MiB, a node needs 16 MiB free to recover
 	// The file system must not be in use when it is unmounted. The node may be down already.
 	c.t.Cleanup(func() { _, _ = c.Script("kill", fmt.Sprint(node)) })
 	if out, err := exec.Command("cp", "-a", kept+"/.", data).CombinedOutput(); err != nil {
@@ -71,6 +71,12 @@ func TestFullDisk(t *testing.T) {
 	c.smallDisk(node)
 	c.script("start", fmt.Sprint(node))
 	c.awaitSameState(1, 2, 3)
+	for _, name := range []string{"ballast", "raft.journal"} {
+		eventually(t, "the node has created its "+name, func() bool {
+			_, err := os.Stat(filepath.Join(c.file(node, "data"), name))
+			return err == nil
+		})
+	}
 	var ids []string
 	// Each lease has several kilobytes, so that the log needs new pages.
 	body := `{"ttl":"1h","keep_data":true,"data":{"k":"` + strings.Repeat("x", 4000) + `"}}`
