@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// longestJoin is how long a renewal waits at most for others to join it.
-const longestJoin = 5 * time.Second
+// longestJoin is how long a renewal waits at most for others to join it. A rate limit counts each item, and may block a client that
+// sends the renewals of several seconds at once.
+const longestJoin = 200 * time.Millisecond
 
 // deadlineShare limits that wait to a part of the time until the renewal is given up.
 const deadlineShare = 10
@@ -135,8 +136,8 @@ func (c *Client) sendWhenDue(ctx context.Context, set *renewalSet, by renewer) {
 	c.renewTogether(ctx, members)
 }
 
-// renewTogether gives the members their results. It retries as a single call does, but each attempt is made for those that still wait:
-// the lease of a Renewer that was stopped must not be extended.
+// renewTogether gives the members their results. It retries as a single call does, but only for those that still wait, so that a
+// stopped Renewer's lease is not extended unless its request was already under way.
 func (c *Client) renewTogether(ctx context.Context, members []*renewal) {
 	for attempt := 0; ; attempt++ {
 		members = slices.DeleteFunc(members, func(r *renewal) bool { return r.ctx.Err() != nil })

@@ -178,13 +178,14 @@ func (r *Renewer) run(ctx context.Context) error {
 			return r.waitForEnd(ctx, time.After(left-r.grace()))
 		}
 		wait := min(left*2/3, (left-r.grace())*3/4)
+		lead := min(wait/leadShare, longestJoin)
 		r.doubted = false
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-r.doubts: // the renewal shows whether it is gone
 			r.doubted = true
-		case <-time.After(wait - wait/leadShare - rand.N(wait/10-wait/leadShare+1)):
+		case <-time.After(wait - lead - rand.N(wait/10-lead+1)):
 		}
 		secret, err := r.renewInTime(ctx)
 		if err != nil {

@@ -117,6 +117,16 @@ func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
 	})
 }
 
+func TestJoiningDoesNotGetAClientBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 150, 5*time.Minute)
+		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 30, "block_interval": "2m"})
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(6 * time.Minute)
+		wantRunning(t, renewers)
+	})
+}
+
 func TestNoRenewalIsSentAfterStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, all := withLeases(t, "names/a", 200, time.Minute)
