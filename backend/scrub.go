@@ -3,7 +3,7 @@ package backend
 import (
 	"encoding/json"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
@@ -26,21 +26,45 @@ func ScrubUserMessage(text string, secrets []string) string {
 	return shorten(withoutSecrets(text, secrets))
 }
 
+// withoutSecrets also finds a secret that is quoted in JSON, even several times over. Encoders differ in what they escape, so the text
+// is decoded. It keeps its escapes unless they hide a secret.
 func withoutSecrets(text string, secrets []string) string {
-	text = strings.ToValidUTF8(text, "?")
+	const maxNesting = 3
+	// The longest come first, since one may contain another.
+	secrets = slices.SortedFunc(slices.Values(secrets), func(a, b string) int { return len(b) - len(a) })
+	parts := splitAt([]string{strings.ToValidUTF8(text, "?")}, secrets)
+	decoded := slices.Clone(parts)
+	for range maxNesting {
+		for i, part := range decoded {
+			decoded[i] = jsonEscapes.ReplaceAllStringFunc(part, unescape)
+		}
+		if decoded = splitAt(decoded, secrets); len(decoded) > len(parts) {
+			parts = slices.Clone(decoded)
+		}
+	}
+	return strings.Join(parts, "[redacted]")
+}
+
+// splitAt returns what lies between the secrets in parts.
+func splitAt(parts, secrets []string) []string {
 	for _, secret := range secrets {
 		if secret == "" {
 			continue
 		}
-		// A target may quote it in JSON, with or without escapes for HTML.
-		encoded, _ := json.Marshal(secret)
-		for _, quoted := range []string{string(encoded), strconv.Quote(secret)} {
-			if escaped := quoted[1 : len(quoted)-1]; escaped != secret {
-				text = strings.ReplaceAll(text, escaped, "[redacted]")
-			}
+		var smaller []string
+		for _, part := range parts {
+			smaller = append(smaller, strings.Split(part, secret)...)
 		}
-		text = strings.ReplaceAll(text, secret, "[redacted]")
+		parts = smaller
 	}
+	return parts
+}
+
+// jsonEscapes matches a run of escapes, so that a surrogate pair stays together.
+var jsonEscapes = regexp.MustCompile(`(?:\\(?:["\\/bfnrt]|u[0-9A-Fa-f]{4}))+`)
+
+func unescape(escapes string) (text string) {
+	_ = json.Unmarshal([]byte(`"`+escapes+`"`), &text) // they are valid
 	return text
 }
 

@@ -20,9 +20,16 @@ func TestScrubRemovesQueries(t *testing.T) {
 }
 
 func TestScrubFindsAnEscapedSecret(t *testing.T) {
-	for _, quoted := range []string{`a"b\c<d`, `a\"b\\c<d`, `a\"b\\c\u003cd`} {
-		if got := backend.Scrub("bad "+quoted+".", []string{`a"b\c<d`}); got != "bad [redacted]." {
-			t.Errorf("got %q", got)
+	secrets := []string{"old", "old-and-new", `a"b\c`, "x/y+z=", "ä🔑"}
+	for text, want := range map[string]string{
+		`bad old-and-new.`:            "bad [redacted].",
+		`a"b\c, a\"b\\c, a\\\"b\\\\c`: "[redacted], [redacted], [redacted]",
+		`x\/y\u002Bz\u003d`:           "[redacted]",
+		`\u00e4\ud83d\udd11`:          "[redacted]",
+		`old in C:\new\table`:         `[redacted] in C:\new\table`,
+	} {
+		if got := backend.Scrub(text, secrets); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
 }
