@@ -125,14 +125,14 @@ func TestRenewersWhoseBatchIsRefused(t *testing.T) {
 			c := s.client(t)
 			var renewed atomic.Int64
 			for i := range 50 {
-				r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: fmt.Sprint("lease/", i), Renewable: true, LeaseDuration: 30},
+				r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: fmt.Sprint("lease/", i), Renewable: true, LeaseDuration: 600},
 					client.RenewerConfig{OnRenew: func(*client.Secret) { renewed.Add(1) }})
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer r.Stop()
 			}
-			time.Sleep(29 * time.Second)
+			time.Sleep(590 * time.Second)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if renewed.Load() != 50 || s.batches == 0 {
@@ -151,7 +151,7 @@ func TestRenewersJoin(t *testing.T) {
 		var renewers []*client.Renewer
 		for i := range 500 {
 			id := fmt.Sprint("lease/", i)
-			r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: id, Renewable: true, LeaseDuration: 30}, client.RenewerConfig{
+			r, err := c.KeepRenewed(t.Context(), &client.Secret{LeaseID: id, Renewable: true, LeaseDuration: 600}, client.RenewerConfig{
 				OnRenew: func(secret *client.Secret) {
 					if secret.LeaseID != id {
 						t.Errorf("%s got the answer of %s", id, secret.LeaseID)
@@ -164,7 +164,7 @@ func TestRenewersJoin(t *testing.T) {
 			}
 			renewers = append(renewers, r)
 		}
-		time.Sleep(21 * time.Second)
+		time.Sleep(405 * time.Second)
 		count := 0
 		renewed.Range(func(any, any) bool { count++; return true })
 		s.mu.Lock()

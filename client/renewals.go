@@ -2,29 +2,36 @@ package client
 
 import (
 	"context"
-	"errors"
-	"net/http"
-	"slices"
+	"path"
 	"strings"
 	"sync"
 	"time"
 )
 
-// longestJoin is how long a renewal waits at most for others to join it. A rate limit counts each item, and may block a client that
-// sends the renewals of several seconds at once.
-const longestJoin = 200 * time.Millisecond
+// These limit how long a renewal waits for others to join it.
+const (
+	joinShare     = 50 // the usual wait is this part of the lease's remaining time
+	longestJoin   = 5 * time.Second
+	deadlineShare = 10 // it is at most this part of the time until the renewal is given up
 
-// deadlineShare limits that wait to a part of the time until the renewal is given up.
-const deadlineShare = 10
+	// Short leases without a target wait for a larger part, since they make the most renewals. That wait stays brief, because a rate limit
+	// may count the items of a batch as a burst.
+	briefJoinShare = 15
+	briefJoin      = 200 * time.Millisecond
+)
+
+// lastChanceShare is the part of a credential's time for which it no longer relies on its batch. An earlier second request would double
+// the load on a target that is merely slow.
+const lastChanceShare = 5
 
 // renewals joins the renewals of all Renewers and Keepers that share connections, so that a process with many leases sends few
-// requests. Their callers did not ask for a batch, so a renewal that is refused in one is sent again by itself.
+// requests. Each set has one token, namespace and role.
 type renewals struct {
 	mu   sync.Mutex // guards sets, and the fields of each
 	sets map[renewer]*renewalSet
 }
 
-type renewer struct{ token, namespace string }
+type renewer struct{ token, namespace, role string }
 
 // renewalSet is a batch that is being collected, and then sent.
 type renewalSet struct {
@@ -33,54 +40,104 @@ type renewalSet struct {
 	cancel  context.CancelFunc
 	due     time.Time   // the earliest end of a member's wait
 	timer   *time.Timer // fires then
-	done    chan struct{}
 }
 
 // renewal is a member of a set.
 type renewal struct {
 	ctx  context.Context
 	item BatchItem
+	done chan struct{}
 
-	// These are written before the set is done, and read after.
+	// These are written before done is closed, and read after.
 	sent   time.Time
 	result *BatchResult // nil if it has to be sent by itself
 }
 
-// mayHaveTarget reports whether a lease may be that of a credential. A batch responds only when its slowest item has, so one call
-// that hangs at a target would end the other leases.
-func mayHaveTarget(leaseID string) bool {
-	return strings.Contains(leaseID, "/creds/") || strings.Contains(leaseID, "/sts/")
+// roleOf returns the path of the role that has created a lease's credential, "" if it has none. A batch responds only when its slowest
+// target has, so leases at different targets must not share one.
+func roleOf(leaseID string) string {
+	if !strings.Contains(leaseID, "/creds/") && !strings.Contains(leaseID, "/sts/") {
+		return ""
+	}
+	return path.Dir(leaseID)
+}
+
+// joinWait returns how long the renewal of a lease with so much time left may wait for others.
+func joinWait(leaseID string, left time.Duration) time.Duration {
+	wait := min(left/joinShare, longestJoin)
+	if roleOf(leaseID) == "" {
+		wait = max(wait, min(left/briefJoinShare, briefJoin))
+	}
+	return wait
 }
 
 // joinRenewal is RenewLease, which may wait for others to join it. It also returns when the request was sent.
-func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait time.Duration) (secret *Secret, sent time.Time, err error) {
-	wait = min(wait, longestJoin)
-	if deadline, limited := ctx.Deadline(); limited {
-		wait = min(wait, time.Until(deadline)/deadlineShare)
+func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait time.Duration) (*Secret, time.Time, error) {
+	alone := func(ctx context.Context) (*Secret, time.Time, error) {
+		sent := time.Now()
+		secret, err := c.RenewLease(ctx, id, increment)
+		return secret, sent, err
 	}
-	if wait > 0 && c.wrapTTL == "" && !mayHaveTarget(id) && !c.shared.isRefused(c.token) {
-		r := &renewal{ctx: ctx, item: BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)}}
-		if err := c.awaitSet(r, wait); err != nil {
-			return nil, time.Now(), err
+	var lastChance <-chan time.Time
+	if deadline, limited := ctx.Deadline(); limited {
+		left := time.Until(deadline)
+		wait = min(wait, left/deadlineShare)
+		if roleOf(id) != "" {
+			lastChance = time.After(left - left/lastChanceShare)
 		}
-		if r.result != nil {
-			secret, err = r.result.secret()
+	}
+	if wait <= 0 || c.wrapTTL != "" || c.shared.isRefused(c.token) {
+		return alone(ctx)
+	}
+	item := BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)}
+	r := &renewal{ctx: ctx, item: item, done: make(chan struct{})}
+	leave := c.join(r, wait)
+	defer leave()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil, time.Now(), &noResponse{is: Uncertain, err: ctx.Err()}
+		case <-lastChance: // another item of the batch may hang at the target
+			ctx, cancel := r.untilRenewed()
+			secret, sent, err := alone(ctx)
+			cancel()
+			if err == nil {
+				return secret, sent, nil
+			}
+		case <-r.done:
+			if r.result == nil {
+				return alone(ctx)
+			}
+			secret, err := r.result.secret()
 			return secret, r.sent, err
 		}
 	}
-	sent = time.Now()
-	secret, err = c.RenewLease(ctx, id, increment)
-	return secret, sent, err
 }
 
-// awaitSet adds a renewal to a set that is sent after wait at the latest, and returns when the set is done.
-func (c *Client) awaitSet(r *renewal, wait time.Duration) error {
-	all, by := &c.shared.renewals, renewer{c.token, c.namespace}
+// untilRenewed returns the renewal's context, which also ends when its batch has renewed the lease.
+func (r *renewal) untilRenewed() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(r.ctx)
+	go func() {
+		select {
+		case <-ctx.Done():
+		case <-r.done:
+			if r.result != nil && r.result.Err() == nil {
+				cancel()
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+// join adds a renewal to a set that is sent after wait at the latest.
+func (c *Client) join(r *renewal, wait time.Duration) (leave func()) {
+	all, by := &c.shared.renewals, renewer{c.token, c.namespace, roleOf(r.item.LeaseID)}
 	all.mu.Lock()
+	defer all.mu.Unlock()
 	set, due := all.sets[by], time.Now().Add(wait)
 	if set == nil || len(set.members) == MaxBatch {
 		ctx, cancel := context.WithCancel(context.WithoutCancel(r.ctx))
-		set = &renewalSet{done: make(chan struct{}), due: due, timer: time.NewTimer(wait), cancel: cancel}
+		set = &renewalSet{due: due, timer: time.NewTimer(wait), cancel: cancel}
 		if all.sets == nil {
 			all.sets = make(map[renewer]*renewalSet)
 		}
@@ -92,14 +149,7 @@ func (c *Client) awaitSet(r *renewal, wait time.Duration) error {
 	}
 	set.members = append(set.members, r)
 	set.waiting++
-	all.mu.Unlock()
-	defer all.leave(set, by)
-	select {
-	case <-r.ctx.Done():
-		return &noResponse{is: Uncertain, err: r.ctx.Err()}
-	case <-set.done:
-		return nil
-	}
+	return func() { all.leave(set, by) }
 }
 
 // leave gives a set up when nobody waits for it any longer.
@@ -122,7 +172,6 @@ func (r *renewals) close(set *renewalSet, by renewer) {
 }
 
 func (c *Client) sendWhenDue(ctx context.Context, set *renewalSet, by renewer) {
-	defer close(set.done)
 	select {
 	case <-set.timer.C:
 	case <-ctx.Done():
@@ -134,47 +183,4 @@ func (c *Client) sendWhenDue(ctx context.Context, set *renewalSet, by renewer) {
 	members := set.members
 	all.mu.Unlock()
 	c.renewTogether(ctx, members)
-}
-
-// renewTogether gives the members their results. It retries as a single call does, but only for those that still wait, so that a
-// stopped Renewer's lease is not extended unless its request was already under way.
-func (c *Client) renewTogether(ctx context.Context, members []*renewal) {
-	for attempt := 0; ; attempt++ {
-		members = slices.DeleteFunc(members, func(r *renewal) bool { return r.ctx.Err() != nil })
-		if len(members) < 2 {
-			return
-		}
-		err := c.sendRenewals(ctx, members)
-		refusal, refused := errors.AsType[*Error](err)
-		if err == nil || refused && refusal.StatusCode < http.StatusInternalServerError {
-			return
-		}
-		// The cluster is in trouble, and single requests would only add to it.
-		if attempt >= c.retries || !worthRetry(ctx, err) || sleep(ctx, retryDelay(attempt, requestedWait(err))) != nil {
-			for _, r := range members {
-				r.result = &BatchResult{err: err}
-			}
-			return
-		}
-	}
-}
-
-// sendRenewals makes one attempt at each node until one responds, and gives results to the members that were renewed.
-func (c *Client) sendRenewals(ctx context.Context, members []*renewal) error {
-	once := *c
-	once.retries = 0
-	items, sent := make([]BatchItem, len(members)), time.Now()
-	for i, r := range members {
-		items[i] = r.item
-		if end, limited := r.ctx.Deadline(); limited && (once.wantedBy.IsZero() || end.Before(once.wantedBy)) {
-			once.wantedBy = end
-		}
-	}
-	results, err := once.sendBatch(ctx, items)
-	for i := range results {
-		if results[i].Err() == nil {
-			members[i].sent, members[i].result = sent, &results[i]
-		}
-	}
-	return err
 }

@@ -25,9 +25,9 @@ func TestALateRenewalDoesNotWaitPastItsDeadline(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), longestJoin/2)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, _, err := c.joinRenewal(ctx, "a/b", 0, time.Second); err != nil {
+		if _, _, err := c.joinRenewal(ctx, "a/b", 0, 2*time.Second); err != nil {
 			t.Error(err)
 		}
 	})

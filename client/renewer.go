@@ -22,12 +22,6 @@ const (
 	longestRenewWait = 15 * time.Second
 )
 
-// joinShare is the part of the remaining time for which a renewal waits for others, to be sent together with them.
-const joinShare = 15
-
-// leadShare is the part of its sleep by which a renewal begins early, to make up for that wait.
-const leadShare = 25
-
 // shortenedFrom is how much earlier an expiry must be to count as shortened, and not as rounded or delayed on its way.
 const shortenedFrom = 2 * time.Second
 
@@ -46,7 +40,7 @@ type RenewerConfig struct {
 // the target until about a tenth of the TTL is left. If the token of a lease cannot live as long as the lease, the
 // token's end counts as that of the lease.
 //
-// Renewals of leases without a credential at a target share a batch if they are due at about the same time.
+// Renewals that are due within a few seconds of each other may share a batch.
 type Renewer struct {
 	config    RenewerConfig
 	renew     func(context.Context, time.Duration) (*Secret, error)
@@ -113,7 +107,7 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 	case secret.LeaseID != "":
 		c = c.forLease(secret.path, secret.LeaseID)
 		r.renew = func(ctx context.Context, increment time.Duration) (*Secret, error) {
-			wait := r.left() / joinShare
+			wait := joinWait(secret.LeaseID, r.left())
 			if r.doubted {
 				wait = 0
 			}
@@ -178,14 +172,13 @@ func (r *Renewer) run(ctx context.Context) error {
 			return r.waitForEnd(ctx, time.After(left-r.grace()))
 		}
 		wait := min(left*2/3, (left-r.grace())*3/4)
-		lead := min(wait/leadShare, longestJoin)
 		r.doubted = false
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-r.doubts: // the renewal shows whether it is gone
 			r.doubted = true
-		case <-time.After(wait - lead - rand.N(wait/10-lead+1)):
+		case <-time.After(wait - wait/joinShare - rand.N(wait/10-wait/joinShare+1)): // then the renewal may wait for others
 		}
 		secret, err := r.renewInTime(ctx)
 		if err != nil {

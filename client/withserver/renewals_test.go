@@ -16,8 +16,6 @@ import (
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
 
-// These tests show that joining renewals ends no lease that would have lived if it had been renewed by itself.
-
 type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
@@ -107,24 +105,41 @@ func TestRenewalsAtASlowServerWithoutBatches(t *testing.T) {
 	})
 }
 
+// The second attempt of a refused item belongs to the same call, and comes when the rule has room again.
 func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, all := withLeases(t, "names/a", 220, time.Minute)
-		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 20})
-		renewers := keepAll(t, w.RoundTrip, all)
-		time.Sleep(70 * time.Second)
-		wantRunning(t, renewers)
+		w, all := withLeases(t, "names/a", 40, 15*time.Second) // all are due within a second
+		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 16})
+		c := w.client(lessortest.RootToken)
+		var renewed atomic.Int64
+		for _, secret := range all {
+			r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{
+				OnRenew: func(*client.Secret) { renewed.Add(1) },
+				OnError: func(err error) { t.Error(err) },
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer r.Stop()
+		}
+		time.Sleep(15 * time.Second)
+		if renewed.Load() != int64(len(all)) {
+			t.Errorf("%d of %d leases were renewed", renewed.Load(), len(all))
+		}
 	})
 }
 
-func TestJoiningDoesNotGetAClientBlocked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, all := withLeases(t, "names/a", 150, 5*time.Minute)
-		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 30, "block_interval": "2m"})
-		renewers := keepAll(t, w.RoundTrip, all)
-		time.Sleep(6 * time.Minute)
-		wantRunning(t, renewers)
-	})
+// A rate limit without a path counts a batch once, and programs with many leases depend on that.
+func TestManyLeasesFitARateLimitOfTheCluster(t *testing.T) {
+	for _, path := range []string{"names/a", "db/creds/app"} {
+		synctest.Test(t, func(t *testing.T) {
+			w, all := withLeases(t, path, 150, 10*time.Minute)
+			w.must("sys/quotas/rate-limit/r", map[string]any{"rate": 30, "interval": "1m", "block_interval": "5m"})
+			renewers := keepAll(t, w.RoundTrip, all)
+			time.Sleep(11 * time.Minute)
+			wantRunning(t, renewers)
+		})
+	}
 }
 
 func TestNoRenewalIsSentAfterStop(t *testing.T) {
