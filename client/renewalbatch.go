@@ -2,39 +2,42 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 )
 
-// renewTogether gives the members of a set their results. Each gets the retries of a single call, but in further batches, since a rate
-// limit without a path counts a batch once. Those whose callers have left are not sent again.
+// renewTogether gives the members of a set their results. Each gets the retries of a single call, but in further batches.
 func (c *Client) renewTogether(ctx context.Context, members []*renewal) {
 	for attempt := 0; ; attempt++ {
-		members = slices.DeleteFunc(members, func(r *renewal) bool { return r.ctx.Err() != nil })
+		members = slices.DeleteFunc(members, (*renewal).isOver)
 		if len(members) < 2 {
 			sendAlone(members)
 			return
 		}
-		last := attempt >= c.retries
-		err := c.sendRenewals(ctx, members)
-		if c.onlyBatchIsRefused(ctx, err, members[0].item, last) {
+		sent, last := time.Now(), attempt >= c.retries
+		results, err := c.sendRenewals(ctx, members)
+		if c.onlyBatchIsRefused(err, members, last) {
 			sendAlone(members)
 			return
 		}
-		var again []*renewal
-		for _, r := range members {
-			if err := r.result.Err(); err != nil && !last && worthRetry(ctx, err) {
-				again = append(again, r)
+		if err != nil {
+			results = slices.Repeat([]BatchResult{{err: err}}, len(members))
+		}
+		var retried error
+		for i, r := range members {
+			if err := results[i].Err(); err != nil && !last && worthRetry(ctx, err) {
+				retried = err
 			} else {
-				close(r.done)
+				r.settle(sent, &results[i])
 			}
 		}
-		if len(again) == 0 || sleep(ctx, retryDelay(attempt, waitFor(again[0].result.Err()))) != nil {
-			return // ctx ends when all have left
+		if retried == nil || sleep(ctx, retryDelay(attempt, waitFor(retried))) != nil { // ctx ends when all have left
+			return
 		}
-		members = again
 	}
 }
 
@@ -49,15 +52,14 @@ func waitFor(err error) time.Duration {
 // sendAlone tells the members to send requests of their own.
 func sendAlone(members []*renewal) {
 	for _, r := range members {
-		r.result = nil
-		close(r.done)
+		r.settle(time.Time{}, nil)
 	}
 }
 
 // onlyBatchIsRefused reports whether single requests may succeed after this error of a batch. The callers did not ask for a batch, so its
 // refusal must not end their leases. After the last attempt at a rate limit, one item is tried: if that meets it too, the others would
 // only add to the load.
-func (c *Client) onlyBatchIsRefused(ctx context.Context, err error, item BatchItem, last bool) bool {
+func (c *Client) onlyBatchIsRefused(err error, members []*renewal, last bool) bool {
 	refusal, refused := errors.AsType[*Error](err)
 	switch {
 	case !refused || refusal.StatusCode >= http.StatusInternalServerError:
@@ -67,27 +69,82 @@ func (c *Client) onlyBatchIsRefused(ctx context.Context, err error, item BatchIt
 	case !last:
 		return false
 	}
-	tried := c.single(ctx, item)
-	return CodeOf(tried.Err()) != Limited
+	for _, r := range members {
+		if !r.isOver() {
+			tried := c.single(r.ctx, r.item)
+			return r.ctx.Err() == nil && CodeOf(tried.Err()) != Limited
+		}
+	}
+	return false
 }
 
-// sendRenewals makes one attempt at each node until one responds, and sets the members' results. It returns the error of the whole batch.
-func (c *Client) sendRenewals(ctx context.Context, members []*renewal) error {
+func (c *Client) sendRenewals(ctx context.Context, members []*renewal) ([]BatchResult, error) {
+	var looking sync.WaitGroup
+	defer looking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if slices.ContainsFunc(members, func(r *renewal) bool { return mayHaveTarget(r.item.LeaseID) }) {
+		looking.Go(func() { c.lookUpLate(ctx, slices.Clone(members)) })
+	}
+	return c.sendFor(ctx, members, func(r *renewal) BatchItem { return r.item })
+}
+
+// sendFor sends an item for each member. It makes one attempt at each node until one responds.
+func (c *Client) sendFor(ctx context.Context, members []*renewal, itemOf func(*renewal) BatchItem) ([]BatchResult, error) {
 	once := *c
 	once.retries = 0
-	items, sent := make([]BatchItem, len(members)), time.Now()
+	items := make([]BatchItem, len(members))
 	for i, r := range members {
-		items[i] = r.item
+		items[i] = itemOf(r)
 		if end, limited := r.ctx.Deadline(); limited && (once.wantedBy.IsZero() || end.Before(once.wantedBy)) {
 			once.wantedBy = end
 		}
 	}
-	results, err := once.sendBatch(ctx, items)
-	if err != nil {
-		results = slices.Repeat([]BatchResult{{err: err}}, len(members))
+	return once.sendBatch(ctx, items)
+}
+
+// lookUpLate runs while a batch is under way. The batch responds only when its slowest target has, although the other leases may have
+// been renewed long before. So each member is looked up once, between its lookFrom and its lookAt. A second renewal would double the
+// load on a target that is merely slow.
+func (c *Client) lookUpLate(ctx context.Context, members []*renewal) {
+	for {
+		members = slices.DeleteFunc(members, (*renewal).isOver)
+		if len(members) == 0 {
+			return
+		}
+		first := slices.MinFunc(members, func(a, b *renewal) int { return a.lookAt.Compare(b.lookAt) })
+		if sleep(ctx, max(time.Until(first.lookAt), shortestSilence)) != nil {
+			return
+		}
+		var due, later []*renewal
+		for _, r := range members {
+			if time.Now().Before(r.lookFrom) {
+				later = append(later, r)
+			} else {
+				due = append(due, r)
+			}
+		}
+		c.settleRenewed(ctx, due)
+		members = later
 	}
-	for i, r := range members {
-		r.sent, r.result = sent, &results[i]
+}
+
+// settleRenewed looks the members' leases up, and settles those that have been extended.
+func (c *Client) settleRenewed(ctx context.Context, members []*renewal) {
+	sent := time.Now()
+	lookUp := func(r *renewal) BatchItem { return BatchItem{Operation: BatchLookup, LeaseID: r.item.LeaseID} }
+	results, _ := c.sendFor(ctx, members, lookUp) // the renewals may still get their response
+	for i, result := range results {
+		var found LeaseLookup
+		if json.Unmarshal(result.Data, &found) != nil || found.Status != "active" {
+			continue
+		}
+		if found.TokenExpireTime != nil {
+			found.TTL = found.TokenTTL
+		}
+		r, ends := members[i], sent.Add(time.Duration(found.TTL)*time.Second)
+		if ends.Sub(r.ends) > shortenedFrom {
+			r.settle(sent, &BatchResult{Status: http.StatusOK, LeaseID: r.item.LeaseID, Renewable: found.Renewable, LeaseDuration: found.TTL})
+		}
 	}
-	return err
 }

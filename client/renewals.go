@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"path"
 	"strings"
 	"sync"
 	"time"
@@ -20,18 +19,14 @@ const (
 	briefJoin      = 200 * time.Millisecond
 )
 
-// lastChanceShare is the part of a credential's time for which it no longer relies on its batch. An earlier second request would double
-// the load on a target that is merely slow.
-const lastChanceShare = 5
-
 // renewals joins the renewals of all Renewers and Keepers that share connections, so that a process with many leases sends few
-// requests. Each set has one token, namespace and role.
+// requests. Each set has one token and namespace: a rate limit without a path counts a batch once, and programs depend on that.
 type renewals struct {
 	mu   sync.Mutex // guards sets, and the fields of each
 	sets map[renewer]*renewalSet
 }
 
-type renewer struct{ token, namespace, role string }
+type renewer struct{ token, namespace string }
 
 // renewalSet is a batch that is being collected, and then sent.
 type renewalSet struct {
@@ -48,90 +43,74 @@ type renewal struct {
 	item BatchItem
 	done chan struct{}
 
+	ends             time.Time // when the lease expires without it
+	lookFrom, lookAt time.Time // see lookUpLate
+	settled          bool      // done is closed
+
 	// These are written before done is closed, and read after.
 	sent   time.Time
 	result *BatchResult // nil if it has to be sent by itself
 }
 
-// roleOf returns the path of the role that has created a lease's credential, "" if it has none. A batch responds only when its slowest
-// target has, so leases at different targets must not share one.
-func roleOf(leaseID string) string {
-	if !strings.Contains(leaseID, "/creds/") && !strings.Contains(leaseID, "/sts/") {
-		return ""
-	}
-	return path.Dir(leaseID)
+// mayHaveTarget reports whether a lease may be that of a credential, whose renewal waits for its target.
+func mayHaveTarget(leaseID string) bool {
+	return strings.Contains(leaseID, "/creds/") || strings.Contains(leaseID, "/sts/")
 }
 
 // joinWait returns how long the renewal of a lease with so much time left may wait for others.
 func joinWait(leaseID string, left time.Duration) time.Duration {
 	wait := min(left/joinShare, longestJoin)
-	if roleOf(leaseID) == "" {
+	if !mayHaveTarget(leaseID) {
 		wait = max(wait, min(left/briefJoinShare, briefJoin))
 	}
 	return wait
 }
 
-// joinRenewal is RenewLease, which may wait for others to join it. It also returns when the request was sent.
-func (c *Client) joinRenewal(ctx context.Context, id string, increment, wait time.Duration) (*Secret, time.Time, error) {
-	alone := func(ctx context.Context) (*Secret, time.Time, error) {
-		sent := time.Now()
-		secret, err := c.RenewLease(ctx, id, increment)
-		return secret, sent, err
+// joinRenewal is RenewLease for a lease that expires at ends, and may wait for others to join it. It also returns when the request was
+// sent.
+func (c *Client) joinRenewal(ctx context.Context, id string, increment time.Duration, ends time.Time) (*Secret, time.Time, error) {
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		deadline = ends
 	}
-	var lastChance <-chan time.Time
-	if deadline, limited := ctx.Deadline(); limited {
-		left := time.Until(deadline)
-		wait = min(wait, left/deadlineShare)
-		if roleOf(id) != "" {
-			lastChance = time.After(left - left/lastChanceShare)
+	left := time.Until(deadline)
+	wait := min(joinWait(id, time.Until(ends)), left/deadlineShare)
+	if wait > 0 && c.wrapTTL == "" && !c.shared.isRefused(c.token) {
+		r := &renewal{
+			ctx: ctx, item: BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)}, done: make(chan struct{}),
+			ends: ends, lookFrom: deadline.Add(-left / 2), lookAt: deadline.Add(-left / 3),
 		}
-	}
-	if wait <= 0 || c.wrapTTL != "" || c.shared.isRefused(c.token) {
-		return alone(ctx)
-	}
-	item := BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)}
-	r := &renewal{ctx: ctx, item: item, done: make(chan struct{})}
-	leave := c.join(r, wait)
-	defer leave()
-	for {
+		leave := c.join(r, wait)
+		defer leave()
 		select {
 		case <-ctx.Done():
 			return nil, time.Now(), &noResponse{is: Uncertain, err: ctx.Err()}
-		case <-lastChance: // another item of the batch may hang at the target
-			ctx, cancel := r.untilRenewed()
-			secret, sent, err := alone(ctx)
-			cancel()
-			if err == nil {
-				return secret, sent, nil
-			}
 		case <-r.done:
-			if r.result == nil {
-				return alone(ctx)
-			}
+		}
+		if r.result != nil {
 			secret, err := r.result.secret()
 			return secret, r.sent, err
 		}
 	}
+	sent := time.Now()
+	secret, err := c.RenewLease(ctx, id, increment)
+	return secret, sent, err
 }
 
-// untilRenewed returns the renewal's context, which also ends when its batch has renewed the lease.
-func (r *renewal) untilRenewed() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(r.ctx)
-	go func() {
-		select {
-		case <-ctx.Done():
-		case <-r.done:
-			if r.result != nil && r.result.Err() == nil {
-				cancel()
-			}
-		}
-	}()
-	return ctx, cancel
+// settle ends the renewal's wait.
+func (r *renewal) settle(sent time.Time, result *BatchResult) {
+	if !r.settled {
+		r.sent, r.result, r.settled = sent, result, true
+		close(r.done)
+	}
 }
+
+// isOver reports whether the renewal has its result, or its caller has left.
+func (r *renewal) isOver() bool { return r.settled || r.ctx.Err() != nil }
 
 // join adds a renewal to a set that is sent after wait at the latest.
 func (c *Client) join(r *renewal, wait time.Duration) (leave func()) {
-	all, by := &c.shared.renewals, renewer{c.token, c.namespace, roleOf(r.item.LeaseID)}
+	all, by := &c.shared.renewals, renewer{c.token, c.namespace}
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	set, due := all.sets[by], time.Now().Add(wait)

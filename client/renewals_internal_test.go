@@ -27,7 +27,7 @@ func TestALateRenewalDoesNotWaitPastItsDeadline(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, _, err := c.joinRenewal(ctx, "a/b", 0, 2*time.Second); err != nil {
+		if _, _, err := c.joinRenewal(ctx, "a/b", 0, time.Now().Add(time.Hour)); err != nil {
 			t.Error(err)
 		}
 	})

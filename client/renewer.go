@@ -107,11 +107,10 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 	case secret.LeaseID != "":
 		c = c.forLease(secret.path, secret.LeaseID)
 		r.renew = func(ctx context.Context, increment time.Duration) (*Secret, error) {
-			wait := joinWait(secret.LeaseID, r.left())
 			if r.doubted {
-				wait = 0
+				return c.RenewLease(ctx, secret.LeaseID, increment)
 			}
-			renewed, sent, err := c.joinRenewal(ctx, secret.LeaseID, increment, wait)
+			renewed, sent, err := c.joinRenewal(ctx, secret.LeaseID, increment, r.end)
 			r.asked = sent
 			return renewed, err
 		}

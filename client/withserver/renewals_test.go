@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -86,6 +87,21 @@ func TestACredentialThatHangsEndsNoOther(t *testing.T) {
 	})
 }
 
+func TestShortLeasesOutliveTheSlowTargetOfLongOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 50, time.Minute)
+		for _, secret := range all {
+			w.Fake.Inject(fake.Fault{Action: fake.Renew, Name: secret.Data["username"].(string), Until: make(chan struct{})})
+		}
+		for range 20 {
+			all = append(all, w.must("names/a", map[string]any{"ttl": "10s"}))
+		}
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(2 * time.Minute)
+		wantRunning(t, renewers[50:])
+	})
+}
+
 func TestRenewalsAtASlowServerWithoutBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, all := withLeases(t, "names/a", 300, 10*time.Second)
@@ -131,15 +147,16 @@ func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
 
 // A rate limit without a path counts a batch once, and programs with many leases depend on that.
 func TestManyLeasesFitARateLimitOfTheCluster(t *testing.T) {
-	for _, path := range []string{"names/a", "db/creds/app"} {
-		synctest.Test(t, func(t *testing.T) {
-			w, all := withLeases(t, path, 150, 10*time.Minute)
-			w.must("sys/quotas/rate-limit/r", map[string]any{"rate": 30, "interval": "1m", "block_interval": "5m"})
-			renewers := keepAll(t, w.RoundTrip, all)
-			time.Sleep(11 * time.Minute)
-			wantRunning(t, renewers)
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 75, 10*time.Minute)
+		for role := range 75 {
+			all = append(all, w.must("db/creds/app"+strconv.Itoa(role), map[string]any{}))
+		}
+		w.must("sys/quotas/rate-limit/r", map[string]any{"rate": 15, "interval": "1m", "block_interval": "5m"})
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(11 * time.Minute)
+		wantRunning(t, renewers)
+	})
 }
 
 func TestNoRenewalIsSentAfterStop(t *testing.T) {
