@@ -7,10 +7,12 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -72,9 +74,35 @@ type life struct {
 	leading atomic.Int32  // how often its duties are running
 	ended   context.Context
 	end     context.CancelFunc
+	dying   sync.Mutex // held by die
 }
 
-func (l *life) gone() bool { return l.ended.Err() != nil }
+// die takes the node off the network before it ends, so that it sends no farewell. Whoever sees a connection break finds it gone.
+func (l *life) die(disconnect func()) {
+	l.dying.Lock()
+	defer l.dying.Unlock()
+	disconnect()
+	l.end()
+}
+
+func (l *life) gone() bool {
+	l.dying.Lock()
+	defer l.dying.Unlock()
+	return l.ended.Err() != nil
+}
+
+func TestANodeIsGoneOnceItsConnectionsBreak(t *testing.T) {
+	l := new(life)
+	l.ended, l.end = context.WithCancel(t.Context())
+	gone := make(chan bool, 1)
+	l.die(func() {
+		go func() { gone <- l.gone() }()
+		runtime.Gosched()
+	})
+	if !<-gone {
+		t.Error("a client whose connection broke found the node alive")
+	}
+}
 
 // untilEnd returns a copy of ctx that also ends with this life.
 func (l *life) untilEnd(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -363,11 +391,10 @@ func (s *sim) crash(l *life, power bool, back time.Duration) {
 		l.host.back = s.since() + back
 	}
 	if power {
-		l.net.PowerOff()
+		l.die(l.net.PowerOff)
 	} else {
-		l.net.Kill()
+		l.die(l.net.Kill)
 	}
-	l.end()
 	l.host.disk = l.disk.after()
 	s.mu.Unlock()
 	s.note(event{Action: "crash", Node: l.id, Life: l.number, At: s.since()})
