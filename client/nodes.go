@@ -138,14 +138,33 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 	}
 }
 
-// alive reports whether a node responds at all, with any status. Calls that wait at the server share a recent result, since a process
-// may have thousands of them.
-func (c *Client) alive(ctx context.Context, base *url.URL, within time.Duration) bool {
-	if at, ok := c.nodes.seen.Load(base); ok && c.longPoll && time.Since(at.(time.Time)) < within/2 {
+// alive reports whether a node is worth waiting for: it responds to a health check within headStart, or at least before any other node
+// does. So a call that is short of time leaves a frozen node soon, but does not run from node to node on a slow network.
+//
+// Calls that wait at the server share a recent result, since a process may have thousands of them.
+func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Duration) bool {
+	if at, ok := c.nodes.seen.Load(base); ok && c.longPoll && time.Since(at.(time.Time)) < headStart/2 {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	var others sync.WaitGroup
+	defer others.Wait()
+	ctx, cancel := context.WithTimeout(ctx, 2*longestSilence-headStart) // the attempt began headStart before its first check
 	defer cancel()
+	for _, other := range c.nodes.bases {
+		if other == base || headStart == longestSilence {
+			continue
+		}
+		others.Go(func() {
+			if sleep(ctx, headStart) == nil && c.responds(ctx, other) {
+				cancel()
+			}
+		})
+	}
+	return c.responds(ctx, base)
+}
+
+// responds reports whether a node responds to a health check, with any status.
+func (c *Client) responds(ctx context.Context, base *url.URL) bool {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, locate(base, "sys/health", nil).String(), nil)
 	if err != nil {
 		return false

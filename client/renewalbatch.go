@@ -86,21 +86,21 @@ func (c *Client) sendRenewals(ctx context.Context, members []*renewal) ([]BatchR
 	if slices.ContainsFunc(members, func(r *renewal) bool { return mayHaveTarget(r.item.LeaseID) }) {
 		looking.Go(func() { c.lookUpLate(ctx, slices.Clone(members)) })
 	}
-	return c.sendFor(ctx, members, func(r *renewal) BatchItem { return r.item })
+	return c.sendFor(ctx, members, 0, func(r *renewal) BatchItem { return r.item })
 }
 
-// sendFor sends an item for each member. It makes one attempt at each node until one responds.
-func (c *Client) sendFor(ctx context.Context, members []*renewal, itemOf func(*renewal) BatchItem) ([]BatchResult, error) {
-	once := *c
-	once.retries = 0
+// sendFor sends a batch with an item for each member.
+func (c *Client) sendFor(ctx context.Context, members []*renewal, retries int, itemOf func(*renewal) BatchItem) ([]BatchResult, error) {
+	sender := *c
+	sender.retries = retries
 	items := make([]BatchItem, len(members))
 	for i, r := range members {
 		items[i] = itemOf(r)
-		if end, limited := r.ctx.Deadline(); limited && (once.wantedBy.IsZero() || end.Before(once.wantedBy)) {
-			once.wantedBy = end
+		if end, limited := r.ctx.Deadline(); limited && (sender.wantedBy.IsZero() || end.Before(sender.wantedBy)) {
+			sender.wantedBy = end
 		}
 	}
-	return once.sendBatch(ctx, items)
+	return sender.sendBatch(ctx, items)
 }
 
 // lookUpLate runs while a batch is under way. The batch responds only when its slowest target has, although the other leases may have
@@ -133,10 +133,10 @@ func (c *Client) lookUpLate(ctx context.Context, members []*renewal) {
 func (c *Client) settleRenewed(ctx context.Context, members []*renewal) {
 	sent := time.Now()
 	lookUp := func(r *renewal) BatchItem { return BatchItem{Operation: BatchLookup, LeaseID: r.item.LeaseID} }
-	results, _ := c.sendFor(ctx, members, lookUp) // the renewals may still get their response
+	results, _ := c.sendFor(ctx, members, c.retries, lookUp) // the renewals may still get their response
 	for i, result := range results {
 		var found LeaseLookup
-		if json.Unmarshal(result.Data, &found) != nil || found.Status != "active" {
+		if json.Unmarshal(result.Data, &found) != nil || !renewedWithin(&found, time.Since(members[i].began)) {
 			continue
 		}
 		if found.TokenExpireTime != nil {
@@ -147,4 +147,13 @@ func (c *Client) settleRenewed(ctx context.Context, members []*renewal) {
 			r.settle(sent, &BatchResult{Status: http.StatusOK, LeaseID: r.item.LeaseID, Renewable: found.Renewable, LeaseDuration: found.TTL})
 		}
 	}
+}
+
+// renewedWithin reports whether a lease lives, and was renewed at most d before the lookup. It compares only the server's times.
+func renewedWithin(found *LeaseLookup, d time.Duration) bool {
+	if found.Status != "active" || found.LastRenewal == nil || found.ExpireTime == nil {
+		return false
+	}
+	lookedUp := found.ExpireTime.Add(-time.Duration(found.TTL+1) * time.Second) // at the earliest: the TTL is rounded
+	return lookedUp.Sub(*found.LastRenewal) <= d
 }

@@ -43,6 +43,7 @@ type renewal struct {
 	item BatchItem
 	done chan struct{}
 
+	began            time.Time
 	ends             time.Time // when the lease expires without it
 	lookFrom, lookAt time.Time // see lookUpLate
 	settled          bool      // done is closed
@@ -78,7 +79,7 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment time.Dura
 	if wait > 0 && c.wrapTTL == "" && !c.shared.isRefused(c.token) {
 		r := &renewal{
 			ctx: ctx, item: BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)}, done: make(chan struct{}),
-			ends: ends, lookFrom: deadline.Add(-left / 2), lookAt: deadline.Add(-left / 3),
+			began: time.Now(), ends: ends, lookFrom: deadline.Add(-left / 2), lookAt: deadline.Add(-left / 3),
 		}
 		leave := c.join(r, wait)
 		defer leave()

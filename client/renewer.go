@@ -170,14 +170,13 @@ func (r *Renewer) run(ctx context.Context) error {
 		case !r.renewable, r.ends().Equal(r.limit), left-r.grace() <= r.longest/50: // a renewal would gain little or nothing
 			return r.waitForEnd(ctx, time.After(left-r.grace()))
 		}
-		wait := min(left*2/3, (left-r.grace())*3/4)
 		r.doubted = false
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-r.doubts: // the renewal shows whether it is gone
 			r.doubted = true
-		case <-time.After(wait - wait/joinShare - rand.N(wait/10-wait/joinShare+1)): // then the renewal may wait for others
+		case <-time.After(time.Until(r.nextRenewal())):
 		}
 		secret, err := r.renewInTime(ctx)
 		if err != nil {
@@ -191,6 +190,18 @@ func (r *Renewer) run(ctx context.Context) error {
 			r.callbacks.call(func() { r.config.OnRenew(secret) })
 		}
 	}
+}
+
+// nextRenewal returns when the next renewal begins to wait for others. That counts from the last request, so that a slow renewal
+// leaves no less time for the next.
+func (r *Renewer) nextRenewal() time.Time {
+	from := r.asked
+	if from.IsZero() {
+		from = time.Now()
+	}
+	granted := r.ends().Sub(from)
+	wait := max(min(granted*2/3, (granted-r.grace())*3/4), 0)
+	return from.Add(wait - wait/joinShare - rand.N(wait/10-wait/joinShare+1))
 }
 
 // waitForEnd waits without renewing, until it is time to report that the lease is about to expire.

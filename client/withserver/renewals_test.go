@@ -77,6 +77,78 @@ func TestShortLeasesOutliveAFrozenNode(t *testing.T) {
 	}
 }
 
+// delay holds a request or its response up.
+func delay(r *http.Request, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-r.Context().Done():
+		return r.Context().Err()
+	}
+}
+
+// mentions reports whether a request has a text in its path or body.
+func mentions(r *http.Request, text string) bool {
+	var body []byte
+	if r.Body != nil {
+		body, _ = io.ReadAll(r.Body)
+		r.Body = io.NopCloser(strings.NewReader(string(body)))
+	}
+	return strings.Contains(r.URL.Path+string(body), text)
+}
+
+func TestShortLeasesOutliveASlowNetwork(t *testing.T) {
+	for _, ttl := range []time.Duration{15 * time.Second, 30 * time.Second} {
+		for _, n := range []int{1, 20} {
+			synctest.Test(t, func(t *testing.T) {
+				w, all := withLeases(t, "names/a", n, ttl)
+				renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+					if err := delay(r, ttl/9); err != nil {
+						return nil, err
+					}
+					return w.RoundTrip(r)
+				}, all)
+				time.Sleep(2 * ttl)
+				wantRunning(t, renewers)
+			})
+		}
+	}
+}
+
+// After a slow renewal, a lease lives longer than the client knows. That must not count as the next renewal, which needs as
+// much time again.
+func TestCredentialsOutliveSeveralSlowRenewals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 20, time.Minute)
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			if mentions(r, "renew") {
+				if err := delay(r, 12*time.Second); err != nil {
+					return nil, err
+				}
+			}
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(4 * time.Minute)
+		wantRunning(t, renewers)
+	})
+}
+
+func TestALostLookupBesideACredentialThatHangsIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 50, time.Minute)
+		w.Fake.Inject(fake.Fault{Action: fake.Renew, Name: all[0].Data["username"].(string), Until: make(chan struct{})})
+		var lookups atomic.Int64
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			if mentions(r, `"lookup"`) && lookups.Add(1) <= 3 { // once at each node
+				return nil, io.ErrUnexpectedEOF
+			}
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(65 * time.Second)
+		wantRunning(t, renewers[1:])
+	})
+}
+
 func TestACredentialThatHangsEndsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, all := withLeases(t, "db/creds/app", 50, time.Minute)
