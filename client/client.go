@@ -173,6 +173,9 @@ func call[T any](ctx context.Context, c *Client, r request) (*Envelope[T], error
 	if envelope.LeaseID != "" {
 		envelope.path = r.path
 	}
+	if envelope.LeaseID != "" || envelope.Auth != nil {
+		envelope.received = time.Now()
+	}
 	return envelope, nil
 }
 

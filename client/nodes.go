@@ -138,8 +138,8 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 	}
 }
 
-// alive reports whether a node is worth waiting for: it responds to a health check within headStart, or at least before any other node
-// does. So a call that is short of time leaves a frozen node soon, but does not run from node to node on a slow network.
+// alive reports whether a node is worth waiting for: it responds to a health check within headStart, or at least before any healthy
+// node does. So a call that is short of time leaves a frozen node soon, but does not run from node to node on a slow network.
 //
 // Calls that wait at the server share a recent result, since a process may have thousands of them.
 func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Duration) bool {
@@ -155,26 +155,29 @@ func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Durati
 			continue
 		}
 		others.Go(func() {
-			if sleep(ctx, headStart) == nil && c.responds(ctx, other) {
-				cancel()
+			for sleep(ctx, headStart) == nil { // it may be in an election
+				if status, err := c.checkHealth(ctx, other); err == nil && status < http.StatusInternalServerError {
+					cancel()
+				}
 			}
 		})
 	}
-	return c.responds(ctx, base)
+	_, err := c.checkHealth(ctx, base)
+	return err == nil
 }
 
-// responds reports whether a node responds to a health check, with any status.
-func (c *Client) responds(ctx context.Context, base *url.URL) bool {
+// checkHealth returns the status of a node's response to a health check.
+func (c *Client) checkHealth(ctx context.Context, base *url.URL) (status int, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, locate(base, "sys/health", nil).String(), nil)
 	if err != nil {
-		return false
+		return 0, err
 	}
 	response, err := c.http.Do(r)
 	if err != nil {
-		return false
+		return 0, err
 	}
 	_, _ = io.CopyN(io.Discard, response.Body, maxShownBody) // so that the connection can be reused
 	response.Body.Close()
 	c.nodes.seen.Store(base, time.Now())
-	return true
+	return response.StatusCode, nil
 }

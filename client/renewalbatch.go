@@ -10,43 +10,25 @@ import (
 	"time"
 )
 
-// renewTogether gives the members of a set their results. Each gets the retries of a single call, but in further batches.
+// renewTogether gives the members of a set their results.
 func (c *Client) renewTogether(ctx context.Context, members []*renewal) {
-	for attempt := 0; ; attempt++ {
-		members = slices.DeleteFunc(members, (*renewal).isOver)
-		if len(members) < 2 {
-			sendAlone(members)
-			return
-		}
-		sent, last := time.Now(), attempt >= c.retries
-		results, err := c.sendRenewals(ctx, members)
-		if c.onlyBatchIsRefused(err, members, last) {
-			sendAlone(members)
-			return
-		}
-		if err != nil {
-			results = slices.Repeat([]BatchResult{{err: err}}, len(members))
-		}
-		var retried error
-		for i, r := range members {
-			if err := results[i].Err(); err != nil && !last && worthRetry(ctx, err) {
-				retried = err
-			} else {
-				r.settle(sent, &results[i])
-			}
-		}
-		if retried == nil || sleep(ctx, retryDelay(attempt, waitFor(retried))) != nil { // ctx ends when all have left
-			return
-		}
+	members = slices.DeleteFunc(members, (*renewal).isOver)
+	if len(members) < 2 {
+		sendAlone(members)
+		return
 	}
-}
-
-// waitFor is requestedWait for an item. It has no Retry-After, so a rate limit counts as the shortest one.
-func waitFor(err error) time.Duration {
-	if CodeOf(err) == Limited {
-		return max(requestedWait(err), time.Second)
+	sent := time.Now()
+	results, err := c.sendRenewals(ctx, members)
+	if c.onlyBatchIsRefused(err, members) {
+		sendAlone(members)
+		return
 	}
-	return requestedWait(err)
+	if err != nil {
+		results = slices.Repeat([]BatchResult{{err: err}}, len(members))
+	}
+	for i, r := range members {
+		r.settle(sent, &results[i])
+	}
 }
 
 // sendAlone tells the members to send requests of their own.
@@ -57,17 +39,14 @@ func sendAlone(members []*renewal) {
 }
 
 // onlyBatchIsRefused reports whether single requests may succeed after this error of a batch. The callers did not ask for a batch, so its
-// refusal must not end their leases. After the last attempt at a rate limit, one item is tried: if that meets it too, the others would
-// only add to the load.
-func (c *Client) onlyBatchIsRefused(err error, members []*renewal, last bool) bool {
+// refusal must not end their leases. At a rate limit, one item is tried: if that meets it too, the others would only add to the load.
+func (c *Client) onlyBatchIsRefused(err error, members []*renewal) bool {
 	refusal, refused := errors.AsType[*Error](err)
 	switch {
 	case !refused || refusal.StatusCode >= http.StatusInternalServerError:
 		return refusesBatches(err)
 	case CodeOf(err) != Limited:
 		return true
-	case !last:
-		return false
 	}
 	for _, r := range members {
 		if !r.isOver() {
@@ -86,13 +65,12 @@ func (c *Client) sendRenewals(ctx context.Context, members []*renewal) ([]BatchR
 	if slices.ContainsFunc(members, func(r *renewal) bool { return mayHaveTarget(r.item.LeaseID) }) {
 		looking.Go(func() { c.lookUpLate(ctx, slices.Clone(members)) })
 	}
-	return c.sendFor(ctx, members, 0, func(r *renewal) BatchItem { return r.item })
+	return c.sendFor(ctx, members, func(r *renewal) BatchItem { return r.item })
 }
 
 // sendFor sends a batch with an item for each member.
-func (c *Client) sendFor(ctx context.Context, members []*renewal, retries int, itemOf func(*renewal) BatchItem) ([]BatchResult, error) {
+func (c *Client) sendFor(ctx context.Context, members []*renewal, itemOf func(*renewal) BatchItem) ([]BatchResult, error) {
 	sender := *c
-	sender.retries = retries
 	items := make([]BatchItem, len(members))
 	for i, r := range members {
 		items[i] = itemOf(r)
@@ -133,7 +111,7 @@ func (c *Client) lookUpLate(ctx context.Context, members []*renewal) {
 func (c *Client) settleRenewed(ctx context.Context, members []*renewal) {
 	sent := time.Now()
 	lookUp := func(r *renewal) BatchItem { return BatchItem{Operation: BatchLookup, LeaseID: r.item.LeaseID} }
-	results, _ := c.sendFor(ctx, members, c.retries, lookUp) // the renewals may still get their response
+	results, _ := c.sendFor(ctx, members, lookUp) // the renewals may still get their response
 	for i, result := range results {
 		var found LeaseLookup
 		if json.Unmarshal(result.Data, &found) != nil || !renewedWithin(&found, time.Since(members[i].began)) {

@@ -68,34 +68,54 @@ func joinWait(leaseID string, left time.Duration) time.Duration {
 }
 
 // joinRenewal is RenewLease for a lease that expires at ends, and may wait for others to join it. It also returns when the request was
-// sent.
+// sent. An item that fails gets the retries of a single call, each in the next batch that is sent anyway.
 func (c *Client) joinRenewal(ctx context.Context, id string, increment time.Duration, ends time.Time) (*Secret, time.Time, error) {
+	item := BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)}
+	for attempt := 0; ; attempt++ {
+		result, sent := c.renewInBatch(ctx, item, ends)
+		if result == nil {
+			sent = time.Now()
+			secret, err := c.RenewLease(ctx, id, increment)
+			return secret, sent, err
+		}
+		secret, err := result.secret()
+		if !repeatable(result.Status) || attempt >= c.retries || sleep(ctx, retryDelay(attempt, waitFor(err))) != nil {
+			return secret, sent, err
+		}
+	}
+}
+
+// waitFor is requestedWait for an item. It has no Retry-After, so a rate limit counts as the shortest one.
+func waitFor(err error) time.Duration {
+	if CodeOf(err) == Limited {
+		return time.Second
+	}
+	return 0
+}
+
+// renewInBatch returns nil if the item has to be sent by itself, and a result without a status if the whole batch has failed.
+func (c *Client) renewInBatch(ctx context.Context, item BatchItem, ends time.Time) (result *BatchResult, sent time.Time) {
 	deadline, limited := ctx.Deadline()
 	if !limited {
 		deadline = ends
 	}
 	left := time.Until(deadline)
-	wait := min(joinWait(id, time.Until(ends)), left/deadlineShare)
-	if wait > 0 && c.wrapTTL == "" && !c.shared.isRefused(c.token) {
-		r := &renewal{
-			ctx: ctx, item: BatchItem{Operation: BatchRenew, LeaseID: id, Increment: wholeSeconds(increment)}, done: make(chan struct{}),
-			began: time.Now(), ends: ends, lookFrom: deadline.Add(-left / 2), lookAt: deadline.Add(-left / 3),
-		}
-		leave := c.join(r, wait)
-		defer leave()
-		select {
-		case <-ctx.Done():
-			return nil, time.Now(), &noResponse{is: Uncertain, err: ctx.Err()}
-		case <-r.done:
-		}
-		if r.result != nil {
-			secret, err := r.result.secret()
-			return secret, r.sent, err
-		}
+	wait := min(joinWait(item.LeaseID, time.Until(ends)), left/deadlineShare)
+	if wait <= 0 || c.wrapTTL != "" || c.shared.isRefused(c.token) {
+		return nil, time.Time{}
 	}
-	sent := time.Now()
-	secret, err := c.RenewLease(ctx, id, increment)
-	return secret, sent, err
+	r := &renewal{
+		ctx: ctx, item: item, done: make(chan struct{}),
+		began: time.Now(), ends: ends, lookFrom: deadline.Add(-left / 2), lookAt: deadline.Add(-left / 3),
+	}
+	leave := c.join(r, wait)
+	defer leave()
+	select {
+	case <-ctx.Done():
+		return &BatchResult{err: &noResponse{is: Uncertain, err: ctx.Err()}}, time.Now()
+	case <-r.done:
+		return r.result, r.sent
+	}
 }
 
 // settle ends the renewal's wait.

@@ -52,6 +52,7 @@ type Renewer struct {
 	limit      time.Time // expiry of the token that the lease belongs to, zero if none is known
 	byToken    bool      // end is the latest end of the token that the lease belongs to, not the lease's own
 	renewable  bool
+	received   time.Time // when the program got the secret, if that may be long before the Renewer began
 	asked      time.Time // when the latest renewal was sent
 	doubted    bool      // the next renewal is to show whether the lease is gone
 	unanswered bool      // it was given up because no renewal got a response; a later one may succeed
@@ -66,6 +67,8 @@ type Renewer struct {
 
 // KeepRenewed starts to renew the lease of secret, or the token in its Auth. The Renewer runs until Stop, until ctx
 // ends, or until the lease cannot be renewed any longer. A Keeper also replaces the lease then, and renews the token.
+//
+// Call it soon. An older secret is renewed that much earlier, but until then its TTL counts from this call.
 func (c *Client) KeepRenewed(ctx context.Context, secret *Secret, config RenewerConfig) (*Renewer, error) {
 	if ctx == nil {
 		return nil, errNoContext
@@ -74,6 +77,7 @@ func (c *Client) KeepRenewed(ctx context.Context, secret *Secret, config Renewer
 	if err != nil {
 		return nil, err
 	}
+	r.received = secret.received
 	r.start(ctx)
 	return r, nil
 }
@@ -195,11 +199,10 @@ func (r *Renewer) run(ctx context.Context) error {
 // nextRenewal returns when the next renewal begins to wait for others. That counts from the last request, so that a slow renewal
 // leaves no less time for the next.
 func (r *Renewer) nextRenewal() time.Time {
-	from := r.asked
-	if from.IsZero() {
-		from = time.Now()
+	from, granted := r.asked, r.ends().Sub(r.asked)
+	if r.asked.IsZero() {
+		from, granted = cmp.Or(r.received, time.Now()), r.left()
 	}
-	granted := r.ends().Sub(from)
 	wait := max(min(granted*2/3, (granted-r.grace())*3/4), 0)
 	return from.Add(wait - wait/joinShare - rand.N(wait/10-wait/joinShare+1))
 }
@@ -237,13 +240,17 @@ func (r *Renewer) renewInTime(ctx context.Context) (*Secret, error) {
 		if r.config.OnError != nil {
 			r.callbacks.call(func() { r.config.OnError(err) })
 		}
+		delay := jitter(delays.Next())
+		if CodeOf(err) == Unavailable { // a failover may end just in time
+			delay = min(delay, max((r.left()-r.grace())/2, firstWait))
+		}
 		switch {
 		case atLimit(err):
 			r.renewable = false
 			return nil, nil
 		case finalRefusal(err):
 			return nil, err
-		case sleep(call, jitter(delays.Next())) != nil:
+		case sleep(call, delay) != nil:
 			r.unanswered = true
 			return nil, fmt.Errorf("%w: %w", ErrEnding, err)
 		}

@@ -21,9 +21,10 @@ type Envelope[T any] struct {
 	Auth          *Auth     `json:"auth"`
 	MountType     string    `json:"mount_type"`
 
-	raw  []byte // the response as received, set by the client
-	job  string // from the JobHeader of the response
-	path string // of the request, if the response has a lease
+	received time.Time // of a response with a lease or a token
+	raw      []byte    // the response as received, set by the client
+	job      string    // from the JobHeader of the response
+	path     string    // of the request, if the response has a lease
 }
 
 // Raw returns the response as the server sent it, for fields that this type does not have.

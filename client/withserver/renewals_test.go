@@ -97,12 +97,51 @@ func mentions(r *http.Request, text string) bool {
 	return strings.Contains(r.URL.Path+string(body), text)
 }
 
+func unavailable() *http.Response {
+	refusal := httptest.NewRecorder()
+	http.Error(refusal, `{"errors":["no leader"]}`, http.StatusServiceUnavailable)
+	return refusal.Result()
+}
+
+func TestShortLeasesOutliveAFailoverThatEndsJustInTime(t *testing.T) {
+	for _, frozen := range []string{"", "n1:8200"} {
+		synctest.Test(t, func(t *testing.T) {
+			w, all := withLeases(t, "names/a", 100, 15*time.Second)
+			elected := time.Now().Add(12250 * time.Millisecond)
+			renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+				switch {
+				case r.URL.Host == frozen:
+					return nil, delay(r, time.Hour)
+				case time.Now().Before(elected):
+					return unavailable(), nil
+				}
+				return w.RoundTrip(r)
+			}, all)
+			time.Sleep(20 * time.Second)
+			wantRunning(t, renewers)
+		})
+	}
+}
+
+func TestASecretThatWasFetchedEarlierIsRenewedInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 1, time.Minute)
+		time.Sleep(30 * time.Second)
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(time.Minute)
+		wantRunning(t, renewers)
+	})
+}
+
 func TestShortLeasesOutliveASlowNetwork(t *testing.T) {
 	for _, ttl := range []time.Duration{15 * time.Second, 30 * time.Second} {
 		for _, n := range []int{1, 20} {
 			synctest.Test(t, func(t *testing.T) {
 				w, all := withLeases(t, "names/a", n, ttl)
 				renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+					if r.URL.Host == "n3:8200" { // quick, but of no use
+						return unavailable(), nil
+					}
 					if err := delay(r, ttl/9); err != nil {
 						return nil, err
 					}
@@ -228,6 +267,18 @@ func TestManyLeasesFitARateLimitOfTheCluster(t *testing.T) {
 		renewers := keepAll(t, w.RoundTrip, all)
 		time.Sleep(11 * time.Minute)
 		wantRunning(t, renewers)
+	})
+}
+
+func TestRetriesOfRefusedItemsShareBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 100, 10*time.Minute)
+		w.must("sys/quotas/rate-limit/renewals", map[string]any{"path": "sys/leases/renew", "rate": 12, "interval": "10s"})
+		w.must("sys/quotas/rate-limit/all", map[string]any{"rate": 30, "interval": "1m", "block_interval": "5m"})
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(550 * time.Second)
+		wantRunning(t, renewers)
+		w.must("db/creds/app", map[string]any{}) // the program is not blocked
 	})
 }
 
