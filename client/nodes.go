@@ -138,7 +138,7 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 	}
 }
 
-// alive reports whether a node is worth waiting for: it responds to a health check within headStart, or at least before any healthy
+// alive reports whether a node is worth waiting for: it responds to a health check within headStart, or at least before any other
 // node does. So a call that is short of time leaves a frozen node soon, but does not run from node to node on a slow network.
 //
 // Calls that wait at the server share a recent result, since a process may have thousands of them.
@@ -156,7 +156,8 @@ func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Durati
 		}
 		others.Go(func() {
 			for sleep(ctx, headStart) == nil { // it may be in an election
-				if status, err := c.checkHealth(ctx, other); err == nil && status < http.StatusInternalServerError {
+				status, err := c.checkHealth(ctx, other)
+				if err == nil && (status < http.StatusInternalServerError || !c.needsHealthy) {
 					cancel()
 				}
 			}

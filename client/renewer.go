@@ -48,11 +48,11 @@ type Renewer struct {
 
 	longest    time.Duration // the longest TTL granted since the lease was last shortened; the grace period depends on it
 	ahead      time.Duration // the least grace period, up to half of longest
+	age        time.Duration // of the secret when the Renewer began, until its first renewal: end may be that much too late
 	end        time.Time
 	limit      time.Time // expiry of the token that the lease belongs to, zero if none is known
 	byToken    bool      // end is the latest end of the token that the lease belongs to, not the lease's own
 	renewable  bool
-	received   time.Time // when the program got the secret, if that may be long before the Renewer began
 	asked      time.Time // when the latest renewal was sent
 	doubted    bool      // the next renewal is to show whether the lease is gone
 	unanswered bool      // it was given up because no renewal got a response; a later one may succeed
@@ -77,7 +77,9 @@ func (c *Client) KeepRenewed(ctx context.Context, secret *Secret, config Renewer
 	if err != nil {
 		return nil, err
 	}
-	r.received = secret.received
+	if !secret.received.IsZero() {
+		r.age = time.Since(secret.received)
+	}
 	r.start(ctx)
 	return r, nil
 }
@@ -109,7 +111,8 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 	case secret == nil:
 		return nil, errors.New("there is nothing to renew: the secret is nil")
 	case secret.LeaseID != "":
-		c = c.forLease(secret.path, secret.LeaseID)
+		c := *c.forLease(secret.path, secret.LeaseID)
+		c.needsHealthy = true
 		r.renew = func(ctx context.Context, increment time.Duration) (*Secret, error) {
 			if r.doubted {
 				return c.RenewLease(ctx, secret.LeaseID, increment)
@@ -201,7 +204,7 @@ func (r *Renewer) run(ctx context.Context) error {
 func (r *Renewer) nextRenewal() time.Time {
 	from, granted := r.asked, r.ends().Sub(r.asked)
 	if r.asked.IsZero() {
-		from, granted = cmp.Or(r.received, time.Now()), r.left()
+		from, granted = time.Now().Add(-r.age), r.left()
 	}
 	wait := max(min(granted*2/3, (granted-r.grace())*3/4), 0)
 	return from.Add(wait - wait/joinShare - rand.N(wait/10-wait/joinShare+1))
@@ -287,7 +290,8 @@ func (r *Renewer) take(asked time.Time, secret *Secret) {
 		granted = min(granted, max(tokenTTL, time.Millisecond)) // zero would mean that it never expires
 	}
 	end := asked.Add(granted)
-	gain := end.Sub(r.end)
+	gain := end.Sub(r.end.Add(-r.age))
+	r.age = 0
 	if !r.end.IsZero() && gain < -shortenedFrom { // as after a role was changed: what was granted before says nothing any more
 		r.longest = max(granted, time.Millisecond)
 	}

@@ -133,6 +133,41 @@ func TestASecretThatWasFetchedEarlierIsRenewedInTime(t *testing.T) {
 	})
 }
 
+// Its first renewal comes at once and gains little, which must not look like the max TTL.
+func TestAnOlderPeriodicTokenIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, time.Minute, time.Hour)
+		token := w.must("auth/token/create", map[string]any{"period": "1m", "policies": []string{"default"}})
+		time.Sleep(45 * time.Second)
+		r, err := w.client(lessortest.RootToken).KeepRenewed(t.Context(), token, client.RenewerConfig{Increment: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Stop()
+		time.Sleep(3 * time.Minute)
+		wantRunning(t, []*client.Renewer{r})
+	})
+}
+
+func TestAShortCallLeavesAFrozenNodeForAnUnhealthyOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, time.Minute, time.Hour)
+		transport := transportFunc(func(r *http.Request) (*http.Response, error) {
+			switch {
+			case r.URL.Host == "n1:8200":
+				return nil, delay(r, time.Hour)
+			case mentions(r, "sys/health"):
+				return unavailable(), nil
+			}
+			return w.RoundTrip(r)
+		})
+		c := newClient(t, client.Config{Transport: transport, Address: "http://n1:8200,http://n2:8200", Timeout: 3 * time.Second})
+		if _, err := c.Read(t.Context(), "sys/seal-status", nil); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestShortLeasesOutliveASlowNetwork(t *testing.T) {
 	for _, ttl := range []time.Duration{15 * time.Second, 30 * time.Second} {
 		for _, n := range []int{1, 20} {
