@@ -32,6 +32,25 @@ func (w *electionWatch) limit(begin time.Time) time.Duration {
 	return w.hold
 }
 
+// leaderWait is the wait of one request. It begins again with each new leader, who may be lost before the request reaches it.
+type leaderWait struct {
+	watch  *electionWatch
+	begin  time.Time
+	leader string // the last that was known, in term
+	term   uint64
+}
+
+func (w *electionWatch) beginWait() leaderWait { return leaderWait{watch: w, begin: w.now()} }
+
+func (w *leaderWait) noteLeader() {
+	leader, term := w.watch.node.LeaderID(), w.watch.node.Term()
+	if leader != "" && (leader != w.leader || term != w.term) {
+		w.begin, w.leader, w.term = w.watch.now(), leader, term
+	}
+}
+
+func (w *leaderWait) left() time.Duration { return w.watch.limit(w.begin) - w.watch.now().Sub(w.begin) }
+
 // run asks the voters whenever there is no leader, until ctx ends.
 func (w *electionWatch) run(ctx context.Context) {
 	for {

@@ -194,8 +194,10 @@ func (f *forwarder) reachLeader(c *call) error {
 		c.w.Header()[headerNotLeader] = valueRetry
 		return &lease.Error{Code: lease.Unavailable, Message: "this node does not lead: nothing was done, try again"}
 	}
-	for begin := f.now(); ; c.held = true {
+	wait := f.elections.beginWait()
+	for ; ; c.held = true {
 		changed := f.node.LeaderChanged()
+		wait.noteLeader()
 		switch leader := f.node.LeaderID(); {
 		case f.leads(c):
 			return nil
@@ -212,12 +214,10 @@ func (f *forwarder) reachLeader(c *call) error {
 			if c.streamed.begun() {
 				return errStreamConsumed
 			}
-			if next := f.node.LeaderID(); next != "" && next != leader && c.ctx.Err() == nil {
-				continue // it was elected while this node tried to connect, which may have used up the wait
-			}
+			wait.noteLeader() // one may have been elected while this node tried to connect
 		}
 		pause := leaderPause + rand.N(leaderPause)
-		if f.now().Sub(begin)+pause > f.elections.limit(begin) {
+		if pause > wait.left() {
 			return errNoLeader
 		}
 		select {

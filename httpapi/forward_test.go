@@ -279,6 +279,20 @@ func TestHoldThroughAnElection(t *testing.T) {
 	})
 }
 
+func TestALeaderThatIsLostAtOnceRestartsTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		peers := p.follower.peers
+		p.follower.change(func(n *node) { n.leader, n.peers, n.alone = "", nil, true })
+		response := later(func() reply { return p.via("POST", "locks/x", "root", "") })
+		time.Sleep(time.Second)
+		p.follower.change(func(n *node) { n.leader = "n3" })
+		time.Sleep(time.Second)
+		p.follower.change(func(n *node) { n.leader, n.peers = "n1", peers })
+		want(t, "held through two elections", <-response, 200)
+	})
+}
+
 func TestL14_NoLeaderIsToldSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
