@@ -48,6 +48,19 @@ func TestL1_ASilentLeaderIsReplacedEarly(t *testing.T) {
 	}
 }
 
+// Docker removes the address of a killed container, which then no longer refuses connections.
+func TestL1_AKilledLeaderWhoseAddressVanishes(t *testing.T) {
+	onQuietCluster(t, options{nodes: 3, fixedTimeouts: []string{"n1", "n2", "n3"}}, func(t *testing.T, n *nemesis, old *life, _ []*life) {
+		n.s.crash(old, false, 0)
+		time.Sleep(60 * time.Millisecond)
+		n.cuts(old.id, true, true, true)
+		time.Sleep(320 * time.Millisecond) // both followers have had a turn
+		if n.s.leader() == nil {
+			t.Error("the followers wait for raft's timeout")
+		}
+	})
+}
+
 // TestL8_ALeaderWhoseDiskHangsFollowsAnySuccessor: a short outage of the network leaves its network disk hanging. Raft cannot notice
 // that the others have elected another leader meanwhile.
 func TestL8_ALeaderWhoseDiskHangsFollowsAnySuccessor(t *testing.T) {
