@@ -186,8 +186,8 @@ func drop(b *testing.B, pool *pgxpool.Pool, names []string) {
 	})
 }
 
-// BenchmarkExpiryToRefused measures, for b.N leases, the time from the end of a lease until the server refuses its login. Forty
-// leases end per second.
+// BenchmarkExpiryToRefused measures, for b.N leases, the time from the end of a lease until the server refuses its login. Twenty
+// leases end per second: with twice as many, the benchmark's own logins saturate two cores.
 //
 //	go test -tags=integration -run=NONE -bench=ExpiryToRefused -benchtime=800x ./test/credentials
 func BenchmarkExpiryToRefused(b *testing.B) {
@@ -206,7 +206,7 @@ func BenchmarkExpiryToRefused(b *testing.B) {
 			}
 			lags[i] = lag
 		})
-		time.Sleep(time.Second / 40)
+		time.Sleep(time.Second / 20)
 	}
 	wg.Wait()
 	slices.Sort(lags)
