@@ -82,21 +82,23 @@ func (c *Client) sendFor(ctx context.Context, members []*renewal, itemOf func(*r
 }
 
 // lookUpLate runs while a batch is under way. The batch responds only when its slowest target has, although the other leases may have
-// been renewed long before. So each member is looked up once, between its lookFrom and its lookAt. A second renewal would double the
-// load on a target that is merely slow.
+// been renewed long before. So each member is looked up once, between its lookFrom and its lookAt, or earlier if the batch would
+// time out by then. A second renewal would double the load on a target that is merely slow.
 func (c *Client) lookUpLate(ctx context.Context, members []*renewal) {
+	latest := time.Now().Add(c.timeout / 3 * 2)
 	for {
 		members = slices.DeleteFunc(members, (*renewal).isOver)
 		if len(members) == 0 {
 			return
 		}
 		first := slices.MinFunc(members, func(a, b *renewal) int { return a.lookAt.Compare(b.lookAt) })
-		if sleep(ctx, max(time.Until(first.lookAt), shortestSilence)) != nil {
+		wait := min(time.Until(first.lookAt), time.Until(latest))
+		if sleep(ctx, max(wait, shortestSilence)) != nil {
 			return
 		}
 		var due, later []*renewal
 		for _, r := range members {
-			if time.Now().Before(r.lookFrom) {
+			if now := time.Now(); now.Before(r.lookFrom) && now.Before(latest) {
 				later = append(later, r)
 			} else {
 				due = append(due, r)

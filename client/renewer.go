@@ -122,7 +122,9 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 			return renewed, err
 		}
 	case secret.Auth != nil && secret.Auth.ClientToken != "":
-		r.renew = c.WithToken(secret.Auth.ClientToken).RenewSelf
+		c := *c.WithToken(secret.Auth.ClientToken)
+		c.needsHealthy = true
+		r.renew = c.RenewSelf
 	case secret.WrapInfo != nil:
 		return nil, errors.New("there is nothing to renew yet: the secret is wrapped, and Unwrap fetches it")
 	default:
@@ -292,7 +294,7 @@ func (r *Renewer) take(asked time.Time, secret *Secret) {
 	end := asked.Add(granted)
 	gain := end.Sub(r.end.Add(-r.age))
 	r.age = 0
-	if !r.end.IsZero() && gain < -shortenedFrom { // as after a role was changed: what was granted before says nothing any more
+	if r.end.Sub(end) > shortenedFrom { // as after a role was changed: what was granted before says nothing any more
 		r.longest = max(granted, time.Millisecond)
 	}
 	// If the server grants less than requested, and the same expiry as before, the limit is reached: another renewal

@@ -13,50 +13,8 @@ import (
 
 	"github.com/leasehold/leasehold/backend/fake"
 	"github.com/leasehold/leasehold/client"
-	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
-
-type transportFunc func(*http.Request) (*http.Response, error)
-
-func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
-// withLeases returns a cluster with n leases at path, which is names/a or db/creds/app.
-func withLeases(t *testing.T, path string, n int, ttl time.Duration) (*cluster, []*client.Secret) {
-	w := newCluster(t, ttl, time.Hour)
-	w.Enable("names/", "lease", lease.MountConfig{DefaultTTL: ttl, MaxTTL: time.Hour})
-	all := make([]*client.Secret, n)
-	for i := range all {
-		all[i] = w.must(path, map[string]any{})
-	}
-	return w, all
-}
-
-// keepAll renews the leases through a client that knows three nodes.
-func keepAll(t *testing.T, transport transportFunc, all []*client.Secret) (renewers []*client.Renewer) {
-	c := newClient(t, client.Config{Token: lessortest.RootToken, Transport: transport,
-		Address: "http://n1:8200", Addresses: []string{"http://n2:8200", "http://n3:8200"}})
-	for _, secret := range all {
-		r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(r.Stop)
-		renewers = append(renewers, r)
-	}
-	return renewers
-}
-
-func wantRunning(t *testing.T, renewers []*client.Renewer) {
-	t.Helper()
-	for i, r := range renewers {
-		select {
-		case <-r.Done():
-			t.Fatalf("lease %d of %d was given up: %v", i, len(renewers), r.Err())
-		default:
-		}
-	}
-}
 
 func TestShortLeasesOutliveAFrozenNode(t *testing.T) {
 	for _, n := range []int{1, 30} {
@@ -75,32 +33,6 @@ func TestShortLeasesOutliveAFrozenNode(t *testing.T) {
 			wantRunning(t, renewers)
 		})
 	}
-}
-
-// delay holds a request or its response up.
-func delay(r *http.Request, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-r.Context().Done():
-		return r.Context().Err()
-	}
-}
-
-// mentions reports whether a request has a text in its path or body.
-func mentions(r *http.Request, text string) bool {
-	var body []byte
-	if r.Body != nil {
-		body, _ = io.ReadAll(r.Body)
-		r.Body = io.NopCloser(strings.NewReader(string(body)))
-	}
-	return strings.Contains(r.URL.Path+string(body), text)
-}
-
-func unavailable() *http.Response {
-	refusal := httptest.NewRecorder()
-	http.Error(refusal, `{"errors":["no leader"]}`, http.StatusServiceUnavailable)
-	return refusal.Result()
 }
 
 func TestShortLeasesOutliveAFailoverThatEndsJustInTime(t *testing.T) {
@@ -133,19 +65,27 @@ func TestASecretThatWasFetchedEarlierIsRenewedInTime(t *testing.T) {
 	})
 }
 
+func TestARenewerIsRestartedWithTheFirstSecretAndASmallIncrement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 1, 10*time.Minute)
+		first := keepAll(t, w.RoundTrip, all)
+		time.Sleep(14 * time.Minute)
+		first[0].Stop()
+		second := keepWith(t, w.client(lessortest.RootToken), client.RenewerConfig{Increment: time.Minute}, all)
+		time.Sleep(10 * time.Minute)
+		wantRunning(t, second)
+	})
+}
+
 // Its first renewal comes at once and gains little, which must not look like the max TTL.
 func TestAnOlderPeriodicTokenIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, time.Minute, time.Hour)
 		token := w.must("auth/token/create", map[string]any{"period": "1m", "policies": []string{"default"}})
 		time.Sleep(45 * time.Second)
-		r, err := w.client(lessortest.RootToken).KeepRenewed(t.Context(), token, client.RenewerConfig{Increment: time.Hour})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer r.Stop()
+		renewers := keepWith(t, w.client(lessortest.RootToken), client.RenewerConfig{Increment: time.Hour}, []*client.Secret{token})
 		time.Sleep(3 * time.Minute)
-		wantRunning(t, []*client.Renewer{r})
+		wantRunning(t, renewers)
 	})
 }
 
@@ -168,11 +108,14 @@ func TestAShortCallLeavesAFrozenNodeForAnUnhealthyOne(t *testing.T) {
 	})
 }
 
-func TestShortLeasesOutliveASlowNetwork(t *testing.T) {
+func TestShortLeasesAndTokensOutliveASlowNetwork(t *testing.T) {
 	for _, ttl := range []time.Duration{15 * time.Second, 30 * time.Second} {
-		for _, n := range []int{1, 20} {
+		for _, n := range []int{0, 1, 20} {
 			synctest.Test(t, func(t *testing.T) {
 				w, all := withLeases(t, "names/a", n, ttl)
+				if n == 0 {
+					all = append(all, w.must("auth/token/create", map[string]any{"period": ttl.String(), "policies": []string{"default"}}))
+				}
 				renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
 					if r.URL.Host == "n3:8200" { // quick, but of no use
 						return unavailable(), nil
@@ -231,6 +174,24 @@ func TestACredentialThatHangsEndsNoOther(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		wantRunning(t, renewers[1:])
 	})
+}
+
+func TestLeasesAreLookedUpBeforeTheirBatchTimesOut(t *testing.T) {
+	for _, timeout := range []time.Duration{5 * time.Second, 10 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			w, all := withLeases(t, "db/creds/app", 25, 5*time.Minute)
+			for _, secret := range all {
+				w.Fake.Inject(fake.Fault{Action: fake.Renew, Name: secret.Data["username"].(string), Until: make(chan struct{})})
+			}
+			for range 25 {
+				all = append(all, w.must("names/a", map[string]any{}))
+			}
+			c := newClient(t, client.Config{Token: lessortest.RootToken, Transport: w, Address: "http://n1:8200", Timeout: timeout})
+			renewers := keepWith(t, c, client.RenewerConfig{}, all)
+			time.Sleep(5 * time.Minute)
+			wantRunning(t, renewers[25:])
+		})
+	}
 }
 
 func TestShortLeasesOutliveTheSlowTargetOfLongOnes(t *testing.T) {
