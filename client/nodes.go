@@ -123,6 +123,9 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 	timer := time.AfterFunc(timeout, func() {
 		defer close(done)
 		for c.alive(ctx, base, timeout) {
+			if c.needsHealthy { // the node is at work on a slow renewal, and there may be no time to start it again elsewhere
+				timeout = longestSilence
+			}
 			if sleep(ctx, timeout) != nil {
 				return
 			}
@@ -155,7 +158,7 @@ func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Durati
 			continue
 		}
 		others.Go(func() {
-			for sleep(ctx, headStart) == nil { // it may be in an election
+			for wait := headStart; sleep(ctx, wait) == nil; wait = max(headStart/4, shortestSilence) { // it may be in an election
 				status, err := c.checkHealth(ctx, other)
 				if err == nil && (status < http.StatusInternalServerError || !c.needsHealthy) {
 					cancel()

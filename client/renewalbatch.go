@@ -19,6 +19,10 @@ func (c *Client) renewTogether(ctx context.Context, members []*renewal) {
 	}
 	sent := time.Now()
 	results, err := c.sendRenewals(ctx, members)
+	if CodeOf(err) == TooLarge {
+		c.renewInHalves(ctx, members)
+		return
+	}
 	if c.onlyBatchIsRefused(err, members) {
 		sendAlone(members)
 		return
@@ -29,6 +33,14 @@ func (c *Client) renewTogether(ctx context.Context, members []*renewal) {
 	for i, r := range members {
 		r.settle(sent, &results[i])
 	}
+}
+
+func (c *Client) renewInHalves(ctx context.Context, members []*renewal) {
+	var halves sync.WaitGroup
+	for half := range slices.Chunk(members, (len(members)+1)/2) {
+		halves.Go(func() { c.renewTogether(ctx, half) })
+	}
+	halves.Wait()
 }
 
 // sendAlone tells the members to send requests of their own.

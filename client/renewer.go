@@ -38,7 +38,7 @@ type RenewerConfig struct {
 // Renewer keeps a lease or a token renewed. It renews after about two thirds of the remaining time, with random
 // jitter, so that leases created together are not renewed together. It retries through failures of the cluster and of
 // the target until about a tenth of the TTL is left. If the token of a lease cannot live as long as the lease, the
-// token's end counts as that of the lease.
+// token's end counts as that of the lease. A renewable token is assumed to be renewed: see KeepTokenRenewed.
 //
 // Renewals that are due within a few seconds of each other may share a batch.
 type Renewer struct {

@@ -79,7 +79,11 @@ func mentions(r *http.Request, text string) bool {
 }
 
 func unavailable() *http.Response {
-	refusal := httptest.NewRecorder()
-	http.Error(refusal, `{"errors":["no leader"]}`, http.StatusServiceUnavailable)
-	return refusal.Result()
+	return refusal(http.StatusServiceUnavailable, `{"errors":["no leader"]}`)
+}
+
+func refusal(status int, body string) *http.Response {
+	response := httptest.NewRecorder()
+	http.Error(response, body, status)
+	return response.Result()
 }

@@ -3,9 +3,8 @@ package withserver_test
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -132,6 +131,50 @@ func TestShortLeasesAndTokensOutliveASlowNetwork(t *testing.T) {
 	}
 }
 
+func TestASlowRenewalOutlivesABriefPauseOfItsNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 1, 15*time.Second)
+		var checks atomic.Int64
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			var d time.Duration
+			switch {
+			case mentions(r, "renew"):
+				d = 2700 * time.Millisecond // there is no time to repeat it
+			case r.URL.Host == "n1:8200" && checks.Add(1) == 2:
+				d = time.Second
+			}
+			if err := delay(r, d); err != nil {
+				return nil, err
+			}
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(15 * time.Second)
+		wantRunning(t, renewers)
+	})
+}
+
+func TestARenewalLeavesAFrozenNodeSoonAfterTheElection(t *testing.T) {
+	for election := 1600 * time.Millisecond; election < 3*time.Second; election += 200 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			w, all := withLeases(t, "names/a", 1, 15*time.Second)
+			elected := sync.OnceValue(func() time.Time { return time.Now().Add(election) })
+			renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+				switch late := time.Since(elected()); {
+				case r.URL.Host == "n1:8200":
+					return nil, delay(r, time.Hour)
+				case late < 0:
+					return unavailable(), nil
+				case late > 300*time.Millisecond:
+					t.Errorf("%s was called %s after the election", r.URL, late)
+				}
+				return w.RoundTrip(r)
+			}, all)
+			time.Sleep(15 * time.Second)
+			wantRunning(t, renewers)
+		})
+	}
+}
+
 // After a slow renewal, a lease lives longer than the client knows. That must not count as the next renewal, which needs as
 // much time again.
 func TestCredentialsOutliveSeveralSlowRenewals(t *testing.T) {
@@ -206,75 +249,6 @@ func TestShortLeasesOutliveTheSlowTargetOfLongOnes(t *testing.T) {
 		renewers := keepAll(t, w.RoundTrip, all)
 		time.Sleep(2 * time.Minute)
 		wantRunning(t, renewers[50:])
-	})
-}
-
-func TestRenewalsAtASlowServerWithoutBatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, all := withLeases(t, "names/a", 300, 10*time.Second)
-		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
-			switch r.URL.Path {
-			case "/v1/sys/leases/batch":
-				refusal := httptest.NewRecorder()
-				http.Error(refusal, `{"errors":["unsupported path"]}`, http.StatusNotFound)
-				return refusal.Result(), nil
-			case "/v1/sys/leases/renew":
-				time.Sleep(time.Second)
-			}
-			return w.RoundTrip(r)
-		}, all)
-		time.Sleep(20 * time.Second)
-		wantRunning(t, renewers)
-	})
-}
-
-// The second attempt of a refused item belongs to the same call, and comes when the rule has room again.
-func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, all := withLeases(t, "names/a", 40, 15*time.Second) // all are due within a second
-		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 16})
-		c := w.client(lessortest.RootToken)
-		var renewed atomic.Int64
-		for _, secret := range all {
-			r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{
-				OnRenew: func(*client.Secret) { renewed.Add(1) },
-				OnError: func(err error) { t.Error(err) },
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer r.Stop()
-		}
-		time.Sleep(15 * time.Second)
-		if renewed.Load() != int64(len(all)) {
-			t.Errorf("%d of %d leases were renewed", renewed.Load(), len(all))
-		}
-	})
-}
-
-// A rate limit without a path counts a batch once, and programs with many leases depend on that.
-func TestManyLeasesFitARateLimitOfTheCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, all := withLeases(t, "names/a", 75, 10*time.Minute)
-		for role := range 75 {
-			all = append(all, w.must("db/creds/app"+strconv.Itoa(role), map[string]any{}))
-		}
-		w.must("sys/quotas/rate-limit/r", map[string]any{"rate": 15, "interval": "1m", "block_interval": "5m"})
-		renewers := keepAll(t, w.RoundTrip, all)
-		time.Sleep(11 * time.Minute)
-		wantRunning(t, renewers)
-	})
-}
-
-func TestRetriesOfRefusedItemsShareBatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, all := withLeases(t, "db/creds/app", 100, 10*time.Minute)
-		w.must("sys/quotas/rate-limit/renewals", map[string]any{"path": "sys/leases/renew", "rate": 12, "interval": "10s"})
-		w.must("sys/quotas/rate-limit/all", map[string]any{"rate": 30, "interval": "1m", "block_interval": "5m"})
-		renewers := keepAll(t, w.RoundTrip, all)
-		time.Sleep(550 * time.Second)
-		wantRunning(t, renewers)
-		w.must("db/creds/app", map[string]any{}) // the program is not blocked
 	})
 }
 

@@ -1,0 +1,95 @@
+package withserver_test
+
+import (
+	"net/http"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/lessor/lessortest"
+)
+
+func TestRenewalsAtASlowServerWithoutBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 300, 10*time.Second)
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			switch r.URL.Path {
+			case "/v1/sys/leases/batch":
+				return refusal(http.StatusNotFound, `{"errors":["unsupported path"]}`), nil
+			case "/v1/sys/leases/renew":
+				time.Sleep(time.Second)
+			}
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(20 * time.Second)
+		wantRunning(t, renewers)
+	})
+}
+
+// The second attempt of a refused item belongs to the same call, and comes when the rule has room again.
+func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 40, 15*time.Second) // all are due within a second
+		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 16})
+		c := w.client(lessortest.RootToken)
+		var renewed atomic.Int64
+		for _, secret := range all {
+			r, err := c.KeepRenewed(t.Context(), secret, client.RenewerConfig{
+				OnRenew: func(*client.Secret) { renewed.Add(1) },
+				OnError: func(err error) { t.Error(err) },
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer r.Stop()
+		}
+		time.Sleep(15 * time.Second)
+		if renewed.Load() != int64(len(all)) {
+			t.Errorf("%d of %d leases were renewed", renewed.Load(), len(all))
+		}
+	})
+}
+
+// A rate limit without a path counts a batch once, and programs with many leases depend on that.
+func TestManyLeasesFitARateLimitOfTheCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 75, 10*time.Minute)
+		for role := range 75 {
+			all = append(all, w.must("db/creds/app"+strconv.Itoa(role), map[string]any{}))
+		}
+		w.must("sys/quotas/rate-limit/r", map[string]any{"rate": 15, "interval": "1m", "block_interval": "5m"})
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(11 * time.Minute)
+		wantRunning(t, renewers)
+	})
+}
+
+func TestABatchThatIsTooLargeForAProxyIsSplit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 1000, 10*time.Minute)
+		w.must("sys/quotas/rate-limit/r", map[string]any{"rate": 100, "interval": "1m"})
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			if r.ContentLength > 8<<10 {
+				return refusal(http.StatusRequestEntityTooLarge, "too large"), nil
+			}
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(10 * time.Minute)
+		wantRunning(t, renewers)
+	})
+}
+
+func TestRetriesOfRefusedItemsShareBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 100, 10*time.Minute)
+		w.must("sys/quotas/rate-limit/renewals", map[string]any{"path": "sys/leases/renew", "rate": 12, "interval": "10s"})
+		w.must("sys/quotas/rate-limit/all", map[string]any{"rate": 30, "interval": "1m", "block_interval": "5m"})
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(550 * time.Second)
+		wantRunning(t, renewers)
+		w.must("db/creds/app", map[string]any{}) // the program is not blocked
+	})
+}
