@@ -19,7 +19,6 @@ func TestOverviewShowsTheLargest(t *testing.T) {
 	sendMany(t, 60, func(int) (string, string) { return "zz-large/many", `{"ttl":"1h"}` })
 	p := newTab(t, cluster.Nodes[0])
 	p.logIn(cluster.Token)
-	p.goTo("overview")
 	p.until("the largest prefix", `[...document.querySelectorAll(".wide-first tbody th")].some((th) => th.textContent === "zz-large/")`)
 	p.until("the way to the others", `[...document.querySelectorAll(".panel-head a")].some((a) => a.textContent === "All prefixes")`)
 	js[bool](p, `document.querySelector(".wide-first time").dispatchEvent(new MouseEvent("mouseover", { bubbles: true }))`)
