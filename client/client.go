@@ -29,7 +29,7 @@ type Client struct {
 	foreign        bool          // the caller has set Config.Transport
 	onlyKnown      bool          // redirects are followed only to nodes
 	longPoll       bool          // its calls wait at the server
-	needsHealthy   bool          // an unhealthy node cannot serve the call, so its quick response is no reason to leave a slow one
+	forRenewer     bool          // a lease is given up at the deadline of the call; see watch, alive and delayAfter
 	wantedBy       time.Time     // when the first of the callers that share a request gives up; zero for a single caller
 	shared         *batching
 	key            *leaseKey         // for all calls that create leases; nil: each call has its own key

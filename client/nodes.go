@@ -122,9 +122,9 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 	done := make(chan struct{})
 	timer := time.AfterFunc(timeout, func() {
 		defer close(done)
-		for c.alive(ctx, base, timeout) {
-			if c.needsHealthy { // the node is at work on a slow renewal, and there may be no time to start it again elsewhere
-				timeout = longestSilence
+		for headStart := timeout; c.alive(ctx, base, headStart); {
+			if c.forRenewer { // the node is at work on a slow renewal, and there may be no time to start it again elsewhere
+				headStart = min(2*timeout, longestSilence)
 			}
 			if sleep(ctx, timeout) != nil {
 				return
@@ -143,6 +143,7 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 
 // alive reports whether a node is worth waiting for: it responds to a health check within headStart, or at least before any other
 // node does. So a call that is short of time leaves a frozen node soon, but does not run from node to node on a slow network.
+// For a Renewer the other node must be healthy, or it could not serve the call.
 //
 // Calls that wait at the server share a recent result, since a process may have thousands of them.
 func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Duration) bool {
@@ -160,7 +161,7 @@ func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Durati
 		others.Go(func() {
 			for wait := headStart; sleep(ctx, wait) == nil; wait = max(headStart/4, shortestSilence) { // it may be in an election
 				status, err := c.checkHealth(ctx, other)
-				if err == nil && (status < http.StatusInternalServerError || !c.needsHealthy) {
+				if err == nil && (status < http.StatusInternalServerError || !c.forRenewer) {
 					cancel()
 				}
 			}

@@ -79,18 +79,10 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment time.Dura
 			return secret, sent, err
 		}
 		secret, err := result.secret()
-		if !repeatable(result.Status) || attempt >= c.retries || sleep(ctx, retryDelay(attempt, waitFor(err))) != nil {
+		if !repeatable(result.Status) || attempt >= c.retries || sleep(ctx, c.delayAfter(ctx, attempt, err)) != nil {
 			return secret, sent, err
 		}
 	}
-}
-
-// waitFor is requestedWait for an item. It has no Retry-After, so a rate limit counts as the shortest one.
-func waitFor(err error) time.Duration {
-	if CodeOf(err) == Limited {
-		return time.Second
-	}
-	return 0
 }
 
 // renewInBatch returns nil if the item has to be sent by itself, and a result without a status if the whole batch has failed.

@@ -112,7 +112,7 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 		return nil, errors.New("there is nothing to renew: the secret is nil")
 	case secret.LeaseID != "":
 		c := *c.forLease(secret.path, secret.LeaseID)
-		c.needsHealthy = true
+		c.forRenewer = true
 		r.renew = func(ctx context.Context, increment time.Duration) (*Secret, error) {
 			if r.doubted {
 				return c.RenewLease(ctx, secret.LeaseID, increment)
@@ -123,7 +123,7 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 		}
 	case secret.Auth != nil && secret.Auth.ClientToken != "":
 		c := *c.WithToken(secret.Auth.ClientToken)
-		c.needsHealthy = true
+		c.forRenewer = true
 		r.renew = c.RenewSelf
 	case secret.WrapInfo != nil:
 		return nil, errors.New("there is nothing to renew yet: the secret is wrapped, and Unwrap fetches it")

@@ -17,6 +17,9 @@ const (
 	longestRetryAfter = 30 * time.Second // the longest Retry-After that is honored
 )
 
+// lastAttemptLead is the time that a renewal's last attempt at a rate limit has for its response.
+const lastAttemptLead = 100 * time.Millisecond
+
 // repeatable reports whether a response with this status is worth a retry. All these statuses mean that the cluster
 // is at fault, not the request. 501 is not one of them, because the server will never support the request.
 func repeatable(status int) bool {
@@ -40,6 +43,22 @@ func retryDelay(n int, requested time.Duration) time.Duration {
 		return requested + rand.N(requested/4+1)
 	}
 	return wait
+}
+
+// delayAfter is the wait before retry number n of a call that failed with err.
+//
+// A renewal at a rate limit waits for a second at least, also as an item of a batch, which has no Retry-After. That second is rounded up,
+// so if the lease would be given up by then, a last attempt comes earlier.
+func (c *Client) delayAfter(ctx context.Context, n int, err error) time.Duration {
+	requested := requestedWait(err)
+	if !c.forRenewer || CodeOf(err) != Limited || requested > time.Second {
+		return retryDelay(n, requested)
+	}
+	delay := retryDelay(n, time.Second)
+	if deadline, limited := ctx.Deadline(); limited && time.Until(deadline) > lastAttemptLead {
+		return min(delay, time.Until(deadline)-lastAttemptLead)
+	}
+	return delay
 }
 
 // retryAfter parses a Retry-After header in either of its forms; 0 if there is none.

@@ -92,7 +92,7 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 		if n >= c.retries || !worthRetry(ctx, err) || doubt && r.once() {
 			return nil, err
 		}
-		if sleep(ctx, retryDelay(n, requestedWait(err))) != nil {
+		if sleep(ctx, c.delayAfter(ctx, n, err)) != nil {
 			return nil, fmt.Errorf("%w (gave up: %w)", err, ctx.Err())
 		}
 	}

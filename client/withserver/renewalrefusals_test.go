@@ -93,3 +93,16 @@ func TestRetriesOfRefusedItemsShareBatches(t *testing.T) {
 		w.must("db/creds/app", map[string]any{}) // the program is not blocked
 	})
 }
+
+// The leases need four of the rule's intervals, and the last one begins shortly before they would be given up.
+func TestRenewalsUseTheLastIntervalOfARateLimit(t *testing.T) {
+	for _, rate := range []int{28, 33} { // 33 leaves one lease, which is sent without a batch
+		synctest.Test(t, func(t *testing.T) {
+			w, all := withLeases(t, "names/a", 100, 15*time.Second)
+			w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": rate})
+			renewers := keepAll(t, w.RoundTrip, all)
+			time.Sleep(15 * time.Second)
+			wantRunning(t, renewers)
+		})
+	}
+}

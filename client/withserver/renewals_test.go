@@ -276,3 +276,25 @@ func TestNoRenewalIsSentAfterStop(t *testing.T) {
 		time.Sleep(5 * time.Second)
 	})
 }
+
+func TestARenewalLeavesANodeThatFreezesAfterAGoodHealthCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 1, 15*time.Second)
+		var checks atomic.Int64
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			var d time.Duration
+			switch renewal := mentions(r, "renew"); {
+			case r.URL.Host == "n1:8200" && (renewal || checks.Add(1) > 1):
+				d = time.Hour
+			case renewal:
+				d = time.Second
+			}
+			if err := delay(r, d); err != nil {
+				return nil, err
+			}
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(15 * time.Second)
+		wantRunning(t, renewers)
+	})
+}
