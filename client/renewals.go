@@ -79,7 +79,7 @@ func (c *Client) joinRenewal(ctx context.Context, id string, increment time.Dura
 			return secret, sent, err
 		}
 		secret, err := result.secret()
-		if !repeatable(result.Status) || attempt >= c.retries || sleep(ctx, c.delayAfter(ctx, attempt, err)) != nil {
+		if !repeatable(result.Status) || attempt >= c.retries || sleep(ctx, c.delayAfter(ctx, attempt, sent, err)) != nil {
 			return secret, sent, err
 		}
 	}

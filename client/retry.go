@@ -17,8 +17,8 @@ const (
 	longestRetryAfter = 30 * time.Second // the longest Retry-After that is honored
 )
 
-// lastAttemptLead is the time that a renewal's last attempt at a rate limit has for its response.
-const lastAttemptLead = 100 * time.Millisecond
+// lastAttemptMargin is how much longer a renewal's last attempt at a rate limit may take than the one before.
+const lastAttemptMargin = 100 * time.Millisecond
 
 // repeatable reports whether a response with this status is worth a retry. All these statuses mean that the cluster
 // is at fault, not the request. 501 is not one of them, because the server will never support the request.
@@ -45,18 +45,21 @@ func retryDelay(n int, requested time.Duration) time.Duration {
 	return wait
 }
 
-// delayAfter is the wait before retry number n of a call that failed with err.
+// delayAfter is the wait before retry number n, after an attempt that began at sent and failed with err.
 //
-// A renewal at a rate limit waits for a second at least, also as an item of a batch, which has no Retry-After. That second is rounded up,
-// so if the lease would be given up by then, a last attempt comes earlier.
-func (c *Client) delayAfter(ctx context.Context, n int, err error) time.Duration {
+// The attempts of a renewal at a rate limit begin a second apart, also as items of a batch, which have no Retry-After. That second is
+// rounded up, so if the lease would be given up before the response, a last attempt comes earlier.
+func (c *Client) delayAfter(ctx context.Context, n int, sent time.Time, err error) time.Duration {
 	requested := requestedWait(err)
 	if !c.forRenewer || CodeOf(err) != Limited || requested > time.Second {
 		return retryDelay(n, requested)
 	}
-	delay := retryDelay(n, time.Second)
-	if deadline, limited := ctx.Deadline(); limited && time.Until(deadline) > lastAttemptLead {
-		return min(delay, time.Until(deadline)-lastAttemptLead)
+	took := time.Since(sent)
+	delay := max(retryDelay(n, time.Second)-took, 0)
+	if deadline, limited := ctx.Deadline(); limited {
+		if last := time.Until(deadline) - took - lastAttemptMargin; last > 0 {
+			return min(delay, last)
+		}
 	}
 	return delay
 }

@@ -76,6 +76,7 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 	doubt := false // an attempt may have been carried out
 	for n := 0; ; n++ {
 		var a *response
+		sent := time.Now()
 		err := c.round(ctx, r, func(ctx context.Context, base *url.URL) (err error) {
 			a, err = c.attempt(ctx, r, base, body)
 			return err
@@ -92,7 +93,7 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 		if n >= c.retries || !worthRetry(ctx, err) || doubt && r.once() {
 			return nil, err
 		}
-		if sleep(ctx, c.delayAfter(ctx, n, err)) != nil {
+		if sleep(ctx, c.delayAfter(ctx, n, sent, err)) != nil {
 			return nil, fmt.Errorf("%w (gave up: %w)", err, ctx.Err())
 		}
 	}

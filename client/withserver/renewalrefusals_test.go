@@ -106,3 +106,34 @@ func TestRenewalsUseTheLastIntervalOfARateLimit(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowResponsesWasteNoIntervalOfARateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "names/a", 60, 15*time.Second)
+		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 20})
+		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+			if err := delay(r, 600*time.Millisecond); err != nil {
+				return nil, err
+			}
+			return w.RoundTrip(r)
+		}, all)
+		time.Sleep(15 * time.Second)
+		wantRunning(t, renewers)
+	})
+}
+
+// See "When renewals are slow" in docs/use/go.md.
+func TestTheRecommendedRateLimitEndsNoLease(t *testing.T) {
+	const leases = 150
+	for _, c := range []struct{ ttl, interval int }{{15, 1}, {60, 1}, {100, 10}, {600, 10}, {1500, 10}, {1500, 60}} {
+		synctest.Test(t, func(t *testing.T) {
+			ttl := time.Duration(c.ttl) * time.Second
+			w, all := withLeases(t, "names/a", leases, ttl)
+			rate := leases * 10 * c.interval / c.ttl
+			w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": rate, "interval": c.interval})
+			renewers := keepAll(t, w.RoundTrip, all)
+			time.Sleep(ttl)
+			wantRunning(t, renewers)
+		})
+	}
+}
