@@ -32,7 +32,7 @@ const shortenedFrom = 2 * time.Second
 type RenewerConfig struct {
 	Increment time.Duration // what each renewal requests; 0 requests the TTL that was granted at first
 	OnRenew   func(*Secret) // called after each renewal
-	OnError   func(error)   // called after each failed attempt, whether or not it is retried
+	OnError   func(error)   // called when a renewal has failed despite the Client's retries, whether or not another follows
 }
 
 // Renewer keeps a lease or a token renewed. It renews after about two thirds of the remaining time, with random
