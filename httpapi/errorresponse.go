@@ -1,0 +1,86 @@
+package httpapi
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/httpapi/jsoncodec"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// loggedPath returns the path for logs. A path without a route may contain anything, even a token from an early client, so
+// only its beginning is logged.
+func (s *resource) loggedPath() string {
+	if first, _, more := strings.Cut(s.path, "/"); more && s.route == nil && s.mount == nil {
+		return first + "/…"
+	}
+	return s.path
+}
+
+// loggedError returns an error for logs. Its text may contain the path.
+func (s *resource) loggedError(err error) any {
+	if shown := s.loggedPath(); err != nil && shown != s.path {
+		return strings.ReplaceAll(err.Error(), s.path, shown)
+	}
+	return err
+}
+
+// fail sends an error response.
+func (p *pipeline) fail(c *call, err error) {
+	h := c.w.Header()
+	var to *redirect
+	if errors.As(err, &to) &&
+		p.audit.recordRefusal(c, failure{status: http.StatusTemporaryRedirect}).status == http.StatusTemporaryRedirect {
+		h["Location"] = []string{to.location}
+		delete(h, "Content-Type")
+		c.w.WriteHeader(http.StatusTemporaryRedirect)
+		return
+	}
+	f := p.refuse(c, err)
+	if f.retry && h["Retry-After"] == nil {
+		h["Retry-After"] = valueRetry
+	}
+	if f.code != "" {
+		h[client.ErrorCodeHeader] = []string{string(f.code)}
+	}
+	p.setIndex(h)
+	c.w.WriteHeader(f.status)
+	if c.r.Method == http.MethodHead {
+		return
+	}
+	if _, err := c.w.Write(jsoncodec.AppendErrors(nil, f.texts)); err != nil {
+		p.log.Debug("the response could not be written", "request_id", c.id, "err", err)
+	}
+}
+
+// refuse records and logs an error, and returns what the client is told.
+func (p *pipeline) refuse(c *call, err error) failure {
+	f := p.audit.recordRefusal(c, describeError(p.withoutCluster(err)))
+	p.finish.discardEarlier(c, err)
+	if isFault(err) {
+		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", err)
+	} else if why := c.loginRefusal(err); why != "" {
+		p.log.Warn("a login was refused", "request_id", c.id, "path", c.loggedPath(), "client", c.addr, "reason", why)
+	} else if words := targetMessage(err); words != "" {
+		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", words)
+	}
+	return f
+}
+
+// withoutCluster says why a node that is starting has no leader or no state.
+func (p *pipeline) withoutCluster(err error) error {
+	if errors.Is(err, lease.ErrNotInitialized) && (p.initializesItself || p.state.Applied() == 0 && p.node.LeaderID() != "") {
+		return errStarting
+	}
+	if !errors.Is(err, errNoLeader) {
+		return err
+	}
+	why := p.node.Waiting()
+	if why == "" {
+		return err
+	}
+	return &lease.Error{Code: lease.Unavailable, ErrorCode: lease.CodeNoCluster,
+		Message: "no cluster has been formed yet, " + why + ": nothing was done"}
+}

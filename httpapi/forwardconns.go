@@ -1,0 +1,73 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/hex"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+// close closes idle connections to other nodes.
+func (f *forwarder) close() {
+	f.small.Close()
+	f.waiting.Close()
+	f.transport.CloseIdleConnections()
+	f.targetCalls.CloseIdleConnections()
+	f.streamCalls.CloseIdleConnections()
+}
+
+// newTransport returns a transport with at most limit connections to each node. The host of an address is the member's ID,
+// so that connections to different leaders are never mixed up.
+func (f *forwarder) newTransport(limit int) *http.Transport {
+	return &http.Transport{
+		DialContext:           f.dialPeer,
+		MaxIdleConns:          maxIdlePeers,
+		MaxIdleConnsPerHost:   maxIdlePeers,
+		MaxConnsPerHost:       limit,
+		IdleConnTimeout:       idlePeer,
+		ResponseHeaderTimeout: slowTimeout + 5*time.Second,
+		DisableCompression:    true,
+	}
+}
+
+// dialPeer connects to the node whose ID is the host of addr.
+func (f *forwarder) dialPeer(ctx context.Context, _, addr string) (net.Conn, error) {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	id, err := hex.DecodeString(host)
+	if err != nil {
+		return nil, err
+	}
+	turn, stop := context.WithTimeout(ctx, f.leaderTimeout)
+	defer stop()
+	select {
+	case f.dials <- struct{}{}:
+		defer func() { <-f.dials }()
+	case <-turn.Done():
+		return nil, turn.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := f.node.DialPeer(ctx, string(id))
+	if err != nil {
+		return nil, err
+	}
+	return &countingConn{Conn: conn}, nil
+}
+
+// countingConn records whether anything was written to it. If not, the request may be sent again.
+type countingConn struct {
+	net.Conn
+	written atomic.Int64
+}
+
+// Write implements net.Conn.
+func (c *countingConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.written.Add(int64(n))
+	return n, err
+}
