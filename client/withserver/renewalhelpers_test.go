@@ -68,6 +68,14 @@ func delay(r *http.Request, d time.Duration) error {
 	}
 }
 
+// respondAfter is RoundTrip for a request that is held up.
+func (c *cluster) respondAfter(r *http.Request, d time.Duration) (*http.Response, error) {
+	if err := delay(r, d); err != nil {
+		return nil, err
+	}
+	return c.RoundTrip(r)
+}
+
 // mentions reports whether a request has a text in its path or body.
 func mentions(r *http.Request, text string) bool {
 	var body []byte

@@ -112,10 +112,7 @@ func TestSlowResponsesWasteNoIntervalOfARateLimit(t *testing.T) {
 		w, all := withLeases(t, "names/a", 60, 15*time.Second)
 		w.must("sys/quotas/rate-limit/r", map[string]any{"path": "sys/leases/renew", "rate": 20})
 		renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
-			if err := delay(r, 600*time.Millisecond); err != nil {
-				return nil, err
-			}
-			return w.RoundTrip(r)
+			return w.respondAfter(r, 600*time.Millisecond)
 		}, all)
 		time.Sleep(15 * time.Second)
 		wantRunning(t, renewers)
@@ -136,4 +133,14 @@ func TestTheRecommendedRateLimitEndsNoLease(t *testing.T) {
 			wantRunning(t, renewers)
 		})
 	}
+}
+
+func TestTheRecommendedRateLimitWithoutAPathEndsNoLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, all := withLeases(t, "db/creds/app", 200, 15*time.Second)
+		w.must("sys/quotas/rate-limit/r", map[string]any{"rate": 10})
+		renewers := keepAll(t, w.RoundTrip, all)
+		time.Sleep(time.Minute)
+		wantRunning(t, renewers)
+	})
 }

@@ -119,10 +119,7 @@ func TestShortLeasesAndTokensOutliveASlowNetwork(t *testing.T) {
 					if r.URL.Host == "n3:8200" { // quick, but of no use
 						return unavailable(), nil
 					}
-					if err := delay(r, ttl/9); err != nil {
-						return nil, err
-					}
-					return w.RoundTrip(r)
+					return w.respondAfter(r, ttl/9)
 				}, all)
 				time.Sleep(2 * ttl)
 				wantRunning(t, renewers)
@@ -143,10 +140,7 @@ func TestASlowRenewalOutlivesABriefPauseOfItsNode(t *testing.T) {
 			case r.URL.Host == "n1:8200" && checks.Add(1) == 2:
 				d = time.Second
 			}
-			if err := delay(r, d); err != nil {
-				return nil, err
-			}
-			return w.RoundTrip(r)
+			return w.respondAfter(r, d)
 		}, all)
 		time.Sleep(15 * time.Second)
 		wantRunning(t, renewers)
@@ -289,12 +283,33 @@ func TestARenewalLeavesANodeThatFreezesAfterAGoodHealthCheck(t *testing.T) {
 			case renewal:
 				d = time.Second
 			}
-			if err := delay(r, d); err != nil {
-				return nil, err
-			}
-			return w.RoundTrip(r)
+			return w.respondAfter(r, d)
 		}, all)
 		time.Sleep(15 * time.Second)
 		wantRunning(t, renewers)
 	})
+}
+
+// See "When renewals are slow" in docs/use/go.md.
+func TestTheRecommendedTTLOutlastsAFreezeDuringARenewal(t *testing.T) {
+	for _, takes := range []time.Duration{time.Second, 2100 * time.Millisecond, 5 * time.Second, 9 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			ttl := 4 * (4*time.Second + 2*takes)
+			ttl = ttl.Truncate(time.Second) + time.Second
+			w, all := withLeases(t, "db/creds/app", 1, ttl)
+			frozen := sync.OnceValue(func() time.Time { return time.Now().Add(takes - time.Millisecond) })
+			renewers := keepAll(t, func(r *http.Request) (*http.Response, error) {
+				var d time.Duration
+				if mentions(r, "renew") {
+					d = takes
+				}
+				if r.URL.Host == "n1:8200" && time.Until(frozen()) < d {
+					d = time.Hour
+				}
+				return w.respondAfter(r, d)
+			}, all)
+			time.Sleep(ttl)
+			wantRunning(t, renewers)
+		})
+	}
 }
