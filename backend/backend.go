@@ -159,6 +159,8 @@ type Request struct {
 	Report     func(context.Context, Rotation)
 	Checked    func(ctx context.Context, connection string, err error)
 	Warn       func(path, text string)
+	// Objects yields the external name and the internal data of each lease that Live counts. It is set together with Siblings.
+	Objects iter.Seq2[string, []byte]
 	// NoSnapshots means that no snapshots are scheduled. It is set together with Snapshot.
 	NoSnapshots bool
 	// Clock is used through CurrentTime. May be nil in tests.

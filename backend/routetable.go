@@ -31,6 +31,7 @@ type Route struct {
 	// use that account.
 	ChangesAccount bool
 	// Once marks a login that uses something up outside, such as an authorization code. It is not continued after a failover.
+	// It also marks an issuance whose secret may be impossible to return again. A planned hand-over waits for both.
 	Once bool
 	// Connection marks a call that shows or sets how the engine reaches its target and logs in there. It is also served while the
 	// mount is being moved or disabled, or its namespace deleted, which cannot end without that. It stores with CompareAndSwap.

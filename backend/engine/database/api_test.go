@@ -82,7 +82,7 @@ func TestConnectionIsShownWithoutSecrets(t *testing.T) {
 		"disable_automated_rotation":         false,
 		"skip_static_role_import_rotation":   false,
 		"connection_details": map[string]any{
-			"connection_url": m.srv.URL(m.srv.Addr), "username": m.srv.User, "max_open_connections": 7,
+			"connection_url": m.srv.URL(m.srv.Addr), "username": usualAccount, "max_open_connections": 7,
 			"max_idle_connections": 7, "max_connection_lifetime": "5s",
 		},
 	}

@@ -136,5 +136,8 @@ func (c *connection) verifyError(err error, replacesRotated bool) error {
 	if replacesRotated && c.dialect().Classify(err).Login {
 		text += "; rotate-root has changed the account's password: leave the password out to keep that one"
 	}
+	if remedy := c.dialect().Classify(err).Remedy; remedy != "" {
+		text += "; " + remedy
+	}
 	return &lease.Error{Code: lease.Invalid, Message: "error creating database object: error verifying connection: " + text}
 }

@@ -3,6 +3,8 @@ package database
 import (
 	"context"
 	"errors"
+	"regexp"
+	"slices"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
@@ -25,7 +27,7 @@ func (b *Backend) checkConnection(ctx context.Context, req *backend.Request, nam
 		return nil, c.verifyError(err, false)
 	}
 	b.pools.drop(poolKey{req.Mount.ID, name})
-	problems := append(c.examine(ctx, b.dialer), c.unsafeRoles(req.Store, name)...)
+	problems := append(c.examine(ctx, b.dialer, req, name), c.unsafeRoles(req.Store, name)...)
 	return &backend.Response{Data: map[string]any{"ready": len(problems) == 0}, Warnings: problems}, nil
 }
 
@@ -38,14 +40,20 @@ func reportCheck(ctx context.Context, req *backend.Request, name string, d diale
 }
 
 // examine returns a warning for everything that the connection's account lacks, as new connections find it.
-func (c *connection) examine(ctx context.Context, dialer dial.Dialer) (problems []string) {
+func (c *connection) examine(ctx context.Context, dialer dial.Dialer, req *backend.Request, name string) (problems []string) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	d := c.dialect()
 	srv, err := d.Open(dialer, c.settings())
 	if err == nil {
+		defer srv.Close()
 		problems, err = srv.Check(ctx)
-		srv.Close()
+	}
+	if checker, ok := srv.(dialect.UserChecker); ok && err == nil {
+		var more []string
+		logins, accounts := usersOf(req, name)
+		more, err = checker.CheckUsers(ctx, logins, accounts)
+		problems = append(problems, more...)
 	}
 	if err != nil {
 		problems = append(problems, "the account's rights could not be checked: "+dialect.Cause(d, err))
@@ -54,4 +62,29 @@ func (c *connection) examine(ctx context.Context, dialer dial.Dialer) (problems 
 		problems[i] = backend.Scrub(text, nil) // they have names from the server, but none of its messages
 	}
 	return problems
+}
+
+var callsFunction = regexp.MustCompile(`(?i)\b(SELECT|CALL|PERFORM)\s+[\w."]+\s*\(`)
+
+// usersOf returns the logins of a connection's leases, and the accounts of its static roles. Roles with their own statements may change
+// passwords through a function, and are left out, as is whatever cannot be read.
+func usersOf(req *backend.Request, connection string) (logins, accounts []string) {
+	if req.Objects != nil {
+		for name, internal := range req.Objects {
+			switch k, err := decodeLeaseData(internal); {
+			case err != nil || k.Connection != connection:
+			case slices.ContainsFunc(k.Revocation, callsFunction.MatchString): // which may revoke what the account cannot
+				accounts = append(accounts, name)
+			default:
+				logins = append(logins, name)
+			}
+		}
+	}
+	_ = eachStaticRole(req.Store, func(_ string, r *staticRole) error {
+		if r.Connection == connection && len(r.Statements) == 0 {
+			accounts = append(accounts, r.Usernames...)
+		}
+		return nil
+	})
+	return logins, accounts
 }

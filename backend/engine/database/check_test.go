@@ -3,10 +3,12 @@
 package database_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -21,15 +23,23 @@ func (m *mount) problems() string {
 	return strings.Join(resp.Warnings, "\n")
 }
 
+func setDefaultRole(role, user string) string {
+	return "SET DEFAULT ROLE " + role + dbtest.ByFlavour(" FOR ", " TO ") + user
+}
+
 // A write warns of all that the account lacks. The statements in the warnings mend it: afterwards a login's whole life works.
 func TestTheCheckNamesTheStatementsThatMend(t *testing.T) {
+	attributes := []string{"ALTER ROLE checked CREATEROLE", "ALTER ROLE checked INHERIT", "ALTER ROLE checked CONNECTION LIMIT -1"}
+	if hasGrantOptions(t, server(t, "postgres")) { // there NOINHERIT does no harm
+		attributes = slices.Delete(attributes, 1, 2)
+	}
+	forDefiners := dbtest.ByFlavour([]string{"SHOW VIEW, TRIGGER, EVENT", "mysql.proc"}, []string{"TRIGGER, EVENT, SHOW_ROUTINE"})
 	for _, c := range []struct {
 		name, kind   string
 		setUp, after []string
 		want         []string
 	}{
-		{"attributes", "postgres", []string{"CREATE ROLE checked LOGIN NOINHERIT CONNECTION LIMIT 3 PASSWORD 'p'"}, nil,
-			[]string{"ALTER ROLE checked CREATEROLE", "ALTER ROLE checked INHERIT", "ALTER ROLE checked CONNECTION LIMIT -1"}},
+		{"attributes", "postgres", []string{"CREATE ROLE checked LOGIN NOINHERIT CONNECTION LIMIT 3 PASSWORD 'p'"}, nil, attributes},
 		{"an attribute of a group", "postgres",
 			[]string{"CREATE ROLE checkers CREATEROLE", "CREATE ROLE checked LOGIN PASSWORD 'p' IN ROLE checkers"},
 			[]string{"DROP ROLE checkers"}, []string{"ALTER ROLE checked CREATEROLE"}},
@@ -39,12 +49,11 @@ func TestTheCheckNamesTheStatementsThatMend(t *testing.T) {
 				"DROP OWNED BY checked"},
 			[]string{"pg_stat_activity TO checked", "pg_terminate_backend"}},
 		{"no privileges", "mariadb", []string{"CREATE USER checked IDENTIFIED BY 'p' WITH MAX_USER_CONNECTIONS 3"}, nil,
-			[]string{"CREATE USER ON *.* TO 'checked'@'%'", "SELECT ON mysql.user", "PROCESS", "CONNECTION ADMIN",
-				"SHOW VIEW, TRIGGER, EVENT",
-				"mysql.proc", "MAX_USER_CONNECTIONS"}},
+			slices.Concat([]string{"CREATE USER ON *.* TO 'checked'@'%'", "SELECT ON mysql.user", "PROCESS"},
+				[]string{dbtest.Respell("CONNECTION ADMIN")}, forDefiners, []string{"MAX_USER_CONNECTIONS"})},
 		{"privileges of a role", "mariadb", []string{"CREATE USER checked IDENTIFIED BY 'p'", "CREATE ROLE checkers",
-			"GRANT CREATE USER, SELECT, SUPER, TRIGGER, EVENT ON *.* TO checkers", "GRANT checkers TO checked",
-			"SET DEFAULT ROLE checkers FOR checked"},
+			"GRANT CREATE USER, SELECT, CONNECTION ADMIN, TRIGGER, EVENT ON *.* TO checkers", "GRANT checkers TO checked",
+			setDefaultRole("checkers", "checked")},
 			[]string{"DROP ROLE checkers"}, []string{"PROCESS"}},
 	} {
 		t.Run(c.kind+" "+c.name, func(t *testing.T) {
@@ -53,6 +62,8 @@ func TestTheCheckNamesTheStatementsThatMend(t *testing.T) {
 			defer m.srv.Exec(t, append(c.after, "DROP USER checked")...)
 			if c.kind == "mariadb" {
 				m.srv.Exec(t, "GRANT SELECT ON test.* TO checked WITH GRANT OPTION")
+			} else {
+				m.srv.Exec(t, "GRANT pg_monitor TO checked WITH ADMIN OPTION")
 			}
 			resp, err := m.do(backend.Write, "config/main",
 				map[string]any{"plugin_name": plugins[c.kind], "connection_url": m.srv.URL(m.srv.Addr),

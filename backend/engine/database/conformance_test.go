@@ -24,7 +24,7 @@ var faultSteps = map[string]steps{
 	},
 	"mariadb": {
 		last: []string{"GRANT ", "DROP USER", "MAX_USER_CONNECTIONS"},
-		half: []string{"GRANT ", "PROCESSLIST WHERE", "MAX_USER_CONNECTIONS"},
+		half: []string{"GRANT ", "SHOW ENGINE", "MAX_USER_CONNECTIONS"},
 	},
 }
 
@@ -70,7 +70,7 @@ func TestConformance(t *testing.T) {
 						t.Fatal(err)
 					}
 				},
-				Secrets: []string{srv.Password, proxy.Addr + "/"},
+				Secrets: []string{usualPassword, proxy.Addr + "/"},
 			}
 			if kind == "postgres" {
 				h.Until = func(name string) time.Time { return until(t, srv, name) }

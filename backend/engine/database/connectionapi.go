@@ -119,7 +119,7 @@ func (b *Backend) writeConnection(ctx context.Context, req *backend.Request, nam
 	b.pools.drop(poolKey{req.Mount.ID, name})
 	if in.Bool("verify_connection", true) {
 		reportCheck(ctx, req, name, written.dialect(), nil)
-		advice = append(advice, written.examine(ctx, b.dialer)...)
+		advice = append(advice, written.examine(ctx, b.dialer, req, name)...)
 	}
 	advice = append(advice, written.unsafeRoles(req.Store, name)...)
 	warnings = append(warnings, written.foreignOptions(in)...)

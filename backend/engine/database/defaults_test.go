@@ -19,10 +19,11 @@ func TestDefaultsOfTheServerDoNotMatter(t *testing.T) {
 		account := m.manager("by_default", "p")
 		if kind == "postgres" {
 			m.srv.Exec(t, "ALTER ROLE by_default NOSUPERUSER CREATEROLE", "ALTER ROLE by_default SET default_transaction_read_only = on",
-				"ALTER ROLE by_default SET default_transaction_isolation = 'repeatable read'")
+				"ALTER ROLE by_default SET default_transaction_isolation = 'repeatable read'",
+				"GRANT pg_monitor TO by_default WITH ADMIN OPTION")
 		} else {
-			m.srv.Exec(t, "SET GLOBAL tx_read_only = 1")
-			defer m.srv.Exec(t, "SET GLOBAL tx_read_only = 0")
+			m.srv.Exec(t, "SET GLOBAL TRANSACTION READ ONLY")
+			defer m.srv.Exec(t, "SET GLOBAL TRANSACTION READ WRITE")
 		}
 		m.connect(m.srv.Addr, account)
 		m.write("rotate-root/main", nil)

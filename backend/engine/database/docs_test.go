@@ -79,7 +79,8 @@ func TestT19_TheAccountOfTheComposeFileIsEnough(t *testing.T) {
 	must(t, err)
 	run := osexec.Command(psql, "-v", "ON_ERROR_STOP=1", "--username", srv.User, "--no-password", "--no-psqlrc", "--dbname", srv.Database,
 		"--host", host, "--port", port, "-f", script)
-	run.Env = append(os.Environ(), "ACCOUNT_PASSWORD_FILE="+passwordFile, "PGPASSWORD="+srv.Password)
+	run.Env = append(os.Environ(), "ACCOUNT_PASSWORD_FILE="+passwordFile, "PGPASSWORD="+srv.Password,
+		"PGOPTIONS=-c default_transaction_read_only=off")
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
 	}

@@ -18,6 +18,10 @@ func TestDropHandsOverWhatTheLoginOwns(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.srv.Exec(t, "CREATE SCHEMA IF NOT EXISTS owned", "CREATE TABLE IF NOT EXISTS owned.given (id int)", "CREATE ROLE owners")
 	m.connect(m.srv.Addr, nil)
+	m.srv.Exec(t, "GRANT owners TO "+usualAccount+" WITH ADMIN OPTION", "GRANT CREATE ON SCHEMA owned TO owners")
+	for _, object := range []string{"SCHEMA owned", "owned.given", "DATABASE postgres"} {
+		m.srv.Exec(t, "GRANT ALL ON "+object+" TO "+usualAccount+" WITH GRANT OPTION")
+	}
 	m.role("app", map[string]any{"creation_statements": []any{
 		`CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' IN ROLE owners; GRANT ALL ON SCHEMA owned TO "{{name}}"`,
 		`GRANT SELECT ON owned.given TO "{{name}}"; GRANT CONNECT, CREATE ON DATABASE postgres TO "{{name}}"`,

@@ -61,14 +61,8 @@ func (c *connection) failure(doing string, err error, made ...string) *lease.Err
 		e.Message = fmt.Sprintf("%s: %s", doing, backend.Scrub(unfit.Error(), c.secrets()))
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		e.Message = fmt.Sprintf("%s: the database did not respond in time", doing)
-	case v.Reason != "":
-		e.Message = fmt.Sprintf("%s: %s", doing, v.Reason)
-	case v.Login:
-		e.Message = fmt.Sprintf("%s: the database refuses the connection's account (%s)", doing, v.Code)
-	case v.Code != "":
-		e.Message = fmt.Sprintf("%s: the database returned an error (%s)", doing, v.Code)
 	default:
-		e.Message = fmt.Sprintf("%s: no connection to the database", doing)
+		e.Message = fmt.Sprintf("%s: %s", doing, dialect.Cause(c.dialect(), err))
 	}
 	return e
 }
@@ -80,8 +74,11 @@ func refusesConnection(class dialect.ErrorClass, err error) bool {
 
 // destroyError returns the error of a destruction: permanent if an operator must fix it, otherwise one that is retried soon.
 func (c *connection) destroyError(err error) error {
-	const doing = "end the login"
-	switch class := c.dialect().Classify(err); {
+	doing, class := "end the login", c.dialect().Classify(err)
+	if class.Remedy != "" && !errors.As(err, new(*dialect.OperatorError)) { // first, because a lease keeps only the beginning
+		doing += ": " + class.Remedy
+	}
+	switch {
 	case errors.As(err, new(*dialect.WaitError)):
 		return backend.Waiting(c.scrub(doing, err))
 	case class.Locked:

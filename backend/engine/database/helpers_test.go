@@ -127,17 +127,25 @@ func (m *mount) write(path string, params map[string]any) {
 	}
 }
 
-// connect writes config/main for an address, with the server's root account unless fields has another.
+// connect writes config/main for an address, with the manual's account unless fields has another.
 func (m *mount) connect(addr string, fields map[string]any) {
 	m.t.Helper()
+	if fields["username"] == nil {
+		createUsualAccount(m.t, m.kind, m.srv)
+	}
 	params := map[string]any{
-		"plugin_name": plugins[m.kind], "connection_url": m.srv.URL(addr), "username": m.srv.User,
-		"password": m.srv.Password, "allowed_roles": "*",
+		"plugin_name": plugins[m.kind], "connection_url": m.srv.URL(addr), "username": usualAccount,
+		"password": usualPassword, "allowed_roles": "*",
 	}
 	for name, value := range fields {
 		params[name] = value
 	}
 	m.write("config/main", params)
+}
+
+// superuser returns the fields of connect for a test whose statements need more than the manual's account has.
+func (m *mount) superuser() map[string]any {
+	return map[string]any{"username": m.srv.User, "password": m.srv.Password}
 }
 
 // role writes a role, with the usual creation statements unless fields has others.

@@ -92,7 +92,7 @@ func TestAServerThatAdmitsNoConnectionIsDown(t *testing.T) {
 			m.srv.Exec(t, "CREATE USER "+own+" IDENTIFIED BY 'own-secret'", "GRANT ALL ON *.* TO "+own)
 			m.connect(m.srv.Addr, map[string]any{"username": own, "password": "own-secret"})
 			m.role("app", map[string]any{"creation_statements": `CREATE USER '{{name}}' IDENTIFIED BY '{{password}}'`})
-			m.srv.Exec(t, "ALTER USER "+own+" ACCOUNT LOCK", "KILL USER "+own)
+			m.srv.Exec(t, "ALTER USER "+own+" ACCOUNT LOCK")
 		} else {
 			m.srv.Exec(t, "CREATE DATABASE "+own)
 			url := "postgresql://{{username}}:{{password}}@" + m.srv.Addr + "/" + own + "?sslmode=disable"

@@ -181,7 +181,7 @@ func TestS12_DestructionWaitsForAnAbandonedCreation(t *testing.T) {
 		l, err := m.prepare("app")
 		must(t, err)
 		second := faultSteps[kind].half
-		proxy.Plant(dbtest.Fault{At: second, Hang: true})
+		proxy.Plant(dbtest.Fault{At: append([]string{"KILL "}, second...), Hang: true}) // as if its node had been lost
 		wantError(t, abandon(t, proxy, l.create), lease.Upstream, "did not respond in time")
 		if proxy.Hits() == 0 {
 			t.Fatal("the creation did not come to the step that hangs")
@@ -239,8 +239,8 @@ func TestManyAtOnce(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if got := proxy.Peak(); got != 3 {
-			t.Errorf("%d connections at once, want the 3 that are allowed", got)
+		if got := proxy.Peak(); got != 2 {
+			t.Errorf("%d connections at once, want all that are allowed but one", got)
 		}
 		for i, l := range logins {
 			l.wantLiving(true)
@@ -251,6 +251,9 @@ func TestManyAtOnce(t *testing.T) {
 			})
 		}
 		wg.Wait()
+		if got := proxy.Peak(); got != 3 {
+			t.Errorf("%d connections at once, want the 3 that are allowed", got)
+		}
 		for _, l := range logins {
 			l.wantLiving(false)
 		}

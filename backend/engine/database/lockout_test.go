@@ -92,11 +92,11 @@ func TestRotationChangesTheAccountThatLoggedIn(t *testing.T) {
 
 func TestRotationLeavesAccountsOfOtherHostsAlone(t *testing.T) {
 	m := newMount(t, "mariadb")
-	m.srv.Exec(t, `CREATE OR REPLACE USER twin@'10.%' IDENTIFIED BY 'first-password'`, `CREATE OR REPLACE ROLE twins`)
+	m.srv.Exec(t, `CREATE USER IF NOT EXISTS twin@'10.%' IDENTIFIED BY 'first-password'`, `CREATE ROLE IF NOT EXISTS twins`)
 	m.connect(m.srv.Addr, m.manager("twin", "first-password"))
-	m.srv.Exec(t, `GRANT twins TO twin`, `SET DEFAULT ROLE twins FOR twin`)
+	m.srv.Exec(t, `GRANT twins TO twin`, setDefaultRole("twins", "twin"))
 	m.write("rotate-root/main", nil)
-	got := m.srv.Column(t, `SELECT Host FROM mysql.user WHERE User = 'twin' AND authentication_string = PASSWORD('first-password')`)
+	got := hostsWith(t, m.srv, "twin", "first-password")
 	if !slices.Equal(got, []string{"10.%"}) {
 		t.Errorf("the old password is that of the hosts %q, want 10.%% alone", got)
 	}

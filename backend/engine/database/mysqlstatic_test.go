@@ -22,11 +22,33 @@ func setAt(hosts ...string) string {
 	return "ALTER USER " + strings.Join(hosts, ", ")
 }
 
+// setUpTo is setAt with a last host that does not exist. MySQL would undo a single statement as a whole.
+func setUpTo(host string) string {
+	return dbtest.ByFlavour(setAt(host, "gone"), setAt(host)+"; "+setAt("gone"))
+}
+
+// hostsWith returns the hosts at which a user has a password. MySQL's hashes have a salt, so each is tried with another user.
+func hostsWith(t *testing.T, srv *dbtest.Server, user, password string) []string {
+	if !dbtest.IsMySQL() {
+		return srv.Column(t, "SELECT Host FROM mysql.user WHERE User = ? AND authentication_string = PASSWORD(?) ORDER BY Host",
+			user, password)
+	}
+	return slices.DeleteFunc(srv.Column(t, "SELECT Host FROM mysql.user WHERE User = ? ORDER BY Host", user), func(host string) bool {
+		hash := srv.Column(t, "SELECT HEX(authentication_string) FROM mysql.user WHERE User = ? AND Host = ?", user, host)[0]
+		srv.Exec(t, "CREATE USER copied IDENTIFIED WITH caching_sha2_password AS 0x"+hash, "GRANT SELECT ON test.* TO copied")
+		defer srv.Exec(t, "DROP USER copied")
+		session, err := srv.Login(t.Context(), "copied", password)
+		if err == nil {
+			session.Close()
+		}
+		return err != nil
+	})
+}
+
 // wantHosts checks at which hosts a user has a password.
 func (s *statics) wantHosts(c shown, want ...string) {
 	s.t.Helper()
-	got := s.srv.Column(s.t, "SELECT Host FROM mysql.user WHERE User = ? AND authentication_string = PASSWORD(?) ORDER BY Host",
-		c.username, c.password)
+	got := hostsWith(s.t, s.srv, c.username, c.password)
 	if !slices.Equal(got, want) {
 		s.t.Errorf("the hosts with the password: got %q, want %q", got, want)
 	}
@@ -39,13 +61,13 @@ func (s *statics) addHost(username, host string) {
 func TestAStatementThatFailsForOneHostLosesNoPassword(t *testing.T) {
 	s := newStatics(t, "mariadb")
 	s.create(nil)
-	s.write("static-roles/app", fields{"rotation_statements": setAt("%", "gone")})
+	s.write("static-roles/app", fields{"rotation_statements": setUpTo("%")})
 	wantPart(t, s.write("rotate-role/app", nil), "error 1396")
 	s.after(0)
 }
 
 func TestHalfAppliedStatementsLoseNoPasswordOfAUserThatCannotLogInFromHere(t *testing.T) {
-	for _, statements := range []string{setAt("localhost") + "; SELECT nothing()", setAt("localhost", "gone")} {
+	for _, statements := range []string{setAt("localhost") + "; SELECT nothing()", setUpTo("localhost")} {
 		s := newStatics(t, "mariadb")
 		s.srv.Exec(t, "RENAME USER "+s.a+" TO "+s.a+"@localhost")
 		wantPart(t, s.write("static-roles/app", s.role(fields{"rotation_statements": statements})), "could not be verified")
@@ -94,7 +116,7 @@ func TestHalfAppliedStatementsEndTheSessionsOfTheFormerAccount(t *testing.T) {
 				s.addHost(s.a, "localhost")
 			}
 			role, former := s.pair(), shown{username: s.a, password: firstPassword}
-			role["rotation_statements"] = setAt("%", "gone")
+			role["rotation_statements"] = setUpTo("%")
 			session := s.open(former)
 			s.create(role)
 			s.Clock.Advance(10 * time.Minute)
@@ -185,7 +207,9 @@ func TestAnAccountThatMayNotDiscardASecondPasswordRotatesWithAWarning(t *testing
 	procedure := s.srv.Database + ".set_" + s.a
 	s.srv.Exec(t, "CREATE USER "+own+" IDENTIFIED BY 'own-secret'", "GRANT PROCESS, CONNECTION ADMIN ON *.* TO "+own,
 		"GRANT SELECT ON mysql.user TO "+own, "GRANT EXECUTE ON "+s.srv.Database+".* TO "+own,
-		"CREATE PROCEDURE "+procedure+"(u text, p text) EXECUTE IMMEDIATE CONCAT('ALTER USER ', u, ' IDENTIFIED BY ', QUOTE(p))")
+		"CREATE PROCEDURE "+procedure+"(u text, p text) BEGIN SET @q = CONCAT('ALTER USER ', u, ' IDENTIFIED BY ', QUOTE(p)); "+
+			"PREPARE s FROM @q; EXECUTE s; END")
+	s.alterUser(s.b, "IDENTIFIED BY 'primary' RETAIN CURRENT PASSWORD")
 	defer s.srv.Exec(t, "DROP PROCEDURE "+procedure)
 	s.write("config/main", fields{"username": own, "password": "own-secret"})
 	role := s.pair()
@@ -257,7 +281,7 @@ func TestRotateRootNamesAHostThatKeepsItsPassword(t *testing.T) {
 
 func TestRotateRootTakesBackAStatementThatFailsForOneHost(t *testing.T) {
 	s := newStatics(t, "mariadb")
-	s.connectAs(s.a, fields{"root_rotation_statements": setAt("%", "gone")})
+	s.connectAs(s.a, fields{"root_rotation_statements": setUpTo("%")})
 	wantError(t, s.try("rotate-root/main", nil), lease.Upstream, "error 1396")
 	s.wantWorks(shown{username: s.a, password: firstPassword}, true)
 }
@@ -266,6 +290,9 @@ func TestRotateRootTakesBackAStatementThatFailsForOneHost(t *testing.T) {
 // MySQL refuses to make it the primary one again.
 func restoredWithHistory(t *testing.T) (*statics, shown) {
 	s := newStatics(t, "mysql8")
+	if dbtest.IsMySQL() {
+		s.alterUser(s.a, "PASSWORD HISTORY 10")
+	}
 	s.write("config/main", fields{"connection_url": s.srv.URL(dbtest.StartMySQL8WithHistory(t, s.srv.Addr))})
 	s.create(fields{"overlap": "10m"})
 	s.after(10 * time.Minute)
@@ -316,7 +343,7 @@ func TestStatementsThatAddAHostAndThenFailDoNotLoseThePassword(t *testing.T) {
 // mysql.user shows no hash for this account, as for "ed25519 USING … OR unix_socket".
 func TestAHostWithSeveralAuthenticationMethodsIsNamed(t *testing.T) {
 	s := newStatics(t, "mariadb")
-	s.srv.Exec(t, "CREATE USER "+s.a+"@localhost IDENTIFIED VIA unix_socket USING 'secret' OR unix_socket")
+	s.srv.Exec(t, "CREATE USER "+s.a+"@localhost"+dbtest.ByFlavour(" IDENTIFIED VIA unix_socket USING 'secret' OR unix_socket", ""))
 	wantPart(t, s.write("static-roles/app", s.role(nil)), "'"+s.a+"'@'localhost'")
 }
 

@@ -43,7 +43,7 @@ func newOwnersMount(t *testing.T) *mount {
 	const groups = "own_writer, own_other, own_payroll, own_admin, own_bypass, own_reads_all"
 	m.srv.Exec(t, "CREATE ROLE own_writer", "CREATE ROLE own_other", "CREATE ROLE own_payroll", "CREATE ROLE own_admin CREATEROLE",
 		"CREATE ROLE own_bypass BYPASSRLS", "CREATE ROLE own_reads_all IN ROLE pg_read_all_data", "CREATE ROLE own_stranger",
-		"CREATE ROLE own_keeper LOGIN CREATEROLE PASSWORD 'of-the-keeper'", "GRANT "+groups+" TO own_keeper WITH ADMIN OPTION",
+		"CREATE ROLE own_keeper LOGIN CREATEROLE PASSWORD 'of-the-keeper'", "GRANT pg_monitor, "+groups+" TO own_keeper WITH ADMIN OPTION",
 		"CREATE SCHEMA own", "GRANT ALL ON SCHEMA own TO own_keeper WITH GRANT OPTION", "GRANT ALL ON SCHEMA own TO "+groups,
 		"CREATE TABLE own.salaries AS SELECT 4200 AS amount", "GRANT SELECT ON own.salaries TO own_payroll")
 	t.Cleanup(func() {
@@ -155,9 +155,9 @@ func TestARoleCannotNameTheAccountAsOwner(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.connect(m.srv.Addr, nil)
 	m.role("app", nil)
-	_, err := m.do(backend.Write, "roles/app", map[string]any{"reassign_owned_to": "root"})
+	_, err := m.do(backend.Write, "roles/app", map[string]any{"reassign_owned_to": usualAccount})
 	wantError(t, err, lease.Invalid, "this is the connection's account")
-	for to, warned := range map[string]bool{"CURRENT_USER": true, `"root"`: true, "rooted": false} {
+	for to, warned := range map[string]bool{"CURRENT_USER": true, `"usual"`: true, "usually": false} {
 		resp, err := m.do(backend.Write, "roles/app", map[string]any{"revocation_statements": `REASSIGN OWNED BY "{{name}}" TO ` + to})
 		if err != nil || (resp != nil && len(resp.Advice) == 1) != warned {
 			t.Errorf("to %s: got %+v, %v, want advice: %v", to, resp, err, warned)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -91,7 +92,8 @@ func TestPasswordsOfAPolicyLogIn(t *testing.T) {
 	statements := map[string][]string{
 		"postgres": {creation["postgres"], `CREATE USER {{name}} PASSWORD {{password}}`, `CREATE USER "{{name}}" PASSWORD E'{{password}}'`},
 		"mariadb": {creation["mariadb"], `CREATE USER {{name}} IDENTIFIED BY "{{password}}"; GRANT SELECT ON test.* TO {{name}}`,
-			`CREATE USER {{name}}; SET PASSWORD FOR {{name}} = PASSWORD({{password}}); GRANT SELECT ON test.* TO {{name}}`},
+			`CREATE USER {{name}}; SET PASSWORD FOR {{name}} = ` + dbtest.ByFlavour("PASSWORD({{password}})", "{{password}}") +
+				`; GRANT SELECT ON test.* TO {{name}}`},
 	}
 	eachServerVariant(t, func(m *mount, fields map[string]any, passwords []string) {
 		m.connect(m.srv.Addr, fields)

@@ -38,7 +38,8 @@ type pool struct {
 	version backend.Version
 	users   int
 	retired bool
-	idle    *time.Timer // runs while users is 0
+	idle    *time.Timer   // runs while users is 0
+	changes chan struct{} // see change
 
 	// leased has the users of the mount's active leases by name, so that a round of comparison decrypts only new ones. Rounds take turns.
 	leased map[string]*leasedUser
@@ -75,7 +76,7 @@ func (ps *pools) get(store backend.Store, key poolKey) (*pool, error) {
 		if err != nil {
 			return nil, err
 		}
-		p = &pool{Server: srv, dialect: d, conn: c, version: version}
+		p = &pool{Server: srv, dialect: d, conn: c, version: version, changes: make(chan struct{}, max(c.maxOpen()-1, 1))}
 		p.nodes, _ = srv.(dialect.Nodes)
 		ps.open[key] = p
 	}

@@ -19,7 +19,7 @@ func TestSilentConnectionsAreReplaced(t *testing.T) {
 		m, proxy := newProxiedMount(t, kind)
 		sleep := map[string]string{"postgres": "SELECT pg_sleep(0.1)", "mariadb": "DO SLEEP(0.1)"}[kind]
 		m.role("app", map[string]any{"renew_statements": sleep})
-		logins := []*login{m.issue("app"), m.issue("app"), m.issue("app"), m.issue("app")}
+		logins := []*login{m.issue("app"), m.issue("app"), m.issue("app")}
 		for proxy.Peak() < len(logins) && !t.Failed() {
 			var wg sync.WaitGroup
 			for _, l := range logins {

@@ -44,7 +44,7 @@ func TestSessionsInStoredProgramsAreEnded(t *testing.T) {
 // pg_stat_activity keeps the user who logged in, whatever rights the session takes.
 func TestPostgresSessionsUnderAnotherRoleAreEnded(t *testing.T) {
 	m := newMount(t, "postgres")
-	m.connect(m.srv.Addr, nil)
+	m.connect(m.srv.Addr, m.superuser())
 	m.role("app", map[string]any{"creation_statements": `CREATE ROLE "{{name}}" LOGIN SUPERUSER PASSWORD '{{password}}'`})
 	m.srv.Exec(t, "CREATE ROLE disguise",
 		"CREATE FUNCTION disguised() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'SELECT pg_sleep(600)'",

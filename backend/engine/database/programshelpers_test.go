@@ -38,6 +38,9 @@ func newPrograms(t *testing.T, srv *dbtest.Server) *programs {
 		"CREATE DEFINER = dba PROCEDURE test.invoker() SQL SECURITY INVOKER DO "+atGate,
 		"CREATE DEFINER = dba FUNCTION test.f() RETURNS int NO SQL RETURN "+atGate,
 		"CREATE DEFINER = dba TRIGGER test.t BEFORE INSERT ON test.items FOR EACH ROW SET NEW.n = "+atGate)
+	if dbtest.IsMySQL() { // it runs no program whose definer is not exactly an account
+		srv.Exec(t, "CREATE USER dba@'elsewhere.test'", "GRANT ALL ON test.* TO dba@'elsewhere.test'")
+	}
 	return onPrograms(t, srv)
 }
 
@@ -51,7 +54,7 @@ func onPrograms(t *testing.T, srv *dbtest.Server) *programs {
 
 // hiddenCalls are statements during which the process list shows a definer.
 var hiddenCalls = []string{"CALL plain()", "CALL of_role()", "CALL of_host()", "CALL of_no_account()", "CALL nested()", "SELECT f()",
-	"INSERT INTO items VALUES (1)", "EXECUTE IMMEDIATE 'CALL plain()'"}
+	"INSERT INTO items VALUES (1)", dbtest.ByFlavour("EXECUTE IMMEDIATE 'CALL plain()'", "DO f()")}
 
 // call is a session that waits at the gate.
 type call struct {

@@ -105,3 +105,15 @@ func TestTheOverlapOfAPausedRoleEndsAtANodeThatRefusesTheCurrentPassword(t *test
 	must(t, s.work())
 	s.wantWorks(old, false)
 }
+
+func TestThePasswordsOfSeveralRolesAreRepairedInOneRound(t *testing.T) {
+	s := newStatics(t, "redis")
+	s.write("static-roles/another", s.role(fields{"username": s.b}))
+	current := s.create(nil)
+	must(t, s.checkNodes())
+	s.setByHand(s.a, firstPassword)
+	s.setByHand(s.b, firstPassword)
+	must(t, s.checkNodes())
+	s.wantWorks(current, true)
+	s.wantWorks(shown{username: s.b, password: firstPassword}, false)
+}

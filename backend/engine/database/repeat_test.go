@@ -106,7 +106,7 @@ func TestRollbackLeavesALoginOfBefore(t *testing.T) {
 		if got := m.srv.Column(t, "SELECT name FROM rolled_back"); len(got) != 0 {
 			t.Errorf("the rollback statements ran for %q, which was there before", got)
 		}
-		m.connect(m.srv.Addr, nil)
+		m.connect(m.srv.Addr, m.superuser())
 		must(t, l.destroy(t.Context()))
 	})
 }

@@ -3,12 +3,16 @@
 package database_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/mysql"
 	"github.com/leasehold/leasehold/backend/engine/database/statement"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -36,10 +40,11 @@ func newReplicated(t *testing.T, kind string) *replicated {
 		primary, replica := dbtest.StartMariaDBPair(t)
 		primary.Exec(t, documented(t, statement.MySQL)...)
 		primary.Exec(t, "GRANT SELECT ON test.* TO leasehold WITH GRANT OPTION")
-		return &replicated{mountBefore(t, kind, primary), replica, "STOP SLAVE SQL_THREAD", "START SLAVE SQL_THREAD"}
+		return &replicated{mountBefore(t, kind, primary), replica, "STOP REPLICA SQL_THREAD", "START REPLICA SQL_THREAD"}
 	}
 	primary := dbtest.StartPostgres(t)
 	primary.Exec(t, documented(t, statement.PostgreSQL)...)
+	primary.Exec(t, "GRANT pg_monitor TO leasehold WITH ADMIN OPTION")
 	return &replicated{mountBefore(t, kind, primary), dbtest.StartPostgresStandby(t, primary),
 		"SELECT pg_wal_replay_pause()", "SELECT pg_wal_replay_resume()"}
 }
@@ -75,12 +80,15 @@ func TestSessionsEndAtReplicas(t *testing.T) {
 		must(t, l.destroyPatiently(t))
 		wantEnded(t, s, true)
 
+		r.waitsForAReplicaThatHasNotSeenTheLogin(t)
 		if kind == "postgres" {
 			r.endsSessionsAtTheHostsOfTheURL(t)
 			r.connectWith(map[string]any{"replicas": r.replica.Addr, "connection_url": r.srv.URL(r.srv.Addr), "force": true})
 			r.endsSessionsInSpiteOfALag(t)
 		} else {
 			r.endsSessionsOfADefiner(t)
+			r.endsSessionsOfAFormerAccount(t)
+			r.doesNotWaitForAReplicaThatLacksTheLogin(t)
 		}
 		if got := r.problems(); got != "" {
 			t.Errorf("the check says %q, want nothing", got)
@@ -99,10 +107,57 @@ func TestSessionsEndAtReplicas(t *testing.T) {
 	})
 }
 
+// A lease can be shorter than the lag.
+func (r *replicated) waitsForAReplicaThatHasNotSeenTheLogin(t *testing.T) {
+	r.replica.Exec(t, r.pause)
+	l := r.issue("app")
+	l.wantWaiting("replica " + r.replica.Addr)
+	l.wantRefused()
+	r.replica.Exec(t, r.resume)
+	must(t, l.destroyPatiently(t))
+	l.wantLiving(false)
+}
+
+func (r *replicated) doesNotWaitForAReplicaThatLacksTheLogin(t *testing.T) {
+	if dbtest.IsMySQL() && dbtest.Unfriendly() { // without GTIDs, it looks like one that lags
+		return
+	}
+	r.replica.Exec(t, r.pause, dbtest.ByFlavour("SET GLOBAL replicate_wild_ignore_table = 'mysql.%'",
+		"CHANGE REPLICATION FILTER REPLICATE_WILD_IGNORE_TABLE = ('mysql.%')"), r.resume)
+	l := r.issue("app")
+	must(t, l.destroyPatiently(t))
+	l.wantLiving(false)
+}
+
+// Until the replica has the new password of a static role's account, the old one opens sessions there.
+func (r *replicated) endsSessionsOfAFormerAccount(t *testing.T) {
+	server, err := mysql.Dialect{}.Open(dialtest.New(t), &dialect.Connection{
+		URL: r.srv.URL(r.srv.Addr), Username: "leasehold", Passwords: []string{"change-me-by-rotate-root"}, MaxOpen: 1,
+		Replicas: []string{r.replica.Addr},
+	})
+	must(t, err)
+	defer server.Close()
+	l := r.issue("app")
+	l.sessionAt(t, r.replica)
+	r.replica.Exec(t, r.pause)
+	r.srv.Exec(t, "ALTER USER '"+l.name+"' IDENTIFIED BY 'another'")
+	if err := server.EndSessions(t.Context(), l.name); !errors.As(err, new(*dialect.WaitError)) {
+		t.Errorf("got %v, want it to wait for the replica", err)
+	}
+	s := l.sessionAt(t, r.replica)
+	r.replica.Exec(t, r.resume)
+	eventually(t, "the end of the sessions", func() bool { return server.EndSessions(t.Context(), l.name) == nil })
+	wantEnded(t, s, true)
+}
+
 // One of the hosts is stopped, as after a failover.
 func (r *replicated) endsSessionsAtTheHostsOfTheURL(t *testing.T) {
 	hosts := r.replica.Addr + "," + r.srv.Addr + ",127.0.0.1:1"
-	r.connectWith(map[string]any{"replicas": "", "connection_url": r.srv.URL(hosts) + "&target_session_attrs=read-write"})
+	attributes := "read-write"
+	if dbtest.Unfriendly() { // transactions are read-only by default
+		attributes = "primary"
+	}
+	r.connectWith(map[string]any{"replicas": "", "connection_url": r.srv.URL(hosts) + "&target_session_attrs=" + attributes})
 	for range 2 { // the second time, it is known which host is the primary
 		l := r.issue("app")
 		s := l.sessionAt(t, r.replica)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/backend"
+	"github.com/leasehold/leasehold/internal/lease"
 )
 
 // made has statements from public tutorials that create logins of PostgreSQL, and what their holders do.
@@ -52,7 +53,7 @@ var revoked = []struct {
 // gone only after its credential).
 func TestRevocationsOfTutorials(t *testing.T) {
 	m := newMount(t, "postgres")
-	m.connect(m.srv.Addr, nil)
+	m.connect(m.srv.Addr, m.superuser()) // as the tutorials do
 	m.srv.Exec(t, "CREATE ROLE tutorial_group", "CREATE ROLE tutorial_guest", "GRANT CREATE ON SCHEMA public TO tutorial_group",
 		"CREATE TABLE tutorial (id serial)")
 	for _, creation := range made {
@@ -92,7 +93,7 @@ func TestRevocationsOfTutorials(t *testing.T) {
 func TestRevocationThatForgetsWhatTheLoginHolds(t *testing.T) {
 	m := newMount(t, "postgres")
 	m.srv.Exec(t, "CREATE SCHEMA forgotten", "CREATE TABLE forgotten.given (id int)", "CREATE ROLE forgotten_guest")
-	m.connect(m.srv.Addr, nil)
+	m.connect(m.srv.Addr, m.superuser()) // as the tutorials do
 	for what, holder := range map[string]string{
 		"owns table forgotten.mine":                          "CREATE TABLE forgotten.mine (id int)",
 		"has granted others rights to table forgotten.given": "GRANT SELECT ON forgotten.given TO forgotten_guest",
@@ -133,7 +134,13 @@ func TestRevocationOfAMemberOfTheAccount(t *testing.T) {
 		m.role("app", map[string]any{"revocation_statements": end,
 			"creation_statements": `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}' IN ROLE "the Owner";
 			ALTER ROLE "{{name}}" SET ROLE "the Owner"`})
-		l := m.issue("app")
+		l, err := m.prepare("app")
+		must(t, err)
+		if hasGrantOptions(t, m.srv) { // the account is a member of each login from its creation, so there is no such login
+			wantError(t, l.create(t.Context()), lease.Upstream, "42501")
+			continue
+		}
+		must(t, l.create(t.Context()))
 		s := l.session()
 		must(t, l.destroy(t.Context()))
 		l.wantLiving(false)

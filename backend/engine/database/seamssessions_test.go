@@ -43,7 +43,7 @@ func TestANewClusterEndsNoLeftoverSessionOfTheOldOne(t *testing.T) {
 // The login is gone when the watch for its sessions begins. The end of the call's context stands for a lost leadership, and for a
 // timeout during a pause of the process.
 func TestADropThatIsAbandonedLeavesItsWarningToTheNextLeader(t *testing.T) {
-	p := newPrograms(t, dbtest.StartMariaDB(t))
+	p := newPrograms(t, dbtest.StartMariaDBWith(t, "--performance-schema=OFF"))
 	p.write("roles/app", fields{"max_holders": "1"})
 	l := p.issue("app")
 	hidden := p.call(t, l.name, l.password, "CALL plain()")

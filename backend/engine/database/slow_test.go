@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
 )
 
 // heldConn delays its second message until it is released.
@@ -34,11 +36,14 @@ func (c *heldConn) Write(data []byte) (int, error) {
 // to respond must not have a session after the drop either (S15, a lease is gone only after its credential).
 func TestNoSlowLoginSlipsPastTheDrop(t *testing.T) {
 	m := newMount(t, "mariadb")
-	m.srv.Exec(t, "SET GLOBAL secure_auth = 0")
-	defer m.srv.Exec(t, "SET GLOBAL secure_auth = 1")
-	m.connect(m.srv.Addr, nil)
-	m.role("app", map[string]any{"creation_statements": []any{"CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'",
-		"SET PASSWORD FOR '{{name}}'@'%' = OLD_PASSWORD('{{password}}')"}}) // an old password is requested in two steps
+	m.connect(m.srv.Addr, m.superuser())
+	statements := []any{"CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'"}
+	if !dbtest.IsMySQL() { // an old password is requested in two steps, as each first one is by MySQL
+		m.srv.Exec(t, "SET GLOBAL secure_auth = 0")
+		defer m.srv.Exec(t, "SET GLOBAL secure_auth = 1")
+		statements = append(statements, "SET PASSWORD FOR '{{name}}'@'%' = OLD_PASSWORD('{{password}}')")
+	}
+	m.role("app", map[string]any{"creation_statements": statements})
 	l := m.issue("app")
 
 	held := &heldConn{held: make(chan struct{}), send: make(chan struct{})}

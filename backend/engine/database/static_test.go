@@ -79,7 +79,7 @@ func TestARotationWithoutOverlapEndsAllOldPasswords(t *testing.T) {
 
 func TestAnOverlapWithOneAccountNeedsTwoPasswords(t *testing.T) {
 	everyKind(t, func(t *testing.T, s *statics) {
-		if s.kind != "redis" {
+		if s.kind == "postgres" || (s.kind == "mariadb" && !dbtest.IsMySQL()) {
 			wantError(t, s.try("static-roles/app", s.role(fields{"overlap": "10m"})), lease.Invalid, "usernames")
 			return
 		}
@@ -117,7 +117,10 @@ func TestRotationStatements(t *testing.T) {
 	bothKinds(t, func(t *testing.T, kind string) {
 		s := newStatics(t, kind)
 		alter := map[string]string{"postgres": `ALTER ROLE "{{name}}" PASSWORD '{{password}}'`,
-			"mariadb": `SET PASSWORD FOR '{{username}}'@'%' = PASSWORD('{{password}}')`}[kind]
+			"mariadb": `SET PASSWORD FOR '{{username}}'@'%' = ` + dbtest.ByFlavour("PASSWORD('{{password}}')", "'{{password}}'")}[kind]
+		if kind == "mariadb" { // SET PASSWORD needs UPDATE ON mysql.*
+			s.connectAs(s.b, nil)
+		}
 		s.create(fields{"rotation_statements": alter})
 		current := s.after(time.Hour)
 		s.write("static-roles/app", fields{"rotation_statements": "SELECT '{{password}}'"})
@@ -135,7 +138,7 @@ func TestRotationStatements(t *testing.T) {
 
 func TestAPoolerWithItsOwnPasswordsLocksNobodyOut(t *testing.T) {
 	s := newStatics(t, "postgres")
-	pooler := dbtest.StartPgBouncer(t, s.srv, map[string]string{s.a: firstPassword})
+	pooler := dbtest.StartPgBouncer(t, s.srv, map[string]string{s.a: firstPassword, usualAccount: usualPassword})
 	s.write("config/main", fields{"connection_url": s.srv.URL(pooler.Addr)})
 	taken := s.create(fields{"skip_import_rotation": true, "password": firstPassword})
 	wantError(t, s.try("rotate-role/app", nil), lease.Upstream, "pooler")

@@ -70,7 +70,7 @@ func TestOnlyARefusalMakesAnotherPasswordBeDrawn(t *testing.T) {
 	s := newStatics(t, "postgres")
 	// The function sees each password first. A sequence keeps its value when the transaction fails.
 	s.srv.Exec(t, "CREATE SEQUENCE seen_"+s.a+" MINVALUE -2147483648", "CREATE SEQUENCE refused_"+s.a, fmt.Sprintf(
-		`CREATE FUNCTION judge_%[1]s(p text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+		`CREATE FUNCTION judge_%[1]s(p text) RETURNS void SECURITY DEFINER LANGUAGE plpgsql AS $$ BEGIN
 		IF nextval('refused_%[1]s') = 1 THEN PERFORM setval('seen_%[1]s', hashtext(p)); END IF;
 		IF (SELECT last_value FROM seen_%[1]s) = hashtext(p) THEN RAISE 'too weak'; END IF; END $$`, s.a))
 	first := s.create(nil)

@@ -61,6 +61,13 @@ func newStatics(t *testing.T, kind string) *statics {
 		s.srv = server(t, kind)
 		s.proxy = dbtest.StartProxy(t, s.srv.Addr)
 	}
+	if s.srv != nil {
+		createUsualAccount(t, s.kind, s.srv)
+	}
+	if kind == "postgres" { // as the manual asks for static roles
+		s.srv.Exec(t, "GRANT pg_signal_backend TO "+usualAccount)
+		t.Cleanup(func() { s.srv.Exec(t, "REVOKE pg_signal_backend FROM "+usualAccount) })
+	}
 	s.a, s.b = s.newAccount(), s.newAccount()
 	s.write("config/main", s.connection(nil))
 	return s
@@ -76,8 +83,8 @@ func (s *statics) connection(more fields) fields {
 	all := fields{"plugin_name": "redis-database-plugin", "username": dbtest.RedisUser, "password": dbtest.RedisPassword,
 		"nodes": dbtest.Addrs(s.nodes...)}
 	if s.srv != nil {
-		all = fields{"plugin_name": plugins[s.kind], "connection_url": s.srv.URL(s.proxy.Addr), "username": s.srv.User,
-			"password": s.srv.Password}
+		all = fields{"plugin_name": plugins[s.kind], "connection_url": s.srv.URL(s.proxy.Addr), "username": usualAccount,
+			"password": usualPassword}
 	}
 	all["allowed_roles"] = "*"
 	maps.Copy(all, more)
@@ -88,7 +95,7 @@ func (s *statics) newAccount() string {
 	name := "app_" + strings.ToLower(rand.Text()[:8])
 	switch s.kind {
 	case "postgres":
-		s.srv.Exec(s.t, "CREATE ROLE "+name+" LOGIN")
+		s.srv.Exec(s.t, "CREATE ROLE "+name+" LOGIN ADMIN "+usualAccount)
 	case "mariadb":
 		s.srv.Exec(s.t, "CREATE USER "+name, "GRANT SELECT ON "+s.srv.Database+".* TO "+name)
 	}

@@ -123,8 +123,8 @@ func TestTheFirstOverlapEndsWhileTheAccountIsAtItsConnectionLimit(t *testing.T) 
 	s := newStatics(t, "mysql8")
 	s.create(fields{"overlap": "10m"})
 	current := s.after(time.Minute)
+	s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS 1")
 	s.open(current)
-	s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS -1") // refuses each further login, as a full pool does
 	s.Clock.Advance(10 * time.Minute)
 	_ = s.work() // the check that follows cannot log in
 	s.srv.Exec(t, "ALTER USER "+s.a+" WITH MAX_USER_CONNECTIONS 0")

@@ -29,6 +29,8 @@ func (s *statics) read(path string) (data fields) {
 
 func TestAReadOnlyAccountIsProvedAtThePrimary(t *testing.T) {
 	s := newStatics(t, "postgres")
+	s.srv.Exec(t, "ALTER ROLE "+usualAccount+" SET default_transaction_read_only = off") // as the URL demands
+	defer s.srv.Exec(t, "ALTER ROLE "+usualAccount+" RESET ALL")
 	s.write("config/main", fields{"connection_url": s.srv.URL(s.proxy.Addr) + "&target_session_attrs=read-write"})
 	s.srv.Exec(t, "ALTER ROLE "+s.b+" SET default_transaction_read_only = on")
 	s.wantWorks(s.create(s.pair()), true)

@@ -181,6 +181,9 @@ func (b *Backend) Destroy(ctx context.Context, d *backend.Destruction) error {
 		} else if err != nil {
 			return p.conn.destroyError(err)
 		}
+		if l.Warning != "" {
+			d.Warning = lease.Warning{Text: l.Warning, Minor: true}
+		}
 		return nil
 	})
 	var missing *missingConnection

@@ -5,7 +5,7 @@ package database_test
 import (
 	"bytes"
 	"database/sql"
-	"strconv"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -26,14 +26,13 @@ func (l *login) wantWarnedDrop(t *testing.T, minor bool, texts ...string) {
 }
 
 func TestSessionsWithoutPerformanceSchema(t *testing.T) {
-	srv := dbtest.StartMariaDB(t)
+	srv := dbtest.StartMariaDBWith(t, "--performance-schema=OFF")
 	newPrograms(t, srv)
-	for name, test := range map[string]func(*testing.T, *programs){
+	tests := map[string]func(*testing.T, *programs){
 		"plain queries are attributed at once":         plainQueriesAreAttributed,
 		"a session that comes out is ended":            sessionThatComesOutIsEnded,
 		"a long call is watched once":                  longCallIsWatchedOnce,
 		"other users in a login's program go on":       othersInALoginsProgramGoOn,
-		"callers of a replaced program are watched":    callersOfAReplacedProgramAreWatched,
 		"a dropped event is ended":                     droppedEventIsEnded,
 		"a definer's long host hides nothing":          longHostHidesNothing,
 		"a login with a plain host":                    loginWithAPlainHost,
@@ -42,12 +41,16 @@ func TestSessionsWithoutPerformanceSchema(t *testing.T) {
 		"without seeing definers, busy is unknown":     busyIsUnknownWithoutDefiners,
 		"the oldest former holder is not forgotten":    oldestHolderIsNotForgotten,
 		"a session older than the login is not its":    olderSessionIsNotTheLogins,
-		"a later revocation ends what has come out":    laterRevocationEndsLeftovers,
 		"a view shows its definer only in a function":  viewShowsItsDefinerOnlyInAFunction,
 		"a kept definer's session is named":            keptDefinersSessionIsNamed,
 		"failed statements are still reported":         failedStatementsAreReportedBesideASession,
 		"a static role warns":                          staticRoleWarns,
-	} {
+	}
+	if !dbtest.IsMySQL() { // it does not replace a program that runs
+		tests["callers of a replaced program are watched"] = callersOfAReplacedProgramAreWatched
+		tests["a later revocation ends what has come out"] = laterRevocationEndsLeftovers
+	}
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
 	}
 }
@@ -95,10 +98,8 @@ func longCallIsWatchedOnce(t *testing.T, p *programs) {
 	}
 	other := p.call(t, "visitor", "p", "CALL plain()")
 	logins[0].wantWarnedDrop(t, false, "session "+other.id, "KILL "+other.id)
-	sweeps := func() int { // each begins with this statement
-		n, err := strconv.Atoi(p.srv.Column(t, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS "+
-			"WHERE VARIABLE_NAME = 'COM_SHOW_ENGINE_MUTEX'")[0])
-		must(t, err)
+	sweeps := func() (n int) { // each begins with this statement
+		must(t, p.srv.DB(t).QueryRow("SHOW GLOBAL STATUS LIKE 'Com_show_engine_mutex'").Scan(new(string), &n))
 		return n
 	}
 	before := sweeps()
@@ -128,7 +129,7 @@ func callersOfAReplacedProgramAreWatched(t *testing.T, p *programs) {
 	l, live := p.issue("app"), p.issue("app")
 	l.run("CREATE PROCEDURE job() DO " + atGate)
 	own, other := p.call(t, l.name, l.password, "CALL job()"), p.call(t, live.name, live.password, "CALL job()")
-	p.srv.Exec(t, "CREATE OR REPLACE DEFINER = dba PROCEDURE test.job() DO 1")
+	p.srv.Exec(t, "DROP PROCEDURE test.job", "CREATE DEFINER = dba PROCEDURE test.job() DO 1")
 	l.wantWarnedDrop(t, false)
 	p.openGate(t)
 	own.wait()
@@ -178,7 +179,8 @@ func loginWithAPlainHost(t *testing.T, p *programs) {
 	// Without them the plain query is ended all the same. A visitor at the socket has no port, and goes on.
 	p.connectWithoutDefiners(t)
 	own := p.call(t, unseen.name, unseen.password, "DO "+atGate)
-	socket, err := sql.Open("mysql", "visitor:p@unix("+p.srv.Column(t, "SELECT @@socket")[0]+")/test")
+	socket, err := sql.Open("mysql", "visitor:p@unix("+p.srv.Column(t, "SELECT @@socket")[0]+")/test"+
+		dbtest.ByFlavour("?max_statement_time=0", ""))
 	must(t, err)
 	t.Cleanup(func() { socket.Close() })
 	done := make(chan error, 1)
@@ -187,7 +189,11 @@ func loginWithAPlainHost(t *testing.T, p *programs) {
 		done <- err
 	}()
 	eventually(t, "the visitor at the gate", func() bool { return len(p.waiting(t)) == 2 })
-	unseen.wantWarnedDrop(t, false)
+	if dbtest.IsMySQL() { // it keeps a definer by itself
+		wantPart(t, fmt.Sprint(unseen.destroy(t.Context())), "is the DEFINER")
+	} else {
+		unseen.wantWarnedDrop(t, false)
+	}
 	p.openGate(t)
 	own.wantEnded(t, true)
 	must(t, <-done)
@@ -291,7 +297,7 @@ func laterRevocationEndsLeftovers(t *testing.T, p *programs) {
 	l, live := p.issue("app"), p.issue("app")
 	left := p.call(t, l.name, l.password, "CALL replaced()")
 	ofLive, ofOtherCluster := p.call(t, live.name, live.password, "DO "+atGate), p.call(t, "v-lh-ffffffff-x", "p", "DO "+atGate)
-	p.srv.Exec(t, "CREATE OR REPLACE DEFINER = dba PROCEDURE test.replaced() DO 1", "DROP USER `v-lh-ffffffff-x`")
+	p.srv.Exec(t, "DROP PROCEDURE test.replaced", "CREATE DEFINER = dba PROCEDURE test.replaced() DO 1", "DROP USER `v-lh-ffffffff-x`")
 	must(t, l.destroy(t.Context()))
 	p.openGate(t)
 	left.wait()
@@ -373,9 +379,11 @@ func TestSessionsAtAServerThatRefusesQueries(t *testing.T) {
 		"a hidden session is reported":           hiddenSessionIsReported,
 		"plain queries are attributed at once":   plainQueriesAreAttributed,
 		"other users in a login's program go on": othersInALoginsProgramGoOn,
-		"a failed scan prevents no kill":         failedScanPreventsNoKill,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, onPrograms(t, srv)) })
+	}
+	if !dbtest.IsMySQL() { // its dictionary cannot be broken
+		t.Run("a failed scan prevents no kill", func(t *testing.T) { failedScanPreventsNoKill(t, onPrograms(t, srv)) })
 	}
 }
 
@@ -412,6 +420,7 @@ func failedScanPreventsNoKill(t *testing.T, p *programs) {
 func TestAnUnattributedSessionAtAReplica(t *testing.T) {
 	primary, replica := dbtest.StartMariaDBPair(t)
 	p := newPrograms(t, primary)
+	primary.Exec(t, "REVOKE SELECT ON performance_schema.threads FROM leasehold")
 	p.write("config/main", map[string]any{"replicas": replica.Addr})
 	l := p.issue("app")
 	eventually(t, "the login's grant at the replica", func() bool {

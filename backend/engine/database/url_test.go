@@ -68,7 +68,7 @@ func TestUsernameWithASuffix(t *testing.T) {
 
 func TestPgBouncerWithOptionsOfOtherDrivers(t *testing.T) {
 	m := newMount(t, "postgres")
-	url := m.srv.URL(dbtest.StartPgBouncer(t, m.srv, nil).Addr)
+	url := m.srv.URL(dbtest.StartPgBouncer(t, m.srv, map[string]string{usualAccount: usualPassword}).Addr)
 	written := strings.Replace(url, "?", "?pgbouncer=true&", 1) +
 		"&statement_cache_mode=describe&prefer_simple_protocol=true&binary_parameters=yes&prepareThreshold=0"
 	m.connect("", map[string]any{"connection_url": written})

@@ -40,6 +40,8 @@ func TestDropWaitsOnlyBrieflyForATable(t *testing.T) {
 			m.role("app", map[string]any{"revocation_statements": c.statements})
 			l := m.issue("app")
 			if c.kind == "postgres" {
+				m.srv.Exec(t, "GRANT CREATE ON SCHEMA public TO PUBLIC")
+				defer m.srv.Exec(t, "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 				m.srv.Exec(t, `GRANT report_owner TO "`+l.name+`"`, `ALTER TABLE reported OWNER TO "`+l.name+`"`)
 			}
 			s := l.session()
@@ -112,7 +114,7 @@ func TestDropWaitsForADumpOfMariaDB(t *testing.T) {
 	_, err = dump.ExecContext(t.Context(), "FLUSH TABLES WITH READ LOCK")
 	must(t, err)
 	l.wantWaiting("waiting for a lock")
-	wantEnded(t, s, true)
+	awaitEnded(t, s)
 	_, err = dump.ExecContext(t.Context(), "UNLOCK TABLES")
 	must(t, err)
 	must(t, l.destroy(t.Context()))

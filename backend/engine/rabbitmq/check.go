@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -76,8 +77,8 @@ func (s *session) reportCheck(ctx context.Context, req *backend.Request, err err
 	req.ReportCheck(ctx, "", err)
 }
 
-// checkVhosts returns a warning for each virtual host that a role needs and that is not among existing, and one if those with a slash
-// cannot be reached.
+// checkVhosts returns a warning for each virtual host that a role needs and that is not among existing, for each missing exchange, and
+// one if those with a slash cannot be reached.
 func (s *session) checkVhosts(ctx context.Context, store backend.Store, existing []string) (problems []string, err error) {
 	names, err := roles.Names(store)
 	if err != nil {
@@ -100,6 +101,8 @@ func (s *session) checkVhosts(ctx context.Context, store backend.Store, existing
 				if strings.Contains(vhost, "/") {
 					slashed = vhost
 				}
+				missing := s.checkExchanges(ctx, name, vhost, slices.Sorted(maps.Keys(r.Topics[vhost])))
+				problems = append(problems, missing[:min(len(missing), maxProblems-len(problems))]...)
 				continue
 			}
 			if len(problems) == maxProblems {
@@ -116,6 +119,29 @@ func (s *session) checkVhosts(ctx context.Context, store backend.Store, existing
 		problems = append(problems, fmt.Sprintf("the virtual host %q cannot be reached: %s", slashed, explain(err)))
 	}
 	return problems, nil
+}
+
+// checkExchanges returns a warning for each exchange for which the broker would refuse a role's topic permissions.
+func (s *session) checkExchanges(ctx context.Context, role, vhost string, exchanges []string) (problems []string) {
+	for _, exchange := range exchanges {
+		err := s.get(ctx, path("exchanges", vhost, exchange)+"?columns=name", maxResponse, new(struct{}))
+		if statusOf(err) == http.StatusNotFound && s.needsExchanges(ctx) && s.reach(ctx, vhost) == nil {
+			problems = append(problems, fmt.Sprintf("role %q needs the exchange %q in %q, which the broker does not have: "+
+				"declare it, or correct the role", role, exchange, vhost))
+		}
+	}
+	return problems
+}
+
+// needsExchanges reports whether topic permissions need their exchange to exist. Trying that would change a user.
+func (s *session) needsExchanges(ctx context.Context) bool {
+	var overview struct {
+		Version string `json:"rabbitmq_version"`
+	}
+	var major, minor int
+	_ = s.get(ctx, "overview?columns=rabbitmq_version", maxResponse, &overview) // without a version, nothing is reported
+	_, _ = fmt.Sscanf(overview.Version, "%d.%d", &major, &minor)
+	return slices.Compare([]int{major, minor}, []int{4, 3}) >= 0
 }
 
 // reach reads a virtual host that exists.

@@ -84,6 +84,10 @@ func (a *response) explain() explained {
 		return loginRefused
 	case a.status == http.StatusBadRequest && a.says("vhost_or_user_not_found"):
 		return "the broker has no such virtual host: create it, or correct the role"
+	case a.status == http.StatusBadRequest && a.says("no_such_exchange"):
+		return "the broker has no such exchange: declare it first, or correct the role"
+	case a.status == http.StatusBadRequest && a.says("Protected users"):
+		return `the user has the tag protected: remove that with "rabbitmqctl set_user_tags"`
 	case a.status == http.StatusBadRequest && a.says("invalid_regexp"):
 		return "the broker rejects a regular expression: correct the role"
 	case a.status/100 == 3:

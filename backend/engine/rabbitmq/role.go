@@ -117,9 +117,16 @@ func (g *grant) check(in *field.Reader) {
 	}
 }
 
+const (
+	protectedTag  = "protected"
+	protectedHarm = "tags: from RabbitMQ 4.2 on, a user with the tag protected cannot be deleted, so none is issued: remove that tag"
+)
+
 // advice warns of settings that are valid but rarely intended.
 func (g *grant) advice() (advice []string) {
 	switch tags := splitTags(g.Tags); {
+	case slices.Contains(tags, protectedTag):
+		advice = append(advice, protectedHarm)
 	case slices.Contains(tags, "administrator"):
 		advice = append(advice, "tags: an administrator can create users that outlive the lease")
 	case slices.Contains(tags, "policymaker"):

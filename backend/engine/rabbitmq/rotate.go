@@ -126,7 +126,8 @@ func (b *Backend) rotate(ctx context.Context, req *backend.Request, s *session) 
 		return nil, false, s.failure(doing, err)
 	}
 	if err == nil {
-		err = s.with(r.new).checkAccount(ctx)
+		refused := func(err error) bool { return explain(err) == loginRefused }
+		err = despiteLag(ctx, func() error { return s.with(r.new).checkAccount(ctx) }, refused)
 	}
 	if err != nil {
 		failure := s.with(r.new).failure(doing, err)

@@ -77,7 +77,7 @@ func (s *session) get(ctx context.Context, path string, limit int64, v any) erro
 	return nil
 }
 
-// change makes a PUT with body, or a DELETE without one. RabbitMQ never responds to these with 200, but a web server might.
+// change makes a call with body, or a DELETE without one. RabbitMQ never responds to these with 200, but a web server might.
 func (s *session) change(ctx context.Context, method, path string, body any) error {
 	var data []byte
 	var err error
@@ -86,14 +86,15 @@ func (s *session) change(ctx context.Context, method, path string, body any) err
 			return err
 		}
 	}
-	a, err := s.call(ctx, method, path, data, maxResponse)
-	if err != nil {
+	try := func() error {
+		a, err := s.call(ctx, method, path, data, maxResponse)
+		if err == nil && a.status != http.StatusCreated && a.status != http.StatusNoContent {
+			return a
+		}
 		return err
 	}
-	if a.status != http.StatusCreated && a.status != http.StatusNoContent {
-		return a
-	}
-	return nil
+	// Just after a rotation, each password may have met a node that has the other.
+	return despiteLag(ctx, try, func(err error) bool { return len(s.conn.passwords()) > 1 && explain(err) == loginRefused })
 }
 
 // call tries the passwords until the broker accepts one. After a refusal it reads them again, since a rotation may be in progress.

@@ -2,6 +2,7 @@ package rabbitmq
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -27,6 +28,9 @@ func (b *Backend) Prepare(_ context.Context, req *backend.Request) (*backend.Pla
 	}
 	if r == nil {
 		return nil, lease.Errorf(lease.Invalid, "unknown role: %s", field.CleanText(name))
+	}
+	if slices.Contains(splitTags(r.Tags), protectedTag) {
+		return nil, lease.Errorf(lease.Invalid, protectedHarm)
 	}
 	c, err := loadConnection(req.Store)
 	if err != nil {
@@ -92,19 +96,36 @@ func (s *session) createUser(ctx context.Context, name, hash string, g *grant) e
 		return s.failure("create the user", err)
 	}
 	for _, vhost := range slices.Sorted(maps.Keys(g.Vhosts)) {
-		if err := s.change(ctx, http.MethodPut, path("permissions", vhost, name), g.Vhosts[vhost]); err != nil {
+		if err := s.permit(ctx, "permissions", vhost, name, g.Vhosts[vhost]); err != nil {
 			return s.failure(fmt.Sprintf("set the permissions for %q", vhost), blameProxy(vhost, err))
 		}
 	}
 	for _, vhost := range slices.Sorted(maps.Keys(g.Topics)) {
 		for exchange, p := range g.Topics[vhost] {
 			body := map[string]string{"exchange": exchange, "write": p["write"], "read": p["read"]}
-			if err := s.change(ctx, http.MethodPut, path("topic-permissions", vhost, name), body); err != nil {
+			if err := s.permit(ctx, "topic-permissions", vhost, name, body); err != nil {
 				return s.failure(fmt.Sprintf("set the topic permissions for %q in %q", exchange, vhost), blameProxy(vhost, err))
 			}
 		}
 	}
 	return nil
+}
+
+// permit gives a new user permissions. The broker has one error for a missing user and a missing virtual host.
+func (s *session) permit(ctx context.Context, kind, vhost, name string, body any) error {
+	put := func() error { return s.change(ctx, http.MethodPut, path(kind, vhost, name), body) }
+	lacksUser := func(err error) bool {
+		a, ok := errors.AsType[*response](err)
+		return ok && (a.says("vhost_or_user_not_found") || a.says("no_such_user"))
+	}
+	err := put()
+	if !lacksUser(err) || s.reach(ctx, vhost) != nil {
+		return err
+	}
+	if err = despiteLag(ctx, put, lacksUser); lacksUser(err) {
+		return explained("a node of the broker does not know the new user yet: look for one that is cut off from the others")
+	}
+	return err
 }
 
 // replacePassword does not bring back a user that somebody has deleted.
@@ -148,6 +169,9 @@ func (s *session) deleteUser(ctx context.Context, name string) error {
 	}
 	err := s.change(ctx, http.MethodDelete, path("users", name), nil)
 	s.deleting.Release(1)
+	if statusOf(err) >= http.StatusInternalServerError { // as without a majority; the deletion is repeated, whatever happens here
+		_ = s.closeConnections(ctx, name)
+	}
 	if statusOf(err) != http.StatusNotFound {
 		return err
 	}
@@ -156,8 +180,24 @@ func (s *session) deleteUser(ctx context.Context, name string) error {
 	} else if u != nil {
 		return explained("the user exists, but the response to its deletion was 404: allow DELETE at the proxy in front of the broker")
 	}
-	// Whatever removed the user may have been interrupted before it closed the connections.
-	err = s.change(ctx, http.MethodDelete, path("connections/username", name), nil)
+	if err := s.deleteUnseen(ctx, name); err != nil {
+		return err
+	}
+	return s.closeConnections(ctx, name) // whatever removed the user may have been interrupted before it closed them
+}
+
+// deleteUnseen deletes a user of which the node may not have heard yet. Unlike DELETE, this call does not look for the user first.
+func (s *session) deleteUnseen(ctx context.Context, name string) error {
+	err := s.change(ctx, http.MethodPost, "users/bulk-delete", map[string][]string{"users": {name}})
+	switch statusOf(err) {
+	case http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusForbidden:
+		return nil // an older broker, whose nodes do not lag, or a proxy without POST
+	}
+	return err
+}
+
+func (s *session) closeConnections(ctx context.Context, name string) error {
+	err := s.change(ctx, http.MethodDelete, path("connections/username", name), nil)
 	if status := statusOf(err); status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
 		return nil // before RabbitMQ 3.10
 	}

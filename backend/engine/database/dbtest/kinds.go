@@ -20,14 +20,11 @@ import (
 // postgres has additional settings, such as "fsync=on", which override those of command.
 type postgres struct{ settings []string }
 
-// program returns the path of a PostgreSQL program in Debian's directories, which contain the version.
+// program returns the path of a PostgreSQL program in Debian's directories, which contain the version. It prefers the newest.
 func (postgres) program(name string) (string, error) {
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/" + name)
 	if err != nil {
 		return "", err
-	}
-	if i := slices.Index(found, "/usr/lib/postgresql/15/bin/"+name); i >= 0 {
-		return found[i], nil
 	}
 	if len(found) > 0 {
 		return found[len(found)-1], nil
@@ -64,7 +61,7 @@ func (p postgres) command(s *Server) (*exec.Cmd, error) {
 		"-c", "unix_socket_directories=", "-c", "fsync=off", "-c", "shared_buffers=16MB", "-c", "max_connections=60",
 		"-c", "autovacuum=off", "-c", "log_statement=all", "-c", "log_connections=on", "-c", "ssl=on",
 		"-c", "ssl_cert_file=" + filepath.Join(s.dir, "cert.pem"), "-c", "ssl_key_file=" + filepath.Join(s.dir, "key.pem")}
-	for _, setting := range p.settings {
+	for _, setting := range append(unfriendly(unfriendlyPostgres), p.settings...) {
 		args = append(args, "-c", setting)
 	}
 	return exec.Command(program, args...), nil
@@ -76,7 +73,7 @@ func (postgres) connector(addr, user, password, database string) (driver.Connect
 		return nil, err
 	}
 	config.User, config.Password = user, password
-	return stdlib.GetConnector(*config), nil
+	return stdlib.GetConnector(*config, stdlib.OptionAfterConnect(befriendPostgres)), nil
 }
 
 func (postgres) url(addr, database string) string {
@@ -86,11 +83,11 @@ func (postgres) url(addr, database string) string {
 // stopSignal requests a fast shutdown, which ends the sessions.
 func (postgres) stopSignal() syscall.Signal { return syscall.SIGINT }
 
-// mariadb has additional options, such as "--performance-schema=ON".
+// mariadb has additional options, such as "--performance-schema=ON". It is MySQL if IsMySQL says so.
 type mariadb struct{ options []string }
 
 func (mariadb) program() (string, error) {
-	for _, name := range []string{"mariadbd", "/usr/sbin/mariadbd", "mysqld", "/usr/sbin/mysqld"} {
+	for _, name := range []string{"mariadbd", "/usr/sbin/mariadbd", mysqld} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
 		}
@@ -98,20 +95,35 @@ func (mariadb) program() (string, error) {
 	return "", missing("MariaDB's server")
 }
 
-// share contains the scripts that create the system tables.
-const share = "/usr/share/mysql"
+// scripts returns the paths of the scripts that create the system tables. MariaDB 11 has renamed them and their directory.
+func (mariadb) scripts() ([]string, error) {
+	for _, prefix := range []string{"/usr/share/mariadb/mariadb", "/usr/share/mysql/mysql"} {
+		paths := []string{prefix + "_system_tables.sql", prefix + "_performance_tables.sql", prefix + "_system_tables_data.sql"}
+		if _, err := os.Stat(paths[0]); err == nil {
+			return paths, nil
+		}
+	}
+	return nil, missing("MariaDB's script for the system tables")
+}
 
 func (m mariadb) prepare(s *Server) error {
 	program, err := m.program()
 	if err != nil {
 		return err
 	}
+	if IsMySQL() {
+		return prepareMySQL(s)
+	}
+	paths, err := m.scripts()
+	if err != nil {
+		return err
+	}
 	script := []io.Reader{strings.NewReader("CREATE DATABASE mysql;\nUSE mysql;\n" +
 		"SET @auth_root_socket = NULL, @skip_auth_anonymous = 1;\n")}
-	for _, name := range []string{"mysql_system_tables.sql", "mysql_performance_tables.sql", "mysql_system_tables_data.sql"} {
-		f, err := os.Open(filepath.Join(share, name))
+	for _, path := range paths {
+		f, err := os.Open(path)
 		if err != nil {
-			return missing("MariaDB's " + name)
+			return err
 		}
 		defer f.Close()
 		script = append(script, f)
@@ -127,7 +139,10 @@ func (m mariadb) prepare(s *Server) error {
 }
 
 func (mariadb) flags(s *Server) []string {
-	return []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--lc-messages-dir=" + share,
+	if IsMySQL() {
+		return mysqlFlags(s)
+	}
+	return []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"),
 		"--socket=" + filepath.Join(s.dir, "socket"), "--pid-file=" + filepath.Join(s.dir, "pid"), "--skip-name-resolve",
 		"--tmpdir=" + s.dir, // a server that starts deletes all temporary tables there, also those of other servers
 		"--innodb-flush-log-at-trx-commit=0", "--innodb-buffer-pool-size=32M", "--skip-log-bin",
@@ -143,14 +158,15 @@ func (m mariadb) command(s *Server) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	return exec.Command(program, append(slices.Concat(m.flags(s), m.options), "--bind-address=127.0.0.1", "--port="+port,
+	flags := slices.Concat(m.flags(s), unfriendly(unfriendlyMySQL), m.options)
+	return exec.Command(program, append(flags, "--bind-address=127.0.0.1", "--port="+port,
 		"--ssl-cert="+filepath.Join(s.dir, "cert.pem"), "--ssl-key="+filepath.Join(s.dir, "key.pem"))...), nil
 }
 
 func (mariadb) connector(addr, user, password, database string) (driver.Connector, error) {
 	config := mysql.NewConfig()
 	config.Net, config.Addr, config.User, config.Passwd, config.DBName = "tcp", addr, user, password, database
-	config.Logger = &mysql.NopLogger{}
+	config.Logger, config.Params = &mysql.NopLogger{}, friendlyMySQL()
 	return mysql.NewConnector(config)
 }
 

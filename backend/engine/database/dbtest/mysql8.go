@@ -13,7 +13,7 @@ import (
 
 // mysql8 gives MariaDB the second password of MySQL 8, by the rules of MySQL's manual: RETAIN CURRENT PASSWORD makes the primary
 // password the second one, a change without it leaves the second one, and DISCARD OLD PASSWORD drops it. MariaDB checks logins against
-// both. Debian has no MySQL server.
+// both. Debian's releases have no MySQL server.
 type mysql8 struct {
 	mu       sync.Mutex           // guards accounts and history
 	accounts map[string][2]string // the primary and the second password, as SQL
@@ -21,7 +21,7 @@ type mysql8 struct {
 }
 
 // StartMySQL8 returns the address of a proxy that makes the MariaDB server at target look like MySQL 8. It knows only the passwords
-// that were set through it, and no TLS.
+// that were set through it, and no TLS. If the server is MySQL, it returns target.
 func StartMySQL8(t testing.TB, target string) (addr string) {
 	t.Helper()
 	return (&mysql8{accounts: map[string][2]string{}}).start(t, target)
@@ -35,6 +35,9 @@ func StartMySQL8WithHistory(t testing.TB, target string) (addr string) {
 
 func (m *mysql8) start(t testing.TB, target string) (addr string) {
 	t.Helper()
+	if IsMySQL() {
+		return target
+	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -114,6 +117,10 @@ func (m *mysql8) translate(text string) string {
 	switch {
 	case password == "":
 		second = ""
+	case password == "''":
+		primary, second = password, ""
+	case retain && primary == "''":
+		return "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 3878"
 	case retain:
 		primary, second = password, primary
 	default:

@@ -36,6 +36,11 @@ func StartMariaDBPair(t testing.TB) (primary, replica *Server) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if IsMySQL() {
+		replica.Exec(t, "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '"+host+"', SOURCE_PORT = "+port+", SOURCE_USER = '"+primary.User+
+			"', SOURCE_PASSWORD = '"+primary.Password+"', SOURCE_SSL = 1", "START REPLICA")
+		return primary, replica
+	}
 	replica.Exec(t, "CHANGE MASTER TO MASTER_HOST = '"+host+"', MASTER_PORT = "+port+", MASTER_USER = '"+primary.User+
 		"', MASTER_PASSWORD = '"+primary.Password+"', MASTER_USE_GTID = slave_pos", "START SLAVE")
 	return primary, replica
@@ -51,6 +56,8 @@ func (k replicating) command(s *Server) (*exec.Cmd, error) {
 	cmd, err := k.mariadb.command(s)
 	if err == nil {
 		cmd.Args = append(cmd.Args, "--log-bin=binlog", "--server-id="+k.id)
+		// MariaDB's own replication fails with the unfriendly values.
+		cmd.Args = append(cmd.Args, "--max-join-size=18446744073709551615", "--completion-type=NO_CHAIN")
 	}
 	return cmd, err
 }

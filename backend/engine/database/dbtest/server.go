@@ -324,11 +324,11 @@ func (s *Server) DB(t testing.TB) *sql.DB {
 	return s.db
 }
 
-// Exec runs statements as root, in order.
+// Exec runs statements as root, in order, after Respell.
 func (s *Server) Exec(t testing.TB, statements ...string) {
 	t.Helper()
 	for _, statement := range statements {
-		if _, err := s.DB(t).Exec(statement); err != nil {
+		if _, err := s.DB(t).Exec(Respell(statement)); err != nil {
 			t.Fatalf("%.200s: %.400v", statement, err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 type ErrorClass struct {
 	Code      string // the server's error code, such as "SQLSTATE 42501"; "" if the server did not respond
 	Reason    string // describes the error without the server's words; "" if only the code does
+	Remedy    string // what an operator can do, also without the server's words; may be ""
 	Permanent bool   // a quick retry does not help: permissions, syntax and other things that an operator must fix
 	Login     bool   // the account or its password was refused
 	Temporary bool   // may resolve itself: locks, lack of resources, a server that stops or is a standby
@@ -31,6 +32,10 @@ func Cause(d Dialect, err error) string {
 		return class.Reason
 	case class.Login:
 		return fmt.Sprintf("the database refuses the connection's account (%s)", class.Code)
+	case class.Remedy != "":
+		return fmt.Sprintf("the database returned an error (%s): %s", class.Code, class.Remedy)
+	case class.Locked:
+		return fmt.Sprintf("the database returned an error (%s): another session holds a lock, as a backup or a migration does", class.Code)
 	case class.Code != "":
 		return fmt.Sprintf("the database returned an error (%s)", class.Code)
 	}

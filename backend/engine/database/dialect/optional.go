@@ -56,6 +56,13 @@ type AccountAdviser interface {
 	AccountAdvice(ctx context.Context, username string) string
 }
 
+// UserChecker is a Server at which the right to manage a user depends on that user.
+type UserChecker interface {
+	// CheckUsers is Server.Check for logins, whose rights must be revoked too, and for accounts, which must only be changed. It skips
+	// those that do not exist.
+	CheckUsers(ctx context.Context, logins, accounts []string) (problems []string, err error)
+}
+
 // SessionTracker is a Server whose Drop may return *Unattributed. The engine keeps Login.Mark and Login.Older with the lease, and
 // looks again before the next holder of the role gets a login.
 type SessionTracker interface {

@@ -64,6 +64,8 @@ type Login struct {
 	Orphan bool   // for Drop: the login belongs to no lease
 	Faulty error  // for Drop: why the role's statements cannot be used; the login must be disabled all the same
 
+	Warning string // Drop may set it, about what the login leaves behind
+
 	// These are for a SessionTracker.
 	Mark   string        // the cluster's; may be ""
 	Older  OlderSessions // Create may set it, and Drop gets it back

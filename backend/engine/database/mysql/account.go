@@ -103,7 +103,7 @@ func (a *accountSession) Restore(ctx context.Context) error {
 		return err
 	}
 	// People's passwords have backslashes, and NO_BACKSLASH_ESCAPES would double them.
-	return each(ctx, a.conn, []string{"SET SESSION sql_mode = ''", a.setPassword(a.password)})
+	return each(ctx, a.conn, []string{"SET SESSION sql_mode = 0", a.setPassword(a.password)})
 }
 
 // setPassword names the account, because MariaDB 10.11 accepts ALTER USER CURRENT_USER() without changing anything.

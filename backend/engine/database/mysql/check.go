@@ -13,7 +13,10 @@ import (
 // grants has the privileges of an account and its active roles, by scope: "*.*", "mysql.*", "mysql.user", "PROCEDURE mysql.rds_kill".
 type grants map[string][]string
 
-var grantLine = regexp.MustCompile(`^GRANT (.+?) ON (.+?) TO `)
+var (
+	grantLine  = regexp.MustCompile(`^GRANT (.+?) ON (.+?) TO `)
+	revokeLine = regexp.MustCompile(`^REVOKE (.+?) ON \W?(.+?)\W?\.\* FROM `)
+)
 
 func ownGrants(ctx context.Context, c *sql.Conn) (grants, error) {
 	lines, err := column(ctx, c, "SHOW GRANTS")
@@ -26,6 +29,12 @@ func ownGrants(ctx context.Context, c *sql.Conn) (grants, error) {
 			}
 		}
 	}
+	for _, line := range lines { // with partial_revokes, a global privilege may have exceptions
+		if parts := revokeLine.FindStringSubmatch(line); parts != nil && parts[2] != "mysql" && parts[2] != "sys" {
+			revoked := strings.Split(parts[1], ", ")
+			has["*.*"] = slices.DeleteFunc(has["*.*"], func(privilege string) bool { return slices.Contains(revoked, privilege) })
+		}
+	}
 	return has, err
 }
 
@@ -34,11 +43,6 @@ func (g grants) allow(privilege string, scopes ...string) bool {
 	return slices.ContainsFunc(append(scopes, "*.*"), func(scope string) bool {
 		return slices.Contains(g[scope], privilege) || slices.Contains(g[scope], "ALL PRIVILEGES")
 	})
-}
-
-func (g grants) allowKill() bool {
-	return g.allow("CONNECTION ADMIN") || g.allow("CONNECTION_ADMIN") || g.allow("SUPER") ||
-		slices.ContainsFunc(killProcedures, func(name string) bool { return len(g["PROCEDURE "+name]) > 0 })
 }
 
 // forDefiners returns the grants, without their grantee, that are missing to see the definers of all objects.
@@ -63,15 +67,17 @@ type sessionRights struct {
 	grants
 	name        string // quoted, with its host
 	mariadb     bool
+	version     string
 	readOnly    bool
 	connections int // how many it may open; 0: any number
 }
 
 func ownRights(ctx context.Context, c *sql.Conn) (a sessionRights, err error) {
 	var user, host string
-	err = c.QueryRowContext(ctx, "SELECT CURRENT_USER(), SUBSTRING_INDEX(CURRENT_USER(), '@', -1), VERSION() LIKE '%MariaDB%', "+
-		"CONCAT(@@read_only) NOT IN ('0', 'OFF'), @@max_user_connections").Scan(&user, &host, &a.mariadb, &a.readOnly, &a.connections)
+	err = c.QueryRowContext(ctx, "SELECT CURRENT_USER(), SUBSTRING_INDEX(CURRENT_USER(), '@', -1), VERSION(), "+
+		"CONCAT(@@read_only) NOT IN ('0', 'OFF'), @@max_user_connections").Scan(&user, &host, &a.version, &a.readOnly, &a.connections)
 	if err == nil {
+		a.mariadb = strings.Contains(a.version, "MariaDB")
 		a.name = account(strings.TrimSuffix(user, "@"+host), host)
 		a.grants, err = ownGrants(ctx, c)
 	}
@@ -82,8 +88,8 @@ func (a sessionRights) lacks(what, grant string) string {
 	return sqldb.Lacks(what, "GRANT "+grant+" TO "+a.name)
 }
 
-// checkSessions returns what the account lacks to end sessions.
-func (a sessionRights) checkSessions(ctx context.Context, c *sql.Conn) (problems []string, err error) {
+// checkSessions returns what the account lacks to end sessions at a replica, or with "" at the primary.
+func (s *server) checkSessions(ctx context.Context, c *sql.Conn, a sessionRights, replica string) (problems []string, err error) {
 	if _, err := hosts(ctx, c, ""); needsOperator(err) {
 		problems = append(problems, a.lacks("cannot look up logins", "SELECT ON mysql.user"))
 	} else if err != nil {
@@ -93,7 +99,7 @@ func (a sessionRights) checkSessions(ctx context.Context, c *sql.Conn) (problems
 	if err == nil && !sees {
 		problems = append(problems, a.lacks("cannot see the sessions of logins, so no revocation is confirmed", "PROCESS ON *.*"))
 	}
-	if !a.allowKill() {
+	if !s.mayKill(ctx, c, a, replica) {
 		privilege := "CONNECTION_ADMIN"
 		if a.mariadb {
 			privilege = "CONNECTION ADMIN"
@@ -119,7 +125,7 @@ func (s *server) Check(ctx context.Context) (problems []string, err error) {
 	if !a.allow("CREATE USER") && !(a.allow("INSERT", "mysql.*") && a.allow("UPDATE", "mysql.*") && a.allow("DELETE", "mysql.*")) {
 		problems = append(problems, a.lacks("cannot create, lock or drop logins", "CREATE USER ON *.*"))
 	}
-	sessions, err := a.checkSessions(ctx, c)
+	sessions, err := s.checkSessions(ctx, c, a, "")
 	problems = append(problems, sessions...)
 	for _, grant := range a.forDefiners(a.mariadb) {
 		problems = append(problems, a.lacks("cannot see the DEFINER of all triggers, views, routines and events, "+
@@ -143,7 +149,7 @@ func (s *server) checkReplicas(ctx context.Context, known []string) []string {
 		defer c.Close()
 		a, err := ownRights(ctx, c)
 		if err == nil {
-			found[slices.Index(s.replicas, r)], err = a.checkSessions(ctx, c)
+			found[slices.Index(s.replicas, r)], err = s.checkSessions(ctx, c, a, r.Addr)
 		}
 		return err
 	})

@@ -24,7 +24,7 @@ const (
 	// definersWithoutEvents is for a server that refuses to list events, and runs none.
 	definersWithoutEvents = definersSelect + definersGroup
 
-	definersSelect = `SELECT CAST(DEFINER AS BINARY) AS account, COUNT(*), MIN(what), MAX(shown) FROM (
+	definersSelect = `SELECT CAST(RTRIM(DEFINER) AS BINARY) AS account, COUNT(*), MIN(what), MAX(shown) FROM (
 			SELECT DEFINER, CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME) AS what,
 				SECURITY_TYPE = 'DEFINER' AND (VIEW_DEFINITION LIKE '%` + "`sys`." + `%'
 				OR EXISTS (SELECT 1 FROM information_schema.ROUTINES
@@ -49,6 +49,8 @@ const (
 	// inHurry precedes definersQuery, so that MariaDB skips tables that are locked exclusively, and gives up after some seconds. A
 	// session that is to be killed may hold such a lock.
 	inHurry = "/*M!100102 SET STATEMENT lock_wait_timeout = 0, max_statement_time = 2 FOR */ "
+	// patiently keeps MariaDB from skipping them, as it would after a short lock_wait_timeout.
+	patiently = "/*M!100102 SET STATEMENT lock_wait_timeout = 3600 FOR */ "
 )
 
 // definerScan is a response to definersQuery. It is too slow for every drop, so it serves again while no statement has set a definer.
@@ -95,7 +97,8 @@ func (in *instance) scanInHurry(ctx context.Context, c *sql.Conn, name string) (
 	return scan, err
 }
 
-// scanDefiners returns the last scan if it is still valid and has nothing of the user, or else a new one. prefix is inHurry or "".
+// scanDefiners returns the last scan if it is still valid and has nothing of the user, or else a new one. prefix is inHurry or
+// patiently.
 func (in *instance) scanDefiners(ctx context.Context, c *sql.Conn, name, prefix string) (*definerScan, error) {
 	definitions, err := statusValues(ctx, c, definitionsQuery)
 	if err != nil {
@@ -112,9 +115,10 @@ func (in *instance) scanDefiners(ctx context.Context, c *sql.Conn, name, prefix 
 		return nil, err
 	}
 	running, err := column(ctx, c, definingQuery)
-	if err != nil {
+	if err != nil && !fromServer(err) { // see showProcesses, which has only the beginning of each statement
 		return nil, err
 	}
+	reusable := sees && err == nil && len(running) == 0 && definitions != ""
 	rights, err := ownRights(ctx, c)
 	if err != nil {
 		return nil, err
@@ -130,7 +134,7 @@ func (in *instance) scanDefiners(ctx context.Context, c *sql.Conn, name, prefix 
 	scan := newDefinerScan(rows)
 	scan.seesAll, scan.hurried = err == nil && len(rights.forDefiners(rights.mariadb)) == 0, hurried
 	scan.definitions, scan.until = definitions, time.Now().Add(max(time.Second, 20*time.Since(begun)))
-	if sees && len(running) == 0 && definitions != "" {
+	if reusable {
 		in.definers.Store(scan)
 	}
 	return scan, nil
@@ -178,7 +182,7 @@ func statusValues(ctx context.Context, c *sql.Conn, query string) (string, error
 // keepDefiner returns an error if a locked login has to stay: without their definer, triggers, views, routines and events fail. It
 // also expires the login's password. Unlike the lock, that shows in mysql.user, so accounts that cannot see the objects know of them.
 func (s *server) keepDefiner(ctx context.Context, c *sql.Conn, l *dialect.Login, hosts []string) error {
-	scan, err := s.scanDefiners(ctx, c, l.Name, "")
+	scan, err := s.scanDefiners(ctx, c, l.Name, patiently)
 	if err != nil {
 		return err
 	}

@@ -45,12 +45,16 @@ func (Dialect) Classify(err error) dialect.ErrorClass { return classify(err) }
 
 func classify(err error) dialect.ErrorClass {
 	var e *gomysql.MySQLError
+	if errors.Is(err, errStuck) {
+		return dialect.ErrorClass{Reason: errStuck.Error()}
+	}
 	if !errors.As(err, &e) {
 		return dialect.ErrorClass{}
 	}
 	fromProxy := e.Number/1000 == 2 || e.Number/1000 == 9 // the ranges of the client library and ProxySQL: the server was not reached
 	return dialect.ErrorClass{
 		Code:      "error " + strconv.Itoa(int(e.Number)),
+		Remedy:    remedy(e),
 		Permanent: slices.Contains(permanentNumbers, e.Number),
 		Login:     e.Number == errAccessDenied || e.Number == 1698,
 		Temporary: fromProxy || slices.Contains(temporaryNumbers, e.Number),

@@ -40,7 +40,7 @@ func readUser(ctx context.Context, c *sql.Conn, name string) (*userAccounts, err
 func (u *userAccounts) readHashes(ctx context.Context, c *sql.Conn) map[string]string {
 	hashes := map[string]string{}
 	for _, host := range u.hosts {
-		found, err := column(ctx, c, "SELECT authentication_string FROM mysql.user WHERE authentication_string <> '' AND User = "+
+		found, err := column(ctx, c, "SELECT authentication_string FROM mysql.user WHERE LENGTH(authentication_string) > 0 AND User = "+
 			syntax.QuoteText(u.name)+" AND Host = "+syntax.QuoteText(host))
 		if err != nil {
 			return nil
@@ -127,5 +127,18 @@ func (s *server) AccountAdvice(ctx context.Context, username string) string {
 	if err != nil {
 		return "" // each rotation looks again
 	}
-	return strings.Join(user.adviceBesides(user.defaultHosts(), dialect.ForStatic), "")
+	return strings.Join(append(user.adviceBesides(user.defaultHosts(), dialect.ForStatic), user.pluginAdvice(ctx, c)...), "; ")
+}
+
+// pluginAdvice warns if the default statement would replace the account's authentication plugin, as it does in MariaDB.
+func (u *userAccounts) pluginAdvice(ctx context.Context, c *sql.Conn) (advice []string) {
+	for _, host := range u.defaultHosts() {
+		found, _ := column(ctx, c, "SELECT plugin FROM mysql.user WHERE VERSION() LIKE '%MariaDB%' AND LENGTH(RTRIM(plugin)) > 0 AND "+
+			"plugin <> 'mysql_native_password' AND User = "+syntax.QuoteText(u.name)+" AND Host = "+syntax.QuoteText(host))
+		for _, plugin := range found {
+			advice = append(advice, fmt.Sprintf("a rotation replaces the plugin %.30q of %s by mysql_native_password: "+
+				"to use another, set rotation_statements with IDENTIFIED VIA", plugin, field.CleanText(u.name)))
+		}
+	}
+	return advice
 }

@@ -71,9 +71,9 @@ func limitIdleTime(ctx context.Context, c *sql.Conn, idle time.Duration) error {
 	return err
 }
 
-// release undoes takeLock and limitIdleTime in one round trip.
+// release undoes takeLock and limitIdleTime in one round trip, and what an operator's procedure may have done to autocommit.
 func release(ctx context.Context, c *sql.Conn, lock string) error {
-	assignments := "SESSION wait_timeout = @leasehold_timeout"
+	assignments := "SESSION wait_timeout = @leasehold_timeout, autocommit = 1"
 	if lock != "" { // a server that refuses GET_LOCK may refuse RELEASE_LOCK too
 		assignments = "@leasehold_released = RELEASE_LOCK(" + syntax.QuoteText(lock) + "), " + assignments
 	}

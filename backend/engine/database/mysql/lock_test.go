@@ -9,6 +9,7 @@ import (
 	"net"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +28,7 @@ func TestLocks(t *testing.T) {
 		"a silent node loses the lock of a login":              silentCreation,
 		"a silent node loses the lock of rotate-root":          silentRotation,
 		"a pooled connection gets its own timeout back":        pooledTimeout,
+		"statements that outlast a kill are bounded":           unkillableStatements,
 		"only a server without locks is used without the lock": lockErrors,
 	} {
 		t.Run(name, func(t *testing.T) { run(fixture{t, srv}) })
@@ -53,7 +55,7 @@ func silentCreation(f fixture) {
 }
 
 func silentRotation(f fixture) {
-	f.srv.Exec(f, "GRANT ALL ON *.* TO rotated IDENTIFIED BY 'old'")
+	f.srv.Exec(f, "CREATE USER rotated IDENTIFIED BY 'old'", "GRANT CREATE USER ON *.* TO rotated")
 	var sessions []dialect.Session
 	for _, dialer := range []dial.Dialer{f.shortTimeouts(), dialtest.New(f)} {
 		c := &dialect.Connection{URL: f.srv.URL(f.srv.Addr), Username: "rotated"}
@@ -73,7 +75,7 @@ func silentRotation(f fixture) {
 func pooledTimeout(f fixture) {
 	f.srv.Exec(f, "CREATE TABLE seen (timeout text)")
 	// Names takes no lock, so it shows the connection as it is in the pool.
-	dialer := f.rewriting(`^SELECT DISTINCT CAST\(User.*`, "SELECT @@wait_timeout")
+	dialer := f.rewriting(`^SELECT DISTINCT CAST.*`, "SELECT @@wait_timeout")
 	server := f.open(dialer, f.srv.URL(f.srv.Addr)+"?wait_timeout=1234")
 	l := f.login("pooled", createUser+"; INSERT INTO test.seen SELECT @@wait_timeout")
 	_, err := server.Create(f.call(), l)
@@ -85,6 +87,31 @@ func pooledTimeout(f fixture) {
 		f.Errorf("in the pool, wait_timeout is %v (%v), want 1234", got, err)
 	}
 	f.must(f.open(dialtest.New(f), f.srv.URL(f.srv.Addr)).Drop(f.call(), &dialect.Login{Name: l.Name})) // the lock is free
+}
+
+// KILL is confirmed and has no effect, as for a statement that waits for a full disk.
+func unkillableStatements(f fixture) {
+	f.srv.Exec(f, "CREATE TABLE held AS SELECT 1 AS n")
+	holder, err := f.srv.DB(f).Begin()
+	f.must(err)
+	defer holder.Rollback()
+	_, err = holder.Exec("UPDATE held SET n = 2")
+	f.must(err)
+	server := f.open(f.rewriting(`^KILL.*`, "DO 1"), f.srv.URL(f.srv.Addr))
+	l := f.login("stuck", "UPDATE test.held SET n = 3; "+createUser)
+	ctx, cancel := context.WithCancel(f.Context())
+	defer cancel()
+	go server.Create(ctx, l)
+	for limit := f.call(); len(f.srv.Column(f, "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'UPDATE t%'")) == 0; {
+		f.must(limit.Err())
+		time.Sleep(10 * time.Millisecond)
+	}
+	cancel()
+	if err := server.Ping(f.call()); !strings.Contains(dialect.Cause(mysql.Dialect{}, err), "still run") {
+		f.Errorf("got %v, want no further session", err)
+	}
+	f.must(holder.Rollback())
+	f.must(server.Ping(f.call()))
 }
 
 func lockErrors(f fixture) {
@@ -158,7 +185,7 @@ func (f fixture) must(err error) {
 
 // shortTimeouts returns a dialer that turns each wait_timeout below 100 seconds into 3 seconds.
 func (f fixture) shortTimeouts() dial.Dialer {
-	return f.rewriting(`wait_timeout = \d\d\b`, "wait_timeout = 3")
+	return f.rewriting(`\bwait_timeout = \d\d\b`, "wait_timeout = 3")
 }
 
 // rewriting returns a dialer whose connections replace a pattern in queries.

@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"database/sql"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strconv"
@@ -82,11 +83,11 @@ func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
 		return err
 	}
 	return s.session(ctx, l.Name, sqldb.Statements(l), func(c *sql.Conn) error {
-		found, err := hosts(ctx, c, l.Name)
+		found, err := s.hostsSoon(ctx, c, l.Name)
 		if err == nil && len(found) == 0 {
 			err = dialect.ErrAbsent
 		}
-		if err != nil {
+		if err != nil && !classify(err).Locked { // a backup must not cost a lease
 			return err
 		}
 		return each(ctx, c, steps)
@@ -99,6 +100,6 @@ func (s *server) Names(ctx context.Context, mark, after string, limit int) ([]st
 		return nil, err
 	}
 	defer c.Close()
-	return column(ctx, c, "SELECT DISTINCT CAST(User AS BINARY) AS name FROM mysql.user WHERE LOCATE("+
-		syntax.QuoteText(mark)+", User) > 0 HAVING name > "+syntax.QuoteText(after)+" ORDER BY name LIMIT "+strconv.Itoa(limit))
+	return column(ctx, c, "SELECT DISTINCT CAST(RTRIM(User) AS BINARY) AS name FROM mysql.user WHERE LOCATE("+
+		syntax.QuoteText(mark)+", User) > 0 HAVING name > x'"+hex.EncodeToString([]byte(after))+"' ORDER BY name LIMIT "+strconv.Itoa(limit))
 }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 
 	gomysql "github.com/go-sql-driver/mysql"
 
@@ -140,31 +141,17 @@ func (d Dialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server
 // connect returns the pool for one server.
 func (d Dialect) connect(c *dialect.Connection, config *gomysql.Config) (*sql.DB, error) {
 	var connectors []driver.Connector
+	left := &abandoned{limit: max(c.MaxOpen, 1)}
 	for _, password := range c.Passwords {
 		one := config.Clone()
 		one.Passwd = password
-		connector, err := gomysql.NewConnector(one)
+		plain, err := gomysql.NewConnector(one)
 		if err != nil {
 			return nil, errURL
 		}
-		connectors = append(connectors, readWrite{connector})
+		connectors = append(connectors, connector{plain, left})
 	}
 	return sqldb.Open(c, d, connectors), nil
-}
-
-// readWrite is a connector whose sessions may write even if the server's default for transactions is read-only.
-type readWrite struct{ driver.Connector }
-
-func (r readWrite) Connect(ctx context.Context) (driver.Conn, error) {
-	conn, err := r.Connector.Connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := conn.(driver.ExecerContext).ExecContext(ctx, "SET SESSION TRANSACTION READ WRITE", nil); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
 }
 
 // server is a MySQL or MariaDB server. It has no transactions for users and grants, so the next attempt completes unfinished
@@ -174,7 +161,8 @@ type server struct {
 	conn       *dialect.Connection
 	dialer     dial.Dialer // for logins outside the pool
 	replicas   sqldb.Replicas
-	atReplicas []*instance // one for each of replicas
+	atReplicas []*instance              // one for each of replicas
+	blocked    atomic.Pointer[blockage] // the last one
 }
 
 func (s *server) Ping(ctx context.Context) error { return s.db.PingContext(ctx) }

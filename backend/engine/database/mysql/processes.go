@@ -3,7 +3,10 @@ package mysql
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
+	"fmt"
+	"io"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -11,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
 // notLoggedIn is the user of a connection whose login is not complete.
@@ -22,13 +26,15 @@ const uncutHost = 60
 // process is a row of the server's process list. Inside a stored procedure, function or trigger, its user and host are those of the
 // program's definer, not of the client.
 type process struct {
-	id      uint64
-	user    string
-	host    string // without the port
-	noPort  bool   // its client uses the socket, or the host is cut
-	command string
-	age     time.Duration // of its statement, in whole seconds
-	running bool          // it has a statement
+	id        uint64
+	user      string
+	host      string // without the port
+	noPort    bool   // its client uses the socket, or the host is cut
+	command   string
+	age       time.Duration // of its statement, in whole seconds
+	running   bool          // it has a statement
+	statement string        // its beginning
+	state     string
 }
 
 // idle reports whether a client's session cannot be inside a stored program.
@@ -51,29 +57,70 @@ func (p process) showsDefiner() bool {
 	return p.host == "" || strings.ContainsAny(p.host, "%/") || p.noPort && p.host != "localhost" && len(p.host) < uncutHost
 }
 
+// showProcesses is the only form of the list that every server has, and that no other user can break: MySQL fails to read
+// information_schema.PROCESSLIST while any statement has an emoji or raw bytes.
+const showProcesses = "SHOW PROCESSLIST"
+
+// maxProcesses limits the list (T24, malicious targets). No server allows that many connections.
+const maxProcesses = 200_000
+
+// eachProcess reads and closes the response to showProcesses.
+func eachProcess(rows driver.Rows, fn func(process)) error {
+	defer rows.Close()
+	const id, user, host, command, seconds, state, statement = 0, 1, 2, 4, 5, 6, 7
+	row := make([]driver.Value, len(rows.Columns()))
+	if len(row) <= statement {
+		return errors.New("the process list lacks columns")
+	}
+	text := func(column int) string {
+		if b, ok := row[column].([]byte); ok || row[column] == nil {
+			return string(b[:min(len(b), 512)])
+		}
+		return fmt.Sprint(row[column])
+	}
+	for range maxProcesses {
+		err := rows.Next(row)
+		if err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		age, _ := strconv.ParseUint(text(seconds), 10, 31) // a session that has set its own clock may have a negative time
+		p := process{user: text(user), command: text(command), age: time.Duration(age) * time.Second, running: row[statement] != nil}
+		p.state, p.statement = text(state), text(statement)
+		p.host, p.noPort = withoutPort(text(host))
+		if p.id, err = strconv.ParseUint(text(id), 10, 64); err != nil {
+			return errors.New("the process list has an ID that is not a number")
+		}
+		fn(p)
+	}
+	return errors.New("the process list has no end")
+}
+
+// findProcesses returns the caller's own session, and the others that match.
+func findProcesses(ctx context.Context, c *sql.Conn, match func(process) bool) (own process, others []process, err error) {
+	err = c.Raw(func(raw any) error {
+		c := sqldb.DriverConn(raw).(*conn)
+		rows, err := c.QueryContext(ctx, showProcesses, nil)
+		if err != nil {
+			return err
+		}
+		return eachProcess(rows, func(p process) {
+			if p.id == c.session.id {
+				own = p
+			} else if match(p) {
+				others = append(others, p)
+			}
+		})
+	})
+	return own, others, err
+}
+
 // listProcesses returns the caller's own session, and the others that are busy, are logging in or show the name.
 func listProcesses(ctx context.Context, c *sql.Conn, name string) (own process, others []process, err error) {
-	rows, err := table(ctx, c, "SELECT ID, USER, HOST, COMMAND, TIME, INFO IS NOT NULL, ID = CONNECTION_ID() "+
-		"FROM information_schema.PROCESSLIST WHERE COMMAND <> 'Sleep' OR CAST(USER AS BINARY) IN ('"+notLoggedIn+"', "+
-		syntax.QuoteText(name)+")", 7)
-	if err != nil {
-		return own, nil, err
-	}
-	for _, row := range rows {
-		id, err := strconv.ParseUint(row[0], 10, 64)
-		if err != nil {
-			return own, nil, errors.New("the process list has an ID that is not a number")
-		}
-		seconds, _ := strconv.ParseUint(row[4], 10, 31) // a session that has set its own clock may have a negative time
-		p := process{id: id, user: row[1], host: row[2], command: row[3], age: time.Duration(seconds) * time.Second, running: row[5] == "1"}
-		p.host, p.noPort = withoutPort(p.host)
-		if row[6] == "1" {
-			own = p
-		} else if !p.internal() {
-			others = append(others, p)
-		}
-	}
-	return own, others, nil
+	return findProcesses(ctx, c, func(p process) bool {
+		return !p.internal() && (p.command != "Sleep" || p.user == notLoggedIn || p.user == name)
+	})
 }
 
 // withoutPort removes the port from a host of the process list, where IPv6 addresses and patterns have no brackets.
@@ -95,8 +142,13 @@ const serverRun = "CONCAT_WS(' ', @@hostname, @@port, UUID_SHORT() >> 24)"
 
 // sessionsSoFar returns the server's sessions up to now, or none if it refuses the query.
 func sessionsSoFar(ctx context.Context, c *sql.Conn) (o dialect.OlderSessions, err error) {
-	const query = "SELECT " + serverRun + ", COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST"
-	err = c.QueryRowContext(ctx, query).Scan(&o.Server, &o.LastID)
+	own, others, err := findProcesses(ctx, c, func(process) bool { return true })
+	for _, p := range append(others, own) {
+		o.LastID = max(o.LastID, p.id)
+	}
+	if err == nil {
+		err = c.QueryRowContext(ctx, "SELECT "+serverRun).Scan(&o.Server)
+	}
 	if fromServer(err) {
 		return dialect.OlderSessions{}, nil
 	}

@@ -15,9 +15,12 @@ func discard(c *sql.Conn) {
 	c.Close()
 }
 
+// hostsQuery has RTRIM for the mode PAD_CHAR_TO_FULL_LENGTH.
+const hostsQuery = "SELECT RTRIM(Host) FROM mysql.user WHERE User = "
+
 // hosts returns the hosts of a user's accounts; none if the user does not exist.
 func hosts(ctx context.Context, c *sql.Conn, name string) ([]string, error) {
-	return column(ctx, c, "SELECT Host FROM mysql.user WHERE User = "+syntax.QuoteText(name))
+	return column(ctx, c, hostsQuery+syntax.QuoteText(name))
 }
 
 // column returns the only column of a query.

@@ -5,7 +5,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,7 +31,7 @@ func kill(ctx context.Context, c *sql.Conn, session uint64) error {
 		}
 	}
 	return &dialect.OperatorError{Err: fmt.Errorf("its sessions are still open, because the connection's account may not end them: "+
-		"grant it CONNECTION ADMIN (MySQL: CONNECTION_ADMIN): %w", err)}
+		"grant it CONNECTION ADMIN (MySQL: CONNECTION_ADMIN, and SYSTEM_USER if the login has it): %w", err)}
 }
 
 // loginTimeout is how long a drop waits for connections that were open before it and have not logged in yet.
@@ -62,8 +64,7 @@ func (s *server) EndSessionsOf(ctx context.Context, l *dialect.Login) error {
 	if err := sessions.connectAndSweep(ctx); err != nil {
 		return err
 	}
-	// Without positions, a replica does not show whether it has the change.
-	atReplica, replicaErr := s.endSessionsAtReplicas(ctx, l, func(context.Context, *sql.Conn, string) (bool, error) { return true, nil })
+	atReplica, replicaErr := s.endSessionsAtReplicas(ctx, l, s.hasPrimarysPassword)
 	atPrimary, err := sessions.watch(ctx)
 	if err := errors.Join(replicaErr, err); err != nil {
 		return err
@@ -146,22 +147,31 @@ func (e *sessionEnd) sweep(ctx context.Context, c *sql.Conn) error {
 	}
 }
 
+// sweepOpen kills the sessions of a user that can still log in. It does not wait until there are none: a pool opens new ones at once.
+func (e *sessionEnd) sweepOpen(ctx context.Context, c *sql.Conn) error {
+	_, err := e.look(ctx, c)
+	return err
+}
+
 // endLeftovers kills the sessions of the cluster's dropped logins, which were inside a stored program during their revocation. They
 // are not this user's, so a failure is left to the next revocation.
 func (e *sessionEnd) endLeftovers(ctx context.Context, c *sql.Conn) {
 	if e.mark == "" {
 		return
 	}
-	marks := syntax.QuoteText(e.mark + "|" + dialect.PlainName(e.mark))
+	mark, plain := e.mark, dialect.PlainName(e.mark)
 	e.mark = ""
-	rows, _ := table(ctx, c, briefly+"SELECT ID, USER, HOST FROM information_schema.PROCESSLIST WHERE USER REGEXP "+marks+
-		" AND CAST(USER AS BINARY) NOT IN (SELECT CAST(User AS BINARY) FROM mysql.user)", 3)
-	for _, row := range rows {
-		id, err := strconv.ParseUint(row[0], 10, 64)
-		p := process{id: id, user: row[1], host: row[2]}
-		if err == nil && p.user != e.name && !p.showsDefiner() {
-			// The query may have read the users first, and missed a new one.
-			if found, err := hosts(ctx, c, p.user); err == nil && len(found) == 0 {
+	_, list, _ := findProcesses(ctx, c, func(p process) bool {
+		return (strings.Contains(p.user, mark) || strings.Contains(p.user, plain)) && p.user != e.name && !p.showsDefiner()
+	})
+	for part := range slices.Chunk(list, 1000) {
+		names := make([]string, len(part))
+		for i, p := range part {
+			names[i] = syntax.QuoteText(p.user)
+		}
+		existing, err := column(ctx, c, briefly+"SELECT RTRIM(User) FROM mysql.user WHERE User IN ("+strings.Join(names, ", ")+")")
+		for _, p := range part {
+			if err == nil && !slices.Contains(existing, p.user) {
 				_ = kill(ctx, c, p.id)
 			}
 		}

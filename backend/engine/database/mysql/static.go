@@ -58,6 +58,10 @@ const (
 
 func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
 	return s.alterUser(ctx, change, func(c *sql.Conn, user *userAccounts) error {
+		var ofPlugin []string
+		if len(change.Steps) == 0 {
+			ofPlugin = user.pluginAdvice(ctx, c)
+		}
 		change.Effect = dialect.UnknownEffect
 		err := runChange(ctx, c, user, change)
 		changed, known := user.changedHosts(ctx, c, change.Password)
@@ -75,7 +79,7 @@ func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange
 		if err != nil && !change.Effect.Changed() {
 			return err
 		}
-		change.Advice = user.adviceBesides(changed, dialect.ForStatic)
+		change.Advice = append(user.adviceBesides(changed, dialect.ForStatic), ofPlugin...)
 		if change.Retain {
 			return err
 		}

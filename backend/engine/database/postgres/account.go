@@ -83,11 +83,11 @@ var asItself = []string{"SET LOCAL SESSION AUTHORIZATION DEFAULT", "SET LOCAL RO
 
 func (a *accountSession) Identify(ctx context.Context) (dialect.Identity, error) {
 	const query = "SELECT session_user, extract(epoch FROM pg_catalog.pg_postmaster_start_time()), pg_catalog.pg_backend_pid()"
-	results, err := run(ctx, a.conn, slices.Concat([]string{"BEGIN"}, asItself, []string{query, "COMMIT"})...)
+	results, err := run(ctx, a.conn, slices.Concat([]string{beginRead, pinSettings}, asItself, []string{query, "COMMIT"})...)
 	if err != nil {
 		return dialect.Identity{}, err
 	}
-	at := len(asItself) + 1
+	at := len(asItself) + 2
 	if len(results) <= at || len(results[at].Rows) != 1 || len(results[at].Rows[0]) != 3 {
 		return dialect.Identity{}, errors.New("the server does not say which account is connected")
 	}
@@ -117,8 +117,7 @@ func (a *accountSession) Change(ctx context.Context, steps []string, secret stri
 			return false, nil, err
 		}
 	}
-	timeout := fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = %d", serverTimeout.Milliseconds())
-	results, err := run(ctx, a.conn, append(slices.Clone(steps), "COMMIT", beginWrite, timeout)...)
+	results, err := run(ctx, a.conn, append(slices.Clone(steps), "COMMIT", beginWrite, pinSettings)...)
 	if err == nil {
 		return true, nil, nil
 	}

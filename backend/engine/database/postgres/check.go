@@ -2,7 +2,10 @@ package postgres
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -20,7 +23,7 @@ const neededQuery = `SELECT 'SELECT ON pg_catalog.' || name FROM (VALUES ('pg_ro
 
 func (s *server) Check(ctx context.Context) (problems []string, err error) {
 	err = s.session(ctx, func(conn *pgconn.PgConn) error {
-		results, err := run(ctx, conn, neededQuery, "SELECT quote_ident(current_user::text), pg_catalog.pg_is_in_recovery()")
+		results, err := query(ctx, conn, neededQuery, "SELECT quote_ident(current_user::text), pg_catalog.pg_is_in_recovery()")
 		if err != nil {
 			return err
 		}
@@ -33,9 +36,9 @@ func (s *server) Check(ctx context.Context) (problems []string, err error) {
 			problems = append(problems, sqldb.Lacks("cannot find logins and their objects, or end their sessions",
 				"GRANT "+string(right[0])+" TO "+account))
 		}
-		results, err = run(ctx, conn, "SELECT rolsuper, rolcreaterole, rolinherit, "+
+		results, err = query(ctx, conn, "SELECT rolsuper, rolcreaterole, rolinherit, "+
 			"(SELECT rolconnlimit FROM pg_catalog.pg_roles WHERE rolname = session_user AND NOT rolsuper), "+
-			"pg_catalog.pg_has_role('pg_signal_backend', 'MEMBER') FROM pg_catalog.pg_roles WHERE rolname = current_user")
+			"pg_catalog.pg_has_role('pg_signal_backend', 'USAGE') FROM pg_catalog.pg_roles WHERE rolname = current_user")
 		row = firstRow(results, 5)
 		if err != nil || row[0] == "t" {
 			return err
@@ -43,13 +46,16 @@ func (s *server) Check(ctx context.Context) (problems []string, err error) {
 		if row[1] != "t" { // attributes are not inherited, so it does not help if a group has it
 			problems = append(problems, sqldb.Lacks("cannot create, disable or drop logins", "ALTER ROLE "+account+" CREATEROLE"))
 		}
-		if row[2] != "t" {
+		inherited := ""
+		if row[2] != "t" && hasGrantOptions(conn) {
+			inherited = " WITH INHERIT TRUE"
+		} else if row[2] != "t" {
 			problems = append(problems, sqldb.Lacks("is NOINHERIT, and so cannot end the sessions of logins or remove their rights",
 				"ALTER ROLE "+account+" INHERIT"))
 		}
 		if row[4] != "t" && len(s.replicas) > 0 { // the membership in a closed login comes with the replay, which the login can hold up
 			problems = append(problems, sqldb.Lacks("cannot end sessions at a replica that lags, even if they cause the lag",
-				"GRANT pg_signal_backend TO "+account))
+				"GRANT pg_signal_backend TO "+account+inherited))
 		}
 		if limit, err := strconv.Atoi(row[3]); err == nil && limit >= 0 && limit < s.conn.MaxOpen {
 			problems = append(problems, sqldb.Lacks(sqldb.TooFewConnections(limit, s.conn), "ALTER ROLE "+account+" CONNECTION LIMIT -1"))
@@ -58,4 +64,53 @@ func (s *server) Check(ctx context.Context) (problems []string, err error) {
 	})
 	reach := func(ctx context.Context, r *sqldb.Replica) error { return r.DB.PingContext(ctx) }
 	return append(problems, s.replicas.Check(ctx, Dialect{}, reach)...), err
+}
+
+// maxNamed is the number of users that CheckUsers names.
+const maxNamed = 5
+
+// lacksAdmin is the condition that the account cannot make itself a member of the role u. It has no ADMIN OPTION for what another account
+// has created, or a dump has restored.
+const lacksAdmin = `current_setting('server_version_num')::int >= 160000 AND current_setting('is_superuser') = 'off' AND NOT EXISTS (
+	SELECT FROM pg_auth_members WHERE roleid = u.oid AND admin_option AND pg_has_role(member, 'USAGE'))`
+
+// rolesNamed is the end of a query for roles u by their names.
+func rolesNamed(names []string) string {
+	quoted := []string{"NULL"}
+	for _, name := range names {
+		quoted = append(quoted, syntax.QuoteText(name))
+	}
+	return " FROM pg_roles u WHERE rolname IN (" + strings.Join(quoted, ", ") + ")"
+}
+
+// CheckUsers implements dialect.UserChecker.
+func (s *server) CheckUsers(ctx context.Context, logins, accounts []string) (problems []string, err error) {
+	if len(logins)+len(accounts) == 0 {
+		return nil, nil
+	}
+	var results []*pgconn.Result
+	err = s.session(ctx, func(conn *pgconn.PgConn) error {
+		results, err = query(ctx, conn, grantorsQuery("SELECT oid"+rolesNamed(logins)),
+			"SELECT rolname, quote_ident(current_user::text), count(*) OVER ()"+rolesNamed(slices.Concat(logins, accounts))+
+				" AND "+lacksAdmin+" ORDER BY 1 LIMIT "+strconv.Itoa(maxNamed))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range results[1].Rows {
+		problems = append(problems, sqldb.Lacks("cannot change or end an existing login", grantAdmin(string(row[0]), string(row[1]))))
+	}
+	if all, _ := strconv.Atoi(firstRow(results, 3)[2]); all > maxNamed {
+		problems = append(problems, fmt.Sprintf("it lacks the ADMIN OPTION for %d more logins: "+
+			"docs/engines/postgresql.md has a statement for all of them", all-maxNamed))
+	}
+	for _, row := range results[0].Rows {
+		if string(row[1]) != "t" {
+			problems = append(problems, fmt.Sprintf("the connection's account cannot revoke what %s has granted to existing logins: "+
+				"end them with the former account or, unless that role is a superuser or this account's creator, run GRANT %[1]s TO %s",
+				row[0], syntax.QuoteName(s.conn.Username)))
+		}
+	}
+	return problems, nil
 }

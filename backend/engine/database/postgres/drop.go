@@ -18,23 +18,25 @@ import (
 // Drop drops a login. Before the role's statements, it prevents new logins and ends the sessions. An absent login is success.
 func (s *server) Drop(ctx context.Context, l *dialect.Login) error {
 	oid, primary, err := s.disable(ctx, l.Name, lockBriefly, lockName(l.Name))
-	end := func(conn *pgconn.PgConn) error { return endSessions(ctx, conn, oid) }
 	// The login itself may be in the way: it can take the lock of its name, and lock its row by changing its password in a transaction.
 	if classify(err).Locked {
 		if oid == "" {
-			oid, _, _ = s.disable(ctx, l.Name) // a failure is met again below
+			_, _, _ = s.disable(ctx, l.Name) // a failure is met again below
 		}
-		if oid != "" {
-			if err := s.session(ctx, end); err != nil {
-				return err
-			}
-		}
+		s.interrupt(ctx, l.Name)
 		oid, primary, err = s.disable(ctx, l.Name, lockName(l.Name))
+	}
+	if classify(err).Code != "" && oid != "" {
+		s.interrupt(ctx, l.Name)
+	}
+	if denied(err) && oid != "" {
+		return &dialect.OperatorError{Err: errors.New("it can still log in: the account needs CREATEROLE, and from PostgreSQL 16 on " +
+			grantAdmin(l.Name, syntax.QuoteName(s.conn.Username)))}
 	}
 	if oid == "" || err != nil {
 		return err
 	}
-	if err := s.session(ctx, end); err != nil {
+	if err := s.session(ctx, func(conn *pgconn.PgConn) error { return endSessions(ctx, conn, oid) }); err != nil {
 		return err
 	}
 	if err := s.endReplicaSessions(ctx, l.Name, primary); err != nil {
@@ -61,7 +63,7 @@ func (s *server) disable(ctx context.Context, name string, lock ...string) (oid,
 	look := "SELECT oid::text || ' ' || " + identity + " || ' ' || pg_has_role(current_user, oid, 'USAGE')::text || ' ' ||" +
 		" CASE WHEN pg_has_role(oid, current_user, 'MEMBER') THEN quote_ident(current_user::text) ELSE '' END" +
 		" FROM pg_catalog.pg_roles WHERE rolname = " + syntax.QuoteText(name)
-	err = s.transactAfter(ctx, append(lock, idleBriefly, look), func(conn *pgconn.PgConn, found string) error {
+	err = s.transactIn(ctx, outOfTurn, append(lock, idleBriefly, look), func(conn *pgconn.PgConn, found string) error {
 		var rest string
 		oid, rest, _ = strings.Cut(found, " ")
 		if oid == "" {
@@ -74,15 +76,20 @@ func (s *server) disable(ctx context.Context, name string, lock ...string) (oid,
 		if member == "true" || err != nil && !classify(err).Locked {
 			return err
 		}
-		steps := []string{beginWrite, "GRANT " + quoted + " TO CURRENT_USER", "COMMIT"}
-		if us != "" { // a member of our account: mutual membership is not allowed
-			steps = slices.Insert(steps, 1, "REVOKE "+us+" FROM "+quoted)
+		join := "GRANT " + quoted + " TO CURRENT_USER"
+		if hasGrantOptions(conn) { // the defaults depend on the account, and on createrole_self_grant
+			join += " WITH INHERIT TRUE, SET TRUE"
 		}
+		steps := []string{beginWrite, pinSettings, "SET LOCAL synchronous_commit = " + durability, lockBriefly}
+		if us != "" { // a member of our account: mutual membership is not allowed
+			steps = append(steps, "REVOKE "+us+" FROM "+quoted)
+		}
+		steps = append(steps, join, "COMMIT")
 		if err != nil {
 			steps = slices.Insert(steps, 0, "ROLLBACK")
 		}
 		_, joined := run(ctx, conn, steps...)
-		if errors.As(joined, new(*pgconn.PgError)) { // later steps report the missing membership
+		if errors.As(joined, new(*pgconn.PgError)) && !classify(joined).Locked { // later steps report the missing membership
 			_, joined = run(ctx, conn, "ROLLBACK")
 		}
 		return cmp.Or(joined, err)
@@ -94,10 +101,11 @@ func (s *server) disable(ctx context.Context, name string, lock ...string) (oid,
 // for a report or a dump, every other query of that table waits behind it.
 const lockBriefly = "SET LOCAL lock_timeout = '1s'"
 
-// ownsQuery selects whether a login owns anything in any database; no row if it does not exist.
+// ownsQuery selects whether a login may leave something: objects in any database, roles or memberships. It has no row
+// if it does not exist.
 func ownsQuery(oid string) string {
-	return "SELECT EXISTS (SELECT FROM pg_catalog.pg_shdepend WHERE " + dependsOn(oid) + " AND deptype = 'o') " +
-		"FROM pg_catalog.pg_roles WHERE oid = '" + oid + "'"
+	return "SELECT rolcreaterole OR EXISTS (SELECT FROM pg_catalog.pg_shdepend WHERE " + dependsOn(oid) +
+		" AND (deptype = 'o' OR classid = 'pg_catalog.pg_auth_members'::regclass)) FROM pg_catalog.pg_roles WHERE oid = '" + oid + "'"
 }
 
 // dependsOn is the condition for the rows of pg_shdepend about a role.
@@ -142,7 +150,7 @@ func (s *server) remove(ctx context.Context, l *dialect.Login, oid string) error
 func (s *server) releaseElsewhere(ctx context.Context, l *dialect.Login, oid string) (found bool, err error) {
 	var results []*pgconn.Result
 	err = s.session(ctx, func(conn *pgconn.PgConn) error {
-		results, err = run(ctx, conn, "SELECT datname FROM pg_catalog.pg_database WHERE datname <> current_database() AND oid IN "+
+		results, err = query(ctx, conn, "SELECT datname FROM pg_catalog.pg_database WHERE datname <> current_database() AND oid IN "+
 			"(SELECT dbid FROM pg_catalog.pg_shdepend WHERE "+dependsOn(oid)+") ORDER BY 1")
 		return err
 	})
@@ -179,13 +187,20 @@ func (s *server) release(ctx context.Context, l *dialect.Login, oid string, last
 		if _, err := run(ctx, conn, lockBriefly); err != nil {
 			return err
 		}
+		granted, err := takeOverMemberships(ctx, conn, l, oid)
+		if err != nil {
+			return err
+		}
 		if err := handOver(ctx, conn, l, oid); err != nil {
 			return err
 		}
 		if err := revokeRights(ctx, conn, l, oid); err != nil {
 			return err
 		}
-		_, err := run(ctx, conn, append(slices.Clone(last), "COMMIT")...)
+		if err := granted.stillHold(ctx, conn); err != nil {
+			return err
+		}
+		_, err = run(ctx, conn, append(slices.Clone(last), "COMMIT")...)
 		return err
 	})
 }
@@ -207,6 +222,9 @@ func revokeRights(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oi
 	if _, err := run(ctx, conn, "DROP OWNED BY "+syntax.QuoteName(l.Name)); err != nil {
 		return err
 	}
+	if err := revokeAsGrantors(ctx, conn, l.Name, oid); err != nil {
+		return err
+	}
 	// The server only warns of rights that somebody else has granted.
 	results, err := inspect(ctx, conn, "SELECT pg_describe_object(classid, objid, objsubid), current_database() FROM pg_shdepend WHERE "+
 		dependsOn(oid)+" AND "+inThisDatabase+" ORDER BY 1 LIMIT 1")
@@ -215,6 +233,32 @@ func revokeRights(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oi
 			"account cannot revoke: have the role that granted them revoke them", sqldb.Brief(left[0], 60), sqldb.Brief(left[1], 32))}
 	}
 	return err
+}
+
+// grantorsQuery selects the roles that have granted rights to some logins, and whether the account can act as each.
+func grantorsQuery(oids string) string {
+	return `SELECT DISTINCT quote_ident(pg_get_userbyid(g.grantor)), pg_has_role(g.grantor,
+		CASE WHEN current_setting('server_version_num')::int >= 160000 THEN 'SET' ELSE 'MEMBER' END) FROM (` + aclsQuery + `) o,
+		aclexplode(o.acl) g WHERE g.grantee IN (` + oids + `) AND g.grantee <> g.grantor ORDER BY 1 LIMIT 16`
+}
+
+// revokeAsGrantors revokes the rights that a login without objects has from roles that the account can act as, such as a former account.
+// DROP OWNED revokes only what one grantor has granted.
+func revokeAsGrantors(ctx context.Context, conn *pgconn.PgConn, name, oid string) error {
+	results, err := inspect(ctx, conn, grantorsQuery(oid))
+	if err != nil {
+		return err
+	}
+	login := syntax.QuoteName(name)
+	for _, row := range results[0].Rows {
+		grantor := string(row[0])
+		err := attempt(ctx, conn, "GRANT "+login+" TO "+grantor, "SET LOCAL ROLE "+grantor, "DROP OWNED BY "+login,
+			"SET LOCAL role TO DEFAULT", "REVOKE "+login+" FROM "+grantor)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // passedOnQuery selects an object to which a login has granted others rights.
@@ -258,7 +302,11 @@ func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (en
 			return err
 		}
 		var had *holdings
+		var granted memberships
 		if owns == "t" {
+			if granted, err = takeOverMemberships(ctx, conn, l, oid); err != nil {
+				return err
+			}
 			if had, err = holdingsOf(ctx, conn, oid); err != nil {
 				return err
 			}
@@ -271,6 +319,9 @@ func (s *server) revokeBy(ctx context.Context, l *dialect.Login, oid string) (en
 			return stepError(err, results, len(steps))
 		}
 		if err := had.keptFromAccount(ctx, conn); err != nil {
+			return err
+		}
+		if err := granted.stillHold(ctx, conn); err != nil {
 			return err
 		}
 		last := []string{"COMMIT"}

@@ -111,7 +111,11 @@ func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
 		return err
 	}
 	first := []string{idleBriefly, lockName(l.Name), laterEnd(l.Name, l.Expiration())}
-	return s.transactAfter(ctx, first, func(conn *pgconn.PgConn, end string) error {
+	turn := s.inTurn
+	if len(steps) == 0 {
+		turn = outOfTurn
+	}
+	return s.transactIn(ctx, turn, first, func(conn *pgconn.PgConn, end string) error {
 		if end == "" {
 			return dialect.ErrAbsent
 		}
@@ -126,7 +130,7 @@ func (s *server) Renew(ctx context.Context, l *dialect.Login) error {
 func (s *server) Names(ctx context.Context, mark, after string, limit int) ([]string, error) {
 	var names []string
 	err := s.session(ctx, func(conn *pgconn.PgConn) error {
-		results, err := run(ctx, conn, "SELECT rolname FROM pg_catalog.pg_roles WHERE strpos(rolname, "+syntax.QuoteText(mark)+
+		results, err := query(ctx, conn, "SELECT rolname FROM pg_catalog.pg_roles WHERE strpos(rolname, "+syntax.QuoteText(mark)+
 			`) > 0 AND rolname COLLATE "C" > `+syntax.QuoteText(after)+` ORDER BY rolname COLLATE "C" LIMIT `+strconv.Itoa(limit))
 		if err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 
 // inspect runs a query of the catalog within a transaction. No function or operator that a login has created is used for it.
 func inspect(ctx context.Context, conn *pgconn.PgConn, query string) ([]*pgconn.Result, error) {
-	results, err := run(ctx, conn, "SET LOCAL search_path = pg_catalog, pg_temp", query, "SET LOCAL search_path TO DEFAULT")
+	results, err := run(ctx, conn, ownSettings, query, operatorsSettings)
 	if err != nil {
 		return nil, err
 	}
@@ -33,9 +33,11 @@ const (
 
 	// activeQuery selects the objects through which code runs with the rights of their owner: SECURITY DEFINER functions, views and
 	// rules, triggers, checks and defaults (in cascades of foreign keys), and expressions of indexes and statistics (in VACUUM and
-	// ANALYZE).
+	// ANALYZE), and subscriptions and the tables that they write to.
 	activeQuery = `SELECT 'pg_proc'::regclass AS classid, oid AS objid, proowner AS owner FROM pg_proc WHERE prosecdef
+		UNION ALL SELECT classid::regclass, objid, refobjid FROM pg_shdepend WHERE classid = 'pg_subscription'::regclass AND deptype = 'o'
 		UNION ALL SELECT 'pg_class'::regclass, oid, relowner FROM pg_class WHERE relhasrules
+			OR oid IN (SELECT srrelid FROM pg_subscription_rel)
 			OR oid IN (SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal)
 			OR oid IN (SELECT indrelid FROM pg_index JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = indexrelid
 				WHERE refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
@@ -189,6 +191,9 @@ func (h *holdings) checkOwnersIn(ctx context.Context, conn *pgconn.PgConn, state
 // have more rights than the login as long as no object is active. Predefined roles such as pg_monitor do not count as groups.
 func (h *holdings) safeOwner(ctx context.Context, conn *pgconn.PgConn, named string) (string, error) {
 	which, remedy := "o.rolname !~ '^pg_' AND o.oid IN (SELECT roleid FROM pg_auth_members WHERE member = l.oid)", nameAnOwner
+	if hasGrantOptions(conn) { // the login is a member of each role that it has created, with nothing but ADMIN
+		which += " AND o.oid NOT IN (SELECT roleid FROM pg_auth_members WHERE member = l.oid AND NOT (inherit_option OR set_option))"
+	}
 	if named != "" {
 		which, remedy = "o.rolname = "+syntax.QuoteText(named), nameAnotherOwner
 	}
@@ -217,9 +222,10 @@ func (h *holdings) safeOwner(ctx context.Context, conn *pgconn.PgConn, named str
 }
 
 // extraRightQuery selects a right that the role o has and the login l lacks: a predefined role, an object that it owns, a policy, or a
-// privilege that the login does not have in another way.
+// privilege that the login does not have in another way. Whoever administers a role can take its rights.
 const extraRightQuery = `WITH extra AS (SELECT oid, rolname FROM pg_roles r
-		WHERE pg_has_role(o.oid, r.oid, 'USAGE') AND NOT pg_has_role(l.oid, r.oid, 'USAGE'))
+		WHERE pg_has_role(o.oid, r.oid, 'USAGE, USAGE WITH ADMIN OPTION')
+			AND NOT pg_has_role(l.oid, r.oid, 'USAGE, USAGE WITH ADMIN OPTION'))
 	SELECT rolname::text FROM extra WHERE rolname ~ '^pg_'
 	UNION ALL SELECT pg_describe_object(classid, objid, objsubid) FROM pg_shdepend
 		LEFT JOIN (` + aclsQuery + `) acls USING (classid, objid, objsubid)

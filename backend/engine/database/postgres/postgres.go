@@ -39,6 +39,7 @@ var (
 	_ dialect.URLParser       = Dialect{}
 	_ dialect.PasswordChecker = Dialect{}
 	_ dialect.Hasher          = Dialect{}
+	_ dialect.UserChecker     = (*server)(nil)
 	_ dialect.Reassigner      = Dialect{}
 )
 
@@ -77,7 +78,7 @@ func classify(err error) dialect.ErrorClass {
 	case e.Code == "08P01" && strings.Contains(e.Message, "authentication failed"): // PgBouncer has one code for all its errors
 		v.Login = true
 	case strings.HasPrefix(e.Code, "42"), strings.HasPrefix(e.Code, "0A"), strings.HasPrefix(e.Code, "2B"):
-		v.Permanent = true
+		v.Permanent, v.Remedy = true, remedy(e)
 	case e.Code == "40001", e.Code == "40P01", e.Code == "XX000" && strings.HasPrefix(e.Message, "tuple concurrently"):
 		v.Busy = true
 	case e.Code == "55P03":
@@ -165,6 +166,9 @@ func (Dialect) secure(c *dialect.Connection, config *pgx.ConnConfig) error {
 	if err != nil || settings == nil {
 		return err
 	}
+	if config.SSLNegotiation == "direct" { // the server then demands ALPN
+		settings.NextProtos = []string{"postgresql"}
+	}
 	config.TLSConfig = settings
 	var fallbacks []*pgconn.FallbackConfig
 	for _, f := range config.Fallbacks {
@@ -172,6 +176,7 @@ func (Dialect) secure(c *dialect.Connection, config *pgx.ConnConfig) error {
 			if f.TLSConfig, err = c.TLS.Config(f.Host); err != nil {
 				return err
 			}
+			f.TLSConfig.NextProtos = settings.NextProtos
 			fallbacks = append(fallbacks, f)
 		}
 	}

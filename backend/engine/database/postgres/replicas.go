@@ -57,8 +57,8 @@ func (s *server) endReplicaSessions(ctx context.Context, name, primary string) e
 			return true, nil
 		}
 		err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
-			results, err := run(ctx, conn, "SELECT "+serverIdentity+", pg_catalog.pg_is_in_recovery(), oid, rolcanlogin, "+
-				"pg_catalog.pg_has_role(oid, 'MEMBER') OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE') "+
+			results, err := query(ctx, conn, "SELECT "+serverIdentity+", pg_catalog.pg_is_in_recovery(), oid, rolcanlogin, "+
+				"pg_catalog.pg_has_role(oid, 'USAGE') OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE') "+
 				"FROM (SELECT) one LEFT JOIN pg_catalog.pg_roles ON rolname = "+syntax.QuoteText(name))
 			row := firstRow(results, 5)
 			if err != nil {
@@ -83,7 +83,7 @@ func (s *server) endReplicaSessions(ctx context.Context, name, primary string) e
 		return closed, err
 	})
 	if err != nil && powerless.Load() { // the login's own query may be what holds up the replay
-		return fmt.Errorf("%w; with pg_signal_backend, the account can end them despite the lag", err)
+		return fmt.Errorf("to end sessions despite a lag, the account needs pg_signal_backend: %w", err)
 	}
 	return err
 }

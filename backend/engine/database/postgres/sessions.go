@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 	"github.com/leasehold/leasehold/internal/backoff"
 )
 
@@ -44,15 +45,34 @@ func entering(transactions, sessions *pgconn.Result) map[string]bool {
 	return out
 }
 
+// terminate ends the sessions that a login has now, and selects their number.
+func terminate(oid string) string {
+	return "SELECT count(pg_catalog.pg_terminate_backend(pid)) FROM pg_catalog.pg_stat_activity WHERE usesysid = " +
+		oid + " AND pid <> pg_backend_pid()"
+}
+
+// interrupt ends the sessions of a login that could not be disabled, also at the replicas. It does not wait until there are none, since a
+// pool opens new ones at once. The drop is repeated, whatever happens here.
+func (s *server) interrupt(ctx context.Context, name string) {
+	end := func(ctx context.Context, at *server) error {
+		return at.session(ctx, func(conn *pgconn.PgConn) error {
+			_, err := query(ctx, conn, terminate("("+oidOf(name)+")"))
+			return err
+		})
+	}
+	_ = end(ctx, s)
+	_ = s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (bool, error) {
+		return true, end(ctx, &server{db: r.DB})
+	})
+}
+
 // endSessions waits until a disabled login has no sessions and can get no new ones.
 func endSessions(ctx context.Context, conn *pgconn.PgConn, oid string) error {
-	terminate := "SELECT count(pg_catalog.pg_terminate_backend(pid)) FROM pg_catalog.pg_stat_activity WHERE usesysid = " +
-		oid + " AND pid <> pg_backend_pid()"
 	var first map[string]bool // processes that start later find the login disabled
 	begun := time.Now()
 	pauses := backoff.New(time.Millisecond, 100*time.Millisecond)
 	for {
-		results, err := run(ctx, conn, transactionsQuery, sessionsQuery, terminate)
+		results, err := query(ctx, conn, transactionsQuery, sessionsQuery, terminate(oid))
 		if err != nil {
 			return err
 		}

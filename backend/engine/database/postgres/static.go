@@ -14,7 +14,7 @@ import (
 
 func (s *server) Inspect(ctx context.Context, username string) (twoPasswords bool, err error) {
 	return false, s.session(ctx, func(conn *pgconn.PgConn) error {
-		results, err := run(ctx, conn, oidOf(username))
+		results, err := query(ctx, conn, oidOf(username))
 		if err == nil && value(results) == "" {
 			return dialect.ErrAbsent
 		}
@@ -36,10 +36,10 @@ func (s *server) SetPassword(ctx context.Context, change *dialect.PasswordChange
 			return err
 		}
 		results, err := run(ctx, conn, append(slices.Clone(steps), "COMMIT")...)
-		switch e, _ := errors.AsType[*pgconn.PgError](err); {
-		case e != nil && e.Code == "42501" && len(change.Steps) == 0:
+		switch {
+		case denied(err) && len(change.Steps) == 0:
 			return &dialect.OperatorError{Err: errors.New("the connection's account may not change it (SQLSTATE 42501): " +
-				"it needs CREATEROLE, and from PostgreSQL 16 on the ADMIN OPTION for " + syntax.QuoteName(change.Username))}
+				"it needs CREATEROLE, and from PostgreSQL 16 on " + grantAdmin(change.Username, syntax.QuoteName(s.conn.Username)))}
 		case err != nil:
 			return stepError(err, results, len(steps))
 		case len(change.Steps) > 0: // they may have changed the session
@@ -55,13 +55,13 @@ func (*server) DiscardOldPassword(context.Context, *dialect.PasswordChange) erro
 func (s *server) EndSessions(ctx context.Context, username string) error {
 	var oid, position string
 	err := s.session(ctx, func(conn *pgconn.PgConn) error {
-		results, err := run(ctx, conn, oidOf(username))
+		results, err := query(ctx, conn, oidOf(username))
 		oid = value(results)
 		if err != nil || oid == "" {
 			return err
 		}
 		if len(s.replicas) > 0 {
-			if results, err = run(ctx, conn, "SELECT pg_catalog.pg_current_wal_lsn()"); err != nil {
+			if results, err = query(ctx, conn, "SELECT pg_catalog.pg_current_wal_flush_lsn()"); err != nil {
 				return err
 			}
 			position = value(results)
@@ -77,7 +77,7 @@ func (s *server) EndSessions(ctx context.Context, username string) error {
 	replayed := "SELECT NOT pg_catalog.pg_is_in_recovery() OR pg_catalog.pg_last_wal_replay_lsn() >= " + syntax.QuoteText(position)
 	return s.replicas.EndSessions(ctx, Dialect{}, func(ctx context.Context, r *sqldb.Replica) (closed bool, err error) {
 		err = (&server{db: r.DB}).session(ctx, func(conn *pgconn.PgConn) error {
-			results, err := run(ctx, conn, oidOf(username), replayed)
+			results, err := query(ctx, conn, oidOf(username), replayed)
 			closed = value(results) == "t"
 			if err != nil || !closed || value(results[:1]) == "" {
 				return err

@@ -7,9 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -76,7 +76,11 @@ func run(ctx context.Context, conn *pgconn.PgConn, statements ...string) ([]*pgc
 		results = append(results, result)
 		at[statementKey] = len(results) + 1
 	}
-	return results, reader.Close()
+	err := reader.Close()
+	if err == nil && len(results) < len(statements) {
+		err = errors.New("the database did not respond to every statement")
+	}
+	return results, err
 }
 
 // value returns the first column of the first row of the last result, "" if there is none.
@@ -102,30 +106,31 @@ func lockName(name string) string {
 	return "SELECT pg_advisory_xact_lock(" + strconv.FormatInt(int64(binary.BigEndian.Uint64(sum[:8])), 10) + ")"
 }
 
-// begin begins a transaction with the steps in first, and returns the first column of the last of them.
+// begin begins a transaction with the steps in first, and returns the first column of the last of them. The steps are the dialect's own.
+// What follows has the operator's settings again.
 func begin(ctx context.Context, conn *pgconn.PgConn, first ...string) (string, error) {
-	timeout := strconv.FormatInt(serverTimeout.Milliseconds(), 10)
-	limit := "SELECT set_config('idle_in_transaction_session_timeout', '" + timeout + "', true), " +
-		"set_config('statement_timeout', '" + timeout + "', true)"
-	results, err := run(ctx, conn, append([]string{beginWrite, limit}, first...)...)
+	results, err := run(ctx, conn, slices.Concat([]string{beginWrite, pinSettings}, first, []string{operatorsSettings})...)
 	var e *pgconn.PgError
 	if len(results) == 0 && errors.As(err, &e) && strings.HasPrefix(e.Code, "0A") {
 		err = sqldb.BadConn{Err: errStandby} // another connection may lead to the new primary
 	}
-	return value(results), err
+	if err != nil {
+		return "", err
+	}
+	return value(results[:len(results)-1]), nil
 }
 
-// beginWrite sets all properties that a transaction needs, because the server's defaults may differ.
-const beginWrite = "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE"
+// query runs queries of the dialect in a transaction of their own, also at a standby.
+func query(ctx context.Context, conn *pgconn.PgConn, queries ...string) ([]*pgconn.Result, error) {
+	results, err := run(ctx, conn, slices.Concat([]string{beginRead, pinSettings}, queries, []string{"COMMIT"})...)
+	if err != nil {
+		return nil, err
+	}
+	return results[2 : 2+len(queries)], nil
+}
 
 // errStandby is the error if the server is a standby.
 var errStandby = errors.New("the database is a read-only standby: point connection_url at the primary")
-
-// serverTimeout limits both how long the server waits for the next command of a transaction and how long a statement runs.
-const serverTimeout = 2 * time.Minute
-
-// idleBriefly is for a transaction that waits for nothing but the server. If its node is lost, the next leader soon gets its locks.
-var idleBriefly = "SET LOCAL idle_in_transaction_session_timeout = " + strconv.FormatInt(sqldb.IdleLockTimeout.Milliseconds(), 10)
 
 // transact runs fn in a transaction that holds the lock of a login's name, with the first column of the query look.
 func (s *server) transact(ctx context.Context, name, look string, fn func(conn *pgconn.PgConn, found string) error) error {
@@ -135,9 +140,18 @@ func (s *server) transact(ctx context.Context, name, look string, fn func(conn *
 // transactAfter runs fn in a transaction, after begin. It repeats the first steps if an idle connection has failed, and the whole
 // transaction after a concurrent change of the same rows of the catalog.
 func (s *server) transactAfter(ctx context.Context, first []string, fn func(conn *pgconn.PgConn, found string) error) error {
+	return s.transactIn(ctx, s.inTurn, first, fn)
+}
+
+// outOfTurn is for a transaction that changes only one login's rows, and so need not wait behind a GRANT that a migration holds up.
+func outOfTurn(_ context.Context, fn func() error) error { return fn() }
+
+// transactIn is transactAfter with inTurn or outOfTurn.
+func (s *server) transactIn(ctx context.Context, turn func(context.Context, func() error) error, first []string,
+	fn func(conn *pgconn.PgConn, found string) error) error {
 	for try := 1; ; try++ {
 		begun := false
-		err := s.inTurn(ctx, func() error {
+		err := turn(ctx, func() error {
 			return s.session(ctx, func(conn *pgconn.PgConn) error {
 				found, err := begin(ctx, conn, first...)
 				if err != nil {

@@ -23,7 +23,7 @@ var driverOptions = []string{
 	"statement_cache_mode", "prefer_simple_protocol", "binary_parameters", "disable_prepared_binary_result", "pgbouncer",
 	"prepareThreshold", "prepare_threshold", "preparedStatementCacheQueries", "preferQueryMode", "prepared_statements",
 	"statement_cache_size", "prepared_statement_cache_size", "connection_limit", "pool_timeout", "pool_max_conns", "pool_min_conns",
-	"pool_max_conn_lifetime", "pool_max_conn_idle_time", "pool_health_check_period",
+	"pool_max_conn_lifetime", "pool_max_conn_idle_time", "pool_health_check_period", "load_balance_hosts",
 }
 
 // keywordOption matches one setting of a connection string of the form "host=db user=app".

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
 // absentUser is a name that no user has: servers refuse names with a space.
@@ -47,8 +49,20 @@ func (n *node) check(ctx context.Context, known int) (problems []string) {
 		}
 	}
 	names, _ := replies[0].StringSlice()
-	remarks := []string{n.checkRewrite(ctx), n.checkNames(names), n.checkInfo(ctx, known), n.checkDefaultUser(ctx)}
+	remarks := []string{n.checkRewrite(ctx), n.checkNames(names), n.checkInfo(ctx, known), n.checkDefaultUser(ctx), n.checkPassword(ctx)}
 	return append(problems, slices.DeleteFunc(remarks, func(text string) bool { return text == "" })...)
+}
+
+// checkPassword returns a warning if a node that saves its users has gone back to a former password of the account; otherwise "".
+func (n *node) checkPassword(ctx context.Context) string {
+	if n.config.Persistence.command() == nil || len(n.account.Passwords) < 2 {
+		return ""
+	}
+	current := dialect.Credential{Username: n.account.Username, Password: n.account.Passwords[0]}
+	if refusals, err := n.refusals(ctx, []dialect.Credential{current}); err != nil || refusals[0] == nil {
+		return ""
+	}
+	return n.addr + ": the account has a former password there, as after an old file was loaded: run rotate-root"
 }
 
 // checkRewrite returns a warning unless CONFIG REWRITE is known to save the users, if it has to; otherwise "".

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 )
 
@@ -20,6 +22,8 @@ const (
 	commitTime = 30 * time.Second
 	// lateTime is how long the write of a former password may still arrive: a kernel retransmits for a closed socket for about 100 s.
 	lateTime = 2 * time.Minute
+	// blindLoadPeriod is how often a node is assumed to have read its file if it does not show that.
+	blindLoadPeriod = 30 * time.Second
 )
 
 // listing is the dialect.Listing of a Deployment.
@@ -57,7 +61,10 @@ func (d *Deployment) List(ctx context.Context, marks ...string) dialect.Listing 
 	return l
 }
 
-var serverInfo = command{"INFO", "server"}
+var (
+	serverInfo   = command{"INFO", "server"}
+	commandStats = command{"INFO", "commandstats"}
+)
 
 // runID returns what identifies the process of a server in its reply to serverInfo.
 func runID(info string) string { return infoField(info, "run_id") }
@@ -69,16 +76,15 @@ func infoField(info, name string) string {
 }
 
 func (n *node) list(ctx context.Context, marks []string) (map[string]bool, error) {
-	replies, err := n.do(ctx, serverInfo, command{"ACL", "USERS"})
+	replies, err := n.do(ctx, serverInfo, commandStats, command{"ACL", "USERS"})
 	if err != nil {
 		return nil, err
 	}
-	all, err := replies[1].StringSlice()
+	all, err := replies[2].StringSlice()
 	if err != nil {
 		return nil, transportError(n.addr, errBadReply)
 	}
-	info, _ := replies[0].Text()
-	n.users.running(runID(info))
+	n.users.noteLoads(replies[0], replies[1])
 	names := make(map[string]bool, len(all))
 	for _, name := range all {
 		if name != n.account.Username && slices.ContainsFunc(marks, func(mark string) bool { return strings.Contains(name, mark) }) {
@@ -88,15 +94,24 @@ func (n *node) list(ctx context.Context, marks []string) (map[string]bool, error
 	return names, nil
 }
 
-// running forgets what was written to a node that has restarted: its file may have a user's former password.
-func (u *users) running(id string) {
+// noteLoads forgets what was written to a node that has restarted or run ACL LOAD: its file may have a user's former password. It takes
+// the replies to serverInfo and commandStats.
+func (u *users) noteLoads(server, stats *goredis.Cmd) {
+	info, _ := server.Text()
+	counts, hidden := stats.Text()
+	id, loadStats := runID(info), infoField(counts, "cmdstat_acl|load") // CONFIG RESETSTAT removes the line
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.runID != "" && u.runID != id {
+	switch {
+	case u.lastLoad.IsZero():
+		u.lastLoad = time.Now()
+	case u.runID != "" && u.runID != id, loadStats != "" && loadStats != u.loadStats:
 		clear(u.written)
-		u.loads++
+		fallthrough
+	case hidden != nil && time.Since(u.lastLoad) > blindLoadPeriod:
+		u.loads, u.lastLoad = u.loads+1, time.Now()
 	}
-	u.runID = id
+	u.runID, u.loadStats = id, loadStats
 }
 
 // Names returns the users that some node has.

@@ -168,8 +168,8 @@ func (n *node) closeIdle() {
 	}
 }
 
-// watch notes whether the node may have read its file since the last call. A lost connection is the only sign of ACL LOAD, and of a
-// restart if INFO is not available. So one stays open outside the pool, whose limits would close it.
+// watch notes whether the node may have read its file since the last call. A lost connection is the only sign of ACL LOAD in Redis 6,
+// and of a restart if INFO is not available. So one stays open outside the pool, whose limits would close it.
 func (n *node) watch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()

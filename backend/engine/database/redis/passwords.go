@@ -80,12 +80,11 @@ func (m member) setPasswords(ctx context.Context, f *fence, p dialect.Passwords)
 func (d *Deployment) Unsettled(ctx context.Context, usernames []string) map[string]bool {
 	members, _ := d.nodes(ctx, maxAge)
 	errs := each(members, func(_ int, m member) error {
-		replies, err := m.do(ctx, serverInfo)
+		replies, err := m.do(ctx, serverInfo, commandStats)
 		if err != nil {
 			return err
 		}
-		info, _ := replies[0].Text()
-		m.users.running(runID(info))
+		m.users.noteLoads(replies[0], replies[1])
 		return m.watch(ctx)
 	})
 	found := map[string]bool{}
@@ -155,34 +154,29 @@ func (d *Deployment) Refusals(ctx context.Context, list []dialect.Credential) (r
 	return refusals, cmp.Or(doubt, awaited(members, errs))
 }
 
-func (n *node) refusals(ctx context.Context, list []dialect.Credential) (refusals []error, err error) {
+// refusals sends one AUTH at a time: Redis 8.0 does not reply to one that fails behind another command.
+func (n *node) refusals(ctx context.Context, list []dialect.Credential) ([]error, error) {
 	if n.tripped() {
 		return nil, transportError(n.addr, context.DeadlineExceeded)
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	connecting, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
-	c, failure := n.connect(ctx, Account{})
+	c, failure := n.connect(connecting, Account{})
 	if failure != nil {
 		return nil, failure
 	}
 	defer c.close()
-	for part := range slices.Chunk(list, batch) {
-		cmds := make([]command, len(part))
-		for i, login := range part {
-			cmds[i] = command{"AUTH", login.Username, login.Password}
-		}
-		replies, failure := c.send(ctx, cmds)
-		if replies == nil {
+	refusals := make([]error, len(list))
+	for i, login := range list {
+		limited, cancel := context.WithTimeout(ctx, nodeTimeout)
+		_, failure := c.send(limited, []command{{"AUTH", login.Username, login.Password}})
+		cancel()
+		switch {
+		case failure == nil:
+		case failure.Kind == Login:
+			refusals[i] = failure
+		default:
 			return nil, failure
-		}
-		for i, reply := range replies {
-			if reply.Err() == nil {
-				refusals = append(refusals, nil)
-			} else if e := replyError(n.addr, cmds[i], reply.Err()); e.Kind == Login {
-				refusals = append(refusals, e)
-			} else {
-				return nil, e
-			}
 		}
 	}
 	return refusals, nil

@@ -42,9 +42,11 @@ type users struct {
 	saving  chan struct{} // has an element during a save, and guards saved
 	saved   uint64        // changes that the last save included
 
-	mu      sync.Mutex // guards the fields below
-	runID   string     // changes when the node restarts
-	written map[string]write
+	mu        sync.Mutex // guards the fields below
+	runID     string     // changes when the node restarts
+	loadStats string     // changes with each ACL LOAD, from Redis 7 on
+	lastLoad  time.Time  // see noteLoads
+	written   map[string]write
 	// loads counts the times that the node may have read its file. exclusive has its value at the time when a user that has no
 	// lease was last left with only the passwords that it must have.
 	loads     uint64

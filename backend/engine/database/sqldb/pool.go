@@ -46,7 +46,7 @@ func (f *fallback) Connect(ctx context.Context) (driver.Conn, error) {
 		conn, err := f.connectors[at].Connect(ctx)
 		if err == nil {
 			f.worked.Store(int32(at))
-			return &probedConn{driverConn: conn.(driverConn), failed: &f.probeFailed}, nil
+			return &probedConn{Conn: conn.(Conn), failed: &f.probeFailed}, nil
 		}
 		if refused == nil {
 			refused = err

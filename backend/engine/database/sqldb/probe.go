@@ -16,8 +16,8 @@ const (
 	ProbeTimeout = 2 * time.Second
 )
 
-// driverConn has the methods that the connections of both drivers have.
-type driverConn interface {
+// Conn has the methods that the connections of both drivers have.
+type Conn interface {
 	driver.Conn
 	driver.ConnBeginTx
 	driver.ConnPrepareContext
@@ -30,24 +30,24 @@ type driverConn interface {
 
 // probedConn is a driver's connection that is probed after it was idle. database/sql calls its methods one at a time.
 type probedConn struct {
-	driverConn
+	Conn
 	idleSince time.Time
 	failed    *atomic.Pointer[time.Time] // when a probe of any connection in the pool failed last
 }
 
 // DriverConn returns the driver's own connection for the argument of a function that is passed to sql.Conn.Raw.
-func DriverConn(raw any) driver.Conn { return raw.(*probedConn).driverConn }
+func DriverConn(raw any) driver.Conn { return raw.(*probedConn).Conn }
 
 // IsValid is called when the connection returns to the pool.
 func (c *probedConn) IsValid() bool {
 	c.idleSince = time.Now()
-	v, ok := c.driverConn.(driver.Validator)
+	v, ok := c.Conn.(driver.Validator)
 	return !ok || v.IsValid()
 }
 
 // ResetSession is called before the connection is used again. After driver.ErrBadConn, database/sql takes another one.
 func (c *probedConn) ResetSession(ctx context.Context) error {
-	if err := c.driverConn.ResetSession(ctx); err != nil || time.Since(c.idleSince) < probeAfter {
+	if err := c.Conn.ResetSession(ctx); err != nil || time.Since(c.idleSince) < probeAfter {
 		return err
 	}
 	if failed := c.failed.Load(); failed != nil && c.idleSince.Before(*failed) {

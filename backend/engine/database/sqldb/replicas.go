@@ -106,7 +106,7 @@ func (list Replicas) EndSessions(ctx context.Context, d dialect.Dialect, end fun
 			errs[i] = &dialect.OperatorError{Err: fmt.Errorf("at replica %s: %w", list[i].Addr, err)}
 		default:
 			errs[i] = &dialect.WaitError{Err: fmt.Errorf("it is disabled, but its sessions at replica %s are not ended yet "+
-				"(if that replica is gone, remove it from the connection): %w", list[i].Addr, err)}
+				"(if that replica is gone or gets no accounts, remove it from the connection): %w", list[i].Addr, err)}
 		}
 	}
 	return errors.Join(errs...)

@@ -1,7 +1,9 @@
 package rabbitmq
 
 import (
+	"bytes"
 	"encoding/json"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -49,6 +51,7 @@ func (m *Model) newRoutes() *http.ServeMux {
 		{"GET /api/users/{user}", m.getUser},
 		{"PUT /api/users/{user}", m.putUser},
 		{"DELETE /api/users/{user}", m.deleteUser},
+		{"POST " + bulkDelete, m.deleteUsers},
 		{"PUT /api/permissions/{path...}", m.putPermission},
 		{"PUT /api/topic-permissions/{path...}", m.putTopicPermission},
 		{"DELETE /api/connections/username/{user}", m.closeConnections},
@@ -67,24 +70,42 @@ func (m *Model) newRoutes() *http.ServeMux {
 	return mux
 }
 
-const whoami = "GET /api/whoami"
+const (
+	whoami     = "GET /api/whoami"
+	bulkDelete = "/api/users/bulk-delete"
+)
 
 func describe(r *httphost.Request) (what string, writes bool) {
 	return r.Method + " " + r.URL.EscapedPath(), r.Method != http.MethodGet
 }
 
 func (m *Model) serve(w http.ResponseWriter, r *httphost.Request) {
+	names := []string{r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]} // every other path that writes ends with the user
+	if r.URL.Path == bulkDelete {
+		names = usersIn(r.Request)
+	}
 	m.routes.ServeHTTP(w, r.Request)
 	if r.Call.Writes {
-		m.record(r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:], r.Call) // every such path ends with the user
+		for _, name := range names {
+			m.record(name, r.Call)
+		}
 	}
+}
+
+// usersIn returns the users that a request's body lists, and leaves the body to be read again.
+func usersIn(r *http.Request) []string {
+	data, _ := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(data))
+	var body struct{ Users []string }
+	_ = json.Unmarshal(data, &body)
+	return body.Users
 }
 
 func (m *Model) authorize(r *http.Request) (refusal response, allowed bool) {
 	name, password, _ := r.BasicAuth()
 	switch u := m.users[name]; {
 	case u == nil || !matches(u.hash, password):
-		return unauthorized("Login failed"), false
+		return unauthorized("Not_Authorized"), false
 	case slices.Contains(u.tags, "administrator"):
 		return response{}, true
 	case !slices.Contains(u.tags, "management"):
@@ -158,6 +179,13 @@ func (m *Model) deleteUser(r *http.Request) response {
 	return response{status: http.StatusNoContent}
 }
 
+func (m *Model) deleteUsers(r *http.Request) response {
+	for _, name := range usersIn(r) {
+		delete(m.users, name)
+	}
+	return response{status: http.StatusNoContent}
+}
+
 func (m *Model) closeConnections(r *http.Request) response {
 	if u := m.users[r.PathValue("user")]; u != nil {
 		u.sessions = 0
@@ -187,6 +215,9 @@ func (m *Model) putTopicPermission(r *http.Request) response {
 		return badRequest("vhost_or_user_not_found")
 	case json.NewDecoder(r.Body).Decode(&body) != nil:
 		return badRequest("not_json")
+	}
+	if !strings.HasPrefix(body.Exchange, "amq.") { // the model has only the predeclared ones
+		return badRequest("no_such_exchange")
 	}
 	key := vhost + " " + body.Exchange
 	_, existed := u.topics[key]

@@ -84,7 +84,7 @@ var contract = map[string]func(*broker){
 	"only an administrator manages users": func(b *broker) {
 		b.call("PUT users/plain", `{"password": "p", "tags": ""}`, 201, "")
 		b.call("PUT users/manager", `{"password": "p", "tags": "management"}`, 201, "")
-		b.callAs(rabbitmq.Admin, "wrong", "DELETE users/plain", "", 401, "Login failed")
+		b.callAs(rabbitmq.Admin, "wrong", "DELETE users/plain", "", 401, "not_authori") // the rest depends on the version
 		b.callAs("plain", "p", "GET whoami", "", 401, "Not management user")
 		b.callAs("manager", "p", "GET whoami", "", 200, `"tags":["management"]`)
 		b.callAs("manager", "p", "DELETE users/plain", "", 401, "Not administrator user")

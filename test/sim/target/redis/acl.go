@@ -78,7 +78,11 @@ func (m *Model) loadACLFile(r *request) any {
 	}
 	p := r.process
 	p.users = maps.Clone(p.savedUsers)
-	p.kill(r.client, func(user string) bool { return user != defaultUser })
+	p.loads++
+	p.kill(r.client, func(user string) bool { // as from Redis 8 on; older servers close all connections
+		_, stays := p.users[user]
+		return !stays
+	})
 	m.recordAll(p, r.call)
 	return statusOK
 }

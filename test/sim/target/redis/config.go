@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-const version = "7.0.15"
+const version = "8.0.2"
 
 // info has the fields that identify a process and its role.
 func (m *Model) info(r *request) string {
@@ -24,6 +24,9 @@ func (m *Model) info(r *request) string {
 	}
 	if all || section == "cluster" {
 		text.WriteString("# Cluster\r\ncluster_enabled:0\r\n")
+	}
+	if section == "commandstats" && p.loads > 0 {
+		fmt.Fprintf(&text, "# Commandstats\r\ncmdstat_acl|load:calls=%d,usec=0\r\n", p.loads)
 	}
 	return text.String()
 }

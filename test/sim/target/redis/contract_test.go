@@ -68,11 +68,12 @@ func testPasswords(t *testing.T, start servers) {
 	}
 	c.want("ACL SETUSER app >a ~k &c +get", "OK")
 	c.want("ACL GETUSER app",
-		"[flags [on sanitize-payload] passwords ["+b+" "+a+"] commands -@all +get keys ~k channels &c selectors []]")
+		"[flags [on…] passwords ["+b+" "+a+"] commands -@all +get keys ~k channels &c …selectors []]")
 }
 
 func testCanonicalRules(t *testing.T, start servers) {
 	c := start.node(t, redis.ConfigFile).admin()
+	shortens := strings.Contains(c.do("INFO server"), "redis_version:7.0")
 	for rules, want := range map[string]string{
 		"-@all":                           "resetchannels -@all",
 		"~app:* +@read":                   "~app:* resetchannels -@all +@read",
@@ -93,7 +94,11 @@ func testCanonicalRules(t *testing.T, start servers) {
 		"+acl|save +acl":                  "resetchannels -@all +acl",
 	} {
 		c.want("ACL SETUSER zz reset resetchannels on #"+target.Hash("a")+" "+rules, "OK")
-		c.want("ACL LIST", "[user admin … user zz on sanitize-payload #"+target.Hash("a")+" "+want+"]")
+		// From 7.2 on, servers list rules as they were written. The model shortens them as 7.0 does, to compare rights.
+		_, listed, _ := strings.Cut(strings.TrimSuffix(c.do("ACL LIST"), "]"), target.Hash("a")+" ")
+		if got, err := redis.Rights(listed); got != want || err != nil || (shortens && listed != want) {
+			t.Errorf("%s: the server lists %q (%v), want the rights %q", rules, listed, err, want)
+		}
 		if got, err := redis.Rights(rules); got != want || err != nil {
 			t.Errorf("Rights(%q) = %q, %v, want %q", rules, got, err, want)
 		}
@@ -126,10 +131,10 @@ func testRights(t *testing.T, start servers) {
 	c.want("ACL SETUSER app on >a ~app:* &news +@read +publish +acl|whoami", "OK")
 	for command, want := range map[string]string{
 		"app GET app:a/b":      "OK",
-		"app GET other":        "This user has no permissions to access the 'other' key",
-		"app SET app:a 1":      "This user has no permissions to run the 'set' command",
+		"app GET other":        "… has no permissions to access the 'other' key",
+		"app SET app:a 1":      "… has no permissions to run the 'set' command",
 		"app PUBLISH news 1":   "OK",
-		"app PUBLISH sports 1": "This user has no permissions to access the 'sports' channel",
+		"app PUBLISH sports 1": "… has no permissions to access the 'sports' channel",
 		"app GET":              "-ERR wrong number of arguments for 'get' command",
 		"app nosuch":           "-ERR Command 'nosuch' not found",
 		"nobody GET a":         "-ERR User 'nobody' not found",
@@ -138,8 +143,8 @@ func testRights(t *testing.T, start servers) {
 	}
 	app := node.logIn("app", "a")
 	app.want("ACL WHOAMI", "app")
-	app.want("ACL USERS", "-NOPERM this user has no permissions to run the 'acl|users' command")
-	app.want("GET other", "-NOPERM this user has no permissions to access one of the keys used as arguments")
+	app.want("ACL USERS", "-NOPERM … has no permissions to run the 'acl|users' command")
+	app.want("GET other", "-NOPERM … permissions to access … key…")
 	c.want("ACL SETUSER app -acl|whoami +@admin", "OK")
 	app.want("ACL WHOAMI", "-NOPERM …")
 	app.want("INFO server", "-NOPERM …")
@@ -153,13 +158,13 @@ func testLogin(t *testing.T, start servers) {
 	c.want("HELLO 2", "-NOAUTH …")
 	c.want("GET a", "-NOAUTH Authentication required.")
 	c.want("ACL SETUSER app", "-NOAUTH Authentication required.")
+	c.want("AUTH a", "-WRONGPASS invalid username-password pair or user is disabled.")
+	c.want("HELLO 2 AUTH admin wrong", "-WRONGPASS …")
+	c.want("HELLO 2 AUTH admin "+admin.Password, "[server … version … proto 2 id … mode standalone role master modules […]]")
 	c.want("GET", "-ERR wrong number of arguments for 'get' command")
 	c.want("ACL", "-ERR wrong number of arguments for 'acl' command")
 	c.want("JSON.GET a", "-ERR unknown command 'JSON.GET'…")
 	c.want("ACL NOSUCH", "-ERR unknown subcommand 'NOSUCH'. Try ACL HELP.")
-	c.want("AUTH a", "-WRONGPASS invalid username-password pair or user is disabled.")
-	c.want("HELLO 2 AUTH admin wrong", "-WRONGPASS …")
-	c.want("HELLO 2 AUTH admin "+admin.Password, "[server redis version … proto 2 id … mode standalone role master modules []]")
 	c.want("AUTH nobody a", "-WRONGPASS …")
 	c.want("ACL WHOAMI", "admin")
 	c.want("PING", "PONG")
@@ -173,7 +178,7 @@ func testListing(t *testing.T, start servers) {
 	c.want("ACL SETUSER b", "OK")
 	c.want("ACL SETUSER a", "OK")
 	c.want("ACL USERS", "[a admin b default leasehold]")
-	c.want("ACL LIST", "[user a off resetchannels -@all user admin …")
+	c.want("ACL LIST", "[user a off …resetchannels -@all user admin …")
 	c.want("ACL DELUSER a default", "-ERR The 'default' user cannot be removed")
 	c.want("ACL DELUSER a leasehold_check b a", "2")
 	c.want("ACL GETUSER a", "(nil)")
@@ -182,8 +187,8 @@ func testListing(t *testing.T, start servers) {
 
 func testPipeline(t *testing.T, start servers) {
 	c := start.node(t, redis.ConfigFile).admin()
-	commands := append(slices.Repeat([]string{"ACL SETUSER app on >a"}, 300), "AUTH app b", "AUTH app a", "PING")
-	want := append(slices.Repeat([]string{"OK"}, 300), "-WRONGPASS …", "OK", "-NOPERM …")
+	commands := append(slices.Repeat([]string{"ACL SETUSER app on >a"}, 300), "ACL SETUSER app bogus", "AUTH app a", "PING")
+	want := append(slices.Repeat([]string{"OK"}, 300), "-ERR …", "OK", "-NOPERM …")
 	if got := c.pipeline(commands...); !slices.EqualFunc(got, want, matches) {
 		t.Errorf("got %q, want %q", got, want)
 	}

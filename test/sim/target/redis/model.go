@@ -58,6 +58,7 @@ type process struct {
 	users           users
 	sessions        map[string]int // opened by LogIn, by user
 	clients         []*client
+	loads           int // of its ACL file, by ACL LOAD
 	lastClientID    int
 	replicaOf       *host
 	reconfiguration *time.Timer // see scheduleReconfigurations

@@ -10,7 +10,7 @@ import (
 
 // The part of the contract that is about files and failovers.
 
-const lacksACLFile = "-ERR This Redis instance is not configured to use an ACL file.…"
+const lacksACLFile = "-ERR This …instance is not configured to use an ACL file.…"
 
 func testNoFile(t *testing.T, start servers) {
 	node := start.node(t, redis.NoFile)
@@ -57,10 +57,18 @@ func testACLFile(t *testing.T, start servers) {
 
 	c = node.admin()
 	changeAroundSave(c, "ACL SAVE")
-	app := node.logIn("app", "c")
+	app, unsaved := node.logIn("app", "c"), node.logIn("unsaved", "a")
+	closesAll := strings.Contains(c.do("INFO server"), "redis_version:7.0")
 	c.want("ACL LOAD", "OK")
-	app.want("PING", closed)
-	c.want("PING", closed)
+	unsaved.want("PING", closed)
+	for _, s := range []*session{app, c} {
+		if got := s.do("PING"); (got == closed) != closesAll {
+			c.t.Errorf("PING after ACL LOAD: got %q, want the connection closed: %t", got, closesAll)
+		}
+	}
+	if stats := node.admin().do("INFO commandstats"); !strings.Contains(stats, "cmdstat_acl|load:calls=1,") {
+		c.t.Errorf("got %q, want the load counted", stats)
+	}
 	wantSavedUsers(node)
 }
 

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -16,7 +17,10 @@ type client struct {
 	process *process
 	conn    net.Conn
 	user    string // "" before the login
-	killed  bool
+	id      int
+	waiting bool            // for a lock or a backup
+	life    context.Context // ends when it is killed
+	end     context.CancelFunc
 
 	// Only the connection's goroutine uses the fields below.
 	claims []*claim
@@ -30,7 +34,10 @@ func (m *Model) accept(p *process, listener net.Listener) {
 			return
 		}
 		c := &client{process: p, conn: conn}
+		c.life, c.end = context.WithCancel(p.life)
 		m.mu.Lock()
+		m.connections++
+		c.id = m.connections
 		p.clients = append(p.clients, c)
 		m.mu.Unlock()
 		m.goroutines.Go(func() { m.serve(c) })
@@ -58,7 +65,7 @@ func (m *Model) serve(c *client) {
 }
 
 func (m *Model) disconnect(c *client) {
-	c.conn.Close()
+	c.close()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c.unlock()
@@ -73,9 +80,13 @@ func (m *Model) pass(c *client, r *request) (resp response, open bool) {
 	}
 	applied := false
 	outcome := m.env.Gate.Pass(c.process.life, call, func(call target.Call) {
+		if !m.awaitBackup(c, r) {
+			resp, applied = response{Err: errLockTimeout}, true
+			return
+		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if !c.killed && c.process == m.process {
+		if c.life.Err() == nil {
 			resp, applied = m.execute(c, r, call), true
 		}
 	})
@@ -97,7 +108,7 @@ func (m *Model) execute(c *client, r *request, call target.Call) (resp response)
 	switch r.Op {
 	case opLogIn:
 		if resp.Err = m.authenticate(r.Name, r.Password); resp.Err == "" {
-			c.user = r.Name
+			c.user, resp.Session = r.Name, c.id
 		}
 	case opIdentify:
 		resp.Server = m.identity()
@@ -115,6 +126,12 @@ func (m *Model) execute(c *client, r *request, call target.Call) (resp response)
 	case opKill:
 		c.kill(r.Name)
 		m.record(r.Name, call)
+	case opCancel:
+		for _, other := range c.process.clients {
+			if other.id == r.Session && other.waiting {
+				other.close()
+			}
+		}
 	case opCommit:
 		resp.Err = m.commit(r.Steps, call)
 		if m.options.Flavour == Postgres {
@@ -137,8 +154,12 @@ func (c *client) kill(user string) {
 	delete(c.process.sessions, user)
 	for _, other := range c.process.clients {
 		if other != c && other.user == user {
-			other.killed = true
-			other.conn.Close()
+			other.close()
 		}
 	}
+}
+
+func (c *client) close() {
+	c.conn.Close()
+	c.end()
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net"
+	"time"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dialect"
 	"github.com/leasehold/leasehold/internal/dial"
@@ -18,6 +19,7 @@ type conn struct {
 	socket  net.Conn
 	in      *json.Decoder
 	closed  bool
+	abandon func() // called when a request gets no response; may be nil
 }
 
 // statementAPI has the methods that the pool requires of a connection, but calls only for statements in SQL. It is always nil.
@@ -36,6 +38,7 @@ type connector struct {
 	dialer  dial.Dialer
 	addr    string
 	login   dialect.Credential
+	life    context.Context // of its pool; nil if it has none, and cancels nothing
 }
 
 func (n connector) logIn(ctx context.Context) (*conn, error) {
@@ -46,11 +49,26 @@ func (n connector) logIn(ctx context.Context) (*conn, error) {
 		return nil, err
 	}
 	c := &conn{flavour: n.flavour, socket: socket, in: json.NewDecoder(socket)}
-	if err := c.do(ctx, request{Op: opLogIn, Name: n.login.Username, Password: n.login.Password}); err != nil {
+	resp, err := c.call(ctx, request{Op: opLogIn, Name: n.login.Username, Password: n.login.Password})
+	if err != nil {
 		c.Close()
 		return nil, err
 	}
+	if n.life != nil {
+		c.abandon = func() { go n.cancel(resp.Session) }
+	}
 	return c, nil
+}
+
+// cancel is MySQL's KILL of an abandoned statement, and the cancel request of PostgreSQL's driver.
+func (n connector) cancel(session int) {
+	ctx, cancel := context.WithTimeout(n.life, dialect.ConnectTimeout)
+	defer cancel()
+	n.life = nil
+	if c, err := n.logIn(ctx); err == nil {
+		_ = c.do(ctx, request{Op: opCancel, Session: session})
+		c.Close()
+	}
 }
 
 // Connect implements driver.Connector.
@@ -78,6 +96,9 @@ func (c *conn) call(ctx context.Context, r request) (resp response, err error) {
 		err = ctx.Err()
 	}
 	if err != nil {
+		if c.abandon != nil && !c.closed {
+			c.abandon()
+		}
 		c.Close()
 		return response{}, err
 	}
@@ -111,6 +132,11 @@ func (c *conn) kill(ctx context.Context, name string) error {
 
 func (c *conn) commit(ctx context.Context, steps ...step) error {
 	return c.do(ctx, request{Op: opCommit, Steps: steps})
+}
+
+// disable gives up if a backup holds the change up for longer than wait.
+func (c *conn) disable(ctx context.Context, name string, wait time.Duration) error {
+	return c.do(ctx, request{Op: opCommit, Steps: []step{{Verb: verbDisable, Name: name}}, Wait: wait})
 }
 
 // Ping implements driver.Pinger.

@@ -1,6 +1,7 @@
 package sql_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -28,6 +29,8 @@ var contract = []struct {
 	{"each known password is tried", knownPasswords},
 	{"a session changes its password and takes that back", changeAndRestore},
 	{"a change of the own password that fails halfway", halfOwnChange},
+	{"a backup holds a drop up, but not the end of the sessions", dropDuringBackup},
+	{"a statement that is abandoned during a backup is killed", abandonedDuringBackup},
 	{"a restart keeps accounts and ends sessions", restart},
 }
 
@@ -249,6 +252,47 @@ func halfOwnChange(t *testing.T, s *subject) {
 		t.Errorf("changed is %v, want %v", changed, !s.postgres)
 	}
 	s.wantLogin(s.own, "second", !s.postgres)
+}
+
+func dropDuringBackup(t *testing.T, s *subject) {
+	srv, l := s.open(), s.login("a")
+	s.create(srv, l)
+	s.wantLogin(l.Name, l.Secret, true)
+	unlock := s.lockForBackup()
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	dropped := make(chan error, 1)
+	go func() { dropped <- srv.Drop(ctx, &dialect.Login{Name: l.Name}) }()
+	s.eventually("the session has ended", func() bool { return s.sessions(l.Name) == 0 })
+	giveUp()
+	if <-dropped == nil {
+		t.Error("the drop has succeeded during the backup")
+	}
+	unlock()
+	must(t, srv.Drop(t.Context(), &dialect.Login{Name: l.Name}))
+	s.wantLogin(l.Name, l.Secret, false)
+}
+
+func abandonedDuringBackup(t *testing.T, s *subject) {
+	srv, l := s.open(), s.login("a")
+	unlock := s.lockForBackup()
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	created := make(chan error, 1)
+	go func() {
+		_, err := srv.Create(ctx, l)
+		created <- err
+	}()
+	s.eventually("the creation waits", func() bool { return s.waiting() == 1 || len(created) > 0 })
+	giveUp()
+	if <-created == nil {
+		t.Error("the creation has succeeded during the backup")
+	}
+	s.eventually("the statement has ended", func() bool { return s.waiting() == 0 })
+	unlock()
+	if err := srv.Renew(t.Context(), &dialect.Login{Name: l.Name}); !errors.Is(err, dialect.ErrAbsent) {
+		t.Errorf("after the backup: got %v, want %v", err, dialect.ErrAbsent)
+	}
 }
 
 func restart(t *testing.T, s *subject) {

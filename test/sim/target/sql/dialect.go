@@ -43,11 +43,14 @@ func (d modelDialect) Classify(err error) dialect.ErrorClass {
 
 // Open implements dialect.Dialect.
 func (d modelDialect) Open(dialer dial.Dialer, c *dialect.Connection) (dialect.Server, error) {
+	life, end := context.WithCancel(context.Background())
 	var connectors []driver.Connector
 	for _, password := range c.Passwords {
-		connectors = append(connectors, d.connector(dialer, c, password))
+		n := d.connector(dialer, c, password)
+		n.life = life
+		connectors = append(connectors, n)
 	}
-	p := &pool{db: sqldb.Open(c, d, connectors), slots: make(chan struct{}, c.MaxOpen), connector: d.connector(dialer, c, "")}
+	p := &pool{db: sqldb.Open(c, d, connectors), slots: make(chan struct{}, c.MaxOpen), connector: d.connector(dialer, c, ""), end: end}
 	if d.flavour == Postgres {
 		return &postgresServer{pool: p, tries: c.MaxIdle + 1}, nil
 	}
@@ -77,6 +80,7 @@ type pool struct {
 	// slots makes callers wait in order: database/sql would pick one of them at random, and a seed would not replay.
 	slots     chan struct{}
 	connector connector // for logins outside the pool
+	end       context.CancelFunc
 }
 
 // use runs fn on a connection. If fn closes that, it is not used again.
@@ -128,7 +132,10 @@ func (p *pool) Accepts(ctx context.Context, login dialect.Credential) error {
 	return err
 }
 
-func (p *pool) Close() { p.db.Close() }
+func (p *pool) Close() {
+	p.end()
+	p.db.Close()
+}
 
 // session has the methods of dialect.Session that are the same for both flavours.
 type session struct {

@@ -27,13 +27,7 @@ func (c *client) claim(lock string) {
 // awaitLock waits for the newest claim of c, and withdraws it after the limit.
 func (m *Model) awaitLock(c *client, limit time.Duration) failure {
 	last := len(c.claims) - 1
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	select {
-	case <-c.claims[last].granted:
-	case <-timer.C:
-	case <-c.process.life.Done():
-	}
+	m.await(c, c.claims[last].granted, limit)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if c.process.locks[c.claims[last].lock][0] == c.claims[last] {
@@ -42,6 +36,37 @@ func (m *Model) awaitLock(c *client, limit time.Duration) failure {
 	c.process.release(c.claims[last])
 	c.claims = c.claims[:last]
 	return errLockTimeout
+}
+
+// await reports whether a channel is closed before the limit, and before c is killed.
+func (m *Model) await(c *client, free <-chan struct{}, limit time.Duration) bool {
+	m.setWaiting(c, true)
+	defer m.setWaiting(c, false)
+	select {
+	case <-free:
+		return true
+	case <-time.After(limit):
+	case <-c.life.Done():
+	}
+	return false
+}
+
+func (m *Model) setWaiting(c *client, waiting bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c.waiting = waiting
+}
+
+// Waiting returns how many requests wait for a lock or a backup at a running server.
+func (m *Model) Waiting() (n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, c := range m.process.clients {
+		if c.waiting {
+			n++
+		}
+	}
+	return n
 }
 
 func (c *client) unlock() {

@@ -4,7 +4,7 @@
 //
 // The dialect takes the steps of packages postgres and mysql in the same order, under the same locks, and uses their pool. It decides
 // nothing that they leave to the engine. The model has one node, and one host for each user. It has no objects, replicas, poolers or
-// rules for passwords, and every account may manage the others.
+// rules for passwords, and every account may manage the others. An abandoned request is killed only while it waits for a lock.
 //
 // The contract test makes the same assertions about both flavours and, with the tag integration, about the real dialects and servers.
 package sql
@@ -33,6 +33,7 @@ type Model struct {
 	process           *process // nil while it is stopped
 	starts, failovers int
 	salts             int // how many passwords were set
+	connections       int // how many were accepted
 	closed            bool
 }
 
@@ -46,6 +47,7 @@ type process struct {
 
 	sessions map[string]int // opened by LogIn, by user
 	clients  []*client
+	backup   chan struct{}       // closed when the running backup ends; nil if none runs
 	locks    map[string][]*claim // by name: the holder, then those that wait
 }
 

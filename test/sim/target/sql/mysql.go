@@ -12,7 +12,10 @@ import (
 	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
 )
 
-const mysqlLockWait = time.Minute
+const (
+	mysqlLockWait   = time.Minute
+	accountLockWait = 3 * time.Second // for a backup
+)
 
 // errLockTaken has no code, because GET_LOCK reports a timeout in its result.
 var errLockTaken = errors.New("another call is in progress for the same login")
@@ -113,16 +116,18 @@ func (s *mysqlServer) Drop(ctx context.Context, l *dialect.Login) error {
 	})
 }
 
-// closeLogin also ends the sessions of a login that is gone.
+// closeLogin also ends the sessions of a login that is gone, or that the server refuses to change.
 func closeLogin(ctx context.Context, c *conn, name string) (exists bool, err error) {
 	found, err := c.look(ctx, name)
 	if found.Exists {
-		err = each(ctx, c, []step{{Verb: verbDisable, Name: name}}, errNoAccount)
+		if err = c.disable(ctx, name, accountLockWait); errors.Is(err, errNoAccount) {
+			err = nil
+		}
 	}
-	if err != nil {
+	if err != nil && !fromServer(err) {
 		return false, err
 	}
-	return found.Exists, c.kill(ctx, name)
+	return found.Exists, cmp.Or(err, c.kill(ctx, name))
 }
 
 // alterUser commits a change and calls alter, on a connection that holds the account's lock and is not used again.

@@ -37,7 +37,7 @@ func (s *postgresServer) transact(ctx context.Context, lock request, name string
 			if err == nil {
 				steps, err = plan(found)
 			}
-			return finish(ctx, c, steps, err)
+			return finish(ctx, c, request{Op: opCommit, Steps: steps, Wait: lock.Wait}, err)
 		})
 		switch {
 		case begun:
@@ -56,14 +56,14 @@ func begin(ctx context.Context, c *conn, lock request, name string) (response, e
 }
 
 // finish commits the steps unless there is an error already, and otherwise rolls back.
-func finish(ctx context.Context, c *conn, steps []step, err error) error {
+func finish(ctx context.Context, c *conn, commit request, err error) error {
 	rollback := request{Op: opUnlock}
 	switch {
 	case err != nil:
-	case len(steps) == 0:
+	case len(commit.Steps) == 0:
 		err = c.do(ctx, rollback)
 	default:
-		err = c.commit(ctx, steps...)
+		err = c.do(ctx, commit)
 	}
 	if err != nil && c.do(ctx, rollback) != nil {
 		c.Close()
@@ -120,10 +120,14 @@ func (s *postgresServer) Drop(ctx context.Context, l *dialect.Login) error {
 	brief.Wait = briefWait
 	err := ifExists(brief, verbDisable)
 	if errors.Is(err, errLockTimeout) {
-		if err := s.closeWithoutLock(ctx, l.Name); err != nil {
-			return err
+		if !exists { // the lock of the name was taken; a failure is met again below
+			_ = s.use(ctx, func(c *conn) error { return c.disable(ctx, l.Name, postgresTimeout) })
 		}
+		_ = s.EndSessions(ctx, l.Name)
 		err = ifExists(lock, verbDisable)
+	}
+	if exists && fromServer(err) {
+		_ = s.EndSessions(ctx, l.Name)
 	}
 	if !exists || err != nil {
 		return err
@@ -132,22 +136,6 @@ func (s *postgresServer) Drop(ctx context.Context, l *dialect.Login) error {
 		return err
 	}
 	return ifExists(lock, verbDrop)
-}
-
-// closeWithoutLock returns only the error of ending the sessions: the drop meets the others again.
-func (s *postgresServer) closeWithoutLock(ctx context.Context, name string) error {
-	exists := false
-	_ = s.use(ctx, func(c *conn) error {
-		if _, err := c.find(ctx, name); err != nil {
-			return err
-		}
-		exists = true
-		return c.commit(ctx, step{Verb: verbDisable, Name: name})
-	})
-	if !exists {
-		return nil
-	}
-	return s.use(ctx, func(c *conn) error { return c.kill(ctx, name) })
 }
 
 func (s *postgresServer) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {

@@ -3,7 +3,9 @@
 package sql_test
 
 import (
+	"context"
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/leasehold/leasehold/backend/engine/database/dbtest"
@@ -20,16 +22,21 @@ func TestContractOfPostgres(t *testing.T) {
 		s.dialect, s.url, s.postgres = postgres.Dialect{}, srv.URL(srv.Addr), true
 		s.creation = `CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'; GRANT pg_monitor TO "{{name}}"`
 		s.rotation = `ALTER ROLE "{{name}}" PASSWORD '{{password}}'; GRANT pg_monitor TO "{{name}}"`
+		s.lockForBackup = func() func() { return hold(s.t, srv, "BEGIN; LOCK TABLE pg_authid IN SHARE MODE", "COMMIT") }
+		s.waiting = func() int {
+			return count(s.t, srv, "pg_stat_activity WHERE wait_event_type = 'Lock' AND usename = '"+s.own+"'")
+		}
 		srv.Exec(s.t,
 			fmt.Sprintf("CREATE ROLE %s LOGIN CREATEROLE PASSWORD '%s' IN ROLE pg_signal_backend", s.own, sql.InitialPassword),
-			fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'", s.static, static.Password))
+			fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'", s.static, static.Password),
+			fmt.Sprintf("GRANT pg_monitor, %s TO %s WITH ADMIN OPTION", s.static, s.own))
 	})
 }
 
 func TestContractOfMariaDBAndMySQL8(t *testing.T) {
 	t.Parallel()
 	srv := dbtest.StartMariaDB(t)
-	for _, name := range []string{"mariadb", "mysql8"} {
+	for _, name := range dbtest.ByFlavour([]string{"mariadb", "mysql8"}, []string{"mysql8"}) {
 		t.Run(name, func(t *testing.T) {
 			addr := srv.Addr
 			if name == "mysql8" {
@@ -47,10 +54,15 @@ func setUpMySQL(s *subject, srv *dbtest.Server) {
 	grant := "GRANT SELECT ON " + srv.Database + ".* TO "
 	s.creation = "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; " + grant + "'{{name}}'@'%'"
 	s.rotation = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; " + grant + "'{{name}}'@'%'"
+	s.lockForBackup = func() func() { return hold(s.t, srv, "FLUSH TABLES WITH READ LOCK", "UNLOCK TABLES") }
+	s.waiting = func() int {
+		return count(s.t, srv, "information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for % lock' AND USER = '"+s.own+"'")
+	}
 	s.retaining = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}' RETAIN CURRENT PASSWORD"
 	srv.Exec(s.t,
-		fmt.Sprintf("GRANT ALL ON *.* TO %s IDENTIFIED BY '%s' WITH GRANT OPTION", s.own, sql.InitialPassword),
-		fmt.Sprintf("%s %s IDENTIFIED BY '%s'", grant, s.static, static.Password))
+		fmt.Sprintf("CREATE USER %s IDENTIFIED BY '%s', %s IDENTIFIED BY '%s'", s.own, sql.InitialPassword, s.static, static.Password),
+		"GRANT CREATE USER, PROCESS, CONNECTION ADMIN, SHOW VIEW, TRIGGER, EVENT ON *.* TO "+s.own,
+		"GRANT SELECT ON mysql.user TO "+s.own, "GRANT SELECT ON mysql.proc TO "+s.own, grant+s.own+" WITH GRANT OPTION", grant+s.static)
 }
 
 // runReal runs all cases at one server, each with accounts of its own, which setUp creates.
@@ -89,4 +101,24 @@ func realSubject(t *testing.T, srv *dbtest.Server, id string) *subject {
 			must(t, srv.Start())
 		},
 	}
+}
+
+// hold takes a lock as root, until the result is called or the test ends.
+func hold(t *testing.T, srv *dbtest.Server, lock, unlock string) func() {
+	conn, err := srv.DB(t).Conn(t.Context())
+	must(t, err)
+	_, err = conn.ExecContext(t.Context(), lock)
+	must(t, err)
+	release := sync.OnceFunc(func() {
+		defer conn.Close()
+		_, err := conn.ExecContext(context.Background(), unlock)
+		must(t, err)
+	})
+	t.Cleanup(release)
+	return release
+}
+
+func count(t *testing.T, srv *dbtest.Server, from string) (n int) {
+	must(t, srv.DB(t).QueryRow("SELECT count(*) FROM "+from).Scan(&n))
+	return n
 }

@@ -28,6 +28,9 @@ type subject struct {
 	logIn    func(user, password string) bool // the session stays open
 	sessions func(user string) int            // of logIn that are still open
 	restart  func()
+
+	lockForBackup func() (unlock func())
+	waiting       func() int // statements of own
 }
 
 // refused is a statement that no server knows.
@@ -39,9 +42,10 @@ func (s *simulated) subject() *subject {
 		postgres: s.flavour == sql.Postgres, twoPasswords: s.flavour == sql.MySQL,
 		own: sql.OwnAccount, static: static.Name, mark: "lh-",
 		creation: sql.Role(1)["creation_statements"].(string), rotation: sql.StaticRole()["rotation_statements"].(string),
-		retaining: "retain {{name}} {{password}}",
-		logIn:     func(user, password string) bool { return s.model.LogIn(node, user, password) },
-		sessions:  func(user string) int { return s.account(user).Sessions },
+		retaining:     "retain {{name}} {{password}}",
+		logIn:         func(user, password string) bool { return s.model.LogIn(node, user, password) },
+		sessions:      func(user string) int { return s.account(user).Sessions },
+		lockForBackup: s.model.LockForBackup, waiting: s.model.Waiting,
 		restart: func() {
 			s.model.Stop(node, false)
 			s.model.Start(node)
@@ -138,4 +142,15 @@ func (s *subject) briefly() context.Context {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 300*time.Millisecond)
 	s.t.Cleanup(cancel)
 	return ctx
+}
+
+// eventually has a limit below that of the servers' own waits for a lock.
+func (s *subject) eventually(what string, condition func() bool) {
+	s.t.Helper()
+	for try := 0; !condition(); try++ {
+		if try == 2000 {
+			s.t.Fatalf("gave up waiting until %s", what)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }

@@ -19,6 +19,7 @@ const (
 	opLook     op = "look up"  // returns the account Name
 	opList     op = "list"     // returns at most Limit names after After that contain Name
 	opKill     op = "kill"     // ends the sessions and the other connections of Name
+	opCancel   op = "cancel"   // ends the connection Session if it waits for a lock
 	opCommit   op = "commit"   // applies all Steps or none; on Postgres it also releases the connection's locks
 )
 
@@ -30,7 +31,8 @@ type request struct {
 	Steps    []step        `json:",omitzero"`
 	After    string        `json:",omitzero"`
 	Limit    int           `json:",omitzero"`
-	Wait     time.Duration `json:",omitzero"`
+	Session  int           `json:",omitzero"`
+	Wait     time.Duration `json:",omitzero"` // for opCommit: how long a backup may hold it up
 	Idle     time.Duration `json:",omitzero"` // for opLock: the server closes a holder that sends nothing for so long
 }
 
@@ -48,12 +50,13 @@ func (r *request) describe() string {
 
 // response is a line from the server.
 type response struct {
-	Err    failure   `json:",omitzero"`
-	Exists bool      `json:",omitzero"`
-	Until  time.Time `json:",omitzero"`
-	Salt   int       `json:",omitzero"` // of the primary password: it differs after each change, as a salted hash does
-	Names  []string  `json:",omitzero"`
-	Server string    `json:",omitzero"`
+	Err     failure   `json:",omitzero"`
+	Exists  bool      `json:",omitzero"`
+	Until   time.Time `json:",omitzero"`
+	Salt    int       `json:",omitzero"` // of the primary password: it differs after each change, as a salted hash does
+	Names   []string  `json:",omitzero"`
+	Server  string    `json:",omitzero"`
+	Session int       `json:",omitzero"` // after a login
 }
 
 // failure is an error of the server; "" is none.

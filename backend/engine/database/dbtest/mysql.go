@@ -1,0 +1,48 @@
+package dbtest
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+)
+
+const mysqld = "/usr/sbin/mysqld"
+
+// IsMySQL reports whether the machine has MySQL and no MariaDB, as in "make test-servers". The functions for MariaDB then start MySQL.
+var IsMySQL = sync.OnceValue(func() bool {
+	program, _ := mariadb{}.program()
+	return program == mysqld
+})
+
+// ByFlavour returns what applies to the machine's server.
+func ByFlavour[T any](forMariaDB, forMySQL T) T {
+	if IsMySQL() {
+		return forMySQL
+	}
+	return forMariaDB
+}
+
+// Respell makes the changes to MariaDB's grants that the manual asks of MySQL's users, if the machine has MySQL.
+func Respell(grant string) string {
+	forMySQL := strings.NewReplacer("CONNECTION ADMIN", "CONNECTION_ADMIN", "SELECT ON mysql.proc", "SHOW_ROUTINE ON *.*")
+	return ByFlavour(grant, forMySQL.Replace(grant))
+}
+
+func prepareMySQL(s *Server) error {
+	const script = "CREATE USER root@'127.0.0.1' IDENTIFIED BY '%s';\nGRANT ALL ON *.* TO root@'127.0.0.1' WITH GRANT OPTION;\n" +
+		"DROP USER root@localhost;\nCREATE DATABASE %s;\n"
+	if err := s.write("init.sql", fmt.Sprintf(script, s.Password, s.Database)); err != nil {
+		return err
+	}
+	return s.run(exec.Command(mysqld, append(mysqlFlags(s), "--initialize-insecure", "--init-file="+filepath.Join(s.dir, "init.sql"))...))
+}
+
+func mysqlFlags(s *Server) []string {
+	return []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--socket=" + filepath.Join(s.dir, "socket"),
+		"--pid-file=" + filepath.Join(s.dir, "pid"), "--tmpdir=" + s.dir, "--skip-name-resolve", "--skip-log-bin", "--sync-binlog=0",
+		"--loose-mysqlx=OFF", "--secure-file-priv=NULL", "--auto-generate-certs=OFF", "--innodb-buffer-pool-size=32M",
+		"--innodb-redo-log-capacity=32M", "--innodb-flush-method=nosync", "--innodb-use-native-aio=0", "--innodb-doublewrite=OFF",
+		"--innodb-flush-log-at-trx-commit=0"}
+}

@@ -1,0 +1,116 @@
+package mysql
+
+import (
+	"context"
+	"database/sql/driver"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+)
+
+// pinSettings sets all that the dialect's statements rely on, whatever the server, init_connect or the URL have chosen. sql_mode and the
+// character set stay, because they give operators' statements their meaning; the dialect's own work in every mode.
+//
+// Only MariaDB reads /*M!, and it skips comments for MySQL 5.7 and later.
+const pinSettings = "SET SESSION autocommit = 1, sql_select_limit = 18446744073709551615, sql_big_selects = 1" +
+	" /*!50708 , max_execution_time = 120000, lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, 25) AS UNSIGNED) */" +
+	" /*M!100102 , max_statement_time = 120 */"
+
+// connector opens sessions that have pinned settings, and that are killed if a statement is abandoned.
+type connector struct {
+	driver.Connector
+	abandoned *abandoned // shared by the connectors of a pool
+}
+
+// Connect implements driver.Connector.
+func (n connector) Connect(ctx context.Context) (driver.Conn, error) {
+	c, err := n.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.abandoned.awaitFewer(ctx, c, n.abandoned.limit, roomTimeout); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (n connector) open(ctx context.Context) (*conn, error) {
+	opened, err := n.Connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &conn{driverConn: opened.(driverConn), connector: n}
+	if err := c.setUp(ctx); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+type driverConn interface {
+	sqldb.Conn
+	driver.Validator
+}
+
+// conn is a connection of the driver that knows its session.
+type conn struct {
+	driverConn
+	connector connector
+	session   sessionID
+	busy      bool // its last statement got no response
+}
+
+// sessionID identifies a session across restarts and failovers.
+type sessionID struct {
+	run string // see serverRun; "" if the server refuses that query
+	id  uint64
+}
+
+func (c *conn) setUp(ctx context.Context) error {
+	for _, statement := range []string{pinSettings, "SET SESSION TRANSACTION READ WRITE"} {
+		if _, err := c.driverConn.ExecContext(ctx, statement, nil); err != nil {
+			return err
+		}
+	}
+	rows, err := c.driverConn.QueryContext(ctx, "SELECT CONCAT(CONNECTION_ID(), ' ', "+serverRun+")", nil)
+	if fromServer(err) {
+		rows, err = c.driverConn.QueryContext(ctx, "SELECT CONCAT(CONNECTION_ID())", nil)
+	}
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	row := make([]driver.Value, 1)
+	if err := rows.Next(row); err != nil {
+		return err
+	}
+	id, run, _ := strings.Cut(fmt.Sprintf("%s", row[0]), " ")
+	c.session.run = run
+	c.session.id, err = strconv.ParseUint(id, 10, 64)
+	return err
+}
+
+// ExecContext implements driver.ExecerContext.
+func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
+	result, err := c.driverConn.ExecContext(ctx, query, args)
+	c.busy = !c.IsValid()
+	return result, err
+}
+
+// QueryContext implements driver.QueryerContext.
+func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+	rows, err := c.driverConn.QueryContext(ctx, query, args)
+	c.busy = !c.IsValid()
+	return rows, err
+}
+
+// Close implements driver.Conn. database/sql opens no other connection in its place until it returns.
+func (c *conn) Close() error {
+	if c.busy && c.session.run != "" {
+		c.connector.abandoned.add(c.session, c.connector)
+	}
+	return c.driverConn.Close()
+}

@@ -1,0 +1,49 @@
+package database
+
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+)
+
+// change makes a call that a backup or a migration can hold up for as long as its caller waits. Such calls leave one connection of the
+// pool to the others, so that leases are still renewed and sessions are still ended.
+func (p *pool) change(ctx context.Context, call func() error) error {
+	if p.nodes != nil { // they have no locks
+		return call()
+	}
+	select {
+	case p.changes <- struct{}{}:
+		defer func() { <-p.changes }()
+		return call()
+	case <-ctx.Done():
+		return &dialect.Unsent{Err: ctx.Err()}
+	}
+}
+
+// Create implements dialect.Server.
+func (p *pool) Create(ctx context.Context, l *dialect.Login) (warnings []string, err error) {
+	err = p.change(ctx, func() (err error) {
+		warnings, err = p.Server.Create(ctx, l)
+		return err
+	})
+	return warnings, err
+}
+
+// Renew implements dialect.Server.
+func (p *pool) Renew(ctx context.Context, l *dialect.Login) error {
+	if l.Script == nil || l.Script.Empty() {
+		return p.Server.Renew(ctx, l)
+	}
+	return p.change(ctx, func() error { return p.Server.Renew(ctx, l) })
+}
+
+// SetPassword implements dialect.Server.
+func (p *pool) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	return p.change(ctx, func() error { return p.Server.SetPassword(ctx, change) })
+}
+
+// DiscardOldPassword implements dialect.Server.
+func (p *pool) DiscardOldPassword(ctx context.Context, change *dialect.PasswordChange) error {
+	return p.change(ctx, func() error { return p.Server.DiscardOldPassword(ctx, change) })
+}

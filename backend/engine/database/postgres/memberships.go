@@ -1,0 +1,124 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/backend/engine/database/dialect"
+	"github.com/leasehold/leasehold/backend/engine/database/sqldb"
+	"github.com/leasehold/leasehold/backend/field"
+)
+
+// From PostgreSQL 16 on, DROP OWNED removes the memberships that a login has granted, as a migration does for permanent accounts. So the
+// connection's account grants them again in its own name. If it may not, the login stays.
+
+// membership is one that a login has granted to another role.
+type membership struct {
+	role, member        string
+	admin, inherit, set bool // by any grantor
+}
+
+type memberships []membership
+
+// takeOverMemberships replaces the login as the grantor wherever that is possible, and returns all that it had granted. The caller
+// must check stillHold before it commits.
+func takeOverMemberships(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oid string) (memberships, error) {
+	if !hasGrantOptions(conn) {
+		return nil, nil
+	}
+	if err := warnOfCreatedRoles(ctx, conn, l, oid); err != nil {
+		return nil, err
+	}
+	results, err := inspect(ctx, conn, `SELECT pg_get_userbyid(roleid), pg_get_userbyid(member), bool_or(admin_option),
+		bool_or(inherit_option), bool_or(set_option) FROM pg_auth_members WHERE `+oid+` NOT IN (roleid, member)
+		GROUP BY roleid, member HAVING bool_or(grantor = `+oid+`) ORDER BY 1, 2`)
+	if err != nil {
+		return nil, err
+	}
+	var list memberships
+	for _, row := range results[0].Rows {
+		m := membership{string(row[0]), string(row[1]), string(row[2]) == "t", string(row[3]) == "t", string(row[4]) == "t"}
+		if err := m.takeOver(ctx, conn, l.Name, oid); err != nil {
+			return nil, err
+		}
+		list = append(list, m)
+	}
+	return list, nil
+}
+
+// warnOfCreatedRoles warns if a role loses its only administrator. The creator's ADMIN OPTION cannot be handed on.
+func warnOfCreatedRoles(ctx context.Context, conn *pgconn.PgConn, l *dialect.Login, oid string) error {
+	results, err := inspect(ctx, conn, "SELECT pg_get_userbyid(roleid) FROM pg_auth_members WHERE admin_option AND grantor <> "+oid+
+		" AND current_setting('is_superuser') = 'off' GROUP BY roleid HAVING bool_and(member = "+oid+") ORDER BY 1 LIMIT 1")
+	if role := value(results); role != "" {
+		l.Warning = "without the login, only a superuser can manage the roles that it has created, such as " + field.CleanText(role) +
+			": let migrations SET ROLE to a permanent role with CREATEROLE"
+	}
+	return err
+}
+
+func (m membership) takeOver(ctx context.Context, conn *pgconn.PgConn, name, oid string) error {
+	holds, err := m.holdsWithout(ctx, conn, oid)
+	if err == nil && !holds {
+		if err = m.grantAgain(ctx, conn, oid); err == nil {
+			holds, err = m.holdsWithout(ctx, conn, oid)
+		}
+	}
+	if err != nil || !holds {
+		return err
+	}
+	return attempt(ctx, conn, "REVOKE "+syntax.QuoteName(m.role)+" FROM "+syntax.QuoteName(m.member)+" GRANTED BY "+syntax.QuoteName(name))
+}
+
+// grantAgain names the grantor, unless the account is a superuser: the server might pick the login itself, whose rights the account has.
+func (m membership) grantAgain(ctx context.Context, conn *pgconn.PgConn, oid string) error {
+	results, err := inspect(ctx, conn, `SELECT ' GRANTED BY ' || quote_ident(rolname) FROM pg_auth_members JOIN pg_roles r ON r.oid = member
+		WHERE roleid = (`+oidOf(m.role)+`) AND admin_option AND `+oid+` NOT IN (member, grantor) AND pg_has_role(member, 'USAGE')
+		AND current_setting('is_superuser') = 'off' ORDER BY rolname <> current_user, rolcanlogin LIMIT 1`)
+	if err != nil {
+		return err
+	}
+	return attempt(ctx, conn, m.grant()+value(results))
+}
+
+// attempt runs statements whose refusal must not end the transaction.
+func attempt(ctx context.Context, conn *pgconn.PgConn, statements ...string) error {
+	_, err := run(ctx, conn, slices.Concat([]string{"SAVEPOINT attempt"}, statements, []string{"RELEASE attempt"})...)
+	if needsOperator(err) {
+		_, err = run(ctx, conn, "ROLLBACK TO attempt", "RELEASE attempt")
+	}
+	return err
+}
+
+func (m membership) grant() string {
+	return fmt.Sprintf("GRANT %s TO %s WITH ADMIN %t, INHERIT %t, SET %t",
+		syntax.QuoteName(m.role), syntax.QuoteName(m.member), m.admin, m.inherit, m.set)
+}
+
+// holdsWithout reports whether others than one grantor give the membership with its options, or one of its roles has been dropped.
+func (m membership) holdsWithout(ctx context.Context, conn *pgconn.PgConn, grantor string) (bool, error) {
+	results, err := inspect(ctx, conn, fmt.Sprintf(`SELECT (%[1]s) IS NULL OR (%[2]s) IS NULL OR
+		(bool_or(admin_option) >= %[4]t AND bool_or(inherit_option) >= %[5]t AND bool_or(set_option) >= %[6]t)
+		FROM pg_auth_members WHERE roleid = (%[1]s) AND member = (%[2]s) AND grantor <> %[3]s`,
+		oidOf(m.role), oidOf(m.member), grantor, m.admin, m.inherit, m.set))
+	return value(results) == "t", err
+}
+
+// stillHold returns an error if the transaction has removed one of the memberships.
+func (list memberships) stillHold(ctx context.Context, conn *pgconn.PgConn) error {
+	const nobody = "0"
+	for _, m := range list {
+		holds, err := m.holdsWithout(ctx, conn, nobody)
+		if err != nil {
+			return err
+		}
+		if !holds {
+			return &dialect.OperatorError{Err: fmt.Errorf("it is disabled, but has granted a membership that would end with it: "+
+				"have a superuser run %s; or see postgresql.md", sqldb.Brief(m.grant(), 108))}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+package rabbitmq
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/backoff"
+)
+
+// lagTimeout is how long a node gets to learn of a change. With Khepri, a change is confirmed once a majority has it, and a balancer may
+// pass the next call to any node.
+const lagTimeout = 5 * time.Second
+
+// despiteLag repeats a call while its error may come from a node that lags.
+func despiteLag(ctx context.Context, call func() error, lags func(error) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, lagTimeout)
+	defer cancel()
+	pauses := backoff.New(5*time.Millisecond, 500*time.Millisecond)
+	for {
+		err := call()
+		if err == nil || !lags(err) {
+			return err
+		}
+		select {
+		case <-time.After(pauses.Next()):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
