@@ -61,6 +61,13 @@ func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 // StandsAside reports whether this node has made another one lead because its disk hangs. Its term and its log stand still meanwhile.
 func (n *Node) StandsAside() bool { return n.successor() != nil }
 
+// CanStepDown reports whether this node leads, and there is another voter.
+func (n *Node) CanStepDown() bool { return n.IsLeader() && n.transfer.possible() }
+
+// DeclineLeadership is for a node that is about to stop. From now on autopilot does not count on it, and a leader hands over to it only
+// if no healthy voter responds.
+func (n *Node) DeclineLeadership() { n.status.stopping.Store(true) }
+
 // StepDown transfers leadership to another voter.
 func (n *Node) StepDown(ctx context.Context) error {
 	if !n.IsLeader() {

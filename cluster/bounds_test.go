@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/testsize"
 )
 
 // These tests assert the times in docs/internals/guarantees.md, with the timeouts of production. Raft draws its timeouts at random, so each
@@ -77,8 +78,9 @@ func TestL1_ADeadLeaderIsReplacedInTime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			found := outages(t, 100, fault)
-			if median, p99 := found[50], found[98]; median > time.Second || p99 > 2500*time.Millisecond {
+			runs := testsize.Pick(20, 100)
+			found := outages(t, runs, fault)
+			if median, p99 := found[runs/2], found[runs-2]; median > time.Second || p99 > 2500*time.Millisecond {
 				t.Errorf("no writes for %v (median) and %v (p99), want at most 1 s and 2.5 s", median, p99)
 			}
 		})

@@ -30,7 +30,7 @@ func (n *Node) Asked() []string {
 // GossipMembers returns the nodes that this one sees by gossip, including itself.
 func (n *Node) GossipMembers() []string {
 	var ids []string
-	for _, m := range n.gossip.Nodes() {
+	for _, m := range n.discovery().Nodes() {
 		ids = append(ids, m.ID)
 	}
 	return ids
@@ -39,7 +39,7 @@ func (n *Node) GossipMembers() []string {
 // GossipPeerAddrs returns the nodes' peer addresses according to gossip.
 func (n *Node) GossipPeerAddrs() []string {
 	var addrs []string
-	for _, m := range n.gossip.Nodes() {
+	for _, m := range n.discovery().Nodes() {
 		addrs = append(addrs, m.PeerAddr)
 	}
 	return addrs

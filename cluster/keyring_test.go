@@ -285,7 +285,7 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 		refused(leader, gossip.Use, fresh, lease.Unavailable, "nothing was changed", mate.ID()+": ")
 		refused(leader, gossip.Remove, fresh, lease.Unavailable, "nothing was changed", mate.ID()+": ")
 		_, another, _ := newGossipKey()
-		refused(leader, gossip.Install, another, lease.Unavailable, "did not succeed on every member", mate.ID()+": ", "repeat")
+		refused(leader, gossip.Install, another, lease.Uncertain, "did not succeed on every member", mate.ID()+": ", "repeat")
 		ring, err = leader.GossipKeyring(within(t, 10*time.Second))
 		if err != nil || ring.Members != 3 || len(ring.Warnings) != 1 || ring.Keys[0].Fingerprint != old || ring.Keys[0].Primary != 2 {
 			t.Errorf("list with one away: %+v, %v", ring, err)
@@ -306,7 +306,7 @@ func TestT8_GossipKeyringRefuses(t *testing.T) {
 			}
 		}
 		_, more, _ := newGossipKey()
-		refused(leader, gossip.Install, more, lease.Unavailable, "it has 8 keys, which is the maximum")
+		refused(leader, gossip.Install, more, lease.Uncertain, "it has 8 keys, which is the maximum")
 		if ring, err = leader.ChangeGossipKeyring(within(t, 10*time.Second), gossip.Remove, fresh); err != nil { // not the last key
 			t.Fatal(err)
 		}

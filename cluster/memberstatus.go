@@ -107,6 +107,7 @@ type memberStatus struct {
 	memory    func() Memory
 	health    func() Health
 	healthy   func() bool
+	stopping  atomic.Bool
 	record    fsm.Node // this node's record as it should be in the state
 	disks     *diskReports
 	hashes    *stateHashes
@@ -335,7 +336,7 @@ func (s *memberStatus) serveStats(context.Context, []byte) ([]byte, error) {
 	last, ok := s.lastContact(s.now())
 	// The response has no other way to tell leaders of every release that this node cannot be counted on. A voter that may not vote
 	// yet would only weaken the majority.
-	if !ok || !s.healthy() || !s.disks.admission.votes() {
+	if !ok || !s.healthy() || !s.disks.admission.votes() || s.stopping.Load() {
 		last = unreachable
 	}
 	term, err := lastTerm(s.raft)

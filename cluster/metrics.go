@@ -117,7 +117,7 @@ func (n nodeMetrics) Collect(c chan<- prometheus.Metric) {
 	c <- gauge(descConfirm, n.clock.unconfirmed().Seconds())
 	c <- gauge(descQueue, float64(len(n.proposer.queue)))
 	c <- gauge(descDiskFull, boolean(n.stores.Full()))
-	c <- gauge(descGossip, float64(n.gossip.Alive()))
+	c <- gauge(descGossip, float64(n.discovery().Alive()))
 	problems := n.cfg.Problems.List()
 	for _, kind := range health.Kinds() {
 		c <- gauge(descProblem, boolean(slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Kind == kind })), string(kind))

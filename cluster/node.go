@@ -70,7 +70,7 @@ type Node struct {
 	compaction *compaction
 	restore    *restore
 	leading    *leading
-	gossip     *gossip.Discovery // nil without GossipBind
+	gossip     atomic.Pointer[gossip.Discovery] // nil without GossipBind; raft may dial before it is set
 
 	ctx       context.Context // for everything except raft; ended by Close
 	cancel    context.CancelFunc
@@ -181,6 +181,7 @@ func (n *Node) openPeerPort() (err error) {
 		NodeID: n.cfg.NodeID, ClusterName: n.cfg.ClusterName, Bind: n.cfg.PeerBind, Advertise: n.cfg.PeerAdvertise, Network: n.cfg.Network,
 		Credentials: n.cfg.Credentials, Keys: n.cfg.PeerKeys, IsMember: n.isMember, MovedTo: n.gossipedAddr, Data: n.origin,
 		Introduced: n.split.introduced, Now: n.cfg.Now, Wall: n.cfg.Wall, Log: n.log,
+		GossipIP: func(id string) string { return n.discovery().IPOf(id) },
 	})
 	if err != nil {
 		return err
@@ -214,8 +215,8 @@ func (n *Node) close() error {
 		}
 	}
 	n.cancel()
-	if n.gossip != nil {
-		n.gossip.Close()
+	if n.discovery() != nil {
+		n.discovery().Close()
 	}
 	err := n.stopRaft()
 	if n.port != nil {
@@ -326,16 +327,16 @@ func (n *Node) openGossip() error {
 	if n.cfg.GossipBind == "" {
 		return nil
 	}
-	var err error
-	n.gossip, err = gossip.Open(gossip.Config{
+	discovery, err := gossip.Open(gossip.Config{
 		NodeID: n.cfg.NodeID, ClusterName: n.cfg.ClusterName, Bind: n.cfg.GossipBind, Advertise: n.cfg.GossipAdvertise,
 		PeerAddr: n.peerAddr, Keys: n.cfg.GossipKeys, SaveKeys: n.cfg.SaveGossipKeys, Self: n.gossiped, Log: n.cfg.Log,
-		Dialer: n.cfg.Dialer, Network: n.cfg.GossipNetwork,
+		Dialer: n.cfg.Dialer, Network: n.cfg.GossipNetwork, Known: n.cfg.RetryJoin,
 	})
 	if err != nil {
 		return err
 	}
-	n.start(func(ctx context.Context) { n.gossip.KeepJoined(ctx, n.cfg.RetryJoin, n.log) })
+	n.gossip.Store(discovery)
+	n.start(func(ctx context.Context) { discovery.KeepJoined(ctx, n.cfg.RetryJoin, n.log) })
 	return nil
 }
 
@@ -349,7 +350,7 @@ func (n *Node) gossiped() gossip.Node {
 
 // gossipedAddr returns a node's address according to gossip, if it is not to.Addr.
 func (n *Node) gossipedAddr(to peer.Addr) string {
-	if addr := n.gossip.AddrOf(to.ID); addr != to.Addr {
+	if addr := n.discovery().AddrOf(to.ID); addr != to.Addr {
 		return addr
 	}
 	return ""

@@ -89,7 +89,7 @@ func (n *Node) makeMembership(fresh bool, pilot *atomic.Pointer[autopilotView]) 
 		reads: n.reads, port: n.port, change: &n.change, ready: n.Ready, interval: cfg.ReconcileInterval, now: cfg.Now, log: n.log,
 	}
 	n.keyrings = &gossip.Rotation{
-		Self: cfg.NodeID, Keyring: func() *gossip.Keyring { return n.gossip.Keyring() }, Members: n.addrs, Calls: n.calls,
+		Self: cfg.NodeID, Keyring: func() *gossip.Keyring { return n.discovery().Keyring() }, Members: n.addrs, Calls: n.calls,
 		Leader: n.LeaderID, Leads: n.Ready, Change: &n.change, Log: n.log, Problems: cfg.Problems,
 	}
 	n.autopilot = &autopilotDuty{
@@ -142,7 +142,7 @@ func (n *Node) featureLevel() uint32 { return featureLevelOf(n.cfg.State) }
 
 // discovery returns nil if the node does not gossip. Parts get this function and not its result because gossip starts last: its
 // first message says whether the node has bootstrapped a cluster.
-func (n *Node) discovery() *gossip.Discovery { return n.gossip }
+func (n *Node) discovery() *gossip.Discovery { return n.gossip.Load() }
 
 // announceJump is clockSync.announceJump. Below their feature level there are no locks.
 func (n *Node) announceJump(ctx context.Context, to lease.Time) error {

@@ -36,6 +36,8 @@ type Config struct {
 	// Bind is the address to listen on. Advertise is the address for others; its default is the address that Bind got or, if that is
 	// every address of the machine, the host of PeerAddr.
 	Bind, Advertise, PeerAddr string
+	// Known are the entries for KeepJoined. The route to them shows which address to advertise if this node's name does not.
+	Known []string
 	// Keys have KeySize bytes each. The first encrypts, all decrypt. Without keys, gossip is not encrypted.
 	Keys [][]byte
 	// SaveKeys is called with the ordered keys after each step of a rotation on this node. Its error is shown to the operator. If it
@@ -59,13 +61,16 @@ type Discovery struct {
 	changed chan struct{} // cap 1: receives a value when something has changed
 
 	// seen is filled from events, because memberlist changes the nodes that it returns.
-	mu   sync.Mutex // guards seen
-	seen map[string]Node
+	mu       sync.Mutex // guards the fields below
+	seen     map[string]Node
+	ips      map[string]string   // of the nodes in seen
+	resolved map[string][]string // the last addresses of each entry for KeepJoined
 }
 
 // Open starts gossip. It does not look for other nodes before KeepJoined.
 func Open(cfg Config) (*Discovery, error) {
-	d := &Discovery{dialer: cfg.Dialer, self: cfg.Self, changed: make(chan struct{}, 1), seen: make(map[string]Node)}
+	d := &Discovery{dialer: cfg.Dialer, self: cfg.Self, changed: make(chan struct{}, 1), seen: make(map[string]Node),
+		ips: make(map[string]string), resolved: make(map[string][]string)}
 	if size := len(d.self().Encode()); size > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("gossip: addresses and version take %d bytes, at most %d are allowed", size, memberlist.MetaMaxSize)
 	}
@@ -118,9 +123,32 @@ func (d *Discovery) KeepJoined(ctx context.Context, known []string, log *slog.Lo
 	}
 }
 
-// join contacts every address of the known nodes, and returns an error if none responds.
+// join contacts every address of the known nodes, and returns an error if none responds. No entry waits for another's name.
 func (d *Discovery) join(ctx context.Context, known []string) error {
-	addrs, unresolved := resolveAll(ctx, d.dialer, known)
+	errs := make([]error, len(known))
+	var wg sync.WaitGroup
+	for i, entry := range known {
+		wg.Go(func() { errs[i] = d.joinEntry(ctx, entry) })
+	}
+	wg.Wait()
+	if slices.Contains(errs, nil) {
+		return nil
+	}
+	return errors.Join(errs...)
+}
+
+// joinEntry contacts the addresses of one entry: those that it had last, if its name does not resolve.
+func (d *Discovery) joinEntry(ctx context.Context, entry string) error {
+	addrs, unresolved := resolveAll(ctx, d.dialer, []string{entry})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	d.mu.Lock()
+	if unresolved != nil {
+		addrs = d.resolved[entry]
+	}
+	d.resolved[entry] = addrs
+	d.mu.Unlock()
 	joined, err := d.list.Join(addrs)
 	if joined > 0 {
 		return nil
@@ -149,7 +177,7 @@ func (d *Discovery) keep(m *memberlist.Node) {
 	meta, err := decode(m.Name, m.Meta)
 	d.mu.Lock()
 	if err == nil {
-		d.seen[m.Name] = meta
+		d.seen[m.Name], d.ips[m.Name] = meta, m.Addr.String()
 	} else {
 		delete(d.seen, m.Name)
 	}
@@ -186,6 +214,7 @@ func (d *Discovery) NotifyJoin(m *memberlist.Node) { d.keep(m) }
 func (d *Discovery) NotifyLeave(m *memberlist.Node) {
 	d.mu.Lock()
 	delete(d.seen, m.Name)
+	delete(d.ips, m.Name)
 	d.mu.Unlock()
 	d.wakeUp()
 }
@@ -201,6 +230,16 @@ func (d *Discovery) AddrOf(id string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.seen[id].PeerAddr
+}
+
+// IPOf returns the IP address at which a node gossips, "" if none is known.
+func (d *Discovery) IPOf(id string) string {
+	if d == nil {
+		return ""
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.ips[id]
 }
 
 // Changed returns a channel that receives a value when other nodes have come, gone or changed; nil for a nil Discovery.

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +15,9 @@ import (
 
 // reclaimTime is the time after which another address may use a dead node's name.
 const reclaimTime = 30 * time.Second
+
+// startLookupLimit is how long the start of a node waits for a name that it can do without.
+const startLookupLimit = 2 * time.Second
 
 // memberlist returns the configuration of the library.
 func (c Config) memberlist() (*memberlist.Config, error) {
@@ -29,9 +33,14 @@ func (c Config) memberlist() (*memberlist.Config, error) {
 // setAddresses resolves host names, since memberlist accepts only IP addresses, and listens on all interfaces if it gets a
 // name. If a node listens on all addresses and none is configured for others, the host of its peer port is advertised.
 func (c Config) setAddresses(mc *memberlist.Config) error {
-	bind, err := resolveOwn(c.Dialer, c.Bind)
+	bind, err := resolveOwn(context.Background(), c.Dialer, c.Bind)
 	if err != nil {
 		return fmt.Errorf("gossip address: %w", err)
+	}
+	log := c.Log.With("component", "cluster")
+	if loopbackByAccident(c.Bind, bind.IP) {
+		log.Warn("gossip listens on loopback, where other machines cannot reach it: set gossip.address to an IP address",
+			"name", c.Bind, "address", bind.IP)
 	}
 	everywhere := bind.IP == nil || bind.IP.IsUnspecified()
 	mc.BindAddr, mc.BindPort, mc.AdvertisePort = "", bind.Port, bind.Port
@@ -49,11 +58,15 @@ func (c Config) setAddresses(mc *memberlist.Config) error {
 		}
 		advertise = net.JoinHostPort(host, strconv.Itoa(bind.Port))
 	}
-	addr, err := resolveOwn(c.Dialer, advertise)
+	ctx, cancel := context.WithTimeout(context.Background(), startLookupLimit)
+	defer cancel()
+	if c.Advertise != "" { // it is set where the machine's own addresses would be wrong, as behind NAT
+		ctx = context.Background()
+	}
+	addr, err := resolveOwn(ctx, c.Dialer, advertise)
 	_, unresolved := errors.AsType[*net.DNSError](err)
 	switch {
 	case unresolved: // a pod's name appears in the DNS only after the pod has started
-		log := c.Log.With("component", "cluster")
 		log.Warn("this node's name does not resolve yet: gossip advertises an address of this machine instead",
 			"name", advertise, "err", err)
 		if everywhere {
@@ -64,6 +77,16 @@ func (c Config) setAddresses(mc *memberlist.Config) error {
 		return fmt.Errorf("advertised gossip address: %w", err)
 	case addr.IP == nil || addr.IP.IsUnspecified():
 		return fmt.Errorf("advertised gossip address: %q cannot be reached by others", advertise)
+	case loopbackByAccident(advertise, addr.IP) && !bind.IP.IsLoopback():
+		own := bind.IP
+		if everywhere {
+			own = c.outwardIP()
+		}
+		if own != nil {
+			log.Info("this node's name resolves to loopback: gossip advertises an address of this machine instead",
+				"name", advertise, "resolved", addr.IP, "advertised", own)
+			addr.IP = own
+		}
 	}
 	mc.AdvertiseAddr, mc.AdvertisePort = addr.IP.String(), addr.Port
 	return nil

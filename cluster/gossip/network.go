@@ -22,6 +22,8 @@ const portTries = 10
 type transport struct {
 	*memberlist.NetTransport
 	dialer dial.Dialer
+	ctx    context.Context // of its dials
+	cancel context.CancelFunc
 }
 
 // listen opens the sockets of gossip. If the system chooses the port, it is written to mc.
@@ -39,13 +41,14 @@ func listen(mc *memberlist.Config, dialer dial.Dialer) (*transport, error) {
 		if mc.BindPort == 0 {
 			mc.BindPort, mc.AdvertisePort = sockets.GetAutoBindPort(), sockets.GetAutoBindPort()
 		}
-		return &transport{sockets, dialer}, nil
+		ctx, cancel := context.WithCancel(context.Background())
+		return &transport{sockets, dialer, ctx, cancel}, nil
 	}
 }
 
 // DialTimeout implements memberlist.Transport.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	return t.dialer.Dial(context.Background(), "tcp", addr, dial.Options{Timeout: timeout})
+	return t.dialer.Dial(t.ctx, "tcp", addr, dial.Options{Timeout: timeout})
 }
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
@@ -53,8 +56,14 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Durat
 	return t.DialTimeout(to.Addr, timeout)
 }
 
+// Shutdown implements memberlist.Transport. It ends the dials, so that an outdated address does not delay a stop.
+func (t *transport) Shutdown() error {
+	t.cancel()
+	return t.NetTransport.Shutdown()
+}
+
 // resolveOwn resolves an address of this node, whose host may be empty. Of a name's addresses it prefers the first of IPv4.
-func resolveOwn(dialer dial.Dialer, address string) (*net.TCPAddr, error) {
+func resolveOwn(ctx context.Context, dialer dial.Dialer, address string) (*net.TCPAddr, error) {
 	host, service, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
@@ -63,7 +72,7 @@ func resolveOwn(dialer dial.Dialer, address string) (*net.TCPAddr, error) {
 	if err != nil || host == "" {
 		return &net.TCPAddr{Port: port}, err
 	}
-	found, err := dialer.LookupHost(context.Background(), host)
+	found, err := dialer.LookupHost(ctx, host)
 	if err != nil {
 		return nil, err
 	}
@@ -76,23 +85,29 @@ func resolveOwn(dialer dial.Dialer, address string) (*net.TCPAddr, error) {
 // the name servers itself. The error is about the entries that are left out.
 func resolveAll(ctx context.Context, dialer dial.Dialer, entries []string) (resolved []string, err error) {
 	for _, entry := range entries {
-		afterNode := strings.IndexByte(entry, '/') + 1
-		node, address := entry[:afterNode], entry[afterNode:]
-		host, port, noPort := net.SplitHostPort(address)
-		if noPort != nil {
-			host = strings.Trim(address, "[]")
-		}
+		node, host, port := splitEntry(entry)
 		found, failure := dialer.LookupHost(ctx, host)
 		if failure != nil {
 			err = errors.Join(err, fmt.Errorf("resolve %s: %w", entry, failure))
 		}
 		for _, ip := range found {
 			ip, _, _ = strings.Cut(ip, "%") // memberlist takes an address with a zone for a name
-			if noPort == nil {
+			if port != "" {
 				ip = net.JoinHostPort(ip, port)
 			}
 			resolved = append(resolved, node+ip)
 		}
 	}
 	return resolved, err
+}
+
+// splitEntry splits [node/]host[:port]. The node keeps its slash.
+func splitEntry(entry string) (node, host, port string) {
+	afterNode := strings.IndexByte(entry, '/') + 1
+	node, address := entry[:afterNode], entry[afterNode:]
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		host = strings.Trim(address, "[]")
+	}
+	return node, host, port
 }

@@ -37,6 +37,13 @@ func TestKnownNodesAreResolvedAndReachedThroughTheDialer(t *testing.T) {
 	if alive, dials := second.Alive(), dialer.dials.Load(); alive != 2 || dials < 2 {
 		t.Errorf("got %d nodes after %d connections, want 2 after one to each address", alive, dials)
 	}
+	dialer.SetHost("seeds.test")
+	if err := second.join(t.Context(), []string{fmt.Sprint("seeds.test:", first.list.LocalNode().Port)}); err != nil {
+		t.Errorf("a name that no longer resolves: %v", err)
+	}
+	if got := second.IPOf("n1"); got != "127.0.0.1" {
+		t.Errorf("got the address %q for n1, want 127.0.0.1", got)
+	}
 }
 
 type counting struct {

@@ -79,7 +79,7 @@ func (r *Rotation) Step(ctx context.Context, step Step, key string) (Summary, er
 		return Summary{}, err
 	}
 	if missed := failures(found); missed != "" {
-		return Summary{}, lease.Errorf(lease.Unavailable, "the step %s did not succeed on every member: %s; fix that and repeat the step",
+		return Summary{}, lease.Errorf(lease.Uncertain, "the step %s did not succeed on every member: %s; fix that and repeat the step",
 			step, missed)
 	}
 	return summary(found), nil

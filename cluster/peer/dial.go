@@ -16,18 +16,19 @@ type Addr struct{ ID, Addr string }
 // is sent there before a certificate or a key has proven the node's identity (T8).
 func (p *Port) Dial(ctx context.Context, to Addr, proto byte) (net.Conn, error) {
 	moved := Addr{ID: to.ID}
+	var guesses []string
 	if (p.tls != nil || p.cfg.Keys != nil) && to.ID != "" {
-		moved.Addr = p.cfg.MovedTo(to)
+		moved.Addr, guesses = p.cfg.MovedTo(to), p.guessIPs(to, proto)
 	}
 	if moved.Addr == "" {
-		return p.DialAt(ctx, to, proto)
+		return p.dial(ctx, to, guesses, proto)
 	}
 	first, cancel := context.WithCancel(ctx)
 	if until, ok := ctx.Deadline(); ok {
 		first, cancel = context.WithDeadline(ctx, until.Add(-time.Until(until)/2))
 	}
 	defer cancel()
-	conn, err := p.DialAt(first, to, proto)
+	conn, err := p.dial(first, to, guesses, proto)
 	if err == nil {
 		return conn, nil
 	}
@@ -37,13 +38,20 @@ func (p *Port) Dial(ctx context.Context, to Addr, proto byte) (net.Conn, error) 
 	return nil, err
 }
 
-// DialAt connects to a node at exactly this address. When the port's context ends, so do the attempt and the connection.
-// Otherwise raft would wait for a response until its time-out.
+// DialAt connects to a node at exactly this address or, while its name does not resolve, where that last led. When the port's context
+// ends, so do the attempt and the connection. Otherwise raft would wait for a response until its time-out.
 func (p *Port) DialAt(ctx context.Context, to Addr, proto byte) (net.Conn, error) {
+	return p.dial(ctx, to, nil, proto)
+}
+
+// dial is DialAt with more IP addresses to try while the name does not resolve.
+func (p *Port) dial(ctx context.Context, to Addr, guesses []string, proto byte) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	conn, err := p.connect(ctx, to, func(conn net.Conn) (net.Conn, error) { return p.introduce(ctx, conn, to, proto) })
+	conn, err := p.connect(ctx, to, guesses, func(ctx context.Context, conn net.Conn) (net.Conn, error) {
+		return p.introduce(ctx, conn, to, proto)
+	})
 	switch {
 	case !errors.Is(err, errEarlier):
 		return conn, err
@@ -55,20 +63,41 @@ func (p *Port) DialAt(ctx context.Context, to Addr, proto byte) (net.Conn, error
 		return conn, nil
 	}
 	conn.Close()
-	return p.connect(ctx, to, func(conn net.Conn) (net.Conn, error) { return conn, p.greet(ctx, conn, proto) })
+	return p.connect(ctx, to, guesses, func(ctx context.Context, conn net.Conn) (net.Conn, error) {
+		return conn, p.greet(ctx, conn, proto)
+	})
 }
+
+// opening exchanges the first messages of a connection.
+type opening func(context.Context, net.Conn) (net.Conn, error)
 
 // connect opens a connection and calls begin for the first messages. If begin returns both a connection and an error, the
 // connection can still be used, and connect returns both.
-func (p *Port) connect(ctx context.Context, to Addr, begin func(net.Conn) (net.Conn, error)) (net.Conn, error) {
+func (p *Port) connect(ctx context.Context, to Addr, guesses []string, begin opening) (net.Conn, error) {
 	if to.Addr == "" {
 		return nil, errors.New("dial: the address is not known")
 	}
-	raw, err := p.cfg.Network.Dial(ctx, to.Addr)
-	if err != nil {
-		return nil, fmt.Errorf("dial %s: %w", to.Addr, err)
+	plain, fallback := p.dialOrFallBack(ctx, to, p.fallbacks(to, guesses), begin)
+	if fallback.conn != nil {
+		if _, unresolved := errors.AsType[*net.DNSError](plain.err); unresolved {
+			p.refused.unresolved(to)
+		}
+		return fallback.conn, fallback.err
 	}
-	if raw, err = p.track(raw); err != nil {
+	if plain.err != nil {
+		return nil, fmt.Errorf("dial %s: %w", to.Addr, plain.err)
+	}
+	conn, err := p.handshake(ctx, plain.conn, to, begin)
+	if conn != nil {
+		p.known.noteReached(to, conn)
+	}
+	return conn, err
+}
+
+// handshake checks who has answered on a new connection, and closes it unless it can be used. Its results are those of connect.
+func (p *Port) handshake(ctx context.Context, raw net.Conn, to Addr, begin opening) (net.Conn, error) {
+	raw, err := p.track(raw)
+	if err != nil {
 		return nil, err
 	}
 	conn := raw
@@ -76,7 +105,7 @@ func (p *Port) connect(ctx context.Context, to Addr, begin func(net.Conn) (net.C
 		conn, err = p.tls.dial(ctx, raw, to)
 	}
 	if err == nil {
-		conn, err = begin(conn)
+		conn, err = begin(ctx, conn)
 		if stranger := (*mismatchError)(nil); errors.As(err, &stranger) {
 			p.refused.dialling(to, err)
 		}

@@ -35,7 +35,9 @@ type Config struct {
 	IsMember func(id string) bool
 	// MovedTo returns another address at which a node may answer; "": none is known.
 	MovedTo func(to Addr) string
-	Data    Data
+	// GossipIP returns the IP address at which a node gossips; "": none is known.
+	GossipIP func(id string) string
+	Data     Data
 	// Introduced is called with the identity that another node has proven, in either direction, even if it is then refused. It may
 	// be nil.
 	Introduced func(other Identity)
@@ -57,6 +59,7 @@ type Port struct {
 	calls    *server
 	tls      *mutualTLS // nil: no TLS
 	refused  *refusals
+	known    knownIPs
 
 	done chan struct{}
 	wg   sync.WaitGroup
@@ -90,6 +93,7 @@ func Listen(ctx context.Context, cfg Config) (*Port, error) {
 	}
 	p := &Port{cfg: cfg, ctx: ctx, addr: addr, listener: l, refused: newRefusals(cfg.Log, cfg.Now),
 		done: make(chan struct{}), limits: maxConns, conns: make(map[*trackedConn]use)}
+	p.known = knownIPs{reached: make(map[Addr]string), callers: make(map[string]string)}
 	if cfg.Credentials != nil {
 		p.tls = &mutualTLS{credentials: cfg.Credentials, cluster: cfg.ClusterName, wall: cfg.Wall, refused: p.refused}
 	}
@@ -169,6 +173,7 @@ func (p *Port) sort(raw *trackedConn) {
 		conn.Close()
 		return
 	}
+	p.known.noteCaller(known)
 	p.dispatch(raw, known, proto)
 }
 

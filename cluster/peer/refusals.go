@@ -53,6 +53,11 @@ func (r *refusals) dialling(to Addr, err error) {
 	r.log("the node that responded was refused", "at", to.Addr, err)
 }
 
+// unresolved logs that a node was reached without its name.
+func (r *refusals) unresolved(to Addr) {
+	r.log("a node was reached at its last known IP address", "name", to.Addr, errors.New("its name resolves slowly or not at all"))
+}
+
 func (r *refusals) log(message, where, who string, err error) {
 	reason, ours := reasonOf(err)
 	if !ours {

@@ -1,0 +1,41 @@
+package gossip
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/dial"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
+)
+
+// routed is a machine that reaches all others from 10.0.0.1. It opens no socket.
+type routed struct {
+	*dialtest.Dialer
+	net.Conn
+}
+
+func (r routed) Dial(context.Context, string, string, dial.Options) (net.Conn, error) { return r, nil }
+func (routed) LocalAddr() net.Addr                                                    { return &net.UDPAddr{IP: net.IPv4(10, 0, 0, 1)} }
+func (routed) Close() error                                                           { return nil }
+
+func TestLoopbackIsAdvertisedOnlyOnPurpose(t *testing.T) {
+	dialer := dialtest.New(t)
+	dialer.SetHost("n1.test", "127.0.1.1")
+	dialer.SetHost("n2.test", "10.0.0.2")
+	for _, c := range []struct{ bind, advertise, peer, other, want string }{
+		{"0.0.0.0:2", "", "n1.test:1", "n2.test:2", "10.0.0.1"},
+		{"0.0.0.0:2", "n1.test:2", "n1.test:1", "n2.test", "10.0.0.1"},
+		{"10.0.0.9:2", "n1.test:2", "n1.test:1", "n2.test:2", "10.0.0.9"},
+		{"0.0.0.0:2", "", "n1.test:1", "n1.test:3", "127.0.1.1"},
+		{"0.0.0.0:2", "", "localhost:1", "n2.test:2", "127.0.0.1"},
+		{"0.0.0.0:2", "127.0.0.5:2", "n1.test:1", "n2.test:2", "127.0.0.5"},
+	} {
+		mc, err := Config{Bind: c.bind, Advertise: c.advertise, PeerAddr: c.peer, Known: []string{"n1.test:2", c.other},
+			Dialer: routed{Dialer: dialer}, Log: slog.New(slog.DiscardHandler)}.memberlist()
+		if err != nil || mc.AdvertiseAddr != c.want {
+			t.Errorf("got %q, %v for %+v", mc.AdvertiseAddr, err, c)
+		}
+	}
+}
