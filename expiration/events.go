@@ -37,25 +37,40 @@ func (r *run) expectEnds() (recorded func()) {
 	}
 }
 
-// recordEnded records the leases that a command has ended: those with a target are now being revoked, the others are gone. cause
-// and job apply to leases that have none of their own.
+// afterExpire calls record once no Expire is outstanding. A sweep can remove a token before the response arrives to the Expire that
+// ended it, and the removal must be the token's last event.
+func (r *run) afterExpire(record func()) {
+	if r.busy.Expiring {
+		r.unrecordedSweeps = append(r.unrecordedSweeps, record)
+		return
+	}
+	record()
+}
+
+// recordSweeps records what afterExpire has held back.
+func (r *run) recordSweeps() {
+	for _, record := range r.unrecordedSweeps {
+		record()
+	}
+	r.unrecordedSweeps = nil
+}
+
+// recordEnded records the leases that a command has ended. cause and job apply to leases that have none of their own.
 func (r *run) recordEnded(res fsm.Result, cause lease.Cause, job uint64) {
 	if r.Audit == nil || len(res.Ended) == 0 {
 		return
 	}
 	events := make([]audit.Event, len(res.Ended))
-	r.State.Read(func(v *fsm.View) {
-		for i, l := range res.Ended {
-			kind := audit.Revoked
-			if l.Status == lease.Revoking && l.Kind == lease.Target || v.Lease(l.ID) != nil {
-				kind = audit.Revoking
-			}
-			events[i] = eventOf(kind, l, v.Mount(l.MountID))
-			if events[i].Cause == "" {
-				events[i].Cause, events[i].Job = string(cause), job
-			}
+	for i, e := range res.Ended {
+		kind := audit.Revoking
+		if e.Gone {
+			kind = audit.Revoked
 		}
-	})
+		events[i] = eventOf(kind, e.Lease, e.Mount)
+		if events[i].Cause == "" {
+			events[i].Cause, events[i].Job = string(cause), job
+		}
+	}
 	r.Audit.Record(events...)
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -68,7 +67,7 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		r.must(&command.Revoke{Ids: []string{"a/creds/hand/1"}, Cause: "revoked"})
 		time.Sleep(time.Second)
-		synctest.Wait()
+		r.waitIdle()
 		for id, want := range map[string]string{
 			"locks/plain/1": "revoked/expired", "a/creds/short/1": "revoking/expired revoked/expired", "a/creds/hand/1": "revoked/revoked",
 		} {
@@ -86,7 +85,7 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 		heal := r.backend.Inject(fake.Fault{Action: fake.Destroy, Err: backend.Permanent(errors.New("no\u2028such grant"))})
 		r.target("a/creds/never/1", time.Second)
 		time.Sleep(3 * time.Second)
-		synctest.Wait()
+		r.waitIdle()
 		if got := j.of("a/creds/never/1"); got != "revoking/expired irrevocable/expired" {
 			t.Errorf("recorded %q", got)
 		}
@@ -98,7 +97,7 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 		heal = r.backend.Inject(fake.Fault{Action: fake.Destroy, Times: 1})
 		r.target("b/creds/again/1", time.Second)
 		time.Sleep(time.Minute)
-		synctest.Wait()
+		r.waitIdle()
 		if got := j.of("b/creds/again/1"); got != "revoking/expired revoke_failed/expired revoked/expired" {
 			t.Errorf("recorded %q", got)
 		}
@@ -111,7 +110,7 @@ func TestS16_TheClocksDoingIsRecorded(t *testing.T) {
 		job := r.must(&command.OpenJob{Selector: &command.Selector{Kind: 1, Value: "b/creds/forced"}, Cause: "revoke-force", Force: true},
 			&command.OpenJob{Selector: &command.Selector{Kind: 1, Value: "locks/forced"}, Cause: "revoke-prefix"})
 		time.Sleep(time.Second)
-		synctest.Wait()
+		r.waitIdle()
 		if got := j.of("b/creds/forced/1"); got != "revoking/revoke-force forgotten/revoke-force" {
 			t.Errorf("recorded %q", got)
 		}
@@ -162,7 +161,7 @@ func TestS26_ExpiryGoesOnUnrecorded(t *testing.T) {
 			r.target(id("a/creds", i), time.Second)
 		}
 		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		r.waitIdle()
 		if n := r.leases(); n != 0 {
 			t.Errorf("%d leases live on", n)
 		}

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -216,7 +215,7 @@ func TestS16_ForceLetsGoAfterOneAttempt(t *testing.T) {
 			Selector: &command.Selector{Kind: uint32(lease.SelectPrefix), Value: "a/creds", Display: "a/creds"}})
 		near(t, "the first was dropped", r.waitGone("a/creds/1", time.Minute), 0, 60*time.Millisecond)
 		near(t, "the second was dropped", r.waitGone("a/creds/2", time.Minute), 0, 60*time.Millisecond)
-		synctest.Wait() // the outcome is logged after it is recorded
+		r.waitIdle() // the outcome is logged after it is recorded
 		want := `level=WARN msg="lease abandoned by force: its credential may still exist" lease_id=a/creds/1 mount=a/ cause=revoke-force attempt=1`
 		if !strings.Contains(r.logs(), want) || !strings.Contains(r.logs(), "external_name=x:a/creds/1") {
 			t.Errorf("the log lacks %q with the external name:\n%s", want, r.logs())
@@ -243,9 +242,9 @@ func TestARevokeByHandIsActedOnAtOnce(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.target("a/creds/1", time.Hour)
 		r.lead(2, nil)
-		synctest.Wait()
+		r.waitIdle()
 		r.must(&command.Revoke{Ids: []string{"a/creds/1"}, Cause: "revoked"})
-		synctest.Wait()
+		r.waitIdle()
 		if r.lease("a/creds/1") != nil {
 			t.Error("the lease is still there although no time was needed")
 		}

@@ -2,7 +2,6 @@ package expiration_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -63,7 +62,7 @@ func TestAFreezeWithoutAnEndLastsUntilTheThaw(t *testing.T) {
 			t.Fatalf("%d calls at a frozen mount", got)
 		}
 		r.must(&command.ThawMount{Id: "a"})
-		synctest.Wait()
+		r.waitIdle()
 		if got := r.counts("a").Total(); got != 0 {
 			t.Errorf("%d leases are left after the thaw although no time was needed", got)
 		}
@@ -99,7 +98,7 @@ func TestAMovedMountIsEmptiedFirst(t *testing.T) {
 		r.issueMany(1500, time.Hour, 0)
 		r.lead(2, nil)
 		job := r.must(&command.MoveMount{Id: "a", Path: "there/"})[0].Job.ID
-		synctest.Wait()
+		r.waitIdle()
 		m := r.mount("a")
 		if m.Path != "there/" || m.Tainted != 0 || m.MovingTo != "" || len(r.destroyed()) != 1500 {
 			t.Errorf("%+v after %d calls, want it at there/ after 1500", m, len(r.destroyed()))
@@ -143,7 +142,7 @@ func TestTheRateIsKeptInEverySecond(t *testing.T) {
 			r.lead(2, func(cfg *expiration.Config) { cfg.Workers = 20 })
 			near(t, "the other mount's leases went", r.waitEmpty("b", time.Minute), time.Second, time.Second)
 			r.waitEmpty("a", time.Hour)
-			synctest.Wait()
+			r.waitIdle()
 			for i := c.rate; i < len(at); i++ {
 				if within := at[i].Sub(at[i-c.rate]); within < time.Second {
 					t.Fatalf("rate %d: %d calls within %s", c.rate, c.rate+1, within)

@@ -6,7 +6,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
@@ -100,6 +99,8 @@ func (m *metrics) label(v *fsm.View, mount *lease.Mount) string {
 	path := mount.Path
 	if ns := v.Namespace(mount.Namespace); ns != nil {
 		path = ns.Path + path
+	} else if mount.Namespace != "" { // it was deleted, and the path alone would name another mount
+		return telemetry.Other
 	}
 	return m.mounts.Bound(path)
 }
@@ -127,50 +128,30 @@ func (m *metrics) settled(a attempt, result string, now lease.Time) {
 	}
 }
 
-// ending is a lease that the plan is about to end.
-type ending struct {
-	id, mount string
-	end       lease.Time
-}
-
-// endings returns the leases of an Expire command before it is applied.
-func (m *metrics) endings(refs []*command.Ref) []ending {
-	list := make([]ending, 0, len(refs))
+// ended records the leases that an Expire command has ended by now. Those with a credential are only being revoked: their attempts
+// record the rest.
+func (m *metrics) ended(list []fsm.EndedLease, now lease.Time) {
+	labels := make([]string, len(list))
 	m.state.Read(func(v *fsm.View) {
-		for _, ref := range refs {
-			if l := v.Lease(ref.Id); l != nil && l.Status == lease.Active && l.ExpireTime != 0 {
-				list = append(list, ending{l.ID, m.label(v, v.Mount(l.MountID)), l.ExpireTime})
-			}
+		for i, e := range list {
+			labels[i] = m.label(v, e.Mount)
 		}
 	})
-	return list
-}
-
-// ended records which of these leases an Expire command, applied at now, has ended. Leases with a credential are only being
-// revoked, and are recorded at their first attempt; the others are gone.
-func (m *metrics) ended(list []ending, now lease.Time) {
-	var gone []ending
-	ended := 0
-	m.state.Read(func(v *fsm.View) {
-		for _, e := range list {
-			l := v.Lease(e.id)
-			if l != nil && l.Ending == nil {
-				continue
-			}
-			ended++
-			m.logged.Observe(max(now.Sub(e.end), 0).Seconds())
-			if l == nil {
-				gone = append(gone, e)
-			}
+	expired := 0
+	for i, e := range list {
+		if !e.Gone && e.Lease.Ending.Cause.Unfinished() {
+			continue // it was never issued
 		}
-	})
-	m.expired.Add(ended)
-	for _, e := range gone {
-		took := max(now.Sub(e.end), 0).Seconds()
-		m.lag.Observe(took)
-		m.destroyed.WithLabelValues(e.mount).Observe(took)
-		m.results.WithLabelValues(e.mount, string(lease.CauseExpired), resultDestroyed).Inc()
+		expired++
+		took := lag(e.Lease, now)
+		m.logged.Observe(took)
+		if e.Gone {
+			m.lag.Observe(took)
+			m.destroyed.WithLabelValues(labels[i]).Observe(took)
+			m.results.WithLabelValues(labels[i], string(lease.CauseExpired), resultDestroyed).Inc()
+		}
 	}
+	m.expired.Add(expired)
 }
 
 // lag returns how long ago a lease ended, in seconds.

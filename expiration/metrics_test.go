@@ -3,7 +3,6 @@ package expiration_test
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -52,7 +51,7 @@ func TestLatenessIsMeasured(t *testing.T) {
 	bubble(t, func(r *rig) {
 		reg := telemetry.New("")
 		r.lead(2, func(c *expiration.Config) { c.Metrics = reg })
-		synctest.Wait()
+		r.waitIdle()
 		at := func(family string, labels map[string]string, count uint64, least, most float64) {
 			t.Helper()
 			got, ok := readSample(t, reg, family, labels)
@@ -70,14 +69,14 @@ func TestLatenessIsMeasured(t *testing.T) {
 
 		r.issue("locks/x/1", time.Minute)
 		time.Sleep(time.Minute + time.Second)
-		synctest.Wait()
+		r.waitIdle()
 		at("leasehold_expiry_lag_seconds", nil, 1, 0, 0.1)
 		at("leasehold_expiry_destroyed_seconds", locks, 1, 0, 0.1)
 		at("leasehold_revocations_total", result("locks/", "expired", "destroyed"), 1, 0, 0)
 
 		r.target("a/creds/1", time.Minute)
 		time.Sleep(time.Minute + time.Second)
-		synctest.Wait()
+		r.waitIdle()
 		at("leasehold_expiry_lag_seconds", nil, 2, 0, 0.2)
 		at("leasehold_expiry_destroyed_seconds", mountA, 1, 0, 0.1)
 
@@ -86,7 +85,7 @@ func TestLatenessIsMeasured(t *testing.T) {
 		time.Sleep(time.Minute + time.Second)
 		repair()
 		r.waitGone("a/creds/2", time.Hour)
-		synctest.Wait()
+		r.waitIdle()
 		at("leasehold_expiry_ended_seconds", nil, 3, 0, 0.3) // the target that failed has delayed none
 		at("leasehold_expiry_lag_seconds", nil, 3, 0, 0.3)   // a second attempt is not a first call
 		at("leasehold_expiry_destroyed_seconds", mountA, 2, 1, 60)
@@ -97,7 +96,7 @@ func TestLatenessIsMeasured(t *testing.T) {
 		r.target("a/creds/3", time.Hour)
 		r.must(&command.Revoke{Ids: []string{"a/creds/3"}, Cause: string(lease.CauseRevoked)})
 		r.waitGone("a/creds/3", time.Minute)
-		synctest.Wait()
+		r.waitIdle()
 		at("leasehold_revocations_total", result("a/", "revoked", "destroyed"), 1, 0, 0)
 		at("leasehold_expiry_lag_seconds", nil, 3, 0, 0.3) // manual revocations are never late
 		at("leasehold_revocations_running", nil, 0, 0, 0)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -236,7 +235,7 @@ func TestWhatIsAskedForIsTriedInAnOutage(t *testing.T) {
 		}
 		for i := range 30 {
 			r.must(&command.Revoke{Ids: []string{id("a/asked", i)}, Cause: "revoked"})
-			synctest.Wait()
+			r.waitIdle()
 			if l := r.lease(id("a/asked", i)); l.Ending.Attempts != 1 {
 				t.Fatalf("%s revoked by hand: %+v, want one attempt", l.ID, l.Ending)
 			}

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testseed"
 )
 
 // rig consists of a state, a log in front of it and a backend behind it. It uses the time of the synctest bubble.
@@ -27,11 +30,13 @@ type rig struct {
 	state   *fsm.State
 	backend *fake.Backend
 	logged  bytes.Buffer // what the schedulers logged, guarded by mu through logWriter
+	delayed atomic.Int32 // responses that are on their way
 
 	mu      sync.Mutex // guards all fields below, and Apply
 	index   uint64
 	term    uint64        // of the leader
 	latency time.Duration // of a proposal
+	rng     *rand.Rand    // for the delays of responses
 	refuse  func(cmd fsm.Command) error
 	log     []proposal
 }
@@ -51,7 +56,7 @@ const root = "root"
 func bubble(t *testing.T, fn func(r *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, state: fsm.New(), backend: fake.New(), term: 1}
+		r := &rig{t: t, state: fsm.New(), backend: fake.New(), term: 1, rng: rand.New(rand.NewPCG(testseed.Get(t), 0))}
 		r.must(&command.Init{ClusterId: "c", TokenMount: mount("token", "auth/token/", "token"), Root: fsm.TokenRecord(
 			&lease.Token{Hash: root, Accessor: "acc", LeaseID: "auth/token/root/h", Path: "auth/token/root", Policies: []string{"root"}})},
 			&command.Epoch{Term: 1}, mount("a", "a/", "fake"), mount("b", "b/", "fake"), mount("locks", "locks/", "lease"))
@@ -97,6 +102,10 @@ func (r *rig) must(cmds ...fsm.Command) []fsm.Result {
 	return res
 }
 
+// maxResponseDelay limits the random time between a command's effect and its response. In virtual time, any delay lets all other
+// goroutines go first, so a short one reorders responses and hardly changes the times that tests measure.
+const maxResponseDelay = time.Microsecond
+
 // node is a leader's connection to the log. It refuses proposals once another term has begun.
 type node struct {
 	*rig
@@ -111,6 +120,7 @@ func (n node) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) 
 	n.mu.Lock()
 	n.log = append(n.log, proposal{now(), cmd})
 	latency, refuse := n.latency, n.refuse
+	delay := time.Duration(n.rng.Int64N(int64(maxResponseDelay)))
 	n.mu.Unlock()
 	if refuse != nil {
 		if err := refuse(cmd); err != nil {
@@ -124,6 +134,14 @@ func (n node) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) 
 			return fsm.Result{}, &lease.Error{Code: lease.Uncertain, Message: "leadership was lost"}
 		}
 	}
+	res, err := n.commit(cmd)
+	n.delayed.Add(1)
+	defer n.delayed.Add(-1)
+	time.Sleep(delay)
+	return res, err
+}
+
+func (n node) commit(cmd fsm.Command) (fsm.Result, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.term != n.rig.term {
@@ -247,6 +265,13 @@ func (r *rig) lease(id string) (l *lease.Lease) {
 func (r *rig) leases() (n int) {
 	r.state.Read(func(v *fsm.View) { n = v.Counts().Total() - v.MountCounts("token").Total() })
 	return n
+}
+
+// waitIdle waits until the scheduler has done all that it can do at once. Time passes only while responses are on their way.
+func (r *rig) waitIdle() {
+	for synctest.Wait(); r.delayed.Load() > 0; synctest.Wait() {
+		time.Sleep(maxResponseDelay)
+	}
 }
 
 // waitGone sleeps until the lease is gone and returns how long that took.

@@ -99,6 +99,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	r.takeOver()
 	defer r.tasks.Wait()
 	defer cancel()
+	defer r.recordSweeps()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -126,7 +127,8 @@ type run struct {
 	done    chan func()
 	quick   []call // calls that are not slow yet, the oldest first
 
-	unrecordedEnds []chan struct{} // see expectEnds
+	unrecordedEnds   []chan struct{} // see expectEnds
+	unrecordedSweeps []func()        // see afterExpire
 
 	failures int        // proposals in a row that had no effect
 	until    lease.Time // nothing new is proposed before this time
@@ -227,16 +229,17 @@ func (r *run) pace(well bool) {
 
 func (r *run) expire(ctx context.Context, refs []*command.Ref) {
 	r.busy.Expiring = true
-	endings, recorded := r.metrics.endings(refs), r.expectEnds()
+	recorded := r.expectEnds()
 	r.propose(ctx, &command.Expire{Epoch: r.Epoch(), Leases: refs}, func(res fsm.Result, err error) {
 		defer recorded()
 		r.busy.Expiring = false
 		if err == nil {
 			r.pace(res.Count > 0) // zero: all leases were renewed or ended in the meantime, or log time does not advance
-			r.metrics.ended(endings, r.Now())
+			r.metrics.ended(res.Ended, r.Now())
 			r.Log.Debug("leases expired", "count", res.Count)
 			r.recordEnded(res, lease.CauseExpired, 0)
 		}
+		r.recordSweeps()
 	})
 }
 
@@ -245,13 +248,15 @@ func (r *run) sweep(ctx context.Context, sweep *command.Sweep) {
 	r.busy.Sweeps[sweep.Job]++
 	recorded := r.expectEnds()
 	r.propose(ctx, sweep, func(res fsm.Result, err error) {
-		defer recorded()
 		if r.busy.Sweeps[sweep.Job]--; r.busy.Sweeps[sweep.Job] == 0 {
 			delete(r.busy.Sweeps, sweep.Job)
 		}
-		if err == nil && res.Job != nil {
-			r.recordEnded(res, res.Job.Cause, res.Job.ID)
-		}
+		r.afterExpire(func() {
+			defer recorded()
+			if err == nil && res.Job != nil {
+				r.recordEnded(res, res.Job.Cause, res.Job.ID)
+			}
+		})
 		if err == nil && res.Job != nil && res.Job.State != lease.JobSweeping {
 			j := res.Job
 			r.Log.Info("revocation job swept", "job", j.ID, "selector", j.Selector.Kind.String(), "cause", j.Cause,

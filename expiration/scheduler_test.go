@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -25,14 +24,16 @@ func TestS2_L3_ALeaseEndsAtItsTime(t *testing.T) {
 		r.target("a/creds/renewed", 10*time.Second)
 		time.Sleep(9 * time.Second)
 		r.must(&command.Renew{Id: "a/creds/renewed", Increment: int64(20 * time.Second)})
+		renewed := time.Now()
 		time.Sleep(time.Second - time.Nanosecond)
-		synctest.Wait()
+		r.waitIdle()
 		if n := r.leases(); n != 3 || len(r.destroyed()) != 0 {
 			t.Fatalf("a moment before the end: %d leases, %d calls; want 3 and 0", n, len(r.destroyed()))
 		}
 		near(t, "locks/x/1 went", r.waitGone("locks/x/1", time.Second), 0, 5*time.Millisecond)
 		near(t, "a/creds/1 went", r.waitGone("a/creds/1", time.Second), 0, 5*time.Millisecond)
-		near(t, "a/creds/renewed went", r.waitGone("a/creds/renewed", time.Minute), 19*time.Second, 5*time.Millisecond)
+		r.waitGone("a/creds/renewed", time.Minute)
+		near(t, "a/creds/renewed went", time.Since(renewed), 20*time.Second, 5*time.Millisecond)
 		if n := len(r.destroyed()); n != 2 {
 			t.Errorf("%d calls to targets, want 2: a plain lease has none", n)
 		}
@@ -100,7 +101,7 @@ func TestL5_RetriesGrowThenGoHourly(t *testing.T) {
 			t.Errorf("after six failures: %s, %q", l.Status, l.Ending.Error)
 		}
 		r.waitGone("a/creds/1", 24*time.Hour)
-		synctest.Wait()
+		r.waitIdle()
 		want := []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second,
 			time.Hour, time.Hour, time.Hour}
 		if len(at) != len(want)+1 {
@@ -115,7 +116,7 @@ func TestL5_RetriesGrowThenGoHourly(t *testing.T) {
 				t.Errorf("call %d says attempt %d", i+1, c.Attempt)
 			}
 		}
-		synctest.Wait() // the outcome is logged after it is recorded
+		r.waitIdle() // the outcome is logged after it is recorded
 		for _, text := range []string{`msg="revocation failed" lease_id=a/creds/1 mount=a/ cause=expired attempt=1`,
 			`msg="lease is irrevocable" lease_id=a/creds/1 mount=a/ cause=expired attempt=6`,
 			`msg="lease revoked" lease_id=a/creds/1 mount=a/ cause=expired attempt=9`} {
@@ -137,7 +138,7 @@ func TestTheMountSetsTheSchedule(t *testing.T) {
 		r.target("a/creds/1", time.Second)
 		r.lead(2, func(c *expiration.Config) { c.Rand = func() float64 { return 1 } })
 		time.Sleep(10 * time.Minute)
-		synctest.Wait()
+		r.waitIdle()
 		if len(at) != 4 || r.lease("a/creds/1").Status != lease.Irrevocable {
 			t.Fatalf("%d attempts, %s; want 4, irrevocable", len(at), r.lease("a/creds/1").Status)
 		}

@@ -3,7 +3,6 @@ package expiration_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -37,7 +36,7 @@ func TestS24_RunWaitsForCallsThatDoNotHeedTheirContext(t *testing.T) {
 			defer close(ended)
 			stop()
 		}()
-		synctest.Wait()
+		r.waitIdle()
 		select {
 		case <-ended:
 			t.Error("Run returned while a call that it began was under way")

@@ -3,7 +3,6 @@ package expiration_test
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/expiration"
@@ -19,7 +18,7 @@ func TestTheWarningOfADestructionIsRecorded(t *testing.T) {
 		r.backend.Warn(lease.Warning{Text: "a session\nis left", Minor: true})
 		r.target("a/creds/1", time.Second)
 		r.waitGone("a/creds/1", time.Minute)
-		synctest.Wait()
+		r.waitIdle()
 		if _, cmds := proposed[*command.Finish](r); len(cmds) != 1 || cmds[0].Warning != "a session is left" || !cmds[0].Minor {
 			t.Errorf("got the commands %v, want one with the warning", cmds)
 		}

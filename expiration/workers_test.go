@@ -3,7 +3,6 @@ package expiration_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
@@ -126,7 +125,7 @@ func TestWorkersAreBoundedInAll(t *testing.T) {
 			t.Errorf("%d and %d calls hang, want %d each", a, b, lease.DefaultRevokeConcurrency)
 		}
 		release()
-		synctest.Wait()
+		r.waitIdle()
 		if n := r.leases(); n != 0 {
 			t.Errorf("%d leases left after the release, want 0", n)
 		}

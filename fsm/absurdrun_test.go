@@ -13,16 +13,14 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testsize"
 )
 
 // TestS19_AbsurdCommands: no command, however absurd, panics, breaks an invariant, or leads to a state that cannot be restored
 // from its own snapshot.
 func TestS19_AbsurdCommands(t *testing.T) {
 	const steps = 60
-	rounds := 400
-	if testing.Short() {
-		rounds = 50
-	}
+	rounds := testsize.Pick(50, 400)
 	base := goldenWorld(t)
 	names := []string{"", "x", "a/b", "/", "..", "n1", "ns1", "key", rootHash, "t1", "t2", "t3", "t4", "new1", "new2", "acc-new",
 		tokenMount, plainMount, otherMount, targetMnt, "m-new", "auth/token/", "locks/", "team/", "new/", "sub/team/",

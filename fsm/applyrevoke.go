@@ -81,10 +81,11 @@ func (c *core) applyExpire(r *Result, m *command.Expire) {
 		if rec.Lease.Status == lease.Pending {
 			cause = lease.CauseAbandoned
 		}
+		mount, _ := c.mounts.Get(rec.Lease.MountID)
 		if job := c.end(rec, cause, 0, false); job != nil {
 			r.Job = job
 		}
-		r.Ended = append(r.Ended, rec.Lease)
+		r.Ended = append(r.Ended, EndedLease{Lease: rec.Lease, Mount: mount, Gone: rec.Lease.Ending == nil})
 		r.Count++
 	}
 }

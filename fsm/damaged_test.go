@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/testsize"
 )
 
 // TestS22_DamagedSnapshotsAreRefused: a damaged snapshot is refused, wherever the damage is, and the present state does not
@@ -23,15 +25,16 @@ func TestS22_DamagedSnapshotsAreRefused(t *testing.T) {
 			t.Fatalf("%s: accepted", what)
 		}
 	}
-	for n := range len(data) {
+	stride := testsize.Pick(13, 1)
+	for n := 0; n < len(data); n += stride {
 		refuse(fmt.Sprintf("cut to %d of %d bytes", n, len(data)), data[:n])
 	}
-	for at := range data {
+	for at := 0; at < len(data); at += stride {
 		damaged := bytes.Clone(data)
 		damaged[at] ^= 1 << chance.IntN(8)
 		refuse(fmt.Sprintf("one bit of byte %d flipped", at), damaged)
 	}
-	for range 2000 {
+	for range testsize.Pick(200, 2000) {
 		damaged := bytes.Clone(data)
 		from := chance.IntN(len(data) - 40)
 		to := from + 1 + chance.IntN(30)

@@ -43,6 +43,7 @@ func (c *core) applyExtendLeases(r *Result, m *command.ExtendLeases) {
 	c.leases.Ascend(e.namespace, e.next, func(l *lease.Lease) bool {
 		if len(step) == extendStep {
 			hold.Extension = Extension{e.Done, e.Until, l.Namespace, l.ID}
+			r.More = true
 			return false
 		}
 		step = append(step, l)

@@ -12,15 +12,13 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testsize"
 )
 
 // TestS17_ADeepAndWideTree: one entry ends a tree that is a thousand tokens deep and has a hundred thousand descendants, and
 // steps of limited size sweep it. The test counts steps instead of time: no entry ends more than its limit.
 func TestS17_ADeepAndWideTree(t *testing.T) {
-	depth, descendants := 1000, 100_000
-	if testing.Short() {
-		depth, descendants = 200, 2_000
-	}
+	depth, descendants := testsize.Pick(200, 1000), testsize.Pick(2_000, 100_000)
 	w := newWorld(t)
 	tree(w, depth, descendants)
 	r := w.must(&command.RevokeToken{Hash: "top", Cause: "token-revoked"})[0]
@@ -61,10 +59,7 @@ func TestS17_ADeepAndWideTree(t *testing.T) {
 // TestS17_AWideNamespace: one entry ends a namespace, and steps of limited size sweep it, including the leases that its tokens
 // own in other namespaces. Leases of other owners in other namespaces stay valid.
 func TestS17_AWideNamespace(t *testing.T) {
-	many := 20_000
-	if testing.Short() {
-		many = 2_000
-	}
+	many := testsize.Pick(2_000, 20_000)
 	w := newWorld(t)
 	w.must(createNamespace("n1", "team/"), mountCommand("m-n1", "n1", "locks/", "lease"))
 	w.token("outside", "", 100*time.Hour)

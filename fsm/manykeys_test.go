@@ -16,31 +16,32 @@ import (
 
 // TestS20_KeysAreForgottenAfterADay: the table of keys is limited, and expired keys are removed in small steps.
 func TestS20_KeysAreForgottenAfterADay(t *testing.T) {
+	limit := keyLimit(t)
 	w := newWorld(t)
 	issue := func(n int) fsm.Result {
 		g := grant(fmt.Sprintf("locks/%d/1", n), rootHash, 30*time.Hour)
 		g.Idempotency = &command.Idempotency{Key: []byte(fmt.Sprint(n))}
 		return w.one(&command.Issue{Grant: g})
 	}
-	for n := range 100_000 {
+	for n := range limit {
 		if r := issue(n); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
-	if r := issue(100_000); r.Err == nil || r.Err.Code != lease.Limited {
+	if r := issue(limit); r.Err == nil || r.Err.Code != lease.Limited {
 		t.Errorf("beyond the bound: %v, want a refusal that ends with the day", r.Err)
 	}
 	if r := issue(5); !r.Repeated {
 		t.Errorf("a known key in a full table: %+v, want the first answer", r)
 	}
 	w.advance(24 * time.Hour)
-	if r := issue(100_000); r.Err == nil {
+	if r := issue(limit); r.Err == nil {
 		t.Error("one entry forgot the whole table")
 	}
-	for range 100_000 / 8 {
+	for range limit / 8 {
 		w.must(&command.Tick{})
 	}
-	if r := issue(100_000); r.Err != nil {
+	if r := issue(limit); r.Err != nil {
 		t.Errorf("after a day: %v", r.Err)
 	}
 	w.check()
@@ -49,6 +50,7 @@ func TestS20_KeysAreForgottenAfterADay(t *testing.T) {
 // TestS20_BriefKeysMakeRoom: keys that clients generate by themselves are short-lived. However many there are, they never cause
 // an error for a lease, and never displace a key that is kept for a day.
 func TestS20_BriefKeysMakeRoom(t *testing.T) {
+	limit := keyLimit(t)
 	w := newWorld(t)
 	w.must(&command.SetFeatureLevel{Level: 4})
 	n := 0
@@ -59,26 +61,36 @@ func TestS20_BriefKeysMakeRoom(t *testing.T) {
 		return w.one(&command.Issue{Grant: g})
 	}
 	issue("day", 0)
-	for i := range 100_002 {
+	for i := range limit + 2 {
 		if r := issue(fmt.Sprint(i), 10*time.Minute); r.Err != nil || r.Repeated {
 			t.Fatalf("key %d: got %+v, want a lease", i, r)
 		}
 	}
-	for key, kept := range map[string]bool{"day": true, "100001": true, "2": true, "1": false} {
+	for key, kept := range map[string]bool{"day": true, fmt.Sprint(limit + 1): true, "2": true, "1": false} {
 		if r := issue(key, 10*time.Minute); r.Repeated != kept {
 			t.Errorf("key %s: got %+v, want it known: %v", key, r, kept)
 		}
 	}
 	w.check()
 	w.advance(10 * time.Minute)
-	for range 100_000 / 8 {
+	for range limit / 8 {
 		w.must(&command.Tick{})
 	}
-	if r := issue("100001", 10*time.Minute); r.Repeated {
+	if r := issue(fmt.Sprint(limit+1), 10*time.Minute); r.Repeated {
 		t.Errorf("after ten minutes: got %+v, want another lease", r)
 	}
 	if r := issue("day", 0); !r.Repeated {
 		t.Errorf("a key that is kept for a day: got %+v, want the first answer", r)
 	}
 	w.check()
+}
+
+// keyLimit returns how many keys are kept: the documented number, unless -short lowers it.
+func keyLimit(t *testing.T) int {
+	if !testing.Short() {
+		return 100_000
+	}
+	const limit = 4000
+	fsm.Limits{"idempotencyMax": limit}.UseIn(t)
+	return limit
 }

@@ -54,6 +54,12 @@ func TestAPausedJobDestroysNothing(t *testing.T) {
 	if got := w.due(5); got != 0 {
 		t.Errorf("%d leases of a paused job were claimed", got)
 	}
+	w.s.Read(func(v *fsm.View) {
+		l := v.Lease("db/creds/app/0")
+		if got := v.UndestroyedSince(v.Now())[l.MountID]; got != l.Ending.Since {
+			t.Errorf("the mount has had undestroyed leases since %v, want %v", got, l.Ending.Since)
+		}
+	})
 	one := w.must(openPrefix("db/creds/app/3"))[0].Job
 	w.sweep(one.ID, 2)
 	if got := w.due(5); got != 1 {

@@ -105,7 +105,11 @@ func restart(t *testing.T, restored, replayed *fsm.State) (*fsm.State, error) {
 // describeResult returns all that a result says. Lists and maps that are empty equal those that are missing.
 func describeResult(r fsm.Result) string {
 	var details []any
-	for _, l := range slices.Concat([]*lease.Lease{r.Lease}, r.Leases, r.Ended) {
+	all := slices.Concat([]*lease.Lease{r.Lease}, r.Leases)
+	for _, e := range r.Ended {
+		all = append(all, e.Lease)
+	}
+	for _, l := range all {
 		if l != nil {
 			details = append(details, l.Path(), l.ExternalName(), string(l.Internal()), l.Labels())
 		}

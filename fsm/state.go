@@ -46,7 +46,7 @@ type Result struct {
 
 	Lease     *lease.Lease   // the lease after Issue, Reserve, Activate, Renew, CreateToken, RenewToken, UseToken, Fail
 	Leases    []*lease.Lease // Claim: those claimed
-	Ended     []*lease.Lease // Expire, Sweep: the leases that ended now; those that are gone are as they were before
+	Ended     []EndedLease   // Expire, Sweep
 	Token     *lease.Token
 	Mount     *lease.Mount // the mount after a command about it
 	Job       *lease.Job   // OpenJob, OpenTidy, RevokeToken, DisableMount, MoveMount, CloseNamespace, and Revoke of a token's lease
@@ -56,10 +56,19 @@ type Result struct {
 	Slot      *LockSlot    // Acquire: that of the Lease
 	Shortened bool         // Renew, RenewToken: the lease ends earlier than before
 	Waiting   bool         // Acquire: the request is in the queue
+	More      bool         // ExtendLeases: leases are left for another step
 	Repeated  bool         // the result existed already: the Lease of the idempotency key, or the open tidy Job
 	Count     int          // of the leases that ended (Expire, Revoke, Sweep), are due (RetryRevocations) or are covered (OpenJob)
 
 	governing governing // the quotas that allowed a new lease, until it is stored
+}
+
+// EndedLease is a lease that a command has ended. The proposer cannot look these facts up, since later commands may have changed the
+// state by the time it gets the result.
+type EndedLease struct {
+	Lease *lease.Lease // after the command; if it is gone, just before its removal
+	Mount *lease.Mount // before the lease ended: a mount can be removed or moved with its last lease
+	Gone  bool         // it was removed; otherwise it is being revoked
 }
 
 // Failure returns Err as an error: nil, and not a nil *lease.Error, if there is none.

@@ -16,7 +16,7 @@ type sweep struct {
 	j           *lease.Job
 	budget      int // number of leases, tokens and steps that are left
 	ended       int
-	endedLeases []*lease.Lease  // leases that this step has ended, as in Result.Ended
+	endedLeases []EndedLease    // leases that this step has ended, as in Result.Ended
 	tokenAlive  map[string]bool // by token hash; see ownerAlive
 }
 
@@ -142,12 +142,14 @@ func (s *sweep) end(rec *leases.Record) {
 			s.j.Failed++
 		}
 	}
+	mount, _ := s.c.mounts.Get(l.MountID)
 	s.c.end(rec, s.j.Cause, job, s.j.Force)
+	gone := s.c.leases.Get(l.ID) == nil
 	if l.Ending == nil {
-		s.endedLeases = append(s.endedLeases, rec.Lease)
+		s.endedLeases = append(s.endedLeases, EndedLease{Lease: rec.Lease, Mount: mount, Gone: gone})
 	}
 	switch {
-	case s.c.leases.Get(l.ID) == nil:
+	case gone:
 		s.j.Done++
 	case s.j.Paused || s.j.Rate > 0 || s.c.pausedBy(rec.Lease) != nil:
 		s.c.pace(rec, s.j)
@@ -214,7 +216,9 @@ func (s *sweep) tree() {
 	if t.Hash == j.TokenRoot {
 		j.TokenRoot, j.TokenCursor = "", ""
 	}
-	s.endedLeases = append(s.endedLeases, c.leases.Get(t.LeaseID).Lease)
+	l := c.leases.Get(t.LeaseID).Lease
+	mount, _ := c.mounts.Get(l.MountID)
+	s.endedLeases = append(s.endedLeases, EndedLease{Lease: l, Mount: mount, Gone: true})
 	c.dropToken(t, j.Cause)
 }
 

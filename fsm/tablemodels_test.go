@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testsize"
 )
 
 // TestAuditDevicesAgainstAModel: devices are enabled and disabled at random, also over snapshots, and compared with a plain map.
@@ -116,7 +117,7 @@ func TestJoinTokensAgainstAModel(t *testing.T) {
 
 // TestSealedCountsHold: the counts are right whatever happens to sealed values, and wherever a snapshot is taken.
 func TestSealedCountsHold(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testsize.Pick[uint64](2, 20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		w := newWorld(t)
 		keyring, active := []byte("wrapped"), uint32(1)

@@ -44,10 +44,8 @@ func (l *Lessor) ExtendLeases(ctx context.Context, restore string) (extended int
 			return extended, err
 		}
 		extended += res.Count
-		switch hold = l.hold(); {
-		case hold == nil:
-			return extended, errNoHold
-		case hold.Extension.Until != 0:
+		switch {
+		case res.More:
 		case resumed:
 			resumed, extended = false, 0
 		default:

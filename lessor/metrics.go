@@ -67,6 +67,8 @@ var (
 		"Commands and entries of the log that could not be decoded and changed nothing.", nil, nil)
 	descOverdue = prometheus.NewDesc("leasehold_mount_overdue", "1 while a mount has leases that are past their expiry and that the "+
 		"log has not expired yet.", []string{"mount"}, nil)
+	descUndestroyed = prometheus.NewDesc("leasehold_mount_undestroyed_seconds",
+		"How long an ended lease of a mount has been waiting to be destroyed; 0 if none waits.", []string{"mount"}, nil)
 
 	descLockHolders = prometheus.NewDesc("leasehold_lock_holders", "Lock slots that are held.", nil, nil)
 	descLockBlocked = prometheus.NewDesc("leasehold_lock_blocked_places", "Lock slots whose leases have ended without a release.", nil, nil)
@@ -90,6 +92,7 @@ type mountMetrics struct {
 	oldest    lease.Time // 0 if there is none
 	frozen    bool
 	overdue   bool
+	waiting   time.Duration // of an ended lease, for its destruction
 	hasTarget bool
 	lastCall  backend.Call // zero if none is known
 }
@@ -131,6 +134,11 @@ func (s *stateMetrics) byMount(v *fsm.View, now lease.Time) map[string]*mountMet
 	for _, id := range v.EndedMounts(now) {
 		if mm := mounts[labels[id]]; mm != nil {
 			mm.overdue = true
+		}
+	}
+	for id, since := range v.UndestroyedSince(now) {
+		if mm := mounts[labels[id]]; mm != nil {
+			mm.waiting = max(mm.waiting, now.Sub(since))
 		}
 	}
 	return mounts
@@ -175,7 +183,7 @@ type ownGauges struct{ *stateMetrics }
 // Describe implements prometheus.Collector.
 func (s ownGauges) Describe(c chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descByStatus, descOldest, descBackendUp, descFrozen, descJobs, descHeld, descDrill,
-		descMalformed, descOverdue, descLastCall, descLockHolders, descLockBlocked, descLockWaiters} {
+		descMalformed, descOverdue, descUndestroyed, descLastCall, descLockHolders, descLockBlocked, descLockWaiters} {
 		c <- d
 	}
 }
@@ -210,6 +218,7 @@ func (s ownGauges) Collect(c chan<- prometheus.Metric) {
 		}
 		c <- gauge(descFrozen, boolValue(m.frozen), label)
 		c <- gauge(descOverdue, boolValue(m.overdue), label)
+		c <- prometheus.MustNewConstMetric(descUndestroyed, prometheus.GaugeValue, m.waiting.Seconds(), label)
 	}
 	for _, state := range []lease.JobState{lease.JobSweeping, lease.JobRevoking, lease.JobFinished} {
 		c <- gauge(descJobs, jobs[state], state.String())

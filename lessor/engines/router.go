@@ -85,7 +85,7 @@ func (r *Router) Waits(mount *lease.Mount, op backend.Operation, path string) bo
 	return route != nil && route.Waits
 }
 
-// IsOnce reports whether an operation on a path within mount uses something up outside, so that it cannot be continued.
+// IsOnce reports whether an operation on a path within mount has a route with Once.
 func (r *Router) IsOnce(mount *lease.Mount, op backend.Operation, path string) bool {
 	route := r.find(mount, op, path)
 	return route != nil && route.Once
@@ -153,6 +153,13 @@ func (r *Router) sharesAccounts() (shares bool) {
 func (r *Router) equipForChange(ctx context.Context, req *backend.Request) {
 	req.Siblings, req.Snapshot, req.AwaitLevel = r.siblings(req.Mount), r.saveSnapshot, r.replica.AwaitLevel
 	req.Report, req.NoSnapshots = r.reporter(ctx, req.Mount, 0), r.snapshot == nil
+	req.Objects = func(yield func(string, []byte) bool) {
+		for le := range r.replica.TargetLeases(req.Mount) {
+			if internal, err := r.barrier.OpenInternal(le); err == nil && !yield(le.ExternalName(), internal) {
+				return
+			}
+		}
+	}
 	watch := awake.Start(ctx)
 	req.Checked = func(ctx context.Context, connection string, err error) {
 		r.backends.Calls().NoteCheck(ctx, watch, req.Mount.ID, connection, err)

@@ -41,12 +41,14 @@ func (r *Replica) Read(f func(*fsm.View)) { r.State.Read(f) }
 
 // Propose appends a command to the log and returns the result of applying it. The error is a *lease.Error, see Proposer.
 func (r *Replica) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
-	if err := r.admit(ctx, cmd, witnessOf(ctx)); err != nil {
+	witness := witnessOf(ctx)
+	if err := r.admit(ctx, cmd, witness); err != nil {
 		return fsm.Result{}, err
 	}
 	tellWitness(ctx)
 	in := attemptOf(ctx)
 	res, err := r.Proposer.Propose(ctx, in.step(cmd))
+	witness.note(err)
 	if in != nil {
 		in.attempt.note(err)
 	}
@@ -73,8 +75,10 @@ func (r *Replica) ProposeAll(ctx context.Context, cmds []fsm.Command) []fsm.Resu
 		refused[i].Err, _ = errors.AsType[*lease.Error](lease.AsError(err))
 	}
 	results := r.proposeAll(ctx, admitted)
-	if in := attemptOf(ctx); in != nil {
-		for i := range results {
+	witness, in := witnessOf(ctx), attemptOf(ctx)
+	for i := range results {
+		witness.note(results[i].Failure())
+		if in != nil {
 			in.attempt.note(results[i].Failure())
 		}
 	}

@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/leasehold/leasehold/fsm/table/jobs"
+	"github.com/leasehold/leasehold/internal/lease"
+)
+
+// undestroyedScan is how many leases UndestroyedSince reads at the head of each queue.
+const undestroyedScan = 256
+
+// UndestroyedSince returns, by mount UUID, since when an ended lease has been waiting to be destroyed, for whatever reason. It reads only
+// the heads of the queues, so another lease may have waited longer.
+func (v *View) UndestroyedSince(now lease.Time) map[string]lease.Time {
+	oldest := make(map[string]lease.Time)
+	noteAt := func(mount string, since lease.Time) {
+		if known, ok := oldest[mount]; since <= now && (!ok || since < known) {
+			oldest[mount] = since
+		}
+	}
+	note := func(l *lease.Lease) { noteAt(l.MountID, waitingSince(l)) }
+	head := func() func(*lease.Lease) bool {
+		left := undestroyedScan
+		return func(l *lease.Lease) bool {
+			note(l)
+			left--
+			return left > 0
+		}
+	}
+	v.EachMount(func(m *lease.Mount) {
+		v.Ended(m.ID, now, head())
+		v.Attempts(m.ID, 0, "", head())
+		v.Forced(m.ID, now, head())
+	})
+	if v.Undrained(now) { // leases reach their mounts' queues only while the log advances
+		expired, _ := v.Expiring(0, "", now, undestroyedScan)
+		for _, l := range expired {
+			note(l)
+		}
+	}
+	v.c.jobs.Paused(func(j *lease.Job) bool {
+		next := head()
+		v.c.jobs.EachUnmatched(j.ID, "", func(id string) bool {
+			l := v.Lease(id)
+			return l == nil || next(l)
+		})
+		return true
+	})
+	for _, j := range v.SweepingJobs(undestroyedScan) { // their leases are in no queue yet, and may be in any mount
+		if m := cmp.Or(v.MountOf(j.Selector.Namespace, j.Selector.Value+"/"), v.MountOf(j.Selector.Namespace, "auth/token/")); m != nil {
+			noteAt(m.ID, j.Started)
+		}
+	}
+	return oldest
+}
+
+// waitingSince returns when a lease should have been destroyed. Waiting for its turn in a job, or for its creator, does not count.
+func waitingSince(l *lease.Lease) lease.Time {
+	switch e := l.Ending; {
+	case e == nil:
+		return l.Due()
+	case e.Attempts > 0, e.Claim != 0 && e.Job == 0, jobs.IsSuspended(l):
+		return e.Since
+	default:
+		return e.NextAttempt
+	}
+}
