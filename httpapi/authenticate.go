@@ -195,10 +195,10 @@ var unknownToken = &lease.Token{Hash: strings.Repeat("0", 64), LeaseID: "auth/to
 
 // consumeUse consumes one use of a limited-use token, which only the leader can do.
 func (a *authenticator) consumeUse(c *call) error {
-	if c.term == 0 {
-		if c.route != nil && c.route.where == thisNode {
-			return denied("on this path, a token with limited uses is only accepted by the leader")
-		}
+	switch local := c.route != nil && c.route.where == thisNode; {
+	case local && c.term == 0:
+		return denied("on this path, a token with limited uses is only accepted by the leader")
+	case !local && c.item == nil && c.attempt == nil: // also at the leader, where a read has not passed the handOverGate
 		if err := a.forward.toLeader(c); err != nil {
 			return err
 		}

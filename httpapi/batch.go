@@ -172,6 +172,9 @@ func (h *batchHandlers) admitItems(b *batch, items []batchItem, first int, texts
 		case err != nil:
 			it.err = err
 		case it.call.waitsForTarget:
+			if it.call.callsTargetOnce() {
+				h.pipeline.forward.gate.await(b.call)
+			}
 			apart = append(apart, it)
 		default:
 			h.carryOut(it)

@@ -89,6 +89,10 @@ type call struct {
 	waits bool
 	// forwarded means that another node answered the request.
 	forwarded bool
+	// delaysHandOver means that it is counted by handOverGate.
+	delaysHandOver bool
+	// endLoginTurn ends its turn in loginQueue, and may be called again; nil if it has none.
+	endLoginTurn func()
 	// held means that it has waited for a leader.
 	held bool
 	// arrived becomes replica.Attempt.Since once the call was held or its leader has changed.
@@ -127,8 +131,10 @@ type decided struct {
 	confirmed bool
 	// useTaken means that the call has consumed its use of a limited-use token.
 	useTaken bool
-	badToken error            // the response to an invalid token, once the failure is counted
-	writes   *replica.Witness // of the handler; nil before it
+	// undelivered means that the handler has succeeded, and its response could not be wrapped.
+	undelivered bool
+	badToken    error            // the response to an invalid token, once the failure is counted
+	writes      *replica.Witness // of the handler; nil before it
 }
 
 // request is what the client sent, and how it arrived.
@@ -211,7 +217,7 @@ func (q *request) flag(name string) (bool, error) {
 // namespace. The request's namespace is always the same or below: see authenticate.
 func (c *call) policyPrefix() string { return c.ns.path[len(c.tokenNS.path):] }
 
-// clientAddr returns the address of the client's connection; invalid if it is unknown.
+// clientAddr returns the address of the client, which a trusted proxy may have reported; invalid if it is unknown.
 func (q *request) clientAddr() netip.Addr {
 	at, err := netip.ParseAddrPort(q.addr)
 	if err != nil {

@@ -135,6 +135,7 @@ func (cs *consistency) refresh(c *call) error {
 	c.now, err = cs.node.ReadIndex(ctx)
 	span.End(err != nil)
 	if err != nil {
+		c.shed()
 		return err
 	}
 	if ready && cs.node.Ready() && cs.node.Term() == term {

@@ -49,6 +49,14 @@ func (w *leaderWait) noteLeader() {
 	}
 }
 
+// extendForHandOver begins the wait again, since a hand-over has its own limit. Logins that it does not hold up get the call's turn.
+func (w *leaderWait) extendForHandOver(c *call) {
+	w.begin = w.watch.now()
+	if c.endLoginTurn != nil {
+		c.endLoginTurn()
+	}
+}
+
 func (w *leaderWait) left() time.Duration { return w.watch.limit(w.begin) - w.watch.now().Sub(w.begin) }
 
 // run asks the voters whenever there is no leader, until ctx ends.

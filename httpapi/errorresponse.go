@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/httpapi/jsoncodec"
+	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -39,6 +40,9 @@ func (p *pipeline) fail(c *call, err error) {
 		return
 	}
 	f := p.refuse(c, err)
+	if errors.Is(err, audit.ErrNotRecorded) {
+		c.shed()
+	}
 	if f.retry && h["Retry-After"] == nil {
 		h["Retry-After"] = valueRetry
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/internal/lease"
+	"github.com/leasehold/leasehold/internal/testsize"
 	"github.com/leasehold/leasehold/lessor"
 	"github.com/leasehold/leasehold/lessor/lessortest"
 )
@@ -273,10 +274,11 @@ func TestS25_ACallIsFinishedOnce(t *testing.T) {
 	for name, prepare := range finishedCalls {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for _, way := range []struct {
+			ways := []struct {
 				entry, next string
 				twice       bool
-			}{{"n2", "n1", false}, {"n2", "n2", true}, {"n1", "n2", true}, {"n1", "n1", false}} {
+			}{{"n2", "n1", false}, {"n2", "n2", true}, {"n1", "n2", true}, {"n1", "n1", false}}
+			for _, way := range testsize.Pick(ways[:1], ways) {
 				run := func(what string, arm func(*failover)) (struck bool) {
 					synctest.Test(t, func(t *testing.T) {
 						f := newFailover(t, way.entry, way.next)

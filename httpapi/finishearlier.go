@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/fsm"
@@ -100,14 +101,25 @@ func (c *call) isOnlySpent(v *fsm.View, stored *lease.Token) bool {
 	return le != nil && le.Ending != nil && le.Ending.Cause == lease.CauseTokenSpent
 }
 
-// truthful returns the error for a call whose earlier attempts contradict that nothing was done.
+// truthful returns the error for a call whose earlier attempts or steps contradict that nothing was done.
 func (c *call) truthful(err error) error {
 	earlier := c.earlier()
 	created, charged := c.committed() || earlier.LeaseID != "", c.earlierUse() != nil || len(earlier.Swapped) > 0
 	if code := lease.CodeOf(err); code == lease.Unavailable && (created || charged) || code == lease.Limited && created {
 		return &lease.Error{Code: lease.Uncertain, Message: errOutcomeUnknown.Message, Err: err}
 	}
+	if refusal, ok := errors.AsType[*lease.Error](err); ok && refusal.Code == lease.Unavailable && c.hadEffect() {
+		cause, _, _ := strings.Cut(refusal.Message, ": ") // the rest says that nothing was done
+		return &lease.Error{Code: lease.Uncertain, ErrorCode: refusal.ErrorCode, Err: err,
+			Message: "the request was not finished (" + cause + "): it may have happened in part, or used up a token or a secret ID"}
+	}
 	return err
+}
+
+// hadEffect reports whether this attempt has changed something that its failure does not take back.
+func (c *call) hadEffect() bool {
+	rolledBack := c.route != nil && c.route.class == backend.Issue && !c.undelivered
+	return c.useTaken || (c.writes.Changed() && !rolledBack)
 }
 
 // discardEarlier ends what earlier attempts have created for a call that has failed for good, unless its client can ask for that with

@@ -27,6 +27,8 @@ const (
 	headerEntry      = "X-Leasehold-Entry-Node"
 	// headerNotLeader marks a refusal by a node that is not the leader: nothing was done.
 	headerNotLeader = "X-Leasehold-Not-Leader"
+	// handingOver is its value if the node still leads, and keeps the call out until it has handed over.
+	handingOver = "handing-over"
 )
 
 // These are the limits for forwarding.
@@ -76,6 +78,7 @@ type forwarder struct {
 	readAhead int64 // bytes of a response that are read before it is passed on, if the call can be continued
 	finish    *finisher
 
+	gate        handOverGate
 	elections   electionWatch
 	leaders     leaderWatch
 	small       multiplex.Client         // to the leader's listener for peers, for small requests
@@ -95,6 +98,7 @@ func newForwarder(
 		node: node, understands: understands, now: now, log: log, leaderTimeout: leaderTimeout, dials: make(chan struct{}, maxDials),
 	}
 	f.elections.node, f.elections.now, f.elections.hold = node, now, leaderTimeout
+	f.gate.node, f.gate.log = node, log
 	f.small.Dial = func(ctx context.Context, host string) (net.Conn, error) { return f.dialPeer(ctx, "", host+":0") }
 	f.waiting.Dial, f.waiting.MaxCalls = f.small.Dial, maxWaiting
 	f.transport, f.targetCalls = f.newTransport(maxPeers), f.newTransport(maxForwarded)
@@ -128,6 +132,9 @@ func (f *forwarder) reachLeader(c *call) error {
 			return nil
 		}
 		c.w.Header()[headerNotLeader] = valueRetry
+		if f.gate.closed() {
+			c.w.Header().Set(headerNotLeader, handingOver)
+		}
 		return &lease.Error{Code: lease.Unavailable, Message: "this node does not lead: nothing was done, try again"}
 	}
 	wait := f.elections.beginWait()
@@ -137,6 +144,8 @@ func (f *forwarder) reachLeader(c *call) error {
 		switch leader := f.node.LeaderID(); {
 		case f.leads(c):
 			return nil
+		case leader == f.node.ID() && f.gate.closed():
+			wait.extendForHandOver(c)
 		case leader == "" || leader == f.node.ID():
 		case f.node.IsSilent(leader): // a request that is held is sure to have had no effect there
 		case c.r.Header.Get(headerNoForward) != "" && c.progress() == nil:
@@ -144,7 +153,10 @@ func (f *forwarder) reachLeader(c *call) error {
 				return &redirect{addr + c.r.URL.RequestURI()}
 			}
 		default:
-			if err := f.sendTo(c, leader); !errors.Is(err, errNotSent) {
+			switch err := f.sendTo(c, leader); {
+			case errors.Is(err, errHandingOver):
+				wait.extendForHandOver(c)
+			case !errors.Is(err, errNotSent):
 				return err
 			}
 			if c.streamed.begun() {
@@ -154,6 +166,7 @@ func (f *forwarder) reachLeader(c *call) error {
 		}
 		pause := leaderPause + rand.N(leaderPause)
 		if pause > wait.left() {
+			c.shed()
 			return errNoLeader
 		}
 		select {
@@ -192,6 +205,9 @@ func (f *forwarder) leads(c *call) bool {
 	if !f.node.Ready() || c.isForOtherTerm(term) {
 		return false
 	}
+	if f.needsOneLeader(c) && !(f.gate.enter(c) && f.node.Ready()) { // a hand-over may have ended just before it entered
+		return false
+	}
 	c.term, c.now = term, f.node.Now()
 	return true
 }
@@ -203,6 +219,9 @@ func (c *call) isForOtherTerm(term uint64) bool {
 
 // errNotSent means that the request did not reach another node, so that it may be sent again.
 var errNotSent = errors.New("not sent")
+
+// errHandingOver is the same for a request that the leader's handOverGate has kept out.
+var errHandingOver = errors.New("the leader is handing over")
 
 // sendTo forwards the request to a node. If it may have arrived, only the finisher sends it again (S25).
 func (f *forwarder) sendTo(c *call, leader string) error {
@@ -225,6 +244,9 @@ func (f *forwarder) sendTo(c *call, leader string) error {
 		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10)
 		if c.streamed != nil {
 			c.streamed.read.Store(true) // the transport may still be reading it
+		}
+		if resp.Header.Get(headerNotLeader) == handingOver {
+			return errHandingOver
 		}
 		return errNotSent
 	}

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/command"
 	"github.com/leasehold/leasehold/httpapi"
@@ -442,5 +443,15 @@ func TestAHangingLeaderIsGivenUp(t *testing.T) {
 		}
 		p.follower.change(func(n *node) { n.leader = "n1" })
 		want(t, "the next one", p.via("POST", "locks/x", "root", ""), 200)
+	})
+}
+
+func TestAResponseSaysThatAUseWasSpent(t *testing.T) {
+	atEachNode(t, func(t *testing.T, f *failover) {
+		for token, want := range map[string]string{"root": "", f.newToken(`"num_uses":3`): "true"} {
+			if got := f.ask("POST", "plain/a", token, "").header.Get(client.UseSpentHeader); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
 	})
 }

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 )
 
 // handlers contains the groups of handlers. Each group has only the dependencies that it uses.
@@ -36,7 +37,7 @@ type handlers struct {
 	spec         *specHandlers
 }
 
-func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *leadingSince) *handlers {
+func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *leadingSince, draining *atomic.Bool) *handlers {
 	core, node, state := cfg.Core, cfg.Node, cfg.State
 	targets := targetStatus{core.Router, core.Calls}
 	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets}
@@ -57,10 +58,10 @@ func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *le
 		wrapping:     &wrappingHandlers{wrapping: core.Wrapping, failures: failures},
 		maintenance:  &maintenanceHandlers{state: state, lessor: core.Lessor, mounts: core.Mounts, reconciler: core.Reconciler},
 		status: &statusHandlers{
-			node: node, state: state, now: cfg.Now, version: cfg.Version, leading: leading, condition: cfg.Health,
+			node: node, state: state, now: cfg.Now, version: cfg.Version, leading: leading, condition: cfg.Health, draining: draining,
 		},
 		rootTokens: &rootTokenHandlers{core: core, log: cfg.Log},
-		members:    &memberHandlers{node: cfg.Operator},
+		members:    &memberHandlers{node: cfg.Operator, self: node.ID(), gate: &p.forward.gate},
 		gossip:     &gossipHandlers{node: cfg.Operator},
 		join:       &joinHandlers{node: cfg.Operator, dialer: cfg.Dialer, log: cfg.Log},
 		snapshots: &snapshotHandlers{node: cfg.Operator, nodeID: node.ID(), state: state, barrier: core.Barrier,

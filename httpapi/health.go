@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -40,6 +41,7 @@ type statusHandlers struct {
 	now       func() time.Time
 	version   string
 	leading   *leadingSince
+	draining  *atomic.Bool
 	condition func() *client.NodeHealth // returns nil if it is unknown
 }
 
@@ -72,6 +74,7 @@ func (h *statusHandlers) health(c *call) (response, error) {
 	leads, own := h.node.Ready(), h.condition()
 	status := http.StatusServiceUnavailable // no leader: no request can be served
 	switch {
+	case h.draining.Load():
 	case own != nil && voter && !(own.Healthy && own.Votes):
 	case own != nil && !own.Healthy && !leads: // a leader with a full disk still serves reads, and may be the last node to do so
 	case !cluster.Initialized && h.behind(): // the node cannot know whether the cluster is initialized

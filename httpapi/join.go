@@ -89,7 +89,7 @@ func (h *joinHandlers) joinCluster(c *call) (response, error) {
 	defer h.joining.Unlock()
 	ctx, cancel := context.WithTimeout(c.ctx, joinLimit)
 	defer cancel()
-	q := leaderQuery{dialer: h.dialer, local: fromLoopback(c.addr)}
+	q := leaderQuery{dialer: h.dialer, local: fromLoopback(c.r.RemoteAddr)}
 	peer, err := q.leaderPeer(ctx, addr, ca)
 	if err == nil {
 		err = h.node.AskToJoin(peer)

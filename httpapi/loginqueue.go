@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/backend"
@@ -38,6 +39,7 @@ func (q *loginQueue) admit(c *call) error {
 	if err != nil {
 		return errTooManyLogins
 	}
-	c.atEnd(done)
+	c.endLoginTurn = sync.OnceFunc(done)
+	c.atEnd(c.endLoginTurn)
 	return nil
 }

@@ -38,6 +38,8 @@ type memberNode interface {
 // memberHandlers serve the paths of the cluster's members.
 type memberHandlers struct {
 	node memberNode
+	self string
+	gate *handOverGate
 }
 
 func (h *memberHandlers) routes() []route {
@@ -187,7 +189,7 @@ func (h *memberHandlers) createJoinToken(c *call) (response, error) {
 
 // stepDown serves sys/step-down.
 func (h *memberHandlers) stepDown(c *call) (response, error) {
-	return noContent, h.node.StepDown(c.ctx)
+	return noContent, h.gate.runFor(c, func() error { return h.node.StepDown(c.ctx) })
 }
 
 // raftConfiguration serves sys/storage/raft/configuration.
@@ -215,5 +217,9 @@ func (h *memberHandlers) removePeer(c *call) (response, error) {
 	if id == "" {
 		return response{}, lease.Errorf(lease.Invalid, "no server id provided: name the member in server_id")
 	}
-	return noContent, h.node.RemovePeer(c.ctx, id)
+	remove := func() error { return h.node.RemovePeer(c.ctx, id) }
+	if id == h.self {
+		return noContent, h.gate.runFor(c, remove)
+	}
+	return noContent, remove()
 }

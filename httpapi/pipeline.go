@@ -125,6 +125,7 @@ func newPipeline(cfg *Config, m *metrics, failures *failureLimiter) *pipeline {
 	}
 	p.limits = newRateLimiter(cfg, forward)
 	p.intake = steps{
+		cfg.ForwardedFor.findClient,
 		(*call).readContinuation,
 		(*call).readTarget,
 		locate.resolve,
@@ -177,6 +178,9 @@ func (p *pipeline) serve(w http.ResponseWriter, r *http.Request, peer bool) {
 		}
 	}()
 	a, err := p.run(c)
+	if c.useTaken {
+		h.Set(client.UseSpentHeader, "true")
+	}
 	switch {
 	case err == nil:
 		err = p.respond(c, a)

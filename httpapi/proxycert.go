@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -20,8 +19,8 @@ import (
 // value disables it.
 type ProxyCertificate struct {
 	Header   string
-	Encoding string         // one of CertificateEncodings
-	Proxies  []netip.Prefix // trusted proxies; the header is ignored if it comes from anyone else
+	Encoding string  // one of CertificateEncodings
+	Proxies  Proxies // the header is ignored if it comes from anyone else
 }
 
 // encodings maps the names of encodings to functions that decode the header.
@@ -87,16 +86,11 @@ func (p ProxyCertificate) before(next http.Handler) http.Handler {
 		values, rest := r.Header[name], r.Header[name+"-Chain"]
 		delete(r.Header, name)
 		delete(r.Header, name+"-Chain")
-		if p.trusts(r.RemoteAddr) {
+		if p.Proxies.trusts(r.RemoteAddr) {
 			r = r.WithContext(context.WithValue(r.Context(), proxiedKey{}, func() *backend.ClientChain { return p.read(values, rest) }))
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-func (p ProxyCertificate) trusts(remote string) bool {
-	at, err := netip.ParseAddrPort(remote)
-	return err == nil && slices.ContainsFunc(p.Proxies, func(of netip.Prefix) bool { return of.Contains(at.Addr().Unmap()) })
 }
 
 // read returns the client's certificates as a trusted proxy reports them. The proxy's own certificate is never used for a

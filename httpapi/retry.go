@@ -23,8 +23,7 @@ func (p *pipeline) handle(c *call) (response, error) {
 	for {
 		changed := p.forward.node.LeaderChanged()
 		a, err := p.perform(c)
-		limited := c.token != nil && c.token.NumUses != 0 // a use was consumed on this node
-		if c.term == 0 || limited || !refusedFirstWrite(err) {
+		if c.term == 0 || c.hadEffect() || !refusedFirstWrite(err) {
 			return a, err
 		}
 		if c.streamed.begun() {

@@ -184,7 +184,7 @@ func TestAWrappedRevocationKeepsItsWarning(t *testing.T) {
 	}{
 		"the warning is wrapped":        {status: 200},
 		"a minor one has no body":       {status: 204, minor: true},
-		"the wrapping loses its leader": {status: 503, wrappingFails: true},
+		"the wrapping loses its leader": {status: 504, wrappingFails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachRevocation(t, func(t *testing.T, l *warnedLease) {

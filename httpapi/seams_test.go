@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/backend"
 	"github.com/leasehold/leasehold/httpapi"
+	"github.com/leasehold/leasehold/internal/testsize"
 )
 
 // A wayIn is how a request reaches the cluster.
@@ -96,14 +97,18 @@ func TestT5_EveryRouteByEveryWayInObeysEveryRule(t *testing.T) {
 			w.reads = append(w.reads, r)
 		}
 	}
-	for _, r := range routes {
+	stride := testsize.Pick(len(waysIn), 1) // with -short, the ways other than the plain one take turns
+	for n, r := range routes {
 		rules := slices.DeleteFunc(slices.Clone(seamRules), func(rule seamRule) bool { return excepts(rule.name, r, used) })
 		t.Run(r.Method+" "+r.Pattern, func(t *testing.T) {
 			w.t = t
-			for _, rule := range rules {
+			for k, rule := range rules {
 				var plain string
 				for i, way := range waysIn {
 					if !way.leadsTo(r) || r.RootOnly && way.ns != "" && rule.name != "namespace" {
+						continue
+					}
+					if i > 0 && (n+k+i)%stride != 0 {
 						continue
 					}
 					trials++

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -67,6 +68,8 @@ type Config struct {
 	TLS *tls.Config
 	// ProxyCertificate configures how a proxy passes on clients' certificates.
 	ProxyCertificate ProxyCertificate
+	// ForwardedFor are the proxies whose X-Forwarded-For names the client; nil means that the header is ignored.
+	ForwardedFor Proxies
 	// Audit records this node's requests and responses; nil disables auditing.
 	Audit *audit.Log
 	// ForwardHold is DefaultForwardHold if it is zero.
@@ -107,6 +110,7 @@ type Server struct {
 		Ready() bool
 		Term() uint64
 		LeaderID() string
+		agingNode
 	}
 	now           func() time.Time
 	log           *slog.Logger
@@ -116,13 +120,14 @@ type Server struct {
 	pipeline      *pipeline
 	handlers      *handlers
 	leading       leadingSince
+	draining      atomic.Bool
 	clientHandler http.Handler
 	peerHandler   *multiplex.Server
 
-	mu      sync.Mutex // guards servers and stop
-	servers []*http.Server
-	stop    context.CancelFunc
-	wg      sync.WaitGroup
+	mu             sync.Mutex // guards clients, peers and stop
+	clients, peers *port      // nil before Open
+	stop           context.CancelFunc
+	wg             sync.WaitGroup
 }
 
 func init() {
@@ -150,7 +155,7 @@ func New(cfg Config) *Server {
 	s := &Server{node: cfg.Node, now: cfg.Now, log: cfg.Log, tls: cfg.TLS, problems: cfg.Problems, awake: cfg.Awake}
 	failures := &failureLimiter{now: cfg.Now}
 	s.pipeline = newPipeline(&cfg, newMetrics(cfg.Metrics), failures)
-	s.handlers = newHandlers(&cfg, s.pipeline, failures, &s.leading)
+	s.handlers = newHandlers(&cfg, s.pipeline, failures, &s.leading, &s.draining)
 	cfg.Core.QuotaKeeper.MayChange = s.pipeline.authorize.mayChangeQuota
 	cfg.Problems.Watch(health.PolicyUnreadable, s.pipeline.authorize.acls.checkPolicies)
 	cfg.Core.Tokens.MayFreeMemory = s.pipeline.authorize.mayFreeMemory
@@ -179,6 +184,13 @@ func (s *Server) newEcho(peer bool) *echo.Echo {
 	e.IPExtractor = echo.ExtractIPDirect()
 	e.RouteNotFound("/*", func(ec echo.Context) error {
 		w, r := ec.Response(), ec.Request()
+		if !peer {
+			w.Before(func() {
+				if s.sheds(w.Status) {
+					w.Header()["Connection"] = valueClose
+				}
+			})
+		}
 		s.pipeline.serve(w, r, peer)
 		if r.ProtoMajor == 2 && r.Method != http.MethodHead && w.Size > 0 && w.Size < bufferedBody {
 			cork.Next(r.Context())
@@ -198,8 +210,8 @@ func (s *Server) PeerHandler() http.Handler { return s.peerHandler }
 func (s *Server) Open(api, peers net.Listener) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.stop = cancel
-	s.mu.Unlock()
 	s.start(func() { s.watchLeader(ctx) })
 	s.start(func() { s.pipeline.forward.elections.run(ctx) })
 	s.start(func() { s.pipeline.limits.exchange(ctx) })
@@ -207,9 +219,9 @@ func (s *Server) Open(api, peers net.Listener) {
 	if s.tls != nil {
 		api = tls.NewListener(cork.Listener{Listener: api}, s.tls)
 	}
-	s.listen(api, s.clientHandler)
+	s.clients = s.listen(api, s.clientHandler)
 	if peers != nil {
-		s.listen(peers, s.peerHandler)
+		s.peers = s.listen(peers, s.peerHandler)
 	}
 }
 
@@ -256,7 +268,7 @@ func (s *Server) start(work func()) {
 	})
 }
 
-func (s *Server) listen(l net.Listener, h http.Handler) {
+func (s *Server) listen(l net.Listener, h http.Handler) *port {
 	server := &http.Server{
 		Handler:           h,
 		BaseContext:       func(net.Listener) context.Context { return awake.NewContext(context.Background(), s.awake) },
@@ -271,29 +283,34 @@ func (s *Server) listen(l net.Listener, h http.Handler) {
 		// table costs more CPU time than it saves.
 		HTTP2: &http.HTTP2Config{MaxEncoderHeaderTableSize: 1},
 	}
-	s.mu.Lock()
-	s.servers = append(s.servers, server)
-	s.mu.Unlock()
+	p := newPort(server, l)
 	s.start(func() {
-		if err := server.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
+		if err := p.serve(); err != nil {
 			s.log.Error("listener ended", "addr", l.Addr().String(), "err", err)
 			s.problems.Report(health.ListenerEnded, l.Addr().String(), err)
 		}
 	})
+	return p
 }
 
 // Close stops accepting connections, lets running requests finish until ctx ends, then cancels them, and waits for
 // everything that Open started.
 func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
-	servers, stop := s.servers, s.stop
+	clients, peers, stop := s.clients, s.peers, s.stop
 	s.mu.Unlock()
+	s.Drain()
+	if clients != nil {
+		clients.stopAccepting() // first, so that those who are sent away next do not come back
+	}
 	s.pipeline.forward.streams.close() // these requests have no end of their own
 	var errs []error
-	for _, server := range servers {
-		if err := server.Shutdown(ctx); err != nil {
-			errs = append(errs, err, server.Close())
-		}
+	if clients != nil {
+		clients.awaitIdle(ctx)
+		errs = append(errs, clients.close(ctx))
+	}
+	if peers != nil {
+		errs = append(errs, peers.close(ctx))
 	}
 	errs = append(errs, s.peerHandler.Shutdown(ctx)) // last, since this node may be elected while it waits for its own clients
 	if stop != nil {

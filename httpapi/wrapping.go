@@ -48,6 +48,7 @@ func (p *pipeline) wrap(c *call, a response) (response, error) {
 			Payload: bytes.TrimSpace(body), New: a.isNew, ClientAddr: c.clientAddr()})
 	}
 	if err != nil {
+		c.undelivered = true
 		p.revokeUndelivered(c, a)
 		return response{}, err
 	}

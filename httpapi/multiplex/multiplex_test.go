@@ -297,3 +297,18 @@ func BenchmarkCalls(b *testing.B) {
 		})
 	}
 }
+
+func TestShutdownDoesNotWaitForAFrozenClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, echoing)
+		if _, _, err := w.send(t.Context(), "/a", "text"); err != nil {
+			t.Fatal(err)
+		}
+		w.network.Host("client").PowerOff()
+		ctx, cancel := context.WithTimeout(t.Context(), 3*closingWait)
+		defer cancel()
+		if err := w.server.Shutdown(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}

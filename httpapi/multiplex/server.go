@@ -13,6 +13,9 @@ import (
 // protocol is the name in the Upgrade header.
 const protocol = "leasehold-calls"
 
+// closingWait is how long a client without calls has at least to close its connection when it is asked to.
+const closingWait = time.Second
+
 // Server upgrades connections of Clients. Its methods are safe for concurrent use.
 type Server struct {
 	next http.Handler
@@ -72,7 +75,8 @@ func (s *Server) remove(c *serverConn) {
 }
 
 // Shutdown asks all clients to send no more requests and to close their connections when they have all responses. It waits for
-// that until ctx ends, and then closes the connections itself.
+// that until ctx ends, and then closes the connections itself. It does so earlier with those that have no calls, since their
+// clients may be frozen.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.closing = true
@@ -85,18 +89,28 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.ended.Wait()
 		close(done)
 	}()
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
+	defer func() { <-done }()
+	for {
+		select {
+		case <-done:
+			return nil
+		case <-time.After(closingWait):
+			s.closeIf((*serverConn).wasQuiet)
+		case <-ctx.Done():
+			s.closeIf(func(*serverConn) bool { return true })
+			return ctx.Err()
+		}
 	}
+}
+
+func (s *Server) closeIf(due func(*serverConn) bool) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for c := range s.conns {
-		c.out.conn.Close()
+		if due(c) {
+			c.out.conn.Close()
+		}
 	}
-	s.mu.Unlock()
-	<-done
-	return ctx.Err()
 }
 
 // serverConn is an upgraded connection.
@@ -106,7 +120,8 @@ type serverConn struct {
 	remote string
 	next   http.Handler
 
-	mu    sync.Mutex // guards calls and idle
+	mu    sync.Mutex // guards calls, quiet and idle
+	quiet bool       // no call has run since wasQuiet last looked
 	calls map[uint32]context.CancelFunc
 	idle  int            // workers that wait for a request
 	queue chan incoming  // to a worker
@@ -148,6 +163,15 @@ func (c *serverConn) serve(ctx context.Context) {
 	}
 }
 
+// wasQuiet reports whether no call has run since it was last called.
+func (c *serverConn) wasQuiet() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	was := c.quiet
+	c.quiet = len(c.calls) == 0
+	return was
+}
+
 // incoming is a request with the number of its call.
 type incoming struct {
 	call    uint32
@@ -164,7 +188,7 @@ func (c *serverConn) begin(ctx context.Context, call uint32, content string) err
 	ctx, cancel := context.WithCancel(ctx)
 	in := incoming{call, r.WithContext(ctx)}
 	c.mu.Lock()
-	c.calls[call] = cancel
+	c.calls[call], c.quiet = cancel, false
 	waiting := c.idle > 0
 	if waiting {
 		c.idle--

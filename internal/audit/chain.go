@@ -82,18 +82,21 @@ func headOf(line []byte) (head, error) {
 
 // headFile stores a chain's head with the node's other data. It is needed when the device does not have the last line: a
 // socket, a file that was just rotated, or one whose end was truncated. The zero value stores nothing.
-type headFile struct{ path string }
+type headFile struct {
+	path string
+	open *os.File // for overwrite; nil until then
+}
 
 // headFileOf returns the file below dir for the head of a device's chain; if dir is "", it stores nothing.
 func headFileOf(dir, device string) headFile {
 	if dir == "" {
 		return headFile{}
 	}
-	return headFile{filepath.Join(dir, device+".json")}
+	return headFile{path: filepath.Join(dir, device+".json")}
 }
 
 // load returns the stored head, the zero value if there is none.
-func (f headFile) load() (head, error) {
+func (f *headFile) load() (head, error) {
 	if f.path == "" {
 		return head{}, nil
 	}
@@ -109,7 +112,8 @@ func (f headFile) load() (head, error) {
 }
 
 // save replaces the stored head atomically: after a crash it is the old or the new one.
-func (f headFile) save(h head) error {
+func (f *headFile) save(h head) error {
+	f.close()
 	if f.path == "" {
 		return nil
 	}
@@ -126,8 +130,33 @@ func (f headFile) save(h head) error {
 	return os.Rename(f.path+".new", f.path)
 }
 
+// overwrite is a save that is cheap enough for every batch: one small write, never shorter than the last.
+func (f *headFile) overwrite(h head) (err error) {
+	if f.path == "" {
+		return nil
+	}
+	if f.open == nil {
+		if err = f.save(h); err == nil {
+			f.open, err = os.OpenFile(f.path, os.O_WRONLY, 0)
+		}
+		return err
+	}
+	text, err := json.Marshal(h)
+	if err == nil {
+		_, err = f.open.WriteAt(append(text, '\n'), 0)
+	}
+	return err
+}
+
+func (f *headFile) close() {
+	if f.open != nil {
+		f.open.Close()
+		f.open = nil
+	}
+}
+
 // remove deletes the head of a device that was disabled.
-func (f headFile) remove() {
+func (f *headFile) remove() {
 	if f.path != "" {
 		_ = os.Remove(f.path)
 	}

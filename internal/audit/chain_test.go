@@ -261,3 +261,17 @@ func TestLastLine(t *testing.T) {
 		}
 	}
 }
+
+func TestTheChainOfAStreamGoesOnAfterAKill(t *testing.T) {
+	r, stream := newRig(t), new(valve)
+	for range 4 {
+		defer r.Log.Close()
+		r.open()
+		r.SetSink(r.device().Path, stream)
+		r.call("a")
+		r.call("b")
+	}
+	if broken, chains, err := verify("", bytes.Join(stream.lines(), nil)); broken != nil || err != nil || chains[0].Last != 16 {
+		t.Errorf("got %v, %v, want records 1 to 16", broken, err)
+	}
+}

@@ -123,6 +123,7 @@ func (d *device) put(r *record) error {
 // run writes queued records until the device is closed.
 func (d *device) run() {
 	defer close(d.ended)
+	defer d.kept.close()
 	tick := time.NewTicker(headPause)
 	defer tick.Stop()
 	var spare []*record // the memory of the last queue
@@ -169,6 +170,10 @@ func (d *device) write(list []*record) {
 			err = d.sink.write(d.batch)
 			if err == nil || !d.sink.wroteNothing() {
 				d.chain = chain
+			}
+			// Only a file has its last line after a crash. saveHead reports a failure.
+			if _, isFile := d.sink.(*fileSink); !isFile && d.chain != d.saved && d.kept.overwrite(d.chain) == nil {
+				d.saved = d.chain
 			}
 			d.note(err)
 		} else {

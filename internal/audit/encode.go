@@ -175,7 +175,7 @@ func (l *line) callFields(c *Request) {
 	l.data(`,"data":`, c.Data, false)
 	if host, port, err := net.SplitHostPort(c.Remote); err == nil {
 		l.text(`,"remote_address":`, host)
-		if n, err := strconv.ParseUint(port, 10, 16); err == nil {
+		if n, err := strconv.ParseUint(port, 10, 16); err == nil && n != 0 { // most proxies do not pass it on
 			l.number(`,"remote_port":`, int64(n))
 		}
 	} else {

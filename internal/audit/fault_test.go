@@ -269,3 +269,17 @@ func TestDevicesComeAndGo(t *testing.T) {
 		t.Errorf("a second Close: %v", err)
 	}
 }
+
+func TestClosingFailsOnlyIfEveryDeviceHangs(t *testing.T) {
+	for _, paths := range [][]string{{"a/"}, {"a/", "b/"}} {
+		synctest.Test(t, func(t *testing.T) {
+			r, sinks := valves(t, time.Second, paths...)
+			defer sinks[0].block()()
+			r.Record(audit.Event{Kind: audit.Lost})
+			synctest.Wait()
+			if err := r.Close(); (err != nil) != (len(paths) == 1) {
+				t.Errorf("with %d devices: got %v", len(paths), err)
+			}
+		})
+	}
+}

@@ -239,7 +239,7 @@ func (l *Log) Reopen() error {
 }
 
 // Close waits until the devices, including disabled ones, have written their queues, for at most the timeout each, and ends
-// them.
+// them. One that hangs is an error only if no other has the records.
 func (l *Log) Close() error {
 	l.events.close()
 	l.set.Lock()
@@ -249,14 +249,20 @@ func (l *Log) Close() error {
 		d.stop(false)
 	}
 	var errs []error
-	for _, d := range slices.Concat(devices, l.retired) {
+	recorded := false
+	for i, d := range slices.Concat(devices, l.retired) {
 		timer := time.NewTimer(l.cfg.Timeout)
 		select {
 		case <-d.ended:
+			recorded = recorded || (i < len(devices) && d.fault == nil)
 		case <-timer.C:
 			errs = append(errs, fmt.Errorf("audit device %s hangs: its pending records are lost", d.Path))
 		}
 		timer.Stop()
+	}
+	if recorded && errs != nil {
+		l.cfg.Log.Warn("an audit device was not closed", "err", errors.Join(errs...))
+		return nil
 	}
 	return errors.Join(errs...)
 }

@@ -231,6 +231,7 @@ func Inside(dir, path string) bool {
 
 func (c *checker) times() {
 	const least, longestHold = 5 * time.Millisecond, 30 * time.Second
+	const longestDrain = 10 * time.Minute
 	const leastIntent, longestIntent = 5 * time.Second, 10 * time.Minute
 	const leastEvery = time.Second
 	s := c.Storage
@@ -252,6 +253,9 @@ func (c *checker) times() {
 	}
 	if s.SnapshotEvery < leastEvery {
 		c.fault("storage.snapshot_every", "%s is too short: at least %s", s.SnapshotEvery, leastEvery)
+	}
+	if c.DrainTime < 0 || c.DrainTime > longestDrain {
+		c.fault("drain_time", "%s is not between 0s and %s", c.DrainTime, longestDrain)
 	}
 	if c.ForwardHold > longestHold {
 		c.fault("forward_hold", "%s is too long, callers would assume that the node is down: at most %s", c.ForwardHold, longestHold)

@@ -27,6 +27,7 @@ type Config struct {
 	JoinTokenFile          string
 	RequireJoinToken       string // "true", "false"; "": required unless the other nodes are on this machine
 	MaxClockSkew           time.Duration
+	DrainTime              time.Duration
 	ForwardHold            time.Duration
 	IntentDeadline         time.Duration
 	MemoryLimit            string // a size; "": that of the cgroup or the machine
@@ -40,6 +41,7 @@ type Config struct {
 		Address, ClusterAddress                  string
 		TLSCertFile, TLSKeyFile, TLSClientCAFile string
 		ClientCertHeader, ClientCertDecoders     string
+		ForwardedClientAddr                      bool
 		AuthorizedAddrs                          []string
 		Telemetry                                struct{ UnauthenticatedMetricsAccess bool }
 	}
@@ -78,6 +80,7 @@ func Default() Config {
 	c.ClusterName = "leasehold"
 	c.LogLevel, c.LogFormat, c.UI = "info", "text", true
 	c.MaxClockSkew, c.ForwardHold = 2*time.Second, 1500*time.Millisecond
+	c.DrainTime = 5 * time.Second
 	c.IntentDeadline = lessor.DefaultIntentDeadline
 	c.Listener.Address, c.Listener.ClusterAddress = "127.0.0.1:8200", "127.0.0.1:8201"
 	c.Storage.Path = "/var/lib/leasehold"

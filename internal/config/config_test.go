@@ -154,6 +154,9 @@ func TestEveryFault(t *testing.T) {
 		{"trailing", func(c *Config) { c.Storage.TrailingLogs = -1 }, "storage.trailing_logs -1 is too small", "at least 1"},
 		{"skew", func(c *Config) { c.MaxClockSkew = -time.Second }, "max_clock_skew -1s is too short", "at least"},
 		{"hold", func(c *Config) { c.ForwardHold = 0 }, "forward_hold 0s is too short", "at least"},
+		{"drain", func(c *Config) { c.DrainTime = time.Hour }, "drain_time 1h0m0s", "between 0s and 10m"},
+		{"clients' addresses from anybody", func(c *Config) { c.Listener.ForwardedClientAddr = true },
+			"listener.x_forwarded_for_authorized_addrs is required", "could claim any address"},
 		{"long hold", func(c *Config) { c.ForwardHold = time.Minute }, "forward_hold 1m0s is too long", "at most 30s"},
 		{"short intents", func(c *Config) { c.IntentDeadline = 4999 * time.Millisecond }, "intent_deadline 4.999s is out of range",
 			"use 5s to 10m0s"},
@@ -290,4 +293,15 @@ func TestDocumentedFileIsSound(t *testing.T) {
 // proxied sets the settings that belong together.
 func (c *Config) proxied(header, decoders, from string) {
 	c.Listener.ClientCertHeader, c.Listener.ClientCertDecoders, c.Listener.AuthorizedAddrs = header, decoders, []string{from}
+}
+
+func TestProxiesForCertificatesAreNotBelievedAboutAddresses(t *testing.T) {
+	c := every()
+	if got := c.ForwardedFor(); len(got) != 1 {
+		t.Errorf("with the setting: got %v, want the proxy", got)
+	}
+	c.Listener.ForwardedClientAddr = false
+	if got := c.ForwardedFor(); got != nil {
+		t.Errorf("without it: got %v, want none", got)
+	}
 }

@@ -21,6 +21,7 @@ join_token = "j"
 require_join_token = false
 max_clock_skew = "3s"
 forward_hold = 2
+drain_time = "7s"
 intent_deadline = "1m30s"
 log_level = "warn"
 log_format = "json"
@@ -36,6 +37,7 @@ listener "tcp" {
   tls_client_ca_file = "/t/clients.pem"
   x_forwarded_for_client_cert_header = "X-Client-Cert"
   x_forwarded_for_client_cert_header_decoders = "URL"
+  x_forwarded_for_client_addr = true
   x_forwarded_for_authorized_addrs = ["10.0.0.9"]
   telemetry {
     unauthenticated_metrics_access = true
@@ -78,12 +80,13 @@ seal "static" {
 const everyJSON = `{
   "node_id": "h1", "cluster_name": "blue", "api_addr": "https://n1.test:443", "cluster_addr": "n1.test:8201",
   "bootstrap_expect": 3, "bootstrap_root_token": "t", "join_token": "j", "require_join_token": false, "max_clock_skew": "3s",
+  "drain_time": "7s",
   "forward_hold": 2, "intent_deadline": "90s", "log_level": "warn", "log_format": "json", "ui": false, "enable_pprof": true,
   "memory_limit": "2GiB", "hold_feature_level": true,
   "listener": {"tcp": {"address": "0.0.0.0:1", "cluster_address": "0.0.0.0:2", "tls_cert_file": "/t/api.pem",
     "tls_key_file": "/t/api-key.pem", "tls_client_ca_file": "/t/clients.pem",
     "x_forwarded_for_client_cert_header": "X-Client-Cert", "x_forwarded_for_client_cert_header_decoders": "URL",
-    "x_forwarded_for_authorized_addrs": ["10.0.0.9"],
+    "x_forwarded_for_client_addr": true, "x_forwarded_for_authorized_addrs": ["10.0.0.9"],
     "telemetry": {"unauthenticated_metrics_access": true}}},
   "cluster_tls": {"ca_file": "/t/ca.pem", "cert_file": "/t/n1.pem", "key_file": "/t/n1-key.pem"},
   "storage": {"raft": {"path": "/data", "heartbeat_timeout": "600ms", "election_timeout": "700ms",
@@ -104,6 +107,7 @@ func every() Config {
 		LogLevel:       "warn", LogFormat: "json",
 	}
 	c.EnablePprof, c.MemoryLimit, c.HoldFeatureLevel = true, "2GiB", true
+	c.DrainTime, c.Listener.ForwardedClientAddr = 7*time.Second, true
 	tlsOn(&c)
 	c.Listener.Address, c.Listener.ClusterAddress = "0.0.0.0:1", "0.0.0.0:2"
 	c.Listener.ClientCertHeader, c.Listener.ClientCertDecoders, c.Listener.AuthorizedAddrs = "X-Client-Cert", "URL", []string{"10.0.0.9"}
@@ -128,6 +132,7 @@ func TestSourcesSayTheSame(t *testing.T) {
 		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER=X-Client-Cert",
 		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_CERT_HEADER_DECODERS=URL",
 		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_AUTHORIZED_ADDRS=10.0.0.9",
+		"LEASEHOLD_LISTENER__X_FORWARDED_FOR_CLIENT_ADDR=true", "LEASEHOLD_DRAIN_TIME=7s",
 		"LEASEHOLD_MAX_CLOCK_SKEW=3s", "LEASEHOLD_FORWARD_HOLD=2", "LEASEHOLD_INTENT_DEADLINE=90",
 		"LEASEHOLD_MEMORY_LIMIT=2GiB", "LEASEHOLD_HOLD_FEATURE_LEVEL=true", "LEASEHOLD_JOIN_TOKEN=j", "LEASEHOLD_REQUIRE_JOIN_TOKEN=false",
 		"LEASEHOLD_LOG_LEVEL=warn", "LEASEHOLD_LOG_FORMAT=json", "LEASEHOLD_UI=false", "LEASEHOLD_ENABLE_PPROF=true",

@@ -13,13 +13,25 @@ import (
 // ProxyCertificate returns how proxies forward the certificates of their clients.
 func (c *Config) ProxyCertificate() httpapi.ProxyCertificate {
 	l := c.Listener
-	p := httpapi.ProxyCertificate{Header: l.ClientCertHeader, Encoding: encoding(l.ClientCertDecoders)}
-	for _, text := range l.AuthorizedAddrs {
+	return httpapi.ProxyCertificate{Header: l.ClientCertHeader, Encoding: encoding(l.ClientCertDecoders), Proxies: c.trustedProxies()}
+}
+
+// ForwardedFor returns the proxies whose X-Forwarded-For is believed. Being trusted for certificates is not enough: such a proxy may
+// pass on whatever its clients send in that header.
+func (c *Config) ForwardedFor() httpapi.Proxies {
+	if !c.Listener.ForwardedClientAddr {
+		return nil
+	}
+	return c.trustedProxies()
+}
+
+func (c *Config) trustedProxies() (proxies httpapi.Proxies) {
+	for _, text := range c.Listener.AuthorizedAddrs {
 		if network, err := tokenparams.ParseCIDR(text); err == nil { // Validate has refused invalid ones
-			p.Proxies = append(p.Proxies, network)
+			proxies = append(proxies, network)
 		}
 	}
-	return p
+	return proxies
 }
 
 // encoding returns the first of a list of decoders. Vault and OpenBao also require DER or PEM after it, which has no
@@ -39,6 +51,7 @@ func (c *checker) proxies() {
 	const (
 		header   = "listener.x_forwarded_for_client_cert_header"
 		decoders = "listener.x_forwarded_for_client_cert_header_decoders"
+		client   = "listener.x_forwarded_for_client_addr"
 		addrs    = "listener.x_forwarded_for_authorized_addrs"
 	)
 	l := c.Listener
@@ -49,12 +62,15 @@ func (c *checker) proxies() {
 	}
 	name := http.CanonicalHeaderKey(l.ClientCertHeader)
 	switch {
-	case l.ClientCertHeader == "" && (l.ClientCertDecoders != "" || len(l.AuthorizedAddrs) > 0):
-		c.fault(header,
-			"is required with the other proxy settings: name the header that holds the certificate; X-Forwarded-For is not read")
+	case l.ForwardedClientAddr && len(l.AuthorizedAddrs) == 0:
+		c.fault(addrs, "is required with %s: list the addresses of the proxies, since others could claim any address", client)
+	case l.ClientCertHeader == "" && l.ClientCertDecoders != "":
+		c.fault(header, "is required with %s: name the header that holds the certificate", decoders)
+	case l.ClientCertHeader == "" && len(l.AuthorizedAddrs) > 0 && !l.ForwardedClientAddr:
+		c.fault(header, "is required for certificates from these proxies; X-Forwarded-For is not read unless %s is true", client)
 	case l.ClientCertHeader == "":
 	case !headerName.MatchString(name) || strings.HasPrefix(name, "X-Vault-") || strings.HasPrefix(name, "X-Leasehold-") ||
-		name == "Authorization":
+		name == "Authorization" || (name == "X-Forwarded-For" && l.ForwardedClientAddr):
 		c.fault(header, "%q cannot be used: choose a header that nothing else uses, such as X-Client-Cert", l.ClientCertHeader)
 	case len(l.AuthorizedAddrs) == 0:
 		c.fault(addrs, "is required with %s: list the addresses of the proxies, since others could send any certificate", header)

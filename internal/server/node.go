@@ -174,7 +174,7 @@ func (n *Node) newAPI() *httpapi.Server {
 		Log: n.log.With("component", "http"), Version: m.Version, Audit: n.audit, ForwardHold: c.ForwardHold,
 		TLS:         n.certs.apiConfig(requestsClientCerts(n.state, n.backends)),
 		MaxSnapshot: int64(c.Storage.SnapshotMaxSize) << 20, MemoryLimit: m.Memory().Limit, Metrics: n.metrics,
-		PreviousDir:      previousDir(c),
+		PreviousDir: previousDir(c), ForwardedFor: c.ForwardedFor(),
 		ProxyCertificate: c.ProxyCertificate(), Health: n.publicHealth, Problems: &n.problems, SnapshotSent: n.noteSnapshotSent,
 		InitializesItself: n.rootToken != "", CheckMemory: n.cluster.CheckMemory, Awake: n.cluster.Awake(),
 		OpenMetrics: c.Listener.Telemetry.UnauthenticatedMetricsAccess, UI: c.UI, Pprof: c.EnablePprof, Tracer: n.tracer,
@@ -196,18 +196,6 @@ func (n *Node) profile() {
 		runtime.SetMutexProfileFraction(mutexFraction)
 		runtime.SetBlockProfileRate(int(blockRate))
 	}
-}
-
-// Close first transfers leadership, so that the other nodes need not wait for this one. Then it refuses new requests,
-// finishes the current ones, and closes the stores.
-func (n *Node) Close(ctx context.Context) error {
-	if n.cluster.IsLeader() {
-		_ = n.cluster.StepDown(ctx) // Close tries once more, and logs it if no node takes over
-	}
-	err := errors.Join(n.api.Close(ctx), n.cluster.Close())
-	err = errors.Join(err, n.backends.Close())
-	n.closeTracer(ctx)
-	return errors.Join(err, n.audit.Close())
 }
 
 // auditDir returns the directory for the heads of audit chains; "" if no data outlives the process.

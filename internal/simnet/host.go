@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -17,6 +18,15 @@ type Host struct {
 	ip   netip.Addr
 	dead bool
 	off  bool // dead, and not even refusing connections
+
+	noDNS sync.Map // by name, the time.Time until which it does not resolve
+}
+
+// StallLookups makes this host's dials by these names wait for DNS, for some time from now.
+func (h *Host) StallLookups(d time.Duration, names ...string) {
+	for _, name := range names {
+		h.noDNS.Store(name, time.Now().Add(d))
+	}
 }
 
 // IP returns the host's own address.
@@ -75,6 +85,9 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	name, port, err := splitAddr(addr)
 	if err != nil {
 		return nil, opError("dial", netip.AddrPort{}, err)
+	}
+	if until, stalled := h.noDNS.Load(name); stalled && sleep(ctx, time.Until(until.(time.Time))) != nil {
+		return nil, opError("dial", netip.AddrPort{}, &net.DNSError{Err: "no answer", Name: name, IsTimeout: true})
 	}
 	ips, err := h.net.LookupNetIP(ctx, "ip", name)
 	if err != nil {

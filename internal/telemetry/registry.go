@@ -124,3 +124,10 @@ func (c *Counter) Add(n int) {
 	c.counter.Add(float64(n))
 	c.recent.add(&c.series, float64(n), 1)
 }
+
+// AddLog adds the number of lines that the server's log has dropped.
+func (r *Registry) AddLog(dropped func() uint64) {
+	r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "leasehold_log_lines_dropped_total",
+		Help: "Lines of the server's log that were dropped because its reader was too slow or gone."},
+		func() float64 { return float64(dropped()) }))
+}

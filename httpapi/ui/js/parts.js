@@ -1,7 +1,7 @@
 // Components that all views use.
 
 import { h, keep, unique } from "./dom.js";
-import { count, now, relative } from "./format.js";
+import { count, duration, now, parseTime, relative } from "./format.js";
 import { Failure } from "./api.js";
 import { refresh } from "./live.js";
 
@@ -48,10 +48,22 @@ export function when(ms, { alone = false, none = "never", coming = false } = {})
 
 const away = (ms, coming) => relative(coming ? Math.max(ms, now()) : ms);
 
+// downFor completes "The target …" for a mount's target_down. Such a target may well respond, but only with errors.
+export const downFor = (down) => ["has been down for ", elapsed(parseTime(down.since))];
+
+// elapsed is like when, but shows the time that has passed as a duration: "17s".
+function elapsed(ms) {
+  if (ms === null) return "an unknown time";
+  return h("time", { class: "when", datetime: new Date(ms).toISOString(), "data-at": ms, "data-elapsed": true, tabindex: 0 }, age(ms));
+}
+
+const age = (ms) => duration((now() - ms) / 1000);
+
 // tick updates all relative times.
 export function tick() {
   for (const el of document.querySelectorAll("time[data-at]")) {
-    const text = away(Number(el.dataset.at), "coming" in el.dataset);
+    const ms = Number(el.dataset.at);
+    const text = "elapsed" in el.dataset ? age(ms) : away(ms, "coming" in el.dataset);
     if (el.textContent !== text) el.textContent = text;
   }
 }
@@ -130,7 +142,7 @@ export function trouble(fault, needs = "") {
       fault.texts?.[1] ? h("p", { class: "quiet" }, `The server says: ${fault.texts[1]}`) : null);
   }
   return h("div", { class: "state failed", role: "alert", key: "failed" },
-    h("p", { class: "state-title" }, fault.status === 404 ? "Not found" : fault.away ? "No answer yet" : "This did not work"),
+    h("p", { class: "state-title" }, fault.status === 404 ? "Not found" : fault.away ? "Temporarily unavailable" : "This did not work"),
     h("p", null, sentence(fault)),
     button("Try again", { click: refresh }));
 }

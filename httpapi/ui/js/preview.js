@@ -30,7 +30,7 @@ export function draw(found) {
     h("dl", { class: "facts" },
       groups("Engines", mounts, (g) => g.key), groups("Roles", roles, (g) => (several ? `${g.key} of ${g.mount}` : g.key)),
       groups("Who", logins ?? owners, (g) => (logins ? who.login(g.key) : g.key) || "not known"), // earlier versions send no logins
-      oldest ? fact("Issued", when(parseTime(oldest)), oldest === newest ? null : [" to ", when(parseTime(newest))]) : null,
+      oldest ? fact("Issued", oldest === newest ? when(parseTime(oldest)) : ["first ", when(parseTime(oldest)), ", last ", when(parseTime(newest))]) : null,
       found.seconds ? fact("Takes", `about ${duration(found.seconds)}, until all credentials are destroyed`) : null,
       fact("Examples", h("ul", { class: "ids" }, examples.slice(0, named).map((id) => h("li", null, h("code", null, id)))))),
     found.looked_at < found.leases ? h("p", { class: "hint" }, `There are so many that only ${count(found.looked_at)} of them were sampled for the details.`) : null,
@@ -51,6 +51,6 @@ function waits(m) {
   const at = h("span", { class: "mono" }, m.path);
   return h("li", { class: "breaks", key: m.path, "data-waiting": m.path }, m.frozen
     ? [h("strong", null, at, " is frozen"), m.frozen.reason ? `: ${m.frozen.reason}. ` : ". ", "Its credentials are destroyed when it is thawed."]
-    : [h("strong", null, "The target of ", at, " does not answer"), m.target_down?.error ? [": ", h("span", { class: "mono" }, m.target_down.error), ". "] : ". ",
-      "Its credentials are destroyed when it does."]);
+    : [h("strong", null, "The target of ", at, " is down"), m.target_down?.error ? [": ", h("span", { class: "mono" }, m.target_down.error), ". "] : ". ",
+      "Its credentials are destroyed when it recovers."]);
 }

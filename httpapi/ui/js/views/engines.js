@@ -5,7 +5,7 @@ import { call, capabilities, data, encode } from "../api.js";
 import { h } from "../dom.js";
 import { count, isDuration, parseTime, perSecond, plural } from "../format.js";
 import { ask } from "../dialogs.js";
-import { body, button, empty, head, icon, lacks, sentence, toast, when, why } from "../parts.js";
+import { body, button, downFor, empty, head, icon, lacks, sentence, toast, when, why } from "../parts.js";
 import * as rates from "../rates.js";
 import { refresh } from "../live.js";
 import { href } from "../routes.js";
@@ -64,7 +64,7 @@ const byResult = {
 
 // engineStatus returns a word, a tone and a picture for the state of an engine.
 function engineStatus(m) {
-  if (m.target_down) return ["target does not answer", "bad", "irrevocable"];
+  if (m.target_down) return ["target is down", "bad", "irrevocable"];
   if (m.frozen) return ["frozen", "warn", "pending"];
   if (!m.target) return ["has no target", "quiet", "active"];
   return byResult[m.target.last_call?.result] ?? ["no call yet", "quiet", "pending"];
@@ -99,8 +99,8 @@ const sum = (a, b) => (a === null || b === null ? null : a + b);
 
 function down(m) {
   if (!m.target_down) return null;
-  const from = m.target?.down_connections ? ` from ${m.target.down_connections.join(", ")}` : "";
-  return h("p", { class: "said" }, `No answer${from} since `, when(parseTime(m.target_down.since), { alone: true }), ": ",
+  const connections = m.target?.down_connections ? ` (${m.target.down_connections.join(", ")})` : "";
+  return h("p", { class: "said" }, `The target${connections} `, downFor(m.target_down), ": ",
     h("span", { class: "mono breaks" }, m.target_down.error || "no error was reported"));
 }
 

@@ -2,8 +2,8 @@
 
 import { call, capabilities, data } from "../api.js";
 import { h } from "../dom.js";
-import { count, parseTime, plural } from "../format.js";
-import { body, button, empty, head, icon, lacks, sentence, toast, when, why } from "../parts.js";
+import { count, plural } from "../format.js";
+import { body, button, downFor, empty, head, icon, lacks, sentence, toast, why } from "../parts.js";
 import { redraw, refresh } from "../live.js";
 import { href } from "../routes.js";
 import * as revoke from "../revoke.js";
@@ -102,7 +102,7 @@ function blocked(stats) {
   const engine = (m) => h("li", { key: m.path, "data-waiting": m.path },
     h("a", { href: href("leases", "", { mount: m.path, status: "revoking" }) }, plural(m.revoking, "lease")),
     m.revoking === 1 ? " waits for " : " wait for ", h("span", { class: "mono breaks" }, m.path),
-    m.target_down ? ", whose target does not answer." : ", which is frozen.");
+    m.target_down ? ", whose target is down." : ", which is frozen.");
   return h("section", { class: "notice bad", key: "blocked", "aria-label": "Leases that wait for their targets" }, icon("irrevocable"),
     h("ul", { class: "down" }, h("li", { key: "" }, h("strong", null, "Credentials of leases that have ended may still work.")),
       at.slice(0, rows).map(engine), at.length > rows ? h("li", { key: "/" }, `And at ${plural(at.length - rows, "more engine")}.`) : null),
@@ -145,7 +145,7 @@ function group(g, health, may, force) {
 function healthNotice(health) {
   if (!health) return null;
   return h("p", { class: "hint" }, health.frozen ? "The mount is frozen: thaw it first. " : "",
-    health.target_down ? ["Its target stopped answering ", when(parseTime(health.target_down.since), { alone: true }), "."] : null);
+    health.target_down ? ["Its target ", downFor(health.target_down), "."] : null);
 }
 
 const retryReason = (may) => (may(retryPath, "update", "sudo") ? "" : lacks(retryPath, "update", "sudo"));

@@ -3,7 +3,7 @@
 import { call, current, encode } from "../api.js";
 import { h, keep } from "../dom.js";
 import { duration, exact, isDuration, last, now, parseTime, plural } from "../format.js";
-import { badge, body, button, copyable, empty, icon, lacks, panel, sentence, toast, when, why } from "../parts.js";
+import { badge, body, button, copyable, downFor, empty, icon, lacks, panel, sentence, toast, when, why } from "../parts.js";
 import * as charts from "../charts.js";
 import { redraw, refresh } from "../live.js";
 import { href } from "../routes.js";
@@ -83,7 +83,7 @@ const words = (error) => error.replace(/^out of retries: /, "");
 // next says when the credential is tried again, or what has to happen first.
 function next({ frozen, target_down: down, next_attempt: at }) {
   if (frozen) return ["Its mount is frozen", frozen.reason ? `: ${frozen.reason}` : "", ". Nothing is destroyed until it is thawed."];
-  if (down) return ["Its target has not answered since ", when(parseTime(down.since), { alone: true }), ". It is retried as soon as the target answers."];
+  if (down) return ["Its target ", downFor(down), ". The revocation is retried when the target recovers."];
   return at ? ["Next attempt ", when(parseTime(at), { alone: true, coming: true }), "."] : null;
 }
 

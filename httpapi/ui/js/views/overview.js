@@ -3,7 +3,7 @@
 import { data } from "../api.js";
 import { h } from "../dom.js";
 import { count, duration, parseTime, perSecond, plural } from "../format.js";
-import { body, empty, head, icon, linked, panel, when } from "../parts.js";
+import { body, downFor, empty, head, icon, linked, panel, when } from "../parts.js";
 import * as charts from "../charts.js";
 import * as rates from "../rates.js";
 import { href } from "../routes.js";
@@ -17,7 +17,7 @@ import * as rotations from "./rotations.js";
 
 const prefixes = 200; // requested
 const rows = 6; // shown: the largest ones
-const named = 3; // targets that do not answer
+const named = 3; // targets that are down
 
 export const title = () => "Overview";
 
@@ -36,7 +36,7 @@ export const draw = (view) => [
 
 function content({ stats, cluster, largest, full, unrotated, failing }) {
   return h("div", { class: "stack", key: "content" },
-    nodesDown(cluster), problems(cluster), held(cluster), restored.draw(failing), silent(stats), alarm(stats), fullQuotas.draw(full), rotations.notice(unrotated), figures(stats),
+    nodesDown(cluster), problems(cluster), held(cluster), restored.draw(failing), targetsDown(stats), alarm(stats), fullQuotas.draw(full), rotations.notice(unrotated), figures(stats),
     h("div", { class: stats.counters ? "columns" : "" }, expiring(stats), stats.counters ? speed() : null),
     strip(cluster), most.draw(largest, stats.total), children(stats));
 }
@@ -50,17 +50,16 @@ function held(cluster) {
     `a restored snapshot is held${reason}. Release it with `, h("code", null, "leasehold operator raft snapshot release"), "."));
 }
 
-// silent names the targets that do not answer, with the error and the number of leases that wait for them.
-function silent(stats) {
+// targetsDown names the targets that are down, with the error and the number of leases that wait for them.
+function targetsDown(stats) {
   const down = engines(stats).filter((m) => m.target_down).sort((a, b) => waiting(b) - waiting(a));
   if (!down.length) return null;
-  return h("section", { class: "notice bad", key: "down", "aria-label": "Targets that do not answer" }, icon("irrevocable"),
-    h("ul", { class: "down" }, down.slice(0, named).map((m) => h("li", { key: m.path, "data-down": m.path }, h("strong", null, "The target of ", h("span", { class: "mono breaks" }, m.path), " does not answer. "),
-      waiting(m) ? [h("a", { href: waitingAt(m) }, plural(waiting(m), "lease")), ` ${waiting(m) === 1 ? "waits" : "wait"} to be destroyed there, since `] : "Calls have failed since ",
-      when(parseTime(m.target_down.since), { alone: true }), ". ",
+  return h("section", { class: "notice bad", key: "down", "aria-label": "Targets that are down" }, icon("irrevocable"),
+    h("ul", { class: "down" }, down.slice(0, named).map((m) => h("li", { key: m.path, "data-down": m.path }, h("strong", null, "The target of ", h("span", { class: "mono breaks" }, m.path), " ", downFor(m.target_down), ". "),
+      waiting(m) ? [h("a", { href: waitingAt(m) }, plural(waiting(m), "lease")), ` ${waiting(m) === 1 ? "waits" : "wait"} to be destroyed there. `] : null,
       m.target?.down_connections ? `${m.target.down_connections.join(", ")}: ` : null,
       m.target_down.error ? h("span", { class: "mono breaks" }, m.target_down.error) : null)),
-    down.length > named ? h("li", { key: "more" }, `${plural(down.length - named, "more target")} ${down.length === named + 1 ? "does" : "do"} not answer either.`) : null),
+    down.length > named ? h("li", { key: "more" }, `${plural(down.length - named, "more target")} ${down.length === named + 1 ? "is" : "are"} down.`) : null),
     h("a", { class: "button", href: href("engines") }, "See the engines"));
 }
 

@@ -1,0 +1,79 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const busyPoll = 5 * time.Millisecond
+
+// port is an HTTP server with its listener.
+type port struct {
+	server   *http.Server
+	listener net.Listener
+	closing  atomic.Bool
+	served   chan struct{} // closed when no further connection is accepted
+
+	mu   sync.Mutex            // guards busy
+	busy map[net.Conn]struct{} // those that have a request, or have not had their first
+}
+
+func newPort(server *http.Server, l net.Listener) *port {
+	p := &port{server: server, listener: l, served: make(chan struct{}), busy: make(map[net.Conn]struct{})}
+	server.ConnState = p.track
+	return p
+}
+
+// serve returns nil after stopAccepting.
+func (p *port) serve() error {
+	defer close(p.served)
+	if err := p.server.Serve(p.listener); !p.closing.Load() {
+		return err
+	}
+	return nil
+}
+
+func (p *port) stopAccepting() {
+	if !p.closing.Swap(true) {
+		p.listener.Close()
+	}
+	<-p.served
+}
+
+// awaitIdle waits until no connection is busy. http.Server.Shutdown drops a request that arrives on a connection that it has already
+// accepted, and a balancer without health checks opens those until the last moment.
+func (p *port) awaitIdle(ctx context.Context) {
+	for p.isBusy() && ctx.Err() == nil {
+		time.Sleep(busyPoll)
+	}
+}
+
+// close lets running requests finish until ctx ends, and closes all connections.
+func (p *port) close(ctx context.Context) error {
+	p.stopAccepting()
+	if err := p.server.Shutdown(ctx); err != nil {
+		return errors.Join(err, p.server.Close())
+	}
+	return nil
+}
+
+func (p *port) track(conn net.Conn, state http.ConnState) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if state == http.StateNew || state == http.StateActive {
+		p.busy[conn] = struct{}{}
+	} else {
+		delete(p.busy, conn)
+	}
+}
+
+func (p *port) isBusy() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.busy) > 0
+}

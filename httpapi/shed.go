@@ -1,0 +1,29 @@
+package httpapi
+
+import "net/http"
+
+// Behind a TCP balancer, a client reaches another node only with a new connection. So a node that stops or cannot serve ends each
+// connection after its next response. Calls that run on it are not affected.
+
+// valueClose makes net/http close an HTTP/1 connection after the response, and send GOAWAY on an HTTP/2 connection.
+var valueClose = []string{"close"}
+
+// Drain fails the health check and moves clients off their connections from now on. All requests are still served.
+func (s *Server) Drain() { s.draining.Store(true) }
+
+// sheds reports whether a response with this status is to be the last on its connection.
+func (s *Server) sheds(status int) bool {
+	forward := s.pipeline.forward
+	if s.draining.Load() || forward.leaderless() || tooOld(s.node) {
+		return true
+	}
+	// An election that delays calls is no reason for all clients to connect again. One that fails them is.
+	return status >= http.StatusServiceUnavailable && forward.elections.leaderless()
+}
+
+// shed ends the connection of a call that has failed because this node reaches no leader or no audit device.
+func (c *call) shed() {
+	if !c.fromPeer && c.ctx.Err() == nil {
+		c.w.Header()["Connection"] = valueClose
+	}
+}
