@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,10 +27,13 @@ type Client struct {
 	http      *http.Client
 
 	attemptTimeout time.Duration // 0: none
-	foreign        bool          // the caller has set Config.Transport
+	connections    *connections  // the transport of http
 	onlyKnown      bool          // redirects are followed only to nodes
 	longPoll       bool          // its calls wait at the server
 	forRenewer     bool          // a lease is given up at the deadline of the call; see watch, alive and delayAfter
+	lockWindow     time.Duration // the time that the renewal of a lock has; 0 for other calls
+	limitedUses    *atomic.Bool  // each request is known to spend a use of the token
+	spareAfter     time.Duration // see withSpares; 0 for none
 	wantedBy       time.Time     // when the first of the callers that share a request gives up; zero for a single caller
 	shared         *batching
 	key            *leaseKey         // for all calls that create leases; nil: each call has its own key
@@ -42,7 +46,7 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport, err := config.transport()
+	connections, err := newConnections(config)
 	if err != nil {
 		return nil, err
 	}
@@ -55,14 +59,15 @@ func New(config Config) (*Client, error) {
 		timeout:   cmp.Or(config.Timeout, DefaultTimeout),
 		retries:   cmp.Or(config.MaxRetries, DefaultMaxRetries),
 		http: &http.Client{
-			Transport: transport,
+			Transport: connections,
 			// send follows redirects itself, to keep method, body and headers.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 		attemptTimeout: config.AttemptTimeout,
-		foreign:        config.Transport != nil,
+		connections:    connections,
 		onlyKnown:      config.OnlyKnownNodes,
 		shared:         new(batching),
+		limitedUses:    new(atomic.Bool),
 	}
 	for name, value := range map[string]string{"token": c.token, "namespace": c.namespace} {
 		if strings.ContainsFunc(value, notPrintable) {
@@ -90,7 +95,9 @@ func (c *Client) Address() string { return c.nodes.now().String() }
 // WithToken returns a copy of c that uses another token. Both share their connections.
 func (c *Client) WithToken(token string) *Client {
 	other := *c
-	other.token = token
+	if token != c.token {
+		other.token, other.limitedUses = token, new(atomic.Bool)
+	}
 	return &other
 }
 

@@ -32,14 +32,15 @@ type Config struct {
 
 	// AttemptTimeout limits each attempt at one node; after it the next node is tried. It must be long enough for
 	// slow operations, such as creating a login at a slow database. With 0 an attempt lasts for as long as its node
-	// responds to health checks.
+	// responds to health checks, and at a single address until Timeout.
 	AttemptTimeout time.Duration
 
 	// OnlyKnownNodes refuses a redirect unless it leads to the same path at one of the addresses, so that the token reaches no
 	// other server.
 	OnlyKnownNodes bool
 
-	// Transport sends the requests if TLS cannot describe how; TLS is then ignored.
+	// Transport sends the requests if TLS cannot describe how; TLS is then ignored. To leave a node, the Client calls its
+	// CloseIdleConnections, if it has that method, and sets Close on the next request.
 	Transport http.RoundTripper
 }
 

@@ -50,6 +50,9 @@
 // or does not respond to health checks, the next node is tried at once, and stays the first to be tried. The Client waits
 // for a node that is only slow because a target is.
 //
+// One address may be a balancer before many nodes. After a failure of a node or a proxy, the Client uses new connections,
+// while running calls finish on theirs. Renewers, Keepers and locks send a renewal again while it has no response.
+//
 // If no node could answer, a call is retried with exponential backoff and jitter, and likewise after 429 and any 5xx but
 // 501: a cluster that is electing a leader is usually back before the caller notices. A call whose secret is returned
 // only once, such as Unwrap, is not retried after it may have arrived.

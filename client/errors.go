@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -110,6 +111,19 @@ func (e *Error) Reason() string {
 	return "unknown error"
 }
 
+// fromProxy reports whether a proxy says that it got no response from a node.
+func (e *Error) fromProxy() bool {
+	return e.Errors == nil && e.RequestID == "" && e.StatusCode >= http.StatusBadGateway && e.StatusCode <= http.StatusGatewayTimeout
+}
+
+// aboutNode reports whether a node says that it cannot serve at all, as opposed to one request or one target. Not every version closes
+// its connections then.
+func (e *Error) aboutNode() bool {
+	texts := []string{"no leader", "behind the leader", "still starting", "shutting down"}
+	return e.StatusCode == http.StatusServiceUnavailable &&
+		slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(e.Reason(), text) })
+}
+
 // CodeOf returns the code of a call's error, or 0 for other errors. A call without a response has a code too:
 // Unavailable if it was not sent, and Uncertain if it may have arrived.
 func CodeOf(err error) Code {
@@ -172,6 +186,9 @@ func errorOf(method, address string, query url.Values, status int, header http.H
 		e.Left, e.Errors = left, left.Warnings
 	} else {
 		e.Body = withoutQueries(strings.TrimSpace(string(body[:min(len(body), maxShownBody)])))
+	}
+	if e.fromProxy() && status == http.StatusBadGateway { // the node may have died after it did the work
+		e.Code = Uncertain
 	}
 	return e
 }

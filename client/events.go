@@ -77,12 +77,13 @@ func (c *Client) Events(ctx context.Context, filter EventFilter) iter.Seq2[Lease
 		}
 		s := &eventStream{client: c, request: r, last: filter.After, yield: yield}
 		for failures := 0; ; failures++ {
-			base, began := c.nodes.now(), time.Now()
+			base, used, began := c.nodes.now(), c.connections.current(), time.Now()
 			answered, err := s.follow(ctx, base)
 			if errors.Is(err, errStopped) {
 				return
 			}
 			c.nodes.leave(base)
+			c.connections.leaveAfter(ctx, used, err)
 			if answered {
 				s.begun, failures = true, 0
 			}

@@ -142,6 +142,7 @@ func (h *held) revokeHedged(ctx context.Context) error {
 		case <-returned:
 		}
 	}
+	used := h.c.connections.current()
 	attempts.Go(send)
 	for open, delay := 1, hedgeDelay; ; {
 		select {
@@ -152,6 +153,8 @@ func (h *held) revokeHedged(ctx context.Context) error {
 			}
 		case <-time.After(delay):
 			open, delay = open+1, 2*delay
+			h.c.connections.leave(used)
+			used = h.c.connections.current()
 			attempts.Go(send)
 		}
 	}
@@ -178,6 +181,6 @@ func (h *held) name() string {
 
 // refused reports whether a token is no longer accepted.
 func (h *held) refused(ctx context.Context) bool {
-	_, err := h.c.LookupSelf(ctx)
+	_, err := h.c.lookUpSoon(ctx)
 	return CodeOf(err) == Denied && finalRefusal(err)
 }

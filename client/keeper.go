@@ -76,6 +76,7 @@ type Keeper struct {
 	key               *leaseKey // for the attempts to fetch the next credential
 	attempts          int       // recent attempts to replace something
 	last              time.Time
+	fetchTook         time.Duration // of the current credential
 
 	mu      sync.Mutex // guards the fields below
 	secret  *Secret

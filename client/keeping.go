@@ -88,7 +88,8 @@ func (k *Keeper) replace(ctx context.Context) error {
 	}
 	// The first attempt starts without a wait only if the last one was long ago, or if the credential is still valid
 	// and the last attempt was not very recent.
-	if since := time.Since(k.last); since > 2*longestReplaceWait || k.credential.ending() && since > firstReplaceWait {
+	planned := k.credential.ending() || k.token.ending()
+	if since := time.Since(k.last); since > 2*longestReplaceWait || (planned && since > firstReplaceWait) {
 		k.attempts = 0
 	}
 	for old := k.credential; ; {
@@ -187,84 +188,6 @@ func (k *Keeper) attempt(ctx context.Context) error {
 	return k.fetch(ctx)
 }
 
-// tokenUsedUp reports whether the credential is ending because the current token cannot live longer, so that another credential
-// of that token would end at the same time.
-func (k *Keeper) tokenUsedUp() bool {
-	h := k.credential
-	return h.token == k.token && h.ending() && h.renewer.byToken && !h.renewer.unanswered
-}
-
-// loginAgain gets a new token if there is a Login.
-func (k *Keeper) loginAgain(ctx context.Context) error {
-	if k.config.Login != nil {
-		return k.login(ctx)
-	}
-	err := errors.New("it was refused")
-	if k.token.ended() {
-		err = k.token.renewer.err
-		if k.token.renewer.unanswered && k.token.renewer.left() > 0 {
-			return err
-		}
-	} else if k.token.notReplaced || k.tokenUsedUp() {
-		err = ErrEnding
-	}
-	return final{fmt.Errorf("the token can no longer be renewed, and there is no KeeperConfig.Login to get another: %w", err)}
-}
-
-// login gets a token. The previous one is revoked together with the credential that was issued to it.
-func (k *Keeper) login(ctx context.Context) error {
-	var secret *Secret
-	var err error
-	k.callbacks.call(func() { secret, err = k.config.Login(ctx, k.c.WithToken("")) })
-	if err == nil && (secret == nil || secret.Auth == nil || secret.Auth.ClientToken == "") {
-		err = errors.New("the response contains no token")
-	}
-	if err != nil {
-		return fmt.Errorf("get a token: %w", err)
-	}
-	token := &held{secret: secret, c: k.c.WithToken(secret.Auth.ClientToken)}
-	token.own = secret.Auth.Accessor != "" || secret.Auth.LeaseDuration > 0
-	if err := k.keepToken(ctx, token); err != nil {
-		return err
-	}
-	if k.credential == nil || k.credential.token != k.token {
-		k.retire(k.token, 0)
-	}
-	k.token = token
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.c = token.c
-	return nil
-}
-
-// keepToken starts to renew a token. The TTL of a token that is managed elsewhere must be looked up.
-func (k *Keeper) keepToken(ctx context.Context, token *held) error {
-	secret := token.secret
-	token.limitedUses = secret.Auth.NumUses > 0
-	if !token.own {
-		found, err := token.c.LookupSelf(ctx)
-		if CodeOf(err) == Denied {
-			k.report(fmt.Errorf("the token is not renewed, because it is not allowed to look itself up: %w", err))
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("look up the token: %w", err)
-		}
-		token.limitedUses = found.Data.NumUses > 0
-		secret = lookedUp(secret.Auth.ClientToken, &found.Data)
-	}
-	var err error
-	token.renewer, err = token.c.newRenewer(secret, RenewerConfig{OnError: k.config.OnError}, &k.callbacks)
-	if err != nil {
-		return err
-	}
-	token.renewer.start(k.life)
-	return nil
-}
-
-// onlyToken is the Secret of a token about which nothing else is known.
-func onlyToken(token string) *Secret { return &Secret{Auth: &Auth{ClientToken: token}} }
-
 // fetch gets a new credential and makes it the current one.
 func (k *Keeper) fetch(ctx context.Context) error {
 	if k.key == nil {
@@ -272,14 +195,16 @@ func (k *Keeper) fetch(ctx context.Context) error {
 	}
 	var secret *Secret
 	var err error
-	k.callbacks.call(func() { secret, err = k.config.Fetch(ctx, k.token.c.withKey(k.key)) })
+	c, begin := k.token.c.withKey(k.key), time.Now()
+	c.spareAfter = k.spareAfter()
+	k.callbacks.call(func() { secret, err = k.config.Fetch(ctx, c) })
 	if err != nil {
 		if finalRefusal(err) || CodeOf(err) == Conflict {
 			k.key = nil
 		}
 		return fmt.Errorf("take a credential: %w", err)
 	}
-	k.key = nil
+	k.key, k.fetchTook = nil, time.Since(begin)
 	h := &held{secret: secret, c: k.token.c, token: k.token, own: true, onWarning: k.config.OnWarning}
 	h.renewer, err = h.c.newRenewer(secret, RenewerConfig{Increment: k.config.Increment, OnError: k.config.OnError}, &k.callbacks)
 	if err != nil {
@@ -312,20 +237,6 @@ func (k *Keeper) report(err error) {
 	if k.config.OnError != nil {
 		k.callbacks.call(func() { k.config.OnError(err) })
 	}
-}
-
-// endWithToken lets the credential expire with its token, which is neither renewed nor replaced any longer.
-func (k *Keeper) endWithToken() {
-	k.token.notReplaced = true
-	k.report(fmt.Errorf("the token can no longer be renewed, and the credential ends with it: %w", k.token.renewer.err))
-	if k.credential.ended() {
-		return
-	}
-	r := k.credential.renewer
-	r.Stop()
-	r.limit = k.token.renewer.ends()
-	k.extend(k.credential)
-	k.watch(k.credential)
 }
 
 // watch renews a credential, and checks regularly whether it was revoked.

@@ -105,7 +105,7 @@ func (s *Semaphore) Resume(ctx context.Context, saved LockLease) (*HeldLock, err
 		return nil, fmt.Errorf("%w: its release was sent, and may still arrive", ErrLockLost)
 	}
 	for n := 0; ; n++ {
-		term, err := s.renew(ctx, saved.ID)
+		term, err := s.renew(ctx, saved.ID, s.c.timeout/4)
 		switch {
 		case err == nil:
 			return s.hold(ctx, saved, term), nil

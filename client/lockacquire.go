@@ -13,6 +13,10 @@ import (
 const (
 	// longPoll is the longest that one call waits at the server. Proxies often close a silent connection after 30 s.
 	longPoll = 25 * time.Second
+	// longPollMargin is how long after the end of its wait a call is given up. Behind a balancer, nothing else shows that its node hangs.
+	longPollMargin = 10 * time.Second
+	// longestHold is more than a node holds a call for want of a leader. A call that took longer has waited in the queue.
+	longestHold = 5 * time.Second
 	// leaveTimeout limits the calls with which an acquisition that was given up leaves the queue.
 	leaveTimeout = time.Second
 )
@@ -60,6 +64,8 @@ func (s *Semaphore) acquire(ctx context.Context, wait time.Duration) (*HeldLock,
 		case wait > 0 && errors.Is(err, ErrLockHeld):
 			failures = 0
 			err = sleep(ctx, time.Second-time.Since(begun)) // no busy loop if the call did not wait
+		case wait > 0 && toldToRepeat(err) && (failures == 0 || time.Since(begun) > longestHold):
+			failures, err = 1, nil // at once and unreported, to keep the place in the queue
 		case (worthRetry(ctx, err) || errors.Is(err, errRepeat)) && (wait > 0 || failures < s.c.retries):
 			if s.pause(ctx, failures, err) == nil {
 				err = nil
@@ -104,7 +110,7 @@ func (a *acquisition) attempt(ctx context.Context, wait time.Duration) (*HeldLoc
 	term := newTerm(sent, millis(grant.WaitedMS), millis(grant.TTLMS))
 	replayed := a.key.attempts.Load() > 1 && grant.WaitedMS == 0 // then its TTL is only what is left
 	if replayed || term.left() < term.ttl/2 {
-		if term, err = a.renew(ctx, granted.LeaseID); leaseGone(err) {
+		if term, err = a.renew(ctx, granted.LeaseID, term.ttl/2); leaseGone(err) {
 			a.key, a.pending = newLeaseKey(keyTTL), false
 			a.revoke(ctx, granted.LeaseID) // frees its slot if that is blocked
 			return nil, fmt.Errorf("%w: %v", errRepeat, err)
@@ -172,6 +178,12 @@ func keySpent(err error) bool {
 	return ok && refused.Code == Conflict && !errors.Is(err, ErrLockHeld) && strings.Contains(refused.Reason(), keyHeader)
 }
 
+// toldToRepeat reports whether a node may have ended a wait because it is stopping.
+func toldToRepeat(err error) bool {
+	refused, ok := errors.AsType[*Error](err)
+	return ok && !refused.fromProxy() && nodeFailed(refused)
+}
+
 func responded(err error) bool {
 	_, ok := errors.AsType[*Error](err)
 	return ok
@@ -192,6 +204,8 @@ func (c *Client) waiting(wait time.Duration) *Client {
 	other.timeout += wait
 	if other.attemptTimeout > 0 {
 		other.attemptTimeout += wait
+	} else if wait > 0 {
+		other.attemptTimeout = wait + longPollMargin
 	}
 	other.longPoll = wait > 0
 	return &other

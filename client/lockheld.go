@@ -160,9 +160,13 @@ func (h *HeldLock) renewInTime(ttl time.Duration) (term, error) {
 	defer cancel()
 	results := make(chan result)
 	for {
-		asked := h.s.c.nodes.now()
+		asked, used := h.s.c.nodes.now(), h.s.c.connections.current()
+		var silent <-chan time.Time
+		if len(h.s.c.nodes.bases) > 1 || h.s.c.limitedUses.Load() { // otherwise the call hedges by itself
+			silent = time.After(max(ttl/8, shortestSilence))
+		}
 		attempts.Go(func() {
-			term, err := h.s.renew(ctx, h.lease.ID)
+			term, err := h.s.renew(ctx, h.lease.ID, h.checkDeadline())
 			select {
 			case results <- result{term, err}:
 			case <-ctx.Done():
@@ -171,8 +175,9 @@ func (h *HeldLock) renewInTime(ttl time.Duration) (term, error) {
 		select {
 		case <-ctx.Done():
 			return term{}, ctx.Err()
-		case <-time.After(max(ttl/8, shortestSilence)):
+		case <-silent:
 			h.s.c.nodes.leave(asked)
+			h.s.c.connections.leave(used)
 		case r := <-results:
 			if r.err == nil || finalRefusal(r.err) || errors.Is(r.err, ErrNotALock) || ctx.Err() != nil {
 				return r.term, r.err
@@ -188,10 +193,12 @@ func (h *HeldLock) renewInTime(ttl time.Duration) (term, error) {
 	}
 }
 
-// renew renews a lock's lease once, for the TTL that it was acquired with.
-func (s *Semaphore) renew(ctx context.Context, id string) (term, error) {
+// renew renews a lock's lease once, for the TTL that it was acquired with. The response is needed within window.
+func (s *Semaphore) renew(ctx context.Context, id string, window time.Duration) (term, error) {
+	c := s.c.forLease(s.path, id).noRetries()
+	c.lockWindow = window
 	sent := readClock()
-	renewed, err := call[LockGrant](ctx, s.c.forLease(s.path, id).noRetries(), request{
+	renewed, err := call[LockGrant](ctx, c, request{
 		method: http.MethodPut, path: "sys/leases/renew", body: LeaseRequest{LeaseID: id},
 	})
 	switch {

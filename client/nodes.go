@@ -22,6 +22,9 @@ type nodes struct {
 	bases []*url.URL
 	first atomic.Uint32 // index of the node that is tried first
 	seen  sync.Map      // by base: the time.Time of its last response to a health check
+
+	redialing atomic.Bool  // see watchHandshake
+	latency   atomic.Int64 // the time.Duration that recent renewals took; see hedged
 }
 
 // How long a node may take to respond before its health is checked, and how long that check may take.
@@ -108,14 +111,14 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 		ctx, stop = context.WithTimeoutCause(ctx, c.attemptTimeout, limit)
 	}
 	if len(c.nodes.bases) == 1 {
-		return ctx, stop
+		ctx, connected := c.watchHandshake(ctx, base)
+		return ctx, func() {
+			connected()
+			stop()
+		}
 	}
 	timeout := longestSilence
-	end, limited := ctx.Deadline()
-	if time.Now().Before(c.wantedBy) && c.wantedBy.Before(end) {
-		end = c.wantedBy
-	}
-	if limited { // leaves time for the other nodes
+	if end, limited := c.deadline(ctx); limited { // leaves time for the other nodes
 		timeout = max(min(timeout, time.Until(end)/time.Duration(2*len(c.nodes.bases))), shortestSilence)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -139,6 +142,15 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 		}
 		stop()
 	}
+}
+
+// deadline returns when the first caller of a request gives up.
+func (c *Client) deadline(ctx context.Context) (end time.Time, limited bool) {
+	end, limited = ctx.Deadline()
+	if time.Now().Before(c.wantedBy) && c.wantedBy.Before(end) {
+		end = c.wantedBy
+	}
+	return end, limited
 }
 
 // alive reports whether a node is worth waiting for: it responds to a health check within headStart, or at least before any other

@@ -87,7 +87,7 @@ func (c *Client) KeepRenewed(ctx context.Context, secret *Secret, config Renewer
 // KeepTokenRenewed is KeepRenewed for the Client's own token, which it looks up first. ctx limits only that look-up.
 func (c *Client) KeepTokenRenewed(ctx context.Context, config RenewerConfig) (*Renewer, error) {
 	c = c.WithWrapTTL(0)
-	found, err := c.LookupSelf(ctx)
+	found, err := c.lookUpSoon(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("look up the token: %w", err)
 	}
@@ -97,7 +97,7 @@ func (c *Client) KeepTokenRenewed(ctx context.Context, config RenewerConfig) (*R
 // lookedUp is the Secret of a token as a look-up describes it.
 func lookedUp(token string, found *TokenLookup) *Secret {
 	secret := onlyToken(token)
-	secret.Auth.LeaseDuration, secret.Auth.Renewable = found.TTL, found.Renewable
+	secret.Auth.LeaseDuration, secret.Auth.Renewable, secret.Auth.NumUses = found.TTL, found.Renewable, found.NumUses
 	if found.ExpireTime != nil {
 		secret.Auth.LeaseDuration = max(found.TTL, 1)
 	}
@@ -124,6 +124,9 @@ func (c *Client) newRenewer(secret *Secret, config RenewerConfig, callbacks *cal
 	case secret.Auth != nil && secret.Auth.ClientToken != "":
 		c := *c.WithToken(secret.Auth.ClientToken)
 		c.forRenewer = true
+		if secret.Auth.NumUses > 0 {
+			c.limitedUses.Store(true)
+		}
 		r.renew = c.RenewSelf
 	case secret.WrapInfo != nil:
 		return nil, errors.New("there is nothing to renew yet: the secret is wrapped, and Unwrap fetches it")
@@ -246,7 +249,7 @@ func (r *Renewer) renewInTime(ctx context.Context) (*Secret, error) {
 			r.callbacks.call(func() { r.config.OnError(err) })
 		}
 		delay := jitter(delays.Next())
-		if CodeOf(err) == Unavailable { // a failover may end just in time
+		if nodeFailed(err) { // a failover may end just in time
 			delay = min(delay, max((r.left()-r.grace())/2, firstWait))
 		}
 		switch {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -32,6 +33,14 @@ func repeatable(status int) bool {
 	return status >= http.StatusInternalServerError
 }
 
+// nodeFailed reports whether an error is one that a failover causes.
+func nodeFailed(err error) bool {
+	if refused, ok := errors.AsType[*Error](err); ok {
+		return refused.Code == Unavailable || refused.Code == Uncertain
+	}
+	return CodeOf(err) != 0
+}
+
 // jitter makes half of a delay random, so that clients that failed together do not retry together.
 func jitter(delay time.Duration) time.Duration { return delay/2 + rand.N(delay/2) }
 
@@ -51,6 +60,9 @@ func retryDelay(n int, requested time.Duration) time.Duration {
 // rounded up, so if the lease would be given up before the response, a last attempt comes earlier.
 func (c *Client) delayAfter(ctx context.Context, n int, sent time.Time, err error) time.Duration {
 	requested := requestedWait(err)
+	if window := c.hedgeWindow(ctx); window > 0 && nodeFailed(err) { // the next request may reach another node
+		return min(retryDelay(n, requested), hedgeInterval(window))
+	}
 	if !c.forRenewer || CodeOf(err) != Limited || requested > time.Second {
 		return retryDelay(n, requested)
 	}

@@ -64,6 +64,9 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 	if err := check(ctx, r); err != nil {
 		return nil, err
 	}
+	if c.sendsSpares(r) {
+		return c.withSpares(ctx, r)
+	}
 	var body []byte
 	if r.body != nil {
 		var err error
@@ -76,9 +79,9 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 	doubt := false // an attempt may have been carried out
 	for n := 0; ; n++ {
 		var a *response
-		sent := time.Now()
+		sent, window := time.Now(), c.hedgeWindow(ctx)
 		err := c.round(ctx, r, func(ctx context.Context, base *url.URL) (err error) {
-			a, err = c.attempt(ctx, r, base, body)
+			a, err = c.hedged(ctx, window, r, base, body)
 			return err
 		})
 		if err == nil {
@@ -112,6 +115,7 @@ func requestedWait(err error) time.Duration {
 func (c *Client) round(ctx context.Context, r request, try func(context.Context, *url.URL) error) error {
 	var failure error
 	for _, base := range c.nodes.order() {
+		used := c.connections.current()
 		attempt, done := c.watch(ctx, base)
 		err := try(attempt, base)
 		if cause := context.Cause(attempt); err != nil && cause != nil && ctx.Err() == nil {
@@ -121,7 +125,14 @@ func (c *Client) round(ctx context.Context, r request, try func(context.Context,
 		if err == nil {
 			return nil
 		}
-		last := ctx.Err() != nil || !canTryOtherNode(err) || r.once() && CodeOf(err) != Unavailable || r.begun != nil && *r.begun
+		if !c.longPoll || ctx.Err() == nil { // a wait may well outlast its caller
+			c.connections.leaveAfter(ctx, used, err)
+		}
+		leave := ctx.Err() == nil && canTryOtherNode(err)
+		if leave {
+			c.nodes.leave(base)
+		}
+		last := !leave || r.once() && CodeOf(err) != Unavailable || r.begun != nil && *r.begun
 		last = last || r.stream != nil && r.stream.started.Load() // the next node would get only the rest
 		if CodeOf(failure) == Uncertain {
 			err = markUncertain(err)
@@ -133,7 +144,6 @@ func (c *Client) round(ctx context.Context, r request, try func(context.Context,
 		if last {
 			break
 		}
-		c.nodes.leave(base)
 	}
 	return failure
 }
@@ -149,7 +159,8 @@ func canceledAttempt(err, cause error) error {
 // canTryOtherNode reports whether another node may succeed where this one did not respond or was unavailable.
 func canTryOtherNode(err error) bool {
 	if refused, ok := errors.AsType[*Error](err); ok {
-		return refused.StatusCode == http.StatusServiceUnavailable || refused.StatusCode == http.StatusPreconditionFailed
+		return refused.StatusCode == http.StatusServiceUnavailable || refused.StatusCode == http.StatusPreconditionFailed ||
+			refused.fromProxy()
 	}
 	_, lost := errors.AsType[*noResponse](err)
 	return lost
@@ -166,6 +177,9 @@ func (c *Client) attempt(ctx context.Context, r request, base *url.URL, body []b
 		return nil, err
 	}
 	defer got.Body.Close()
+	if got.Header.Get(UseSpentHeader) != "" {
+		c.limitedUses.Store(true)
+	}
 	read, err := io.ReadAll(io.LimitReader(got.Body, maxResponseBytes+1))
 	if err != nil {
 		return nil, &noResponse{is: Uncertain, err: fmt.Errorf("%s %s: read response: %w", r.method, shown(target), err)}
@@ -250,7 +264,9 @@ func (c *Client) once(ctx context.Context, r request, target *url.URL, body []by
 		}
 	}
 	outgoing.Header.Set("X-Vault-Request", "true")
-	if r.key != nil {
+	if r.once() {
+		outgoing.Header.Del(keyHeader) // net/http takes it for permission to repeat the request
+	} else if r.key != nil {
 		r.key.head(outgoing.Header)
 	}
 	for name, value := range map[string]string{
@@ -276,7 +292,7 @@ func (c *Client) exchange(r *http.Request) (*http.Response, error) {
 		return response, nil
 	}
 	code := Unavailable
-	if connected.Load() || c.foreign && !asked.Load() && !errors.Is(err, syscall.ECONNREFUSED) {
+	if connected.Load() || c.connections.foreign != nil && !asked.Load() && !errors.Is(err, syscall.ECONNREFUSED) {
 		code = Uncertain
 	}
 	return nil, &noResponse{is: code, err: redact(err)}

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/textfile"
@@ -25,63 +24,6 @@ const (
 
 // filesLookedAt is how often the files of a TLSConfig are checked for changes, while there are requests.
 const filesLookedAt = time.Second
-
-// transport returns the configured transport, or makes one from the TLSConfig.
-func (c Config) transport() (http.RoundTripper, error) {
-	if c.Transport != nil {
-		return c.Transport, nil
-	}
-	files, err := c.TLS.read()
-	if err != nil {
-		return nil, err
-	}
-	first, err := c.TLS.transport(files)
-	if err != nil || files.none() {
-		return first, err
-	}
-	return &reloading{config: c.TLS, files: files, looked: time.Now(), current: first}, nil
-}
-
-// reloading is a transport that uses the current content of its certificate files.
-type reloading struct {
-	config TLSConfig
-
-	mu      sync.Mutex // guards the fields below
-	files   tlsFiles
-	looked  time.Time
-	current *http.Transport
-}
-
-// RoundTrip implements http.RoundTripper.
-func (r *reloading) RoundTrip(request *http.Request) (*http.Response, error) {
-	return r.latest().RoundTrip(request)
-}
-
-// CloseIdleConnections is called by http.Client.
-func (r *reloading) CloseIdleConnections() { r.latest().CloseIdleConnections() }
-
-// latest returns the transport for a new request. Requests in progress stay on their old connections.
-func (r *reloading) latest() *http.Transport {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := time.Now()
-	if now.Sub(r.looked) < filesLookedAt {
-		return r.current
-	}
-	r.looked = now
-	files, err := r.config.read()
-	if err != nil || files.equal(r.files) {
-		return r.current
-	}
-	next, err := r.config.transport(files)
-	if err != nil {
-		return r.current
-	}
-	before := r.current
-	r.files, r.current = files, next
-	before.CloseIdleConnections()
-	return next
-}
 
 // maxPEMFile limits a file of certificates, in bytes. All public authorities together take less than a megabyte.
 const maxPEMFile = 64 << 20

@@ -201,6 +201,7 @@ const (
 	RevokedHeader   = "X-Leasehold-Revoked"    // the number of leases that a revocation covers
 	UnchangedHeader = "X-Leasehold-Unchanged"  // "true": there was nothing to delete, disable, thaw or release
 	JobHeader       = "X-Leasehold-Job"        // the ID of the job that performs a queued revocation
+	UseSpentHeader  = "X-Leasehold-Use-Spent"  // "true": the request has spent one of the token's num_uses
 	RequestIDHeader = "X-Leasehold-Request-Id" // identifies the request in the nodes' logs and audit devices
 )
 

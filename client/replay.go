@@ -1,0 +1,58 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http/httptrace"
+	"net/url"
+	"sync/atomic"
+)
+
+var errReplay = errors.New("the connection was closed before a response")
+
+// numbered makes an attempt. When a reused HTTP/1 connection breaks, net/http silently repeats a GET or a request with an idempotency
+// key. The repeat would have the same attempt number, so the original, if it is only delayed, could replace the password that the
+// repeat returned. Therefore the request is repeated here instead, once.
+func (c *Client) numbered(ctx context.Context, r request, base *url.URL, body []byte) (*response, error) {
+	if r.key == nil || r.once() {
+		return c.attempt(ctx, r, base, body)
+	}
+	used := c.connections.current()
+	a, err := c.withoutReplay(ctx, r, base, body)
+	if !errors.Is(err, errReplay) {
+		return a, err
+	}
+	c.connections.leave(used)
+	a, err = c.withoutReplay(ctx, r, base, body)
+	return a, markUncertain(err)
+}
+
+// withoutReplay makes an attempt that fails with errReplay where net/http would repeat it. HTTP/2 repeats only what the server refused.
+func (c *Client) withoutReplay(ctx context.Context, r request, base *url.URL, body []byte) (*response, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var unanswered atomic.Bool
+	a, err := c.attempt(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		WroteHeaderField: func(name string, _ []string) {
+			if name == "Host" { // HTTP/2 has :authority
+				unanswered.Store(true)
+			}
+		},
+		GotFirstResponseByte: func() { unanswered.Store(false) },
+		GotConn: func(got httptrace.GotConnInfo) {
+			if !unanswered.Load() {
+				return
+			}
+			cancel(errReplay)
+			if secure, ok := got.Conn.(*tls.Conn); !ok || secure.ConnectionState().NegotiatedProtocol != "h2" {
+				got.Conn.Close() // net/http writes before it looks at the context; no other request has this connection
+			}
+		},
+	}), r, base, body)
+	if err != nil && errors.Is(context.Cause(ctx), errReplay) {
+		err = &noResponse{is: Uncertain, err: fmt.Errorf("%s %s: %w", r.method, shown(locate(base, r.path, r.query)), errReplay)}
+	}
+	return a, err
+}
