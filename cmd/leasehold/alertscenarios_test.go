@@ -119,6 +119,7 @@ func failingTarget(t *testing.T, w *seriesWatch) {
 	s.must("PUT", "sys/leases/revoke-prefix/hooks", `{"sync":false}`)
 	w.await(`leasehold_revocations_total{result="failed"}`, above(0), mount)
 	w.await("vault_expire_num_irrevocable_leases", equal(1))
+	w.await("leasehold_mount_undestroyed_seconds", above(0), mount)
 
 	failure.Store(http.StatusServiceUnavailable)
 	for range 8 { // each failed issue is rolled back, which fails too
@@ -152,6 +153,7 @@ func snapshotsAndRestore(t *testing.T, w *seriesWatch) {
 	w.await("leasehold_restore_held", equal(1))
 	s.must("POST", "locks/a", `{"ttl":"1s"}`) // the hold keeps the leader from ending it
 	w.await("leasehold_mount_overdue", equal(1), `mount="locks/"`)
+	w.await("leasehold_mount_undestroyed_seconds", above(0), `mount="locks/"`)
 }
 
 func restoredAsDrill(t *testing.T, w *seriesWatch) {

@@ -40,7 +40,7 @@ var alertScenarios = []alertScenario{
 	{"a target that fails", failingTarget, []string{"leasehold_is_leader", "vault_raft_state_candidate",
 		"leasehold_certificate_expiration_timestamp_seconds", "leasehold_expiry_ended_seconds_bucket",
 		"leasehold_expiry_destroyed_seconds_bucket", "leasehold_mount_frozen", "leasehold_backend_up",
-		`leasehold_revocations_total{result="failed"}`, "vault_expire_num_irrevocable_leases",
+		`leasehold_revocations_total{result="failed"}`, "vault_expire_num_irrevocable_leases", "leasehold_mount_undestroyed_seconds",
 		"leasehold_http_request_duration_seconds_count",
 		`leasehold_http_request_duration_seconds_count{code=~"5..", route!="sys/health"}`}},
 	{"snapshots and a restore", snapshotsAndRestore, []string{`leasehold_scheduled_snapshots_total{result="ok"}`,

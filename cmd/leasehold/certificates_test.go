@@ -146,6 +146,7 @@ func TestT7_CertificatesAreReloaded(t *testing.T) {
 		}
 		return resp.TLS.PeerCertificates[0].SerialNumber.String()
 	}
+	eventuallyServes(t, p.client(""), url) // until then it sheds its connections
 	kept := p.client("")
 	first := serial(kept)
 

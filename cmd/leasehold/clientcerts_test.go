@@ -276,7 +276,7 @@ proxy_set_header %[5]s $ssl_client_escaped_cert;
 }}}
 `, addr, c.Path("n1.pem"), c.Path("n1-key.pem"), proxyAddr, proxyHeader)
 	c.WriteFile("nginx.conf", []byte(conf))
-	nginx := exec.Command("nginx", "-p", dir, "-c", c.Path("nginx.conf"))
+	nginx := exec.Command("/usr/sbin/nginx", "-p", dir, "-c", c.Path("nginx.conf"))
 	var log strings.Builder
 	nginx.Stdout, nginx.Stderr = &log, &log
 	if err := nginx.Start(); err != nil {

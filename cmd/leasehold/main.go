@@ -23,9 +23,6 @@ import (
 	"github.com/leasehold/leasehold/internal/server"
 )
 
-// version is the product's version; a release build sets it with -ldflags "-X main.version=...".
-var version = "0.1.0-dev"
-
 func main() { os.Exit(run(os.Args[1:])) }
 
 // signalInterval is the time after the first signal in which a second one counts as the same, because some tools send
@@ -33,7 +30,8 @@ func main() { os.Exit(run(os.Args[1:])) }
 const signalInterval = time.Second
 
 // run executes one command line with a context that the first SIGINT or SIGTERM cancels. A second signal ends the
-// process at once. The handler stays when run returns, or a repeat of the first signal could replace the exit code.
+// process at once, unless it is a server: see drain. The handler stays when run returns, or a repeat
+// of the first signal could replace the exit code.
 func run(args []string) int {
 	if clone := os.Getenv(composeKeysVariable); clone != "" {
 		return createComposeKeys(clone)
@@ -49,6 +47,7 @@ func cliOptions() cli.Options {
 		Stdout:      os.Stdout,
 		Stderr:      os.Stderr,
 		Version:     version,
+		Commit:      builtFrom(),
 		Commands:    commands(),
 		CheckPolicy: checkPolicy,
 		NeedsSudo:   httpapi.NeedsSudo,
@@ -81,5 +80,5 @@ func importAPI() importer.API {
 
 // commands are the subcommands that need more packages of this module than the client.
 func commands() []*cobra.Command {
-	return []*cobra.Command{serverCommand(), validateCommand(), configCommand(), clusterCommand(), tlsCommand(), bench.Command()}
+	return []*cobra.Command{serverCommand(), validateCommand(), configCommand(), clusterCommand(), tlsCommand(), bench.Command(system)}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/test/harness"
 )
 
@@ -146,7 +147,7 @@ func TestUnit(t *testing.T) {
 	for _, want := range []string{
 		"Type=notify", "User=leasehold", "StateDirectory=leasehold", "ExecReload=/bin/kill -HUP $MAINPID",
 		"ExecStart=/usr/bin/leasehold server -config=/etc/leasehold/leasehold.hcl",
-		fmt.Sprintf("TimeoutStopSec=%d", int((stopGrace + 10*time.Second).Seconds())),
+		fmt.Sprintf("TimeoutStopSec=%d", int((config.Default().DrainTime + stopGrace + 10*time.Second).Seconds())),
 	} {
 		if !slices.Contains(lines, want) {
 			t.Errorf("packaging/leasehold.service has no line %q", want)

@@ -66,7 +66,7 @@ const raceOptions = "atexit_sleep_ms=0"
 func leaseholdCommand(env []string, args ...string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], args...)
 	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), userSetting.MatchString),
-		[]string{asLeasehold + "=1", "GORACE=" + raceOptions}, env)
+		[]string{asLeasehold + "=1", "GORACE=" + raceOptions, "LEASEHOLD_DRAIN_TIME=0s"}, env)
 	return cmd
 }
 

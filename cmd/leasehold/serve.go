@@ -10,39 +10,14 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/leasehold/leasehold/backend/all"
-	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/socket"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/server"
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
-
-// newLogger creates the logger that the settings describe. Its level can be changed.
-func newLogger(c config.Config, w io.Writer) (*slog.Logger, *slog.LevelVar) {
-	level := new(slog.LevelVar)
-	_ = level.UnmarshalText([]byte(c.LogLevel)) // Validate has checked it
-	options := &slog.HandlerOptions{Level: level}
-	if c.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(escapingWriter{w}, options)), level
-	}
-	return slog.New(slog.NewTextHandler(w, options)), level
-}
-
-// escapingWriter escapes unprintable characters in the JSON log. The text log quotes them itself.
-type escapingWriter struct{ io.Writer }
-
-// Write implements io.Writer. It receives whole lines.
-func (w escapingWriter) Write(lines []byte) (int, error) {
-	if _, err := w.Writer.Write(charset.EscapeJSON(lines)); err != nil {
-		return 0, err
-	}
-	return len(lines), nil
-}
 
 // reloader handles SIGHUP: it reads the log level again, and has the node read its files and the settings of its seal key.
 // All other settings need a restart.
@@ -97,22 +72,23 @@ func openNode(ctx context.Context, c config.Config, reread func() (config.Config
 	metrics := telemetry.New(c.Telemetry.MetricsPrefix)
 	metrics.AddProcess(version)
 	metrics.AddLibraries()
+	metrics.AddLog(droppedLogLines.Load)
 	return server.Open(ctx, c, server.Machine{
 		Version: version, Log: log, Dialer: machineDialer, Listen: socket.Listen, Wall: wall,
 		Memory: openMemoryMeter(ctx, c, log).read, Metrics: metrics, Backends: all.List(machineDialer), Fail: fail, Reread: reread,
 	})
 }
 
-// stopGrace limits an orderly stop: finish requests, transfer leadership, close the stores.
-const stopGrace = 25 * time.Second
-
 // serve runs a node until ctx ends, or until the node itself has a fatal error.
 func serve(ctx context.Context, c config.Config, log *slog.Logger, reload reloader, stdout io.Writer) error {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
-	ctx, fail := context.WithCancelCause(ctx)
+	sound, fail := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer fail(nil)
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	context.AfterFunc(sound, func() { end(context.Cause(sound)) })
 	log = log.With("node", c.NodeID)
 	relaxTimers()
 	n, err := openNode(ctx, c, reload.reread, log, fail)
@@ -127,30 +103,13 @@ func serve(ctx context.Context, c config.Config, log *slog.Logger, reload reload
 	background.Go(func() { reload.run(ctx, n, log, hangup) })
 	background.Go(func() { reload.manager.watch(ctx, n) })
 	defer background.Wait()
-	if err := n.Announce(ctx, stdout); err != nil {
+	if err := n.Announce(ctx, stdout); err != nil && ctx.Err() == nil {
 		fail(err)
 	}
 	<-ctx.Done()
-	cause := context.Cause(ctx)
-	reload.manager.stop(cause.Error())
-	signalled := errors.Is(cause, context.Canceled)
-	if signalled {
-		log.Info("stopping", "reason", cause)
-	} else {
-		log.Error("stopping", "reason", cause)
+	reload.manager.stop(context.Cause(ctx).Error())
+	if sound.Err() == nil {
+		log.Info("stopping", "reason", context.Cause(ctx))
 	}
-	if errors.Is(cause, disk.ErrStalled) {
-		return cause // exit at once: an orderly stop waits for the disk, and this node would stay the leader meanwhile
-	}
-	stopping, cancel := context.WithTimeout(context.Background(), stopGrace)
-	defer cancel()
-	if err := n.Close(stopping); err != nil {
-		log.Error("stopped with an error", "err", err)
-		return err
-	}
-	log.Info("stopped")
-	if signalled {
-		return nil
-	}
-	return cause
+	return stopNode(sound, n, c.DrainTime, log)
 }

@@ -20,10 +20,14 @@ func serverCommand() *cobra.Command {
 .json), from environment variables (LEASEHOLD_ and the setting in capitals, with "__" for a dot)
 and from flags; later ones override earlier ones. "leasehold validate FILE" checks a file.
 
-With -dev it runs a single node in memory and prints its root token: for trying things out only.`,
+With -dev it runs a single node in memory and prints its root token: for trying things out only.
+Without -dev it needs Linux.`,
 		Example: "  leasehold server -dev\n  leasehold server -config=/etc/leasehold/leasehold.hcl",
 		Args:    kit.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if system != "linux" && !from.dev {
+				return errNodeNeedsLinux
+			}
 			l, err := from.load(cmd)
 			if err != nil {
 				return err
@@ -40,11 +44,16 @@ With -dev it runs a single node in memory and prints its root token: for trying 
 				}
 				return again.Config, nil
 			}
-			log, level := newLogger(running, cmd.ErrOrStderr())
+			out, err := openServerOutput(running, cmd.OutOrStdout(), cmd.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			defer out.close()
+			log, level := out.log, out.level
 			for _, name := range l.Unknown {
 				log.Warn("an environment variable is ignored: " + config.UnknownVariable(name))
 			}
-			return serve(cmd.Context(), running, log, reloader{reread, running, level, &serviceManager{log: log}}, cmd.OutOrStdout())
+			return out.report(serve(cmd.Context(), running, log, reloader{reread, running, level, &serviceManager{log: log}}, out))
 		},
 	}
 	from.register(cmd)

@@ -32,6 +32,7 @@ var sharingOf = map[string]sharing{
 	"join_token_file":           notCopied,
 	"require_join_token":        shared,
 	"max_clock_skew":            shared,
+	"drain_time":                shared,
 	"forward_hold":              shared,
 	"intent_deadline":           shared,
 	"memory_limit":              ifAllSame,
@@ -48,6 +49,7 @@ var sharingOf = map[string]sharing{
 	"listener.tls_client_ca_file":                          shared,
 	"listener.x_forwarded_for_client_cert_header":          shared,
 	"listener.x_forwarded_for_client_cert_header_decoders": shared,
+	"listener.x_forwarded_for_client_addr":                 shared,
 	"listener.x_forwarded_for_authorized_addrs":            shared,
 	"listener.telemetry.unauthenticated_metrics_access":    ifAllSame,
 

@@ -23,15 +23,18 @@ type target struct {
 	pids      []int // of the nodes, to measure their processor time; may be nil
 }
 
-// Command is "leasehold bench".
-func Command() *cobra.Command {
+// The load is sent with epoll, and the nodes are measured through /proc.
+var errNeedsLinux = errors.New("this measurement needs Linux: run it where the nodes run")
+
+// Command is "leasehold bench" on the given operating system.
+func Command(system string) *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure a running cluster",
 		Long: `Measures a running cluster through its HTTP API. Start one with "scripts/cluster.sh up" and export
 the two variables that it prints. Leases are issued in a mount of type "lease" that the run enables
-and disables.`,
+and disables. It needs Linux.`,
 		Example: "  leasehold bench ops -clients=64 -duration=10s\n  leasehold bench revoke-prefix -leases=100000",
 		RunE:    kit.Group,
 	}
@@ -43,6 +46,9 @@ and disables.`,
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.HasSubCommands() {
 			return nil // the command group itself measures nothing
+		}
+		if system != "linux" {
+			return errNeedsLinux
 		}
 		if len(t.addresses) == 0 {
 			addr := os.Getenv("VAULT_ADDR")

@@ -2,16 +2,13 @@
 
 package bench
 
-import (
-	"context"
-	"errors"
-)
+import "context"
 
 // poller is not available on this system, because it needs epoll. The rest of the CLI works without it.
 type poller struct{ result sample }
 
 func newPoller(target, int, work) (*poller, error) {
-	return nil, errors.New("this measurement needs Linux: run it where the nodes run")
+	return nil, errNeedsLinux
 }
 
 func (*poller) run(context.Context) error { return nil }

@@ -41,6 +41,8 @@ type Options struct {
 	Stderr io.Writer
 	// Version is the product's version, without a leading v.
 	Version string
+	// Commit is what the binary was built from; empty if that is not known.
+	Commit string
 	// Commands are added to the CLI's own, such as the server. Their errors exit with 1.
 	Commands []*cobra.Command
 	// CheckPolicy returns warnings about a policy's text, or an error if the text is not a valid policy.
@@ -56,6 +58,8 @@ type Options struct {
 	// Machine is for commands that use a node's seal key or its bucket.
 	Machine operatorcmd.Machine
 }
+
+func (o Options) build() shellcmd.Build { return shellcmd.Build{Version: o.Version, Commit: o.Commit} }
 
 // Run executes one command line, without the program's name, and returns the exit code.
 func Run(ctx context.Context, args []string, options Options) int {
@@ -112,7 +116,7 @@ terminal. It has an engine at demo/.`,
 	root.SetIn(options.Stdin)
 	root.SetOut(options.Stdout)
 	root.SetErr(options.Stderr)
-	root.SetVersionTemplate(shellcmd.VersionLine(options.Version) + "\n")
+	root.SetVersionTemplate(options.build().String() + "\n")
 	root.SetUsageTemplate(inheritedFlags.ReplaceAllLiteralString(root.UsageTemplate(), globalFlagsLine))
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
 		// For an unknown command its flags are unknown as well. The error must name the command first.
@@ -162,7 +166,7 @@ func addCommands(root *cobra.Command, options Options, conn *kit.Connection, out
 		pathcmd.PathHelpCommand(conn, out))
 	admin := admincmd.Options{Login: login.Command(conn, out, auth), Audit: options.Audit, CheckPolicy: options.CheckPolicy}
 	add("other", admincmd.Commands(conn, out, in, confirm, admin)...)
-	add("other", shellcmd.Commands(out, options.Version)...)
+	add("other", shellcmd.Commands(out, options.build())...)
 	add("other", options.Commands...)
 
 	root.AddCommand(leasecmd.OldCommands(conn, out, confirm)...)

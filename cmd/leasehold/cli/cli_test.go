@@ -19,7 +19,7 @@ import (
 // TestMain makes the test binary serve as the leasehold command of the scripts. Like the real one, it cancels its
 // context on an interrupt.
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"leasehold": func() {
+	testscript.Main(isolated{m}, map[string]func(){"leasehold": func() {
 		cli.WaitForExtras()
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 		defer stop()
@@ -32,6 +32,14 @@ func TestMain(m *testing.M) {
 			NeedsSudo: httpapi.NeedsSudo, MountTypes: all.Types,
 		}))
 	}})
+}
+
+// isolated runs the tests without the user's address and token. The commands that they start keep what they are given.
+type isolated struct{ *testing.M }
+
+func (m isolated) Run() int {
+	harness.ClearUserSettings()
+	return m.M.Run()
 }
 
 func TestScripts(t *testing.T) { runScripts(t, "testdata") }

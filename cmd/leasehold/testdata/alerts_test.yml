@@ -250,6 +250,62 @@ tests:
       - eval_time: 3m
         alertname: LeaseholdEndsOverdue
         exp_alerts: []
+  - name: "NotDestroyed: the leader's scheduler is stuck"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_mount_undestroyed_seconds{job="leasehold", instance="n1", mount="db/"}', values: "0+60x10"}
+      - {series: 'leasehold_mount_undestroyed_seconds{job="leasehold", instance="n2", mount="db/"}', values: "0+60x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
+      - {series: 'leasehold_drill{job="leasehold", instance="n1"}', values: "0x10"}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: LeaseholdNotDestroyed
+        exp_alerts:
+          - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
+            exp_annotations:
+              summary: "Ended leases of db/ are not being destroyed"
+              description: 'Their credentials may still work. "leasehold lease search -status=ended" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader.'
+  - name: "NotDestroyed: there is no leader"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_mount_undestroyed_seconds{job="leasehold", instance="n1", mount="db/"}', values: "0+60x10"}
+      - {series: 'leasehold_mount_undestroyed_seconds{job="leasehold", instance="n2", mount="db/"}', values: "0+60x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "0x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
+      - {series: 'leasehold_drill{job="leasehold", instance="n1"}', values: "0x10"}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: LeaseholdNotDestroyed
+        exp_alerts:
+          - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
+            exp_annotations:
+              summary: "Ended leases of db/ are not being destroyed"
+              description: 'Their credentials may still work. "leasehold lease search -status=ended" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader.'
+  - name: "NotDestroyed: the leader keeps up, and a follower is cut off"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_mount_undestroyed_seconds{job="leasehold", instance="n1", mount="db/"}', values: "2x10"}
+      - {series: 'leasehold_mount_undestroyed_seconds{job="leasehold", instance="n2", mount="db/"}', values: "0+60x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
+      - {series: 'leasehold_drill{job="leasehold", instance="n1"}', values: "0x10"}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: LeaseholdNotDestroyed
+        exp_alerts: []
+  - name: "NotDestroyed: a drill destroys nothing"
+    interval: 1m
+    input_series:
+      - {series: 'leasehold_mount_undestroyed_seconds{job="leasehold", instance="n1", mount="db/"}', values: "0+60x10"}
+      - {series: 'leasehold_mount_undestroyed_seconds{job="leasehold", instance="n2", mount="db/"}', values: "0+60x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n1"}', values: "1x10"}
+      - {series: 'leasehold_is_leader{job="leasehold", instance="n2"}', values: "0x10"}
+      - {series: 'leasehold_drill{job="leasehold", instance="n1"}', values: "1x10"}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: LeaseholdNotDestroyed
+        exp_alerts: []
   - name: "BackendDown: a target is down"
     interval: 1m
     input_series:
@@ -260,7 +316,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: "leasehold", mount: "db/", severity: "warning"}
             exp_annotations:
-              summary: "The target of db/ does not answer"
+              summary: "The target of db/ is down"
               description: 'Credentials cannot be issued or destroyed there; "leasehold secrets list -detailed" names the connection. Most targets are not polled, so the alert lasts until a new call succeeds there. If it is idle, check the connection or request a credential.'
   - name: "BackendDown: a target was down for a minute"
     interval: 1m

@@ -36,6 +36,9 @@ func (rep *Reporter) hint(e *client.Error) string {
 	case client.Unavailable:
 		return "again in a moment; \"leasehold status\" shows whether the cluster has a leader. Nothing was changed."
 	case client.Uncertain:
+		if e.Errors == nil {
+			return "check whether it took effect before you repeat it: a proxy got no response from its node."
+		}
 		return "check whether it took effect before you repeat it: the cluster lost its leader in the meantime."
 	case client.Upstream, client.Internal:
 		return "the node's log for details; the engine's target may be down."

@@ -168,12 +168,10 @@ func (h *holder) whileResponding(ctx context.Context, call func(context.Context)
 
 // temporary reports whether a call may succeed later: others hold the slot, or the cluster is unavailable.
 func temporary(err error) bool {
-	refused, responded := errors.AsType[*client.Error](err)
+	_, responded := errors.AsType[*client.Error](err)
 	switch code := client.CodeOf(err); {
 	case !responded:
 		return code != 0 && !errors.Is(err, http.ErrSchemeMismatch) && !strings.Contains(err.Error(), "tls: ")
-	case code == client.Upstream:
-		return refused.Errors == nil // from a proxy whose nodes are down
 	default:
 		return code == client.Unavailable || code == client.Uncertain || code == client.Limited || errors.Is(err, client.ErrLockHeld)
 	}

@@ -8,6 +8,6 @@ import (
 )
 
 // Commands returns "completion", "man" and "version".
-func Commands(out *kit.Output, version string) []*cobra.Command {
-	return []*cobra.Command{completionCommand(out), manCommand(out), versionCommand(out, version)}
+func Commands(out *kit.Output, build Build) []*cobra.Command {
+	return []*cobra.Command{completionCommand(out), manCommand(out), versionCommand(out, build)}
 }

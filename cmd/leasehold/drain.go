@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/disk"
+)
+
+// signalEcho is the time in which a tool that signals both a process and its group delivers the same signal twice.
+const signalEcho = 100 * time.Millisecond
+
+// stopGrace limits an orderly stop, apart from drain_time: hand leadership over, finish requests, close the stores.
+const stopGrace = 25 * time.Second
+
+// stoppable is what stopNode needs of a server.Node.
+type stoppable interface {
+	Drain(context.Context)
+	Close(context.Context) error
+}
+
+// stopNode drains and closes a node. sound ends with the node's fatal error, which skips the rest of the drain and is returned.
+func stopNode(sound context.Context, n stoppable, drainTime time.Duration, log *slog.Logger) error {
+	deadline := time.Now().Add(drainTime + stopGrace)
+	if sound.Err() == nil {
+		draining, cancel := context.WithDeadline(sound, deadline)
+		drain(draining, n)
+		cancel()
+	}
+	fatal := context.Cause(sound)
+	if fatal != nil {
+		log.Error("stopping", "reason", fatal)
+	}
+	if errors.Is(fatal, disk.ErrStalled) {
+		return fatal // exit at once: an orderly stop waits for the disk, and this node would stay the leader meanwhile
+	}
+	closing, cancel := context.WithTimeout(context.Background(), min(stopGrace, time.Until(deadline)))
+	defer cancel()
+	if err := n.Close(closing); err != nil {
+		log.Error("stopped with an error", "err", err)
+		return err
+	}
+	log.Info("stopped")
+	return fatal
+}
+
+// drain drains a node that has just got its first signal. A second one ends the drain, and a later one the process.
+func drain(ctx context.Context, n stoppable) {
+	ctx, skip := context.WithCancel(ctx)
+	defer skip()
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	begin := time.Now()
+	go func() { // it outlives the drain, so that a second signal that comes a moment too late does not kill the node
+		for range signals {
+			if time.Since(begin) > signalEcho {
+				break
+			}
+		}
+		skip()
+		time.AfterFunc(signalInterval, func() { signal.Stop(signals) })
+	}()
+	n.Drain(ctx)
+}

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli"
+)
+
+func TestCommandsThatNeedLinuxSaySo(t *testing.T) {
+	defer func(real string) { system = real }(system)
+	for _, test := range []struct {
+		system, command string
+		refused         bool
+	}{
+		{"darwin", "server -config=missing.hcl", true},
+		{"windows", "server -config=missing.hcl", true},
+		{"darwin", "bench failover", true},
+		{"linux", "server -config=missing.hcl", false},
+		{"darwin", "server -dev -config=missing.hcl", false},
+		{"windows", "validate missing.hcl", false},
+	} {
+		system = test.system
+		var out strings.Builder
+		options := cliOptions()
+		options.Stdout, options.Stderr = &out, &out
+		code := cli.Run(t.Context(), strings.Fields(test.command), options)
+		if refused := strings.Contains(out.String(), "needs Linux"); code == 0 || refused != test.refused {
+			t.Errorf("%s on %s: got exit code %d and %q, want a failure that asks for Linux: %t",
+				test.command, test.system, code, &out, test.refused)
+		}
+	}
+}

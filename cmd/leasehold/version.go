@@ -1,0 +1,43 @@
+package main
+
+import (
+	"regexp"
+	"runtime/debug"
+)
+
+// version is the product's semantic version, however it is built. The scripts that make packages read this line.
+const version = "0.6.0"
+
+// commit is set by scripts/build.sh, which knows it also where Go is told not to record it.
+var commit string
+
+// commitDigits is the length of a commit in a module's pseudo-version, and so the most that every kind of build knows.
+const commitDigits = 12
+
+var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`)
+
+// builtFrom returns the commit of this binary, with "-dirty" if there were uncommitted changes; "" if it is not known.
+func builtFrom() string {
+	if build, ok := debug.ReadBuildInfo(); ok && commit == "" {
+		return recordedCommit(build)
+	}
+	return commit
+}
+
+// recordedCommit returns the commit that Go has recorded: from git in a clone, or from the version that "go install" has fetched.
+func recordedCommit(build *debug.BuildInfo) string {
+	settings := make(map[string]string)
+	for _, s := range build.Settings {
+		settings[s.Key] = s.Value
+	}
+	if revision := settings["vcs.revision"]; len(revision) >= commitDigits {
+		if settings["vcs.modified"] == "true" {
+			return revision[:commitDigits] + "-dirty"
+		}
+		return revision[:commitDigits]
+	}
+	if match := pseudoVersion.FindStringSubmatch(build.Main.Version); match != nil {
+		return match[1]
+	}
+	return ""
+}
