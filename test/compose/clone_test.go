@@ -151,7 +151,7 @@ func (c *clone) asOwner(script string) string {
 
 // imageScript is "make image" for the clone's owner, who can use neither Docker nor root's Go cache: it has only the keys left to
 // create. The clone needs addBinary.
-const imageScript = `make() { :; }; docker() { :; }; export -f make docker; scripts/image.sh`
+const imageScript = `go() { :; }; make() { :; }; docker() { :; }; export -f go make docker; scripts/image.sh`
 
 // keyFiles lists the files in .compose, with everything that changes if one is replaced or modified.
 func (c *clone) keyFiles() string {

@@ -97,7 +97,7 @@ func (c *clone) startTerminal(command string, texts []string) (stop func() strin
 		}
 	})
 	for _, text := range texts {
-		c.eventually("the command prints "+text, func() bool {
+		c.within(buildLimit, "the command prints "+text, func() bool {
 			select {
 			case <-ended:
 				c.t.Fatalf("the command has ended with %v", cmd.ProcessState)

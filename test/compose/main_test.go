@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/leasehold/leasehold/test/harness"
 )
 
 var (
@@ -21,6 +23,7 @@ var (
 
 	root    string // of the repository
 	scratch string // holds the clones
+	release harness.Versions
 )
 
 func TestMain(m *testing.M) {
@@ -57,7 +60,11 @@ func setUp() (err error) {
 			os.Unsetenv(name)
 		}
 	}
-	os.Setenv("VERSION", "test") // for make, so that all clones build the same binary
+	// The stand-in for the base image has the Go that images are built with, and all clones build the same binary.
+	if release, err = harness.ReleaseVersions(); err != nil {
+		return err
+	}
+	os.Setenv("GOTOOLCHAIN", release.Toolchain)
 	if _, err := exec.LookPath("docker-compose"); err == nil {
 		return nil
 	}

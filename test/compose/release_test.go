@@ -3,6 +3,7 @@
 package compose
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -19,7 +20,7 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 	c.isolate()
 	c.write(".env", c.read(".env")+"GO_IMAGE="+repository+":missing\n")
 	c.removeStackAtEnd()
-	c.run("make", "-s", "image", "VERSION=earlier")
+	c.run("env", "GOTOOLCHAIN="+runtime.Version(), "make", "-s", "image", "VERSION=earlier") // other tests have compiled it with this Go
 	c.compose("up", "-d")
 	s := c.connect()
 	s.enableJobs()
@@ -48,5 +49,5 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 	c.run("docker", "tag", c.image, c.image+"-earlier") // so that it is removed in the end
 	c.addBinary()
 	c.run("make", "-s", "image")
-	upAndCheck("test")
+	upAndCheck(release.Product)
 }

@@ -17,6 +17,9 @@ import (
 // hangLimit ends a test that waits for something that will not happen. No test depends on it otherwise.
 const hangLimit = 3 * time.Minute
 
+// buildLimit is hangLimit for a command that builds an image first. On a busy machine, that alone can take longer than hangLimit.
+const buildLimit = 20 * time.Minute
+
 // stack is a client of the running nodes of a clone.
 type stack struct {
 	*clone
@@ -48,7 +51,12 @@ func (c *clone) connect() *stack {
 
 func (c *clone) eventually(what string, condition func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(hangLimit); !condition(); time.Sleep(100 * time.Millisecond) {
+	c.within(hangLimit, what, condition)
+}
+
+func (c *clone) within(limit time.Duration, what string, condition func() bool) {
+	c.t.Helper()
+	for end := time.Now().Add(limit); !condition(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			c.t.Fatalf("gave up waiting until %s", what)
 		}

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/test/harness"
@@ -31,9 +32,8 @@ func demo(t testing.TB) (out string, lasted int) {
 		t.Fatal(err)
 	}
 	defer own.Wipe()
-	// The binary is built already, and other tests are using it.
-	cmd := exec.Command("make", "--assume-old=build", "demo")
-	cmd.Dir, cmd.Env = own.Root, own.Env()
+	cmd := exec.Command("make", "demo")
+	cmd.Dir, cmd.Env = own.Root, append(own.Env(), "BAO_ADDR=http://127.0.0.1:1", "VAULT_NAMESPACE=of-the-user")
 	printed, err := cmd.CombinedOutput()
 	found := regexp.MustCompile(`issued for 3 s, gone (\d+) ms`).FindSubmatch(printed)
 	if err != nil || found == nil {
@@ -49,6 +49,14 @@ func TestDemo(t *testing.T) {
 	for _, figure := range figures {
 		if !regexp.MustCompile(figure).MatchString(out) {
 			t.Errorf("the demo does not print %s:\n%s", figure, out)
+		}
+	}
+	_, excerpt, _ := strings.Cut(read(t, "README.md"), "From the output of `make demo`:\n\n```text\n")
+	excerpt, _, found := strings.Cut(excerpt, "```")
+	number := regexp.MustCompile(`[\d.]+(m?s)?`)
+	for part := range strings.SplitSeq(number.ReplaceAllString(excerpt, "N"), "\n") {
+		if !found || (part != "…" && !strings.Contains(number.ReplaceAllString(out, "N"), part)) {
+			t.Errorf("the README shows %q, which the demo does not print:\n%s", part, out)
 		}
 	}
 	if lasted < 2900 {

@@ -49,6 +49,7 @@ var (
 		"the node stopped while the write was being committed",
 		"the leader was lost while it served the request",
 		"the login was not finished",
+		"the request was not finished",
 	}
 )
 

@@ -128,12 +128,12 @@ func repositoryRoot() (string, error) {
 		return "", err
 	}
 	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, "scripts/cluster.sh")); err == nil { // not go.mod: there are nested modules
 			return dir, nil
 		}
 		parent := filepath.Dir(dir)
 		if parent == dir {
-			return "", fmt.Errorf("no go.mod above the working directory")
+			return "", fmt.Errorf("no scripts/cluster.sh above the working directory")
 		}
 		dir = parent
 	}
@@ -146,7 +146,7 @@ var foreign = regexp.MustCompile(`(?i)^((VAULT|BAO|OTEL|AWS)_\w*|\w+_PROXY)=`)
 func (c *Cluster) Env() []string {
 	env := slices.DeleteFunc(os.Environ(), foreign.MatchString)
 	env = append(env, "AWS_EC2_METADATA_DISABLED=true", "LEASEHOLD_CLUSTER_DIR="+c.Dir, "LEASEHOLD_CLUSTER_PORTS="+c.Ports,
-		"LEASEHOLD_BIN="+c.Bin)
+		"LEASEHOLD_BIN="+c.Bin, "LEASEHOLD_DRAIN_TIME=0s")
 	env = append(env, c.extra...)
 	if len(c.Nodes) > 0 {
 		env = append(env, "VAULT_ADDR="+c.Nodes[0], "VAULT_TOKEN="+c.Token)

@@ -3,135 +3,18 @@
 package packaging
 
 import (
-	"bytes"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	vault "github.com/hashicorp/vault/api"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/test/harness"
 )
-
-// balancer is a running HAProxy or nginx.
-type balancer struct {
-	url, ca string
-	admin   string // HAProxy's admin socket
-}
-
-// example adapts a shipped example to this machine by replacing addresses and paths. Each text to replace must occur in the file.
-func example(t *testing.T, file string, pairs ...string) string {
-	t.Helper()
-	text := read(t, filepath.Join(root, "packaging", file))
-	for i := 0; i < len(pairs); i += 2 {
-		if !strings.Contains(text, pairs[i]) {
-			t.Fatalf("packaging/%s has no %q", file, pairs[i])
-		}
-		text = strings.ReplaceAll(text, pairs[i], pairs[i+1])
-	}
-	return text
-}
-
-// daemon runs a balancer until the end of the test.
-func daemon(t *testing.T, name string, args ...string) {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	var log bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v: scripts/deps.sh installs it", err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
-		err := cmd.Wait()
-		if t.Failed() {
-			t.Logf("%s: %v\n%s", name, err, log.String())
-		}
-	})
-}
-
-// nodesOf returns the replacements of the example addresses by those of the cluster.
-func nodesOf(c *cluster) []string {
-	var pairs []string
-	for i, n := range c.nodes {
-		pairs = append(pairs, fmt.Sprintf("10.0.0.%d:8200", i+1), n.addr)
-	}
-	return pairs
-}
-
-func haproxy(t *testing.T, c *cluster, more ...string) balancer {
-	dir, addr := t.TempDir(), clustertest.FreeAddr(t)
-	cert, key, joint := filepath.Join(dir, "public.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "joint.pem")
-	publicCertificate(t, cert, key, joint)
-	sockets, err := os.MkdirTemp("", "haproxy") // the path of a socket may have at most 107 bytes
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(sockets) })
-	admin := filepath.Join(sockets, "admin.sock")
-	text := example(t, "haproxy.cfg", append(append(nodesOf(c), "bind :8200 ", "bind "+addr+" ", "/etc/haproxy/leasehold.pem", joint,
-		"/etc/leasehold/tls/ca.pem", filepath.Join(c.dir, "ca.pem"), "/run/haproxy/admin.sock", admin), more...)...)
-	file := filepath.Join(dir, "haproxy.cfg")
-	write(t, file, text)
-	run(t, dir, nil, "haproxy", "-c", "-f", file)
-	daemon(t, "haproxy", "-db", "-f", file)
-	return balancer{url: "https://" + addr, ca: cert, admin: admin}
-}
-
-func nginx(t *testing.T, c *cluster) balancer {
-	dir, addr := t.TempDir(), clustertest.FreeAddr(t)
-	cert, key := filepath.Join(dir, "public.pem"), filepath.Join(dir, "key.pem")
-	publicCertificate(t, cert, key, filepath.Join(dir, "joint.pem"))
-	text := example(t, "nginx.conf", append(nodesOf(c), "listen 8200 ", "listen "+addr+" ", "/etc/nginx/leasehold.pem", cert,
-		"/etc/nginx/leasehold-key.pem", key, "/etc/leasehold/tls/ca.pem", filepath.Join(c.dir, "ca.pem"))...)
-	head := "daemon off;\nerror_log stderr;\npid " + dir + "/pid;\n"
-	if os.Geteuid() == 0 {
-		head += "user root;\n" // so that the workers can read the test's directory
-	}
-	head += "events {}\nhttp {\naccess_log off;\n"
-	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		head += fmt.Sprintf("%s_temp_path %s/%s;\n", kind, dir, kind)
-	}
-	file := filepath.Join(dir, "nginx.conf")
-	write(t, file, head+text+"}\n")
-	run(t, dir, nil, "nginx", "-t", "-q", "-p", dir, "-c", file)
-	daemon(t, "nginx", "-p", dir, "-c", file)
-	return balancer{url: "https://" + addr, ca: cert}
-}
-
-// status asks HAProxy for the state of the servers of a backend, by name.
-func (b balancer) status(t *testing.T, backend string) map[string]string {
-	t.Helper()
-	conn, err := net.Dial("unix", b.admin)
-	if err != nil {
-		return nil // HAProxy has not opened the socket yet
-	}
-	defer conn.Close()
-	if _, err := io.WriteString(conn, "show stat\n"); err != nil {
-		t.Fatal(err)
-	}
-	table, err := io.ReadAll(conn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := make(map[string]string)
-	for line := range strings.Lines(string(table)) {
-		if f := strings.Split(line, ","); len(f) > 17 && f[0] == backend && strings.HasPrefix(f[1], "n") {
-			found[f[1]], _, _ = strings.Cut(f[17], " ")
-		}
-	}
-	return found
-}
 
 // traffic is a number of clients that issue leases through a balancer and record the acknowledged ones.
 type traffic struct {
@@ -205,11 +88,8 @@ func (tr *traffic) end(t *testing.T, client *vault.Client) {
 // TestBalancers runs Vault's own client through each example as it is shipped. Meanwhile a follower is killed and comes back, and
 // then the leader is killed. No call fails, and no acknowledged lease is lost.
 func TestBalancers(t *testing.T) {
-	t.Parallel() // most of its time is waiting
-	c := startCluster(t)
-	direct := c.client("https://"+c.nodes[0].addr, filepath.Join(c.dir, "ca.pem"))
-	harness.Eventually(t, "mount", func() bool { return direct.Sys().Mount("slots", &vault.MountInput{Type: "lease"}) == nil })
-	harness.Eventually(t, "mount", func() bool { return direct.Sys().Mount("locks", &vault.MountInput{Type: "lock"}) == nil })
+	t.Parallel()                              // most of its time is waiting
+	c := startCluster(t, harness.Steady()...) // so that the only elections are those that the test causes
 	for _, kind := range []struct {
 		name  string
 		start func() balancer
@@ -251,7 +131,7 @@ func strike(t *testing.T, c *cluster, b balancer) {
 			b.awaitStatus(t, "nodes", victim, "UP", 3)
 		}
 		harness.Eventually(t, "answer of the node that came back", func() bool {
-			_, err := c.client("https://"+c.nodes[victim].addr, filepath.Join(c.dir, "ca.pem")).Auth().Token().LookupSelf()
+			_, err := c.client("https://"+c.nodes[victim].addr, c.ca()).Auth().Token().LookupSelf()
 			return err == nil
 		})
 	}
@@ -261,10 +141,10 @@ func strike(t *testing.T, c *cluster, b balancer) {
 // awaitStatus waits until HAProxy reports the given state for a node and exactly up nodes as UP. A negative up is ignored.
 func (b balancer) awaitStatus(t *testing.T, backend string, place int, state string, up int) {
 	t.Helper()
-	name := fmt.Sprintf("n%d", place+1)
+	name := nodeID(place)
 	var found map[string]string
 	holds := func() bool {
-		found = b.status(t, backend)
+		found = b.stat(t, backend, "status")
 		ups := 0
 		for _, s := range found {
 			if s == "UP" {

@@ -3,8 +3,10 @@
 package packaging
 
 import (
+	"archive/zip"
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -19,22 +21,26 @@ import (
 // what "go version -m" shows for the binary, and the package can be installed and purged.
 func TestRelease(t *testing.T) {
 	t.Parallel()
-	first := release(t, "TZ=UTC")
+	versions, platform := releaseVersions(t), "linux/"+runtime.GOARCH
+	first := release(t, "TZ=UTC", platform)
 	sums := read(t, filepath.Join(first, "SHA256SUMS"))
-	if second := read(t, filepath.Join(release(t, "TZ=Asia/Tokyo"), "SHA256SUMS")); second != sums {
+	if second := read(t, filepath.Join(release(t, "TZ=Asia/Tokyo", platform), "SHA256SUMS")); second != sums {
 		t.Errorf("two builds differ:\n%s\n%s", sums, second)
 	}
 	run(t, first, nil, "sha256sum", "--check", "--strict", "SHA256SUMS")
-	name := "leasehold_1.2.3-test_linux_" + runtime.GOARCH
-	for _, want := range []string{name + `\.tar\.gz`, name + `\.cdx\.json`, `leasehold_\S+_` + runtime.GOARCH + `\.deb`} {
+	name := "leasehold_" + versions.Product + "_linux_" + runtime.GOARCH
+	debian := strings.Replace(versions.Product, "-", "~", 1)
+	for _, want := range []string{name + `\.tar\.gz`, name + `\.cdx\.json`, "leasehold_" + debian + "_" + runtime.GOARCH + `\.deb`} {
 		if !regexp.MustCompile(`(?m)^[0-9a-f]{64}  ` + want + `$`).MatchString(sums) {
 			t.Errorf("no checksum of %s:\n%s", want, sums)
 		}
 	}
 	run(t, first, nil, "tar", "-xf", name+".tar.gz")
 	tool := filepath.Join(first, name, "leasehold")
-	if out := run(t, first, nil, tool, "version"); !strings.Contains(out, "1.2.3-test") {
-		t.Errorf("leasehold version prints %q", out)
+	commit := strings.TrimSpace(run(t, root, nil, "git", "rev-parse", "--short=12", "HEAD"))
+	want := fmt.Sprintf("Leasehold v%s (%s), %s\n", versions.Product, commit, versions.Go)
+	if got := run(t, first, nil, tool, "version"); strings.Replace(got, "-dirty", "", 1) != want {
+		t.Errorf("leasehold version prints %q, want %q", got, want)
 	}
 	if out, err := exec.Command("ldd", tool).CombinedOutput(); err == nil {
 		t.Errorf("the binary is not static:\n%s", out)
@@ -43,10 +49,45 @@ func TestRelease(t *testing.T) {
 	t.Run("package", func(t *testing.T) { install(t, first) })
 }
 
-// release runs scripts/release.sh and returns the output directory.
-func release(t *testing.T, env string) string {
+// The binaries for other systems cannot be run here. They are compiled without optimization, which is faster.
+func TestReleaseForOtherSystems(t *testing.T) {
+	t.Parallel()
+	dir := release(t, "GOFLAGS='-gcflags=all=-N -l -dwarf=false'", "darwin/arm64", "windows/amd64")
+	run(t, dir, nil, "sha256sum", "--check", "--strict", "SHA256SUMS")
+	prefix := "leasehold_" + releaseVersions(t).Product
+	run(t, dir, nil, "tar", "-xf", prefix+"_darwin_arm64.tar.gz")
+	archive, err := zip.OpenReader(filepath.Join(dir, prefix+"_windows_amd64.zip"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	if err := os.CopyFS(dir, archive); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []struct{ system, arch, file string }{{"darwin", "arm64", "leasehold"}, {"windows", "amd64", "leasehold.exe"}} {
+		name := filepath.Join(dir, prefix+"_"+want.system+"_"+want.arch)
+		tool := filepath.Join(name, want.file)
+		got := run(t, root, nil, "go", "version", "-m", tool)
+		if !strings.Contains(got, "GOOS="+want.system) || !strings.Contains(got, "GOARCH="+want.arch) {
+			t.Errorf("%s is for another platform:\n%s", tool, got)
+		}
+		checkBill(t, name+".cdx.json", tool)
+	}
+}
+
+func releaseVersions(t *testing.T) harness.Versions {
 	t.Helper()
-	out := run(t, root, []string{env, "LEASEHOLD_DIST=" + t.TempDir()}, "scripts/release.sh", "v1.2.3-test", runtime.GOARCH)
+	versions, err := harness.ReleaseVersions()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return versions
+}
+
+// release runs scripts/release.sh and returns the output directory.
+func release(t *testing.T, env string, platforms ...string) string {
+	t.Helper()
+	out := run(t, root, []string{env, "LEASEHOLD_DIST=" + t.TempDir()}, "scripts/release.sh", platforms...)
 	return strings.TrimSpace(out)
 }
 
@@ -65,7 +106,7 @@ func checkBill(t *testing.T, file, tool string) {
 		t.Fatal(err)
 	}
 	if got.Format != "CycloneDX" || got.Spec != "1.5" || got.Metadata.Component.Name != "github.com/leasehold/leasehold" ||
-		got.Metadata.Component.Version != "1.2.3-test" || got.Metadata.Timestamp == "" {
+		got.Metadata.Component.Version != releaseVersions(t).Product || got.Metadata.Timestamp == "" {
 		t.Errorf("the head of the bill is %+v", got)
 	}
 	listed := make(map[string]bool)

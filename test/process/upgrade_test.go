@@ -60,7 +60,7 @@ func (b oldBinary) build(t *testing.T, dir string) string {
 // featureLevel returns the highest feature level that the release supports. build must have been called.
 func (b oldBinary) featureLevel(t *testing.T) int {
 	t.Helper()
-	line, failed := b.git("grep", "-h", "^const [Ff]eatureLevel = ", b.commit, "--", "fsm", "cmd")
+	line, failed := b.git("grep", "-hE", "^const ([Ff]eatureLevel|Current) = ", b.commit, "--", "fsm", "cmd", "internal/feature")
 	_, number, _ := strings.Cut(string(line), "=")
 	level, err := strconv.Atoi(strings.TrimSpace(number))
 	if err != nil {

@@ -28,6 +28,7 @@ type session struct {
 	run     *failover
 	entry   *life
 	keyed   bool     // it sends an Idempotency-Key with each call
+	wrapTTL string   // for the next calls; "" if they are not wrapped
 	token   *token   // nil until it has one
 	related []string // the sessions whose calls belong to its story
 
@@ -98,6 +99,7 @@ func (s *session) exchange(bearer, path string, body map[string]any) (status int
 	r.Close = true // the transport repeats some requests if a connection that it has used before breaks
 	r.Header.Set("X-Vault-Token", bearer)
 	r.Header.Set("X-Vault-Namespace", s.run.mount.namespace)
+	r.Header.Set("X-Vault-Wrap-TTL", s.wrapTTL)
 	if s.keyed {
 		r.Header.Set("Idempotency-Key", fmt.Sprint("key-", s.rng.Uint64()))
 	}

@@ -26,7 +26,18 @@ var leaderFaults = append([]leaderFault{
 	{"is killed", func(a *actor, l *life) { a.crash(l, false, between(a.rng, time.Millisecond, 2*time.Second)) }},
 	{"loses power", func(a *actor, l *life) { a.crash(l, true, between(a.rng, time.Millisecond, 2*time.Second)) }},
 	{"is cut off for long", func(a *actor, l *life) { a.isolate(l, between(a.rng, time.Second, 3*time.Second)) }},
+	{"is killed while DNS hangs", killWithoutDNS},
 }, briefFaults...)
+
+// killWithoutDNS kills a node, and for longer than calls wait for a leader, no node that runs now resolves another's name.
+func killWithoutDNS(a *actor, l *life) {
+	for _, from := range a.up() {
+		for _, to := range a.up() {
+			from.net.StallLookups(10*time.Second, to.id)
+		}
+	}
+	a.crash(l, false, between(a.rng, time.Second, 2*time.Second))
+}
 
 // isolate cuts a node off from the others. Half the time its disk and its messages to the target wait too, as those of a frozen process.
 func (a *actor) isolate(l *life, d time.Duration) {

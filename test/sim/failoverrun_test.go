@@ -56,7 +56,7 @@ func (w *world) runFailover() {
 		return
 	}
 	for i, st := range w.plan.Steps {
-		if !f.round(w.actor(fmt.Sprint("round ", i+1), st.Seed)) {
+		if !f.round(w.actor(fmt.Sprint("round ", i+1), st.Seed), st) {
 			return
 		}
 	}
@@ -94,19 +94,27 @@ func (f *failover) soloFields() map[string]any {
 }
 
 // round starts one session of each kind, hits the leader among their calls, and reports whether the cluster is whole afterwards.
-func (f *failover) round(a *actor) bool {
+func (f *failover) round(a *actor, st planStep) bool {
 	var sessions []*session
 	var scripts []func()
 	for _, kind := range sessionKinds {
 		s := f.newSession(a, kind.name)
 		sessions, scripts = append(sessions, s), append(scripts, kind.prepare(s))
 	}
+	aim := f.aimAtLeader
+	if st.Name == plannedStep {
+		aim = f.planWork
+		for i := range plannedSessions {
+			s := f.newSession(a, fmt.Sprint("wrapping ", i))
+			sessions, scripts = append(sessions, s), append(scripts, s.useWrapping)
+		}
+	}
 	defer f.trouble("")(recoveryTime)
 	watching, unwatch := context.WithCancel(f.ending)
 	defer unwatch()
 	f.background.Go(func() { f.watchGaps(watching) })
 
-	strike := f.aimAtLeader(a)
+	strike := aim(a)
 	f.steps.Go(strike)
 	for i, s := range sessions {
 		f.steps.Go(func() {

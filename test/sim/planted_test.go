@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/backend/fake"
+	"github.com/leasehold/leasehold/internal/testsize"
 	"github.com/leasehold/leasehold/test/lockcheck"
 )
 
@@ -341,7 +342,7 @@ func TestTheChecksFindPlantedBugs(t *testing.T) {
 
 // TestTheSimulationFindsBugs runs the simulation with real bugs in its parts. It must find each within a few seeds.
 func TestTheSimulationFindsBugs(t *testing.T) {
-	for _, c := range []struct {
+	bugs := []struct {
 		name      string
 		bug       bug
 		guarantee string
@@ -358,7 +359,8 @@ func TestTheSimulationFindsBugs(t *testing.T) {
 		{"a queue that forgets its order", losesPlaces, lockcheck.RuleOrder, faults},
 		{"fencing tokens that begin again", wrapsTokens, lockcheck.RuleTokens, faults},
 		{"clocks that are noted once", forgets, "S2", []fault{{"clocks mended", false, correctClocks}, {"power cut", false, powerCut}}},
-	} {
+	}
+	for _, c := range testsize.Pick(bugs[:2], bugs) {
 		t.Run(strings.ReplaceAll(c.name, " ", "_"), func(t *testing.T) {
 			t.Parallel()
 			const seeds = 20

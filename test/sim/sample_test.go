@@ -115,7 +115,11 @@ func writeResult(w io.Writer, r fsm.Result) {
 	if r.Job != nil {
 		fmt.Fprint(w, r.Job.ID, r.Job.State, r.Job.Total, r.Job.Done)
 	}
-	for _, l := range slices.Concat([]*lease.Lease{r.Lease}, r.Leases, r.Ended) {
+	all := slices.Concat([]*lease.Lease{r.Lease}, r.Leases)
+	for _, e := range r.Ended {
+		all = append(all, e.Lease)
+	}
+	for _, l := range all {
 		if l != nil {
 			fmt.Fprint(w, l.ID, l.Status, l.Generation, int64(l.ExpireTime))
 		}

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testsize"
 	"github.com/leasehold/leasehold/test/lockcheck"
 )
 
@@ -95,7 +96,7 @@ func historyDir() string {
 // TestSimulation runs clusters under random faults. They must keep their guarantees, and serve and clean up after the faults. (S1
 // to S3, S5 to S8, S10 to S15, S17, S18, S20, S22, S24, S27 to S29, S31, L1 to L3, L5, L6, L8, L9)
 func TestSimulation(t *testing.T) {
-	first, runs := testseed.Get(t), uint64(defaultRuns)
+	first, runs := testseed.Get(t), testsize.Pick[uint64](3, defaultRuns)
 	if seed := number(t, "LEASEHOLD_SIM_SEED", 0); seed != 0 {
 		first, runs = seed, 1
 	}

@@ -38,18 +38,19 @@ var targetFaults = []fault{
 var (
 	failsOver    = atTarget("a target fails over", failOver)
 	losesChanges = atTarget("a database fails over and loses changes", loseChanges)
+	backsUp      = atTarget("a database is locked for a backup", backUp)
 	setsBack     = atTarget("a Redis node restarts from an older file", setBack)
 )
 
 // faultsOfKind are those that only some kinds of targets have.
 var faultsOfKind = map[string][]fault{
 	"redis": {setsBack}, "sentinel": {setsBack, failsOver},
-	"postgres": {losesChanges, losesChanges, failsOver}, "mysql": {losesChanges, losesChanges, failsOver},
+	"postgres": {losesChanges, losesChanges, failsOver, backsUp}, "mysql": {losesChanges, losesChanges, failsOver, backsUp},
 }
 
 // causeFaults plays the faults of the plan, one after the other and sometimes two at once, and returns at the end of the busy time.
 func (w *world) causeFaults() {
-	all := slices.Concat(clusterFaults(), targetFaults, []fault{clusterLost, failsOver, losesChanges, setsBack})
+	all := slices.Concat(clusterFaults(), targetFaults, []fault{clusterLost, failsOver, losesChanges, setsBack, backsUp})
 	n := &nemesis{s: w.sim, rng: rand.New(rand.NewPCG(w.seed, 3))}
 	stop, stopAt := func() {}, judge.Never
 	until := func(t judge.Time) {
@@ -160,6 +161,16 @@ func loseChanges(a *actor, m *mount) func() {
 		}
 	})
 	return func() {}
+}
+
+// backUp holds up the changes at an SQL server. So that there are some, operations begin too.
+func backUp(a *actor, m *mount) func() {
+	server, is := m.model.(sqlModel)
+	if !is {
+		return nil
+	}
+	a.steps.Go(func() { a.changeTargetOften(m) })
+	return server.LockForBackup()
 }
 
 // setBack restarts a node of Redis with the users that it had just after some operations.

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/internal/testseed"
+	"github.com/leasehold/leasehold/internal/testsize"
 )
 
 const (
@@ -94,7 +95,7 @@ func (s *summary) String() string {
 
 // TestWorld runs whole servers with real engines against modelled targets, under a random operator, random clients and faults.
 func TestWorld(t *testing.T) {
-	first, runs := worldSeeds(t, worldRuns)
+	first, runs := worldSeeds(t, testsize.Pick[uint64](4, worldRuns))
 	fmt.Print(runWorlds(t, first, runs, planOf))
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testsize"
 	"github.com/leasehold/leasehold/test/failover/history"
 )
 
@@ -315,7 +316,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 	} {
 		t.Run(string(b), func(t *testing.T) {
 			planted := 0
-			for seed := range uint64(12) {
+			for seed := uint64(0); seed < 12 && planted < testsize.Pick(3, 12); seed++ {
 				l := simulate(b, seed)
 				if !l.shown {
 					continue

@@ -1,13 +1,46 @@
 package main
 
+import (
+	"go/version"
+	"slices"
+)
+
 // edit replaces a text that occurs exactly once in a file.
 type edit struct{ file, old, new string }
 
 func before(file, text, added string) edit { return edit{file, text, added + text} }
 func after(file, text, added string) edit  { return edit{file, text, text + added} }
 
-// standardEdits change files below GOROOT/src. They add no line, so that stack traces match the installed files.
-var standardEdits = []edit{
+// standardEdits returns the changes below GOROOT/src for a version of Go. They add no line, so that stack traces match the installed
+// files.
+func standardEdits(goVersion string) []edit {
+	if version.Lang(goVersion) == "go1.26" {
+		return slices.Concat(commonEdits, fixHashKeys("runtime/alg.go"))
+	}
+	return slices.Concat(commonEdits, fixHashKeys("internal/runtime/maps/runtime_alg.go"), inlinedHashEdits)
+}
+
+// fixHashKeys fixes the keys of the hash functions, with and without AES instructions.
+func fixHashKeys(file string) []edit {
+	return []edit{
+		{file, "key[i] = bootstrapRand()", "key[i] = 0x9e3779b97f4a7c15 * uint64(i+1)"},
+		{file, "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(0x9e3779b97f4a7c15 * uint64(i+1))"},
+	}
+}
+
+// From Go 1.27, lookups and assignments hash a key of one word themselves. For a pointer they have to agree with Hasher, which deleting
+// and growing still use, or the map would lose entries.
+var inlinedHashEdits = []edit{
+	before(fast64, "\n\n\t// Select table.\n\tidx :=", callHasher),
+	after(fast64, "memHash64Fallback(uint64((uintptr)(key)), m.seed)\n\t}", callHasher),
+}
+
+const (
+	fast64     = "internal/runtime/maps/runtime_fast64.go"
+	callHasher = "; if k := key; typ.Key.Pointers() { hash = typ.Hasher(abi.NoEscape(unsafe.Pointer(&k)), m.seed) }"
+)
+
+var commonEdits = []edit{
 	after("runtime/proc.go", "\tgoenvs()", "; replayInit()"),
 
 	// Random numbers: math/rand, the seeds and the order of maps, select, and timers that are due at the same time. A new thread also
@@ -16,10 +49,6 @@ var standardEdits = []edit{
 	after("runtime/rand.go", "func rand() uint64 {", " if replaying && getg() == getg().m.curg { return replayRand() }"),
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "replayRandn(uint32(norder + 1))"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = replayRandn(1<<32 - 1)"},
-
-	// The keys of the hash functions, with and without AES instructions.
-	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = 0x9e3779b97f4a7c15 * uint64(i+1)"},
-	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(0x9e3779b97f4a7c15 * uint64(i+1))"},
 
 	// Maps with pointers in their keys, such as a context's children, hash no addresses. The field Hasher becomes a method.
 	{"internal/abi/map.go", "\tHasher    func(", "\tCompiledHasher func("},

@@ -1,16 +1,18 @@
-// Command overlay writes an overlay for "go test" with which a seed of the simulation replays exactly, and prints the flag that
-// selects it. scripts/simulate.sh runs it.
+// Command overlay writes an overlay for "go test" with which a seed of the simulation replays exactly, and prints two lines: the
+// file for the flag -overlay, and the GOROOT to build with. scripts/simulate.sh runs it.
 //
 // The overlay consists of edited copies of a few files, most of them of the Go runtime; GOROOT is not changed. It takes effect in a
 // process that starts with LEASEHOLD_SIM_REPLAY=1 and GOMAXPROCS=1, and needs GOGC=off there. Other processes keep the ordinary
-// scheduler. If the edits do not fit the installed Go, the command says so and prints no flag, and the simulation runs without it.
+// scheduler. If the edits do not fit the installed Go, the command says so and prints nothing, and the simulation runs without it.
 package main
 
 import (
 	"crypto/sha256"
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,46 +26,71 @@ var addedToRuntime string
 // overlay has the new content of files, by their paths.
 type overlay map[string]string
 
+// setup is what a build with the overlay needs.
+type setup struct{ index, goroot string }
+
 func main() {
-	flag, err := generate()
+	s, err := generate()
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "The simulation runs without the overlay for %s, so seeds do not replay: %v\n", runtime.Version(), err)
 		return
 	}
-	fmt.Println(flag)
+	fmt.Println(s.index)
+	fmt.Println(s.goroot)
 }
 
-func generate() (flag string, err error) {
-	out, err := exec.Command("go", "env", "-json", "GOROOT", "GOMOD").Output()
+func generate() (s setup, err error) {
+	env, err := readGoEnv()
 	if err != nil {
-		return "", fmt.Errorf("go env: %w", err)
-	}
-	var env struct{ GOROOT, GOMOD string }
-	if err := json.Unmarshal(out, &env); err != nil {
-		return "", fmt.Errorf("go env: %w", err)
-	}
-	standard := filepath.Join(env.GOROOT, "src")
-	files := overlay{filepath.Join(standard, "runtime", "replay.go"): addedToRuntime}
-	if err := files.apply(standard, standardEdits); err != nil {
-		return "", err
-	}
-	if err := files.apply(filepath.Dir(env.GOMOD), moduleEdits); err != nil {
-		return "", err
+		return s, err
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", err
+		return s, err
 	}
-	index, err := files.write(filepath.Join(cache, "leasehold-overlay"))
+	dir := filepath.Join(cache, "leasehold-overlay")
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return s, err
+	}
+	// Go refuses an overlay on paths in the module cache, which is where GOTOOLCHAIN puts a toolchain. A link gives it another path.
+	s.goroot = filepath.Join(dir, fmt.Sprintf("%.8x-goroot", sha256.Sum256([]byte(env.GOROOT))))
+	if err := os.Symlink(env.GOROOT, s.goroot); err != nil && !errors.Is(err, fs.ErrExist) {
+		return s, err
+	}
+	standard := filepath.Join(s.goroot, "src")
+	files := overlay{filepath.Join(standard, "runtime", "replay.go"): addedToRuntime}
+	if err := files.apply(standard, standardEdits(env.GOVERSION)); err != nil {
+		return s, err
+	}
+	if err := files.apply(filepath.Dir(env.GOMOD), moduleEdits); err != nil {
+		return s, err
+	}
+	if s.index, err = files.write(dir); err != nil {
+		return s, err
+	}
+	return s, s.build("reflect", "unique", "hash/maphash") // edits can apply and still not compile
+}
+
+type goEnv struct{ GOROOT, GOMOD, GOVERSION string }
+
+func readGoEnv() (env goEnv, err error) {
+	out, err := exec.Command("go", "env", "-json", "GOROOT", "GOMOD", "GOVERSION").Output()
 	if err != nil {
-		return "", err
+		return env, fmt.Errorf("go env: %w", err)
 	}
-	// Edits can apply and still not compile, and Go refuses an overlay on a toolchain that it has downloaded into the module cache.
-	flag = "-overlay=" + index
-	if out, err := exec.Command("go", "build", flag, "reflect", "unique", "hash/maphash").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
+	err = json.Unmarshal(out, &env)
+	env.GOVERSION, _, _ = strings.Cut(env.GOVERSION, " ") // distributions add to it
+	return env, err
+}
+
+// build runs "go build" with the overlay.
+func (s setup) build(args ...string) error {
+	cmd := exec.Command(filepath.Join(s.goroot, "bin", "go"), append([]string{"build", "-overlay=" + s.index}, args...)...)
+	cmd.Env = append(os.Environ(), "GOROOT="+s.goroot, "GOTOOLCHAIN=local")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("go build: %w\n%s", err, out)
 	}
-	return flag, nil
+	return nil
 }
 
 // apply makes edits to the files below root.
@@ -87,9 +114,6 @@ func (o overlay) apply(root string, edits []edit) error {
 
 // write stores the files in dir, and returns the path of the index that the flag -overlay takes.
 func (o overlay) write(dir string) (index string, err error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
 	copies := make(map[string]string)
 	for path, text := range o {
 		if copies[path], err = store(dir, filepath.Base(path), []byte(text)); err != nil {

@@ -21,73 +21,106 @@ import (
 // screenshotsVar names the directory for the pictures.
 const screenshotsVar = "LEASEHOLD_SCREENSHOTS"
 
-// TestScreenshots takes pictures of every page in both themes, with realistic leases.
+// scene is a place of the page, with an expression that is true once it shows its data.
+type scene struct{ place, ready string }
+
+var (
+	overviewScene = scene{"overview", `document.querySelector(".expiry") && document.querySelectorAll(".strip li").length === 3`}
+	leasesScene   = scene{"leases/database/creds/app",
+		`document.querySelectorAll(".leases tbody tr").length > 10 && document.querySelector(".tree .here")`}
+	locksScene     = scene{"locks", `document.querySelectorAll("[data-waiter]").length === 2`}
+	rotationsScene = scene{"rotations", `document.querySelector("[data-account]")`}
+)
+
+// TestScreenshots takes the pictures that the documents show. Then it adds failures, and checks every view with that data.
 func TestScreenshots(t *testing.T) {
 	dir := os.Getenv(screenshotsVar)
 	if dir == "" {
 		t.Fatalf("%s is not set: run scripts/screenshots.sh", screenshotsVar)
 	}
 	lived := fillCluster(t)
-	cache := rotating(t)
+	redis := rotating(t)
 	locked(t)
 	if _, errs, code := cluster.CLI("operator", "raft", "snapshot", "save", filepath.Join(t.TempDir(), "backup.snap")); code != 0 {
 		t.Fatal(errs)
 	}
 	p := newTab(t, cluster.Nodes[0])
 	p.expect("status of 400", "status of 429")
-	shoot(p, dir, "login", `document.querySelector("#token")`)
+	p.until("the login form", `document.querySelector("#token")`)
+	choose(p, "dark")
 	p.logIn(cluster.Token)
 	p.until("a minute of rates", `document.querySelector(".spark polyline")?.points.length >= 20`)
-	places := []struct{ name, place, ready string }{
-		{"overview", "overview", `document.querySelector(".expiry") && document.querySelectorAll(".strip li").length === 3`},
-		{"leases", "leases/database/creds/app",
-			`document.querySelectorAll(".leases tbody tr").length > 10 && document.querySelector(".tree .here")`},
-		{"lease", "lease/" + lived, `document.querySelector(".life")`},
-		{"irrevocable", "irrevocable", `document.querySelector(".group")`},
-		{"jobs", "jobs", `document.querySelector(".jobs [data-job]")`},
-		{"cluster", "cluster", `document.querySelectorAll("[data-node]").length === 3`},
-		{"engines", "engines", `document.querySelectorAll(".engine").length > 4`},
-		{"quotas", "quotas", `document.querySelector("[data-quota]") && document.querySelector("[data-rate]")`},
-		{"locks", "locks", `document.querySelectorAll("[data-waiter]").length === 2`},
-		{"rotations", "rotations", `document.querySelector("[data-account]")`},
-	}
-	for _, c := range places {
-		if c.name == "rotations" { // only now, since the failure would show on other views too
-			cache.failingRole("worker")
-			c.ready = `document.querySelector("[data-account] .said")`
-		}
-		p.goTo(c.place)
-		shoot(p, dir, c.name, c.ready)
-	}
-	ask(t, 204, "DELETE", "cache/static-roles/worker", "")
-	p.goTo("leases/database")
-	p.press("main", "Revoke all …")
-	shoot(p, dir, "revoke-prefix", `document.querySelector("dialog .typed")`)
-	p.press("dialog", "Cancel")
-
-	p.run(chromedp.EmulateViewport(narrow, 780, chromedp.EmulateMobile, chromedp.EmulateScale(2)))
-	choose(p, "light")
-	for _, c := range places {
-		p.goTo(c.place)
-		p.until(c.name, c.ready)
-		p.until("no sideways scrolling of "+c.name, `document.documentElement.scrollWidth <= 360`)
-		p.run(chromedp.Sleep(250 * time.Millisecond))
-		write(p, filepath.Join(dir, c.name+"-360.png"))
-	}
+	shootHealthy(p, dir)
 	shootNodeDown(p, dir)
+
+	revoked(t)
+	failing(t)
+	redis.failingRole("worker")
+	checkViews(p, lived)
+	ask(t, 204, "DELETE", "redis/static-roles/worker", "")
 }
 
-// shootNodeDown kills a follower other than the first node, which serves the page.
+func shootHealthy(p *tab, dir string) {
+	p.show(overviewScene)
+	p.until("a healthy cluster", `!document.querySelector(".notice, .banner, .bad-text")`)
+	shoot(p, dir, "overview", "light")
+	shoot(p, dir, "overview", "dark")
+	p.show(leasesScene)
+	shoot(p, dir, "leases", "light")
+	p.show(locksScene)
+	shoot(p, dir, "locks", "light")
+	p.show(rotationsScene)
+	shoot(p, dir, "rotations", "light")
+	p.goTo("leases/database")
+	p.press("main", "Revoke all …")
+	p.until("the confirmation", `document.querySelector("dialog .typed")`)
+	shoot(p, dir, "revoke-prefix", "light")
+	p.press("dialog", "Cancel")
+}
+
+// shootNodeDown kills a follower other than the first node, which serves the page, and starts it again afterwards.
 func shootNodeDown(p *tab, dir string) {
 	leader, err := cluster.Leader()
-	if err == nil {
-		_, err = cluster.Script("kill", []string{"3", "3", "2"}[leader])
-	}
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	p.goTo("overview")
-	shoot(p, dir, "node-down", `/\d\ds ago/.test(document.querySelector("[data-node-down]")?.innerText)`)
+	follower := []string{"3", "3", "2"}[leader]
+	if _, err := cluster.Script("kill", follower); err != nil {
+		p.t.Fatal(err)
+	}
+	p.show(scene{"overview", `/\d\ds ago/.test(document.querySelector("[data-node-down]")?.innerText)`})
+	shoot(p, dir, "node-down", "light")
+	if _, err := cluster.Script("start", follower); err != nil {
+		p.t.Fatal(err)
+	}
+	p.show(scene{"cluster", `document.querySelectorAll("[data-node] .badge.good").length === 3`})
+}
+
+// checkViews opens every view in both themes, and checks that it fits a phone.
+func checkViews(p *tab, lease string) {
+	for _, v := range []scene{
+		overviewScene, leasesScene, locksScene,
+		{"lease/" + lease, `document.querySelector(".life")`},
+		{"irrevocable", `document.querySelector(".group")`},
+		{"jobs", `document.querySelector(".jobs [data-job]")`},
+		{"cluster", `document.querySelectorAll("[data-node]").length === 3`},
+		{"engines", `document.querySelectorAll(".engine").length > 4`},
+		{"quotas", `document.querySelector("[data-quota]") && document.querySelector("[data-rate]")`},
+		{"rotations", `document.querySelector("[data-account] .said")`},
+	} {
+		p.run(chromedp.EmulateViewport(wide, high))
+		choose(p, "dark")
+		p.show(v)
+		choose(p, "light")
+		p.run(chromedp.EmulateViewport(narrow, 780, chromedp.EmulateMobile, chromedp.EmulateScale(2)))
+		p.until("no sideways scrolling of "+v.place, fmt.Sprint("document.documentElement.scrollWidth <= ", narrow))
+	}
+}
+
+func (p *tab) show(v scene) {
+	p.t.Helper()
+	p.goTo(v.place)
+	p.until(v.place, v.ready)
 }
 
 const (
@@ -96,18 +129,15 @@ const (
 	tallest    = 1120 // longer pages are cut off
 )
 
-// shoot waits until the page is ready, and takes pictures of its full height in both themes.
-func shoot(p *tab, dir, name, ready string) {
+// shoot takes a picture of the page's full height.
+func shoot(p *tab, dir, name, theme string) {
 	p.t.Helper()
-	p.until(name, ready)
-	for _, theme := range []string{"light", "dark"} {
-		choose(p, theme)
-		p.run(chromedp.EmulateViewport(wide, high), chromedp.Sleep(250*time.Millisecond))
-		if long := js[int64](p, "document.documentElement.scrollHeight"); long > high {
-			p.run(chromedp.EmulateViewport(wide, min(long, tallest)), chromedp.Sleep(250*time.Millisecond))
-		}
-		write(p, filepath.Join(dir, name+"-"+theme+".png"))
+	choose(p, theme)
+	p.run(chromedp.EmulateViewport(wide, high), chromedp.Sleep(250*time.Millisecond))
+	if long := js[int64](p, "document.documentElement.scrollHeight"); long > high {
+		p.run(chromedp.EmulateViewport(wide, min(long, tallest)), chromedp.Sleep(250*time.Millisecond))
 	}
+	write(p, filepath.Join(dir, name+"-"+theme+".png"))
 }
 
 // choose sets the theme with its button, or directly before the log-in, where there is no button. Afterwards it sets the focus to
@@ -157,7 +187,7 @@ func leasesBelow(t testing.TB, prefix string) (ids []string) {
 // fillCluster creates leases as a company might have them. It returns one that is some way through its TTL and was renewed.
 func fillCluster(t testing.TB) (lived string) {
 	t.Helper()
-	for _, m := range []string{"database", "aws", "rabbitmq", "ssh", "kafka"} {
+	for _, m := range []string{"database", "aws", "rabbitmq", "mysql", "webhook"} { // named after engines, but without targets, which fill much faster
 		mount(t, m, "lease", "{}")
 	}
 	ttls := []string{"5m", "12m", "40m", "50m", "1h", "3h", "5h", "8h", "20h", "72h", "200h"}
@@ -166,10 +196,10 @@ func fillCluster(t testing.TB) (lived string) {
 		n    int
 	}{
 		{"database/creds/app", 2840}, {"database/creds/readonly", 611}, {"database/creds/migrations", 7}, {"database/creds/reporting", 94},
-		{"aws/creds/deploy", 128}, {"aws/creds/backup", 19}, {"aws/sts/build", 367}, {"kafka/creds/ingest", 1460},
-		{"kafka/creds/billing", 233}, {"rabbitmq/creds/worker", 402}, {"ssh/creds/ops", 16},
+		{"aws/creds/deploy", 128}, {"aws/creds/backup", 19}, {"aws/sts/build", 367}, {"mysql/creds/ingest", 1460},
+		{"mysql/creds/billing", 233}, {"rabbitmq/creds/worker", 402}, {"webhook/creds/ops", 16},
 	}
-	lived = issue(t, "database/creds/app", "6m")
+	lived = issue(t, "database/creds/app", "20m")
 	for _, r := range roles {
 		sendMany(t, r.n, func(i int) (string, string) {
 			return r.path, fmt.Sprintf(`{"ttl":%q,"labels":{"team":"payments","env":"production"}}`, ttls[(i*7+len(r.path))%len(ttls)])
@@ -178,19 +208,17 @@ func fillCluster(t testing.TB) (lived string) {
 	sendMany(t, 180, func(i int) (string, string) {
 		return "auth/token/create", fmt.Sprintf(`{"policies":["default"],"display_name":"ci-%d","ttl":"12h"}`, i)
 	})
-	revoked(t)
-	failing(t)
 	limited(t)
-	ask(t, 200, "PUT", "sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":"6m"}`, lived))
-	renewed, spent := leasesBelow(t, "database/creds/readonly")[0], leasesBelow(t, "kafka/creds/ingest")
+	ask(t, 200, "PUT", "sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":"20m"}`, lived))
+	renewed, spent := leasesBelow(t, "database/creds/readonly")[0], leasesBelow(t, "mysql/creds/ingest")
 	go func() { // so that the pictures show rates above zero
 		for i := range 4000 {
-			_, _, _ = cluster.Do(1, "POST", "/v1/rabbitmq/creds/worker", fmt.Sprintf(`{"ttl":"%ds"}`, 20+i%40))
+			_, _, _ = cluster.Do(0, "POST", "/v1/rabbitmq/creds/worker", fmt.Sprintf(`{"ttl":"%ds"}`, 20+i%40))
 			for range i % 4 {
-				_, _, _ = cluster.Do(1, "PUT", "/v1/sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":"90m"}`, renewed))
+				_, _, _ = cluster.Do(0, "PUT", "/v1/sys/leases/renew", fmt.Sprintf(`{"lease_id":%q,"increment":"90m"}`, renewed))
 			}
 			if i%3 == 0 && i/3 < len(spent) {
-				_, _, _ = cluster.Do(1, "PUT", "/v1/sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q}`, spent[i/3]))
+				_, _, _ = cluster.Do(0, "PUT", "/v1/sys/leases/revoke", fmt.Sprintf(`{"lease_id":%q}`, spent[i/3]))
 			}
 			time.Sleep(time.Duration(20+i%7*10) * time.Millisecond)
 		}
@@ -208,7 +236,7 @@ func revoked(t testing.TB) {
 		ask(t, 202, "PUT", "sys/leases/revoke-prefix/"+path, "")
 	}
 	slow := newTarget(t)
-	slow.pause = func(revoked int) { // the target pauses half way, so that the picture shows an unfinished job on any machine
+	slow.pause = func(revoked int) { // the target pauses half way, so that there is an unfinished job on any machine
 		if revoked > 560 {
 			<-t.Context().Done()
 		}
@@ -222,7 +250,7 @@ func revoked(t testing.TB) {
 func limited(t testing.TB) {
 	t.Helper()
 	for path, body := range map[string]string{
-		"lease-count/database": `{"path":"database","max_leases":4000}`, "lease-count/kafka": `{"path":"kafka","max_leases":5000}`,
+		"lease-count/database": `{"path":"database","max_leases":4000}`, "lease-count/mysql": `{"path":"mysql","max_leases":5000}`,
 		"lease-count/deployments": `{"path":"aws/creds/deploy","max_leases":200}`, "lease-count/all": `{"max_leases":100000}`,
 		"rate-limit/all":    `{"rate":20000,"group_by":"none","cluster":true}`,
 		"rate-limit/tokens": `{"path":"auth/token","rate":60000,"interval":"1m","block_interval":"30s"}`,
@@ -252,7 +280,7 @@ func failing(t testing.TB) {
 // rotating creates static roles in different states.
 func rotating(t testing.TB) accounts {
 	t.Helper()
-	a := newAccounts(t, "", "cache")
+	a := newAccounts(t, "", "redis")
 	a.role("billing", "billing", `"rotation_schedule":"0 3 * * SAT"`)
 	a.role("legacy", "erp", `"rotation_period":"168h","paused":true`)
 	a.role("shop", "shop", `"rotation_period":"24h","overlap":"15m"`)

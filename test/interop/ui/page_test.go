@@ -344,3 +344,16 @@ func TestReadsAreRepeated(t *testing.T) {
 		t.Errorf("a repeated read is shown as a failure:\n%s", text)
 	}
 }
+
+// TestUnavailableView: a view whose request gets 503 does not claim that there was no response.
+func TestUnavailableView(t *testing.T) {
+	p := newTab(t, cluster.Nodes[0])
+	p.logIn(cluster.Token)
+	js[bool](p, `(() => {
+		const send = window.fetch;
+		window.fetch = async (url, options) => String(url).includes("/v1/sys/locks") ? new Response("", { status: 503 }) : send(url, options);
+		return true;
+	})()`)
+	p.goTo("locks")
+	p.sees("The server responded with 503.", "Temporarily unavailable")
+}

@@ -30,11 +30,13 @@ func TestTargetDown(t *testing.T) {
 	p.until("the target on the overview", notice)
 	p.until("what waits, and the error",
 		fmt.Sprintf(`%s.includes("%d leases wait to be destroyed there") && %[1]s.includes("the directory is read-only")`, notice, waiting))
+	p.seesDownFor("The target of directory/")
 	p.goTo("lease/" + ids[0])
-	p.sees("Its target has not answered since", "the directory is read-only")
+	p.seesDownFor("Its target")
+	p.sees("the directory is read-only")
 
 	p.goTo("irrevocable")
-	p.sees("may still work", fmt.Sprintf("%d leases wait for %s/", waiting, path))
+	p.sees("may still work", fmt.Sprintf("%d leases wait for %s/, whose target is down.", waiting, path))
 	p.until("no all-clear", `!document.body.innerText.includes("Nothing is irrevocable")`)
 
 	p.goTo("engines")
@@ -43,7 +45,8 @@ func TestTargetDown(t *testing.T) {
 		t.Helper()
 		p.until(name+" "+value, fmt.Sprintf(`%s?.querySelector('[data-figure="%s"]').textContent === %q`, engine, name, value))
 	}
-	p.until("the state of the target", engine+`?.innerText.includes("target does not answer")`)
+	p.until("the state of the target", engine+`?.innerText.includes("target is down")`)
+	p.seesDownFor("The target")
 	figure("Waiting", fmt.Sprint(waiting))
 	figure("Active", "0")
 
@@ -72,6 +75,14 @@ func TestTargetDown(t *testing.T) {
 	p.until("an answer of the target", engine+`.innerText.includes("last call succeeded")`)
 	p.goTo("overview")
 	p.until("an overview without the notice", `document.querySelector(".figures") && !document.querySelector("[data-down]")`)
+}
+
+// seesDownFor waits until the page says for how long a target has been down, and until that duration has been updated.
+func (p *tab) seesDownFor(subject string) {
+	p.t.Helper()
+	said := fmt.Sprintf(`document.body.innerText.match(%q)?.[0]`, subject+` has been down for( \d+[ms])+[.:]`)
+	p.until(subject+" with a duration", "window.firstSaid = "+said)
+	p.until(subject+" with a later duration", "("+said+" ?? firstSaid) !== firstSaid")
 }
 
 // TestWaitingOpensThoseLeases: the number leads to the leases that it counts, irrevocable or not, and to no others.

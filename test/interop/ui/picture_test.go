@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// small compresses a picture of a page to at most 256 colours: the most frequent ones, and for each other colour the nearest of
+// small compresses a picture of a page to at most 256 colours, and replaces each other colour by the nearest of
 // them. This is enough, because pages have few colours besides the many shades at the edges of letters.
 func small(picture []byte) ([]byte, error) {
 	from, err := png.Decode(bytes.NewReader(picture))
@@ -30,10 +30,7 @@ func small(picture []byte) ([]byte, error) {
 		all = append(all, c)
 	}
 	slices.SortFunc(all, func(a, b color.RGBA) int { return counts[b] - counts[a] })
-	var palette color.Palette
-	for _, c := range all[:min(len(all), 256)] {
-		palette = append(palette, c)
-	}
+	palette := paletteOf(all)
 	index := make(map[color.RGBA]uint8, len(all))
 	for _, c := range all {
 		index[c] = uint8(palette.Index(c))
@@ -50,4 +47,20 @@ func small(picture []byte) ([]byte, error) {
 		return nil, err
 	}
 	return out.Bytes(), nil
+}
+
+// paletteOf chooses among colours that are sorted by frequency. It first takes one of each group of similar colours, or a single
+// amber word would lose to the shades of grey and turn red.
+func paletteOf(all []color.RGBA) color.Palette {
+	var distinct, similar color.Palette
+	seen := make(map[[3]uint8]bool)
+	for _, c := range all {
+		if group := [3]uint8{c.R / 32, c.G / 32, c.B / 32}; seen[group] {
+			similar = append(similar, c)
+		} else {
+			seen[group] = true
+			distinct = append(distinct, c)
+		}
+	}
+	return append(distinct, similar...)[:min(len(all), 256)]
 }

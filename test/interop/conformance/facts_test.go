@@ -122,7 +122,7 @@ var testName = regexp.MustCompile(`(?m)^func (Test\w+)\(|t\.Run\("(Test\w+)"`)
 func testNames(t *testing.T) map[string]bool {
 	t.Helper()
 	names := make(map[string]bool)
-	const root = "../.."
+	const root = "../../.."
 	err := filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
 		if err != nil {
 			return err

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	root      = "../.." // the root directory of the repository
+	root      = "../../.." // the root directory of the repository
 	manifests = root + "/packaging/kubernetes"
 )
 
