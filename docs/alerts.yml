@@ -92,12 +92,20 @@ groups:
         annotations:
           summary: Leases of {{ $labels.mount }} have expired but are not being revoked
           description: Their credentials may still work.
+      # Every node computes this from its state. A follower may be behind, so it counts only while no leader is scraped.
+      - alert: LeaseholdNotDestroyed
+        expr: max by (job, mount) (leasehold_mount_undestroyed_seconds unless on (job, instance) (leasehold_is_leader == 0 and on (job) leasehold_is_leader == 1)) > 120 unless on (job) leasehold_drill == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: Ended leases of {{ $labels.mount }} are not being destroyed
+          description: Their credentials may still work. "leasehold lease search -status=ended" lists them, and a lookup shows why one waits. If it shows no reason, restart the leader.
       - alert: LeaseholdBackendDown
         expr: max by (job, mount) (leasehold_backend_up) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The target of {{ $labels.mount }} does not answer
+          summary: The target of {{ $labels.mount }} is down
           description: Credentials cannot be issued or destroyed there; "leasehold secrets list -detailed" names the connection. Most targets are not polled, so the alert lasts until a new call succeeds there. If it is idle, check the connection or request a credential.
       - alert: LeaseholdRevocationsFail
         expr: sum by (job, mount) (rate(leasehold_revocations_total{result="failed"}[10m])) > 0 unless on (job, mount) max by (job, mount) (leasehold_backend_up) == 0
