@@ -1,5 +1,5 @@
-# Builds the image from the source. "make image" compiles with the host's Go instead, and uses packaging/prebuilt.Dockerfile.
-ARG GO_IMAGE=golang:1.26
+# Builds the image from the source. "make image" compiles on the host instead, and uses packaging/prebuilt.Dockerfile.
+ARG GO_IMAGE=golang:1.27
 
 FROM ${GO_IMAGE} AS build
 WORKDIR /src

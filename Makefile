@@ -1,36 +1,38 @@
 # The two commands a newcomer needs: "make demo" and "make test". "make help" lists the rest.
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-LDFLAGS := -s -w -X main.version=$(VERSION)
-TOOL    := go tool -modfile=scripts/tools.mod
 
-.PHONY: help build demo test test-system check faults fuzz bench generate man image compose deb release cluster clean
+.PHONY: help build demo test test-integration test-system test-servers check vulncheck faults fuzz bench generate man image compose deb release cluster clean
 
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 13
+	@grep -hE '^[a-z-]+:.*##' Makefile | awk -F ':.*## ' '{ printf "%-18s%s\n", $$1, $$2 }'
 
 build: ## build bin/leasehold, a static binary
-	@scripts/build.sh '$(LDFLAGS)'
+	@scripts/build.sh
 
-demo: build ## start three nodes and play: issue, renew, kill and freeze the leader, expire, revoke a tree
-	scripts/demo.sh
+demo: ## start three nodes and play: issue, renew, kill and freeze the leader, expire, revoke a tree
+	@scripts/need-linux.sh "make demo"
+	@scripts/demo.sh
 
-test: ## linters, race tests, simulation, and real nodes with stock clients and real targets; installs Debian packages
-	scripts/test.sh test
+test: ## the short tests of every package, and a failover of three real nodes; installs nothing
+	@scripts/need-linux.sh "make test"
+	@scripts/test.sh short
+
+test-integration: ## linters, race detector, full sizes, stock clients and real targets; installs Debian packages
+	scripts/test.sh integration
 
 test-system: ## containers, packages, browser, documents, upgrades, disk and network faults; needs root and Docker
 	scripts/test.sh system
 
-check: ## linters and the short tests; installs nothing
+test-servers: ## the engines against current PostgreSQL, MySQL, MariaDB, Redis, Valkey and RabbitMQ; needs root and Docker
+	scripts/servers/test.sh
+
+check: ## linters and "make test"; installs nothing
 	scripts/test.sh check
 
-faults: export LEASEHOLD_SEED ?= random
+vulncheck: ## look for known vulnerabilities in what is shipped; needs the network
+	scripts/vulncheck.sh
+
 faults: build ## every kind of fault, long runs and new seeds; needs root and Docker
-	LEASEHOLD_KILLS=100 scripts/test.sh faults
-	go test -tags=integration,system -count=1 -timeout=60m ./test/sim ./fsm ./cluster ./backend/...
-	scripts/simulate.sh replay
-	LEASEHOLD_SIM_RUNS=1000 scripts/simulate.sh
-	LEASEHOLD_KILLS=100 LEASEHOLD_RESTARTS=20 LEASEHOLD_ROTATIONS=500 LEASEHOLD_FAULTS=20 \
-		go test -tags=integration,system -count=1 -timeout=2h -v ./test/credentials
+	scripts/test.sh faults
 
 fuzz: ## look for inputs that break a parser, 30 s each; "make test-system" tries the same inputs each time
 	scripts/fuzz.sh 30s
@@ -55,7 +57,7 @@ compose: ## "make image", then start three nodes in containers, wait for a leade
 deb: ## build the Debian package, in dist/
 	scripts/deb.sh
 
-release: ## make a release, in dist/: binaries, packages, bills of materials, checksums
+release: ## make a release, in dist/: binaries for Linux, macOS and Windows, packages, bills of materials, checksums
 	scripts/release.sh
 
 cluster: build ## three nodes on this machine

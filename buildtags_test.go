@@ -56,12 +56,12 @@ func TestOneCommandRunsEachTest(t *testing.T) {
 	}
 }
 
-func TestCIRunsBothTestCommands(t *testing.T) {
+func TestCIRunsAllTestCommands(t *testing.T) {
 	script, err := os.ReadFile(".ci/run")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.HasSuffix(string(script), "\nmake test\nmake test-system\n") {
-		t.Errorf(".ci/run does not end with make test and make test-system:\n%s", script)
+	if !strings.HasSuffix(string(script), "\nmake test\nmake test-integration\nmake test-system\n") {
+		t.Errorf(".ci/run does not end with the three test commands:\n%s", script)
 	}
 }

@@ -1,9 +1,12 @@
 package leasehold
 
 import (
+	"encoding/json"
 	"go/parser"
 	"go/token"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -43,6 +46,50 @@ func TestImportingTheClientAddsNoOtherModule(t *testing.T) {
 		}
 	}
 	follow(visit{dir: "client", withTests: true}, "")
+}
+
+// lightTestModules are the modules that the main module requires only for the tests of its own packages and for its examples.
+var lightTestModules = []string{
+	"github.com/anishathalye/porcupine",
+	"github.com/getkin/kin-openapi",
+	"github.com/hashicorp/vault/api",
+	"github.com/johannesboyne/gofakes3",
+	"github.com/rabbitmq/amqp091-go",
+	"github.com/rogpeppe/go-internal",
+	"go.uber.org/goleak",
+	"pgregory.net/rapid",
+}
+
+// Each requirement of go.mod is a minimum version for every program that imports the client and uses that module too.
+func TestHeavyModulesOfTestsAreNotRequired(t *testing.T) {
+	linked := strings.Fields(string(goOutput(t, "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "./cmd/leasehold")))
+	var file struct {
+		Require []struct {
+			Path     string
+			Indirect bool
+		}
+		Replace, Exclude []any
+	}
+	if err := json.Unmarshal(goOutput(t, "mod", "edit", "-json"), &file); err != nil || len(file.Require) == 0 {
+		t.Fatalf("go.mod has %d requirements: %v", len(file.Require), err)
+	}
+	for _, m := range file.Require {
+		if !m.Indirect && !slices.Contains(linked, m.Path) && !slices.Contains(lightTestModules, m.Path) {
+			t.Errorf("the binary does not use %s: move the tests that need it to the module test/interop", m.Path)
+		}
+	}
+	if len(file.Replace)+len(file.Exclude) > 0 {
+		t.Error(`go.mod replaces or excludes a module, so "go install" would refuse it`)
+	}
+}
+
+func goOutput(t *testing.T, args ...string) []byte {
+	t.Helper()
+	out, err := exec.Command("go", args...).Output()
+	if err != nil {
+		t.Fatalf("go %s: %v", strings.Join(args, " "), err)
+	}
+	return out
 }
 
 func importsOf(t *testing.T, file string) []string {

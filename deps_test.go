@@ -24,9 +24,9 @@ type listed struct {
 
 func packages(t *testing.T) []listed {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-e", "-json=ImportPath,Imports,TestImports,XTestImports", "./...").Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
+	var out []byte
+	for _, dir := range []string{".", "test/interop"} {
+		out = append(out, goOutput(t, "-C", dir, "list", "-e", "-json=ImportPath,Imports,TestImports,XTestImports", "./...")...)
 	}
 	var list []listed
 	dec := json.NewDecoder(strings.NewReader(string(out)))
@@ -76,6 +76,7 @@ var allowedImports = map[string][]string{
 	"internal/snapshot":       {"internal/lease", "internal/seal", "fsm", "internal/awake"},
 	"internal/telemetry":      {},
 	"internal/testseed":       {},
+	"internal/testsize":       {},
 	"internal/textfile":       {"internal/lease/charset"},
 
 	"client": {"internal/textfile"},

@@ -17,7 +17,7 @@ x-container: &container
 x-build: &build
   context: .
   args:
-    GO_IMAGE: ${GO_IMAGE:-golang:1.26}
+    GO_IMAGE: ${GO_IMAGE:-golang:1.27}
 
 x-after-keys: &after-keys
   keys:
@@ -27,7 +27,7 @@ x-node: &node
   <<: *container
   depends_on: *after-keys
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 40s # more than drain_time and 25 s
   networks: [cluster]
 
 x-environment: &environment

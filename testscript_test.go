@@ -40,10 +40,14 @@ var tinyModule = map[string]string{
 	"a/norace_test.go": tinyTest("//go:build !race", "TestNoRace", ""),
 	"a/system_test.go": tinyTest("//go:build system", "TestSystem", ""),
 	"test/b/b_test.go": tinyTest("//go:build integration", "TestIntegration", ""),
+
+	"test/interop/go.mod":           "module tiny/test/interop\n\ngo 1.26\n",
+	"test/interop/c/plain_test.go":  tinyTest("", "TestNested", ""),
+	"test/interop/c/tagged_test.go": tinyTest("//go:build integration", "TestNestedIntegration", ""),
 }
 
-// makeTest runs "scripts/test.sh test" without the linters, on tinyModule with some other files.
-func makeTest(t *testing.T, ci string, other map[string]string) (ran []string, output string, err error) {
+// makeTest runs scripts/test.sh without the linters, on tinyModule with some other files.
+func makeTest(t *testing.T, mode, ci string, other map[string]string) (ran []string, output string, err error) {
 	t.Helper()
 	script, err := os.ReadFile("scripts/test.sh")
 	if err != nil {
@@ -62,8 +66,8 @@ func makeTest(t *testing.T, ci string, other map[string]string) (ran []string, o
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command("bash", filepath.Join(dir, "scripts/test.sh"), "test")
-	cmd.Env = append(os.Environ(), "RAN="+records, "TMPDIR="+t.TempDir(), "CI="+ci)
+	cmd := exec.Command("bash", filepath.Join(dir, "scripts/test.sh"), mode)
+	cmd.Env = append(os.Environ(), "RAN="+records, "TMPDIR="+t.TempDir(), "CI="+ci, "BAO_ADDR=http://127.0.0.1:1")
 	out, err := cmd.CombinedOutput()
 	entries, _ := os.ReadDir(records)
 	for _, entry := range entries {
@@ -73,25 +77,45 @@ func makeTest(t *testing.T, ci string, other map[string]string) (ran []string, o
 }
 
 func TestMakeTestRunsTestsByTheirTags(t *testing.T) {
-	ran, out, err := makeTest(t, "true", nil)
-	if want := []string{"TestIntegration", "TestNoRace", "TestPlain", "TestRace"}; err != nil || !slices.Equal(ran, want) {
+	ran, out, err := makeTest(t, "integration", "true", nil)
+	want := []string{"TestIntegration", "TestNested", "TestNestedIntegration", "TestNoRace", "TestPlain", "TestRace"}
+	if err != nil || !slices.Equal(ran, want) {
 		t.Errorf("got %v and the error %v, want %v:\n%s", ran, err, want, out)
 	}
 }
 
-// This test fails in the step that runs in the background.
+func TestTheShortTestsInstallNothingAndNameTheOthers(t *testing.T) {
+	ran, out, err := makeTest(t, "short", "true", map[string]string{
+		"scripts/deps.sh": "#!/bin/sh\ntouch $RAN/installed\n",
+		"a/plain_test.go": tinyTest("", "TestPlain", `if !testing.Short() || os.Getenv("BAO_ADDR") != "" { t.Fail() }`),
+	})
+	if want := []string{"TestNested", "TestNoRace", "TestPlain"}; err != nil || !slices.Equal(ran, want) {
+		t.Errorf("got %v and the error %v, want %v:\n%s", ran, err, want, out)
+	}
+	for _, want := range []string{"(1 of 2)", "(2 of 2)", "make test-integration", "make test-system"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %q:\n%s", want, out)
+		}
+	}
+}
+
+// These tests fail in the step that runs in the background, or in a pipeline.
 func TestMakeTestReportsAFailure(t *testing.T) {
-	_, out, err := makeTest(t, "", map[string]string{"test/b/b_test.go": tinyTest("", "TestBad", `t.Error("the reason")`)})
-	if _, summary, _ := strings.Cut(out, "== done"); err == nil || !strings.Contains(summary, "the reason") {
-		t.Errorf("got the error %v, want a failure with its reason at the end:\n%s", err, out)
+	for _, mode := range []string{"short", "integration"} {
+		for _, file := range []string{"test/b/b_test.go", "test/interop/c/plain_test.go"} {
+			_, out, err := makeTest(t, mode, "", map[string]string{file: tinyTest("", "TestBad", `t.Error("the reason")`)})
+			if _, summary, _ := strings.Cut(out, "== done"); err == nil || !strings.Contains(summary, "the reason") {
+				t.Errorf("%s, %s: got the error %v, want a failure with its reason at the end:\n%s", mode, file, err, out)
+			}
+		}
 	}
 }
 
 func TestMakeTestSaysWhatItCouldNotRun(t *testing.T) {
 	cannotInstall := map[string]string{"scripts/deps.sh": "#!/bin/sh\n[ $1 = -missing ] && echo redis-server\n"}
 	for ci, fails := range map[string]bool{"": false, "true": true} {
-		ran, out, err := makeTest(t, ci, cannotInstall)
-		if want := []string{"TestNoRace", "TestPlain", "TestRace"}; !slices.Equal(ran, want) || (err != nil) != fails {
+		ran, out, err := makeTest(t, "integration", ci, cannotInstall)
+		if want := []string{"TestNested", "TestNoRace", "TestPlain", "TestRace"}; !slices.Equal(ran, want) || (err != nil) != fails {
 			t.Errorf("CI=%s: got %v and the error %v, want %v and a failure: %t", ci, ran, err, want, fails)
 		}
 		_, summary, _ := strings.Cut(out, "== done")

@@ -1,46 +1,56 @@
-#!/usr/bin/env bash
-# Builds bin/leasehold, a static binary. The first build on a machine compiles all packages that it uses, which takes
-# minutes: the script says so at once and shows the progress. Later builds take seconds and print nothing.
+#!/bin/sh
+# Builds a static binary. The first build on a machine compiles all packages that it uses, which takes minutes: the script says so at
+# once and shows the progress. Later builds take seconds and print nothing. It also runs on macOS and the BSDs, so it keeps to POSIX.
 #
-#   scripts/build.sh [LDFLAGS]
-set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+#   scripts/build.sh [FILE]    default: bin/leasehold. GOOS and GOARCH select another platform.
+set -eu
+cd "$(dirname "$0")/.."
 export CGO_ENABLED=0
-flags=(-trimpath -ldflags "${1:--s -w}")
+export GOGC="${GOGC:-400}" GOMEMLIMIT="${GOMEMLIMIT:-1GiB}" # the compiler collects less garbage
+binary=${1:-bin/leasehold}
+command -v go >/dev/null || { echo "This needs Go 1.26 or later. With only Docker, run: docker compose up" >&2; exit 1; }
 
-# Processor time for one package on average, in milliseconds.
-each=330
-
-if [[ -x bin/leasehold ]]; then
-  exec go build "${flags[@]}" -o bin/leasehold ./cmd/leasehold
+# A copy of the source may lie inside of another repository, and git may be missing or distrust the clone's owner.
+if [ -e .git ] && commit=$(git rev-parse --short=12 HEAD 2>/dev/null); then
+  [ -z "$(git status --porcelain)" ] || commit=$commit-dirty
+else
+  commit=""
+  GOFLAGS="$(go env GOFLAGS) -buildvcs=false"
+  export GOFLAGS
 fi
-echo "Building bin/leasehold ..." >&2
-todo=$(go list "${flags[@]}" -deps -f '{{if .Stale}}{{.ImportPath}}{{end}}' ./cmd/leasehold | grep -c . || true)
-if ((todo < 50)); then
-  exec go build "${flags[@]}" -o bin/leasehold ./cmd/leasehold
-fi
-seconds=$((todo * each / 1000 / $(nproc)))
-echo "This is the first build here: $todo packages, about $((seconds / 60 + 1)) min on $(nproc) cores. Later builds take seconds." >&2
 
-# progress counts the packages that "go build -v" names, and passes on everything else.
+build() { go build -trimpath -ldflags "-s -w -X main.commit=$commit" -o "$binary" "$@" ./cmd/leasehold; }
+
+# progress counts the packages that "go build -v" names, and passes on everything else. It succeeds if the last line says so.
 progress() {
-  local done=0 shown=0 line
+  count=0 shown=0
   while IFS= read -r line; do
-    if [[ ! "$line" =~ ^[A-Za-z0-9._/~-]+$ ]]; then
-      echo "$line" >&2
-      continue
-    fi
-    done=$((done + 1))
-    if [[ -t 2 ]]; then
-      printf '\r%d of %d packages ' "$done" "$todo" >&2
-    elif ((done * 10 / todo > shown)); then
-      shown=$((done * 10 / todo))
-      echo "$done of $todo packages after $SECONDS s" >&2
+    case $line in
+      "build succeeded") return 0 ;;
+      "" | *[!A-Za-z0-9._/~-]*) printf '%s\n' "$line" ;;
+      *) count=$((count + 1)) ;;
+    esac
+    if [ $((count * 10 / todo)) -gt "$shown" ]; then
+      shown=$((count * 10 / todo))
+      echo "$count of $todo packages after $(($(date +%s) - begin)) s"
     fi
   done
-  [[ ! -t 2 ]] || echo >&2
+  return 1
 }
 
-SECONDS=0
-{ go build -v "${flags[@]}" -o bin/leasehold ./cmd/leasehold 2>&1 >&3 | progress; } 3>&1
-echo "Built in $SECONDS s." >&2
+todo=$(go list -trimpath -deps -f '{{if .Stale}}{{.ImportPath}}{{end}}' ./cmd/leasehold | grep -c . || true)
+if [ "$todo" -lt 150 ]; then
+  build
+  exit
+fi
+
+exec >&2
+each=330 # processor time for one package on average, in milliseconds
+cores=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 1)
+begin=$(date +%s)
+echo "Building $binary: $todo packages, about $((todo * each / 60000 / cores + 1)) min on $cores cores. Later builds take seconds."
+{ build -v 2>&1 && echo "build succeeded"; } | progress
+echo "Built in $(($(date +%s) - begin)) s."
+case $(go env GOVERSION) in
+  go1.26.[0-8] | go1.27.[01]) echo "For production, build with a newer Go: a client can crash this one's HTTP/2 server (GO-2026-6617)." ;;
+esac

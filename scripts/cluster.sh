@@ -15,8 +15,8 @@
 # returns when it is true, and exits non-zero with a reason when it cannot be. LEASEHOLD_CLUSTER_PORTS
 # are the first two digits of the ports, LEASEHOLD_BIN is a binary to run instead of building one.
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-cd "$root"
+CDPATH="" cd "$(dirname "${BASH_SOURCE[0]}")/.."
+[[ $OSTYPE == linux* ]] || scripts/need-linux.sh scripts/cluster.sh
 dir=${LEASEHOLD_CLUSTER_DIR:-.cluster}
 bin=${LEASEHOLD_BIN:-bin/leasehold}
 wait_seconds=${LEASEHOLD_CLUSTER_WAIT:-30}
@@ -48,12 +48,14 @@ alive() {
 
 paused() { [[ "$(awk '{print $3}' "/proc/$(cat "$(node_dir "$1")/pid")/stat" 2>/dev/null)" == T ]]; }
 
-# health I: prints the status of the node's health endpoint, 000 if it does not respond.
-health() {
-  local code=""
-  { { printf 'GET /v1/sys/health HTTP/1.0\r\n\r\n' >&7 && read -r -t 2 _ code _ <&7; } 7<>"/dev/tcp/127.0.0.1/${ports}${1}0"; } 2>/dev/null || true
+# get I PATH [TOKEN]: prints the status of the node's response, 000 if there is none.
+get() {
+  local code="" request='GET /v1/%s HTTP/1.0\r\nX-Vault-Token: %s\r\n\r\n'
+  { { printf "$request" "$2" "${3:-}" >&7 && read -r -t 2 _ code _ <&7; } 7<>"/dev/tcp/127.0.0.1/${ports}${1}0"; } 2>/dev/null || true
   echo "${code:-000}"
 }
+
+health() { get "$1" sys/health; }
 
 exec {never}<> <(:) # nothing can be read here, so that a read with a time limit is a pause
 
@@ -147,10 +149,7 @@ leads() { [[ "$(health "$1")" == 200 ]]; }
 any_leads() { local i; for i in $(nodes); do leads "$i" && return 0; done; return 1; }
 
 # initialised: succeeds if the root token works, which means that the cluster is initialized and ready.
-initialised() {
-  [[ "$(curl -s -o /dev/null -m 2 -w '%{http_code}' -H "X-Vault-Token: $(cat "$dir/root-token")" \
-    "$(api 1)/v1/auth/token/lookup-self" 2>/dev/null)" == 200 ]]
-}
+initialised() { [[ "$(get 1 auth/token/lookup-self "$(<"$dir/root-token")")" == 200 ]]; }
 
 up() {
   local n=${1:-3} have i
@@ -171,6 +170,7 @@ up() {
   for i in $(nodes); do await "$i"; done
   until_true "$wait_seconds" any_leads || fail "no node leads after $wait_seconds s: see $dir/n*/log"
   until_true "$wait_seconds" initialised || fail "the root token does not work after $wait_seconds s: see $dir/n*/log"
+  [[ -z "${BAO_ADDR:-}${BAO_TOKEN:-}" ]] || echo "unset BAO_ADDR BAO_TOKEN" # they would take precedence
   echo "export VAULT_ADDR=$(api 1)"
   echo "export VAULT_TOKEN=$(cat "$dir/root-token")"
 }

@@ -9,23 +9,13 @@ umask 022
 arch=${1:-$(go env GOARCH)}
 binary=${2:-}
 out=${LEASEHOLD_DIST:-dist}
-export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)} || { echo "deb.sh: outside of a clone, set SOURCE_DATE_EPOCH" >&2; exit 1; }
+export SOURCE_DATE_EPOCH
 [[ "$arch" == amd64 || "$arch" == arm64 ]] || { echo "deb.sh: '$arch' is no architecture of the package: amd64 or arm64" >&2; exit 1; }
 command -v dpkg-deb >/dev/null || { echo "deb.sh: dpkg-deb is missing: install the package dpkg" >&2; exit 1; }
 
-# The tag v1.2.3 gives version 1.2.3, a later commit 1.2.3+5.gabc1234. Without any tag the version sorts before
-# 0.1.0.
-version() {
-  local described count
-  if described=$(git describe --tags --dirty --match 'v[0-9]*' 2>/dev/null); then
-    described=${described#v}
-    sed -E 's/-([0-9]+)-g/+\1.g/; s/-dirty$/+dirty/; s/-/~/' <<<"$described"
-    return
-  fi
-  count=$(git rev-list --count HEAD)
-  echo "0.1.0~dev.$count+g$(git describe --always --dirty --abbrev=7 --exclude='*' | sed 's/-dirty/+dirty/')"
-}
-version=$(version)
+source scripts/versions.sh
+version=${version/-/'~'} # so that a prerelease sorts before its release
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -35,7 +25,7 @@ mkdir -p "$root"/DEBIAN "$root"/etc/{leasehold,default,logrotate.d} "$root"/usr/
 
 if [[ -z "$binary" ]]; then
   binary=$work/leasehold
-  CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -trimpath -ldflags "-s -w -X main.version=$version" -o "$binary" ./cmd/leasehold
+  GOOS=linux GOARCH=$arch scripts/build.sh "$binary"
 fi
 install -m 0755 "$binary" "$root/usr/bin/leasehold"
 install -m 0644 packaging/leasehold.service "$root/lib/systemd/system/leasehold.service"
@@ -49,7 +39,7 @@ install -m 0644 packaging/debian/logrotate "$root/etc/logrotate.d/leasehold"
 run=$binary
 if [[ "$arch" != "$(go env GOHOSTARCH)" ]]; then
   run=$work/here
-  CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$version" -o "$run" ./cmd/leasehold
+  GOOS="" GOARCH="" scripts/build.sh "$run"
 fi
 "$run" man "$root/usr/share/man/man1" >/dev/null
 mkdir -p "$root"/usr/share/bash-completion/completions "$root"/usr/share/zsh/vendor-completions "$root"/usr/share/fish/vendor_completions.d
@@ -65,6 +55,7 @@ cp CHANGELOG.md "$doc/CHANGELOG.md"
 cat >"$doc/changelog" <<EOF
 leasehold ($version) unstable; urgency=medium
 
+  * $("$run" version)
   * What is new is told in /usr/share/doc/leasehold/CHANGELOG.md.gz.
 
  -- $(sed -n 's/^Maintainer: //p' packaging/debian/control.in)  $(LC_ALL=C date -R -u --date="@$SOURCE_DATE_EPOCH")

@@ -3,13 +3,17 @@
 # measurements. The cluster keeps running: "scripts/cluster.sh wipe" removes it.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-lh=bin/leasehold
+overriding=$(echo ${BAO_ADDR:+BAO_ADDR} ${BAO_TOKEN:+BAO_TOKEN})
+unset "${!VAULT_@}" "${!BAO_@}" # they are for the user's own servers
+[[ -n "${LEASEHOLD_BIN:-}" ]] || scripts/build.sh
+lh=${LEASEHOLD_BIN:-bin/leasehold}
+export LEASEHOLD_BIN=$lh
 begin=$(date +%s%N)
 
 bold="" plain=""
 [[ -t 1 ]] && bold=$'\e[1m' plain=$'\e[0m'
 say() { printf '\n%s%s%s\n' "$bold" "$*" "$plain"; }
-run() { printf '$ %s\n' "${*//bin\//}"; "$@"; }
+run() { printf '$ %s\n' "${*//"$lh"/leasehold}"; "$@"; }
 ms() { echo $((($(date +%s%N) - $1) / 1000000)); }
 node() { echo "http://127.0.0.1:${LEASEHOLD_CLUSTER_PORTS:-82}${1}0"; }
 field() { "$lh" "$1" -field="$2" "${@:3}"; }
@@ -23,7 +27,7 @@ echo "-> up and serving after $(ms "$t") ms"
 
 say "2. A lease, issued through node 1, renewed through node 2, looked up through node 3"
 if ! "$lh" secrets list -format=json | grep -q '"demo/"'; then
-  run "$lh" secrets enable -path=demo lease
+  run "$lh" secrets enable -path=demo -default-lease-ttl=1h lease
 fi
 t=$(date +%s%N)
 id=$(VAULT_ADDR=$(node 1) field write lease_id demo/jobs/nightly ttl=1h)
@@ -76,6 +80,7 @@ wait $second
 echo "-> handed over in $(ms "$t") ms, from the end of the first command to the end of the second"
 
 say "Done in $(($(ms "$begin") / 1000)) s. The cluster is still there:"
+[[ -z $overriding ]] || echo "unset $overriding"
 echo "export VAULT_ADDR=$VAULT_ADDR"
 echo "export VAULT_TOKEN=$VAULT_TOKEN"
 echo "scripts/cluster.sh status | down | wipe"

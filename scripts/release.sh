@@ -1,34 +1,50 @@
 #!/usr/bin/env bash
-# Builds the files of a release in dist/: for linux on amd64 and on arm64 a static binary in an archive, a Debian
-# package and a bill of materials (CycloneDX), and SHA256SUMS for all of them. The build is reproducible: the same
-# commit gives the same bytes.
+# Builds the files of a release in dist/: for each platform an archive with the binary and a bill of materials (CycloneDX), for Linux
+# also a Debian package, and SHA256SUMS for all of them. The build is reproducible: the same commit gives the same bytes.
 #
-#   scripts/release.sh [VERSION [ARCH...]]     default: what "git describe" says, amd64 arm64
+#   scripts/release.sh [SYSTEM/ARCH...]     default: all platforms
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 umask 022
-version=${1:-$(git describe --tags --always --dirty)}
-version=${version#v}
-[[ "$version" =~ ^[0-9A-Za-z][0-9A-Za-z.+~-]*$ ]] || { echo "release.sh: '$version' is no version: letters, digits, dots and dashes" >&2; exit 1; }
-export LEASEHOLD_DIST=${LEASEHOLD_DIST:-dist}
-export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
-out=$LEASEHOLD_DIST/release-$version
-[[ ! -e "$out" ]] || { echo "release.sh: $out already exists: delete it first, a release is made once" >&2; exit 1; }
-mkdir -p "$out"
+platforms=({linux,darwin,windows}/{amd64,arm64})
 
-arches=("${@:2}")
-((${#arches[@]})) || arches=(amd64 arm64)
-for arch in "${arches[@]}"; do
-  name=leasehold_${version}_linux_$arch
+fail() { echo "release.sh: $*" >&2; exit 1; }
+
+(($#)) || set -- "${platforms[@]}"
+for platform; do
+  [[ " ${platforms[*]} " == *" $platform "* ]] || fail "'$platform' is not one of: ${platforms[*]}"
+  [[ $platform != linux/* ]] || command -v dpkg-deb >/dev/null || fail "dpkg-deb is missing: install the package dpkg"
+  [[ $platform != windows/* ]] || command -v zip >/dev/null || fail "zip is missing: install the package zip"
+done
+source scripts/versions.sh
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)} || fail "outside of a clone, set SOURCE_DATE_EPOCH"
+export SOURCE_DATE_EPOCH
+release=${LEASEHOLD_DIST:-dist}/release-$version
+[[ ! -e "$release" ]] || fail "$release already exists: delete it first, a release is made once"
+out=$release.partial
+rm -rf "$out"
+
+for platform; do
+  system=${platform%/*} arch=${platform#*/}
+  name=leasehold_${version}_${system}_$arch
+  binary=$out/$name/leasehold$(GOOS=$system go env GOEXE)
   mkdir -p "$out/$name"
-  CGO_ENABLED=0 GOOS=linux GOARCH=$arch go build -trimpath -ldflags "-s -w -X main.version=$version" -o "$out/$name/leasehold" ./cmd/leasehold
-  cp LICENSE CHANGELOG.md packaging/leasehold.service packaging/leasehold.hcl "$out/$name/"
-  go run ./scripts/sbom "$out/$name/leasehold" "$version" >"$out/$name.cdx.json"
-  deb=$(scripts/deb.sh "$arch" "$out/$name/leasehold")
-  mv "$deb" "$out/"
-  tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C "$out" -c "$name" | gzip -6n >"$out/$name.tar.gz"
+  GOOS=$system GOARCH=$arch scripts/build.sh "$binary"
+  install -m 0644 LICENSE CHANGELOG.md "$out/$name/"
+  CGO_ENABLED=0 go run -trimpath ./scripts/sbom "$binary" "$version" >"$out/$name.cdx.json"
+  if [[ $system == linux ]]; then
+    install -m 0644 packaging/leasehold.service packaging/leasehold.hcl "$out/$name/"
+    LEASEHOLD_DIST=$out scripts/deb.sh "$arch" "$binary" >/dev/null
+  fi
+  if [[ $system == windows ]]; then
+    touch --date="@$SOURCE_DATE_EPOCH" "$out/$name"/*
+    (cd "$out" && find "$name" -type f | LC_ALL=C sort | TZ=UTC zip -q -X -@ "$name.zip")
+  else
+    tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C "$out" -c "$name" | gzip -6n >"$out/$name.tar.gz"
+  fi
   rm -r "${out:?}/$name"
 done
-(cd "$out" && sha256sum -- * >../SHA256SUMS.new && mv ../SHA256SUMS.new SHA256SUMS)
-echo "$out"
-ls -l "$out" >&2
+(cd "$out" && sha256sum leasehold_* | LC_ALL=C sort -k2 >SHA256SUMS)
+mv "$out" "$release"
+echo "$release"
+ls -l "$release" >&2

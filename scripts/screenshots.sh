@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
-# Takes screenshots of every view of the page, in both themes and in the size of a phone, for docs/screenshots.
-# They show a cluster of three nodes with realistic leases. It takes about two minutes.
+# Retakes the pictures in docs/screenshots, which show a cluster of three nodes with realistic leases, and checks that
+# every view fits a phone. It takes about two minutes.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 scripts/deps.sh
-# The screenshots show a release version, not that of the current commit.
-[[ -n "${LEASEHOLD_BIN:-}" ]] || make -s build VERSION=0.1.0-dev
+[[ -n "${LEASEHOLD_BIN:-}" ]] || make -s build
 out=docs/screenshots
 mkdir -p "$out"
-LEASEHOLD_SCREENSHOTS="$PWD/$out" go test -tags manual -count=1 -run '^TestScreenshots$' ./test/ui
+LEASEHOLD_SCREENSHOTS="$PWD/$out" go -C test/interop test -tags manual -count=1 -run '^TestScreenshots$' ./ui
 du -sh "$out"

@@ -18,12 +18,15 @@ usage() {
   exit 2
 }
 
-# build FILE: the generator prints no flag if the overlay does not fit the installed Go.
+# build FILE: the generator prints nothing if the overlay does not fit the installed Go.
 build() {
-  local overlay
-  overlay=$(go run ./test/sim/overlay)
-  export LEASEHOLD_SIM_OVERLAY=${overlay#-overlay=}
-  go test -c -tags=manual ${overlay:+"$overlay"} -o "$1" ./test/sim
+  local generated overlay="" goroot
+  generated=$(go run ./test/sim/overlay)
+  if [[ -n $generated ]]; then
+    { read -r overlay && read -r goroot; } <<<"$generated"
+    export LEASEHOLD_SIM_OVERLAY=$overlay GOROOT=$goroot PATH=$goroot/bin:$PATH GOTOOLCHAIN=local
+  fi
+  go test -c -tags=manual -overlay="$overlay" -o "$1" ./test/sim
 }
 
 test=TestWorld

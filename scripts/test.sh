@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# Runs the checks behind "make check", "make test", "make test-system" and "make faults". The build tag of a test's file decides
-# which of them runs it: see CONTRIBUTING.md.
+# Runs the checks behind "make test" (short), "make check", "make test-integration", "make test-system" and "make faults". The build
+# tag of a test's file decides which of them runs it: see CONTRIBUTING.md.
 #
-#   scripts/test.sh check | test | system | faults
+#   scripts/test.sh short | check | integration | system | faults
 #
 # A failure does not stop the other steps. The last lines list the time of each step, the failures, and what was not run.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # The settings of "make build", so that the steps share its build cache. Vet is a step of its own.
-export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w"
+export CGO_ENABLED=0 GOFLAGS="-trimpath -vet=off -ldflags=-w -buildvcs=false"
+unset CDPATH "${!VAULT_@}" "${!BAO_@}" # no test may reach the user's own servers
 export GORACE=atexit_sleep_ms=0 # or each test binary would wait for a second before it exits
 
 # bcrypt shares no data between goroutines, and takes thirty times as long with the race detector, so it is not instrumented. Do not
@@ -17,7 +18,24 @@ export GORACE=atexit_sleep_ms=0 # or each test binary would wait for a second be
 # everywhere, and the detector would report races in sync.Map.
 detector=(-race -gcflags=golang.org/x/crypto/blowfish=-race=false)
 
-staticcheck() { "$(go tool -modfile=scripts/tools.mod -n staticcheck)" "$@"; }
+root=$PWD
+nested=test/interop # the module of the tests with heavy dependencies
+
+# tool NAME ARGUMENT...: runs a tool of scripts/tools.mod in the current directory.
+tool() { "$(go -C "$root" tool -modfile=scripts/tools.mod -n "$1")" "${@:2}"; }
+staticcheck() { tool staticcheck "$@"; }
+
+# These settings of the garbage collector save the compiler, the linker and vet time. The tests themselves run without them.
+quick_go() { GOGC=400 GOMEMLIMIT=1GiB go "$@"; }
+go_test() { quick_go test -exec="env -u GOGC -u GOMEMLIMIT" -count=1 "$@"; }
+
+# in_both_modules COMMAND...: runs a command in the main module and in the nested one, and fails if it fails in either.
+in_both_modules() {
+  local status=0
+  "$@" || status=1
+  (cd "$nested" && "$@") || status=1
+  return $status
+}
 
 # step NAME COMMAND...: runs a command and records its time and a failure, in files because steps may run in the background.
 step() {
@@ -30,37 +48,45 @@ step() {
 
 not_run() { echo "NOT RUN: $*" | tee -a "$logs/not-run"; }
 
+# list_paths ARGUMENT...: "go list" with relative paths, which have no spaces wherever the clone is.
+list_paths() {
+  local paths
+  paths=$(go list "$@") && echo "${paths//"$PWD"/.}"
+}
+
 formatted() {
   local files
-  files=$(gofmt -l $(go list -e -tags="$all_tags" -f '{{.Dir}}/*.go' ./...) scripts/peers) || return
+  files=$(gofmt -l $(list_paths -e -tags="$all_tags" -f '{{.Dir}}/*.go' ./...) "$nested" scripts/peers) || return
   [[ -z "$files" ]] || { echo "not formatted: $files"; return 1; }
 }
 
 all_tags=integration,system,faults,manual
 
 # files_of TAG PACKAGE: lists the files that a package has with this tag, apart from tests.
-files_of() { go list -tags="$1" -f '{{range .GoFiles}}{{$.Dir}}/{{.}} {{end}}' "$2"; }
+files_of() { list_paths -tags="$1" -f '{{range .GoFiles}}{{$.Dir}}/{{.}} {{end}}' "$2"; }
 
 # on_all_code LINTER...: some files replace others: the clock for fault tests, and the checks of fsm under the race detector. They are
 # passed by name, because other tags would have the linter analyze every dependency again.
 on_all_code() {
-  "$@" -tags="$all_tags" ./... &&
+  in_both_modules "$@" -tags="$all_tags" ./... &&
     "$@" -tags="$all_tags" $(files_of faultclock ./cmd/leasehold) &&
-    "$@" -tags="$all_tags" $(files_of race ./fsm) "$PWD"/fsm/show_race_test.go
+    "$@" -tags="$all_tags" $(files_of race ./fsm) ./fsm/show_race_test.go
 }
 
 # Documented commands pass one tag or none.
 compiles_with_each_tag() {
   local tag
   for tag in "" ${all_tags//,/ }; do
-    go list -tags="$tag" -test -export ./... >/dev/null || return
+    in_both_modules quick_go list -tags="$tag" -test -export ./... >/dev/null || return
   done
 }
 
 lint() {
   step "gofmt" formatted
-  step "go vet" on_all_code go vet
+  step "go vet" on_all_code quick_go vet
   step "staticcheck" on_all_code staticcheck
+  step "go mod tidy" in_both_modules go mod tidy -diff
+  step "actionlint" tool actionlint -shellcheck= -pyflakes= .github/workflows/*.yml
 }
 
 # lint_other_systems lints the packages that have other files on other systems. The files are passed by name and checked against this
@@ -70,20 +96,56 @@ lint_other_systems() {
   for system in darwin windows; do
     while read -r files; do
       go vet -tags="$all_tags" $files && staticcheck -tags="$all_tags" $files || return
-    done < <(comm -13 <(go list -f "$format" ./... | sort) <(GOOS=$system go list -e -f "$format" ./... | sort))
+    done < <(comm -13 <(list_paths -f "$format" ./... | sort) <(GOOS=$system list_paths -e -f "$format" ./... | sort))
   done
 }
 
 # The comparisons with other systems are a module of their own, because they build etcd.
-lint_peers() {
-  local tool
-  tool=$(go tool -modfile=scripts/tools.mod -n staticcheck) || return
-  (cd scripts/peers && go vet . && "$tool" . && go build -o /dev/null .)
+lint_peers() { (cd scripts/peers && quick_go vet . && staticcheck . && go build -o /dev/null .); }
+
+# progress TOTAL: numbers the results of "go test", and gives a sign of life while there are none.
+progress() {
+  local count=0 line="" part status
+  while :; do
+    IFS= read -r -t 20 part && status=0 || status=$?
+    line+=$part
+    if ((status > 128)); then
+      echo "...     compiling and testing: $count of $1 packages after $SECONDS s"
+      continue
+    fi
+    ((status == 0)) || return 0
+    case $line in
+      *"[no test files]") ;;
+      "ok  "* | FAIL$'\t'*) printf '%s\t(%d of %d)\n' "$line" $((++count)) "$1" ;;
+      *) printf '%s\n' "$line" ;;
+    esac
+    line=""
+  done
+}
+
+tested_packages() { go list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...; }
+
+# Some tests only wait, so more run than there are cores.
+short_tests_here() { go_test -ldflags="-s -w" -short -timeout=20m -p=$(($(nproc) + 1)) -parallel=4 $(tested_packages); }
+
+short_tests() {
+  local total
+  total=$(in_both_modules tested_packages | wc -l) || return
+  LEASEHOLD_BIN=$root/bin/leasehold in_both_modules short_tests_here 2>&1 | progress "$total"
+}
+
+name_the_other_commands() {
+  cat <<'END'
+
+These were the short tests. Two more commands install Debian packages, and add:
+  make test-integration   linters, the race detector, all seeds and full sizes, stock clients, real databases
+  make test-system        containers, packages, a browser, the manual, upgrades, disk and network faults; needs root and Docker
+END
 }
 
 # test_files TAGS: lists the test files that are built with these tags.
 test_files() {
-  go list -e -tags="$1" -f '{{range .TestGoFiles}}{{$.Dir}}/{{.}}
+  in_both_modules go list -e -tags="$1" -f '{{range .TestGoFiles}}{{$.Dir}}/{{.}}
 {{end}}{{range .XTestGoFiles}}{{$.Dir}}/{{.}}
 {{end}}' ./... | while read -r file; do [[ -z "$file" ]] || echo ".${file#"$PWD"}"; done | sort
 }
@@ -96,6 +158,14 @@ tagged_files() { comm -23 <(all_files "$1") <(all_files ""); }
 
 # run_files FLAG...: runs "go test" on the tests in the files that the standard input lists.
 run_files() {
+  local files status=0
+  files=$(cat)
+  sed "\,^\./$nested/,d" <<<"$files" | run_files_here "$@" || status=1
+  sed -n "s,^\./$nested/,./,p" <<<"$files" | (cd "$nested" && run_files_here "$@") || status=1
+  return $status
+}
+
+run_files_here() {
   local files found names packages
   files=$(cat)
   [[ -n "$files" ]] || return 0
@@ -103,7 +173,7 @@ run_files() {
   names=$(cut -d: -f2 <<<"$found" | sort -u | paste -sd'|')
   # Packages with many tests start first, so that none of them is left to run alone at the end.
   packages=$(cut -d: -f1 <<<"$found" | xargs dirname | sort | uniq -c | sort -rn | awk '{print $2}')
-  go test -count=1 -run="^($names)\$" "$@" $packages
+  go_test -run="^($names)\$" "$@" $packages
 }
 
 # run_tests TAG FILES N: runs the tests in FILES with the race detector, and beside them those in which it could find nothing: the
@@ -132,7 +202,20 @@ commands_with_detector() {
 
 # Unlike the other tests below test/, the simulation runs the servers in its own process.
 simulate_with_detector() {
-  CGO_ENABLED=1 LEASEHOLD_SIM_RUNS=8 go test -count=1 "${detector[@]}" -run='^TestWorld$' ./test/sim
+  CGO_ENABLED=1 LEASEHOLD_SIM_RUNS=8 go_test "${detector[@]}" -run='^TestWorld$' ./test/sim
+}
+
+# The overlay has everything compiled again, so only the Go of releases replays seeds here. test/sim/overlay tries both on a small program.
+replay() { (source scripts/versions.sh && scripts/simulate.sh replay 1 4); }
+
+long_runs() {
+  export LEASEHOLD_SEED=${LEASEHOLD_SEED:-random}
+  LEASEHOLD_KILLS=100 step "long tests" run_files -tags=faults -timeout=3h -p=1 < <(tagged_files faults)
+  step "new seeds" go test -tags=integration,system -count=1 -timeout=60m ./test/sim ./fsm ./cluster ./backend/...
+  step "replay of the simulation" scripts/simulate.sh replay
+  LEASEHOLD_SIM_RUNS=1000 step "the simulation" scripts/simulate.sh
+  LEASEHOLD_KILLS=100 LEASEHOLD_RESTARTS=20 LEASEHOLD_ROTATIONS=500 LEASEHOLD_FAULTS=20 \
+    step "credentials" go test -tags=integration,system -count=1 -timeout=2h -v ./test/credentials
 }
 
 # packages_of TAG: names the packages that have tests with this tag.
@@ -147,11 +230,12 @@ prepare_system() {
 main() {
   local tag=integration
   case "$1" in
-    check)
-      lint
-      step "short tests" go test -short ./...
+    short | check)
+      [[ $1 == short ]] || lint
+      step "build" make -s build
+      step "short tests" short_tests
       ;;
-    test)
+    integration)
       if ! scripts/deps.sh integration; then
         not_run "the tests with the tag integration in $(packages_of integration)"
         not_run "they need the Debian packages $(scripts/deps.sh -missing integration)"
@@ -170,13 +254,14 @@ main() {
       run_tests system "$(comm -23 <(tagged_files system) <(command_files))" 3
       step "the command line with the race detector" commands_with_detector
       step "the simulation with the race detector" simulate_with_detector
+      step "replay of the simulation" replay
       step "fuzzing with a fixed seed" scripts/fuzz.sh 2s 1
       ;;
     faults)
       prepare_system
-      step "long tests" run_files -tags=faults -timeout=3h -p=1 < <(tagged_files faults)
+      long_runs
       ;;
-    *) echo "usage: scripts/test.sh check | test | system | faults"; return 1 ;;
+    *) echo "usage: scripts/test.sh short | check | integration | system | faults"; return 1 ;;
   esac
 }
 
@@ -187,6 +272,7 @@ failures() {
     left && /^ +[a-z_]+\.go:[0-9]+: / {print substr($0, 1, 300); left--}' "$logs/output" | awk '!seen[$0]++ && ++lines <= 80'
 }
 
+command -v go >/dev/null || { echo "The tests need Go 1.26 or later." >&2; exit 1; }
 logs=$(mktemp -d "${TMPDIR:-/tmp}/leasehold-test.XXXXXX")
 touch "$logs"/{times,failed,not-run}
 main "${1:-}" 2>&1 | tee "$logs/output"
@@ -199,3 +285,4 @@ if [[ -s "$logs/failed" || -s "$logs/not-run" && -n "${CI:-}" ]]; then
   exit 1
 fi
 rm -r "$logs"
+[[ $1 != short ]] || name_the_other_commands

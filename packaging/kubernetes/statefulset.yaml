@@ -19,7 +19,7 @@ spec:
     spec:
       serviceAccountName: leasehold
       enableServiceLinks: false # their variables would begin with LEASEHOLD_, like settings
-      terminationGracePeriodSeconds: 60 # to hand leadership over and finish requests
+      terminationGracePeriodSeconds: 60 # more than drain_time, in which the Service drops the pod, and 25 s
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

@@ -1,0 +1,76 @@
+package leasehold
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// onAMac runs a script with only a few POSIX tools on the PATH. Its go reports an empty cache, and runs the given commands to build.
+func onAMac(t *testing.T, build string, command ...string) (string, error) {
+	t.Helper()
+	dir := t.TempDir()
+	for _, tool := range []string{"date", "dirname", "getconf", "grep"} {
+		if path, err := exec.LookPath(tool); err == nil {
+			if err := os.Symlink(path, filepath.Join(dir, tool)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	packages := "echo '" + strings.Repeat("a/b\n", 199) + "a/b'"
+	for name, script := range map[string]string{
+		"uname": "echo Darwin",
+		"go":    "case $1 in list) " + packages + " ;; build) " + packages + " >&2; " + build + " ;; esac",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Env = []string{"PATH=" + dir}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func TestTheFirstBuildNeedsNoGNUTools(t *testing.T) {
+	out, err := onAMac(t, "true", "scripts/build.sh")
+	if err != nil || !strings.Contains(out, "200 of 200 packages") || strings.Contains(out, "not found") {
+		t.Errorf("got the error %v, want a build that shows its progress:\n%s", err, out)
+	}
+}
+
+func TestAFirstBuildThatFailsSaysWhy(t *testing.T) {
+	out, err := onAMac(t, "echo 'a.go:1: syntax error' >&2; exit 1", "scripts/build.sh")
+	if err == nil || !strings.Contains(out, "syntax error") {
+		t.Errorf("got the error %v, want a failure with the compiler's message:\n%s", err, out)
+	}
+}
+
+func TestAnotherSystemIsPointedToCompose(t *testing.T) {
+	for _, target := range []string{"demo", "test"} {
+		out, err := onAMac(t, "true", "make", target)
+		if err == nil || !strings.Contains(out, "docker compose up") || strings.Contains(out, "Building") {
+			t.Errorf("make %s: got the error %v, want a refusal before the build:\n%s", target, err, out)
+		}
+	}
+}
+
+func TestImagesAreBuiltWithTheGoOfReleases(t *testing.T) {
+	find := func(file, pattern string) string {
+		text, err := os.ReadFile(file)
+		match := regexp.MustCompile(pattern).FindSubmatch(text)
+		if match == nil {
+			t.Fatalf("%s has nothing like %s: %v", file, pattern, err)
+		}
+		return string(match[1])
+	}
+	want := find("scripts/versions.sh", `RELEASE_GO:-go(\d+\.\d+)`)
+	for _, file := range []string{"Dockerfile", "docker-compose.yml", "docs/start/compose.md", "scripts/need-linux.sh"} {
+		if got := find(file, `golang:(\d+\.\d+)`); got != want {
+			t.Errorf("%s has Go %s, want %s", file, got, want)
+		}
+	}
+}
