@@ -200,6 +200,12 @@ commands_with_detector() {
   command_files | CGO_ENABLED=1 run_files -tags=integration,system -timeout=30m -p=2 -parallel=3 "${detector[@]}"
 }
 
+# The kernel may give all containers together no more CPU than one process outside them. Beside other tests, their nodes can then stall
+# for seconds, so these tests run alone.
+container_files() { tagged_files system | grep -E '^\./test/(compose/|interop/workloads/pods_test)'; }
+
+with_containers() { container_files | run_files -tags=system -timeout=30m -parallel=2; }
+
 # Unlike the other tests below test/, the simulation runs the servers in its own process.
 simulate_with_detector() {
   CGO_ENABLED=1 LEASEHOLD_SIM_RUNS=8 go_test "${detector[@]}" -run='^TestWorld$' ./test/sim
@@ -251,7 +257,8 @@ main() {
       step "files for other systems" lint_other_systems
       step "scripts/peers" lint_peers
       step "build" make -s build
-      run_tests system "$(comm -23 <(tagged_files system) <(command_files))" 3
+      run_tests system "$(comm -23 <(tagged_files system) <(sort <(command_files) <(container_files)))" 3
+      step "tests with containers" with_containers
       step "the command line with the race detector" commands_with_detector
       step "the simulation with the race detector" simulate_with_detector
       step "replay of the simulation" replay

@@ -34,7 +34,13 @@ func TestTheStackOfAnEarlierReleaseKeepsWorking(t *testing.T) {
 		s.check(0, 1, 2)
 		s.awaitSnapshot()
 		c.wantKeyFiles(keys)
-		if out := c.compose("run", "--rm", "-T", "cli", "status"); !strings.Contains(out, " "+version+"\n") {
+		var out string
+		c.eventually("the command line finds a healthy node", func() bool { // none is during an election
+			var err error
+			out, err = run(c.dir, "docker-compose", "run", "--rm", "-T", "cli", "status")
+			return err == nil
+		})
+		if !strings.Contains(out, " "+version+"\n") {
 			t.Errorf("got the status\n%s\nwant the version %s", out, version)
 		}
 	}
