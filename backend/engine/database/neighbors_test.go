@@ -238,3 +238,19 @@ func TestOnlyOperatorsStatementsGetTheSettingsOfAPostgresSession(t *testing.T) {
 	must(t, m.engine.Inventory(t.Context(), inventory, func(backend.Item) error { return nil }))
 	l.wantCleanDrop(t)
 }
+
+// As during a switchover, or while a managed server is short of storage.
+func TestALeaseWaitsWhileMySQLIsReadOnly(t *testing.T) {
+	m := newMount(t, "mariadb")
+	m.connect(m.srv.Addr, nil)
+	m.role("app", nil)
+	l := m.issue("app")
+	s := l.session()
+	m.srv.Exec(t, "SET GLOBAL "+dbtest.ByFlavour("read_only", "super_read_only")+" = 1")
+	defer m.srv.Exec(t, "SET GLOBAL read_only = 0")
+	l.wantWaiting("read_only")
+	awaitEnded(t, s)
+	m.srv.Exec(t, "SET GLOBAL read_only = 0")
+	must(t, l.destroyPatiently(t))
+	l.wantLiving(false)
+}

@@ -43,6 +43,9 @@ func (s *server) withClosed(ctx context.Context, l *dialect.Login, login *closed
 	if login.sessions == nil && fromServer(err) {
 		s.sweepReplicas(ctx, l)
 	}
+	if numbered(err, errReadOnly) { // failures would open the circuit breaker, and other logins would keep their sessions
+		return &dialect.WaitError{Err: err}
+	}
 	return err
 }
 

@@ -21,6 +21,7 @@ const (
 	errKillDenied     = 1095
 	errNoPrivilege    = 1227
 	errLockWait       = 1205
+	errReadOnly       = 1290 // or another option of the server forbids the statement
 	errTimeLimit      = 1969
 	errNoVariable     = 1193
 	errSyntax         = 1064
@@ -38,7 +39,7 @@ var permanentNumbers = []uint16{1044, 1046, 1049, errSyntax, errKillDenied, 1142
 
 // temporaryNumbers are error codes for too many connections, a full disk, a server that stops, is read-only or has no quorum,
 // locks, and interrupted statements.
-var temporaryNumbers = []uint16{1021, 1040, 1047, 1053, 1114, errLockWait, 1213, 1290, 1317, 1792, 1836, 1927, errTimeLimit, 3024}
+var temporaryNumbers = []uint16{1021, 1040, 1047, 1053, 1114, errLockWait, 1213, errReadOnly, 1317, 1792, 1836, 1927, errTimeLimit, 3024}
 
 // Classify implements dialect.Dialect.
 func (Dialect) Classify(err error) dialect.ErrorClass { return classify(err) }
