@@ -60,7 +60,7 @@ type conn struct {
 	driverConn
 	connector connector
 	session   sessionID
-	busy      bool // its last statement got no response
+	busy      bool // its last statement got no response, or rows that had yet to be read
 }
 
 // sessionID identifies a session across restarts and failovers.
@@ -109,7 +109,7 @@ func (c *conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 
 // Close implements driver.Conn. database/sql opens no other connection in its place until it returns.
 func (c *conn) Close() error {
-	if c.busy && c.session.run != "" {
+	if c.busy && !c.IsValid() && c.session.run != "" {
 		c.connector.abandoned.add(c.session, c.connector)
 	}
 	return c.driverConn.Close()
