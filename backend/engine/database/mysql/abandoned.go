@@ -98,14 +98,11 @@ func (a *abandoned) find(ctx context.Context, c *conn) (left []process, err erro
 	if len(gone) == 0 {
 		return nil, nil
 	}
-	rows, err := c.driverConn.QueryContext(ctx, showProcesses, nil)
-	if err == nil {
-		err = eachProcess(rows, func(p process) {
-			if i := slices.Index(gone, sessionID{c.session.run, p.id}); i >= 0 && p.id != c.session.id {
-				left, gone = append(left, p), slices.Delete(gone, i, i+1)
-			}
-		})
-	}
+	err = eachProcess(ctx, c.driverConn, func(p process) {
+		if i := slices.Index(gone, sessionID{c.session.run, p.id}); i >= 0 && p.id != c.session.id {
+			left, gone = append(left, p), slices.Delete(gone, i, i+1)
+		}
+	})
 	if err != nil && !fromServer(err) {
 		return nil, err
 	}

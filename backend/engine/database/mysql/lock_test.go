@@ -29,6 +29,7 @@ func TestLocks(t *testing.T) {
 		"a silent node loses the lock of rotate-root":          silentRotation,
 		"a pooled connection gets its own timeout back":        pooledTimeout,
 		"statements that outlast a kill are bounded":           unkillableStatements,
+		"sessions end if SHOW PROCESSLIST is empty":            emptyProcessList,
 		"only a server without locks is used without the lock": lockErrors,
 	} {
 		t.Run(name, func(t *testing.T) { run(fixture{t, srv}) })
@@ -112,6 +113,21 @@ func unkillableStatements(f fixture) {
 	}
 	f.must(holder.Rollback())
 	f.must(server.Ping(f.call()))
+}
+
+// So it is in MySQL with performance_schema_show_processlist and without performance_schema.
+func emptyProcessList(f fixture) {
+	server := f.open(f.rewriting(`^SHOW PROCESSLIST`, "SELECT * FROM information_schema.PROCESSLIST LIMIT 0"), f.srv.URL(f.srv.Addr))
+	l := f.login("unlisted", createUser+"; GRANT SELECT ON test.* TO '{{name}}'")
+	_, err := server.Create(f.call(), l)
+	f.must(err)
+	session, err := f.srv.Login(f.call(), l.Name, l.Secret)
+	f.must(err)
+	defer session.Close()
+	f.must(server.Drop(f.call(), &dialect.Login{Name: l.Name}))
+	if session.PingContext(f.call()) == nil {
+		f.Error("the session is left")
+	}
 }
 
 func lockErrors(f fixture) {

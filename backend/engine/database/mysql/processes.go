@@ -61,11 +61,32 @@ func (p process) showsDefiner() bool {
 // information_schema.PROCESSLIST while any statement has an emoji or raw bytes.
 const showProcesses = "SHOW PROCESSLIST"
 
+const selectProcesses = "SELECT ID, USER, HOST, DB, COMMAND, TIME, STATE, LEFT(INFO, 100) FROM information_schema.PROCESSLIST"
+
 // maxProcesses limits the list (T24, malicious targets). No server allows that many connections.
 const maxProcesses = 200_000
 
-// eachProcess reads and closes the response to showProcesses.
-func eachProcess(rows driver.Rows, fn func(process)) error {
+// eachProcess calls fn for the server's processes. MySQL shows none, not even the caller's, if performance_schema_show_processlist is on
+// and performance_schema is off.
+func eachProcess(ctx context.Context, c driver.QueryerContext, fn func(process)) error {
+	for _, query := range []string{showProcesses, selectProcesses} {
+		shown := false
+		rows, err := c.QueryContext(ctx, query, nil)
+		if err == nil {
+			err = readProcesses(rows, func(p process) {
+				shown = true
+				fn(p)
+			})
+		}
+		if err != nil || shown {
+			return err
+		}
+	}
+	return errors.New("the process list is empty")
+}
+
+// readProcesses reads and closes a list of processes.
+func readProcesses(rows driver.Rows, fn func(process)) error {
 	defer rows.Close()
 	const id, user, host, command, seconds, state, statement = 0, 1, 2, 4, 5, 6, 7
 	row := make([]driver.Value, len(rows.Columns()))
@@ -101,11 +122,7 @@ func eachProcess(rows driver.Rows, fn func(process)) error {
 func findProcesses(ctx context.Context, c *sql.Conn, match func(process) bool) (own process, others []process, err error) {
 	err = c.Raw(func(raw any) error {
 		c := sqldb.DriverConn(raw).(*conn)
-		rows, err := c.QueryContext(ctx, showProcesses, nil)
-		if err != nil {
-			return err
-		}
-		return eachProcess(rows, func(p process) {
+		return eachProcess(ctx, c, func(p process) {
 			if p.id == c.session.id {
 				own = p
 			} else if match(p) {
