@@ -136,7 +136,11 @@ func renewAndEndDuring(t *testing.T, lock []string) {
 	giveUp := m.startIssuances("app", 100)
 	eventually(t, "issuances that wait", func() bool { return m.running("CREATE USER") > 0 })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // too short for a wait of each login
+	var listing sync.WaitGroup
+	defer listing.Wait()
 	defer cancel()
+	inventory := &backend.InventoryRequest{Mount: m.request(backend.Read, "", nil).Mount, Store: m.store, Mark: mark}
+	listing.Go(func() { _ = m.engine.Inventory(ctx, inventory, func(backend.Item) error { return nil }) })
 	for l, s := range sessions {
 		must(t, l.renew(ctx))
 		if err := l.destroy(ctx); !backend.IsWaiting(err) {

@@ -38,6 +38,15 @@ func (p *pool) Renew(ctx context.Context, l *dialect.Login) error {
 	return p.change(ctx, func() error { return p.Server.Renew(ctx, l) })
 }
 
+// Names implements dialect.Server. In MariaDB it waits behind a change that waits for a backup.
+func (p *pool) Names(ctx context.Context, mark, after string, limit int) (names []string, err error) {
+	err = p.change(ctx, func() (err error) {
+		names, err = p.Server.Names(ctx, mark, after, limit)
+		return err
+	})
+	return names, err
+}
+
 // SetPassword implements dialect.Server.
 func (p *pool) SetPassword(ctx context.Context, change *dialect.PasswordChange) error {
 	return p.change(ctx, func() error { return p.Server.SetPassword(ctx, change) })
