@@ -136,7 +136,11 @@ func renewAndEndDuring(t *testing.T, lock []string) {
 	giveUp := m.startIssuances("app", 100)
 	eventually(t, "issuances that wait", func() bool { return m.running("CREATE USER") > 0 })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // too short for a wait of each login
+	var listing sync.WaitGroup
+	defer listing.Wait()
 	defer cancel()
+	inventory := &backend.InventoryRequest{Mount: m.request(backend.Read, "", nil).Mount, Store: m.store, Mark: mark}
+	listing.Go(func() { _ = m.engine.Inventory(ctx, inventory, func(backend.Item) error { return nil }) })
 	for l, s := range sessions {
 		must(t, l.renew(ctx))
 		if err := l.destroy(ctx); !backend.IsWaiting(err) {
@@ -237,4 +241,20 @@ func TestOnlyOperatorsStatementsGetTheSettingsOfAPostgresSession(t *testing.T) {
 	inventory := &backend.InventoryRequest{Mount: l.intent.Request.Mount, Store: m.store, Mark: mark}
 	must(t, m.engine.Inventory(t.Context(), inventory, func(backend.Item) error { return nil }))
 	l.wantCleanDrop(t)
+}
+
+// As during a switchover, or while a managed server is short of storage.
+func TestALeaseWaitsWhileMySQLIsReadOnly(t *testing.T) {
+	m := newMount(t, "mariadb")
+	m.connect(m.srv.Addr, nil)
+	m.role("app", nil)
+	l := m.issue("app")
+	s := l.session()
+	m.srv.Exec(t, "SET GLOBAL "+dbtest.ByFlavour("read_only", "super_read_only")+" = 1")
+	defer m.srv.Exec(t, "SET GLOBAL read_only = 0")
+	l.wantWaiting("read_only")
+	awaitEnded(t, s)
+	m.srv.Exec(t, "SET GLOBAL read_only = 0")
+	must(t, l.destroyPatiently(t))
+	l.wantLiving(false)
 }
