@@ -221,7 +221,7 @@ func resultOf(secret *Secret, err error) BatchResult {
 		return r
 	}
 	r := BatchResult{Status: http.StatusOK, LeaseID: secret.LeaseID, Renewable: secret.Renewable, LeaseDuration: secret.LeaseDuration,
-		Job: secret.Job(), Warnings: secret.Warnings}
+		TokenTTL: secret.TokenTTL, Job: secret.Job(), Warnings: secret.Warnings}
 	switch {
 	case r.Job != "":
 		r.Status = http.StatusAccepted
@@ -252,7 +252,7 @@ func (r *BatchResult) secret() (*Secret, error) {
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	s := &Secret{LeaseID: r.LeaseID, Renewable: r.Renewable, LeaseDuration: r.LeaseDuration, Warnings: r.Warnings}
+	s := &Secret{LeaseID: r.LeaseID, Renewable: r.Renewable, LeaseDuration: r.LeaseDuration, TokenTTL: r.TokenTTL, Warnings: r.Warnings}
 	if len(r.Data) > 0 {
 		if err := (&response{body: r.Data}).decode(&s.Data); err != nil {
 			return nil, err

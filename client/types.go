@@ -21,6 +21,10 @@ type Envelope[T any] struct {
 	Auth          *Auth     `json:"auth"`
 	MountType     string    `json:"mount_type"`
 
+	// TokenTTL is set if the lease ends early with its token, or the token with its parent: the seconds which that one can live at
+	// most. Servers before 0.6.0 only have a warning for it, except in a lookup.
+	TokenTTL *int64 `json:"token_ttl,omitempty"`
+
 	received time.Time // of a response with a lease or a token
 	raw      []byte    // the response as received, set by the client
 	job      string    // from the JobHeader of the response

@@ -65,6 +65,7 @@ type BatchResult struct {
 	LeaseID       string          `json:"lease_id,omitempty"`       // issue and renew
 	Renewable     bool            `json:"renewable,omitempty"`      // issue and renew
 	LeaseDuration int64           `json:"lease_duration,omitempty"` // seconds; issue and renew
+	TokenTTL      *int64          `json:"token_ttl,omitempty"`      // seconds; see Envelope
 	Data          json.RawMessage `json:"data,omitempty"`           // issue: the credential; lookup: a LeaseLookup
 	Job           string          `json:"job,omitempty"`            // revocation job, if there is one
 	Warnings      []string        `json:"warnings,omitempty"`

@@ -161,6 +161,7 @@ func (a *response) appendResult(b []byte) []byte {
 		b = append(b, `,"lease_duration":`...)
 		b = strconv.AppendInt(b, a.leaseDuration, 10)
 	}
+	b = a.appendTokenTTL(b)
 	if a.encoded != nil {
 		b = append(append(b, `,"data":`...), a.encoded...)
 	}

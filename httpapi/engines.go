@@ -107,24 +107,25 @@ func (h *engineHandlers) issue(c *call) (response, error) {
 	}
 	keyed := req.IdempotencyKey != ""
 	if together := c.together(); together != nil {
-		then := func(issued *lessor.Issued, err error) { c.joined(c.issued(issued, keyed, err)) }
+		then := func(issued *lessor.Issued, err error) { c.joined(h.issued(c, issued, keyed, err)) }
 		if joined, err := together.Issue(c.ctx, req, then); joined {
 			return response{}, cmp.Or(err, errJoined)
 		}
 	}
 	issued, err := h.lessor.Issue(c.ctx, req)
-	return c.issued(issued, keyed, err)
+	return h.issued(c, issued, keyed, err)
 }
 
 // issued returns the response with a new lease.
-func (s *resource) issued(issued *lessor.Issued, keyed bool, err error) (response, error) {
+func (h *engineHandlers) issued(c *call, issued *lessor.Issued, keyed bool, err error) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
 	return response{
 		// With a key the client can request the lease again, and may already have it.
 		isNew: !keyed, leaseID: issued.Lease.ID, renewable: issued.Lease.Renewable, leaseDuration: seconds(issued.Duration),
-		data: orNull(issued.Data), warnings: issued.Warnings, mountType: s.mount.Type,
+		data: orNull(issued.Data), warnings: issued.Warnings, mountType: c.mount.Type,
+		tokenTTL: tokenTTLOf(h.state, issued.Lease, issued.From, issued.Warnings),
 	}, nil
 }
 

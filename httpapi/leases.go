@@ -102,8 +102,12 @@ func (h *leaseHandlers) lookupLease(c *call) (response, error) {
 		}
 	}
 	warnings := append(found.Lease.TokenWarnings(c.now, found.TokenEnd), c.reader().Warnings()...)
-	return response{data: look, topLevel: true, renewable: found.Renewable, warnings: warnAboutRestoreHold(h.state, warnings),
-		mountType: systemType}, nil
+	a := response{data: look, topLevel: true, renewable: found.Renewable, warnings: warnAboutRestoreHold(h.state, warnings),
+		mountType: systemType}
+	if found.TokenEnd != 0 {
+		a.tokenTTL = &look.TokenTTL
+	}
+	return a, nil
 }
 
 // listLeases serves sys/leases/lookup/:prefix with the verb LIST.
@@ -171,21 +175,23 @@ func (h *leaseHandlers) renewLease(c *call) (response, error) {
 		return response{}, err
 	}
 	if together := c.together(); together != nil {
-		then := func(le *lease.Lease, warnings []string, err error) { c.joined(c.renewed(le, warnings, err)) }
+		then := func(le *lease.Lease, warnings []string, err error) { c.joined(h.renewed(c, le, warnings, err)) }
 		if joined, err := together.Renew(c.ctx, c.ns.id, c.leaseID, increment, then); joined {
 			return response{}, cmp.Or(err, errJoined)
 		}
 	}
-	return c.renewed(h.lessor.Renew(c.ctx, c.ns.id, c.leaseID, increment))
+	le, warnings, err := h.lessor.Renew(c.ctx, c.ns.id, c.leaseID, increment)
+	return h.renewed(c, le, warnings, err)
 }
 
 // renewed returns the response with a renewed lease.
-func (c *call) renewed(le *lease.Lease, warnings []string, err error) (response, error) {
+func (h *leaseHandlers) renewed(c *call, le *lease.Lease, warnings []string, err error) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
 	ttl := le.Remaining(max(le.LastRenewal, le.IssueTime))
 	a := response{leaseID: le.ID, renewable: le.Renewable, leaseDuration: seconds(ttl),
+		tokenTTL: tokenTTLOf(h.state, le, le.LastRenewal, warnings),
 		warnings: append(warnings, c.reader().Warnings()...), mountType: systemType}
 	if le.IsLock() {
 		a.data = client.LockRenewal{TTLMS: ttl.Milliseconds()}

@@ -20,7 +20,8 @@ type response struct {
 	data          any
 	leaseID       string
 	renewable     bool
-	leaseDuration int64 // in seconds
+	leaseDuration int64  // in seconds
+	tokenTTL      *int64 // in seconds; nil unless the lease ends with its token
 	warnings      []string
 	auth          *client.Auth
 	mountType     string
@@ -185,6 +186,7 @@ func (a *response) append(b []byte, id string) ([]byte, error) {
 	b = strconv.AppendBool(b, a.renewable)
 	b = append(b, `,"lease_duration":`...)
 	b = strconv.AppendInt(b, a.leaseDuration, 10)
+	b = a.appendTokenTTL(b)
 	b = append(b, `,"data":`...)
 	if a.list != nil {
 		a.listAt = len(b)
@@ -222,8 +224,15 @@ func (a *response) append(b []byte, id string) ([]byte, error) {
 	return append(b, '}', '\n'), nil
 }
 
+func (a *response) appendTokenTTL(b []byte) []byte {
+	if a.tokenTTL == nil {
+		return b
+	}
+	return strconv.AppendInt(append(b, `,"token_ttl":`...), *a.tokenTTL, 10)
+}
+
 // envelopeKeys are the keys of the envelope, which data must not replace.
 var envelopeKeys = map[string]bool{
 	"request_id": true, "lease_id": true, "renewable": true, "lease_duration": true, "data": true,
-	"wrap_info": true, "warnings": true, "auth": true, "mount_type": true,
+	"wrap_info": true, "warnings": true, "auth": true, "mount_type": true, "token_ttl": true,
 }

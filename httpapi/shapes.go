@@ -27,6 +27,20 @@ func timeOrNil(t lease.Time) *time.Time {
 	return &at
 }
 
+// tokenTTLOf returns the token_ttl of a lease that was issued or renewed at now, nil if its token can live long enough. A token that
+// ends first causes a warning, so a response without warnings needs no look at the state.
+func tokenTTLOf(state *fsm.State, l *lease.Lease, now lease.Time, warnings []string) *int64 {
+	if len(warnings) == 0 {
+		return nil
+	}
+	var end lease.Time
+	state.Read(func(v *fsm.View) { end = v.TokenEnd(l) })
+	if ttl, endsFirst := l.TokenTTL(now, end); endsFirst {
+		return new(seconds(ttl))
+	}
+	return nil
+}
+
 func describeLease(f *lessor.LookupResult, now lease.Time) *client.LeaseLookup {
 	l := f.Lease
 	look := &client.LeaseLookup{

@@ -117,6 +117,7 @@ func (h *tokenHandlers) makeToken(c *call, req tokens.Request) (response, error)
 		return response{}, err
 	}
 	return response{isNew: true, auth: describeNewToken(h.state, made.Token, made.Lease).auth(made.Bearer), mountType: tokenType,
+		tokenTTL: tokenTTLOf(h.state, made.Lease, made.Lease.IssueTime, made.Warnings),
 		warnings: append(made.Warnings, c.reader().Warnings()...)}, nil
 }
 
@@ -251,7 +252,7 @@ func (h *tokenHandlers) renew(c *call, t *lease.Token, bearer string) (response,
 	if err != nil {
 		return response{}, err
 	}
-	return response{auth: describeNewToken(h.state, t, l).auth(bearer),
+	return response{auth: describeNewToken(h.state, t, l).auth(bearer), tokenTTL: tokenTTLOf(h.state, l, l.LastRenewal, warnings),
 		mountType: tokenType, warnings: append(warnings, in.Warnings()...)}, nil
 }
 

@@ -21,6 +21,7 @@ type Issued struct {
 	Lease    *lease.Lease
 	Mount    *lease.Mount
 	Duration time.Duration // TTL of the lease, rounded to the second
+	From     lease.Time    // when Duration begins
 	Data     map[string]any
 	Warnings []string
 }
@@ -161,7 +162,7 @@ func leaseRequest(r engines.Request, g *command.Grant) quotas.LeaseRequest {
 
 // issued returns the response at now, for the first request or for a repeated one with the same idempotency key.
 func (l *Lessor) issued(m *lease.Mount, le *lease.Lease, data map[string]any, now lease.Time, warnings ...[]string) *Issued {
-	out := &Issued{Lease: le, Mount: m, Data: data, Duration: le.Remaining(now).Round(time.Second)}
+	out := &Issued{Lease: le, Mount: m, Data: data, Duration: le.Remaining(now).Round(time.Second), From: now}
 	for _, w := range warnings {
 		out.Warnings = append(out.Warnings, w...)
 	}

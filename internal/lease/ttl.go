@@ -103,11 +103,19 @@ func FormatTTL(d time.Duration) string {
 // TTL one after the other are not worth one, and holders renew far earlier.
 const tokenSlack = 100
 
-// TokenWarnings returns a warning if the token of l ends before l, none otherwise. tokenEnd is the latest end of the token, zero if
-// it has none. Package client reads the token's time from the text.
+// TokenTTL reports whether the token of l ends before l, and if so how long it can still live, rounded to the second. tokenEnd is the
+// latest end of the token, zero if it has none.
+func (l *Lease) TokenTTL(now, tokenEnd Time) (ttl time.Duration, endsFirst bool) {
+	if tokenEnd == 0 || l.ExpireTime == 0 || l.ExpireTime.Sub(tokenEnd) < max(l.Remaining(now)/tokenSlack, time.Second) {
+		return 0, false
+	}
+	return max(tokenEnd.Sub(now), 0).Round(time.Second), true
+}
+
+// TokenWarnings returns the result of TokenTTL as a warning. Released versions of package client read the time from the text.
 func (l *Lease) TokenWarnings(now, tokenEnd Time) []string {
-	ttl := l.Remaining(now)
-	if tokenEnd == 0 || l.ExpireTime == 0 || l.ExpireTime.Sub(tokenEnd) < max(ttl/tokenSlack, time.Second) {
+	tokenTTL, endsFirst := l.TokenTTL(now, tokenEnd)
+	if !endsFirst {
 		return nil
 	}
 	owner := "token"
@@ -115,5 +123,5 @@ func (l *Lease) TokenWarnings(now, tokenEnd Time) []string {
 		owner = "parent token"
 	}
 	return []string{fmt.Sprintf("TTL of %q is not reached: it ends with its %s, which cannot live longer than %q",
-		FormatTTL(ttl.Round(time.Second)), owner, FormatTTL(max(tokenEnd.Sub(now), 0).Round(time.Second)))}
+		FormatTTL(l.Remaining(now).Round(time.Second)), owner, FormatTTL(tokenTTL))}
 }

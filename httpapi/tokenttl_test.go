@@ -1,0 +1,47 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/lessor/tokens"
+)
+
+func TestTokenTTLComesWithItsWarning(t *testing.T) {
+	for limit, wantTTL := range map[time.Duration]string{3 * time.Minute: "120", 9 * time.Hour: "<nil>"} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			token := p.NewToken(p.Root(), tokens.Request{TTL: limit, ExplicitMaxTTL: limit}).Bearer
+			p.Clock.Advance(time.Minute)
+			check := func(what string, body map[string]any) {
+				t.Helper()
+				ttl, present := body["token_ttl"]
+				warned := strings.Contains(fmt.Sprint(body["warnings"]), `cannot live longer than "2m"`)
+				if fmt.Sprint(ttl) != wantTTL || present != warned || body["errors"] != nil {
+					t.Errorf("%s with a token of %v: got %v, want token_ttl %s", what, limit, body, wantTTL)
+				}
+			}
+			post := func(path, token, params string) reply {
+				t.Helper()
+				got := p.via("POST", path, token, "{"+params+"}")
+				check(path, got.body)
+				return got
+			}
+			const hour = `"ttl":"1h"`
+			for _, path := range []string{"locks/a", "db/creds/app"} {
+				id := `"lease_id":"` + post(path, token, hour+`,"unknown":1`).str("lease_id") + `"`
+				post("sys/leases/renew", token, id)
+				post("sys/leases/lookup", token, id)
+				post("sys/wrapping/unwrap", p.wrapped("POST", path, token, "{"+hour+"}"), "")
+				for _, item := range []string{`"issue","path":"` + path + `",` + hour, `"renew",` + id, `"lookup",` + id} {
+					check(item, p.results(token, `{"operation":`+item+`}`)[0])
+				}
+			}
+			child, _ := post("auth/token/create", token, hour).object("auth")["client_token"].(string)
+			post("auth/token/renew-self", child, "")
+		})
+	}
+}
