@@ -127,6 +127,10 @@ func (c *Client) sendBatch(ctx context.Context, items []BatchItem) ([]BatchResul
 	if len(resp.Data.Results) != len(items) {
 		return nil, fmt.Errorf("the server responded to %d items of %d", len(resp.Data.Results), len(items))
 	}
+	for i := range resp.Data.Results {
+		r := &resp.Data.Results[i]
+		r.Errors = withoutAgentHint(r.Errors)
+	}
 	return resp.Data.Results, nil
 }
 

@@ -178,7 +178,7 @@ func errorOf(method, address string, query url.Values, status int, header http.H
 	}
 	var decoded ErrorBody
 	if err := json.Unmarshal(body, &decoded); err == nil && decoded.Errors != nil {
-		e.Errors = decoded.Errors
+		e.Errors = withoutAgentHint(decoded.Errors)
 		for i, text := range e.Errors {
 			e.Errors[i] = withoutOwnQuery(text, query)
 		}
@@ -191,6 +191,15 @@ func errorOf(method, address string, query url.Values, status int, header http.H
 		e.Code = Uncertain
 	}
 	return e
+}
+
+// withoutAgentHint drops the second message about a bad token, which is meant for Vault's agent. Programs then see the same error from
+// every version of the server.
+func withoutAgentHint(texts []string) []string {
+	if slices.Equal(texts, []string{ErrDenied.Error(), "invalid token"}) {
+		return texts[:1]
+	}
+	return texts
 }
 
 // deletedSecret reads the envelope that comes with a 404 for something deleted; nil for any other body.

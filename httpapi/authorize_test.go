@@ -137,7 +137,7 @@ func TestT2_OneAnswerForEveryBadToken(t *testing.T) {
 		texts := map[string]bool{}
 		for _, token := range []string{"", "x", "lhs.unknown", expired, revoked, strings.Repeat("a", 4000)} {
 			got := r.call("GET", "auth/token/lookup-self", token, "")
-			want(t, token, got, 403, "permission denied")
+			want(t, token, got, 403, "permission denied", "invalid token")
 			texts[got.text] = true
 		}
 		if len(texts) != 1 {

@@ -178,6 +178,9 @@ func TestABatchTakesAUseForEachItem(t *testing.T) {
 		var got []string
 		for _, result := range r.results(token, item+","+item+","+item+","+item+","+item) {
 			got = append(got, result["status"].(json.Number).String())
+			if texts := result["errors"]; texts != nil && fmt.Sprint(texts) != "[permission denied invalid token]" {
+				t.Errorf("got the errors %q, want those of a bad token", texts)
+			}
 		}
 		if text := strings.Join(got, " "); text != "200 200 200 403 403" {
 			t.Errorf("got %s", text)

@@ -62,6 +62,9 @@ func (p *pipeline) fail(c *call, err error) {
 // refuse records and logs an error, and returns what the client is told.
 func (p *pipeline) refuse(c *call, err error) failure {
 	f := p.audit.recordRefusal(c, describeError(p.withoutCluster(err)))
+	if f.status == http.StatusForbidden && c.refusesToken(err) {
+		f.texts = append(f.texts, errInvalidToken.Message) // Vault's agent logs in again only on these words
+	}
 	p.finish.discardEarlier(c, err)
 	if isFault(err) {
 		p.log.Error("request failed", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", err)
@@ -71,6 +74,13 @@ func (p *pipeline) refuse(c *call, err error) failure {
 		p.log.Warn("a target failed a request", "request_id", c.id, "method", c.r.Method, "path", c.loggedPath(), "err", words)
 	}
 	return f
+}
+
+// refusesToken reports whether err means that the caller's token is missing or not valid, be it at authentication, after a wait, or in
+// the log. A policy's refusal has the same message, so errors.Is would match that too.
+func (c *call) refusesToken(err error) bool {
+	e, _ := errors.AsType[*lease.Error](err)
+	return e == lease.ErrDenied && !c.needsNoToken()
 }
 
 // withoutCluster says why a node that is starting has no leader or no state.

@@ -112,7 +112,7 @@ func TestForwardedWrites(t *testing.T) {
 			t.Errorf("got X-Vault-Index %s, want the leader's %s", got, wantIndex)
 		}
 		want(t, "a GET that makes a lease", p.via("GET", "db/creds/r", "root", ""), 200)
-		want(t, "no token", p.via("POST", "locks/x", "", ""), 403, "permission denied")
+		want(t, "no token", p.via("POST", "locks/x", "", ""), 403, "permission denied", "invalid token")
 	})
 }
 

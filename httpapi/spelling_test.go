@@ -59,13 +59,13 @@ func (m *matrix) checkRefusal(c *cell, b *bearer, got reply) {
 	switch {
 	case got.status != http.StatusForbidden || !isDenied(got):
 	case b.invalid:
-		want(m.t, b.name, got, 403, "permission denied")
-		if len(list) != 1 {
-			m.t.Errorf("token %q: got %q, want one text", b.name, list)
+		want(m.t, b.name, got, 403, "permission denied", "invalid token")
+		if len(list) != 2 {
+			m.t.Errorf("token %q: got %q, want two texts", b.name, list)
 		}
 	default:
 		want(m.t, b.name, got, 403, multi("permission denied"))
-		if len(list) != 2 || b.rule != nil && !strings.Contains(list[1], c.path) {
+		if len(list) != 2 || list[1] == "invalid token" || b.rule != nil && !strings.Contains(list[1], c.path) {
 			m.t.Errorf("token %q: got %q, want a second text that names the path", b.name, list)
 		}
 	}

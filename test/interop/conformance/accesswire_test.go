@@ -37,10 +37,10 @@ func TestAccessErrors(t *testing.T) {
 			"backend max lease TTL of 3600 would be less than backend default lease TTL of 36000"},
 		{"the token method", "DELETE", "sys/auth/token", nil, "", nil, 400, "~token"},
 		{"auth methods without sudo", "POST", "sys/auth/new", `{"type":"userpass"}`, plain, nil, 403, "~permission denied"},
-		{"a login at no method", "PUT", "auth/no-such/login/ann", `{"password":"x"}`, anonymous, nil, 403, "permission denied"},
+		{"a login at no method", "PUT", "auth/no-such/login/ann", `{"password":"x"}`, anonymous, nil, 403, badToken},
 		{"a login without a password", "PUT", "auth/" + people + "/login/ann", nil, anonymous, nil, 400, "invalid username or password"},
 		{"a login by GET", "GET", "auth/" + people + "/login/ann", nil, "", nil, 405, "1 error occurred:\n\t* unsupported operation\n\n"},
-		{"users without a token", "GET", "auth/" + people + "/users/ann", nil, anonymous, nil, 403, "permission denied"},
+		{"users without a token", "GET", "auth/" + people + "/users/ann", nil, anonymous, nil, 403, badToken},
 		{"no such user", "GET", "auth/" + people + "/users/bob", nil, "", nil, 404, ""},
 		{"batch tokens", "POST", "auth/token/create", batch, "", nil, 400, "~batch"},
 		{"root by who is not", "POST", "auth/token/create", `{"policies":["root"]}`, plain, nil, 403, "~permission denied"},
@@ -55,7 +55,7 @@ func TestAccessErrors(t *testing.T) {
 			`error parsing X-Vault-Wrap-TTL header: time: invalid duration "zz"`},
 		{"unwrap of nothing", "PUT", "sys/wrapping/unwrap", `{"token":"none"}`, "", nil, 400,
 			"wrapping token is not valid or does not exist"},
-		{"unwrap by nobody", "PUT", "sys/wrapping/unwrap", `{"token":"none"}`, anonymous, nil, 403, "permission denied"},
+		{"unwrap by nobody", "PUT", "sys/wrapping/unwrap", `{"token":"none"}`, anonymous, nil, 403, badToken},
 		{"rewrap of nothing", "PUT", "sys/wrapping/rewrap", `{"token":"none"}`, "", nil, 400,
 			"wrapping token is not valid or does not exist"},
 		{"lookup of no wrapping token", "PUT", "sys/wrapping/lookup", `{"token":"none"}`, anonymous, nil, 400,
@@ -64,7 +64,7 @@ func TestAccessErrors(t *testing.T) {
 		{"no such namespace", "GET", "sys/namespaces/none", nil, "", nil, 404, ""},
 		{"in no such namespace", "GET", "sys/mounts", nil, "", map[string]string{"X-Vault-Namespace": "a/b"}, 404, "namespace not found"},
 		{"the same for a tenant's own eyes", "GET", "sys/mounts", nil, anonymous, map[string]string{"X-Vault-Namespace": "a/b"}, 403,
-			"permission denied"},
+			badToken},
 		{"a namespace of two segments", "POST", "sys/namespaces/a/b", nil, "", nil, 400, "~segments"},
 		{"a namespace with a name of the system's", "POST", "sys/namespaces/sys", nil, "", nil, 400, "~reserved"},
 	} {
@@ -143,6 +143,6 @@ func TestTheDefaultPolicy(t *testing.T) {
 			ask(denied[0], denied[1], nil).wantErrorWith(403, "permission denied")
 		}
 		ask("PUT", "auth/token/revoke-self", nil).want(204)
-		ask("GET", "auth/token/lookup-self", nil).wantError(403, "permission denied")
+		ask("GET", "auth/token/lookup-self", nil).wantError(403, badToken)
 	})
 }

@@ -149,7 +149,7 @@ func TestFact35_RevokingATokensLeaseEndsTheToken(t *testing.T) {
 	other := issue(t, path+"/a", nil)
 	call(t, "PUT", "sys/leases/revoke", map[string]any{"lease_id": id, "sync": true}).want(204)
 	onEachNode(t, func(t *testing.T, node int) {
-		send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self", token: token}).wantError(403, "permission denied")
+		send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self", token: token}).wantError(403, badToken)
 	})
 	if !gone(t, id) || !gone(t, owned) {
 		t.Error("the token's lease or what was leased with it is still there")

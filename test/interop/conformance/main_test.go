@@ -207,12 +207,19 @@ func (r *reply) want(status int) *reply {
 	return r
 }
 
+// badToken stands for the two errors of a request without a valid token.
+const badToken = "permission denied; invalid token"
+
 // wantError fails the test unless the response contains exactly this one error, or an empty list for "".
 func (r *reply) wantError(status int, text string) *reply {
 	r.t.Helper()
 	r.want(status)
 	want := []any{}
-	if text != "" {
+	switch text {
+	case "":
+	case badToken:
+		want = append(want, "permission denied", "invalid token")
+	default:
 		want = append(want, text)
 	}
 	if got, _ := json.Marshal(r.object["errors"]); string(got) != string(mustJSON(want)) {

@@ -102,7 +102,7 @@ func TestDeletingANamespace(t *testing.T) {
 		// The job belongs to the parent namespace.
 		send(t, request{node: node, method: "GET", path: "/v1/" + name + path[len("/v1"):]}).want(404)
 		send(t, request{node: node, method: "GET", path: "/v1/" + name + "/auth/token/lookup-self", token: token}).wantError(403,
-			"permission denied")
+			badToken)
 		send(t, request{node: node, method: "PUT", path: "/v1/" + name + "/sys/leases/renew", body: map[string]any{"lease_id": lease}}).
 			want(400)
 		if r := send(t, request{node: node, method: "POST", path: "/v1/" + name + "/locks/a"}); r.status < 400 || r.status >= 500 {

@@ -64,8 +64,8 @@ func TestClientsDenials(t *testing.T) {
 			c.SetToken(nobody)
 			_, err := c.Write(base+"/x", value)
 			refused(t, c, err, 403)
-			if lastLine(err) != "* permission denied" || strings.Contains(err.Error(), base+`"`) {
-				t.Errorf("without a token: %v, want nothing but that it is denied", err)
+			if lastLine(err) != "* permission denied* invalid token" || strings.Contains(err.Error(), base+`"`) {
+				t.Errorf("without a token: %v, want nothing but that the token is invalid", err)
 			}
 		}
 	})

@@ -109,7 +109,7 @@ func TestATreeOfTokens(t *testing.T) {
 	for node := 1; node <= 3; node++ {
 		for i := 0; i < len(tokens); i += 7 {
 			send(t, request{node: node, method: "GET", path: "/v1/auth/token/lookup-self", token: tokens[i]}).wantError(403,
-				"permission denied")
+				badToken)
 			send(t, request{node: node, method: "PUT", path: "/v1/sys/leases/renew", body: map[string]any{"lease_id": ids[i]}}).want(400)
 		}
 	}
@@ -131,7 +131,7 @@ func TestATokensExpiryKillsItsLeases(t *testing.T) {
 		}
 		return true
 	})
-	send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).wantError(403, "permission denied")
+	send(t, request{method: "GET", path: "/v1/auth/token/lookup-self", token: token}).wantError(403, badToken)
 }
 
 // TestOwnLeasesOnly: with the default policy, a token can look up and renew its own leases. It cannot even find out whether other

@@ -67,8 +67,8 @@ func TestErrors(t *testing.T) {
 		status       int
 		text         string // the only error; "~x": the errors contain x; "": there is none
 	}{
-		{"no token", "PUT", "sys/leases/lookup", `{"lease_id":"a/b"}`, anonymous, 403, "permission denied"},
-		{"a wrong token", "PUT", "sys/leases/lookup", `{"lease_id":"a/b"}`, "no-such-token", 403, "permission denied"},
+		{"no token", "PUT", "sys/leases/lookup", `{"lease_id":"a/b"}`, anonymous, 403, badToken},
+		{"a wrong token", "PUT", "sys/leases/lookup", `{"lease_id":"a/b"}`, "no-such-token", 403, badToken},
 		{"a policy is missing", "PUT", "sys/leases/revoke", `{"lease_id":"a/b"}`, token, 403, "~permission denied"},
 		{"sudo is missing", "GET", "sys/leases?type=irrevocable", nil, token, 403, "~permission denied"},
 		{"an unknown path", "GET", "sys/no-such", nil, "", 404, "1 error occurred:\n\t* unsupported path\n\n"},
