@@ -33,8 +33,10 @@ type pair struct {
 	replica  *fsm.State
 }
 
-func newPair(t *testing.T) *pair {
-	p := &pair{rig: newRig(t), replica: fsm.New()}
+func newPair(t *testing.T) *pair { return newPairOf(t, newRig(t)) }
+
+func newPairOf(t *testing.T, leader *rig) *pair {
+	p := &pair{rig: leader, replica: fsm.New()}
 	for _, id := range []string{"n1", "n2", "n3"} { // all others are taken for older ones
 		if _, err := p.Proposer.Propose(t.Context(), &command.PutNode{Id: id, FeatureLevel: feature.Current}); err != nil {
 			t.Fatal(err)

@@ -40,7 +40,8 @@ type handlers struct {
 func newHandlers(cfg *Config, p *pipeline, failures *failureLimiter, leading *leadingSince, draining *atomic.Bool) *handlers {
 	core, node, state := cfg.Core, cfg.Node, cfg.State
 	targets := targetStatus{core.Router, core.Calls}
-	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets}
+	leases := &leaseHandlers{lessor: core.Lessor, barrier: core.Barrier, state: state, nodeID: node.ID(), targets: targets,
+		vaultStatusCodes: cfg.VaultStatusCodes}
 	p.leases = leases
 	keys := cmp.Or(cfg.SealKeys, SealKeys(unwrappedKeys{}))
 	return &handlers{

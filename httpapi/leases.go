@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +34,8 @@ type leaseHandlers struct {
 	state   *fsm.State
 	nodeID  string
 	targets targetStatus
+
+	vaultStatusCodes bool
 }
 
 func (h *leaseHandlers) routes() []route {
@@ -261,6 +264,16 @@ func (c *call) revoked(job uint64, waited bool, err error) (response, error) {
 		a.status = noContent.status
 	}
 	return a, nil
+}
+
+// useVaultStatus changes the 202 of a revocation without sync to 204, on the routes that Vault has, if the node is configured so.
+func (h *leaseHandlers) useVaultStatus(c *call, a *response) {
+	if !h.vaultStatusCodes || a.status != http.StatusAccepted || c.params["sync"] != nil {
+		return
+	}
+	if c.route.input == revokeFields || c.route.input == prefixFields {
+		a.status = http.StatusNoContent
+	}
 }
 
 // tidyStarted is Vault's text, unchanged because scripts may look for it.

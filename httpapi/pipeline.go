@@ -313,6 +313,7 @@ func (p *pipeline) conclude(c *call, a response, err error) (response, error) {
 		if waited {
 			p.leases.warnOfTarget(c, &a)
 		}
+		p.leases.useVaultStatus(c, &a) // last, because the steps above take a 204 for finished work
 	}
 	if c.wrapTTL != 0 && (c.op == opList || c.op == opScan) && errors.Is(err, errNoData) {
 		a, err = response{enveloped: true}, nil // a wrapped list is never "not found"

@@ -212,6 +212,8 @@ type rig struct {
 	dialer    *dialtest.Dialer // of the servers that are made from now on
 	collector collector
 
+	vaultStatusCodes bool // of the servers that are made from now on
+
 	auditStep, auditAhead atomic.Int64 // see auditNow
 }
 
@@ -239,7 +241,7 @@ func (r *rig) serverOf(n *node, l *core.Core) *httpapi.Server {
 	r.t.Cleanup(r.collector.stop) // first, or a write that hangs would delay Close
 	return httpapi.New(httpapi.Config{
 		Audit: log, Node: n, Operator: n, State: n.state, Core: l, Now: time.Now, Log: slog.New(slog.DiscardHandler), Version: "1.2.3",
-		Dialer: r.dialer,
+		Dialer: r.dialer, VaultStatusCodes: r.vaultStatusCodes,
 	})
 }
 

@@ -92,6 +92,8 @@ type Config struct {
 	OpenMetrics bool
 	// Pprof enables profiles of the process at sys/pprof and /debug/pprof, for tokens with sudo there.
 	Pprof bool
+	// VaultStatusCodes makes a revocation without the parameter sync return 204 instead of 202 while this node leads.
+	VaultStatusCodes bool
 	// Health returns what callers without a token may know of this node's condition; nil means that it is unknown.
 	Health func() *client.NodeHealth
 	// Problems is the node's list of problems, to which the server adds its own. It may be nil.

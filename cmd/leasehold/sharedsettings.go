@@ -41,6 +41,7 @@ var sharingOf = map[string]sharing{
 	"log_format":                shared,
 	"ui":                        shared,
 	"enable_pprof":              ifAllSame,
+	"vault_status_codes":        shared,
 
 	"listener.address":                                     notCopied,
 	"listener.cluster_address":                             notCopied,

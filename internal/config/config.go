@@ -36,6 +36,7 @@ type Config struct {
 	LogFormat              string
 	UI                     bool
 	EnablePprof            bool
+	VaultStatusCodes       bool
 
 	Listener struct {
 		Address, ClusterAddress                  string

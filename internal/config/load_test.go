@@ -27,6 +27,7 @@ log_level = "warn"
 log_format = "json"
 ui = false
 enable_pprof = true
+vault_status_codes = true
 memory_limit = "2GiB"
 hold_feature_level = true
 listener "tcp" {
@@ -82,6 +83,7 @@ const everyJSON = `{
   "bootstrap_expect": 3, "bootstrap_root_token": "t", "join_token": "j", "require_join_token": false, "max_clock_skew": "3s",
   "drain_time": "7s",
   "forward_hold": 2, "intent_deadline": "90s", "log_level": "warn", "log_format": "json", "ui": false, "enable_pprof": true,
+  "vault_status_codes": true,
   "memory_limit": "2GiB", "hold_feature_level": true,
   "listener": {"tcp": {"address": "0.0.0.0:1", "cluster_address": "0.0.0.0:2", "tls_cert_file": "/t/api.pem",
     "tls_key_file": "/t/api-key.pem", "tls_client_ca_file": "/t/clients.pem",
@@ -106,7 +108,7 @@ func every() Config {
 		IntentDeadline: 90 * time.Second,
 		LogLevel:       "warn", LogFormat: "json",
 	}
-	c.EnablePprof, c.MemoryLimit, c.HoldFeatureLevel = true, "2GiB", true
+	c.EnablePprof, c.MemoryLimit, c.HoldFeatureLevel, c.VaultStatusCodes = true, "2GiB", true, true
 	c.DrainTime, c.Listener.ForwardedClientAddr = 7*time.Second, true
 	tlsOn(&c)
 	c.Listener.Address, c.Listener.ClusterAddress = "0.0.0.0:1", "0.0.0.0:2"
@@ -136,6 +138,7 @@ func TestSourcesSayTheSame(t *testing.T) {
 		"LEASEHOLD_MAX_CLOCK_SKEW=3s", "LEASEHOLD_FORWARD_HOLD=2", "LEASEHOLD_INTENT_DEADLINE=90",
 		"LEASEHOLD_MEMORY_LIMIT=2GiB", "LEASEHOLD_HOLD_FEATURE_LEVEL=true", "LEASEHOLD_JOIN_TOKEN=j", "LEASEHOLD_REQUIRE_JOIN_TOKEN=false",
 		"LEASEHOLD_LOG_LEVEL=warn", "LEASEHOLD_LOG_FORMAT=json", "LEASEHOLD_UI=false", "LEASEHOLD_ENABLE_PPROF=true",
+		"LEASEHOLD_VAULT_STATUS_CODES=true",
 		"LEASEHOLD_LISTENER__ADDRESS=0.0.0.0:1", "LEASEHOLD_LISTENER__CLUSTER_ADDRESS=0.0.0.0:2", "LEASEHOLD_STORAGE__PATH=/data",
 		"LEASEHOLD_STORAGE__HEARTBEAT_TIMEOUT=600ms", "LEASEHOLD_STORAGE__ELECTION_TIMEOUT=700ms",
 		"LEASEHOLD_STORAGE__LEADER_LEASE_TIMEOUT=550ms", "LEASEHOLD_STORAGE__COMMIT_TIMEOUT=30ms",

@@ -46,6 +46,8 @@ var Settings = []Setting{
 	{"ui", func(c *Config) any { return &c.UI }, "true: serve the web UI at /ui/"},
 	{"enable_pprof", func(c *Config) any { return &c.EnablePprof },
 		"true: serve profiles of the process at sys/pprof and /debug/pprof, to tokens with sudo"},
+	{"vault_status_codes", func(c *Config) any { return &c.VaultStatusCodes },
+		"true: answer a revocation without sync with 204 instead of 202, as Vault's Java and Node clients require"},
 	{"listener.address", func(c *Config) any { return &c.Listener.Address }, "where the API listens"},
 	{"listener.cluster_address", func(c *Config) any { return &c.Listener.ClusterAddress }, "address on which to listen for other nodes"},
 	{"listener.tls_cert_file", func(c *Config) any { return &c.Listener.TLSCertFile },

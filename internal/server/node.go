@@ -178,6 +178,7 @@ func (n *Node) newAPI() *httpapi.Server {
 		ProxyCertificate: c.ProxyCertificate(), Health: n.publicHealth, Problems: &n.problems, SnapshotSent: n.noteSnapshotSent,
 		InitializesItself: n.rootToken != "", CheckMemory: n.cluster.CheckMemory, Awake: n.cluster.Awake(),
 		OpenMetrics: c.Listener.Telemetry.UnauthenticatedMetricsAccess, UI: c.UI, Pprof: c.EnablePprof, Tracer: n.tracer,
+		VaultStatusCodes: c.VaultStatusCodes,
 	})
 }
 
