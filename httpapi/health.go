@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/httpapi/apidoc"
 )
 
-// apiVersion is the version of Vault's API that Leasehold implements: the last release before OpenBao split from Vault.
-// Clients parse it and disable features for older servers.
-const apiVersion = "1.14.0"
+// apiVersion is the version of Vault's API that Leasehold implements. Clients parse it and disable features for older
+// servers: below 1.18, Terraform's provider silently drops the TLS settings of PostgreSQL connections.
+const apiVersion = "1.18.0"
 
 func clusterIn(state *fsm.State) fsm.Cluster {
 	var cluster fsm.Cluster

@@ -57,8 +57,8 @@ func TestVersionIsThatOfTheAPI(t *testing.T) {
 		r := newRig(t)
 		for _, path := range []string{"sys/seal-status", "sys/health"} {
 			got := r.call("GET", path, "", "")
-			if api, own := got.str("version"), got.str("leasehold_version"); api != "1.14.0" || own != "1.2.3" {
-				t.Errorf("%s: got version %q and leasehold_version %q, want 1.14.0 and 1.2.3", path, api, own)
+			if api, own := got.str("version"), got.str("leasehold_version"); api != "1.18.0" || own != "1.2.3" {
+				t.Errorf("%s: got version %q and leasehold_version %q, want 1.18.0 and 1.2.3", path, api, own)
 			}
 		}
 	})
