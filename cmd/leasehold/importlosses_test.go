@@ -126,3 +126,34 @@ func TestTablesSayWhoLosesWhatAndWhatYesMeans(t *testing.T) {
 		t.Errorf("after -apply: got\n%s\nwant only the callers that lose something", out)
 	}
 }
+
+func TestSnapshotsWithoutSudoAreLost(t *testing.T) {
+	old, here := startOpenBao(t), startSide(t)
+	const path = "sys/storage/raft/snapshot"
+	old.setPolicies(map[string]string{
+		"default": openBaoDefault,
+		"backup":  rules(path + " read"),
+		"restore": rules("sys/storage/* update"),
+		"fine":    rules(path + " read sudo"),
+		"barred":  rules("sys/storage/* read", path+" deny"),
+		"both":    rules(path + " sudo"),
+	})
+	old.set(`GET auth/approle/role/both {"token_policies":["backup","both"]}`)
+	plan := runImport(old.side, here.readOnly(), 0)
+	plan.says(`auth/approle/role/backup | {partly | read on sys/storage/raft/snapshot also needs sudo
+		sys/policies/acl/backup | also needs sudo
+		auth/approle/role/restore | {partly | update on sys/storage/raft/snapshot also | snapshot-force
+		auth/approle/role/fine | {yes
+		auth/approle/role/barred | {yes
+		auth/approle/role/both | {yes`)
+	plan.warnsNotOf("fine", "barred")
+}
+
+func TestPlanPointsToVaultStatusCodes(t *testing.T) {
+	here := startSide(t)
+	for old, want := range map[*side]bool{startOpenBao(t).side: true, startSide(t): false} {
+		if got := runImport(old, here, 0).Warnings; strings.Contains(fmt.Sprint(got), "vault_status_codes") != want {
+			t.Errorf("got the warnings %q, want the setting named: %t", got, want)
+		}
+	}
+}

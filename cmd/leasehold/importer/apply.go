@@ -33,6 +33,7 @@ func (p *Plan) settle() {
 	for _, ns := range p.namespaces {
 		if !p.from.leasehold {
 			p.warnOfWiderRules(ns)
+			warnOfMissingSudo(ns)
 			p.findCapitals(ns, folded)
 		}
 		var logins []*login

@@ -102,6 +102,10 @@ func Read(ctx context.Context, options Options) (*Plan, error) {
 	}
 	p.readNamespace(ctx, &namespace{location: location{here: true, fields: p.routeFields}})
 	p.settle()
+	if !p.from.leasehold {
+		p.warnings = append(p.warnings, "if Java or Node clients revoke leases, set vault_status_codes on every node: "+
+			"they fail on the status 202 of a revocation without sync")
+	}
 	if unused := options.Secrets.unused(p.items); len(unused) > 0 {
 		p.warnings = append(p.warnings, "the secrets file has paths that are not in the plan: "+some(unused))
 	}

@@ -32,7 +32,8 @@ func (p *Plan) examineLogin(m *mount, item *Item, holders []holder) *login {
 	}
 	l.losses = l.lostWithDefault()
 	if !p.from.leasehold {
-		l.losses = slices.Concat(l.losses, l.limitedRules(), p.lostValues(l), l.refusedValues(), p.lostListings(l))
+		l.losses = slices.Concat(l.losses, l.limitedRules(), p.lostValues(l), l.refusedValues(), p.lostListings(l),
+			lostWithoutSudo(l.rulesWithout(nil)))
 	}
 	for _, guard := range m.namespace.guards {
 		if l.guardedBy(guard) {
