@@ -88,10 +88,11 @@ var hints = map[client.ErrorCode]string{
 		`keys that the nodes have.`,
 	client.CodeLeaseQuotaExceeded: `revoke leases that are not needed: "leasehold quota list" shows the largest users of each quota.`,
 	client.CodeAtMostExceeded:     "the same command with -preview instead of -at-most, to see what it covers.",
-	client.CodeLeaseNotFound:      whatIsLeased,
-	client.CodeLeaseExpired:       whatIsLeased,
-	client.CodeLeaseNotRenewable:  "a new one: this one cannot be extended.",
-	client.CodeMaxTTLReached:      "a new one: this one cannot be extended.",
+	client.CodeLeaseNotFound: whatIsLeased + " Or it belongs to another token, even of the same login: " +
+		"the default policy covers only a token's own leases.",
+	client.CodeLeaseExpired:      whatIsLeased,
+	client.CodeLeaseNotRenewable: "a new one: this one cannot be extended.",
+	client.CodeMaxTTLReached:     "a new one: this one cannot be extended.",
 	client.CodeLeaseIrrevocable: `"leasehold lease lookup" shows the error; ` +
 		`remove its cause, then revoke again with -sync.`,
 	client.CodeRenewalFailed: "fix the target, then renew again: the lease is unchanged.",

@@ -1,6 +1,7 @@
 package kvcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -50,13 +51,25 @@ func findKey(ctx context.Context, c *client.Client, conn *kit.Connection, mount,
 	case client.CodeOf(err) == client.NotFound, err != nil && conn.IsDryRun(): // no such API on an old server, or no server in a dry run
 		return at, nil
 	case err != nil:
-		return at, kit.Failed(err, "asking which mount serves %s", path)
+		return at, mountFailure(err, at)
 	}
 	at.versioned = found.Data.Options["version"] == "2"
 	if at.mount == "" {
 		at.mount, at.key = splitMount(at.key, kit.CleanPath(found.Data.Path))
 	}
 	return at, nil
+}
+
+// mountFailure describes a failed search for the mount of a key. The server does not say whether a mount is missing or forbidden.
+func mountFailure(err error, at kvKey) error {
+	doing := "asking which mount serves " + cmp.Or(at.mount, at.key)
+	if refused, ok := errors.AsType[*client.Error](err); !ok || refused.ErrorCode != client.CodeMountNotVisible {
+		return kit.Failed(err, "%s", doing)
+	}
+	first, _, _ := strings.Cut(at.key, "/")
+	return &kit.Failure{Doing: doing, Err: err, Try: `"leasehold secrets list": there may be no mount at that path, and ` +
+		`"leasehold secrets enable -path=` + cmp.Or(at.mount, first) + ` kv-v2" creates one. ` +
+		`Or the token has no access to it: "leasehold token capabilities PATH".`}
 }
 
 // splitMount splits a path into that of its mount and the rest. The path may begin with names of namespaces.
