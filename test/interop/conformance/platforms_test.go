@@ -11,7 +11,7 @@ import (
 )
 
 // platformClients are the programs that log workloads in, with the requests that they send, as their sources have them, and what they
-// need in the responses. The first login's token is that of the requests after it.
+// need in the responses. A login's token is that of the requests after it.
 var platformClients = []row{
 	{command: "the agent of Vault and OpenBao, and its injector", requests: []sent{
 		{"GET", "sys/health?standbycode=299&sealedcode=299&uninitcode=299&performancestandbycode=299&drsecondarycode=299", "", 0,
@@ -21,9 +21,27 @@ var platformClients = []row{
 		{"GET", "sys/internal/ui/mounts/VERSIONS/data/app", "", 200, "data.path:s data.type:s data.options.version:s"},
 		{"GET", "VERSIONS/data/app", "", 200, "data.data.password:s data.metadata.version:n"},
 		{"GET", "HOOKS/creds/ci", "", 200, renewFields + " data.login:*"}}},
+	{command: "the CSI provider, whose login carries its dead token", requests: []sent{
+		{"POST", "auth/PODS/login", `{"jwt":"POD","role":"shop"}`, 200, authFields},
+		{"PUT", "auth/token/revoke-self", "", 204, ""},
+		{"GET", "VALUES/app", "", 403, "errors:l"},
+		{"POST", "auth/PODS/login", `{"jwt":"POD","role":"shop"}`, 200, authFields},
+		{"GET", "VALUES/app", "", 200, "data.password:s"}}},
+	{command: "Spring Vault", requests: []sent{
+		{"POST", "auth/PODS/login", `{"jwt":"POD","role":"shop"}`, 200, authFields},
+		{"GET", "sys/internal/ui/mounts/VERSIONS/app,cloud", "", 200, "data.path:s data.options.version:s"},
+		{"GET", "VERSIONS/data/app,cloud", "", 404, "errors:l"},
+		{"GET", "HOOKS/creds/ci", "", 200, renewFields},
+		{"PUT", "sys/renew", `{"lease_id":"LAST","increment":"3600"}`, 200, renewFields}}},
+	{command: "Ansible, whose second login does not own the lease", requests: []sent{
+		{"POST", "auth/JOBS/login", `{"jwt":"JOB","role":"ci"}`, 200, authFields},
+		{"GET", "HOOKS/creds/ci", "", 200, renewFields},
+		{"POST", "auth/JOBS/login", `{"jwt":"JOB","role":"ci"}`, 200, authFields},
+		{"POST", "sys/leases/renew", `{"lease_id":"LAST"}`, 400, "errors:l"}}},
 	{command: "the Secrets Operator", requests: []sent{
 		{"PUT", "auth/PODS/login", `{"jwt":"POD","role":"shop"}`, 200, authFields},
 		{"GET", "sys/seal-status", "", 200, "version:s sealed:b"},
+		{"PUT", "auth/token/renew-self", "null", 200, authFields},
 		{"PUT", "auth/token/renew-self", `{"increment":0}`, 200, authFields},
 		{"GET", "auth/token/lookup-self", "", 200, tokenFields},
 		{"GET", "VALUES/app", "", 200, "data.password:s"},
@@ -33,6 +51,11 @@ var platformClients = []row{
 	{command: "External Secrets", requests: []sent{
 		{"PUT", "auth/PODS/login", `{"jwt":"POD","role":"shop"}`, 200, authFields},
 		{"GET", "auth/token/lookup-self", "", 200, "data.type:s data.ttl:n data.expire_time:s"},
+		{"PUT", "VERSIONS/metadata/pushed/a", `{"custom_metadata":{"managed-by":"external-secrets"}}`, 204, ""},
+		{"PUT", "VERSIONS/data/pushed/a", `{"data":{"a":"b"},"options":{"cas":0}}`, 200, "data.version:n"},
+		{"GET", "VERSIONS/metadata/pushed/a", "", 200, "data.custom_metadata.managed-by:s"},
+		{"GET", "VERSIONS/metadata/pushed?list=true", "", 200, "data.keys:l"},
+		{"DELETE", "VERSIONS/metadata/pushed/a", "", 204, ""},
 		{"GET", "VERSIONS/data/app", "", 200, "data.data.password:s"},
 		{"PUT", "auth/token/revoke-self", "", 204, ""}}},
 	{command: "Terraform's provider", requests: []sent{
@@ -61,7 +84,8 @@ func TestPlatformClients(t *testing.T) {
 	call(t, "PUT", values+"/app", map[string]any{"password": "p"}).want(204)
 	call(t, "PUT", versions+"/data/app", map[string]any{"data": map[string]any{"password": "p"}}).want(200)
 	rules := policy(t, `path "`+values+`/*" { capabilities = ["read"] }
-path "`+versions+`/*" { capabilities = ["read"] }
+path "`+versions+`/data/app*" { capabilities = ["read"] }
+path "`+versions+`/+/pushed/*" { capabilities = ["create", "read", "update", "delete", "list"] }
 path "`+engine+`/creds/*" { capabilities = ["read"] }
 path "auth/token/create" { capabilities = ["update"] }`)
 	pods := authMethod(t, "kubernetes", nil)
