@@ -21,6 +21,9 @@ const recentRefusal = time.Second
 // exitTimedOut is the exit code of timeout(1), unless it ends by its own SIGKILL. "timeout -s INT" signals its whole group as Ctrl-C does.
 const exitTimedOut = 124
 
+// lockLeaseVariable is set for a command that runs under a lock.
+const lockLeaseVariable = "LOCK_LEASE_ID"
+
 // locker runs a command under a lock.
 type locker struct {
 	*holder
@@ -100,7 +103,7 @@ func checkLockMount(ctx context.Context, c *client.Client, name string) error {
 // execute runs the command until its processes are gone.
 func (l *locker) execute() (code int, gone bool) {
 	defer l.watchdog.Stop()
-	environment := append(os.Environ(), "LOCK_NAME="+l.flags.name, "LOCK_LEASE_ID="+l.held.Lease().ID,
+	environment := append(os.Environ(), "LOCK_NAME="+l.flags.name, lockLeaseVariable+"="+l.held.Lease().ID,
 		"LOCK_FENCING_TOKEN="+strconv.FormatUint(l.held.FencingToken(), 10), "LOCK_SLOT="+strconv.Itoa(l.held.Slot()))
 	g, err := supervise.StartGroup(l.command(environment))
 	if err != nil {

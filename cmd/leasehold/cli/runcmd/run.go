@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/login"
 )
 
-// What -on-lost does with the command when its lease cannot be renewed any longer.
+// What -on-lost does with the command when its lease ends without a replacement.
 const (
 	lostKill   = "kill"
 	lostIgnore = "ignore"
@@ -82,8 +82,10 @@ If the lease was revoked or cannot be renewed, the command gets SIGTERM, in the 
 about a tenth of the lease's time is left, SIGKILL after -kill-after, and the exit code is 2; with
 -on-lost=ignore it keeps running. With -restart another lease is taken instead: the command gets
 SIGTERM at least -kill-after before the old lease ends, and is started again with the new one. If
-the command succeeded but the lease could not be revoked, the exit code is 2; the lease then expires
-by itself.`,
+the old lease ends first, -on-lost applies, and the exit code is 2 unless a new one follows soon.
+SIGTERM and SIGKILL also go to the processes that the command has started, and a restart waits until
+they are gone. If the command succeeded but the lease could not be revoked, the exit code is 2; the
+lease then expires by itself.`,
 		Example: `  leasehold run -path=db/creds/app -env=PGUSER=username -env=PGPASSWORD=password -- psql -h db app
   leasehold run -lease=demo/jobs/nightly ttl=10m -- ./nightly.sh
   leasehold run -path=aws/creds/deploy -prefix=AWS_ -- ./deploy.sh
@@ -96,7 +98,7 @@ by itself.`,
 	flags.register(cmd)
 	set.StringVar(&flags.prefix, "prefix", runPrefix, "prefix of the variable names")
 	set.StringArrayVar(&flags.env, "env", nil, "NAME=FIELD: also set this variable to a field; may be repeated")
-	set.StringVar(&flags.onLost, "on-lost", lostKill, "what to do with the command if its lease cannot be renewed: kill or ignore")
+	set.StringVar(&flags.onLost, "on-lost", lostKill, "what to do with the command if its lease ends without a replacement: kill or ignore")
 	choices := cobra.FixedCompletions([]string{lostKill, lostIgnore}, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("on-lost", choices) // cannot fail: the flag was added above
 	set.BoolVar(&flags.restart, "restart", false, "restart the command with a new lease when its lease ends or was revoked")

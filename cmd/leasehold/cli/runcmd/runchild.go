@@ -1,7 +1,8 @@
 package runcmd
 
 import (
-	"cmp"
+	"context"
+	"fmt"
 	"os"
 	"time"
 
@@ -10,10 +11,23 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/supervise"
 )
 
+const (
+	// leasePoll is how often to ask the Keeper whether it has a valid lease. That sends no request.
+	leasePoll = 250 * time.Millisecond
+	// replacementWait is the least time that -restart waits for a lease after the command was stopped. It outlasts a failover.
+	replacementWait = 10 * time.Second
+	// slotWait is that time for a role without a free slot. The old lease frees one, and the Keeper retries every 30 s or so.
+	slotWait = time.Minute
+	// killTimeout is how long to wait for processes that SIGKILL does not end, such as those that wait for a disk.
+	killTimeout = time.Minute
+)
+
 // execute runs the command until it ends, and restarts it if it was stopped to get a new lease.
 func (r *runner) execute() (code int, gone bool) {
 	r.dropToken() // the Keeper renews it from now on
-	for next := r.secret; next != nil; {
+	stopReaping := supervise.ReapOrphans()
+	defer stopReaping()
+	for next := r.secret; next != nil; next, code = r.awaitReplacement() {
 		r.secret = next
 		environment, err := environmentOf(next, r.flags)
 		if err != nil {
@@ -24,53 +38,165 @@ func (r *runner) execute() (code int, gone bool) {
 			r.rep.Report(nil, kit.Local(err, "starting the command", ""))
 			return supervise.ExitNotRunnable, true
 		}
-		next, code = r.attend(child)
+		e := &execution{runner: r, child: child}
+		code = e.attend()
+		child.Close()
+		switch {
+		case e.failed:
+			return kit.ExitServer, true
+		case !e.restart:
+			return code, true
+		}
 	}
 	return code, true
 }
 
-// attend forwards signals to the command until it ends, and stops it when its lease is lost. It returns the lease
-// with which to restart the command, or else the exit code.
-func (r *runner) attend(child *supervise.Child) (next *client.Secret, code int) {
-	var (
-		leaving bool // it was asked to end for good
-		kill    <-chan time.Time
-		lost    = r.keeper.Done()
-		changes = r.keeper.Changes()
-	)
-	stop := func() bool {
-		kill = time.After(r.flags.killAfter.Duration())
-		return child.Signal(supervise.Terminate) // false if it has ended by itself
+// awaitReplacement returns the lease with which to restart the command, or else the exit code.
+func (r *runner) awaitReplacement() (next *client.Secret, code int) {
+	limit := replacementWait
+	if r.noSlot.Load() {
+		limit = slotWait
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), max(limit, r.flags.wait.Duration()))
+	defer cancel()
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		next, err = r.keeper.Secret(ctx)
+		done <- err
+	}()
 	for {
 		select {
-		case err := <-child.Ended():
-			if next != nil {
-				return next, kit.ExitOK
+		case err := <-done:
+			if err != nil {
+				fmt.Fprintf(r.out.Stderr, "The command was not restarted: %v\n", err)
+				return nil, kit.ExitServer
 			}
-			return nil, cmp.Or(code, supervise.ExitCode(err))
+			return next, kit.ExitOK
 		case s := <-r.signals:
 			if supervise.AsksToEnd(s) {
-				leaving, next = leaving || s == supervise.Terminate, nil
+				cancel()
+				<-done
+				return nil, supervise.SignalCode(s)
 			}
-			if !supervise.FromKeyboard(s, kit.IsTerminal(r.in.Stdin)) {
-				child.Signal(s)
+		}
+	}
+}
+
+// execution is one run of the command, with one lease.
+type execution struct {
+	*runner
+	child *supervise.Child
+
+	restart    bool      // it is being stopped to get another lease
+	failed     bool      // "run" exits with 2, whatever the command returns
+	signalled  bool      // a signal has asked it to end
+	terminated bool      // its processes have got SIGTERM
+	warned     bool      // the loss of the lease was printed
+	killAt     time.Time // zero until it is being stopped
+}
+
+// attend forwards signals to the command, and stops it when its lease is lost or replaced. It returns the exit code of the first
+// process, once the others that must end are gone too.
+func (e *execution) attend() (code int) {
+	ended, done, changes := e.child.Ended(), e.keeper.Done(), e.keeper.Changes()
+	for {
+		select {
+		case err := <-ended:
+			ended, code = nil, supervise.ExitCode(err)
+			if !e.endsLeftovers(code) {
+				return code
 			}
-		case secret, more := <-changes:
+			e.stop()
+		case s := <-e.signals:
+			e.forward(s)
+		case _, more := <-changes:
 			if !more {
 				changes = nil
-			} else if next != nil || !leaving && stop() {
-				next = secret
 			}
-		case <-lost:
-			lost = nil
-			r.lost(r.keeper.Err())
-			if r.flags.onLost == lostKill {
-				code, next = kit.ExitServer, nil
-				stop()
+		case <-done:
+			done = nil
+			if e.lose(e.keeper.Err()) {
+				e.failed = true
 			}
-		case <-kill:
-			child.Signal(os.Kill)
+		case <-e.nextPoll():
 		}
+		if e.flags.restart && e.killAt.IsZero() && len(ended) == 0 {
+			e.checkLease()
+		}
+		if !e.killAt.IsZero() && time.Now().After(e.killAt) {
+			e.child.Signal(os.Kill) // each time, since a process may fork between the search and the signal
+		}
+		switch {
+		case ended != nil:
+		case !e.child.Alive():
+			return code
+		case time.Since(e.killAt) > killTimeout:
+			fmt.Fprintf(e.out.Stderr, "%s Some of the command's processes survived SIGKILL.\n",
+				e.out.Paint(e.out.Stderr, kit.Yellow, "WARNING!"))
+			e.failed = true
+			return code
+		}
+	}
+}
+
+// endsLeftovers reports whether the other processes must end with the first. A command that exits by itself may leave some in the
+// background, except under "lock", which could not find them once this process is gone.
+func (e *execution) endsLeftovers(code int) bool {
+	return e.terminated || e.signalled || supervise.IsSignalCode(code) || os.Getenv(lockLeaseVariable) != ""
+}
+
+func (e *execution) nextPoll() <-chan time.Time {
+	switch {
+	case !e.killAt.IsZero():
+		return time.After(supervise.PollInterval)
+	case e.flags.restart:
+		return time.After(leasePoll)
+	}
+	return nil
+}
+
+// forward passes on a signal. It sets no time for SIGKILL: whoever stops "run" decides how long the command may take.
+func (e *execution) forward(s os.Signal) {
+	if supervise.AsksToEnd(s) {
+		e.signalled, e.restart = true, false
+	}
+	e.terminated = e.terminated || s == supervise.Terminate
+	e.child.Forward(s, kit.IsTerminal(e.in.Stdin))
+}
+
+// checkLease stops the command if its lease was replaced, or has ended while the Keeper still tries to replace it.
+func (e *execution) checkLease() {
+	leaving := e.terminated
+	switch current := e.current(); {
+	case current == nil:
+		e.restart = e.lose(errNotReplaced) && !leaving
+	case !sameLease(current, e.secret) && !leaving:
+		e.restart = true
+		e.stop()
+	}
+}
+
+// lose applies -on-lost, and reports whether that stops the command.
+func (e *execution) lose(reason error) bool {
+	if !e.warned {
+		e.warned = true
+		e.lost(reason)
+	}
+	if e.flags.onLost == lostIgnore {
+		return false
+	}
+	e.stop()
+	return true
+}
+
+// stop asks all processes to end, and sets the time for SIGKILL. Many servers take a second SIGTERM as an order to skip their clean-up.
+func (e *execution) stop() {
+	if !e.terminated {
+		e.terminated = true
+		e.child.Signal(supervise.Terminate)
+	}
+	if e.killAt.IsZero() {
+		e.killAt = time.Now().Add(e.flags.killAfter.Duration())
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/client"
@@ -21,6 +22,8 @@ const (
 	longestCall = 25 * time.Second
 )
 
+var errNotReplaced = errors.New("it has expired or was revoked, and there is no replacement yet")
+
 // runner runs a command with a lease, or a token, that a Keeper holds.
 type runner struct {
 	*holder
@@ -28,7 +31,8 @@ type runner struct {
 	keeper *client.Keeper
 	secret *client.Secret
 
-	unresolved []string // the values of "wait" in calls that may have created the lease
+	unresolved []string    // the values of "wait" in calls that may have created the lease
+	noSlot     atomic.Bool // the last call was refused because the role had no free slot
 }
 
 // take creates the lease with a Keeper, which takes over the holder's token.
@@ -61,6 +65,7 @@ func (r *runner) take(ctx context.Context, c *client.Client) (err error) {
 		}
 		err = r.retry(ctx, end, func() (err error) {
 			secret, err = r.fetchWithin(ctx, c, time.Until(end))
+			r.noSlot.Store(errors.Is(err, client.ErrLockHeld))
 			return err
 		})
 		if !replacing && !r.noWait {
@@ -125,6 +130,21 @@ func (r *runner) fetch(ctx context.Context, c *client.Client) (secret *client.Se
 			"a path that leases something: the creds of a role, a path of the lease engine (with -lease), auth/token/create.")
 	}
 	return secret, nil
+}
+
+// current returns the Keeper's lease without waiting, or nil if that has ended and was not replaced yet.
+func (r *runner) current() *client.Secret {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	secret, _ := r.keeper.Secret(ctx) // OnError has printed the reason
+	return secret
+}
+
+func sameLease(a, b *client.Secret) bool {
+	if a.Auth != nil && b.Auth != nil {
+		return a.Auth.ClientToken == b.Auth.ClientToken
+	}
+	return a.LeaseID == b.LeaseID
 }
 
 // name identifies the lease in messages, without the token itself.

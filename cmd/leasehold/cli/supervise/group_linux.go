@@ -39,18 +39,30 @@ const seesStops = true
 
 // nextStop waits until a child is stopped, and returns the signal. It returns 0 when the child has ended, and does not reap it.
 func nextStop(child int) syscall.Signal {
-	const byPID = 1
+	_, status := waitID(oneChild, child, syscall.WSTOPPED)
+	return syscall.Signal(status)
+}
+
+// The values of idtype_t.
+const (
+	anyChild = 0
+	oneChild = 1
+)
+
+// waitID is waitid(2). It returns zeros if there is no such child.
+func waitID(idType uintptr, id int, options uintptr) (pid, status int) {
 	var info struct { // siginfo_t
 		_      [3]int32
 		_      [0]uintptr // what follows is aligned like a pointer
-		_      [2]int32
+		pid    int32
+		_      int32
 		status int32
 		_      [128]byte
 	}
 	for {
-		_, _, errno := syscall.Syscall6(syscall.SYS_WAITID, byPID, uintptr(child), uintptr(unsafe.Pointer(&info)), syscall.WSTOPPED, 0, 0)
+		_, _, errno := syscall.Syscall6(syscall.SYS_WAITID, idType, uintptr(id), uintptr(unsafe.Pointer(&info)), options, 0, 0)
 		if errno != syscall.EINTR {
-			return syscall.Signal(info.status)
+			return int(info.pid), int(info.status)
 		}
 	}
 }

@@ -17,13 +17,17 @@ func watchGroup(group int) (interrupted func() bool) {
 	cmd := exec.Command("/bin/sh", "-c", `trap "" HUP QUIT TERM USR1 USR2 TSTP TTIN TTOU; read _`)
 	cmd.Env, cmd.SysProcAttr = []string{}, &syscall.SysProcAttr{Setpgid: true, Pgid: group}
 	input, err := cmd.StdinPipe()
-	if err != nil || cmd.Start() != nil {
+	if err != nil {
+		return func() bool { return false }
+	}
+	ended, err := startProcess(cmd)
+	if err != nil {
 		return func() bool { return false }
 	}
 	return func() bool {
 		input.Close()
 		_ = cmd.Process.Signal(syscall.SIGCONT) // in case the group was stopped
-		return ExitCode(cmd.Wait()) == SignalCode(syscall.SIGINT)
+		return ExitCode(<-ended) == SignalCode(syscall.SIGINT)
 	}
 }
 

@@ -1,9 +1,9 @@
 // Package supervise starts child processes, forwards signals to them and ends them. It knows nothing of command lines or of the
 // server.
 //
-// A Child shares the process group and the terminal of this process. A Group has its own process group, so that all its processes
-// can be ended together, and borrows the terminal when it needs it. A Watchdog kills a Group at a deadline, even if this process is
-// stopped or killed. Groups and watchdogs start this program again, so it must pass its arguments to RunHelper first.
+// A Group has its own process group, so that all its processes can be ended together, and borrows the terminal when it needs it. It
+// cannot be suspended. A Child can, and at a terminal remains part of the shell's job. A Watchdog kills a command at a deadline, even if
+// this process is stopped or killed. All three start this program again, so it must pass its arguments to RunHelper first.
 package supervise
 
 import (
@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -64,29 +65,35 @@ func Notify(c chan<- os.Signal) {
 	}
 }
 
-// Child is a command in the process group of this process.
-type Child struct {
-	process *os.Process
-	ended   chan error
-}
+// awaited has the children whose exit status ReapOrphans must leave alone.
+var awaited = struct {
+	sync.Mutex
+	pids map[int]bool
+}{pids: map[int]bool{}}
 
-// StartChild starts a command, with its path as its name.
-func StartChild(c Command) (*Child, error) {
-	cmd := exec.Command(c.Path, c.Args[1:]...)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Env, c.Stdin, c.Stdout, c.Stderr
+// startProcess starts cmd, and delivers the result of its Wait.
+func startProcess(cmd *exec.Cmd) (<-chan error, error) {
+	awaited.Lock() // before the start, since the child may exit at once
+	defer awaited.Unlock()
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	child := &Child{process: cmd.Process, ended: make(chan error, 1)}
-	go func() { child.ended <- cmd.Wait() }()
-	return child, nil
+	pid, ended := cmd.Process.Pid, make(chan error, 1)
+	awaited.pids[pid] = true
+	go func() {
+		ended <- cmd.Wait()
+		awaited.Lock()
+		defer awaited.Unlock()
+		delete(awaited.pids, pid)
+	}()
+	return ended, nil
 }
 
-// Ended delivers the result of the command, for ExitCode.
-func (c *Child) Ended() <-chan error { return c.ended }
-
-// Signal sends a signal to the command. It returns false if the command has already ended.
-func (c *Child) Signal(s os.Signal) bool { return c.process.Signal(s) == nil }
+// IsSignalCode reports whether an exit code means that a signal has ended the command.
+func IsSignalCode(code int) bool {
+	const lastSignal = 64
+	return code > exitSignalled && code <= exitSignalled+lastSignal
+}
 
 // ExitCode returns the exit code for the result of a command.
 func ExitCode(err error) int {

@@ -92,7 +92,9 @@ func (t processTree) members() (members []process) {
 			return true
 		})
 	}
-	take(func(p process) bool { return p.group == t.group && !reused || p.hasMark(t.mark()) })
+	take(func(p process) bool {
+		return (p.group == t.group || p.pid == t.group) && !reused || p.hasMark(t.mark())
+	})
 	for i := 0; i < len(members); i++ {
 		take(func(p process) bool { return p.parent == members[i].pid })
 	}

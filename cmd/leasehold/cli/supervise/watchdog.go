@@ -13,10 +13,11 @@ import (
 	"time"
 )
 
-// The first arguments with which "lock" starts this program again.
+// The first arguments with which "lock" and "run" start this program again.
 const (
-	watchdogHelper = "__lock-watchdog"
-	gateHelper     = "__lock-exec"
+	watchdogHelper  = "__lock-watchdog"
+	gateHelper      = "__lock-exec"
+	childGateHelper = "__run-exec"
 )
 
 // watchdogCheck is how often the watchdog reads the clock, because timers stand still while the machine is suspended.
@@ -30,8 +31,8 @@ func RunHelper(args []string) (code int, ran bool) {
 	switch {
 	case len(args) == 1 && args[0] == watchdogHelper:
 		return runWatchdog(), true
-	case len(args) > 3 && args[0] == gateHelper:
-		return runGate(args[1:]), true
+	case len(args) > 3 && (args[0] == gateHelper || args[0] == childGateHelper):
+		return runGate(args[0], args[1:]), true
 	}
 	return 0, false
 }
@@ -77,10 +78,12 @@ func StartWatchdog() (*Watchdog, error) {
 func (w *Watchdog) Stop() { w.stop() }
 
 // Guard tells the watchdog which processes to kill before deadline.
-func (w *Watchdog) Guard(g *Group, deadline time.Time) error {
+func (w *Watchdog) Guard(g *Group, deadline time.Time) error { return w.guard(g.tree, deadline) }
+
+func (w *Watchdog) guard(tree processTree, deadline time.Time) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.tree = g.tree
+	w.tree = tree
 	return w.send(deadline)
 }
 

@@ -1,0 +1,37 @@
+//go:build !linux && !darwin && !freebsd
+
+package supervise
+
+import (
+	"os"
+	"os/exec"
+)
+
+// Child is a command. On this system the processes that it starts are out of reach.
+type Child struct {
+	first *os.Process
+	ended <-chan error
+}
+
+// StartChild starts a command, with its path as its name.
+func StartChild(c Command) (*Child, error) {
+	cmd := exec.Command(c.Path, c.Args[1:]...)
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Env, c.Stdin, c.Stdout, c.Stderr
+	ended, err := startProcess(cmd)
+	if err != nil {
+		return nil, err
+	}
+	return &Child{first: cmd.Process, ended: ended}, nil
+}
+
+// Forward passes on a signal, unless the command got it from the terminal.
+func (c *Child) Forward(s os.Signal, inputIsTerminal bool) {
+	if !FromKeyboard(s, inputIsTerminal) {
+		c.Signal(s)
+	}
+}
+
+func (c *Child) Ended() <-chan error { return c.ended }
+func (c *Child) Signal(s os.Signal)  { _ = c.first.Signal(s) } // it may have ended
+func (*Child) Alive() bool           { return false }
+func (*Child) Close()                {}

@@ -1,0 +1,45 @@
+//go:build darwin || freebsd
+
+package supervise
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// descendants finds the processes of a command that has no group of its own. It remembers them, because an orphan shows no ancestry.
+// Those that were orphans before the first search are out of reach.
+type descendants struct{ known []process }
+
+type process struct{ pid int }
+
+func newDescendants(tree processTree) *descendants { return &descendants{[]process{{tree.group}}} }
+
+// find returns those that can still act, and that this process may signal.
+func (d *descendants) find() []process {
+	table, _ := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "state=").Output() // without it none is found
+	var found []process
+	children := map[process][]process{}
+	for line := range strings.Lines(string(table)) {
+		var p, parent process
+		var state string
+		_, err := fmt.Sscan(line, &p.pid, &parent.pid, &state)
+		switch {
+		case err != nil, state[0] == 'Z', sessionOf(p.pid) != sessionOf(0), syscall.Kill(p.pid, 0) != nil:
+		case slices.Contains(d.known, p):
+			found = append(found, p)
+		default:
+			children[parent] = append(children[parent], p)
+		}
+	}
+	for i := 0; i < len(found); i++ {
+		found = append(found, children[found[i]]...)
+	}
+	d.known = found
+	return found
+}
+
+func (p process) signal(s syscall.Signal) { _ = syscall.Kill(p.pid, s) } // it may have ended just now
