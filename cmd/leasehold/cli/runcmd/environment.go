@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +14,9 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 )
+
+// placeholder is a field in a template of -env-url.
+var placeholder = regexp.MustCompile(`\{\{[^{}]+\}\}`)
 
 // environmentOf returns the environment of a command that runs with a lease: that of this process, and a variable for
 // each field of the leased secret.
@@ -40,12 +45,15 @@ func environmentOf(secret *client.Secret, flags *runFlags) ([]string, error) {
 	}
 	for _, pair := range flags.env {
 		name, field, _ := strings.Cut(pair, "=")
-		value, ok := fields[field]
-		if !ok || value == nil {
-			return nil, envError(fmt.Errorf("-env %s: there is no field %s; the fields are: %s", pair, kit.Quote(field),
-				strings.Join(slices.Sorted(maps.Keys(fields)), ", ")))
+		text, err := fieldText(fields, field, "-env "+pair)
+		if err != nil {
+			return nil, err
 		}
-		text, err := variableText(field, value)
+		variables[name] = text
+	}
+	for _, pair := range flags.envURL {
+		name, template, _ := strings.Cut(pair, "=")
+		text, err := expandURL(fields, template, "-env-url "+name)
 		if err != nil {
 			return nil, err
 		}
@@ -60,6 +68,34 @@ func environmentOf(secret *client.Secret, flags *runFlags) ([]string, error) {
 		result = append(result, name+"="+variables[name])
 	}
 	return result, nil
+}
+
+// fieldText returns the field that a flag asks for.
+func fieldText(fields map[string]any, field, flag string) (string, error) {
+	if fields[field] == nil {
+		return "", envError(fmt.Errorf("%s: there is no field %s; the fields are: %s", flag, kit.Quote(field),
+			strings.Join(slices.Sorted(maps.Keys(fields)), ", ")))
+	}
+	return variableText(field, fields[field])
+}
+
+// validTemplate reports whether a template has a placeholder, and no unfinished one.
+func validTemplate(template string) bool {
+	rest := placeholder.ReplaceAllString(template, "")
+	return rest != template && !strings.Contains(rest, "{{") && !strings.Contains(rest, "}}")
+}
+
+// expandURL fills in a template's fields, escaped for the user, password, path or query of a URL.
+func expandURL(fields map[string]any, template, flag string) (string, error) {
+	for _, match := range placeholder.FindAllString(template, -1) {
+		text, err := fieldText(fields, strings.Trim(match, "{ }"), flag)
+		if err != nil {
+			return "", err
+		}
+		escaped := strings.ReplaceAll(url.QueryEscape(text), "+", "%20") // + means a space only in a query
+		template = strings.Replace(template, match, escaped, 1)
+	}
+	return template, nil
 }
 
 func envError(err error) error {

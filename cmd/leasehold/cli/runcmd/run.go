@@ -43,14 +43,16 @@ func (f *holderFlags) register(cmd *cobra.Command) {
 // runFlags are the flags and arguments of "run".
 type runFlags struct {
 	holderFlags
-	path, lease  string
-	prefix       string
-	env          []string // NAME=FIELD
-	increment    kit.Seconds
-	onLost       string
-	restart      bool
-	killAfter    kit.Seconds
-	doing, where string // for messages
+	paths, leases []string // as given; the last one counts
+	path, lease   string
+	prefix        string
+	env           []string // NAME=FIELD
+	envURL        []string // NAME=TEMPLATE
+	increment     kit.Seconds
+	onLost        string
+	restart       bool
+	killAfter     kit.Seconds
+	doing, where  string // for messages
 }
 
 // RunCommand returns "run".
@@ -72,7 +74,8 @@ token when it exits. That suits containers, whose platform gives them a token of
 
 Each field becomes a variable named LEASE_ and the field in capitals: username is LEASE_USERNAME.
 -prefix replaces LEASE_, and -env NAME=FIELD adds a variable with a name of your choice. LEASE_ID
-and LEASE_DURATION (in seconds) are always set.
+and LEASE_DURATION (in seconds) are always set. -env-url NAME=URL adds a variable in which each
+{{FIELD}} is replaced by that field, escaped for a URL.
 
 The exit code is the command's, or 128 plus the signal's number if a signal ended it; 127 if it is
 not found, 126 if it cannot be started. Signals are passed on to the command; while no command is
@@ -87,17 +90,19 @@ SIGTERM and SIGKILL also go to the processes that the command has started, and a
 they are gone. If the command succeeded but the lease could not be revoked, the exit code is 2; the
 lease then expires by itself.`,
 		Example: `  leasehold run -path=db/creds/app -env=PGUSER=username -env=PGPASSWORD=password -- psql -h db app
+  leasehold run -path=db/creds/app -env-url='DATABASE_URL=postgres://{{username}}:{{password}}@db/app' -- npm start
   leasehold run -lease=demo/jobs/nightly ttl=10m -- ./nightly.sh
   leasehold run -path=aws/creds/deploy -prefix=AWS_ -- ./deploy.sh
   leasehold run -restart -kill-after=30s -path=db/creds/app -- ./server
   leasehold run -method=kubernetes -login=role=shop -restart -path=db/creds/app -- ./server`,
 	}
 	set := cmd.Flags()
-	set.StringVar(&flags.path, "path", "", "path to read a lease from, such as the creds of a role")
-	set.StringVar(&flags.lease, "lease", "", "path to write to for a lease, such as one of the lease engine")
+	set.StringArrayVar(&flags.paths, "path", nil, "`path` to read a lease from, such as the creds of a role")
+	set.StringArrayVar(&flags.leases, "lease", nil, "`path` to write to for a lease, such as one of the lease engine")
 	flags.register(cmd)
 	set.StringVar(&flags.prefix, "prefix", runPrefix, "prefix of the variable names")
 	set.StringArrayVar(&flags.env, "env", nil, "NAME=FIELD: also set this variable to a field; may be repeated")
+	set.StringArrayVar(&flags.envURL, "env-url", nil, "NAME=URL: also set this variable, with each {{FIELD}} filled in; may be repeated")
 	set.StringVar(&flags.onLost, "on-lost", lostKill, "what to do with the command if its lease ends without a replacement: kill or ignore")
 	choices := cobra.FixedCompletions([]string{lostKill, lostIgnore}, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("on-lost", choices) // cannot fail: the flag was added above
@@ -105,6 +110,7 @@ lease then expires by itself.`,
 	set.Var(&flags.killAfter, "kill-after", "time between SIGTERM and SIGKILL when the lease is lost or replaced")
 	kit.IncrementFlag(cmd, &flags.increment)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		flags.path, flags.lease = lastPath(out, "-path", flags.paths), lastPath(out, "-lease", flags.leases)
 		if err := flags.read(cmd, in, args); err != nil {
 			return err
 		}
@@ -122,6 +128,19 @@ lease then expires by itself.`,
 		return err
 	}
 	return cmd
+}
+
+// lastPath returns the last value of a flag, and warns if there are others.
+func lastPath(out *kit.Output, flag string, values []string) string {
+	if len(values) == 0 {
+		return ""
+	}
+	last := values[len(values)-1]
+	if len(values) > 1 {
+		fmt.Fprintf(out.Stderr, "%s Only the last %s is used: %s. For several leases, nest one \"leasehold run\" in another.\n",
+			out.Paint(out.Stderr, kit.Yellow, "WARNING!"), flag, kit.Quote(last))
+	}
+	return last
 }
 
 func (f *runFlags) read(cmd *cobra.Command, in *kit.Input, args []string) (err error) {
@@ -142,6 +161,11 @@ func (f *runFlags) read(cmd *cobra.Command, in *kit.Input, args []string) (err e
 	for _, pair := range f.env {
 		if name, field, ok := strings.Cut(pair, "="); !ok || name == "" || field == "" {
 			return kit.Usagef("The -env %s is not of the form NAME=FIELD.", kit.Quote(pair))
+		}
+	}
+	for _, pair := range f.envURL {
+		if name, template, _ := strings.Cut(pair, "="); name == "" || !validTemplate(template) {
+			return kit.Usagef("The -env-url %s is not of the form NAME=URL, with fields written as {{FIELD}}.", kit.Quote(pair))
 		}
 	}
 	if f.data, err = in.ParseData(args[:dash]); err != nil {
