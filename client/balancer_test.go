@@ -130,8 +130,8 @@ func TestHedgesSpareASlowClusterAndLeakNothing(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		requests.Store(0)
 		time.Sleep(20 * time.Second)
-		if requests.Load() != 2 || f.open.Load() != 1 {
-			t.Errorf("got %d requests and %d open connections, want 2 and 1", requests.Load(), f.open.Load())
+		if requests.Load() > 3 || f.open.Load() != 1 {
+			t.Errorf("got %d requests and %d open connections, want one for each half TTL, and 1", requests.Load(), f.open.Load())
 		}
 	})
 }

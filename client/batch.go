@@ -27,8 +27,6 @@ const (
 
 // batching is shared by all copies of a Client.
 type batching struct {
-	renewals renewals
-
 	mu sync.Mutex // guards refusedUntil
 	// refusedUntil says until when batches are not tried, by token. One token's policies say nothing about another's.
 	refusedUntil map[string]time.Time

@@ -132,7 +132,7 @@ func TestRenewersWhoseBatchIsRefused(t *testing.T) {
 				}
 				defer r.Stop()
 			}
-			time.Sleep(590 * time.Second)
+			time.Sleep(500 * time.Second)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if renewed.Load() != 50 || s.batches == 0 {

@@ -30,11 +30,12 @@ type Client struct {
 	connections    *connections  // the transport of http
 	onlyKnown      bool          // redirects are followed only to nodes
 	longPoll       bool          // its calls wait at the server
-	forRenewer     bool          // a lease is given up at the deadline of the call; see watch, alive and delayAfter
+	onlyNode       *url.URL      // the scheduler's choice for a request; nil for other calls
 	lockWindow     time.Duration // the time that the renewal of a lock has; 0 for other calls
 	limitedUses    *atomic.Bool  // each request is known to spend a use of the token
 	spareAfter     time.Duration // see withSpares; 0 for none
-	wantedBy       time.Time     // when the first of the callers that share a request gives up; zero for a single caller
+	renewAfter     float64
+	scheduler      *scheduler
 	shared         *batching
 	key            *leaseKey         // for all calls that create leases; nil: each call has its own key
 	onResponse     func(http.Header) // may be nil
@@ -45,6 +46,9 @@ func New(config Config) (*Client, error) {
 	nodes, err := newNodes(append([]string{config.Address}, config.Addresses...)...)
 	if err != nil {
 		return nil, err
+	}
+	if share := config.RenewAfter; share != 0 && !(share >= 0.1 && share <= 0.75) {
+		return nil, fmt.Errorf("RenewAfter is %v: want a share of the TTL from 0.1 to 0.75", share)
 	}
 	connections, err := newConnections(config)
 	if err != nil {
@@ -66,6 +70,8 @@ func New(config Config) (*Client, error) {
 		attemptTimeout: config.AttemptTimeout,
 		connections:    connections,
 		onlyKnown:      config.OnlyKnownNodes,
+		renewAfter:     config.RenewAfter,
+		scheduler:      newScheduler(),
 		shared:         new(batching),
 		limitedUses:    new(atomic.Bool),
 	}

@@ -35,6 +35,10 @@ type Config struct {
 	// responds to health checks, and at a single address until Timeout.
 	AttemptTimeout time.Duration
 
+	// RenewAfter is the share of a TTL after which Renewers and Keepers renew, from 0.1 to 0.75. 0 is a half, or 0.7 with a token whose
+	// uses are limited. Their renewals stay open for a minute while further ones are sent, even if a timeout above is shorter.
+	RenewAfter float64
+
 	// OnlyKnownNodes refuses a redirect unless it leads to the same path at one of the addresses, so that the token reaches no
 	// other server.
 	OnlyKnownNodes bool

@@ -2,28 +2,23 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"net/http/httptrace"
 	"net/url"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// hedgesPerWindow is how many requests a renewal may send in the time that it has. A balancer without health checks may pass each of
+// hedgesPerWindow is how many requests the renewal of a lock may send in its time. A balancer without health checks may pass each of
 // them to the node that hangs.
 const hedgesPerWindow = 12
 
 // hedgeWindow returns the time that a renewal has, or 0 if the call is not hedged. With several addresses, watch finds a node that
 // hangs. With one, a health check may reach another node than the call did, so only a second request can tell.
 func (c *Client) hedgeWindow(ctx context.Context) time.Duration {
-	end, limited := c.deadline(ctx)
-	switch {
-	case len(c.nodes.bases) > 1 || c.limitedUses.Load() || !limited:
+	end, limited := ctx.Deadline()
+	if len(c.nodes.bases) > 1 || c.limitedUses.Load() || !limited {
 		return 0
-	case c.forRenewer:
-		return time.Until(end)
 	}
 	return min(c.lockWindow, time.Until(end))
 }
@@ -46,13 +41,9 @@ func (c *Client) hedged(ctx context.Context, window time.Duration, r request, ba
 	)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	lastChance := time.Now().Add(window / 4 * 3)
 	send := func(n int) {
 		sent := time.Now()
 		a, err := c.numbered(ctx, r, base, body)
-		if n > 0 && err == nil && hasItemsToRepeat(a) && time.Now().Before(lastChance) {
-			return // they may have been refused only because the first request is at work
-		}
 		if err == nil { // a slow response is remembered for a few quick ones
 			c.nodes.latency.Store(max(int64(time.Since(sent)), c.nodes.latency.Load()/4*3))
 		}
@@ -62,7 +53,7 @@ func (c *Client) hedged(ctx context.Context, window time.Duration, r request, ba
 		}
 	}
 	interval := hedgeInterval(window)
-	wait := max(interval, min(2*time.Duration(c.nodes.latency.Load()), window/2)) // spares a cluster or target that is known to be slow
+	wait := max(interval, min(2*time.Duration(c.nodes.latency.Load()), window/2)) // spares a cluster that is known to be slow
 	for n := 0; ; n++ {
 		used := c.connections.current()
 		requests.Go(func() { send(n) })
@@ -74,19 +65,8 @@ func (c *Client) hedged(ctx context.Context, window time.Duration, r request, ba
 			return result, failure
 		}
 		c.connections.leave(used)
-		if n >= hedgesPerWindow { // a batch outlives its most urgent member
-			interval *= 2
-		}
 		wait = interval
 	}
-}
-
-// hasItemsToRepeat reports whether a response is that of a batch in which an item has failed for now.
-func hasItemsToRepeat(a *response) bool {
-	type item struct{ Status int }
-	var batch struct{ Data struct{ Results []item } }
-	_ = json.Unmarshal(a.body, &batch) // other responses have no items
-	return slices.ContainsFunc(batch.Data.Results, func(it item) bool { return repeatable(it.Status) })
 }
 
 // handshakeSilence is how long a request waits for a connection before another one is opened.
@@ -104,7 +84,7 @@ func (c *Client) watchHandshake(ctx context.Context, base *url.URL) (attempt con
 		defer c.nodes.redialing.Store(false)
 		for waits.Load() && probing.Err() == nil {
 			check, cancel := context.WithTimeout(probing, handshakeSilence) // its handshake goes on
-			_, _ = c.checkHealth(check, base)
+			_ = c.checkHealth(check, base)
 			<-check.Done()
 			cancel()
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
@@ -12,90 +13,68 @@ import (
 
 // held is a credential or a token that a Keeper holds.
 type held struct {
-	secret      *Secret
-	c           *Client  // used to revoke it
-	renewer     *Renewer // nil if no expiry is known
-	token       *held    // the token that it was issued to; nil for a token
-	own         bool     // the Keeper must revoke it
-	gone        bool     // it was revoked
-	notReplaced bool     // it is a token that expires and is not replaced; the Keeper waits for no further events of it
-	limitedUses bool     // it is a token with a limited number of uses
+	secret       *Secret
+	c            *Client     // used to revoke it
+	renewer      *Renewer    // nil if no expiry is known
+	token        *held       // the token that it was issued to; nil for a token
+	own          bool        // the Keeper must revoke it
+	gone         atomic.Bool // it is a token that the server refuses
+	tokenChecked bool        // see checkToken
+	limitedUses  bool        // it is a token with a limited number of uses
 
 	onWarning func(string) // gets the warning of a successful revocation; may be nil
 }
 
-// done is closed when it cannot be renewed any longer; nil if that never happens.
-func (h *held) done() <-chan struct{} {
-	if h.renewer == nil || h.notReplaced {
-		return nil
+var errTokenRefused = errors.New("it was refused")
+
+func (h *held) state() (s leaseState) {
+	if r := h.renewer; r != nil {
+		r.s.update(func(time.Time) { s = r.leaseState })
+	} else {
+		s.sent, s.granted = time.Now(), forever
 	}
-	return h.renewer.done
+	if s.err == nil && h.gone.Load() {
+		s.err = errTokenRefused
+	}
+	return s
 }
 
-// ended reports whether it cannot be renewed any longer.
-func (h *held) ended() bool {
-	select {
-	case <-h.done():
-		return true
-	default:
-		return false
-	}
+// revoked reports whether the lease is gone already, as opposed to one that only cannot be renewed.
+func (s leaseState) revoked() bool {
+	return errors.Is(s.err, errRevoked) || (CodeOf(s.err) == Invalid && !errors.Is(s.err, ErrEnding))
 }
 
-func (h *held) renewing() bool { return h.renewer != nil && h.renewer.done != nil && !h.ended() }
+// end is when it expires, or its token does.
+func (h *held) end() time.Time {
+	end := h.state().end()
+	if h.token != nil && h.token.end().Before(end) {
+		return h.token.end()
+	}
+	return end
+}
+
+func (h *held) alive() bool {
+	s := h.state()
+	return !h.gone.Load() && !s.revoked() && time.Now().Before(s.end()) && (h.token == nil || h.token.alive())
+}
 
 func (h *held) stop() {
-	if h.renewing() {
+	if h.renewer != nil && h.renewer.done != nil {
 		h.renewer.Stop()
 	}
 }
 
-// ending reports whether renewals have stopped while it is still valid.
-func (h *held) ending() bool { return h.ended() && errors.Is(h.renewer.err, ErrEnding) }
-
 func (h *held) isToken() bool { return h.secret.LeaseID == "" }
-
-// errRevoked is returned by look for a lease that is being revoked.
-var errRevoked = errors.New("the lease was revoked")
-
-// lookTimeout limits a look-up. A later one may succeed.
-const lookTimeout = 10 * time.Second
-
-// look returns an error if it is gone, and nil if it is valid or if that is not known.
-func (h *held) look(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
-	defer cancel()
-	if h.isToken() {
-		_, err := h.c.WithToken(h.secret.Auth.ClientToken).LookupSelf(ctx)
-		if finalRefusal(err) {
-			return fmt.Errorf("the token is gone: %w", err)
-		}
-		return nil
-	}
-	found, err := h.c.LookupLease(ctx, h.secret.LeaseID)
-	switch {
-	case finalRefusal(err):
-		return fmt.Errorf("the lease is gone: %w", err)
-	case err == nil && (found.Data.TTL < 0 || found.Data.Status != "" && found.Data.Status != StatusActive):
-		return errRevoked
-	}
-	return nil
-}
 
 // giveBack revokes it, and retries while the cluster fails, until ctx ends or it has expired. Its renewals must have
 // stopped.
 func (h *held) giveBack(ctx context.Context) error {
-	if h.gone {
+	if !h.own || !h.alive() {
 		return nil
 	}
-	if h.renewer == nil || h.renewer.ends().IsZero() {
-		return h.revoke(ctx)
-	}
-	living, cancel := context.WithDeadline(ctx, h.renewer.ends())
+	living, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if living.Err() != nil {
-		return ctx.Err()
-	}
+	defer time.AfterFunc(time.Until(h.end()), cancel).Stop() // a deadline would cast doubt on the connection
 	err := h.revoke(living)
 	if living.Err() != nil && ctx.Err() == nil {
 		return nil
@@ -179,8 +158,10 @@ func (h *held) name() string {
 	return "the lease " + h.secret.LeaseID
 }
 
-// refused reports whether a token is no longer accepted.
-func (h *held) refused(ctx context.Context) bool {
-	_, err := h.c.lookUpSoon(ctx)
-	return CodeOf(err) == Denied && finalRefusal(err)
+// confirmGone asks the server, and reports whether a token is no longer accepted.
+func (h *held) confirmGone(ctx context.Context) bool {
+	if _, err := h.c.lookUpSoon(ctx); CodeOf(err) == Denied && finalRefusal(err) {
+		h.gone.Store(true)
+	}
+	return h.gone.Load()
 }

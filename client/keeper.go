@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ type KeeperConfig struct {
 
 	Increment time.Duration // what each renewal of the credential requests; 0 requests the TTL that was granted at first
 	// Overlap is the least time for which an old credential stays valid beside the new one. If a tenth of its TTL
-	// is more, that is used.
+	// is more, that is used. At the max TTL, no more than half of the TTL is certain.
 	Overlap time.Duration
 	// CheckInterval is how often to check whether the credential was revoked. 0 is a twentieth of its TTL,
 	// DefaultCheckInterval at most; a negative value turns the checks off.
@@ -54,12 +55,12 @@ type KeeperConfig struct {
 
 // Keeper holds a valid credential for as long as a program runs. It renews the credential, and replaces it in time
 // before it expires, or at once after it was revoked. It does the same with the token that the credentials are issued
-// to, since they are revoked with it. It is safe for concurrent use.
+// to, since they are revoked with it. The moment of a planned replacement is random, so that programs that have started
+// together do not change over together. It is safe for concurrent use.
 type Keeper struct {
 	c         *Client
 	config    KeeperConfig
 	callbacks callbacks
-	checks    chan struct{} // the caller suspects that the credential is gone
 	changes   chan *Secret
 
 	life     context.Context // ends with Stop
@@ -72,18 +73,19 @@ type Keeper struct {
 	left     error // the error of what could not be revoked; written before stopped is closed
 
 	// Used only by the goroutine that runs the Keeper, and by Stop after it.
-	token, credential *held
-	key               *leaseKey // for the attempts to fetch the next credential
-	attempts          int       // recent attempts to replace something
-	last              time.Time
-	fetchTook         time.Duration // of the current credential
+	token                *held
+	key                  *leaseKey     // for the attempts to fetch the next credential
+	attempts             int           // recent attempts to replace something
+	last                 time.Time     // the end of the latest
+	pause                time.Duration // before the next
+	loginTook, fetchTook time.Duration
+	spread               float64 // how early the credential is replaced, from 0 to 1
+	warned               bool    // of the token's end
 
-	mu      sync.Mutex // guards the fields below
-	secret  *Secret
-	until   time.Time // expiry of secret, zero if it has none
-	gone    bool      // secret was revoked
-	changed chan struct{}
-	failure error
+	mu         sync.Mutex // guards c and the fields below
+	credential *held
+	changed    chan struct{}
+	failure    error
 }
 
 // Keep fetches a credential and keeps one valid until Stop is called. It returns when it has the first one, or with
@@ -99,7 +101,7 @@ func (c *Client) Keep(ctx context.Context, config KeeperConfig) (*Keeper, error)
 		config.StopTimeout = DefaultStopTimeout
 	}
 	k := &Keeper{
-		c: c.WithWrapTTL(0), config: config, checks: make(chan struct{}, 1), changes: make(chan *Secret, 1),
+		c: c.WithWrapTTL(0), config: config, changes: make(chan *Secret, 1),
 		done: make(chan struct{}), stopped: make(chan struct{}), changed: make(chan struct{}),
 	}
 	k.life, k.end = context.WithCancel(context.WithoutCancel(ctx))
@@ -119,15 +121,12 @@ func (c *Client) Keep(ctx context.Context, config KeeperConfig) (*Keeper, error)
 // replaced yet, Secret waits until ctx ends.
 func (k *Keeper) Secret(ctx context.Context) (*Secret, error) {
 	for {
-		k.mu.Lock()
-		secret, changed, failure := k.secret, k.changed, k.failure
-		alive := !k.gone && (k.until.IsZero() || time.Now().Before(k.until))
-		k.mu.Unlock()
+		h, changed := k.current()
 		if k.life.Err() != nil {
 			return nil, errors.New("there is no credential: the Keeper was stopped")
 		}
-		if alive {
-			return secret, nil
+		if h.alive() {
+			return h.secret, nil
 		}
 		select {
 		case <-changed:
@@ -135,7 +134,10 @@ func (k *Keeper) Secret(ctx context.Context) (*Secret, error) {
 		case <-k.done:
 			return nil, fmt.Errorf("there is no credential any more: %w", k.err)
 		case <-ctx.Done():
-			if failure != nil {
+			k.mu.Lock()
+			failure := k.failure
+			k.mu.Unlock()
+			if failure = cmp.Or(failure, h.state().failure); failure != nil {
 				return nil, fmt.Errorf("there is no credential now: %w (%w)", failure, ctx.Err())
 			}
 			return nil, fmt.Errorf("there is no credential now: %w", ctx.Err())
@@ -159,10 +161,8 @@ func (k *Keeper) Client() *Client {
 // where it is used. The credential is replaced only if it is really gone, and only once for any number of
 // simultaneous calls. Check returns at once.
 func (k *Keeper) Check() {
-	select {
-	case k.checks <- struct{}{}:
-	default: // a check is already requested
-	}
+	h, _ := k.current()
+	h.renewer.s.update(h.renewer.requestCheck)
 }
 
 // Done is closed when the Keeper has ended: after Stop, or because it can no longer keep a credential.
@@ -187,7 +187,12 @@ func (k *Keeper) Stop() error {
 		go func() {
 			defer close(k.stopped)
 			<-k.done
-			k.left = k.giveBack()
+			begin, all := time.Now(), []*held{k.credential, k.token}
+			if k.credential != nil && k.credential.token != k.token {
+				all = append(all, k.credential.token)
+			}
+			k.others.Wait()
+			k.left = k.giveBack(begin, all...)
 		}()
 	})
 	if k.callbacks.running() {

@@ -4,37 +4,61 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 )
+
+// tokenState is the state of the token as the Keeper plans with it. The program needs no more notice than for its credential.
+func (k *Keeper) tokenState() leaseState {
+	s := k.token.state()
+	s.ttl = min(s.ttl, k.credential.state().ttl)
+	s.stuck = s.stuck && k.config.Login != nil // without one, renewals are the only hope
+	return s
+}
 
 // tokenUsedUp reports whether the credential is ending because the current token cannot live longer, so that another credential
 // of that token would end at the same time.
 func (k *Keeper) tokenUsedUp() bool {
-	h := k.credential
-	return h.token == k.token && h.ending() && h.renewer.byToken && !h.renewer.unanswered
+	s := k.credential.state()
+	return k.credential.token == k.token && s.byToken && s.final() && !s.revoked()
 }
 
-// loginAgain gets a new token if there is a Login.
-func (k *Keeper) loginAgain(ctx context.Context) error {
-	if k.config.Login != nil {
-		return k.login(ctx)
-	}
-	err := errors.New("it was refused")
-	if k.token.ended() {
-		err = k.token.renewer.err
-		if k.token.renewer.unanswered && k.token.renewer.left() > 0 {
-			return err
+// needsLogin reports whether the token would end the next credential early.
+func (k *Keeper) needsLogin() bool {
+	s := k.tokenState()
+	endsSoon := k.credential.token == k.token && s.final() && time.Until(s.end()) < s.ttl
+	return endsSoon || k.tokenUsedUp() || k.untilDue(s, false) <= 0
+}
+
+// checkToken finds out whether a renewal was refused because the token is gone, and the credential with it.
+func (k *Keeper) checkToken(ctx context.Context) {
+	h := k.credential
+	if !h.tokenChecked && (CodeOf(h.state().err) == Denied || finalRefusal(h.token.state().err)) {
+		h.tokenChecked = true
+		if h.token.confirmGone(ctx) {
+			k.signal()
 		}
-	} else if k.token.notReplaced || k.tokenUsedUp() {
-		err = ErrEnding
 	}
-	return final{fmt.Errorf("the token can no longer be renewed, and there is no KeeperConfig.Login to get another: %w", err)}
+}
+
+// warnOfTokenEnd reports once that a token which is not replaced is about to end. It returns the time until that is due.
+func (k *Keeper) warnOfTokenEnd() time.Duration {
+	s := k.token.state()
+	if k.warned || !s.final() || s.err != nil || (k.config.Login != nil && !k.config.NoReplace) {
+		return forever
+	}
+	if wait := time.Until(s.end()) - s.grace(0); wait > 0 {
+		return wait
+	}
+	k.warned = true
+	k.report(fmt.Errorf("the token can no longer be renewed, and the credential ends with it: %w", ErrEnding))
+	return forever
 }
 
 // login gets a token. The previous one is revoked together with the credential that was issued to it.
 func (k *Keeper) login(ctx context.Context) error {
 	var secret *Secret
 	var err error
-	c := k.c.WithToken("")
+	c, begin := k.c.WithToken(""), time.Now()
 	c.spareAfter = k.spareAfter()
 	k.callbacks.call(func() { secret, err = k.config.Login(ctx, c) })
 	if err == nil && (secret == nil || secret.Auth == nil || secret.Auth.ClientToken == "") {
@@ -49,9 +73,9 @@ func (k *Keeper) login(ctx context.Context) error {
 		return err
 	}
 	if k.credential == nil || k.credential.token != k.token {
-		k.retire(k.token, 0)
+		k.retire(0, k.token)
 	}
-	k.token = token
+	k.token, k.loginTook = token, time.Since(begin)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.c = token.c
@@ -82,7 +106,7 @@ func (k *Keeper) keepToken(ctx context.Context, token *held) error {
 		secret = lookedUp(secret.Auth.ClientToken, &found.Data)
 	}
 	var err error
-	token.renewer, err = token.c.newRenewer(secret, RenewerConfig{OnError: k.config.OnError}, &k.callbacks)
+	token.renewer, err = k.newRenewer(token.c, secret, 0)
 	if err != nil {
 		return err
 	}
@@ -93,16 +117,12 @@ func (k *Keeper) keepToken(ctx context.Context, token *held) error {
 // onlyToken is the Secret of a token about which nothing else is known.
 func onlyToken(token string) *Secret { return &Secret{Auth: &Auth{ClientToken: token}} }
 
-// endWithToken lets the credential expire with its token, which is neither renewed nor replaced any longer.
-func (k *Keeper) endWithToken() {
-	k.token.notReplaced = true
-	k.report(fmt.Errorf("the token can no longer be renewed, and the credential ends with it: %w", k.token.renewer.err))
-	if k.credential.ended() {
-		return
+// lookedUp is the Secret of a token as a look-up describes it.
+func lookedUp(token string, found *TokenLookup) *Secret {
+	secret := onlyToken(token)
+	secret.Auth.LeaseDuration, secret.Auth.Renewable, secret.Auth.NumUses = found.TTL, found.Renewable, found.NumUses
+	if found.ExpireTime != nil {
+		secret.Auth.LeaseDuration = max(found.TTL, 1)
 	}
-	r := k.credential.renewer
-	r.Stop()
-	r.limit = k.token.renewer.ends()
-	k.extend(k.credential)
-	k.watch(k.credential)
+	return secret
 }

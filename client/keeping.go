@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
@@ -13,13 +15,7 @@ import (
 const (
 	firstReplaceWait   = time.Second
 	longestReplaceWait = 30 * time.Second
-	checkPause         = time.Second // between two checks that the caller requests
 )
-
-// final is an error after which retrying cannot help.
-type final struct{ error }
-
-func (f final) Unwrap() error { return f.error }
 
 // begin gets a token, if there is a Login, and the first credential.
 func (k *Keeper) begin(ctx context.Context) error {
@@ -27,15 +23,19 @@ func (k *Keeper) begin(ctx context.Context) error {
 	var err error
 	switch {
 	case k.config.Login != nil:
-		if err = k.login(ctx); err == nil {
-			err = k.fetch(ctx)
-		}
+		err = k.login(ctx)
 	case k.config.FetchWaits && k.c.token != "":
-		err = k.fetchWhileRenewing(ctx)
-	default:
-		if err = k.fetch(ctx); err == nil && k.c.token != "" {
-			err = k.keepToken(ctx, k.token)
+		err = k.keepToken(ctx, k.token)
+		if k.token.limitedUses { // renewals in the queue would spend the uses that the credential needs
+			k.token.stop()
+			defer k.token.renewer.start(k.life)
 		}
+	}
+	if err == nil {
+		k.credential, err = k.fetch(ctx)
+	}
+	if err == nil && k.config.Login == nil && !k.config.FetchWaits && k.c.token != "" {
+		err = k.keepToken(ctx, k.token)
 	}
 	if err == nil {
 		k.watch(k.credential)
@@ -43,153 +43,101 @@ func (k *Keeper) begin(ctx context.Context) error {
 	return err
 }
 
-// fetchWhileRenewing gets the first credential while the Client's own token is renewed.
-func (k *Keeper) fetchWhileRenewing(ctx context.Context) error {
-	if err := k.keepToken(ctx, k.token); err != nil {
-		return err
-	}
-	if k.token.limitedUses { // renewals in the queue would spend the uses that the credential needs
-		k.token.stop()
-		defer k.token.renewer.start(k.life)
-	}
-	return k.fetch(ctx)
-}
-
 // run keeps a valid credential until Stop, or until it can be neither renewed nor replaced.
 func (k *Keeper) run() {
 	defer close(k.done)
 	defer close(k.changes)
-	for {
-		select {
-		case <-k.life.Done():
-			return
-		case <-k.credential.done():
-		case <-k.token.done():
-			if k.token.ending() && (k.config.NoReplace || k.config.Login == nil && !k.token.renewer.unanswered) {
-				k.endWithToken()
-				continue
+	for k.life.Err() == nil {
+		_, changed := k.current()
+		k.checkToken(k.life)
+		wait, end := k.plan()
+		if wait = min(wait, k.warnOfTokenEnd()); wait > 0 {
+			select {
+			case <-k.life.Done():
+			case <-changed:
+			case <-time.After(wait):
 			}
+			continue
 		}
-		if err := k.replace(k.life); err != nil {
-			k.err = err
+		if end != nil {
+			k.credential.stop()
+			k.err = end
 			return
 		}
-	}
-}
-
-// replace retries until credential and token are valid and renewed again. It returns an error if that is impossible.
-func (k *Keeper) replace(ctx context.Context) error {
-	k.checkRevoked(ctx)
-	if k.config.NoReplace {
-		if k.credential.ended() {
-			return k.credential.renewer.err
+		if time.Since(k.last) > 2*longestReplaceWait {
+			k.attempts = 0
 		}
-		return fmt.Errorf("the token is gone, and the credential with it: %w", k.token.renewer.err)
-	}
-	// The first attempt starts without a wait only if the last one was long ago, or if the credential is still valid
-	// and the last attempt was not very recent.
-	planned := k.credential.ending() || k.token.ending()
-	if since := time.Since(k.last); since > 2*longestReplaceWait || (planned && since > firstReplaceWait) {
-		k.attempts = 0
-	}
-	for old := k.credential; ; {
-		if k.attempts > 0 {
-			wait := backoff.Delay(firstReplaceWait, longestReplaceWait, k.attempts-1)
-			if sleep(ctx, jitter(wait)) != nil {
-				return nil
-			}
-		}
+		err := k.replace(k.life)
+		k.last, k.pause = time.Now(), jitter(backoff.Delay(firstReplaceWait, longestReplaceWait, k.attempts))
 		k.attempts++
-		err := k.attempt(ctx)
-		k.last = time.Now()
-		if err == nil {
-			k.changeOver(old)
-			return nil
+		if err != nil && k.life.Err() == nil {
+			k.report(err)
 		}
-		if ctx.Err() != nil {
-			return nil
-		}
-		if over, ok := errors.AsType[final](err); ok {
-			return over.error
-		}
-		k.report(err)
 	}
 }
 
-// changeOver starts to renew the new credential. The old one stays valid for a while.
-func (k *Keeper) changeOver(old *held) {
-	h := k.credential
-	if !h.renewing() {
-		k.watch(h)
-	}
-	if h == old {
-		return
-	}
-	old.stop()
-	overlap := old.renewer.grace()
-	k.retire(old, overlap)
-	if old.token != h.token {
-		k.retire(old.token, overlap)
-	}
-	select {
-	case <-k.changes: // drops a credential that was not received
-	default:
-	}
-	k.changes <- h.secret
-}
-
-// checkRevoked finds out whether the credential is gone already, or only cannot be renewed.
-func (k *Keeper) checkRevoked(ctx context.Context) {
-	var err error
-	if k.credential.ended() {
-		err = k.credential.renewer.err
-	}
-	if (CodeOf(err) == Denied || k.token.ended() && !k.token.ending()) && k.token.refused(ctx) {
-		k.token.gone = true
-	}
-	if k.token.gone || CodeOf(err) == Invalid && !errors.Is(err, ErrEnding) || errors.Is(err, errRevoked) {
-		k.markRevoked()
-	}
-}
-
-func (k *Keeper) markRevoked() {
-	k.credential.gone = true
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.gone = true
-}
-
-// attempt makes one attempt to renew or replace the token and the credential. It first retries a renewal that had
-// failed, so that not every client creates a new credential after an outage.
-func (k *Keeper) attempt(ctx context.Context) error {
+// plan returns the time until the credential is replaced, or until the Keeper ends with an error.
+func (k *Keeper) plan() (wait time.Duration, end error) {
+	credential, token := k.credential.state(), k.tokenState()
+	wait = k.untilDue(credential, k.config.NoReplace || (k.config.Login == nil && k.tokenUsedUp()))
+	forToken := k.untilDue(token, k.config.NoReplace || (k.config.Login == nil && token.final()))
 	switch {
-	case k.token.gone, k.token.notReplaced, k.tokenUsedUp(), k.token.ended() && !k.token.renewer.revive(ctx):
-		if err := k.loginAgain(ctx); err != nil {
+	case k.config.NoReplace && (credential.err != nil || (token.err == nil && wait <= forToken)):
+		return wait, cmp.Or(credential.err, credential.ending())
+	case k.config.NoReplace && token.err != nil:
+		return 0, fmt.Errorf("the token is gone, and the credential with it: %w", token.err)
+	case k.config.NoReplace:
+		return forToken, token.ending()
+	case k.config.Login == nil && (forToken <= max(wait, 0) || k.tokenUsedUp()):
+		const text = "the token can no longer be renewed, and there is no KeeperConfig.Login to get another: %w"
+		return min(wait, forToken), fmt.Errorf(text, cmp.Or(token.err, token.ending()))
+	case k.credential.token != k.token: // the login has succeeded, but not the fetch
+		wait = 0
+	}
+	pause := k.pause
+	if k.credential.alive() {
+		pause = min(pause, max(k.credential.end().Sub(k.last)/4, firstReplaceWait/2))
+	}
+	return max(min(wait, forToken), pause-time.Since(k.last)), nil
+}
+
+// untilDue returns the time until a lease must be replaced or, if it is the last one, given up.
+func (k *Keeper) untilDue(s leaseState, last bool) time.Duration {
+	switch left := time.Until(s.end()); {
+	case s.err != nil:
+		return 0
+	case s.final() && !last: // replicas that have started together must not change over together
+		notice := s.notice(k.config.Overlap, k.loginTook+k.fetchTook)
+		available := min(max(s.end().Sub(s.finalSince)-notice, 0), s.ttl/5)
+		return left - notice - time.Duration(k.spread*float64(available))
+	case last || s.stuck:
+		return left - s.grace(k.config.Overlap)
+	default: // if an outage ended during a fetch, every client would replace a credential that can be renewed
+		return left
+	}
+}
+
+// replace makes one attempt to get a new credential, and a new token if that is needed.
+func (k *Keeper) replace(ctx context.Context) error {
+	if k.config.Login != nil && k.needsLogin() {
+		if err := k.login(ctx); err != nil {
 			return err
 		}
-	case k.token.ended():
-		k.token.renewer.start(k.life)
 	}
-	if k.credential.token == k.token && (!k.credential.ended() || k.credential.renewer.revive(ctx)) {
-		return nil
+	h, err := k.fetch(ctx)
+	if CodeOf(err) == Denied && k.token.confirmGone(ctx) && k.config.Login != nil {
+		if err = k.login(ctx); err == nil {
+			h, err = k.fetch(ctx)
+		}
 	}
-	if r := k.credential.renewer; k.credential.token == k.token && r.unreached != nil && r.left() > 0 {
-		return r.unreached // if the outage ended during a fetch, that would replace a credential that can be renewed
+	if err == nil {
+		k.changeOver(h)
 	}
-	err := k.fetch(ctx)
-	if CodeOf(err) != Denied || !k.token.refused(ctx) {
-		return err
-	}
-	k.token.gone = true
-	k.markRevoked()
-	if err := k.loginAgain(ctx); err != nil {
-		return err
-	}
-	return k.fetch(ctx)
+	return err
 }
 
-// fetch gets a new credential and makes it the current one.
-func (k *Keeper) fetch(ctx context.Context) error {
+// fetch gets a new credential.
+func (k *Keeper) fetch(ctx context.Context) (*held, error) {
 	if k.key == nil {
 		k.key = newLeaseKey(fetchKeyTTL)
 	}
@@ -198,36 +146,78 @@ func (k *Keeper) fetch(ctx context.Context) error {
 	c, begin := k.token.c.withKey(k.key), time.Now()
 	c.spareAfter = k.spareAfter()
 	k.callbacks.call(func() { secret, err = k.config.Fetch(ctx, c) })
-	if err != nil {
-		if finalRefusal(err) || CodeOf(err) == Conflict {
-			k.key = nil
-		}
-		return fmt.Errorf("take a credential: %w", err)
+	if err == nil || finalRefusal(err) || CodeOf(err) == Conflict {
+		k.key = nil
 	}
-	k.key, k.fetchTook = nil, time.Since(begin)
-	h := &held{secret: secret, c: k.token.c, token: k.token, own: true, onWarning: k.config.OnWarning}
-	h.renewer, err = h.c.newRenewer(secret, RenewerConfig{Increment: k.config.Increment, OnError: k.config.OnError}, &k.callbacks)
 	if err != nil {
-		return fmt.Errorf("take a credential: %w", err)
+		return nil, fmt.Errorf("take a credential: %w", err)
 	}
-	h.c = h.c.forLease(secret.path, secret.LeaseID)
-	h.renewer.ahead, h.renewer.taken = k.config.Overlap, func() { k.extend(h) }
-	k.credential = h
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.secret, k.until, k.gone, k.failure = h.secret, h.renewer.ends(), false, nil
-	close(k.changed)
-	k.changed = make(chan struct{})
-	return nil
+	if k.spread = rand.Float64(); !k.config.FetchWaits {
+		k.fetchTook = time.Since(begin)
+	}
+	h := &held{secret: secret, token: k.token, own: true, onWarning: k.config.OnWarning}
+	if h.renewer, err = k.newRenewer(k.token.c, secret, k.config.Increment); err != nil {
+		return nil, fmt.Errorf("take a credential: %w", err)
+	}
+	h.c = k.token.c.forLease(secret.path, secret.LeaseID)
+	return h, nil
 }
 
-// extend updates the expiry of a credential after a renewal.
-func (k *Keeper) extend(h *held) {
+func (k *Keeper) newRenewer(c *Client, secret *Secret, increment time.Duration) (*Renewer, error) {
+	r, err := c.newRenewer(secret, RenewerConfig{Increment: increment, OnError: k.config.OnError}, &k.callbacks)
+	if err == nil {
+		r.keeper.onChange = k.signal
+	}
+	return r, err
+}
+
+// watch renews a credential, and checks regularly whether it was revoked.
+func (k *Keeper) watch(h *held) {
+	o := &h.renewer.keeper
+	o.overlap, o.token, o.checkEvery = k.config.Overlap, h.token.renewer, k.config.CheckInterval
+	if !h.token.limitedUses { // each request would spend a use of the token
+		o.fetchTook = k.loginTook + k.fetchTook
+		o.checkEvery = cmp.Or(o.checkEvery, min(max(h.renewer.ttl/20, checkPause), DefaultCheckInterval).Truncate(time.Second))
+	}
+	h.renewer.start(k.life)
+}
+
+// changeOver makes h the current credential. The old one stays valid for the overlap.
+func (k *Keeper) changeOver(h *held) {
+	k.watch(h)
+	k.mu.Lock()
+	old := k.credential
+	k.credential, k.failure = h, nil
+	k.mu.Unlock()
+	k.signal()
+	var overlap time.Duration
+	if old.alive() {
+		k.attempts, overlap = 0, max(min(old.state().ttl/10, time.Until(old.end())), k.config.Overlap)
+	}
+	if old.token == h.token {
+		k.retire(overlap, old)
+	} else {
+		k.retire(overlap, old, old.token)
+	}
+	select {
+	case <-k.changes: // drops a credential that was not received
+	default:
+	}
+	k.changes <- h.secret
+}
+
+// current returns the credential, and a channel that is closed when anything about it changes.
+func (k *Keeper) current() (*held, <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.secret == h.secret {
-		k.until = h.renewer.ends()
-	}
+	return k.credential, k.changed
+}
+
+func (k *Keeper) signal() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	close(k.changed)
+	k.changed = make(chan struct{})
 }
 
 func (k *Keeper) report(err error) {
@@ -239,75 +229,24 @@ func (k *Keeper) report(err error) {
 	}
 }
 
-// watch renews a credential, and checks regularly whether it was revoked.
-func (k *Keeper) watch(h *held) {
-	every := k.config.CheckInterval
-	if every == 0 {
-		every = DefaultCheckInterval
-		if whole := h.renewer.longest; whole > 0 {
-			every = min(every, max(whole/20, checkPause))
-		}
-		if h.token.limitedUses { // each look-up would consume a use of the token
-			every = 0
-		}
-	}
-	h.renewer.start(k.life)
-	done := h.renewer.done
-	k.others.Go(func() {
-		for {
-			var next <-chan time.Time
-			if every > 0 {
-				next = time.After(every)
-			}
-			select {
-			case <-done:
-				return
-			case <-next:
-			case <-k.checks:
-			}
-			err := h.look(k.life)
-			if err != nil {
-				h.renewer.doubt(err)
-			}
-			if CodeOf(err) == Denied { // the token is gone or may not look up the lease; from now on only renewals show a revocation
-				if h.token.renewer != nil {
-					h.token.renewer.doubt(err)
-				}
-				every = 0
-			}
-			_ = sleep(k.life, checkPause) // after Stop, done is closed as well
-		}
-	})
-}
-
-// retire stops the renewals of h, and revokes it after the overlap, or at Stop.
-func (k *Keeper) retire(h *held, overlap time.Duration) {
-	h.stop()
-	if !h.own || h.gone {
-		return
-	}
+// retire revokes after the overlap, or at Stop. Renewals go on until then.
+func (k *Keeper) retire(overlap time.Duration, all ...*held) {
 	k.others.Go(func() {
 		_ = sleep(k.life, overlap) // Stop ends the wait
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(k.life), k.config.StopTimeout)
-		defer cancel()
-		if err := h.giveBack(ctx); err != nil {
+		if err := k.giveBack(time.Now(), all...); err != nil {
 			k.report(err)
 		}
 	})
 }
 
-// giveBack revokes what is still held when the Keeper has stopped.
-func (k *Keeper) giveBack() error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(k.life), k.config.StopTimeout)
+// giveBack revokes what the Keeper has created, until StopTimeout after begin.
+func (k *Keeper) giveBack(begin time.Time, all ...*held) error {
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(k.life), begin.Add(k.config.StopTimeout))
 	defer cancel()
-	k.others.Wait()
 	var errs []error
-	for _, h := range []*held{k.credential, k.token} {
-		if h == nil {
-			continue
-		}
-		h.stop()
-		if h.own {
+	for _, h := range all {
+		if h != nil {
+			h.stop()
 			errs = append(errs, h.giveBack(ctx))
 		}
 	}

@@ -106,6 +106,9 @@ func (n *nodes) leave(base *url.URL) {
 // The returned function must be called when the attempt is over.
 func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, func()) {
 	stop := func() {}
+	if c.onlyNode != nil { // the scheduler tries the others meanwhile
+		return ctx, stop
+	}
 	if c.attemptTimeout > 0 {
 		limit := fmt.Errorf("%w after %s at this node", context.DeadlineExceeded, c.attemptTimeout)
 		ctx, stop = context.WithTimeoutCause(ctx, c.attemptTimeout, limit)
@@ -118,17 +121,14 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 		}
 	}
 	timeout := longestSilence
-	if end, limited := c.deadline(ctx); limited { // leaves time for the other nodes
+	if end, limited := ctx.Deadline(); limited { // leaves time for the other nodes
 		timeout = max(min(timeout, time.Until(end)/time.Duration(2*len(c.nodes.bases))), shortestSilence)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
 	timer := time.AfterFunc(timeout, func() {
 		defer close(done)
-		for headStart := timeout; c.alive(ctx, base, headStart); {
-			if c.forRenewer { // the node is at work on a slow renewal, and there may be no time to start it again elsewhere
-				headStart = min(2*timeout, longestSilence)
-			}
+		for c.alive(ctx, base, timeout) {
 			if sleep(ctx, timeout) != nil {
 				return
 			}
@@ -144,18 +144,8 @@ func (c *Client) watch(ctx context.Context, base *url.URL) (context.Context, fun
 	}
 }
 
-// deadline returns when the first caller of a request gives up.
-func (c *Client) deadline(ctx context.Context) (end time.Time, limited bool) {
-	end, limited = ctx.Deadline()
-	if time.Now().Before(c.wantedBy) && c.wantedBy.Before(end) {
-		end = c.wantedBy
-	}
-	return end, limited
-}
-
 // alive reports whether a node is worth waiting for: it responds to a health check within headStart, or at least before any other
 // node does. So a call that is short of time leaves a frozen node soon, but does not run from node to node on a slow network.
-// For a Renewer the other node must be healthy, or it could not serve the call.
 //
 // Calls that wait at the server share a recent result, since a process may have thousands of them.
 func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Duration) bool {
@@ -171,30 +161,26 @@ func (c *Client) alive(ctx context.Context, base *url.URL, headStart time.Durati
 			continue
 		}
 		others.Go(func() {
-			for wait := headStart; sleep(ctx, wait) == nil; wait = max(headStart/4, shortestSilence) { // it may be in an election
-				status, err := c.checkHealth(ctx, other)
-				if err == nil && (status < http.StatusInternalServerError || !c.forRenewer) {
-					cancel()
-				}
+			if sleep(ctx, headStart) == nil && c.checkHealth(ctx, other) == nil {
+				cancel()
 			}
 		})
 	}
-	_, err := c.checkHealth(ctx, base)
-	return err == nil
+	return c.checkHealth(ctx, base) == nil
 }
 
-// checkHealth returns the status of a node's response to a health check.
-func (c *Client) checkHealth(ctx context.Context, base *url.URL) (status int, err error) {
+// checkHealth fails unless a node responds to a health check, with any status.
+func (c *Client) checkHealth(ctx context.Context, base *url.URL) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, locate(base, "sys/health", nil).String(), nil)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	response, err := c.http.Do(r)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	_, _ = io.CopyN(io.Discard, response.Body, maxShownBody) // so that the connection can be reused
 	response.Body.Close()
 	c.nodes.seen.Store(base, time.Now())
-	return response.StatusCode, nil
+	return nil
 }

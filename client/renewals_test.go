@@ -25,7 +25,7 @@ func TestAShortLeaseDoesNotWaitForLongOnes(t *testing.T) {
 		for i := range 500 {
 			keep(fmt.Sprint("names/long/", i), 600)
 		}
-		time.Sleep(360 * time.Second) // from now on they become due
+		time.Sleep(275 * time.Second) // from now on they become due
 		for i := range 5 {
 			short := keep(fmt.Sprint("names/short/", i), 6)
 			select {

@@ -54,8 +54,8 @@ func (s *leaseServer) keep(t *testing.T, ctx context.Context, config client.Rene
 	return r
 }
 
-// A lease of ten minutes is renewed every 6 to 6⅔ minutes, until the Renewer is stopped.
-func TestRenewerRenewsAtTwoThirds(t *testing.T) {
+// A lease of ten minutes is renewed every 4½ to 5 minutes, until the Renewer is stopped.
+func TestRenewerRenewsAtHalfTheTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reported := 0
 		server := &leaseServer{ttl: 10 * time.Minute, max: 1000 * time.Hour}
@@ -67,13 +67,13 @@ func TestRenewerRenewsAtTwoThirds(t *testing.T) {
 		if err := r.Err(); err != nil {
 			t.Errorf("Err after Stop: got %v, want nil", err)
 		}
-		if n := len(server.renewals); n != 9 || reported != 9 {
-			t.Errorf("got %d renewals and %d calls in an hour, want 9 and 9", n, reported)
+		if n := len(server.renewals); n != 12 || reported != 12 {
+			t.Errorf("got %d renewals and %d calls in an hour, want 12 and 12", n, reported)
 		}
 		last := time.Duration(0)
 		for i, at := range server.renewals {
-			if gap := at - last; gap < 6*time.Minute || gap > 400*time.Second {
-				t.Errorf("renewal %d: got %v after the one before, want 6m to 6m40s", i, gap)
+			if gap := at - last; gap < 270*time.Second || gap > 5*time.Minute {
+				t.Errorf("renewal %d: got %v after the one before, want 4m30s to 5m", i, gap)
 			}
 			last = at
 		}
@@ -261,9 +261,9 @@ func TestRenewerStopsInItsFunctions(t *testing.T) {
 			time.Sleep(time.Minute)
 			busy.Store(false)
 		}})
-		time.Sleep(7 * time.Minute)
+		time.Sleep(5*time.Minute + time.Second)
 		if !busy.Load() {
-			t.Error("the lease was not renewed after 7m")
+			t.Error("the lease was not renewed after 5m")
 		}
 		r.Stop()
 		if busy.Load() {

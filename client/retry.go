@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/backoff"
@@ -17,9 +18,6 @@ const (
 	longestWait       = 4 * time.Second
 	longestRetryAfter = 30 * time.Second // the longest Retry-After that is honored
 )
-
-// lastAttemptMargin is how much longer a renewal's last attempt at a rate limit may take than the one before.
-const lastAttemptMargin = 100 * time.Millisecond
 
 // repeatable reports whether a response with this status is worth a retry. All these statuses mean that the cluster
 // is at fault, not the request. 501 is not one of them, because the server will never support the request.
@@ -36,9 +34,38 @@ func repeatable(status int) bool {
 // nodeFailed reports whether an error is one that a failover causes.
 func nodeFailed(err error) bool {
 	if refused, ok := errors.AsType[*Error](err); ok {
-		return refused.Code == Unavailable || refused.Code == Uncertain
+		return refused.Code == Unavailable || refused.Code == Uncertain || (refused.Errors == nil && refused.Code != Limited)
 	}
 	return CodeOf(err) != 0
+}
+
+// atLimit reports whether the server says that the lease cannot be extended beyond its current expiry.
+func atLimit(err error) bool {
+	return hasCode(err, CodeLeaseNotRenewable, ErrNotRenewable.Error()) || hasCode(err, CodeMaxTTLReached, ErrPastMaxTTL.Error())
+}
+
+// finalRefusal reports whether retrying cannot help.
+func finalRefusal(err error) bool {
+	refused, ok := errors.AsType[*Error](err)
+	if !ok {
+		return errors.Is(err, errEmptyResponse) || errors.Is(err, ErrPath)
+	}
+	if refused.Errors == nil { // the response comes from a proxy, not from the server
+		return false
+	}
+	switch refused.Code {
+	case Invalid: // Vault reports a failed target as a bad request, although a retry may succeed
+		return !hasCode(err, CodeRenewalFailed, "failed to renew entry")
+	case Denied, NotFound, Unsupported, TooLarge:
+		return true
+	}
+	return false
+}
+
+// hasCode reports whether err is a specific error of the server. The text stands in for servers that send no codes.
+func hasCode(err error, code ErrorCode, text string) bool {
+	refused, ok := errors.AsType[*Error](err)
+	return ok && (refused.ErrorCode == code || (refused.ErrorCode == "" && strings.Contains(refused.Reason(), text)))
 }
 
 // jitter makes half of a delay random, so that clients that failed together do not retry together.
@@ -54,24 +81,11 @@ func retryDelay(n int, requested time.Duration) time.Duration {
 	return wait
 }
 
-// delayAfter is the wait before retry number n, after an attempt that began at sent and failed with err.
-//
-// The attempts of a renewal at a rate limit begin a second apart, also as items of a batch, which have no Retry-After. That second is
-// rounded up, so if the lease would be given up before the response, a last attempt comes earlier.
-func (c *Client) delayAfter(ctx context.Context, n int, sent time.Time, err error) time.Duration {
-	requested := requestedWait(err)
+// delayAfter is the wait before retry number n, after an attempt that failed with err.
+func (c *Client) delayAfter(ctx context.Context, n int, err error) time.Duration {
+	delay := retryDelay(n, requestedWait(err))
 	if window := c.hedgeWindow(ctx); window > 0 && nodeFailed(err) { // the next request may reach another node
-		return min(retryDelay(n, requested), hedgeInterval(window))
-	}
-	if !c.forRenewer || CodeOf(err) != Limited || requested > time.Second {
-		return retryDelay(n, requested)
-	}
-	took := time.Since(sent)
-	delay := max(retryDelay(n, time.Second)-took, 0)
-	if deadline, limited := ctx.Deadline(); limited {
-		if last := time.Until(deadline) - took - lastAttemptMargin; last > 0 {
-			return min(delay, last)
-		}
+		return min(delay, hedgeInterval(window))
 	}
 	return delay
 }

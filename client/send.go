@@ -79,7 +79,7 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 	doubt := false // an attempt may have been carried out
 	for n := 0; ; n++ {
 		var a *response
-		sent, window := time.Now(), c.hedgeWindow(ctx)
+		window := c.hedgeWindow(ctx)
 		err := c.round(ctx, r, func(ctx context.Context, base *url.URL) (err error) {
 			a, err = c.hedged(ctx, window, r, base, body)
 			return err
@@ -96,7 +96,7 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 		if n >= c.retries || !worthRetry(ctx, err) || doubt && r.once() {
 			return nil, err
 		}
-		if sleep(ctx, c.delayAfter(ctx, n, sent, err)) != nil {
+		if sleep(ctx, c.delayAfter(ctx, n, err)) != nil {
 			return nil, fmt.Errorf("%w (gave up: %w)", err, ctx.Err())
 		}
 	}
@@ -114,7 +114,11 @@ func requestedWait(err error) time.Duration {
 // errors of those before.
 func (c *Client) round(ctx context.Context, r request, try func(context.Context, *url.URL) error) error {
 	var failure error
-	for _, base := range c.nodes.order() {
+	bases := c.nodes.order()
+	if c.onlyNode != nil {
+		bases = []*url.URL{c.onlyNode}
+	}
+	for _, base := range bases {
 		used := c.connections.current()
 		attempt, done := c.watch(ctx, base)
 		err := try(attempt, base)

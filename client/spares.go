@@ -73,13 +73,7 @@ func (k *Keeper) spareAfter() time.Duration {
 		return 0
 	}
 	wait := 2 * longestSilence // after an outage the target may be slow, since all clients fetch at once
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	left := time.Until(k.until)
-	if token := k.credential.token; token.ending() {
-		left = min(left, token.renewer.left())
-	}
-	if left > 0 && !k.gone {
+	if left := time.Until(k.credential.end()); k.credential.alive() {
 		wait = max(left/(maxSpares+1), shortestSpareWait)
 	}
 	return max(wait, k.fetchTook*3/2)

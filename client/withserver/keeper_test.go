@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -207,22 +208,22 @@ func TestKeeperOutlastsAnOutage(t *testing.T) {
 		from, until  time.Duration // since the lease was created, which lasts ten minutes
 		made, logins int
 	}{
-		"short":                      {5 * time.Minute, 8 * time.Minute, 1, 1},
-		"until just before the end":  {5 * time.Minute, 9*time.Minute + 20*time.Second, 1, 1},
-		"longer than the lease":      {5 * time.Minute, 15 * time.Minute, 2, 1},
-		"longer than the token, too": {5 * time.Minute, 40 * time.Minute, 2, 2},
+		"short":                      {4 * time.Minute, 8 * time.Minute, 1, 1},
+		"until just before the end":  {4 * time.Minute, 9*time.Minute + 20*time.Second, 1, 1},
+		"longer than the lease":      {4 * time.Minute, 15 * time.Minute, 2, 1},
+		"longer than the token, too": {4 * time.Minute, 40 * time.Minute, 2, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, 10*time.Minute, 24*time.Hour)
-				login, failures := c.machine("30m", "24h"), 0
-				k := c.keep("", client.KeeperConfig{Login: login, OnError: func(error) { failures++ }})
+				login, failures := c.machine("30m", "24h"), new(atomic.Int32)
+				k := c.keep("", client.KeeperConfig{Login: login, OnError: func(error) { failures.Add(1) }})
 				time.Sleep(test.from)
 				c.set(true)
 				for start := time.Now(); time.Since(start) < test.until-test.from; time.Sleep(20 * time.Second) {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-					if _, err := k.Secret(ctx); err == nil && time.Since(start)+test.from > 17*time.Minute {
-						t.Error("there is a credential after its end") // it was renewed after 7 minutes at the latest
+					if _, err := k.Secret(ctx); err == nil && time.Since(start)+test.from > 10*time.Minute+time.Second {
+						t.Error("there is a credential after its end")
 					} else if err != nil && (!errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "refused")) {
 						t.Errorf("got %v, want what is wrong, and that the context has ended", err)
 					}
@@ -236,8 +237,8 @@ func TestKeeperOutlastsAnOutage(t *testing.T) {
 				time.Sleep(30 * time.Minute)
 				c.wantMade(test.made, 1)
 				c.wantLogins(test.logins)
-				if failures == 0 || failures > 250 {
-					t.Errorf("OnError was called %d times, want some", failures)
+				if n := failures.Load(); n == 0 || n > 250 {
+					t.Errorf("OnError was called %d times, want some", n)
 				}
 				if err := k.Stop(); err != nil {
 					t.Error(err)

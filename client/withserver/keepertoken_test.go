@@ -52,7 +52,8 @@ func TestKeeperReplacesTheTokenThatLimitsItsCredential(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, time.Hour, 3*time.Hour)
 		k := c.keep("", client.KeeperConfig{Login: c.machine("1m", "3m"), Overlap: time.Minute, OnError: c.quiet})
-		time.Sleep(150 * time.Second)
+		<-k.Changes()
+		time.Sleep(59 * time.Second)
 		c.wantMade(2, 2)
 		for range 600 {
 			time.Sleep(time.Second)
@@ -63,8 +64,11 @@ func TestKeeperReplacesTheTokenThatLimitsItsCredential(t *testing.T) {
 		if err := k.Stop(); err != nil {
 			t.Error(err)
 		}
-		c.wantLogins(7)
-		c.wantMade(7, 0)
+		logins := c.count("PUT auth/approle/login")
+		if logins < 7 || logins > 11 {
+			t.Errorf("got %d logins, want one in 75 to 111 s", logins)
+		}
+		c.wantMade(logins, 0)
 	})
 }
 

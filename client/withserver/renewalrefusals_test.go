@@ -46,7 +46,7 @@ func TestRenewalsThatMeetARateLimitAreRetried(t *testing.T) {
 			}
 			defer r.Stop()
 		}
-		time.Sleep(15 * time.Second)
+		time.Sleep(13 * time.Second)
 		if renewed.Load() != int64(len(all)) {
 			t.Errorf("%d of %d leases were renewed", renewed.Load(), len(all))
 		}
@@ -119,7 +119,6 @@ func TestSlowResponsesWasteNoIntervalOfARateLimit(t *testing.T) {
 	})
 }
 
-// See "When renewals are slow" in docs/use/go.md.
 func TestTheRecommendedRateLimitEndsNoLease(t *testing.T) {
 	const leases = 150
 	for _, c := range []struct{ ttl, interval int }{{15, 1}, {60, 1}, {100, 10}, {600, 10}, {1500, 10}, {1500, 60}} {

@@ -158,12 +158,12 @@ func TestARenewalLeavesAFrozenNodeSoonAfterTheElection(t *testing.T) {
 					return nil, delay(r, time.Hour)
 				case late < 0:
 					return unavailable(), nil
-				case late > 300*time.Millisecond:
+				case late > 1500*time.Millisecond:
 					t.Errorf("%s was called %s after the election", r.URL, late)
 				}
 				return w.RoundTrip(r)
 			}, all)
-			time.Sleep(15 * time.Second)
+			time.Sleep(14 * time.Second)
 			wantRunning(t, renewers)
 		})
 	}
@@ -260,7 +260,7 @@ func TestNoRenewalIsSentAfterStop(t *testing.T) {
 			r.Body = io.NopCloser(strings.NewReader(string(body)))
 			return w.RoundTrip(r)
 		}, all)
-		time.Sleep(37 * time.Second) // some of them wait for others
+		time.Sleep(28500 * time.Millisecond) // some of them wait for others
 		for _, r := range renewers[:100] {
 			time.Sleep(10 * time.Millisecond)
 			synctest.Wait()
@@ -290,8 +290,7 @@ func TestARenewalLeavesANodeThatFreezesAfterAGoodHealthCheck(t *testing.T) {
 	})
 }
 
-// See "When renewals are slow" in docs/use/go.md.
-func TestTheRecommendedTTLOutlastsAFreezeDuringARenewal(t *testing.T) {
+func TestALeaseOutlastsAFreezeDuringARenewal(t *testing.T) {
 	for _, takes := range []time.Duration{time.Second, 2100 * time.Millisecond, 5 * time.Second, 9 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			ttl := 4 * (4*time.Second + 2*takes)

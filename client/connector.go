@@ -1,0 +1,149 @@
+package client
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+)
+
+// Connector returns a connector for sql.OpenDB whose connections use the Keeper's current credential. dsn returns the driver's data
+// source name for a credential.
+//
+// When the credential is replaced, running queries and transactions finish on their connections, for which they have the overlap.
+// Those connections are not used again. While there is no credential, queries wait until their contexts end. Close the sql.DB before
+// you stop the Keeper.
+//
+// The value that sql.Conn.Raw passes has a method Unwrap() driver.Conn, which returns the driver's own connection.
+func (k *Keeper) Connector(d driver.Driver, dsn func(*Secret) string) driver.Connector {
+	return &connector{keeper: k, driver: d, dsn: dsn}
+}
+
+type connector struct {
+	keeper *Keeper
+	driver driver.Driver
+	dsn    func(*Secret) string
+}
+
+func (c *connector) Driver() driver.Driver { return c.driver }
+
+func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
+	secret, err := c.keeper.Secret(ctx)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := c.open(ctx, c.dsn(secret))
+	if err == nil {
+		return &keptConn{Conn: conn, keeper: c.keeper, secret: secret, unused: true}, nil
+	}
+	if !c.keeper.holds(secret) && ctx.Err() == nil {
+		return nil, errors.Join(driver.ErrBadConn, err) // database/sql tries again
+	}
+	c.keeper.Check()
+	return nil, err
+}
+
+func (c *connector) open(ctx context.Context, dsn string) (driver.Conn, error) {
+	d, ok := c.driver.(driver.DriverContext)
+	if !ok {
+		return c.driver.Open(dsn)
+	}
+	inner, err := d.OpenConnector(dsn)
+	if err != nil {
+		return nil, err
+	}
+	return inner.Connect(ctx)
+}
+
+// holds reports whether secret is the current credential, and valid.
+func (k *Keeper) holds(secret *Secret) bool {
+	h, _ := k.current()
+	return h.secret == secret && h.alive()
+}
+
+// keptConn is a connection that leaves the pool when its credential is replaced. It passes the driver's optional methods on.
+type keptConn struct {
+	driver.Conn
+	keeper *Keeper
+	secret *Secret
+	unused bool
+}
+
+func (c *keptConn) Unwrap() driver.Conn { return c.Conn }
+
+// IsValid is asked when the connection returns to the pool.
+func (c *keptConn) IsValid() bool {
+	inner, ok := c.Conn.(driver.Validator)
+	return c.keeper.holds(c.secret) && (!ok || inner.IsValid())
+}
+
+// ResetSession is called when it is taken from the pool again.
+func (c *keptConn) ResetSession(ctx context.Context) error {
+	if !c.keeper.holds(c.secret) {
+		return driver.ErrBadConn
+	}
+	if inner, ok := c.Conn.(driver.SessionResetter); ok {
+		return inner.ResetSession(ctx)
+	}
+	return nil
+}
+
+// outdatedUnused finds a connection that was opened for a caller who left. That waits in the pool, and gets no ResetSession.
+func (c *keptConn) outdatedUnused() bool {
+	c.unused = c.unused && !c.keeper.holds(c.secret)
+	return c.unused
+}
+
+func (c *keptConn) Ping(ctx context.Context) error {
+	if c.outdatedUnused() {
+		return driver.ErrBadConn
+	}
+	if inner, ok := c.Conn.(driver.Pinger); ok {
+		return inner.Ping(ctx)
+	}
+	return nil
+}
+
+func (c *keptConn) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
+	if c.outdatedUnused() {
+		return nil, driver.ErrBadConn
+	}
+	if inner, ok := c.Conn.(driver.ConnPrepareContext); ok {
+		return inner.PrepareContext(ctx, query)
+	}
+	return c.Prepare(query)
+}
+
+func (c *keptConn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
+	if c.outdatedUnused() {
+		return nil, driver.ErrBadConn
+	}
+	if inner, ok := c.Conn.(driver.ConnBeginTx); ok {
+		return inner.BeginTx(ctx, options)
+	}
+	if options != (driver.TxOptions{}) {
+		return nil, errors.New("the driver supports neither isolation levels nor read-only transactions")
+	}
+	//lint:ignore SA1019 the driver has nothing newer
+	return c.Begin()
+}
+
+func (c *keptConn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
+	if inner, ok := c.Conn.(driver.ExecerContext); ok && !c.outdatedUnused() {
+		return inner.ExecContext(ctx, query, args)
+	}
+	return nil, driver.ErrSkip // database/sql goes on with PrepareContext
+}
+
+func (c *keptConn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+	if inner, ok := c.Conn.(driver.QueryerContext); ok && !c.outdatedUnused() {
+		return inner.QueryContext(ctx, query, args)
+	}
+	return nil, driver.ErrSkip
+}
+
+func (c *keptConn) CheckNamedValue(value *driver.NamedValue) error {
+	if inner, ok := c.Conn.(driver.NamedValueChecker); ok {
+		return inner.CheckNamedValue(value)
+	}
+	return driver.ErrSkip
+}
