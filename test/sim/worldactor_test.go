@@ -50,6 +50,11 @@ func asRoot(namespace string) caller { return caller{rootToken, namespace} }
 
 // client returns a Go client that begins at a random node, and the wire below it.
 func (a *actor) client(as caller) (*api.Client, *wire) {
+	config, line := a.clientConfig(as)
+	return mustClient(config), line
+}
+
+func (a *actor) clientConfig(as caller) (api.Config, *wire) {
 	nodes := a.nodes
 	if nodes == nil {
 		a.sim.mu.Lock()
@@ -66,11 +71,15 @@ func (a *actor) client(as caller) (*api.Client, *wire) {
 	if a.plain {
 		config.Address, config.MaxRetries, line.keyless = nodes[0], api.NoRetries, true
 	}
+	return config, line
+}
+
+func mustClient(config api.Config) *api.Client {
 	c, err := api.New(config)
 	if err != nil {
 		panic(err)
 	}
-	return c, line
+	return c
 }
 
 // reply is what is known of a call.

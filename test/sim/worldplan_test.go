@@ -54,6 +54,7 @@ type operationGroup struct {
 func operationGroups() []operationGroup {
 	return []operationGroup{
 		{"clients", clientOperations},
+		{"holders", holderOperations},
 		{"locks", lockOperations},
 		{"repeats", repeatOperations},
 		{"static roles", staticOperations},
