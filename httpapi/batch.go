@@ -185,11 +185,17 @@ func (h *batchHandlers) admitItems(b *batch, items []batchItem, first int, texts
 
 func (h *batchHandlers) newBatch(c *call) *batch {
 	b := &batch{pipeline: h.pipeline, call: c, useLeft: c.useTaken}
-	b.confirm = sync.OnceValue(func() error {
+	confirm := sync.OnceValue(func() error {
 		err := h.pipeline.consistency.confirm(&call{ctx: c.ctx, decided: decided{term: c.term}})
 		b.confirmed.Store(err == nil)
 		return err
 	})
+	turn := make(chan struct{}, 1) // items that waited for the mutex of OnceValue would stop the virtual time of tests
+	b.confirm = func() error {
+		turn <- struct{}{}
+		defer func() { <-turn }()
+		return confirm()
+	}
 	return b
 }
 
