@@ -38,7 +38,9 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	if !c.keeper.holds(secret) && ctx.Err() == nil {
 		return nil, errors.Join(driver.ErrBadConn, err) // database/sql tries again
 	}
-	c.keeper.Check()
+	if h, _ := c.keeper.current(); !h.token.limitedUses { // an outage of the database would spend them all
+		c.keeper.Check()
+	}
 	return nil, err
 }
 

@@ -13,14 +13,14 @@ import (
 
 // held is a credential or a token that a Keeper holds.
 type held struct {
-	secret       *Secret
-	c            *Client     // used to revoke it
-	renewer      *Renewer    // nil if no expiry is known
-	token        *held       // the token that it was issued to; nil for a token
-	own          bool        // the Keeper must revoke it
-	gone         atomic.Bool // it is a token that the server refuses
-	tokenChecked bool        // see checkToken
-	limitedUses  bool        // it is a token with a limited number of uses
+	secret      *Secret
+	c           *Client     // used to revoke it
+	renewer     *Renewer    // nil if no expiry is known
+	token       *held       // the token that it was issued to; nil for a token
+	own         bool        // the Keeper must revoke it
+	gone        atomic.Bool // it is a token that the server refuses
+	explained   []error     // the refusals that checkToken has looked into
+	limitedUses bool        // it is a token with a limited number of uses
 
 	onWarning func(string) // gets the warning of a successful revocation; may be nil
 }
@@ -69,6 +69,9 @@ func (h *held) isToken() bool { return h.secret.LeaseID == "" }
 // giveBack revokes it, and retries while the cluster fails, until ctx ends or it has expired. Its renewals must have
 // stopped.
 func (h *held) giveBack(ctx context.Context) error {
+	if h.isToken() && h.token != nil { // it may be an orphan, which outlives the token that created it
+		h = &held{secret: h.secret, c: h.c, renewer: h.renewer, own: h.own, limitedUses: h.token.limitedUses}
+	}
 	if !h.own || !h.alive() {
 		return nil
 	}

@@ -13,13 +13,14 @@ const checkPause = time.Second
 // errRevoked is the result of a look-up for a lease that is being revoked.
 var errRevoked = errors.New("the lease was revoked")
 
-// keeperOptions are what a Keeper adds to a Renewer. The scheduler's mutex guards checkEvery and requested.
+// keeperOptions are what a Keeper adds to a Renewer. The scheduler's mutex guards the last three fields.
 type keeperOptions struct {
-	onChange           func() // called after each change of the leaseState; nil without a Keeper
-	overlap, fetchTook time.Duration
-	token              *Renewer      // of the token that the lease belongs to; may be nil
-	checkEvery         time.Duration // not positive: only on request
-	requested          time.Time     // of the latest check that the caller has asked for
+	onChange   func() // called after each change of the leaseState; nil without a Keeper
+	fetchTook  time.Duration
+	token      *Renewer      // of the token that the lease belongs to; may be nil
+	checkEvery time.Duration // not positive: only on request
+	allowed    bool          // a check has succeeded
+	requested  time.Time     // of the latest check that the caller has asked for
 }
 
 // requestCheck schedules a check, unless one that the caller has asked for is still to come.
@@ -44,10 +45,15 @@ func (r *Renewer) checked(now time.Time, f *flight, o outcome) {
 	found, err := r.readLookup(o)
 	if CodeOf(err) == Denied && finalRefusal(err) { // the token is gone or may not look up the lease; renewals show which
 		r.keeper.checkEvery = 0
+		if r.keeper.allowed {
+			r.denied = err
+			r.notify()
+		}
 		if r.keeper.token != nil {
 			r.keeper.token.doubt(now, err)
 		}
 	}
+	r.keeper.allowed = r.keeper.allowed || err == nil
 	r.planCheck(now)
 	switch {
 	case err == errRevoked:

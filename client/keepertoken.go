@@ -4,14 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
+
+// errSameToken means that Login has returned the token that is ending. Whoever manages that may still replace it in time.
+var errSameToken = errors.New("there is no new token yet")
 
 // tokenState is the state of the token as the Keeper plans with it. The program needs no more notice than for its credential.
 func (k *Keeper) tokenState() leaseState {
 	s := k.token.state()
 	s.ttl = min(s.ttl, k.credential.state().ttl)
 	s.stuck = s.stuck && k.config.Login != nil // without one, renewals are the only hope
+	if s.final() {
+		s.overlap = k.config.Overlap
+	}
 	return s
 }
 
@@ -22,18 +29,27 @@ func (k *Keeper) tokenUsedUp() bool {
 	return k.credential.token == k.token && s.byToken && s.final() && !s.revoked()
 }
 
-// needsLogin reports whether the token would end the next credential early.
-func (k *Keeper) needsLogin() bool {
-	s := k.tokenState()
-	endsSoon := k.credential.token == k.token && s.final() && time.Until(s.end()) < s.ttl
-	return endsSoon || k.tokenUsedUp() || k.untilDue(s, false) <= 0
+func (k *Keeper) needsLogin() bool { return k.tokenUsedUp() || k.untilDue(k.tokenState(), false) <= 0 }
+
+// tokenStillServes reports whether a token that is due can give a credential that outlives the current one.
+func (k *Keeper) tokenStillServes() bool {
+	return k.token.alive() && !k.tokenUsedUp() && k.untilDue(k.credential.state(), false) <= 0
 }
 
-// checkToken finds out whether a renewal was refused because the token is gone, and the credential with it.
+// cutShortByToken reports whether the old token leaves a new credential too little time to be worth a change.
+func (k *Keeper) cutShortByToken(h *held) bool {
+	s := h.state()
+	return h.token == k.credential.token && s.byToken && s.ttl < max(k.credential.state().ttl/2, 2*k.config.Overlap)
+}
+
+// checkToken finds out whether a request was refused because the token is gone, and the credential with it.
 func (k *Keeper) checkToken(ctx context.Context) {
 	h := k.credential
-	if !h.tokenChecked && (CodeOf(h.state().err) == Denied || finalRefusal(h.token.state().err)) {
-		h.tokenChecked = true
+	for _, err := range []error{h.token.state().err, h.state().err, h.state().denied} {
+		if CodeOf(err) != Denied || h.token.gone.Load() || slices.Contains(h.explained, err) {
+			continue
+		}
+		h.explained = append(h.explained, err)
 		if h.token.confirmGone(ctx) {
 			k.signal()
 		}
@@ -66,6 +82,9 @@ func (k *Keeper) login(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("get a token: %w", err)
+	}
+	if k.credential != nil && secret.Auth.ClientToken == k.token.c.token && k.token.state().err == nil {
+		return errSameToken
 	}
 	token := &held{secret: secret, c: k.c.WithToken(secret.Auth.ClientToken)}
 	token.own = secret.Auth.Accessor != "" || secret.Auth.LeaseDuration > 0

@@ -70,7 +70,7 @@ func (k *Keeper) run() {
 		err := k.replace(k.life)
 		k.last, k.pause = time.Now(), jitter(backoff.Delay(firstReplaceWait, longestReplaceWait, k.attempts))
 		k.attempts++
-		if err != nil && k.life.Err() == nil {
+		if err != nil && err != errSameToken && k.life.Err() == nil {
 			k.report(err)
 		}
 	}
@@ -107,11 +107,11 @@ func (k *Keeper) untilDue(s leaseState, last bool) time.Duration {
 	case s.err != nil:
 		return 0
 	case s.final() && !last: // replicas that have started together must not change over together
-		notice := s.notice(k.config.Overlap, k.loginTook+k.fetchTook)
+		notice := s.notice(s.overlap, k.loginTook+k.fetchTook)
 		available := min(max(s.end().Sub(s.finalSince)-notice, 0), s.ttl/5)
 		return left - notice - time.Duration(k.spread*float64(available))
 	case last || s.stuck:
-		return left - s.grace(k.config.Overlap)
+		return left - s.grace(s.overlap)
 	default: // if an outage ended during a fetch, every client would replace a credential that can be renewed
 		return left
 	}
@@ -119,16 +119,22 @@ func (k *Keeper) untilDue(s leaseState, last bool) time.Duration {
 
 // replace makes one attempt to get a new credential, and a new token if that is needed.
 func (k *Keeper) replace(ctx context.Context) error {
-	if k.config.Login != nil && k.needsLogin() {
-		if err := k.login(ctx); err != nil {
+	canLogIn := k.config.Login != nil
+	if canLogIn && k.needsLogin() {
+		canLogIn = false
+		if err := k.login(ctx); err != nil && !k.tokenStillServes() {
 			return err
 		}
 	}
 	h, err := k.fetch(ctx)
-	if CodeOf(err) == Denied && k.token.confirmGone(ctx) && k.config.Login != nil {
+	switch {
+	case CodeOf(err) == Denied && k.token.confirmGone(ctx) && canLogIn:
 		if err = k.login(ctx); err == nil {
 			h, err = k.fetch(ctx)
 		}
+	case err == nil && canLogIn && k.cutShortByToken(h) && k.login(ctx) == nil:
+		k.retire(0, h)
+		h, err = k.fetch(ctx)
 	}
 	if err == nil {
 		k.changeOver(h)
@@ -174,7 +180,7 @@ func (k *Keeper) newRenewer(c *Client, secret *Secret, increment time.Duration) 
 // watch renews a credential, and checks regularly whether it was revoked.
 func (k *Keeper) watch(h *held) {
 	o := &h.renewer.keeper
-	o.overlap, o.token, o.checkEvery = k.config.Overlap, h.token.renewer, k.config.CheckInterval
+	h.renewer.overlap, o.token, o.checkEvery = k.config.Overlap, h.token.renewer, k.config.CheckInterval
 	if !h.token.limitedUses { // each request would spend a use of the token
 		o.fetchTook = k.loginTook + k.fetchTook
 		o.checkEvery = cmp.Or(o.checkEvery, min(max(h.renewer.ttl/20, checkPause), DefaultCheckInterval).Truncate(time.Second))

@@ -30,7 +30,9 @@ func (r *Renewer) planRenewal(from time.Time) {
 	}
 	wait := time.Duration(cmp.Or(r.c.renewAfter, share) * float64(r.granted))
 	if !r.final() { // a Keeper must learn of the max TTL while it can still replace the lease
-		wait = min(wait, (r.granted-r.notice(r.keeper.overlap, r.keeper.fetchTook))/10*9)
+		wait = min(wait, (r.granted-r.notice(r.overlap, r.keeper.fetchTook))/10*9)
+	} else if r.finalSince.Equal(r.answered) { // one more renewal shows whether it is the max TTL
+		wait = min(wait, r.granted-r.ttl/7)
 	}
 	if wait = max(wait, 0); r.renewable && r.granted-wait > r.ttl/8 {
 		r.renewal.schedule(r.s.tick(from.Add(wait-rand.N(wait/20+1)), wait/12))
@@ -39,7 +41,7 @@ func (r *Renewer) planRenewal(from time.Time) {
 
 // deadline is when the holder needs the renewal. After that, a Keeper can still use it until the lease expires.
 func (r *Renewer) deadline(now time.Time) time.Time {
-	if deadline := r.end().Add(-r.grace(r.keeper.overlap)); r.keeper.onChange == nil || now.Before(deadline) {
+	if deadline := r.end().Add(-r.grace(r.overlap)); r.keeper.onChange == nil || now.Before(deadline) {
 		return deadline
 	}
 	return r.end()

@@ -54,9 +54,11 @@ type Renewer struct {
 // leaseState is what a Renewer knows.
 type leaseState struct {
 	expiry
-	failure error // the last one since the lease was renewed
-	stuck   bool  // the cluster responds, but does not renew the lease
-	err     error // why the renewals have ended for good
+	overlap time.Duration // that a Keeper needs
+	denied  error         // of a check, after others were allowed
+	failure error         // the last one since the lease was renewed
+	stuck   bool          // the cluster responds, but does not renew the lease
+	err     error         // why the renewals have ended for good
 }
 
 // KeepRenewed starts to renew the lease of secret, or the token in its Auth. The Renewer runs until Stop, until ctx
