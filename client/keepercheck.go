@@ -56,8 +56,8 @@ func (r *Renewer) checked(now time.Time, f *flight, o outcome) {
 	r.keeper.allowed = r.keeper.allowed || err == nil
 	r.planCheck(now)
 	switch {
-	case err == errRevoked:
-		r.finish(err)
+	case err == errRevoked, r.denied != nil && r.leaseID == "" && !r.renewable: // no renewal can tell more about such a token
+		r.finish(errRevoked)
 	case finalRefusal(err):
 		r.doubt(now, err)
 	case found != nil && !r.believeEarlier(grantOf(found, f.sent, now)) && len(r.renewal.open) > 1:
