@@ -66,20 +66,23 @@ func (h *held) stop() {
 
 func (h *held) isToken() bool { return h.secret.LeaseID == "" }
 
-// giveBack revokes it, and retries while the cluster fails, until ctx ends or it has expired. Its renewals must have
-// stopped.
+// giveBack revokes it, and retries while the cluster fails, until ctx ends or it has expired. Its renewals must have stopped.
+//
+// What seems to have expired gets one attempt too. The response to a renewal may have been lost, somebody else may renew its token,
+// and an orphan outlives the token that created it.
 func (h *held) giveBack(ctx context.Context) error {
-	if h.isToken() && h.token != nil { // it may be an orphan, which outlives the token that created it
-		h = &held{secret: h.secret, c: h.c, renewer: h.renewer, own: h.own, limitedUses: h.token.limitedUses}
-	}
-	if !h.own || !h.alive() {
+	if !h.own || h.gone.Load() || h.state().revoked() || (!h.isToken() && h.token.gone.Load()) {
 		return nil
 	}
-	living, cancel := context.WithCancel(ctx)
+	attempts, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer time.AfterFunc(time.Until(h.end()), cancel).Stop() // a deadline would cast doubt on the connection
-	err := h.revoke(living)
-	if living.Err() != nil && ctx.Err() == nil {
+	revoke, left := h.revoke, time.Until(h.state().end())
+	if left <= 0 {
+		revoke, left = (&held{secret: h.secret, c: h.c.noRetries(), onWarning: h.onWarning}).revokeOnce, hedgeDelay
+	}
+	defer time.AfterFunc(left, cancel).Stop() // a deadline would cast doubt on the connection
+	err := revoke(attempts)
+	if !time.Now().Before(h.state().end()) || (CodeOf(err) == Denied && !h.alive()) {
 		return nil
 	}
 	return err

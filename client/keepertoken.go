@@ -9,7 +9,7 @@ import (
 )
 
 // errSameToken means that Login has returned the token that is ending. Whoever manages that may still replace it in time.
-var errSameToken = errors.New("there is no new token yet")
+var errSameToken = errors.New("the token is about to end, and Login has no new one yet")
 
 // tokenState is the state of the token as the Keeper plans with it. The program needs no more notice than for its credential.
 func (k *Keeper) tokenState() leaseState {

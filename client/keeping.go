@@ -70,7 +70,9 @@ func (k *Keeper) run() {
 		err := k.replace(k.life)
 		k.last, k.pause = time.Now(), jitter(backoff.Delay(firstReplaceWait, longestReplaceWait, k.attempts))
 		k.attempts++
-		if err != nil && err != errSameToken && k.life.Err() == nil {
+		token := k.token.state()
+		expected := err == errSameToken && time.Until(token.end()) > token.grace(0)/2
+		if err != nil && !expected && k.life.Err() == nil {
 			k.report(err)
 		}
 	}
@@ -101,17 +103,20 @@ func (k *Keeper) plan() (wait time.Duration, end error) {
 	return max(min(wait, forToken), pause-time.Since(k.last)), nil
 }
 
-// untilDue returns the time until a lease must be replaced or, if it is the last one, given up.
+// untilDue returns the time until a lease must be replaced or, if it is the last one, given up. Replacements are spread, so that
+// replicas that have started together do not change over together.
 func (k *Keeper) untilDue(s leaseState, last bool) time.Duration {
-	switch left := time.Until(s.end()); {
+	left, notice := time.Until(s.end()), s.notice(s.overlap, k.loginTook+k.fetchTook)
+	switch {
 	case s.err != nil:
 		return 0
-	case s.final() && !last: // replicas that have started together must not change over together
-		notice := s.notice(s.overlap, k.loginTook+k.fetchTook)
+	case last:
+		return left - s.grace(s.overlap)
+	case s.final():
 		available := min(max(s.end().Sub(s.finalSince)-notice, 0), s.ttl/5)
 		return left - notice - time.Duration(k.spread*float64(available))
-	case last || s.stuck:
-		return left - s.grace(s.overlap)
+	case s.stuck: // it is spread less, since a renewal may still succeed
+		return left - notice - time.Duration(k.spread*float64(s.ttl/10))
 	default: // if an outage ended during a fetch, every client would replace a credential that can be renewed
 		return left
 	}
@@ -181,7 +186,7 @@ func (k *Keeper) newRenewer(c *Client, secret *Secret, increment time.Duration) 
 func (k *Keeper) watch(h *held) {
 	o := &h.renewer.keeper
 	h.renewer.overlap, o.token, o.checkEvery = k.config.Overlap, h.token.renewer, k.config.CheckInterval
-	if !h.token.limitedUses { // each request would spend a use of the token
+	if !h.token.limitedUses && !h.renewer.c.limitedUses.Load() { // each request would spend a use of the token
 		o.fetchTook = k.loginTook + k.fetchTook
 		o.checkEvery = cmp.Or(o.checkEvery, min(max(h.renewer.ttl/20, checkPause), DefaultCheckInterval).Truncate(time.Second))
 	}
@@ -245,16 +250,21 @@ func (k *Keeper) retire(overlap time.Duration, all ...*held) {
 	})
 }
 
-// giveBack revokes what the Keeper has created, until StopTimeout after begin.
+// giveBack revokes what the Keeper has created, until StopTimeout after begin. A target that hangs must leave time for the token.
 func (k *Keeper) giveBack(begin time.Time, all ...*held) error {
-	ctx, cancel := context.WithDeadline(context.WithoutCancel(k.life), begin.Add(k.config.StopTimeout))
-	defer cancel()
 	var errs []error
 	for _, h := range all {
-		if h != nil {
-			h.stop()
-			errs = append(errs, h.giveBack(ctx))
+		if h == nil {
+			continue
 		}
+		timeout := k.config.StopTimeout
+		if h.token != nil && h.token.own {
+			timeout -= min(timeout/5, hedgeDelay)
+		}
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(k.life), begin.Add(timeout))
+		h.stop()
+		errs = append(errs, h.giveBack(ctx))
+		cancel()
 	}
 	return errors.Join(errs...)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/testsize"
 )
 
 func keepFor(t *testing.T, c *client.Client, id string, seconds int64, config client.RenewerConfig) *client.Renewer {
@@ -115,4 +116,36 @@ func TestARenewerReadsCodesAndFieldsBeforeTexts(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMoreLeasesThanFitIntoABatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, leases := new(batchServer), testsize.Pick(2_000, 3*client.MaxBatch)
+		c := server.client(t)
+		var renewed atomic.Int32
+		for i := range leases {
+			keepFor(t, c, fmt.Sprint("a/", i), 60, client.RenewerConfig{OnRenew: func(*client.Secret) { renewed.Add(1) }})
+		}
+		time.Sleep(31 * time.Second)
+		server.mu.Lock()
+		defer server.mu.Unlock()
+		if int(renewed.Load()) != leases || server.batches > 10 {
+			t.Errorf("got %d renewals in %d batches, want %d in a few", renewed.Load(), server.batches, leases)
+		}
+	})
+}
+
+func TestATokenWithLimitedUsesIsRenewedAfterTwoThirds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &leaseServer{ttl: time.Minute, max: 2 * time.Hour, issued: time.Now()}
+		token := &client.Secret{Auth: &client.Auth{ClientToken: "t", LeaseDuration: 60, Renewable: true, NumUses: 100}}
+		r, err := newClient(t, client.Config{Transport: server}).KeepRenewed(t.Context(), token, client.RenewerConfig{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Hour)
+		if r.Stop(); r.Err() != nil || len(server.renewals) > 93 {
+			t.Errorf("got %v after %d uses in 60 TTLs, want 93 at most", r.Err(), len(server.renewals))
+		}
+	})
 }

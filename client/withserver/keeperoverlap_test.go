@@ -127,11 +127,37 @@ func TestTheChecksOfKeepersShareBatches(t *testing.T) {
 			defer k.Stop()
 			time.Sleep(330 * time.Millisecond)
 		}
+		w.must("sys/quotas/rate-limit/all", map[string]any{"rate": 10, "group_by": "token"})
 		before := w.count("")
 		time.Sleep(time.Minute)
 		if got := w.count("") - before; got > 3*60 {
 			t.Errorf("got %d requests in a minute, want three a second at most", got)
 		}
 		w.wantMade(30, 30)
+	})
+}
+
+func TestTheBatchesOfKeepersStayInTheirNamespaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, time.Minute, time.Hour)
+		c := w.client(lessortest.RootToken)
+		for _, namespace := range []string{"blue", "green"} {
+			w.must("sys/namespaces/"+namespace, nil)
+			w.must(namespace+"/sys/mounts/names", map[string]any{"type": "lease"})
+			take := func(ctx context.Context, c *client.Client) (*client.Secret, error) {
+				return c.Issue(ctx, namespace+"/names/a", client.IssueRequest{TTL: "1m"})
+			}
+			for range 3 {
+				k, err := c.Keep(t.Context(), client.KeeperConfig{Fetch: take, OnError: w.quiet})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer k.Stop()
+			}
+		}
+		time.Sleep(3 * time.Minute)
+		if issued := w.count("POST blue/") + w.count("POST green/"); issued != 6 || w.count("PUT sys/leases/lookup") > 0 {
+			t.Errorf("got %d leases and %d single checks, want 6 and 0", issued, w.count("PUT sys/leases/lookup"))
+		}
 	})
 }
