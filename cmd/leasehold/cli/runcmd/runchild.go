@@ -88,12 +88,13 @@ type execution struct {
 	*runner
 	child *supervise.Child
 
-	restart    bool      // it is being stopped to get another lease
-	failed     bool      // "run" exits with 2, whatever the command returns
-	signalled  bool      // a signal has asked it to end
-	terminated bool      // its processes have got SIGTERM
-	warned     bool      // the loss of the lease was printed
-	killAt     time.Time // zero until it is being stopped
+	restart          bool      // it is being stopped to get another lease
+	failed           bool      // "run" exits with 2, whatever the command returns
+	signalled        bool      // a signal has asked it to end
+	terminated       bool      // it has got SIGTERM
+	othersTerminated bool      // the processes that it has started have too
+	warned           bool      // the loss of the lease was printed
+	killAt           time.Time // zero until it is being stopped
 }
 
 // attend forwards signals to the command, and stops it when its lease is lost or replaced. It returns the exit code of the first
@@ -107,6 +108,7 @@ func (e *execution) attend() (code int) {
 			if !e.endsLeftovers(code) {
 				return code
 			}
+			e.terminated = e.othersTerminated // only they are left
 			e.stop()
 		case s := <-e.signals:
 			e.forward(s)
@@ -193,7 +195,7 @@ func (e *execution) lose(reason error) bool {
 // stop asks all processes to end, and sets the time for SIGKILL. Many servers take a second SIGTERM as an order to skip their clean-up.
 func (e *execution) stop() {
 	if !e.terminated {
-		e.terminated = true
+		e.terminated, e.othersTerminated = true, true
 		e.child.Signal(supervise.Terminate)
 	}
 	if e.killAt.IsZero() {

@@ -55,18 +55,18 @@ func (c *Child) Signal(s os.Signal) {
 	found := c.shared.find() // while the parents are alive
 	_ = c.first.Signal(s)    // it may have ended
 	for _, p := range found {
-		if p.pid != c.first.Pid {
+		if p.pid != c.first.Pid && !c.tree.getsForwarded(p, s.(syscall.Signal)) {
 			p.signal(s.(syscall.Signal))
 		}
 	}
 }
 
-// Forward passes on a signal. One that does not ask for the end goes only to the first process: the SIGHUP that makes a server
-// reload would kill its workers.
+// Forward passes on a signal to the first process, which decides about its workers. SIGINT goes to all, as it does at a terminal,
+// since a shell waits for its command to end by it.
 func (c *Child) Forward(s os.Signal, inputIsTerminal bool) {
 	switch {
 	case c.shared != nil && FromKeyboard(s, inputIsTerminal):
-	case s == Terminate, c.shared == nil && AsksToEnd(s):
+	case c.shared == nil && s == os.Interrupt:
 		c.Signal(s)
 	default:
 		_ = c.first.Signal(s) // it may have ended

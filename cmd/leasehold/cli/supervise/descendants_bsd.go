@@ -43,3 +43,6 @@ func (d *descendants) find() []process {
 }
 
 func (p process) signal(s syscall.Signal) { _ = syscall.Kill(p.pid, s) } // it may have ended just now
+
+// getsForwarded is false, since nothing marks the processes of a nested "run" here.
+func (processTree) getsForwarded(process, syscall.Signal) bool { return false }

@@ -39,18 +39,27 @@ func newProcessTree(first int) processTree {
 	return t
 }
 
+const lowestMark = 1 << 62
+
 // mark differs for any two commands since the machine's start. Process IDs have at most 22 bits.
-func (t processTree) mark() uint64 { return 1<<62 | t.started<<22 | uint64(t.group) }
+func (t processTree) mark() uint64 { return lowestMark | t.started<<22 | uint64(t.group) }
 
 // signal sends a signal to the group, and to the descendants that have left it.
 func (t processTree) signal(s syscall.Signal) {
 	members := t.members() // first, while the parents are alive
 	t.signalGroup(s)
 	for _, p := range members {
-		if p.group != t.group {
+		if p.group != t.group && !t.getsForwarded(p, s) {
 			p.signal(s)
 		}
 	}
+}
+
+// getsForwarded reports whether a nested "run" or "lock" passes a signal on to p. Many servers take a second SIGTERM as an order to skip
+// their clean-up.
+func (t processTree) getsForwarded(p process, s syscall.Signal) bool {
+	mark := p.mark()
+	return s == syscall.SIGTERM && mark >= lowestMark && mark != t.mark()
 }
 
 // signalGroup sends a signal to the group, and reports whether a process received it.
@@ -93,7 +102,7 @@ func (t processTree) members() (members []process) {
 		})
 	}
 	take(func(p process) bool {
-		return (p.group == t.group || p.pid == t.group) && !reused || p.hasMark(t.mark())
+		return (p.group == t.group || p.pid == t.group) && !reused || p.mark() == t.mark()
 	})
 	for i := 0; i < len(members); i++ {
 		take(func(p process) bool { return p.parent == members[i].pid })
@@ -145,10 +154,11 @@ func readProcess(pid int) process {
 	}
 }
 
-func (p process) hasMark(mark uint64) bool {
+func (p process) mark() (mark uint64) {
 	limits, _ := os.ReadFile(fmt.Sprintf("/proc/%d/limits", p.pid)) // empty if the process is gone
 	_, locks, _ := bytes.Cut(limits, []byte("Max file locks"))
-	return bytes.HasPrefix(bytes.TrimSpace(locks), fmt.Appendf(nil, "%d ", mark))
+	_, _ = fmt.Sscan(string(locks), &mark) // it stays 0 for "unlimited"
+	return mark
 }
 
 // signal sends a signal through a pidfd, which never refers to a later process with the same ID.

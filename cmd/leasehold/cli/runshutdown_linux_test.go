@@ -1,0 +1,58 @@
+package cli_test
+
+import (
+	"net/http/httptest"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/leasehold/leasehold/test/harness"
+)
+
+// Many servers take a second SIGTERM as an order to skip their clean-up.
+func TestNestedRunsSendOneSIGTERM(t *testing.T) {
+	t.Parallel()
+	const server = `trap "echo got TERM" TERM; (trap "" TERM; echo serving; until grep -q "got TERM" output; do
+		test -e output || exit; sleep 0.05; done; sleep 1) & until wait; do :; done`
+	for _, stop := range []func(*service){
+		func(s *service) { _ = s.cmd.Process.Signal(syscall.SIGTERM) },
+		func(s *service) { s.revoked.Store(1) },
+	} {
+		inner := httptest.NewServer(new(service))
+		defer inner.Close()
+		s := newService(t, `VAULT_ADDR=`+inner.URL+` exec leasehold run -path=a -- sh -c '`+server+`'`, "-kill-after=1h")
+		s.start()
+		s.await("serving")
+		stop(s)
+		harness.Eventually(t, "run exits", s.exited.Load)
+		if got := strings.Count(s.output(), "got TERM"); got != 1 {
+			t.Errorf("got SIGTERM %d times, want once", got)
+		}
+	}
+}
+
+func TestAProgramThatIsAskedToEndCanFinishItsJob(t *testing.T) {
+	t.Parallel()
+	s := newService(t, `trap "touch draining" TERM
+		sh -c 'echo working; until test -e draining; do sleep 0.05; done; echo finished' & until wait; do :; done`)
+	s.start()
+	s.await("working")
+	_ = s.cmd.Process.Signal(syscall.SIGTERM)
+	harness.Eventually(t, "run exits", s.exited.Load)
+	if !strings.Contains(s.output(), "finished") {
+		t.Error("the job was killed, although its program waited for it and the lease was valid")
+	}
+}
+
+// A JVM prints its threads at SIGQUIT, and goes on.
+func TestSIGQUITGoesOnlyToTheProgram(t *testing.T) {
+	t.Parallel()
+	s := newService(t, `trap "echo dumped" QUIT; sh -c 'ulimit -c 0; echo working; sleep 2; echo finished'; exit 0`)
+	s.start()
+	s.await("working")
+	_ = s.cmd.Process.Signal(syscall.SIGQUIT)
+	harness.Eventually(t, "run exits", s.exited.Load)
+	if !strings.Contains(s.output(), "finished") {
+		t.Error("the program's child was killed")
+	}
+}
