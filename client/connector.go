@@ -125,7 +125,6 @@ func (c *keptConn) BeginTx(ctx context.Context, options driver.TxOptions) (drive
 	if options != (driver.TxOptions{}) {
 		return nil, errors.New("the driver supports neither isolation levels nor read-only transactions")
 	}
-	//lint:ignore SA1019 the driver has nothing newer
 	return c.Begin()
 }
 

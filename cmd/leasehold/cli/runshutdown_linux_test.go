@@ -56,3 +56,29 @@ func TestSIGQUITGoesOnlyToTheProgram(t *testing.T) {
 		t.Error("the program's child was killed")
 	}
 }
+
+func TestAWrapperThatPassesSIGTERMOnSendsTheOnlyOne(t *testing.T) {
+	t.Parallel()
+	s := newService(t, `trap 'sleep 0.5; echo passed on; kill $!' TERM; sh server "echo got TERM; exit" & until wait; do :; done`, "-kill-after=1h")
+	s.start()
+	s.await("serving")
+	s.revoked.Store(1)
+	s.exitsWith(2)
+	if !strings.Contains(s.output(), "passed on\ngot TERM") {
+		t.Error("the server got SIGTERM before its wrapper sent it")
+	}
+}
+
+func TestRunResetsTheTerminalOfAShellThatItHasKilled(t *testing.T) {
+	t.Parallel()
+	const work = `test $LEASE_ID = a/1 && stty -echo; stty cols 80; echo "serving $LEASE_ID"; read _`
+	term, s := openTerminal(t), newService(t, `exec bash --norc -i -c '`+work+`' 2>/dev/tty`, "-restart", "-kill-after=100ms")
+	s.cmd.Stdin, s.cmd.SysProcAttr.Setctty = term.device, true
+	s.start()
+	s.await("serving a/1")
+	s.revoked.Store(1)
+	s.await("serving a/2")
+	if !term.shows(t) {
+		t.Error("the echo is still off")
+	}
+}

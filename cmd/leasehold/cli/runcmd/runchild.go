@@ -40,6 +40,9 @@ func (r *runner) execute() (code int, gone bool) {
 		}
 		e := &execution{runner: r, child: child}
 		code = e.attend()
+		if e.terminated {
+			child.ResetTerminal()
+		}
 		child.Close()
 		switch {
 		case e.failed:
@@ -108,7 +111,6 @@ func (e *execution) attend() (code int) {
 			if !e.endsLeftovers(code) {
 				return code
 			}
-			e.terminated = e.othersTerminated // only they are left
 			e.stop()
 		case s := <-e.signals:
 			e.forward(s)
@@ -126,8 +128,8 @@ func (e *execution) attend() (code int) {
 		if e.flags.restart && e.killAt.IsZero() && len(ended) == 0 {
 			e.checkLease()
 		}
-		if !e.killAt.IsZero() && time.Now().After(e.killAt) {
-			e.child.Signal(os.Kill) // each time, since a process may fork between the search and the signal
+		if !e.killAt.IsZero() {
+			e.escalate(ended == nil)
 		}
 		switch {
 		case ended != nil:
@@ -192,13 +194,28 @@ func (e *execution) lose(reason error) bool {
 	return true
 }
 
-// stop asks all processes to end, and sets the time for SIGKILL. Many servers take a second SIGTERM as an order to skip their clean-up.
+// stop asks the command to end, and sets the time for SIGKILL. Many servers take a second SIGTERM as an order to skip their clean-up.
 func (e *execution) stop() {
 	if !e.terminated {
-		e.terminated, e.othersTerminated = true, true
-		e.child.Signal(supervise.Terminate)
+		e.terminated = true
+		e.child.Forward(supervise.Terminate, false)
 	}
 	if e.killAt.IsZero() {
 		e.killAt = time.Now().Add(e.flags.killAfter.Duration())
+	}
+}
+
+// escalate sends SIGTERM to the other processes once the first has had its chance to pass it on, and in the end SIGKILL to all.
+func (e *execution) escalate(firstEnded bool) {
+	switch left := time.Until(e.killAt); {
+	case left <= 0:
+		e.child.Signal(os.Kill) // each time, since a process may fork between the search and the signal
+	case e.othersTerminated:
+	case firstEnded:
+		e.othersTerminated = true
+		e.child.Signal(supervise.Terminate)
+	case left <= e.flags.killAfter.Duration()/2:
+		e.othersTerminated = true
+		e.child.SignalOthers(supervise.Terminate)
 	}
 }

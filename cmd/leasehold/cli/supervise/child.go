@@ -5,8 +5,11 @@ package supervise
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/terminal"
 )
 
 // noDeadline makes a watchdog act only when this process is gone.
@@ -18,8 +21,10 @@ const noDeadline = 100 * 365 * 24 * time.Hour
 // group can have the foreground: Ctrl-Z, fg, and a pager in the same pipeline work only if the shell sees one job.
 type Child struct {
 	*gated
-	shared   *descendants // nil if it has its own group
-	watchdog *Watchdog    // nil in process 1, whose end kills all others
+	all         *descendants
+	tty         *os.File  // nil without a controlling terminal
+	restoreMode func()    // nil unless the command has the terminal to itself
+	watchdog    *Watchdog // nil in process 1, whose end kills all others
 }
 
 // StartChild starts a command, with its path as its name. Until Close, its processes are killed if this process dies.
@@ -30,15 +35,16 @@ func StartChild(c Command) (child *Child, err error) {
 			return nil, fmt.Errorf("start the watchdog: %w", err)
 		}
 	}
-	atTerminal := hasTerminal()
+	child.tty, _ = os.Open("/dev/tty")
+	if child.tty != nil && inForeground(child.tty) && !isPipe(c.Stdout) { // a pager sets its own mode
+		child.restoreMode = terminal.SaveMode(child.tty)
+	}
 	c.Args = append([]string{c.Path}, c.Args[1:]...)
-	if child.gated, err = startGated(childGateHelper, c, &syscall.SysProcAttr{Setpgid: !atTerminal}); err != nil {
+	if child.gated, err = startGated(childGateHelper, c, &syscall.SysProcAttr{Setpgid: child.tty == nil}); err != nil {
 		child.Close()
 		return nil, err
 	}
-	if atTerminal {
-		child.shared = newDescendants(child.tree)
-	}
+	child.all = newDescendants(child.tree)
 	if child.watchdog != nil {
 		_ = child.watchdog.guard(child.tree, time.Now().Add(noDeadline)) // unlike a lock, a lease is safe without it
 	}
@@ -48,13 +54,17 @@ func StartChild(c Command) (child *Child, err error) {
 
 // Signal sends a signal to all processes of the command.
 func (c *Child) Signal(s os.Signal) {
-	if c.shared == nil {
+	if c.tty == nil {
 		c.tree.signal(s.(syscall.Signal))
 		return
 	}
-	found := c.shared.find() // while the parents are alive
-	_ = c.first.Signal(s)    // it may have ended
-	for _, p := range found {
+	c.SignalOthers(s)
+	_ = c.first.Signal(s) // it may have ended
+}
+
+// SignalOthers sends a signal to all but the first.
+func (c *Child) SignalOthers(s os.Signal) {
+	for _, p := range c.all.find() {
 		if p.pid != c.first.Pid && !c.tree.getsForwarded(p, s.(syscall.Signal)) {
 			p.signal(s.(syscall.Signal))
 		}
@@ -65,20 +75,40 @@ func (c *Child) Signal(s os.Signal) {
 // since a shell waits for its command to end by it.
 func (c *Child) Forward(s os.Signal, inputIsTerminal bool) {
 	switch {
-	case c.shared != nil && FromKeyboard(s, inputIsTerminal):
-	case c.shared == nil && s == os.Interrupt:
+	case c.tty != nil && FromKeyboard(s, inputIsTerminal):
+	case c.tty == nil && s == os.Interrupt:
 		c.Signal(s)
 	default:
+		c.all.find()          // some systems can tell the descendants only while their parents are alive
 		_ = c.first.Signal(s) // it may have ended
 	}
 }
 
 // Alive reports whether any process of the command is left, once the first has ended.
 func (c *Child) Alive() bool {
-	if c.shared == nil {
+	if c.tty == nil {
 		return c.tree.alive()
 	}
-	return len(c.shared.find()) > 0
+	return len(c.all.find()) > 0
+}
+
+// ResetTerminal undoes what a command that was stopped could not: it takes the foreground back from a shell, and turns the echo on again.
+func (c *Child) ResetTerminal() {
+	var foreground int32
+	if c.restoreMode == nil || terminalGroup(c.tty, syscall.TIOCGPGRP, &foreground) != nil {
+		return
+	}
+	if syscall.Kill(-int(foreground), 0) == syscall.ESRCH {
+		// A new process can do that with SIGTTOU blocked. If this one ignored the signal, the next command would too.
+		cmd := exec.Command("/bin/sh", "-c", ":")
+		cmd.SysProcAttr = &syscall.SysProcAttr{Foreground: true, Pgid: syscall.Getpgrp(), Ctty: int(c.tty.Fd())}
+		if ended, err := startProcess(cmd); err == nil {
+			<-ended
+		}
+	}
+	if inForeground(c.tty) {
+		c.restoreMode()
+	}
 }
 
 // Close ends the supervision. Processes that are left keep running.
@@ -86,12 +116,7 @@ func (c *Child) Close() {
 	if c.watchdog != nil {
 		c.watchdog.Stop()
 	}
-}
-
-func hasTerminal() bool {
-	tty, err := os.Open("/dev/tty")
-	if err == nil {
-		tty.Close()
+	if c.tty != nil {
+		c.tty.Close()
 	}
-	return err == nil
 }

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// descendants finds the processes of a command that has no group of its own. It remembers them, because an orphan shows no ancestry.
+// descendants finds the processes of a command. It remembers them, because an orphan shows no ancestry.
 // Those that were orphans before the first search are out of reach.
 type descendants struct{ known []process }
 

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// descendants finds the processes of a command that has no group of its own, by the mark of its tree.
+// descendants finds the processes of a command by the mark of its tree.
 type descendants struct{ tree processTree }
 
 func newDescendants(tree processTree) *descendants { return &descendants{tree} }

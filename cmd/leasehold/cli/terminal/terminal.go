@@ -75,6 +75,20 @@ func (t *TTY) Hide() (show func(), err error) {
 	}, err
 }
 
+// SaveMode returns a function that puts the terminal's present mode back.
+func SaveMode(tty *os.File) (restore func()) {
+	var before *term.State
+	_ = WithDescriptor(tty, func(fd int) (err error) { // it fails only if the terminal is gone
+		before, err = term.GetState(fd)
+		return err
+	})
+	return func() {
+		if before != nil {
+			_ = WithDescriptor(tty, func(fd int) error { return term.Restore(fd, before) })
+		}
+	}
+}
+
 // Keys that a terminal in raw mode leaves to the program.
 const (
 	ctrlC, ctrlD, ctrlU, ctrlW = 0x03, 0x04, 0x15, 0x17
