@@ -32,6 +32,16 @@ func Waiting(err error) error { return waitingError{err} }
 // IsWaiting reports whether err is marked by Waiting.
 func IsWaiting(err error) bool { return errors.As(err, new(waitingError)) }
 
+type urgentError struct{ error }
+
+func (e urgentError) Unwrap() error { return e.error }
+
+// WaitingUrgently is Waiting for a credential that could not even be disabled. Its pauses stay short.
+func WaitingUrgently(err error) error { return Waiting(urgentError{err}) }
+
+// IsUrgent reports whether err is marked by WaitingUrgently.
+func IsUrgent(err error) bool { return errors.As(err, new(urgentError)) }
+
 type refusalError struct{ err error }
 
 func (e refusalError) Error() string { return e.err.Error() }

@@ -159,5 +159,8 @@ func (t *Target) idle(now lease.Time) bool {
 // retryPause returns the pause after an attempt that failed with err: that of jitteredPause, or the one that the target requests if it
 // is longer.
 func retryPause(conf lease.MountConfig, failures int, chance float64, err error) time.Duration {
+	if backend.IsUrgent(err) {
+		failures = min(failures, 1)
+	}
 	return max(jitteredPause(conf, failures, chance), min(backend.RequestedPause(err), maxRequestedPause))
 }

@@ -85,3 +85,13 @@ func TestWaitingCountsBelowItsFeatureLevel(t *testing.T) {
 		}
 	})
 }
+
+func TestACredentialThatStillWorksIsTriedOftenHoweverLongItWaits(t *testing.T) {
+	blocked := backend.WaitingUrgently(errors.New("a backup runs"))
+	waitingRig(t, feature.LockWaits, func(int) error { return blocked }, func(r *rig, id string) {
+		time.Sleep(time.Hour)
+		if l := r.lease(id); l.Status != lease.Revoking || l.Ending.Attempts < 175 {
+			r.t.Errorf("got %s with %+v, want an attempt at least every 20 s", l.Status, l.Ending)
+		}
+	})
+}

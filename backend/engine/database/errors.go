@@ -78,11 +78,15 @@ func (c *connection) destroyError(err error) error {
 	if class.Remedy != "" && !errors.As(err, new(*dialect.OperatorError)) { // first, because a lease keeps only the beginning
 		doing += ": " + class.Remedy
 	}
+	waiting := backend.Waiting
+	if errors.As(err, new(*dialect.NotDisabled)) {
+		waiting = backend.WaitingUrgently
+	}
 	switch {
 	case errors.As(err, new(*dialect.WaitError)):
-		return backend.Waiting(c.scrub(doing, err))
+		return waiting(c.scrub(doing, err))
 	case class.Locked:
-		return backend.Waiting(c.scrub(doing+": it is waiting for a lock that another session holds, such as a report or a dump", err))
+		return waiting(c.scrub(doing+": it is waiting for a lock that another session holds, such as a report or a dump", err))
 	case errors.As(err, new(*dialect.OperatorError)), class.Permanent && !refusesConnection(class, err):
 		return backend.Permanent(c.scrub(doing, err))
 	case class.Permanent:

@@ -143,8 +143,8 @@ func renewAndEndDuring(t *testing.T, lock []string) {
 	listing.Go(func() { _ = m.engine.Inventory(ctx, inventory, func(backend.Item) error { return nil }) })
 	for l, s := range sessions {
 		must(t, l.renew(ctx))
-		if err := l.destroy(ctx); !backend.IsWaiting(err) {
-			t.Fatalf("got %v, want a drop that waits", err)
+		if err := l.destroy(ctx); !backend.IsWaiting(err) || !backend.IsUrgent(err) {
+			t.Fatalf("got %v, want a drop that waits, and is retried soon", err)
 		}
 		awaitEnded(t, s)
 	}

@@ -58,6 +58,12 @@ type WaitError struct{ Err error }
 func (e *WaitError) Error() string { return e.Err.Error() }
 func (e *WaitError) Unwrap() error { return e.Err }
 
+// NotDisabled marks the error of a drop after which the login can still connect.
+type NotDisabled struct{ Err error }
+
+func (e *NotDisabled) Error() string { return e.Err.Error() }
+func (e *NotDisabled) Unwrap() error { return e.Err }
+
 // Unsent marks an error that came before anything was sent that changes the server. After a Create that fails with it, the engine
 // does not drop the login.
 type Unsent struct{ Err error }

@@ -42,6 +42,7 @@ func (s *server) withClosed(ctx context.Context, l *dialect.Login, login *closed
 	})
 	if login.sessions == nil && fromServer(err) {
 		s.sweepReplicas(ctx, l)
+		err = &dialect.NotDisabled{Err: err}
 	}
 	if numbered(err, errReadOnly) { // failures would open the circuit breaker, and other logins would keep their sessions
 		return &dialect.WaitError{Err: err}

@@ -28,7 +28,7 @@ func remedy(e *pgconn.PgError) string {
 	case "CreateRole":
 		return "with ALTER ROLE, give the connection's account CREATEROLE, and each attribute that logins get, such as CREATEDB"
 	case "AlterRole", "AlterRoleSet", "DropRole":
-		return "the connection's account needs CREATEROLE, and from PostgreSQL 16 on GRANT <login> TO <account> WITH ADMIN OPTION"
+		return "the connection's account needs CREATEROLE, and from PostgreSQL 16 on GRANT <login> TO <account> WITH ADMIN OPTION, INHERIT FALSE"
 	case "check_role_membership_authorization", "check_role_grantor", "AddRoleMems", "DelRoleMems":
 		return "run GRANT <group> TO <the connection's account> WITH ADMIN OPTION"
 	case "pg_terminate_backend":
