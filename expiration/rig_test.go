@@ -212,6 +212,7 @@ func (r *rig) leadIn(ctx context.Context, term uint64, change func(*expiration.C
 	var once sync.Once
 	stop = func() {
 		once.Do(func() {
+			synctest.Wait() // or the context could end between the scheduler's check and its proposal
 			cancel()
 			if err := <-ended; !errors.Is(err, context.Canceled) {
 				r.t.Errorf("Run returned %v, want the context's error", err)
