@@ -187,12 +187,13 @@ func (k *Keeper) Stop() error {
 		go func() {
 			defer close(k.stopped)
 			<-k.done
-			begin, all := time.Now(), []*held{k.credential, k.token}
+			begin, tokens := time.Now(), []*held{k.token}
 			if k.credential != nil && k.credential.token != k.token {
-				all = append(all, k.credential.token)
+				tokens = append(tokens, k.credential.token)
 			}
-			k.others.Wait()
-			k.left = k.giveBack(begin, all...)
+			err := k.giveBack(begin, k.credential)
+			k.others.Wait() // older credentials may need the same token
+			k.left = errors.Join(err, k.giveBack(begin, tokens...))
 		}()
 	})
 	if k.callbacks.running() {

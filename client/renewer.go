@@ -121,7 +121,12 @@ func (r *Renewer) start(ctx context.Context) {
 		r.ctx, r.cancel = context.WithCancel(ctx)
 		r.done = make(chan struct{})
 		r.planRenewal(r.sent.Add(-r.age))
-		r.planCheck(now)
+		if r.renewal.position > 0 && r.renewal.due.Before(now) { // a holder that is done at once spends no use of its token
+			r.renewal.schedule(now.Add(shortestSilence))
+		}
+		if r.keeper.checkEvery > 0 {
+			r.check.schedule(now.Add(r.keeper.checkEvery))
+		}
 	})
 	go func() {
 		defer close(r.done)

@@ -151,3 +151,22 @@ func TestAKeeperSpendsNoUseOfATokenThatItHandsOutOnChecks(t *testing.T) {
 		}
 	})
 }
+
+func TestStopRevokesTheNewCredentialAlthoughTheOldOneHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, time.Hour, time.Hour)
+		var hangs atomic.Value
+		k := keepThrough(t, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == hangs.Load() {
+				return nil, delay(r, time.Hour)
+			}
+			return c.respondAfter(r, time.Millisecond)
+		}, lessortest.RootToken, client.KeeperConfig{})
+		old, _ := k.Secret(t.Context())
+		hangs.Store("/v1/sys/leases/revoke/" + old.LeaseID)
+		current := <-k.Changes()
+		if err := k.Stop(); c.lives(current) {
+			t.Errorf("the credential lives after Stop has returned %v", err)
+		}
+	})
+}
