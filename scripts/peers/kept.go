@@ -69,7 +69,7 @@ func (k *keeper) addRound(ctx context.Context, leases int) error {
 	var renewals atomic.Int64
 	begin, all := time.Now(), leases*len(k.nodes)
 	for i := range all { // spread out, since leases that are taken together would be easy to renew together
-		sleep(keeping, time.Until(begin.Add(keptTTL*2/3*time.Duration(i)/time.Duration(all))))
+		sleep(keeping, time.Until(begin.Add(keptTTL/2*time.Duration(i)/time.Duration(all))))
 		g.Go(func() error { return k.keep(keeping, i%len(k.nodes), func() { renewals.Add(1) }) })
 	}
 	sleep(keeping, time.Second)

@@ -51,7 +51,13 @@ func (s series) playFault(t *testing.T, f nodeFault, lost *row) {
 	c, balancers := s.start(t)
 	for hits, misses := 0, 0; hits < s.rounds; {
 		offset := []int{0, 1, 0, 2}[hits%4]
-		if s.faultRound(c, balancers, f, offset, lost) || s.short {
+		// Leases are renewed just before half of the TTL, and locks after each third. An HTTP balancer chooses a node for each renewal, so
+		// they meet the victim only until it has noticed the fault.
+		due := []time.Duration{s.ttl * 45 / 100, s.ttl * 6 / 10}[hits/2%2]
+		if s.short {
+			due = s.ttl / 3
+		}
+		if s.faultRound(c, balancers, f, offset, due, lost) || s.short {
 			hits++
 		} else if misses++; misses > s.rounds+2 {
 			t.Fatalf("%d rounds have missed the holders' node", misses)
@@ -61,7 +67,7 @@ func (s series) playFault(t *testing.T, f nodeFault, lost *row) {
 
 // faultRound strikes the node at an offset from the leader for longer than the TTL, just before new holders renew. It reports whether
 // that node still had its role, and holders depended on it behind each balancer.
-func (s series) faultRound(c *cluster, balancers []balancer, f nodeFault, offset int, lost *row) (hit bool) {
+func (s series) faultRound(c *cluster, balancers []balancer, f nodeFault, offset int, due time.Duration, lost *row) (hit bool) {
 	t, victim := c.t, (c.leader()+offset)%3
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -73,12 +79,6 @@ func (s series) faultRound(c *cluster, balancers []balancer, f nodeFault, offset
 	begin, holders := time.Now(), make([][]holder, len(balancers))
 	for i, b := range balancers {
 		holders[i] = s.startHolders(ctx, c, b, victim)
-	}
-	// Locks are renewed after each third of the TTL, and leases up to a tenth before the second. An HTTP balancer chooses a node for
-	// each renewal, so they meet the victim only until it has noticed the fault.
-	due := s.ttl * 6 / 10
-	if s.short {
-		due = s.ttl / 3
 	}
 	time.Sleep(time.Until(begin.Add(due)))
 
