@@ -91,7 +91,7 @@ func (k *Keeper) login(ctx context.Context) error {
 	if err := k.keepToken(ctx, token); err != nil {
 		return err
 	}
-	if k.credential == nil || k.credential.token != k.token {
+	if k.credential != nil && k.credential.token != k.token {
 		k.retire(0, k.token)
 	}
 	k.token, k.loginTook = token, time.Since(begin)
