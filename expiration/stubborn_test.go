@@ -36,7 +36,7 @@ func TestS24_RunWaitsForCallsThatDoNotHeedTheirContext(t *testing.T) {
 			defer close(ended)
 			stop()
 		}()
-		r.waitIdle()
+		time.Sleep(time.Millisecond)
 		select {
 		case <-ended:
 			t.Error("Run returned while a call that it began was under way")
