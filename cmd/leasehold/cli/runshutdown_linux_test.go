@@ -59,7 +59,8 @@ func TestSIGQUITGoesOnlyToTheProgram(t *testing.T) {
 
 func TestAWrapperThatPassesSIGTERMOnSendsTheOnlyOne(t *testing.T) {
 	t.Parallel()
-	s := newService(t, `trap 'sleep 0.5; echo passed on; kill $!' TERM; sh server "echo got TERM; exit" & until wait; do :; done`, "-kill-after=1h")
+	s := newService(t, `trap 'sleep 0.5; echo passed on; kill $!' TERM; sh server "echo got TERM; exit" & until wait; do :; done`,
+		"-kill-after=1h")
 	s.start()
 	s.await("serving")
 	s.revoked.Store(1)

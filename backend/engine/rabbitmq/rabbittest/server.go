@@ -29,7 +29,7 @@ import (
 
 const (
 	program     = "/usr/lib/rabbitmq/bin/rabbitmq-server"
-	startWithin = 3 * time.Minute
+	startWithin = 10 * time.Minute // beside several compilers it has taken more than three
 )
 
 // The account with all rights.
