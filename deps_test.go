@@ -71,7 +71,6 @@ var allowedImports = map[string][]string{
 	"internal/lease/spelling": {},
 	"internal/policy":         {"internal/lease", "internal/lease/spelling"},
 	"internal/seal":           {"internal/textfile"},
-	"internal/server":         {"internal", "client", "fsm", "backend", "lessor", "expiration", "cluster", "httpapi"},
 	"internal/simnet":         {},
 	"internal/snapshot":       {"internal/lease", "internal/seal", "fsm", "internal/awake"},
 	"internal/telemetry":      {},
@@ -169,7 +168,8 @@ var allowedImports = map[string][]string{
 	"httpapi/cork":      {},
 	"httpapi/multiplex": {},
 
-	"cmd/leasehold":               {"client", "backend", "cluster", "httpapi", "internal", "cmd/leasehold"},
+	"server":                      {"internal", "client", "fsm", "backend", "lessor", "expiration", "cluster", "httpapi"},
+	"cmd/leasehold":               {"client", "backend", "cluster", "httpapi", "internal", "server", "cmd/leasehold"},
 	"cmd/leasehold/cli":           {"cmd/leasehold/cli", "cmd/leasehold/importer"},
 	"cmd/leasehold/cli/admincmd":  commandImports("cmd/leasehold/cli/revocation"),
 	"cmd/leasehold/cli/importcmd": commandImports("cmd/leasehold/importer"),
@@ -190,7 +190,7 @@ var allowedImports = map[string][]string{
 
 	"examples": {"client"},
 	"scripts":  {},
-	"test":     {"client", "fsm", "backend", "lessor", "expiration", "cluster", "httpapi", "internal", "test"},
+	"test":     {"client", "fsm", "backend", "lessor", "expiration", "cluster", "httpapi", "server", "internal", "test"},
 }
 
 var sqlDialectImports = []string{"backend/engine/database/dialect", "backend/engine/database/sqldb", "backend/engine/database/statement",
@@ -289,7 +289,7 @@ var restricted = []struct {
 	{"github.com/armon/go-metrics", nil},
 	{"go.opentelemetry.io", []string{"internal/telemetry"}},
 	{"github.com/prometheus",
-		[]string{"internal/telemetry", "internal/snapshot", "lessor", "expiration", "cluster", "httpapi", "internal/server"}},
+		[]string{"internal/telemetry", "internal/snapshot", "lessor", "expiration", "cluster", "httpapi", "server"}},
 	{"github.com/coreos/go-systemd", []string{"cmd/leasehold"}},
 }
 

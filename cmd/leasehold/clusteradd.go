@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/internal/cert"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/server"
+	"github.com/leasehold/leasehold/server"
 )
 
 // newNode has the options of "cluster add".

@@ -20,7 +20,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/policy"
-	"github.com/leasehold/leasehold/internal/server"
+	"github.com/leasehold/leasehold/server"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }

@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/socket"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/internal/server"
 	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/server"
 )
 
 // reloader handles SIGHUP: it reads the log level again, and has the node read its files and the settings of its seal key.

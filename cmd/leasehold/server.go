@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/server"
+	"github.com/leasehold/leasehold/server"
 )
 
 func serverCommand() *cobra.Command {

@@ -24,10 +24,10 @@ import (
 	"github.com/leasehold/leasehold/internal/dial/dialtest"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/server"
 	"github.com/leasehold/leasehold/internal/simnet"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/lessor/core"
+	"github.com/leasehold/leasehold/server"
 )
 
 const (

@@ -27,7 +27,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keysource/sourcetest"
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/server"
+	"github.com/leasehold/leasehold/server"
 	"github.com/leasehold/leasehold/test/sim/judge"
 )
 
