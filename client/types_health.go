@@ -18,6 +18,17 @@ type NodeHealth struct {
 	MemoryLimitBytes uint64    `json:"memory_limit_bytes,omitempty"` // 0: unknown
 	CertificateEnds  time.Time `json:"certificate_ends,omitzero"`    // when the first of its certificates expires
 	LastBackup       time.Time `json:"last_backup,omitzero"`         // the newest snapshot that it saved on schedule or sent to a client
+
+	Settings     map[string]string `json:"settings,omitempty"` // those that must agree between members, without secrets
+	Certificates NodeCertificates  `json:"certificates,omitzero"`
+}
+
+// NodeCertificates describes the certificates that a node serves. A CA is given as the SHA-256 of its certificate, in hex.
+type NodeCertificates struct {
+	APINames  []string `json:"api_names,omitempty"` // DNS names and IP addresses
+	PeerNames []string `json:"peer_names,omitempty"`
+	Trusted   []string `json:"trusted,omitempty"` // the CAs of cluster_tls
+	Issuers   []string `json:"issuers,omitempty"` // those of them that its certificate for other nodes chains to
 }
 
 // Problem is something that is gravely wrong with a node at the moment.

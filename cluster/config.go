@@ -83,6 +83,8 @@ type Config struct {
 	Problems *health.Problems
 	// CertificateEnds and LastBackup return the times for Health, zero for none. They must be quick, and may be nil.
 	CertificateEnds, LastBackup func() time.Time
+	// Setup returns what the members compare. It must be quick, and may be nil.
+	Setup func() health.Setup
 	// TargetCalls is copied between the members. May be nil.
 	TargetCalls TargetCalls
 	// JoinToken returns the token with which this node asks to join. It is called for each request. Nil or "": no token.

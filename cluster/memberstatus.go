@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/disk"
 	"github.com/leasehold/leasehold/cluster/peer"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/health"
 	"github.com/leasehold/leasehold/internal/lease"
 )
 
@@ -44,7 +45,8 @@ type Member struct {
 	SealKeys                    []string      // fingerprints
 	Cleared                     uint64        // see clearDisk
 	Memory                      Memory
-	Health                      Health // if it answered
+	Health                      Health       // if it answered
+	Setup                       health.Setup // likewise; empty for an earlier release
 }
 
 // memberReport is a member's response to VerbMember. Durations are in nanoseconds.
@@ -69,7 +71,8 @@ type memberReport struct {
 	HoldsLevel bool     `json:"holds_level,omitempty"` // see Config.HoldFeatureLevel
 	OtherSide  []string `json:"other_side,omitempty"`  // see split.met
 
-	TargetCalls []byte `json:"target_calls,omitempty"` // if asked
+	TargetCalls []byte       `json:"target_calls,omitempty"` // if asked
+	Setup       health.Setup `json:"setup,omitzero"`         // if asked
 
 	Disk disk.Report            `json:"disk"`
 	Seen map[string]disk.Report `json:"seen,omitempty"` // what it knows about the members' disks
@@ -95,6 +98,8 @@ type memberRequest struct {
 	Leaderships bool `json:"leaderships,omitempty"`
 	// CallsAfter asks for the calls to targets that ended after this time.
 	CallsAfter *lease.Time `json:"calls_after,omitempty"`
+	// Setup asks for what the members compare.
+	Setup bool `json:"setup,omitempty"`
 }
 
 // memberStatus reports this node's status, and asks the other members for theirs.
@@ -118,7 +123,8 @@ type memberStatus struct {
 
 	holdsLevel  bool
 	split       *split
-	targetCalls TargetCalls // may be nil
+	targetCalls TargetCalls         // may be nil
+	setup       func() health.Setup // may be nil
 }
 
 // serve answers VerbMember. Earlier builds neither send nor expect reports about disks.
@@ -143,6 +149,9 @@ func (s *memberStatus) serve(ctx context.Context, body []byte) ([]byte, error) {
 	report.Health, report.Memory = new(s.health()), s.memory()
 	if request.CallsAfter != nil && s.targetCalls != nil {
 		report.TargetCalls = s.targetCalls.Share(*request.CallsAfter)
+	}
+	if request.Setup && s.setup != nil {
+		report.Setup = s.setup()
 	}
 	if request.Leaderships && s.ready() {
 		s.state.Read(func(v *fsm.View) { report.Leaderships = v.Leaderships() })
@@ -205,10 +214,11 @@ func (s *memberStatus) askOne(ctx context.Context, server raft.Server) Member {
 		err    error
 		report memberReport
 	)
+	request, _ := json.Marshal(memberRequest{Setup: true}) // a flag always encodes
 	if self {
-		body, err = s.serve(ctx, nil)
+		body, err = s.serve(ctx, request)
 	} else {
-		body, err = s.calls.Call(ctx, addrOf(server), peer.VerbMember, nil)
+		body, err = s.calls.Call(ctx, addrOf(server), peer.VerbMember, request)
 	}
 	if err != nil || json.Unmarshal(body, &report) != nil || report.ID != m.ID {
 		s.recall(&m)
@@ -218,7 +228,7 @@ func (s *memberStatus) askOne(ctx context.Context, server raft.Server) Member {
 	m.RoundTrip = s.now().Sub(before)
 	m.Answered, m.Version, m.Term, m.Applied, m.LastIndex = true, report.Version, report.Term, report.Applied, report.LastIndex
 	m.SealKeys, m.Cleared, m.Memory = report.SealKeys, report.Cleared, report.Memory
-	m.Health = s.judge(server, report)
+	m.Health, m.Setup = s.judge(server, report), report.Setup
 	m.LastContact, m.EverHeard = max(report.Contact, 0), report.Contact >= 0
 	if !self {
 		m.ClockSkew = time.Unix(0, report.Wall).Sub(wall.Add(m.RoundTrip / 2))

@@ -44,7 +44,7 @@ func (n *Node) makeParts(found startupState) {
 		peers: n.peers, state: cfg.State, clock: n.clock, now: cfg.Now, wall: cfg.Wall, record: n.ownRecord(), ready: n.Ready,
 		sealKeys: cfg.SealKeys, memory: n.memory, health: n.Health, healthy: n.healthy,
 		disks: n.disks, hashes: n.hashes, cleared: cleared, pilot: pilot,
-		holdsLevel: cfg.HoldFeatureLevel, split: n.split, targetCalls: cfg.TargetCalls,
+		holdsLevel: cfg.HoldFeatureLevel, split: n.split, targetCalls: cfg.TargetCalls, setup: cfg.Setup,
 	}
 
 	n.makeChecks(cleared)

@@ -55,6 +55,7 @@ func memberHealth(m cluster.Member) *client.NodeHealth {
 		FeatureLevel: h.FeatureLevel, FeatureLevelHeldBy: h.LevelHeldBy, FeatureLevelWaitsFor: h.LevelWaitsFor,
 		DiskFreeBytes: h.DiskFree, DiskSizeBytes: h.DiskSize, MemoryUsedBytes: m.Memory.Used, MemoryLimitBytes: m.Memory.Limit,
 		CertificateEnds: h.CertificateEnds.UTC(), LastBackup: h.LastBackup.UTC(),
+		Settings: m.Setup.Settings, Certificates: client.NodeCertificates(m.Setup.Certificates),
 	}
 	for _, p := range h.Problems {
 		shown.Problems = append(shown.Problems, client.Problem{Kind: string(p.Kind), Summary: p.Summary, Detail: p.Detail})

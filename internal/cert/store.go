@@ -32,7 +32,8 @@ type Material struct {
 	Certificate *tls.Certificate // with its Leaf set
 	Authorities *x509.CertPool   // nil without a CA file
 
-	hash [sha256.Size]byte // of the files
+	hash        [sha256.Size]byte // of the files
+	description Description
 }
 
 // Store holds the certificate from its files and can reload them. Its methods are safe for concurrent use.
@@ -88,7 +89,7 @@ func (s *Store) Read() (m *Material, changed bool, err error) {
 	sum := sha256.Sum256(bytes.Join([][]byte{certPEM, keyPEM, caPEM}, []byte{0}))
 	changed, s.readHash = sum != s.readHash, sum
 	if m, err = s.parse(certPEM, keyPEM, caPEM); err == nil {
-		m.hash = sum
+		m.hash, m.description = sum, s.describe(m, caPEM)
 	}
 	return m, changed, err
 }

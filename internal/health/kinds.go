@@ -36,6 +36,7 @@ const (
 	OrphansRemain     Kind = "orphans_remain"
 	TargetWorkFails   Kind = "target_work_fails"
 	RotationOverdue   Kind = "rotation_overdue"
+	SettingsDiffer    Kind = "settings_differ"
 	LogTimeOff        Kind = "log_time_off"
 )
 
@@ -68,6 +69,7 @@ var kinds = []description{
 	{UploadFails, "backups do not reach the store: check storage.snapshot_upload"},
 	{SealSourceFails, "a source of the seal key does not work"},
 	{CertificateEnds, "a certificate has expired or expires soon: replace its files"},
+	{SettingsDiffer, "the members' settings differ: make them the same on every node"},
 	{ReloadFailed, "a file could not be reloaded, and the next start may fail: fix it and reload"},
 	{GossipKeysUnsaved, "the gossip keys were not saved, so a restart would bring back the old ones"},
 	{OldSealKey, "a replaced seal key can still decrypt some data"},

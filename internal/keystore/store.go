@@ -275,6 +275,9 @@ func (s *Store) reread(st *state) error {
 // HasSources reports whether the node can open wrapped keys.
 func (s *Store) HasSources() bool { return s.state.Load().Sources.Unattended() }
 
+// Settings returns the settings as they were last read.
+func (s *Store) Settings() Settings { return s.state.Load().Settings }
+
 // Keys returns the node's keys.
 func (s *Store) Keys() seal.StaticKeys { return s.state.Load().keys }
 
