@@ -14,9 +14,6 @@ import (
 	"github.com/leasehold/leasehold/internal/textfile"
 )
 
-// maxConfigFile limits a configuration file, in bytes.
-const maxConfigFile = 1 << 20
-
 // blockLabels are the blocks of a file that have a type label, as in Vault, with the supported type.
 var blockLabels = map[string]string{"listener": "tcp", "storage": "raft", "seal": "static"}
 
@@ -166,6 +163,9 @@ func (l *Loader) loadFile(path string) (bool, error) {
 		return false, fmt.Errorf("read configuration: %w", err)
 	}
 	l.src, l.file = []byte(charset.Lines(string(text))), path
+	if err := checkSize(l.src); err != nil {
+		return false, fmt.Errorf("read configuration: %s %w", path, err)
+	}
 	parse := hclparse.NewParser().ParseHCL
 	if strings.HasSuffix(path, ".json") || bytes.HasPrefix(bytes.TrimSpace(l.src), []byte("{")) {
 		parse = hclparse.NewParser().ParseJSON

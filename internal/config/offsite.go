@@ -76,6 +76,10 @@ func (c *checker) sources() {
 	c.keyPair("seal.awskms.access_key", "seal.awskms.secret_key", s.KMS.Access)
 	c.serverURL("seal.awskms.endpoint", s.KMS.EndpointURL(), true)
 	c.serverURL("seal.transit.address", s.Transit.Address, true)
+	c.serverURL("seal.transit.previous_address", s.Previous.TransitAddress, true)
+	if s.Transit.Token != "" && s.Transit.TokenFile != "" {
+		c.fault("seal.transit.token", "is set together with token_file: keep one of them")
+	}
 	if (s.Transit.ClientCert == "") != (s.Transit.ClientKey == "") {
 		c.fault("seal.transit.tls_client_cert", "and tls_client_key belong together: set both")
 	}

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -49,7 +50,7 @@ func setFromValue(c *Config, key string, v cty.Value) error {
 }
 
 // setFromText sets a key from its text form in the environment and in flags. Lists are separated by commas; durations
-// are "500ms" or a number of seconds.
+// are "500ms", "1d" or a number of seconds.
 func setFromText(c *Config, key, text string) error {
 	s, ok := Find(key)
 	if !ok {
@@ -71,10 +72,7 @@ func setFromText(c *Config, key, text string) error {
 		}
 		*p = n
 	case *time.Duration:
-		d, err := time.ParseDuration(text)
-		if seconds, numeric := strconv.ParseInt(text, 10, 32); numeric == nil {
-			d, err = time.Duration(seconds)*time.Second, nil
-		}
+		d, err := parseDuration(text)
 		if err != nil {
 			return fmt.Errorf(`%q is not a duration: write a number with a unit, such as "500ms" or "2s", or a number of seconds`, text)
 		}
@@ -88,4 +86,19 @@ func setFromText(c *Config, key, text string) error {
 		}
 	}
 	return nil
+}
+
+var days = regexp.MustCompile(`[0-9.]+d`)
+
+func parseDuration(text string) (time.Duration, error) {
+	if seconds, err := strconv.ParseInt(text, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second, nil
+	}
+	return time.ParseDuration(days.ReplaceAllStringFunc(text, func(part string) string {
+		n, err := strconv.ParseFloat(strings.TrimSuffix(part, "d"), 64)
+		if err != nil {
+			return part
+		}
+		return strconv.FormatFloat(n*24, 'f', -1, 64) + "h"
+	}))
 }

@@ -31,6 +31,7 @@ type Config struct {
 	Transit    Transit
 	Command    Command
 	Recipients []string // of age
+	Previous   Previous
 }
 
 // Unattended reports whether there is a source that a node can use by itself.
@@ -52,6 +53,9 @@ func (c Config) Sources(dialer dial.Dialer) (all []Source) {
 	if len(c.Command.Unwrap) > 0 {
 		all = append(all, Source{Type: "command", Name: "command " + c.Command.Unwrap[0], cipher: c.Command})
 	}
+	for i := range all {
+		all[i].previous = c.previous(all[i].Type, dialer)
+	}
 	for _, r := range c.Recipients {
 		if source := recipientSource(r); !slices.ContainsFunc(all, func(s Source) bool { return s.Name == source.Name }) {
 			all = append(all, source)
@@ -65,6 +69,7 @@ type Source struct {
 	Type, Name string
 	Offline    bool // it cannot unwrap, so its copies are never proved
 	cipher     cipher
+	previous   cipher // nil unless it has moved
 }
 
 // cipher is what the types of sources differ in. The plaintext is a line of a key file.
@@ -89,6 +94,19 @@ func (s Source) Wrap(ctx context.Context, key *seal.StaticKey) (seal.Copy, error
 	}
 	made := seal.Copy{Type: s.Type, Source: s.Name, KeyID: keyID, Data: data}
 	return made, s.Prove(ctx, made, key)
+}
+
+// Refresh returns a new copy if the source's key has another version than that of the present one, which may be retired soon. Only
+// encrypting tells the version without further rights. An account that may only decrypt keeps the present copy.
+func (s Source) Refresh(ctx context.Context, present seal.Copy, key *seal.StaticKey) seal.Copy {
+	if s.Type != "transit" {
+		return present
+	}
+	made, err := s.Wrap(ctx, key)
+	if err != nil || bytes.Equal(transitVersion.Find(made.Data), transitVersion.Find(present.Data)) {
+		return present
+	}
+	return made
 }
 
 // Prove returns an error unless the source gives the key for a copy.
@@ -141,6 +159,7 @@ func Open(ctx context.Context, sources []Source, wrapped seal.WrappedKey, hash s
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	sources = withPrevious(sources)
 	copies := wrapped.Copies[:min(len(wrapped.Copies), maxCopies)]
 	results, asked := make(chan result, len(sources)*len(copies)), 0
 	for _, s := range sources {

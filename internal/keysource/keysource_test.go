@@ -72,9 +72,6 @@ func TestAnyOneSourceOpensTheKey(t *testing.T) {
 			t.Errorf("%s: got %v, %v", s.Name, got, err)
 		}
 	}
-	if transit.Renewals.Load() == 0 {
-		t.Error("the transit token was not renewed")
-	}
 	kms.DeleteKeys()
 	transit.Revoked.Store(true)
 	_, err := keysource.Open(t.Context(), sources[:2], wrapped, key.Hash())

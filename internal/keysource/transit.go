@@ -7,10 +7,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/dial"
@@ -25,9 +27,10 @@ const (
 
 // Transit is a key in the transit engine of Vault or OpenBao.
 type Transit struct {
-	Address, Token, KeyName, MountPath, Namespace string
-	CACert, ClientCert, ClientKey, ServerName     string
-	DisableRenewal                                bool
+	Address, KeyName, MountPath, Namespace    string
+	Token, TokenFile                          string
+	CACert, ClientCert, ClientKey, ServerName string
+	DisableRenewal                            bool
 }
 
 func (t Transit) mount() string { return cmp.Or(strings.Trim(t.MountPath, "/"), "transit") }
@@ -82,22 +85,52 @@ type transitData struct {
 	Ciphertext string `json:"ciphertext,omitempty"`
 }
 
+type transitResponse struct {
+	Data struct {
+		transitData
+		tokenLookup
+	} `json:"data"`
+	Auth struct {
+		LeaseDuration int64 `json:"lease_duration"` // seconds
+	} `json:"auth"`
+	Warnings []string `json:"warnings"`
+	Errors   []string `json:"errors"`
+}
+
+var (
+	// transitKeyName finds the key in the name of a source. It matches nothing that could lead to another route.
+	transitKeyName = regexp.MustCompile(`/(\w[\w.-]*)$`)
+	// transitVersion finds the version of the key in a ciphertext.
+	transitVersion = regexp.MustCompile(`^\w+:v\d+:`)
+)
+
 func (t transitCipher) encrypt(ctx context.Context, plaintext []byte) ([]byte, string, error) {
-	out, err := t.post(ctx, t.mount()+"/encrypt/"+t.KeyName, transitData{Plaintext: plaintext})
-	return []byte(out.Ciphertext), "", err
+	out, err := t.call(ctx, http.MethodPost, t.mount()+"/encrypt/"+t.KeyName, transitData{Plaintext: plaintext})
+	return []byte(out.Data.Ciphertext), "", err
 }
 
-// decrypt also renews the token, so the checks of a running node keep it alive. A token that cannot be renewed works until it ends,
-// which the checks then report.
+// decrypt also tries the key of this engine that the copy was made with, so that key_name can change between two starts.
 func (t transitCipher) decrypt(ctx context.Context, c seal.Copy) ([]byte, error) {
-	out, err := t.post(ctx, t.mount()+"/decrypt/"+t.KeyName, transitData{Ciphertext: string(c.Data)})
-	if err == nil && !t.DisableRenewal {
-		_, _ = t.post(ctx, "auth/token/renew-self", transitData{})
+	keys := []string{t.KeyName}
+	if used := transitKeyName.FindStringSubmatch(c.Source); used != nil && used[1] != t.KeyName {
+		keys = append(keys, used[1])
 	}
-	return out.Plaintext, err
+	var failures []error
+	for _, key := range keys {
+		out, err := t.call(ctx, http.MethodPost, t.mount()+"/decrypt/"+key, transitData{Ciphertext: string(c.Data)})
+		if err == nil {
+			return out.Data.Plaintext, nil
+		}
+		failures = append(failures, err)
+	}
+	return nil, errors.Join(failures...)
 }
 
-func (t transitCipher) post(ctx context.Context, path string, in transitData) (out transitData, err error) {
+func (t transitCipher) call(ctx context.Context, method, path string, in transitData) (out transitResponse, err error) {
+	token, err := t.token()
+	if err != nil {
+		return out, err
+	}
 	conf, err := t.TLS()
 	if err != nil {
 		return out, err
@@ -106,14 +139,17 @@ func (t transitCipher) post(ctx context.Context, path string, in transitData) (o
 	if err != nil {
 		return out, err
 	}
-	body, _ := json.Marshal(in) // never fails for this type
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
+	var body []byte
+	if method != http.MethodGet {
+		body, _ = json.Marshal(in) // never fails for this type
+	}
+	request, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
 	if err != nil {
 		return out, err
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("X-Vault-Request", "true")
-	for name, value := range map[string]string{"X-Vault-Token": t.Token, "X-Vault-Namespace": t.Namespace} {
+	for name, value := range map[string]string{"X-Vault-Token": token, "X-Vault-Namespace": t.Namespace} {
 		if value != "" {
 			request.Header.Set(name, strings.TrimSpace(value))
 		}
@@ -127,10 +163,7 @@ func (t transitCipher) post(ctx context.Context, path string, in transitData) (o
 		return out, err
 	}
 	defer response.Body.Close()
-	var parsed struct {
-		Data   transitData `json:"data"`
-		Errors []string    `json:"errors"`
-	}
+	var parsed transitResponse
 	err = json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(&parsed)
 	switch {
 	case response.StatusCode != http.StatusOK:
@@ -139,5 +172,5 @@ func (t transitCipher) post(ctx context.Context, path string, in transitData) (o
 	case err != nil:
 		return out, fmt.Errorf("%s does not respond like a transit server: %w", path, err)
 	}
-	return parsed.Data, nil
+	return parsed, nil
 }

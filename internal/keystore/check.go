@@ -1,11 +1,11 @@
 package keystore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -19,15 +19,28 @@ const (
 	checkRetry    = 30 * time.Second // after a failure
 )
 
-// Run tries each source at intervals until ctx ends, and wraps the keys for those that have no copy that works.
+// Run tries each source at intervals until ctx ends, and wraps the keys for those whose copy is missing, broken or outdated. It also
+// keeps the transit token alive.
 func (s *Store) Run(ctx context.Context) {
+	var renewing sync.WaitGroup
+	defer renewing.Wait()
+	renewing.Go(func() { s.keepToken(ctx) })
 	for {
-		before := s.state.Load()
-		if s.change(ctx, func(st *state) error { s.check(ctx, st, false); return ctx.Err() }) != nil {
+		var before, after state
+		err := s.change(ctx, func(st *state) error {
+			before = *st
+			s.check(ctx, st, false)
+			after = *st
+			return ctx.Err()
+		})
+		if err != nil {
 			return
 		}
+		if s.cfg.Rewrapped != nil && len(before.wrapped) > 0 && !reflect.DeepEqual(before.wrapped, after.wrapped) {
+			s.cfg.Rewrapped()
+		}
 		wait := checkInterval
-		if err := cmp.Or(s.RestartFailure(), s.SourceFailure()); err != nil {
+		if err := after.failure(); err != nil {
 			s.cfg.Log.Error("the check of the seal key's sources has failed", "restart_would_fail", s.RestartFailure() != nil,
 				"err", oneLine(err))
 			wait = checkRetry
@@ -44,14 +57,18 @@ func (s *Store) Run(ctx context.Context) {
 }
 
 func (s *Store) checkSoon() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
+	for _, wake := range []chan struct{}{s.wake, s.renew} {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
 	}
 }
 
-// SourceFailure returns the errors of the sources that failed the last check.
-func (s *Store) SourceFailure() error { return s.state.Load().sourceFailure() }
+// SourceFailure returns the errors of the sources that failed the last check, or that will fail when their token ends.
+func (s *Store) SourceFailure() error {
+	return errors.Join(s.state.Load().sourceFailure(), s.tokenFailure())
+}
 
 // RestartFailure returns why, by the last check, the node would not get its seal key at a restart.
 func (s *Store) RestartFailure() error { return s.state.Load().restart }
@@ -70,6 +87,9 @@ func (st *state) sourceFailure() error {
 func (s *Store) check(ctx context.Context, st *state, fresh bool) {
 	if !st.Sources.Any() && !fresh && len(st.wrapped) == 0 {
 		st.failures, st.restart = nil, nil
+		if s.suffices(st.keys) { // otherwise the node is replaying the time of an earlier key, or is about to stop
+			st.restart = s.startFailure(st.Settings, st.sourceFailure)
+		}
 		return
 	}
 	if err := st.load(); err != nil {
@@ -87,19 +107,12 @@ func (s *Store) check(ctx context.Context, st *state, fresh bool) {
 	if saveErr != nil {
 		st.failures["file"] = saveErr
 	}
-	var inFile seal.StaticKeys
-	var fileErr error
-	if st.KeyFile != "" {
-		inFile, _, fileErr = s.cfg.ReadKeyFile(st.KeyFile)
-	}
-	switch {
-	case s.suffices(inFile), proved && saveErr == nil:
-		st.restart = nil
-	case st.Sources.Unattended():
-		st.restart = st.sourceFailure()
-	default:
-		st.restart = cmp.Or(fileErr, fmt.Errorf("%s lacks the key in use", st.KeyFile))
-	}
+	st.restart = s.startFailure(st.Settings, func() error {
+		if proved && saveErr == nil {
+			return nil
+		}
+		return st.sourceFailure()
+	})
 }
 
 // followKeyFile forgets the copies of keys that were removed from the key file, once the cluster has confirmed that it needs none of
@@ -153,7 +166,7 @@ func (s *Store) workingCopy(ctx context.Context, source keysource.Source, key *s
 	}
 	broken := source.Prove(ctx, present.Copies[i], key)
 	if broken == nil && !fresh {
-		return present.Copies[i], nil
+		return source.Refresh(ctx, present.Copies[i], key), nil
 	}
 	made, err := source.Wrap(ctx, key)
 	if err != nil { // an account that may only decrypt is enough for the present copy

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,6 +44,7 @@ type member struct {
 	id       string
 	settings keystore.Settings
 	down     bool
+	rewraps  atomic.Int32
 }
 
 func must(t *testing.T, err error) {
@@ -93,7 +95,7 @@ func (m *member) reread() (settings keystore.Settings, _ error) {
 func (m *member) start(ctx context.Context) error {
 	settings, _ := m.reread()
 	m.Store = keystore.New(keystore.Config{Settings: settings, Reread: m.reread, MayCreate: true, Dialer: m.dialer,
-		Log: slog.New(slog.DiscardHandler)})
+		Rewrapped: func() { m.rewraps.Add(1) }, Log: slog.New(slog.DiscardHandler)})
 	if _, err := m.Start(ctx); err != nil {
 		return err
 	}

@@ -94,6 +94,8 @@ func (s *Store) report() Report {
 			one.Error = "it was not tried yet"
 		} else if err != nil {
 			one.Error = oneLine(err)
+		} else if err := s.tokenFailure(); err != nil && source.Type == "transit" {
+			one.Error = oneLine(err)
 		}
 		report.Sources = append(report.Sources, one)
 	}

@@ -38,6 +38,8 @@ type Config struct {
 	ReadKeyFile func(path string) (keys seal.StaticKeys, warnings []string, err error)
 	// MayCreate lets a node without any key start with a new one. That needs nodes that recognize each other without the seal key.
 	MayCreate bool
+	// Rewrapped, unless it is nil, is called when a periodic check has changed the copies. It must not block.
+	Rewrapped func()
 	Dialer    dial.Dialer
 	Log       *slog.Logger
 }
@@ -67,7 +69,9 @@ type Store struct {
 	node  Node          // nil until Attach
 	turn  chan struct{} // holds a token during a change
 	wake  chan struct{} // asks for a check
+	renew chan struct{} // asks for a renewal of the transit token
 	state atomic.Pointer[state]
+	token atomic.Pointer[error] // the result of the last renewal
 
 	exchanged sync.Map // names of the sources that have got another key since the last stepWrap
 
@@ -93,7 +97,10 @@ func New(cfg Config) *Store {
 	if cfg.ReadKeyFile == nil {
 		cfg.ReadKeyFile = seal.LoadKeyFile
 	}
-	s := &Store{cfg: cfg, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), successors: make(map[string]string)}
+	s := &Store{
+		cfg: cfg, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), renew: make(chan struct{}, 1),
+		successors: make(map[string]string),
+	}
 	s.state.Store(&state{Settings: cfg.Settings})
 	return s
 }
@@ -132,7 +139,8 @@ func (s *Store) Start(ctx context.Context) (seal.StaticKeys, error) {
 			return s.state.Load().keys, err
 		}
 		pause := pauses.Next()
-		s.cfg.Log.Error("this node cannot start until a source gives it the seal key", "err", oneLine(err), "retry_in", pause)
+		s.cfg.Log.Error("this node cannot start until a source gives it the seal key", "err", oneLine(err), "retry_in", pause,
+			"advice", "after a change of sources, the first start needs the previous one too: see docs/operate/seal-key.md")
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -170,7 +178,7 @@ func (s *Store) gather(ctx context.Context, st *state) error {
 	var fileErr error
 	if st.KeyFile != "" {
 		inFile, fileErr = s.readKeyFile(st)
-		if st.fromFile = !st.Sources.Unattended() || s.suffices(inFile); st.fromFile {
+		if st.fromFile = s.keyFileDecides(st.Settings, inFile); st.fromFile {
 			st.keys = inFile
 			_ = st.load() // for backups until the first check, which reports a damaged file
 			return fileErr

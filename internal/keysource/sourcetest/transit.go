@@ -4,8 +4,8 @@ import (
 	"crypto/cipher"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"net/http"
-	"strings"
 	"sync/atomic"
 
 	"github.com/leasehold/leasehold/internal/keysource"
@@ -15,9 +15,11 @@ const transitToken = "hvs.transit-token"
 
 // Transit serves one key, "leasehold", at the mount transit/.
 type Transit struct {
-	Revoked  atomic.Bool  // its token is refused
-	Renewals atomic.Int32 // of its token
-	key      cipher.AEAD
+	Revoked   atomic.Bool  // its token is refused
+	Renewals  atomic.Int32 // of its token
+	Rotations atomic.Int32 // of its key, whose version is one more
+	Retired   atomic.Int32 // the newest version that no longer decrypts
+	key       cipher.AEAD
 }
 
 // NewTransit returns a server with a new key.
@@ -30,7 +32,8 @@ func (t *Transit) Config(address string) keysource.Transit {
 
 // ServeHTTP implements http.Handler.
 func (t *Transit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	const prefix = "vault:v1:"
+	const format = "vault:v%d:%s"
+	version := t.Rotations.Load() + 1
 	w.Header().Set("Content-Type", "application/json")
 	refuse := func(status int, message string) { respond(w, status, map[string]any{"errors": []string{message}}) }
 	var in struct {
@@ -46,10 +49,15 @@ func (t *Transit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		t.Renewals.Add(1)
 		respond(w, http.StatusOK, map[string]any{"auth": map[string]any{"renewable": true}})
 	case r.URL.Path == "/v1/transit/encrypt/leasehold":
-		sealed := base64.StdEncoding.EncodeToString(t.key.Seal(nil, nil, in.Plaintext, nil))
-		respond(w, http.StatusOK, map[string]any{"data": map[string]any{"ciphertext": prefix + sealed, "key_version": 1}})
+		sealed := fmt.Sprintf(format, version, base64.StdEncoding.EncodeToString(t.key.Seal(nil, nil, in.Plaintext, nil)))
+		respond(w, http.StatusOK, map[string]any{"data": map[string]any{"ciphertext": sealed, "key_version": version}})
 	case r.URL.Path == "/v1/transit/decrypt/leasehold":
-		sealed, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(in.Ciphertext, prefix)) // Open fails then
+		var encoded string
+		if _, err := fmt.Sscanf(in.Ciphertext, format, &version, &encoded); err == nil && version <= t.Retired.Load() {
+			refuse(http.StatusBadRequest, "ciphertext or signature version is disallowed by policy (too old)")
+			return
+		}
+		sealed, _ := base64.StdEncoding.DecodeString(encoded) // Open fails then
 		plaintext, err := t.key.Open(nil, nil, sealed, nil)
 		if err != nil {
 			refuse(http.StatusBadRequest, "cipher: message authentication failed")

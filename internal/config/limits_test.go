@@ -1,0 +1,26 @@
+package config
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestDeepNestingIsRefusedBeforeParsing(t *testing.T) {
+	for begin, repeated := range map[string]string{"a = ": "[", `{"a":`: "[", "b = ": "(", "c = ": `"${`, "d = ": "!"} {
+		_, err := ReadFile(writeConfig(t, "c", begin+strings.Repeat(repeated, 200_000)))
+		if err == nil || !strings.Contains(err.Error(), "it has more than") {
+			t.Errorf("%s%s: got %.200v", begin, repeated, err)
+		}
+	}
+}
+
+func TestDurationsMayHaveDays(t *testing.T) {
+	for text, hours := range map[string]time.Duration{"1d": 24, "1d12h": 36, "0.5d": 12, "3600": 1, "d": 0, "1day": 0, "999999999d": 0} {
+		var c Config
+		err := setFromText(&c, "storage.snapshot_every", text)
+		if (err != nil) != (hours == 0) || c.Storage.SnapshotEvery != hours*time.Hour {
+			t.Errorf("%s: got %v, %v", text, c.Storage.SnapshotEvery, err)
+		}
+	}
+}

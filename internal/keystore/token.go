@@ -1,0 +1,53 @@
+package keystore
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// These limit the pause between two renewals of the transit token. Within them, it is a third of what the token has left.
+const (
+	minRenewalPause = 250 * time.Millisecond
+	maxRenewalPause = 30 * time.Second // a token in a file may be replaced by one with a shorter period
+)
+
+// keepToken renews the transit token until ctx ends. It runs apart from the checks, which a source that hangs can delay.
+func (s *Store) keepToken(ctx context.Context) {
+	for pause := maxRenewalPause; ; {
+		var due <-chan time.Time
+		var failure error
+		if transit := s.state.Load().Sources.Transit; transit.Address != "" {
+			var left time.Duration
+			if left, failure = transit.KeepToken(ctx, s.cfg.Dialer); left > 0 {
+				pause = min(max(left/3, minRenewalPause), maxRenewalPause)
+			} else if failure == nil {
+				pause = maxRenewalPause
+			} else {
+				pause = min(pause+pause/10, maxRenewalPause) // soon enough to save the token, but it may have ended
+			}
+			due = time.After(pause)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if failure != nil && s.tokenFailure() == nil {
+			s.cfg.Log.Warn("the token for the transit server will stop working", "err", oneLine(failure))
+		}
+		s.token.Store(&failure)
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.renew:
+		case <-due:
+		}
+	}
+}
+
+// tokenFailure returns why the transit token will stop working. Until then the source works, so no command is refused for it.
+func (s *Store) tokenFailure() error {
+	if failure := s.token.Load(); failure != nil && *failure != nil {
+		return fmt.Errorf("the transit token %w", *failure)
+	}
+	return nil
+}
