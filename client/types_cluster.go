@@ -126,6 +126,8 @@ type InitResponse struct {
 	Keys       []string `json:"keys"`
 	KeysBase64 []string `json:"keys_base64"`
 	RootToken  string   `json:"root_token"`
+	// SealKeyHash is needed for a recovery from backups. It is no secret.
+	SealKeyHash string `json:"seal_key_hash,omitempty"`
 }
 
 // SealStatus is the response of sys/seal-status, without an envelope.

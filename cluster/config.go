@@ -73,6 +73,8 @@ type Config struct {
 	HashJoinToken    func(token string) (string, error)
 	// SealKeys returns the fingerprints of this node's seal keys. May be nil.
 	SealKeys func() []string
+	// Sealed, if set, reports whether the node lacks the seal key that its state needs. It must not block.
+	Sealed func() bool
 	// ServeSealKeys answers the requests of Node.CallSealKeys. It may be nil.
 	ServeSealKeys func(ctx context.Context, request []byte) ([]byte, error)
 	// ProbeAudit returns why this node could not use an audit device. It may be nil.

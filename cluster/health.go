@@ -15,7 +15,7 @@ import (
 
 // Health is what a node knows about its own condition.
 type Health struct {
-	// Healthy means that the node stores and applies log entries, and that its state is not too old.
+	// Healthy means that the node stores and applies log entries, has the seal key, and that its state is not too old.
 	Healthy bool `json:"healthy"`
 	// Votes means that it is a voter, and has caught up since its disk was last empty or rolled back.
 	Votes    bool             `json:"votes"`
@@ -50,10 +50,11 @@ func (n *Node) Health() Health {
 	return h
 }
 
-// healthy reports whether this node stores and applies log entries. Every other verdict on its health builds on this one.
+// healthy reports whether this node stores and applies log entries, and has the seal key. Every other verdict builds on this one.
 // The age of the state is left out: a node with an old state still counts for the majority, and after an outage every node has one.
 func (n *Node) healthy() bool {
-	return !n.stores.Full() && n.checkStoring() == nil && n.checkApplying() == nil
+	sealed := n.cfg.Sealed != nil && n.cfg.Sealed()
+	return !sealed && !n.stores.Full() && n.checkStoring() == nil && n.checkApplying() == nil
 }
 
 // watchProblems adds the conditions that can be read from the node's parts at any time.

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/apidoc"
+	"github.com/leasehold/leasehold/internal/health"
 )
 
 // apiVersion is the version of Vault's API that Leasehold implements. Clients parse it and disable features for older
@@ -76,6 +78,8 @@ func (h *statusHandlers) health(c *call) (response, error) {
 	switch {
 	case h.draining.Load():
 	case own != nil && voter && !(own.Healthy && own.Votes):
+	case sealed(own):
+		status = codes.sealed
 	case own != nil && !own.Healthy && !leads: // a leader with a full disk still serves reads, and may be the last node to do so
 	case !cluster.Initialized && h.behind(): // the node cannot know whether the cluster is initialized
 	case !cluster.Initialized:
@@ -87,12 +91,17 @@ func (h *statusHandlers) health(c *call) (response, error) {
 		status = codes.standby
 	}
 	return response{status: status, unenveloped: client.Health{
-		Initialized: cluster.Initialized, Standby: !leads, PerformanceStandby: false,
+		Initialized: cluster.Initialized, Sealed: sealed(own), Standby: !leads, PerformanceStandby: false,
 		ReplicationPerformanceMode: "disabled", ReplicationDRMode: "disabled",
 		ServerTimeUTC: h.now().Unix(), Version: apiVersion, LeaseholdVersion: h.version,
 		ClusterName: cluster.Name, ClusterID: cluster.ID,
 		Hold: describeHold(restoreHoldIn(h.state)), Drill: h.state.IsDrill(), StorageID: storageIn(h.state), Health: own,
 	}}, nil
+}
+
+// sealed reports whether a node lacks the seal key that the cluster uses.
+func sealed(own *client.NodeHealth) bool {
+	return own != nil && slices.ContainsFunc(own.Problems, func(p client.Problem) bool { return p.Kind == string(health.NoSealKey) })
 }
 
 // behind reports whether this node's state may lack committed entries, so that something may exist although the state does
@@ -106,17 +115,17 @@ func (h *statusHandlers) behind() bool {
 }
 
 // healthCodes are the statuses that the caller has chosen.
-type healthCodes struct{ active, standby, uninit int }
+type healthCodes struct{ active, standby, uninit, sealed int }
 
 func (q *request) healthCodes() (healthCodes, error) {
-	codes := healthCodes{http.StatusOK, http.StatusTooManyRequests, http.StatusNotImplemented}
+	codes := healthCodes{http.StatusOK, http.StatusTooManyRequests, http.StatusNotImplemented, http.StatusServiceUnavailable}
 	unused := 0 // for states that do not exist here; Vault's client also sends these parameters
 	for _, code := range [...]struct {
 		name string
 		into *int
 	}{
 		{"activecode", &codes.active}, {"standbycode", &codes.standby}, {"uninitcode", &codes.uninit},
-		{"sealedcode", &unused}, {"drsecondarycode", &unused}, {"performancestandbycode", &unused},
+		{"sealedcode", &codes.sealed}, {"drsecondarycode", &unused}, {"performancestandbycode", &unused},
 	} {
 		text := q.query.Get(code.name)
 		if text == "" {
@@ -178,11 +187,11 @@ func (h *statusHandlers) leader(*call) (response, error) {
 	return response{unenveloped: shown}, nil
 }
 
-// sealStatus serves sys/seal-status. Every node has the seal key, so a running node is never sealed.
+// sealStatus serves sys/seal-status.
 func (h *statusHandlers) sealStatus(*call) (response, error) {
 	cluster := clusterIn(h.state)
 	return response{unenveloped: client.SealStatus{
-		Type: "static", Initialized: cluster.Initialized, Version: apiVersion, LeaseholdVersion: h.version,
+		Type: "static", Initialized: cluster.Initialized, Sealed: sealed(h.condition()), Version: apiVersion, LeaseholdVersion: h.version,
 		ClusterName: cluster.Name, ClusterID: cluster.ID, StorageType: "raft",
 	}}, nil
 }

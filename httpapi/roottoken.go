@@ -58,5 +58,9 @@ func (h *rootTokenHandlers) initialize(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return response{unenveloped: client.InitResponse{Keys: []string{}, KeysBase64: []string{}, RootToken: token}}, nil
+	made := client.InitResponse{Keys: []string{}, KeysBase64: []string{}, RootToken: token}
+	if key, err := h.core.Barrier.SealKeyInUse(); err == nil { // no failure may withhold the token, which cannot be read again
+		made.SealKeyHash = key.Hash()
+	}
+	return response{unenveloped: made}, nil
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // CheckFiles opens every file that the settings name, as a start would, and returns the faults that would prevent the
-// start: a missing or unreadable file, another node's certificate, a key of the wrong length.
+// start: a missing or unreadable file, another node's certificate, a key of the wrong length. It changes nothing, so a running node
+// can call it.
 func CheckFiles(c config.Config) (faults []config.Fault) {
 	check := func(key string, err error) {
 		if err == nil {
@@ -38,6 +39,11 @@ func CheckFiles(c config.Config) (faults []config.Fault) {
 	if c.Seal.KeyFile != "" && len(wrapped) == 0 {
 		_, _, err := seal.LoadKeyFile(c.Seal.KeyFile)
 		check("seal.key_file", err)
+	}
+	if lacking, oneComplete := c.Seal.CheckFiles(); !oneComplete { // any one source is enough for a start
+		for _, f := range lacking {
+			check("seal."+f.Setting, f.Err)
+		}
 	}
 	if c.Gossip.KeyFile != "" {
 		_, err := LoadGossipKeys(c.Gossip.KeyFile)

@@ -23,6 +23,7 @@ func (n *Node) watchProblems() {
 	if n.uploader != nil {
 		n.problems.Watch(health.UploadFails, n.uploader.Failing)
 	}
+	n.problems.Watch(health.NoSealKey, n.checkKey)
 	n.problems.Watch(health.SealSourceFails, n.keys.SourceFailure)
 	n.problems.Watch(health.RestartWouldFail, n.keys.RestartFailure)
 	for _, w := range n.certs.watched {
@@ -33,6 +34,7 @@ func (n *Node) watchProblems() {
 
 // publicHealth returns the part of this node's health that callers without a token may see.
 func (n *Node) publicHealth() *client.NodeHealth {
+	n.noteKey()
 	own := n.cluster.Health()
 	shown := &client.NodeHealth{Healthy: own.Healthy, Votes: own.Votes, Problems: []client.Problem{},
 		FeatureLevel: own.FeatureLevel, FeatureLevelHeldBy: own.LevelHeldBy, FeatureLevelWaitsFor: own.LevelWaitsFor}

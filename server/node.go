@@ -84,6 +84,7 @@ type Node struct {
 	schedule  *snapshot.Schedule // nil: none
 	uploader  *upload.Uploader   // nil: none
 	keys      *keystore.Store
+	keyInUse  atomic.Value // its fingerprint at the last noteKey
 }
 
 // Open creates all components in dependency order, and starts them. The node's background work ends with ctx, but it

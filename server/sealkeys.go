@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,6 +42,7 @@ func (n *Node) newKeyStore() *keystore.Store {
 	c, m := n.config, n.machine
 	cfg := keystore.Config{
 		Settings: KeySettings(c), MayCreate: c.ClusterTLS.CertFile != "" || c.BootstrapExpect == 1, Dialer: m.Dialer, Log: n.log,
+		Rewrapped: func() { n.saveSnapshot(context.Background(), 0) },
 	}
 	switch {
 	case m.SealKeys != nil:
@@ -80,8 +82,11 @@ func (n *Node) sealKeyIDs() []string {
 // watchKey stops the node when the cluster's keyring needs a seal key that the node does not have and cannot obtain. A node that is
 // catching up may apply an older keyring on the way, so only the newest counts.
 func (n *Node) watchKey(ctx context.Context) {
-	for attempts := 0; ; {
+	for attempts, logged := 0, ""; ; {
 		pause, applied := keyInterval, n.state.Applied()
+		if inUse := n.noteKey(); inUse != logged && n.logHash(inUse) {
+			logged = inUse
+		}
 		switch current, err := n.missingKey() != nil && n.isCurrent(ctx), n.obtainKey(ctx); {
 		case err == nil && n.keys.HasSources() && n.core.Barrier.SealKeyID() == "":
 			pause = firstKeyInterval
@@ -105,6 +110,33 @@ func (n *Node) watchKey(ctx context.Context) {
 			n.awaitChange(ctx, applied)
 		}
 	}
+}
+
+// logHash logs the hash of a key if the node has it. A cluster that initializes itself has no "operator init" to show it.
+func (n *Node) logHash(fingerprint string) bool {
+	key := n.core.Barrier.SealKeys().Find(fingerprint)
+	if key != nil && !n.config.Dev {
+		n.log.Info("keep the hash of the seal key: a recovery from backups needs it", "hash", key.Hash())
+	}
+	return key != nil
+}
+
+// noteKey records and returns the fingerprint of the key in use. Health checks must not wait for the state, so they use this record.
+func (n *Node) noteKey() string {
+	inUse := n.core.Barrier.SealKeyID()
+	n.keyInUse.Store(inUse)
+	return inUse
+}
+
+// Sealed reports whether the node lacks the seal key that the cluster uses. It does not block.
+func (n *Node) Sealed() bool { return n.checkKey() != nil }
+
+func (n *Node) checkKey() error {
+	inUse, _ := n.keyInUse.Load().(string)
+	if inUse == "" || slices.Contains(n.sealKeyIDs(), inUse) {
+		return nil
+	}
+	return fmt.Errorf("no key file or source gives it the key %s: its log says why; undo any change of its seal settings", inUse)
 }
 
 func (n *Node) obtainKey(ctx context.Context) error {

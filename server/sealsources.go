@@ -65,23 +65,23 @@ func (k sealKeys) Storage(ctx context.Context) map[string]client.SealKeyMember {
 // Wrap implements httpapi.SealKeys.
 func (k sealKeys) Wrap(ctx context.Context) (warnings []string, err error) {
 	if warnings, err = k.WrapEverywhere(ctx); err == nil {
-		k.saveSnapshot(ctx)
+		k.node.saveSnapshot(ctx, snapshotWait)
 	}
 	return warnings, err
 }
 
 // Finished implements httpapi.SealKeys.
 func (k sealKeys) Finished(ctx context.Context) error {
-	defer k.saveSnapshot(ctx)
+	defer k.node.saveSnapshot(ctx, snapshotWait)
 	return k.ForgetReplaced(ctx)
 }
 
-// saveSnapshot saves a snapshot with the present key and its present copies, which earlier ones lack.
-func (k sealKeys) saveSnapshot(ctx context.Context) {
-	if k.node.schedule == nil || k.node.state.IsDrill() {
+// saveSnapshot saves a snapshot with the present key and its present copies, which earlier ones lack. A follower does so when it leads.
+func (n *Node) saveSnapshot(ctx context.Context, wait time.Duration) {
+	if n.schedule == nil || n.state.IsDrill() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, snapshotWait)
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	_ = k.node.schedule.SaveNow(ctx) // the schedule reports a failure, and repeats the attempt
+	_ = n.schedule.SaveNow(ctx) // the schedule reports a failure, and repeats the attempt
 }

@@ -5,13 +5,16 @@ import (
 	"github.com/leasehold/leasehold/internal/health"
 )
 
-// Status returns a short status, and whether the node is ready: it is the leader, or has caught up with the
+// Status returns a short status, and whether the node is ready: it has the seal key, and is the leader or has caught up with the
 // leader. It reads the state, so it blocks while the state is locked.
 func (n *Node) Status() (status string, ready bool) {
 	initialized := false
 	n.state.Read(func(v *fsm.View) { initialized = v.Cluster().Initialized })
 	leader := n.cluster.LeaderID()
+	n.noteKey()
 	switch {
+	case n.Sealed():
+		return "lacks the seal key that the cluster uses", false
 	case n.cluster.Ready() && !initialized:
 		return "leading an uninitialized cluster: run leasehold operator init", true
 	case n.cluster.Ready():

@@ -79,7 +79,7 @@ func (m *serviceManager) stop(reason string) {
 }
 
 // watch keeps the manager informed until ctx ends. It reports the node as started when it is ready, and after
-// readyTimeout in any case: the first nodes of a cluster are not ready before the others run, and an operator who
+// readyTimeout unless it lacks the seal key: the first nodes of a cluster are not ready before the others run, and an operator who
 // starts them in sequence must be able to continue. If the unit has WatchdogSec, watch sends keep-alives while the
 // node's state can be read; systemd restarts a node that has locked up.
 func (m *serviceManager) watch(ctx context.Context, n *server.Node) {
@@ -95,16 +95,18 @@ func (m *serviceManager) watch(ctx context.Context, n *server.Node) {
 	defer tick.Stop()
 	readyTimer := time.NewTimer(readyTimeout)
 	defer readyTimer.Stop()
-	started := false
+	started, waited := false, false
 	delays := backoff.New(10*time.Millisecond, interval)
 	for {
 		status, ready := n.Status()
 		switch {
 		case started:
 			m.setStatus(status)
-		case ready:
+		case ready, waited && !n.Sealed():
 			m.start(status)
 			started = true
+		case waited:
+			m.setStatus(status)
 		}
 		if started && watchdog > 0 {
 			m.send(daemon.SdNotifyWatchdog)
@@ -119,10 +121,7 @@ func (m *serviceManager) watch(ctx context.Context, n *server.Node) {
 		case <-tick.C:
 		case <-soon:
 		case <-readyTimer.C:
-			if !started {
-				m.start(status)
-				started = true
-			}
+			waited = true
 		}
 	}
 }

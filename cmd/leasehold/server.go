@@ -62,15 +62,28 @@ Without -dev it needs Linux.`,
 
 func validateCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "validate FILE",
+		Use:   "validate [FILE]",
 		Short: "Check a configuration file",
 		Long: `Checks a configuration file together with the LEASEHOLD_ environment variables and the certificates
 and keys that they name, and lists every error. If it passes, "leasehold server" accepts the same
-configuration. Run it as the node's user, who must be able to read the files.`,
+configuration. Run it as the node's user, who must be able to read the files. Without a file,
+it checks the variables alone, as a container has them.`,
 		Example: "  leasehold validate /etc/leasehold/leasehold.hcl",
-		Args:    kit.OneArg(`name one configuration file, as in "leasehold validate leasehold.hcl".`).Validate,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return kit.OneArg(`name one configuration file, as in "leasehold validate leasehold.hcl".`).Validate(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			l, err := config.Load(config.Default(), args[0], os.Environ(), nil)
+			file, checked := "", "The environment"
+			if len(args) > 0 {
+				file, checked = args[0], args[0]
+			}
+			l, err := config.Load(config.Default(), file, os.Environ(), nil)
+			if err != nil && file == "" {
+				return fmt.Errorf("%w\n\nOnly the LEASEHOLD_ variables were checked. Try: leasehold validate FILE", err)
+			}
 			if err != nil {
 				return err
 			}
@@ -80,7 +93,11 @@ configuration. Run it as the node's user, who must be able to read the files.`,
 			if err := l.Report(server.CheckFiles(l.Config)); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Success! %s is a valid configuration.\n", args[0])
+			lacking, _ := l.Config.Seal.CheckFiles()
+			for _, f := range lacking {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: seal.%s cannot be used, so a start needs another source: %v\n", f.Setting, f.Err)
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Success! %s is a valid configuration.\n", checked)
 			return nil
 		},
 	}

@@ -11,6 +11,7 @@ const (
 	DiskFull          Kind = "disk_full"
 	NotStoring        Kind = "not_storing"
 	NotApplying       Kind = "not_applying"
+	NoSealKey         Kind = "no_seal_key"
 	StateTooOld       Kind = "state_too_old"
 	StateDiffers      Kind = "state_differs"
 	NoVote            Kind = "no_vote"
@@ -51,6 +52,7 @@ var kinds = []description{
 	{DiskFull, "the disk is full: free up space in storage.path"},
 	{NotStoring, "log entries cannot be stored: check the disk"},
 	{NotApplying, "log entries are not being applied: check the node's CPU and memory"},
+	{NoSealKey, "the node lacks the seal key that the cluster uses: stop no other node, see docs/operate/seal-key.md"},
 	{StateTooOld, "the node's state is too old to serve: it is catching up or cut off, or there is no leader"},
 	{StateDiffers, "a member's state differs from that of the others: see docs/operate/lost-majority.md"},
 	{NoVote, "the node does not vote until it has caught up: do not stop another node"},
@@ -67,7 +69,7 @@ var kinds = []description{
 	{AuditAltered, "an audit log was altered or truncated: verify it, then restart the node"},
 	{BackupFails, "this node cannot save scheduled snapshots: check storage.snapshot_dir"},
 	{UploadFails, "backups do not reach the store: check storage.snapshot_upload"},
-	{SealSourceFails, "a source of the seal key does not work"},
+	{SealSourceFails, "a source of the seal key does not work, or its token will end"},
 	{CertificateEnds, "a certificate has expired or expires soon: replace its files"},
 	{SettingsDiffer, "the members' settings differ: make them the same on every node"},
 	{ReloadFailed, "a file could not be reloaded, and the next start may fail: fix it and reload"},

@@ -43,10 +43,10 @@ func operatorInitCommand(conn *kit.Connection, out *kit.Output, rep *kit.Reporte
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Initialize the cluster and print its root token",
-		Long: `Initializes a new cluster and prints its root token, which is shown only once. If the nodes were
-just started, it waits up to 15 seconds for a leader. There are no unseal keys: each node gets the
-key that seals secrets by itself. With -status the command only checks whether the cluster is
-initialized: exit code 0 if it is, 2 if not.`,
+		Long: `Initializes a new cluster and prints its root token, which is shown only once, and the hash of the
+seal key, which a recovery needs. If the nodes were just started, it waits up to 15 seconds for a
+leader. There are no unseal keys: each node gets the key that seals secrets by itself. With -status
+the command only checks whether the cluster is initialized: exit code 0 if it is, 2 if not.`,
 		Example: `  leasehold operator init
   leasehold operator init -format=json > init.json
   leasehold operator init -status`,
@@ -73,7 +73,12 @@ initialized: exit code 0 if it is, 2 if not.`,
 			return out.Value(made)
 		}
 		fmt.Fprintf(out.Stdout, "Initial Root Token: %s\n", made.RootToken)
-		fmt.Fprint(out.Stderr, "\nThe cluster is initialized. Keep the token: it is not shown again.\n")
+		advice := "The cluster is initialized. Keep the token: it is not shown again."
+		if made.SealKeyHash != "" { // an earlier release sends none
+			fmt.Fprintf(out.Stdout, "Seal Key Hash:      %s\n", made.SealKeyHash)
+			advice += "\n" + keepHash
+		}
+		fmt.Fprintln(out.Stderr, "\n"+advice)
 		return nil
 	})
 	return cmd

@@ -68,6 +68,9 @@ data is resealed in the background.`,
 		if err != nil {
 			return kit.Failed(err, "changing the seal key")
 		}
+		if found.Data.Hash != "" && out.Format() == kit.FormatTable {
+			defer fmt.Fprintln(out.Stderr, "\n"+keepHash+" Earlier backups need the earlier hash.")
+		}
 		return printSealKey(out, found)
 	})
 	return cmd

@@ -42,7 +42,7 @@ file on every node, then run this once. It can be repeated.`,
 
 func hasSources(m client.SealKeyMember) bool { return len(m.Sources) > 0 }
 
-const keepHash = "Keep the hash with the offline key, apart from the backups: a recovery needs it."
+const keepHash = "Keep the hash away from the nodes and the backups: a recovery needs it."
 
 func sealKeyReplaceCommand(conn *kit.Connection, out *kit.Output) *cobra.Command {
 	cmd := &cobra.Command{
