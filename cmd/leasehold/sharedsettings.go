@@ -97,6 +97,7 @@ var sharingOf = map[string]sharing{
 	"seal.awskms.session_token":    shared,
 	"seal.transit.address":         shared,
 	"seal.transit.token":           shared,
+	"seal.transit.token_file":      shared,
 	"seal.transit.key_name":        shared,
 	"seal.transit.mount_path":      shared,
 	"seal.transit.namespace":       shared,
@@ -108,6 +109,12 @@ var sharingOf = map[string]sharing{
 	"seal.command.wrap":            shared,
 	"seal.command.unwrap":          shared,
 	"seal.age.recipients":          shared,
+
+	"seal.awskms.previous_region":      shared,
+	"seal.transit.previous_address":    shared,
+	"seal.transit.previous_token":      shared,
+	"seal.transit.previous_mount_path": shared,
+	"seal.command.previous_unwrap":     shared,
 
 	"telemetry.metrics_prefix": shared,
 	"telemetry.otlp_endpoint":  shared,
