@@ -79,7 +79,7 @@ func (a Access) Load(ctx context.Context, dialer dial.Dialer) (conf awssdk.Confi
 	return conf, transport.CloseIdleConnections, nil
 }
 
-// bundle returns the certificates that AWS_CA_BUNDLE names; nil means those of the system.
+// bundle returns the system's certificates and those that AWS_CA_BUNDLE names; nil means only the former.
 func bundle() (*x509.CertPool, error) {
 	file := os.Getenv("AWS_CA_BUNDLE")
 	if file == "" {
@@ -89,11 +89,20 @@ func bundle() (*x509.CertPool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 	}
-	roots := x509.NewCertPool()
+	roots := systemRoots()
 	if !roots.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate", file)
 	}
 	return roots, nil
+}
+
+// systemRoots returns a copy of the system's CAs. A bundle adds to them, because it applies to all services: the private CA of a bucket
+// must not lock out KMS or STS.
+func systemRoots() *x509.CertPool {
+	if roots, err := x509.SystemCertPool(); err == nil {
+		return roots
+	}
+	return x509.NewCertPool()
 }
 
 // Error is the refusal of a service.

@@ -25,7 +25,8 @@ const (
 // endpoint and the instance metadata service.
 func LoadNode(ctx context.Context, dialer dial.Dialer, options ...func(*config.LoadOptions) error) (awssdk.Config, error) {
 	// AWS_CA_BUNDLE works only with this type of client.
-	client := withDialer(awshttp.NewBuildableClient(), dialer, awshttp.DefaultDialConnectTimeout)
+	client := withDialer(awshttp.NewBuildableClient(), dialer, awshttp.DefaultDialConnectTimeout).
+		WithTransportOptions(func(t *http.Transport) { t.TLSClientConfig.RootCAs = systemRoots() }) // the SDK adds the bundle
 	metadata := new(metadataClient)
 	conf, err := config.LoadDefaultConfig(ctx, append(options,
 		config.WithHTTPClient(client),

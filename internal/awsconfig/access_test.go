@@ -1,0 +1,33 @@
+package awsconfig
+
+import (
+	"crypto/x509"
+	"net/http"
+	"os"
+	"testing"
+
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+
+	"github.com/leasehold/leasehold/internal/cert/certtest"
+	"github.com/leasehold/leasehold/internal/dial/dialtest"
+)
+
+func TestABundleAddsToTheCAsOfTheSystem(t *testing.T) {
+	public, private := certtest.New(t), certtest.New(t)
+	for name, value := range map[string]string{"SSL_CERT_FILE": public.Path("ca.pem"), "AWS_CA_BUNDLE": private.Path("ca.pem"),
+		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_PROFILE": ""} {
+		t.Setenv(name, value)
+	}
+	want, err := x509.SystemCertPool()
+	if text, _ := os.ReadFile(private.Path("ca.pem")); err != nil || !want.AppendCertsFromPEM(text) {
+		t.Fatal("no CAs:", err)
+	}
+	service, _, err := Access{AccessKey: "id", SecretKey: "secret"}.Load(t.Context(), dialtest.InMemory())
+	if err != nil || !service.HTTPClient.(*http.Client).Transport.(*http.Transport).TLSClientConfig.RootCAs.Equal(want) {
+		t.Errorf("the client of a service has other CAs: %v", err)
+	}
+	node, err := LoadNode(t.Context(), dialtest.InMemory())
+	if err != nil || !node.HTTPClient.(*awshttp.BuildableClient).GetTransport().TLSClientConfig.RootCAs.Equal(want) {
+		t.Errorf("the client that gets credentials has other CAs: %v", err)
+	}
+}
