@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
 
 	"github.com/leasehold/leasehold/internal/awsconfig"
 	"github.com/leasehold/leasehold/internal/backup"
@@ -64,8 +66,19 @@ func Open(ctx context.Context, c Config, dialer dial.Dialer) (*Bucket, error) {
 		// Several servers reject the SDK's newer checksums.
 		o.RequestChecksumCalculation = awssdk.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = awssdk.ResponseChecksumValidationWhenRequired
+		o.APIOptions = append(o.APIOptions, leaveEncodingUnsigned)
 	})
 	return &Bucket{c, client, closeIdle}, nil
+}
+
+// leaveEncodingUnsigned has Accept-Encoding set after the request is signed. Google's storage and some proxies rewrite that header before
+// the signature is checked.
+func leaveEncodingUnsigned(stack *middleware.Stack) error {
+	setEncoding, err := stack.Finalize.Remove("DisableAcceptEncodingGzip")
+	if err != nil {
+		return err
+	}
+	return stack.Finalize.Add(setEncoding, middleware.After)
 }
 
 // Address returns the s3:// address of a key.
@@ -76,9 +89,22 @@ func (b *Bucket) failed(doing, key string, err error) error {
 }
 
 // IsDenied reports whether the account lacks the right for a call.
-func IsDenied(err error) bool {
+func IsDenied(err error) bool { return hasCode(err, "AccessDenied", "Forbidden") }
+
+// IsMissing reports whether an object does not exist.
+func IsMissing(err error) bool { return hasCode(err, "NoSuchKey", "NotFound") }
+
+// IsArchived reports whether an object is in a storage class from which it cannot be read.
+func IsArchived(err error) bool { return hasCode(err, "InvalidObjectState") }
+
+// IsUnreadable reports whether a read was refused for a reason that may concern only this object, such as its key in KMS.
+func IsUnreadable(err error) bool {
+	return IsDenied(err) || IsMissing(err) || hasCode(err, "KMS.DisabledException", "KMS.NotFoundException", "KMS.KMSInvalidStateException")
+}
+
+func hasCode(err error, codes ...string) bool {
 	refusal, ok := errors.AsType[*awsconfig.Error](err)
-	return ok && (refusal.Code == "AccessDenied" || refusal.Code == "Forbidden")
+	return ok && slices.Contains(codes, refusal.Code)
 }
 
 // Put stores an object. It sends Content-MD5, which every server knows and a bucket with Object Lock demands.

@@ -52,7 +52,10 @@ func (w *worker) newestOwn(ctx context.Context, cluster Cluster, entries []bucke
 		isOwn, seen := w.own[e.Key]
 		if !seen {
 			o, err := w.bucket.Header(ctx, e)
-			if _, damaged := errors.AsType[*backup.DamagedError](err); err != nil && !damaged {
+			if bucket.IsUnreadable(err) { // that may pass, so it is not remembered
+				continue
+			}
+			if _, damaged := errors.AsType[*backup.DamagedError](err); err != nil && !damaged && !bucket.IsArchived(err) {
 				return nil, err
 			}
 			isOwn = err == nil && cluster.wrote(o.Header) && o.Index == e.Index

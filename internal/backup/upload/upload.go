@@ -107,6 +107,7 @@ type worker struct {
 	surveyed bool
 	since    lease.Time      // from when on the cluster's snapshots are known to be backups; 0: they are not
 	own      map[string]bool // by key: whether the object's header is of this cluster
+	stored   string          // the key of the last upload, unless that turned out to be missing or damaged
 	denied   bool            // the account may not delete, which was logged
 }
 
@@ -189,7 +190,7 @@ func (w *worker) survey(ctx context.Context, cluster Cluster) (err error) {
 		return nil
 	}
 	newest := entries[len(entries)-1]
-	if err := w.verify(ctx, newest, cluster.wrote); err != nil && ctx.Err() == nil {
+	if err := w.verify(ctx, newest, w.cfg.Keys(), cluster.wrote); err != nil && ctx.Err() == nil {
 		w.cfg.Log.Warn("the newest backup in the store does not count, so another one is due", "err", err)
 		w.verified.Store(nil)
 	}
@@ -213,7 +214,7 @@ func transferLimit(ctx context.Context, size int64) (context.Context, context.Ca
 }
 
 // verify reads an object back, and lets it count if it is the expected one.
-func (w *worker) verify(ctx context.Context, e bucket.Entry, expected func(backup.Header) bool) error {
+func (w *worker) verify(ctx context.Context, e bucket.Entry, keys seal.StaticKeys, expected func(backup.Header) bool) error {
 	ctx, cancel := transferLimit(ctx, e.Size)
 	defer cancel()
 	body, _, err := w.bucket.Get(ctx, e.Key)
@@ -221,15 +222,37 @@ func (w *worker) verify(ctx context.Context, e bucket.Entry, expected func(backu
 		return err
 	}
 	defer body.Close()
-	h, err := backup.Verify(body, w.cfg.Keys())
+	download := &watchedReader{r: body}
+	h, err := backup.Verify(download, keys)
+	if download.err != nil {
+		return fmt.Errorf("read %s: %w", w.bucket.Address(e.Key), download.err)
+	}
 	if err == nil && (h.Index != e.Index || !expected(h)) {
 		err = errors.New("it is another backup than its name says")
 	}
 	if err != nil {
-		return fmt.Errorf("verify %s: %w", w.bucket.Address(e.Key), err)
+		return wrongContent{fmt.Errorf("verify %s: %w", w.bucket.Address(e.Key), err)}
 	}
 	w.verified.Store(&verified{h, lease.At(e.Taken)})
 	return nil
+}
+
+// wrongContent is the error for an object that could be read, and is not the backup that it should be.
+type wrongContent struct{ error }
+
+// watchedReader keeps the error of a download, which a decoder would report as damage.
+type watchedReader struct {
+	r   io.Reader
+	err error
+}
+
+// Read implements io.Reader.
+func (w *watchedReader) Read(p []byte) (int, error) {
+	n, err := w.r.Read(p)
+	if err != nil && err != io.EOF {
+		w.err = err
+	}
+	return n, err
 }
 
 func (w *worker) upload(ctx context.Context, cluster Cluster, file snapshot.File) error {
@@ -239,7 +262,8 @@ func (w *worker) upload(ctx context.Context, cluster Cluster, file snapshot.File
 	}
 	defer os.Remove(object.Name())
 	defer object.Close()
-	h, err := w.encrypt(object, cluster, file)
+	keys := w.cfg.Keys() // the node may forget one during the upload
+	h, err := encrypt(object, cluster, file, keys)
 	if errors.Is(err, fs.ErrNotExist) {
 		w.since = w.cfg.Now() // so that the next attempt takes a new snapshot
 	}
@@ -250,13 +274,7 @@ func (w *worker) upload(ctx context.Context, cluster Cluster, file snapshot.File
 	if e.Size, err = object.Seek(0, io.SeekCurrent); err != nil {
 		return err
 	}
-	limited, cancel := transferLimit(ctx, e.Size)
-	defer cancel()
-	if err := w.bucket.Put(limited, e.Key, io.NewSectionReader(object, 0, e.Size)); err != nil {
-		return err
-	}
-	if err := w.verify(ctx, e, func(stored backup.Header) bool { return stored.SHA256 == h.SHA256 }); err != nil {
-		_ = w.bucket.Delete(ctx, e.Key) // so that nobody takes it for the newest backup; the next attempt overwrites it otherwise
+	if err := w.store(ctx, e, object, h.SHA256, keys); err != nil {
 		return err
 	}
 	w.cfg.Log.Info("backup uploaded and verified", "object", w.bucket.Address(e.Key), "bytes", e.Size, "leases", h.Leases)
@@ -264,7 +282,29 @@ func (w *worker) upload(ctx context.Context, cluster Cluster, file snapshot.File
 	return nil
 }
 
-func (w *worker) encrypt(to io.Writer, cluster Cluster, file snapshot.File) (h backup.Header, err error) {
+// store uploads an object and reads it back. One that cannot be read is probably good, and may be the last before a loss: it stays, and
+// the next attempt only reads it again.
+func (w *worker) store(ctx context.Context, e bucket.Entry, object io.ReaderAt, sum string, keys seal.StaticKeys) error {
+	if w.stored != e.Key {
+		limited, cancel := transferLimit(ctx, e.Size)
+		defer cancel()
+		if err := w.bucket.Put(limited, e.Key, io.NewSectionReader(object, 0, e.Size)); err != nil {
+			return err
+		}
+		w.stored = e.Key
+	}
+	err := w.verify(ctx, e, keys, func(stored backup.Header) bool { return stored.SHA256 == sum })
+	_, wrong := errors.AsType[wrongContent](err)
+	if wrong {
+		_ = w.bucket.Delete(ctx, e.Key) // so that nobody takes it for the newest backup; the next attempt overwrites it otherwise
+	}
+	if wrong || bucket.IsMissing(err) {
+		w.stored = ""
+	}
+	return err
+}
+
+func encrypt(to io.Writer, cluster Cluster, file snapshot.File, keys seal.StaticKeys) (h backup.Header, err error) {
 	archive, err := os.Open(file.Path)
 	if err != nil {
 		return h, err
@@ -274,7 +314,7 @@ func (w *worker) encrypt(to io.Writer, cluster Cluster, file snapshot.File) (h b
 		return h, err
 	}
 	h.StorageID, h.Lineage = cluster.StorageID, cluster.Lineage
-	key := w.cfg.Keys().Find(h.SealKey.Fingerprint)
+	key := keys.Find(h.SealKey.Fingerprint)
 	if key == nil {
 		return h, fmt.Errorf("it needs the seal key %q, which this node does not have", h.SealKey.Fingerprint)
 	}

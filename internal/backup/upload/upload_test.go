@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -41,6 +42,7 @@ type site struct {
 	store   *buckettest.Server
 	bucket  bucket.Config
 	hangs   atomic.Bool
+	reads   atomic.Pointer[func(w http.ResponseWriter, key string) (answered bool)] // of objects, before the store
 	calls   atomic.Int32
 	index   atomic.Uint64
 	cluster atomic.Pointer[upload.Cluster]
@@ -52,6 +54,10 @@ func run(t *testing.T, test func(*testing.T, *site)) {
 		s.bucket = s.store.Config(s.dialer.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			for s.calls.Add(1); s.hangs.Load() && t.Context().Err() == nil; {
 				time.Sleep(time.Minute)
+			}
+			key := strings.TrimPrefix(r.URL.Path, "/"+buckettest.Name+"/")
+			if read := s.reads.Load(); read != nil && r.Method == http.MethodGet && strings.HasSuffix(key, ".backup") && (*read)(w, key) {
+				return
 			}
 			s.store.ServeHTTP(w, r)
 		})))
@@ -324,4 +330,51 @@ func TestTwoClustersInOneFolderAreNotGuessed(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func refuse(w http.ResponseWriter, code string) {
+	w.WriteHeader(http.StatusForbidden)
+	fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
+}
+
+func TestAnUploadThatCannotBeReadBackStays(t *testing.T) {
+	for name, fail := range map[string]func(http.ResponseWriter, []byte){
+		"refused": func(w http.ResponseWriter, _ []byte) { refuse(w, "AccessDenied") },
+		"cut off": func(w http.ResponseWriter, data []byte) {
+			w.Header().Set("Content-Length", fmt.Sprint(len(data)))
+			w.Write(data[:len(data)/2])
+		},
+	} {
+		run(t, func(t *testing.T, s *site) {
+			s.reads.Store(new(func(w http.ResponseWriter, key string) bool { fail(w, s.store.Get(key)); return true }))
+			l := s.lead()
+			s.wantObjects(1)
+			first := s.store.Get(s.store.Keys()[0])
+			if l.Failing() == nil || l.Newest(s.cluster.Load().ClusterID) != 0 {
+				t.Errorf("%s: it counts", name)
+			}
+			s.reads.Store(nil)
+			time.Sleep(2 * time.Minute)
+			if again := !bytes.Equal(first, s.store.Get(s.store.Keys()[0])); again || l.Failing() != nil || s.age(l) > 3*time.Minute {
+				t.Errorf("%s: uploaded again: %t, age %v, %v", name, again, s.age(l), l.Failing())
+			}
+		})
+	}
+}
+
+func TestAnUnreadableObjectDoesNotStopPruning(t *testing.T) {
+	for _, code := range []string{"InvalidObjectState", "KMS.DisabledException"} {
+		run(t, func(t *testing.T, s *site) {
+			s.lead()
+			oldest := s.store.Keys()[0]
+			s.reads.Store(new(func(w http.ResponseWriter, key string) bool {
+				if key == oldest {
+					refuse(w, code)
+				}
+				return key == oldest
+			}))
+			time.Sleep(2 * keep * period)
+			s.wantObjects(keep + 1)
+		})
+	}
 }

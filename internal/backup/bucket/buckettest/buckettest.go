@@ -61,6 +61,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !strings.Contains(r.Header.Get("Authorization"), "Credential="+AccessKey+"/"):
 		refuse(http.StatusForbidden, "InvalidAccessKeyId")
+	case strings.Contains(r.Header.Get("Authorization"), "accept-encoding"): // like Google's, which rewrites that header
+		refuse(http.StatusForbidden, "SignatureDoesNotMatch")
 	case r.Header.Get("X-Amz-Sdk-Checksum-Algorithm") != "", r.Header.Get("X-Amz-Checksum-Crc32") != "": // like several real servers
 		refuse(http.StatusBadRequest, "InvalidArgument")
 	case r.Method == http.MethodPut && r.Header.Get("Content-Md5") == "": // like a bucket with Object Lock
