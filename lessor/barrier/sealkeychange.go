@@ -185,8 +185,7 @@ func (c *SealKeyChange) Finish(ctx context.Context, members []SealKeyMember) err
 // back a replaced key. state must have passed Verify and must not be in use elsewhere.
 func (c *SealKeyChange) AdoptSnapshot(state *fsm.State) error {
 	var wrapped []byte
-	var index uint64
-	state.Read(func(v *fsm.View) { wrapped, index = v.Cluster().Keyring, v.Index() })
+	state.Read(func(v *fsm.View) { wrapped = v.Cluster().Keyring })
 	by, err := seal.WrappedBy(wrapped)
 	if err != nil {
 		return lease.AsError(err)
@@ -202,15 +201,7 @@ func (c *SealKeyChange) AdoptSnapshot(state *fsm.State) error {
 	if err != nil {
 		return err
 	}
-	framed, err := fsm.EncodeCommand(cmd)
-	if err != nil {
-		return lease.AsError(err)
-	}
-	results, err := state.Apply(index, fsm.EncodeEntry(c.replica.Now(), [][]byte{framed}))
-	if err == nil && results[0].Err != nil {
-		err = results[0].Err
-	}
-	if err != nil {
+	if err := state.Amend(cmd); err != nil {
 		return lease.AsError(err)
 	}
 	c.log.Warn("the snapshot was sealed with another seal key: it is resealed with the key in use", "was", by, "key", key.ID())

@@ -295,10 +295,15 @@ func TestASnapshotOfAnOldKeyIsPutUnderTheKeyInUse(t *testing.T) {
 	if err := state.Restore(&saved); err != nil {
 		t.Fatal(err)
 	}
+	taken := w.Clock.Now()
+	w.Clock.Advance(time.Hour)
 	if err := w.SealKeyChange.AdoptSnapshot(state); err != nil {
 		t.Fatal(err)
 	}
 	state.Read(func(v *fsm.View) {
+		if v.Now() > taken {
+			t.Error("the time of the snapshot has moved, so its leases would not get the lost time back")
+		}
 		ring, err := seal.Unwrap(anew, v.Cluster().Keyring)
 		if err != nil || ring.Version() != 2 || v.Outdated() != 303 {
 			t.Errorf("got %v, %v and %d values to be resealed; want data key 2 and 303", ring, err, v.Outdated())
