@@ -37,23 +37,24 @@ func (v *View) Empty() bool {
 	return mounts <= 1 && v.TokenCount() <= 1 && more == 0 && v.c.lineage == ""
 }
 
-// ReadOrigin returns the origin of the state in a snapshot. It reads little more than the header, and verifies nothing.
-func ReadOrigin(snapshot io.Reader) (origin Origin, err error) {
+// ReadOrigin returns the origin and the wrapped keyring of a snapshot. It reads little more than the header, and verifies nothing.
+func ReadOrigin(snapshot io.Reader) (origin Origin, keyring []byte, err error) {
 	r := bufio.NewReader(snapshot)
 	start := make([]byte, len(snapshotMagic)+1)
 	if _, err := io.ReadFull(r, start); err != nil || string(start) != snapshotMagic+string(recHeader) {
-		return origin, errors.New("this is not a Leasehold snapshot")
+		return origin, nil, errors.New("this is not a Leasehold snapshot")
 	}
 	size, err := binary.ReadUvarint(r)
 	if err != nil || size > maxRecordLength {
-		return origin, errors.New("the length of the header is damaged")
+		return origin, nil, errors.New("the length of the header is damaged")
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(r, body); err != nil {
-		return origin, fmt.Errorf("read header: %w", noEOF(err))
+		return origin, nil, fmt.Errorf("read header: %w", noEOF(err))
 	}
 	err = decode(func(h *command.Header) {
 		origin = Origin{ClusterID: h.ClusterId, Lineage: h.Lineage, Held: h.RestoreHold != nil, Drill: h.Provenance.GetDrill()}
+		keyring = h.Keyring
 	})(body)
-	return origin, err
+	return origin, keyring, err
 }

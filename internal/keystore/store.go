@@ -286,6 +286,9 @@ func (s *Store) HasSources() bool { return s.state.Load().Sources.Unattended() }
 // Settings returns the settings as they were last read.
 func (s *Store) Settings() Settings { return s.state.Load().Settings }
 
+// Sources returns the sources in the node's present settings.
+func (s *Store) Sources() []keysource.Source { return s.state.Load().Sources.Sources(s.cfg.Dialer) }
+
 // Keys returns the node's keys.
 func (s *Store) Keys() seal.StaticKeys { return s.state.Load().keys }
 

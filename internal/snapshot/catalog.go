@@ -1,13 +1,8 @@
 package snapshot
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -108,50 +103,12 @@ func inspectFile(ctx context.Context, path string) (e catalogEntry, err error) {
 		return e, err
 	}
 	source := &contextReader{ctx: ctx, r: file}
-	origin, err := inspect(source)
+	found, err := inspect(source)
 	if err != nil {
 		return e, errors.Join(err, source.err)
 	}
-	e.origin = origin
+	e.origin = found.origin
 	return e, nil
-}
-
-// inspect returns the origin of a complete archive whose checksums match. Unlike Read, it builds no state and needs little memory.
-func inspect(r io.Reader) (origin fsm.Origin, err error) {
-	plain, err := gzip.NewReader(r)
-	if err != nil {
-		return origin, fmt.Errorf("open archive: %w", err)
-	}
-	in := &members{tar.NewReader(plain)}
-	meta, err := in.small(metaFile)
-	if err != nil {
-		return origin, err
-	}
-	if _, err := in.next(stateFile); err != nil {
-		return origin, err
-	}
-	hash := sha256.New()
-	if origin, err = fsm.ReadOrigin(io.TeeReader(in, hash)); err != nil {
-		return origin, fmt.Errorf("%s: %w", stateFile, err)
-	}
-	if _, err := io.Copy(hash, in); err != nil {
-		return origin, fmt.Errorf("read %s: %w", stateFile, err)
-	}
-	if _, err := in.small(sumsFile); err != nil {
-		return origin, err
-	}
-	manifest, err := in.small(manifestFile)
-	if err != nil {
-		return origin, err
-	}
-	var a Archive
-	if err := a.parseManifest(manifest); err != nil {
-		return origin, fmt.Errorf("%s: %w", manifestFile, err)
-	}
-	if m := a.Manifest; m.ClusterID != origin.ClusterID || m.Meta != hexSum(meta) || m.State != hex.EncodeToString(hash.Sum(nil)) {
-		return origin, fmt.Errorf("the archive does not match %s", manifestFile)
-	}
-	return origin, in.end(plain)
 }
 
 // contextReader is a reader that fails once its context has ended. It keeps its error, which a decoder may not pass on.

@@ -86,6 +86,18 @@ func (s *Schedule) findNewest(ctx context.Context, present fsm.Origin) (schedule
 	return scheduled{}, fsm.Origin{}, cmp.Or(err, ctx.Err())
 }
 
+// LastFile looks in the directory for the file that a recovery would take: the newest that is not known to be of another cluster. So it
+// may be damaged. The path is "" if there is none.
+func (s *Schedule) LastFile(ctx context.Context, present fsm.Origin) (File, error) {
+	files, err := s.list()
+	for _, file := range slices.Backward(files) {
+		if origin := s.catalog.origin(ctx, file); origin.ClusterID == "" || sameCluster(origin, present) {
+			return File{filepath.Join(s.cfg.Dir, file.name), file.taken}, ctx.Err()
+		}
+	}
+	return File{}, err
+}
+
 // partialPrefix begins the names of this node's unfinished files, which are hidden. No node's name contains "~".
 func (s *Schedule) partialPrefix() string { return "." + s.cfg.Cluster + "~" + s.cfg.Node + "~" }
 

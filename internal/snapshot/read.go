@@ -250,7 +250,11 @@ func (a *Archive) Verify(keys seal.StaticKeys) error {
 	if !cluster.Initialized {
 		return lease.Errorf(lease.Invalid, "the snapshot is from an uninitialized cluster: there is nothing to restore")
 	}
-	ring, err := keys.Unwrap(cluster.Keyring)
+	return a.authenticate(cluster.Keyring, keys)
+}
+
+func (a *Archive) authenticate(keyring []byte, keys seal.StaticKeys) error {
+	ring, err := keys.Unwrap(keyring)
 	if wrong := (*seal.WrongKeyError)(nil); errors.As(err, &wrong) {
 		return OtherKeyError(wrong)
 	}

@@ -1,0 +1,72 @@
+package snapshot
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/seal"
+)
+
+// Check reads a whole archive, and returns its manifest if the checksums match. verify is Archive.Verify for it. Unlike Read, Check
+// builds no state and needs little memory.
+func Check(ctx context.Context, r io.Reader) (m Manifest, verify func(seal.StaticKeys) error, err error) {
+	o, err := inspect(&contextReader{ctx: ctx, r: r})
+	if err != nil {
+		return m, nil, fmt.Errorf("this is not a complete snapshot: %w", err)
+	}
+	if m = o.archive.Manifest; m.SealKey.Fingerprint == "" { // of an earlier release
+		m.SealKey.Fingerprint, err = seal.WrappedBy(o.keyring)
+	}
+	return m, func(keys seal.StaticKeys) error { return o.archive.authenticate(o.keyring, keys) }, err
+}
+
+// outline is what is known of an archive whose state was not decoded.
+type outline struct {
+	archive Archive // only its manifest
+	origin  fsm.Origin
+	keyring []byte // wrapped
+}
+
+// inspect returns the outline of a complete archive whose checksums match.
+func inspect(r io.Reader) (o outline, err error) {
+	plain, err := gzip.NewReader(r)
+	if err != nil {
+		return o, fmt.Errorf("open archive: %w", err)
+	}
+	in := &members{tar.NewReader(plain)}
+	meta, err := in.small(metaFile)
+	if err != nil {
+		return o, err
+	}
+	if _, err := in.next(stateFile); err != nil {
+		return o, err
+	}
+	hash := sha256.New()
+	if o.origin, o.keyring, err = fsm.ReadOrigin(io.TeeReader(in, hash)); err != nil {
+		return o, fmt.Errorf("%s: %w", stateFile, err)
+	}
+	if _, err := io.Copy(hash, in); err != nil {
+		return o, fmt.Errorf("read %s: %w", stateFile, err)
+	}
+	if _, err := in.small(sumsFile); err != nil {
+		return o, err
+	}
+	manifest, err := in.small(manifestFile)
+	if err != nil {
+		return o, err
+	}
+	if err := o.archive.parseManifest(manifest); err != nil {
+		return o, fmt.Errorf("%s: %w", manifestFile, err)
+	}
+	m := o.archive.Manifest
+	if m.ClusterID != o.origin.ClusterID || m.Meta != hexSum(meta) || m.State != hex.EncodeToString(hash.Sum(nil)) {
+		return o, fmt.Errorf("the archive does not match %s", manifestFile)
+	}
+	return o, in.end(plain)
+}
