@@ -41,7 +41,7 @@ storage "raft" {
   # The leader saves snapshots here. The systemd unit allows the node to write to no other directory for them.
   #snapshot_dir   = "/var/backups/leasehold"
   #snapshot_every = "1h"
-  #snapshot_keep  = 30
+  #snapshot_keep  = 120
 }
 
 # How the nodes find each other. The key is the same on all nodes; create it with

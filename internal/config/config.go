@@ -89,7 +89,7 @@ func Default() Config {
 	c.Storage.LeaderLeaseTimeout, c.Storage.CommitTimeout = 500*time.Millisecond, 20*time.Millisecond
 	c.Storage.SnapshotInterval = 90 * time.Second
 	c.Storage.SnapshotThreshold, c.Storage.TrailingLogs = 32768, 20480
-	c.Storage.SnapshotEvery, c.Storage.SnapshotKeep = time.Hour, 30
+	c.Storage.SnapshotEvery, c.Storage.SnapshotKeep = time.Hour, 120 // five days, for a mistake before a long weekend
 	c.Storage.SnapshotMaxSize = httpapi.DefaultMaxSnapshot >> 20
 	c.Telemetry.MetricsPrefix = telemetry.DefaultPrefix
 	return c
