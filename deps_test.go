@@ -53,7 +53,7 @@ var allowedImports = map[string][]string{
 	"internal/backup":        {"internal/seal", "client"},
 	"internal/backup/bucket": {"internal/backup", "internal/awsconfig", "internal/dial"},
 	"internal/backup/upload": {"internal/backup", "internal/snapshot", "internal/seal", "internal/lease", "internal/dial", "fsm"},
-	"internal/keysource":     {"internal/seal", "internal/awsconfig", "internal/dial", "internal/textfile"},
+	"internal/keysource":     {"internal/seal", "internal/awsconfig", "internal/dial", "internal/textfile", "internal/lease/charset"},
 	"internal/keystore":      {"internal/keysource", "internal/seal", "internal/lease", "internal/dial", "internal/textfile"},
 	"internal/cert":          {"internal/textfile"},
 	"internal/cert/certtest": {"internal/cert"},

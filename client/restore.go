@@ -37,6 +37,8 @@ type Recovery struct {
 	Drill  bool
 	Time   int64    // Unix seconds
 	Proofs [][]byte // one for each seal key that the cluster may use
+	// AuditFile is a file on each node, or "stdout", that replaces the snapshot's audit devices; "" keeps them.
+	AuditFile string
 }
 
 // Recover is Restore for a cluster that holds no data, and need not be initialized. It takes no token.
@@ -45,8 +47,12 @@ func (c *Client) Recover(ctx context.Context, from io.Reader, r Recovery) (warni
 	for i, proof := range r.Proofs {
 		proofs[i] = hex.EncodeToString(proof)
 	}
-	return c.sendSnapshot(ctx, "sys/storage/raft/snapshot-recover", url.Values{"sha256": {r.SHA256},
-		"drill": {strconv.FormatBool(r.Drill)}, "time": {strconv.FormatInt(r.Time, 10)}, "proof": {strings.Join(proofs, ",")}}, from)
+	query := url.Values{"sha256": {r.SHA256},
+		"drill": {strconv.FormatBool(r.Drill)}, "time": {strconv.FormatInt(r.Time, 10)}, "proof": {strings.Join(proofs, ",")}}
+	if r.AuditFile != "" {
+		query.Set("audit_file", r.AuditFile)
+	}
+	return c.sendSnapshot(ctx, "sys/storage/raft/snapshot-recover", query, from)
 }
 
 func (c *Client) sendSnapshot(ctx context.Context, path string, query url.Values, from io.Reader) (warnings []string, err error) {

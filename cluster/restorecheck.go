@@ -65,7 +65,8 @@ func (n *Node) CheckRestore(ctx context.Context, state *fsm.State) (warnings []s
 	}
 	if len(grave) > 0 {
 		return nil, lease.Errorf(lease.Invalid, "a node that can use none of the snapshot's audit devices would refuse every request: %s. "+
-			"Provide the directory or the collector there, then restore again", strings.Join(grave, "; "))
+			"Provide the directory or the collector there, then restore again. In a recovery, -audit-file names a replacement",
+			strings.Join(grave, "; "))
 	}
 	return warnings, nil
 }

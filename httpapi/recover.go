@@ -4,11 +4,14 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/backend/field"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/command"
+	"github.com/leasehold/leasehold/internal/audit"
 	"github.com/leasehold/leasehold/internal/lease"
 	"github.com/leasehold/leasehold/internal/seal"
 )
@@ -16,6 +19,7 @@ import (
 var recoveryFields = field.NewTable(textField("sha256", "The SHA-256 of the archive, in hex."),
 	flagField("drill", "Whether the cluster becomes a drill."),
 	numberField("time", "When the request was made, in seconds since 1970."),
+	textField("audit_file", "A file on each node, or stdout, that replaces the audit devices of the snapshot."),
 	textField("proof", "Proofs that the caller has the seal key, in hex and separated by commas."))
 
 var errHoldsData = lease.Errorf(lease.Conflict,
@@ -34,7 +38,8 @@ func (h *snapshotHandlers) recoverSnapshot(c *call) (response, error) {
 	if recovery.Drill {
 		kind = restoreDrill
 	}
-	h.log.Warn("a holder of the seal key recovers a snapshot", "request_id", c.id, "from", c.addr, "sha256", recovery.Snapshot)
+	h.log.Warn("a holder of the seal key recovers a snapshot", "request_id", c.id, "from", c.addr, "sha256", recovery.Snapshot,
+		"audit_file", recovery.AuditFile)
 	warnings, err := h.restore(c, kind, recovery)
 	return restoreResponse(c, warnings, err)
 }
@@ -44,6 +49,10 @@ func (h *snapshotHandlers) allowedRecovery(c *call) (*seal.Recovery, error) {
 	in := c.reader()
 	r := seal.Recovery{
 		StorageID: storageIn(h.state), Snapshot: in.String("sha256"), Drill: in.Bool("drill", false), Time: int64(in.Int("time", 0)),
+		AuditFile: in.String("audit_file"),
+	}
+	if r.AuditFile != "" && r.AuditFile != "stdout" && !strings.HasPrefix(r.AuditFile, "/") {
+		in.Failf(`audit_file must be an absolute path on the nodes, or "stdout"`)
 	}
 	var proofs [][]byte
 	for text := range strings.SplitSeq(in.String("proof"), ",") {
@@ -103,4 +112,28 @@ func (h *snapshotHandlers) checkPrepared(ctx context.Context, state *fsm.State) 
 		}
 	}
 	return err
+}
+
+// recoveryAuditPath is the path of the audit device that replaces those of a snapshot.
+const recoveryAuditPath = "recovery/"
+
+// replaceAudit gives the state of a snapshot one file in place of its audit devices. The file takes over the key of the first, so that its
+// hashes can be compared with that log's.
+func replaceAudit(state *fsm.State, file string) (warning string, err error) {
+	var devices []*fsm.AuditDevice
+	state.Read(func(v *fsm.View) { devices = v.AuditDevices() })
+	if len(devices) == 0 {
+		return "the snapshot has no audit device to replace, so nothing is written to " + file, nil
+	}
+	var replaced []string
+	for _, d := range devices {
+		if err := state.Amend(&command.DeleteAudit{Path: d.Path}); err != nil {
+			return "", err
+		}
+		replaced = append(replaced, d.Path)
+	}
+	names := strings.Join(replaced, ", ")
+	err = state.Amend(&command.PutAudit{Id: devices[0].ID, Key: devices[0].Key, Path: recoveryAuditPath, Type: audit.TypeFile,
+		Description: "replaces " + names, Options: map[string]string{"file_path": file}})
+	return fmt.Sprintf("the audit device %s writes to %s, and replaces %s", recoveryAuditPath, file, names), err
 }

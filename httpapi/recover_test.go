@@ -61,11 +61,12 @@ func TestT32_AnOverheardRecoveryAuthorizesNothing(t *testing.T) {
 		old := but(func(r *seal.Recovery) { r.Time -= 301 })
 		noBody := func(q *http.Request) { q.Body = io.NopCloser(unread{t}) }
 		for name, path := range map[string]string{
-			"another key":      recoverPath(other, allowed, allowed),
-			"another cluster":  recoverPath(r.SealKey, but(func(r *seal.Recovery) { r.StorageID = "other" }), allowed),
-			"another snapshot": recoverPath(r.SealKey, allowed, but(func(r *seal.Recovery) { r.Snapshot = strings.Repeat("0", 64) })),
-			"no drill":         recoverPath(r.SealKey, but(func(r *seal.Recovery) { r.Drill = true }), allowed),
-			"later":            recoverPath(r.SealKey, old, old),
+			"another key":        recoverPath(other, allowed, allowed),
+			"another cluster":    recoverPath(r.SealKey, but(func(r *seal.Recovery) { r.StorageID = "other" }), allowed),
+			"another snapshot":   recoverPath(r.SealKey, allowed, but(func(r *seal.Recovery) { r.Snapshot = strings.Repeat("0", 64) })),
+			"no drill":           recoverPath(r.SealKey, but(func(r *seal.Recovery) { r.Drill = true }), allowed),
+			"another audit file": recoverPath(r.SealKey, allowed, allowed) + "&audit_file=stdout",
+			"later":              recoverPath(r.SealKey, old, old),
 		} {
 			want(t, name, r.root("POST", path, archive, noBody), 403)
 		}

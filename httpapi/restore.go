@@ -101,7 +101,7 @@ func (h *snapshotHandlers) restore(c *call, kind restoreKind, recovery *seal.Rec
 	case <-c.ctx.Done():
 		return nil, lease.Errorf(lease.Unavailable, "another restore is still running")
 	}
-	if warnings, err = h.check(c.ctx, archive, kind, recovery != nil); err != nil {
+	if warnings, err = h.check(c.ctx, archive, kind, recovery); err != nil {
 		return nil, err
 	}
 	if recovery != nil {
@@ -155,7 +155,7 @@ func (h *snapshotHandlers) fits(size int64) error {
 
 // check returns why a snapshot must not be restored here, and puts it under the seal key in use. In a recovery it keeps its own
 // key, whose hash the operator has.
-func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive, kind restoreKind, recovery bool,
+func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive, kind restoreKind, recovery *seal.Recovery,
 ) (warnings []string, err error) {
 	if err := archive.State.MayDrill(h.state, kind == restoreDrill); err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive,
 		return nil, lease.Errorf(lease.Invalid, "the snapshot is from the cluster %s, but this is %s: "+
 			"restore it with -force to replace all of this cluster's data, or with -drill for a trial", there, here)
 	}
-	if recovery {
+	if recovery != nil {
 		err = h.checkPrepared(ctx, archive.State)
 	} else {
 		err = h.sealKey.AdoptSnapshot(archive.State)
@@ -172,7 +172,15 @@ func (h *snapshotHandlers) check(ctx context.Context, archive *snapshot.Archive,
 	if err != nil {
 		return nil, err
 	}
-	return h.node.CheckRestore(ctx, archive.State)
+	if recovery != nil && recovery.AuditFile != "" {
+		replaced, err := replaceAudit(archive.State, recovery.AuditFile)
+		if err != nil {
+			return nil, err
+		}
+		warnings = append(warnings, replaced)
+	}
+	faults, err := h.node.CheckRestore(ctx, archive.State)
+	return append(warnings, faults...), err
 }
 
 // savePrevious saves the present state, and returns the file.

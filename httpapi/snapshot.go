@@ -66,7 +66,7 @@ func (h *snapshotHandlers) routes() []route {
 			bodyMedia: "application/gzip", serve: h.restoreAs(restoreDrill), slow: true, stream: true,
 			help: "Replaces the whole state with a snapshot of another cluster, as a drill: this cluster never calls a target again."},
 		{path: "sys/storage/raft/snapshot-recover", operation: write, where: onLeader, access: open, input: recoveryFields,
-			query: []string{"sha256 string", "drill boolean", "time integer", "proof string"}, queryOnWrite: true,
+			query: []string{"sha256 string", "drill boolean", "time integer", "proof string", "audit_file string"}, queryOnWrite: true,
 			bodyMedia: "application/gzip", serve: h.recoverSnapshot, slow: true, stream: true,
 			help: "Initializes an empty cluster and restores a snapshot there, for a holder of the seal key: sha256, drill, time, proof."},
 	}

@@ -60,7 +60,7 @@ func cliOptions() cli.Options {
 
 func readNode(file string) (operatorcmd.Node, error) {
 	c, err := config.LoadOffsite(file, os.Environ())
-	return operatorcmd.Node{Keys: server.KeySettings(c), Bucket: c.Storage.Upload}, err
+	return operatorcmd.Node{Keys: server.KeySettings(c), Bucket: c.Storage.Upload, SnapshotDir: c.Storage.SnapshotDir}, err
 }
 
 // checkPolicy parses a policy as the server does, and returns its warnings.

@@ -96,7 +96,7 @@ func TestADrillNeverCallsATarget(t *testing.T) {
 	production.says(0, `(?m)^Drill +saved in a drill`, snapshotCommand+"inspect "+ofDrill)
 	production.says(0, `Leases +\d+\nSeal Key +\w{8}\s*$`, snapshotCommand+"inspect "+backup)
 	production.says(2, "is from a drill", snapshotCommand+"restore -force "+ofDrill)
-	production.says(1, `(?s)is a directory.*Try: one of the \.snap files`, snapshotCommand+"restore "+t.TempDir())
+	production.says(1, `there is no \.snap or \.backup file`, snapshotCommand+"restore "+t.TempDir())
 	if saved, _ := os.ReadDir(backups); calls.Load() != 1 || len(saved) > 0 {
 		t.Errorf("the target had %d calls, want production's one; the drill has saved %v", calls.Load(), saved)
 	}

@@ -51,6 +51,21 @@ type Header struct {
 	SealKey     seal.WrappedKey `json:"seal_key"`
 }
 
+// Of reports whether the snapshot is of the cluster with this name, ID or storage ID. All are of "".
+func (h Header) Of(cluster string) bool {
+	return cluster == "" || cluster == h.ClusterName || cluster == h.ClusterID || cluster == h.StorageID
+}
+
+// Identify returns what a backup or a plain archive says of itself. object is nil for an archive, which is read to its end.
+func Identify(r io.Reader) (h Header, object *Object, err error) {
+	if in := bufio.NewReader(r); !Is(in) {
+		h, err = Describe(in)
+	} else if object, err = Read(in); err == nil {
+		h = object.Header
+	}
+	return h, object, err
+}
+
 // Describe reads an archive, compares it with its checksums, and returns what it says of itself.
 func Describe(archive io.Reader) (Header, error) {
 	sum := sha256.New()
@@ -97,6 +112,13 @@ func macLine(key *seal.StaticKey, signed []byte) []byte {
 func Is(r *bufio.Reader) bool {
 	start, _ := r.Peek(len(magic)) // the next read repeats an error
 	return string(start) == magic
+}
+
+// Begins reports whether a backup or a plain archive follows. It consumes nothing.
+func Begins(r *bufio.Reader) bool {
+	const gzipMagic = "\x1f\x8b\x08"
+	start, _ := r.Peek(len(firstLine)) // the next read repeats an error
+	return string(start) == firstLine || bytes.HasPrefix(start, []byte(gzipMagic))
 }
 
 // Object is a backup of which the header was read. Nothing in it can be trusted until Open has accepted it.

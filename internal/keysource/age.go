@@ -7,18 +7,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"filippo.io/age"
 
+	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/internal/textfile"
 )
 
 // MaxRecipients limits the offline keys of a node.
 const MaxRecipients = 4
 
-const maxIdentityFile = 64 << 10 // bytes
+const (
+	maxIdentityFile = 64 << 10 // bytes
+	identityPrefix  = "AGE-SECRET-KEY-"
+	identityLength  = 74 // characters of an X25519 key
+)
 
 // CheckRecipient returns an error unless text is a public key of age. The error does not quote it, since it may be a secret key.
 func CheckRecipient(text string) error {
@@ -27,7 +32,7 @@ func CheckRecipient(text string) error {
 }
 
 func parseRecipient(text string) (age.Recipient, error) {
-	if strings.Contains(text, "AGE-SECRET-KEY-") {
+	if strings.Contains(text, identityPrefix) {
 		return nil, errors.New(`is a secret key, which must stay offline: give the public key, which begins with "age1"`)
 	}
 	recipients, err := age.ParseRecipients(strings.NewReader(strings.TrimSpace(text)))
@@ -48,22 +53,55 @@ func recipientSource(text string) Source {
 
 // ReadIdentity returns the source that opens copies with the secret keys in a file of age-keygen. It cannot wrap.
 func ReadIdentity(file string) (Source, error) {
-	text, err := textfile.ReadASCII(file, maxIdentityFile)
+	f, err := os.Open(file)
 	if err != nil {
 		return Source{}, err
 	}
+	defer f.Close()
+	return ParseIdentity(f, file)
+}
+
+// ParseIdentity is ReadIdentity for a stream. file names it in messages, which never quote it.
+func ParseIdentity(r io.Reader, file string) (Source, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxIdentityFile))
+	if err != nil {
+		return Source{}, err
+	}
+	text = charset.ASCII(text)
 	if bytes.Contains(text, []byte("age-encryption.org/")) || bytes.Contains(text, []byte("BEGIN AGE ENCRYPTED FILE")) {
 		return Source{}, fmt.Errorf(`%s is encrypted: decrypt it with "age -d" first`, file)
 	}
-	var lines []string
-	for line := range strings.Lines(string(text)) {
-		lines = append(lines, strings.TrimSpace(line))
+	var identities []age.Identity
+	for i, line := range strings.Split(string(text), "\n") {
+		line = strings.ToUpper(strings.Join(strings.Fields(line), "")) // it may have been typed from paper
+		if line == "" || line[0] == '#' || strings.HasPrefix(line, "PUBLICKEY:") {
+			continue
+		}
+		parsed, err := age.ParseIdentities(strings.NewReader(line))
+		if err != nil { // it may quote a part of a key
+			return Source{}, fmt.Errorf("%s, line %d, %s", file, i+1, identityFault(line))
+		}
+		identities = append(identities, parsed...)
 	}
-	identities, err := age.ParseIdentities(strings.NewReader(strings.Join(lines, "\n")))
-	if err != nil { // it may quote a part of a key
-		return Source{}, fmt.Errorf("%s is not a file of age-keygen, with a line that begins with AGE-SECRET-KEY-", file)
+	if len(identities) == 0 {
+		return Source{}, fmt.Errorf("%s has no line that begins with %s", file, identityPrefix)
 	}
 	return Source{Type: "age", Name: "age " + file, cipher: ageCipher{identities: identities}}, nil
+}
+
+// identityFault says why a line in upper case is no secret key.
+func identityFault(line string) string {
+	switch {
+	case strings.HasPrefix(line, "AGE1"):
+		return "is a public key: give the secret one, which begins with " + identityPrefix
+	case strings.HasPrefix(line, "AGE-PLUGIN-"):
+		return "is the key of an age plugin, which is not supported"
+	case !strings.HasPrefix(line, identityPrefix):
+		return "does not begin with " + identityPrefix + ", as a secret key of age-keygen does"
+	case len(line) != identityLength && !strings.HasPrefix(line, identityPrefix+"PQ-"):
+		return fmt.Sprintf("has a typo: the key has %d characters instead of %d", len(line), identityLength)
+	}
+	return `has a typo: the key does not match its checksum. After "-1", a key contains no 1, B, I or O`
 }
 
 type ageCipher struct {

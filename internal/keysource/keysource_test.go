@@ -141,10 +141,14 @@ func TestMistakesWithOfflineKeysAreNamedWithoutTheSecret(t *testing.T) {
 	err := keysource.CheckRecipient(identity.String())
 	wantError(t, err, "is a secret key")
 	_, cut := identityIn(t, identity.String()[:40])
-	wantError(t, cut, "is not a file of age-keygen")
+	wantError(t, cut, "has a typo")
 	if text := errors.Join(err, cut).Error(); strings.Contains(text, identity.String()[16:40]) {
 		t.Errorf("got %s", text)
 	}
+	_, err = identityIn(t, "# a comment\n"+identity.String()[:73]+"O")
+	wantError(t, err, "line 2, has a typo: the key does not match its checksum")
+	_, err = identityIn(t, identity.Recipient().String())
+	wantError(t, err, "is a public key")
 	_, err = identityIn(t, "-----BEGIN AGE ENCRYPTED FILE-----\n")
 	wantError(t, err, "age -d")
 }

@@ -61,7 +61,7 @@ func addToKeyFile(path string, key *seal.StaticKey) error {
 		return textfile.Put(path, []byte(keys.Encode().Reveal()))
 	}
 	present, _, err := seal.LoadKeyFile(path)
-	if err != nil {
+	if err != nil || present[0].Hash() == key.Hash() { // the file may be read-only
 		return err
 	}
 	return seal.UpdateKeyFile(path, union(keys, present))

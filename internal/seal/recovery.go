@@ -13,12 +13,17 @@ type Recovery struct {
 	StorageID string // of the empty cluster
 	Snapshot  string // SHA-256 of the archive, in hex
 	Drill     bool
-	Time      int64 // Unix seconds at which it was allowed
+	Time      int64  // Unix seconds at which it was allowed
+	AuditFile string // replaces the audit devices; "": they stay
 }
 
 // ProveRecovery returns the proof that a holder of the key allows r.
 func (k *StaticKey) ProveRecovery(r Recovery) []byte {
-	return k.Derive("recovery", fmt.Appendf(nil, "%q %q %t %d", r.StorageID, r.Snapshot, r.Drill, r.Time))
+	allowed := fmt.Appendf(nil, "%q %q %t %d", r.StorageID, r.Snapshot, r.Drill, r.Time)
+	if r.AuditFile != "" { // an earlier release, which would ignore it, then refuses the proof
+		allowed = fmt.Appendf(allowed, " %q", r.AuditFile)
+	}
+	return k.Derive("recovery", allowed)
 }
 
 // AllowsRecovery reports whether one of the proofs was made for r with this key, at most RootRequestLife from now.

@@ -11,7 +11,7 @@ import (
 )
 
 // TestThreeContainers runs the stack from "make compose" to its removal: a killed and a frozen leader, nodes that come back with
-// other addresses, and two that join.
+// other addresses, two that join, and the loss of all.
 func TestThreeContainers(t *testing.T) {
 	t.Parallel()
 	c := newClone(t)
@@ -71,6 +71,23 @@ func TestThreeContainers(t *testing.T) {
 	s.join(4)
 	s.issue(0)
 	s.check(0, 1, 2)
+
+	t.Log("everything is lost but a backup and the key file")
+	s.recoverSite().check(0, 1, 2)
+}
+
+// recoverSite follows docs/operate/site-loss.md, and returns a client of the new nodes with the old token.
+func (s *stack) recoverSite() *stack {
+	s.cli("operator raft snapshot save backup.snap")
+	s.down()
+	s.run("sh", "-c", "mv .compose/seal.key kept.key && rm -r .compose")
+	s.asOwner(imageScript)
+	s.run("bin/leasehold", "operator", "raft", "snapshot", "prepare", "-dir=.compose", "-seal-key-file=kept.key", "backup.snap")
+	s.compose("up", "-d")
+	recovered := s.connect()
+	s.run("sh", "-c", "docker-compose exec -T n1 /leasehold operator raft snapshot recover - <backup.snap")
+	recovered.token, recovered.ids = s.token, s.ids
+	return recovered
 }
 
 func (s *stack) checkStrangersAreRefused() {

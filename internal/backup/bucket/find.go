@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -24,11 +23,6 @@ type Backup struct {
 	Err    error // why the header could not be read
 }
 
-// Of reports whether the backup is of the cluster with this name, ID or storage ID. All are of "".
-func (b Backup) Of(cluster string) bool {
-	return cluster == "" || slices.Contains([]string{b.Header.ClusterName, b.Header.ClusterID, b.Header.StorageID}, cluster)
-}
-
 // Describe reads the headers of objects.
 func (b *Bucket) Describe(ctx context.Context, entries []Entry) []Backup {
 	all := make([]Backup, len(entries))
@@ -47,7 +41,7 @@ func (b *Bucket) Describe(ctx context.Context, entries []Entry) []Backup {
 	return all
 }
 
-// Newest returns the newest backup of a cluster, given as for Backup.Of. It never guesses: it fails if several clusters match, as a
+// Newest returns the newest backup of a cluster, given as for backup.Header.Of. It never guesses: it fails if several clusters match, as a
 // lost one and its restored copy do by name and ID, and if the newest object of a cluster that might match is unreadable.
 func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 	entries, err := b.List(ctx, b.Folder())
@@ -55,7 +49,7 @@ func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 		return Backup{}, err
 	}
 	all := b.newestOfEach(ctx, entries)
-	matching := slices.DeleteFunc(slices.Clone(all), func(one Backup) bool { return !one.Of(cluster) && one.Err == nil })
+	matching := slices.DeleteFunc(slices.Clone(all), func(one Backup) bool { return !one.Header.Of(cluster) && one.Err == nil })
 	hasStorageID := func(one Backup) bool {
 		return one.Err == nil && one.Header.StorageID == cluster || one.Err != nil && one.Folder() == b.FolderOf(cluster)
 	}
@@ -68,7 +62,7 @@ func (b *Bucket) Newest(ctx context.Context, cluster string) (Backup, error) {
 	case len(matching) == 0:
 		return Backup{}, fmt.Errorf("there is no backup of the cluster %q in %s, only of:%s", cluster, b.Address(b.Folder()), b.clusters(all))
 	case len(matching) > 1:
-		return Backup{}, fmt.Errorf("%w:%s", ErrSeveralClusters, b.clusters(matching))
+		return Backup{}, fmt.Errorf("%w:%s", backup.ErrSeveralClusters, b.clusters(matching))
 	case matching[0].Err != nil:
 		return Backup{}, fmt.Errorf("the newest backup, %s: %w", b.Address(matching[0].Key), matching[0].Err)
 	}
@@ -98,9 +92,6 @@ func (b *Bucket) newestOfEach(ctx context.Context, entries []Entry) (all []Backu
 	}
 	return all
 }
-
-// ErrSeveralClusters means that it is not clear whose backup is meant.
-var ErrSeveralClusters = errors.New("there are backups of several clusters")
 
 func (b *Bucket) clusters(newest []Backup) string {
 	var text strings.Builder

@@ -30,7 +30,7 @@ func TestAFolderNamedLikeTheClusterIsNoReasonToGuess(t *testing.T) {
 	}
 	put("prod", "lost", 2024) // a copy that somebody has kept
 	put("live", "live", 2026)
-	if got, err := b.Newest(t.Context(), "prod"); !errors.Is(err, bucket.ErrSeveralClusters) {
+	if got, err := b.Newest(t.Context(), "prod"); !errors.Is(err, backup.ErrSeveralClusters) {
 		t.Errorf("two clusters are named prod, and it chose %s (%v)", got.Key, err)
 	}
 }

@@ -25,8 +25,9 @@ const (
 
 // Node has the settings of a node that commands need.
 type Node struct {
-	Keys   keystore.Settings
-	Bucket bucket.Config
+	Keys        keystore.Settings
+	Bucket      bucket.Config
+	SnapshotDir string
 }
 
 // Machine is what commands need that work with a node's own files, sources and bucket.

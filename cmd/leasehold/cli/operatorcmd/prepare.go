@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
-	"github.com/leasehold/leasehold/internal/keysource"
 	"github.com/leasehold/leasehold/internal/keystore"
 	"github.com/leasehold/leasehold/internal/lease/charset"
 	"github.com/leasehold/leasehold/internal/seal"
@@ -19,55 +22,121 @@ import (
 
 var fullHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
+// prepare is the command that gets the seal key out of a backup or a disk.
+type prepare struct {
+	*backupFlags
+	out                         *kit.Output
+	in                          *kit.Input
+	hash, identity, output, dir string
+}
+
 func snapshotPrepareCommand(out *kit.Output, in *kit.Input, machine Machine) *cobra.Command {
-	var hash, identity, output string
 	cmd := &cobra.Command{
 		Use:   "prepare [SNAPSHOT]",
 		Short: "Get the seal key of a backup for a new node: the first step of a recovery",
-		Long: `Opens the seal key in a backup with a source in -config, or with the offline key in -identity, and
-compares it with the hash that you have kept. Then it stores the key as the node in -config expects
-it: wrapped for its sources, or in its key file. Other keys there stay. Run it on each new node
-before the node starts. It needs no server.
+		Long: `Opens the seal key of a backup with a source in -config, the offline key in -identity or the old
+key file in -seal-key-file, and compares it with the hash that you have kept. It needs no server.
 
-` + backupHelp + ` Without SNAPSHOT it is
-the newest backup in the bucket of -config.`,
-		Example: `  leasehold operator raft snapshot prepare -hash=$SEAL_KEY_HASH
-  leasehold operator raft snapshot prepare -hash=$SEAL_KEY_HASH -identity=offline.key backup.snap`,
+With -dir, it adds the key to every seal.key of a new cluster's folder. Otherwise it stores the key
+as the node in -config expects it: wrapped for its sources, or in its key file. Other keys stay.
+
+` + backupHelp + `
+SNAPSHOT may also be a node's seal-keys.json. Without it, the key comes from the node's own disk,
+or else from the newest backup in its bucket or its snapshot_dir.`,
+		Example: `  leasehold operator raft snapshot prepare -dir=new -hash=$HASH -identity=offline.key backups
+  leasehold operator raft snapshot prepare -hash=$HASH`,
 	}
-	flags := newBackupFlags(cmd, machine)
-	cmd.Flags().StringVar(&hash, "hash", "", `hash of the seal key, as "operator seal-key status" showed it; required`)
-	cmd.Flags().StringVar(&identity, "identity", "", "file with the secret age key, with which the backup is opened in place of the sources")
-	cmd.Flags().StringVar(&output, "output", "", "file to write in place of the node's own, for another machine")
+	p := &prepare{backupFlags: newBackupFlags(cmd, machine), out: out, in: in}
+	f := cmd.Flags()
+	f.StringVar(&p.hash, "hash", "", `hash of the seal key, as "operator seal-key status" showed it; required without -seal-key-file`)
+	f.StringVar(&p.identity, "identity", "", `file with the secret age key, or "-" for standard input; used in place of the sources`)
+	f.StringVar(&p.keyFile, "seal-key-file", "", "key file of the lost cluster; used in place of the sources")
+	f.StringVar(&p.dir, "dir", "", `folder that "cluster create" or compose has made for the new nodes`)
+	f.StringVar(&p.output, "output", "", `file to write in place of the node's own, for another machine; "-" prints the plain key`)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx := cmd.Context()
 		name, err := kit.Args{Max: 1}.First(args)
 		if err != nil {
 			return err
 		}
-		if hash = strings.ToLower(strings.TrimSpace(hash)); !fullHash.MatchString(hash) {
-			return kit.Usagef(`Give -hash the 64 hex digits that "leasehold operator seal-key status" showed for the lost cluster. ` +
-				`They prove that the backup is yours, so the fingerprint is not enough.`)
-		}
-		node, err := flags.node()
-		if err != nil {
+		if err := p.checkFlags(); err != nil {
 			return err
 		}
-		at, err := flags.locate(ctx, in, name)
-		if err != nil {
-			return err
-		}
-		key, err := openSealKey(ctx, out, at, node.Keys.Sources.Sources(machine.Dialer), identity, hash)
-		if err != nil {
-			return err
-		}
-		if output != "" && node.Keys.KeyFile != "" {
-			node.Keys.KeyFile = output
-		} else if output != "" {
-			node.Keys.WrappedFile = output
-		}
-		return prepareKeys(ctx, out, node.Keys, machine, key)
+		return p.run(cmd.Context(), name)
 	}
 	return cmd
+}
+
+func (p *prepare) checkFlags() error {
+	p.hash = strings.ToLower(strings.TrimSpace(p.hash))
+	switch {
+	case !fullHash.MatchString(p.hash) && (p.hash != "" || p.keyFile == ""):
+		return kit.Usagef(`Give -hash the 64 hex digits that "leasehold operator seal-key status" showed for the lost cluster. ` +
+			`They prove that the backup is yours, so the fingerprint is not enough.`)
+	case p.identity != "" && p.keyFile != "":
+		return kit.Usagef("Give either -identity or -seal-key-file.")
+	case p.dir != "" && p.output != "":
+		return kit.Usagef("Give either -dir or -output.")
+	case strings.HasPrefix(strings.ToUpper(p.identity), "AGE-SECRET-KEY-1"):
+		return kit.Usagef(`Give -identity the name of a file, or "-" for standard input, not the key itself.`)
+	}
+	return nil
+}
+
+func (p *prepare) run(ctx context.Context, name string) error {
+	node, err := p.node()
+	if err != nil {
+		return err
+	}
+	key, err := p.openKey(ctx, node, name)
+	switch {
+	case err != nil:
+		return err
+	case p.dir != "":
+		return p.storeInFolder(ctx, key)
+	case p.output == "-":
+		_, err := fmt.Fprint(p.out.Stdout, seal.StaticKeys{key}.Encode().Reveal())
+		return err
+	case p.output != "" && node.Keys.KeyFile == "" && node.Keys.Sources.Unattended():
+		node.Keys.WrappedFile = p.output
+	case p.output != "":
+		node.Keys.KeyFile = p.output
+	}
+	return prepareKeys(ctx, p.out, node.Keys, p.Machine, key)
+}
+
+// storeInFolder adds the key to the key files of a new cluster. Their own keys stay, in case the folder is that of a living cluster.
+func (p *prepare) storeInFolder(ctx context.Context, key *seal.StaticKey) error {
+	files, err := p.keyFiles()
+	if err != nil {
+		return kit.Local(err, "reading -dir", "")
+	}
+	for _, file := range files {
+		if _, _, err := keystore.Prepare(ctx, keystore.Settings{KeyFile: file}, key, p.Dialer); err != nil {
+			return kit.Local(err, "storing the seal key", tryStoring(err))
+		}
+	}
+	fmt.Fprintf(p.out.Stdout, "Success! The seal key %s is in %s.\n", key.ID(), strings.Join(files, ", "))
+	return nil
+}
+
+// keyFiles returns the seal.key of -dir and of each folder in it. It fails for a node that is meant to have no plain key.
+func (p *prepare) keyFiles() (files []string, err error) {
+	for _, pattern := range []string{"seal.key", "*/seal.key"} {
+		found, _ := fs.Glob(os.DirFS(p.dir), pattern) // fails only for a wrong pattern
+		for _, name := range found {
+			files = append(files, filepath.Join(p.dir, name))
+		}
+	}
+	if len(files) == 0 {
+		return nil, fmt.Errorf(`there is no seal.key in %s: name the folder that "leasehold cluster create" has made`, p.dir)
+	}
+	for _, file := range files {
+		config := filepath.Join(filepath.Dir(file), filepath.Base(defaultConfig))
+		if node, _ := p.ReadNode(config); node.Keys.KeyFile == "" && node.Keys.Sources.Unattended() { // containers have no such file
+			return nil, fmt.Errorf("%s has sources instead of a key file: run this command on each node, without -dir", config)
+		}
+	}
+	return files, nil
 }
 
 // prepareKeys stores keys where a node expects them.
@@ -75,7 +144,7 @@ func prepareKeys(ctx context.Context, out *kit.Output, settings keystore.Setting
 	for _, key := range keys {
 		file, skipped, err := keystore.Prepare(ctx, settings, key, machine.Dialer)
 		if err != nil {
-			return kit.Local(err, "storing the seal key", "")
+			return kit.Local(err, "storing the seal key", tryStoring(err))
 		}
 		if skipped != nil {
 			fmt.Fprintln(out.Stderr, "Warning: "+charset.Escape(strings.ReplaceAll(skipped.Error(), "\n", "; ")))
@@ -89,43 +158,12 @@ func prepareKeys(ctx context.Context, out *kit.Output, settings keystore.Setting
 	return nil
 }
 
-// openSealKey returns the key of a snapshot if it has the hash.
-func openSealKey(ctx context.Context, out *kit.Output, at location, sources []keysource.Source, identity, hash string,
-) (*seal.StaticKey, error) {
-	const doing = "opening the seal key"
-	if identity != "" {
-		offline, err := keysource.ReadIdentity(identity)
-		if err != nil {
-			return nil, kit.Local(err, "reading -identity", "")
-		}
-		sources = []keysource.Source{offline} // alone, or a drill would pass with a wrong key
-	}
-	h, object, err := at.describe()
+func tryStoring(err error) string {
 	switch {
-	case err != nil:
-		return nil, err
-	case len(h.SealKey.Copies) == 0:
-		return nil, kit.Local(fmt.Errorf("%s has no wrapped seal key", at.name), doing,
-			`give the new nodes the key file of its cluster, and go on with "leasehold operator raft snapshot recover".`)
-	case h.SealKey.Fingerprint != hash[:8]:
-		return nil, kit.Local(fmt.Errorf("%s needs the seal key %s, but the hash is that of %s",
-			at.name, charset.Escape(h.SealKey.Fingerprint), hash[:8]), doing,
-			"the hash that you kept for that key. If you never had such a key, the backup is not yours: choose another one.")
+	case errors.Is(err, syscall.EROFS):
+		return `change the file that is mounted here. "snapshot prepare -output=-" prints the key for it.`
+	case errors.Is(err, fs.ErrPermission):
+		return "the same command as root."
 	}
-	key, err := keysource.Open(ctx, sources, h.SealKey, hash)
-	if errors.Is(err, keysource.ErrOtherKey) {
-		return nil, kit.Local(fmt.Errorf("the key in %s does not have this hash", at.name), doing,
-			"check the hash. If it is right, the backup is forged: choose another one.")
-	} else if err != nil && identity != "" {
-		return nil, kit.Local(err, doing, `"leasehold operator raft snapshot inspect" shows for which offline keys a backup is wrapped.`)
-	} else if err != nil {
-		return nil, kit.Local(err, doing, "another source in -config, or -identity with the offline key.")
-	}
-	if object != nil {
-		if _, err := object.Authenticate(seal.StaticKeys{key}); err != nil {
-			return nil, errUnreadable(err)
-		}
-	}
-	fmt.Fprint(out.Stderr, at.name+"\n"+summary(h))
-	return key, nil
+	return ""
 }

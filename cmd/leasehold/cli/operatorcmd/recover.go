@@ -17,29 +17,28 @@ import (
 )
 
 func snapshotRecoverCommand(conn *kit.Connection, out *kit.Output, in *kit.Input, machine Machine) *cobra.Command {
-	var drill bool
+	var request client.Recovery
 	cmd := &cobra.Command{
 		Use:   "recover [SNAPSHOT]",
 		Short: "Restore a backup on an empty cluster: the second step of a recovery",
 		Long: `Initializes a new cluster, restores a backup there, and prints a root token for it. The state is
 held, as after every restore, until "snapshot release". A cluster that holds data is refused. Run it
-on a node, as a user who can read the seal key, which is used instead of a token and is never sent.
+on a node, or anywhere with -seal-key-file: the seal key is used instead of a token, and never sent.
 
 With -drill the cluster never calls a target, so you can try a backup while its cluster runs.
 
-` + backupHelp + ` Without SNAPSHOT it is
-the newest backup in the bucket of -config.`,
+` + backupHelp + `
+Without SNAPSHOT it is the newest backup in the node's bucket, or else in its snapshot_dir.`,
 		Example: `  leasehold operator raft snapshot recover
   leasehold operator raft snapshot recover -drill -seal-key-file=seal.key backup.snap`,
 	}
 	flags := newBackupFlags(cmd, machine)
 	flags.withKeyFile()
-	cmd.Flags().BoolVar(&drill, "drill", false, "make this cluster a trial copy that never calls a target; cannot be undone")
+	cmd.Flags().BoolVar(&request.Drill, "drill", false, "make this cluster a trial copy that never calls a target; cannot be undone")
+	cmd.Flags().StringVar(&request.AuditFile, "audit-file", "", `file on each node, or "stdout", that replaces the backup's audit devices`)
 	cmd.RunE = conn.WithArg(kit.Args{Max: 1}, func(cmd *cobra.Command, c *client.Client, name string) error {
 		ctx := cmd.Context()
-		if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() && !info.IsDir() {
-			return kit.Usagef("A recovery reads the snapshot twice: save it to a file first.")
-		}
+		flags.newCluster = func() string { return clusterID(ctx, c) }
 		keys, err := flags.keys(ctx)
 		if err != nil {
 			return err
@@ -48,7 +47,18 @@ the newest backup in the bucket of -config.`,
 		if err != nil {
 			return err
 		}
-		if err := recoverSnapshot(ctx, c, out, at, keys, drill); err != nil {
+		if isStream(name) {
+			file, err := flags.scratchFile()
+			if err != nil {
+				return err
+			}
+			defer os.Remove(file.Name())
+			defer file.Close()
+			if at, err = at.copyTo(file); err != nil {
+				return err
+			}
+		}
+		if err := recoverSnapshot(ctx, c, out, at, keys, request); err != nil {
 			return err
 		}
 		var token rootToken
@@ -62,7 +72,8 @@ the newest backup in the bucket of -config.`,
 	return cmd
 }
 
-func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at location, keys seal.StaticKeys, drill bool) error {
+func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at location, keys seal.StaticKeys, request client.Recovery,
+) error {
 	h, object, err := at.describe()
 	if err != nil {
 		return err
@@ -86,16 +97,27 @@ func recoverSnapshot(ctx context.Context, c *client.Client, out *kit.Output, at 
 		return err
 	}
 	defer body.Close()
-	request := client.Recovery{SHA256: h.SHA256, Drill: drill, Time: time.Now().Unix()}
+	request.SHA256, request.Time = h.SHA256, time.Now().Unix()
+	allowed := seal.Recovery{
+		StorageID: storageID, Snapshot: h.SHA256, Drill: request.Drill, Time: request.Time, AuditFile: request.AuditFile,
+	}
 	for _, key := range keys {
-		allowed := seal.Recovery{StorageID: storageID, Snapshot: h.SHA256, Drill: drill, Time: request.Time}
 		request.Proofs = append(request.Proofs, key.ProveRecovery(allowed))
 	}
-	err = restoreSnapshot(out, body, size, drill, func(body io.Reader) ([]string, error) { return c.Recover(ctx, body, request) })
+	err = restoreSnapshot(out, body, size, request.Drill, func(body io.Reader) ([]string, error) { return c.Recover(ctx, body, request) })
 	if failure, ok := errors.AsType[*kit.Failure](err); ok && client.CodeOf(failure.Err) != client.Unavailable {
 		failure.Try = `see "If it fails" in docs/operate/site-loss.md.`
 	}
 	return err
+}
+
+// clusterID returns "" if the cluster has none or does not respond, which the recovery then reports.
+func clusterID(ctx context.Context, c *client.Client) string {
+	health, _, err := c.Health(ctx)
+	if err != nil {
+		return ""
+	}
+	return health.ClusterID
 }
 
 // awaitCluster returns the storage ID of a cluster whose nodes may just have been started.
@@ -113,7 +135,8 @@ func awaitCluster(ctx context.Context, c *client.Client) (storageID string, err 
 	return storageID, err
 }
 
-var errNoCluster = errors.New("the nodes have not formed a cluster: start all of them, and look at their logs")
+var errNoCluster = errors.New("the nodes have not formed a cluster: start all of them, and look at their logs. " +
+	`Each needs bootstrap_expect, which a folder of "cluster add" lacks: make new ones with "cluster create"`)
 
 // whileUnavailable repeats a call for up to initLimit while the cluster is starting.
 func whileUnavailable(ctx context.Context, call func() error) error {

@@ -60,7 +60,7 @@ so it cannot harm the credentials of the cluster that still runs.
 			return err
 		}
 		defer func() { file.Close() }()
-		if at.remote {
+		if at.remote || at.name != name {
 			fmt.Fprintln(out.Stderr, at.name)
 		}
 		asked := false

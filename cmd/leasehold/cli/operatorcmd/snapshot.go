@@ -93,9 +93,6 @@ func openSnapshot(in *kit.Input, name string) (io.ReadCloser, error) {
 	if name == "-" {
 		return io.NopCloser(in.Stdin), nil
 	}
-	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		return nil, kit.Local(fmt.Errorf("%s is a directory", name), "reading the snapshot", "one of the .snap files in it.")
-	}
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, kit.Local(err, "reading the snapshot", "the file that \"operator raft snapshot save\" wrote.")

@@ -1,0 +1,125 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// ErrSeveralClusters means that it is not clear whose backup is meant.
+var ErrSeveralClusters = errors.New("there are backups of several clusters")
+
+// File is a snapshot or a downloaded backup, with what it says of itself, which nobody has authenticated.
+type File struct {
+	Path   string
+	Size   int64 // in bytes
+	Taken  time.Time
+	Header Header
+	Err    error // why it could not be read
+}
+
+// ReadDir returns the .snap and .backup files in a directory and below it, oldest first.
+func ReadDir(ctx context.Context, dir string) (files []File, err error) {
+	root := dir + string(filepath.Separator) // so that a link is followed
+	err = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || path == root {
+			return err
+		}
+		ignored := strings.HasPrefix(e.Name(), ".") || e.Name() == "lost+found" // unfinished files are hidden
+		if ignored && e.IsDir() {
+			return fs.SkipDir
+		}
+		if kind := filepath.Ext(path); !ignored && !e.IsDir() && (kind == ".snap" || kind == ".backup") {
+			files = append(files, File{Path: path})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	var readers errgroup.Group
+	readers.SetLimit(runtime.GOMAXPROCS(0))
+	for i := range files {
+		readers.Go(func() error {
+			if ctx.Err() == nil {
+				files[i].Err = files[i].read()
+			}
+			return ctx.Err()
+		})
+	}
+	err = readers.Wait()
+	slices.SortStableFunc(files, func(a, b File) int { return a.Taken.Compare(b.Taken) })
+	return files, err
+}
+
+var timeInName = regexp.MustCompile(`\d{8}T\d{6}\.\d{3}Z`)
+
+// read dates a damaged file by its name, or else by its last change, which may be that of a copy.
+func (f *File) read() error {
+	info, err := os.Stat(f.Path)
+	if err != nil {
+		return err
+	}
+	f.Size, f.Taken = info.Size(), info.ModTime()
+	if named, err := time.Parse("20060102T150405.000Z", timeInName.FindString(info.Name())); err == nil {
+		f.Taken = named
+	}
+	if !info.Mode().IsRegular() {
+		return errors.New("it is not a regular file")
+	}
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if f.Header, _, err = Identify(file); err == nil {
+		f.Taken = f.Header.Created
+	}
+	return err
+}
+
+// Newest returns the newest of ReadDir's files that is of a cluster, given as for Header.Of. It never guesses: it fails if several
+// clusters match, and if a newer file is unreadable.
+func Newest(files []File, cluster string) (File, error) {
+	var newest []File // of each cluster
+	for _, f := range slices.Backward(files) {
+		switch {
+		case f.Err != nil && len(newest) == 0:
+			return File{}, fmt.Errorf("the newest backup, %q: %w", f.Path, f.Err)
+		case f.Err == nil && f.Header.Of(cluster) && !slices.ContainsFunc(newest, f.sameCluster):
+			newest = append(newest, f)
+		}
+	}
+	switch {
+	case len(files) == 0:
+		return File{}, errors.New("there is no .snap or .backup file")
+	case len(newest) == 0:
+		return File{}, fmt.Errorf("there is no backup of the cluster %q", cluster)
+	case len(newest) == 1:
+		return newest[0], nil
+	}
+	var clusters strings.Builder
+	for _, f := range newest {
+		h := f.Header
+		fmt.Fprintf(&clusters, "\n  ID %q: %q with %d leases, until %s",
+			cmp.Or(h.StorageID, h.ClusterID), h.ClusterName, h.Leases, f.Taken.Format(time.RFC3339))
+	}
+	return File{}, fmt.Errorf("%w:%s", ErrSeveralClusters, &clusters)
+}
+
+// sameCluster goes by the cluster's ID alone for a plain archive, which has no storage ID.
+func (f File) sameCluster(other File) bool {
+	a, b := f.Header, other.Header
+	return a.ClusterID == b.ClusterID && (a.StorageID == b.StorageID || a.StorageID == "" || b.StorageID == "")
+}
