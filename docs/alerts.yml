@@ -155,12 +155,12 @@ groups:
           summary: The disk of {{ $labels.instance }} takes {{ $value }} ms for a write
           description: Every change waits for the disks of a majority.
       - alert: LeaseholdCertificateEnds
-        expr: (leasehold_certificate_expiration_timestamp_seconds > 0) - time() < 7 * 86400
+        expr: (leasehold_certificate_expiration_timestamp_seconds > 0) - time() < 30 * 86400 unless on (job, instance) leasehold_problem{kind="certificate_ends"} == 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}
-          description: It is the one of the setting {{ $labels.certificate }}. Replace its files; the node reloads them automatically. If your certificates are always this short, lower the 7 days.
+          description: It is the one of the setting {{ $labels.certificate }}. The date may be that of a CA in its chain, which leasehold operator members shows. Replace it, see docs/operate/tls.md.
       - alert: LeaseholdSnapshotsFail
         expr: sum by (job) (increase(leasehold_scheduled_snapshots_total{result="error"}[15m])) > 0 unless on (job) sum by (job) (increase(leasehold_scheduled_snapshots_total{result="ok"}[15m])) > 0
         for: 5m

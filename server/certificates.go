@@ -124,13 +124,13 @@ func (all certificates) register(reg prometheus.Registerer) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "leasehold_certificate_expiration_timestamp_seconds",
 			Help: "When this node's certificate for clients (listener) or for other nodes (cluster_tls) expires, " +
-				"in seconds since 1970; 0 without one.",
+				"or a CA in its chain if that is earlier, in seconds since 1970; 0 without one.",
 			ConstLabels: prometheus.Labels{"certificate": name},
 		}, func() float64 {
 			if store == nil {
 				return 0
 			}
-			return float64(store.End().Unix())
+			return float64(all.endOf(store).Unix())
 		}))
 	}
 }
@@ -141,7 +141,7 @@ func (all certificates) fact() string {
 		if s == nil {
 			return "off: plain text on loopback"
 		}
-		return fmt.Sprintf("%s, until %s", mode, s.End().UTC().Format(time.DateTime))
+		return fmt.Sprintf("%s, until %s", mode, all.endOf(s).UTC().Format(time.DateTime))
 	}
 	api := "1.3"
 	if all.api != nil && all.api.Authorities() != nil {

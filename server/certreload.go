@@ -11,10 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/health"
 )
 
-const (
-	certInterval = 5 * time.Second    // between checks of the certificate files
-	certNotice   = 7 * 24 * time.Hour // for this long before a certificate expires, a warning is logged once a day
-)
+// certInterval is the time between checks of the certificate files.
+const certInterval = 5 * time.Second
 
 // watchedCert is a store whose files are checked regularly.
 type watchedCert struct {
@@ -99,6 +97,9 @@ func (w *watchedCert) consider(candidate candidateCert, log *slog.Logger, reques
 	case candidate.err != nil:
 	case !leaf.Equal(before):
 		log.Info("a certificate was replaced")
+		if dropped := cert.DroppedNames(before, leaf); len(dropped) > 0 {
+			log.Warn("the new certificate drops names: clients that use them cannot connect", "names", dropped)
+		}
 	case replaced:
 		log.Info("the CA file or the chain was read again: the certificate is unchanged")
 	case requested || refused:
@@ -107,8 +108,5 @@ func (w *watchedCert) consider(candidate candidateCert, log *slog.Logger, reques
 	if candidate.err == nil || w.logged {
 		w.problems.Report(health.ReloadFailed, w.setting, candidate.err)
 	}
-	if now := time.Now(); leaf.NotAfter.Sub(now) < certNotice && now.Sub(w.warned) > 24*time.Hour {
-		w.warned = now
-		log.Warn("a certificate expires soon: replace its files")
-	}
+	w.warnOfEnd(log)
 }

@@ -62,9 +62,13 @@ func TestAReloadRefusesWhatDoesNotFit(t *testing.T) {
 			if !strings.Contains(log, tt.want) || strings.Contains(log, "was replaced") {
 				t.Errorf("got the log\n%swant %q, and no replacement", log, tt.want)
 			}
-			p.Write(api, own)
+			p.Write(api, cert.Request{Node: "n1", Names: []string{"n1.example.com", "balancer"}})
 			if log := reload(); all.api.Certificate() == forClients || strings.Contains(log, "ERROR") {
 				t.Errorf("a renewed certificate was not used:\n%s", log)
+			}
+			p.Write(api, own)
+			if log := reload(); !strings.Contains(log, "names=[balancer]") {
+				t.Errorf("got the log\n%swant the dropped name", log)
 			}
 		})
 	}

@@ -1,9 +1,6 @@
 package server
 
 import (
-	"fmt"
-	"time"
-
 	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/internal/health"
@@ -63,24 +60,4 @@ func memberHealth(m cluster.Member) *client.NodeHealth {
 		shown.Problems = append(shown.Problems, client.Problem{Kind: string(p.Kind), Summary: p.Summary, Detail: p.Detail})
 	}
 	return shown
-}
-
-// firstEnd returns when the first of the certificates expires; zero if there are none.
-func (all certificates) firstEnd() (first time.Time) {
-	for _, w := range all.watched {
-		if end := w.End(); first.IsZero() || end.Before(first) {
-			first = end
-		}
-	}
-	return first
-}
-
-// checkEnd returns an error once the certificate should have been replaced. Issuers renew short-lived ones when a third of their
-// life is left, so those get less notice.
-func (w *watchedCert) checkEnd() error {
-	leaf := w.Certificate().Leaf
-	if time.Until(leaf.NotAfter) >= min(certNotice, leaf.NotAfter.Sub(leaf.NotBefore)/4) {
-		return nil
-	}
-	return fmt.Errorf("%s is valid until %s", w.setting, leaf.NotAfter.UTC().Format(time.RFC3339))
 }

@@ -87,8 +87,9 @@ func failingTarget(t *testing.T, w *seriesWatch) {
 	}))
 	t.Cleanup(target.Close)
 	p := newPKI(t)
-	p.Write("n1", cert.Request{Node: "n1"})
+	p.Write("n1", cert.Request{Node: "n1", Now: time.Now().Add(-5 * day), Lifetime: 6 * day})
 	s := watchServer(t, w, p.client(""), p.secured()...)
+	w.await(`leasehold_problem{kind="certificate_ends"}`, equal(1))
 	w.await("leasehold_is_leader", equal(1))
 	w.await("vault_raft_state_candidate", above(0))
 	for _, which := range []string{`certificate="listener"`, `certificate="cluster_tls"`} {

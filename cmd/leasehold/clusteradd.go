@@ -10,228 +10,169 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/client"
 	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
 	"github.com/leasehold/leasehold/internal/cert"
-	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/seal"
-	"github.com/leasehold/leasehold/server"
 )
 
-// newNode has the options of "cluster add".
+// newNode is a run of "cluster add".
 type newNode struct {
-	dir, from, out string
-	ca, caKey      string
-	names          []string
-	days           int
+	signer
+	from, out string
+	cmd       *cobra.Command
+	conn      *kit.Connection
+
+	api     *client.Client    // nil if the cluster is unreachable
+	members []liveMember      // from the directory if it is
+	running map[string]string // the settings that the members report
+
+	folders       []nodeFolder
+	memberFolders []nodeFolder // without those of former members
+	sources       []nodeFolder // whose settings are copied; at least one
 }
 
-func clusterAddCommand() *cobra.Command {
-	var n newNode
-	cmd := &cobra.Command{
+func clusterAddCommand(conn *kit.Connection) *cobra.Command {
+	n := newNode{conn: conn}
+	n.cmd = &cobra.Command{
 		Use:   "add NODE=HOST",
 		Short: "Create the folder of a node that joins an existing cluster",
 		Long: `Creates the folder of one more node beside those of "cluster create": a configuration with which it
-joins, a certificate, and copies of the other nodes' keys and of the settings that nodes share, such
-as the snapshot schedule. It does not call the cluster. The node also needs a join token, in the
-file join-token of its folder.
+joins, a certificate, and copies of the other nodes' keys, of the settings that nodes share, and of
+the files that these name. The node also needs a join token, in the file join-token of its folder.
 
-If you have changed settings, keys or the CA since, the folder must have the current ones.`,
+With VAULT_ADDR and a token, it compares all this with the running members. It takes over what they
+reveal, and says what else to fix. Otherwise the folder must have the current settings, keys and CA.`,
 		Example: `  leasehold cluster add n4=n4.example.com
   leasehold cluster add n3=10.0.0.9 -dir=production -out=production/n3-new`,
 		Args: kit.OneArg(`name one node, as in "n4=n4.example.com".`).Validate,
-		RunE: func(cmd *cobra.Command, args []string) error { return n.add(cmd, args[0]) },
+		RunE: func(_ *cobra.Command, args []string) error { return n.add(args[0]) },
 	}
-	f := cmd.Flags()
-	f.StringVar(&n.dir, "dir", "cluster", `folder created by "cluster create"`)
-	f.StringVar(&n.from, "from", "", "node whose keys and settings are copied (default: all, if they have the same keys)")
+	n.register(n.cmd)
+	f := n.cmd.Flags()
+	f.StringVar(&n.from, "from", "", "node whose keys and settings are copied (default: all members, if they have the same keys)")
 	f.StringVar(&n.out, "out", "", "folder to create (default NODE in -dir)")
-	f.StringVar(&n.ca, "ca", "", "certificate of the CA (default ca.pem in -dir)")
-	f.StringVar(&n.caKey, "ca-key", "", "key of the CA (default ca-key.pem in -dir)")
-	f.StringArrayVar(&n.names, "name", nil, "DNS name or IP address of the API, besides those that the other nodes share; may be repeated")
-	f.IntVar(&n.days, "days", certDays, "validity of the node's certificate in days")
-	return cmd
+	return n.cmd
 }
 
-func (n newNode) add(cmd *cobra.Command, arg string) error {
-	folders, err := readNodeFolders(n.dir)
-	if err != nil {
+func (n *newNode) add(arg string) error {
+	if err := n.survey(); err != nil {
 		return err
 	}
-	c, err := n.clusterOf(folders)
-	if err != nil {
-		return err
-	}
-	parsed, err := parseMembers([]string{arg}, c.Name)
+	parsed, err := parseMembers([]string{arg}, n.sources[0].config.ClusterName)
 	if err != nil {
 		return err
 	}
 	m := parsed[0]
-	out := cmp.Or(n.out, filepath.Join(n.dir, m.ID))
-	if _, err := os.Lstat(out); !errors.Is(err, fs.ErrNotExist) {
-		if f, err := readNodeFolder(out); err != nil || f.member != m || f.config.BootstrapExpect > 0 {
-			return fmt.Errorf("%s exists, and is not overwritten: choose another name for the node, or another folder with -out", out)
-		}
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s exists already: nothing was changed.\n", out)
-		return err
-	}
-	for _, f := range folders {
-		if f.ID != m.ID && !strings.EqualFold(f.Host, m.Host) { // else it is the machine that is being replaced
-			c.Members = append(c.Members, f.member)
-		}
-	}
-	if len(c.Members) == 0 {
-		return fmt.Errorf("%s has no other node through which %s could join", n.dir, arg)
-	}
-	warnings, err := n.write(c, m, out, folders)
+	n.out = cmp.Or(n.out, n.path(m.ID))
+	c, err := n.clusterFor(m)
 	if err != nil {
 		return err
 	}
-	for _, warning := range warnings {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+warning)
+	files, err := c.nodeFiles(m)
+	if err != nil {
+		return err
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%-30s becomes %s on %s\n\n%sJust before you copy the folder, add a join token:\n"+
-		"  leasehold operator raft join-token -field=token %s > %s\n",
-		out, c.Dir, m.Host, c.describeSchedule(), m.ID, filepath.Join(out, "join-token"))
+	n.copyNamedFiles(c, files)
+	if free, err := n.makeRoom(c, m, files); err != nil || !free {
+		return err
+	}
+	if err := writeFolder(n.out, files); err != nil {
+		return err
+	}
+	n.warnOfDifferences(n.out, c.Shared.config())
+	_, err = fmt.Fprintf(n.cmd.OutOrStdout(), "%-30s becomes %s on %s\n\n%sIts certificate expires on %s.\n"+
+		"Just before you copy the folder, add a join token:\n  leasehold operator raft join-token -field=token %s > %s\n",
+		n.out, c.Dir, m.Host, c.describeSchedule(), endDate(c.certLife), m.ID, filepath.Join(n.out, "join-token"))
 	return err
 }
 
-// write creates the folder of the node, with the settings that it shares with the others.
-func (n newNode) write(c *newCluster, m member, out string, folders []nodeFolder) (warnings []string, err error) {
-	sources := folders
-	if n.from != "" {
-		model, err := n.model(folders)
-		if err != nil {
-			return nil, err
-		}
-		sources = []nodeFolder{model}
-	}
-	c.Shared, warnings = settingsOf(sources, folders)
-	files, err := c.nodeFiles(m)
-	if err != nil {
-		return nil, err
-	}
-	const clientCA = "listener.tls_client_ca_file"
-	if path, _ := c.Shared[clientCA].(string); path != "" && !c.copyFile(path, sources, files) {
-		warnings = append(warnings, fmt.Sprintf("%s is %s, which is in no folder: put it on the new node, which does not start without it",
-			clientCA, path))
-	}
-	return warnings, writeFolder(out, files)
-}
-
-// copyFile adds the file that the nodes have at path to files, and reports whether one of their folders contains it.
-func (c *newCluster) copyFile(path string, sources []nodeFolder, files map[string][]byte) bool {
-	name, err := filepath.Rel(c.Dir, path)
-	if err != nil || !filepath.IsLocal(name) {
-		return false
-	}
-	for _, f := range sources {
-		if text, err := os.ReadFile(filepath.Join(f.path, name)); err == nil && files[name] == nil {
-			files[name] = text
-		}
-	}
-	return files[name] != nil
-}
-
-// clusterOf returns what a new node has in common with the existing ones.
-func (n newNode) clusterOf(folders []nodeFolder) (c *newCluster, err error) {
-	model, err := n.model(folders)
-	if err != nil {
-		return nil, err
-	}
-	dir := filepath.Dir(cmp.Or(model.config.Seal.KeyFile, filepath.Dir(model.config.Gossip.KeyFile)))
+// clusterFor returns what a new node has in common with the existing ones.
+func (n *newNode) clusterFor(m member) (c *newCluster, err error) {
+	model := n.sources[0]
 	c = &newCluster{
-		Name: model.config.ClusterName, Dir: dir, Data: model.config.Storage.Path,
-		Joins: true, seal: model.seal, gossip: model.gossip,
+		Name: model.config.ClusterName, Dir: model.nodeDir(), Data: model.config.Storage.Path, Joins: true,
+		Shared: n.settings(), names: append(sharedNames(n.members), n.names...), authority: n.authority, certLife: n.lifetime,
 	}
-	if c.certLife, err = lifetimeOf(n.days); err != nil {
+	for _, other := range n.members {
+		if other.Host != "" && other.ID != m.ID && !strings.EqualFold(other.Host, m.Host) { // else that machine is being replaced
+			c.Members = append(c.Members, other.member)
+		}
+	}
+	if len(c.Members) == 0 {
+		return nil, fmt.Errorf("%s has no other node through which %s could join", n.dir, m.ID)
+	}
+	var trustErr, sealErr, gossipErr error
+	c.caPEM, trustErr = n.trustFile()
+	c.seal, sealErr = n.sealKeyFile(c.Shared)
+	c.gossip, gossipErr = n.gossipKeyFile()
+	if err := errors.Join(trustErr, sealErr, gossipErr, n.cmd.Context().Err()); err != nil {
 		return nil, err
 	}
-	ca := cmp.Or(n.ca, filepath.Join(n.dir, "ca.pem"))
-	if c.authority, err = readAuthority(ca, cmp.Or(n.caKey, filepath.Join(n.dir, "ca-key.pem"))); err != nil {
-		return nil, err
+	if !c.HasKeyFile() {
+		n.warnOfPlainKeys()
 	}
-	if c.caPEM, err = cert.ReadPEM(ca); err != nil {
-		return nil, err
+	peerCert := model.config.ClusterTLS.CertFile
+	if slices.ContainsFunc(n.members, liveMember.hasOwnAPICert) || peerCert != "" && peerCert != model.config.Listener.TLSCertFile {
+		warnf(n.cmd, "other nodes serve their API with a separate certificate: get one for %s from its issuer, "+
+			"and name it in listener.tls_cert_file and tls_key_file", m.ID)
 	}
-	c.names = slices.DeleteFunc(slices.Clone(model.names), func(name string) bool {
-		return name == model.Host || slices.ContainsFunc(folders, func(f nodeFolder) bool { return !slices.Contains(f.names, name) })
-	})
-	c.names = append(c.names, n.names...)
 	return c, nil
 }
 
-// model returns the folder whose keys are copied. It does not guess among different keys, because one may be a replaced key.
-func (n newNode) model(folders []nodeFolder) (nodeFolder, error) {
-	if n.from != "" {
-		return readNodeFolder(filepath.Join(n.dir, n.from))
+// makeRoom reports whether the folder is to be written. An outdated one is moved away, but only if its node is known to be no member.
+func (n *newNode) makeRoom(c *newCluster, m member, files map[string][]byte) (free bool, err error) {
+	if _, err := os.Lstat(n.out); errors.Is(err, fs.ErrNotExist) {
+		return true, nil
 	}
-	first := folders[0]
-	for _, f := range folders {
-		if !bytes.Equal(f.seal, first.seal) || !bytes.Equal(f.gossip, first.gossip) {
-			return first, fmt.Errorf("%s and %s have different keys: name the node with the current ones with -from", first.path, f.path)
+	f := readNodeFolder(n.out)
+	repeated := f.err == nil && f.member == m && f.config.BootstrapExpect == 0
+	replaceable := f.err == nil && f.ID == m.ID && n.api != nil && !hasMember(n.members, m.ID)
+	current := repeated && n.isCurrent(f, c, files)
+	switch {
+	case replaceable && !current:
+		retired := n.path(retiredFolder, m.ID+time.Now().UTC().Format("-20060102-150405.000"))
+		if err := errors.Join(os.MkdirAll(filepath.Dir(retired), 0o700), os.Rename(n.out, retired)); err != nil {
+			return false, err
 		}
+		warnf(n.cmd, "%s was out of date, and was moved to %s", n.out, retired)
+		return true, nil
+	case !repeated:
+		return false, fmt.Errorf("%s exists, and is not overwritten: choose another name for the node, or another folder with -out", n.out)
+	case !current:
+		warnf(n.cmd, "%s is out of date: to set up a machine from it, move it away and run this command again", n.out)
 	}
-	return first, nil
+	n.warnOfDifferences(n.out, f.config)
+	_, err = fmt.Fprintf(n.cmd.OutOrStdout(), "%s exists already: nothing was changed.\n", n.out)
+	return false, err
 }
 
-// nodeFolder is the content of a node's folder.
-type nodeFolder struct {
-	member
-	path         string
-	config       config.Config
-	sets         func(key string) bool // reports whether its file sets a key
-	seal, gossip []byte                // the text of the key files
-	names        []string              // in its certificate
-}
-
-// readNodeFolders returns at least one folder.
-func readNodeFolders(dir string) (folders []nodeFolder, err error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, fmt.Errorf("-dir: %w: name the folder that \"leasehold cluster create\" created", err)
-	}
-	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
-		if _, err := os.Stat(filepath.Join(path, "leasehold.hcl")); err != nil || strings.HasPrefix(e.Name(), ".") {
-			continue
+// isCurrent reports whether an existing folder is as good as a new one with these files. The operator may have added settings to it.
+func (n *newNode) isCurrent(f nodeFolder, c *newCluster, files map[string][]byte) bool {
+	for name, text := range files {
+		old, err := os.ReadFile(filepath.Join(f.path, name))
+		if own := name == "leasehold.hcl" || strings.HasPrefix(name, "tls/node"); err != nil || !own && !bytes.Equal(old, text) {
+			return false
 		}
-		f, err := readNodeFolder(path)
-		if err != nil {
-			return nil, err
-		}
-		folders = append(folders, f)
 	}
-	if len(folders) == 0 {
-		return nil, fmt.Errorf("-dir: %s contains no node folder: name the folder that \"leasehold cluster create\" created", dir)
+	chain, err := cert.ReadBundle(filepath.Join(f.path, "tls", "node.pem"))
+	if err != nil || cert.EndsSoon(chain[0], time.Now()) || !(cert.Bundle{n.authority.Certificate()}).Signed(chain) {
+		return false
 	}
-	return folders, nil
-}
-
-func readNodeFolder(path string) (f nodeFolder, err error) {
-	l, err := config.Load(config.Default(), filepath.Join(path, "leasehold.hcl"), nil, nil)
-	if err != nil {
-		return f, err
+	lacksName := func(name string) bool { return chain[0].VerifyHostname(name) != nil }
+	lacksMember := func(m member) bool {
+		return !slices.ContainsFunc(f.config.Gossip.RetryJoin, func(address string) bool { return hostOf(address) == m.Host })
 	}
-	host, _ := config.SplitAddr(l.Config.ClusterAddr)
-	f = nodeFolder{member: member{ID: l.Config.NodeID, Host: host}, path: path, config: l.Config, sets: l.Sets}
-	if l.Config.Seal.KeyFile != "" {
-		sealKeys, _, err := seal.LoadKeyFile(filepath.Join(path, "seal.key"))
-		if err != nil {
-			return f, err
-		}
-		f.seal = []byte(sealKeys.Encode().Reveal())
+	if slices.ContainsFunc(c.names, lacksName) || n.api != nil && slices.ContainsFunc(c.Members, lacksMember) {
+		return false
 	}
-	gossipKeys, err := server.LoadGossipKeys(filepath.Join(path, "gossip", "gossip.key"))
-	if err != nil {
-		return f, err
+	if (f.config.Seal.KeyFile != "") != c.HasKeyFile() {
+		return false
 	}
-	chain, err := cert.ReadBundle(filepath.Join(path, "tls", "node.pem"))
-	if err != nil {
-		return f, err
-	}
-	f.gossip, f.names = server.EncodeGossipKeys(gossipKeys), cert.ExtraNames(chain[0])
-	return f, nil
+	// A folder that was corrected by hand may be closer to the members than a new one.
+	closer := len(n.differences(c.Shared.config())) - len(n.differences(f.config))
+	return closer > 0 || closer == 0 && c.Shared.allIn(f.config)
 }

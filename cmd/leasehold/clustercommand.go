@@ -24,13 +24,14 @@ import (
 )
 
 // clusterCommand is "leasehold cluster". It makes the files that nodes need before their first start.
-func clusterCommand() *cobra.Command {
+func clusterCommand(conn *kit.Connection) *cobra.Command {
 	group := &cobra.Command{
 		Use: "cluster", Short: "Create the files of a cluster's nodes", RunE: kit.Group,
-		Long:    `Creates the files that nodes need before their first start. For a running cluster, use "leasehold operator".`,
+		Long: `Creates the files that nodes need before their first start, and renews their certificates.
+To manage a running cluster, use "leasehold operator".`,
 		Example: "  leasehold cluster create n1=n1.example.com n2=n2.example.com n3=n3.example.com",
 	}
-	group.AddCommand(clusterCreateCommand(), clusterAddCommand())
+	group.AddCommand(clusterCreateCommand(), clusterAddCommand(conn), clusterRenewCommand(conn))
 	return group
 }
 
@@ -263,6 +264,8 @@ func (c *newCluster) printSummary(cmd *cobra.Command) error {
 	fmt.Fprintf(&text, "%-30s goes to every client\n", filepath.Join(c.out, "ca.pem"))
 	fmt.Fprintf(&text, "\n%sKeep %s in a safe place off the nodes: backups cannot be restored without the seal key in it.\n",
 		c.describeSchedule(), c.out)
+	fmt.Fprintf(&text, "The certificates of all nodes expire on %s: run \"leasehold cluster renew\" before then. The CA expires on %s.\n",
+		endDate(c.certLife), endDate(c.caLife))
 	_, err := fmt.Fprint(cmd.OutOrStdout(), text.String())
 	return err
 }

@@ -49,6 +49,7 @@ func cliOptions() cli.Options {
 		Version:     version,
 		Commit:      builtFrom(),
 		Commands:    commands(),
+		Cluster:     clusterCommand,
 		CheckPolicy: checkPolicy,
 		NeedsSudo:   httpapi.NeedsSudo,
 		MountTypes:  all.Types,
@@ -80,5 +81,5 @@ func importAPI() importer.API {
 
 // commands are the subcommands that need more packages of this module than the client.
 func commands() []*cobra.Command {
-	return []*cobra.Command{serverCommand(), validateCommand(), configCommand(), clusterCommand(), tlsCommand(), bench.Command(system)}
+	return []*cobra.Command{serverCommand(), validateCommand(), configCommand(), tlsCommand(), bench.Command(system)}
 }

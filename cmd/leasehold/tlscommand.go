@@ -150,7 +150,8 @@ func lifetimeOf(days int) (time.Duration, error) {
 func readAuthority(ca, caKey string) (*cert.Authority, error) {
 	certPEM, err := cert.ReadPEM(ca)
 	if err != nil {
-		return nil, fmt.Errorf("-ca: %w; \"leasehold tls ca create\" creates an authority", err)
+		return nil, fmt.Errorf("-ca: %w: name the CA that the nodes trust with -ca and -ca-key; "+
+			"\"leasehold cluster create\" puts it into the folder cluster", err)
 	}
 	keyPEM, err := cert.ReadPEM(caKey)
 	if err != nil {

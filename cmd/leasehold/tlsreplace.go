@@ -31,7 +31,8 @@ func certInstallCommand() *cobra.Command {
 		Short: "Replace a certificate and its key",
 		Long: `Copies a certificate and its key (NEW-key.pem) over those in use, and keeps their owner and mode.
 It refuses a certificate that has expired, does not match its key, belongs to another node, or was
-not signed by a CA that the node trusts. If it is interrupted, run it again.`,
+not signed by a CA that the node trusts, and warns if it drops a name. If it is interrupted,
+run it again.`,
 		Example: "  leasehold tls cert install next/n1.pem /etc/leasehold/tls/node.pem",
 		Args:    kit.Args{Min: 2, Max: 2, Hint: "name the new certificate and the one that it replaces."}.Validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -42,7 +43,7 @@ not signed by a CA that the node trusts. If it is interrupted, run it again.`,
 					ca = ""
 				}
 			}
-			if err := checkReplacement(next, current, ca); err != nil {
+			if err := checkReplacement(cmd, next, current, ca); err != nil {
 				return fmt.Errorf("%w; nothing was changed", err)
 			}
 			for _, f := range [][2]string{{next.Key, current.Key}, {next.Cert, current.Cert}} {
@@ -57,7 +58,7 @@ not signed by a CA that the node trusts. If it is interrupted, run it again.`,
 	return cmd
 }
 
-func checkReplacement(next, current cert.Files, ca string) error {
+func checkReplacement(cmd *cobra.Command, next, current cert.Files, ca string) error {
 	if _, err := cert.Open(next, time.Now, nil); err != nil {
 		return err
 	}
@@ -74,6 +75,10 @@ func checkReplacement(next, current cert.Files, ca string) error {
 	}
 	if err := cert.CheckSuccessor(currentChain[0], nextChain[0], ""); err != nil {
 		return fmt.Errorf("%s: %w", next.Cert, err)
+	}
+	if dropped := cert.DroppedNames(currentChain[0], nextChain[0]); len(dropped) > 0 {
+		warnf(cmd, "%s drops %s: clients that use such a name cannot connect. To keep it, create the certificate with -name=%s",
+			next.Cert, strings.Join(dropped, ", "), strings.Join(dropped, " -name="))
 	}
 	if ca == "" {
 		return nil
@@ -122,11 +127,8 @@ func caAddCommand() *cobra.Command {
 				if !c.IsCA {
 					return fmt.Errorf("%s contains a certificate that is not a CA: %s", args[0], c.Subject)
 				}
-				if !trusted.Has(c) {
-					trusted = append(trusted, c)
-				}
 			}
-			return updatePEM(cmd, args[1], trusted.PEM())
+			return updatePEM(cmd, args[1], trusted.With(added...).PEM())
 		},
 	}
 }

@@ -88,9 +88,14 @@ func permit(template *x509.Certificate, name string) error {
 	return nil
 }
 
-// ParseAuthority parses an authority from PEM.
+// ParseAuthority parses an authority from PEM. Of several certificates, it takes the one with this key that lasts longest.
 func ParseAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
+	for _, c := range certificatesIn(certPEM) {
+		if other, mismatch := tls.X509KeyPair(Bundle{c}.PEM(), keyPEM); mismatch == nil && (err != nil || byEnd(c, pair.Leaf) > 0) {
+			pair, err = other, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -100,6 +105,9 @@ func ParseAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	}
 	return &Authority{cert: pair.Leaf, key: signer}, nil
 }
+
+// Certificate returns the authority's certificate.
+func (a *Authority) Certificate() *x509.Certificate { return a.cert }
 
 // PEM returns the authority's certificate, which is public, and its private key.
 func (a *Authority) PEM() (certPEM, keyPEM []byte, err error) { return encode(a.cert, a.key) }

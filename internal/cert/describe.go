@@ -4,8 +4,6 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
-	"encoding/pem"
-	"slices"
 )
 
 // Description is what a node tells the other members about a certificate.
@@ -30,16 +28,8 @@ func (s *Store) Describe() Description {
 }
 
 func (s *Store) describe(m *Material, caPEM []byte) Description {
-	leaf := m.Certificate.Leaf
-	d := Description{Names: slices.Clone(leaf.DNSNames)}
-	for _, ip := range leaf.IPAddresses {
-		d.Names = append(d.Names, ip.String())
-	}
-	for block, rest := pem.Decode(caPEM); block != nil; block, rest = pem.Decode(rest) {
-		authority, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			continue
-		}
+	d := Description{Names: Names(m.Certificate.Leaf)}
+	for _, authority := range certificatesIn(caPEM) {
 		d.Trusted = append(d.Trusted, Fingerprint(authority.Raw))
 		alone := Material{Certificate: m.Certificate, Authorities: x509.NewCertPool()}
 		alone.Authorities.AddCert(authority)

@@ -16,6 +16,17 @@ const (
 // NodeName returns the DNS name that identifies the holder of a certificate as this node of this cluster.
 func NodeName(node, cluster string) string { return node + "." + cluster + "." + nodeDomain }
 
+// ClusterOf returns the cluster in the first of names that has the form of this node's NodeName; "" if none has.
+func ClusterOf(names []string, node string) string {
+	for _, name := range names {
+		rest, ofNode := strings.CutPrefix(name, node+".")
+		if cluster, ok := strings.CutSuffix(rest, "."+nodeDomain); ok && ofNode {
+			return cluster
+		}
+	}
+	return ""
+}
+
 // CheckNodeName returns an error if a node with this name cannot have a certificate: DNS names allow fewer characters than
 // names of nodes.
 func CheckNodeName(node, cluster string) error {

@@ -41,15 +41,29 @@ func forServers(c *x509.Certificate) bool {
 		slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
-// ExtraNames returns the names and addresses that were requested for a node's certificate, without those that each one gets.
-func ExtraNames(c *x509.Certificate) []string {
+// Names returns the DNS names and IP addresses of a certificate.
+func Names(c *x509.Certificate) []string {
 	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		names = append(names, ip.String())
 	}
-	return slices.DeleteFunc(names, func(name string) bool {
-		return slices.Contains(localNames, name) || strings.HasSuffix(name, "."+nodeDomain)
-	})
+	return names
+}
+
+// ExtraNames returns the names of a node's certificate once each, without those that Issue adds by itself.
+func ExtraNames(names []string, node string) (extra []string) {
+	own := NodeName(node, ClusterOf(names, node))
+	for _, name := range names {
+		if name != own && !slices.Contains(localNames, name) && !slices.Contains(extra, name) {
+			extra = append(extra, name)
+		}
+	}
+	return extra
+}
+
+// DroppedNames returns the names for which current is valid, and next is not.
+func DroppedNames(current, next *x509.Certificate) []string {
+	return slices.DeleteFunc(Names(current), func(name string) bool { return next.VerifyHostname(name) == nil })
 }
 
 // Bundle is the certificates of a PEM file, in their order.
@@ -80,6 +94,17 @@ func ReadBundle(path string) (Bundle, error) {
 
 // Has reports whether c is in the bundle.
 func (b Bundle) Has(c *x509.Certificate) bool { return slices.ContainsFunc(b, c.Equal) }
+
+// With returns a copy of the bundle, followed by those of more that it lacks.
+func (b Bundle) With(more ...*x509.Certificate) Bundle {
+	b = slices.Clone(b)
+	for _, c := range more {
+		if !b.Has(c) {
+			b = append(b, c)
+		}
+	}
+	return b
+}
 
 // Signed reports whether chain, a certificate followed by its intermediates, leads to an authority of the bundle. It does not
 // check whether the certificate has expired.

@@ -34,6 +34,7 @@ type Material struct {
 
 	hash        [sha256.Size]byte // of the files
 	description Description
+	chain       Bundle
 }
 
 // Store holds the certificate from its files and can reload them. Its methods are safe for concurrent use.
@@ -64,8 +65,8 @@ func (s *Store) Certificate() *tls.Certificate { return s.current.Load().Certifi
 // Authorities returns the current trusted authorities, nil if the store has no CA file.
 func (s *Store) Authorities() *x509.CertPool { return s.current.Load().Authorities }
 
-// End returns when the current certificate expires.
-func (s *Store) End() time.Time { return s.Certificate().Leaf.NotAfter }
+// End returns when the first certificate of the Chain expires.
+func (s *Store) End() time.Time { return s.Chain().End() }
 
 // Reload reads the files and reports whether they changed since the last call. If the new content is unusable it returns
 // the reason, and the store keeps its current material.
@@ -127,7 +128,7 @@ func (s *Store) parse(certPEM, keyPEM, caPEM []byte) (*Material, error) {
 		return nil, fmt.Errorf("%s is valid from %s to %s, but it is now %s: create another certificate, or correct the clock",
 			s.files.Cert, pair.Leaf.NotBefore.Format(time.RFC3339), pair.Leaf.NotAfter.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
-	m := &Material{Certificate: &pair}
+	m := &Material{Certificate: &pair, chain: chainOf(pair.Leaf, append(certificatesIn(certPEM), certificatesIn(caPEM)...))}
 	if s.files.CA != "" {
 		m.Authorities = x509.NewCertPool()
 		if !m.Authorities.AppendCertsFromPEM(caPEM) {

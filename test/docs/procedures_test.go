@@ -47,24 +47,22 @@ if on n1 leasehold operator seal-key remove $MY_OLD; then exit 1; fi`},
 		after:  `cmp new-gossip.key n2/etc/leasehold/gossip/gossip.key`},
 	{page: "operate/members.md", block: "gossip save", after: `cmp new-gossip.key cluster/n2/gossip/gossip.key`},
 
-	{page: "operate/tls.md", block: "tls ca create -out=new", refusals: []string{"not overwritten"}},
-	{page: "operate/tls.md", block: "tls ca add", on: threeNodes,
-		after: `cp cluster/ca.pem trusted.pem; leasehold tls ca add new/ca.pem trusted.pem; export VAULT_CACERT=trusted.pem`},
-	{page: "operate/tls.md", block: "-ca=new/ca.pem", on: threeNodes, with: []string{"n1.example.com", "$HOST", "n1", "$NODE"},
-		refusals: []string{"not overwritten"}},
-	{page: "operate/tls.md", block: "install new/", on: threeNodes, with: []string{"n1", "$NODE"},
-		after: `for n in n1 n2 n3; do on $n systemctl reload leasehold; done`},
-	{page: "operate/tls.md", block: "tls ca remove", on: threeNodes, after: "export VAULT_CACERT=new/ca.pem\n" + stillServes},
+	{page: "operate/tls.md", block: "tls ca add"},
+	{page: "operate/tls.md", block: "cluster renew -ca", after: "cmp new-ca/ca-key.pem cluster/ca-key.pem; cp new-ca/ca.pem second-ca.pem"},
+	{page: "operate/tls.md", block: "tls cert install"},
+	{page: "operate/tls.md", block: "tls ca remove",
+		after: "for dir in cluster cluster/n2/tls n3/etc/leasehold/tls; do cmp second-ca.pem $dir/ca.pem; done\n" + stillServes},
 
 	// A node that is added later gets the new keys.
-	{page: "operate/members.md", block: "cluster add n4", with: []string{"add n4=", "add -ca=new/ca.pem -ca-key=new/ca-key.pem n4="}},
+	{page: "operate/members.md", block: "cluster add n4"},
 	{page: "operate/members.md", block: "tar -C cluster/n4", after: "eventually voters 4"},
 }
 
 var replaceMachines = []step{
 	{page: "operate/tls.md", block: "tls ca create -allow", with: []string{"10.0.0.0/8", "10.0.0.0/8 -allow=127.0.0.0/8"},
 		refusals: slices.Repeat([]string{"not overwritten"}, 4)},
-	{page: "operate/tls.md", block: "install next/", refusals: []string{"not overwritten"}, after: "cmp next/n1-key.pem n1-key.pem"},
+	{page: "operate/tls.md", block: "cluster renew -dir"},
+	{page: "operate/tls.md", block: "tls cert install", after: "leasehold status -tls-server-name=leasehold.example.com"},
 	{page: "operate/tls.md", block: "export VAULT_CACERT", before: "cp cluster/ca.pem ca.pem"},
 	{page: "operate/monitor.md", block: "leasehold status"},
 	{page: "operate/upgrade.md", block: "dpkg -i", on: []string{"n2"}},

@@ -662,23 +662,25 @@ tests:
       - eval_time: 1m
         alertname: LeaseholdMalformed
         exp_alerts: []
-  - name: "CertificateEnds: a certificate ends in less than a day"
+  - name: "CertificateEnds: a certificate ends in 29 days"
     interval: 1m
     input_series:
-      - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="listener"}', values: "86400x180"}
+      - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="listener"}', values: "2592000x180"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="certificate_ends"}', values: "1x180"}
     alert_rule_test:
       - eval_time: 2h
         alertname: LeaseholdCertificateEnds
         exp_alerts:
           - exp_labels: {certificate: "listener", instance: "n1", job: "leasehold", severity: "warning"}
             exp_annotations:
-              summary: "The certificate of n1 ends in 22h 0m 0s"
-              description: "It is the one of the setting listener. Replace its files; the node reloads them automatically. If your certificates are always this short, lower the 7 days."
-  - name: "CertificateEnds: one ends in 30 days, and the other port has none"
+              summary: "The certificate of n1 ends in 29d 22h 0m 0s"
+              description: "It is the one of the setting listener. The date may be that of a CA in its chain, which leasehold operator members shows. Replace it, see docs/operate/tls.md."
+  - name: "CertificateEnds: a short-lived one is not due yet, and the other port has none"
     interval: 1m
     input_series:
       - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="listener"}', values: "2592000x180"}
       - {series: 'leasehold_certificate_expiration_timestamp_seconds{job="leasehold", instance="n1", certificate="cluster_tls"}', values: "0x180"}
+      - {series: 'leasehold_problem{job="leasehold", instance="n1", kind="certificate_ends"}', values: "0x180"}
     alert_rule_test:
       - eval_time: 2h
         alertname: LeaseholdCertificateEnds

@@ -181,6 +181,12 @@ func (conn *Connection) address() string {
 	return cmp.Or(conn.flags.address, value, client.DefaultAddress)
 }
 
+// HasAddress reports whether a flag or a variable names an address.
+func (conn *Connection) HasAddress() bool {
+	value, _ := client.Env("ADDR")
+	return conn.flags.address != "" || value != ""
+}
+
 // AddressSource describes the address and where it was set.
 func (conn *Connection) AddressSource() string {
 	if conn.flags.address != "" {

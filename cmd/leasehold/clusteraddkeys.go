@@ -1,0 +1,115 @@
+package main
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/leasehold/leasehold/client"
+	"github.com/leasehold/leasehold/internal/seal"
+	"github.com/leasehold/leasehold/server"
+)
+
+// sealKeyFile returns the new node's seal.key; nil if the members get the key from sources.
+func (n *newNode) sealKeyFile(settings sharedSettings) ([]byte, error) {
+	if n.api == nil {
+		return n.commonKey(nodeFolder.sealText)
+	}
+	status, err := n.api.SealKeyStatus(n.cmd.Context())
+	keyFile, reported := n.running["seal.key_file"]
+	wrapped := reported && keyFile == "" ||
+		err == nil && slices.ContainsFunc(status.Data.Members, func(m client.SealKeyMember) bool { return m.Wrapped })
+	switch {
+	case wrapped && !slices.ContainsFunc([]string{"seal.awskms", "seal.transit", "seal.command"}, settings.hasBlock):
+		return nil, fmt.Errorf("the members get the seal key from a source that no configuration in %s names: %s", n.dir, n.updateHint())
+	case wrapped:
+		return nil, nil
+	case err != nil:
+		warnf(n.cmd, "the seal key was not compared with that of the members: %v", err)
+		return n.commonKey(nodeFolder.sealText)
+	}
+	wanted := []string{status.Data.Key}
+	for _, m := range status.Data.Members {
+		wanted = append(wanted, m.Keys...)
+	}
+	var stored, keys seal.StaticKeys
+	for _, f := range n.folders {
+		own, _ := f.sealKeys() // another folder may have them
+		stored = append(stored, own...)
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(wanted))) {
+		switch key := stored.Find(id); {
+		case key != nil:
+			keys = append(keys, key)
+		case id == status.Data.Key:
+			return nil, fmt.Errorf("the members use the seal key %s, which %s lacks: copy seal.key from a member to %s",
+				id, n.dir, n.sources[0].path)
+		default:
+			warnf(n.cmd, "a member also has the seal key %s, which %s lacks: if it is still needed, add it to the new seal.key", id, n.dir)
+		}
+	}
+	return []byte(keys.Encode().Reveal()), nil
+}
+
+// gossipKeyFile returns the new node's gossip.key.
+func (n *newNode) gossipKeyFile() ([]byte, error) {
+	if n.api == nil {
+		return n.commonKey(nodeFolder.gossipText)
+	}
+	ring, err := n.api.GossipKeyring(n.cmd.Context())
+	if err != nil {
+		warnf(n.cmd, "the gossip key was not compared with that of the members: %v", err)
+		return n.commonKey(nodeFolder.gossipText)
+	}
+	stored := map[string][]byte{}
+	for _, f := range n.folders {
+		own, _ := f.gossipKeys() // another folder may have them
+		for _, key := range own {
+			stored[fmt.Sprintf("%.4x", sha256.Sum256(key))] = key
+		}
+	}
+	slices.SortStableFunc(ring.Data.Keys, func(a, b client.GossipKey) int { return b.PrimaryMembers - a.PrimaryMembers })
+	var keys [][]byte
+	for _, k := range ring.Data.Keys {
+		switch key := stored[k.Fingerprint]; {
+		case key != nil:
+			keys = append(keys, key)
+		case k.PrimaryMembers > 0:
+			return nil, fmt.Errorf("the members use the gossip key %s, which %s lacks: copy gossip/gossip.key from a member to %s",
+				k.Fingerprint, n.dir, filepath.Join(n.sources[0].path, "gossip"))
+		default:
+			warnf(n.cmd, "a member also has the gossip key %s, which %s lacks: install it again before you use it", k.Fingerprint, n.dir)
+		}
+	}
+	return server.EncodeGossipKeys(keys), nil
+}
+
+// commonKey returns a key file that all sources have. It does not guess among different keys, because one may be a replaced key.
+func (n *newNode) commonKey(read func(nodeFolder) ([]byte, error)) (common []byte, err error) {
+	for i, f := range n.sources {
+		text, err := read(f)
+		if err != nil {
+			return nil, err
+		}
+		if i > 0 && !bytes.Equal(text, common) {
+			return nil, fmt.Errorf("%s and %s have different keys: name the node with the current ones with -from",
+				n.sources[0].path, f.path)
+		}
+		common = text
+	}
+	return common, nil
+}
+
+// warnOfPlainKeys names the key files that were left behind by the move to sources.
+func (n *newNode) warnOfPlainKeys() {
+	for _, pattern := range []string{"*/seal.key", retiredFolder + "/*/seal.key"} {
+		names, _ := fs.Glob(os.DirFS(n.dir), pattern) // fails only for a malformed pattern
+		for _, name := range names {
+			warnf(n.cmd, "%s is no longer used, and was left out: keep one protected copy for earlier backups, and delete it", n.path(name))
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/cert"
+)
+
+// survey reads the directory, and asks the cluster which parts of it are current.
+func (n *newNode) survey() (err error) {
+	if n.folders, err = readNodeFolders(n.dir); err != nil {
+		return err
+	}
+	if err := n.open(n.cmd); err != nil {
+		return err
+	}
+	switch n.members, n.api, err = askMembers(n.cmd.Context(), n.conn, n.stored); {
+	case err == nil:
+		n.running = n.runningSettings()
+	case errors.Is(err, errNoAddress):
+		fmt.Fprintf(n.cmd.OutOrStdout(), "The directory %s is not compared with the running members: %v.\n", n.dir, err)
+	default:
+		warnf(n.cmd, "the cluster is unreachable, so everything is taken from the directory %s, which may be out of date: %v", n.dir, err)
+	}
+	if n.api == nil {
+		n.members = storedMembers(n.stored, n.given.With(n.current...))
+	}
+	for i := range n.members {
+		if err := n.complete(&n.members[i]); err != nil {
+			return err
+		}
+	}
+	return n.chooseSources()
+}
+
+// complete finds the folders of a member, and what it has not reported.
+func (n *newNode) complete(m *liveMember) error {
+	own := slices.DeleteFunc(slices.Clone(n.folders), func(f nodeFolder) bool { return f.ID != m.ID })
+	if n.api != nil {
+		if err := m.probe(n.cmd.Context(), n.known(n.members)); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(own, func(f nodeFolder) bool { return f.Host == m.Host }) { // the others are of its former machines
+			own = slices.DeleteFunc(own, func(f nodeFolder) bool { return f.Host != m.Host })
+		}
+	} else if len(own) > 0 {
+		m.Host = own[len(own)-1].Host // n3-new comes after n3
+	}
+	if len(m.PeerNames) == 0 {
+		m.PeerNames = namesIn(certsOf(n.stored, m.ID))
+	}
+	n.memberFolders = append(n.memberFolders, own...)
+	return nil
+}
+
+// chooseSources takes the folder of -from, or else those that are most like the running members.
+func (n *newNode) chooseSources() error {
+	if len(n.memberFolders) == 0 {
+		warnf(n.cmd, "%s has the configuration of no current member, so those of former ones are used", n.dir)
+		n.memberFolders = n.folders
+	}
+	slices.SortFunc(n.memberFolders, func(a, b nodeFolder) int { return strings.Compare(a.path, b.path) })
+	n.sources = slices.Clone(n.memberFolders)
+	if n.from != "" {
+		n.sources = []nodeFolder{readNodeFolder(n.path(n.from))}
+	}
+	for _, f := range slices.Concat(n.sources, n.memberFolders) {
+		if f.err != nil {
+			return f.err
+		}
+	}
+	farther := func(a, b nodeFolder) int { return len(n.differences(a.config)) - len(n.differences(b.config)) }
+	best := slices.MinFunc(n.sources, farther)
+	n.sources = slices.DeleteFunc(n.sources, func(f nodeFolder) bool { return farther(f, best) > 0 })
+	return nil
+}
+
+// trustFile returns the CAs that the new node trusts, and checks that it and the members will accept each other.
+func (n *newNode) trustFile() ([]byte, error) {
+	if n.api == nil {
+		return n.given.PEM(), nil
+	}
+	trusted, known := cert.Bundle{n.authority.Certificate()}, n.known(n.members)
+	reported := slices.ContainsFunc(n.members, func(m liveMember) bool { return len(m.Trusted) > 0 })
+	for _, ca := range n.given {
+		if !reported || ca.NotBefore.After(trusted[0].NotBefore) { // a newer CA is on its way to the members
+			trusted = trusted.With(ca)
+		}
+	}
+	for _, m := range n.members {
+		if len(m.Issuers) == 0 {
+			continue // it is down, and may be the one that is being replaced
+		}
+		if err := m.checkTrust(n.authority.Certificate(), n.stored); err != nil {
+			return nil, err
+		}
+		issuer := slices.IndexFunc(known, func(ca *x509.Certificate) bool { return slices.Contains(m.Issuers, cert.Fingerprint(ca.Raw)) })
+		if issuer < 0 {
+			return nil, fmt.Errorf("the new node would not trust %s: add its CA to %s with \"leasehold tls ca add\"", m.ID, n.path("ca.pem"))
+		}
+		theirs := slices.DeleteFunc(slices.Clone(known), func(ca *x509.Certificate) bool { return !m.trusts(ca) })
+		if len(theirs) < len(m.Trusted) {
+			warnf(n.cmd, "%s also trusts a CA that %s lacks: if it is still needed, add it to the new tls/ca.pem", m.ID, n.dir)
+		}
+		trusted = trusted.With(theirs...).With(known[issuer])
+	}
+	return trusted.PEM(), nil
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/textfile"
+)
+
+// retiredFolder keeps what was replaced in the directory of "cluster create", since it may be the only copy of a key.
+const retiredFolder = "retired"
+
+// signer has the options with which "cluster add" and "cluster renew" issue certificates, and what they read from the directory.
+type signer struct {
+	dir, ca, caKey string
+	names          []string
+	days           int
+
+	authority *cert.Authority
+	lifetime  time.Duration
+	given     cert.Bundle // the file of -ca
+	current   cert.Bundle // ca.pem of the directory
+	stored    []storedCert
+}
+
+func (s *signer) register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&s.dir, "dir", "cluster", `folder created by "cluster create"`)
+	f.StringVar(&s.ca, "ca", "", "certificate of the CA (default ca.pem in -dir)")
+	f.StringVar(&s.caKey, "ca-key", "", "key of the CA (default ca-key.pem in -dir)")
+	f.StringArrayVar(&s.names, "name", nil, "DNS name or IP address of the API, besides those that the nodes have; may be repeated")
+	f.IntVar(&s.days, "days", certDays, "validity of a certificate in days")
+}
+
+func (s *signer) path(names ...string) string { return filepath.Join(s.dir, filepath.Join(names...)) }
+
+// open reads the CA and the nodes' certificates.
+func (s *signer) open(cmd *cobra.Command) (err error) {
+	if s.lifetime, err = lifetimeOf(s.days); err != nil {
+		return err
+	}
+	if s.stored, err = readStoredCerts(s.dir); err != nil {
+		return err
+	}
+	ca := cmp.Or(s.ca, s.path("ca.pem"))
+	if s.authority, err = readAuthority(ca, cmp.Or(s.caKey, s.path("ca-key.pem"))); err != nil {
+		return err
+	}
+	if s.given, err = cert.ReadBundle(ca); err != nil {
+		return err
+	}
+	if s.current, err = cert.ReadBundle(s.path("ca.pem")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	end := s.authority.Certificate().NotAfter
+	switch left := time.Until(end) - time.Hour; { // the certificates are issued a little later
+	case left <= 0:
+		return fmt.Errorf("the CA in %s is valid only until %s: replace the CA", ca, end.Format(time.RFC3339))
+	case left < s.lifetime && !cmd.Flags().Changed("days"):
+		s.lifetime = left
+		warnf(cmd, "the CA expires on %s, and its certificates with it: replace the CA before then", end.Format(time.DateOnly))
+	}
+	return nil
+}
+
+// known returns all CAs of which the operator has a certificate, except those that only former members have.
+func (s *signer) known(members []liveMember) cert.Bundle {
+	all := s.given.With(s.current...)
+	for _, m := range members {
+		all = all.With(trustedBy(certsOf(s.stored, m.ID))...)
+	}
+	return all
+}
+
+// adopt makes another CA that of the directory, and lists the previous ones in old-ca.pem. It becomes the first of ca.pem in the last
+// step, so that an interrupted run is repeated.
+func (s *signer) adopt(cmd *cobra.Command) error {
+	ca := s.authority.Certificate()
+	oldKey, err := cert.ReadPEM(s.path("ca-key.pem"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	_, mismatch := cert.ParseAuthority(cert.Bundle{ca}.PEM(), oldKey)
+	otherKey := len(oldKey) > 0 && mismatch != nil // the operator may keep the key elsewhere
+	if s.ca+s.caKey == "" || slices.IndexFunc(s.current, ca.Equal) == 0 && !otherKey {
+		return nil
+	}
+	_, key, err := s.authority.PEM()
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(slices.Clone(s.current), ca.Equal)
+	for _, f := range []struct {
+		path string
+		text []byte
+	}{
+		{s.path(retiredFolder, "ca-key-"+cert.Fingerprint(oldKey)[:8]+".pem"), oldKey},
+		{s.path("old-ca.pem"), others.PEM()},
+		{s.path("ca-key.pem"), key},
+		{s.path("ca.pem"), cert.Bundle{ca}.With(others...).PEM()},
+	} {
+		if len(f.text) == 0 {
+			continue
+		}
+		if err := putFile(f.path, f.text); err != nil {
+			return err
+		}
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s now has this CA and its key. Earlier keys are in %s.\n", s.dir, s.path(retiredFolder))
+	return err
+}
+
+// putFile creates or replaces a file.
+func putFile(path string, text []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return textfile.Put(path, text)
+}
+
+// endDate returns the day on which a certificate that is issued now expires.
+func endDate(lifetime time.Duration) string {
+	return time.Now().Add(lifetime).UTC().Format(time.DateOnly)
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/config"
+)
+
+// secretFolder is where the manual collects the files of a Kubernetes secret, in the directory of "cluster create".
+const secretFolder = "secret"
+
+// storedCert is a node's certificate in the directory of "cluster create". A node may have several copies.
+type storedCert struct {
+	cert.Files
+	node, api      string // api is its api_addr, if the directory has its configuration
+	chain, trusted cert.Bundle
+}
+
+// readStoredCerts finds the certificates in the nodes' folders, and those named NODE.pem in a secret's folder or beside the CA.
+func readStoredCerts(dir string) (stored []storedCert, err error) {
+	if _, err := os.ReadDir(dir); err != nil {
+		return nil, fmt.Errorf("-dir: %w: name the folder that \"leasehold cluster create\" created", err)
+	}
+	for _, pattern := range []string{"[^.]*/tls/node.pem", secretFolder + "/*.pem", "*.pem"} {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // fails only for a malformed pattern
+		for _, name := range names {
+			s := storedCert{Files: filesAt(filepath.Join(dir, name)), node: strings.TrimSuffix(filepath.Base(name), ".pem")}
+			if folder, ok := strings.CutSuffix(name, "/tls/node.pem"); ok {
+				c, _ := config.ReadFile(filepath.Join(dir, folder, "leasehold.hcl")) // a folder may have only certificates
+				s.node, s.api = cmp.Or(c.NodeID, folder), c.APIAddr
+			}
+			if s.chain, err = cert.ReadBundle(s.Cert); err != nil || cert.ClusterOf(s.chain[0].DNSNames, s.node) == "" {
+				continue
+			}
+			s.trusted, _ = cert.ReadBundle(s.CA) // without the file, it trusts none
+			stored = append(stored, s)
+		}
+	}
+	return stored, nil
+}
+
+// filesAt returns a certificate's file with the key and the trusted CAs beside it.
+func filesAt(path string) cert.Files {
+	files := pairOf(path)
+	files.CA = filepath.Join(filepath.Dir(path), "ca.pem")
+	return files
+}
+
+func certsOf(stored []storedCert, node string) []storedCert {
+	return slices.DeleteFunc(slices.Clone(stored), func(s storedCert) bool { return s.node != node })
+}
+
+func trustedBy(stored []storedCert) (all cert.Bundle) {
+	for _, s := range stored {
+		all = all.With(s.trusted...)
+	}
+	return all
+}
+
+func namesIn(stored []storedCert) (names []string) {
+	for _, s := range stored {
+		names = append(names, cert.Names(s.chain[0])...)
+	}
+	return names
+}
+
+// storedMembers returns the nodes of the directory. One that a change of the CA has left behind cannot be a member.
+func storedMembers(stored []storedCert, current cert.Bundle) (members []liveMember) {
+	signed := func(s storedCert) bool { return current.Signed(s.chain) }
+	anySigned := slices.ContainsFunc(stored, signed)
+	for _, s := range stored {
+		if (signed(s) || !anySigned) && !hasMember(members, s.node) {
+			members = append(members, liveMember{member: member{ID: s.node, Host: hostOf(s.api)}, api: s.api})
+		}
+	}
+	return members
+}
+
+func hasMember(members []liveMember, id string) bool {
+	return slices.ContainsFunc(members, func(m liveMember) bool { return m.ID == id })
+}

@@ -1,0 +1,193 @@
+package main
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/cli/kit"
+	"github.com/leasehold/leasehold/internal/cert"
+	"github.com/leasehold/leasehold/internal/config"
+)
+
+// reloadWait is how long a member may take to read a CA that was just added.
+const reloadWait = 7 * time.Second
+
+// renewal is a run of "cluster renew".
+type renewal struct {
+	signer
+	cmd     *cobra.Command
+	conn    *kit.Connection
+	members []liveMember
+}
+
+// renewedCert is a member's new certificate.
+type renewedCert struct {
+	liveMember
+	names           []string
+	certPEM, keyPEM []byte
+}
+
+func clusterRenewCommand(conn *kit.Connection) *cobra.Command {
+	r := renewal{conn: conn}
+	r.cmd = &cobra.Command{
+		Use:   "renew",
+		Short: "Renew the certificates of the current members",
+		Long: `Asks the cluster at VAULT_ADDR for its members, and writes a new certificate for each into the folder
+of "cluster create", with the names that it serves now. If the members are unreachable, it takes
+nodes and names from the folder, and says so. It changes no node: copy each certificate to its node,
+and run "leasehold tls cert install" there.
+
+It refuses a CA that a member does not trust. A CA in -ca and -ca-key becomes that of the folder.`,
+		Example: "  leasehold cluster renew\n  leasehold cluster renew -dir=production -ca=new/ca.pem -ca-key=new/ca-key.pem",
+		Args:    kit.NoArgs,
+		RunE:    func(*cobra.Command, []string) error { return r.run() },
+	}
+	r.register(r.cmd)
+	return r.cmd
+}
+
+func (r *renewal) run() error {
+	if err := r.open(r.cmd); err != nil {
+		return err
+	}
+	if err := r.findMembers(); err != nil {
+		return fmt.Errorf("%w; nothing was changed", err)
+	}
+	var all []renewedCert
+	for _, m := range r.members {
+		renewed, err := r.issue(m)
+		if err != nil {
+			return fmt.Errorf("%s: %w; nothing was changed", m.ID, err)
+		}
+		all = append(all, renewed)
+	}
+	if err := r.adopt(r.cmd); err != nil {
+		return err
+	}
+	for _, renewed := range all {
+		if err := r.write(renewed); err != nil {
+			return err
+		}
+	}
+	for _, s := range r.stored {
+		if !hasMember(r.members, s.node) {
+			warnf(r.cmd, "%s was not renewed, because %s is not a member: delete its files if it was removed", s.Cert, s.node)
+		}
+	}
+	_, err := fmt.Fprintf(r.cmd.OutOrStdout(), "\nThe new certificates expire on %s. No node has them yet: install each with "+
+		"\"leasehold tls cert install\",\nor update the Kubernetes secret.\n", endDate(r.lifetime))
+	return err
+}
+
+// findMembers sets r.members, and checks that all trust the CA.
+func (r *renewal) findMembers() (err error) {
+	ctx, ca := r.cmd.Context(), r.authority.Certificate()
+	reloading := func(m liveMember) bool {
+		return len(m.Trusted) > 0 && !m.trusts(ca) && trustedBy(certsOf(r.stored, m.ID)).Has(ca)
+	}
+	for begin := time.Now(); ; time.Sleep(time.Second / 2) {
+		r.members, _, err = askMembers(ctx, r.conn, r.stored)
+		if !slices.ContainsFunc(r.members, reloading) || time.Since(begin) > reloadWait {
+			break
+		}
+	}
+	if err != nil {
+		warnf(r.cmd, "the cluster is unreachable, so the members are taken from the directory %s, which may be out of date: %v", r.dir, err)
+		r.members = storedMembers(r.stored, r.given.With(r.current...))
+	}
+	if len(r.members) == 0 {
+		return fmt.Errorf("-dir: %s contains no certificate of a node: name the folder that \"leasehold cluster create\" created", r.dir)
+	}
+	slices.SortFunc(r.members, func(a, b liveMember) int { return cmp.Compare(a.ID, b.ID) })
+	var faults []error
+	for i := range r.members {
+		m := &r.members[i]
+		if r.conn.HasAddress() {
+			faults = append(faults, m.probe(ctx, r.known(r.members)))
+		}
+		faults = append(faults, m.checkTrust(ca, r.stored))
+	}
+	return cmp.Or(ctx.Err(), errors.Join(faults...))
+}
+
+func (r *renewal) issue(m liveMember) (renewed renewedCert, err error) {
+	if !config.IsName(m.ID) || !filepath.IsLocal(m.ID) {
+		return renewed, errors.New("this cannot be the name of a node")
+	}
+	served, stored := m.PeerNames, namesIn(certsOf(r.stored, m.ID))
+	switch {
+	case len(served) > 0:
+		if len(m.Trusted) == 0 && !slices.Contains(m.Issuers, cert.Fingerprint(r.authority.Certificate().Raw)) {
+			warnf(r.cmd, "%s did not report which CAs it trusts: make sure that it has this one", m.ID)
+		}
+	case len(stored) > 0:
+		served = stored
+		warnf(r.cmd, "%s did not report its certificate: its names and trusted CAs are taken from the directory", m.ID)
+	default:
+		served = append(sharedNames(r.members), m.Host, cmp.Or(hostOf(m.api), m.Host))
+		warnf(r.cmd, "%s did not report its certificate, and is not in the directory: it gets its address and the shared names", m.ID)
+	}
+	if m.hasOwnAPICert() {
+		warnf(r.cmd, "%s serves its API with a separate certificate, which is not renewed: get that one from its issuer", m.ID)
+	}
+	renewed = renewedCert{liveMember: m, names: cert.ExtraNames(slices.Concat(served, r.names), m.ID)}
+	for _, name := range cert.ExtraNames(append(stored, sharedNames(r.members)...), m.ID) {
+		if !slices.Contains(renewed.names, name) {
+			warnf(r.cmd, "%s does not serve %s, unlike the directory or other members: to add it, use -name=%[2]s", m.ID, name)
+		}
+	}
+	renewed.certPEM, renewed.keyPEM, err = r.authority.Issue(cert.Request{
+		Node: m.ID, Cluster: r.clusterName(), Names: renewed.names, Lifetime: r.lifetime, Now: time.Now(),
+	})
+	return renewed, err
+}
+
+func (r *renewal) clusterName() (name string) {
+	for _, m := range r.members {
+		name = cmp.Or(name, cert.ClusterOf(m.PeerNames, m.ID))
+	}
+	for _, s := range r.stored {
+		name = cmp.Or(name, cert.ClusterOf(s.chain[0].DNSNames, s.node))
+	}
+	return name
+}
+
+// write replaces every copy of a member's certificate. A member without one gets a folder.
+func (r *renewal) write(renewed renewedCert) error {
+	copies := certsOf(r.stored, renewed.ID)
+	if len(copies) == 0 {
+		copies = append(copies, storedCert{Files: filesAt(r.path(renewed.ID, "tls", "node.pem"))})
+	}
+	inSecret := func(s storedCert) bool { return filepath.Dir(s.Cert) == r.path(secretFolder) }
+	if i := slices.IndexFunc(r.stored, inSecret); i >= 0 && !slices.ContainsFunc(copies, inSecret) {
+		copies = append(copies, storedCert{Files: filesAt(r.path(secretFolder, renewed.ID+".pem")), trusted: r.stored[i].trusted})
+	}
+	for _, s := range copies {
+		if s.CA != r.path("ca.pem") {
+			if err := putFile(s.CA, r.trustFor(renewed.liveMember, s.trusted).PEM()); err != nil {
+				return err
+			}
+		}
+		if err := errors.Join(putFile(s.Key, renewed.keyPEM), putFile(s.Cert, renewed.certPEM)); err != nil {
+			return err
+		}
+		fmt.Fprintf(r.cmd.OutOrStdout(), "%-30s for %s\n", s.Cert, strings.Join(renewed.names, ", "))
+	}
+	return nil
+}
+
+// trustFor returns the CAs that a member trusts, so that copying its folder again does not bring a removed one back.
+func (r *renewal) trustFor(m liveMember, stored cert.Bundle) cert.Bundle {
+	if len(m.Trusted) == 0 {
+		return stored.With(r.authority.Certificate())
+	}
+	return slices.DeleteFunc(stored.With(r.known(r.members)...), func(ca *x509.Certificate) bool { return !m.trusts(ca) })
+}

@@ -1,0 +1,58 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/cert"
+)
+
+// endWarningInterval is the time between the log's warnings of a certificate that expires soon.
+const endWarningInterval = 24 * time.Hour
+
+// firstEnd returns when the first certificate of any chain expires; zero if there are none.
+func (all certificates) firstEnd() (first time.Time) {
+	for _, w := range all.watched {
+		if end := w.End(); first.IsZero() || end.Before(first) {
+			first = end
+		}
+	}
+	return first
+}
+
+// endOf returns when the chain of a port ends. If both ports use one certificate, only cluster_tls names its CA.
+func (all certificates) endOf(s *cert.Store) time.Time {
+	if all.peers != nil && all.peers.Certificate().Leaf.Equal(s.Certificate().Leaf) {
+		return all.peers.End()
+	}
+	return s.End()
+}
+
+// checkEnd returns an error once a certificate of the chain should have been replaced.
+func (w *watchedCert) checkEnd() error {
+	var ending []string
+	for i, c := range w.Chain() {
+		if !cert.EndsSoon(c, time.Now()) {
+			continue
+		}
+		what := w.setting
+		if i > 0 {
+			what = fmt.Sprintf("the CA %q in the chain of %s", c.Subject, w.setting)
+		}
+		ending = append(ending, what+" is valid until "+c.NotAfter.UTC().Format(time.RFC3339))
+	}
+	if len(ending) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(ending, "; "))
+}
+
+func (w *watchedCert) warnOfEnd(log *slog.Logger) {
+	if err := w.checkEnd(); err != nil && time.Since(w.warned) > endWarningInterval {
+		w.warned = time.Now()
+		log.Warn("a certificate expires soon: replace its files", "detail", err)
+	}
+}
