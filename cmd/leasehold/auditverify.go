@@ -17,17 +17,18 @@ func auditVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify FILE...",
 		Short: "Check that an audit log was not tampered with",
-		Long: `Follows the hash chain of an audit log through its files, given oldest first, and reports the first
-line that does not follow from the one before. It needs no server and no token; "-" is standard
+		Long: `Follows the hash chain of an audit log through its files, and reports the first line that does not
+follow from the one before. The files may be compressed with gzip, and in any order unless several
+nodes share them: then give the oldest first. It needs no server and no token; "-" is standard
 input.
 
 The files alone cannot show that lines are missing at the end. The node keeps the number and hash
 of its last record in the directory "audit" beside its data, one file for each device; -head
 compares the end of the log with that file.`,
-		Example: `  leasehold audit verify audit.log.2 audit.log.1 audit.log
+		Example: `  leasehold audit verify /var/log/leasehold/audit.log*
   leasehold audit verify -head=/var/lib/leasehold/audit/0f7ac6e5-….json audit.log`,
 		Args: kit.Args{Min: 1, Max: kit.Unlimited,
-			Missing: `Name the files of the audit log, oldest first, as in "leasehold audit verify audit.log.1 audit.log".`}.Validate,
+			Missing: `Name the files of the audit log, as in "leasehold audit verify audit.log.1 audit.log".`}.Validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return verifyAudit(cmd, args, headFile)
 		},
@@ -39,16 +40,25 @@ compares the end of the log with that file.`,
 func verifyAudit(cmd *cobra.Command, names []string, headFile string) error {
 	var files []audit.Source
 	for _, name := range names {
+		file := cmd.InOrStdin()
 		if name == "-" {
-			files = append(files, audit.Source{Name: "standard input", Reader: charset.NewReader(cmd.InOrStdin())})
-			continue
+			name = "standard input"
+		} else {
+			f, err := os.Open(name)
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			file = f
 		}
-		f, err := os.Open(name)
+		content, err := audit.Decompress(file)
 		if err != nil {
-			return err
+			return fmt.Errorf("read %s: %w", name, err)
 		}
-		defer f.Close()
-		files = append(files, audit.Source{Name: name, Reader: charset.NewReader(f)})
+		files = append(files, audit.Source{Name: name, Reader: charset.NewReader(content)})
+	}
+	if err := audit.SortOldestFirst(files); err != nil {
+		return err
 	}
 	chains, err := audit.Verify(files, headFile)
 	for _, c := range chains {

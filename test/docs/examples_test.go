@@ -70,8 +70,10 @@ export MY_LEASE=$(lease); leasehold lease revoke -sync $MY_LEASE; lease`,
 	{page: "operate/who-leased-this.md", block: "format=csv", with: []string{"=database", "=postgresql"}, after: "grep readonly leases.csv"},
 	// Go builds its pprof tool at the first use, which takes too long here.
 	{page: "reference/configuration.md", block: "pprof -top", with: []string{"seconds=10", "seconds=1", "go tool pprof -top", "gzip -t <"}},
-	{page: "operate/audit.md", block: "audit verify audit.log.1", prints: `records 1 to \d+ form`,
-		before: "mv audit.log audit.log.1; on n1 systemctl reload leasehold; eventually test -e audit.log; leasehold secrets list"},
+	{page: "operate/audit.md", block: "audit verify audit.log*", prints: `records 1 to \d+ form`,
+		before: `for n in 10 2 1; do
+  mv audit.log audit.log.$n; on n1 systemctl reload leasehold; eventually eval 'leasehold secrets list; test -s audit.log'
+done; gzip audit.log.10 audit.log.2`},
 
 	// One namespace stands for Vault, and another one for the new cluster.
 	{page: "operate/moving.md", block: "jq -r 'select", prints: `sys/mounts`},
