@@ -137,7 +137,15 @@ func TestS16_AnEndIsRecordedWithTheMountThatTheLeaseHad(t *testing.T) {
 						t.Errorf("%s is recorded with the mount %q, want locks/", id, got)
 					}
 				}
-				wantExpiries(t, reg, "locks/", 1, 1)
+				labels := map[string]string{"mount": "locks/", "cause": "expired", "result": "destroyed"}
+				if got, _ := readSample(t, reg, "leasehold_revocations_total", labels); got.count != 1 {
+					t.Errorf("the next scrape counts %d expiries at locks/, want 1", got.count)
+				}
+				for _, family := range []string{"revocations_total", "expiry_destroyed_seconds", "revoke_duration_seconds"} {
+					if _, found := readSample(t, reg, "leasehold_"+family, labels); found {
+						t.Errorf("a later scrape still has %s of locks/", family)
+					}
+				}
 			})
 		})
 	}

@@ -79,7 +79,9 @@ func (m perMount) Collect(c chan<- prometheus.Metric) {
 	m.state.Read(func(v *fsm.View) {
 		v.EachMount(func(mount *lease.Mount) { labels = append(labels, m.label(v, mount)) })
 	})
+	gone := m.mounts.Retain(labels)
 	for _, label := range labels {
+		label = m.mounts.Bound(label)
 		m.calls.WithLabelValues(label)
 		m.destroyed.WithLabelValues(label)
 		for _, result := range []string{resultDestroyed, resultFailed} {
@@ -89,9 +91,15 @@ func (m perMount) Collect(c chan<- prometheus.Metric) {
 	m.calls.Collect(c)
 	m.destroyed.Collect(c)
 	m.results.Collect(c)
+	for _, label := range gone { // only now, so that their last revocations are reported
+		m.calls.DeleteLabelValues(label)
+		m.destroyed.DeleteLabelValues(label)
+		m.results.DeletePartialMatch(prometheus.Labels{"mount": label})
+	}
 }
 
-// label returns a mount's value of the mount label: its path below the root namespace.
+// label returns a mount's value of the mount label: its path below the root namespace. It is bounded when it is used, because
+// the mount may be gone by then, and a series that m.mounts does not know would never be deleted.
 func (m *metrics) label(v *fsm.View, mount *lease.Mount) string {
 	if mount == nil {
 		return telemetry.Other
@@ -102,7 +110,7 @@ func (m *metrics) label(v *fsm.View, mount *lease.Mount) string {
 	} else if mount.Namespace != "" { // it was deleted, and the path alone would name another mount
 		return telemetry.Other
 	}
-	return m.mounts.Bound(path)
+	return path
 }
 
 // began records that an attempt at a lease begins at now. The returned function must be called when the target has responded.
@@ -113,18 +121,18 @@ func (m *metrics) began(a attempt, now lease.Time) (ended func(now lease.Time)) 
 	m.running.Inc()
 	return func(after lease.Time) {
 		m.running.Dec()
-		m.calls.WithLabelValues(a.label).Observe(max(after.Sub(now), 0).Seconds())
+		m.calls.WithLabelValues(m.mounts.Bound(a.label)).Observe(max(after.Sub(now), 0).Seconds())
 	}
 }
 
 // settled records the result of an attempt, which was logged at now.
 func (m *metrics) settled(a attempt, result string, now lease.Time) {
 	cause := a.lease.Ending.Cause
-	m.results.WithLabelValues(a.label, string(cause), result).Inc()
+	m.results.WithLabelValues(m.mounts.Bound(a.label), string(cause), result).Inc()
 	if result != resultDestroyed {
 		m.failed.Add(1)
 	} else if cause == lease.CauseExpired {
-		m.destroyed.WithLabelValues(a.label).Observe(lag(a.lease, now))
+		m.destroyed.WithLabelValues(m.mounts.Bound(a.label)).Observe(lag(a.lease, now))
 	}
 }
 
@@ -134,7 +142,7 @@ func (m *metrics) ended(list []fsm.EndedLease, now lease.Time) {
 	labels := make([]string, len(list))
 	m.state.Read(func(v *fsm.View) {
 		for i, e := range list {
-			labels[i] = m.label(v, e.Mount)
+			labels[i] = m.mounts.Bound(m.label(v, e.Mount))
 		}
 	})
 	expired := 0

@@ -202,3 +202,34 @@ func TestMetricsOfManyMounts(t *testing.T) {
 		}
 	})
 }
+
+func TestDeletedMountsAndQuotasFreeTheirLabels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := measured(t, true)
+		r.Lead()
+		token := r.policyToken("lease", `path "m*" { capabilities = ["create", "update"] }`)
+		for round := range 3 {
+			for i := range 80 {
+				name := fmt.Sprintf("m%d-%d", round, i)
+				r.Enable(name+"/", "lease", lease.MountConfig{})
+				r.root("POST", "sys/quotas/lease-count/"+name, `{"max_leases":1,"path":"`+name+`/"}`)
+				r.root("POST", "sys/quotas/rate-limit/"+name, `{"rate":2,"path":"`+name+`/"}`)
+				for range 3 { // one is granted, and each quota refuses one
+					r.call("POST", name+"/a", token, `{"ttl":"1h"}`)
+				}
+			}
+			last := fmt.Sprintf("m%d-79", round)
+			text := r.call("GET", "sys/metrics?format=prometheus", "", "").text
+			wantLines(t, text, `vault_quota_rate_limit_violation{name="`+last+`"} 1`,
+				`vault_quota_lease_count_violation{name="`+last+`"} 1`)
+			if strings.Contains(text, `"`+telemetry.Other) || strings.Contains(text, fmt.Sprintf(`"m%d-`, round-1)) {
+				t.Fatalf("round %d: there are series of %s or of the round before", round, telemetry.Other)
+			}
+			for i := range 80 {
+				for _, kind := range []string{"quotas/rate-limit", "quotas/lease-count", "mounts"} {
+					want(t, kind, r.root("DELETE", fmt.Sprintf("sys/%s/m%d-%d", kind, round, i), ""), 204)
+				}
+			}
+		}
+	})
+}

@@ -67,14 +67,19 @@ func (l *rateLimiter) rules() *rateRules {
 		return x
 	}
 	x := new(rateRules)
+	var names []string
 	l.state.Read(func(v *fsm.View) {
 		var list []*fsm.Quota
 		v.Quotas(fsm.RateLimit, func(q *fsm.Quota) bool {
 			list = append(list, withStoredNames(v, q))
+			names = append(names, q.Name)
 			return true
 		})
 		x.changed, x.Index = v.QuotasChanged(), ratelimit.NewIndex(v.QuotaConfig(), list)
 	})
+	for _, name := range l.names.Retain(names) {
+		l.refused.DeleteLabelValues(name)
+	}
 	l.index.Store(x)
 	return x
 }

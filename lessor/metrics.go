@@ -107,12 +107,11 @@ func (s *stateMetrics) isDown(m *lease.Mount) bool {
 func (s *stateMetrics) byMount(v *fsm.View, now lease.Time) map[string]*mountMetrics {
 	mounts := make(map[string]*mountMetrics)
 	labels := make(map[string]string) // by UUID
+	var paths []string
+	v.EachMount(func(m *lease.Mount) { paths = append(paths, mountLabel(v, m)) })
+	s.mounts.Retain(paths)
 	v.EachMount(func(m *lease.Mount) {
-		path := m.Path
-		if ns := v.Namespace(m.Namespace); ns != nil {
-			path = ns.Path + path
-		}
-		label := s.mounts.Bound(path)
+		label := s.mounts.Bound(mountLabel(v, m))
 		labels[m.ID] = label
 		mm := mounts[label]
 		if mm == nil {
@@ -142,6 +141,13 @@ func (s *stateMetrics) byMount(v *fsm.View, now lease.Time) map[string]*mountMet
 		}
 	}
 	return mounts
+}
+
+func mountLabel(v *fsm.View, m *lease.Mount) string {
+	if ns := v.Namespace(m.Namespace); ns != nil {
+		return ns.Path + m.Path
+	}
+	return m.Path
 }
 
 // vaultGauges are the gauges that also exist in Vault.

@@ -33,7 +33,7 @@ const maxValues = 200
 // Other is the label value that counts everything beyond the limit of a label.
 const Other = "_other"
 
-// Values limits the values of one label in a family of series: the first 200 are shown unchanged. The zero value is ready
+// Values limits the values of one label in a family of series: 200 at a time are shown unchanged. The zero value is ready
 // to use. Safe for concurrent use.
 type Values struct {
 	mu   sync.Mutex // guards seen
@@ -45,7 +45,7 @@ func (v *Values) Bound(value string) string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
-	case v.seen[value]:
+	case v.seen[value], value == Other:
 	case len(v.seen) >= maxValues:
 		return Other
 	case v.seen == nil:
@@ -54,4 +54,23 @@ func (v *Values) Bound(value string) string {
 		v.seen[value] = true
 	}
 	return value
+}
+
+// Retain makes room by forgetting the values that are not in current, and returns them so that their series can be deleted.
+func (v *Values) Retain(current []string) (forgotten []string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	kept := make(map[string]bool, len(v.seen))
+	for _, value := range current {
+		if v.seen[value] {
+			kept[value] = true
+		}
+	}
+	for value := range v.seen {
+		if !kept[value] {
+			forgotten = append(forgotten, value)
+		}
+	}
+	v.seen = kept
+	return forgotten
 }

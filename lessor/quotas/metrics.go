@@ -27,13 +27,21 @@ type refusals struct {
 }
 
 func (r *refusals) add(quota string) {
-	quota = r.names.Bound(quota)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.count == nil {
 		r.count = make(map[string]int)
 	}
-	r.count[quota]++
+	r.count[r.names.Bound(quota)]++
+}
+
+// retain forgets all quotas but these.
+func (r *refusals) retain(quotas []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range r.names.Retain(quotas) {
+		delete(r.count, name)
+	}
 }
 
 // collector reads the use of the quotas when it is scraped. Quotas beyond the limit of a label's values share one series, which shows
@@ -48,7 +56,21 @@ type use struct{ used, limit int }
 
 func (u use) ratio() float64 { return float64(u.used) / float64(u.limit) }
 
+// forgetDeleted frees the labels of quotas that no longer exist.
+func (c *collector) forgetDeleted() {
+	var names []string
+	c.replica.Read(func(v *fsm.View) {
+		v.Quotas(fsm.LeaseCount, func(q *fsm.Quota) bool {
+			names = append(names, q.Name)
+			return true
+		})
+	})
+	c.names.Retain(names)
+	c.refused.retain(names)
+}
+
 func (c *collector) uses() map[string]use {
+	c.forgetDeleted()
 	uses := make(map[string]use)
 	c.replica.State.QuotaUses(c.replica.Now(), func(_ *fsm.View, q *fsm.Quota, used int) {
 		u, name := use{used, q.MaxLeases}, c.names.Bound(q.Name)
